@@ -76,7 +76,7 @@ func TestDocs_Scripts(t *testing.T) {
 	block := func(heading string) string { return codeBlock(t, "../../docs/JAVASCRIPT.md", heading, "js") }
 	serve, handler, _ := strings.Cut(block("Handlers"), "// echo.js")
 	script := block("Start a node") + serve + block("Connections") + strings.ReplaceAll(block("Errors"), "500", "60000") + `
-		const echoed = await (await p2p.connect("self", 8081)).request(0, reply);
+		const echoed = await (await p2p.connect("self", 8081)).request(0, reply, 600000);
 		console.log(String(Buffer.from(echoed)));
 		await p2p.close();`
 	files := saveProgram("main.js", script) + saveProgram("echo.js", handler)
