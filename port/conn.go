@@ -74,13 +74,10 @@ const (
 	// connections get minConnWindow.
 	connBudget    = 64 << 20
 	minConnWindow = 16 << 10
-	// shortWindow is the size to which the windows of connections grow if the round trip takes less
-	// than longTrip. With 4 MiB, the data in flight does not fit into the CPU caches, which has cost
-	// 1.3 times the CPU time. With 256 KiB, the sender often waits, which costs 7 % of the rate.
-	shortWindow = 1 << 20
-	longTrip    = 2 * time.Millisecond
-	// maxPost is the size of the largest Write that is written past the queue: one copy, no wake-up.
-	maxPost = 16 << 10
+	// maxPost is the size of the largest Write that is copied to the session at once. A queued Write waits
+	// for the session's writer, which then makes a system call for each one. With 16 KiB, the 32 KiB of
+	// io.Copy have a fifth less throughput.
+	maxPost = 64 << 10
 	// reportRead is how much is read before the window is told, so that small Reads do not use the lock
 	// of the link. It must be less than minConnWindow/2 - smallSize.
 	reportRead = 2 << 10
@@ -141,7 +138,6 @@ func newConn(l *link, id uint32, number uint16, opener bool) *Conn {
 		grant = kindReplyCredit
 	}
 	c.window.initShared(&l.quota.windows, minConnWindow, firstWindow, maxWindow, grant)
-	c.window.short = shortWindow
 	if l.newLease != nil {
 		c.lease = l.newLease()
 	}

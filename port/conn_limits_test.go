@@ -378,12 +378,12 @@ func TestConn_KeepsTheSession(t *testing.T) {
 	})
 }
 
-// On a line with 50 ms, the first window would allow 1.3 MB/s; on a short one, a larger window does not
-// fit into the CPU caches.
+// The application reads 1 GB/s. On a line with 50 ms, the first window would allow 1.3 MB/s. On a short
+// one, a small window lets the sender sleep, and a large one does not fit into the CPU caches.
 func TestConn_WindowFollowsTheLine(t *testing.T) {
 	for delay, want := range map[time.Duration][2]int{
-		25 * time.Millisecond:  {4 << 20, maxWindow},
-		100 * time.Microsecond: {firstWindow, shortWindow},
+		25 * time.Millisecond: {4 << 20, maxWindow},
+		10 * time.Microsecond: {exclusiveWindow, exclusiveWindow},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, &p2ptest.Network{Delay: delay}, new(Mux), new(Mux))
@@ -396,7 +396,7 @@ func TestConn_WindowFollowsTheLine(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			exchange(t, near, far, 32<<20, 32<<10)
+			exchange(t, near, pacedConn{far}, 32<<20, 32<<10)
 			if size := far.(*Conn).window.size; size < want[0] || size > want[1] {
 				t.Errorf("delay %v: the window has %d bytes, want %d to %d", delay, size, want[0], want[1])
 			}
@@ -404,6 +404,15 @@ func TestConn_WindowFollowsTheLine(t *testing.T) {
 			far.Close()
 		})
 	}
+}
+
+// A pacedConn reads one byte per nanosecond.
+type pacedConn struct{ net.Conn }
+
+func (c pacedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	time.Sleep(time.Duration(n))
+	return n, err
 }
 
 // When a direct session replaces a relayed one, open connections continue on the old one, and new ones

@@ -368,7 +368,6 @@ type window struct {
 	grant      kind          // kind of the frame that returns credit
 	budget     *atomic.Int64 // what the size is taken from; nil if there is no common limit
 	free       int           // the part of the size that is not taken from budget
-	short      int           // of a connection: the size to which it grows unless the round trip is long
 }
 
 const (
@@ -393,11 +392,12 @@ const (
 	// Streams contend for the connection if they return credit within contendedWithin.
 	contendedWithin = 5 * time.Millisecond
 	// exclusiveWindow is the size to which a window grows even if the round trip is short, as long
-	// as no other data arrives. This has doubled the rate of 64 KiB requests, because both sides
-	// sleep less often. With 4 MiB, the data in flight does not fit into the CPU caches, which has
-	// cost 1.2 times the CPU time. Half of the window must be consumed within exclusiveTime, the time
-	// that a new stream has to wait, and no other data may have arrived for exclusiveAfter.
-	exclusiveWindow = 512 << 10
+	// as no other data arrives. Both sides then sleep less often, which doubles the rate of 64 KiB
+	// requests and raises that of a connection by two fifths. With 4 MiB, the data in flight does not fit
+	// into the CPU caches, which costs 1.2 times the CPU time. Half of the window must be consumed within
+	// exclusiveTime, the time that a new stream has to wait, and no other data may have arrived for
+	// exclusiveAfter.
+	exclusiveWindow = 1 << 20
 	exclusiveTime   = 5 * time.Millisecond
 	exclusiveAfter  = 100 * time.Millisecond
 )
@@ -491,9 +491,6 @@ type conditions struct {
 // shouldGrow reports whether to double the window after half of it was consumed within took.
 func (w *window) shouldGrow(took time.Duration, cond conditions) bool {
 	needed := took < 2*cond.rtt && !cond.congested
-	if w.short > 0 {
-		return needed && w.size < w.max && (w.size < w.short || cond.rtt > longTrip)
-	}
 	harmless := cond.exclusive && took < exclusiveTime && w.size < exclusiveWindow
 	return w.size < w.max && (needed || harmless)
 }
