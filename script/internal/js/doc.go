@@ -21,6 +21,7 @@
 //	scope.go     Value and its lifetime, Ref
 //	value.go     convert values between Go and JavaScript, properties and calls
 //	callback.go  Go functions that scripts call, promises
+//	async.go     calls of async functions that need no promise
 //	module.go    ES modules
 //	error.go     exceptions as Go errors, and Go errors as exceptions
 //	stack.go     e.stack as in V8

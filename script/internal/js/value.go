@@ -363,7 +363,12 @@ func (v Value) Set(key string, x Value) (err error) {
 }
 
 // Call calls the function v. It does not run microtasks; see [VM.Jobs].
-func (v Value) Call(this Value, args ...Value) (r Value, err error) {
+func (v Value) Call(this Value, args ...Value) (Value, error) { return v.call(lib.XJS_Call, this, args) }
+
+// A callFunc is JS_Call or a replacement.
+type callFunc func(tls *libc.TLS, ctx uintptr, f, this lib.TJSValue, argc int32, argv uintptr) lib.TJSValue
+
+func (v Value) call(run callFunc, this Value, args []Value) (r Value, err error) {
 	w, vm := v.engineValue()
 	if vm == nil {
 		return Value{}, v.noVMError()
@@ -379,8 +384,7 @@ func (v Value) Call(this Value, args ...Value) (r Value, err error) {
 	}
 	self := this.in(vm)
 	defer vm.exitEngine(vm.enterEngine(), &err)
-	x := lib.XJS_Call(vm.tls, vm.ctx, w, self, int32(len(args)), argv)
-	return vm.result(x)
+	return vm.result(run(vm.tls, vm.ctx, w, self, int32(len(args)), argv))
 }
 
 // keepShapes keeps one object of each kind that every call creates. A shape, the engine's
