@@ -61,7 +61,8 @@ func (r *run) find(peer string) (node.Ref, error) {
 }
 
 func (r *run) findName(name string) (node.ID, error) {
-	found, claimed := r.named(r.gossip.Members(), name)
+	members := r.gossip.Members()
+	found, claimed := r.named(members, name)
 	if len(found) == 0 {
 		found, _ = r.named(r.gossip.Past(), name)
 	}
@@ -72,7 +73,7 @@ func (r *run) findName(name string) (node.ID, error) {
 	case len(found) == 0 && claimed != nil:
 		return node.ID{}, fmt.Errorf("%w: %s calls itself %q, but its certificate has another name", gossip.ErrUnknown, claimed.ID, name)
 	case len(found) == 0:
-		return node.ID{}, fmt.Errorf("%w: %q", gossip.ErrUnknown, name)
+		return node.ID{}, unknownName(members, name)
 	case len(found) > 1 && rank(found[0].State) == rank(found[1].State) && rank(found[0].State) < rank(gossip.Dead):
 		e := &AmbiguousError{Name: name}
 		for i := range found {
@@ -83,6 +84,17 @@ func (r *run) findName(name string) (node.ID, error) {
 		return node.ID{}, e
 	}
 	return found[0].ID, nil
+}
+
+// unknownName suggests a member whose name DNS would consider equal. It does not choose that member,
+// because the authority may have given the other spelling to another node.
+func unknownName(members []gossip.Member, name string) error {
+	for _, m := range members {
+		if m.Name != "" && strings.EqualFold(m.Name, strings.TrimSuffix(name, ".")) {
+			return fmt.Errorf("%w: %q (letter case and dots count: there is %q)", gossip.ErrUnknown, name, m.Name)
+		}
+	}
+	return fmt.Errorf("%w: %q", gossip.ErrUnknown, name)
 }
 
 // rank prefers members that are certainly alive. After a restart with a new key, the old id is

@@ -35,6 +35,11 @@ func TestFind_NameIDAndGeneration(t *testing.T) {
 				t.Errorf("Find(%q) = %v, want ErrUnknown", text, err)
 			}
 		}
+		for _, text := range []string{"B", "b."} {
+			if _, err := a.Find(text); !errors.Is(err, gossip.ErrUnknown) || !strings.Contains(err.Error(), `there is "b"`) {
+				t.Errorf("Find(%q) = %v, want ErrUnknown with the right spelling", text, err)
+			}
+		}
 	})
 }
 
