@@ -145,14 +145,14 @@ func (s *Service) Providers() []Provider {
 // call calls f with one member after the other, until the call may have run.
 func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) error) error {
 	var tried []*provider
-	failed := error(ErrNoProvider)
+	var failed error
 	if _, err := s.node.running(); err != nil {
 		return err
 	}
 	for {
 		p := s.choose(mode, tried)
 		if p == nil {
-			return fmt.Errorf("cluster: service %q: %w", s.name, failed)
+			return fmt.Errorf("cluster: service %q: %w", s.name, cmp.Or(failed, s.noProvider(mode)))
 		}
 		err := f(p)
 		s.done(p, err)
@@ -161,6 +161,18 @@ func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) er
 		}
 		tried, failed = append(tried, p), err
 	}
+}
+
+// noProvider returns ErrNoProvider, with the mode of a port that has the name but takes other calls.
+func (s *Service) noProvider(mode port.Mode) error {
+	s.mu.Lock()
+	defer s.unlock()
+	for _, p := range s.providers {
+		if other := port.Mode(p.port.Mode); other != mode {
+			return fmt.Errorf("%w of mode %v; port %d of %q has mode %v", ErrNoProvider, mode, p.port.Number, p.member, other)
+		}
+	}
+	return ErrNoProvider
 }
 
 // unlock also closes the clients that are no longer used. That may wait, so it comes last.

@@ -175,8 +175,8 @@ func TestService_Dial(t *testing.T) {
 		if strings.Count(names, "b") != 3 || strings.Count(names, "c") != 3 {
 			t.Errorf("the connections went to %s, want 3 to each", names)
 		}
-		if _, err := a.Service("web").Request(t.Context(), nil); !errors.Is(err, cluster.ErrNoProvider) {
-			t.Errorf("Request to a service of mode stream: %v", err)
+		if _, err := a.Service("web").Request(t.Context(), nil); !errors.Is(err, cluster.ErrNoProvider) || !strings.Contains(err.Error(), "has mode stream") {
+			t.Errorf("Request to a service of mode stream = %v, want ErrNoProvider with the mode", err)
 		}
 		if all := a.Services(); len(all) != 1 || all[0].Name() != "web" {
 			t.Errorf("Services = %v, want web", all)
