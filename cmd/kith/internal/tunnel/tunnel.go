@@ -19,13 +19,15 @@ type Conn interface {
 	CloseWrite() error
 }
 
+var errStopped = errors.New("a node or command that carries the connection has stopped")
+
 // Join copies bytes in both directions until both have ended, and closes the connections. The end of one
 // direction does not end the other. If a connection fails or ctx ends, the program at the other end gets
 // an error too, instead of an end as if the data were complete. Join returns the first error.
 func Join(ctx context.Context, a, b Conn) error {
 	stop := context.AfterFunc(ctx, func() {
-		Reset(a, ctx.Err())
-		Reset(b, ctx.Err())
+		Reset(a, errStopped)
+		Reset(b, errStopped)
 	})
 	defer stop()
 	ended := make(chan error, 2)

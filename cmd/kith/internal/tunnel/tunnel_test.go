@@ -108,6 +108,17 @@ func TestJoin_Context(t *testing.T) {
 	}
 }
 
+func TestJoin_ContextNamesTheCause(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	s1, s2 := pair(t)
+	other, _ := pair(t)
+	_ = Join(ctx, NewStream(s2, bufio.NewReader(s2)), other)
+	if _, err := NewStream(s1, bufio.NewReader(s1)).Read(make([]byte, 1)); !errors.Is(err, ResetError(errStopped.Error())) {
+		t.Errorf("Read = %v, want %v", err, errStopped)
+	}
+}
+
 func TestServe(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
