@@ -70,6 +70,8 @@ func (r *run) findName(name string) (node.ID, error) {
 		return cmp.Or(cmp.Compare(rank(a.State), rank(b.State)), b.Since.Compare(a.Since))
 	})
 	switch {
+	case len(found) == 0 && claimed != nil && r.gossip.Certificate(claimed.ID) == nil:
+		return node.ID{}, fmt.Errorf("%w: %q has no valid certificate: it was revoked or has expired", gossip.ErrUnknown, name)
 	case len(found) == 0 && claimed != nil:
 		return node.ID{}, fmt.Errorf("%w: %s calls itself %q, but its certificate has another name", gossip.ErrUnknown, claimed.ID, name)
 	case len(found) == 0:

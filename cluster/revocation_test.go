@@ -1,7 +1,9 @@
 package cluster_test
 
 import (
+	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"kith/cert"
@@ -37,6 +39,13 @@ func TestRevoke_OneMemberHasTheList(t *testing.T) {
 		eventually(t, socketTimeout, "no session with c", func() bool { return n.Server().Peer(c.ID().ID) == nil })
 		eventually(t, socketTimeout, "c is no member", func() bool { return state(n, c) != gossip.Alive })
 	}
+	eventually(t, socketTimeout, "a does not find c", func() bool {
+		_, err := a.Find("c")
+		if err != nil && strings.Contains(err.Error(), "another name") {
+			t.Errorf("Find of the revoked node = %v, want the real cause", err)
+		}
+		return errors.Is(err, gossip.ErrUnknown)
+	})
 	eventually(t, socketTimeout, "c logs the reason", func() bool { return logC.has("revoked") })
 	expectProblems(t, c, socketTimeout, revokedProblem)
 	if !log.has("revoked") {
