@@ -34,7 +34,7 @@ type Protocol struct {
 	// with its last protocol.
 	//
 	// When a direct session replaces one through a relay, Run is called for the new one while that of
-	// the old one continues, so that it can finish what it does. The old session ends after 15 seconds
+	// the old one continues, so that it can finish what it does. The old session ends after 5 seconds
 	// without messages, and at the latest after 5 minutes. A Peer.Lease on both sides prevents that;
 	// release it when the operation is finished. Peer.Replaced reports the change.
 	//

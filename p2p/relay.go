@@ -32,8 +32,9 @@ const (
 	// directEvery is the interval of direct dials after those of directDials.
 	directEvery = 5 * time.Minute
 	// A retired session ends after retiredQuiet without leases and messages, and after retiredMost
-	// without leases, so that a protocol that sends forever does not keep it.
-	retiredQuiet = 15 * time.Second
+	// without leases, so that a protocol that sends forever does not keep it. Until then its pings pass
+	// through the relay: 6 kB per second after 14 members behind routers have joined.
+	retiredQuiet = 5 * time.Second
 	retiredMost  = 5 * time.Minute
 	// replyTime is longer than transports take to notice that the peer is silent. If protocols have
 	// nothing to send, awaitReply takes so long.
@@ -146,11 +147,15 @@ func (c *core) retireLocked(p *Peer, by *conn) {
 		c.loops.Go(func() { c.disconnect(same[0], DiscAlreadyConnected) })
 	}
 	c.retired = append(c.retired, p)
-	c.loops.Go(func() { c.endRetired(p) })
+	limit := retiredQuiet
+	if !by.inbound {
+		limit += replyTime // the accepting side may not have switched yet
+	}
+	c.loops.Go(func() { c.endRetired(p, limit) })
 }
 
-// endRetired disconnects a retired peer when its work is finished.
-func (c *core) endRetired(p *Peer) {
+// endRetired disconnects a retired peer when its work is finished: when it has been quiet for limit.
+func (c *core) endRetired(p *Peer, limit time.Duration) {
 	began := time.Now()
 	quiet, traffic := began, uint64(0)
 	tick := time.NewTicker(retiredQuiet / 5)
@@ -169,7 +174,7 @@ func (c *core) endRetired(p *Peer) {
 			if st := p.session.Stats(); leased || st.MsgsIn+st.MsgsOut != traffic {
 				quiet, traffic = now, st.MsgsIn+st.MsgsOut
 			}
-			if !leased && (now.Sub(quiet) >= retiredQuiet || now.Sub(began) >= retiredMost) {
+			if !leased && (now.Sub(quiet) >= limit || now.Sub(began) >= retiredMost) {
 				c.loops.Go(func() { c.disconnect(p, DiscAlreadyConnected) })
 				<-p.done
 			}

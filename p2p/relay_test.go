@@ -129,6 +129,37 @@ func TestRelay_UsedWhileThereIsNoDirectWay(t *testing.T) {
 	})
 }
 
+// An idle relayed session still sends pings through the relay, so it ends soon after both sides have
+// switched.
+func TestRelay_ReplacedSessionEndsSoon(t *testing.T) {
+	relayBubble(t, func(t *testing.T, r *relayRig) {
+		r.direct.Cut("a", "b")
+		greet := func(s *p2p.Server) {
+			s.Protocols = []p2p.Protocol{{Name: "greet", Version: 1, Length: 1, Run: func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
+				err := rw.WriteMsg(p2p.Msg{})
+				for err == nil {
+					_, err = rw.ReadMsg()
+				}
+				return err
+			}}}
+		}
+		a := r.server(t, "a", greet)
+		r.server(t, "b", greet)
+		l, err := a.Dial(t.Context(), at(r.direct, "b"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		relayed := l.Peer()
+		r.direct.Heal()
+		<-relayed.Replaced()
+		switched := time.Now()
+		<-relayed.Done()
+		if took := time.Since(switched); took < 5*time.Second || took > 7*time.Second || l.Peer().Err() != nil {
+			t.Errorf("the relayed session ended after %v, want 5 to 7 s; the direct one has the error %v", took, l.Peer().Err())
+		}
+	})
+}
+
 // When the dialled node connects to us, the callers get that session at once.
 func TestRelay_CallersGetTheSessionOfTheOtherSide(t *testing.T) {
 	relayBubble(t, func(t *testing.T, r *relayRig) {
