@@ -13,7 +13,7 @@ import (
 
 // Pair starts two servers with one protocol each, on the hosts "a" and "b", and lets a dial b. A
 // nil net means one without delay and loss. The servers and the network are closed at the end of
-// the test.
+// the test. Pair dials only once: to connect again after a partition, call a.AddPeer(b.Self()).
 func Pair(t testing.TB, net *Network, protoA, protoB p2p.Protocol) (a, b *p2p.Server) {
 	t.Helper()
 	if net == nil {
