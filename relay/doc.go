@@ -11,7 +11,7 @@
 // much.
 //
 //	relay.go    Relay: Dial, Accept and Close
-//	forward.go  at the relay: which circuits it accepts, and what an operator sees of them
+//	forward.go  at the relay: which circuits it accepts, and their statistics
 //	conn.go     the ends of a circuit
 //	leg.go      the part of a circuit on one session, at its ends and at the relay alike
 //	link.go     a session: receives messages, and decides what is sent next

@@ -1,25 +1,10 @@
 package relay
 
-import (
-	"cmp"
-	"fmt"
-	"slices"
-	"time"
+import "fmt"
 
-	"kith/node"
-)
-
-// A Circuit connects two other nodes through this one.
-type Circuit struct {
-	From  node.ID   `json:"from"` // the node that has opened it
-	To    node.ID   `json:"to"`
-	Since time.Time `json:"since"`
-	Bytes uint64    `json:"bytes"` // forwarded, in both directions
-}
-
-// A circuit also counts while one node still reads what the other one has sent before its end.
+// A circuit connects two other nodes through this one. It also counts while one node still reads what
+// the other one has sent before its end.
 type circuit struct {
-	Circuit
 	a, b *leg // of the node that has opened it, and of the other one
 }
 
@@ -59,7 +44,7 @@ func (r *Relay) forward(from *link, f *frame) error {
 func (r *Relay) connect(from, to *link, id uint32) {
 	a, b := from.add(id), to.addOwn(kindIncoming, from.id)
 	a.next, b.next = b, a
-	c := &circuit{Circuit{From: from.id, To: to.id, Since: time.Now()}, a, b}
+	c := &circuit{a, b}
 	a.circuit, b.circuit = c, c
 	r.circuits[c] = struct{}{}
 	from.opened++
@@ -73,20 +58,6 @@ func (c *circuit) close() {
 	c.a.link.opened--
 	c.a.in.close(&r.budget)
 	c.b.in.close(&r.budget)
-}
-
-// Circuits returns the circuits that this node forwards, the oldest first.
-func (r *Relay) Circuits() []Circuit {
-	r.lock()
-	defer r.mu.Unlock()
-	all := make([]Circuit, 0, len(r.circuits))
-	for c := range r.circuits {
-		all = append(all, c.Circuit)
-	}
-	slices.SortFunc(all, func(a, b Circuit) int {
-		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.From.String(), b.From.String()))
-	})
-	return all
 }
 
 // Stats counts the circuits of a Relay.

@@ -132,7 +132,6 @@ func (g *leg) sent(n int) {
 		g.conn.sent()
 		return
 	}
-	g.circuit.Bytes += uint64(n)
 	g.link.relay.stats.Bytes += uint64(n)
 	g.next.passOn(n)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -48,12 +49,9 @@ func TestCircuit_ConnectsTwoNodes(t *testing.T) {
 		if !bytes.Equal(readAll(t, y, len(data)), data) {
 			t.Error("other data has arrived")
 		}
-		st, list := r.Stats(), r.Circuits()
+		st := r.Stats()
 		if st != (Stats{Forwarded: 1, Total: 1, Bytes: uint64(len(data))}) {
 			t.Errorf("Stats() of the relay = %+v", st)
-		}
-		if len(list) != 1 || list[0].From != a.id || list[0].To != b.id || list[0].Bytes != uint64(len(data)) {
-			t.Errorf("Circuits() = %+v", list)
 		}
 		if a.Stats().Own != 1 || b.Stats().Own != 1 {
 			t.Errorf("Stats() of the ends = %+v, %+v", a.Stats(), b.Stats())
@@ -217,6 +215,9 @@ func TestCircuit_SlowReaderBlocksNoOther(t *testing.T) {
 			stuck = append(stuck, x)
 		}
 		time.Sleep(5 * time.Second)
+		r.lock()
+		unread := maps.Clone(r.circuits)
+		r.mu.Unlock()
 		x, y := openCircuit(t, a, r, b)
 		began, data := time.Now(), pattern(5<<20)
 		go x.Write(data)
@@ -227,8 +228,8 @@ func TestCircuit_SlowReaderBlocksNoOther(t *testing.T) {
 			t.Errorf("5 MiB took %v, want about 0.5 s at 10 MB/s", took)
 		}
 		r.lock()
-		for c := range r.circuits {
-			if size := c.a.in.size; size > 4*minWindow && c.a.link.id == a.id && c.Bytes < 1<<20 {
+		for c := range unread {
+			if size := c.a.in.size; size > 4*minWindow {
 				t.Errorf("a circuit on which nobody reads has a window of %d", size)
 			}
 		}
