@@ -363,7 +363,9 @@ func (v Value) Set(key string, x Value) (err error) {
 }
 
 // Call calls the function v. It does not run microtasks; see [VM.Jobs].
-func (v Value) Call(this Value, args ...Value) (Value, error) { return v.call(lib.XJS_Call, this, args) }
+func (v Value) Call(this Value, args ...Value) (Value, error) {
+	return v.call(lib.XJS_Call, this, args)
+}
 
 // A callFunc is JS_Call or a replacement.
 type callFunc func(tls *libc.TLS, ctx uintptr, f, this lib.TJSValue, argc int32, argv uintptr) lib.TJSValue
