@@ -30,11 +30,18 @@ type connection struct {
 	full    bool    // the last chunk was; belongs to the Read in progress
 	served  callRef // of the handler; zero if the script has dialled
 	ended   bool    // by end; belongs to the VM's goroutine
-
-	// closed is set when this program ends the connection: reads return the end, and writes fail.
-	// finishing is set in addition when the script has closed it, or its handler has ended.
-	closed, finishing atomic.Bool
+	state   atomic.Int32
 }
+
+// The states of a connection. When it is no longer open, reads return the end, and writes fail. Only the
+// first change counts: a handler that ends because its connection was aborted has not completed its data.
+const (
+	connOpen      int32 = iota
+	connFinishing       // the script has closed it, or its handler has ended
+	connAborted         // its handler has failed, or its node or VM ends
+)
+
+func (c *connection) closed() bool { return c.state.Load() != connOpen }
 
 // A script receives chunks of at most maxChunk bytes. Reads that wait use minChunk, because most
 // connections are idle most of the time. After a full chunk, more data is likely to be there.
@@ -60,11 +67,11 @@ const lingerTimeout = retireTimeout
 // release ends the connection at once. Unless it is finishing and everything is sent, the peer receives
 // an error, because the data may be incomplete.
 func (c *connection) release() {
-	c.stop()
+	c.stop(connAborted)
 	end := c.stream.Reset
 	select {
 	case <-c.outbox.flushed():
-		if c.finishing.Load() {
+		if c.state.Load() == connFinishing {
 			end = c.stream.Close
 		}
 	default:
@@ -76,19 +83,14 @@ func (c *connection) release() {
 }
 
 func (c *connection) close() {
-	if c.finishing.Swap(true) {
-		return
-	}
-	c.stop()
-	if !c.owner.run.spawn(c.finish) {
+	if c.stop(connFinishing) && !c.owner.run.spawn(c.finish) {
 		c.release()
 	}
 }
 
 // finish sends what waits in the outbox and then the end.
 func (c *connection) finish() {
-	c.finishing.Store(true)
-	c.stop()
+	c.stop(connFinishing)
 	limit := time.NewTimer(lingerTimeout)
 	defer limit.Stop()
 	select {
@@ -99,10 +101,12 @@ func (c *connection) finish() {
 	c.release()
 }
 
-// stop makes a Read that is waiting return.
-func (c *connection) stop() {
-	c.closed.Store(true)
+// stop changes the state of an open connection, and makes a Read that is waiting return. It reports
+// whether the connection was open.
+func (c *connection) stop(state int32) bool {
+	open := c.state.CompareAndSwap(connOpen, state)
 	_ = c.stream.SetReadDeadline(time.Unix(1, 0)) // fails only if it is closed
+	return open
 }
 
 // endConnections ends all connections of a node, or only those that members have opened, and the other
@@ -111,7 +115,7 @@ func (r *runner) endConnections(in *instance, all bool) {
 	var ending []*connection
 	for _, e := range r.endpointsWhere(func(e endpoint) bool { return e.base().instance == in }) {
 		if c, ok := e.(*connection); ok && (all || c.served.call != nil || c.from.Node == in.node.ID()) {
-			c.stop()
+			c.stop(connAborted)
 			ending = append(ending, c)
 		}
 	}
@@ -157,7 +161,7 @@ func (c *connection) describe(engine *js.VM) js.Value {
 }
 
 func (v *vm) connection(a args, i int) (*connection, error) {
-	if c, ok := v.endpoint(a, i).(*connection); ok && !c.closed.Load() {
+	if c, ok := v.endpoint(a, i).(*connection); ok && !c.closed() {
 		return c, nil
 	}
 	return nil, &rewordedError{"the connection is closed", port.ErrClosed}
@@ -199,7 +203,7 @@ func (v *vm) read(a args) (js.Value, error) {
 		switch {
 		case n > 0:
 			return func(engine *js.VM) js.Value { return engine.Bytes(chunk[:n]) }, nil
-		case errors.Is(err, io.EOF) || c.closed.Load():
+		case errors.Is(err, io.EOF) || c.closed():
 			return nil, nil
 		}
 		return nil, c.failed("read from", err)

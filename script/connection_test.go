@@ -238,16 +238,21 @@ func TestListen_NodeEnds(t *testing.T) {
 func TestListen_Interrupt(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		r, dial := dialScript(t, `exports.handle = async (c) => { for await (const chunk of c); }`, nil)
-		c := dial()
-		defer c.Close()
+		conns := make([]net.Conn, 200) // so that handlers end while other connections are still being reset
+		for i := range conns {
+			conns[i] = dial()
+			defer conns[i].Close()
+		}
 		time.Sleep(time.Second)
 		began := time.Now()
 		r.interrupt()
 		if code, err := r.wait(); code != 0 || err != nil || time.Since(began) > 3*time.Second || r.err.String() != "" {
 			t.Errorf("Run = %d, %v after %v; stderr = %q", code, err, time.Since(began), &r.err)
 		}
-		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("Read = %v, want ECONNRESET", err)
+		for _, c := range conns {
+			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+				t.Fatalf("Read = %v, want ECONNRESET", err)
+			}
 		}
 	})
 }
