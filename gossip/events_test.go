@@ -2,6 +2,7 @@ package gossip_test
 
 import (
 	"regexp"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,9 @@ func TestEvents_Explanations(t *testing.T) {
 				`DEAD: 2 of \d votes, phi .*, probes 0 of \d+; by n\d, n\d`, `returned: it has refuted the verdict of n\d, n\d after \d\.\d s`)
 			r.net.Crash("n1")
 			time.Sleep(20 * time.Second)
+			synctest.Wait()
+			// A vote of another observer may arrive before that of n0, which adds a second suspicion.
+			*events = slices.CompactFunc(*events, func(a, b gossip.Event) bool { return a.Name == b.Name && a.Kind == b.Kind })
 			expect(t, events, "n1", `suspect: .*silent for .* s \(limit [\d.]+-[\d.]+\)`, `DEAD: \d of 3 votes, .*`)
 		})
 	})
