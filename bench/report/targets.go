@@ -152,7 +152,7 @@ func requestTargets() []Target {
 	}{
 		{kith, "echo/64B/1", 0.40, 2.3, tlsAndTCP},
 		{kith, "echo/64B/64", 0.10, 8, ""},
-		{kith, "echo/64B/512", 0.07, 12, ""},
+		{kith, "echo/64B/512", 0.07, 12, "waking the goroutine of each caller"},
 		{kith, "echo/1KiB/1", 0.42, 0, tlsAndTCP},
 		{kith, "echo/1KiB/64", 0.15, 6, ""},
 		{kith, "echo/1KiB/512", 0.15, 6, ""},
@@ -217,6 +217,7 @@ func datagramTargets() []Target {
 			Of:    Term{kith, "datagram/" + size + "/kept", load.Rate},
 			Per:   Term{quic, "datagram/" + size + "/best", load.Rate},
 			Least: least,
+			Limit: "QUIC, and the memory and handler call of each datagram",
 		}
 	}
 	return []Target{target("64B", 2), target("1KiB", 1)}
@@ -240,12 +241,13 @@ func messageTargets() []Target {
 
 func workTargets() []Target {
 	const signature = "the signature, which is most of the work"
+	const fields = "a call for each field, and allocations, as in geth"
 	return []Target{
 		ratio(load.Handshake, load.CPU, kithRLPx, geth).most(0.70),
-		ratio(load.EncodeHeader, load.CPU, kithRLPx, geth).most(0.70),
-		ratio(load.DecodeHeader, load.CPU, kithRLPx, geth).most(0.70),
-		ratio(load.EncodeNeighbours, load.CPU, kithRLPx, geth).most(0.70),
-		ratio(load.DecodeNeighbours, load.CPU, kithRLPx, geth).most(0.70),
+		ratio(load.EncodeHeader, load.CPU, kithRLPx, geth).most(0.70).limit(fields),
+		ratio(load.DecodeHeader, load.CPU, kithRLPx, geth).most(0.70).limit(fields),
+		ratio(load.EncodeNeighbours, load.CPU, kithRLPx, geth).most(0.70).limit(fields),
+		ratio(load.DecodeNeighbours, load.CPU, kithRLPx, geth).most(0.70).limit(fields),
 		ratio(load.EncodePing4, load.CPU, discv4, geth).most(1.10).limit(signature),
 		ratio(load.DecodePing4, load.CPU, discv4, geth).most(0.90).limit(signature),
 		ratio(load.EncodeNeighbors, load.CPU, discv4, geth).most(1.00).limit(signature),
