@@ -156,6 +156,10 @@ func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) er
 		}
 		err := f(p)
 		s.done(p, err)
+		if errors.Is(err, port.ErrClosed) && !port.NotRun(err) {
+			lost := fmt.Errorf("the call may have run on %q: %w", p.member, err)
+			return fmt.Errorf("cluster: service %q: %w", s.name, lost)
+		}
 		if err == nil || !port.NotRun(err) || ctx.Err() != nil {
 			return err
 		}

@@ -110,8 +110,8 @@ func TestService_MemberFails(t *testing.T) {
 							case port.NotRun(err):
 								failed.Add(1)
 								t.Errorf("a call failed that could have run elsewhere: %v", err)
-							case time.Since(began) > time.Second:
-								t.Errorf("a lost call took %v", time.Since(began))
+							case time.Since(began) > time.Second || !strings.Contains(err.Error(), `may have run on "d"`):
+								t.Errorf("a lost call took %v and returned %q, want that it may have run", time.Since(began), err)
 								fallthrough
 							default:
 								lost.Add(1)
@@ -127,7 +127,7 @@ func TestService_MemberFails(t *testing.T) {
 				}
 				d.Close()
 				callers.Wait()
-				if graceful && lost.Load() > 0 || lost.Load() > 4 || ok.Load() < 1000 {
+				if graceful != (lost.Load() == 0) || lost.Load() > 4 || ok.Load() < 1000 {
 					t.Errorf("%d calls answered, %d lost, %d failed", ok.Load(), lost.Load(), failed.Load())
 				}
 				left := a.Service("orders").Providers()

@@ -90,6 +90,8 @@ func explain(to admin.Target, err error) (exit.Code, string) {
 		return exit.Refused, "kith certs verify --ca CA CERT shows what is wrong with a certificate"
 	case unreachable && to.Network != admin.NetOpen:
 		return exit.Timeout, "kith members " + peer + " shows whether other members hear it"
+	case isService:
+		return exit.Failed, list
 	}
 	return exit.Failed, list + "; kith ping " + peer + " shows whether it answers"
 }
