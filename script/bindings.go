@@ -16,8 +16,8 @@ type native = func(this js.Value, args []js.Value) (js.Value, error)
 // natives are the functions that native.js receives as host.
 func (v *vm) natives() map[string]native {
 	of := func(f func(a args) (js.Value, error)) native {
-		return func(_ js.Value, values []js.Value) (js.Value, error) {
-			out, err := f(args{values})
+		return func(this js.Value, values []js.Value) (js.Value, error) {
+			out, err := f(args{this, values})
 			if _, thrown := err.(*js.Error); err != nil && !thrown {
 				err = errorValue(v.engine, err).Thrown()
 			}
@@ -29,7 +29,7 @@ func (v *vm) natives() map[string]native {
 		"members": of(v.members), "setMeta": of(v.setMeta), "getMeta": of(v.getMeta), "closeNode": of(v.closeNode),
 		"connect": of(v.connect), "send": of(v.send), "request": of(v.request), "clientInfo": of(v.clientInfo), "closeEndpoint": of(v.closeEndpoint),
 		"dialService": of(v.dialService), "sendService": of(v.sendService), "requestService": of(v.requestService),
-		"reply": of(v.reply), "replyError": of(v.replyError), "replyIgnored": of(v.replyIgnored),
+		"reply": of(v.reply), "replyError": of(v.replyError),
 		"handlerResolved": of(v.handlerResolved), "handlerRejected": of(v.handlerRejected),
 		"openPid": of(v.openPid),
 		"listen":  of(v.listen), "dial": of(v.dial), "read": of(v.read), "write": of(v.write), "endWriting": of(v.endWriting),
@@ -38,7 +38,10 @@ func (v *vm) natives() map[string]native {
 
 // args are the arguments of a call from native.js. Methods with a parameter what check a value that
 // a script has passed, and their errors begin with what.
-type args struct{ all []js.Value }
+type args struct {
+	this js.Value
+	all  []js.Value
+}
 
 // at returns argument i, or undefined.
 func (a args) at(i int) js.Value {

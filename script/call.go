@@ -185,13 +185,9 @@ func (c *call) run(engine *js.VM) {
 		c.state.Store(ref.generation<<8 | phaseRunning)
 		out, err = v.serve(engine, ref, conn)
 	} else {
-		route := &v.routes[ref.route]
-		from, name := v.callerTexts(caller{m.From, m.Caller})
-		reply := v.replies.Object(engine.Number(ref.id()), route.service.Value(), from, name,
-			engine.Number(float64(m.Index)), engine.Number(v.limitTurn(c.ctx)))
-		msg := engine.Bytes(m.Data)
+		reply, msg := v.newReply(ref, m, v.limitTurn(c.ctx)), engine.Bytes(m.Data)
 		c.state.Store(ref.generation<<8 | phaseRunning)
-		out, err = route.call(reply, msg)
+		out, err = v.routes[ref.route].call(reply, msg)
 	}
 	if err == nil {
 		err = v.microtasks(engine)
@@ -357,36 +353,6 @@ func (v *vm) portOf(route js.Value) (*portHandler, error) {
 		return nil, errUnknownCall
 	}
 	return v.routes[n].portHandler, nil
-}
-
-func (v *vm) reply(a args) (js.Value, error) {
-	c, err := v.callRef(a.at(0))
-	if err != nil {
-		return js.Value{}, err
-	}
-	accepted, err := c.answer(a.at(1))
-	return v.engine.Bool(accepted), err
-}
-
-func (v *vm) replyError(a args) (js.Value, error) {
-	c, err := v.callRef(a.at(0))
-	if err != nil {
-		return js.Value{}, err
-	}
-	return v.engine.Bool(c.end(errors.New(a.at(1).String()))), nil
-}
-
-// replyIgnored is called for the first reply on a port whose mode has no replies.
-func (v *vm) replyIgnored(a args) (js.Value, error) {
-	h, err := v.portOf(a.at(0))
-	if err != nil {
-		return js.Value{}, err
-	}
-	if h.warned.CompareAndSwap(false, true) {
-		v.run.log.Warn("reply ignored: only ports of mode 2 (request) send replies",
-			"port", h.number, "name", h.name, "mode", h.mode, "handler", h.pid)
-	}
-	return js.Value{}, nil
 }
 
 func (v *vm) handlerResolved(a args) (js.Value, error) {

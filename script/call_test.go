@@ -44,9 +44,13 @@ exports.thenThrows = () => ({ get then() { throw new Error("of then") } });
 exports.held = async (reply, msg) => { await new Promise((r) => setTimeout(r, 300)); return msg };
 exports.later = async () => { setTimeout(() => { throw new Error("in a timer") }, 0); return "fine" };
 exports.replyThrows = (reply) => { reply.reply("first"); throw new Error("after the reply") };
-exports.mangled = (reply) => { reply._id = 12345678; reply._route = { mode: 2 }; return reply.reply("x") + "" };
+exports.mangled = (reply) => { reply._id = 12345678; return reply.reply("x") + "" };
 exports.mangledMore = (reply) => { reply._id = "x"; return reply.reply("x") + "" };
-exports.mangledRoute = (reply) => { reply._route = { mode: 1, number: 1e9 }; return reply.reply("x") + "" };
+exports.mangledRoute = (reply) => { reply._route = 1e9; return reply.reply("x") + "" };
+exports.extended = (reply) => { reply.mine = 1; reply.reply("fine"); if (!reply.replied) process.exit(1) };
+exports.unbound = ({ reply }) => reply("x");
+exports.fromLoops = () => { for (;;) try { Buffer.from({ valueOf() { for (;;); } }) } catch {} };
+exports.fromRecurses = () => { const o = { valueOf: () => Buffer.from(o) }; Buffer.from(o) };
 exports.builtin = () => [].indexOf.call({ length: 2 ** 53 - 1 }, 1);
 exports.prototype = (reply) => { Uint8Array.prototype.x = 1; Object.getPrototypeOf(reply).reply = () => 7; return "fine" };
 exports.sort = () => { const a = []; for (let i = 0; i < 5e5; i++) a.push(i); a.sort(() => { for (;;) ; }) };
@@ -105,6 +109,10 @@ func TestCall_HostileHandlers(t *testing.T) {
 		{"mangled", "", "not one that a handler was given"},
 		{"mangledMore", "", "not one that a handler was given"},
 		{"mangledRoute", "", "handler failed: reply: not one that a handler was given"},
+		{"extended", "fine", ""},
+		{"unbound", "", "handler failed: "},
+		{"fromLoops", "", stopped},
+		{"fromRecurses", "", "stack|" + stopped},
 		{"prototype", "fine", ""},
 		{"sort", "", stopped},
 		{"json", "", "circular"},

@@ -29,6 +29,7 @@
 //	node.go      P2PNat: start nodes, open ports, list members, emit events
 //	client.go    P2PClientNat: connect, send and request
 //	call.go      execute the handler of a port in its VM
+//	reply.go     the reply argument of handlers
 //	handler.go   Handler: a JavaScript function as port.Handler of a Go program
 //	errors.go    how errors are printed, and reported to callers
 //	watch.go     reload handlers whose files have changed

@@ -380,40 +380,13 @@
     }
   }
 
-  const request = 2; // the only port mode with replies
-  const { reply: answer } = host;
+  const routes = []; // the data that all replies of a port share
 
-  // The first argument of a handler. Go creates one for each message, with these fields:
-  //
-  //	_id       identifies the call; -1 after the reply
-  //	_route    the object that route() returned for the port
-  //	from      id of the sender
-  //	caller    the name in its certificate
-  //	index     the number that the sender gave to the request
-  //	deadline  when the sender gives up, in ms since 1970; 0: never
+  // The first argument of a handler. reply.go creates one for each message, describes its fields and
+  // implements its method reply.
   class Reply {
-    reply(data) {
-      const route = this._route;
-      if (route.mode !== request) {
-        if (!route.warned) {
-          route.warned = true;
-          host.replyIgnored(route.number);
-        }
-        return false;
-      }
-      const id = this._id;
-      if (id < 0) throw new Error("reply: this request was replied to before");
-      const accepted = answer(id, data); // may throw, and the script may try again
-      this._id = -1;
-      return accepted;
-    }
-
     error(message) {
-      if (this._route.mode !== request) return false;
-      const id = this._id;
-      if (id < 0) throw new Error("reply: this request was replied to before");
-      this._id = -1;
-      return host.replyError(id, message instanceof Error ? message.message : String(message));
+      return host.replyError.call(this, message instanceof Error ? message.message : String(message));
     }
 
     port() {
@@ -421,11 +394,12 @@
     }
 
     get service() {
-      return this._route.service;
+      return routes[this._route].service;
     }
 
     get p2p() {
-      return this._route.node === 0 ? undefined : nat(this._route.node); // 0: a script.Handler, which has no node
+      const { node } = routes[this._route];
+      return node === 0 ? undefined : nat(node); // 0: a script.Handler, which has no node
     }
 
     get replied() {
@@ -436,6 +410,8 @@
       return `Reply { index: ${this.index}, from: '${this.from}', port: ${this.service.port}, replied: ${this.replied} }`;
     }
   }
+
+  Object.defineProperty(Reply.prototype, "reply", { value: host.reply, writable: true, configurable: true });
 
   function p2pModule(defaults) {
     return {
@@ -479,9 +455,9 @@
         throw new TypeError(exports?.[name] === undefined ? `no export ${JSON.stringify(name)}${instead}` : `${name} is not a function`);
       }
     },
-    // route returns the data that all replies of a port share.
+    // route adds a port to routes.
     route(number, node, port, name, mode) {
-      return { number, node, mode, service: Object.freeze({ port, name, mode }), warned: false };
+      routes[number] = { node, service: Object.freeze({ port, name, mode }) };
     },
     // serve calls the handler of a connection. If it fails, the peer receives an error: the connection
     // is still referenced then, and so it was not closed like a forgotten one.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/node"
 	"kith/script/internal/host"
 	"kith/script/internal/js"
 	"kith/script/internal/load"
@@ -58,7 +57,6 @@ type loaded struct {
 type route struct {
 	*portHandler
 	exports *js.Ref // as in loaded
-	service *js.Ref // the object that native.js created for the port
 }
 
 // function returns the handler and its this value. It looks the function up in the exports each time,
@@ -149,7 +147,7 @@ func (v *vm) install(engine *js.VM) error {
 	}); err != nil {
 		return err
 	}
-	v.replies, err = engine.Shape(v.js.reply.Value(), "_id", "_route", "from", "caller", "index", "deadline")
+	v.replies, err = engine.Shape(v.js.reply.Value(), replyFields...)
 	return err
 }
 
@@ -274,46 +272,14 @@ func (v *vm) route(h *portHandler) (int, error) {
 		return 0, fmt.Errorf("the handler cannot be loaded: %w", file.err)
 	}
 	engine, at := v.engine, len(v.routes)
-	service, err := v.js.route.Call(engine.Int(at), engine.Int(h.instance.number),
+	_, err := v.js.route.Call(engine.Int(at), engine.Int(h.instance.number),
 		engine.Int(int(h.number)), engine.String(h.name), engine.Int(int(h.mode)))
 	if err != nil {
 		return 0, err
 	}
-	v.routes = append(v.routes, route{h, file.exports, service.Keep()})
+	v.routes = append(v.routes, route{h, file.exports})
 	v.routeNumbers[h] = at
 	return at, nil
-}
-
-// A caller is a node and the name in its certificate.
-type caller struct {
-	node node.Ref
-	name string
-}
-
-type callerTexts struct{ id, name *js.Ref }
-
-// maxCallers is how many callers a VM caches as JavaScript strings. A full cache is cleared.
-const maxCallers = 4096
-
-// callerTexts returns the id and the name of a caller as JavaScript strings.
-func (v *vm) callerTexts(c caller) (id, name js.Value) {
-	if v.lastTexts.id != nil && c == v.lastCaller {
-		return v.lastTexts.id.Value(), v.lastTexts.name.Value()
-	}
-	texts, ok := v.callers[c]
-	if !ok {
-		if len(v.callers) == maxCallers {
-			for _, t := range v.callers {
-				t.id.Free()
-				t.name.Free()
-			}
-			clear(v.callers)
-		}
-		texts = callerTexts{v.engine.String(c.node.String()).Keep(), v.engine.String(c.name).Keep()}
-		v.callers[c] = texts
-	}
-	v.lastCaller, v.lastTexts = c, texts
-	return texts.id.Value(), texts.name.Value()
 }
 
 // close ends the VM and fails all its calls.

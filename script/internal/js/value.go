@@ -117,7 +117,7 @@ func (vm *VM) Bytes(b []byte) Value {
 	}
 	n := 3 * int(valueSize)
 	argv := vm.tls.Alloc(n)
-	*slot(argv, 0), *slot(argv, 1), *slot(argv, 2) = buffer, undefined(), undefined()
+	*slot(argv, 0), *slot(argv, 1), *slot(argv, 2) = buffer, tagged(lib.EJS_TAG_INT, 0), undefined()
 	v := lib.XJS_NewTypedArray(vm.tls, vm.ctx, 3, argv, lib.EJS_TYPED_ARRAY_UINT8)
 	vm.tls.Free(n)
 	vm.free(buffer)
@@ -387,99 +387,6 @@ func (v Value) call(run callFunc, this Value, args []Value) (r Value, err error)
 	self := this.in(vm)
 	defer vm.exitEngine(vm.enterEngine(), &err)
 	return vm.result(run(vm.tls, vm.ctx, w, self, int32(len(args)), argv))
-}
-
-// keepShapes keeps one object of each kind that every call creates. A shape, the engine's
-// description of objects with the same properties, is deleted with the last of them. Creating the
-// shapes again would take a fifth of the time of a call.
-func (vm *VM) keepShapes() error {
-	n := 2 * int(valueSize)
-	settle := vm.tls.Alloc(n)
-	defer vm.tls.Free(n)
-	// Values outside of any scope live until Close.
-	if promise := vm.newValue(lib.XJS_NewPromiseCapability(vm.tls, vm.ctx, settle)); promise.IsPromise() {
-		vm.own(*slot(settle, 0))
-		vm.own(*slot(settle, 1))
-	}
-	vm.Bytes([]byte{0})
-	function := func() Value {
-		return vm.newValue(lib.XJS_NewObjectProto(vm.tls, vm.ctx, ptr[lib.TJSContext](vm.ctx).Ffunction_proto))
-	}
-	function()      // a new function has no properties,
-	f := function() // then it gets a length, and then a name
-	if vm.makeFailed {
-		return ErrMemory
-	}
-	if lib.XJS_DefinePropertyValue(vm.tls, vm.ctx, f.raw(), lib.EJS_ATOM_length, vm.Int(0).raw(), lib.MJS_PROP_CONFIGURABLE) < 0 {
-		return vm.takeException()
-	}
-	return nil
-}
-
-// A Shape creates objects with the same properties, faster than Object and Set.
-type Shape struct {
-	vm     *VM
-	proto  lib.TJSValue
-	values int
-	object uintptr // an object with all properties, whose engine shape the others share
-}
-
-// Shape returns a Shape for objects with this prototype and these properties. It exists until
-// Close, so create it only once.
-func (vm *VM) Shape(proto Value, keys ...string) (*Shape, error) {
-	if vm.unusable != nil {
-		return nil, vm.unusable
-	}
-	s := &Shape{vm: vm, proto: dup(proto.in(vm)), values: len(keys)}
-	bare := lib.XJS_NewObjectProto(vm.tls, vm.ctx, s.proto) // never freed, so that the shape of new objects exists
-	first := lib.XJS_NewObjectProto(vm.tls, vm.ctx, s.proto)
-	if isException(bare) || isException(first) {
-		return nil, vm.takeException()
-	}
-	for _, key := range keys {
-		a, kept := vm.atom(key)
-		if a == 0 || lib.XJS_DefinePropertyValue(vm.tls, vm.ctx, first, a, undefined(), lib.MJS_PROP_C_W_E) < 0 {
-			return nil, vm.takeException()
-		}
-		vm.freeAtom(a, kept)
-	}
-	s.object = pointerOf(first)
-	return s, nil
-}
-
-// Object returns a new object. It needs one value for each property.
-func (s *Shape) Object(values ...Value) Value {
-	if s.vm.unusable != nil {
-		return Value{}
-	}
-	if len(values) != s.values {
-		panic("js: not as many values as the Shape has keys")
-	}
-	return s.vm.newValue(s.make(values))
-}
-
-// make does what the engine does when it adds the properties one by one, which takes five times as
-// long: it enlarges the array of property values and replaces the shape.
-func (s *Shape) make(values []Value) lib.TJSValue {
-	vm := s.vm
-	v := lib.XJS_NewObjectProto(vm.tls, vm.ctx, s.proto)
-	if isException(v) {
-		return v
-	}
-	o, shape := ptr[lib.TJSObject](pointerOf(v)), ptr[lib.TJSObject](s.object).Fshape
-	size := ptr[lib.TJSShape](shape).Fprop_size
-	properties := lib.Xjs_realloc(vm.tls, vm.ctx, o.Fprop, lib.Tsize_t(size)*lib.Tsize_t(valueSize))
-	if properties == 0 {
-		vm.free(v)
-		return tagged(lib.EJS_TAG_EXCEPTION, 0)
-	}
-	for i, x := range values {
-		*slot(properties, i) = dup(x.in(vm))
-	}
-	*refs(o.Fshape)-- // Shape has kept an object with it, so it is never deleted here
-	*refs(shape)++
-	o.Fprop, o.Fshape = properties, shape
-	return v
 }
 
 // withCString calls f with a copy of s in C memory, followed by a NUL byte.

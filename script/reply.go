@@ -1,0 +1,116 @@
+package script
+
+import (
+	"errors"
+
+	"kith/node"
+	"kith/port"
+	"kith/script/internal/js"
+)
+
+// replyFields are the properties of the reply argument of handlers, whose class is in native.js.
+var replyFields = []string{
+	"_id",      // of the call; -1 after the reply
+	"_route",   // the index of the port in vm.routes
+	"from",     // the id of the sender
+	"caller",   // the name in its certificate
+	"index",    // the number that the sender gave to the request
+	"deadline", // when the sender gives up, in milliseconds since 1970; 0: never
+}
+
+const idField, routeField = 0, 1
+
+func (v *vm) newReply(c callRef, m *port.Message, deadline float64) js.Value {
+	e := v.engine
+	from, name := v.callerTexts(caller{m.From, m.Caller})
+	return v.replies.Object(e.Number(c.id()), e.Int(c.route), from, name, e.Number(float64(m.Index)), e.Number(deadline))
+}
+
+var errReplied = errors.New("reply: this request was replied to before")
+
+// repliedCall returns the call of a reply argument. If its port has no replies, only the handler is set.
+func (v *vm) repliedCall(reply js.Value) (callRef, error) {
+	route, err := v.replies.Get(reply, routeField)
+	if err != nil {
+		return callRef{}, err
+	}
+	h, err := v.portOf(route)
+	if err != nil || h.mode != port.Request {
+		return callRef{handler: h}, err
+	}
+	id, err := v.replies.Get(reply, idField)
+	if err != nil {
+		return callRef{}, err
+	}
+	if id.Float() < 0 {
+		return callRef{}, errReplied
+	}
+	return v.callRef(id)
+}
+
+// reply is the method reply.reply. After an error the script may call it again.
+func (v *vm) reply(a args) (js.Value, error) {
+	c, err := v.repliedCall(a.this)
+	if err != nil {
+		return js.Value{}, err
+	}
+	if c.call == nil {
+		v.warnOfReply(c.handler)
+		return v.engine.Bool(false), nil
+	}
+	accepted, err := c.answer(a.at(0))
+	if err != nil {
+		return js.Value{}, err
+	}
+	return v.engine.Bool(accepted), v.replies.Set(a.this, idField, v.engine.Int(-1))
+}
+
+// replyError is the method reply.error.
+func (v *vm) replyError(a args) (js.Value, error) {
+	c, err := v.repliedCall(a.this)
+	if err != nil || c.call == nil {
+		return v.engine.Bool(false), err
+	}
+	accepted := c.end(errors.New(a.at(0).String()))
+	return v.engine.Bool(accepted), v.replies.Set(a.this, idField, v.engine.Int(-1))
+}
+
+// warnOfReply logs the first reply on a port whose mode has no replies.
+func (v *vm) warnOfReply(h *portHandler) {
+	if h.warned.CompareAndSwap(false, true) {
+		v.run.log.Warn("reply ignored: only ports of mode 2 (request) send replies",
+			"port", h.number, "name", h.name, "mode", h.mode, "handler", h.pid)
+	}
+}
+
+// A caller is a node and the name in its certificate.
+type caller struct {
+	node node.Ref
+	name string
+}
+
+type callerTexts struct{ id, name *js.Ref }
+
+// maxCallers is how many callers a VM caches as JavaScript strings. A full cache is cleared.
+const maxCallers = 4096
+
+// callerTexts returns the id and the name of a caller as JavaScript strings.
+func (v *vm) callerTexts(c caller) (id, name js.Value) {
+	if v.lastTexts.id != nil && c == v.lastCaller {
+		return v.lastTexts.id.Value(), v.lastTexts.name.Value()
+	}
+	texts, ok := v.callers[c]
+	if !ok {
+		if len(v.callers) == maxCallers {
+			for _, t := range v.callers {
+				t.id.Free()
+				t.name.Free()
+			}
+			clear(v.callers)
+		}
+		texts = callerTexts{v.engine.String(c.node.String()).Keep(), v.engine.String(c.name).Keep()}
+		v.callers[c] = texts
+	}
+	v.lastCaller, v.lastTexts = c, texts
+	return texts.id.Value(), texts.name.Value()
+}
