@@ -27,7 +27,7 @@ func (v *VM) environment(e *js.VM) (js.Value, error) {
 	funcs := map[string]hostFunc{
 		"print": v.print, "exit": v.processExit, "part": v.loadPart, "random": randomBytes, "signal": v.signalListener,
 		"startTimer": v.startTimer, "stopTimer": v.stopTimer, "refTimer": v.refTimer,
-		"utf8Encode": utf8Encode, "utf8Decode": utf8Decode, "promise": promiseState,
+		"bufferFrom": bufferFrom, "utf8Encode": utf8Encode, "utf8Decode": utf8Decode, "promise": promiseState,
 		"crypto": v.crypto, "os": osInfo, "file": v.file, "fetch": v.fetch, "tty": v.tty, "columns": v.columns, "env": v.env, "argv": v.argv,
 		"now": func(e *js.VM, _ []js.Value) (js.Value, error) {
 			return e.Number(float64(time.Since(v.created)) / float64(time.Millisecond)), nil
@@ -223,6 +223,25 @@ func (v *VM) loadPart(e *js.VM, args []js.Value) (js.Value, error) {
 func promiseState(e *js.VM, args []js.Value) (js.Value, error) {
 	state, result := arg(args, 0).Promise()
 	return e.Array(e.Int(int(state)-int(js.Pending)), result), nil
+}
+
+// bufferFrom returns the function Buffer.from, which handlers call for nearly every message. It copies
+// a Uint8Array or a string without an encoding itself, and passes other arguments to a script.
+func bufferFrom(e *js.VM, args []js.Value) (js.Value, error) {
+	buffers, err := e.Shape(arg(args, 0))
+	if err != nil {
+		return js.Value{}, err
+	}
+	others := arg(args, 1).Keep()
+	return e.Func("from", 3, func(_ js.Value, args []js.Value) (js.Value, error) {
+		if buffer, ok := buffers.CopyOf(arg(args, 0)); ok {
+			return buffer, nil
+		}
+		if len(args) == 1 && args[0].Kind() == js.String {
+			return buffers.Bytes([]byte(args[0].String())), nil
+		}
+		return others.Call(args...)
+	}), nil
 }
 
 func utf8Encode(e *js.VM, args []js.Value) (js.Value, error) {

@@ -27,6 +27,12 @@ func TestEnvironment(t *testing.T) {
 		{"new TextDecoder().decode(new Uint8Array([0xe2, 0x82, 0x41]))", "\uFFFDA"},
 		{"try { new TextDecoder('utf-8', {fatal: true}).decode(new Uint8Array([0xff])) } catch (e) { e.name }", "TypeError"},
 		{"Buffer.from('abc').buffer.byteLength", "3"},
+		{"Buffer.from(Buffer.from('a\\0\\ud800ü').subarray(1)).toString('hex')", "00efbfbdc3bc"},
+		{"[Buffer.from(Uint16Array.of(1, 258)), Buffer.from('0102', 'hex'), Buffer.from([1, 2])].map((b) => b.join())", "1,2,1,2,1,2"},
+		{"['a', new Uint8Array(1)].every((v) => Buffer.isBuffer(Buffer.from(v)))", "true"},
+		{"Buffer.from(new ArrayBuffer(8), 2, 3).length", "3"},
+		{"try { Buffer.from() } catch (e) { e instanceof TypeError }", "true"},
+		{"try { Buffer.from({ valueOf() { throw 7 } }) } catch (e) { e === 7 }", "true"},
 		{"structuredClone({a: [1]}).a[0]", "1"},
 		{"process.stdout.columns", "undefined"},
 	} {

@@ -19,6 +19,7 @@
 //	env, argv                  an object and an array, or functions that return them
 //	cwd() platform arch pid versions
 //	part(name)                 the function that Part(name) contains
+//	bufferFrom(prototype, from)  a faster function that does the same as from, which is Buffer.from
 //	utf8Encode(string)         a Uint8Array with its own buffer
 //	utf8Decode(bytes, fatal, ignoreBOM)
 //	tty(stream) columns(stream)

@@ -389,41 +389,40 @@ function numberIsNaN(obj){return obj!==obj}var hexSliceLookupTable=(function(){l
 789abcdef",table=new Array(256);for(let i=0;i<16;++i){let i16=i*16;for(let j=0;j<16;++j)table[i16+j]=
 alphabet[i]+alphabet[j]}return table})();function defineBigIntMethod(fn){return typeof BigInt>"u"?BufferBigIntNotDefined:
 fn}function BufferBigIntNotDefined(){throw new Error("BigInt not supported")}}});var base=require_buffer(),{Buffer:Buffer2}=base,{byteLength,from,isEncoding}=core.named({Buffer:Buffer2}).
-Buffer,{isView}=ArrayBuffer,{setPrototypeOf}=Object,{prototype}=Buffer2,Bytes=Uint8Array,{copy,equals,
-includes,indexOf,lastIndexOf,toString,write}=Buffer2.prototype,put=(target,methods)=>{for(let name of Reflect.
-ownKeys(methods))Object.defineProperty(target,name,{value:methods[name],writable:!0,configurable:!0})},
-own=bytes=>setPrototypeOf(bytes,prototype),asBuffer=v=>v instanceof Uint8Array&&!Buffer2.isBuffer(v)?
-Buffer2.from(v.buffer,v.byteOffset,v.byteLength):v;function kind(encoding){if(encoding==null||encoding===
-"")return"utf8";let name=String(encoding).toLowerCase();return name==="utf-8"?"utf8":name}function fromBase64(text){
-return text=text.replace(/-/g,"+").replace(/_/g,"/").replace(/[^A-Za-z0-9+/]/g,""),text.length%4===1&&
-(text=text.slice(0,-1)),own(Uint8Array.fromBase64(text))}function fromHex(text){return own(Uint8Array.
-fromHex(/^(?:[0-9a-f]{2})*/i.exec(text)[0]))}function fromText(text,encoding){switch(kind(encoding)){case"\
-utf8":return own(host.utf8Encode(text));case"hex":return fromHex(text);case"base64":case"base64url":
-return fromBase64(text)}return from(text,encoding)}put(Buffer2,{poolSize:0,from(value,encodingOrOffset,length){
-return typeof value=="string"?fromText(value,encodingOrOffset):isView(value)?setPrototypeOf(new Bytes(
-value),prototype):from(value,encodingOrOffset,length)},isEncoding:encoding=>typeof encoding=="string"&&
-(encoding.toLowerCase()==="base64url"||isEncoding(encoding)),byteLength(value,encoding){return typeof value!=
-"string"?byteLength(value,encoding):kind(encoding)==="utf8"?host.utf8Encode(value).length:kind(encoding)===
-"base64url"?byteLength(value,"base64"):byteLength(value,encoding)},copyBytesFrom(view,offset=0,length=view.
-length-offset){let part=view.slice(offset,offset+length);return Buffer2.from(part.buffer,part.byteOffset,
-part.byteLength)}});put(Buffer2.prototype,{copy(target,...rest){return copy.call(this,asBuffer(target),
-...rest)},equals(other){return equals.call(this,asBuffer(other))},includes(value,...rest){return includes.
-call(this,asBuffer(value),...rest)},indexOf(value,from2,encoding){return value===""?from2===void 0?0:
-Math.min(from2<0?Math.max(this.length+from2,0):from2,this.length):indexOf.call(this,asBuffer(value),
-from2,encoding)},lastIndexOf(value,...rest){return lastIndexOf.call(this,asBuffer(value),...rest)},toString(encoding,start=0,end=this.
-length){let name=kind(encoding),part=start===0&&end>=this.length?this:this.subarray(Math.max(0,start|
-0),Math.max(0,end));switch(name){case"utf8":return host.utf8Decode(part,!1,!0);case"hex":return part.
-toHex();case"base64":return part.toBase64();case"base64url":return part.toBase64({alphabet:"base64ur\
-l",omitPadding:!0})}return toString.call(this,encoding,start,end)},write(text,offset,length,encoding){
-let name=[offset,length,encoding].find(v=>typeof v=="string");if(kind(name)!=="base64url")return write.
-call(this,text,offset,length,encoding);let numbers=[offset,length].filter(v=>typeof v=="number");return write.
-call(this,fromBase64(text).toString("latin1"),numbers[0]??0,numbers[1]??this.length-(numbers[0]??0),
-"latin1")}});put(Buffer2.prototype,{toLocaleString:Buffer2.prototype.toString,inspect:show,[Symbol.for(
-"nodejs.util.inspect.custom")]:show});function show(){let most=module.exports.INSPECT_MAX_BYTES,more=this.
-length-most,hex=this.subarray(0,most).toHex().replace(/(..)(?!$)/g,"$1 ");return`<${this.constructor.
-name} ${hex}${more>0?` ... ${more} more byte${more>1?"s":""}`:""}>`}module.exports={...base,constants:{
-MAX_LENGTH:base.kMaxLength,MAX_STRING_LENGTH:2**30-1},isAscii:bytes=>new Uint8Array(bytes.buffer??bytes,
-bytes.byteOffset,bytes.byteLength).every(byte=>byte<128),isUtf8(bytes){try{return host.utf8Decode(bytes,
-!0,!0),!0}catch{return!1}}};for(let name of["atob","btoa"])core.lazy(module.exports,name,()=>core.part(
-"encoding")[name]);
+Buffer,{copy,equals,includes,indexOf,lastIndexOf,toString,write}=Buffer2.prototype,put=(target,methods)=>{
+for(let name of Reflect.ownKeys(methods))Object.defineProperty(target,name,{value:methods[name],writable:!0,
+configurable:!0})},own=bytes=>Object.setPrototypeOf(bytes,Buffer2.prototype),asBuffer=v=>v instanceof
+Uint8Array&&!Buffer2.isBuffer(v)?Buffer2.from(v.buffer,v.byteOffset,v.byteLength):v;function kind(encoding){
+if(encoding==null||encoding==="")return"utf8";let name=String(encoding).toLowerCase();return name===
+"utf-8"?"utf8":name}function fromBase64(text){return text=text.replace(/-/g,"+").replace(/_/g,"/").replace(
+/[^A-Za-z0-9+/]/g,""),text.length%4===1&&(text=text.slice(0,-1)),own(Uint8Array.fromBase64(text))}function fromHex(text){
+return own(Uint8Array.fromHex(/^(?:[0-9a-f]{2})*/i.exec(text)[0]))}function fromText(text,encoding){
+switch(kind(encoding)){case"utf8":return own(host.utf8Encode(text));case"hex":return fromHex(text);case"\
+base64":case"base64url":return fromBase64(text)}return from(text,encoding)}put(Buffer2,{poolSize:0,from:host.
+bufferFrom(Buffer2.prototype,(value,encodingOrOffset,length)=>typeof value=="string"?fromText(value,
+encodingOrOffset):ArrayBuffer.isView(value)?own(new Uint8Array(value)):from(value,encodingOrOffset,length)),
+isEncoding:encoding=>typeof encoding=="string"&&(encoding.toLowerCase()==="base64url"||isEncoding(encoding)),
+byteLength(value,encoding){return typeof value!="string"?byteLength(value,encoding):kind(encoding)===
+"utf8"?host.utf8Encode(value).length:kind(encoding)==="base64url"?byteLength(value,"base64"):byteLength(
+value,encoding)},copyBytesFrom(view,offset=0,length=view.length-offset){let part=view.slice(offset,offset+
+length);return Buffer2.from(part.buffer,part.byteOffset,part.byteLength)}});put(Buffer2.prototype,{copy(target,...rest){
+return copy.call(this,asBuffer(target),...rest)},equals(other){return equals.call(this,asBuffer(other))},
+includes(value,...rest){return includes.call(this,asBuffer(value),...rest)},indexOf(value,from2,encoding){
+return value===""?from2===void 0?0:Math.min(from2<0?Math.max(this.length+from2,0):from2,this.length):
+indexOf.call(this,asBuffer(value),from2,encoding)},lastIndexOf(value,...rest){return lastIndexOf.call(
+this,asBuffer(value),...rest)},toString(encoding,start=0,end=this.length){let name=kind(encoding),part=start===
+0&&end>=this.length?this:this.subarray(Math.max(0,start|0),Math.max(0,end));switch(name){case"utf8":
+return host.utf8Decode(part,!1,!0);case"hex":return part.toHex();case"base64":return part.toBase64();case"\
+base64url":return part.toBase64({alphabet:"base64url",omitPadding:!0})}return toString.call(this,encoding,
+start,end)},write(text,offset,length,encoding){let name=[offset,length,encoding].find(v=>typeof v=="\
+string");if(kind(name)!=="base64url")return write.call(this,text,offset,length,encoding);let numbers=[
+offset,length].filter(v=>typeof v=="number");return write.call(this,fromBase64(text).toString("latin\
+1"),numbers[0]??0,numbers[1]??this.length-(numbers[0]??0),"latin1")}});put(Buffer2.prototype,{toLocaleString:Buffer2.
+prototype.toString,inspect:show,[Symbol.for("nodejs.util.inspect.custom")]:show});function show(){let most=module.
+exports.INSPECT_MAX_BYTES,more=this.length-most,hex=this.subarray(0,most).toHex().replace(/(..)(?!$)/g,
+"$1 ");return`<${this.constructor.name} ${hex}${more>0?` ... ${more} more byte${more>1?"s":""}`:""}>`}
+module.exports={...base,constants:{MAX_LENGTH:base.kMaxLength,MAX_STRING_LENGTH:2**30-1},isAscii:bytes=>new Uint8Array(
+bytes.buffer??bytes,bytes.byteOffset,bytes.byteLength).every(byte=>byte<128),isUtf8(bytes){try{return host.
+utf8Decode(bytes,!0,!0),!0}catch{return!1}}};for(let name of["atob","btoa"])core.lazy(module.exports,
+name,()=>core.part("encoding")[name]);
 return module.exports})

@@ -65,6 +65,7 @@
       parts.push(name);
       return part(name);
     },
+    bufferFrom: (_, from) => from,
     utf8Encode,
     utf8Decode,
     tty: (stream) => test.tty && stream === 1,

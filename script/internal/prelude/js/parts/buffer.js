@@ -3,18 +3,13 @@
 const base = require("buffer/");
 const { Buffer } = base;
 const { byteLength, from, isEncoding } = core.named({ Buffer }).Buffer;
-// Handlers call Buffer.from for nearly every message, and the engine finds these faster than global variables.
-const { isView } = ArrayBuffer;
-const { setPrototypeOf } = Object;
-const { prototype } = Buffer;
-const Bytes = Uint8Array;
 const { copy, equals, includes, indexOf, lastIndexOf, toString, write } = Buffer.prototype;
 
 const put = (target, methods) => {
   for (const name of Reflect.ownKeys(methods)) Object.defineProperty(target, name, { value: methods[name], writable: true, configurable: true });
 };
 
-const own = (bytes) => setPrototypeOf(bytes, prototype);
+const own = (bytes) => Object.setPrototypeOf(bytes, Buffer.prototype);
 const asBuffer = (v) => (v instanceof Uint8Array && !Buffer.isBuffer(v) ? Buffer.from(v.buffer, v.byteOffset, v.byteLength) : v);
 
 function kind(encoding) {
@@ -46,10 +41,10 @@ function fromText(text, encoding) {
 
 put(Buffer, {
   poolSize: 0,
-  from(value, encodingOrOffset, length) {
+  from: host.bufferFrom(Buffer.prototype, (value, encodingOrOffset, length) => {
     if (typeof value === "string") return fromText(value, encodingOrOffset);
-    return isView(value) ? setPrototypeOf(new Bytes(value), prototype) : from(value, encodingOrOffset, length);
-  },
+    return ArrayBuffer.isView(value) ? own(new Uint8Array(value)) : from(value, encodingOrOffset, length);
+  }),
   isEncoding: (encoding) => typeof encoding === "string" && (encoding.toLowerCase() === "base64url" || isEncoding(encoding)),
   byteLength(value, encoding) {
     if (typeof value !== "string") return byteLength(value, encoding);
