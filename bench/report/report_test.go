@@ -184,7 +184,7 @@ func TestReport_Page(t *testing.T) {
 		"`go run ./cmd/bench`",
 		"- A fact.\n",
 		note("Requests"),
-		"```\ncase         kith        grpc\necho/64B/64  3.00 (300)  20.0 (50.0)\n```\n",
+		"```text\ncase         kith        grpc\necho/64B/64  3.00 (300)  20.0 (50.0)\n```\n",
 		"1 of 2 targets are met;",
 		"\n- Limited by TLS:\n  - `echo/64B/64 kith cpu_us / grpc <= 0.09`: 0.1\n",
 		"- echo/64B/64 kith: it | hangs\n",

@@ -51,7 +51,7 @@ func (t Table) Markdown(w io.Writer) error {
 	if t.Note != "" {
 		fmt.Fprintf(&b, "%s\n\n", t.Note)
 	}
-	b.WriteString("```\n")
+	b.WriteString("```text\n")
 	_ = t.columns(&b) // writing to a buffer does not fail
 	b.WriteString("```\n\n")
 	_, err := w.Write(b.Bytes())

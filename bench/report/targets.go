@@ -154,7 +154,7 @@ func requestTargets() []Target {
 		{kith, "echo/64B/64", 0.10, 8, ""},
 		{kith, "echo/64B/512", 0.07, 12, "waking the goroutine of each caller"},
 		{kith, "echo/1KiB/1", 0.42, 0, tlsAndTCP},
-		{kith, "echo/1KiB/64", 0.15, 6, ""},
+		{kith, "echo/1KiB/64", 0.15, 6, newMemory},
 		{kith, "echo/1KiB/512", 0.15, 6, ""},
 		{kith, "echo/64KiB/1", 0.45, 0, tlsAndTCP},
 		{kithReuse, "echo/64KiB/64", 0.50, 2.3, tlsAndTCP},
@@ -163,7 +163,7 @@ func requestTargets() []Target {
 		{kith, "2p/echo/64B/1", 0.50, 0, tlsAndTCP},
 		{kithQUIC, "echo/64B/1", 0.75, 0, "QUIC: compare `quic mux`"},
 		{kithQUIC, "echo/64B/64", 0.15, 0, ""},
-		{kithQUIC, "echo/1KiB/64", 0.35, 0, ""},
+		{kithQUIC, "echo/1KiB/64", 0.35, 0, "the packets of quic-go, which take 70 % of the CPU time"},
 	} {
 		all = append(all, ratio(row.name, load.CPU, row.system, grpc).most(row.cpu).limit(row.limit))
 		if row.rate != 0 {
