@@ -1,7 +1,7 @@
 # An image with only the command kith, from the archives of tools/package:
 #
 #	tools/package v1.2.0
-#	docker build -f deploy/Dockerfile --build-arg VERSION=1.2.0 -t kith:1.2.0 dist
+#	DOCKER_BUILDKIT=1 docker build -f deploy/Dockerfile --build-arg VERSION=1.2.0 -t kith:1.2.0 dist
 FROM scratch
 ARG VERSION
 ARG TARGETARCH
@@ -11,6 +11,6 @@ ENV XDG_RUNTIME_DIR=/run
 # WORKDIR also creates directories that belong to the user. The admin socket is in the first one.
 WORKDIR /run
 WORKDIR /etc/kith
-HEALTHCHECK --start-period=10s CMD ["/usr/bin/kith", "health"]
+HEALTHCHECK --interval=10s --start-period=10s CMD ["/usr/bin/kith", "health"]
 ENTRYPOINT ["/usr/bin/kith"]
 CMD ["up", "-c", "kith.json"]

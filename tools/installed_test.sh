@@ -2,48 +2,51 @@
 # installed_test.sh uses the Debian package as an operator does. package_test.sh runs it as root on a system
 # that exists only for this test.
 set -euo pipefail
-cd /test
-fail() {
-	echo "installed_test: $*" >&2
-	systemctl status kith --no-pager >&2 || true
-	journalctl -u kith --no-pager -n 30 >&2 || true
-	exit 1
-}
+# shellcheck source=tools/machine.sh
+. /test/tools/machine.sh
+cd dist
 as_kith() { runuser -u kith -- "$@"; }
 state() { systemctl show kith --value -p "$1"; }
-# until_state PROPERTY PATTERN waits for up to a minute.
-until_state() {
-	for _ in $(seq 300); do
-		# shellcheck disable=SC2053 # a pattern
-		[[ $(state "$1") != $2 ]] || return 0
-		sleep 0.2
-	done
-	fail "$1 is $(state "$1"), want $2"
-}
+until_state() { eventually prints "^$2\$" state "$1"; }
 
 dpkg -i kith_1.2.0_*.deb
 [ "$(state ActiveState)" = inactive ] || fail "the service runs before it has a configuration"
 systemd-analyze verify kith.service || fail "the unit is invalid"
 systemd-analyze security --no-pager --threshold=20 kith.service | tail -n 1
+dpkg -P kith
 
-cd /etc/kith
-as_kith kith init --name a --listen 127.0.0.1:24080 --out kith.json >/dev/null
-systemctl enable --now --quiet kith
+example deploy/README.md#debian
+example deploy/README.md#debian:2
+[ "$(stat -c %U /etc/kith/pki/ams-2.key)" = kith ] || fail "the second node has no key"
 until_state StatusText "The only member"
 [ "$(ps -o user= -p "$(state MainPID)")" = kith ] || fail "the node does not run as the user kith"
-kith status | grep -q '^node  *a$' || fail "root does not find the node"
+kith status | grep -q '^node  *ams-1$' || fail "root does not find the node"
 as_kith kith health || fail "the user kith does not find the node"
 if out=$(runuser -u nobody -- kith status 2>&1); then fail "another user can control the node"; fi
 [[ $out == *"sudo kith"* ]] || fail "another user sees: $out"
 echo "started as $(state User): $(state StatusText)"
 
-as_kith kith certs renew a --dir pki >/dev/null
+as_kith kith certs renew ams-1 --dir /etc/kith/pki >/dev/null
 systemctl reload kith
 until_state ActiveState active
 journalctl -u kith | grep -q 'reloaded the certificates' || fail "reload does nothing"
 
-# A node that hangs is restarted.
+# The node renews certificates, with a passphrase that systemd keeps. script is the terminal.
 mkdir -p /run/systemd/system/kith.service.d
+echo 'a passphrase' >passphrase.txt
+protect=$(text docs/CLUSTERS.md#protect-and-back-up-the-authority)
+cat passphrase.txt passphrase.txt | as_kith env -C /etc/kith SHELL=/bin/sh script -qec "$protect" /dev/null >/dev/null
+grep -q ENCRYPTED /etc/kith/pki/ca.key || fail "the key of the authority has no passphrase"
+systemd-creds encrypt --name=passphrase passphrase.txt /etc/kith/passphrase.cred
+printf '[Service]\nEnvironment=KITH_CA_KEY_FILE=pki/ca.key\n' >/run/systemd/system/kith.service.d/renewal.conf
+systemctl daemon-reload
+if systemctl restart kith 2>/dev/null; then fail "the node starts without the passphrase"; fi
+text docs/CLUSTERS.md#run-a-node-as-a-service >/run/systemd/system/kith.service.d/passphrase.conf
+systemctl daemon-reload
+systemctl restart kith || fail "the node does not start with the credential"
+echo "started with an encrypted credential"
+
+# A node that hangs is restarted.
 printf '[Service]\nWatchdogSec=2\nRestartSec=0\n' >/run/systemd/system/kith.service.d/test.conf
 systemctl daemon-reload
 systemctl restart kith
@@ -53,7 +56,7 @@ until_state ActiveState active
 echo "restarted by the watchdog"
 
 before=$(state MainPID)
-dpkg -i /test/kith_1.3.0*.deb
+example docs/OPERATIONS.md#upgrade
 until_state StatusText "The only member"
 [ "$(state MainPID)" != "$before" ] || fail "the old version still runs"
 kith status | grep -q 'kith v1.3.0-rc.1' || fail "the new version does not run"
@@ -70,28 +73,9 @@ dpkg -P kith
 echo "removed"
 
 # The archive has the same files, and the configuration is still there.
-tar -C /usr/local -xzf /test/kith_1.2.0_linux_*.tar.gz
-systemd-sysusers
-systemctl daemon-reload
+example deploy/README.md#other-linux-systems-with-systemd
 systemctl start kith
 until_state StatusText "The only member"
 [ "$(readlink "/proc/$(state MainPID)/exe")" = /usr/local/bin/kith ] || fail "the node is not that of the archive"
 systemctl stop kith
 echo "started from the archive"
-
-# This is what the Dockerfile creates: only the archive, and directories that belong to the user.
-mkdir -p /image/usr /image/run /image/etc/kith
-tar -C /image/usr -xzf /test/kith_1.2.0_linux_*.tar.gz
-cd /image
-kith init --name b --listen 127.0.0.1:24081 --dir etc/kith/pki --out etc/kith/kith.json >/dev/null
-chown -R 65532:65532 run etc/kith
-in_image() { XDG_RUNTIME_DIR=/run chroot --userspec=65532:65532 /image /usr/bin/kith "$@"; }
-in_image up -c etc/kith/kith.json >/dev/null &
-for _ in $(seq 300); do
-	! in_image health 2>/dev/null || break
-	sleep 0.2
-done
-in_image health || fail "the node is not healthy in a file system that has nothing else"
-in_image leave >/dev/null
-wait $!
-echo "started without other files"

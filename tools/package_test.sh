@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # package_test.sh builds the packages of this commit twice, which must give the same bytes, and then
-# installs, upgrades and removes one on a new Debian system that systemd-nspawn boots: see installed_test.sh.
-# It has to run as root.
+# uses them on a new Debian system that systemd-nspawn boots: see installed_test.sh, connections_test.sh and
+# containers_test.sh. It has to run as root, and needs micromamba for Kubernetes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
@@ -27,19 +27,28 @@ diff "$work/a.sums" "$work/other.sums" || fail "two builds differ"
 
 # shellcheck source=/dev/null
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
-mmdebstrap --quiet --variant=essential --include=systemd-sysv,dbus,procps "$suite" "$machine"
-mkdir "$machine/test"
-cp "$work/a/dist"/*.tar.gz "$work"/{a,other}/dist/*.deb tools/installed_test.sh "$machine/test/"
+mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus,procps,sudo,iproute2,openssl,openssh-server,postgresql \
+	--include=busybox-static,docker.io,containernetworking-plugins,etcd-server "$suite" "$machine"
+systemctl --root "$machine" --quiet disable postgresql ssh docker containerd etcd
+echo 127.0.0.1 localhost >"$machine/etc/hosts"
+cp -a "$work/a" "$machine/test"
+cp "$work/other/dist"/*.deb "$machine/test/dist/kith_1.3.0_$arch.deb"
+CGO_ENABLED=0 go build -o "$machine/test/" ./internal/manual/example
+micromamba create --yes --quiet --prefix "$machine/test/kubernetes" --channel conda-forge \
+	kubernetes-{server,node,client}=1.34.3 coredns=1.8.4
 cat >"$machine/etc/systemd/system/test.service" <<END
 [Service]
 Type=oneshot
-ExecStart=/bin/sh -c 'bash /test/installed_test.sh >/test/log 2>&1; echo \$? >/test/code'
+User=root
+ExecStart=/bin/sh -ec 'for t in installed connections containers; do bash /test/tools/\$\${t}_test.sh; done; touch /test/passed'
+StandardOutput=file:/test/log
+StandardError=inherit
 ExecStopPost=systemctl poweroff --force
-TimeoutStartSec=5min
+TimeoutStartSec=15min
 END
 mkdir -p "$machine/etc/systemd/system/multi-user.target.wants"
 ln -s ../test.service "$machine/etc/systemd/system/multi-user.target.wants/"
-timeout 400 systemd-nspawn --quiet --register=no --keep-unit --private-network --directory="$machine" --boot \
-	</dev/null >"$work/boot" 2>&1 || tail -n 30 "$work/boot"
+timeout 1000 systemd-nspawn --quiet --register=no --keep-unit --private-network --hostname=localhost \
+	--system-call-filter='@keyring bpf' --directory="$machine" --boot </dev/null >"$work/boot" 2>&1 || tail -n 30 "$work/boot"
 cat "$machine/test/log" || fail "the system has not booted"
-[ "$(cat "$machine/test/code")" = 0 ] || fail "the test on the installed system failed"
+[ -e "$machine/test/passed" ] || fail "the test on the installed system failed"

@@ -1,0 +1,38 @@
+# shellcheck shell=bash
+# machine.sh has the functions of the tests that package_test.sh runs on a system of their own.
+cd /test || exit # a copy of the repository, with the packages in dist
+
+fail() {
+	echo "$0: $*" >&2
+	journalctl --no-pager --output cat --lines 40 | cut -c 1-300 >&2 || true
+	exit 1
+}
+
+trap 'fail "line $LINENO: $BASH_COMMAND"' ERR
+
+# text ID prints an example of the manual, for the processor of this machine.
+text() { /test/example "$1" | sed "s/amd64/$(dpkg --print-architecture)/"; }
+
+# example ID runs the commands of an example, and prints their output only if they fail.
+example() {
+	local commands out
+	commands=$(text "$1")
+	out=$(timeout 300 bash -ec "$commands" 2>&1) || fail "the example $1 fails: $out"
+}
+
+# prints PATTERN COMMAND… succeeds if the command does, and a line of its output matches.
+prints() {
+	local out
+	out=$("${@:2}" 2>&1) && grep -Eq -- "$1" <<<"$out" && return
+	printf '%s\n%s\n' "$out" "${*:2}: want a line like $1" >&2
+	return 1
+}
+
+# eventually COMMAND… repeats a command until it succeeds, for up to five minutes.
+eventually() {
+	local end=$((SECONDS + 300)) out
+	until out=$("$@" 2>&1); do
+		[ $SECONDS -lt $end ] || fail "$*: $out"
+		sleep 0.2
+	done
+}
