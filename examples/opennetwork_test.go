@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -128,17 +129,8 @@ func dial(ctx context.Context, srv *p2p.Server, text string) error {
 	return nil
 }
 
-// A server can find nodes in several ways at the same time.
-func Example_findNodes() {
-	key, err := crypto.GenerateKey()
-	if err != nil {
-		log.Fatal(err)
-	}
-	boot, err := node.Parse("enode://ca634cae0d49acb401d8a4c6b6fe8c55b70d115bf400769cc1400f3258cd31387574077f301b421bc84df7266c44e9e6d569fc56be00812904767bf5ccd1fc7f@boot.example.org:30303")
-	if err != nil {
-		log.Fatal(err)
-	}
-	protocols := []p2p.Protocol{MyProtocol()}
+// findNodes returns a server that finds nodes in several ways at the same time.
+func findNodes(key *crypto.PrivateKey, boot *node.Node, protocols ...p2p.Protocol) *p2p.Server {
 	srv := &p2p.Server{
 		PrivateKey: key, ListenAddr: ":30303", Protocols: protocols,
 		Discovery: []p2p.Discovery{
@@ -148,10 +140,58 @@ func Example_findNodes() {
 		},
 		NAT: nat.Any(), // maps the port on the router, so that others can dial this node
 	}
+	return srv
+}
+
+// The server would ask the router and DNS, so the test runs again in a network namespace without them.
+func TestFindNodes(t *testing.T) {
+	if os.Getenv("KITH_TEST_NAMESPACE") == "" {
+		if exec.Command("unshare", "-rn", "ip", "link").Run() != nil {
+			t.Skip("SKIP network namespace: no tool")
+		}
+		again := exec.Command("unshare", "-rn", "sh", "-c", `ip link set lo up && exec "$0" -test.run=^TestFindNodes$`, os.Args[0])
+		again.Env = append(os.Environ(), "KITH_TEST_NAMESPACE=1")
+		if out, err := again.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
+	connected := make(chan string, 1)
+	greeting := MyProtocol()
+	greeting.Run = func(peer *p2p.Peer, _ p2p.MsgReadWriter) error {
+		connected <- peer.Name()
+		<-peer.Done()
+		return nil
+	}
+	boot := &p2p.Server{
+		PrivateKey: newKey(), Name: "boot", ListenAddr: "127.0.0.1:0", Protocols: []p2p.Protocol{MyProtocol()},
+		Discovery: []p2p.Discovery{discover.New()},
+	}
+	if err := boot.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer boot.Close()
+	srv := findNodes(newKey(), boot.Self(), greeting)
 	if err := srv.Start(); err != nil {
-		log.Fatal(err)
+		t.Fatal(err)
 	}
 	defer srv.Close()
+	select {
+	case name := <-connected:
+		if name != "boot" {
+			t.Errorf("connected to %q, want boot", name)
+		}
+	case <-time.After(5 * time.Minute):
+		t.Error("the server has found no node")
+	}
+}
+
+func newKey() *crypto.PrivateKey {
+	key, err := crypto.GenerateKey()
+	if err != nil {
+		log.Fatal(err)
+	}
+	return key
 }
 
 // Nodes can exchange requests by discv5, without a connection.
@@ -201,14 +241,10 @@ func ethProtocol(ourForks [][4]byte) p2p.Protocol {
 
 // server starts a node on loopback that runs the protocols, or MyProtocol if there are none.
 func server(name string, protocols ...p2p.Protocol) *p2p.Server {
-	key, err := crypto.GenerateKey()
-	if err != nil {
-		log.Fatal(err)
-	}
 	if protocols == nil {
 		protocols = []p2p.Protocol{MyProtocol()}
 	}
-	srv := &p2p.Server{PrivateKey: key, Name: name, ListenAddr: "127.0.0.1:0", Protocols: protocols, Logger: slog.New(slog.DiscardHandler)}
+	srv := &p2p.Server{PrivateKey: newKey(), Name: name, ListenAddr: "127.0.0.1:0", Protocols: protocols, Logger: slog.New(slog.DiscardHandler)}
 	if err := srv.Start(); err != nil {
 		log.Fatal(err)
 	}

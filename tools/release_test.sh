@@ -11,6 +11,7 @@ fail() {
 	exit 1
 }
 
+import=$(go run ./internal/manual/example README.md#import-kith-from-another-module)
 GOPROXY="file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)"
 git clone -q --no-local . "$work/kith" 2>/dev/null
 git init -q --bare "$work/git/kith.git"
@@ -103,8 +104,7 @@ cp ./*.pem ./*.crt ./*.key ../replaced
 sed "s|$module/|kith/|" main.go >../replaced/main.go
 cd ../replaced
 go mod init example.com/replaced 2>/dev/null
-go mod edit -require=kith@v0.0.0 -replace=kith=$module@main
-go get . 2>/dev/null
+out=$(eval "${import//HOST/kith.invalid}" 2>&1) || fail "the commands of the README fail: $out"
 out=$(go run . 2>/dev/null) || fail "a program that replaces kith by the main branch fails: $(go run . 2>&1)"
 [ "$out" = a ] || fail "a program that replaces kith by the main branch prints $out, want a"
 echo "released, installed, imported and replaced"

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -14,29 +15,163 @@ import (
 	"testing"
 	"time"
 
+	"kith/cmd/kith/internal/exit"
+	"kith/internal/manual"
 	"kith/internal/safetext"
 )
 
-// The commands in the documentation work as they are written there, one example after the other. Only the
+// The commands in the manual work as they are written there, one example after the other. Only the
 // addresses are replaced by free ones.
 func TestDocs_Commands(t *testing.T) {
-	const clusters, open = "../../docs/CLUSTERS.md", "../../docs/OPEN-NETWORKS.md"
-	machines := example(t, clusters, "Several machines") +
-		"cd ../one\n" + example(t, clusters, "Renew certificates") + example(t, clusters, "Revoke a node")
+	machines := example(t, "docs/CLUSTERS.md#several-machines") + "cd ../one\n" +
+		example(t, "docs/CLUSTERS.md#renew-certificates:2") + example(t, "docs/CLUSTERS.md#revoke-a-node")
+	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "go test") // .ci/run runs the rest
+	scripts := saveProgram("answer.js", readExample(t, "answer.js")) + saveProgram("ask.js", readExample(t, "ask.js")) +
+		saveProgram("answer_handle.js", readExample(t, "answer_handle.js")) + example(t, "docs/JAVASCRIPT.md#first-steps")
+	open := saveProgram("x.json", example(t, "docs/OPEN-NETWORKS.md#without-a-program-kith-up")) +
+		example(t, "docs/OPEN-NETWORKS.md#without-a-program-kith-up:2")
+	paths, columns := "", ""
+	for line := range strings.Lines(example(t, "docs/ROUTERS.md#see-the-path")) {
+		if command, ok := strings.CutPrefix(line, "$ "); ok {
+			paths += command
+		} else if strings.HasPrefix(line, "NETWORK") {
+			columns = strings.Join(strings.Fields(line), " +")
+		}
+	}
 	for _, test := range []struct {
 		name, script string
 		want         string // a pattern for the whole output
 		endless      bool   // the last command only ends with Ctrl-C
 	}{
-		{"cluster", example(t, clusters, "First steps"), `(?s)\balive\b.*\nHELLO`, false},
+		{"demo", strings.Replace(demo, "go run ./cmd/kith", "kith", 1), `Ctrl-C`, true},
+		{"cluster", example(t, "docs/CLUSTERS.md#first-steps"), `(?s)\balive\b.*\nHELLO`, false},
 		{"authority", machines, `(?s)Next: kith up -c b\.json.*pki/b\.crt +ok.*pki/ca\.crl +1 .*\nb +`, false},
-		{"open network", example(t, open, "First steps"), `(?s)capabilities +MyProtocol/1.*foo -> bar`, true},
+		{"doctor", "kith init --name a --listen 127.0.0.1:24080\nkith up -c a.json &\nkith status\n" +
+			withoutExit(example(t, "docs/OPERATIONS.md#kith-doctor")), `(?s)\ncertificate +ok.*\naddress +ok`, false},
+		{"paths", memberB + "kith up -c a.json --set local_host=127.0.0.1:0 --set seed_host=127.0.0.1:24081 &\nexport KITH_NODE=a\n" +
+			"until kith call b 8080 ready; do sleep 0.1; done\n" + paths, `(?s)/tcp +\S+\n` + columns + `\ncluster +b `, false},
+		{"simulation", example(t, "docs/MEMBERSHIP.md#guarantees"), `(?s)no living node was declared dead.*\nchurn `, false},
+		{"scripts", scripts, `(?s)HELLO \(0, number 1\).*WORLD`, false},
+		{"open network", example(t, "docs/OPEN-NETWORKS.md#first-steps"), `(?s)capabilities +MyProtocol/1.*foo -> bar`, true},
+		{"open node", open, `(?s)HELLO.*8081`, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			runExample(t, test.script, regexp.MustCompile(test.want), test.endless)
 		})
 	}
+}
+
+// withoutExit lets commands fail whose result depends on the settings of the machine.
+func withoutExit(script string) string { return "set +e\n" + script + "true\n" }
+
+func readExample(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(examplesDir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// With each configuration in the manual, node a starts and calls b.
+func TestDocs_Configurations(t *testing.T) {
+	for id, dir := range map[string]string{"docs/CONFIG.md#configuration": "pki", "docs/CLUSTERS.md#renew-certificates": "."} {
+		t.Run(id, func(t *testing.T) {
+			t.Parallel()
+			runExample(t, memberB+"cd "+dir+"\n"+saveProgram("example.json", example(t, id))+
+				`kith up -c example.json --set local_host=127.0.0.1:0 --set seed_host=127.0.0.1:24081 &
+				until kith --node a call b 8080 hello; do sleep 0.1; done`, regexp.MustCompile("HELLO"), false)
+		})
+	}
+}
+
+// Commands print what the manual shows, except for numbers and the parts that it omits.
+func TestDocs_Output(t *testing.T) {
+	const invalid = `{"ca_cert_file": "ca.pem",
+		"cert_file": "a.crt",
+		"key_file": "a.key",
+		"phi_threshold": NaN,
+		"phi_treshold": 9}`
+	const killed = `for n in 1 2 3; do
+			kith init --name ams-$n --listen 127.0.0.1:0 --seed 127.0.0.1:24080
+		done
+		kith up -c ams-1.json --set local_host=127.0.0.1:24080 &
+		kith up -c ams-3.json &
+		kith up -c ams-2.json &
+		export KITH_NODE=ams-1
+		until kith ping ams-2 -n 1 && kith ping ams-3 -n 1 && kith --node ams-3 ping ams-2 -n 1; do sleep 0.1; done
+		kill -9 $!
+		until kith status | grep -q 'is dead'; do sleep 0.1; done
+	`
+	for id, prepare := range map[string]string{
+		"docs/CONFIG.md#configuration:2": saveProgram("a.json", invalid),
+		"docs/OPERATIONS.md#problems":    "kith certs ca --dir pki\n" + killed,
+	} {
+		t.Run(id, func(t *testing.T) {
+			t.Parallel()
+			command, output, _ := strings.Cut(strings.TrimPrefix(example(t, id), "$ "), "\n")
+			output = strings.ReplaceAll(output, ", 10.0.0.2)", ")") // an address on loopback is not shown
+			want := regexp.QuoteMeta(regexp.MustCompile(`\d[\w.:-]*`).ReplaceAllString(output, "0"))
+			want = strings.NewReplacer("0", `\S+`, "…\n", "(?s:.*)").Replace(want)
+			runExample(t, prepare+withoutExit(command+"\n"), regexp.MustCompile(want), false)
+		})
+	}
+}
+
+// The list that the commands create is served by DNS, and read again.
+func TestDocs_DNS(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	address, stop, err := serveZone(filepath.Join(dir, "nodes.zone"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	script := "cd " + safetext.Quote(dir) + "\necho " + exampleValues.Replace("enr:…") + " >nodes.txt\n" +
+		strings.ReplaceAll(example(t, "docs/OPEN-NETWORKS.md#publish-a-list-in-dns"), "enrtree://…@nodes.example.org",
+			`$(kith devp2p dns tree --domain nodes.example.org --key list.key nodes.txt 2>&1 | grep -o 'enrtree://.*@.*') --dns "$DNS"`)
+	_, port, _ := net.SplitHostPort(address)
+	runExample(t, "DNS=127.0.0.1:'"+port+"'\n"+script, regexp.MustCompile(`(?s)verdict +ok\n.*enr:-IS4Q.*127\.0\.0\.1`), false)
+}
+
+// Prometheus scrapes two members with the configuration of the manual, and evaluates the rules.
+func TestDocs_Prometheus(t *testing.T) {
+	if _, err := exec.LookPath("prometheus"); err != nil {
+		t.Skip("SKIP prometheus: no tool")
+	}
+	t.Parallel()
+	rules, err := filepath.Abs("../../deploy/prometheus/kith.rules.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := strings.NewReplacer("10.0.0.1:24081", "127.0.0.1:24082", "10.0.0.2:24081", "127.0.0.1:24083", "/etc/prometheus/", "").
+		Replace(example(t, "docs/OPERATIONS.md#metrics-and-alerts")) + "global: {scrape_interval: 2s}\n"
+	runExample(t, saveProgram("prometheus.yml", config)+"cp "+safetext.Quote(rules)+` .
+		kith init --name a --listen 127.0.0.1:24080
+		kith init --name b --listen 127.0.0.1:0 --seed 127.0.0.1:24080
+		(umask 077 && echo a-token-of-the-test >kith.token)
+		export KITH_DASH_TOKEN_FILE=kith.token
+		kith up -c a.json --set dash=127.0.0.1:24082 &
+		kith up -c b.json --set dash=127.0.0.1:24083 &
+		promtool check config prometheus.yml
+		prometheus --config.file prometheus.yml --storage.tsdb.path data --web.listen-address 127.0.0.1:9090 &
+		while sleep 0.5; do promtool query instant http://127.0.0.1:9090 'sum(kith_members{state="alive"})' || true; done`,
+		regexp.MustCompile(`(?s)SUCCESS: \d+ rules found.*\{\} => 4 @`), true)
+}
+
+// The request of the manual opens a connection for messages.
+func TestDocs_LocalSocket(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("SKIP python3: no tool")
+	}
+	t.Parallel()
+	request := strings.ReplaceAll(example(t, "docs/LOCAL.md#messages")+"\n", "\n", `\r\n`)
+	runExample(t, `kith init --name a --listen 127.0.0.1:0
+		kith up -c a.json --admin "$XDG_RUNTIME_DIR/a" &
+		until kith --node "$XDG_RUNTIME_DIR/a" health; do sleep 0.1; done
+		python3 -c "import socket; s = socket.socket(socket.AF_UNIX); s.connect('$XDG_RUNTIME_DIR/a'); `+
+		`s.sendall(b'`+request+`'); print(s.makefile().readline())"`, regexp.MustCompile("101 Switching Protocols"), false)
 }
 
 // memberB starts the member that the programs in the documentation call, at the address that
@@ -48,8 +183,9 @@ kith --node b serve 8080 -- tr a-z A-Z &
 until kith --node b call self 8080 ready; do sleep 0.1; done
 `
 
-var onLoopback = strings.NewReplacer(`":24080"`, `"127.0.0.1:0"`, "10.0.0.1:24080", "127.0.0.1:24081",
-	"seed_host:", `local_host: "127.0.0.1:0", seed_host:`)
+var onLoopback = strings.NewReplacer(`":24080"`, `"127.0.0.1:0"`, `"0.0.0.0:30303"`, `"127.0.0.1:0"`,
+	`seed_host: "10.0.0.1:24080"`, `local_host: "127.0.0.1:0", seed_host: "127.0.0.1:24081"`, "10.0.0.1:24080", "127.0.0.1:24081",
+	"enode://79be…d4b8@10.0.0.2", exampleValues.Replace("enode://…@127.0.0.1"))
 
 // saveProgram returns a command that writes a file.
 func saveProgram(name, text string) string {
@@ -61,7 +197,7 @@ func TestDocs_ReadmeProgram(t *testing.T) {
 	program := `package main
 		import ("context"; "fmt"; "kith/cluster"; "kith/port")
 		func main() { fmt.Println(run(context.Background())) }
-		func run(ctx context.Context) error {` + codeBlock(t, "../../README.md", "Kith", "go") + "return nil }"
+		func run(ctx context.Context) error {` + example(t, "README.md#kith:2") + "return nil }"
 	here, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
@@ -73,9 +209,9 @@ func TestDocs_ReadmeProgram(t *testing.T) {
 // The examples of the page, one after the other, are one script.
 func TestDocs_Scripts(t *testing.T) {
 	t.Parallel()
-	block := func(heading string) string { return codeBlock(t, "../../docs/JAVASCRIPT.md", heading, "js") }
-	serve, handler, _ := strings.Cut(block("Handlers"), "// echo.js")
-	script := block("Start a node") + serve + block("Connections") + strings.ReplaceAll(block("Errors"), "500", "60000") + `
+	serve, handler, _ := strings.Cut(example(t, "docs/JAVASCRIPT.md#handlers"), "// echo.js")
+	script := example(t, "docs/JAVASCRIPT.md#start-a-node") + serve + example(t, "docs/JAVASCRIPT.md#connections") +
+		strings.ReplaceAll(example(t, "docs/JAVASCRIPT.md#errors"), "500", "60000") + `
 		const echoed = await (await p2p.connect("self", 8081)).request(0, reply, 600000);
 		console.log(String(Buffer.from(echoed)));
 		await p2p.close();`
@@ -97,21 +233,17 @@ func TestDocs_CommandLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := manual.Pages()
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := 0
-	for _, page := range append(pages, "../../README.md", "../../SECURITY.md", "../../deploy/README.md") {
-		if name := filepath.Base(page); name == "BENCHMARKS.md" || name == "WIRE.md" { // other names begin with kith there
+	for _, page := range pages {
+		if page.Path == "docs/BENCHMARKS.md" || page.Path == "docs/WIRE.md" { // other names begin with kith there
 			continue
 		}
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
 		var commands [][]string
-		for i, part := range strings.Split("\n"+string(text), "\n```") {
+		for i, part := range strings.Split("\n"+page.Text, "\n```") {
 			pattern := quotedCommand
 			if i%2 == 1 {
 				pattern = blockCommand
@@ -122,7 +254,7 @@ func TestDocs_CommandLines(t *testing.T) {
 		for _, m := range commands {
 			line := commandEnd.ReplaceAllString(exampleValues.Replace(m[1]), "")
 			if _, err := parser.Parse(strings.Fields(line)[1:]); err != nil && unknown.MatchString(err.Error()) {
-				t.Errorf("%s: %s: %v", page, line, err)
+				t.Errorf("%s: %s: %v", page.Path, line, err)
 			}
 		}
 	}
@@ -131,27 +263,37 @@ func TestDocs_CommandLines(t *testing.T) {
 	}
 }
 
-// example returns the first block of commands in a section.
-func example(t *testing.T, page, heading string) string {
-	t.Helper()
-	return codeBlock(t, page, heading, "")
-}
-
-// codeBlock returns the first block in a language after a heading.
-func codeBlock(t *testing.T, page, heading, language string) string {
-	t.Helper()
-	text, err := os.ReadFile(page)
+// docs/REFERENCE.md lists all commands and exit codes.
+func TestDocs_Reference(t *testing.T) {
+	parser, err := newParser(new(cli))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
-	for i, block := range strings.Split("\n"+section, "\n```") {
-		if code, ok := strings.CutPrefix(block, language+"\n"); ok && i%2 == 1 {
-			return code + "\n"
+	var want []string
+	for _, leaf := range parser.Model.Leaves(true) {
+		want = append(want, "`"+strings.TrimPrefix(leaf.FullPath(), "kith ")+"`")
+	}
+	for _, m := range exit.Meanings {
+		want = append(want, fmt.Sprintf("\n- %d: %s\n", m.Code, m.Meaning))
+	}
+	page, err := os.ReadFile("../../docs/REFERENCE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range want {
+		if !strings.Contains(string(page), text) {
+			t.Errorf("docs/REFERENCE.md lacks %q", text)
 		}
 	}
-	t.Fatalf("%s has no example under %q", page, heading)
-	return ""
+}
+
+func example(t *testing.T, id string) string {
+	t.Helper()
+	text, err := manual.Find(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
 }
 
 var (

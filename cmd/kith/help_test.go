@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -59,16 +58,8 @@ func TestHelp_Defaults(t *testing.T) {
 	}
 }
 
-// docs/OPERATIONS.md leaves the exit codes to the command.
-func TestExitCodes_Documented(t *testing.T) {
+func TestHelp_ExitCodes(t *testing.T) {
 	const command = "kith help exit-codes"
-	page, err := os.ReadFile("../../docs/OPERATIONS.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(page), "`"+command+"`") {
-		t.Errorf("docs/OPERATIONS.md does not name the command %s", command)
-	}
 	words := strings.Fields(command)
 	out, err := exec.Command(words[0], words[1:]...).Output()
 	if err != nil {

@@ -242,15 +242,18 @@ func scriptUpper(ts *testscript.TestScript, args []string) {
 // scriptDNS starts a DNS server on loopback and sets a variable to its address. It serves the TXT
 // records of a zone file, which the script can change later.
 func scriptDNS(ts *testscript.TestScript, args []string) {
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	address, stop, err := serveZone(ts.MkAbs(args[1]))
 	ts.Check(err)
+	ts.Defer(stop)
+	ts.Setenv(args[0], address)
+}
+
+func serveZone(file string) (address string, stop func(), err error) {
+	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		return "", nil, err
+	}
 	ended := make(chan struct{})
-	ts.Defer(func() {
-		conn.Close()
-		<-ended
-	})
-	ts.Setenv(args[0], conn.LocalAddr().String())
-	file := ts.MkAbs(args[1])
 	go func() {
 		defer close(ended)
 		for b := make([]byte, 4096); ; {
@@ -263,6 +266,7 @@ func scriptDNS(ts *testscript.TestScript, args []string) {
 			}
 		}
 	}()
+	return conn.LocalAddr().String(), func() { conn.Close(); <-ended }, nil
 }
 
 func answerTXT(query []byte, file string) ([]byte, error) {

@@ -17,23 +17,13 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write testdata/api.txt")
+var update = flag.Bool("update", false, "write testdata/api.txt and the packages in docs/REFERENCE.md")
 
 // The exported API of all packages is recorded in testdata/api.txt, so that a diff shows
 // every change. go test ./internal/check -run API -update writes the file.
 func TestAPI(t *testing.T) {
 	const golden = "testdata/api.txt"
-	files := make(map[string][]string) // by directory
-	eachGoFile(t, func(path string) {
-		dir, err := filepath.Rel(root, filepath.Dir(path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		dir = filepath.ToSlash(dir)
-		if !strings.Contains(dir, "internal") && !strings.HasPrefix(dir, "cmd") && !strings.HasPrefix(dir, "examples") {
-			files[dir] = append(files[dir], path)
-		}
-	})
+	files := publicFiles(t)
 	var got bytes.Buffer
 	for _, dir := range slices.Sorted(maps.Keys(files)) {
 		var all []string
@@ -57,6 +47,23 @@ func TestAPI(t *testing.T) {
 	if !bytes.Equal(got.Bytes(), want) {
 		t.Errorf("the exported API has changed:\n%s\nif this is intended: go test ./internal/check -run API -update", lineDiff(string(want), got.String()))
 	}
+}
+
+// publicFiles returns the Go files that programs can import, by the directory of their package.
+func publicFiles(t *testing.T) map[string][]string {
+	t.Helper()
+	files := make(map[string][]string)
+	eachGoFile(t, func(path string) {
+		dir, err := filepath.Rel(root, filepath.Dir(path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir = filepath.ToSlash(dir)
+		if !strings.Contains(dir, "internal") && !strings.HasPrefix(dir, "cmd") && !strings.HasPrefix(dir, "examples") {
+			files[dir] = append(files[dir], path)
+		}
+	})
+	return files
 }
 
 // declarations returns the exported declarations of a file, each on one line. A type that

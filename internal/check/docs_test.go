@@ -7,91 +7,80 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kith/internal/manual"
 )
 
-// Every Go program in the documentation is part of a file that compiles, and usually runs
-// as an example or a test. A test of the command runs that of the README.
-func TestDocs_ProgramsCompile(t *testing.T) {
-	var code strings.Builder
-	for _, pattern := range []string{"*/*_test.go", "examples/*/*.go"} {
-		paths, err := filepath.Glob(filepath.Join(root, pattern))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, path := range paths {
-			code.WriteString(unindent(read(t, path)))
-		}
-	}
-	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
+func manualPages(t *testing.T) []manual.Page {
+	t.Helper()
+	pages, err := manual.Pages()
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := 0
-	for _, page := range pages {
-		for _, p := range strings.Split(read(t, page), "```go\n")[1:] {
-			found++
-			p, _, _ = strings.Cut(p, "```")
-			if !strings.Contains(code.String(), unindent(p)) {
-				t.Errorf("%s has a program that is in no Go file:\n%s", page, p)
-			}
-		}
-	}
-	if found == 0 {
-		t.Error("the documentation has no Go programs")
-	}
+	return pages
 }
 
-var (
-	link     = regexp.MustCompile(`\]\(([^):#\s]*)(#[^)]*)?\)`)
-	heading  = regexp.MustCompile(`(?m)^#+ (.*)`)
-	notInURL = regexp.MustCompile(`[^\w -]`)
-)
-
-// The manual is the README and the pages to which it links. It has all pages of docs, its links lead to
-// files and headings that exist, and it stays short.
-func TestManual(t *testing.T) {
-	readme := filepath.Join(root, "README.md")
-	manual := append(linkedPages(t, readme), readme)
-	slices.Sort(manual)
-	manual = slices.Compact(manual)
-	words := 0
-	for _, page := range manual {
-		linkedPages(t, page)
-		words += len(strings.Fields(read(t, page)))
+// The manual has all pages of docs, and stays short.
+func TestManual_Size(t *testing.T) {
+	pages, words := manualPages(t), 0
+	for _, page := range pages {
+		words += len(strings.Fields(page.Text))
 	}
 	if words > 34_000 {
 		t.Errorf("the manual has %d words, want at most 34,000", words)
 	}
 	docs, _ := filepath.Glob(filepath.Join(root, "docs/*.md")) // the pattern is valid
-	for _, page := range docs {
-		if !slices.Contains(manual, page) {
-			t.Errorf("the README has no link to %s", page)
+	for _, file := range docs {
+		if !slices.ContainsFunc(pages, func(p manual.Page) bool { return p.Path == "docs/"+filepath.Base(file) }) {
+			t.Errorf("the README has no link to %s", file)
 		}
 	}
 }
 
-// linkedPages checks the links of a page, and returns the pages to which they lead.
-func linkedPages(t *testing.T, page string) (pages []string) {
+func TestManual_Links(t *testing.T) {
+	for _, page := range manualPages(t) {
+		for _, l := range page.Links() {
+			file := filepath.Join(root, l.Path)
+			if _, err := os.Stat(file); err != nil {
+				t.Errorf("%s has a broken link: %v", page.Path, err)
+			} else if l.Anchor != "" {
+				if anchors, _ := (manual.Page{Text: read(t, file)}).Parse(); !slices.Contains(anchors, l.Anchor) {
+					t.Errorf("%s has a broken link: %s has no section %s", page.Path, l.Path, l.Anchor)
+				}
+			}
+		}
+	}
+}
+
+// A test runs each example. It gets the text from package manual by its ID or, if it is Go, may contain it.
+func TestManual_ExamplesAreTested(t *testing.T) {
+	tests, found := testCode(t), 0
+	ids := regexp.MustCompile(`[\w/-]+\.md#[\w-]+(:\d+)?`).FindAllString(tests, -1)
+	for _, page := range manualPages(t) {
+		_, examples := page.Parse()
+		found += len(examples)
+		for _, e := range examples {
+			if !slices.Contains(ids, e.ID) && (e.Language != "go" || !strings.Contains(tests, unindent(e.Text))) {
+				t.Errorf("no test runs the example %s:\n%s", e.ID, e.Text)
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("the manual has no examples")
+	}
+}
+
+// testCode returns the text of all tests, without indentation.
+func testCode(t *testing.T) string {
 	t.Helper()
-	for _, m := range link.FindAllStringSubmatch(read(t, page), -1) {
-		to := page
-		if m[1] != "" {
-			to = filepath.Join(filepath.Dir(page), m[1])
-		}
-		if _, err := os.Stat(to); err != nil || m[2] != "" && !slices.Contains(anchors(read(t, to)), m[2]) {
-			t.Errorf("%s: the link to %s%s is broken", page, m[1], m[2])
-		} else if filepath.Ext(to) == ".md" {
-			pages = append(pages, to)
+	var code strings.Builder
+	for _, pattern := range []string{"*/*_test.go", "*/*/*_test.go", "*/*_test.sh", "npm/check"} {
+		files, _ := filepath.Glob(filepath.Join(root, pattern)) // the patterns are valid
+		for _, file := range files {
+			code.WriteString(unindent(read(t, file)))
 		}
 	}
-	return pages
-}
-
-func anchors(text string) (all []string) {
-	for _, m := range heading.FindAllStringSubmatch(text, -1) {
-		all = append(all, "#"+strings.ReplaceAll(notInURL.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
-	}
-	return all
+	return code.String()
 }
 
 // The README shows the commands that run the demo and the tests on its first screen.

@@ -1,4 +1,4 @@
-// Run by npm/check in a directory in which only the packages of npm/dist are installed. It starts the P2PNat example.
+// Run by npm/check in a directory in which only the packages of npm/dist are installed. It runs the examples of the README.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -7,15 +7,16 @@ import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { Node } from "kith-p2p";
 
-const [examples] = process.argv.slice(2);
-const kith = (...args) => execFileSync("npx", ["--offline", "kith", ...args], { encoding: "utf8" });
+const [examples, command] = process.argv.slice(2);
 
 const { P2PNat, P2PClientNat, p2pConfigDefault, openPid } = createRequire(import.meta.url)("kith-p2p");
 for (const f of [P2PNat.startP2P, P2PClientNat, openPid, Node.start]) assert.equal(typeof f, "function");
 assert.equal(p2pConfigDefault.phi_threshold, 8);
 
-kith("certs", "ca", "--dir", "pki");
-kith("certs", "node", "a", "b", "--dir", "pki");
+const readme = readFileSync("readme.mjs", "utf8").replace('seed_host: "127.0.0.1:24080"', "seed_host: a.address").replace(":24080", ":0");
+writeFileSync("readme.mjs", readme);
+assert.equal(execFileSync(process.execPath, ["readme.mjs"], { encoding: "utf8" }), "HELLO\n");
+
 mkdirSync("tests/ca", { recursive: true });
 mkdirSync("tests/A");
 copyFileSync("pki/ca.pem", "tests/ca/ca_cert.pem");
@@ -24,7 +25,7 @@ copyFileSync("pki/a.key", "tests/A/a.key");
 copyFileSync(`${examples}/p2p_serv_handle.js`, "p2p_serv_handle.js");
 writeFileSync("p2p.js", readFileSync(`${examples}/p2p.js`, "utf8").replace("0.0.0.0:38080", "127.0.0.1:0"));
 
-const example = spawn(process.execPath, ["--require", "kith-p2p/register", "p2p.js"], { stdio: ["ignore", "pipe", "inherit"] });
+const example = spawn("sh", ["-c", `exec ${command}`], { stdio: ["ignore", "pipe", "inherit"] });
 const lines = createInterface({ input: example.stdout })[Symbol.asyncIterator]();
 assert.equal((await lines.next()).value, "!!!!!!!!!!p2p: undefined");
 
