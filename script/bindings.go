@@ -36,7 +36,7 @@ func (v *vm) natives() map[string]native {
 	}
 }
 
-// args are the arguments of a call from native.js. Methods with a parameter what check a value that
+// args are the arguments of a call from JavaScript. Methods with a parameter what check a value that
 // a script has passed, and their errors begin with what.
 type args struct {
 	this js.Value

@@ -386,7 +386,7 @@
   // implements its method reply.
   class Reply {
     error(message) {
-      return host.replyError.call(this, message instanceof Error ? message.message : String(message));
+      return host.replyError.call(this, message instanceof Error ? message.message : message);
     }
 
     port() {

@@ -32,6 +32,10 @@ exports.twice = (reply) => { reply.reply("one"); let said = "nothing"; try { rep
 exports.about = (reply, msg) => JSON.stringify([reply.index, reply.port(), reply.from, reply.service, new Date(reply.deadline).toISOString().slice(0, 19), reply.replied, msg instanceof Uint8Array, msg.buffer.byteLength]);
 exports.sent = (reply, msg) => { console.log("got", new TextDecoder().decode(msg), reply.reply("x"), reply.reply("y")) };
 exports.again = async (reply, msg) => { const c = await reply.p2p.connect(reply.p2p.id(), 1, 1000); try { return await c.request(0, msg, 1000) } finally { c.close() } };
+exports.sentError = (reply) => { console.log(reply.error(Object.create(null)), reply.replied) };
+exports.retries = (reply) => { try { reply.reply(7) } catch { reply.error(new Error("second attempt")) } };
+exports.tooLate = async (reply) => { await new Promise(r => setTimeout(r, 300)); console.log(reply.reply("stale"), reply.replied) };
+exports.slow = async () => { await new Promise(r => setTimeout(r, 500)); return "own" };
 exports.value = 7;
 let count = 0;
 exports.counts = (reply) => { if (reply.service.mode === 1) count++; else return String(count) };
@@ -66,6 +70,16 @@ exports.serves = (reply) => reply.p2p.start_port(3, "n", 2, () => "x").then(() =
 		{
 			"properties of reply", `const all = JSON.parse(await ask("about", "abc")); all[2] = all[2] === p2p.id(); console.log(JSON.stringify(all))`,
 			`[42,42,true,{"port":1,"name":"the name","mode":2},"2000-01-01T00:00:05",false,true,3]` + "\n", // virtual time starts in 2000, and ask has a timeout of 5 s
+		},
+		{"an error after an invalid reply", `console.log(await failure("retries"))`, "second attempt\n"},
+		{
+			"reply.error in mode 1", `await p2p.start_port(1, "n", 1, openPid(1, "./handler.js", "sentError")); await (await p2p.connect("self", 1)).send(""); await sleep(50)`,
+			"false false\n",
+		},
+		{
+			"a late reply does not answer the next request", `await said((await client("tooLate")).request(0, "", 100)); await sleep(50);
+			await p2p.start_port(2, "n", 2, openPid(1, "./handler.js", "slow")); console.log(text(await (await p2p.connect("self", 2)).request(0, "")))`,
+			"false true\nown\n",
 		},
 		{"reply after the call", `await ask("held", ""); console.log(await ask("useHeld", ""))`, "false,false,false\n"},
 		{"handler calls its own node", `const pid = openPid(1, "./handler.js", "again"); await p2p.start_port(2, "again", 2, pid); await client("echo"); const c = await p2p.connect(p2p.id(), 2, 1000); console.log(text(await c.request(0, "through", 2000)))`, "through\n"},

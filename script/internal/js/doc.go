@@ -20,7 +20,7 @@
 //	vm.go        create a VM, run scripts and microtasks
 //	scope.go     Value and its lifetime, Ref
 //	value.go     convert values between Go and JavaScript, properties and calls
-//	shape.go     objects of which every call creates one
+//	shape.go     fast creation of the objects that every call needs
 //	callback.go  Go functions that scripts call, promises
 //	async.go     calls of async functions that need no promise
 //	module.go    ES modules
