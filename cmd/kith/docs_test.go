@@ -20,14 +20,15 @@ import (
 	"kith/internal/safetext"
 )
 
-// The commands in the manual work as they are written there, one example after the other. Only the
-// addresses are replaced by free ones.
+// The commands in the manual work as they are written there, one example after the other. Addresses are
+// replaced by free ones, and the command is not built again.
 func TestDocs_Commands(t *testing.T) {
 	machines := example(t, "docs/CLUSTERS.md#several-machines") + "cd ../one\n" +
 		example(t, "docs/CLUSTERS.md#renew-certificates:2") + example(t, "docs/CLUSTERS.md#revoke-a-node")
 	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "go test") // .ci/run runs the rest
-	scripts := saveProgram("answer.js", readExample(t, "answer.js")) + saveProgram("ask.js", readExample(t, "ask.js")) +
-		saveProgram("answer_handle.js", readExample(t, "answer_handle.js")) + example(t, "docs/JAVASCRIPT.md#first-steps")
+	scripts := saveProgram("answer.js", exampleFile(t, "answer.js")) + saveProgram("ask.js", exampleFile(t, "ask.js")) +
+		saveProgram("answer_handle.js", exampleFile(t, "answer_handle.js")) +
+		strings.ReplaceAll(example(t, "docs/JAVASCRIPT.md#first-steps"), "kith run", "kith run --turn 10m")
 	open := saveProgram("x.json", example(t, "docs/OPEN-NETWORKS.md#without-a-program-kith-up")) +
 		example(t, "docs/OPEN-NETWORKS.md#without-a-program-kith-up:2")
 	paths, columns := "", ""
@@ -47,7 +48,7 @@ func TestDocs_Commands(t *testing.T) {
 		{"cluster", example(t, "docs/CLUSTERS.md#first-steps"), `(?s)\balive\b.*\nHELLO`, false},
 		{"authority", machines, `(?s)Next: kith up -c b\.json.*pki/b\.crt +ok.*pki/ca\.crl +1 .*\nb +`, false},
 		{"doctor", "kith init --name a --listen 127.0.0.1:24080\nkith up -c a.json &\nkith status\n" +
-			withoutExit(example(t, "docs/OPERATIONS.md#kith-doctor")), `(?s)\ncertificate +ok.*\naddress +ok`, false},
+			mayFail(example(t, "docs/OPERATIONS.md#kith-doctor")), `(?s)\ncertificate +ok.*\naddress +ok`, false},
 		{"paths", memberB + "kith up -c a.json --set local_host=127.0.0.1:0 --set seed_host=127.0.0.1:24081 &\nexport KITH_NODE=a\n" +
 			"until kith call b 8080 ready; do sleep 0.1; done\n" + paths, `(?s)/tcp +\S+\n` + columns + `\ncluster +b `, false},
 		{"simulation", example(t, "docs/MEMBERSHIP.md#guarantees"), `(?s)no living node was declared dead.*\nchurn `, false},
@@ -62,10 +63,10 @@ func TestDocs_Commands(t *testing.T) {
 	}
 }
 
-// withoutExit lets commands fail whose result depends on the settings of the machine.
-func withoutExit(script string) string { return "set +e\n" + script + "true\n" }
+// mayFail lets commands fail whose result depends on the settings of the machine.
+func mayFail(script string) string { return "set +e\n" + script + "true\n" }
 
-func readExample(t *testing.T, name string) string {
+func exampleFile(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(examplesDir, name))
 	if err != nil {
@@ -114,7 +115,7 @@ func TestDocs_Output(t *testing.T) {
 			output = strings.ReplaceAll(output, ", 10.0.0.2)", ")") // an address on loopback is not shown
 			want := regexp.QuoteMeta(regexp.MustCompile(`\d[\w.:-]*`).ReplaceAllString(output, "0"))
 			want = strings.NewReplacer("0", `\S+`, "…\n", "(?s:.*)").Replace(want)
-			runExample(t, prepare+withoutExit(command+"\n"), regexp.MustCompile(want), false)
+			runExample(t, prepare+mayFail(command+"\n"), regexp.MustCompile(want), false)
 		})
 	}
 }
@@ -135,7 +136,7 @@ func TestDocs_DNS(t *testing.T) {
 	runExample(t, "DNS=127.0.0.1:'"+port+"'\n"+script, regexp.MustCompile(`(?s)verdict +ok\n.*enr:-IS4Q.*127\.0\.0\.1`), false)
 }
 
-// Prometheus scrapes two members with the configuration of the manual, and evaluates the rules.
+// Prometheus scrapes two members with the configuration of the manual, and loads the rules.
 func TestDocs_Prometheus(t *testing.T) {
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("SKIP prometheus: no tool")
