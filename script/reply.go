@@ -50,7 +50,7 @@ func (v *vm) callOf(reply js.Value) (callRef, error) {
 
 // reply is the method reply.reply. After an error the script may call it again.
 //
-// With this method and Buffer.from in JavaScript, a port answered a fifth fewer requests.
+// With this method and Buffer.from in JavaScript, a port answered a sixth fewer requests.
 func (v *vm) reply(a args) (js.Value, error) {
 	c, err := v.callOf(a.this)
 	if err != nil {

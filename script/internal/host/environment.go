@@ -227,7 +227,7 @@ func promiseState(e *js.VM, args []js.Value) (js.Value, error) {
 
 // bufferFrom returns the function Buffer.from, which handlers call for nearly every message. It copies
 // a Uint8Array or a string without an encoding itself, and passes other arguments to a script. With this
-// function and reply.reply in JavaScript, a port answered a fifth fewer requests.
+// function and reply.reply in JavaScript, a port answered a sixth fewer requests.
 func bufferFrom(e *js.VM, args []js.Value) (js.Value, error) {
 	buffers, err := e.Shape(arg(args, 0))
 	if err != nil {
