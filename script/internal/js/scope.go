@@ -67,6 +67,7 @@ func (vm *VM) closeScope() {
 		return
 	}
 	vm.makeFailed = false
+	vm.dropUsedSpares()
 	if vm.allocations > 1000 {
 		vm.pinBlocks()
 	}

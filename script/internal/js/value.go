@@ -101,10 +101,9 @@ func (vm *VM) JSON(text string) (v Value, err error) {
 }
 
 // Bytes returns a new Uint8Array with a copy of b, in an ArrayBuffer of exactly that size.
-func (vm *VM) Bytes(b []byte) Value {
-	if vm.unusable != nil {
-		return Value{}
-	}
+func (vm *VM) Bytes(b []byte) Value { return vm.arrays.Bytes(b) }
+
+func (vm *VM) newBytes(b []byte) Value {
 	p := lib.Xjs_malloc(vm.tls, vm.ctx, lib.Tsize_t(max(len(b), 1)))
 	if p == 0 {
 		return vm.newValue(tagged(lib.EJS_TAG_EXCEPTION, 0))
@@ -298,8 +297,7 @@ func (v Value) bytes() ([]byte, bool) {
 		b := ptr[lib.TJSArrayBuffer](p)
 		return memory(b.Fdata, int(b.Fbyte_length)), b.Fdetached == 0
 	}
-	view := ptr[lib.TJSTypedArray](p)
-	b := ptr[lib.TJSArrayBuffer](classData(view.Fbuffer))
+	view, b := viewOf(pointerOf(w))
 	first, n, all := int(view.Foffset), int(view.Flength), int(b.Fbyte_length)
 	if view.Ftrack_rab != 0 {
 		n = max(all-first, 0) &^ (elementSizes[class-lib.EJS_CLASS_UINT8C_ARRAY] - 1)
