@@ -562,7 +562,7 @@ func (c *serverCall) Err() error {
 	c.mu.Lock()
 	err := c.err
 	c.mu.Unlock()
-	if err == nil && !c.deadline.IsZero() && !time.Now().Before(c.deadline) {
+	if err == nil && !c.deadline.IsZero() && time.Until(c.deadline) <= 0 {
 		c.expire()
 		return c.Err()
 	}

@@ -454,16 +454,18 @@ func (s *calls) freeCallLocked() *call {
 	return c
 }
 
-// runNext runs the first waiting call on the VM's goroutine, or returns false if there is none.
+// runNext runs the first waiting call, if there is one, on the VM's goroutine.
 func (s *calls) runNext(engine *js.VM) (more bool) {
-	if s.next == len(s.taken) && !s.takeWaiting() {
+	if !s.hasNext() {
 		return false
 	}
 	c := s.taken[s.next]
 	s.next++
 	_ = engine.Do(func() error { c.run(engine); return nil }) // run reports errors to the caller
-	return true
+	return s.hasNext()
 }
+
+func (s *calls) hasNext() bool { return s.next < len(s.taken) || s.takeWaiting() }
 
 func (s *calls) takeWaiting() bool {
 	s.mu.Lock()

@@ -184,6 +184,7 @@ func (v *VM) end(why error) (first bool) {
 	}
 	v.endReason = why
 	close(v.stop)
+	v.wakeUp()
 	v.endLife()
 	if v.engine != nil {
 		v.engine.Interrupt(why)
