@@ -3,6 +3,7 @@ package script_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -45,6 +46,38 @@ exports.handle = async (reply, msg) => {
 			t.Errorf("Handle(%q) = %q, %v, want %q, %q", c.data, got, err, c.want, c.fails)
 		}
 	}
+}
+
+// The VM reuses the arguments of a call unless the script keeps them, and takes many calls together.
+func TestHandler_KeptArguments(t *testing.T) {
+	h := newHandler(t, `
+exports.handle = (reply, msg) => {
+	switch (reply.index % 4) {
+		case 0: reply.reply(Buffer.from(msg).buffer); return;
+		case 1: return later(msg.buffer);
+		case 2: return later(Buffer.from(msg).subarray());
+		case 3: return later([reply, msg]).then(answer);
+	}
+};
+const later = (x) => new Promise((resolve) => setTimeout(resolve, 1, x));
+const answer = ([reply, msg]) => reply.reply(msg);`, "handle")
+	if err := h.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var callers sync.WaitGroup
+	for caller := range 64 {
+		callers.Go(func() {
+			for i := range 100 {
+				want := strings.Repeat(fmt.Sprint(caller, "/", i), i*caller%50)
+				m := &port.Message{Data: []byte(want), Index: uint32(i + caller), Port: 9, Mode: port.Request}
+				if got, err := h.Handle(t.Context(), m); err != nil || string(got) != want {
+					t.Errorf("Handle(%q) = %q, %v", want, got, err)
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
 }
 
 func TestHandler_StartErrors(t *testing.T) {
