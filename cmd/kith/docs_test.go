@@ -94,13 +94,16 @@ func TestDocs_Output(t *testing.T) {
 		"key_file": "a.key",
 		"phi_threshold": NaN,
 		"phi_treshold": 9}`
+	// The others wait for the seed. If they dial it earlier, they may connect over QUIC, where the end of a
+	// process does not end its sessions.
 	const killed = `for n in 1 2 3; do
 			kith init --name ams-$n --listen 127.0.0.1:0 --seed 127.0.0.1:24080
 		done
 		kith up -c ams-1.json --set local_host=127.0.0.1:24080 &
+		export KITH_NODE=ams-1
+		until kith ping ams-1 -n 1; do sleep 0.1; done
 		kith up -c ams-3.json &
 		kith up -c ams-2.json &
-		export KITH_NODE=ams-1
 		until kith ping ams-2 -n 1 && kith ping ams-3 -n 1 && kith --node ams-3 ping ams-2 -n 1; do sleep 0.1; done
 		kill -9 $!
 		until kith status | grep -q 'is dead'; do sleep 0.1; done
