@@ -66,8 +66,8 @@ func (v *VM) step(alarm *time.Timer) bool {
 // sleep waits for a task, a timer or the end of the script. If nothing is left to do, it first
 // wakes the callers of Wait.
 //
-// A busy VM often sleeps between two calls. Without timers it then needs no select, and it reads the clock
-// as seldom as possible. Together this lets a port answer up to 9 % more requests.
+// A busy VM often sleeps between two calls, so one without timers avoids select, and end must wake it. This
+// and reading the clock less often between calls let a port answer up to 9 % more requests.
 func (v *VM) sleep(alarm *time.Timer) {
 	v.mu.Lock()
 	if v.idle != nil && v.queue.len() == 0 && v.holds == 0 && v.timers.refs == 0 {

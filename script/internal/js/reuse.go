@@ -4,10 +4,10 @@ import lib "modernc.org/libquickjs"
 
 // A Shape keeps the last object that it has created, its spare. If nothing else refers to the spare
 // when the next object is needed, and no script has changed it, the Shape gives it the new content.
-// Scripts cannot tell it from a new object.
+// It looks like a new object to scripts; only the values of its properties are freed later.
 //
-// A short handler that copies its message then takes 1.2 µs instead of 2.1 µs. One that keeps these objects
-// takes as long as without spares.
+// A short handler that copies its message then takes 1.2 µs instead of 2.1 µs (BenchmarkWithinVM in package
+// script). One that keeps these objects takes as long as without spares.
 
 // maxSpareBytes limits the memory that a spare Uint8Array withholds from scripts.
 const maxSpareBytes = 4 << 10
