@@ -20,15 +20,9 @@ func manualPages(t *testing.T) []manual.Page {
 	return pages
 }
 
-// The manual has all pages of docs, and stays short.
-func TestManual_Size(t *testing.T) {
-	pages, words := manualPages(t), 0
-	for _, page := range pages {
-		words += len(strings.Fields(page.Text))
-	}
-	if words > 34_000 {
-		t.Errorf("the manual has %d words, want at most 34,000", words)
-	}
+// The README links to every page of docs.
+func TestManual_Complete(t *testing.T) {
+	pages := manualPages(t)
 	docs, _ := filepath.Glob(filepath.Join(root, "docs/*.md")) // the pattern is valid
 	for _, file := range docs {
 		if !slices.ContainsFunc(pages, func(p manual.Page) bool { return p.Path == "docs/"+filepath.Base(file) }) {
