@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"os"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
@@ -23,18 +22,15 @@ const (
 // can be called before the node starts.
 func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 	limit, handle := maxExposed, tunnel.To(e.Address)
-	closeFolder := func() {}
 	if e.Folder != "" {
-		root, err := os.OpenRoot(e.Folder)
-		if err != nil {
+		server := &files.Server{Dir: e.Folder, Write: e.Write}
+		if err := server.Check(); err != nil {
 			return nil, exit.With(err, exit.Failed, "")
 		}
-		server := &files.Server{Root: root, Write: e.Write}
-		limit, handle, closeFolder = maxCopies, server.Handle, func() { root.Close() }
+		limit, handle = maxCopies, func(ctx context.Context, c tunnel.Conn) { _ = server.Handle(ctx, c) }
 	}
 	ln, err := n.Listen(e.Port, e.Name)
 	if err != nil {
-		closeFolder()
 		return nil, serveError(err, "kith expose --help")
 	}
 	if len(e.Allow) > 0 {
@@ -44,7 +40,6 @@ func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		defer closeFolder()
 		tunnel.Serve(ctx, ln, limit, handle)
 	}()
 	return func() {

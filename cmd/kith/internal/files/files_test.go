@@ -22,7 +22,7 @@ type folder struct {
 func newFolder(t *testing.T) *folder {
 	t.Helper()
 	dir := t.TempDir()
-	return &folder{Server{Root: openRoot(t, dir), Write: true}, dir}
+	return &folder{Server{Dir: dir, Write: true}, dir}
 }
 
 func openRoot(t *testing.T, dir string) *os.Root {
@@ -227,7 +227,7 @@ func TestPaths_StayInFolder(t *testing.T) {
 func TestErrors(t *testing.T) {
 	s := newFolder(t)
 	write(t, s.dir, "a", []byte("data"))
-	readOnly := &folder{Server{Root: s.Root}, s.dir}
+	readOnly := &folder{Server{Dir: s.Dir}, s.dir}
 	original, to := write(t, t.TempDir(), "b", nil), t.TempDir()
 	get := func(s *folder, path string) error {
 		return s.call(t, func(c io.ReadWriter) error { return Get(c, path, openRoot(t, to), "x", nil) })
@@ -276,7 +276,7 @@ func TestGet_Corrupted(t *testing.T) {
 
 func TestPut_TwoAtOnce(t *testing.T) {
 	s := newFolder(t)
-	p, err := openPartial(s.Root, "a")
+	p, err := openPartial(openRoot(t, s.Dir), "a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -316,8 +316,7 @@ func FuzzServer(f *testing.F) {
 			t.Fatal(err)
 		}
 		write(t, dir, "a", []byte("data"))
-		root := openRoot(t, dir)
-		_ = (&Server{Root: root, Write: true}).Serve(struct {
+		_ = (&Server{Dir: dir, Write: true}).Serve(struct {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(data), io.Discard})

@@ -32,9 +32,19 @@ var (
 // A Server offers the files of a folder and those below it. Symbolic links out of it do not work. It is
 // safe for concurrent use.
 type Server struct {
-	Root *os.Root
+	// Dir is opened for each call, so it may be replaced while the server runs.
+	Dir string
 	// Write lets callers create and replace files.
 	Write bool
+}
+
+// Check reports whether the directory can be opened now.
+func (s *Server) Check() error {
+	root, err := os.OpenRoot(s.Dir)
+	if err != nil {
+		return err
+	}
+	return root.Close()
 }
 
 // Serve answers one call. The caller must close conn. The other side receives the error as well.
@@ -50,12 +60,16 @@ func (s *Server) Serve(conn io.ReadWriter) error {
 	return err
 }
 
-// Handle is Serve for tunnel.Serve.
-func (s *Server) Handle(ctx context.Context, conn tunnel.Conn) {
+// Handle serves and closes one connection. It returns an error only for a failure that the operator of this
+// member should see.
+func (s *Server) Handle(ctx context.Context, conn tunnel.Conn) error {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { tunnel.Reset(conn, errors.New("the folder is no longer exposed")) })
 	defer stop()
-	_ = s.Serve(conn) // the other side prints the error
+	if err := s.Serve(conn); err != nil { // the other side prints the error
+		return s.Check()
+	}
+	return nil
 }
 
 // plain removes the name of the file from an error, because the caller knows it as another one.
@@ -74,9 +88,14 @@ func (s *Server) answer(w *wire, call message) error {
 	if err != nil {
 		return err
 	}
+	root, err := os.OpenRoot(s.Dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
 	switch call.Op {
 	case opGet:
-		f, err := openRegular(s.Root, name)
+		f, err := openRegular(root, name)
 		if err != nil {
 			return err
 		}
@@ -86,12 +105,12 @@ func (s *Server) answer(w *wire, call message) error {
 		if !s.Write {
 			return errReadOnly
 		}
-		if name, err = s.target(call, name); err != nil {
+		if name, err = target(root, call, name); err != nil {
 			return err
 		}
-		return w.receive(s.Root, name, nil)
+		return w.receive(root, name, nil)
 	case opList:
-		return s.list(w, name)
+		return listDir(root, w, name)
 	}
 	return fmt.Errorf("unknown operation %q", safetext.Line(call.Op, 20))
 }
@@ -111,8 +130,8 @@ func localName(p string) (string, error) {
 }
 
 // target returns the name of a new file. If the path is a folder, that is the name of the original in it.
-func (s *Server) target(call message, name string) (string, error) {
-	info, err := s.Root.Stat(name)
+func target(root *os.Root, call message, name string) (string, error) {
+	info, err := root.Stat(name)
 	isDir := err == nil && info.IsDir()
 	switch {
 	case !isDir && !strings.HasSuffix(call.Path, "/"):
@@ -149,15 +168,15 @@ func checkRegular(info fs.FileInfo) error {
 	return nil
 }
 
-func (s *Server) list(w *wire, name string) error {
-	info, err := s.Root.Stat(name)
+func listDir(root *os.Root, w *wire, name string) error {
+	info, err := root.Stat(name)
 	if err != nil {
 		return err
 	}
 	if !info.IsDir() {
 		return errors.Join(w.write(entryOf(info)), w.write(message{}))
 	}
-	dir, err := s.Root.Open(name)
+	dir, err := root.Open(name)
 	if err != nil {
 		return err
 	}
@@ -170,7 +189,7 @@ func (s *Server) list(w *wire, name string) error {
 		return fmt.Errorf("the folder has more than %d files", maxEntries)
 	}
 	for _, e := range all {
-		info, err := s.Root.Stat(filepath.Join(name, e.Name())) // of what a link refers to
+		info, err := root.Stat(filepath.Join(name, e.Name())) // of what a link refers to
 		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 			continue // it cannot be copied
 		}
