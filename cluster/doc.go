@@ -11,11 +11,11 @@
 // other member's Mux communicate directly.
 //
 // The files in reading order: node.go starts and closes a Node; ports.go and members.go have its
-// other methods; find.go finds members by name; join.go finds the first members; state.go keeps
-// what the next start needs; address.go finds out how other members reach this node; certificate.go
-// replaces certificates while the node runs; revocation.go distributes the list of revoked
-// certificates; duplicate.go detects another node with the same certificate; config.go reads
-// configurations with cluster/internal/config.
+// other methods; protocols.go decides which protocols run with a peer; find.go finds members by
+// name; join.go finds the first members; state.go keeps what the next start needs; address.go finds
+// out how other members reach this node; certificate.go replaces certificates while the node runs;
+// revocation.go distributes the list of revoked certificates; duplicate.go detects another node
+// with the same certificate; config.go reads configurations with cluster/internal/config.
 //
 // The build tag nosecp256k1 makes a program 0.8 MB smaller. It removes RLPx and the keys of open
 // networks; see package crypto.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,7 +89,7 @@ type Node struct {
 	// Protocols are custom protocols. Each runs on every session with a member that has it too. In a
 	// cluster of more than about six members, most pairs have a session only while one calls the other:
 	// set p2p.Protocol.Everyone for a protocol that must run with all members. The names "gossip" and
-	// "port" are taken.
+	// "port" are taken, and names that begin with "kith-" are reserved for built-in protocols.
 	Protocols []p2p.Protocol
 	// Meta is metadata that all members receive, besides that of SetMeta. Keys have 1 to 64 bytes,
 	// values at most 1 KiB, and everything together at most 8 KiB.
@@ -341,12 +340,7 @@ func (n *Node) assemble(r *run) error {
 		r.server.Relay = &relayTransport{r, t, r.circuits}
 	}
 	r.server.Discovery = append([]p2p.Discovery{r.gossip}, n.Finders...)
-	r.server.Protocols = append(slices.Clone(n.Protocols), r.observeAddrs(r.gossip.Protocol()), r.mux.Protocol())
-	r.server.Protocols = append(r.server.Protocols, r.revocationProtocol()...)
-	r.server.Protocols = append(r.server.Protocols, r.renewalProtocol()...)
-	if r.circuits != nil {
-		r.server.Protocols = append(r.server.Protocols, r.circuits.Protocol())
-	}
+	r.setProtocols()
 	return nil
 }
 

@@ -72,6 +72,11 @@ func (c *core) establish(ctx context.Context, n *conn) (*Peer, error) {
 		c.removeConn(n)
 		return nil, err
 	}
+	if c.cfg.Substitute != nil {
+		for i, p := range protos {
+			protos[i] = c.cfg.Substitute(n.session, theirs, p)
+		}
+	}
 	rws, err := openChannels(n.session, protos)
 	if err == nil {
 		err = c.awaitReply(n, received)

@@ -50,6 +50,7 @@ func (s *Server) config() config {
 		Relay:            s.Relay,
 		ListenAddr:       s.ListenAddr,
 		Protocols:        slices.Clone(s.Protocols),
+		Substitute:       s.Substitute,
 		Policy:           s.Policy,
 		Epoch:            s.Epoch,
 		Discovery:        slices.Clone(s.Discovery),

@@ -139,3 +139,33 @@ func TestRun_AgainWithTheNextSession(t *testing.T) {
 		}
 	})
 }
+
+func TestServer_Substitute(t *testing.T) {
+	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
+		received := make(chan bool, 1)
+		other := p2p.Protocol{Name: "other", Length: 8, Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+			received <- p2ptest.ExpectMsg(t, rw, 7, []byte("hi"))
+			return readAll(p, rw)
+		}}
+		a := clusterServer(t, nw, "a", func(s *p2p.Server) {
+			s.Substitute = func(_ p2p.Session, theirs p2p.Hello, shared p2p.Protocol) p2p.Protocol {
+				if theirs.Name == "b" && shared.Name == "hi" {
+					return other
+				}
+				return shared
+			}
+		}, named("hi", readAll), named("kept", readAll))
+		sends := p2p.Protocol{Name: "hi", Version: 1, Length: 8, Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+			return errors.Join(rw.WriteMsg(p2p.Msg{Code: 7, Payload: []byte("hi")}), readAll(p, rw))
+		}}
+		clusterServer(t, nw, "b", func(s *p2p.Server) { s.Name = "b" }, sends, named("kept", readAll))
+		l, err := a.Dial(t.Context(), at(nw, "b"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-received
+		if got, want := fmt.Sprint(l.Peer().Running()), "[kept/1 other/0]"; got != want {
+			t.Errorf("Running() = %s, want %s", got, want)
+		}
+	})
+}

@@ -43,6 +43,11 @@ type Server struct {
 	// Protocols run with every peer that shares them. Without any, the server accepts every peer
 	// and exchanges no messages.
 	Protocols []Protocol
+	// Substitute resolves a name that means different protocols to different peers. It is called for
+	// each protocol that a new session shares, and the result runs in its place, with its own name,
+	// limits and Run. The peer is not notified. Several goroutines call Substitute, and it must not
+	// block. Nil means that the shared protocols run.
+	Substitute func(s Session, theirs Hello, shared Protocol) Protocol
 	// Policy selects which nodes to connect to: Fill or OnDemand.
 	Policy Policy
 	// Epoch is the start time of this run of the node, in milliseconds since the Unix epoch. If a

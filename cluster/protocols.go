@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+
+	"kith/mtls"
+	"kith/p2p"
+)
+
+// The names of built-in protocols begin with "kith-", except gossip, port and relay. Custom protocols
+// cannot have the first two names, but they can be called relay, because the first release had no
+// relays. So the meaning of that name depends on the peer:
+//
+//	the peer                  runs as relay           runs as kith-custom-relay
+//	is of the first release   the custom protocol
+//	offers kith-custom-relay  the built-in protocol   the custom protocol
+//	any other                 version 1: built-in
+//	                          others: custom
+//
+// A node offers kith-custom-relay for each version of its custom protocol.
+const (
+	builtinPrefix   = "kith-"
+	relayName       = "relay"
+	customRelayName = builtinPrefix + "custom-relay"
+)
+
+// setProtocols gives the server the custom and the built-in protocols.
+func (r *run) setProtocols() {
+	custom := slices.Clone(r.node.Protocols)
+	later := slices.Concat(r.revocationProtocol(), r.renewalProtocol())
+	if r.circuits != nil {
+		names := &protocolNames{custom: custom, relay: r.circuits.Protocol()}
+		later = append(later, names.offers()...)
+		r.server.Substitute = names.resolve
+	}
+	r.server.Protocols = slices.Concat(custom, []p2p.Protocol{r.observeAddrs(r.gossip.Protocol()), r.mux.Protocol()}, later)
+}
+
+// protocolNames keeps the messages of custom and built-in protocols with the same name apart.
+type protocolNames struct {
+	custom []p2p.Protocol
+	relay  p2p.Protocol // the built-in one
+}
+
+// offers returns what the hello must list for the name relay, besides the custom protocols.
+func (n *protocolNames) offers() (offers []p2p.Protocol) {
+	for _, p := range n.custom {
+		if p.Name == relayName {
+			offers = append(offers, ignored(p2p.Cap{Name: customRelayName, Version: p.Version}))
+		}
+	}
+	return slices.DeleteFunc(append(offers, n.relay), func(p p2p.Protocol) bool { return n.index(p.Cap()) >= 0 })
+}
+
+// resolve returns the protocol that the peer means by the name of shared.
+func (n *protocolNames) resolve(s p2p.Session, theirs p2p.Hello, shared p2p.Protocol) p2p.Protocol {
+	switch {
+	case isFirstRelease(s) && (shared.Name == relayName || strings.HasPrefix(shared.Name, builtinPrefix)):
+		return n.customOrIgnored(shared.Cap())
+	case !slices.ContainsFunc(n.custom, func(p p2p.Protocol) bool { return p.Name == relayName }):
+		return shared
+	case shared.Name == customRelayName:
+		return n.customOrIgnored(p2p.Cap{Name: relayName, Version: shared.Version})
+	case shared.Cap() == n.relay.Cap(), shared.Name == relayName && offersCustomRelay(theirs):
+		builtin := n.relay
+		builtin.Name = builtinPrefix + relayName // so that Peer.Runs("relay") is about the custom protocol
+		return builtin
+	}
+	return shared
+}
+
+func (n *protocolNames) index(c p2p.Cap) int {
+	return slices.IndexFunc(n.custom, func(p p2p.Protocol) bool { return p.Cap() == c })
+}
+
+func (n *protocolNames) customOrIgnored(c p2p.Cap) p2p.Protocol {
+	if i := n.index(c); i >= 0 {
+		return n.custom[i]
+	}
+	return ignored(p2p.Cap{Name: builtinPrefix + "ignored", Version: c.Version})
+}
+
+func offersCustomRelay(h p2p.Hello) bool {
+	return slices.ContainsFunc(h.Caps, func(c p2p.Cap) bool { return c.Name == customRelayName })
+}
+
+// isFirstRelease reports whether the peer has no built-in protocols besides gossip and port. The release
+// that added the others also added the time to the hello.
+func isFirstRelease(s p2p.Session) bool {
+	clocked, ok := s.(mtls.Clocked)
+	if !ok {
+		return false
+	}
+	_, sent := clocked.ClockOffset()
+	return !sent
+}
+
+// ignored returns a protocol that accepts and drops every message. It cannot simply end, because a node
+// of the first release would close the session.
+func ignored(c p2p.Cap) p2p.Protocol {
+	return p2p.Protocol{Name: c.Name, Version: c.Version, Length: 1 << 16, Run: func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
+		for {
+			if _, err := rw.ReadMsg(); err != nil {
+				return err
+			}
+		}
+	}}
+}
