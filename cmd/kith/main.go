@@ -124,6 +124,7 @@ func newParser(c *cli) (*kong.Kong, error) {
 		kong.Description(description),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
 		kong.ValueFormatter(describeValue),
+		exactArguments(),
 	)
 }
 
