@@ -146,7 +146,7 @@ func (l *listener) run(c *devp2pListenCmd) error {
 	for _, n := range c.Peer {
 		l.loops.Go(func() { l.checkPeer(ctx, n.Node) })
 	}
-	var stdinEnd <-chan struct{}
+	var stdinEnd <-chan error
 	if c.WhileStdin {
 		stdinEnd = endOf(l.app.stdin)
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -53,20 +55,21 @@ func (l *localCluster) config(name string) string {
 type localNode struct {
 	socket string
 	stdin  io.Closer
+	cmd    *exec.Cmd
 	ended  chan error
 }
 
 // start starts a member and returns when it answers. It ends with the test.
-func (l *localCluster) start(t testing.TB, name string) *localNode {
+func (l *localCluster) start(t testing.TB, name string, flags ...string) *localNode {
 	t.Helper()
 	n := &localNode{socket: admin.PathIn(l.certs.Path, name), ended: make(chan error, 1)}
-	cmd := exec.Command("kith", "up", "-c", "-", "--while-stdin", "--admin", n.socket)
+	cmd := exec.Command("kith", append([]string{"up", "-c", "-", "--while-stdin", "--admin", n.socket}, flags...)...)
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr, n.stdin = &output, &output, stdin
+	cmd.Stdout, cmd.Stderr, n.stdin, n.cmd = &output, &output, stdin, cmd
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -165,6 +168,24 @@ func TestLocal_InvalidConfiguration(t *testing.T) {
 		if cmd.ProcessState.ExitCode() != int(exit.Config) || !strings.Contains(string(out), want) {
 			t.Errorf("kith up with %s: %v\n%s", config, err, out)
 		}
+	}
+}
+
+func TestLocal_UnreadableInput(t *testing.T) {
+	l := newLocalCluster(t, "a")
+	config := filepath.Join(l.certs.Path, "a.json")
+	if err := os.WriteFile(config, []byte(l.config("a")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	dir, err := os.Open(l.certs.Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	cmd := exec.Command("kith", "up", "-c", config, "--while-stdin", "--admin", admin.PathIn(l.certs.Path, "a"))
+	cmd.Stdin = dir
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "--while-stdin: read") {
+		t.Errorf("kith up with a directory as its input: %v\n%s", err, out)
 	}
 }
 

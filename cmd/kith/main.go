@@ -15,9 +15,7 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/alecthomas/kong"
 	"golang.org/x/term"
@@ -87,9 +85,8 @@ func run(args []string) exit.Code {
 	if args[0] == completeArg && len(args) == 2 {
 		return exit.CodeOf(complete(context.Background(), os.Stdout, args[1]))
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := untilInterrupted()
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process at once
 	err := execute(ctx, args)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return exit.Interrupted
@@ -174,7 +171,3 @@ func terminalSize(f *os.File) func() (columns, lines int) {
 		return columns, lines
 	}
 }
-
-// surviveClosedOutput keeps the process running when the reader of its output has ended: writes
-// then return an error. Unlike signal.Ignore, this does not affect child processes.
-func surviveClosedOutput() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

@@ -208,6 +208,12 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 		}
 		return err
 	}
+	if conf.Open != nil {
+		n.app.Note("kith: warning: the key open has no effect, because scripts join only clusters; kith up joins open networks")
+	}
+	if err := searchLAN(node, conf, n.log); err != nil {
+		return err
+	}
 	if err := mapPorts(node, conf); err != nil {
 		return err
 	}

@@ -36,7 +36,15 @@ type upCmd struct {
 	settings
 	adminFlag
 	logFlags
-	WhileStdin bool `help:"Leave when standard input ends. With -c -, it begins with the configuration."`
+	WhileStdin    bool `help:"Leave when standard input ends. With -c -, it begins with the configuration."`
+	IgnoreSignals bool `help:"With --while-stdin: keep running after SIGINT, SIGTERM and SIGQUIT." env:"KITH_IGNORE_SIGNALS"`
+}
+
+func (c *upCmd) Validate() error {
+	if c.IgnoreSignals && !c.WhileStdin {
+		return errors.New("--ignore-signals (KITH_IGNORE_SIGNALS) needs --while-stdin, so that the node stops with its parent")
+	}
+	return nil
 }
 
 func (upCmd) Help() string {
@@ -49,6 +57,9 @@ at once.
 SIGHUP makes it load changed certificates, authorities and revocation lists now instead of within two
 seconds, and say which other changes of the configuration need a restart. It also ends the node if its
 terminal was closed, unless it was started with nohup.
+
+A program that starts its own node passes --while-stdin, so that the node stops with it. With --ignore-signals
+the node also outlasts the signals that a supervisor sends to both, so the program can finish its work.
 
 As a service of systemd it supports Type=notify, ExecReload=kill -HUP $MAINPID and WatchdogSec.
 
@@ -93,6 +104,10 @@ const (
 
 func (c *upCmd) Run(a *app) error {
 	surviveClosedOutput()
+	if c.IgnoreSignals {
+		a.ctx = ignoreInterrupts(a.ctx)
+		_ = os.Unsetenv("KITH_IGNORE_SIGNALS") // not for the programs that serve ports; fails only for an invalid name
+	}
 	ready := admin.AnnounceStart(admin.StartNode)
 	defer ready()
 	log := c.logger(a)
@@ -181,12 +196,8 @@ func (n *upNode) prepare(conf *cluster.Config) error {
 func (n *upNode) prepareCluster(conf *cluster.Config) error {
 	n.cluster = conf.Node()
 	n.cluster.Logger = n.log
-	if conf.LAN {
-		finder, err := newLANFinder(conf.CA, n.log)
-		if err != nil {
-			return err
-		}
-		n.cluster.Finders = []p2p.Discovery{finder}
+	if err := searchLAN(n.cluster, conf, n.log); err != nil {
+		return err
 	}
 	if err := mapPorts(n.cluster, conf); err != nil {
 		return err
@@ -232,15 +243,19 @@ func openNetworkKey(a *app, path string) (*crypto.PrivateKey, error) {
 	return key, nil
 }
 
-// newLANFinder finds members on the local network. They announce a hash of the authority's public
-// key, so that nodes of other clusters ignore them.
-func newLANFinder(caFile string, log *slog.Logger) (*lan.Discovery, error) {
-	all, err := readPEM(caFile, cert.DecodeCerts)
+// searchLAN lets a node find members on the local network, if the configuration asks for that. They announce
+// a hash of the CA's public key, so that nodes of other clusters ignore them.
+func searchLAN(n *cluster.Node, conf *cluster.Config, log *slog.Logger) error {
+	if !conf.LAN {
+		return nil
+	}
+	all, err := readPEM(conf.CA, cert.DecodeCerts)
 	if err != nil {
-		return nil, exit.With(err, exit.Config, "kith certs inspect "+caFile)
+		return exit.With(err, exit.Config, "kith certs inspect "+conf.CA)
 	}
 	sum := sha256.Sum256(all[0].RawSubjectPublicKeyInfo)
-	return &lan.Discovery{Cluster: fmt.Sprintf("%x", sum[:16]), Logger: log}, nil
+	n.Finders = []p2p.Discovery{&lan.Discovery{Cluster: fmt.Sprintf("%x", sum[:16]), Logger: log}}
+	return nil
 }
 
 // servePorts serves the ports of a configuration in a cluster. Those with an address or a folder are like
@@ -382,7 +397,21 @@ func (n *upNode) run(whileStdin bool) error {
 	n.loops.Go(func() { n.systemd.Run(ctx, n.serviceStatus, n.live) })
 	n.loops.Go(func() { n.hangups.watch(ctx, n.reload, cancel) })
 	n.checkStaticNodes(ctx)
-	var stdinEnd, clusterEnd <-chan struct{}
+	failure := n.awaitEnd(ctx, whileStdin)
+	n.systemd.Stopping()
+	n.stop()
+	cancel()
+	n.loops.Wait()
+	if n.cluster != nil && errors.Is(n.cluster.Err(), cluster.ErrSuperseded) {
+		return n.supersededBy(newer)
+	}
+	return failure
+}
+
+// awaitEnd returns when the node should stop. The error is the reason, if that is a failure.
+func (n *upNode) awaitEnd(ctx context.Context, whileStdin bool) error {
+	var stdinEnd <-chan error
+	var clusterEnd <-chan struct{}
 	if whileStdin {
 		stdinEnd = endOf(n.app.stdin)
 	}
@@ -393,16 +422,10 @@ func (n *upNode) run(whileStdin bool) error {
 	case <-ctx.Done():
 		n.app.Note("kith: leaving")
 	case <-n.backend.Leaving():
-	case <-stdinEnd:
+	case err := <-stdinEnd:
+		return err
 	case <-clusterEnd:
 		_ = n.server.Listener.Close() // the newer run gets the admin socket at once
-	}
-	n.systemd.Stopping()
-	n.stop()
-	cancel()
-	n.loops.Wait()
-	if n.cluster != nil && errors.Is(n.cluster.Err(), cluster.ErrSuperseded) {
-		return n.supersededBy(newer)
 	}
 	return nil
 }
@@ -462,12 +485,15 @@ func (n *upNode) checkStaticNodes(ctx context.Context) {
 	}
 }
 
-// endOf returns a channel that is closed at the end of r.
-func endOf(r io.Reader) <-chan struct{} {
-	done := make(chan struct{})
+// endOf returns a channel that receives nil at the end of standard input, or the error of reading it.
+func endOf(stdin io.Reader) <-chan error {
+	done := make(chan error, 1)
 	go func() { // may only end with the process
-		_, _ = io.Copy(io.Discard, r)
-		close(done)
+		_, err := io.Copy(io.Discard, stdin)
+		if err != nil {
+			err = fmt.Errorf("--while-stdin: %w", err)
+		}
+		done <- err
 	}()
 	return done
 }
