@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/exit"
-	"kith/cmd/kith/internal/frames"
 	"kith/cmd/kith/internal/tunnel"
 	"kith/port"
 )
@@ -29,61 +29,60 @@ type unaccepted struct {
 	taken chan struct{} // closed when the program has it
 }
 
-// listen serves a port of mode stream until op is cancelled.
-func (c *programConn) listen(id uint32, r *doRequest, op *operation) error {
-	ln, err := c.server.Backend.Listen(r.Port, r.Name)
+// listen serves a port of mode stream until stop is called.
+func (s *Server) listen(number uint16, g *portGroup) (stop func(), err error) {
+	ln, err := s.Backend.Listen(number, g.terms.name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	op.cancel = func() {
-		_ = ln.Close() // at once, so that the program can serve the port again; fails if the node has ended
-		cancel()
-	}
-	c.loops.Go(func() {
-		tunnel.Serve(ctx, ln, maxUnaccepted, func(ctx context.Context, conn tunnel.Conn) { c.offer(ctx, id, conn) })
+	s.loop.Go(func() {
+		tunnel.Serve(context.Background(), ln, maxUnaccepted, func(_ context.Context, conn tunnel.Conn) { g.offer(conn) })
 	})
-	return nil
+	return func() { _ = ln.Close() }, nil // fails if the node has ended
 }
 
-// offer sends the program the token of a connection, and resets it if the program does not take it over.
-func (c *programConn) offer(ctx context.Context, serve uint32, conn tunnel.Conn) {
-	ctx, cancel := context.WithTimeoutCause(ctx, acceptTimeout, errNotAccepted)
+// offer resets a connection unless one of the programs takes it over. They can do so after the port is closed.
+func (g *portGroup) offer(conn tunnel.Conn) {
+	if err := g.try(func(p *programPort) error { return p.offer(conn) }); err != nil {
+		tunnel.Reset(conn, err)
+	}
+}
+
+// offer sends the program the token of a connection. If it returns nil, the program has taken it over.
+func (p *programPort) offer(conn tunnel.Conn) error {
+	c := p.conn
+	ctx, cancel := context.WithTimeout(c.ctx, acceptTimeout)
 	defer cancel()
 	token := rand.Text()
 	one := &unaccepted{conn, make(chan struct{})}
 	c.server.unaccepted.Store(token, one)
-	answer := make(chan delivered, 1)
-	message := c.deliveries.begin(delivery{answer: answer})
-	head := frames.MessageBody{Serve: serve, Timeout: acceptTimeout}
+	m := &port.Message{Data: []byte(token)}
 	if from, ok := conn.(net.Conn).RemoteAddr().(port.Addr); ok {
-		head.From, head.Caller = c.senders.text(from.Node), from.Name
+		m.From, m.Caller = from.Node, from.Name
 	}
-	c.out.Add(frames.Message, message, head.AppendHead(nil), []byte(token))
-	err := c.awaitAccept(ctx, one.taken, answer)
-	if _, mine := c.server.unaccepted.LoadAndDelete(token); mine {
-		tunnel.Reset(conn, err)
-		c.deliveries.end(message, delivered{})
+	answer := make(chan delivered, 1)
+	id, err := p.post(ctx, delivery{answer: answer}, m)
+	if err != nil {
+		c.server.unaccepted.Delete(token)
+		return err
 	}
+	defer c.deliveries.end(id, delivered{})
+	select {
+	case <-one.taken:
+	case a := <-answer:
+		err = a.err
+	case <-ctx.Done():
+		if c.ctx.Err() != nil {
+			err = port.ErrDraining // the program has exited, and another one can have the connection
+		}
+	}
+	if _, waiting := c.server.unaccepted.LoadAndDelete(token); waiting {
+		return cmp.Or(err, errNotAccepted)
+	}
+	return nil
 }
 
 var errNotAccepted = errors.New("the program that serves this port has not accepted the connection")
-
-func (c *programConn) awaitAccept(ctx context.Context, taken <-chan struct{}, answer <-chan delivered) error {
-	select {
-	case <-taken:
-		return nil
-	case a := <-answer:
-		if a.err == nil {
-			a.err = errNotAccepted
-		}
-		return a.err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-c.ctx.Done():
-		return errDetached
-	}
-}
 
 var errNoConnection = &messageError{
 	Code: "ECLOSED", Message: fmt.Sprintf("no connection with this token waits; it must be accepted within %v", acceptTimeout),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/frames"
+	"kith/internal/safetext"
 	"kith/node"
 	"kith/port"
 )
@@ -57,16 +58,34 @@ func (d *deliveries) end(id uint32, with delivered) (waiting bool) {
 	case one.answer != nil:
 		one.answer <- with
 	default:
-		<-one.port.unanswered
+		one.port.release(with.err)
 	}
 	return waiting
 }
 
-// A programPort is a port that a program serves. It is its port.Handler.
+// unansweredMessages returns how many messages of mode send or unreliable have no answer.
+func (d *deliveries) unansweredMessages() (n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, one := range d.waiting {
+		if one.answer == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// A programPort is the serve operation of one program.
 type programPort struct {
 	conn       *programConn
-	id         uint32        // of the serve operation
+	id         uint32        // of the operation
+	number     uint16        // of the port
+	failed     uint64        // messages without a reply; only used by the reader of conn
 	unanswered chan struct{} // has an element for each message of mode send or unreliable without an answer
+	answered   chan struct{} // wakes awaitRoom; has room for one
+
+	mu     sync.Mutex // protects closed; held while a message is queued, so that none follows close
+	closed bool
 }
 
 func (c *programConn) servePort(id uint32, r *doRequest) error {
@@ -75,13 +94,16 @@ func (c *programConn) servePort(id uint32, r *doRequest) error {
 	if err != nil {
 		return c.refuse(id, err)
 	}
-	// Only the reader, which has called servePort, cancels operations. So op.cancel can be set later.
-	if r.Mode == port.Stream {
-		err = c.listen(id, r, op)
-	} else {
-		p := &programPort{conn: c, id: id, unanswered: make(chan struct{}, maxUnanswered)}
-		op.cancel, err = c.server.Backend.Serve("", r.Port, r.Name, r.Mode, func(Network) port.Handler { return p })
+	p := &programPort{
+		conn: c, id: id, number: r.Port, unanswered: make(chan struct{}, maxUnanswered), answered: make(chan struct{}, 1),
 	}
+	// Only the reader, which has called servePort, cancels operations. So op.cancel can be set later.
+	op.cancel, err = c.server.groups.join(p, portTerms{r.Share, r.Name, r.Mode}, func(g *portGroup) (func(), error) {
+		if r.Mode == port.Stream {
+			return c.server.listen(r.Port, g)
+		}
+		return c.server.Backend.Serve("", r.Port, r.Name, r.Mode, func(Network) port.Handler { return g })
+	})
 	if err != nil {
 		c.operations.end(id, op)
 	}
@@ -89,45 +111,64 @@ func (c *programConn) servePort(id uint32, r *doRequest) error {
 	return nil
 }
 
-// Handle passes a message to the program.
-func (p *programPort) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
-	switch m.Mode {
-	case port.Request:
-		return p.request(ctx, m)
-	case port.Send:
-		select {
-		case p.unanswered <- struct{}{}:
-		case <-p.conn.ctx.Done():
-			return nil, errDetached
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		if err := p.conn.out.WaitForRoom(ctx); err != nil {
-			<-p.unanswered
-			return nil, err
-		}
+func (p *programPort) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+}
+
+// notify passes on a message without a reply. It does not wait.
+func (p *programPort) notify(ctx context.Context, m *port.Message) error {
+	select {
+	case p.unanswered <- struct{}{}:
 	default:
-		if p.conn.out.IsFull() {
-			return nil, port.ErrBusy
-		}
-		select {
-		case p.unanswered <- struct{}{}:
-		default:
-			return nil, port.ErrBusy
-		}
+		return port.ErrBusy
 	}
-	p.post(ctx, p.conn.deliveries.begin(delivery{port: p}), m)
-	return nil, nil
+	_, err := p.post(ctx, delivery{port: p}, m)
+	if err != nil {
+		<-p.unanswered
+	}
+	return err
+}
+
+// release records the answer to a message without a reply. Its sender does not learn of a failure, so the log
+// has to show it.
+func (p *programPort) release(failure error) {
+	<-p.unanswered
+	select {
+	case p.answered <- struct{}{}:
+	default:
+	}
+	if failure == nil {
+		return
+	}
+	p.failed++
+	if p.failed&(p.failed-1) == 0 { // at 1, 2, 4, …, because peers can cause any number
+		p.conn.server.log().Info("a program has failed to handle a message",
+			"port", p.number, "err", safetext.Line(failure.Error(), maxErrorText), "failed", p.failed)
+	}
+}
+
+// awaitRoom waits until notify may succeed, but not longer than patience.
+func (p *programPort) awaitRoom(ctx context.Context, patience time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if p.conn.out.WaitForRoom(ctx) == nil && len(p.unanswered) < maxUnanswered {
+		return
+	}
+	select {
+	case <-p.answered:
+	case <-ctx.Done():
+	}
 }
 
 func (p *programPort) request(ctx context.Context, m *port.Message) ([]byte, error) {
 	c := p.conn
-	if c.out.IsFull() {
-		return nil, port.ErrBusy
-	}
 	answer := make(chan delivered, 1)
-	id := c.deliveries.begin(delivery{answer: answer})
-	p.post(ctx, id, m)
+	id, err := p.post(ctx, delivery{answer: answer}, m)
+	if err != nil {
+		return nil, err
+	}
 	select {
 	case a := <-answer:
 		return a.reply, a.err
@@ -137,16 +178,32 @@ func (p *programPort) request(ctx context.Context, m *port.Message) ([]byte, err
 		}
 		return nil, ctx.Err()
 	case <-c.ctx.Done():
-		return nil, errDetached
+		c.deliveries.end(id, delivered{err: errDetached}) // unless the program has answered just before its end
+		a := <-answer
+		return a.reply, a.err
 	}
 }
 
-func (p *programPort) post(ctx context.Context, id uint32, m *port.Message) {
-	head := frames.MessageBody{Serve: p.id, Index: m.Index, From: p.conn.senders.text(m.From), Caller: m.Caller}
-	if until, ok := ctx.Deadline(); ok {
-		head.Timeout = max(time.Until(until), time.Millisecond)
+// post begins a delivery. The error is port.ErrBusy if the program does not read, and port.ErrDraining if it
+// no longer serves the port.
+func (p *programPort) post(ctx context.Context, d delivery, m *port.Message) (id uint32, err error) {
+	c := p.conn
+	if c.out.IsFull() {
+		return 0, port.ErrBusy
 	}
-	p.conn.out.Add(frames.Message, id, head.AppendHead(make([]byte, 0, 128)), m.Data)
+	body := frames.MessageBody{Serve: p.id, Index: m.Index, From: c.senders.text(m.From), Caller: m.Caller}
+	if until, ok := ctx.Deadline(); ok {
+		body.Timeout = max(time.Until(until), time.Millisecond)
+	}
+	head := body.AppendHead(make([]byte, 0, 128))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || c.ctx.Err() != nil {
+		return 0, port.ErrDraining
+	}
+	id = c.deliveries.begin(d)
+	c.out.Add(frames.Message, id, head, m.Data)
+	return id, nil
 }
 
 // refTexts keeps the texts of the nodes that send messages, because encoding an id takes a microsecond. The

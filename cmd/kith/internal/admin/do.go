@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"iter"
+	"math"
 	"time"
 
 	"kith/cmd/kith/internal/exit"
@@ -21,6 +23,7 @@ type doRequest struct {
 	Port    uint16    `json:"port"`
 	Name    string    `json:"name"`
 	Mode    port.Mode `json:"mode"`
+	Share   string    `json:"share"`
 	Key     string    `json:"key"`
 	Value   []byte    `json:"value"` // nil if it is missing
 }
@@ -31,13 +34,29 @@ const (
 	connectTimeout = 5 * time.Second
 )
 
+// maxMilliseconds is the largest timeout of a Request frame, 49 days. A larger one could overflow a Duration.
+const maxMilliseconds = math.MaxUint32
+
 func (r *doRequest) timeout(missing time.Duration) time.Duration {
-	return cmp.Or(time.Duration(r.Timeout*float64(time.Millisecond)), missing)
+	return cmp.Or(time.Duration(min(r.Timeout, maxMilliseconds)*float64(time.Millisecond)), missing)
+}
+
+func parseDo(body []byte) (r doRequest, err error) {
+	if err := json.Unmarshal(body, &r); err != nil {
+		return r, err
+	}
+	switch {
+	case r.Timeout < 0:
+		return r, fmt.Errorf("the timeout %v is negative", r.Timeout)
+	case r.Do == "set" && r.Peer != "" && r.Peer != "self":
+		return r, fmt.Errorf("set has the peer %q, but a node can set only its own metadata", r.Peer)
+	}
+	return r, nil
 }
 
 func (c *programConn) do(f *frames.Frame) error {
-	var r doRequest
-	if err := json.Unmarshal(f.Body, &r); err != nil {
+	r, err := parseDo(f.Body)
+	if err != nil {
 		return c.refuse(f.ID, exit.Errorf(exit.Usage, "", "invalid operation: %w", err))
 	}
 	switch r.Do {
@@ -67,27 +86,23 @@ func (c *programConn) do(f *frames.Frame) error {
 }
 
 // stream runs an operation that stays open: the first document is its result, and each further one an
-// event.
+// event. If the documents end before the program cancels it, an error says why.
 func (c *programConn) stream(id uint32, docs func(context.Context) iter.Seq[any]) error {
-	ctx, cancel := context.WithCancel(c.ctx)
-	if err := c.operations.begin(id, &operation{cancel: cancel}); err != nil {
-		cancel()
-		return c.refuse(id, err)
-	}
-	c.loops.Go(func() {
-		defer cancel()
+	return c.start(id, func(ctx context.Context) (any, error) {
 		kind := frames.Result
 		for doc := range docs(ctx) {
 			text, err := json.Marshal(doc)
-			if err != nil || ctx.Err() != nil || c.out.WaitForRoom(ctx) != nil {
-				return
+			if err = cmp.Or(err, ctx.Err(), c.out.WaitForRoom(ctx)); err != nil {
+				return nil, err
 			}
 			c.out.Add(kind, id, nil, text)
 			kind = frames.Event
 		}
+		return nil, errStopping
 	})
-	return nil
 }
+
+var errStopping = &messageError{Code: "ECLOSED", Message: "the node is stopping"}
 
 func (c *programConn) members(id uint32, r *doRequest) error {
 	if !r.Watch {

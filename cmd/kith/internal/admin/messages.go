@@ -24,7 +24,7 @@ const lastWrites = time.Second
 // run starts an operation for each frame that it reads. It does not wait for the network or for answers of the
 // program, so that a program can call itself. operation.go counts the operations and answers them, do.go has those that
 // are requested with JSON, remote.go those that use ports of other nodes, and delivery.go carries messages
-// to the ports that the program serves.
+// to the ports that the program serves, alone or with others (share.go).
 type programConn struct {
 	server     *Server
 	ctx        context.Context // ends with the connection
@@ -69,6 +69,9 @@ func (c *programConn) serve(cancel func(), conn net.Conn, in io.Reader) {
 	c.operations.cancelAll()
 	c.workers.close()
 	c.loops.Wait()
+	if n := c.deliveries.unansweredMessages(); n > 0 {
+		c.server.log().Warn("a program has disconnected without confirming messages; they may be lost", "messages", n)
+	}
 	if _, ok := errors.AsType[*frames.FormatError](err); ok {
 		c.answer(0, nil, err)
 	}

@@ -6,12 +6,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"kith/cmd/kith/internal/exit"
 	"kith/internal/safetext"
@@ -60,8 +62,8 @@ type Service struct {
 
 // Serve serves a port until ctx or the node ends. The error says which.
 func (c *Client) Serve(ctx context.Context, s Service) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	params := url.Values{
 		"net": {string(s.Network)}, "port": {strconv.Itoa(int(s.Port))},
 		"name": {s.Name}, "mode": {s.Mode.String()},
@@ -79,15 +81,14 @@ func (c *Client) Serve(ctx context.Context, s Service) error {
 	p := &program{client: c, service: s, path: "serve/" + first.ID + "/", cancel: make(map[uint64]context.CancelFunc)}
 	var workers sync.WaitGroup
 	for range max(s.Workers, 1) {
-		workers.Go(func() { p.work(ctx) })
+		workers.Go(func() { cancel(p.work(ctx)) })
 	}
 	if s.Ready != nil {
 		s.Ready()
 	}
-	err = streamError(ctx, p.readCancellations(lines))
-	cancel()
+	cancel(streamError(ctx, p.readCancellations(lines)))
 	workers.Wait()
-	return err
+	return context.Cause(ctx)
 }
 
 // A program is the client's side of an attachment.
@@ -114,21 +115,34 @@ func (p *program) readCancellations(lines *json.Decoder) error {
 	}
 }
 
-// work handles jobs until the attachment ends. Errors need no handling, because Serve returns the
-// reason.
-func (p *program) work(ctx context.Context) {
-	for ctx.Err() == nil {
+// work handles jobs until a request fails. That ends the attachment, because a port without workers would
+// accept calls and never answer them.
+func (p *program) work(ctx context.Context) error {
+	for {
 		answer, err := p.client.do(ctx, "GET", p.path+"next", nil, nil)
 		if err != nil {
-			return
+			return p.failed(ctx, "receive a message", err)
 		}
 		j, err := readJob(answer)
 		if err != nil {
-			return
+			return p.failed(ctx, "receive a message", err)
 		}
 		j.message.Port, j.message.Mode = p.service.Port, p.service.Mode
-		p.handle(ctx, j)
+		if err := p.handle(ctx, j); err != nil {
+			return p.failed(ctx, "send a reply", err)
+		}
 	}
+}
+
+// endPatience is how long a worker's error waits for the end of the attachment, which has the better reason.
+const endPatience = time.Second
+
+func (p *program) failed(ctx context.Context, what string, err error) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(endPatience):
+	}
+	return fmt.Errorf("serve port %d: %s: %w", p.service.Port, what, err)
 }
 
 func readJob(answer *http.Response) (*job, error) {
@@ -142,7 +156,7 @@ func readJob(answer *http.Response) (*job, error) {
 	return &job{id: id, net: net, message: m}, errors.Join(err1, err2, err3, err4)
 }
 
-func (p *program) handle(ctx context.Context, j *job) {
+func (p *program) handle(ctx context.Context, j *job) error {
 	jobCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p.mu.Lock()
@@ -152,15 +166,22 @@ func (p *program) handle(ctx context.Context, j *job) {
 	p.mu.Lock()
 	delete(p.cancel, j.id)
 	p.mu.Unlock()
+	if err == nil && len(reply) > MaxData {
+		err = fmt.Errorf("the reply has %d bytes; the limit is %d", len(reply), MaxData)
+	}
 	params := url.Values{}
 	if err != nil {
 		params.Set("error", cmp.Or(safetext.Clip(err.Error(), maxErrorText), "failed"))
 		reply = nil
 	}
 	answer, err := p.client.do(ctx, "POST", p.path+strconv.FormatUint(j.id, 10), params, bytes.NewReader(reply))
-	if err == nil { // otherwise the caller no longer waits, or the attachment has ended
+	switch {
+	case err == nil:
 		answer.Body.Close()
+	case exit.CodeOf(err) != exit.NotFound: // which means that the caller no longer waits
+		return err
 	}
+	return nil
 }
 
 // maxErrorText is how many bytes of a handler's error a port sends.
@@ -348,13 +369,16 @@ func (s *Server) finishJob(w http.ResponseWriter, r *http.Request) error {
 	if text := r.URL.Query().Get("error"); text != "" {
 		res.err = errors.New(text)
 	} else if res.reply, err = readBody(w, r); err != nil {
-		return err
+		res.err = fmt.Errorf("the reply of the program: %w", err)
 	}
 	j := p.take(id)
 	if j == nil {
 		return exit.Errorf(exit.NotFound, "", "the caller no longer waits for this reply")
 	}
 	j.result <- res
+	if err != nil {
+		return err
+	}
 	writeJSON(w, struct{}{})
 	return nil
 }

@@ -46,6 +46,7 @@ type Server struct {
 	lastID atomic.Uint64 // of an attachment
 	unused unusedConns
 
+	groups     portGroups
 	unaccepted sync.Map // *unaccepted by its token
 }
 
@@ -85,9 +86,11 @@ func (s *Server) Start() {
 	}
 	s.loop.Go(func() { _ = s.http.Serve(s.Listener) }) // only ends after Close
 	if l, ok := s.Listener.(*listener); ok {
-		s.loop.Go(func() { l.keep(ctx, cmp.Or(s.Logger, slog.Default())) })
+		s.loop.Go(func() { l.keep(ctx, s.log()) })
 	}
 }
+
+func (s *Server) log() *slog.Logger { return cmp.Or(s.Logger, slog.Default()) }
 
 // Close ends all streams and waits up to a second for the last answers.
 func (s *Server) Close() {

@@ -206,6 +206,9 @@ func TestMessages_Errors(t *testing.T) {
 		{`{"do":"serve","port":7,"mode":"loud"}`, "EINVAL", false},
 		{`{"do":"set","key":"","value":""}`, "EINVAL", false},
 		{`{"do":"get","key":"k","peer":"nobody"}`, "ENOMEMBER", true},
+		{`{"do":"set","key":"k","value":"","peer":"b"}`, "EINVAL", false},
+		{`{"do":"ready","timeout":-1}`, "EINVAL", false},
+		{`{"do":"connect","peer":"b","port":7,"timeout":1e300}`, "ENOPORT", true},
 		{`{"do":"nothing"}`, "EINVAL", false},
 		{`[`, "EINVAL", false},
 	} {

@@ -175,7 +175,11 @@ func (c *Client) reply(id uint32, reply []byte, err error) {
 		c.out.Add(frames.Result, id, nil, reply)
 		return
 	}
-	text, _ := json.Marshal(&Error{Code: "EFAILED", Message: err.Error()}) // never fails for texts
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		e = &Error{Code: "EFAILED", Message: err.Error()}
+	}
+	text, _ := json.Marshal(e) // never fails for texts
 	c.out.Add(frames.Error, id, nil, text)
 }
 

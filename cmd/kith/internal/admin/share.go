@@ -1,0 +1,157 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kith/cmd/kith/internal/exit"
+	"kith/port"
+)
+
+// A portGroup is a port of the node with the programs that serve it. There are several if they have named the
+// same share, as the workers of one application do. It is the port's port.Handler.
+//
+// The programs take turns. Choosing the one with the fewest calls would favour a program that fails at once.
+type portGroup struct {
+	terms    portTerms
+	stop     func()                         // closes the port
+	programs atomic.Pointer[[]*programPort] // replaced under portGroups.mu, never modified
+	turn     atomic.Uint32
+}
+
+// portTerms are the fields of a serve operation on which programs must agree to share a port.
+type portTerms struct {
+	share string // empty if the port is not shared
+	name  string
+	mode  port.Mode
+}
+
+// portGroups are the ports that programs serve. The zero value is ready to use.
+type portGroups struct {
+	mu       sync.Mutex // protects byNumber, and orders the opening and closing of a port
+	byNumber map[uint16]*portGroup
+}
+
+// join lets p serve a port until leave is called. For the first program it calls open, which returns the
+// function that closes the port.
+func (all *portGroups) join(p *programPort, terms portTerms, open func(*portGroup) (func(), error)) (leave func(), err error) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	g := all.byNumber[p.number]
+	if g != nil && terms.share != "" {
+		if why := g.conflict(p, terms); why != "" {
+			return nil, exit.With(fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why), exit.Refused, "")
+		}
+		g.set(append(slices.Clone(g.list()), p))
+		return func() { all.leave(p) }, nil
+	}
+	g = &portGroup{terms: terms}
+	g.set([]*programPort{p})
+	if g.stop, err = open(g); err != nil { // fails if the port is in use
+		return nil, err
+	}
+	if all.byNumber == nil {
+		all.byNumber = make(map[uint16]*portGroup)
+	}
+	all.byNumber[p.number] = g
+	return func() { all.leave(p) }, nil
+}
+
+// conflict returns why p cannot join the group, or "".
+func (g *portGroup) conflict(p *programPort, terms portTerms) string {
+	switch {
+	case g.terms.share == "":
+		return "the program that serves it does not share it"
+	case g.terms.share != terms.share:
+		return fmt.Sprintf("it is shared as %q, not %q", g.terms.share, terms.share)
+	case g.terms != terms:
+		return fmt.Sprintf("it is shared with the name %q and the mode %v", g.terms.name, g.terms.mode)
+	case slices.ContainsFunc(g.list(), func(other *programPort) bool { return other.conn == p.conn }):
+		return "this program serves it already"
+	}
+	return ""
+}
+
+func (all *portGroups) leave(p *programPort) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	g := all.byNumber[p.number]
+	rest := slices.DeleteFunc(slices.Clone(g.list()), func(other *programPort) bool { return other == p })
+	if len(rest) == 0 {
+		g.stop()
+		delete(all.byNumber, p.number)
+	}
+	g.set(rest)
+	p.close()
+}
+
+func (g *portGroup) list() []*programPort        { return *g.programs.Load() }
+func (g *portGroup) set(programs []*programPort) { g.programs.Store(&programs) }
+
+// inTurn yields all programs, beginning with the one whose turn it is.
+func (g *portGroup) inTurn() iter.Seq[*programPort] {
+	return func(yield func(*programPort) bool) {
+		programs, turn := g.list(), g.turn.Add(1)
+		for i := range uint32(len(programs)) {
+			if !yield(programs[(turn+i)%uint32(len(programs))]) {
+				return
+			}
+		}
+	}
+}
+
+// try calls f with one program after the other, until one does not decline.
+func (g *portGroup) try(f func(*programPort) error) error {
+	err := port.ErrDraining // the last program has left
+	for p := range g.inTurn() {
+		if err = f(p); !errors.Is(err, port.ErrBusy) && !errors.Is(err, port.ErrDraining) {
+			break
+		}
+	}
+	return err
+}
+
+// Handle passes a message to one of the programs.
+func (g *portGroup) Handle(ctx context.Context, m *port.Message) (reply []byte, err error) {
+	switch m.Mode {
+	case port.Request:
+		err = g.try(func(p *programPort) (err error) {
+			reply, err = p.request(ctx, m)
+			return err
+		})
+	case port.Send:
+		err = g.send(ctx, m)
+	default:
+		err = g.try(func(p *programPort) error { return p.notify(ctx, m) })
+	}
+	return reply, err
+}
+
+// roomPatience is how long a message waits for one program before it tries the others again. A program that
+// has stopped reading therefore does not block a port that it shares.
+const roomPatience = 100 * time.Millisecond
+
+// send waits until one of the programs has room for a message.
+func (g *portGroup) send(ctx context.Context, m *port.Message) error {
+	for ctx.Err() == nil {
+		var full *programPort
+		err := g.try(func(p *programPort) error {
+			err := p.notify(ctx, m)
+			if errors.Is(err, port.ErrBusy) {
+				full = p
+			}
+			return err
+		})
+		if err == nil || full == nil {
+			return err
+		}
+		full.awaitRoom(ctx, roomPatience)
+	}
+	return ctx.Err()
+}
