@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +23,8 @@ import (
 //
 // If the peer closes it, Read returns what has arrived and then io.EOF, and Write fails with EPIPE. If
 // the session ends, or the peer resets the connection, Read returns what has arrived, and both then
-// fail with ECONNRESET and the reason. A connection that is not used keeps its session open.
+// fail with ECONNRESET and the reason. As in package net, the errors of Read and Write are of type
+// *net.OpError, except for io.EOF. A connection that is not used keeps its session open.
 type Conn struct {
 	link   *link
 	id     uint32
@@ -32,6 +34,9 @@ type Conn struct {
 	quota  *quota
 	lease  *p2p.Lease   // keeps this session open, also when another one has replaced it
 	users  atomic.Int32 // the application and, on the acceptor's side, the peer; see release
+
+	opened  *frame    // accepts a connection of ListenDeferred; nil for others
+	decided sync.Once // sends opened, or the refusal
 
 	queue  sendQueue // bytes to send, and the end; in this order
 	window window    // for received bytes
@@ -49,6 +54,10 @@ type Conn struct {
 	sent     bool   // the session has accepted all of its queued data
 	closed   bool   // by this side
 	ended    bool   // this side sends nothing more
+	read     uint64 // bytes that Read has returned
+	written  uint64 // bytes that Write has accepted
+	promised bool   // see promisesClose
+	receipt  uint64 // of the acceptor, set with writeErr
 	readErr  error  // after the data in received
 	writeErr error
 	readBy   deadline
@@ -97,8 +106,11 @@ type connError struct {
 
 func (e *connError) Error() string {
 	text := "port: connection reset"
-	if e.errno == syscall.EPIPE {
+	switch e.errno {
+	case syscall.EPIPE:
 		text = "port: the peer has closed the connection"
+	case syscall.ECONNREFUSED:
+		return "the service is unavailable: " + e.cause.(*RemoteError).Message
 	}
 	if e.cause != nil {
 		text += ": " + e.cause.Error()
@@ -115,6 +127,17 @@ func (e *connError) Unwrap() error {
 	return e.cause
 }
 
+// opError converts an error to the type that package net returns, from which database drivers decide whether
+// to retry.
+func (c *Conn) opError(op string, err error) error {
+	if err == nil || err == io.EOF {
+		return err
+	}
+	return &net.OpError{Op: op, Net: network, Addr: c.RemoteAddr(), Err: err}
+}
+
+const network = "kith"
+
 // An Addr is the address of one end of a connection: a node and a port, which is 0 at the end that has
 // dialled.
 type Addr struct {
@@ -124,7 +147,7 @@ type Addr struct {
 }
 
 // Network returns "kith".
-func (a Addr) Network() string { return "kith" }
+func (a Addr) Network() string { return network }
 
 // String returns ID:PORT, which net.SplitHostPort can parse.
 func (a Addr) String() string { return fmt.Sprintf("%s:%d", a.Node.ID, a.Port) }
@@ -159,8 +182,10 @@ func (c *Conn) addr(n node.Ref, name string, acceptor bool) Addr {
 
 // Read reads received bytes.
 func (c *Conn) Read(b []byte) (int, error) {
+	c.confirm()
 	c.mu.Lock()
 	n, err := c.readLocked(b)
+	c.read += uint64(n)
 	c.unowed += n
 	owed := 0
 	if c.unowed >= reportRead && c.readErr == nil {
@@ -170,7 +195,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if owed > 0 {
 		c.link.returnCredit(&c.window, c.id, owed)
 	}
-	return n, err
+	return n, c.opError("read", err)
 }
 
 func (c *Conn) readLocked(b []byte) (int, error) {
@@ -270,12 +295,12 @@ func (c *Conn) deliver(p []byte) error {
 // Write sends b. It returns when the session has accepted all of it. After a deadline, n is the number
 // of bytes that were sent.
 func (c *Conn) Write(b []byte) (n int, err error) {
+	c.confirm()
 	c.mu.Lock()
 	err = c.beginWriteLocked()
 	c.mu.Unlock()
-	if err != nil || len(b) == 0 {
-		c.endWrite(err)
-		return 0, err
+	if err != nil {
+		return 0, c.opError("write", err)
 	}
 	for len(b) <= maxPost && n < len(b) {
 		k := min(len(b)-n, c.link.maxBody)
@@ -289,13 +314,13 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		k, err = c.writeQueued(b[n:])
 		n += k
 	}
-	c.endWrite(nil)
+	c.endWrite(n)
 	if c.svc != nil {
 		c.svc.bytesOut.Add(uint64(n))
 	} else {
 		c.link.mux.sent.bytes.Add(uint64(n))
 	}
-	return n, err
+	return n, c.opError("write", err)
 }
 
 // beginWriteLocked waits until no other Write is running. If it succeeds, endWrite must be called.
@@ -312,11 +337,9 @@ func (c *Conn) beginWriteLocked() error {
 	}
 }
 
-func (c *Conn) endWrite(err error) {
-	if err != nil {
-		return // the Write has not begun
-	}
+func (c *Conn) endWrite(n int) {
 	c.mu.Lock()
+	c.written += uint64(n)
 	c.writing = false
 	c.writable.Broadcast()
 	c.mu.Unlock()
@@ -387,6 +410,7 @@ func (c *Conn) setSent() {
 // CloseWrite sends the end of the data: when the peer has read everything, its Read returns io.EOF.
 // Reading remains possible.
 func (c *Conn) CloseWrite() error {
+	c.confirm()
 	if _, ok := c.endWriting(true, false); !ok {
 		return ErrClosed
 	}
@@ -413,20 +437,20 @@ func (c *Conn) endWriting(complete, closing bool) (left, ok bool) {
 	left = c.writeErr != nil
 	c.mu.Unlock()
 	if complete && !left {
-		c.finish(c.kind(kindEnd), "")
+		c.finish(c.kind(kindEnd), 0, "")
 	}
 	return left, true
 }
 
 // finish sends a frame after the bytes. If none wait, it is in the session when finish returns, so that
 // it arrives even if the node is closed then.
-func (c *Conn) finish(k kind, reason string) {
-	f := frame{kind: k, id: c.id, code: codeClosed, body: []byte(reason)}
+func (c *Conn) finish(k kind, receipt uint64, reason string) {
+	f := frame{kind: k, id: c.id, code: codeClosed, detail: receipt, body: []byte(reason)}
 	l := c.link
 	if l.reserveCredit(&c.queue, 0) && l.settleCredit(&c.queue, 0, l.tryPost(&f, f.body)) {
 		return
 	}
-	l.enqueue(&c.queue, &outMessage{kind: k, id: c.id, stream: c.id, code: codeClosed, data: f.body})
+	l.enqueue(&c.queue, &outMessage{kind: k, id: c.id, stream: c.id, code: codeClosed, detail: receipt, data: f.body})
 }
 
 // Close closes the connection in both directions. What has been written still arrives; unread data is
@@ -442,6 +466,11 @@ func (c *Conn) Reset() error { return c.close(false, "") }
 func (c *Conn) ResetFor(reason string) error { return c.close(false, reason) }
 
 func (c *Conn) close(complete bool, reason string) error {
+	if complete {
+		c.confirm()
+	} else {
+		c.refuse(codeHandler, cmp.Or(reason, "the connection was reset"))
+	}
 	left, ok := c.endWriting(complete, true)
 	if !ok {
 		return ErrClosed
@@ -449,15 +478,23 @@ func (c *Conn) close(complete bool, reason string) error {
 	switch {
 	case left:
 	case c.opener:
-		c.finish(kindLeave, "")
+		c.finish(kindLeave, 0, "")
+	case complete:
+		c.finish(kindClose, c.bytesRead()+1, "")
 	default:
-		c.finish(kindClose, safetext.Clip(reason, maxErrorText))
+		c.finish(kindClose, resetReceipt, safetext.Clip(reason, maxErrorText))
 	}
 	if c.opener {
 		c.link.forget(c)
 	}
 	c.release()
 	return nil
+}
+
+func (c *Conn) bytesRead() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.read
 }
 
 func (c *Conn) closeLocked() {

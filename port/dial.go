@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"syscall"
 
@@ -14,7 +15,9 @@ import (
 )
 
 // Dial opens a connection to a port of mode [Stream] of node n, with the arguments and errors of
-// Connect. If the node is absent, the first call fails at once and later ones wait for it, see Patience.
+// Connect, in a *net.OpError. If the node is absent, the first call fails at once and later ones wait for
+// it, see Patience. If a port of [Mux.ListenDeferred] refuses the connection, the error is ECONNREFUSED and
+// has a *RemoteError with the reason.
 func (m *Mux) Dial(ctx context.Context, d p2p.Dialer, n *node.Node, generation uint64, number uint16) (*Conn, error) {
 	m.setUp()
 	ctx, cancel := context.WithTimeout(ctx, connectWait+max(m.Patience, 0))
@@ -29,7 +32,7 @@ func (m *Mux) Dial(ctx context.Context, d p2p.Dialer, n *node.Node, generation u
 	if err != nil {
 		m.sent.errors.Add(1)
 		cl.noteFailure(first)
-		return nil, cl.wrapError("dial", err, true)
+		return nil, &net.OpError{Op: "dial", Net: network, Err: cl.wrapError("dial", err, true)}
 	}
 	m.sent.conns.Add(1)
 	m.noteReachable(n.ID)
@@ -138,6 +141,9 @@ func (l *link) onConnOpened(c *Conn, f *frame) {
 		c.answer(&ModeError{f.mode})
 		return
 	}
+	c.mu.Lock()
+	c.promised = f.max&promisesClose != 0
+	c.mu.Unlock()
 	l.addCredit(&c.queue, f.window)
 	c.answer(nil)
 }
@@ -146,18 +152,26 @@ func (l *link) onConnClose(c *Conn, f *frame) {
 	if c == nil {
 		return
 	}
-	err := wireError(f.code, f.detail, string(f.body))
-	if c.answer(err) {
+	text := safetext.Line(string(f.body), maxErrorText)
+	err := wireError(f.code, f.detail, text)
+	refusal := err
+	if f.code == codeHandler {
+		refusal = &connError{syscall.ECONNREFUSED, err}
+	}
+	if c.answer(refusal) {
 		return
 	}
 	l.forget(c)
 	l.sendControl(&frame{kind: kindLeave, id: c.id})
 	if f.code == codeClosed {
 		if len(f.body) == 0 {
+			c.mu.Lock()
+			c.receipt = f.detail
+			c.mu.Unlock()
 			c.end(errPeerReset, errPeerClosed)
 			return
 		}
-		err = errors.New(safetext.Line(string(f.body), maxErrorText))
+		err = errors.New(text)
 	}
 	err = &connError{syscall.ECONNRESET, err}
 	c.end(err, err)

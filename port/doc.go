@@ -21,7 +21,7 @@
 // streams and limits each, and assembly.go, which joins fragments. A slow handler or a large
 // message therefore delays only its own callers, on every transport. One-way and unreliable
 // messages use oneway.go and unreliable.go instead of request.go and serve.go. Connections use dial.go,
-// listen.go and conn.go. access.go has the lists of admitted callers, and mode.go the modes. direct.go has the
+// listen.go, conn.go and receipt.go. failure.go counts and logs failed calls. access.go has the lists of admitted callers, and mode.go the modes. direct.go has the
 // session for calls to the node itself, and an adapter for sessions without p2p.Direct. move.go moves
 // Clients from a session through a relay to a direct one.
 package port

@@ -153,14 +153,22 @@ type callError struct {
 
 func (e *callError) Error() string { return e.text + ": " + e.err.Error() }
 func (e *callError) Unwrap() error { return e.err }
+func (e *callError) NotRun() bool  { return e.notRun }
+
+// Timeout is for net.OpError, which asks only the error that it contains directly.
+func (e *callError) Timeout() bool {
+	t, ok := errors.AsType[net.Error](e.err)
+	return ok && t.Timeout()
+}
 
 // NotRun reports whether the call that failed with err has certainly not reached a handler, so that
 // it may be repeated: the node could not be reached or has rejected the call, or the call was not
-// sent. It returns false if the handler may have run, and for nil and errors of other packages.
+// sent. It returns false if the handler may have run, and for nil. Errors of other packages,
+// such as those of package cluster, decide with a method NotRun() bool.
 func NotRun(err error) bool {
 	switch e := err.(type) {
-	case *callError:
-		return e.notRun
+	case interface{ NotRun() bool }:
+		return e.NotRun()
 	case *ModeError, *StaleError, *UnreachableError:
 		return true
 	case *TooLargeError:

@@ -16,10 +16,11 @@ const (
 	// It asks for a port. A largest reply of 0 asks for a connection.
 	kindOpen kind = 0
 	// kindOpened, acceptor: stream 4, mode 1, window 4, largest message 4,
-	// generation 8, length of name 1. Body: the name of the port.
+	// generation 8, length of name 1. Body: the name of the port. For a connection, the largest message
+	// is a set of flags, see promisesClose.
 	kindOpened kind = 1
 	// kindClose, acceptor: stream 4, error code 1, detail 8. Body: text. The stream is rejected or
-	// closed.
+	// closed. When a connection is closed, the detail is a receipt, see receipt.go.
 	kindClose kind = 2
 	// kindLeave, opener: stream 4. It is the last frame of the stream.
 	kindLeave kind = 3

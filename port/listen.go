@@ -3,19 +3,36 @@ package port
 import (
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"kith/internal/safetext"
 )
 
 // Listen offers a port of mode [Stream], which accepts connections. The number and the name are those
 // of Handle. What Accept returns is a [*Conn]. When the listener is closed, open connections continue,
 // and those that were not accepted yet are reset.
 func (m *Mux) Listen(number uint16, name string) (net.Listener, error) {
+	return m.listen(number, name, false)
+}
+
+// ListenDeferred is Listen for a proxy, which first has to reach the service behind it. The peer's Dial
+// returns only when the accepted connection is first read, written or closed. After [Conn.Fail] or a reset
+// before that, Dial fails, so that the peer can safely try another node.
+//
+// The proxy must close each connection when the service has taken all data, and reset it otherwise, because
+// the peer may wait for that in [Conn.Wait].
+func (m *Mux) ListenDeferred(number uint16, name string) (net.Listener, error) {
+	return m.listen(number, name, true)
+}
+
+func (m *Mux) listen(number uint16, name string, deferred bool) (net.Listener, error) {
 	m.setUp()
 	if err := checkPort(number, name); err != nil {
 		return nil, fmt.Errorf("port: listen %d: %w", number, err)
 	}
-	ln := &listener{svc: &service{mux: m, number: number, name: name, mode: Stream}}
+	ln := &listener{svc: &service{mux: m, number: number, name: name, mode: Stream}, deferred: deferred}
 	ln.arrived.L = &ln.mu
 	ln.svc.listener = ln
 	if err := m.addService(ln.svc); err != nil {
@@ -26,7 +43,8 @@ func (m *Mux) Listen(number uint16, name string) (net.Listener, error) {
 
 // A listener has the connections of a port that are not accepted yet.
 type listener struct {
-	svc *service
+	svc      *service
+	deferred bool
 
 	mu      sync.Mutex // protects the fields below; taken before link.mu
 	arrived sync.Cond
@@ -50,7 +68,10 @@ func (ln *listener) add(c *Conn, opened *frame) (why code, text string) {
 		ln.svc.busy.Add(1)
 		return codeBusy, backlogFull
 	}
-	c.link.sendControl(opened) // before Accept returns c, which may write at once
+	if !ln.deferred {
+		c.link.sendControl(opened) // before Accept returns c, which may write at once
+		ln.svc.countSuccess()
+	}
 	ln.queue.push(c)
 	ln.svc.calls.Add(1)
 	ln.arrived.Signal()
@@ -167,6 +188,7 @@ var tooManyConns = fmt.Sprintf("%d connections are open", maxConns)
 func (l *link) accept(f *frame, svc *service) {
 	if !l.mux.connBegins(l) {
 		svc.busy.Add(1)
+		svc.logRefusal(l, tooManyConns)
 		l.sendClose(f.id, codeBusy, 0, tooManyConns)
 		return
 	}
@@ -176,6 +198,12 @@ func (l *link) accept(f *frame, svc *service) {
 	svc.conns.Add(1)
 	c.users.Store(2)
 	c.queue.credit = credit(f.window)
+	opened := &frame{
+		kind: kindOpened, id: f.id, mode: Stream, window: uint32(c.window.size), detail: l.mux.Self.Generation, body: []byte(svc.name),
+	}
+	if svc.listener.deferred {
+		opened.max, c.opened = promisesClose, opened
+	}
 	l.mu.Lock()
 	ended := l.err
 	if ended == nil {
@@ -187,17 +215,47 @@ func (l *link) accept(f *frame, svc *service) {
 		c.release()
 		return
 	}
-	why, text := svc.listener.add(c, &frame{
-		kind: kindOpened, id: f.id, mode: Stream, window: uint32(c.window.size), detail: l.mux.Self.Generation, body: []byte(svc.name),
-	})
+	why, text := svc.listener.add(c, opened)
 	switch {
 	case why != 0:
+		if why == codeBusy {
+			svc.logRefusal(l, text)
+		}
 		l.leaveAccepted(c)
 		c.release()
 		l.sendClose(f.id, why, 0, text)
 	case l.refuses(svc): // SetAllow may have missed the new connection
 		l.refuseConn(c)
 	}
+}
+
+// confirm lets the Dial of a deferred connection succeed, unless it has been refused.
+func (c *Conn) confirm() {
+	if c.opened == nil {
+		return
+	}
+	c.decided.Do(func() {
+		if c.link.findConn(c.id, false) == c { // the peer has not left
+			c.svc.countSuccess()
+			c.link.sendControl(c.opened)
+		}
+	})
+}
+
+// refuse makes the Dial of a deferred connection fail, unless it has been confirmed.
+func (c *Conn) refuse(why code, text string) {
+	if c.opened == nil {
+		return
+	}
+	c.decided.Do(func() {
+		if why == codeBusy { // the peer's error begins with the word
+			text = strings.TrimPrefix(text, ErrBusy.Error()+": ")
+		}
+		if c.link.findConn(c.id, false) == c {
+			c.link.sendClose(c.id, why, 0, safetext.Clip(text, maxErrorText))
+			c.link.leaveAccepted(c)
+		}
+	})
 }
 
 // leaveAccepted is called when the peer has left a connection.
@@ -215,6 +273,7 @@ func (l *link) leaveAccepted(c *Conn) {
 // refuseConn resets a connection because the peer is no longer admitted.
 func (l *link) refuseConn(c *Conn) {
 	l.mux.countRefused(c.svc)
+	c.svc.logRefusal(l, l.refusal())
 	l.sendClose(c.id, codeNotAllowed, 0, l.refusal())
 	l.leaveAccepted(c)
 }

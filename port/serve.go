@@ -91,6 +91,9 @@ func (l *link) checkOpen(f *frame, svc *service) (c code, detail uint64, text st
 		return codeWrongMode, uint64(svc.mode), ""
 	case l.refuses(svc):
 		l.mux.countRefused(svc)
+		if svc.mode == Stream {
+			svc.logRefusal(l, l.refusal())
+		}
 		return codeNotAllowed, 0, l.refusal()
 	case len(l.serverStreams) >= maxStreams:
 		return codeBusy, 0, tooManyStreams
@@ -452,14 +455,15 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 	limits := c.link.mux.limits
 	switch {
 	case err != nil:
-		s.errors.Add(1)
+		s.countFailure(err)
 		k, text := handlerCode(err)
 		c.respondError(k, 0, safetext.Clip(text, maxErrorText))
 	case len(reply) > limits.maxMessage || len(reply) > c.stream.maxReply:
-		s.errors.Add(1)
 		most := min(limits.maxMessage, c.stream.maxReply)
+		s.countFailure(&TooLargeError{Size: len(reply), Limit: most, Reply: true})
 		c.respondError(codeReplySize, uint64(len(reply))<<32|uint64(most), "")
 	default:
+		s.countSuccess()
 		s.bytesOut.Add(uint64(len(reply)))
 		c.postReply(reply)
 	}
@@ -614,6 +618,7 @@ type service struct {
 	stuckWorkers   int              // workers that hang in the handler of an unreliable message
 
 	counters
+	failures
 	callers callers
 }
 

@@ -19,8 +19,8 @@ type Port struct {
 // PortStats counts events at a port since it was added.
 type PortStats struct {
 	Calls    uint64  `json:"calls"`    // started handler calls
-	Errors   uint64  `json:"errors"`   // failed handler calls, including panics
-	Busy     uint64  `json:"busy"`     // requests rejected with ErrBusy
+	Errors   uint64  `json:"errors"`   // failed handler calls, including panics, and connections ended by Conn.Fail
+	Busy     uint64  `json:"busy"`     // requests and connections rejected with ErrBusy
 	Refused  uint64  `json:"refused"`  // calls rejected with ErrNotAllowed
 	Dropped  uint64  `json:"dropped"`  // messages without a reply that were dropped
 	BytesIn  uint64  `json:"bytesIn"`  // of requests and messages
@@ -32,6 +32,11 @@ type PortStats struct {
 
 	// Duration is the sum of the durations that Latency counts; in JSON in nanoseconds.
 	Duration time.Duration `json:"duration"`
+
+	// Failing is the number of calls that have failed since the last successful one.
+	Failing uint64 `json:"failing,omitempty"`
+	// LastError is the error of the latest failed call, on one line and without control characters.
+	LastError string `json:"lastError,omitempty"`
 }
 
 // Stats counts the calls that a Mux's Clients make, and what the Mux uses.
@@ -199,6 +204,9 @@ func (s *service) stats() PortStats {
 	st := PortStats{
 		Calls: s.calls.Load(), Errors: s.errors.Load(), Busy: s.busy.Load(), Refused: s.refused.Load(), Dropped: s.drops.Load(),
 		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Duration: time.Duration(s.latency.sum.Load()),
+	}
+	if text := s.lastError.Load(); text != nil {
+		st.Failing, st.LastError = s.failing.Load(), *text
 	}
 	for i := range st.Latency {
 		st.Latency[i] = s.latency.counts[i].Load()

@@ -317,9 +317,11 @@ func (j *job) handle(l *link, data []byte) {
 		return
 	}
 	if _, err := s.callHandler(l.ctx, j.message(l, data), &j.lap); err != nil {
-		s.errors.Add(1)
+		s.countFailure(err)
 		s.mux.log().Debug("port handler failed", "port", s.number, "peer", l.peerName, "err", err)
+		return
 	}
+	s.countSuccess()
 }
 
 const messageSlab = 8 // Messages that are allocated together; one that is kept keeps all in memory

@@ -1,0 +1,73 @@
+package port
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"kith/internal/safetext"
+)
+
+// failures describes the latest failed calls of a port.
+type failures struct {
+	failing   atomic.Uint64 // calls that have failed since the last successful one
+	lastError atomic.Pointer[string]
+	warned    atomic.Pointer[time.Time] // when a connection was last logged as a warning
+}
+
+// warnEvery limits the warnings about the connections of one port. Each one has the totals.
+const warnEvery = 10 * time.Second
+
+func (s *service) countFailure(err error) {
+	text := safetext.Line(fmt.Sprint(err), maxErrorText)
+	s.lastError.Store(&text)
+	s.failing.Add(1)
+	s.errors.Add(1)
+}
+
+// countSuccess is called for each message, so it writes to memory only after a failure.
+func (s *service) countSuccess() {
+	if s.failing.Load() != 0 {
+		s.failing.Store(0)
+	}
+}
+
+// Fail is for the side that has accepted the connection, when it cannot serve it. It resets the connection
+// for this reason if it is still open, counts the failure in the port's [PortStats] and logs it, as a warning
+// at most once in 10 seconds. An error that wraps ErrBusy counts as Busy, any other one in Errors.
+//
+// If the connection is from [Mux.ListenDeferred] and has not been used, the peer's Dial fails with the
+// error.
+func (c *Conn) Fail(err error) {
+	why, text := codeHandler, err.Error()
+	switch {
+	case c.opener:
+	case errors.Is(err, ErrBusy):
+		why = codeBusy
+		c.svc.busy.Add(1)
+		c.svc.logConn(c.link, true, "connection refused", text)
+	default:
+		c.svc.countFailure(err)
+		c.svc.logConn(c.link, true, "connection failed", text)
+	}
+	c.refuse(why, text)
+	_ = c.ResetFor(text) // fails if the connection is closed already
+}
+
+// logRefusal logs a connection that the Mux has refused. Any node of an open network can cause that, so it is
+// a warning only if the peer has a certificate.
+func (s *service) logRefusal(l *link, reason string) {
+	s.logConn(l, l.callerName() != "", "connection refused", reason)
+}
+
+func (s *service) logConn(l *link, warn bool, message, reason string) {
+	level, now := slog.LevelDebug, time.Now()
+	if last := s.warned.Load(); warn && (last == nil || now.Sub(*last) >= warnEvery) && s.warned.CompareAndSwap(last, &now) {
+		level = slog.LevelWarn
+	}
+	s.mux.log().Log(context.Background(), level, message, "port", s.number, "peer", l.peerName,
+		"err", safetext.Line(reason, maxErrorText), "failed", s.errors.Load(), "refused", s.busy.Load()+s.refused.Load())
+}
