@@ -22,10 +22,22 @@ import (
 // The session of the two members encrypts and authenticates, so the protocol on it needs no TLS.
 // [Node.Allow] says which members may open connections.
 func (n *Node) Listen(number uint16, name string) (net.Listener, error) {
+	return n.listen(number, name, (*port.Mux).Listen)
+}
+
+// ListenDeferred is Listen for a proxy: the caller's Dial succeeds only when the accepted connection is first
+// used. After [port.Conn.Fail], [Service.Dial] tries another member. See [port.Mux.ListenDeferred].
+func (n *Node) ListenDeferred(number uint16, name string) (net.Listener, error) {
+	return n.listen(number, name, (*port.Mux).ListenDeferred)
+}
+
+type listenFunc func(m *port.Mux, number uint16, name string) (net.Listener, error)
+
+func (n *Node) listen(number uint16, name string, listen listenFunc) (net.Listener, error) {
 	if len(name) > config.MaxPortName {
 		return nil, fmt.Errorf("cluster: listen %d: the name has %d bytes, at most %d are allowed", number, len(name), config.MaxPortName)
 	}
-	ln := &listener{node: n, number: number, attached: make(chan struct{}), closed: make(chan struct{})}
+	ln := &listener{node: n, number: number, listen: listen, attached: make(chan struct{}), closed: make(chan struct{})}
 	if err := n.addHandler(number, handler{name: name, mode: port.Stream, listener: ln}); err != nil {
 		return nil, err
 	}
@@ -37,6 +49,7 @@ func (n *Node) Listen(number uint16, name string) (net.Listener, error) {
 type listener struct {
 	node   *Node
 	number uint16
+	listen listenFunc
 	closed chan struct{} // closed with the listener
 
 	mu       sync.Mutex // protects the fields below; never held while waiting
@@ -86,15 +99,15 @@ func (ln *listener) Addr() net.Addr { return port.Addr{Node: ln.node.ID(), Port:
 
 // Dial opens a connection to a port of a member that was opened with Listen. The address is "host:port";
 // the host is a member's name, an id, or one of the other forms of Find. As in ConnectTo, Dial waits for
-// a member that is still joining, and at most for DialTimeout. If no member has a certificate with the
-// name, the error is a *net.DNSError; the others are those of Connect.
+// a member that is still joining, and at most for DialTimeout. Errors are of type *net.OpError. They wrap a
+// *net.DNSError if no member has a certificate with the name, and otherwise those of Connect.
 //
 // Dial fits grpc.WithContextDialer. The connection is a *port.Conn; it does not move when the member
 // restarts, but ends with ECONNRESET.
 func (n *Node) Dial(ctx context.Context, address string) (net.Conn, error) {
 	c, err := n.dial(ctx, address)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: dial %s: %w", address, err)
+		return nil, dialError(address, err)
 	}
 	return c, nil
 }
@@ -102,7 +115,7 @@ func (n *Node) Dial(ctx context.Context, address string) (net.Conn, error) {
 // DialContext is Dial for http.Transport, database drivers and others. The network is "tcp" or "kith".
 func (n *Node) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if !slices.Contains([]string{"tcp", "tcp4", "tcp6", "kith"}, network) {
-		return nil, &net.OpError{Op: "dial", Net: network, Err: net.UnknownNetworkError(network)}
+		return nil, &net.OpError{Op: "dial", Net: network, Err: &notRunError{err: net.UnknownNetworkError(network)}}
 	}
 	return n.Dial(ctx, address)
 }
@@ -128,5 +141,19 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return r.mux.Dial(ctx, r.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
+	c, err := r.mux.Dial(ctx, r.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
+	if op, ok := err.(*net.OpError); ok {
+		err = errors.Unwrap(op.Err) // the caller names the member and the port
+	}
+	return c, err
 }
+
+func dialError(address string, err error) error {
+	return &net.OpError{Op: "dial", Net: "kith", Addr: dialAddr(address), Err: &notRunError{err: err}}
+}
+
+// A dialAddr is the argument of a Dial that has failed.
+type dialAddr string
+
+func (dialAddr) Network() string  { return "kith" }
+func (a dialAddr) String() string { return string(a) }

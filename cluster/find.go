@@ -139,13 +139,13 @@ func (r *run) named(members []gossip.Member, name string) (found []gossip.Member
 func (n *Node) ConnectTo(ctx context.Context, peer string, number uint16) (*port.Client, error) {
 	r, err := n.running()
 	if err != nil {
-		return nil, err
+		return nil, &notRunError{err: err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()
 	ref, err := r.awaitName(ctx, peer)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: connect to port %d of %s: %w", number, peer, err)
+		return nil, &notRunError{fmt.Sprintf("cluster: connect to port %d of %s", number, peer), err}
 	}
 	c, err := r.mux.Connect(ctx, r.dialerFor(peer, ref), &node.Node{ID: ref.ID}, ref.Generation, number)
 	if err != nil {

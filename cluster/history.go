@@ -92,7 +92,10 @@ func (h *recorder) add(s Sample, ports []port.Port) {
 
 // callsSince returns the calls of a port since a sample. If the port was added later, all count.
 func callsSince(s *Sample, p *port.Port) problem.PortCount {
-	c := problem.PortCount{Number: p.Number, Name: p.Name, Calls: p.Stats.Calls, Errors: p.Stats.Errors, Busy: p.Stats.Busy}
+	c := problem.PortCount{
+		Number: p.Number, Name: p.Name, Calls: p.Stats.Calls, Errors: p.Stats.Errors, Busy: p.Stats.Busy,
+		Failing: p.Stats.Failing, LastError: p.Stats.LastError,
+	}
 	i := slices.IndexFunc(s.Calls, func(c CallSample) bool { return c.Port == p.Number })
 	if i >= 0 && s.Calls[i].Calls <= c.Calls && s.Calls[i].Errors <= c.Errors && s.Calls[i].Busy <= c.Busy {
 		c.Calls, c.Errors, c.Busy = c.Calls-s.Calls[i].Calls, c.Errors-s.Calls[i].Errors, c.Busy-s.Calls[i].Busy

@@ -61,7 +61,7 @@ func (h handler) addTo(mux *port.Mux, number uint16) error {
 	if h.listener == nil {
 		return mux.Handle(number, h.name, h.mode, h.handler)
 	}
-	ln, err := mux.Listen(number, h.name)
+	ln, err := h.listener.listen(mux, number, h.name)
 	if err == nil && !mux.Self.ID.IsZero() { // not a Mux that only checks or lists
 		h.listener.attach(ln)
 	}
@@ -153,7 +153,7 @@ func (n *Node) Ports() []port.Port {
 func (n *Node) Connect(ctx context.Context, ref node.Ref, number uint16) (*port.Client, error) {
 	r, err := n.running()
 	if err != nil {
-		return nil, err
+		return nil, &notRunError{err: err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()

@@ -24,6 +24,9 @@ import (
 // Members that are not alive are skipped, and for a moment those that have just rejected a call because
 // they are busy, draining or unreachable. A call that certainly did not run is repeated elsewhere;
 // port.NotRun reports whether a failed one may be repeated.
+//
+// A member whose handler fails at once has no calls in progress, and would attract them all. So failures in a
+// row count as calls in progress, until a call succeeds. Such a member is tried again at least every 4 seconds.
 type Service struct {
 	node *Node
 	name string
@@ -44,6 +47,8 @@ type provider struct {
 	running int          // calls
 	calls   uint64       // in total
 	skip    time.Time    // until then other members are preferred
+	failed  int          // calls whose handler has failed, since the last successful one
+	probe   time.Time    // until then the failures count as load
 	idle    *time.Timer  // closes the client
 	gone    bool         // no longer in providers
 }
@@ -54,9 +59,36 @@ const (
 	// skipFor is how long a member that has rejected a call is skipped. A queue of short calls is
 	// shorter by then, and a node that restarts is noticed by the gossip.
 	skipFor = 250 * time.Millisecond
+	// maxProbeWait limits the time between two calls to a member whose handler fails. It begins at skipFor and
+	// doubles with each failure, so a broken member costs a caller one call in this time.
+	maxProbeWait = 4 * time.Second
+	// maxFailed keeps the load of a provider within 32 bits.
+	maxFailed = 24
 	// clientIdle is how long the session with a member stays open for the next call.
 	clientIdle = time.Minute
 )
+
+// load is the number of calls in progress, plus a penalty that doubles with each failure in a row. One failure
+// weighs as much as one call, so errors that are part of an application's answers hardly disturb the balance.
+// Eleven outweigh a thousand callers.
+func (p *provider) load(now time.Time) int {
+	if p.failed == 0 || !now.Before(p.probe) {
+		return p.running
+	}
+	return p.running + 1<<(p.failed-1)
+}
+
+// preferTo reports whether p should get the next call instead of q.
+func (p *provider) preferTo(q *provider, now time.Time) bool {
+	if skipped := now.Before(q.skip); skipped != now.Before(p.skip) {
+		return skipped
+	}
+	return p.load(now) < q.load(now)
+}
+
+func (p *provider) delayProbe(now time.Time) {
+	p.probe = now.Add(min(skipFor<<(p.failed-1), maxProbeWait))
+}
 
 // ErrNoProvider means that no living member offers the service with the right mode.
 var ErrNoProvider = fmt.Errorf("no member offers it: %w", port.ErrNoPort)
@@ -101,15 +133,35 @@ func (s *Service) Send(ctx context.Context, data []byte) error {
 	return s.call(ctx, port.Send, s.withClient(ctx, func(c *port.Client) error { return c.Send(ctx, data) }))
 }
 
-// Dial opens a connection to one of the members, which take turns. It is a *port.Conn, as that of
-// [Node.Dial].
-func (s *Service) Dial(ctx context.Context) (conn net.Conn, err error) {
-	err = s.call(ctx, port.Stream, func(p *provider) error {
-		conn, err = s.node.Dial(ctx, net.JoinHostPort(p.ref.String(), strconv.Itoa(int(p.port.Number))))
-		return err
+// Dial opens a connection to one of the members, which take turns. If a member refuses it, for example
+// because the server behind a port of [Node.ListenDeferred] is down, Dial tries the next one. The connection is
+// a *port.Conn and the error a *net.OpError, as those of [Node.Dial].
+func (s *Service) Dial(ctx context.Context) (net.Conn, error) {
+	var conn *port.Conn
+	err := s.call(ctx, port.Stream, func(p *provider) (err error) {
+		conn, err = s.node.dial(ctx, net.JoinHostPort(p.ref.String(), strconv.Itoa(int(p.port.Number))))
+		if err != nil {
+			return &notRunError{fmt.Sprintf("port %d of %q", p.port.Number, p.member), err}
+		}
+		return nil
 	})
-	return conn, err
+	if all, ok := err.(*serviceError); ok {
+		err = all.err // the address names the service
+	}
+	if err != nil {
+		return nil, dialError("@"+s.name, err)
+	}
+	return conn, nil
 }
+
+// A serviceError is the error of a call that no member has answered.
+type serviceError struct {
+	name string
+	err  error
+}
+
+func (e *serviceError) Error() string { return fmt.Sprintf("cluster: service %q: %v", e.name, e.err) }
+func (e *serviceError) Unwrap() error { return e.err }
 
 // withClient lets call use a function that needs the Client of a provider.
 func (s *Service) withClient(ctx context.Context, f func(*port.Client) error) func(*provider) error {
@@ -147,18 +199,17 @@ func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) er
 	var tried []*provider
 	var failed error
 	if _, err := s.node.running(); err != nil {
-		return err
+		return &notRunError{err: err}
 	}
 	for {
 		p := s.choose(mode, tried)
 		if p == nil {
-			return fmt.Errorf("cluster: service %q: %w", s.name, cmp.Or(failed, s.noProvider(mode)))
+			return &serviceError{s.name, cmp.Or(failed, s.noProvider(mode))}
 		}
 		err := f(p)
 		s.done(p, err)
 		if errors.Is(err, port.ErrClosed) && !port.NotRun(err) {
-			lost := fmt.Errorf("the call may have run on %q: %w", p.member, err)
-			return fmt.Errorf("cluster: service %q: %w", s.name, lost)
+			return &serviceError{s.name, fmt.Errorf("the call may have run on %q: %w", p.member, err)}
 		}
 		if err == nil || !port.NotRun(err) || ctx.Err() != nil {
 			return err
@@ -197,13 +248,12 @@ func (s *Service) choose(mode port.Mode, tried []*provider) (best *provider) {
 	if now.Sub(s.read) > providersFor {
 		s.refreshLocked(now)
 	}
-	skipped := func(p *provider) bool { return now.Before(p.skip) }
 	for i := range s.providers {
 		p := s.providers[(s.next+i)%len(s.providers)]
 		if port.Mode(p.port.Mode) != mode || slices.Contains(tried, p) {
 			continue
 		}
-		if best == nil || skipped(best) && !skipped(p) || skipped(best) == skipped(p) && p.running < best.running {
+		if best == nil || p.preferTo(best, now) {
 			best = p
 		}
 	}
@@ -211,6 +261,9 @@ func (s *Service) choose(mode port.Mode, tried []*provider) (best *provider) {
 		s.next++
 		best.running++
 		best.calls++
+		if best.failed > 0 { // one call is enough to find out whether it has recovered
+			best.delayProbe(now)
+		}
 		if best.idle != nil {
 			best.idle.Stop()
 		}
@@ -275,12 +328,10 @@ func (s *Service) done(p *provider, err error) {
 	s.mu.Lock()
 	defer s.unlock()
 	p.running--
-	if err != nil && port.NotRun(err) {
-		p.calls--
-		p.skip = time.Now().Add(skipFor)
-	}
-	if errors.Is(err, port.ErrStale) || errors.Is(err, port.ErrNoPort) {
-		s.read = time.Time{}
+	if err == nil {
+		p.failed = 0
+	} else {
+		s.noteFailureLocked(p, err, time.Now())
 	}
 	switch {
 	case p.running > 0 || p.client == nil:
@@ -294,6 +345,20 @@ func (s *Service) done(p *provider, err error) {
 		})
 	default:
 		p.idle.Reset(clientIdle)
+	}
+}
+
+func (s *Service) noteFailureLocked(p *provider, err error, now time.Time) {
+	if port.NotRun(err) {
+		p.calls--
+		p.skip = now.Add(skipFor)
+	}
+	if _, ok := errors.AsType[*port.RemoteError](err); ok {
+		p.failed = min(p.failed+1, maxFailed)
+		p.delayProbe(now)
+	}
+	if errors.Is(err, port.ErrStale) || errors.Is(err, port.ErrNoPort) {
+		s.read = time.Time{}
 	}
 }
 

@@ -12,12 +12,28 @@ type PortCount struct {
 	Number              uint16
 	Name                string
 	Calls, Errors, Busy uint64
+	Failing             uint64 // calls that have failed since the last successful one, however long ago
+	LastError           string
 }
 
-// fewCalls is the number of calls below which failures say little.
-const fewCalls = 20
+const (
+	// fewCalls is the number of calls below which the share of failures says little.
+	fewCalls = 20
+	// manyFailing failures in a row are a problem whatever their share is, because callers avoid such a member:
+	// they make the fifth call after 4 seconds, but the twentieth only after a minute.
+	manyFailing = 5
+	maxError    = 200
+)
 
-// ports reports those that reject requests, and those at which more than 5 % of the calls fail.
+func (c *PortCount) lastError() string {
+	if c.LastError == "" {
+		return ""
+	}
+	return ", the latest with: " + safetext.Line(c.LastError, maxError)
+}
+
+// ports reports those that reject calls, those at which more than 5 % of the calls fail, and those at which
+// the latest calls have all failed.
 func (t *Tracker) ports(v *View) (all []Problem) {
 	for _, c := range v.Ports {
 		name := fmt.Sprintf("port %d", c.Number)
@@ -28,15 +44,19 @@ func (t *Tracker) ports(v *View) (all []Problem) {
 		switch {
 		case c.Busy > 0:
 			p.Title = name + " is overloaded"
-			p.Why = fmt.Sprintf("It has rejected %d requests in the last minutes, because too many were waiting. Callers can use other members, "+
+			p.Why = fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. Callers can use other members, "+
 				"or the handler must become faster.", c.Busy)
 		case c.Calls >= fewCalls && 20*c.Errors > c.Calls:
 			p.Title = fmt.Sprintf("%s fails %d %% of the calls", name, 100*c.Errors/c.Calls)
-			p.Why = fmt.Sprintf("%d of %d calls in the last minutes have failed. The callers have the errors.", c.Errors, c.Calls)
+			p.Why = fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, c.Calls, c.lastError())
 			p.Do = append(p.Do, Action{Command: "journalctl -u kith -n 50"})
 			if 2*c.Errors > c.Calls {
 				p.Severity = Failure
 			}
+		case min(c.Failing, c.Errors) >= manyFailing:
+			p.Title, p.Severity = name+" fails all calls", Failure
+			p.Why = fmt.Sprintf("The last %d calls have failed%s.", c.Failing, c.lastError())
+			p.Do = append(p.Do, Action{Command: "journalctl -u kith -n 50"})
 		default:
 			continue
 		}
