@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"net"
 	"os"
 	"strings"
 
@@ -21,7 +22,9 @@ Opens a connection to a port of mode stream, such as those of kith expose. It se
 prints what arrives. @NAME instead of a peer and a port means any member that offers a port with this name.
 
 At the end of standard input it continues until the other side has ended too. On a terminal, it ends with
-the other side. The flag -o has no effect.
+the other side.
+
+The exit code is 0 only if both directions have ended normally and the other side has taken all data.
 
 Example:
 
@@ -53,43 +56,107 @@ func (c *connectCmd) Run(a *app, client *admin.Client) error {
 }
 
 // exchange copies in both directions. If one ends, the other continues: ssh needs the data that arrives
-// after the end of its own.
+// after the end of its own. Closing the stream before its end resets the connection.
 func (c *connectCmd) exchange(a *app, to admin.Target, stream *tunnel.Stream) error {
+	// Both goroutines may end only with the process, because nothing interrupts standard input and output.
 	sent, received := make(chan error, 1), make(chan error, 1)
-	go func() { // may only end with the process, because nothing ends a Read of standard input
-		_, err := io.Copy(stream, a.stdin)
-		sent <- errors.Join(err, stream.CloseWrite())
-	}()
-	go func() {
-		_, err := io.Copy(a.stdout, stream)
-		received <- err
-	}()
-	select {
-	case <-a.ctx.Done():
-		return a.ctx.Err()
-	case err := <-received:
+	go func() { sent <- sendInput(a.stdin, stream) }()
+	go func() { received <- receiveOutput(a, stream) }()
+	var failed error
+	interactive := isTerminalInput(a.stdin)
+	for sending, receiving := true, true; receiving || sending && !interactive; {
+		var err error
+		select {
+		case <-a.ctx.Done():
+			return a.ctx.Err()
+		case err = <-sent:
+			sending = false
+			if _, own := errors.AsType[*exit.Error](err); !own {
+				failed = err // a reply may still arrive, and then the reason
+				continue
+			}
+		case err = <-received:
+			receiving = false
+		}
 		if err != nil {
 			return connectionError(to, err)
 		}
 	}
-	if f, ok := a.stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		return nil
+	return connectionError(to, failed)
+}
+
+// sendInput returns an *exit.Error if reading fails, and other errors if the connection does.
+func sendInput(stdin io.Reader, stream *tunnel.Stream) error {
+	readErr, writeErr := copyAll(stream, stdin)
+	switch {
+	case readErr != nil:
+		return exit.Errorf(exit.Failed, "", "standard input: %w", withoutPath(readErr))
+	case writeErr != nil:
+		return writeErr
 	}
-	if f, ok := a.stdout.(*os.File); ok {
-		f.Close() // so that its reader notices the end
+	_ = stream.CloseWrite() // Wait reports a failure, unless the other side has closed after reading everything
+	return nil
+}
+
+// receiveOutput returns when the other side has ended its data and has taken all of ours.
+func receiveOutput(a *app, stream *tunnel.Stream) error {
+	readErr, writeErr := copyAll(a.stdout, stream)
+	if readErr != nil {
+		return readErr
 	}
-	select {
-	case <-a.ctx.Done():
-		return a.ctx.Err()
-	case <-sent: // an error means that the other side has closed the connection
-		return nil
+	if f, ok := a.stdout.(*os.File); ok && writeErr == nil {
+		writeErr = f.Close() // its reader notices the end, and a network file system reports a full disk only now
+	}
+	if writeErr != nil {
+		return exit.Errorf(exit.Failed, "", "standard output: %w", withoutPath(writeErr))
+	}
+	if isTerminalInput(a.stdin) {
+		_ = stream.CloseWrite() // as in sendInput, which may have called it already
+	}
+	return stream.Wait(a.ctx)
+}
+
+// copyAll is io.Copy, but says which side has failed.
+func copyAll(to io.Writer, from io.Reader) (readErr, writeErr error) {
+	for b := make([]byte, 64<<10); ; {
+		n, err := from.Read(b)
+		if n > 0 {
+			if _, err := to.Write(b[:n]); err != nil {
+				return nil, err
+			}
+		}
+		if err == io.EOF {
+			return nil, nil
+		} else if err != nil {
+			return err, nil
+		}
 	}
 }
 
-// connectionError is the error of a connection that was open.
+func isTerminalInput(stdin io.Reader) bool {
+	f, ok := stdin.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// withoutPath removes names such as /dev/stdout, which the user has not typed.
+func withoutPath(err error) error {
+	if e, ok := err.(*os.PathError); ok {
+		return e.Err
+	}
+	return err
+}
+
+// connectionError explains the error of a connection that was open. It returns nil for nil.
 func connectionError(to admin.Target, err error) error {
-	if errors.Is(err, io.ErrUnexpectedEOF) {
+	_, explained := errors.AsType[*exit.Error](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case err == nil || explained:
+		return err
+	case errors.Is(err, io.ErrUnexpectedEOF), op != nil && op.Op == "read":
 		return exit.Errorf(exit.NoNode, "kith up -c FILE starts it again", "%v: the node has stopped", to)
+	case op != nil:
+		return exit.Errorf(exit.Failed, "", "%v: the other side has closed the connection before it had all data", to)
 	}
 	return exit.Errorf(exit.Failed, "", "%v: %s", to, strings.TrimPrefix(err.Error(), "port: "))
 }

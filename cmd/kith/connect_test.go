@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"fmt"
+	"net"
+	"testing"
+)
 
 func TestParsePlace(t *testing.T) {
 	for text, want := range map[string]place{
@@ -28,6 +32,13 @@ func TestServiceAddress(t *testing.T) {
 		"[::1]:8000":    "[::1]:8000",
 		"db.lan:http":   "",
 		"db.lan:800000": "",
+		"[::1]":         "[::1]:80",
+		"0":             "",
+		"80000":         "",
+		"*:80":          "",
+		"/run/db":       "",
+		"db.sock":       "",
+		"http://db:80":  "",
 		"::1":           "",
 	} {
 		if got, err := serviceAddress(text, 80); got != want || (err == nil) != (want != "") {
@@ -38,18 +49,22 @@ func TestServiceAddress(t *testing.T) {
 
 func TestForwardCmd_Arguments(t *testing.T) {
 	for _, tc := range [][4]string{
-		{"5432", "db1:5432", "127.0.0.1:5432", "port 5432 of db1"},
+		{":80", "b:80", ":80", "port 80 of b"},
+		{"*:80", "b:80", ":80", "port 80 of b"},
+		{"localhost:https", "b:80", "localhost:443", "port 80 of b"},
+		{"5432", "db1:5432", "localhost:5432", "port 5432 of db1"},
 		{"0.0.0.0:80", "@web", "0.0.0.0:80", "@web"},
 		{"[::1]:80", "a/7:80", "[::1]:80", "port 80 of a/7"},
 	} {
 		c := forwardCmd{Local: tc[0], To: tc[1], Timeout: 1}
-		local, _ := c.local()
+		host, number, _ := c.local()
+		local := net.JoinHostPort(host, fmt.Sprint(number))
 		to, _ := c.target()
 		if err := c.Validate(); err != nil || local != tc[2] || to.String() != tc[3] {
 			t.Errorf("%v: %q, %v, %v", tc, local, to, err)
 		}
 	}
-	for _, args := range [][2]string{{"x", "b:1"}, {"1:2:3", "b:1"}, {"1", "b"}, {"1", "b:0"}, {"1", ":1"}, {"1", "@"}} {
+	for _, args := range [][2]string{{"x", "b:1"}, {"", "b:1"}, {"h:", "b:1"}, {"65536", "b:1"}, {"-1", "b:1"}, {"/run/db:1", "b:1"}, {"::1:80", "b:1"}, {"1:2:3", "b:1"}, {"1", "b"}, {"1", "b:0"}, {"1", ":1"}, {"1", "@"}} {
 		if err := (forwardCmd{Local: args[0], To: args[1], Timeout: 1}).Validate(); err == nil {
 			t.Errorf("%v is accepted", args)
 		}

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
@@ -22,19 +24,22 @@ type exposeCmd struct {
 	Address string     `arg:"" optional:"" help:"The service: a local port, or HOST:PORT (default: the same port of localhost)."`
 	To      []string   `help:"Names in the certificates of the members that may connect; * stands for any characters (default: as the configuration says, otherwise all)." placeholder:"NAME,…"`
 	Name    string     `help:"Name of the port, for @NAME." placeholder:"NAME"`
-	Files   string     `help:"Offer the files in this folder for kith cp, instead of a service." placeholder:"DIR"`
+	Files   string     `help:"Offer the files in this directory for kith cp, instead of a service." placeholder:"DIR"`
 	Write   bool       `help:"With --files: members may also create and replace files."`
 }
 
 func (exposeCmd) Help() string {
 	return `
 Offers a TCP service of this machine to members of the cluster until Ctrl-C, on a port of the running node.
-They use it with kith connect, kith forward or a program in Go. No TCP port is opened.
+They use it with kith connect, kith forward or a program in Go. No TCP port is opened. If the node stops,
+the command waits for it and offers the port again.
+
+While the service is down, connections to @NAME go to other members, and the node counts and logs the failures.
 
 The service sees all connections as coming from this machine, and many services trust those. --to admits
 only some members.
 
-With --files it offers a folder, whose files members can read with kith cp.
+With --files it offers a directory, whose files members can read with kith cp.
 
 Example:
 
@@ -48,30 +53,43 @@ Example:
 func (c exposeCmd) Validate() error {
 	switch {
 	case c.Files != "" && c.Address != "":
-		return errors.New("--files: a port offers either a folder or a service")
+		return errors.New("--files: a port offers either a directory or a service")
 	case c.Files == "" && c.Write:
 		return errors.New("--write needs --files DIR")
 	case c.Files == "" && c.Port == 0:
 		return errors.New("the port is missing")
+	case c.To != nil && (len(c.To) == 0 || slices.Contains(c.To, "")): // such as an unset variable of the shell
+		return errors.New("--to: a name is empty; '*' admits all members")
 	}
-	_, err := serviceAddress(c.Address, c.Port)
+	_, err := serviceAddress(c.Address, cmp.Or(c.Port, filesPort))
 	return err
 }
 
 // serviceAddress completes the address of a service with localhost and the number of the port.
 func serviceAddress(text string, number portNumber) (string, error) {
-	same := strconv.Itoa(int(number))
-	if _, err := strconv.ParseUint(text, 10, 16); err == nil {
-		return "localhost:" + text, nil
+	if err := rejectPath(text); err != nil {
+		return "", err
 	}
-	if !strings.Contains(text, ":") {
-		return net.JoinHostPort(cmp.Or(text, "localhost"), same), nil
+	full := text
+	switch {
+	case text != "" && strings.Trim(text, "0123456789") == "":
+		full = ":" + text
+	case !strings.Contains(text, ":") || strings.HasSuffix(text, "]"):
+		full = fmt.Sprintf("%s:%d", text, number)
 	}
-	host, service, err := net.SplitHostPort(text)
-	if _, err2 := strconv.ParseUint(service, 10, 16); err != nil || err2 != nil {
+	host, service, err := net.SplitHostPort(full)
+	if n, err2 := strconv.ParseUint(service, 10, 16); err != nil || err2 != nil || n == 0 || host == "*" {
 		return "", fmt.Errorf("%s: must be a port, or HOST:PORT", text)
 	}
 	return net.JoinHostPort(cmp.Or(host, "localhost"), service), nil
+}
+
+// rejectPath keeps the path of a Unix socket from being taken for a host name.
+func rejectPath(address string) error {
+	if strings.ContainsAny(address, `/\`) || strings.HasSuffix(address, ".sock") {
+		return fmt.Errorf("%s: must be a TCP port, or HOST:PORT; Unix sockets and URLs are not supported", address)
+	}
+	return nil
 }
 
 func (c *exposeCmd) exposed() (e admin.Exposed, what string, err error) {
@@ -102,10 +120,11 @@ func (c *exposeCmd) Run(a *app) error {
 		return err
 	}
 	defer client.Close()
+	surviveClosedOutput() // a warning that cannot be printed must not end the port
 	ctx, end := context.WithCancel(a.ctx)
 	defer end()
 	go catchHangups().watch(ctx, func() { a.Note("kith: nothing to reload") }, end)
-	err = client.Expose(ctx, e, func() {
+	err = keepExposed(ctx, a, client, e, func() {
 		ready()
 		who := "the members that the key allow admits (default: all)"
 		if len(c.To) > 0 {
@@ -117,4 +136,28 @@ func (c *exposeCmd) Run(a *app) error {
 		return nil // Ctrl-C is the normal end
 	}
 	return err
+}
+
+// exposeRetry is the interval at which kith expose looks for a node that has stopped.
+const exposeRetry = 200 * time.Millisecond
+
+// keepExposed exposes a port, and again whenever the node has restarted. It calls ready each time, and returns
+// when ctx ends or a running node rejects the port.
+func keepExposed(ctx context.Context, a *app, client *admin.Client, e admin.Exposed, ready func()) error {
+	for began := false; ; {
+		exposed := false
+		err := client.Expose(ctx, e, func() {
+			began, exposed = true, true
+			ready()
+		})
+		if !began || exit.CodeOf(err) != exit.NoNode {
+			return err
+		}
+		if exposed {
+			a.Note("kith: warning: the node has stopped; port %d is offered again when it is back", e.Port)
+		}
+		if !pause(ctx, exposeRetry) {
+			return ctx.Err()
+		}
+	}
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
-	"strconv"
+	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 )
 
 type forwardCmd struct {
-	Local   string        `arg:"" help:"The local port, or HOST:PORT. Without a host, only programs on this machine can connect."`
+	Local   string        `arg:"" help:"PORT for programs on this machine, :PORT for all interfaces, or HOST:PORT."`
 	To      string        `arg:"" name:"peer:port" complete:"member:port" help:"The port of a member, or @NAME for any member that offers a port with this name."`
 	Timeout time.Duration `default:"10s" help:"Time limit for opening a connection." placeholder:"DURATION"`
 }
@@ -25,6 +27,14 @@ func (forwardCmd) Help() string {
 Listens on a local TCP port until Ctrl-C, and connects each program that connects to it with a port of mode
 stream of a member, such as those of kith expose. Each connection is opened by itself, so others, later ones
 and a restart of the member or of the node do not disturb it.
+
+The local address has the forms of ssh -L:
+
+    PORT, localhost:PORT    127.0.0.1 and ::1, so only programs on this machine can connect
+    :PORT, '*:PORT'         all interfaces
+    HOST:PORT, [IPV6]:PORT  the addresses of HOST
+
+Anyone who can reach the local port uses the member's port with the certificate of this node.
 
 Example:
 
@@ -40,22 +50,30 @@ func (c forwardCmd) Validate() error {
 	if c.Timeout <= 0 {
 		return errors.New("--timeout must be positive")
 	}
-	if _, err := c.local(); err != nil {
+	if _, _, err := c.local(); err != nil {
 		return err
 	}
 	_, err := c.target()
 	return err
 }
 
-func (c forwardCmd) local() (string, error) {
-	host, number, err := net.SplitHostPort(c.Local)
+// local returns the arguments of tunnel.Listen.
+func (c forwardCmd) local() (host string, number uint16, err error) {
+	if err := rejectPath(c.Local); err != nil {
+		return "", 0, err
+	}
+	host, service, err := net.SplitHostPort(c.Local)
 	if err != nil {
-		host, number = "127.0.0.1", c.Local
+		host, service = "localhost", c.Local
 	}
-	if _, err := strconv.ParseUint(number, 10, 16); err != nil {
-		return "", fmt.Errorf("%s: must be a port, or HOST:PORT", c.Local)
+	n, err := net.LookupPort("tcp", service) // ssh accepts names such as https too
+	if err != nil || service == "" {
+		return "", 0, fmt.Errorf("%s: must be PORT, :PORT, HOST:PORT or [IPV6]:PORT", c.Local)
 	}
-	return net.JoinHostPort(host, number), nil
+	if host == "*" {
+		host = ""
+	}
+	return host, uint16(n), nil
 }
 
 func (c forwardCmd) target() (admin.Target, error) {
@@ -74,23 +92,46 @@ func (c forwardCmd) target() (admin.Target, error) {
 }
 
 func (c *forwardCmd) Run(a *app, client *admin.Client) error {
-	local, _ := c.local() // Validate has checked both
+	host, number, _ := c.local() // Validate has checked both
 	to, _ := c.target()
-	ln, err := net.Listen("tcp", local)
+	surviveClosedOutput() // a warning that cannot be printed must not end the connections
+	log := &tunnel.FailureLog{Print: func(text string) { a.Note("kith: warning: %s", text) }}
+	defer log.Close()
+	ln, err := tunnel.Listen(a.ctx, host, number, log.Add)
 	if err != nil {
 		return exit.With(err, exit.Failed, "another local port works as well: kith forward PORT "+c.To)
 	}
-	a.Note("%s forwards to %s; Ctrl-C stops it", ln.Addr(), c.To)
+	defer ln.Close()
+	c.announce(a, ln)
 	tunnel.Serve(a.ctx, ln, maxForwarded, func(ctx context.Context, conn tunnel.Conn) {
 		stream, err := client.Connect(ctx, to, c.Timeout)
 		if err == nil {
 			err = tunnel.Join(ctx, conn, stream)
-		} else {
-			tunnel.Reset(conn, err)
 		}
-		if err != nil && ctx.Err() == nil {
-			a.Note("kith: warning: a connection has failed: %v", err)
+		switch {
+		case ctx.Err() != nil:
+			tunnel.Reset(conn, ctx.Err())
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			tunnel.Fail(conn, errors.New("the node has stopped"))
+		case err != nil:
+			tunnel.Fail(conn, err)
 		}
 	})
-	return nil // Ctrl-C is the normal end
+	return nil // only Ctrl-C ends Serve, and that is the normal end
+}
+
+// announce prints the addresses. Scripts take the first word for the address.
+func (c *forwardCmd) announce(a *app, ln *tunnel.Listener) {
+	addrs, others := ln.Addrs(), ""
+	for _, addr := range addrs[1:] {
+		others += fmt.Sprintf(" (also %s)", addr)
+	}
+	a.Note("%s forwards to %s; Ctrl-C stops it%s", ln.Addr(), c.To, others)
+	for _, err := range ln.Skipped {
+		a.Note("kith: warning: %v", err)
+	}
+	if i := slices.IndexFunc(addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }); i >= 0 {
+		a.Note("kith: warning: other machines can connect to %s, and reach %s without a certificate", addrs[i], c.To)
+		a.Note("kith: hint: kith forward %d %s admits only programs on this machine", addrs[i].Port(), c.To)
+	}
 }

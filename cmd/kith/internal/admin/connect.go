@@ -45,7 +45,9 @@ func (c *Client) Connect(ctx context.Context, to Target, timeout time.Duration) 
 		conn.Close()
 		return nil, plainError(err)
 	}
-	return tunnel.NewStream(conn, in), nil
+	stream := tunnel.NewStream(conn, in)
+	stream.Confirms = answer.Header.Get("Kith-Confirm") == "1"
+	return stream, nil
 }
 
 func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
@@ -89,7 +91,7 @@ func peerHeaders(peer tunnel.Conn) string {
 
 // join turns the connection of a request into one with peer. It returns when that has ended.
 func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn) error {
-	conn, in, err := s.takeOver(w, "kith-stream", peerHeaders(peer))
+	conn, in, err := s.takeOver(w, "kith-stream", "Kith-Confirm: 1\r\n"+peerHeaders(peer))
 	if err != nil {
 		tunnel.Reset(peer, err)
 		return err

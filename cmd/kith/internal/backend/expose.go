@@ -2,6 +2,8 @@ package backend
 
 import (
 	"context"
+	"errors"
+	"net"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
@@ -18,7 +20,7 @@ const (
 	maxCopies = 64
 )
 
-// Expose connects a port of a node with a service or a folder, until stop is called or the node ends. It
+// Expose connects a port of a node with a service or a directory, until stop is called or the node ends. It
 // can be called before the node starts.
 func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 	limit, handle := maxExposed, tunnel.To(e.Address)
@@ -27,10 +29,12 @@ func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 		if err := server.Check(); err != nil {
 			return nil, exit.With(err, exit.Failed, "")
 		}
-		limit, handle = maxCopies, func(ctx context.Context, c tunnel.Conn) { _ = server.Handle(ctx, c) }
+		limit, handle = maxCopies, serveFiles(server)
 	}
-	ln, err := n.Listen(e.Port, e.Name)
-	if err != nil {
+	ln, err := n.ListenDeferred(e.Port, e.Name)
+	if errors.Is(err, net.ErrClosed) {
+		return nil, exit.Errorf(exit.NoNode, "kith up -c FILE starts it again", "the node is stopping")
+	} else if err != nil {
 		return nil, serveError(err, "kith expose --help")
 	}
 	if len(e.Allow) > 0 {
@@ -49,6 +53,19 @@ func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 			n.SetAllow(e.Port, configured(n, e.Port))
 		}
 	}, nil
+}
+
+// serveFiles refuses connections while the directory is missing, so that callers of @NAME use another member.
+func serveFiles(server *files.Server) func(context.Context, tunnel.Conn) {
+	return func(ctx context.Context, c tunnel.Conn) {
+		err := server.Check()
+		if err == nil {
+			err = server.Handle(ctx, c)
+		}
+		if err != nil {
+			tunnel.Fail(c, err)
+		}
+	}
 }
 
 // configured returns the names that a port admits according to the node's configuration.

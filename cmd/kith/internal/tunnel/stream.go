@@ -2,12 +2,14 @@ package tunnel
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,16 +20,23 @@ import (
 //	         0: the end of the data; the other direction continues
 //	         2^31 + n: the connection was reset; n bytes of text say why
 //
-// If the socket ends without one of these, the process at the other end was killed.
+// If the socket ends without one of these, the process at the other end was killed. After the end of the data,
+// a reset can still follow, or a second 0, which confirms that both directions have arrived completely.
 type Stream struct {
+	// Confirms means that the other side confirms or resets each connection, as nodes do whose answer has the
+	// header Kith-Confirm. It must be set before Wait is called.
+	Confirms bool
+
 	conn net.Conn
 	in   *bufio.Reader
 	left int   // of the current piece; only used by Read, as the next field
 	end  error // of the data
 
+	failed atomic.Bool // a write has failed
+
 	mu    sync.Mutex // protects the fields below; held while writing
 	out   *bufio.Writer
-	ended bool
+	stage stage
 }
 
 const (
@@ -45,6 +54,15 @@ type ResetError string
 func (e ResetError) Error() string { return string(e) }
 
 var errWriteAfterEnd = errors.New("tunnel: write after the end of the data")
+
+// A stage says what has been written to a Stream.
+type stage int
+
+const (
+	sending  stage = iota
+	ended          // the end of the data
+	finished       // a reset or the confirmation
+)
 
 // NewStream returns the connection on conn, from which in reads.
 func NewStream(conn net.Conn, in *bufio.Reader) *Stream {
@@ -97,37 +115,69 @@ func (s *Stream) readLength() (int, error) {
 func (s *Stream) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		piece := b[n:min(len(b), n+maxPiece)]
-		if err = s.write(uint32(len(piece)), piece, false); err == nil {
+		if err = s.write(uint32(len(piece)), piece, sending, sending); err == nil {
 			n += len(piece)
 		}
 	}
 	return n, err
 }
 
-// write sends a length and what follows it. Small pieces take one system call.
-func (s *Stream) write(length uint32, data []byte, end bool) error {
+// write sends a length and what follows it, unless the Stream is past the stage latest. Small pieces take one
+// system call.
+func (s *Stream) write(length uint32, data []byte, latest, next stage) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended {
+	if s.stage > latest {
 		return errWriteAfterEnd
 	}
-	s.ended = end
+	s.stage = next
 	var head [4]byte
 	binary.BigEndian.PutUint32(head[:], length)
 	_, _ = s.out.Write(head[:]) // Flush returns the error of each write
 	_, _ = s.out.Write(data)
-	return s.out.Flush()
+	err := s.out.Flush()
+	if err != nil {
+		s.failed.Store(true)
+	}
+	return err
 }
 
 // CloseWrite ends the data of this side.
-func (s *Stream) CloseWrite() error { return s.write(0, nil, true) }
+func (s *Stream) CloseWrite() error { return s.write(0, nil, sending, ended) }
+
+// Wait returns nil if everything that was written has arrived, or else the reason. Call it after Read has
+// returned io.EOF. If the other side does not confirm, only the reason for a failed write is known. Close
+// ends the wait.
+func (s *Stream) Wait(context.Context) error {
+	if !s.Confirms && !s.failed.Load() {
+		return nil
+	}
+	switch _, err := s.readLength(); {
+	case err == nil:
+		return errors.New("tunnel: data after the end of the data")
+	case err == io.EOF, err == io.ErrUnexpectedEOF && !s.Confirms:
+		return nil
+	default:
+		return err
+	}
+}
+
+func (s *Stream) confirm() error { return s.write(0, nil, ended, finished) }
+
+// drain sends the reason for a reset, however long the data before it has to wait. ResetFor ends the wait.
+func (s *Stream) drain(_ context.Context, reason string, _ *atomic.Uint64) {
+	_ = s.writeReset(reason) // the other side takes a missing reason for a failure too
+}
+
+func (s *Stream) writeReset(reason string) error {
+	reason = reason[:min(len(reason), maxReason)]
+	return s.write(resetBit+uint32(len(reason)), []byte(reason), ended, finished)
+}
 
 // ResetFor ends the connection with an error for the other side.
 func (s *Stream) ResetFor(reason string) error {
-	reason = reason[:min(len(reason), maxReason)]
 	_ = s.conn.SetWriteDeadline(time.Now().Add(resetTimeout)) // also ends a Write that is running
-	err := s.write(resetBit+uint32(len(reason)), []byte(reason), true)
-	return errors.Join(err, s.Close())
+	return errors.Join(s.writeReset(reason), s.Close())
 }
 
 // Close closes the connection in both directions.

@@ -1,16 +1,28 @@
 // Package tunnel carries the bytes of connections between programs and ports of members.
 //
-// [Join] copies between two connections. [Serve] does so for each connection to a port. A [Stream]
-// carries one connection over the admin socket, between the command and its node.
+// A tunnel is a chain of connections, with a [Join] between each two:
+//
+//	client ─TCP─ kith forward ─Stream─ node ─port.Conn─ node ─TCP─ service
+//
+// Data, the end of each direction and failures pass along the chain in order. When both directions have
+// ended, a confirmation returns from the service to the client, because data may still have been on the way
+// when the service failed.
+//
+// stream.go has the connection between the command and its node, and socket.go the TCP connections at both
+// ends. listen.go opens local TCP ports, and serve.go accepts connections.
 package tunnel
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"sync"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"kith/port"
 )
 
 // A Conn can end one direction and continue with the other, as TCP connections can.
@@ -21,26 +33,64 @@ type Conn interface {
 
 var errStopped = errors.New("a node or command that carries the connection has stopped")
 
+// stallLimit is how long the reply of a connection that has failed waits for a program that does not read.
+// Without a limit, a client that reads only after its upload would never notice the failure.
+const stallLimit = 10 * time.Second
+
 // Join copies bytes in both directions until both have ended, and closes the connections. The end of one
-// direction does not end the other. If a connection fails or ctx ends, the program at the other end gets
-// an error too, instead of an end as if the data were complete. Join returns the first error.
+// direction does not end the other. If a connection fails in either direction, the other one receives what
+// has arrived before and is then reset, so that its program does not take the data for complete. If ctx ends,
+// both are reset at once. Join returns the cause of a reset.
 func Join(ctx context.Context, a, b Conn) error {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	a, b = adopt(a), adopt(b)
+	aborted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		Reset(a, errStopped)
-		Reset(b, errStopped)
+		defer close(aborted)
+		reason := stopReason(ctx)
+		Reset(a, reason)
+		Reset(b, reason)
 	})
-	defer stop()
-	ended := make(chan error, 2)
-	go func() { ended <- forward(a, b) }()
-	go func() { ended <- forward(b, a) }()
-	err := <-ended
-	if second := <-ended; err == nil {
-		err = second
+	j := &joint{abort: abort, ended: make(chan *failure, 2), running: 2}
+	go func() { j.ended <- j.forward(a, b) }()
+	go func() { j.ended <- j.forward(b, a) }()
+	err := j.finish(ctx, a, b)
+	for j.running > 0 {
+		j.next()
 	}
-	a.Close()
-	b.Close()
+	if !stop() {
+		<-aborted
+		if err != nil {
+			err = stopReason(ctx)
+		}
+	}
 	return err
 }
+
+func stopReason(ctx context.Context) error {
+	if f, ok := context.Cause(ctx).(*failure); ok {
+		return f.err
+	}
+	return errStopped
+}
+
+// A joint is the state of a Join.
+type joint struct {
+	abort    context.CancelCauseFunc // resets both connections at once
+	ended    chan *failure           // receives the result of each direction
+	running  int                     // directions whose result has not been received
+	progress atomic.Uint64           // completed writes
+}
+
+// A failure says which connection of a Join is broken.
+type failure struct {
+	conn    Conn
+	err     error
+	writing bool // so data from conn may still be waiting
+}
+
+func (f *failure) Error() string { return f.err.Error() }
 
 const (
 	// firstBuffer is small, because most connections are idle most of the time. A full buffer grows, up
@@ -49,83 +99,142 @@ const (
 	maxBuffer   = 64 << 10
 )
 
-// forward copies until from has ended. If to accepts no more, it can still send, so forward closes nothing
-// then.
-func forward(to, from Conn) error {
+// forward copies until from has ended, or a connection has failed.
+func (j *joint) forward(to, from Conn) *failure {
 	for b := make([]byte, firstBuffer); ; {
 		n, err := from.Read(b)
 		if n > 0 {
 			if _, err := to.Write(b[:n]); err != nil {
-				return nil
+				return &failure{to, err, true}
 			}
+			j.progress.Add(1)
 		}
 		switch {
-		case errors.Is(err, io.EOF):
-			_ = to.CloseWrite() // fails if to has ended
-			return nil
-		case errors.Is(err, net.ErrClosed): // by the other direction, which has the reason
+		case err == io.EOF:
+			_ = to.CloseWrite() // Wait reports a failure, unless the program has closed after reading everything
 			return nil
 		case err != nil:
-			Reset(to, err)
-			return err
+			return &failure{from, err, false}
 		case n == len(b) && n < maxBuffer:
 			b = make([]byte, 4*n)
 		}
 	}
 }
 
+func (j *joint) next() *failure {
+	j.running--
+	return <-j.ended
+}
+
+// finish waits for the end of both directions or for a failure, and closes or resets the connections.
+func (j *joint) finish(ctx context.Context, a, b Conn) error {
+	f := j.next()
+	if f == nil {
+		f = j.next()
+	}
+	for _, c := range []Conn{a, b} {
+		if f == nil {
+			f = wait(ctx, c)
+		}
+	}
+	if f == nil {
+		confirm(a)
+		confirm(b)
+		return nil
+	}
+	other := a
+	if f.conn == a {
+		other = b
+	}
+	return j.passOn(ctx, f, other)
+}
+
+// passOn resets the other connection after it has received the remaining data of the broken one.
+func (j *joint) passOn(ctx context.Context, f *failure, other Conn) error {
+	defer j.limitStall(f)()
+	cause := f
+	if f.writing { // reading ends soon, and knows the reason
+		var read *failure
+		if j.running > 0 {
+			read = j.next()
+		}
+		if read == nil {
+			read = wait(ctx, f.conn)
+		}
+		if read != nil && read.conn == f.conn {
+			cause = read
+		}
+	}
+	Reset(f.conn, cause.err)
+	if c, ok := other.(interface {
+		drain(ctx context.Context, reason string, progress *atomic.Uint64)
+	}); ok {
+		c.drain(ctx, Reason(cause.err), &j.progress)
+	}
+	Reset(other, cause.err)
+	return cause.err
+}
+
+// limitStall aborts the Join if no data moves for stallLimit, until stop is called.
+func (j *joint) limitStall(f *failure) (stop func()) {
+	done, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for {
+			before := j.progress.Load()
+			select {
+			case <-done:
+				return
+			case <-time.After(stallLimit):
+			}
+			if j.progress.Load() == before {
+				j.abort(f)
+				return
+			}
+		}
+	}()
+	return func() {
+		close(done)
+		<-stopped
+	}
+}
+
+// wait returns nil if the program at the other end of c has taken everything that was written. Both directions
+// must have ended.
+func wait(ctx context.Context, c Conn) *failure {
+	if w, ok := c.(interface{ Wait(context.Context) error }); ok {
+		if err := w.Wait(ctx); err != nil {
+			return &failure{conn: c, err: err}
+		}
+	}
+	return nil
+}
+
+// confirm closes a connection after a complete exchange. Its errors do not matter: the program at the other
+// end may have disconnected already, and one that waits takes a missing confirmation for a failure.
+func confirm(c Conn) {
+	if s, ok := c.(*Stream); ok {
+		_ = s.confirm()
+	}
+	_ = c.Close()
+}
+
 // Reset ends a connection so that the program at its other end gets an error, with the reason unless it is
 // a TCP connection.
 func Reset(c Conn, reason error) {
-	switch c := c.(type) {
-	case interface{ ResetFor(reason string) error }: // a Stream or a port.Conn
-		_ = c.ResetFor(reason.Error()) // fails if it has ended
-	case *net.TCPConn:
-		_ = c.SetLinger(0)
-		c.Close()
+	switch c := adopt(c).(type) {
+	case interface{ ResetFor(reason string) error }: // a Stream, a socket or a port.Conn
+		_ = c.ResetFor(Reason(reason)) // fails if it has ended
 	default:
 		c.Close()
 	}
 }
 
-// Serve calls handle for each connection of ln, in its own goroutine, until ctx ends or ln is closed. It
-// returns when all have ended. More than limit connections at a time are rejected.
-func Serve(ctx context.Context, ln net.Listener, limit int, handle func(context.Context, Conn)) {
-	ctx, cancel := context.WithCancel(ctx)
-	var conns sync.WaitGroup
-	defer conns.Wait()
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { ln.Close() })
-	defer stop()
-	free := make(chan struct{}, limit)
-	for {
-		accepted, err := ln.Accept()
-		if err != nil {
-			return
-		}
-		c := accepted.(Conn) // a *port.Conn or *net.TCPConn
-		select {
-		case free <- struct{}{}:
-		default:
-			Reset(c, fmt.Errorf("busy: %d connections are open", limit))
-			continue
-		}
-		conns.Go(func() {
-			defer func() { <-free }()
-			handle(ctx, c)
-		})
+// Reason returns the text of a connection's error for a person at the other end of the tunnel, who has no use
+// for node ids and the names of packages.
+func Reason(err error) string {
+	if op, ok := err.(*net.OpError); ok && op.Net == (port.Addr{}).Network() {
+		err = op.Err
 	}
-}
-
-// To returns a handler for Serve that connects to a TCP address of this machine or its network. If that
-// fails, the caller gets the reason.
-func To(address string) func(context.Context, Conn) {
-	return func(ctx context.Context, c Conn) {
-		target, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err != nil {
-			Reset(c, err)
-			return
-		}
-		_ = Join(ctx, c, target.(*net.TCPConn)) // both sides have seen the error
-	}
+	return strings.TrimPrefix(cmp.Or(err, errStopped).Error(), "port: ")
 }

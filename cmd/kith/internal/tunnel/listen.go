@@ -1,0 +1,162 @@
+package tunnel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A Listener accepts TCP connections on all addresses of a host name. It survives errors such as a lack of
+// file descriptors, so Accept fails only after Close.
+type Listener struct {
+	// Skipped has the errors of addresses that could not be used, although this machine has them.
+	Skipped []error
+
+	sockets []*net.TCPListener
+	report  func(error)
+	conns   chan *socket
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+	loops   sync.WaitGroup
+}
+
+// Listen listens as ssh -L does: on all interfaces if the host is empty, on both loopback addresses if it is
+// localhost, and otherwise on each address of the host that this machine has. The first one must be free. Port 0
+// means any free port. report is called, concurrently, for each connection that is refused or cannot be accepted.
+func Listen(ctx context.Context, host string, port uint16, report func(error)) (*Listener, error) {
+	addrs, err := localAddrs(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	l := &Listener{report: report, conns: make(chan *socket)}
+	for _, addr := range addrs {
+		var s *net.TCPListener
+		switch s, err = listenTCP(addr, port); {
+		case err == nil:
+			l.sockets = append(l.sockets, s)
+			port = s.Addr().(*net.TCPAddr).AddrPort().Port()
+		case !isLocal(addr): // such as ::1 without IPv6
+		case len(l.sockets) == 0:
+			return nil, err
+		default:
+			l.Skipped = append(l.Skipped, err)
+		}
+	}
+	if len(l.sockets) == 0 {
+		return nil, err
+	}
+	l.ctx, l.stop = context.WithCancel(context.Background())
+	for _, s := range l.sockets {
+		l.loops.Go(func() { l.acceptLoop(s) })
+	}
+	return l, nil
+}
+
+// localAddrs returns at least one address, those of IPv4 first. The zero address means all interfaces.
+func localAddrs(ctx context.Context, host string) ([]netip.Addr, error) {
+	switch addr, err := netip.ParseAddr(host); {
+	case err == nil:
+		return []netip.Addr{addr.Unmap()}, nil
+	case host == "":
+		return []netip.Addr{{}}, nil
+	case host == "localhost": // whatever the resolver says
+		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}, nil
+	}
+	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for i := range addrs {
+		addrs[i] = addrs[i].Unmap()
+	}
+	slices.SortFunc(addrs, netip.Addr.Compare)
+	return slices.Compact(addrs), err
+}
+
+// listenTCP names the family, because package net would also listen on IPv6 for 0.0.0.0, and on IPv4 for ::.
+func listenTCP(addr netip.Addr, port uint16) (*net.TCPListener, error) {
+	network := "tcp"
+	if addr.Is4() {
+		network = "tcp4"
+	} else if addr.Is6() {
+		network = "tcp6"
+	}
+	return net.ListenTCP(network, net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, port)))
+}
+
+func isLocal(addr netip.Addr) bool {
+	s, err := listenTCP(addr, 0)
+	if err == nil {
+		s.Close()
+	}
+	return err == nil
+}
+
+// After an error of Accept, connections wait in the backlog of the socket. The delay doubles.
+const (
+	firstAcceptDelay = 5 * time.Millisecond
+	maxAcceptDelay   = 500 * time.Millisecond
+)
+
+func (l *Listener) acceptLoop(s *net.TCPListener) {
+	for delay := firstAcceptDelay; l.ctx.Err() == nil; {
+		c, err := s.AcceptTCP()
+		switch {
+		case err == nil:
+			delay = firstAcceptDelay
+			l.offer(newSocket(c, l.report))
+		case l.ctx.Err() == nil:
+			if delay == firstAcceptDelay { // further attempts are for the same connection
+				l.report(fmt.Errorf("it cannot be accepted yet: %w", err))
+			}
+			select {
+			case <-time.After(delay):
+			case <-l.ctx.Done():
+			}
+			delay = min(2*delay, maxAcceptDelay)
+		}
+	}
+}
+
+func (l *Listener) offer(c *socket) {
+	select {
+	case l.conns <- c:
+	case <-l.ctx.Done():
+		Reset(c, errStopped)
+	}
+}
+
+// Accept returns a Conn.
+func (l *Listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Close closes the sockets. Accepted connections continue.
+func (l *Listener) Close() error {
+	l.stop()
+	var errs []error
+	for _, s := range l.sockets {
+		errs = append(errs, s.Close())
+	}
+	l.loops.Wait()
+	return errors.Join(errs...)
+}
+
+// Addr returns the first address.
+func (l *Listener) Addr() net.Addr { return l.sockets[0].Addr() }
+
+// Addrs returns all addresses.
+func (l *Listener) Addrs() []netip.AddrPort {
+	var all []netip.AddrPort
+	for _, s := range l.sockets {
+		all = append(all, s.Addr().(*net.TCPAddr).AddrPort())
+	}
+	return all
+}

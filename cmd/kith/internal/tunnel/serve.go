@@ -1,0 +1,74 @@
+package tunnel
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"kith/port"
+)
+
+// Serve calls handle for each connection of ln, in its own goroutine, until ctx ends or ln is closed. ln is
+// a port of a node or the result of Listen, whose Accept has no other errors. Serve returns when all handlers
+// have ended. More than limit connections at a time are refused with Fail.
+func Serve(ctx context.Context, ln net.Listener, limit int, handle func(context.Context, Conn)) {
+	ctx, cancel := context.WithCancel(ctx)
+	var conns sync.WaitGroup
+	defer conns.Wait()
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { ln.Close() })
+	defer stop()
+	free := make(chan struct{}, limit)
+	for {
+		accepted, err := ln.Accept()
+		if err != nil {
+			return
+		}
+		c := accepted.(Conn)
+		select {
+		case free <- struct{}{}:
+		default:
+			Fail(c, fmt.Errorf("%w: %d connections are open", port.ErrBusy, limit))
+			continue
+		}
+		conns.Go(func() {
+			defer func() { <-free }()
+			handle(ctx, c)
+		})
+	}
+}
+
+// Fail is Reset for an accepted connection that this side cannot serve. Its listener also counts and logs the
+// error, even if the connection is closed already.
+func Fail(c Conn, err error) {
+	if f, ok := c.(interface{ Fail(error) }); ok { // a port.Conn or a socket
+		f.Fail(err)
+	} else {
+		Reset(c, err)
+	}
+}
+
+// dialTimeout limits the wait for a service that does not answer. It allows two retransmissions of a SYN, and
+// the caller, which waits 5 seconds by default, still receives the reason.
+const dialTimeout = 4 * time.Second
+
+// To returns a handler for Serve that connects to a TCP address of this machine or its network. It does not
+// use the connection before the service has accepted it, so that a caller of a deferred port can try another
+// member.
+func To(address string) func(context.Context, Conn) {
+	return func(ctx context.Context, c Conn) {
+		target, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+		switch {
+		case err == nil:
+			// Both programs have received the error. It is not counted for the port, because healthy
+			// clients and servers reset connections too.
+			_ = Join(ctx, c, target.(*net.TCPConn))
+		case ctx.Err() != nil:
+			Reset(c, errStopped)
+		default:
+			Fail(c, err)
+		}
+	}
+}

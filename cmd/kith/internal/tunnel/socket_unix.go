@@ -1,0 +1,18 @@
+//go:build linux || darwin
+
+package tunnel
+
+import "syscall"
+
+// closedState reports whether a TCP connection has ended, and the error if it was reset. A connection has a
+// peer until both ends have been acknowledged.
+func closedState(fd uintptr) (closed bool, err error) {
+	if _, err := syscall.Getpeername(int(fd)); err == nil {
+		return false, nil
+	}
+	code, err := syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_ERROR)
+	if err == nil && code != 0 {
+		err = syscall.Errno(code)
+	}
+	return true, err
+}
