@@ -121,8 +121,13 @@ func (s *Service) Name() string { return s.name }
 
 // Request sends a request to one of the members and returns its reply.
 func (s *Service) Request(ctx context.Context, data []byte) (reply []byte, err error) {
+	return s.RequestIndex(ctx, 0, data)
+}
+
+// RequestIndex is like Request and sets the Index of the port.Message.
+func (s *Service) RequestIndex(ctx context.Context, index uint32, data []byte) (reply []byte, err error) {
 	err = s.call(ctx, port.Request, s.withClient(ctx, func(c *port.Client) error {
-		reply, err = c.Request(ctx, data)
+		reply, err = c.RequestIndex(ctx, index, data)
 		return err
 	}))
 	return reply, err
@@ -136,9 +141,8 @@ func (s *Service) Send(ctx context.Context, data []byte) error {
 // Dial opens a connection to one of the members, which take turns. If a member refuses it, for example
 // because the server behind a port of [Node.ListenDeferred] is down, Dial tries the next one. The connection is
 // a *port.Conn and the error a *net.OpError, as those of [Node.Dial].
-func (s *Service) Dial(ctx context.Context) (net.Conn, error) {
-	var conn *port.Conn
-	err := s.call(ctx, port.Stream, func(p *provider) (err error) {
+func (s *Service) Dial(ctx context.Context) (conn net.Conn, err error) {
+	err = s.call(ctx, port.Stream, func(p *provider) (err error) {
 		conn, err = s.node.dial(ctx, net.JoinHostPort(p.ref.String(), strconv.Itoa(int(p.port.Number))))
 		if err != nil {
 			return &notRunError{fmt.Sprintf("port %d of %q", p.port.Number, p.member), err}
