@@ -4,6 +4,7 @@
 package exit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,7 +81,7 @@ func With(err error, code Code, hint string) error {
 	return &Error{Code: code, Err: err, Hint: hint}
 }
 
-// CodeOf returns any error's exit code.
+// CodeOf returns any error's exit code. Only Silent can give an error the code OK.
 func CodeOf(err error) Code {
 	if err == nil {
 		return OK
@@ -89,7 +90,7 @@ func CodeOf(err error) Code {
 		return Code(silent)
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
-		return e.Code
+		return cmp.Or(e.Code, Failed)
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -100,17 +101,20 @@ func CodeOf(err error) Code {
 	return Failed
 }
 
-// Report prints an error as "kith: error: …" and its hint as "kith: hint: …", but nothing after a
-// Ctrl-C, and returns the exit code.
+// Report prints an error as "kith: error: …" and its hint as "kith: hint: …", and returns the exit code.
+// The caller handles Ctrl-C, because only it knows whether that has cancelled an operation.
 func Report(w io.Writer, err error) Code {
 	code := CodeOf(err)
-	if _, silent := errors.AsType[Silent](err); silent || code == OK || code == Interrupted {
+	if _, silent := errors.AsType[Silent](err); silent || err == nil {
 		return code
+	}
+	if code == Interrupted {
+		code = Failed
 	}
 	text := strings.ReplaceAll(output.Safe(strings.TrimSpace(err.Error())), "\n", "\n  ")
 	fmt.Fprintf(w, "kith: error: %s\n", text)
 	if e, ok := errors.AsType[*Error](err); ok && e.Hint != "" {
-		fmt.Fprintf(w, "kith: hint: %s\n", e.Hint)
+		fmt.Fprintf(w, "kith: hint: %s\n", output.Safe(e.Hint))
 	}
 	return code
 }

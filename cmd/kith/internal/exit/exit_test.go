@@ -37,7 +37,8 @@ func TestReport(t *testing.T) {
 			exit.Timeout, "kith: error: ping: context deadline exceeded\n",
 		},
 		{"silent", fmt.Errorf("run: %w", exit.Silent(7)), 7, ""},
-		{"interrupted", fmt.Errorf("ping: %w", context.Canceled), exit.Interrupted, ""},
+		{"cancelled without Ctrl-C", fmt.Errorf("ping: %w", context.Canceled), exit.Failed, "kith: error: ping: context canceled\n"},
+		{"without a code", &exit.Error{Err: errors.New("it broke")}, exit.Failed, "kith: error: it broke\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var b strings.Builder
