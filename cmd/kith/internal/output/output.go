@@ -10,9 +10,13 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"runtime"
 	"strings"
+	"syscall"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -40,6 +44,8 @@ type Printer struct {
 	Size func() (columns, lines int)
 
 	printed bool
+	warned  bool // about a failed write of Announce
+	inexact bool // marshal has warned
 	frame   frame
 }
 
@@ -88,13 +94,33 @@ func (p *Printer) Line(doc any, line func() string) error {
 	return err
 }
 
+// Announce is like Line for a command that has to keep running if its output fails, such as a node. It warns
+// about the first failure, unless the reader has just ended, as head does.
+func (p *Printer) Announce(doc any, line func() string) {
+	if err := p.Line(doc, line); err != nil && !ReaderEnded(err) && !p.warned {
+		p.warned = true
+		p.Note("kith: warning: the command continues, but its output is incomplete: %v", err)
+	}
+}
+
+// The errors of Windows for a pipe without a reader: ERROR_BROKEN_PIPE and ERROR_NO_DATA.
+const windowsBrokenPipe, windowsNoData = syscall.Errno(109), syscall.Errno(232)
+
+// ReaderEnded reports whether a write has failed because no process reads the pipe any longer.
+func ReaderEnded(err error) bool {
+	if runtime.GOOS == "windows" {
+		return errors.Is(err, windowsBrokenPipe) || errors.Is(err, windowsNoData)
+	}
+	return errors.Is(err, syscall.EPIPE)
+}
+
 // Note prints a line that only people need.
 func (p *Printer) Note(format string, args ...any) {
 	fmt.Fprintln(p.Notes, Safe(fmt.Sprintf(format, args...)))
 }
 
 func (p *Printer) printJSON(doc any, indent string) error {
-	text, err := marshal(doc, indent)
+	text, err := p.marshal(doc, indent)
 	if err != nil {
 		return err
 	}
@@ -103,7 +129,7 @@ func (p *Printer) printJSON(doc any, indent string) error {
 }
 
 func (p *Printer) printYAML(doc any) error {
-	text, err := marshal(doc, "")
+	text, err := p.marshal(doc, "")
 	if err != nil {
 		return err
 	}
@@ -115,6 +141,19 @@ func (p *Printer) printYAML(doc any) error {
 	}
 	_, err = p.Out.Write(escape(text, false))
 	return err
+}
+
+// replacedByte matches what encoding/json writes for a byte that is not UTF-8. It does not escape a real U+FFFD.
+var replacedByte = regexp.MustCompile(`[^\\](\\\\)*\\ufffd`)
+
+// marshal warns if a text, such as the name of a file, cannot be printed exactly.
+func (p *Printer) marshal(doc any, indent string) ([]byte, error) {
+	text, err := marshal(doc, indent)
+	if !p.inexact && bytes.Contains(text, []byte(`\ufffd`)) && replacedByte.Match(text) {
+		p.inexact = true
+		p.Note("kith: warning: a name is not valid UTF-8; the output has U+FFFD instead of its invalid bytes")
+	}
+	return text, err
 }
 
 func marshal(doc any, indent string) ([]byte, error) {

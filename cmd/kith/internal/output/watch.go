@@ -28,14 +28,15 @@ func (p *Printer) Update(doc any, table func() *Table) error {
 	if err := show(doc, table); err != nil || bytes.Equal(text.Bytes(), p.frame.text) {
 		return err
 	}
+	separator := ""
 	switch {
 	case p.printed && p.IsTable():
-		fmt.Fprintln(p.Out)
+		separator = "\n"
 	case p.printed && p.Format == YAML:
-		fmt.Fprintln(p.Out, "---")
+		separator = "---\n"
 	}
 	p.frame.text, p.printed = text.Bytes(), true
-	_, err := p.Out.Write(text.Bytes())
+	_, err := io.WriteString(p.Out, separator+text.String())
 	_, _ = p.Notes.Write(notes.Bytes()) // as in Note
 	return err
 }
