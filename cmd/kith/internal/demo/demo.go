@@ -36,16 +36,18 @@ type Demo struct {
 
 // Run plays all steps and then sends traffic until ctx ends, which is not an error. On return, all
 // processes have ended and all files are removed.
-func (d *Demo) Run(ctx context.Context) (err error) {
+func (d *Demo) Run(ctx context.Context) error {
 	dir, err := os.MkdirTemp("", "kith-demo-")
 	if err != nil {
 		return fmt.Errorf("demo: %w", err)
 	}
 	r := &run{Demo: d, dir: dir}
-	defer func() { err = errors.Join(err, r.end()) }()
-	err = r.play(ctx)
-	if ctx.Err() != nil || r.unread.Load() {
-		return nil
+	if err = r.play(ctx); ctx.Err() != nil || r.outputErr() != nil {
+		err = nil // it is only the consequence
+	}
+	err = errors.Join(err, r.end())
+	if failed := r.outputErr(); !output.ReaderEnded(failed) {
+		err = errors.Join(err, failed)
 	}
 	return err
 }
@@ -57,11 +59,17 @@ type run struct {
 	open    [2]openNode
 	loops   sync.WaitGroup // event readers and served ports
 	stop    context.CancelFunc
-	unread  atomic.Bool // no process reads the output any more
 
 	notes, ticks atomic.Int64 // messages received by the services
 
-	mu sync.Mutex // protects Out
+	mu       sync.Mutex // protects Out and writeErr
+	writeErr error      // the first one, which ends the demo
+}
+
+func (r *run) outputErr() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.writeErr
 }
 
 func (r *run) play(ctx context.Context) error {
@@ -145,8 +153,8 @@ func (r *run) checkProcesses() error {
 func (r *run) print(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, err := fmt.Fprintf(r.Out, format+"\n", args...); err != nil && r.stop != nil {
-		r.unread.Store(true)
+	if _, err := fmt.Fprintf(r.Out, format+"\n", args...); err != nil && r.writeErr == nil {
+		r.writeErr = err
 		r.stop()
 	}
 }
