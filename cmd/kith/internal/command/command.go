@@ -6,7 +6,6 @@
 package command
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -46,6 +45,8 @@ type Handler struct {
 	Slots *Slots
 	// Network is the value of KITH_NETWORK: "open", or "cluster" if it is empty.
 	Network string
+	// Losses receives the failures of messages without a reply. It may be nil.
+	Losses *Losses
 }
 
 // Check reports whether the program exists.
@@ -56,25 +57,38 @@ func (h Handler) Check() error {
 
 // Handle runs the program. If that fails, the error is the last line of standard error.
 func (h Handler) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
+	reply, err := h.run(ctx, m)
+	if err != nil && m.Mode != port.Request && h.Losses != nil {
+		h.Losses.add(m, err)
+	}
+	return reply, err
+}
+
+func (h Handler) run(ctx context.Context, m *port.Message) ([]byte, error) {
 	if h.Slots != nil {
 		if err := h.Slots.take(ctx); err != nil {
 			return nil, err
 		}
 		defer h.Slots.release()
 	}
+	stdin, err := newInput(m.Data)
+	if err != nil {
+		return nil, err
+	}
+	defer stdin.Close()
 	stdout, stderr := &limitedBuffer{limit: maxReply}, &Tail{Limit: maxStderr}
 	cmd := exec.CommandContext(ctx, h.Args[0], h.Args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(m.Data), stdout, stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, stdout, stderr
 	cmd.Env = append(os.Environ(), h.environment(m)...)
 	killWithChildren(cmd)
 	cmd.WaitDelay = killDelay
-	err := cmd.Run()
+	err = cmd.Run()
 	switch {
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
+	case err != nil && ctx.Err() != nil:
+		return nil, fmt.Errorf("%s was stopped: %w", h.Args[0], ctx.Err())
 	case stdout.exceeded:
 		return nil, fmt.Errorf("%s wrote more than %d bytes", h.Args[0], maxReply)
-	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+	case err == nil || errors.Is(err, exec.ErrWaitDelay): // a process in the background has inherited the output
 		return stdout.data, nil
 	}
 	if line := lastLine(stderr.String()); line != "" {

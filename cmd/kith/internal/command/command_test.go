@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -123,4 +125,19 @@ func TestSlots(t *testing.T) {
 		}
 		release()
 	})
+}
+
+func TestHandle_LogsLostMessages(t *testing.T) {
+	var log strings.Builder
+	h := sh("echo disk full >&2; exit 1")
+	h.Losses = &command.Losses{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+	for _, mode := range []port.Mode{port.Request, port.Send, port.Unreliable} {
+		if _, err := h.Handle(t.Context(), &port.Message{Port: 7, Mode: mode}); err == nil {
+			t.Errorf("Handle in mode %v has succeeded", mode)
+		}
+	}
+	want := regexp.MustCompile(`^.* level=WARN .* port=7 .* total=1 err="disk full"\n.* total=2 err="disk full"\n$`)
+	if !want.MatchString(log.String()) {
+		t.Errorf("log:\n%swant %v", &log, want)
+	}
 }

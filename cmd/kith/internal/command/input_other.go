@@ -1,0 +1,11 @@
+//go:build !linux
+
+package command
+
+import (
+	"bytes"
+	"io"
+)
+
+// newInput returns a reader that package exec copies to a pipe. A temporary file would put messages on the disk.
+func newInput(data []byte) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
