@@ -14,7 +14,7 @@
 //	GET  /v1/events
 //	GET  /v1/doctor
 //	POST /v1/ping       ?net=&peer=&timeout=
-//	POST /v1/call       ?net=&peer=&port=&timeout=  the body is the message; so are send and dgram
+//	POST /v1/call       ?net=&peer=&port=&timeout=  the body is the message; so are send (&confirm=1) and dgram
 //	POST /v1/serve      ?net=&port=&name=&mode=     open for as long as the port is served: serve.go
 //	POST /v1/connect    ?net=&peer=&port=&timeout=  becomes a connection to the port: connect.go
 //	POST /v1/messages   becomes a connection for messages in both directions: messages.go
@@ -110,6 +110,7 @@ type Target struct {
 	Peer    string // or @NAME, for any member that offers the service with this name
 	Port    uint16 // 0 for a ping and for a service
 	Wait    bool   // for a member that has not joined yet; only used by Connect
+	Confirm bool   // wait until the message has arrived at the peer's node; only used by Send
 }
 
 // String returns the target as people write it.

@@ -39,13 +39,22 @@ func Find(ctx context.Context, which string) (*Client, error) {
 		return openPath(ctx, which)
 	}
 	all, err := running(ctx)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	if err != nil {
 		return nil, exit.Errorf(exit.NoNode, "kith --node PATH names the socket that kith up --admin PATH has opened",
 			"cannot look for nodes: %w", err)
 	}
-	hits := matching(all, func(s Status) bool { return s.Name == which })
-	if which == "" || len(hits) == 0 { // a node of an open network may have no name
-		hits = matching(all, func(s Status) bool { return strings.HasPrefix(s.ID, which) })
+	hits := matching(all, which)
+	if which == "" || len(hits) == 0 { // a busy node may be the one that is meant
+		for i := range all {
+			if all[i].err != nil {
+				all[i].ask(ctx, answerTimeout)
+			}
+		}
+		all = slices.DeleteFunc(all, candidate.hasEnded)
+		hits = matching(all, which)
 	}
 	for _, c := range all {
 		if len(hits) != 1 || c.client != hits[0].client {
@@ -55,6 +64,9 @@ func Find(ctx context.Context, which string) (*Client, error) {
 	if len(hits) != 1 {
 		return nil, findError(which, hits, all)
 	}
+	if hits[0].err != nil {
+		return nil, exit.Errorf(exit.NoNode, "the process may be stopped or overloaded", "the node at %s does not answer: %v", hits[0].client.path, hits[0].err)
+	}
 	return hits[0].client, nil
 }
 
@@ -63,8 +75,13 @@ func isForbidden(path string) bool {
 	return errors.Is(err, os.ErrPermission)
 }
 
-func matching(all []candidate, match func(Status) bool) []candidate {
-	return slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !match(c.status) })
+// matching returns the nodes with this name, or else those whose id begins with it. An empty text matches all.
+func matching(all []candidate, which string) []candidate {
+	named := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return c.status.Name != which })
+	if which != "" && len(named) > 0 { // a node of an open network may have no name
+		return named
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !strings.HasPrefix(c.status.ID, which) })
 }
 
 func isPath(which string) bool {
@@ -90,10 +107,23 @@ func openPath(ctx context.Context, path string) (*Client, error) {
 		"no running node at %s: %w", path, err)
 }
 
-// A candidate is a node that answers.
+// A candidate is a running node.
 type candidate struct {
 	client *Client
 	status Status
+	err    error // why the status is unknown
+}
+
+func (c *candidate) ask(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c.status, c.err = c.client.Status(ctx)
+}
+
+// hasEnded reports whether no node is at the socket. One that is too slow still counts: without it, a command
+// would act on another node. The address in an old token file may belong to any program by now.
+func (c candidate) hasEnded() bool {
+	return c.err != nil && (!errors.Is(c.err, context.DeadlineExceeded) || filepath.Ext(c.client.path) == tokenExt)
 }
 
 // running returns the nodes of this user, or if there are none, that of systemd.
@@ -111,15 +141,12 @@ func running(ctx context.Context) ([]candidate, error) {
 
 func answering(ctx context.Context, paths []string) (out []candidate) {
 	for _, path := range paths {
-		c := Open(path)
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		status, err := c.Status(ctx)
-		cancel()
-		if err != nil {
-			c.Close()
-			continue
+		c := candidate{client: Open(path)}
+		if c.ask(ctx, time.Second); !c.hasEnded() {
+			out = append(out, c)
+		} else {
+			c.client.Close()
 		}
-		out = append(out, candidate{c, status})
 	}
 	return out
 }
@@ -130,7 +157,10 @@ func Running(ctx context.Context) []Status {
 	var out []Status
 	for _, c := range all {
 		c.client.Close()
-		out = append(out, c.status)
+		if c.err == nil {
+			c.status.Admin = c.client.path // JSON has changed it if it is not UTF-8
+			out = append(out, c.status)
+		}
 	}
 	return out
 }
@@ -148,7 +178,7 @@ func findError(which string, hits, all []candidate) error {
 			"no running node %q; these nodes are running:\n%s", which, list(all))
 	}
 	name := hits[0].status.Name
-	if slices.ContainsFunc(hits[1:], func(c candidate) bool { return c.status.Name == name }) {
+	if name == "" || slices.ContainsFunc(hits[1:], func(c candidate) bool { return c.status.Name == name }) {
 		name = hits[0].client.path
 	}
 	return exit.Errorf(exit.Usage, "kith --node "+name+" …",
@@ -158,7 +188,11 @@ func findError(which string, hits, all []candidate) error {
 func list(all []candidate) string {
 	var lines []string
 	for _, c := range all {
-		lines = append(lines, c.client.path+"  "+c.status.Name)
+		name := c.status.Name
+		if c.err != nil {
+			name = "(does not answer)"
+		}
+		lines = append(lines, c.client.path+"  "+name)
 	}
 	return strings.Join(lines, "\n")
 }
@@ -211,6 +245,9 @@ func (c *Client) Events(ctx context.Context) iter.Seq2[Event, error] {
 	return stream[Event](ctx, c, "events", nil)
 }
 
+// ErrNoDoctor is returned by Doctor for a node that does not know the request.
+var ErrNoDoctor = errors.New("the running node is of an earlier version, which cannot examine itself")
+
 // Doctor waits for seeds that do not answer.
 func (c *Client) Doctor(ctx context.Context) ([]Check, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -218,7 +255,7 @@ func (c *Client) Doctor(ctx context.Context) ([]Check, error) {
 	doc, err := get[Checks](ctx, c, "GET", "doctor", nil)
 	if err != nil && strings.HasSuffix(err.Error(), "404 Not Found") {
 		return nil, exit.Errorf(exit.Failed, "kith doctor -c FILE examines the node with this configuration",
-			"the running node is of an earlier version, which cannot examine itself")
+			"%w", ErrNoDoctor)
 	}
 	return doc.Checks, err
 }
@@ -269,6 +306,9 @@ func (to Target) query(timeout time.Duration) url.Values {
 	q := url.Values{"net": {string(to.Network)}, "peer": {to.Peer}, "timeout": {timeout.String()}}
 	if to.Port != 0 {
 		q.Set("port", strconv.Itoa(int(to.Port)))
+	}
+	if to.Confirm {
+		q.Set("confirm", "1")
 	}
 	return q
 }

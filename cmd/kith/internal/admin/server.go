@@ -25,8 +25,8 @@ const (
 	// that serves a port. It is slightly larger than a port's limit, so that the error comes from
 	// the port and names that limit.
 	MaxData = 16<<20 + 1<<10
-	// maxTimeout applies to requests without a timeout.
-	maxTimeout = time.Hour
+	// defaultTimeout applies to requests without a timeout.
+	defaultTimeout = time.Hour
 )
 
 // A Server answers the requests of Clients. Start reads the fields.
@@ -84,7 +84,7 @@ func (s *Server) Start() {
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnState:         s.unused.update,
 	}
-	s.loop.Go(func() { _ = s.http.Serve(s.Listener) }) // only ends after Close
+	s.loop.Go(func() { _ = s.http.Serve(&retryingListener{Listener: s.Listener, ctx: ctx, log: s.log()}) }) // only ends after Close
 	if l, ok := s.Listener.(*listener); ok {
 		s.loop.Go(func() { l.keep(ctx, s.log()) })
 	}
@@ -214,8 +214,9 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
+	events := s.Backend.Events(r.Context()) // before the header, so that the caller misses none that follows it
 	write := startStream(w)
-	for e := range s.Backend.Events(r.Context()) {
+	for e := range events {
 		if write(e) != nil {
 			break
 		}
@@ -242,6 +243,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request) error {
 	case "/v1/call":
 		reply, err = s.Backend.Call(ctx, to, data)
 	case "/v1/send":
+		to.Confirm = r.URL.Query().Get("confirm") != ""
 		err = s.Backend.Send(ctx, to, data)
 	default:
 		err = s.Backend.Dgram(ctx, to, data)
@@ -284,13 +286,13 @@ func networkParam(r *http.Request) (Network, error) {
 }
 
 func withTimeoutParam(r *http.Request) (context.Context, context.CancelFunc, error) {
-	timeout := maxTimeout
+	timeout := defaultTimeout
 	if text := r.URL.Query().Get("timeout"); text != "" {
 		d, err := time.ParseDuration(text)
 		if err != nil || d <= 0 {
 			return nil, nil, exit.Errorf(exit.Usage, "", "timeout %q: must be a duration such as 5s", text)
 		}
-		timeout = min(d, maxTimeout)
+		timeout = d
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	return ctx, cancel, nil

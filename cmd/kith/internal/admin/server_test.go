@@ -1,7 +1,13 @@
 package admin_test
 
 import (
+	"bufio"
+	"io"
+	"log/slog"
 	"net"
+	"net/http"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,6 +53,65 @@ func TestServer_CloseWithUnusedConnection(t *testing.T) {
 		s.Close()
 		if took := time.Since(start); took > 100*time.Millisecond { // virtual time
 			t.Errorf("Close took %v", took)
+		}
+	})
+}
+
+// A failingListener fails a number of times before it accepts connections.
+type failingListener struct {
+	chanListener
+	failures int
+}
+
+func (l *failingListener) Accept() (net.Conn, error) {
+	if l.failures--; l.failures >= 0 {
+		return nil, &net.OpError{Op: "accept", Err: syscall.ENOBUFS}
+	}
+	return l.chanListener.Accept()
+}
+
+// request sends a request through l and returns the status of the answer.
+func (l chanListener) request(t *testing.T, line string) int {
+	t.Helper()
+	ours, theirs := net.Pipe()
+	defer ours.Close()
+	l.conns <- theirs
+	if _, err := io.WriteString(ours, line+" HTTP/1.1\r\nHost: kith\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := http.ReadResponse(bufio.NewReader(ours), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer.StatusCode
+}
+
+func TestServer_SurvivesAcceptErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		l := &failingListener{chanListener{make(chan net.Conn), make(chan struct{})}, 100}
+		s := &admin.Server{Backend: newFake("a"), Listener: l, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		s.Start()
+		defer s.Close()
+		if got := l.request(t, "GET /v1/status"); got != http.StatusOK {
+			t.Errorf("status = %d, want 200", got)
+		}
+		if n := strings.Count(log.String(), "cannot accept connections"); n != 1 {
+			t.Errorf("the log has %d warnings, want 1:\n%s", n, &log)
+		}
+	})
+}
+
+func TestServer_LongTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := chanListener{make(chan net.Conn), make(chan struct{})}
+		s := &admin.Server{Backend: newFake("a"), Listener: l}
+		s.Start()
+		defer s.Close()
+		began := time.Now()
+		got := l.request(t, "POST /v1/ping?peer=self&timeout=3h")
+		if took := time.Since(began); got != http.StatusGatewayTimeout || took != 3*time.Hour {
+			t.Errorf("status = %d after %v, want 504 after 3h", got, took)
 		}
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/tunnel"
+	"kith/node"
 	"kith/port"
 )
 
@@ -29,6 +30,9 @@ type Backend struct {
 	cluster *clusterNetwork // nil if the node is not in a cluster
 	open    *openNetwork    // nil if the node is not in an open network
 	info    Info
+
+	ctx  context.Context // ends with Close
+	stop context.CancelFunc
 
 	leaving   chan struct{}
 	leaveOnce sync.Once
@@ -56,6 +60,9 @@ type network interface {
 	open(ctx context.Context, to admin.Target) (*port.Client, error)
 	// dial opens a connection to the target. Its errors are like those of call.
 	dial(ctx context.Context, to admin.Target) (tunnel.Conn, error)
+	// confirm makes a round trip to a peer. It follows the messages that the session has accepted, so an answer
+	// shows that they have arrived.
+	confirm(ctx context.Context, peer node.Ref) error
 	handle(number uint16, name string, mode port.Mode, h port.Handler) error
 	unhandle(number uint16)
 	close()
@@ -64,6 +71,7 @@ type network interface {
 // New creates a Backend for started nodes, of which one may be nil.
 func New(c *cluster.Node, o *opennet.Node, info Info) *Backend {
 	b := &Backend{info: info, leaving: make(chan struct{})}
+	b.ctx, b.stop = context.WithCancel(context.Background())
 	if c != nil {
 		b.cluster = &clusterNetwork{node: c}
 	}
@@ -73,8 +81,9 @@ func New(c *cluster.Node, o *opennet.Node, info Info) *Backend {
 	return b
 }
 
-// Close closes the clients of other nodes' ports, but not the nodes.
+// Close closes the clients of other nodes' ports and cancels the programs' messages. It does not close the nodes.
 func (b *Backend) Close() {
+	b.stop()
 	all, _ := b.networks(admin.NetBoth) // there is always one
 	for _, n := range all {
 		n.close()
@@ -317,7 +326,13 @@ func (b *Backend) send(ctx context.Context, mode port.Mode, to admin.Target, dat
 		if c.Mode() != mode {
 			return &port.ModeError{Mode: c.Mode()}
 		}
-		return c.Send(ctx, data)
+		if err := c.Send(ctx, data); err != nil || !to.Confirm {
+			return err
+		}
+		if err := n.confirm(ctx, c.Peer()); err != nil {
+			return fmt.Errorf("send: %w", fmt.Errorf("the message may be lost: %w", err)) // call removes the outer text
+		}
+		return nil
 	})
 }
 
@@ -360,13 +375,24 @@ func (b *Backend) Serve(
 		}
 	}
 	for _, n := range networks {
-		if err := n.handle(number, name, mode, handler(n.name())); err != nil {
+		if err := n.handle(number, name, mode, Outlive(b.ctx, handler(n.name()))); err != nil {
 			stop()
 			return nil, serveError(err, "kith serve --help")
 		}
 		served = append(served, n)
 	}
 	return stop, nil
+}
+
+// Outlive lets h handle messages without a reply until the node ends, which ends lifetime. Their own context
+// ends with the session, so a sender that leaves after its last message would cancel that message.
+func Outlive(lifetime context.Context, h port.Handler) port.Handler {
+	return port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
+		if m.Mode != port.Request {
+			ctx = lifetime
+		}
+		return h.Handle(ctx, m)
+	})
 }
 
 func serveError(err error, hint string) error {

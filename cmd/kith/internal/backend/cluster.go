@@ -69,6 +69,11 @@ func (c *clusterNetwork) call(ctx context.Context, to admin.Target, f func(*port
 	return c.callError(to, c.clients.use(target{ref, to.Port}, connect, f))
 }
 
+func (c *clusterNetwork) confirm(ctx context.Context, peer node.Ref) error {
+	_, err := c.node.Ping(ctx, peer)
+	return dropOuter(err)
+}
+
 func (c *clusterNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
 	to.Network = admin.NetCluster // it may be empty
 	if to.Wait {

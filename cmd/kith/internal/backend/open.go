@@ -62,6 +62,17 @@ func (o *openNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, e
 // pingPort is the port to which ping connects. The peer answers even if it does not exist.
 const pingPort = 1
 
+func (o *openNetwork) confirm(ctx context.Context, peer node.Ref) error {
+	c, err := o.node.Connect(ctx, &node.Node{ID: peer.ID}, pingPort)
+	switch {
+	case err == nil:
+		return c.Close()
+	case errors.Is(err, port.ErrNoPort), errors.Is(err, port.ErrDraining):
+		return nil
+	}
+	return dropOuter(err)
+}
+
 // ping measures the round trip time with a request, or takes that of the session if the peer has no
 // ports.
 func (o *openNetwork) ping(ctx context.Context, peer string) (admin.Pong, error) {

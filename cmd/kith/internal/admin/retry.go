@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+)
+
+const (
+	// acceptPause keeps a lack of descriptors or memory from occupying a processor.
+	acceptPause = 100 * time.Millisecond
+	// acceptWarnings is the shortest time between two warnings about it.
+	acceptWarnings = time.Minute
+)
+
+// A retryingListener returns no error until it is closed. http.Server stops for good after errors such as
+// ENOBUFS, and the node would continue without its socket.
+type retryingListener struct {
+	net.Listener
+	ctx    context.Context // the lifetime of the server
+	log    *slog.Logger
+	warned time.Time
+}
+
+func (l *retryingListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err == nil || errors.Is(err, net.ErrClosed) {
+			return conn, err
+		}
+		if time.Since(l.warned) >= acceptWarnings {
+			l.warned = time.Now()
+			l.log.Warn("cannot accept connections of commands; trying again", "err", err)
+		}
+		select {
+		case <-time.After(acceptPause):
+		case <-l.ctx.Done():
+			return nil, net.ErrClosed
+		}
+	}
+}
