@@ -162,7 +162,8 @@ type sendCmd struct{ message }
 func (sendCmd) Help() string {
 	return `
 Sends a message to a port of mode send, or with @NAME to any member that offers a port with this name.
-There is no reply, so it prints nothing.
+It prints nothing. The exit code is 0 when the message has arrived at the node of the peer, and with @NAME
+when it is on its way. There is no reply, so use kith call if you need to know that a program has handled it.
 
 Example:
 
@@ -173,6 +174,7 @@ Example:
 
 func (c *sendCmd) Run(a *app) error {
 	return c.do(a, func(client *admin.Client, to admin.Target, data []byte) error {
+		to.Confirm = true
 		return client.Send(a.ctx, to, data, c.Timeout)
 	})
 }

@@ -60,6 +60,14 @@ func (l lifetime) Validate() error {
 	return nil
 }
 
+// warnIfShorter warns if a certificate expires earlier than --days says. Less than a day does not count.
+func (l lifetime) warnIfShorter(a *app, name string, c *x509.Certificate) {
+	if time.Until(c.NotAfter) < l.validity()-24*time.Hour {
+		a.Note("kith: warning: the certificate of %s expires with its CA on %s, not after %s",
+			name, c.NotAfter.Format(time.DateOnly), plural(l.Days, "day"))
+	}
+}
+
 type keyKind struct {
 	Kind string `enum:"ed25519,p256,p384" default:"ed25519" help:"Kind of key." placeholder:"KIND"`
 }
@@ -152,6 +160,7 @@ func (c *certsNodeCmd) Run(a *app) error {
 			}
 			return doc.incomplete(a, exit.With(err, exit.Config, hint))
 		}
+		c.warnIfShorter(a, name, pair.Cert)
 		doc.add(pair.Cert, dir.CertPath(name), dir.KeyPath(name))
 	}
 	if err := a.Print(doc, doc.table); err != nil {
@@ -196,6 +205,7 @@ func (c *certsRenewCmd) Run(a *app) error {
 			hint := "kith certs node " + name + " --dir " + c.Dir + " --replace creates a new key, and thus a new id"
 			return doc.incomplete(a, exit.With(err, exit.Config, hint))
 		}
+		c.warnIfShorter(a, name, renewed)
 		doc.add(renewed, dir.CertPath(name), dir.KeyPath(name))
 	}
 	return a.Print(doc, doc.table)
@@ -358,9 +368,7 @@ func (d *certificates) incomplete(a *app, err error) error {
 	if len(d.Certificates) == 0 {
 		return err
 	}
-	if err := a.Print(d, d.table); err != nil {
-		return err
-	}
+	err = errors.Join(err, a.Print(d, d.table))
 	hint := ""
 	if e, ok := errors.AsType[*exit.Error](err); ok {
 		hint = e.Hint

@@ -95,7 +95,9 @@ func complete(ctx context.Context, out io.Writer, line string) error {
 	}
 	c := &completer{ctx: ctx, at: parser.Model.Node}
 	for _, one := range c.complete(splitLine(line)) {
-		fmt.Fprintf(out, "%s\t%s\n", one.text, one.help)
+		if _, err := fmt.Fprintf(out, "%s\t%s\n", one.text, one.help); err != nil {
+			return err
+		}
 	}
 	return nil
 }

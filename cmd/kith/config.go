@@ -46,12 +46,20 @@ func (s settings) load(a *app, file string) (*cluster.Config, error) {
 	return s.parse(a, file, data)
 }
 
+const (
+	configIsText = "a configuration can only contain text"
+	linkHint     = "rename the file or directory, or use a symbolic link to it"
+)
+
 // parse is like load for a file with this content.
 func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, error) {
 	layers := []cluster.Layer{{Name: file, Data: data}}
 	for _, k := range cluster.Keys() {
 		name := envName(k.Name)
 		if text, ok := os.LookupEnv(name); ok {
+			if err := checkUTF8("$"+name, text, configIsText); err != nil {
+				return nil, exit.With(err, exit.Config, linkHint)
+			}
 			layers = append(layers, newLayer("$"+name, k.Name, text))
 		}
 	}
@@ -60,6 +68,9 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 		if !found {
 			return nil, exit.Errorf(exit.Usage, "kith config explain lists the keys",
 				"--set %s: must be KEY=VALUE", set)
+		}
+		if err := checkUTF8("--set", set, configIsText); err != nil {
+			return nil, exit.With(err, exit.Config, linkHint)
 		}
 		layers = append(layers, newLayer("--set", key, text))
 	}

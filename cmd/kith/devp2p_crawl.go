@@ -97,5 +97,9 @@ func (c *devp2pCrawlCmd) crawl(a *app) ([]*node.Node, error) {
 			all[i] = n
 		}
 	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && len(all) > 0 {
+		p.Done()
+		a.Note("kith: warning: the search has reached the limit of --for %v; there may be more nodes", c.For)
+	}
 	return all, nil
 }

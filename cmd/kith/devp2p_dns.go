@@ -217,11 +217,11 @@ func (f resolverFlags) fetch(a *app, u dnsdisc.URL) (dnsdisc.Zone, *dnsdisc.List
 	p := output.Progress{Out: a.stderr, Terminal: isTerminal(os.Stderr)}
 	z, err := d.Fetch(a.ctx, u.String(), func(done, known int) { p.Update("%d of %d entries so far", done, known) })
 	p.Done()
-	if len(z) == 0 || a.ctx.Err() != nil {
-		return nil, nil, dnsError(err)
+	if err := a.ctx.Err(); err != nil {
+		return nil, nil, err
 	}
-	l, _ := z.List(&u.Key) // err already reports missing entries
-	return z, l, dnsError(err)
+	l, invalid := z.List(&u.Key)
+	return z, l, dnsError(cmp.Or(err, invalid))
 }
 
 // A dnsServer is the address of a DNS server.
@@ -256,7 +256,7 @@ func dnsError(err error) error {
 type dnsVerifyCmd struct {
 	List string `arg:"" help:"The list: enrtree://… in DNS, a file, or - for standard input."`
 	resolverFlags
-	URL *dnsdisc.URL `name:"url" help:"Check that a file was signed with the key of this URL." placeholder:"ENRTREE"`
+	URL *dnsdisc.URL `name:"url" help:"Check that the list was signed with the key of this URL." placeholder:"ENRTREE"`
 }
 
 func (dnsVerifyCmd) Help() string {
@@ -307,9 +307,13 @@ func (c *dnsVerifyCmd) Run(a *app) error {
 // read returns the list, if there is one, and an error if it is not valid.
 func (c *dnsVerifyCmd) read(a *app) (dnsdisc.Zone, *dnsdisc.List, string, error) {
 	if u, err := dnsdisc.ParseURL(c.List); err == nil {
+		if c.URL != nil && !c.URL.Key.Equal(&u.Key) {
+			return nil, nil, "", dnsError(fmt.Errorf("%s has another key than --url: %w", u.Domain, dnsdisc.ErrSignature))
+		}
 		z, l, err := c.fetch(a, u)
 		return z, l, u.Domain, err
 	}
+	a.warnUnused("on a file", "dns", "rate")
 	z, domain, err := readZone(a, c.List)
 	if err != nil {
 		return nil, nil, "", err

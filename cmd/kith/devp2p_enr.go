@@ -234,6 +234,9 @@ func (c *enrEditCmd) Run(a *app) error {
 	}
 	for _, set := range c.Set {
 		name, value, _ := strings.Cut(set, "=")
+		if name == "id" || name == "secp256k1" {
+			a.Note("kith: warning: --set %s has no effect because signing sets this entry", name)
+		}
 		if err := enr.Set(r, name, value); err != nil {
 			return exit.Errorf(exit.Usage, "kith devp2p enr edit --help describes the values", "--set %w", err)
 		}

@@ -138,6 +138,9 @@ func (l *listener) run(c *devp2pListenCmd) error {
 	l.printSelf()
 	l.loops.Go(func() {
 		for e := range events {
+			if e.Missed > 0 {
+				l.app.Note("kith: warning: the output is read too slowly, and has lost %s", plural(e.Missed, "event"))
+			}
 			if e.Kind == p2p.PeerUp || e.Kind == p2p.PeerDown {
 				l.reportPeer(e)
 			}
@@ -166,7 +169,7 @@ func (l *listener) printSelf() {
 	r.Schema, r.Time = schema, time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.app.Line(r, func() string { return r.Enode + "\n" + r.Record }) // the node also runs without a reader
+	l.app.Announce(r, func() string { return r.Enode + "\n" + r.Record })
 	if at, err := netip.ParseAddrPort(l.server.Addr().String()); err == nil && at.Addr().IsUnspecified() {
 		l.app.Note("listening on all addresses: on other machines, replace 127.0.0.1 by an address of this machine")
 	}
@@ -182,7 +185,7 @@ func (l *listener) report(r listenReport, sentence string) {
 		l.app.Note("%s  %s", r.Time.Local().Format("15:04:05.000"), sentence)
 		return
 	}
-	_ = l.app.Line(r, nil) // the node also runs without a reader
+	l.app.Announce(r, nil)
 }
 
 func (l *listener) reportPeer(e p2p.Event) {

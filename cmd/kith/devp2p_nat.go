@@ -47,6 +47,13 @@ Example:
 `
 }
 
+func (c *natStatusCmd) Validate() error {
+	if c.Timeout <= 0 {
+		return errors.New("--timeout must be positive")
+	}
+	return nil
+}
+
 type natDoc struct {
 	Protocol string `json:"protocol"`
 	Outside  string `json:"outside,omitempty"` // the external address
@@ -147,10 +154,10 @@ func (c *natMapCmd) Run(a *app) error {
 		case err != nil && a.IsTable():
 			a.Note("the port is no longer open, trying again: %v", err)
 		case err != nil:
-			_ = a.Line(mappingDoc{schema, "", err.Error()}, nil) // keep the port open without a reader
+			a.Announce(mappingDoc{schema, "", err.Error()}, nil)
 		default:
 			mapped = true
-			_ = a.Line(mappingDoc{schema, external.String(), ""}, external.String)
+			a.Announce(mappingDoc{schema, external.String(), ""}, external.String)
 		}
 	}
 	<-a.ctx.Done() // Map also returns if the address is fixed

@@ -69,6 +69,9 @@ type pongDoc struct {
 }
 
 func (c *devp2pPingCmd) Run(a *app) error {
+	if c.Count == 1 {
+		a.warnUnused("on a single ping", "interval")
+	}
 	pinger := &opennet.Pinger{Name: "kith/" + kithVersion()}
 	var err error
 	if c.Key != "" {

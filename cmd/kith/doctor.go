@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -58,6 +59,7 @@ func (c *doctorCmd) Run(a *app) error {
 
 func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
 	if c.Config == "" {
+		a.warnUnused("without -c", "set")
 		client, err := a.find()
 		if err != nil {
 			return nil, exit.With(err, exit.NoNode, "kith doctor -c FILE examines a node that does not run")
@@ -65,6 +67,7 @@ func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
 		defer client.Close()
 		return client.Doctor(a.ctx)
 	}
+	a.warnUnused("with -c", "node")
 	conf, err := c.load(a, c.Config)
 	if err != nil {
 		return nil, err
@@ -75,13 +78,7 @@ func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
 	}
 	if s := runningNode(a.ctx, conf); s != nil {
 		listens := admin.Check{Schema: admin.Schema, Name: "address", OK: true, Found: fmt.Sprintf("this node uses %s, process %d", s.Listening, s.PID)}
-		client := admin.Open(s.Admin)
-		defer client.Close()
-		checks := doctor.Examine(a.ctx, n)
-		if live, err := client.Doctor(a.ctx); err == nil { // a node of an earlier version does not answer
-			checks = mergeChecks(checks, live)
-		}
-		return append([]admin.Check{listens}, checks...), nil
+		return append([]admin.Check{listens}, addLiveChecks(a.ctx, doctor.Examine(a.ctx, n), s.Admin)...), a.ctx.Err()
 	}
 	var checks []admin.Check
 	if conf.InCluster() && conf.ListenAddr != "" {
@@ -90,7 +87,21 @@ func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
 	if conf.Open != nil && conf.Open.ListenAddr != "" {
 		checks = append(checks, checkAddress(a.ctx, conf.Open.ListenAddr, "open.listen"))
 	}
-	return append(checks, doctor.Examine(a.ctx, n)...), nil
+	return append(checks, doctor.Examine(a.ctx, n)...), a.ctx.Err()
+}
+
+// addLiveChecks asks the node at a socket for its checks. If it does not answer, that is a failed check.
+func addLiveChecks(ctx context.Context, checks []admin.Check, socket string) []admin.Check {
+	client := admin.Open(socket)
+	defer client.Close()
+	live, err := client.Doctor(ctx)
+	switch {
+	case errors.Is(err, admin.ErrNoDoctor):
+		return checks
+	case err != nil:
+		return append(checks, admin.Check{Schema: admin.Schema, Name: "node", Found: "the running node has not examined itself: " + err.Error()})
+	}
+	return mergeChecks(checks, live)
 }
 
 // runningNode returns the status of the node with this certificate if it runs on this machine.

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"path/filepath"
+	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -50,4 +52,11 @@ func answerHello(conn net.Conn, now time.Time) {
 	hello = binary.BigEndian.AppendUint64(hello, uint64(now.UnixMilli()))
 	_, _ = conn.Write(append([]byte{1, 0, 0, 0, 0, byte(len(hello))}, hello...))
 	_, _ = io.Copy(io.Discard, conn) // until the other side disconnects
+}
+
+func TestDoctor_NodeDoesNotAnswer(t *testing.T) {
+	checks := addLiveChecks(t.Context(), nil, filepath.Join(t.TempDir(), "missing.sock"))
+	if len(checks) != 1 || checks[0].OK {
+		t.Errorf("addLiveChecks = %+v, want a failed check", checks)
+	}
 }

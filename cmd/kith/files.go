@@ -12,11 +12,28 @@ import (
 const maxFile = 1 << 20
 
 // readInput reads a file, or standard input if the name is "-". More than limit bytes are an error.
+// Ctrl-C and SIGTERM end the wait for a pipe.
 func readInput(a *app, file string, limit int) ([]byte, error) {
-	if file == "-" {
-		return readLimited(a.stdin, "standard input", limit)
+	type result struct {
+		data []byte
+		err  error
 	}
-	return readFile(file, limit)
+	done := make(chan result, 1)
+	go func() { // may only end with the process, because nothing interrupts a read from a pipe
+		var r result
+		if file == "-" {
+			r.data, r.err = readLimited(a.stdin, "standard input", limit)
+		} else {
+			r.data, r.err = readFile(file, limit)
+		}
+		done <- r
+	}()
+	select {
+	case r := <-done:
+		return r.data, r.err
+	case <-a.ctx.Done():
+		return nil, a.ctx.Err()
+	}
 }
 
 func readFile(file string, limit int) ([]byte, error) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,7 +49,8 @@ func (c *initCmd) Validate() error {
 	if c.Out == "-" {
 		return errors.New("--out must be a file")
 	}
-	return nil
+	return cmp.Or(checkUTF8("--dir", c.Dir, configIsText), checkUTF8("--name", c.Name, configIsText),
+		checkUTF8("--listen", c.Listen, configIsText))
 }
 
 // initFile is a file that the new node needs.
@@ -76,7 +78,7 @@ func (c *initCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(out, conf, 0o644); err != nil {
+	if err := writeConfiguration(out, conf); err != nil {
 		return exit.Errorf(exit.Failed, "", "init: %w", err)
 	}
 	files = append(files, initFile{out, "configuration of " + name, true})
@@ -87,6 +89,17 @@ func (c *initCmd) Run(a *app) error {
 		Files  []initFile `json:"files"`
 	}{schema, name, out, files}
 	return a.Print(doc, func() *output.Table { return c.table(files, out) })
+}
+
+// writeConfiguration removes a new file if the disk is full, because the next kith init would refuse to replace
+// it. It overwrites an existing file in place, which keeps its owner, mode and links.
+func writeConfiguration(path string, text []byte) error {
+	_, err := os.Lstat(path)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if err = os.WriteFile(path, text, 0o644); err != nil && isNew {
+		_ = os.Remove(path) // fails if it was not created
+	}
+	return err
 }
 
 func (c *initCmd) table(files []initFile, out string) *output.Table {
@@ -154,6 +167,12 @@ func (c *initCmd) createCertificates(a *app, name string) ([]initFile, error) {
 	hasNode := exists(dir.CertPath(name)) && exists(dir.KeyPath(name))
 	if err := c.checkCopied(dir, name, hasCA, hasNode); err != nil {
 		return nil, err
+	}
+	if hasCA {
+		a.warnUnused("because "+dir.CAPath()+" exists; kith certs protect sets a passphrase", "passphrase")
+	}
+	if hasNode {
+		a.warnUnused("because "+dir.CertPath(name)+" exists", "host", "passphrase-file")
 	}
 	var err error
 	if !hasCA {

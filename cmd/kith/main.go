@@ -24,15 +24,16 @@ import (
 	"kith/cmd/kith/internal/output"
 )
 
+// cli is the command line. The tag ignores lists the global flags that a command does not use: see flags.go.
 type cli struct {
 	Node   string        `help:"The node to use: its admin socket, name or id (default: the only one that runs)." placeholder:"NODE" env:"KITH_NODE" complete:"node"`
 	Output output.Format `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Format." placeholder:"FORMAT"`
 
-	Demo    demoCmd    `cmd:"" help:"Show both kinds of network on this machine."`
-	Init    initCmd    `cmd:"" help:"Create a configuration, with keys and certificates."`
-	Up      upCmd      `cmd:"" help:"Run a node."`
-	Run     runCmd     `cmd:"" help:"Run a script in JavaScript or TypeScript."`
-	Types   typesCmd   `cmd:"" help:"Print the type declarations for scripts."`
+	Demo    demoCmd    `cmd:"" ignores:"node,output" help:"Show both kinds of network on this machine."`
+	Init    initCmd    `cmd:"" ignores:"node" help:"Create a configuration, with keys and certificates."`
+	Up      upCmd      `cmd:"" ignores:"node" help:"Run a node."`
+	Run     runCmd     `cmd:"" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
+	Types   typesCmd   `cmd:"" ignores:"node,output" help:"Print the type declarations for scripts."`
 	Status  statusCmd  `cmd:"" help:"Show the status of the node."`
 	Doctor  doctorCmd  `cmd:"" help:"Find out what is wrong with a node, and how to solve it."`
 	Health  healthCmd  `cmd:"" help:"Check whether the node is ready, for example in a container."`
@@ -42,23 +43,23 @@ type cli struct {
 	Dash    dashCmd    `cmd:"" help:"Open the operator's page of the node."`
 	Ports   portsCmd   `cmd:"" help:"List the services of the nodes."`
 	Ping    pingCmd    `cmd:"" help:"Measure the round trip time to a peer."`
-	Call    callCmd    `cmd:"" help:"Send a request to a port and print the reply."`
-	Send    sendCmd    `cmd:"" help:"Send a message to a port."`
-	Dgram   dgramCmd   `cmd:"" help:"Send a small message that may be lost to a port."`
-	Serve   serveCmd   `cmd:"" help:"Serve a port with a program."`
-	Expose  exposeCmd  `cmd:"" help:"Offer a TCP service or a folder of this machine to members."`
-	Connect connectCmd `cmd:"" help:"Connect standard input and output to a port, for example for ssh."`
-	Forward forwardCmd `cmd:"" help:"Forward a local TCP port to a port of a member."`
+	Call    callCmd    `cmd:"" ignores:"output" help:"Send a request to a port and print the reply."`
+	Send    sendCmd    `cmd:"" ignores:"output" help:"Send a message to a port."`
+	Dgram   dgramCmd   `cmd:"" ignores:"output" help:"Send a small message that may be lost to a port."`
+	Serve   serveCmd   `cmd:"" ignores:"output" help:"Serve a port with a program."`
+	Expose  exposeCmd  `cmd:"" ignores:"output" help:"Offer a TCP service or a folder of this machine to members."`
+	Connect connectCmd `cmd:"" ignores:"output" help:"Connect standard input and output to a port, for example for ssh."`
+	Forward forwardCmd `cmd:"" ignores:"output" help:"Forward a local TCP port to a port of a member."`
 	Cp      cpCmd      `cmd:"" help:"Copy a file to or from a member that has exposed a folder."`
 	Leave   leaveCmd   `cmd:"" help:"Leave the networks and stop the node."`
-	Certs   certsCmd   `cmd:"" help:"Create, inspect, renew and revoke certificates."`
-	Config  configCmd  `cmd:"" help:"Check and explain configurations."`
-	Sim     simCmd     `cmd:"" help:"Simulate what can happen to a cluster."`
-	Devp2p  devp2pCmd  `cmd:"" name:"devp2p" help:"Tools for open networks, such as keys, records and pings."`
-	Version versionCmd `cmd:"" help:"Show the version, or the licenses of all dependencies."`
+	Certs   certsCmd   `cmd:"" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
+	Config  configCmd  `cmd:"" ignores:"node" help:"Check and explain configurations."`
+	Sim     simCmd     `cmd:"" ignores:"node" help:"Simulate what can happen to a cluster."`
+	Devp2p  devp2pCmd  `cmd:"" name:"devp2p" ignores:"node" help:"Tools for open networks, such as keys, records and pings."`
+	Version versionCmd `cmd:"" ignores:"node" help:"Show the version, or the licenses of all dependencies."`
 
-	Completion completionCmd `cmd:"" help:"Print a script with which a shell completes commands."`
-	Help       helpCmd       `cmd:"" help:"Show the help of a command, or the exit codes."`
+	Completion completionCmd `cmd:"" ignores:"node,output" help:"Print a script with which a shell completes commands."`
+	Help       helpCmd       `cmd:"" ignores:"node" help:"Show the help of a command, or the exit codes."`
 }
 
 const description = "Kith runs nodes that call each other's services: in private clusters, where each node " +
@@ -70,6 +71,7 @@ const schema = 1
 type app struct {
 	ctx    context.Context // ends on Ctrl-C and SIGTERM
 	node   string          // the flag --node
+	flags  []*kong.Flag    // those on the command line
 	stdin  io.Reader
 	stdout io.Writer
 	stderr io.Writer
@@ -105,14 +107,26 @@ func execute(ctx context.Context, args []string) error {
 		return usageError(err)
 	}
 	a := &app{
-		ctx: ctx, node: c.Node, stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr,
+		ctx: ctx, node: c.Node, flags: givenFlags(parsed), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr,
 		Printer: &output.Printer{Out: os.Stdout, Notes: os.Stderr, Format: c.Output, Color: isTerminal(os.Stdout), Size: terminalSize(os.Stdout)},
 	}
 	// Kong calls connect for Run methods with a parameter of type *admin.Client.
 	if err := parsed.BindToProvider(a.connect); err != nil {
 		return err
 	}
-	return parsed.Run(a)
+	a.checkFlags(parsed.Selected())
+	if err := parsed.Run(a); err != nil {
+		return err
+	}
+	return closeOutput(os.Stdout)
+}
+
+// closeOutput returns the errors that network file systems report only when a file is closed.
+func closeOutput(f io.Closer) error {
+	if err := f.Close(); !errors.Is(err, os.ErrClosed) {
+		return err
+	}
+	return nil
 }
 
 func newParser(c *cli) (*kong.Kong, error) {
@@ -140,6 +154,9 @@ func describeValue(v *kong.Value) string {
 }
 
 func usageError(err error) error {
+	if e, ok := errors.AsType[*os.PathError](err); ok && e.Op == "write" { // kong has failed to print the help
+		return e
+	}
 	command := "kith"
 	if e, ok := errors.AsType[*kong.ParseError](err); ok && e.Context != nil {
 		for _, step := range e.Context.Path {

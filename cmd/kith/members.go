@@ -48,6 +48,7 @@ func (c *membersCmd) Run(a *app, client *admin.Client) error {
 	case c.Past && c.Watch:
 		return exit.Errorf(exit.Usage, "kith members --help", "--watch and --past cannot be used together")
 	case c.Node != "":
+		a.warnUnused("with a NODE", "state", "sort")
 		doc, err := client.Observers(a.ctx, c.Node)
 		if err != nil {
 			return err

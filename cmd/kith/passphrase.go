@@ -18,6 +18,9 @@ import (
 func openAuthority(a *app, path, passphraseFile string) (cert.Dir, error) {
 	dir := cert.Dir{Path: path, Logger: a.warnings()}
 	if _, err := dir.CA(); !errors.Is(err, cert.ErrEncrypted) {
+		if err == nil && passphraseFile != "" {
+			a.warnUnused("because "+dir.CAKeyPath()+" has no passphrase", "passphrase-file")
+		}
 		return dir, nil
 	}
 	passphrase, err := readPassphrase(a, passphraseFile, "Passphrase of "+dir.CAKeyPath()+": ")

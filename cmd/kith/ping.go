@@ -48,6 +48,9 @@ func checkPings(count int, interval, timeout time.Duration) error {
 }
 
 func (c *pingCmd) Run(a *app, client *admin.Client) error {
+	if c.Count == 1 {
+		a.warnUnused("on a single ping", "interval")
+	}
 	failed, lastErr := 0, error(nil)
 	for i := range c.Count {
 		if i > 0 && !pause(a.ctx, c.Interval) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/command"
@@ -24,7 +25,7 @@ func (serveCmd) Help() string {
 	return `
 Serves a port of the running node until Ctrl-C. It runs the program once for each message: the message
 is its standard input, and what it prints is the reply. If the program fails, the caller receives the
-last line of its standard error.
+last line of its standard error. In the modes without a reply, this command prints it as a warning.
 
 The variables KITH_FROM and KITH_NETWORK contain the sender and its network. Anyone can join an open
 network, and then call the port.
@@ -41,13 +42,14 @@ func (c *serveCmd) Validate() error {
 	if c.Workers < 0 {
 		return errors.New("--workers must not be negative")
 	}
-	return nil
+	return checkUTF8("--name", c.Name, "the names of ports are text")
 }
 
 func (c *serveCmd) Run(a *app) error {
 	if err := (command.Handler{Args: c.Command}).Check(); err != nil {
 		return exit.Errorf(exit.Usage, "kith serve --help", "serve: %w", err)
 	}
+	surviveClosedOutput()
 	ready := admin.AnnounceStart(admin.StartService)
 	defer ready()
 	client, err := a.find()
@@ -59,7 +61,8 @@ func (c *serveCmd) Run(a *app) error {
 	if err := mode.UnmarshalText([]byte(c.Mode)); err != nil {
 		return err
 	}
-	name := cmp.Or(c.Name, c.Command[0])
+	name := cmp.Or(c.Name, strings.ToValidUTF8(c.Command[0], "?"))
+	losses := &command.Losses{Log: a.warnings()}
 	ctx, end := context.WithCancel(a.ctx)
 	defer end()
 	nothing := func() { a.Note("kith: nothing to reload: the program is started for each message") }
@@ -68,7 +71,7 @@ func (c *serveCmd) Run(a *app) error {
 		Network: c.Net.network(), Port: uint16(c.Port), Name: name, Mode: mode,
 		Workers: cmp.Or(c.Workers, command.DefaultWorkers()),
 		Handle: func(ctx context.Context, net admin.Network, m *port.Message) ([]byte, error) {
-			return command.Handler{Args: c.Command, Network: string(net)}.Handle(ctx, m)
+			return command.Handler{Args: c.Command, Network: string(net), Losses: losses}.Handle(ctx, m)
 		},
 		Ready: func() {
 			ready()

@@ -83,6 +83,7 @@ func (c *simCmd) scenario() (*sim.Scenario, error) {
 
 func (c *simCmd) Run(a *app) error {
 	if c.List {
+		a.warnUnused("with --list", "nodes", "loss", "seed", "profile", "scenario", "rounds", "latency")
 		return listScenarios(a)
 	}
 	s, err := c.scenario()
