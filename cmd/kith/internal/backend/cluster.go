@@ -71,7 +71,10 @@ func (c *clusterNetwork) call(ctx context.Context, to admin.Target, f func(*port
 
 func (c *clusterNetwork) confirm(ctx context.Context, peer node.Ref) error {
 	_, err := c.node.Ping(ctx, peer)
-	return dropOuter(err)
+	if unreachable, ok := errors.AsType[*port.UnreachableError](err); ok {
+		return unreachable
+	}
+	return dropOuter(dropOuter(err)) // the packages cluster and port describe the ping, not the message
 }
 
 func (c *clusterNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, error) {

@@ -63,7 +63,8 @@ func (o *openNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, e
 const pingPort = 1
 
 func (o *openNetwork) confirm(ctx context.Context, peer node.Ref) error {
-	c, err := o.node.Connect(ctx, &node.Node{ID: peer.ID}, pingPort)
+	const noPort = 0 // the answer is that there is no such port
+	c, err := o.node.Connect(ctx, &node.Node{ID: peer.ID}, noPort)
 	switch {
 	case err == nil:
 		return c.Close()
