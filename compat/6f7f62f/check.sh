@@ -1,192 +1,25 @@
 #!/usr/bin/env bash
-# check.sh OLD_BINARY NEW_CHECKOUT [PART…] reports whether the kith in NEW_CHECKOUT keeps what release
-# 6f7f62f promised. It prints one line per check, "ok …" or "FAIL …" with the cause, and exits with 1 if
-# a check failed. The parts are: programs wire data cli scripts cluster open lan. The default is all.
-# check.sh --record OLD_BINARY [PART…] records the expected results of data, cli and scripts again.
-set -u
-here=$(cd "$(dirname "$0")" && pwd)
-export LC_ALL=C TZ=UTC NO_COLOR=1
+# check.sh [PART…] reports whether this checkout keeps what release 6f7f62f promised. See ../README.md.
+# shellcheck source-path=SCRIPTDIR
+source "$(dirname "$0")/../common.sh"
 
-ok() { echo "ok $*"; }
-
-fail() {
-	echo "FAIL $*"
-	touch "$work/failed"
-}
-
-# first_errors [N] prints the first N lines of the last command's error output in one line.
-first_errors() { grep -v '^#' "$work/err" | first_lines "${1:-4}" 600; }
-
-# first_lines LINES CHARACTERS shortens its input and joins the lines with semicolons.
-first_lines() { head -"$1" | tr '\n' ';' | cut -c1-"$2"; }
-
-selected() { [ -z "$parts" ] || [[ " $parts " = *" $1 "* ]]; }
-
-# ------------------------------------------------------------------------------------------ building
-
-build_new_version() {
-	if ! (cd "$new" && go build -o "$work/bin/kith" ./cmd/kith) 2>"$work/err"; then
-		fail "build: $(first_errors)"
-		return 1
-	fi
-	ok "build: the new command"
-	if selected programs || selected wire; then build_released_programs; fi
-}
-
-# build_released_programs compiles programs that were written for the release with the new version. They
-# are in a module of their own, which finds the new checkout through a go.work file.
-build_released_programs() {
+build() {
 	local name
-	mkdir "$work/workspace"
-	cd "$work/workspace" || return 1
-	printf 'module released\n\ngo %s\n' "$(sed -n 's/^go //p' "$new/go.mod")" >go.mod
-	go work init . "$new" 2>"$work/err" || {
-		fail "go.work: $(first_errors)"
-		return 1
-	}
-	for name in compile_all cluster open memory records script gossip; do
-		mkdir $name
-		cp "$here/programs/$name/main.go" $name/ 2>/dev/null || cp "$here/programs/$name.go.txt" $name/main.go
-		go build -o "$work/programs/$name" -gcflags=-e ./$name 2>"$work/err" ||
-			fail "programs/$name does not compile: $(first_errors)"
-	done
-	go build -tags nosecp256k1 -o "$work/programs/small" ./cluster 2>"$work/err" ||
-		fail "programs/cluster does not compile with -tags nosecp256k1: $(first_errors)"
-}
-
-# ------------------------------------------------------------------------------------------ comparing
-
-# missing_lines EXPECTED GOT prints the lines of EXPECTED that GOT does not contain in the same order. GOT may
-# contain more, and a comma at the end of a line does not matter, because JSON objects may get new fields.
-missing_lines() { diff -d <(sed 's/,$//' "$1") <(sed 's/,$//' "$2") | sed -n 's/^< //p'; }
-
-# compare_commands EXPECT.TXT runs the commands in the file, which are the lines that start with "$ ", in the
-# current directory. Below each command are its expected output and exit code.
-compare_commands() {
-	local file=$1 name=${1#"$here/"} line command='' count=0 failed=''
-	: >"$work/record"
-	while IFS= read -r line || [ -n "$line" ]; do
-		if [[ $line != '$ '* ]]; then
-			printf '%s\n' "$line" >>"$work/expected"
-			continue
-		fi
-		[ -z "$command" ] || compare_command "$name" "$command" || failed=yes
-		command=${line#??}
-		count=$((count + 1))
-		: >"$work/expected"
-	done <"$file"
-	compare_command "$name" "$command" || failed=yes
-	if [ -n "$record" ]; then
-		cp "$work/record" "$file"
-	elif [ -z "$failed" ]; then
-		ok "$name: $count commands"
+	if selected programs; then
+		build_program "$here/programs/compile_all.go.txt" "$new" compile_all
+		for name in cluster open memory records script; do build_program "$here/programs/$name/main.go" "$new" $name; done
+		build_program "$here/programs/cluster/main.go" "$new" small -tags nosecp256k1
 	fi
-}
-
-# compare_command NAME COMMAND compares the result of the command with the file "expected".
-compare_command() {
-	local name=$1 command=$2 missing
-	bash -c "set -o pipefail; $command" >"$work/got" 2>"$work/err" </dev/null
-	local rc=$?
-	[ -z "$(tail -c1 "$work/got")" ] || echo >>"$work/got"
-	echo "exit $rc" >>"$work/got"
-	{ printf '$ %s\n' "$command"; cat "$work/got"; } >>"$work/record"
-	[ -z "$record" ] || return 0
-	missing=$(missing_lines "$work/expected" "$work/got")
-	[ -n "$missing" ] || return 0
-	fail "$name: $command: missing: $(echo "$missing" | first_lines 3 300) $(first_errors 2)"
-	return 1
-}
-
-# ------------------------------------------------------------------------------------------ nodes
-
-declare -A pid # of the running nodes, by name
-
-# start_node KITH NAME [FLAG…] starts a node with the configuration NAME.json in the current directory. Its
-# admin socket is NAME.sock.
-start_node() {
-	local kith=$1 name=$2
-	shift 2
-	"$kith" up -c "$name.json" --admin "$name.sock" "$@" >>"$name.out" 2>>"$name.log" &
-	pid[$name]=$!
-	wait_until 10 "$kith" --node "$name.sock" status && return
-	fail "node $name does not start: $(tail -2 "$name.log" | tr '\n' ';')"
-	return 1
-}
-
-# stop_nodes KITH NAME… makes the nodes leave their network and waits until they have stopped.
-stop_nodes() {
-	local kith=$1 name rc
-	shift
-	for name; do "$kith" --node "$name.sock" leave >/dev/null 2>&1; done
-	for name; do
-		wait "${pid[$name]}"
-		rc=$?
-		[ $rc = 0 ] || fail "node $name exited with $rc"
-	done
-}
-
-# wait_until SECONDS COMMAND… repeats the command until it succeeds.
-wait_until() {
-	local end=$((SECONDS + $1))
-	shift
-	until "$@" >/dev/null 2>&1; do
-		[ $SECONDS -lt $end ] || return 1
-		sleep .1
-	done
-}
-
-# json_value KEY prints the first value of the key in indented JSON.
-json_value() { sed -n "s/^ *\"$1\": \"\{0,1\}\([^\",]*\)\"\{0,1\},\{0,1\}\$/\1/p" | head -1; }
-
-generation() { "$1" --node "$2.sock" status -o json | json_value generation; }
-
-# member_states KITH NAME prints a line such as "a alive" for each member that the node knows.
-member_states() {
-	"$1" --node "$2.sock" members -o json | awk -F'"' '
-		/^    \{/ {name = state = ""}
-		/^      "name"/ {name = $4}
-		/^      "state"/ {state = $4}
-		/^    \}/ {print name, state}'
-}
-
-# node_sees KITH NAME STATE… succeeds if the node reports all these states.
-node_sees() {
-	local kith=$1 name=$2 state
-	shift 2
-	member_states "$kith" "$name" >"$work/states.$name"
-	for state; do grep -qx "$state" "$work/states.$name" || return 1; done
-}
-
-seen_states() { tr '\n' ' ' <"$work/states.$1"; }
-
-# enter_member_directory NAME creates a directory with the certificates of a cluster, but without state files.
-enter_member_directory() {
-	mkdir "$work/$1" && cp -r "$work/pki" "$work/$1/" && cd "$work/$1" && rm -f pki/*.state
-}
-
-# write_member_config NAME ADDRESS FIELDS writes NAME.json, with additional JSON fields.
-write_member_config() {
-	cat >"$1.json" <<END
-{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/$1.crt", "key_file": "pki/$1.key", "local_host": "$2", $3}
-END
+	if selected wire; then build_program "$here/programs/gossip/main.go" "$new" gossip; fi
+	if selected relay; then build_member; fi
 }
 
 # ------------------------------------------------------------------------------------------ programs, data, cli
 
 check_programs() {
-	local name arguments
-	for name in compile_all cluster open memory records script small; do
-		[ -x "$work/programs/$name" ] || continue
-		arguments=()
-		[ $name != records ] || arguments=("$here/data")
-		if timeout 120 "$work/programs/$name" "${arguments[@]}" >"$work/out" 2>"$work/err" &&
-			grep -q '^ok' "$work/out"; then
-			ok "programs/$name"
-		else
-			fail "programs/$name: $(grep -v '^ok' "$work/out" | tail -3 | tr '\n' ';') $(first_errors)"
-		fi
-	done
+	local name
+	for name in compile_all cluster open memory script small; do run_program $name; done
+	run_program records "$here/data"
 }
 
 check_data() {
@@ -194,7 +27,7 @@ check_data() {
 	for directory in cluster certs config open dns cache; do
 		cd "$work/data/$directory" && compare_commands "$here/data/$directory/expect.txt"
 	done
-	[ -z "$record" ] || return
+	[ -z "$record" ] || return 0
 	check_state_files
 	check_node_files
 }
@@ -240,26 +73,9 @@ check_node_files() {
 	fi
 }
 
-# check_cli compares the exit codes of many command lines.
 check_cli() {
-	local want line rc count=0 failed=''
-	cd "$work/data2/cluster" && cp "$here"/scripts/cli/* . || return
-	: >"$work/record"
-	while IFS=$'\t' read -r want line; do
-		timeout 60 bash -c "$line" >/dev/null 2>"$work/err" </dev/null
-		rc=$?
-		count=$((count + 1))
-		printf '%s\t%s\n' $rc "$line" >>"$work/record"
-		if [ -z "$record" ] && [ $rc != "$want" ]; then
-			failed=yes
-			fail "cli: $line: exit code $rc, want $want: $(first_errors 1)"
-		fi
-	done <"$here/scripts/cli.txt"
-	if [ -n "$record" ]; then
-		cp "$work/record" "$here/scripts/cli.txt"
-	elif [ -z "$failed" ]; then
-		ok "cli: $count command lines"
-	fi
+	copy_data cli
+	cd "$work/cli/cluster" && cp "$here"/scripts/cli/* . && compare_exit_codes "$here/scripts/cli.txt"
 }
 
 # ------------------------------------------------------------------------------------------ scripts
@@ -285,7 +101,7 @@ check_scripts() {
 			fail "scripts/$file: $differences $(without_status "$work/err" | head -2 | tr '\n' ';')"
 		fi
 	done
-	[ -z "$record" ] || return
+	[ -z "$record" ] || return 0
 	check_scripts_together "$old_kith" "$new_kith" 'a new node joins an old one; metadata, ports, requests'
 	check_scripts_together "$new_kith" "$old_kith" 'an old node joins a new one; metadata, ports, requests'
 }
@@ -311,17 +127,8 @@ without_status() { grep -hv '^node\|^port' "$@"; }
 # check_wire checks that the tests of the new version still contain the encoded messages of the release. Then a
 # program that was written from docs/WIRE.md of the release sends messages to old and to new nodes.
 check_wire() {
-	local file name missing
-	find "$new" -path '*testdata*' -type f -size -1000 -exec awk 1 {} + | sort -u >"$work/encoded"
-	for file in "$here"/data/wire/*.txt; do
-		name=$(basename "$file" .txt)
-		missing=$(sort -u "$file" | comm -23 - "$work/encoded")
-		if [ -z "$missing" ]; then
-			ok "wire: encoded messages of $name"
-		else
-			fail "wire: encoded messages of $name have changed: $(echo "$missing" | cut -c1-80 | first_lines 3 300)"
-		fi
-	done
+	local file
+	for file in "$here"/data/wire/*.txt; do compare_messages "$(basename "$file" .txt)" "$file"; done
 	check_gossip_program "$old_kith" old 1
 	check_gossip_program "$new_kith" new 2
 }
@@ -522,6 +329,26 @@ check_leave() {
 	for name in a c d; do stop_nodes "${binary[$name]}" $name; done
 }
 
+# ------------------------------------------------------------------------------------------ a custom protocol named relay
+
+# check_relay runs a program whose custom protocol has the name that later versions use for relaying. The members
+# a and c are old, b is new, and the node d has no custom protocol. Each pair has a session.
+check_relay() {
+	enter_member_directory relay || return
+	start_member old a -custom -listen 127.61.7.1:38080 b c d
+	start_member new b -custom -listen 127.61.7.2:38080 -seed 127.61.7.1:38080 a c d
+	start_member old c -custom -listen 127.61.7.3:38080 -seed 127.61.7.2:38080 b d
+	write_member_config d 127.61.7.4:38080 '"seed_host": "127.61.7.1:38080",
+		"serve": [{"port": 1, "name": "echo", "mode": "request", "command": ["cat"]}]'
+	start_node "$new_kith" d --log-level debug
+	check 'relay: the custom protocol of a new member receives the messages of old ones' \
+		member_prints b 'a sent hello' 'c sent hello' 'a replied' 'c replied' 'd replied'
+	check 'relay: that of an old member receives the messages of a new one, and none of the built-in protocol' \
+		member_prints a 'b sent hello' 'c sent hello' 'b replied' 'c replied' 'd replied'
+	check 'relay: the built-in protocol receives no custom messages' no_violations
+	stop_processes a b c d
+}
+
 # ------------------------------------------------------------------------------------------ finding nodes
 
 # check_open runs a network with an old and one with a new boot node, for each discovery protocol.
@@ -585,58 +412,4 @@ check_lan() {
 	stop_nodes "$new_kith" b
 }
 
-# ------------------------------------------------------------------------------------------ main program
-
-# The script runs itself with the argument --inside, if possible in a network namespace of its own, because the
-# addresses of the nodes are fixed. The variables come from the first run.
-if [ "${1:-}" = --inside ]; then
-	trap 'jobs -pr | xargs -r kill -KILL; wait' EXIT
-	[ -z "${own_network:-}" ] || ip link set lo up
-	cp -r "$here/data" "$work/data"
-	cp -r "$here/data" "$work/data2"
-	cp -r "$here/data/cluster/pki" "$work/pki"
-	find "$work" -name '*.key' -exec chmod 600 {} + # git does not store that only the owner may read a key
-	for part in programs wire data cli scripts cluster open lan; do
-		if selected $part; then "check_$part"; fi
-	done
-	touch "$work/done"
-	exit 0
-fi
-
-if [ $# -lt 2 ]; then
-	sed -n '2,5s/^# //p' "$0"
-	exit 2
-fi
-work=$(mktemp -d "${TMPDIR:-/tmp}/released.XXXXXX")
-trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
-mkdir "$work/bin" "$work/programs" "$work/home"
-if [ "$1" = --record ]; then
-	record=yes old_kith=$(realpath "$2") new=''
-	shift 2
-	parts=${*:-data cli scripts}
-	ln -s "$old_kith" "$work/bin/kith"
-else
-	record='' old_kith=$(realpath "$1") new=$(realpath "$2")
-	shift 2
-	parts=$*
-	if ! "$old_kith" version >/dev/null; then
-		echo "FAIL $old_kith does not run"
-		exit 1
-	fi
-	build_new_version || exit 1
-fi
-export work record parts new old_kith new_kith=$work/bin/kith
-
-# The settings of the user must not have an effect.
-for variable in $(compgen -e | grep ^KITH_); do unset "$variable"; done
-export HOME=$work/home XDG_RUNTIME_DIR=$work/home XDG_CACHE_HOME=$work/home/cache PATH=$work/bin:$PATH
-
-if unshare -n true 2>/dev/null; then
-	own_network=yes unshare -n bash "$here/check.sh" --inside
-elif unshare -rn true 2>/dev/null; then
-	own_network=yes unshare -rn bash "$here/check.sh" --inside
-else
-	bash "$here/check.sh" --inside
-fi
-[ -e "$work/done" ] || fail "the checks were interrupted"
-[ ! -e "$work/failed" ]
+main 'programs wire data cli scripts cluster relay open lan' 'data cli scripts' "$@"

@@ -1,0 +1,412 @@
+#!/usr/bin/env bash
+# check.sh [PART…] reports whether this checkout keeps what release 75e2d6e added to 6f7f62f. See ../README.md.
+# shellcheck source-path=SCRIPTDIR
+source "$(dirname "$0")/../common.sh"
+
+# Nothing waits this long unless it has failed.
+readonly patience=60
+
+build() {
+	build_program "$here/programs/probe/main.go" "$old" probe && ln -s ../programs/probe "$work/bin/"
+	if selected programs; then
+		build_program "$here/programs/compile_all.go.txt" "$new" compile_all
+		build_program "$here/programs/connections/main.go" "$new" connections
+	fi
+	if selected relay; then build_member; fi
+	if selected clients; then
+		check 'build: esbuild' go -C "$new" build -o "$work/programs/esbuild" github.com/evanw/esbuild/cmd/esbuild
+		# A version manager may need the user's home directory to find these.
+		ln -s "$(node -p process.execPath)" "$work/bin/node"
+		ln -s "$(python3 -c 'import sys; print(sys.executable)')" "$work/bin/python3"
+	fi
+}
+
+# ------------------------------------------------------------------------------------------ nodes
+
+# binary VERSION prints the path of the old or the new command.
+binary() { if [ "$1" = old ]; then echo "$old_kith"; else echo "$new_kith"; fi; }
+
+# on VERSION NODE ARGUMENT… runs the old or the new command with a node.
+on() { timeout $((2 * patience)) "$(binary "$1")" --node "$2.sock" "${@:3}"; }
+
+# in_background NAME VERSION NODE ARGUMENT… starts a command that runs until stop_processes.
+in_background() {
+	"$(binary "$2")" --node "$3.sock" "${@:4}" >"$1.out" 2>"$1.log" &
+	pid[$1]=$!
+}
+
+# host NAME prints the IP address of one of the members a to e.
+host() { echo "127.75.1.$((16#$1))"; }
+
+# join VERSION NAME [FIELDS] starts a member, which joins through a and has a dashboard.
+join() {
+	local name=$2 seed
+	[ "$name" = a ] || seed=$(host a):24080
+	write_member_config "$name" "$(host "$name"):24080" \
+		"\"seed_host\": \"${seed:-}\", \"dash\": \"$(host "$name"):24081\"${3:+, $3}"
+	start_node "$(binary "$1")" "$name"
+}
+
+# await_members NAME… waits until each of the members considers all of them alive.
+await_members() {
+	local name
+	for name; do
+		wait_until $patience node_sees "$old_kith" "$name" "${@/%/ alive}" && continue
+		fail "$name does not find the members $*: $(seen_states "$name")"
+		return 1
+	done
+}
+
+# metric NODE NAME prints the sum of the series of a metric.
+metric() {
+	probe get "http://$(host "$1"):24081/metrics" none | awk -v name="$2" '$1 ~ "^" name "({|$)" {sum += $2} END {printf "%.0f", sum}'
+}
+
+# ------------------------------------------------------------------------------------------ programs, data, cli
+
+check_programs() {
+	run_program compile_all
+	run_program connections
+}
+
+check_wire() {
+	local file
+	for file in {mtls,port,relay}/testdata/frames.txt gossip/internal/wire/testdata/golden.txt; do
+		compare_messages "${file%%/*}" "$old/$file"
+	done
+}
+
+check_data() {
+	local directory
+	for directory in certs cluster; do
+		cd "$work/data/$directory" && compare_commands "$here/data/$directory/expect.txt"
+	done
+	[ -z "$record" ] || return 0
+	check 'data: the old command reads a key that the new one has encrypted' \
+		"$old_kith" certs node by-old --dir ../certs/p384 --passphrase-file ../certs/passphrase
+	start_node "$new_kith" every_key || return
+	check 'data: a node starts with all new keys, and accepts the stored token' \
+		probe get http://127.75.0.1:24081/api/v1/overview "$(cat "$here/data/cluster/dash.token")"
+	stop_nodes "$new_kith" every_key
+	check 'data: it accepts the state file' no_rejected_files
+}
+
+no_rejected_files() { expect "$(find . -name '*.bad*')" ''; }
+
+check_cli() {
+	copy_data cli
+	cd "$work/cli/cluster" && compare_exit_codes "$here/data/cli.txt"
+}
+
+# check_scripts runs the release's tests of the modules for scripts that need neither packages nor a server.
+check_scripts() {
+	local file
+	mkdir "$work/scripts" && cd "$work/scripts" || return
+	for file in crypto.js subtle.mjs modules.js fs.js; do check "scripts: $file prints the same" same_output $file; done
+}
+
+same_output() {
+	local version
+	for version in old new; do
+		rm -rf files && mkdir files || return
+		timeout $patience "$(binary $version)" run --allow-files files "$old/script/testdata/node/$1" "$PWD/files" >$version.txt || return
+	done
+	[ -s old.txt ] && diff old.txt new.txt >&2
+}
+
+# ------------------------------------------------------------------------------------------ JSON and metrics
+
+check_json() {
+	compare_json new new
+	[ -z "$record" ] || return 0
+	compare_json old new
+	compare_json new old
+}
+
+# compare_json COMMAND NODES compares the fields of what a reports, in a cluster in which b has called a port of a,
+# and c has been killed.
+compare_json() {
+	local command=$1 nodes=$2 attempts=0
+	enter_member_directory "json-$command-$nodes" && mkdir -p share/directory && echo hello >share/file || return
+	cp "$work/data/cluster/dash.token" .
+	join "$nodes" a '"dash_token_file": "dash.token", "serve": [{"port": 1, "name": "echo", "mode": "request", "command": ["cat"]}]' &&
+		join "$nodes" b '"serve": [{"port": 21, "files": "share"}]' && join "$nodes" c && await_members a b c || return
+	in_background events "$command" a events -o json
+	ln -s events.out events.json
+	wait_until $patience on old b call a 1 hello
+	wait_until $patience has_events || fail "json: kith events prints nothing"
+	kill -KILL "${pid[c]}"
+	wait "${pid[c]}" 2>/dev/null
+	wait_until $patience node_sees "$old_kith" a 'c dead' || fail "json: a does not consider c dead"
+	ln -s "$(binary "$command")" kith
+	PATH=$PWD:$PATH KITH_NODE=a.sock dash=http://$(host a):24081 token=$(cat dash.token) b=$(on old b status -o json | json_value id) \
+		compare_commands "$here/data/json/expect.txt" $patience "$command command, $nodes nodes"
+	kill "${pid[events]}"
+	wait "${pid[events]}"
+	stop_nodes "$old_kith" a b
+}
+
+# has_events changes the ports of b, and succeeds if kith events has reported such a change.
+has_events() {
+	timeout $((++attempts)) "$old_kith" --node b.sock expose 9
+	[ -s events.json ]
+}
+
+# ------------------------------------------------------------------------------------------ the local socket
+
+# check_clients uses the frame protocol with the npm package and the Python client of each version.
+check_clients() {
+	check 'clients: the old npm package with new nodes' test_npm old new new
+	check 'clients: the new npm package with an old and a new node' test_npm new old new
+	check 'clients: the old Python client with new nodes' test_python old new
+	check 'clients: the new Python client with old nodes' test_python new old
+}
+
+# checkout VERSION prints the directory with the old or the new source code.
+checkout() { if [ "$1" = old ]; then echo "$old"; else echo "$new"; fi; }
+
+# test_npm PACKAGE ATTACHED STARTED runs programs/client.js, which attaches to one node and starts another. It compiles the
+# package with esbuild, which needs nothing from the npm registry.
+test_npm() {
+	local source sources package=node_modules/kith-p2p rc
+	source=$(checkout "$1")/npm
+	enter_member_directory "npm-$1" && mkdir -p $package && cp "$source/package.json" $package && cp "$here/programs/client.js" . || return
+	mapfile -t sources < <(find "$source/src" -name '*.ts')
+	"$work/programs/esbuild" --log-level=error --platform=node --target=node20 --format=cjs --outdir=$package/lib "${sources[@]}" || return
+	join "$2" a >&2 || return
+	KITH_BINARY=$(binary "$3") timeout $((5 * patience)) node client.js >client.out 2>client.log && expect "$(cat client.out)" ok
+	rc=$?
+	stop_nodes "$old_kith" a >&2
+	[ $rc = 0 ] || grep -E 'Error|client.js:|^[-+] ' client.log >&2
+	return $rc
+}
+
+# test_python CLIENT NODES runs the release's tests of its client.
+test_python() {
+	mkdir -p "$work/python-$1/bin" && cd "$work/python-$1" || return
+	cp "$(checkout "$1")/examples/python/kith.py" "$old/examples/python/test_kith.py" . && ln -s "$(binary "$2")" bin/kith || return
+	PATH=$PWD/bin:$PATH timeout $((5 * patience)) python3 -m unittest test_kith >log 2>&1 && return
+	grep -E '^(FAIL|ERROR|[A-Za-z.]+Error)' log >&2
+	return 1
+}
+
+# ------------------------------------------------------------------------------------------ relays
+
+check_relay() {
+	check_relayed 'a new relay between old members' new old old
+	check_relayed 'a new relay between an old and a new member' new old new
+	check_relayed 'an old relay between an old and a new member' old old new
+	check_relayed 'a new relay with a custom protocol named relay, between old members' new-custom old old
+	check_relayed 'an old relay between new members with a custom protocol named relay' old new-custom new-custom
+	check_relayed 'an old relay between an old member and one with a custom protocol named relay' old old new-custom
+}
+
+# check_relayed DESCRIPTION A B C lets the members b and c call each other. They do not listen, so a has to relay. Each
+# is "old", "new" or "new-custom".
+check_relayed() {
+	local description=$1 a=$2 b=$3 c=$4 from_b=('b replied') from_c=('c replied') custom=(-custom=false -custom=false -custom=false) i=0 kind
+	enter_member_directory "relay-$a-$b-$c" || return
+	for kind in "$a" "$b" "$c"; do
+		[ "$kind" != new-custom ] || custom[i]=-custom
+		i=$((i + 1))
+	done
+	if [ "$b $c" = 'new-custom new-custom' ]; then from_b+=('b sent hello') from_c+=('c sent hello'); fi
+	start_member "${a%-*}" a "${custom[0]}" -listen "$(host a):24080" b c
+	start_member "${b%-*}" b "${custom[1]}" -seed "$(host a):24080" c
+	start_member "${c%-*}" c "${custom[2]}" -seed "$(host a):24080" b
+	check "relay: $description" relayed_calls_arrive
+	stop_processes b c a
+}
+
+relayed_calls_arrive() {
+	member_prints b "${from_c[@]}" && member_prints c "${from_b[@]}" && member_prints a 'b replied' 'c replied' && no_violations
+}
+
+# ------------------------------------------------------------------------------------------ connections
+
+# start_four NAME [FIELDS] starts the old members a and c and the new members b and d in a new directory. The fields
+# are for a and b, which have the services.
+start_four() {
+	enter_member_directory "$1" && join old a "${2:-}" && join new b "${2:-}" && join old c && join new d && await_members a b c d
+}
+
+declare -A node_version=([a]=old [b]=new [c]=old [d]=new)
+
+# await_port NODE PEER PORT waits until the node lists a port of the peer.
+await_port() { wait_until $patience has_port "$@" || fail "$1 does not list port $3 of $2"; }
+
+has_port() { on old "$1" ports "$2" -o json | grep "\"port\": $3,"; }
+
+# check_connections offers one TCP service on an old and on a new node: on port 70 through the configuration, on 71 with
+# the old kith expose, and on 72 with the new one.
+check_connections() {
+	local service=127.75.2.1:7000 server client command
+	start_four connections "\"serve\": [{\"port\": 70, \"name\": \"echo\", \"address\": \"$service\"}]" || return
+	seq 200000 >request
+	probe echo $service 2>service.log &
+	pid[service]=$!
+	wait_until $patience probe send $service </dev/null
+	for server in a b; do
+		in_background $server-71 old $server expose 71 $service --to c,d
+		in_background $server-72 new $server expose 72 $service --to c,d
+		for client in c d; do await_port $client $server 71 && await_port $client $server 72; done
+	done
+	for client in c d; do
+		for command in old new; do
+			check "connections: $command kith connect, ${node_version[$client]} node" connects $command $client
+			check "connections: $command kith forward, ${node_version[$client]} node" forwards $command $client
+		done
+	done
+	for command in old new; do check "connections: exit codes of the $command kith connect" connect_fails $command; done
+	stop_processes {a,b}-{71,72} service
+	stop_nodes "$old_kith" a b c d
+}
+
+readonly targets=({a,b}:{70,71,72} @echo)
+
+# connects COMMAND NODE
+connects() {
+	local target words
+	for target in "${targets[@]}"; do
+		IFS=: read -ra words <<<"$target"
+		on "$1" "$2" connect --timeout ${patience}s "${words[@]}" <request >"reply-$target" && cmp request "reply-$target" >&2 || return
+	done
+}
+
+# forwards COMMAND NODE
+forwards() {
+	local target local_address=127.75.2.2:7000 rc
+	for target in "${targets[@]}"; do
+		in_background forward "$1" "$2" forward --timeout ${patience}s $local_address "$target"
+		wait_until $patience grep -F $local_address forward.log
+		probe send $local_address <request >"reply-$target" && cmp request "reply-$target" >&2
+		rc=$?
+		kill "${pid[forward]}" && wait "${pid[forward]}" && rm forward.log && [ $rc = 0 ] || return
+	done
+}
+
+# connect_fails COMMAND calls a port that does not admit the caller and one that does not exist, across versions.
+connect_fails() {
+	exits 7 on "$1" a connect b 71 && exits 7 on "$1" b connect a 72 && exits 6 on "$1" a connect b 9 && exits 6 on "$1" b connect a 9
+}
+
+# exits CODE COMMAND… keeps the command's error output in the file stderr.
+exits() {
+	"${@:2}" 2>stderr
+	expect "${*:2}: exit code $?" "${*:2}: exit code $1" || ! cat stderr >&2
+}
+
+# ------------------------------------------------------------------------------------------ copies
+
+# check_cp copies one file with every combination of command, node and server. Each server's directory is exposed
+# with the command of the other version.
+check_cp() {
+	local server client command
+	start_four cp && mkdir share-a share-b || return
+	seq 200000 >'a file é'
+	: >empty
+	in_background expose-a new a expose --files share-a --write
+	in_background expose-b old b expose --files share-b --write
+	for server in a b; do
+		for client in c d; do
+			await_port $client $server 21
+			for command in old new; do
+				check "cp: $command command, ${node_version[$client]} node, ${node_version[$server]} server" copies $command $client $server
+			done
+		done
+	done
+	stop_processes expose-a expose-b
+	stop_nodes "$old_kith" a b c d
+}
+
+# copies COMMAND NODE SERVER
+copies() {
+	local cp=(on "$1" "$2" cp --timeout "${patience}s") server=$3 share=share-$3 file
+	rm -rf back "${share:?}"/* && mkdir back "$share/sub" && echo earlier | tee "$share/replaced" >back/replaced || return
+	"${cp[@]}" 'a file é' "$server:" && "${cp[@]}" 'a file é' "$server:replaced" && "${cp[@]}" empty "$server:sub/" &&
+		"${cp[@]}" "$server:a file é" back && "${cp[@]}" "$server:replaced" back/replaced && "${cp[@]}" "$server:sub/empty" back/ || return
+	for file in {"$share",back}/{'a file é',replaced}; do cmp 'a file é' "$file" >&2 || return; done
+	cmp empty back/empty >&2 && expect "$(find "$share" back -name '.*')" '' &&
+		expect "$("${cp[@]}" "$server:" -o json | sed -n 's/^ *"name": //p' | tr -d '\n')" '"a file é","replaced","sub",' &&
+		exits 1 "${cp[@]}" "$server:missing" back && exits 1 "${cp[@]}" empty "$server:../outside"
+}
+
+# check_partial lets the old version leave partial copies, because its files cannot grow beyond 6 MiB. The old node b
+# that has received one is then upgraded. The long name is shortened in the name of a partial copy.
+check_partial() {
+	local serve='"serve": [{"port": 21, "files": "share", "write": true}]' long name
+	enter_member_directory partial && mkdir share here left-by-put left-by-get || return
+	long=$(printf 'x%.0s' {1..250})
+	seq 2000000 | head -c $((8 << 20)) | tee share/source >"share/$long"
+	join old a "$serve" && join old c && join new d || return
+	ulimit -S -f 6144
+	join old b "$serve"
+	ulimit -S -f "$(ulimit -H -f)"
+	await_members a b c d || return
+	exits 1 on old c cp share/source b:put 2>/dev/null
+	mv share/.put.part left-by-put/
+	for name in source "$long"; do (ulimit -f 6144 && on old c cp "a:$name" left-by-get 2>/dev/null); done
+	check 'partial: the old version has left three partial copies' \
+		expect "$(find left-by-* -name '.*.part' -size +5M | wc -l)" 3
+	stop_nodes "$old_kith" b
+	join new b "$serve" && await_members a b c d || return
+
+	check 'partial: the new command resumes a download from an old server' resumes get here/source new d a:source here
+	check 'partial: the new command resumes a download from a new server' resumes get here/source new d b:source here
+	check 'partial: also that of a file with a long name' resumes get "here/$long" new d "b:$long" here
+	check 'partial: a new server resumes an upload of the old command' resumes put share/put old c share/source b:put
+	check 'partial: a new server resumes an upload of the new command' resumes put share/put new d share/source b:put
+	check 'partial: an old server resumes an upload of the new command' resumes put share/put new d share/source a:put
+	stop_nodes "$old_kith" a b c d
+}
+
+# resumes get|put RESULT COMMAND NODE FROM TO copies a file next to the partial copies, and counts the node's traffic.
+resumes() {
+	local left=left-by-$1 result=$2 command=$3 node=$4 before partials traffic
+	rm -f "$result" && cp -a "$left"/. "${result%/*}" || return
+	partials=$(find "${result%/*}" -name '.*.part' | wc -l)
+	before=$(metric "$node" kith_peer_bytes_total)
+	on "$command" "$node" cp --timeout ${patience}s "$5" "$6" 2>stderr || ! cat stderr >&2 || return
+	traffic=$(($(metric "$node" kith_peer_bytes_total) - before))
+	cmp share/source "$result" >&2 && expect "$(find "${result%/*}" -name '.*.part' | wc -l) partial copies" "$((partials - 1)) partial copies" || return
+	((traffic >= 2 << 20 && traffic < 4 << 20)) || expect "$traffic bytes of traffic" 'the missing 2 MiB'
+}
+
+# ------------------------------------------------------------------------------------------ certificates
+
+check_renewal() {
+	check_signer old new
+	check_signer new old
+}
+
+# check_signer SIGNER MEMBER lets a, which has the encrypted key of the CA, renew the certificate of b and send it a
+# revocation list. Then b starts alone with the other version, as if its cert_file had been read-only.
+check_signer() {
+	local signer=$1 member=$2
+	mkdir "$work/renewal-$signer" && cd "$work/renewal-$signer" && cp "$work/data/cluster/passphrase" . || return
+	check "renewal: the $signer command revokes a certificate with the old, encrypted key" create_certificates "$signer" || return
+	join "$signer" a '"ca_key_file": "pki/ca.key", "ca_passphrase_file": "passphrase"' || return
+	mkdir -p member/pki && cp pki/ca.pem member/pki && cp pki/due.crt member/pki/b.crt && cp pki/due.key member/pki/b.key && cd member || return
+	join "$member" b || return
+	check "renewal: the $signer signer renews the certificate of the $member member" wait_until $((2 * patience)) is_renewed
+	check "renewal: the $member member receives the revocation list" wait_until $patience has_list
+	stop_nodes "$old_kith" b
+	cd .. && stop_nodes "$old_kith" a && cd member || return
+
+	mv pki/b.crt pki/b.key.state.crt && cp ../pki/due.crt pki/b.crt && join "$signer" b || return
+	check "renewal: the $signer version uses the certificate that the $member one has stored" is_renewed
+	check "renewal: the $signer version uses the list that the $member one has stored" has_list
+	stop_nodes "$old_kith" b
+	check "renewal: the $signer version accepts the state file" no_rejected_files
+}
+
+create_certificates() {
+	probe due pki due && "$old_kith" certs node a e --dir pki && "$old_kith" certs protect --dir pki --new-passphrase-file passphrase &&
+		"$(binary "$1")" certs revoke e --dir pki --passphrase-file passphrase
+}
+
+is_renewed() { [ "$(on old b status -o json | json_value certificate_days_left)" -gt 80 ]; }
+
+has_list() { [ -s pki/b.key.state.crl ] && [ "$(metric b kith_crl_number)" -gt 0 ]; }
+
+main 'programs wire data cli scripts json clients relay connections cp partial renewal' 'data cli json' "$@"
