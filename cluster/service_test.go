@@ -183,3 +183,121 @@ func TestService_Dial(t *testing.T) {
 		}
 	})
 }
+
+// The handler of c fails at once, so it never has a call in progress.
+func TestService_FailingHandler(t *testing.T) {
+	for _, callers := range []int{1, 4, 100} {
+		onLAN(t, func(t *testing.T, net *p2ptest.Network) {
+			a, b, c := startThree(t, net, nil)
+			offer(t, b, "orders", 100*time.Millisecond)
+			var repaired atomic.Bool
+			err := c.Handle(8080, "orders", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+				if !repaired.Load() {
+					return nil, errors.New("no database")
+				}
+				time.Sleep(100 * time.Millisecond)
+				return []byte("c"), nil
+			}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, 2*time.Second, "a knows both providers", func() bool { return len(a.Service("orders").Providers()) == 2 })
+			if all, ofC := callFor(t, a, callers, 20*time.Second); ofC > callers/2+15 {
+				t.Errorf("%d callers: the broken member has received %d of %d calls", callers, ofC, all)
+			}
+			if p := c.Problems(); len(p) != 1 || p[0].Kind != cluster.ProblemPort || !strings.Contains(p[0].Why, "no database") {
+				t.Errorf("%d callers: problems = %+v, want that of the port, with the error", callers, p)
+			}
+			repaired.Store(true)
+			callFor(t, a, callers, 5*time.Second)
+			if all, ofC := callFor(t, a, callers, 2*time.Second); 10*ofC < 4*all {
+				t.Errorf("%d callers: the repaired member has received %d of %d calls, want half", callers, ofC, all)
+			}
+		})
+	}
+}
+
+// callFor returns the number of requests, and of those that b has not answered.
+func callFor(t *testing.T, n *cluster.Node, callers int, d time.Duration) (all, notB int) {
+	var calls, others atomic.Int32
+	var running sync.WaitGroup
+	end := time.Now().Add(d)
+	for range callers {
+		running.Go(func() {
+			for time.Now().Before(end) {
+				calls.Add(1)
+				if reply, _ := n.Service("orders").Request(t.Context(), nil); string(reply) != "b" {
+					others.Add(1)
+				}
+			}
+		})
+	}
+	running.Wait()
+	return int(calls.Load()), int(others.Load())
+}
+
+func TestService_DialAvoidsADeadServer(t *testing.T) {
+	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
+		a, b, c := startThree(t, net, nil)
+		down := map[string]*atomic.Bool{"b": {}, "c": {}}
+		for _, n := range []*cluster.Node{b, c} {
+			ln, err := n.ListenDeferred(80, "web")
+			if err != nil {
+				t.Fatal(err)
+			}
+			go func() { // ends with the node
+				for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+					if down[n.Name].Load() {
+						conn.(*port.Conn).Fail(errors.New("no server"))
+						continue
+					}
+					_, _ = conn.Write([]byte(n.Name))
+					conn.Close()
+				}
+			}()
+		}
+		eventually(t, 2*time.Second, "a knows both providers", func() bool { return len(a.Service("web").Providers()) == 2 })
+		dialFor20s := func() (names string) {
+			for range 40 {
+				time.Sleep(500 * time.Millisecond)
+				conn, err := a.Service("web").Dial(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				name, _ := io.ReadAll(conn)
+				conn.Close()
+				names += string(name)
+			}
+			return names
+		}
+		down["c"].Store(true)
+		if names := dialFor20s(); names != strings.Repeat("b", 40) || len(c.Problems()) != 1 {
+			t.Errorf("the connections went to %s, and c has the problems %v; want b, and one", names, c.Problems())
+		}
+		down["c"].Store(false)
+		if names := dialFor20s(); strings.Count(names, "c") < 15 {
+			t.Errorf("after the repair they went to %s, want both", names)
+		}
+		down["b"].Store(true)
+		down["c"].Store(true)
+		if conn, err := a.Service("web").Dial(t.Context()); conn != nil || !port.NotRun(err) || !strings.Contains(err.Error(), "no server") {
+			t.Errorf("Dial without any server = %v, %v, want the reason", conn, err)
+		}
+	})
+}
+
+func TestService_RequestIndex(t *testing.T) {
+	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
+		a := start(t, inMemory(net, "a"))
+		err := a.Handle(8080, "index", port.Request, port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) {
+			return fmt.Append(nil, m.Index), nil
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, 2*time.Second, "a knows its port", func() bool { return len(a.Service("index").Providers()) == 1 })
+		if reply, err := a.Service("index").RequestIndex(t.Context(), 7, nil); string(reply) != "7" {
+			t.Errorf("RequestIndex(7) = %q, %v", reply, err)
+		}
+	})
+}

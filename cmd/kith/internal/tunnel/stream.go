@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -34,7 +33,7 @@ type Stream struct {
 
 	failed atomic.Bool // a write has failed
 
-	mu    sync.Mutex // protects the fields below; held while writing
+	turn  chan struct{} // has an element during a write, which may then use the fields below
 	out   *bufio.Writer
 	stage stage
 }
@@ -66,7 +65,7 @@ const (
 
 // NewStream returns the connection on conn, from which in reads.
 func NewStream(conn net.Conn, in *bufio.Reader) *Stream {
-	return &Stream{conn: conn, in: in, out: bufio.NewWriter(conn)}
+	return &Stream{conn: conn, in: in, turn: make(chan struct{}, 1), out: bufio.NewWriter(conn)}
 }
 
 // Read returns a ResetError if the other side has reset the connection, and io.ErrUnexpectedEOF if it was
@@ -125,8 +124,8 @@ func (s *Stream) Write(b []byte) (n int, err error) {
 // write sends a length and what follows it, unless the Stream is past the stage latest. Small pieces take one
 // system call.
 func (s *Stream) write(length uint32, data []byte, latest, next stage) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	if s.stage > latest {
 		return errWriteAfterEnd
 	}

@@ -119,35 +119,6 @@ func TestJoin_ContextNamesTheCause(t *testing.T) {
 	}
 }
 
-func TestServe(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		Serve(ctx, l, 1, func(ctx context.Context, c Conn) {
-			_, _ = c.Write([]byte("x"))
-			<-ctx.Done()
-			c.Close()
-		})
-	}()
-	for _, want := range []int{1, 0} { // the second one is too many
-		n := 0
-		if c, err := net.Dial("tcp", l.Addr().String()); err == nil { // the reset can arrive during the dial
-			defer c.Close()
-			n, _ = c.Read(make([]byte, 1))
-		}
-		if n != want {
-			t.Errorf("%d bytes arrived, want %d", n, want)
-		}
-	}
-	cancel()
-	<-ended
-}
-
 func TestTo_Refused(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
