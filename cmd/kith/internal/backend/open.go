@@ -54,7 +54,7 @@ func (o *openNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, e
 	}
 	c, err := o.node.Ports.Dial(ctx, &o.node.Server, n, 0, to.Port)
 	if err != nil {
-		return nil, callError(to, err)
+		return nil, callError(to, dropOuter(err)) // a *net.OpError
 	}
 	return c, nil
 }
