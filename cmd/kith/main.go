@@ -50,7 +50,7 @@ type cli struct {
 	Expose  exposeCmd  `cmd:"" ignores:"output" help:"Offer a TCP service or a folder of this machine to members."`
 	Connect connectCmd `cmd:"" ignores:"output" help:"Connect standard input and output to a port, for example for ssh."`
 	Forward forwardCmd `cmd:"" ignores:"output" help:"Forward a local TCP port to a port of a member."`
-	Cp      cpCmd      `cmd:"" help:"Copy a file to or from a member that has exposed a folder."`
+	Cp      cpCmd      `cmd:"" help:"Copy files to or from a member that has exposed a directory."`
 	Leave   leaveCmd   `cmd:"" help:"Leave the networks and stop the node."`
 	Certs   certsCmd   `cmd:"" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
 	Config  configCmd  `cmd:"" ignores:"node" help:"Check and explain configurations."`

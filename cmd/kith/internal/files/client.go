@@ -1,41 +1,138 @@
 package files
 
 import (
+	"context"
+	"errors"
 	"io"
-	"os"
 	"path/filepath"
 )
 
-// Get copies the file at path on the other side to the file name in root. The connection ends with it.
-func Get(conn io.ReadWriter, path string, root *os.Root, name string, progress Progress) error {
-	w := newWire(conn)
-	if err := w.write(message{Op: opGet, Path: path}); err != nil {
-		return err
-	}
-	return w.receive(root, name, progress)
+// A Copy copies files to or from a Server. The paths at the server have slashes.
+type Copy struct {
+	// Dial opens a connection to the server, and Peer names it in errors.
+	Dial func(context.Context) (io.ReadWriteCloser, error)
+	Peer string
+	// Upload means that Sources are local and Target is at the server.
+	Upload bool
+	// Sources must have different names; see SourceName.
+	Sources   []string
+	Target    string
+	Recursive bool
+	// Input replaces the only source of an upload, and Output the target of a download of one file. Such a
+	// copy has only one attempt.
+	Input  io.Reader
+	Output io.Writer
+	// Report receives the warnings, and the failures of single files. It is called from several goroutines.
+	Report func(*Problem)
+
+	Progress Progress
+
+	began bool
+	place placement // as in the first attempt, which may have created the target
+	old   *oldCopy
 }
 
-// Put copies f to path on the other side, or into the folder at path.
-func Put(conn io.ReadWriter, path string, f *os.File, progress Progress) error {
-	w := newWire(conn)
-	if err := w.write(message{Op: opPut, Path: path, Name: filepath.Base(f.Name())}); err != nil {
-		return err
-	}
-	return w.send(f, progress)
-}
+// Began reports whether a Server has accepted the copy.
+func (c *Copy) Began() bool { return c.began }
 
-// List returns the files in the folder at path on the other side. Their names can contain anything.
-func List(conn io.ReadWriter, path string) (all []Entry, err error) {
-	w := newWire(conn)
-	if err := w.write(message{Op: opList, Path: path}); err != nil {
-		return nil, err
+// Attempt copies what the target lacks. If it returns nil, each file is on the receiver's disk or has been
+// reported and counted in Progress.Failures. After ErrInterrupted, another call continues the copy.
+func (c *Copy) Attempt(ctx context.Context) error {
+	if len(c.Sources) > 1 {
+		c.place = placeInto
+	} else if c.Input != nil {
+		c.place = placeAs
 	}
-	for len(all) <= maxEntries {
-		m, err := w.read()
-		if err != nil || m.Entry == nil {
-			return all, err
+	if c.old == nil {
+		run := c.download
+		if c.Upload {
+			run = c.upload
 		}
-		all = append(all, *m.Entry)
+		if err := c.connected(ctx, run); !errors.Is(err, ErrOld) {
+			return err
+		}
+		c.old = new(oldCopy)
 	}
-	return nil, errAnswer
+	return c.attemptOld(ctx)
+}
+
+// connected calls f with a new connection, which is closed when ctx is cancelled.
+func (c *Copy) connected(ctx context.Context, f func(context.Context, *side) error) error {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err = f(ctx, newSide(newWire(conn, c.Peer), &c.Progress, c.Report)); err != nil && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}
+
+// begin sends a request, and returns ErrOld if the server does not know it.
+func (w *wire) begin(request message) error {
+	sent := w.send(request)
+	_, err := w.expect(opReady)
+	if _, ok := errors.AsType[RemoteError](err); ok {
+		return ErrOld
+	} else if err != nil {
+		return err // it explains a failed write
+	}
+	return sent
+}
+
+func (c *Copy) upload(ctx context.Context, on *side) error {
+	var sources []entry
+	for _, path := range c.Sources {
+		sources = append(sources, entry{name: SourceName(filepath.ToSlash(path)), path: path, local: path})
+	}
+	err := on.begin(message{Op: opUpload, RawPath: []byte(c.Target), RawName: []byte(sources[0].name), Place: c.place})
+	if err != nil {
+		return err
+	}
+	start, err := on.expect(opStart)
+	if err != nil {
+		return err
+	}
+	c.began, c.place = true, start.Place
+	c.Progress.reset()
+	if c.Input != nil {
+		return sendInput(ctx, on, c.Input)
+	}
+	return sendTree(ctx, on, localFiles{}, sources, c.Recursive)
+}
+
+func (c *Copy) download(ctx context.Context, on *side) error {
+	recursive := c.Recursive && c.Output == nil
+	if err := on.begin(message{Op: opDownload, Count: int64(len(c.Sources)), Recursive: recursive}); err != nil {
+		return err
+	}
+	missing := map[string]bool{}
+	for _, path := range c.Sources {
+		missing[SourceName(path)] = true
+		_ = on.write(message{RawPath: []byte(path)}) // flush returns the error
+	}
+	if err := on.flush(); err != nil {
+		return on.explain(err)
+	}
+	c.began = true
+	c.Progress.reset()
+	if c.Output != nil {
+		return receiveOutput(on, c.Sources[0], c.Output)
+	}
+	t, err := c.openTarget()
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	return (&receiver{side: on, target: t, recursive: recursive, missing: missing}).run(ctx)
+}
+
+func (c *Copy) openTarget() (*target, error) {
+	t, err := openTarget(localFiles{}, c.Target, c.Target, c.place, SourceName(c.Sources[0]))
+	if err == nil {
+		c.place = t.place
+	}
+	return t, err
 }

@@ -1,41 +1,31 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path"
-	"path/filepath"
-	"strings"
 
 	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/safetext"
 )
 
-const (
-	// maxEntries limits a list, and maxError the text of an error.
-	maxEntries = 10_000
-	maxError   = 1 << 10
-)
+// maxRequest limits the paths of a download, counting 64 bytes more for each. Linux allows half as much on a
+// command line.
+const maxRequest = 4 << 20
 
-var (
-	errReadOnly = errors.New("the folder can only be read; kith expose --files DIR --write also accepts files")
-	errOutside  = errors.New("the path must be relative to the exposed folder and stay in it")
-	errFolder   = errors.New("it is a folder")
-	errSpecial  = errors.New("it is neither a file nor a folder")
-)
+var errReadOnly = errors.New("the directory can only be read; kith expose --files DIR --write also accepts files")
 
-// A Server offers the files of a folder and those below it. Symbolic links out of it do not work. It is
+// A Server offers the files of a directory and those below it. Symbolic links out of it do not work. It is
 // safe for concurrent use.
 type Server struct {
 	// Dir is opened for each call, so it may be replaced while the server runs.
 	Dir string
 	// Write lets callers create and replace files.
 	Write bool
+	// Warn, unless it is nil, receives the warnings that a caller is too old to show.
+	Warn func(*Problem)
 }
 
 // Check reports whether the directory can be opened now.
@@ -47,161 +37,104 @@ func (s *Server) Check() error {
 	return root.Close()
 }
 
-// Serve answers one call. The caller must close conn. The other side receives the error as well.
-func (s *Server) Serve(conn io.ReadWriter) error {
-	w := newWire(conn)
-	call, err := w.read()
-	if err == nil {
-		err = s.answer(w, call)
-	}
-	if _, theirs := errors.AsType[RemoteError](err); err != nil && !theirs {
-		_ = w.write(message{Error: safetext.Clip(plain(err).Error(), maxError)}) // the connection may be broken
-	}
-	return err
-}
-
 // Handle serves and closes one connection. It returns an error only for a failure that the operator of this
-// member should see.
+// member should see; the caller receives all of them.
 func (s *Server) Handle(ctx context.Context, conn tunnel.Conn) error {
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { tunnel.Reset(conn, errors.New("the folder is no longer exposed")) })
-	defer stop()
-	if err := s.Serve(conn); err != nil { // the other side prints the error
-		return s.Check()
+	defer context.AfterFunc(ctx, func() { tunnel.Reset(conn, errors.New("the directory is no longer exposed")) })()
+	err := s.serve(ctx, conn)
+	if _, ok := errors.AsType[*DiskError](err); !ok {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("copy in %s: %w", s.Dir, err)
 }
 
-// plain removes the name of the file from an error, because the caller knows it as another one.
-func plain(err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = e.Err
+func (s *Server) serve(ctx context.Context, conn io.ReadWriteCloser) error {
+	defer conn.Close()
+	w := newWire(conn, "")
+	request, err := w.read()
+	if err == nil {
+		err = s.answer(ctx, w, request)
 	}
-	if e, ok := errors.AsType[*os.LinkError](err); ok {
-		err = e.Err
+	if err != nil && ctx.Err() == nil {
+		w.fail(err)
 	}
 	return err
 }
 
-func (s *Server) answer(w *wire, call message) error {
-	name, err := localName(call.Path)
-	if err != nil {
-		return err
+func (s *Server) answer(ctx context.Context, w *wire, request message) error {
+	switch request.Op {
+	case opUpload, opDownload, opListBytes:
+		if err := w.send(message{Op: opReady}); err != nil {
+			return err
+		}
+	}
+	if !s.Write && (request.Op == opUpload || request.Op == opPut) {
+		return errReadOnly
 	}
 	root, err := os.OpenRoot(s.Dir)
 	if err != nil {
-		return err
+		return &DiskError{fmt.Errorf("the exposed directory cannot be opened: %w", plain(err))}
 	}
 	defer root.Close()
-	switch call.Op {
+	on := newSide(w, new(Progress), func(*Problem) {}) // the caller shows them
+	switch request.Op {
+	case opUpload:
+		return s.serveUpload(ctx, on, root, request)
+	case opDownload:
+		return serveDownload(ctx, on, root, request)
+	case opList:
+		return serveList(w, root, request.Path)
+	case opListBytes:
+		return serveList(w, root, string(request.RawPath))
 	case opGet:
-		f, err := openRegular(root, name)
+		return serveGet(ctx, on, root, request)
+	case opPut:
+		return s.servePut(ctx, on, root, request)
+	}
+	return fmt.Errorf("unknown operation %q", safetext.Line(request.Op, 20))
+}
+
+// openTarget opens a target whose checkUnmoved also notices if the exposed directory is moved.
+func (s *Server) openTarget(root *os.Root, path string, place placement, source string) (*target, error) {
+	local, err := localPath(path)
+	if err != nil {
+		return nil, &Problem{Path: path, Err: err}
+	}
+	t, err := openTarget(root, local, path, place, source)
+	if err == nil {
+		t.within = &target{Root: root, fsys: localFiles{}, dir: s.Dir, path: path}
+	}
+	return t, err
+}
+
+func (s *Server) serveUpload(ctx context.Context, on *side, root *os.Root, request message) error {
+	t, err := s.openTarget(root, string(request.RawPath), request.Place, string(request.RawName))
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if err := on.send(message{Op: opStart, Place: t.place}); err != nil {
+		return err
+	}
+	return (&receiver{side: on, target: t, recursive: true}).run(ctx)
+}
+
+func serveDownload(ctx context.Context, on *side, root *os.Root, request message) error {
+	var sources []entry
+	for size := 0; int64(len(sources)) < request.Count; {
+		m, err := on.read()
 		if err != nil {
 			return err
 		}
-		defer f.Close()
-		return w.send(f, nil)
-	case opPut:
-		if !s.Write {
-			return errReadOnly
+		if size += len(m.RawPath) + 64; size > maxRequest {
+			return fmt.Errorf("the paths of the sources have more than %d bytes", maxRequest)
 		}
-		if name, err = target(root, call, name); err != nil {
-			return err
+		e := entry{path: string(m.RawPath)}
+		if e.local, e.err = localPath(e.path); e.err != nil {
+			e.local = e.path
 		}
-		return w.receive(root, name, nil)
-	case opList:
-		return listDir(root, w, name)
+		e.name = SourceName(e.path)
+		sources = append(sources, e)
 	}
-	return fmt.Errorf("unknown operation %q", safetext.Line(call.Op, 20))
-}
-
-// localName converts the path of a call, which has slashes, to that of this system. Symbolic links in it
-// are checked by the Root.
-func localName(p string) (string, error) {
-	clean := path.Clean(cmp.Or(p, "."))
-	if !fs.ValidPath(clean) { // absolute, or it begins with ..
-		return "", errOutside
-	}
-	name, err := filepath.Localize(clean) // rejects C: and backslashes on Windows
-	if err != nil {
-		return "", errOutside
-	}
-	return name, nil
-}
-
-// target returns the name of a new file. If the path is a folder, that is the name of the original in it.
-func target(root *os.Root, call message, name string) (string, error) {
-	info, err := root.Stat(name)
-	isDir := err == nil && info.IsDir()
-	switch {
-	case !isDir && !strings.HasSuffix(call.Path, "/"):
-		return name, nil
-	case !isDir:
-		return "", cmp.Or(err, fs.ErrNotExist)
-	}
-	base, err := localName(call.Name)
-	if err != nil || base == "." || strings.Contains(call.Name, "/") {
-		return "", errOutside
-	}
-	return filepath.Join(name, base), nil
-}
-
-// openRegular opens a file to read it. It does not open pipes, which would block, and devices.
-func openRegular(root *os.Root, name string) (*os.File, error) {
-	info, err := root.Stat(name)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkRegular(info); err != nil {
-		return nil, err
-	}
-	return root.Open(name)
-}
-
-func checkRegular(info fs.FileInfo) error {
-	switch {
-	case info.IsDir():
-		return errFolder
-	case !info.Mode().IsRegular():
-		return errSpecial
-	}
-	return nil
-}
-
-func listDir(root *os.Root, w *wire, name string) error {
-	info, err := root.Stat(name)
-	if err != nil {
-		return err
-	}
-	if !info.IsDir() {
-		return errors.Join(w.write(entryOf(info)), w.write(message{}))
-	}
-	dir, err := root.Open(name)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	all, err := dir.ReadDir(maxEntries + 1)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if len(all) > maxEntries {
-		return fmt.Errorf("the folder has more than %d files", maxEntries)
-	}
-	for _, e := range all {
-		info, err := root.Stat(filepath.Join(name, e.Name())) // of what a link refers to
-		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
-			continue // it cannot be copied
-		}
-		m := entryOf(info)
-		m.Entry.Name = e.Name()
-		if err := w.write(m); err != nil {
-			return err
-		}
-	}
-	return w.write(message{})
-}
-
-func entryOf(info fs.FileInfo) message {
-	return message{Entry: &Entry{info.Name(), info.Size(), info.IsDir()}}
+	return sendTree(ctx, on, root, sources, request.Recursive)
 }

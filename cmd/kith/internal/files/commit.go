@@ -1,0 +1,141 @@
+package files
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+)
+
+const (
+	// maxBatch and maxBatchBytes limit the files that are synced together. A file that is replaced needs its
+	// space twice until then.
+	maxBatch      = 512
+	maxBatchBytes = 64 << 20
+	// parallelSyncs lets a journal combine the syncs of a batch.
+	parallelSyncs = 16
+)
+
+// A commit is a complete file or directory that waits to be made permanent.
+type commit struct {
+	path   string
+	file   *os.File
+	size   int64
+	isNew  bool         // the file must be on the disk before finish, or a power failure could leave it empty
+	finish func() error // sets its name, permissions and time
+	close  func()
+	err    error
+}
+
+// A committer syncs and finishes one batch in the background while the receiver collects the next.
+type committer struct {
+	settle  func(path string, err error) error
+	batch   []commit
+	bytes   int64
+	running chan []commit // nil if no batch is running
+}
+
+// committers counts those of the process, which share its file descriptors.
+var committers atomic.Int64
+
+func (c *committer) start(settle func(string, error) error) {
+	c.settle = settle
+	committers.Add(1)
+}
+
+func (c *committer) stop() { committers.Add(-1) }
+
+// add returns the error of an earlier batch, if that ends the copy.
+func (c *committer) add(next commit) error {
+	c.batch, c.bytes = append(c.batch, next), c.bytes+next.size
+	// With two batches, and two descriptors for a directory, all copies use at most half of the limit.
+	if int64(len(c.batch)) < min(maxBatch, maxOpenFiles()/8/committers.Load()) && c.bytes < maxBatchBytes {
+		return nil
+	}
+	return c.rotate()
+}
+
+// finish commits everything that was added.
+func (c *committer) finish() error { return cmp.Or(c.rotate(), c.rotate()) }
+
+// rotate waits for the running batch, and starts the collected one.
+func (c *committer) rotate() (err error) {
+	if c.running != nil {
+		for _, done := range <-c.running {
+			if err == nil { // a failed disk is reported once
+				err = c.settle(done.path, done.err)
+			}
+			done.close()
+		}
+		c.running = nil
+	}
+	if batch := c.batch; len(batch) > 0 {
+		running := make(chan []commit, 1)
+		c.running, c.batch, c.bytes = running, nil, 0
+		go func() {
+			commitAll(batch)
+			running <- batch
+		}()
+	}
+	return err
+}
+
+// commitAll sets the error of each commit.
+func commitAll(batch []commit) {
+	var written, finished []*commit
+	for i := range batch {
+		if batch[i].isNew {
+			written = append(written, &batch[i])
+		}
+	}
+	syncAll(written)
+	for i := range batch {
+		if c := &batch[i]; c.err == nil {
+			c.err = c.finish()
+			finished = append(finished, c)
+		}
+	}
+	syncAll(finished)
+}
+
+func syncAll(batch []*commit) {
+	if syncFileSystem(batch) {
+		return
+	}
+	var syncs sync.WaitGroup
+	for first := range min(parallelSyncs, len(batch)) {
+		syncs.Go(func() {
+			for i := first; i < len(batch); i += parallelSyncs {
+				if err := syncFile(batch[i].file, batch[i].isNew); err != nil {
+					batch[i].err = &DiskError{err}
+				}
+			}
+		})
+	}
+	syncs.Wait()
+}
+
+// syncFile syncs a file or a directory. Windows can only sync what is open for writing, and some file systems
+// cannot sync directories.
+func syncFile(f *os.File, writable bool) error {
+	if !writable && runtime.GOOS == "windows" {
+		return nil
+	}
+	err := f.Sync()
+	if !writable && (errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)) {
+		return nil
+	}
+	return err
+}
+
+func syncDir(dir *os.Root) error {
+	f, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return syncFile(f, false)
+}

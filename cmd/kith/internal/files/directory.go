@@ -1,0 +1,141 @@
+package files
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+)
+
+// A directory is one that is receiving entries.
+type directory struct {
+	slot
+	root *os.Root // nil if its entries are discarded
+	// lacks has the owner's permissions that a new directory has only while it is filled.
+	lacks fs.FileMode
+	// claim keeps other copies away from a directory that the command line has named.
+	claim *partial
+}
+
+// enter creates or opens a directory. A new one gets the permissions of its source, less the umask.
+func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
+	d := &directory{slot: at}
+	r.dirs = append(r.dirs, d)
+	if at.dir == nil {
+		return nil
+	}
+	if at.source != "" && at.name != Contents {
+		if err := r.claim(ctx, d); err != nil {
+			return err
+		}
+	}
+	mode := fs.FileMode(m.Mode).Perm()
+	if err = at.dir.Mkdir(at.name, mode|0o700); err == nil {
+		d.lacks = 0o700 &^ mode
+	} else if _, missing := at.dir.Lstat(at.name); missing != nil {
+		return err
+	}
+	d.root, err = openDir(at.dir, at.name)
+	return err
+}
+
+func (r *receiver) claim(ctx context.Context, d *directory) error {
+	info, err := d.dir.Lstat(d.name)
+	if err == nil && !info.IsDir() {
+		return nil // enter reports it
+	}
+	p, failed := openPartial(ctx, d.dir, d.name)
+	if err == nil && errors.Is(failed, fs.ErrPermission) {
+		return nil // the directory may be writable although its parent is not
+	} else if failed != nil {
+		return failed
+	}
+	if d.claim = p; r.target.place == placeInto {
+		return nil
+	}
+	if err := p.Truncate(0); err != nil {
+		return err
+	}
+	if err := p.write([]byte(unfinishedText(d.source)), false); err != nil {
+		return err
+	}
+	return p.Sync()
+}
+
+// leave completes a directory, after the files in it have got their names.
+func (r *receiver) leave(m message) error {
+	if len(r.dirs) == 0 {
+		return errAnswer
+	}
+	d := r.dirs[len(r.dirs)-1]
+	r.dirs = r.dirs[:len(r.dirs)-1]
+	if d.root == nil {
+		d.close(true)
+		return nil
+	}
+	f, err := d.root.Open(".")
+	if err != nil {
+		// Its files are waiting, and need it to be open.
+		defer d.close(false)
+		return errors.Join(r.commits.finish(), r.settle(d.path, err))
+	}
+	return r.commits.add(commit{path: d.path, file: f, finish: func() error { return d.finish(f, m) }, close: func() {
+		f.Close()
+		d.close(r.progress.Failures.Load() == 0)
+	}})
+}
+
+func (d *directory) finish(f *os.File, up message) error {
+	if d.name == Contents {
+		return nil // the target is not a copy of the source
+	}
+	info, err := d.dir.Lstat(d.name)
+	if err != nil || !isDir(d.root, info) {
+		return errMoved
+	}
+	timeErr := setTime(d.dir, d.name, up.Time.time())
+	if d.lacks != 0 {
+		if err := f.Chmod(info.Mode() &^ d.lacks); err != nil {
+			return err
+		}
+	}
+	return timeErr
+}
+
+// close closes the directory. Unless it is complete, a claim with an unfinishedText stays.
+func (d *directory) close(complete bool) {
+	if d.root != nil {
+		d.root.Close()
+	}
+	if d.claim != nil && complete {
+		d.claim.remove()
+	} else if d.claim != nil {
+		d.claim.close()
+	}
+}
+
+func (r *receiver) closeDirs() {
+	for _, d := range r.dirs {
+		d.close(false)
+	}
+}
+
+// createLink creates a symbolic link, in place of a file or another link if there is one.
+func createLink(at slot, to string) error {
+	if old, err := at.dir.Readlink(at.name); err == nil && old == to {
+		return nil
+	}
+	if err := checkReplaceable(at.dir, at.name); err != nil {
+		return err
+	}
+	temp := partialName(rand.Text())
+	if err := at.dir.Symlink(to, temp); err != nil {
+		return err
+	}
+	if err := at.dir.Rename(temp, at.name); err != nil {
+		_ = at.dir.Remove(temp) // the user needs the first error
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,27 @@
+// Package files copies files and directories between nodes over any connection.
+//
+// A [Server] offers a directory. A [Copy] and [List] are the calls of the other side. After the request,
+// both directions of a copy run the same code: one side is the sender, and the other the receiver.
+//
+//	wire.go         the messages
+//	client.go       Copy
+//	server.go       Server
+//	list.go         List
+//	single.go       the protocol for one file, which is all that nodes of commit 75e2d6e implement
+//	stream.go       standard input and output
+//	report.go       progress and problems
+//	names.go        valid names, and how they are opened
+//
+//	walk.go         the sender finds the files,
+//	source.go       reads each, and notices if it changes,
+//	send.go         and sends what the receiver lacks
+//
+//	target.go       the receiver decides where the copy goes,
+//	have.go         tells the sender what it has,
+//	receive.go      follows the messages,
+//	data.go         verifies the data of each file,
+//	directory.go    creates directories and links,
+//	partial.go      keeps a file under another name until it is complete,
+//	permissions.go  decides who may read it,
+//	commit.go       and syncs files in batches before they get their names
+package files

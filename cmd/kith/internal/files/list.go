@@ -1,0 +1,102 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"unicode/utf8"
+)
+
+// maxEntries limits a list.
+const maxEntries = 10_000
+
+// An Entry is a file or a directory in a list.
+type Entry struct {
+	Name string `json:"name"`
+	// RawName is the name if that is not UTF-8. JSON has U+FFFD in Name then.
+	RawName []byte `json:"raw_name,omitempty"`
+	Size    int64  `json:"size"`
+	Folder  bool   `json:"folder,omitempty"`
+}
+
+// List returns the files in the directory at path on the other side. Their names can contain anything.
+func List(conn io.ReadWriteCloser, path string) (all []Entry, err error) {
+	w := newWire(conn, "")
+	if !utf8.ValidString(path) {
+		err = w.begin(message{Op: opListBytes, RawPath: []byte(path)})
+	} else {
+		err = w.send(message{Op: opList, Path: path})
+	}
+	if errors.Is(err, ErrOld) {
+		return nil, errOldEncoding
+	} else if err != nil {
+		return nil, err
+	}
+	for len(all) <= maxEntries {
+		m, err := w.read()
+		if err != nil || m.Entry == nil {
+			return all, err
+		}
+		if m.Entry.RawName != nil {
+			m.Entry.Name = string(m.Entry.RawName)
+		}
+		all = append(all, *m.Entry)
+	}
+	return nil, errAnswer
+}
+
+func serveList(w *wire, root *os.Root, path string) error {
+	local, err := localPath(path)
+	if err != nil {
+		return err
+	}
+	info, err := root.Stat(local)
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
+		err = listDir(w, root, local)
+	} else {
+		err = w.write(entryOf(info.Name(), info))
+	}
+	if err != nil {
+		return err
+	}
+	return w.send(message{})
+}
+
+func listDir(w *wire, root *os.Root, local string) error {
+	dir, err := root.Open(local)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(maxEntries + 1)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if len(names) > maxEntries {
+		return fmt.Errorf("the directory has more than %d files, which is too many for a list, but not for kith cp -r", maxEntries)
+	}
+	for _, name := range names {
+		info, err := root.Stat(filepath.Join(local, name)) // of what a link refers to
+		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
+			continue // it cannot be copied
+		}
+		if err := w.write(entryOf(name, info)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func entryOf(name string, info fs.FileInfo) message {
+	e := &Entry{Name: name, Size: info.Size(), Folder: info.IsDir()}
+	if !utf8.ValidString(name) {
+		e.RawName = []byte(name)
+	}
+	return message{Entry: e}
+}

@@ -1,0 +1,187 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"unicode/utf8"
+)
+
+// maxDepth limits the levels of a tree. Each needs two file descriptors.
+const maxDepth = 256
+
+var (
+	errOutside   = errors.New("the path must be relative to the exposed directory and stay in it")
+	errName      = errors.New("the name is not valid on " + runtime.GOOS)
+	errEncoding  = errors.New("the name is not UTF-8, which Windows requires")
+	errDirectory = errors.New("it is a directory")
+	errSpecial   = errors.New("it is neither a file nor a directory")
+	errLink      = errors.New("it is a symbolic link, which a copy does not follow")
+	errNotDir    = errors.New("it is not a directory")
+	errMoved     = errors.New("it was moved, replaced or removed during the copy")
+	errDeep      = fmt.Errorf("the tree has more than %d levels", maxDepth)
+)
+
+// A fileSystem resolves the paths of a command line: an *os.Root at the server, localFiles at the client.
+type fileSystem interface {
+	OpenRoot(name string) (*os.Root, error)
+	OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error)
+	Stat(name string) (fs.FileInfo, error)
+	Readlink(name string) (string, error)
+}
+
+type localFiles struct{}
+
+func (localFiles) OpenRoot(name string) (*os.Root, error) { return os.OpenRoot(name) }
+func (localFiles) Stat(name string) (fs.FileInfo, error)  { return os.Stat(name) }
+func (localFiles) Readlink(name string) (string, error)   { return os.Readlink(name) }
+func (localFiles) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	return os.OpenFile(name, flag, perm)
+}
+
+// Contents is the name of a source such as dir/. or dir/..: the target receives what is in it.
+const Contents = "."
+
+// SourceName returns the name that the copy of a source gets in a directory. The path has slashes.
+func SourceName(p string) string {
+	if name := path.Base(p); name != ".." && name != "/" {
+		return name
+	}
+	return Contents
+}
+
+// checkName checks that a name from a peer is that of one entry of a directory, and that this system
+// stores it unchanged.
+func checkName(name string) error {
+	onWindows := runtime.GOOS == "windows"
+	switch {
+	case onWindows && !utf8.ValidString(name):
+		return errEncoding
+	case name == "." || !filepath.IsLocal(name) || filepath.Base(name) != name || strings.Contains(name, "\x00"),
+		onWindows && strings.TrimRight(name, ". ") != name:
+		return errName
+	}
+	return nil
+}
+
+// localPath converts the path of a request, which has slashes, to that of this system. The server's
+// os.Root checks the symbolic links in it.
+func localPath(p string) (string, error) {
+	clean := path.Clean(p)
+	if clean == "." {
+		return clean, nil
+	}
+	for name := range strings.SplitSeq(clean, "/") {
+		if name == "" || name == ".." {
+			return "", errOutside
+		}
+		if err := checkName(name); err != nil {
+			return "", err
+		}
+	}
+	return filepath.FromSlash(clean), nil
+}
+
+// joinPath returns the path of an entry for messages.
+func joinPath(dir, name string) string {
+	if dir != "" && !strings.HasSuffix(dir, "/") {
+		dir += "/"
+	}
+	return string(clipPath(dir + name))
+}
+
+// openDir opens an entry of a directory that is a directory itself, and not a link to one.
+func openDir(parent *os.Root, name string) (*os.Root, error) {
+	info, err := parent.Lstat(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case info.Mode().Type() == fs.ModeSymlink:
+		return nil, errLink
+	case !info.IsDir():
+		return nil, errNotDir
+	}
+	dir, err := parent.OpenRoot(name)
+	if err == nil && !isDir(dir, info) {
+		dir.Close()
+		return nil, errMoved
+	}
+	return dir, err
+}
+
+func isDir(dir *os.Root, info fs.FileInfo) bool {
+	opened, err := dir.Stat(".")
+	return err == nil && os.SameFile(opened, info)
+}
+
+// openRegular opens a file. It does not open pipes, which would block, and devices.
+func openRegular(dir fileSystem, name string, flag int) (*os.File, fs.FileInfo, error) {
+	info, err := dir.Stat(name)
+	if err == nil {
+		err = checkRegular(info)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := dir.OpenFile(name, flag|noBlock, 0) // the name may be that of a pipe by now
+	if err != nil {
+		return nil, nil, err
+	}
+	if info, err = f.Stat(); err == nil {
+		err = checkRegular(info)
+	}
+	if err != nil {
+		f.Close()
+		return nil, nil, err
+	}
+	return f, info, nil
+}
+
+// openEntry is openRegular for an entry that must not be a symbolic link.
+func openEntry(dir *os.Root, name string, flag int) (*os.File, fs.FileInfo, error) {
+	entry, err := dir.Lstat(name)
+	if err != nil {
+		return nil, nil, err
+	} else if entry.Mode().Type() == fs.ModeSymlink {
+		return nil, nil, errLink
+	}
+	f, info, err := openRegular(dir, name, flag)
+	if err == nil && !os.SameFile(entry, info) {
+		f.Close()
+		return nil, nil, errMoved
+	}
+	return f, info, err
+}
+
+func checkRegular(info fs.FileInfo) error {
+	switch {
+	case info.IsDir():
+		return errDirectory
+	case !info.Mode().IsRegular():
+		return errSpecial
+	}
+	return nil
+}
+
+// A dirStack has the open directories of a walk. One that could not be opened is nil.
+type dirStack []*os.Root
+
+func (s dirStack) top() *os.Root { return s[len(s)-1] }
+
+func (s *dirStack) pop() {
+	if dir := s.top(); dir != nil {
+		dir.Close()
+	}
+	*s = (*s)[:len(*s)-1]
+}
+
+func (s *dirStack) close() {
+	for len(*s) > 0 {
+		s.pop()
+	}
+}

@@ -1,0 +1,276 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+var errUnrequested = errors.New("the other side has sent something that was not requested")
+
+// A receiver stores what a sender sends. The errors of its methods end the copy; the failure of a single
+// file is a Problem.
+type receiver struct {
+	*side
+	target    *target
+	recursive bool
+	// missing has the names of the requested sources, and is true for those that have not arrived. It is
+	// nil in an upload, where the sender chooses them.
+	missing map[string]bool
+
+	asked    dirStack     // where the questions are
+	dirs     []*directory // where the entries are
+	received int64        // messages of opFile
+	commits  committer
+}
+
+// run returns when the sender is done and everything is on the disk.
+func (r *receiver) run(ctx context.Context) error {
+	r.commits.start(r.settle)
+	defer r.commits.stop()
+	defer r.asked.close()
+	err := r.receiveAll(ctx)
+	err = cmp.Or(err, r.commits.finish()) // complete files get their names even if the copy has failed
+	r.closeDirs()
+	if err == nil {
+		err = r.conclude()
+	}
+	if err != nil {
+		return err
+	}
+	return r.send(message{Op: opDone})
+}
+
+func (r *receiver) receiveAll(ctx context.Context) error {
+	for {
+		if r.in.Buffered() == 0 { // the sender may be waiting for an answer
+			if err := r.flush(); err != nil {
+				return err
+			}
+		}
+		m, err := r.read()
+		if err != nil {
+			return err
+		}
+		switch m.Op {
+		case opDone:
+			if len(r.dirs) > 0 {
+				return errAnswer
+			}
+			return nil
+		case opTotal:
+			r.progress.setTotal(m.Count, m.Size)
+		case opProblem:
+			r.note(r.problem(m))
+		case opAsk, opAskDir, opAskUp:
+			err = r.answer(ctx, m)
+		case opUp:
+			err = r.leave(m)
+		case opFile, opSame, opDir, opLink:
+			err = r.receiveEntry(ctx, m)
+		default:
+			err = errAnswer
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// conclude checks that nothing is missing without a reported reason, and syncs the names of the sources.
+func (r *receiver) conclude() error {
+	for _, missing := range r.missing {
+		if missing && r.progress.Failures.Load() == 0 {
+			return errAnswer
+		}
+	}
+	return r.target.sync()
+}
+
+func (r *receiver) expects(source string) bool {
+	_, requested := r.missing[source]
+	return requested || r.missing == nil
+}
+
+// A slot is where an entry goes.
+type slot struct {
+	dir    *os.Root // nil if the entry is discarded, for a reason that has been reported
+	name   string
+	path   string // for messages
+	source string // the entry's name at the sender, if the command line has named it
+}
+
+func (r *receiver) receiveEntry(ctx context.Context, m message) error {
+	at, err := r.locate(m)
+	if err != nil {
+		return err
+	}
+	if at.dir != nil {
+		if err := r.checkSlot(at, m); err != nil {
+			if err := r.settle(at.path, err); err != nil {
+				return err
+			}
+			at.dir = nil
+		}
+	}
+	switch {
+	case m.Op == opFile:
+		return r.receiveFile(ctx, at, m)
+	case m.Op == opDir:
+		return r.settle(at.path, r.enter(ctx, at, m))
+	case at.dir == nil:
+		return nil
+	case m.Op == opLink:
+		return r.settle(at.path, createLink(at, string(m.RawPath)))
+	}
+	return r.settle(at.path, r.keepFile(at, m))
+}
+
+func (r *receiver) locate(m message) (slot, error) {
+	name, depth := string(m.RawName), len(r.dirs)
+	switch {
+	case m.Op == opDir && (!r.recursive || depth == maxDepth), depth == 0 && (m.Op == opLink || !r.expects(name)):
+		return slot{}, errUnrequested
+	case depth > 0:
+		parent := r.dirs[depth-1]
+		return slot{dir: parent.root, name: name, path: joinPath(parent.path, name)}, nil
+	}
+	at := slot{dir: r.target.Root, source: name}
+	at.name, at.path = r.target.entry(name)
+	if m.Op != opFile {
+		r.arrived(at)
+	}
+	return at, nil
+}
+
+func (r *receiver) arrived(at slot) {
+	if r.missing[at.source] {
+		r.missing[at.source] = false
+	}
+}
+
+// checkSlot checks that the name is valid here, and is not another name of an earlier entry.
+func (r *receiver) checkSlot(at slot, m message) error {
+	if at.name == Contents && at.source != "" {
+		if m.Op != opDir {
+			return errDirectory
+		}
+		return nil
+	}
+	twin := string(m.Twin)
+	if err := checkName(at.name); err != nil || checkName(twin) != nil {
+		return err
+	}
+	if err := r.commits.finish(); err != nil { // the twin may not have its name yet
+		return err
+	}
+	first, err1 := at.dir.Lstat(twin)
+	second, err2 := at.dir.Lstat(at.name)
+	if err1 == nil && err2 == nil && os.SameFile(first, second) {
+		return fmt.Errorf("this file system does not distinguish the name from %s", Printable(twin))
+	}
+	return nil
+}
+
+// settle reports the failure of one entry as a problem, and returns the errors that end the copy.
+func (r *receiver) settle(path string, err error) error {
+	_, isSettled := errors.AsType[*Problem](err)
+	_, isDisk := errors.AsType[*DiskError](err)
+	_, isWarning := errors.AsType[warning](err)
+	switch {
+	case err == nil, isSettled, errors.Is(err, ErrInterrupted), errors.Is(err, context.Canceled):
+		return err
+	case isDisk, errors.Is(err, ErrBusy):
+		return &Problem{Path: path, Err: err}
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EROFS):
+		return &Problem{Path: path, Err: &DiskError{err}} // all other files would fail too
+	}
+	return r.tell(&Problem{Path: path, Err: err, Warning: isWarning})
+}
+
+func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
+	r.received++
+	if at.dir == nil {
+		return r.discardFile(m)
+	}
+	sum := sha256.New()
+	p, err := r.openPartial(ctx, at)
+	if err == nil {
+		if err = p.resume(ctx, m.From, sum, r.chunk); err != nil {
+			p.remove()
+		}
+	}
+	if err != nil {
+		if err := r.settle(at.path, err); err != nil {
+			return err
+		}
+		return r.discardFile(m)
+	}
+	err = r.receiveData(m, p, sum)
+	if _, aborted := errors.AsType[abortError](err); aborted {
+		p.remove()
+		return nil // the sender tries again, or reports the reason
+	}
+	switch _, isDisk := errors.AsType[*DiskError](err); {
+	case err == nil:
+		r.arrived(at)
+		return r.commits.add(p.commit(at.path, fs.FileMode(m.Mode), m.Time.time()))
+	case isDisk, isBadData(err):
+		p.remove() // it would keep the disk full for the next copy
+		return r.settle(at.path, err)
+	case m.Stream:
+		p.remove()
+	default:
+		p.close()
+	}
+	return err
+}
+
+// openPartial commits the waiting files first if one of them has the partial file. Long names can share one.
+func (r *receiver) openPartial(ctx context.Context, at slot) (*partial, error) {
+	if err := checkReplaceable(at.dir, at.name); err != nil {
+		return nil, err
+	}
+	p, err := tryPartial(at.dir, at.name)
+	if !errors.Is(err, ErrBusy) {
+		return p, err
+	}
+	if err := r.commits.finish(); err != nil {
+		return nil, err
+	}
+	return openPartial(ctx, at.dir, at.name)
+}
+
+// discardFile reads the data of a file that cannot be stored, and asks the sender to stop sending it.
+func (r *receiver) discardFile(m message) error {
+	if err := r.send(message{Op: opReject, Count: r.received}); err != nil {
+		return err
+	}
+	if err := r.receiveData(m, discard{}, sha256.New()); !isBadData(err) {
+		return err
+	}
+	return nil
+}
+
+// keepFile handles a file that has the data of its source already.
+func (r *receiver) keepFile(at slot, m message) error {
+	f, info, err := openEntry(at.dir, at.name, os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	r.progress.Files.Add(1)
+	r.progress.Bytes.Add(info.Size())
+	return r.commits.add(commit{path: at.path, file: f, close: func() { f.Close() }, finish: func() error {
+		if info.Size() != m.Size {
+			return errMoved
+		} else if info.ModTime().Equal(m.Time.time()) {
+			return nil
+		}
+		return setTime(at.dir, at.name, m.Time.time())
+	}})
+}

@@ -1,0 +1,332 @@
+package files
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync/atomic"
+)
+
+const (
+	// window is how many entries the questions are ahead of the data. With a round trip of 40 ms, it allows
+	// 50,000 files a second.
+	window = 2048
+	// maxReads is how often a file that changes is read before the sender gives up.
+	maxReads = 3
+)
+
+var (
+	errDirChanged = errors.New("files were added to the directory or removed from it during the copy")
+	errRejected   = errors.New("the receiver has rejected the file")
+
+	zeros [chunkSize]byte
+)
+
+// A sender sends files. The errors of its methods end the copy; the failure of a single file is a Problem.
+type sender struct {
+	*side
+	fsys fileSystem
+	dirs dirStack
+	sent int64 // messages of opFile
+
+	// The goroutine in readAnswers writes these.
+	haves    chan message
+	rejected atomic.Int64
+}
+
+// sendTree sends the sources, and returns when the receiver has them on its disk.
+func sendTree(ctx context.Context, on *side, fsys fileSystem, sources []entry, recursive bool) error {
+	s := &sender{side: on, fsys: fsys}
+	defer s.dirs.close()
+	return s.run(ctx, func(ctx context.Context) error {
+		if err := s.sendTotal(ctx, sources, recursive); err != nil {
+			return err
+		}
+		var asked []entry
+		for e := range walk(fsys, sources, recursive) {
+			if err := s.ask(e); err != nil {
+				return err
+			}
+			if asked = append(asked, e); len(asked) > window {
+				if err := s.sendEntry(ctx, asked[0]); err != nil {
+					return err
+				}
+				asked = asked[1:]
+			}
+		}
+		for _, e := range asked {
+			if err := s.sendEntry(ctx, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// run calls send while another goroutine reads the answers, so that the receiver never waits to write one.
+func (s *sender) run(ctx context.Context, send func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s.haves = make(chan message, window+1)
+	answered := make(chan error, 1)
+	go func() {
+		err := s.readAnswers()
+		if cancel(err); err != nil {
+			s.conn.Close() // ends a write
+		}
+		answered <- err
+	}()
+	err := send(ctx)
+	if err == nil && ctx.Err() == nil {
+		err = s.send(message{Op: opDone})
+	} else if err == nil || errors.Is(err, context.Canceled) {
+		err = errAnswer // the receiver claims to be done
+	}
+	if err != nil && !errors.Is(err, ErrInterrupted) {
+		s.conn.Close() // ends the read
+	}
+	if answer := <-answered; answer != nil {
+		return answer // it explains a failed write
+	}
+	return err
+}
+
+func (s *sender) readAnswers() error {
+	for {
+		m, err := s.read()
+		if err != nil {
+			return err
+		}
+		switch m.Op {
+		case opDone:
+			return nil
+		case opProblem:
+			s.note(s.problem(m))
+		case opReject:
+			s.rejected.Store(m.Count)
+		case opHave:
+			if len(s.haves) == cap(s.haves) || len(m.Sum) > sha256.Size {
+				return errAnswer
+			}
+			s.haves <- message{Have: m.Have, Sum: m.Sum, Whole: m.Whole}
+		default:
+			return errAnswer
+		}
+	}
+}
+
+func (s *sender) sendTotal(ctx context.Context, sources []entry, recursive bool) error {
+	total := message{Op: opTotal}
+	for e := range walk(s.fsys, sources, recursive) {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if e.op == opFile {
+			total.Count++
+			total.Size += e.info.Size()
+		}
+	}
+	s.progress.setTotal(total.Count, total.Size)
+	return s.write(total)
+}
+
+func (s *sender) ask(e entry) error {
+	switch e.op {
+	case opFile:
+		return s.write(message{Op: opAsk, RawName: []byte(e.name), Size: e.info.Size(), Time: timeOf(e.info.ModTime())})
+	case opDir:
+		return s.write(message{Op: opAskDir, RawName: []byte(e.name)})
+	case opUp:
+		return s.write(message{Op: opAskUp})
+	}
+	return nil
+}
+
+// have returns the answer to the oldest question.
+func (s *sender) have(ctx context.Context) (message, error) {
+	if len(s.haves) == 0 {
+		if err := s.flush(); err != nil {
+			return message{}, err
+		}
+	}
+	select {
+	case m := <-s.haves:
+		return m, nil
+	case <-ctx.Done():
+		return message{}, context.Cause(ctx)
+	}
+}
+
+func (s *sender) sendEntry(ctx context.Context, e entry) (err error) {
+	var theirs message
+	if e.op == opFile {
+		if theirs, err = s.have(ctx); err != nil {
+			return err
+		}
+	}
+	if e.local == "" && s.dirs.top() == nil { // the failure of the directory has been reported
+		if e.op == opDir {
+			s.dirs = append(s.dirs, nil)
+		} else if e.op == opUp {
+			s.dirs.pop()
+		}
+		return nil
+	}
+	switch e.op {
+	case opFile:
+		err = s.openAndSend(ctx, e, theirs)
+	case opLink:
+		err = s.sendLink(e)
+	case opDir:
+		err = s.enter(e)
+	case opUp:
+		err = s.leave(e)
+	default:
+		err = e.err
+	}
+	return s.settle(ctx, e.path, err)
+}
+
+// settle reports the failure of one entry as a problem, and returns the errors that end the copy.
+func (s *sender) settle(ctx context.Context, path string, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err == nil, errors.Is(err, errRejected): // the receiver reports the reason
+		return nil
+	case errors.Is(err, ErrInterrupted):
+		return err
+	}
+	return s.tell(&Problem{Path: path, Err: err, Warning: errors.Is(err, errSkipped)})
+}
+
+func (s *sender) enter(e entry) (err error) {
+	var dir *os.Root
+	if e.local != "" {
+		dir, err = s.fsys.OpenRoot(e.local)
+	} else {
+		dir, err = openDir(s.dirs.top(), e.name)
+	}
+	s.dirs = append(s.dirs, nil)
+	if err != nil {
+		return err
+	}
+	mode, err := dirMode(dir)
+	if err != nil {
+		dir.Close()
+		return err
+	}
+	s.dirs[len(s.dirs)-1] = dir
+	return s.write(message{Op: opDir, RawName: []byte(e.name), Mode: uint32(mode), Twin: []byte(e.twin)})
+}
+
+func (s *sender) leave(e entry) error {
+	defer s.dirs.pop()
+	if s.dirs.top() == nil {
+		return nil
+	}
+	if err := s.write(message{Op: opUp, Time: timeOf(e.info.ModTime())}); err != nil {
+		return err
+	}
+	names, err := readNames(s.dirs.top())
+	if err == nil && hashNames(names) != e.names {
+		return errDirChanged
+	}
+	return err
+}
+
+func (s *sender) sendLink(e entry) error {
+	to, err := s.dirs.top().Readlink(e.name)
+	if err != nil {
+		return err
+	}
+	return s.write(message{Op: opLink, RawName: []byte(e.name), RawPath: []byte(to), Twin: []byte(e.twin)})
+}
+
+// openAndSend opens the file for each attempt, because a program that changes it may have replaced it.
+func (s *sender) openAndSend(ctx context.Context, e entry, theirs message) (err error) {
+	for range maxReads {
+		var f *os.File
+		if e.local != "" {
+			f, _, err = openRegular(s.fsys, e.local, os.O_RDONLY)
+		} else {
+			f, _, err = openEntry(s.dirs.top(), e.name, os.O_RDONLY)
+		}
+		if err != nil {
+			return err
+		}
+		err = s.sendFile(ctx, e, f, theirs)
+		if f.Close(); !errors.Is(err, errChanged) {
+			return err
+		}
+		theirs = message{} // the receiver has discarded it
+	}
+	return fmt.Errorf("%w, in each of %d attempts", err, maxReads)
+}
+
+func (s *sender) sendFile(ctx context.Context, e entry, f *os.File, theirs message) error {
+	src, err := newSource(f, s.chunk)
+	if err != nil {
+		return err
+	}
+	if err := src.skip(ctx, theirs); err != nil {
+		return err
+	}
+	m := message{RawName: []byte(e.name), Twin: []byte(e.twin), Size: src.info.Size(), Time: timeOf(src.info.ModTime())}
+	if theirs.Whole && src.offset == m.Size {
+		if _, err := src.next(ctx); !errors.Is(err, io.EOF) {
+			return err
+		}
+		m.Op = opSame
+		s.progress.Files.Add(1)
+		s.progress.Bytes.Add(m.Size)
+		return s.write(m)
+	}
+	mode, err := sourceMode(f, src.info)
+	if err != nil {
+		return err
+	}
+	m.Op, m.Mode, m.From = opFile, uint32(mode), src.offset
+	next := func() ([]byte, error) { return src.next(ctx) }
+	return s.sendData(m, next, isSparse(src.info), src.sum.Sum)
+}
+
+// sendData sends a message of opFile, and then the chunks from next until that returns an error.
+func (s *sender) sendData(file message, next func() ([]byte, error), sparse bool, sum func([]byte) []byte) error {
+	s.sent++
+	before := s.progress.Bytes.Add(file.From) - file.From
+	err := s.write(file)
+	for err == nil {
+		var chunk []byte
+		if chunk, err = next(); err == nil {
+			err = s.sendChunk(chunk, sparse)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		s.progress.Files.Add(1)
+		return s.write(message{Op: opEnd, Sum: sum(nil)})
+	}
+	s.progress.Bytes.Store(before)
+	if failed := s.write(message{Op: opAbort, Text: textOf(err)}); failed != nil {
+		return failed
+	}
+	return err
+}
+
+func (s *sender) sendChunk(chunk []byte, sparse bool) error {
+	if s.rejected.Load() == s.sent {
+		return errRejected
+	}
+	s.progress.move(len(chunk))
+	if sparse && bytes.Equal(chunk, zeros[:len(chunk)]) {
+		return s.write(message{Op: opHole, Size: int64(len(chunk))})
+	}
+	if err := s.write(message{Op: opData, Size: int64(len(chunk))}); err != nil {
+		return err
+	}
+	return s.writeData(chunk)
+}

@@ -1,0 +1,131 @@
+package files
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"hash"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+)
+
+// settleTime is how long after its last recorded change a file can still change without a new time stamp.
+// Stamps are coarse, and a write through a memory map sets one only if its page is clean, which on Linux
+// takes up to 35 s.
+const settleTime = 2 * time.Minute
+
+var errChanged = errors.New("the file has changed while it was read")
+
+// A source is an open file that is being sent.
+type source struct {
+	file   *os.File
+	chunk  []byte
+	info   fs.FileInfo // when reading began
+	began  time.Time
+	sum    hash.Hash // of the bytes before offset
+	offset int64
+}
+
+// newSource returns a source that reads f from its beginning, with chunk as its buffer.
+func newSource(f *os.File, chunk []byte) (*source, error) {
+	info, err := f.Stat()
+	return &source{file: f, chunk: chunk, info: info, began: time.Now(), sum: sha256.New()}, err
+}
+
+// skip skips what the receiver has, if the file begins with that.
+func (s *source) skip(ctx context.Context, theirs message) error {
+	if theirs.Have == 0 || theirs.Have > s.info.Size() || theirs.Whole && theirs.Have != s.info.Size() {
+		return nil
+	}
+	if err := hashFile(ctx, s.sum, s.file, theirs.Have, s.chunk); err != nil {
+		return err
+	}
+	if bytes.Equal(s.sum.Sum(nil), theirs.Sum) {
+		s.offset = theirs.Have
+	} else {
+		s.sum.Reset()
+	}
+	return nil
+}
+
+// next returns the next chunk. The error is io.EOF if the file is complete and has not changed.
+func (s *source) next(ctx context.Context) ([]byte, error) {
+	left := s.info.Size() - s.offset
+	if left == 0 {
+		return nil, s.verify(ctx)
+	}
+	if s.offset > 0 { // a large file need not be sent to its end in vain
+		if err := s.checkStamps(); err != nil {
+			return nil, err
+		}
+	}
+	chunk := s.chunk[:min(left, int64(len(s.chunk)))]
+	if _, err := s.file.ReadAt(chunk, s.offset); err != nil {
+		return nil, shorter(err)
+	}
+	s.sum.Write(chunk)
+	s.offset += int64(len(chunk))
+	return chunk, nil
+}
+
+// verify returns io.EOF if what was read is what the file contains now. It reads the file again if the time
+// stamps cannot show that.
+func (s *source) verify(ctx context.Context) error {
+	if s.info.Size() == 0 { // the files in /proc claim to be empty
+		if _, err := s.file.ReadAt(s.chunk[:1], 0); err == nil {
+			return errors.New("the file has data, but its size is 0; copy it from standard input")
+		} else if !errors.Is(err, io.EOF) {
+			return err
+		}
+	}
+	if s.began.Sub(changeTime(s.info)) < settleTime {
+		again := sha256.New()
+		if err := hashFile(ctx, again, s.file, s.offset, s.chunk); err != nil {
+			return err
+		}
+		if !bytes.Equal(again.Sum(nil), s.sum.Sum(nil)) {
+			return errChanged
+		}
+	}
+	if err := s.checkStamps(); err != nil {
+		return err
+	}
+	return io.EOF
+}
+
+func (s *source) checkStamps() error {
+	now, err := s.file.Stat()
+	if err != nil {
+		return err
+	}
+	if now.Size() != s.info.Size() || !now.ModTime().Equal(s.info.ModTime()) || !changeTime(now).Equal(changeTime(s.info)) {
+		return errChanged
+	}
+	return nil
+}
+
+// hashFile adds the first size bytes of f to sum. The error is errChanged if f has fewer.
+func hashFile(ctx context.Context, sum hash.Hash, f *os.File, size int64, buffer []byte) error {
+	for offset := int64(0); offset < size; {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		n, err := f.ReadAt(buffer[:min(size-offset, int64(len(buffer)))], offset)
+		if err != nil {
+			return shorter(err)
+		}
+		sum.Write(buffer[:n])
+		offset += int64(n)
+	}
+	return nil
+}
+
+func shorter(err error) error {
+	if errors.Is(err, io.EOF) {
+		return errChanged
+	}
+	return err
+}

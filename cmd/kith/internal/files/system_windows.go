@@ -1,0 +1,38 @@
+package files
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+
+	"golang.org/x/sys/windows"
+)
+
+const (
+	noBlock             = 0
+	umask   fs.FileMode = 0
+)
+
+func maxOpenFiles() int64 { return 1 << 20 }
+
+// lockFile returns ErrBusy if another copy has locked f, and errors.ErrUnsupported if the file system has no
+// locks. Windows denies reads of locked bytes, so it locks one that no file has.
+func lockFile(f *os.File) error {
+	at := windows.Overlapped{OffsetHigh: math.MaxInt32}
+	err := windows.LockFileEx(windows.Handle(f.Fd()), windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &at)
+	switch {
+	case errors.Is(err, windows.ERROR_LOCK_VIOLATION):
+		return ErrBusy
+	case errors.Is(err, windows.ERROR_INVALID_FUNCTION):
+		return errors.ErrUnsupported
+	}
+	return err
+}
+
+func isOurs(fs.FileInfo) bool { return true }
+
+func isSparse(fs.FileInfo) bool { return false }
+
+// copyOwner keeps nothing: a new file inherits the access rights of its directory.
+func copyOwner(*os.File, fs.FileInfo) (keptUser, keptGroup bool) { return false, false }
