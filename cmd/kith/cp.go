@@ -17,7 +17,9 @@ import (
 )
 
 type cpCmd struct {
-	Paths []string `arg:"" name:"path" complete:"folder" help:"The sources and then the target. One side is local, and the other is PEER:PATH in the directory that the peer has exposed. With only PEER:PATH, cp lists what is there."`
+	// A single list would not allow flags between the first two paths.
+	Source string   `arg:"" complete:"folder" help:"A local path, or PEER:PATH in the directory that the peer has exposed."`
+	Rest   []string `arg:"" optional:"" name:"path" complete:"folder" help:"Further sources on the same machine, and then the target on the other one. Without a target, cp lists what is at PEER:PATH."`
 
 	Recursive     bool          `short:"r" help:"Copy directories with everything in them."`
 	Port          portNumber    `default:"21" help:"Port of kith expose --files." placeholder:"PORT"`
@@ -85,8 +87,8 @@ func (c cpCmd) Validate() error {
 		return errors.New("--timeout must be positive")
 	case c.ResumeTimeout < 0:
 		return errors.New("--resume-timeout must not be negative")
-	case len(c.Paths) == 0:
-		return nil // kong reports it
+	case c.Source == "":
+		return errors.New("the source is missing")
 	}
 	_, err := c.plan()
 	return err
@@ -94,10 +96,7 @@ func (c cpCmd) Validate() error {
 
 // plan returns the copy that the arguments describe, or nil for a list.
 func (c cpCmd) plan() (*files.Copy, error) {
-	paths := c.Paths
-	if len(paths) == 2 && paths[1] == "" {
-		paths = paths[:1]
-	}
+	paths := append([]string{c.Source}, c.Rest...)
 	if slices.Contains(paths, "") {
 		return nil, errors.New("a path is empty")
 	}
@@ -159,10 +158,15 @@ func checkSourceNames(c *files.Copy) error {
 func (c *cpCmd) Run(a *app, client *admin.Client) error {
 	plan, _ := c.plan() // Validate has checked it
 	if plan == nil {
-		at := parsePlace(c.Paths[0])
+		at := parsePlace(c.Source)
+		a.warnUnused("on a list", "resume-timeout")
 		return listFiles(a, c.dialer(a, client, at.peer), at)
 	}
 	plan.Dial = c.dialer(a, client, plan.Peer)
+	a.warnUnused("on a copy", "output")
+	if fromInput(plan) || toOutput(plan) {
+		a.warnUnused("with standard input or output, which cannot be resumed", "resume-timeout")
+	}
 	if fromInput(plan) {
 		plan.Input = a.stdin
 	} else if toOutput(plan) {
@@ -170,11 +174,7 @@ func (c *cpCmd) Run(a *app, client *admin.Client) error {
 		surviveClosedOutput()
 	}
 	m := startMeter(a, plan)
-	err := copyPatiently(a.ctx, plan, c.ResumeTimeout, m.note)
-	if closer, ok := plan.Output.(io.Closer); ok && err == nil { // network file systems report failed writes now
-		err = closer.Close()
-	}
-	return m.finish(err)
+	return m.finish(copyPatiently(a.ctx, plan, c.ResumeTimeout, m.note))
 }
 
 // A dialFiles connects to the directory of a member.

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/files"
+)
+
+// A dyingConn is the end of a member that dies after it has written some bytes.
+type dyingConn struct {
+	net.Conn
+	left int
+}
+
+func (c *dyingConn) Write(b []byte) (int, error) {
+	if c.left -= len(b); c.left < 0 {
+		return 0, errors.Join(io.ErrClosedPipe, c.Close())
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *dyingConn) CloseWrite() error { return c.Close() }
+
+func TestCopyPatiently(t *testing.T) {
+	const size, forever = 1 << 20, 1000 * time.Hour
+	unreachable := exit.Errorf(exit.Timeout, "", "unreachable")
+	for name, test := range map[string]struct {
+		dies     int           // after this many bytes of each connection
+		away     time.Duration // after each death
+		why      error
+		output   bool
+		patience time.Duration
+		took     time.Duration
+		want     string
+	}{
+		"reboot":             {size * 3 / 4, 9 * time.Minute, unreachable, false, 10 * time.Minute, 9 * time.Minute, ""},
+		"two reboots":        {size / 2, 9 * time.Minute, unreachable, false, 10 * time.Minute, 18 * time.Minute, ""},
+		"never returns":      {size / 2, forever, unreachable, false, 10 * time.Minute, 10 * time.Minute, "gave up after 10m0s: unreachable"},
+		"no patience":        {size / 2, forever, unreachable, false, 0, 0, "interrupted"},
+		"standard output":    {size / 2, 0, nil, true, time.Minute, 0, "interrupted"},
+		"no progress":        {1000, 0, nil, false, time.Minute, time.Minute, "gave up"},
+		"not a file server":  {0, 0, nil, false, time.Minute, beginTimeout, "gave up"},
+		"unreachable at all": {-1, forever, unreachable, false, time.Minute, 0, "unreachable"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := &files.Server{Dir: t.TempDir()}
+			if err := os.WriteFile(filepath.Join(server.Dir, "f"), make([]byte, size), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			c := &files.Copy{Peer: "b", Sources: []string{"f"}, Target: t.TempDir()}
+			if test.output {
+				c.Output = io.Discard
+			}
+			synctest.Test(t, func(t *testing.T) {
+				began, back, notes := time.Now(), time.Now(), ""
+				c.Dial = func(ctx context.Context) (io.ReadWriteCloser, error) {
+					if time.Now().Before(back) || test.dies < 0 {
+						return nil, test.why
+					}
+					back = time.Now().Add(test.away)
+					here, there := net.Pipe()
+					go func() { _ = server.Handle(ctx, &dyingConn{there, test.dies}) }()
+					return here, nil
+				}
+				err := copyPatiently(t.Context(), c, test.patience, func(format string, args ...any) { notes += fmt.Sprintf(format, args...) })
+				if took := time.Since(began); took != test.took || (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
+					t.Errorf("copyPatiently = %v after %v, want %q after %v", err, took, test.want, test.took)
+				}
+				if waited := test.took > beginTimeout; strings.Contains(notes, "waiting") != waited {
+					t.Errorf("the notes are %q", notes)
+				}
+			})
+		})
+	}
+}
