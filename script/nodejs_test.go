@@ -2,6 +2,8 @@ package script_test
 
 import (
 	"bytes"
+	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -70,6 +73,96 @@ func TestNodeJS(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestNodeJS_Options runs the programs in testdata/options, which try each option of crypto, fs and
+// fetch, and compares their lines with those of Node.js.
+func TestNodeJS_Options(t *testing.T) {
+	node, err := exec.LookPath("node")
+	if err != nil {
+		t.Skip("SKIP node: no tool")
+	}
+	programs, err := filepath.Glob("testdata/options/*.js")
+	if err != nil || len(programs) == 0 {
+		t.Fatalf("programs = %v, %v", programs, err)
+	}
+	first, second := httptest.NewServer(http.HandlerFunc(answerOptions)), httptest.NewServer(http.HandlerFunc(answerOptions))
+	defer first.Close()
+	defer second.Close()
+	for _, file := range programs {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			var stderr bytes.Buffer
+			cmd := exec.Command(node, file, optionFiles(t), first.URL, second.URL)
+			cmd.Stderr = &stderr
+			want, err := cmd.Output()
+			if err != nil || !bytes.HasSuffix(want, []byte("\ndone\n")) {
+				t.Fatalf("node: %v\n%s\n%s", err, want, &stderr)
+			}
+			dir := optionFiles(t)
+			var got output
+			p := &script.Program{File: file, Stdout: &got, Stderr: &got, Files: []string{dir}, Fetch: true}
+			withArgs(dir, first.URL, second.URL)(p)
+			if code, err := p.Run(t.Context()); code != 0 || err != nil {
+				t.Errorf("Run = %d, %v", code, err)
+			}
+			compareLines(t, got.String(), string(want))
+		})
+	}
+}
+
+func compareLines(t *testing.T, got, want string) {
+	t.Helper()
+	ours, theirs := strings.Split(got, "\n"), strings.Split(want, "\n")
+	for i := range min(len(ours), len(theirs)) {
+		if ours[i] != theirs[i] {
+			t.Errorf("\n got %s\nwant %s", ours[i], theirs[i])
+		}
+	}
+	if len(ours) != len(theirs) {
+		t.Errorf("printed %d lines, want %d; the last are\n%s", len(ours), len(theirs), strings.Join(ours[max(0, len(ours)-8):], "\n"))
+	}
+}
+
+// optionFiles returns a new directory with the symbolic links that scripts cannot create.
+func optionFiles(t *testing.T) string {
+	t.Helper()
+	dir := files(t, "links/file", "data", "links/dir/inner", "")
+	for link, target := range map[string]string{"to-file": "file", "to-dir": "dir", "to-nothing": "nothing"} {
+		if err := os.Symlink(target, filepath.Join(dir, "links", link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// answerOptions responds as the query says: with the status, the headers in "header", and the body in
+// hexadecimal digits. Without a body, it describes the request.
+func answerOptions(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	received, err := io.ReadAll(r.Body)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	if query.Has("never") {
+		<-r.Context().Done()
+		return
+	}
+	for _, header := range query["header"] {
+		name, value, _ := strings.Cut(header, ": ")
+		w.Header().Add(name, value)
+	}
+	if status, err := strconv.Atoi(query.Get("status")); err == nil {
+		w.WriteHeader(status)
+	}
+	if body, err := hex.DecodeString(query.Get("body")); err == nil && query.Has("body") {
+		w.Write(body)
+		return
+	}
+	about := map[string]string{"method": r.Method, "body": string(received), "framing": strings.Join(r.TransferEncoding, "")}
+	for name, values := range r.Header {
+		about[strings.ToLower(name)] = strings.Join(values, ", ")
+	}
+	json.NewEncoder(w).Encode(about)
 }
 
 // answer describes the request, or does what its path says.

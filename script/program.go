@@ -107,7 +107,7 @@ type Port struct {
 // (2 s at most).
 //
 // The code is the exit status for the process. Uncaught exceptions are printed to Stderr. The error
-// is why the script could not run, or cluster.ErrSuperseded.
+// is why the script could not run, why console could not write to Stdout, or cluster.ErrSuperseded.
 func (p *Program) Run(ctx context.Context) (code int, err error) {
 	if !p.ran.CompareAndSwap(false, true) {
 		return 1, errors.New("script: a Program can run only once")
@@ -116,8 +116,11 @@ func (p *Program) Run(ctx context.Context) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	defer r.close()
-	return r.run(ctx)
+	code, err = r.runAndClose(ctx)
+	if lost := r.lostOutput.Load(); lost != nil && err == nil {
+		return cmp.Or(code, 1), fmt.Errorf("script: the output is incomplete: %w", *lost)
+	}
+	return code, err
 }
 
 // Types are the TypeScript declarations for scripts.
@@ -154,6 +157,7 @@ type runner struct {
 	exits         chan int      // exit codes passed to process.exit, or 1 after an uncaught error in the main script; buffers one
 	finished      atomic.Bool   // the main script has completed and only exit listeners are left
 	manyEndpoints chan struct{} // wakes collectForgotten; buffers one
+	lostOutput    atomic.Pointer[error] // why console could not write to standard output
 	goroutines    sync.WaitGroup
 
 	mu           sync.Mutex          // protects the fields below; never held while waiting
@@ -204,7 +208,16 @@ func (r *runner) spawn(loop func()) bool {
 	return !r.ended
 }
 
-func (r *runner) run(ctx context.Context) (code int, err error) {
+// loseOutput makes the program fail at its end. It continues until then, because a service is more
+// important than its log.
+func (r *runner) loseOutput(err error) {
+	if r.lostOutput.CompareAndSwap(nil, &err) {
+		r.log.Warn("cannot write the output of the script", "err", err)
+	}
+}
+
+func (r *runner) runAndClose(ctx context.Context) (code int, err error) {
+	defer r.close()
 	done := make(chan error, 1)
 	r.spawn(func() { done <- r.runMain() })
 	if r.p.Watch {

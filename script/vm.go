@@ -95,7 +95,7 @@ func (r *runner) newVM(slot *vmSlot) (*vm, error) {
 		Name: name, Loader: v.loader, Stdout: r.out, Stderr: r.err, Args: r.p.Args, Env: r.p.Env, Main: r.file,
 		Limits: host.Limits{Memory: limits.Memory, Stack: limits.Stack, Turn: limits.Turn, Queue: limits.Queue},
 		Files:  r.p.Files, Fetch: r.p.Fetch,
-		Logger: r.log, Natives: v.require, Exit: r.exit, Uncaught: v.uncaught, Reset: v.reset,
+		Logger: r.log, Natives: v.require, Exit: r.exit, Unprinted: r.loseOutput, Uncaught: v.uncaught, Reset: v.reset,
 	}
 	if slot == nil {
 		config.Lost = v.lost

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 	"unicode/utf8"
 
@@ -155,14 +158,22 @@ func (v *VM) stream(which js.Value) io.Writer {
 	return v.cfg.Stdout
 }
 
-// print writes text or bytes. Write errors are ignored, because a script cannot handle them.
+// print implements print(stream, text, checked). It throws the error of a write only if checked is set.
+// Otherwise an error of standard error is lost, because there is no other place to report it.
 func (v *VM) print(e *js.VM, args []js.Value) (js.Value, error) {
 	what := arg(args, 1)
 	data, ok := what.Bytes()
 	if !ok {
 		data = []byte(what.String())
 	}
-	v.stream(arg(args, 0)).Write(data)
+	switch _, err := v.stream(arg(args, 0)).Write(data); {
+	case err == nil:
+	case arg(args, 2).Bool():
+		return js.Value{}, fileError(e, err, "write")
+	case intOf(arg(args, 0)) != 2 && !v.unprinted:
+		v.unprinted = true
+		v.cfg.Unprinted(err)
+	}
 	return e.Undefined(), nil
 }
 
@@ -177,18 +188,41 @@ func (v *VM) columns(e *js.VM, args []js.Value) (js.Value, error) {
 	return e.Int(80), nil
 }
 
-// isTerminal reports whether w is a terminal, also if it is wrapped in a writer with an Unwrap
-// method.
-func isTerminal(w io.Writer) bool {
+// fileBehind returns the file behind w, also if it is wrapped in a writer with an Unwrap method, and its
+// mode. The file is nil for other writers and for closed files.
+func fileBehind(w io.Writer) (*os.File, fs.FileMode) {
 	if around, ok := w.(interface{ Unwrap() io.Writer }); ok {
 		w = around.Unwrap()
 	}
 	f, ok := w.(*os.File)
 	if !ok {
-		return false
+		return nil, 0
 	}
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && info.Name() != os.DevNull
+	if err != nil {
+		return nil, 0
+	}
+	return f, info.Mode()
+}
+
+func isTerminal(w io.Writer) bool {
+	f, mode := fileBehind(w)
+	return f != nil && mode&os.ModeCharDevice != 0 && filepath.Base(f.Name()) != os.DevNull
+}
+
+// useOutput executes an operation of fs on standard output or standard error. Writes arrive here only
+// if they have a position.
+func useOutput(operation string, w io.Writer) error {
+	switch operation {
+	case "fsync":
+		if f, mode := fileBehind(w); f != nil && mode.IsRegular() {
+			return f.Sync()
+		}
+		return nil // pipes and terminals store nothing
+	case "write":
+		return syscall.ESPIPE
+	}
+	return syscall.EBADF
 }
 
 func (v *VM) signalListener(e *js.VM, args []js.Value) (js.Value, error) {

@@ -26,7 +26,7 @@ func (v *VM) run(ready chan<- error) {
 	}
 	v.rejectQueued()
 	v.closeEngine()
-	_ = v.files.close() // only of folders
+	_ = v.files.close() // it logs the errors of files, and directories have no data to lose
 }
 
 // step executes one turn, or waits for something to do. It returns false when the script has ended.

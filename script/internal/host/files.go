@@ -3,38 +3,35 @@ package host
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
+	"unicode/utf8"
 
 	"kith/script/internal/js"
 )
 
-// files are what the module fs of a VM can reach: the folders of Config.Files. Paths and symbolic
+// files are what the module fs of a VM can reach: the directories of Config.Files. Paths and symbolic
 // links cannot leave them, because all access goes through an os.Root.
 type files struct {
-	cwd     string
-	folders []*folder
-	open    map[int]*os.File
-	last    int   // the last number of an open file
-	max     int64 // size of a file that is read at once
+	cwd   string
+	roots []*os.Root // their names are absolute
+	open  map[int]*openFile
+	last  int   // the last number of an open file
+	max   int64 // size of a file that is read or copied at once
+	log   *slog.Logger
 }
-
-type folder struct {
-	path string
-	root *os.Root
-}
-
-const maxOpenFiles = 1024
 
 // errNoFiles names the flag, because the message is for the person who starts the script.
 var errNoFiles = errors.New("scripts can only use files in the folders of kith run --allow-files DIR")
 
-func openFolders(cwd string, paths []string, max int64) (*files, error) {
-	f := &files{cwd: cwd, open: make(map[int]*os.File), last: 2, max: max}
-	for _, path := range paths {
+func openFiles(cwd string, cfg *Config) (*files, error) {
+	f := &files{cwd: cwd, open: make(map[int]*openFile), last: 2, max: cfg.Limits.Memory / 4, log: cfg.Logger}
+	for _, path := range cfg.Files {
 		path, err := filepath.Abs(path)
 		if err != nil {
 			return nil, errors.Join(err, f.close())
@@ -43,74 +40,109 @@ func openFolders(cwd string, paths []string, max int64) (*files, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("host: folder for files: %w", err), f.close())
 		}
-		f.folders = append(f.folders, &folder{path, root})
+		f.roots = append(f.roots, root)
 	}
 	return f, nil
 }
 
+// closeOpen closes the files that the script has left open. On a network file system, this can be the
+// first report of a failed write, and the script can no longer receive it.
 func (f *files) closeOpen() {
 	for number, file := range f.open {
-		_ = file.Close() // the script has not waited for the result
+		if err := file.Close(); err != nil {
+			f.log.Warn("cannot close a file that the script has left open; its data may be incomplete", "err", err)
+		}
 		delete(f.open, number)
 	}
 }
 
 func (f *files) close() (err error) {
 	f.closeOpen()
-	for _, one := range f.folders {
-		err = errors.Join(err, one.root.Close())
+	for _, root := range f.roots {
+		err = errors.Join(err, root.Close())
 	}
 	return err
 }
 
-// find returns the folder that contains a path, and the path in it.
+// find returns the directory that contains a path, and the path in it.
 func (f *files) find(path string) (*os.Root, string, error) {
+	if path == "" { // Join would make it the working directory
+		return nil, "", syscall.ENOENT
+	}
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(f.cwd, path)
 	}
-	for _, one := range f.folders {
-		if rel, err := filepath.Rel(one.path, path); err == nil && filepath.IsLocal(rel) {
-			return one.root, rel, nil
+	for _, root := range f.roots {
+		if rel, err := filepath.Rel(root.Name(), path); err == nil && filepath.IsLocal(rel) {
+			return root, rel, nil
 		}
 	}
 	return nil, "", errNoFiles
 }
 
-// file implements file(operation, path, ...): see the operations below.
+// pathOf returns a path that a script has passed as a string or as bytes.
+func pathOf(v js.Value) string {
+	if b, ok := v.Bytes(); ok {
+		return string(b)
+	}
+	return v.String()
+}
+
+// file implements file(operation, path, ...). Operations on an open file have an empty path, followed
+// by its number.
 func (v *VM) file(e *js.VM, args []js.Value) (js.Value, error) {
-	operation, path := arg(args, 0).String(), arg(args, 1).String()
-	out, err := v.files.run(operation, path, args[min(2, len(args)):])
+	operation, paths := arg(args, 0).String(), []string{pathOf(arg(args, 1))}
+	args = args[min(2, len(args)):]
+	var out any
+	var err error
+	switch operation {
+	case "close", "read", "write", "fsync", "fstat":
+		if number := intOf(arg(args, 0)); number == 1 || number == 2 {
+			err = useOutput(operation, v.stream(arg(args, 0)))
+		} else {
+			out, err = v.files.useOpen(operation, number, args[min(1, len(args)):])
+		}
+	case "rename":
+		paths = append(paths, pathOf(arg(args, 0)))
+		err = v.files.rename(paths[0], paths[1])
+	case "copyfile":
+		paths = append(paths, pathOf(arg(args, 0)))
+		err = v.files.copy(paths[0], paths[1], arg(args, 1).Bool())
+	default:
+		out, err = v.files.usePath(operation, paths[0], args)
+	}
 	if err != nil {
-		return js.Value{}, v.fileError(err, operation, path)
+		return js.Value{}, fileError(e, err, operation, paths...)
 	}
 	return toScript(e, out)
 }
 
-func (f *files) run(operation, path string, args []js.Value) (any, error) {
-	number := func(i int) int { n, _ := arg(args, i).Int(); return int(n) }
-	switch operation {
-	case "close", "read", "write", "fsync", "fstat":
-		n, _ := arg(args, 0).Int()
-		return f.useOpen(operation, int(n), args[min(1, len(args)):])
-	}
+func intOf(v js.Value) int {
+	n, _ := v.Int() // the prelude has checked it
+	return int(n)
+}
+
+func (f *files) usePath(operation, path string, args []js.Value) (any, error) {
 	root, name, err := f.find(path)
 	if err != nil {
 		return nil, err
 	}
 	switch operation {
 	case "open":
-		return f.openFile(root, name, arg(args, 0).String(), fs.FileMode(number(1)))
+		return f.openNumbered(root, name, intOf(arg(args, 0)), fs.FileMode(intOf(arg(args, 1))).Perm())
 	case "stat":
 		return describeFile(root.Stat(name))
 	case "lstat":
 		return describeFile(root.Lstat(name))
+	case "access":
+		return nil, access(root, name, uint32(intOf(arg(args, 0))))
 	case "scandir":
-		return listFolder(root, name)
+		return listDirectory(root, name)
 	case "mkdir":
-		if arg(args, 0).Bool() {
-			return nil, root.MkdirAll(name, 0o777)
+		if arg(args, 1).Bool() {
+			return mkdirAll(root, name, intOf(arg(args, 0)))
 		}
-		return nil, root.Mkdir(name, 0o777)
+		return nil, mkdir(root, name, intOf(arg(args, 0)))
 	case "rmdir", "unlink":
 		return nil, remove(root, name, operation == "rmdir")
 	case "rm":
@@ -118,17 +150,54 @@ func (f *files) run(operation, path string, args []js.Value) (any, error) {
 			return nil, errors.New("a folder of --allow-files cannot be removed")
 		}
 		return nil, root.RemoveAll(name)
-	case "rename":
-		other, to, err := f.find(arg(args, 0).String())
-		if err == nil && other != root {
-			err = syscall.EXDEV
-		}
-		if err != nil {
-			return nil, err
-		}
-		return nil, root.Rename(name, to)
 	}
 	return nil, fmt.Errorf("host: no operation %q on files", operation)
+}
+
+func (f *files) rename(from, to string) error {
+	root, oldName, err := f.find(from)
+	if err != nil {
+		return err
+	}
+	other, newName, err := f.find(to)
+	if err != nil {
+		return err
+	}
+	if other != root {
+		return syscall.EXDEV
+	}
+	return root.Rename(oldName, newName)
+}
+
+// mkdir uses the bits of mode that mkdir(2) uses on Linux: the permissions and the sticky bit.
+func mkdir(root *os.Root, name string, mode int) error {
+	if err := root.Mkdir(name, fs.FileMode(mode).Perm()); err != nil || mode&0o1000 == 0 {
+		return err
+	}
+	info, err := root.Stat(name) // Root.Mkdir rejects the sticky bit
+	if err != nil {
+		return err
+	}
+	return root.Chmod(name, info.Mode()|fs.ModeSticky)
+}
+
+// mkdirAll returns the path of the first directory that it has created, or nil.
+func mkdirAll(root *os.Root, name string, mode int) (first any, err error) {
+	err = mkdir(root, name, mode)
+	if parent := filepath.Dir(name); errors.Is(err, fs.ErrNotExist) && parent != name {
+		if first, err = mkdirAll(root, parent, mode); err == nil {
+			err = mkdir(root, name, mode)
+		}
+	}
+	if errors.Is(err, fs.ErrExist) {
+		if info, statErr := root.Stat(name); statErr == nil && info.IsDir() {
+			return first, nil
+		}
+	}
+	if first == nil {
+		first = filepath.Join(root.Name(), name)
+	}
+	return first, err
 }
 
 func remove(root *os.Root, name string, directory bool) error {
@@ -144,165 +213,57 @@ func remove(root *os.Root, name string, directory bool) error {
 	return root.Remove(name)
 }
 
-// openFlags are the flags of Node.js.
-var openFlags = map[string]int{
-	"r": os.O_RDONLY, "r+": os.O_RDWR, "w": os.O_WRONLY | os.O_CREATE | os.O_TRUNC, "wx": os.O_WRONLY | os.O_CREATE | os.O_EXCL,
-	"w+": os.O_RDWR | os.O_CREATE | os.O_TRUNC, "a": os.O_WRONLY | os.O_CREATE | os.O_APPEND, "a+": os.O_RDWR | os.O_CREATE | os.O_APPEND,
-	"ax": os.O_WRONLY | os.O_CREATE | os.O_APPEND | os.O_EXCL,
-}
-
-// openFile opens only regular files, because others can block the script forever.
-func (f *files) openFile(root *os.Root, name, flag string, mode fs.FileMode) (any, error) {
-	how, ok := openFlags[flag]
-	if !ok {
-		return nil, fmt.Errorf("no flag %q", flag)
-	}
-	if len(f.open) >= maxOpenFiles {
-		return nil, syscall.EMFILE
-	}
-	if info, err := root.Stat(name); err == nil && info.IsDir() {
-		return nil, syscall.EISDIR
-	} else if err == nil && !info.Mode().IsRegular() {
-		return nil, errors.New("it is no regular file")
-	}
-	file, err := root.OpenFile(name, how, mode.Perm())
-	if err != nil {
-		return nil, err
-	}
-	f.last++
-	f.open[f.last] = file
-	return f.last, nil
-}
-
-func (f *files) useOpen(operation string, number int, args []js.Value) (any, error) {
-	file := f.open[number]
-	if file == nil {
-		return nil, syscall.EBADF
-	}
-	position, positioned := arg(args, 1).Int()
-	switch operation {
-	case "close":
-		delete(f.open, number)
-		return nil, file.Close()
-	case "fsync":
-		return nil, file.Sync()
-	case "fstat":
-		return describeFile(file.Stat())
-	case "write":
-		data, _ := arg(args, 0).Bytes()
-		if positioned {
-			return file.WriteAt(data, position)
-		}
-		return file.Write(data)
-	}
-	return f.read(file, arg(args, 0), position, positioned)
-}
-
-// read reads up to n bytes, or the rest of the file if n is undefined.
-func (f *files) read(file *os.File, n js.Value, position int64, positioned bool) (any, error) {
-	size, ok := n.Int()
-	info, err := file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		size = f.max + 1
-	}
-	data := make([]byte, max(0, min(size, info.Size()+1, f.max+1)))
-	var got int
-	if positioned {
-		got, err = file.ReadAt(data, position)
-	} else {
-		got, err = io.ReadFull(file, data)
-	}
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, err
-	}
-	if int64(got) > f.max {
-		return nil, fmt.Errorf("the file has more than %d bytes", f.max)
-	}
-	return data[:got], nil
-}
-
 // A fileInfo is what scripts know of a file.
 type fileInfo struct {
-	Name string  `json:"name"`
-	Size int64   `json:"size"`
-	Mode uint32  `json:"mode"`
-	Time float64 `json:"time"` // in milliseconds since 1970
-	Kind string  `json:"kind"` // "file", "directory", "link" or "other"
+	Size        int64  `json:"size"`
+	Mode        uint32 `json:"mode"`
+	Seconds     int64  `json:"seconds"` // of the last modification, since 1970
+	Nanoseconds int    `json:"nanoseconds"`
 }
 
-func kindOf(mode fs.FileMode) string {
-	switch {
-	case mode.IsRegular():
-		return "file"
-	case mode.IsDir():
-		return "directory"
-	case mode&fs.ModeSymlink != 0:
-		return "link"
+// modeBits are the bits of st_mode for each type of file.
+var modeBits = map[fs.FileMode]uint32{
+	fs.ModeNamedPipe: 0o10000, fs.ModeDevice | fs.ModeCharDevice: 0o20000, fs.ModeDir: 0o40000, fs.ModeDevice: 0o60000,
+	0: 0o100000, fs.ModeSymlink: 0o120000, fs.ModeSocket: 0o140000,
+}
+
+// unixMode returns st_mode. It omits setuid and setgid, which scripts cannot set, so that they can
+// pass the mode of one file for another.
+func unixMode(mode fs.FileMode) uint32 {
+	bits := modeBits[mode.Type()] | uint32(mode.Perm())
+	if mode.IsDir() && mode&fs.ModeSticky != 0 {
+		bits |= 0o1000
 	}
-	return "other"
+	return bits
 }
 
 func describeFile(info fs.FileInfo, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fileInfo{info.Name(), info.Size(), uint32(info.Mode().Perm()), float64(info.ModTime().UnixNano()) / 1e6, kindOf(info.Mode())}, nil
+	return fileInfo{info.Size(), unixMode(info.Mode()), info.ModTime().Unix(), info.ModTime().Nanosecond()}, nil
 }
 
-func listFolder(root *os.Root, name string) (any, error) {
-	all, err := fs.ReadDir(root.FS(), filepath.ToSlash(name))
-	list := make([]fileInfo, 0, len(all))
-	for _, one := range all {
-		list = append(list, fileInfo{Name: one.Name(), Kind: kindOf(one.Type())})
+// A dirEntry is what scripts know of a name in a directory.
+type dirEntry struct {
+	Name string `json:"name"`
+	Raw  []byte `json:"raw,omitempty"` // the name, if it is not UTF-8
+	Mode uint32 `json:"mode"`          // only the type
+}
+
+func listDirectory(root *os.Root, name string) (any, error) {
+	dir, err := openIn(root, name, flagDirectory, 0)
+	if err != nil {
+		return nil, err
 	}
-	return list, err
-}
-
-// codes are the error codes of Node.js and their texts.
-var codes = []struct {
-	err        error
-	code, text string
-}{
-	{errNoFiles, "ERR_ACCESS_DENIED", ""},
-	{syscall.ENOTEMPTY, "ENOTEMPTY", "directory not empty"},
-	{syscall.EXDEV, "EXDEV", "cross-device link not permitted"},
-	{syscall.ENOTDIR, "ENOTDIR", "not a directory"},
-	{syscall.EISDIR, "EISDIR", "illegal operation on a directory"},
-	{syscall.EMFILE, "EMFILE", "too many open files"},
-	{syscall.EBADF, "EBADF", "bad file descriptor"},
-	{fs.ErrNotExist, "ENOENT", "no such file or directory"},
-	{fs.ErrExist, "EEXIST", "file already exists"},
-	{fs.ErrPermission, "EACCES", "permission denied"},
-}
-
-// fileError returns an error with the message and the properties that Node.js gives it.
-func (v *VM) fileError(err error, operation, path string) error {
-	code, text := "EIO", err.Error()
-	for _, c := range codes {
-		if errors.Is(err, c.err) {
-			code = c.code
-			if c.text != "" {
-				text = c.text
-			}
-			break
+	all, err := dir.ReadDir(-1)
+	list := make([]dirEntry, len(all))
+	for i, one := range all {
+		list[i] = dirEntry{Name: one.Name(), Mode: unixMode(one.Type())}
+		if !utf8.ValidString(one.Name()) {
+			list[i].Raw = []byte(one.Name())
 		}
 	}
-	message := fmt.Sprintf("%s: %s, %s", code, text, operation)
-	if path != "" {
-		message += " '" + path + "'"
-	}
-	e := v.engine
-	value := e.Error(errors.New(message))
-	if err := errors.Join(value.Set("code", e.String(code)), value.Set("syscall", e.String(operation))); err != nil {
-		return err
-	}
-	if path != "" {
-		if err := value.Set("path", e.String(path)); err != nil {
-			return err
-		}
-	}
-	return value.Thrown()
+	slices.SortFunc(list, func(a, b dirEntry) int { return strings.Compare(a.Name, b.Name) })
+	return list, errors.Join(err, dir.Close())
 }

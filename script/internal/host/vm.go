@@ -54,6 +54,9 @@ type Config struct {
 	// Exit is called on the VM's goroutine when the script calls process.exit and ends there. It
 	// must not wait for the VM.
 	Exit func(code int)
+	// Unprinted is called on the VM's goroutine with the first error of console in writing to Stdout.
+	// As in Node.js, the script does not receive it. If Unprinted is nil, the error is logged.
+	Unprinted func(err error)
 	// Signal is called on the VM's goroutine when the script adds its first listener for a signal
 	// (on = true) or removes the last one. Emit delivers a signal.
 	Signal func(name string, on bool)
@@ -114,6 +117,7 @@ type VM struct {
 	transport          *http.Transport            // of fetch; nil before the first request
 	lastWasTimer       bool                       // the last turn executed a timer
 	unfinished         bool                       // an interrupted turn has left microtasks
+	unprinted          bool                       // Config.Unprinted was called
 	timers             timers
 }
 
@@ -128,7 +132,7 @@ func New(cfg Config) (*VM, error) {
 		cfg: cfg, cwd: cwd, created: time.Now(),
 		wake: make(chan struct{}, 1), slots: make(chan struct{}, cfg.Limits.Queue), stop: make(chan struct{}),
 	}
-	if v.files, err = openFolders(cwd, cfg.Files, cfg.Limits.Memory/4); err != nil {
+	if v.files, err = openFiles(cwd, &cfg); err != nil {
 		return nil, err
 	}
 	v.life, v.endLife = context.WithCancel(context.Background())
@@ -158,6 +162,9 @@ func withDefaults(cfg Config) Config {
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
+	}
+	if cfg.Unprinted == nil {
+		cfg.Unprinted = func(err error) { cfg.Logger.Warn("cannot write the output of a script", "vm", cfg.Name, "err", err) }
 	}
 	return cfg
 }

@@ -9,7 +9,7 @@
 //
 // The core's only parameter is an object with these properties, which package host implements:
 //
-//	print(stream, text)        writes to stream 1 or 2; text is a string or a Uint8Array
+//	print(stream, text, checked)  writes a string or a Uint8Array to stream 1 or 2; throws a write error only if checked is true
 //	now()                      milliseconds since the start of the VM, with fractions
 //	startTimer(id, ms)         calls fire(id) once after ms, and restarts a timer that is active; timers with the same time fire in the order of their start
 //	stopTimer(id)

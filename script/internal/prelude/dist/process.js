@@ -1,8 +1,10 @@
 (function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;var given=v=>typeof v=="function"?v():v,WriteStream=class{#emitter;constructor(fd){Object.assign(this,
 {fd,writable:!0,isTTY:host.tty(fd)||void 0})}write(chunk,encoding,done=encoding){if(typeof chunk!="s\
 tring"&&!(chunk instanceof Uint8Array))throw core.fail(TypeError,"ERR_INVALID_ARG_TYPE",'The "chunk"\
- argument must be of type string or an instance of Buffer or Uint8Array.');return host.print(this.fd,
-chunk),typeof done=="function"&&queueMicrotask(done),!0}end(...args){return args.length>0&&typeof args[0]!=
+ argument must be of type string or an instance of Buffer or Uint8Array.');typeof chunk=="string"&&typeof encoding==
+"string"&&(chunk=core.part("options").bytes(chunk,"",encoding));try{host.print(this.fd,chunk,!0)}catch(err){
+return core.timers.setImmediate(()=>{if(typeof done=="function"&&done(err),!this.emit("error",err))throw err}),
+!1}return typeof done=="function"&&queueMicrotask(done),!0}end(...args){return args.length>0&&typeof args[0]!=
 "function"&&this.write(...args),queueMicrotask(()=>{this.emit("finish"),typeof args.at(-1)=="functio\
 n"&&args.at(-1)()}),this}emit(...args){return this.#emitter!==void 0&&this.#emitter.emit(...args)}listenerCount(event){
 return this.#emitter?.listenerCount(event)??0}listen(method,event,listener){return this.#emitter??=new(require("events")),

@@ -1,8 +1,8 @@
 // The global process. The module events is loaded with the first listener.
 const given = (v) => (typeof v === "function" ? v() : v);
 
-// A WriteStream is process.stdout or process.stderr. Writing never blocks or fails, so the only events are
-// those of the end. Packages compare its methods with those of the prototype.
+// A WriteStream is process.stdout or process.stderr. It buffers nothing, so its only events are
+// finish and error. Packages compare its methods with those of the prototype.
 class WriteStream {
   #emitter;
 
@@ -14,7 +14,16 @@ class WriteStream {
     if (typeof chunk !== "string" && !(chunk instanceof Uint8Array)) {
       throw core.fail(TypeError, "ERR_INVALID_ARG_TYPE", 'The "chunk" argument must be of type string or an instance of Buffer or Uint8Array.');
     }
-    host.print(this.fd, chunk);
+    if (typeof chunk === "string" && typeof encoding === "string") chunk = core.part("options").bytes(chunk, "", encoding);
+    try {
+      host.print(this.fd, chunk, true);
+    } catch (err) {
+      core.timers.setImmediate(() => {
+        if (typeof done === "function") done(err);
+        if (!this.emit("error", err)) throw err;
+      });
+      return false;
+    }
     if (typeof done === "function") queueMicrotask(done);
     return true;
   }
