@@ -1,7 +1,6 @@
 package cert
 
 import (
-	"encoding/pem"
 	"errors"
 	"os"
 	"path/filepath"
@@ -59,14 +58,4 @@ func TestOpenSSL_EncryptedKeys(t *testing.T) {
 	if _, err := decodeKey(must[[]byte](t)(os.ReadFile(filepath.Join(o.dir, "theirs"))), "other"); err == nil || !strings.Contains(err.Error(), "openssl pkcs8 -topk8") {
 		t.Errorf("key with scrypt = %v, want an error with the command that converts it", err)
 	}
-}
-
-func FuzzParseEncryption(f *testing.F) {
-	block, _ := pem.Decode(must[[]byte](f)(encryptKey(newKey(f, Ed25519), "x")))
-	f.Add(block.Bytes)
-	f.Fuzz(func(t *testing.T, der []byte) {
-		if e, err := parseEncryption(der); err == nil && (len(e.data)%16 != 0 || e.iterations > maxIterations) {
-			t.Errorf("parseEncryption accepted %d bytes with %d iterations", len(e.data), e.iterations)
-		}
-	})
 }

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"strings"
 
+	"kith/internal/pkcs8"
 	"kith/internal/safetext"
 	"kith/internal/textfile"
 )
@@ -92,19 +93,12 @@ func decodeKey(data []byte, passphrase string) (crypto.Signer, error) {
 }
 
 func parseKey(b *pem.Block, passphrase string) (crypto.Signer, error) {
-	if b.Type == blockEncrypted && passphrase != "" {
-		der, err := decryptKey(b.Bytes, passphrase)
-		if err != nil {
-			return nil, err
-		}
-		key, err := parseKey(&pem.Block{Type: blockKey, Bytes: der}, "")
-		if err != nil { // one wrong passphrase in 256 decrypts to valid padding
-			return nil, fmt.Errorf("cert: %w", ErrPassphrase)
-		}
-		return key, nil
+	if b.Type == pkcs8.BlockType && passphrase != "" {
+		return decryptKey(b.Bytes, passphrase)
 	}
-	if b.Type == blockEncrypted || b.Headers["DEK-Info"] != "" {
-		return nil, fmt.Errorf("cert: %w; write it without one (openssl pkey -in FILE -out FILE)", ErrEncrypted)
+	if b.Type == pkcs8.BlockType || b.Headers["DEK-Info"] != "" {
+		// OpenSSL 3.0 truncates the output before it reads the input, so they must be different files.
+		return nil, fmt.Errorf("cert: %w; write it without one (openssl pkey -in FILE -out NEW)", ErrEncrypted)
 	}
 	var key any
 	var err error

@@ -27,6 +27,7 @@ var layers = map[string]int{
 	"kith/internal/evict":          0,
 	"kith/internal/feed":           0,
 	"kith/internal/manual":         0,
+	"kith/internal/pkcs8":          0,
 	"kith/internal/safetext":       0,
 	"kith/internal/smallsort":      0,
 	"kith/internal/textfile":       0,
