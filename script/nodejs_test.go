@@ -147,6 +147,10 @@ func answerOptions(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 		return
 	}
+	if query.Has("chain") && r.URL.Path != "/" { // one redirect for each directory of the path
+		http.Redirect(w, r, "../?chain", http.StatusFound)
+		return
+	}
 	for _, header := range query["header"] {
 		name, value, _ := strings.Cut(header, ": ")
 		w.Header().Add(name, value)

@@ -107,7 +107,7 @@ type Port struct {
 // (2 s at most).
 //
 // The code is the exit status for the process. Uncaught exceptions are printed to Stderr. The error
-// is why the script could not run, why console could not write to Stdout, or cluster.ErrSuperseded.
+// is why the script could not run, a failed write to Stdout that the script has not seen, or cluster.ErrSuperseded.
 func (p *Program) Run(ctx context.Context) (code int, err error) {
 	if !p.ran.CompareAndSwap(false, true) {
 		return 1, errors.New("script: a Program can run only once")
@@ -154,10 +154,10 @@ type runner struct {
 	mainSlot      *vmSlot         // of the functions that main passes to start_port; not in slots
 	ctx           context.Context // ends when the program closes
 	stop          context.CancelFunc
-	exits         chan int      // exit codes passed to process.exit, or 1 after an uncaught error in the main script; buffers one
-	finished      atomic.Bool   // the main script has completed and only exit listeners are left
-	manyEndpoints chan struct{} // wakes collectForgotten; buffers one
-	lostOutput    atomic.Pointer[error] // why console could not write to standard output
+	exits         chan int              // exit codes passed to process.exit, or 1 after an uncaught error in the main script; buffers one
+	finished      atomic.Bool           // the main script has completed and only exit listeners are left
+	manyEndpoints chan struct{}         // wakes collectForgotten; buffers one
+	lostOutput    atomic.Pointer[error] // the first failed write to standard output that no script has seen
 	goroutines    sync.WaitGroup
 
 	mu           sync.Mutex          // protects the fields below; never held while waiting

@@ -2,6 +2,7 @@ package host
 
 import (
 	"encoding/json"
+	"errors"
 
 	"kith/script/internal/js"
 	"kith/script/internal/webcrypto"
@@ -17,11 +18,17 @@ func (v *VM) crypto(e *js.VM, args []js.Value) (js.Value, error) {
 	operation, done := arg(args, 0).String(), arg(args, 2)
 	var in [][]byte
 	for _, input := range args[min(3, len(args)):] {
-		data, _ := input.Bytes()
+		data, ok := input.Bytes()
+		if !ok {
+			return js.Value{}, errors.New("crypto: an input is not a buffer, or is detached")
+		}
 		in = append(in, data)
 	}
 	if !done.IsFunction() {
 		out, err := webcrypto.Run(operation, p, in)
+		if code := webcrypto.Code(err); code != "" {
+			return js.Value{}, throw(e, err, "code", code)
+		}
 		if err != nil {
 			return js.Value{}, err
 		}

@@ -31,7 +31,8 @@ func (v *VM) environment(e *js.VM) (js.Value, error) {
 		"print": v.print, "exit": v.processExit, "part": v.loadPart, "random": randomBytes, "signal": v.signalListener,
 		"startTimer": v.startTimer, "stopTimer": v.stopTimer, "refTimer": v.refTimer,
 		"bufferFrom": bufferFrom, "utf8Encode": utf8Encode, "utf8Decode": utf8Decode, "promise": promiseState,
-		"crypto": v.crypto, "os": osInfo, "file": v.file, "fetch": v.fetch, "tty": v.tty, "columns": v.columns, "env": v.env, "argv": v.argv,
+		"crypto": v.crypto, "os": osInfo, "file": v.file, "fetch": v.fetch, "upload": v.upload,
+		"tty": v.tty, "columns": v.columns, "env": v.env, "argv": v.argv,
 		"now": func(e *js.VM, _ []js.Value) (js.Value, error) {
 			return e.Number(float64(time.Since(v.created)) / float64(time.Millisecond)), nil
 		},

@@ -54,8 +54,8 @@ type Config struct {
 	// Exit is called on the VM's goroutine when the script calls process.exit and ends there. It
 	// must not wait for the VM.
 	Exit func(code int)
-	// Unprinted is called on the VM's goroutine with the first error of console in writing to Stdout.
-	// As in Node.js, the script does not receive it. If Unprinted is nil, the error is logged.
+	// Unprinted is called on the VM's goroutine with the first error of Stdout that the script does not
+	// receive, such as one of console.log. If it is nil, the error is logged.
 	Unprinted func(err error)
 	// Signal is called on the VM's goroutine when the script adds its first listener for a signal
 	// (on = true) or removes the last one. Emit delivers a signal.
@@ -113,11 +113,11 @@ type VM struct {
 	engineState
 	turnStart, turnEnd time.Time
 	files              *files
-	requests           map[int]context.CancelFunc // of fetch, by number
-	transport          *http.Transport            // of fetch; nil before the first request
-	lastWasTimer       bool                       // the last turn executed a timer
-	unfinished         bool                       // an interrupted turn has left microtasks
-	unprinted          bool                       // Config.Unprinted was called
+	requests           map[int]exchange // of fetch, by number
+	transport          *http.Transport  // of fetch; nil before the first request
+	lastWasTimer       bool             // the last turn executed a timer
+	unfinished         bool             // an interrupted turn has left microtasks
+	unprinted          bool             // Config.Unprinted was called
 	timers             timers
 }
 
@@ -231,10 +231,10 @@ func (v *VM) openEngine() error {
 	v.mu.Unlock()
 	v.engineState, v.timers, v.unfinished = engineState{}, timers{}, false
 	v.files.closeOpen()
-	for _, cancel := range v.requests {
-		cancel()
+	for _, x := range v.requests {
+		x.cancel()
 	}
-	v.requests = make(map[int]context.CancelFunc)
+	v.requests = make(map[int]exchange)
 	e.OnReject(v.onReject)
 	if err := e.Do(func() error { return v.install(e) }); err != nil {
 		return fmt.Errorf("host: create the script's environment: %w", err)

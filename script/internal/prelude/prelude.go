@@ -26,7 +26,8 @@
 //	crypto(operation, parameters, done, ...bytes)  see package webcrypto; the optional function done makes it return at once
 //	os()                       what the module os reports
 //	file(operation, path, ...) operations on files, if the operator allows them
-//	fetch(request, body, done) an HTTP request, if the operator allows them
+//	fetch(request, body, done) one HTTP request without redirects, if the operator allows them
+//	upload(id, chunk, done)    continues the body of a request, or completes it
 //	signal(name, on)           the script has added its first, or removed its last, listener for a signal
 //	hrtime()                   nanoseconds, as bigint
 //	memory()                   used memory of the VM in bytes

@@ -8,7 +8,10 @@ import (
 	"crypto/rsa"
 	"crypto/subtle"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"math/big"
+	"slices"
 )
 
 // encrypt encrypts in[3] with the key in[0]. in[1] is the initialization vector, or the label of
@@ -82,27 +85,33 @@ func useAES(p *Params, in [][]byte, seal bool) (any, error) {
 	return nil, fmt.Errorf("crypto: no cipher %q", p.Cipher)
 }
 
+// useGCM truncates the tag itself, because package cipher has short tags only from 12 bytes on, and only
+// with an initialization vector of 12 bytes.
 func useGCM(p *Params, block cipher.Block, iv, additional, data []byte, seal bool) (any, error) {
-	var mode cipher.AEAD
-	var err error
+	if len(iv) == 0 {
+		return nil, errors.New("crypto: AES-GCM needs an initialization vector")
+	}
+	if !slices.Contains([]int{4, 8, 12, 13, 14, 15, 16}, p.Tag) {
+		return nil, fmt.Errorf("crypto: AES-GCM has no tag of %d bytes", p.Tag)
+	}
+	mode, err := cipher.NewGCMWithNonceSize(block, len(iv))
 	switch {
-	case len(iv) == 0:
-		return nil, fmt.Errorf("crypto: AES-GCM needs an initialization vector")
-	case len(iv) == 12:
-		mode, err = cipher.NewGCMWithTagSize(block, p.Tag)
-	case p.Tag == 16:
-		mode, err = cipher.NewGCMWithNonceSize(block, len(iv))
-	default:
-		err = fmt.Errorf("crypto: AES-GCM: a tag of %d bytes needs an initialization vector of 12", p.Tag)
-	}
-	if err != nil {
+	case err != nil:
 		return nil, err
+	case seal:
+		return mode.Seal(nil, iv, data, additional)[:len(data)+p.Tag], nil
+	case len(data) < p.Tag:
+		return nil, ErrData
+	case p.Tag == mode.Overhead():
+		if out, err := mode.Open(nil, iv, data, additional); err == nil {
+			return out, nil
+		}
+		return nil, ErrData
 	}
-	if seal {
-		return mode.Seal(nil, iv, data, additional), nil
-	}
-	out, err := mode.Open(nil, iv, data, additional)
-	if err != nil {
+	// GCM is a stream cipher, so encrypting again restores the plain text.
+	n := len(data) - p.Tag
+	out := mode.Seal(nil, iv, data[:n], nil)[:n]
+	if subtle.ConstantTimeCompare(mode.Seal(nil, iv, out, additional)[n:len(data)], data[n:]) != 1 {
 		return nil, ErrData
 	}
 	return out, nil
@@ -129,25 +138,26 @@ func useCBC(block cipher.Block, iv, data []byte, seal bool) (any, error) {
 	return out[:len(out)-n], nil
 }
 
-// useCTR accepts only counters of 128 bits and those that do not overflow, because Go's counter always
-// has 128 bits.
+// useCTR uses the last bits of iv as the counter. Go's counter always has 128 bits, so the data after an
+// overflow needs a second stream, in which these bits start at 0.
 func useCTR(block cipher.Block, iv, data []byte, bits int) (any, error) {
 	if bits < 1 || bits > 128 {
-		return nil, fmt.Errorf("crypto: AES-CTR: a counter has 1 to 128 bits, not %d", bits)
+		return nil, fmt.Errorf("crypto: AES-CTR: the length of a counter is 1 to 128 bits, not %d", bits)
 	}
-	if bits < 128 {
-		count, low := uint64(len(data)+aes.BlockSize-1)/aes.BlockSize, binary.BigEndian.Uint64(iv[8:])
-		if bits < 64 {
-			low &= 1<<bits - 1
-			if low+count > 1<<bits {
-				return nil, fmt.Errorf("crypto: AES-CTR: the counter of %d bits overflows", bits)
-			}
-		} else if low+count < low {
-			return nil, fmt.Errorf("crypto: AES-CTR: the counter overflows")
-		}
+	values := new(big.Int).Lsh(big.NewInt(1), uint(bits))
+	blocks := big.NewInt(int64(len(data)+aes.BlockSize-1) / aes.BlockSize)
+	if blocks.Cmp(values) > 0 {
+		return nil, fmt.Errorf("crypto: AES-CTR: a counter with a length of %d bits overflows and repeats in %d bytes", bits, len(data))
+	}
+	first := new(big.Int).SetBytes(iv)
+	counter := new(big.Int).Mod(first, values)
+	n := len(data)
+	if left := values.Sub(values, counter); left.Cmp(blocks) < 0 {
+		n = int(left.Int64()) * aes.BlockSize
 	}
 	out := make([]byte, len(data))
-	cipher.NewCTR(block, iv).XORKeyStream(out, data)
+	cipher.NewCTR(block, iv).XORKeyStream(out, data[:n])
+	cipher.NewCTR(block, first.Sub(first, counter).FillBytes(make([]byte, aes.BlockSize))).XORKeyStream(out[n:], data[n:])
 	return out, nil
 }
 

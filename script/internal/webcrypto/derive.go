@@ -25,6 +25,9 @@ func derivePBKDF2(p *Params, in [][]byte) (any, error) {
 		return nil, fmt.Errorf("crypto: pbkdf2: %d iterations for %d bytes: want 1 to %d iterations for each %d bytes, and at most %d bytes",
 			p.Iterations, p.Length, maxIterations, kind.Size(), maxDerived)
 	}
+	if p.Length == 0 {
+		return []byte{}, nil
+	}
 	return pbkdf2.Key(kind.New, string(in[0]), in[1], p.Iterations, p.Length)
 }
 

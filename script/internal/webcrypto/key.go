@@ -1,6 +1,7 @@
 package webcrypto
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdh"
 	"crypto/ecdsa"
@@ -11,9 +12,9 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"slices"
 	"strings"
@@ -74,25 +75,6 @@ func describe(key any) (*described, error) {
 	return d, err
 }
 
-// parseKey reads a PEM file, or DER of the type Format.
-func parseKey(p *Params, in [][]byte) (any, error) {
-	if p.Format != "" {
-		return fromDER(p.Format, in[0])
-	}
-	block, _ := pem.Decode(in[0])
-	if block == nil {
-		return nil, errors.New("crypto: this is no key in PEM format")
-	}
-	format, ok := map[string]string{
-		"PRIVATE KEY": "pkcs8", "PUBLIC KEY": "spki", "RSA PRIVATE KEY": "pkcs1", "RSA PUBLIC KEY": "pkcs1 public",
-		"EC PRIVATE KEY": "sec1", "CERTIFICATE": "certificate",
-	}[block.Type]
-	if !ok || block.Headers["DEK-Info"] != "" {
-		return nil, fmt.Errorf("crypto: a key of the type %q is not supported; write it without a passphrase (openssl pkey -in FILE -out FILE)", block.Type)
-	}
-	return fromDER(format, block.Bytes)
-}
-
 func fromDER(format string, der []byte) (*described, error) {
 	var key any
 	var err error
@@ -102,9 +84,11 @@ func fromDER(format string, der []byte) (*described, error) {
 	case "spki":
 		key, err = x509.ParsePKIXPublicKey(der)
 	case "pkcs1":
-		key, err = x509.ParsePKCS1PrivateKey(der)
-	case "pkcs1 public":
-		key, err = x509.ParsePKCS1PublicKey(der)
+		if key, err = x509.ParsePKCS1PrivateKey(der); err != nil {
+			if pub, notPublic := x509.ParsePKCS1PublicKey(der); notPublic == nil {
+				key, err = pub, nil
+			}
+		}
 	case "sec1":
 		key, err = x509.ParseECPrivateKey(der)
 	case "certificate":
@@ -132,18 +116,18 @@ func publicKey(_ *Params, in [][]byte) (any, error) {
 
 var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
 
-// maxBits limits the time for a new RSA key to some seconds.
-const maxBits = 4096
+const (
+	minBits       = 1024 // package rsa rejects smaller keys
+	maxBits       = 4096 // limits the time for a new RSA key to some seconds
+	usualExponent = 65537
+)
 
 func generateKey(p *Params, _ [][]byte) (any, error) {
 	var key any
 	var err error
 	switch p.Key {
 	case "rsa":
-		if p.Bits > maxBits {
-			return nil, fmt.Errorf("crypto: new RSA key: %d bits, want at most %d", p.Bits, maxBits)
-		}
-		key, err = rsa.GenerateKey(rand.Reader, p.Bits)
+		key, err = generateRSA(p.Bits, cmp.Or(p.Exponent, usualExponent))
 	case "ec":
 		curve := curves[p.Curve]
 		if curve == nil {
@@ -161,6 +145,36 @@ func generateKey(p *Params, _ [][]byte) (any, error) {
 		return nil, err
 	}
 	return describe(key)
+}
+
+// generateRSA finds the primes itself for other exponents than 65537, which rsa.GenerateKey lacks.
+func generateRSA(bits, exponent int) (*rsa.PrivateKey, error) {
+	switch {
+	case bits < minBits || bits > maxBits:
+		return nil, fmt.Errorf("crypto: new RSA key: modulusLength is %d, want at least %d and at most %d", bits, minBits, maxBits)
+	case exponent < 3 || exponent%2 == 0 || exponent > math.MaxInt32:
+		return nil, fmt.Errorf("crypto: new RSA key: publicExponent is %d, want an odd number from 3 to %d", exponent, math.MaxInt32)
+	case exponent == usualExponent:
+		return rsa.GenerateKey(rand.Reader, bits)
+	}
+	e, one := big.NewInt(int64(exponent)), big.NewInt(1)
+	n, totient := big.NewInt(1), big.NewInt(1)
+	var primes []*big.Int
+	for len(primes) < 2 {
+		// Prime sets the two highest bits, so the product has exactly the sum of the sizes.
+		prime, err := rand.Prime(rand.Reader, (bits+len(primes))/2)
+		if err != nil {
+			return nil, err
+		}
+		if order := new(big.Int).Sub(prime, one); new(big.Int).GCD(nil, nil, e, order).Cmp(one) == 0 {
+			primes = append(primes, prime)
+			n.Mul(n, prime)
+			totient.Mul(totient, order)
+		}
+	}
+	key := &rsa.PrivateKey{PublicKey: rsa.PublicKey{N: n, E: exponent}, D: new(big.Int).ModInverse(e, totient), Primes: primes}
+	key.Precompute()
+	return key, key.Validate()
 }
 
 func errCurve(name string) error {
@@ -239,10 +253,7 @@ func (j *jwk) key() (any, error) {
 	case j.Kty == "RSA":
 		return j.rsa()
 	case j.Kty == "EC" && j.D != nil:
-		if curves[j.Crv] == nil {
-			return nil, errCurve(j.Crv)
-		}
-		return ecdsa.ParseRawPrivateKey(curves[j.Crv], j.D)
+		return j.ecPrivate()
 	case j.Kty == "EC":
 		return rawPublic("ec", j.Crv, slices.Concat([]byte{4}, j.X, j.Y))
 	case j.Kty == "OKP" && j.D != nil && j.Crv == "Ed25519" && len(j.D) == ed25519.SeedSize:
@@ -253,6 +264,21 @@ func (j *jwk) key() (any, error) {
 		return rawPublic(strings.ToLower(j.Crv), "", j.X)
 	}
 	return nil, fmt.Errorf("there is no key type %q with the curve %q", j.Kty, j.Crv)
+}
+
+func (j *jwk) ecPrivate() (any, error) {
+	if curves[j.Crv] == nil {
+		return nil, errCurve(j.Crv)
+	}
+	key, err := ecdsa.ParseRawPrivateKey(curves[j.Crv], j.D)
+	if err != nil {
+		return nil, err
+	}
+	pub, err := toJWK(&key.PublicKey)
+	if err == nil && j.X != nil && (j.X.number().Cmp(pub.X.number()) != 0 || j.Y.number().Cmp(pub.Y.number()) != 0) {
+		err = errors.New(`"x" and "y" are not the public key of "d"`)
+	}
+	return key, err
 }
 
 func (j *jwk) rsa() (any, error) {
@@ -272,7 +298,7 @@ func (j *jwk) rsa() (any, error) {
 	return key, nil
 }
 
-// exportKey returns a key in another format: DER, the raw public key, or a JSON Web Key.
+// exportKey returns a key in another format: DER or PEM, the raw public key, or a JSON Web Key.
 func exportKey(p *Params, in [][]byte) (any, error) {
 	var key any
 	key, err := x509.ParsePKCS8PrivateKey(in[0])
@@ -281,27 +307,17 @@ func exportKey(p *Params, in [][]byte) (any, error) {
 			return nil, err
 		}
 	}
-	switch k := key.(type) {
-	case *rsa.PrivateKey:
-		if p.Format == "pkcs1" {
-			return x509.MarshalPKCS1PrivateKey(k), nil
-		}
-	case *rsa.PublicKey:
-		if p.Format == "pkcs1" {
-			return x509.MarshalPKCS1PublicKey(k), nil
-		}
-	case *ecdsa.PrivateKey:
-		if p.Format == "sec1" {
-			return x509.MarshalECPrivateKey(k)
-		}
-	}
 	switch p.Format {
 	case "jwk":
 		return toJWK(key)
 	case "raw":
 		return toRaw(key)
 	}
-	return nil, fmt.Errorf("crypto: this key cannot be exported as %q", p.Format)
+	block, err := toBlock(key, p.Format)
+	if err != nil {
+		return nil, err
+	}
+	return encodeBlock(p, block)
 }
 
 func toRaw(key any) ([]byte, error) {

@@ -1,6 +1,7 @@
 package webcrypto
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -24,11 +25,23 @@ func hashed(name string, data []byte) (crypto.Hash, []byte, error) {
 	return kind, h.Sum(nil), nil
 }
 
+// pssOptions translates the length of the salt. Package rsa has no value for an empty one: its 0 means
+// any length.
 func (p *Params) pssOptions() *rsa.PSSOptions {
 	if p.Salt == -2 {
 		return &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthAuto}
 	}
 	return &rsa.PSSOptions{SaltLength: p.Salt}
+}
+
+// isUnsalted reports whether a valid PSS signature has an empty salt. Then the encoded message ends
+// with the hash of eight zeros and sum, and with one more byte (RFC 8017, section 9.1.1).
+func isUnsalted(key *rsa.PublicKey, kind crypto.Hash, sum, signature []byte) bool {
+	h := kind.New()
+	h.Write(make([]byte, 8))
+	h.Write(sum)
+	encoded := new(big.Int).Exp(new(big.Int).SetBytes(signature), big.NewInt(int64(key.E)), key.N)
+	return bytes.HasSuffix(encoded.Bytes(), append(h.Sum(nil), 0xbc))
 }
 
 // sign signs in[1] with the private key in[0].
@@ -46,6 +59,9 @@ func sign(p *Params, in [][]byte) (any, error) {
 	}
 	switch k := key.(type) {
 	case *rsa.PrivateKey:
+		if p.PSS && p.Salt == 0 {
+			return nil, errors.New("crypto: signing with a saltLength of 0 is not supported in scripts")
+		}
 		if p.PSS {
 			return rsa.SignPSS(rand.Reader, k, kind, sum, p.pssOptions())
 		}
@@ -56,12 +72,14 @@ func sign(p *Params, in [][]byte) (any, error) {
 			return der, err
 		}
 		var pair signature
-		_, err = asn1.Unmarshal(der, &pair)
+		if _, err := asn1.Unmarshal(der, &pair); err != nil {
+			return nil, err
+		}
 		size := coordinateSize(&k.PublicKey)
 		out := make([]byte, 2*size)
 		pair.R.FillBytes(out[:size])
 		pair.S.FillBytes(out[size:])
-		return out, err
+		return out, nil
 	}
 	return nil, errSign
 }
@@ -85,7 +103,7 @@ func verify(p *Params, in [][]byte) (any, error) {
 	switch k := key.(type) {
 	case *rsa.PublicKey:
 		if p.PSS {
-			return rsa.VerifyPSS(k, kind, sum, in[2], p.pssOptions()) == nil, nil
+			return rsa.VerifyPSS(k, kind, sum, in[2], p.pssOptions()) == nil && (p.Salt != 0 || isUnsalted(k, kind, sum, in[2])), nil
 		}
 		return rsa.VerifyPKCS1v15(k, kind, sum, in[2]) == nil, nil
 	case *ecdsa.PublicKey:

@@ -7,6 +7,7 @@
 //
 //	hash.go    hashes and HMAC
 //	key.go     the formats of keys, and new keys
+//	pem.go     PEM files and passphrases
 //	sign.go    signatures
 //	cipher.go  encryption
 //	derive.go  keys from passwords and from other keys
@@ -15,6 +16,8 @@ package webcrypto
 import (
 	"errors"
 	"fmt"
+
+	"kith/internal/pkcs8"
 )
 
 // Params are the parameters of an operation. Each operation reads only some of them.
@@ -23,11 +26,15 @@ type Params struct {
 	Key        string // type of the key: "rsa", "ec", "ed25519" or "x25519"
 	Curve      string // "P-256", "P-384" or "P-521"
 	Format     string // of a key: "pkcs8", "spki", "pkcs1", "sec1", "raw" or "jwk"
+	PEM        bool   // a key is exported as PEM, not as DER
+	Private    bool   // of several PEM blocks, that with the private key is wanted
+	Passphrase []byte // of a private key; nil if there is none, which differs from an empty one
 	Cipher     string // "gcm", "cbc", "ctr", "kw" or "oaep"
 	PSS        bool   // RSA-PSS instead of PKCS #1 v1.5
 	DER        bool   // ECDSA signatures are DER, not two numbers of equal length
 	Salt       int    // length of the salt for RSA-PSS; -1: that of the hash; -2: the longest
-	Bits       int    // size of an RSA key, or of the counter of AES-CTR
+	Bits       int    // size of an RSA key, of the counter of AES-CTR, or of the AES key for a passphrase
+	Exponent   int    // of a new RSA key; 0 means 65537
 	Tag        int    // bytes of the tag of AES-GCM
 	Length     int    // bytes to derive
 	Iterations int
@@ -36,6 +43,17 @@ type Params struct {
 // ErrData is returned for data that does not fit the operation, for example a wrong key or a
 // damaged message.
 var ErrData = errors.New("crypto: the data does not match the key or is damaged")
+
+// Code returns the code that Node.js gives an error, or "".
+func Code(err error) string {
+	switch {
+	case errors.Is(err, errNoPassphrase):
+		return "ERR_MISSING_PASSPHRASE"
+	case errors.Is(err, pkcs8.ErrPassphrase):
+		return "ERR_OSSL_BAD_DECRYPT"
+	}
+	return ""
+}
 
 var operations = map[string]func(p *Params, in [][]byte) (any, error){
 	"hash": newHash, "update": updateHash, "digest": digestHash, "hmac": newHMAC, "digestHMAC": digestHMAC,

@@ -56,7 +56,8 @@ func TestRun_Errors(t *testing.T) {
 		{"hash", Params{Hash: "md4"}, nil, `no hash "md4"`},
 		{"update", Params{Hash: "sha256"}, [][]byte{nil, nil}, "invalid hash state"},
 		{"parse", Params{}, [][]byte{[]byte("x")}, "no key in PEM format"},
-		{"parse", Params{}, [][]byte{[]byte("-----BEGIN ENCRYPTED PRIVATE KEY-----\n-----END ENCRYPTED PRIVATE KEY-----\n")}, "without a passphrase"},
+		{"parse", Params{}, [][]byte{[]byte("-----BEGIN OPENSSH PRIVATE KEY-----\n-----END OPENSSH PRIVATE KEY-----\n")}, "OPENSSH PRIVATE KEY"},
+		{"parse", Params{Format: "pkcs8"}, [][]byte{{0x30, 2, 0x30, 0}}, "pass it as { key, passphrase }"},
 		{"import", Params{Format: "jwk"}, [][]byte{[]byte(`{"kty": "EC", "crv": "P-1"}`)}, "no curve"},
 		{"generate", Params{Key: "rsa", Bits: 1 << 20}, nil, "at most 4096"},
 		{"generate", Params{Key: "dsa"}, nil, `no type "dsa"`},
@@ -65,7 +66,7 @@ func TestRun_Errors(t *testing.T) {
 		{"encrypt", Params{Cipher: "cbc"}, [][]byte{aes, aes[:3], nil, nil}, "initialization vector"},
 		{"encrypt", Params{Cipher: "cbc"}, [][]byte{aes[:3], iv, nil, nil}, "AES key"},
 		{"encrypt", Params{Cipher: "gcm", Tag: 3}, [][]byte{aes, iv[:12], nil, nil}, "tag"},
-		{"encrypt", Params{Cipher: "ctr", Bits: 8}, [][]byte{aes, iv, nil, make([]byte, 17)}, "overflows"},
+		{"encrypt", Params{Cipher: "ctr", Bits: 1}, [][]byte{aes, iv, nil, make([]byte, 33)}, "overflows"},
 		{"decrypt", Params{Cipher: "cbc"}, [][]byte{aes, iv, nil, damaged[:15]}, ErrData.Error()},
 		{"decrypt", Params{Cipher: "kw"}, [][]byte{aes, nil, nil, make([]byte, 24)}, ErrData.Error()},
 	} {
@@ -89,6 +90,11 @@ func FuzzParseKey(f *testing.F) {
 		}
 		text, _ := json.Marshal(j)
 		f.Add(text, "jwk")
+		for _, format := range []string{"pkcs8", "sec1"} {
+			if file, err := exportKey(&Params{Format: format, PEM: true, Passphrase: []byte{}, Bits: 128}, [][]byte{key.(*described).DER}); err == nil {
+				f.Add(file.([]byte), "")
+			}
+		}
 	}
 	f.Add([]byte("-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA\n-----END PUBLIC KEY-----"), "")
 	f.Add([]byte{4, 1, 2}, "raw")
@@ -97,7 +103,7 @@ func FuzzParseKey(f *testing.F) {
 		if format == "jwk" || format == "raw" {
 			operation = "import"
 		}
-		found, err := Run(operation, &Params{Format: format, Key: "ec", Curve: "P-256"}, [][]byte{data})
+		found, err := Run(operation, &Params{Format: format, Key: "ec", Curve: "P-256", Passphrase: []byte{}}, [][]byte{data})
 		if err != nil {
 			return
 		}

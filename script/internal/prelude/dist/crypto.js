@@ -1,100 +1,136 @@
 (function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;var{subtle,CryptoKey,run,later,dataOf,toJWK}=core.part("subtle"),{crypto}=core.part("random"),{Buffer}=core.
-part("buffer"),wrong=(name,what,v)=>core.fail(TypeError,"ERR_INVALID_ARG_TYPE",`The "${name}" argume\
-nt must be ${what}. Received ${core.part("inspect").inspect(v)}`);function bytes(data,encoding,name="\
-data"){if(typeof data=="string")return Buffer.from(data,encoding);if(ArrayBuffer.isView(data))return new Uint8Array(
-data.buffer,data.byteOffset,data.byteLength);if(data instanceof ArrayBuffer)return new Uint8Array(data);
-throw wrong(name,"of type string or an instance of Buffer, TypedArray, or DataView",data)}var buffer=out=>Buffer.
-from(out.buffer),text=(out,encoding)=>encoding===void 0||encoding==="buffer"?buffer(out):buffer(out).
-toString(encoding),Hash=class _Hash{#hash;#state;constructor(hash,state){this.#hash=hash,this.#state=
-state}update(data,encoding){if(this.#state===void 0)throw core.fail(Error,"ERR_CRYPTO_HASH_FINALIZED",
-"Digest already called");return this.#state=run("update",{hash:this.#hash},this.#state,bytes(data,encoding)),
-this}digest(encoding){if(this.#state===void 0)throw core.fail(Error,"ERR_CRYPTO_HASH_FINALIZED","Dig\
-est already called");let out=this.finish(this.#hash,this.#state);return this.#state=void 0,text(out,
-encoding)}copy(){if(this.#state===void 0)throw core.fail(Error,"ERR_CRYPTO_HASH_FINALIZED","Digest a\
-lready called");return new _Hash(this.#hash,this.#state)}};Object.defineProperty(Hash.prototype,"fin\
-ish",{value:(hash,state)=>run("digest",{hash},state)});var Hmac=class extends Hash{constructor(hash,key){
-super(hash,run("hmac",{hash},key)),Object.defineProperty(this,"finish",{value:(_,state)=>run("digest\
-HMAC",{hash},state,key)})}},hashes=["md5","sha1","sha224","sha256","sha384","sha512","sha512-224","s\
-ha512-256","sha3-224","sha3-256","sha3-384","sha3-512"],known=hash=>hashes.includes(String(hash).toLowerCase().
-replace(/^rsa-/,"").replace(/^sha-/,"sha"));function createHash(hash){if(typeof hash!="string")throw wrong(
-"algorithm","of type string",hash);if(!known(hash))throw new Error("Digest method not supported");return new Hash(
-hash,run("hash",{hash}))}function createHmac(hash,key){if(typeof hash!="string")throw wrong("hmac","\
-of type string",hash);if(!known(hash))throw core.fail(TypeError,"ERR_CRYPTO_INVALID_DIGEST",`Invalid\
- digest: ${hash}`);return new Hmac(hash,key instanceof KeyObject||key instanceof CryptoKey?secretOf(
-key):bytes(key,"utf8","key").slice())}var curves={"P-256":"prime256v1","P-384":"secp384r1","P-521":"\
-secp521r1"},labels={pkcs8:"PRIVATE KEY",spki:"PUBLIC KEY",sec1:"EC PRIVATE KEY"},inner,KeyObject=class _KeyObject{#type;#data;constructor(type,data){
+part("buffer"),{read,labelOf,wrongType,wrongValue,unavailable,hint,unsupported,required,string,callback,
+oneOf,integer,encoding,view,bytes,isBytes,encode,promisedAs}=core.part("options"),hashes={md5:16,sha1:20,
+sha224:28,sha256:32,sha384:48,sha512:64,"sha512-224":28,"sha512-256":32,"sha3-224":28,"sha3-256":32,
+"sha3-384":48,"sha3-512":64},sizes=new Map(Object.entries(hashes)),sizeOf=hash2=>sizes.get(hash2.toLowerCase().
+replace(/^rsa-/,"").replace(/^sha-/,"sha")),digest=required((value,label)=>{if(!sizeOf(string(value,
+label)))throw core.fail(TypeError,"ERR_CRYPTO_INVALID_DIGEST",`Invalid digest: ${value}`);return value}),
+hashOptions=hash2=>({outputLength:oneOf(sizeOf(hash2))}),doneOf=(operation,done)=>callback(done,labelOf(
+operation,"callback"));function deliver(operation,done,work){if(done===void 0)return work();doneOf(operation,
+done),settle(new Promise(resolve=>resolve([work()])),done)}var settle=(promise,done)=>{promise.then(
+results=>done(null,...results),e=>done(e))},Hash=class{#hash;#state;#key;constructor(hash2,state,key){
+this.#hash=hash2,this.#state=state,this.#key=key}#current(){if(this.#state===void 0)throw core.fail(
+Error,"ERR_CRYPTO_HASH_FINALIZED","Digest already called");return this.#state}update(data,encoding2){
+return this.#state=run("update",{hash:this.#hash},this.#current(),bytes(data,'hash.update: "data"',encoding2)),
+this}digest(encoding2){let hash2=this.#hash,out=this.#key?run("digestHMAC",{hash:hash2},this.#current(),
+this.#key):run("digest",{hash:hash2},this.#current());return this.#state=void 0,encode(out,encoding2)}copy(options){
+return read("hash.copy",options,hashOptions(this.#hash)),new this.constructor(this.#hash,this.#current(),
+this.#key)}},Hmac=class extends Hash{};function createHash(hash2,options){if(!sizeOf(string(hash2,'c\
+rypto.createHash: "algorithm"')))throw new Error("Digest method not supported");return options!==void 0&&
+read("crypto.createHash",options,hashOptions(hash2)),new Hash(hash2,run("hash",{hash:hash2}))}function createHmac(hash2,key,options){
+digest(hash2,'crypto.createHmac: "algorithm"');let secret=secretOf(key,'crypto.createHmac: "key"',read(
+"crypto.createHmac",options,{encoding}).encoding).slice();return new Hmac(hash2,run("hmac",{hash:hash2},
+secret),secret)}function hash(algorithm,data,options){let given=typeof options=="string"?{outputEncoding:options}:
+options,{outputEncoding="hex"}=read("crypto.hash",given,{outputEncoding:encoding});return createHash(
+algorithm,given).update(data).digest(outputEncoding)}var curves={"P-256":"prime256v1","P-384":"secp3\
+84r1","P-521":"secp521r1"},incompatible=(label,why)=>core.fail(Error,"ERR_CRYPTO_INCOMPATIBLE_KEY_OP\
+TIONS",`${label} ${why}`);function cipher(value,label){let found=/^aes(?:-(128|192|256)-cbc|(128|192|256))$/i.
+exec(string(value,label));if(!found)throw unavailable(`${label} with the value ${JSON.stringify(value)}`,
+"use aes-128-cbc, aes-192-cbc or aes-256-cbc");return Number(found[1]??found[2])}function exportOptions(operation,given,visibility,keyType){
+let types=visibility==="private"?["pkcs8","pkcs1","sec1"]:["spki","pkcs1"],{format="pem"}=read(operation,
+given,{format:oneOf("pem","der","jwk")}),{type=types[0]}=format==="jwk"?{}:read(operation,given,{type:oneOf(
+...types)}),needed={pkcs1:"rsa",sec1:"ec"}[type]??keyType;if(keyType!==needed)throw incompatible(labelOf(
+operation,"type"),`can be ${type} only for keys of the type ${needed}`);let params={format:format===
+"jwk"?format:type,pem:format==="pem"};if(visibility==="public")return params;let{cipher:bits,passphrase}=read(
+operation,given,{cipher,passphrase:bytes});if(bits===void 0&&passphrase===void 0)return params;if(format===
+"jwk"||format==="der"&&type!=="pkcs8")throw incompatible(labelOf(operation,"passphrase"),"needs the \
+format pem, or der with the type pkcs8");if(bits===void 0)throw wrongValue(labelOf(operation,"cipher"),
+'set with "passphrase"',void 0);if(passphrase===void 0)throw wrongValue(labelOf(operation,"passphras\
+e"),'set with "cipher"',void 0);return{...params,bits,passphrase:passphrase.toBase64()}}var derOf=key=>Uint8Array.
+fromBase64(inner(key).der),exported=(key,params)=>params.format==="jwk"?toJWK(inner(key)):encode(run(
+"export",params,derOf(key)),params.pem?"utf8":"buffer"),inner,KeyObject=class _KeyObject{#type;#data;constructor(type,data){
 if(!["secret","public","private"].includes(type))throw core.fail(TypeError,"ERR_INVALID_ARG_VALUE",`\
 The argument 'type' is invalid. Received ${type}`);this.#data=data,this.#type=type}static{inner=key=>key.#data}static from(key){
 return new _KeyObject(key.type,dataOf(key))}get[Symbol.toStringTag](){return"KeyObject"}get type(){return this.#type}get symmetricKeySize(){
 return this.type==="secret"?this.#data.length:void 0}get asymmetricKeyType(){return this.type==="sec\
 ret"?void 0:this.#data.type}get asymmetricKeyDetails(){if(this.type==="secret")return;let{type,bits,
 e,curve}=this.#data;return type==="rsa"?{modulusLength:bits,publicExponent:BigInt(e)}:type==="ec"?{namedCurve:curves[curve]}:
-{}}export({format,type}={}){if(this.type==="secret")return format!=="jwk"?Buffer.from(this.#data):{kty:"\
-oct",k:this.#data.toBase64({alphabet:"base64url",omitPadding:!0})};if(format==="jwk")return toJWK(this.#data);
-let der=Uint8Array.fromBase64(this.#data.der),standard=this.type==="private"?"pkcs8":"spki";type??=standard;
-let out=type===standard?der:run("export",{format:type},der);if(format==="der")return buffer(out);let label=labels[type]??
-(this.type==="private"?"RSA PRIVATE KEY":"RSA PUBLIC KEY");return`-----BEGIN ${label}-----
-${out.toBase64().replace(/.{1,64}/g,`$&
-`)}-----END ${label}-----
-`}equals(other){if(!(other instanceof _KeyObject))throw wrong("otherKeyObject","an instance of KeyOb\
-ject",other);let raw=key=>key.type==="secret"?key.export():key.export({format:"der"});return this.type===
-other.type&&raw(this).equals(raw(other))}},secretOf=key=>{if(key.type!=="secret")throw core.fail(TypeError,
-"ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE",`Invalid key object type ${key.type}, expected secret.`);return key instanceof
-KeyObject?inner(key):dataOf(key)},createSecretKey=(key,encoding)=>new KeyObject("secret",bytes(key,encoding,
-"key").slice());function parse(key){if(key instanceof KeyObject)return key;if(key instanceof CryptoKey)
-return KeyObject.from(key);if(key?.key!==void 0&&!ArrayBuffer.isView(key)){let{format="pem",type}=key;
-if(key.key instanceof KeyObject||key.key instanceof CryptoKey)return parse(key.key);if(format==="jwk")
-return described(run("import",{format},host.utf8Encode(JSON.stringify(key.key))));if(format==="der")
-return described(run("parse",{format:type},bytes(key.key,key.encoding,"key")));key=key.key}return described(
-run("parse",{},bytes(key,"utf8","key")))}var described=data=>new KeyObject(data.private?"private":"p\
-ublic",data);function createPrivateKey(key){let found=parse(key);if(found.type==="private")return found;
-throw core.fail(TypeError,"ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE",`Invalid key object type ${found.type}\
-, expected private.`)}function createPublicKey(key){let found=parse(key);if(found.type==="secret")throw core.
-fail(TypeError,"ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE","Invalid key object type secret, expected privat\
-e or public.");return found.type==="public"?found:described(run("public",{},Uint8Array.fromBase64(inner(
-found).der)))}var constants={RSA_PKCS1_PADDING:1,RSA_PKCS1_OAEP_PADDING:4,RSA_PKCS1_PSS_PADDING:6,RSA_PSS_SALTLEN_DIGEST:-1,
-RSA_PSS_SALTLEN_AUTO:-2,RSA_PSS_SALTLEN_MAX_SIGN:-2},signing=(hash,options)=>({hash:hash??"sha256",pss:options?.
-padding===constants.RSA_PKCS1_PSS_PADDING,salt:options?.saltLength??-2,der:options?.dsaEncoding!=="i\
-eee-p1363"});function sign(hash,data,key,done){let out=buffer(run("sign",signing(hash,key),Uint8Array.
-fromBase64(inner(createPrivateKey(key)).der),bytes(data)));return done?void queueMicrotask(()=>done(
-null,out)):out}function verify(hash,data,key,signature,done){let out=run("verify",signing(hash,key),
-Uint8Array.fromBase64(inner(createPublicKey(key)).der),bytes(data),bytes(signature,void 0,"signature"));
-return done?void queueMicrotask(()=>done(null,out)):out}var Signer=class{#hash;#parts=[];constructor(hash){
-if(!known(hash))throw new Error(`Invalid digest: ${hash}`);this.#hash=hash}update(data,encoding){return this.#parts.
-push(bytes(data,encoding).slice()),this}write(data,encoding){this.update(data,encoding)}end(data,encoding){
-data!==void 0&&this.update(data,encoding)}all(){return[this.#hash,Buffer.concat(this.#parts)]}},Sign=class extends Signer{sign(key,encoding){
-return text(sign(...this.all(),key),encoding)}},Verify=class extends Signer{verify(key,signature,encoding){
-return verify(...this.all(),key,bytes(signature,encoding,"signature"))}};function pair(made,{publicKeyEncoding,
-privateKeyEncoding}){let privateKey=described(made),publicKey=createPublicKey(privateKey);return{publicKey:publicKeyEncoding?
-publicKey.export(publicKeyEncoding):publicKey,privateKey:privateKeyEncoding?privateKey.export(privateKeyEncoding):
-privateKey}}var kind=(type,{modulusLength,namedCurve}={})=>({key:type,bits:modulusLength,curve:Object.
-keys(curves).find(name=>curves[name]===namedCurve)??namedCurve}),callback=(promise,done)=>{promise.then(
-out=>done(null,...[out].flat(1)),e=>done(e))};function generateKeyPair(type,options,done=options){callback(
-later("generate",kind(type,options)).then(made=>pair(made,options)).then(p=>[p.publicKey,p.privateKey]),
-done)}function randomBytes(size,done){if(typeof size!="number")throw wrong("size","of type number",size);
-if(!(size>=0&&size<2**31))throw core.fail(RangeError,"ERR_OUT_OF_RANGE",`The value of "size" is out \
-of range. It must be >= 0 && <= 2147483647. Received ${size}`);let out=randomFillSync(Buffer.alloc(size));
-return done?void queueMicrotask(()=>done(null,out)):out}function randomFillSync(target,offset=0,size){
-let part=bytes(target,void 0,"buf").subarray(offset,size===void 0?void 0:offset+size);for(let i=0;i<
-part.length;i+=65536)crypto.getRandomValues(part.subarray(i,i+65536));return target}function randomInt(min,max,done){
-(max===void 0||typeof max=="function")&&([min,max,done]=[0,min,max]);let range=max-min;if(!Number.isSafeInteger(
-min)||!Number.isSafeInteger(max)||range<=0||range>=2**48)throw core.fail(RangeError,"ERR_OUT_OF_RANG\
-E",`The value of "max" is out of range. It must be greater than the value of "min" (${min}). Receive\
-d ${max}`);let limit=2**48-2**48%range,n;do n=randomBytes(6).readUIntBE(0,6);while(n>=limit);return n=
-min+n%range,done?void queueMicrotask(()=>done(null,n)):n}function timingSafeEqual(a,b){if([a,b]=[bytes(
-a,void 0,"buf1"),bytes(b,void 0,"buf2")],a.length!==b.length)throw core.fail(RangeError,"ERR_CRYPTO_\
-TIMING_SAFE_EQUAL_LENGTH","Input buffers must have the same byte length");let differ=0;for(let i=0;i<
-a.length;i++)differ|=a[i]^b[i];return differ===0}var pbkdf2=(password,salt,iterations,length,hash)=>[
-{hash,iterations,length},bytes(password,"utf8","password"),bytes(salt,"utf8","salt")],hkdf=(hash,key,salt,info,length)=>run(
-"hkdf",{hash,length},key instanceof KeyObject?secretOf(key):bytes(key,"utf8","ikm"),bytes(salt,"utf8",
-"salt"),bytes(info,"utf8","info")).buffer;module.exports={createHash,createHmac,Hash,Hmac,hash:(hash,data,encoding="\
-hex")=>createHash(hash).update(data).digest(encoding),getHashes:()=>[...hashes],getCurves:()=>Object.
-values(curves),KeyObject,createSecretKey,createPrivateKey,createPublicKey,generateKeyPair,generateKeyPairSync:(type,options={})=>pair(
-run("generate",kind(type,options)),options),createSign:hash=>new Sign(hash),createVerify:hash=>new Verify(
-hash),Sign,Verify,sign,verify,pbkdf2(...args){let done=args.pop();callback(later("pbkdf2",...pbkdf2(
-...args)).then(buffer),done)},pbkdf2Sync:(...args)=>buffer(run("pbkdf2",...pbkdf2(...args))),hkdf(...args){
-let done=args.pop();callback(Promise.resolve().then(()=>hkdf(...args)),done)},hkdfSync:hkdf,randomBytes,
-randomFillSync,randomInt,timingSafeEqual,constants,randomFill(target,...rest){let done=rest.pop();randomFillSync(
-target,...rest),queueMicrotask(()=>done(null,target))},randomUUID:crypto.randomUUID,getRandomValues:crypto.
-getRandomValues,webcrypto:globalThis.crypto,subtle};
+{}}export(options){if(this.type!=="secret")return exported(this,exportOptions("key.export",options,this.
+type,this.asymmetricKeyType));let{format}=read("key.export of a secret key",options,{format:oneOf("b\
+uffer","jwk"),cipher:unsupported,passphrase:unsupported});return format==="jwk"?{kty:"oct",k:this.#data.
+toBase64({alphabet:"base64url",omitPadding:!0})}:Buffer.from(this.#data)}equals(other){if(!(other instanceof
+_KeyObject))throw wrongType('key.equals: "otherKeyObject"',"a KeyObject",other);let raw=key=>key.type===
+"secret"?inner(key):derOf(key);return this.type===other.type&&raw(this).length===raw(other).length&&
+timingSafeEqual(raw(this),raw(other))}},isKey=key=>key instanceof KeyObject||key instanceof CryptoKey,
+keyObject=key=>key instanceof KeyObject?key:KeyObject.from(key),wrongKey=(key,wanted)=>core.fail(TypeError,
+"ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE",`Invalid key object type ${key.type}, expected ${wanted}.`);function secretOf(key,label,encoding2){
+if(!isKey(key))return bytes(key,label,encoding2);if(key.type!=="secret")throw wrongKey(key,"secret");
+return inner(keyObject(key))}var createSecretKey=(key,encoding2)=>new KeyObject("secret",bytes(key,'\
+crypto.createSecretKey: "key"',encoding2).slice()),described=data=>new KeyObject(data.private?"priva\
+te":"public",data),withOptions=key=>typeof key!="object"||key===null||isKey(key)||isBytes(key)?{key}:
+key;function parse(operation,given,wantPrivate){let options=withOptions(given),{key}=options;if(isKey(
+key))return keyObject(key);let{format="pem",encoding:from}=read(operation,options,{format:oneOf("pem",
+"der","jwk"),encoding});if(format==="jwk")return described(run("import",{format},host.utf8Encode(JSON.
+stringify(key))));let{type,passphrase}=read(operation,options,{type:format==="der"?required(oneOf("p\
+kcs8","spki","pkcs1","sec1")):hint,passphrase:(value,label)=>bytes(value,label,from).toBase64()});return described(
+run("parse",{format:type,passphrase,private:wantPrivate},bytes(key,labelOf(operation,"key"),from)))}
+function privateKeyOf(operation,key){let found=parse(operation,key,!0);if(found.type!=="private")throw wrongKey(
+found,"private");return found}function publicKeyOf(operation,key){let found=parse(operation,key,!1);
+if(found.type==="secret")throw wrongKey(found,"private or public");return found.type==="public"?found:
+described(run("public",{},derOf(found)))}var constants={RSA_PKCS1_PADDING:1,RSA_NO_PADDING:3,RSA_PKCS1_OAEP_PADDING:4,
+RSA_X931_PADDING:5,RSA_PKCS1_PSS_PADDING:6,RSA_PSS_SALTLEN_DIGEST:-1,RSA_PSS_SALTLEN_AUTO:-2,RSA_PSS_SALTLEN_MAX_SIGN:-2};
+function signing(operation,algorithm,key,options){let type=key.asymmetricKeyType,hash2=digest(algorithm??
+"sha256",labelOf(operation,"algorithm"));if(type==="ed25519"&&(algorithm??null)!==null)throw wrongValue(
+labelOf(operation,"algorithm"),"null for an Ed25519 key, which has its own hash",algorithm);let{padding,
+saltLength=constants.RSA_PSS_SALTLEN_AUTO,dsaEncoding}=read(operation,withOptions(options),{padding:type===
+"rsa"?oneOf(constants.RSA_PKCS1_PADDING,constants.RSA_PKCS1_PSS_PADDING):integer(0),saltLength:integer(
+-2,2**31-1),dsaEncoding:oneOf("der","ieee-p1363"),context:unsupported});return{hash:hash2,pss:padding===
+constants.RSA_PKCS1_PSS_PADDING,salt:saltLength,der:dsaEncoding!=="ieee-p1363"}}function sign(algorithm,data,key,done){
+let found=privateKeyOf("crypto.sign",key),args=[signing("crypto.sign",algorithm,found,key),derOf(found),
+bytes(data,'crypto.sign: "data"')];return deliver("crypto.sign",done,()=>encode(run("sign",...args)))}
+function verify(algorithm,data,key,signature,done){let found=publicKeyOf("crypto.verify",key),args=[
+signing("crypto.verify",algorithm,found,key),derOf(found),bytes(data,'crypto.verify: "data"'),bytes(
+signature,'crypto.verify: "signature"')];return deliver("crypto.verify",done,()=>run("verify",...args))}
+var Signer=class{#hash;#encoding;#parts=[];constructor(hash2,options){let operation=`crypto.create${new.target.
+name}`;this.#hash=digest(hash2,labelOf(operation,"algorithm")),this.#encoding=read(operation,options,
+{defaultEncoding:encoding,highWaterMark:hint,signal:unsupported}).defaultEncoding}update(data,encoding2){
+return this.#parts.push(bytes(data,'update: "data"',encoding2).slice()),this}write(data,encoding2,done=encoding2){
+return this.update(data,typeof encoding2=="string"?encoding2:this.#encoding),typeof done=="function"&&
+queueMicrotask(done),!0}end(...args){return typeof args.at(-1)=="function"&&queueMicrotask(args.pop()),
+(args[0]??null)!==null&&this.write(...args),this}all(){return[this.#hash,Buffer.concat(this.#parts)]}},
+Sign=class extends Signer{sign(key,encoding2){return encode(sign(...this.all(),key),encoding2)}},Verify=class extends Signer{verify(key,signature,encoding2){
+return verify(...this.all(),key,bytes(signature,'verify: "signature"',encoding2))}},keyOptions={rsa:{
+modulusLength:required(integer(0,2**32-1)),publicExponent:integer(3,2**31-1)},ec:{namedCurve:required(
+(value,label)=>Object.keys(curves).find(name=>curves[name]===value)??string(value,label)),paramEncoding:oneOf(
+"named")},ed25519:{},x25519:{}};function pair(operation,type,options){oneOf(...Object.keys(keyOptions))(
+type,labelOf(operation,"type"));let encodingOf=visibility=>value=>exportOptions(`${operation}: ${visibility}\
+KeyEncoding`,value,visibility,type),how=read(operation,options,{...keyOptions[type],publicKeyEncoding:encodingOf(
+"public"),privateKeyEncoding:encodingOf("private")}),encoded=(key,params)=>params?exported(key,params):
+key,finish=made=>({publicKey:encoded(publicKeyOf(operation,described(made)),how.publicKeyEncoding),privateKey:encoded(
+described(made),how.privateKeyEncoding)});return[{key:type,bits:how.modulusLength,exponent:how.publicExponent,
+curve:how.namedCurve},finish]}function generateKeyPairSync(type,options){let[params,finish]=pair("cr\
+ypto.generateKeyPairSync",type,options);return finish(run("generate",params))}function generateKeyPair(type,...rest){
+let done=doneOf("crypto.generateKeyPair",rest.pop()),[params,finish]=pair("crypto.generateKeyPair",type,
+rest[0]);settle(later("generate",params).then(made=>Object.values(finish(made))),done)}promisedAs(generateKeyPair,
+"publicKey","privateKey");var size=max=>(value,label)=>integer(0,max)(typeof value=="number"?Math.trunc(
+value):value,label);function randomBytes(n,done){let out=Buffer.alloc(size(2147483647)(n,'crypto.ran\
+domBytes: "size"'));return deliver("crypto.randomBytes",done,()=>fill(out))}function fill(part){for(let i=0;i<
+part.length;i+=65536)crypto.getRandomValues(part.subarray(i,i+65536));return part}function randomFillSync(target,offset=0,count=void 0){
+let all=view(target,'crypto.randomFill: "buffer"'),element=target.BYTES_PER_ELEMENT??1,start=size(all.
+length/element)(offset,'crypto.randomFill: "offset"'),left=all.length/element-start;return fill(all.
+subarray(start*element,(start+size(left)(count??left,'crypto.randomFill: "size"'))*element)),target}
+function randomFill(target,...rest){let done=doneOf("crypto.randomFill",rest.pop());randomFillSync(target,
+...rest),deliver("crypto.randomFill",done,()=>target)}function randomInt(min,max,done){(max===void 0||
+typeof max=="function")&&([min,max,done]=[0,min,max]),integer(Number.MIN_SAFE_INTEGER)(min,'crypto.r\
+andomInt: "min"');let range=integer(min+1,Math.min(min+2**48-1,Number.MAX_SAFE_INTEGER))(max,'crypto\
+.randomInt: "max"')-min,limit=2**48-2**48%range,n;do n=randomBytes(6).readUIntBE(0,6);while(n>=limit);
+return deliver("crypto.randomInt",done,()=>min+n%range)}function timingSafeEqual(a,b){if([a,b]=[bytes(
+a,'crypto.timingSafeEqual: "buf1"'),bytes(b,'crypto.timingSafeEqual: "buf2"')],a.length!==b.length)throw core.
+fail(RangeError,"ERR_CRYPTO_TIMING_SAFE_EQUAL_LENGTH","Input buffers must have the same byte length");
+let differ=0;for(let i=0;i<a.length;i++)differ|=a[i]^b[i];return differ===0}var input=required(bytes),
+keylen=required(integer(0,2**31-1));function pbkdf2Args(password,salt,iterations,length,hash2){let a=read(
+"crypto.pbkdf2",{password,salt,iterations,keylen:length,digest:hash2},{password:input,salt:input,iterations:required(
+integer(1,2147483647)),keylen,digest});return["pbkdf2",{hash:hash2,iterations,length},a.password,a.salt]}
+function hkdfArgs(hash2,ikm,salt,info,length){let a=read("crypto.hkdf",{digest:hash2,ikm,salt,info,keylen:length},
+{digest,ikm:required(secretOf),salt:input,info:input,keylen});return["hkdf",{hash:hash2,length},a.ikm,
+a.salt,a.info]}function pbkdf2(...args){let done=doneOf("crypto.pbkdf2",args.pop());settle(later(...pbkdf2Args(
+...args)).then(key=>[encode(key)]),done)}function hkdf(...given){let done=doneOf("crypto.hkdf",given.
+pop()),args=hkdfArgs(...given);deliver("crypto.hkdf",done,()=>run(...args).buffer)}module.exports={createHash,
+createHmac,Hash,Hmac,hash,getHashes:()=>Object.keys(hashes),getCurves:()=>Object.values(curves),KeyObject,
+createSecretKey,generateKeyPair,generateKeyPairSync,createPrivateKey:key=>privateKeyOf("crypto.creat\
+ePrivateKey",key),createPublicKey:key=>publicKeyOf("crypto.createPublicKey",key),createSign:(hash2,options)=>new Sign(
+hash2,options),createVerify:(hash2,options)=>new Verify(hash2,options),Sign,Verify,sign,verify,pbkdf2,
+pbkdf2Sync:(...args)=>encode(run(...pbkdf2Args(...args))),hkdf,hkdfSync:(...args)=>run(...hkdfArgs(...args)).
+buffer,randomBytes,randomFill,randomFillSync,randomInt,timingSafeEqual,constants,randomUUID:crypto.randomUUID,
+getRandomValues:crypto.getRandomValues,webcrypto:globalThis.crypto,subtle};
 return module.exports})

@@ -3,73 +3,124 @@
 const { subtle, CryptoKey, run, later, dataOf, toJWK } = core.part("subtle");
 const { crypto } = core.part("random");
 const { Buffer } = core.part("buffer");
+const {
+  read, labelOf, wrongType, wrongValue, unavailable, hint, unsupported, required, string, callback, oneOf, integer, encoding, view, bytes, isBytes, encode, promisedAs,
+} = core.part("options");
 
-const wrong = (name, what, v) =>
-  core.fail(TypeError, "ERR_INVALID_ARG_TYPE", `The "${name}" argument must be ${what}. Received ${core.part("inspect").inspect(v)}`);
+// The sizes of the digests in bytes.
+const hashes = {
+  md5: 16, sha1: 20, sha224: 28, sha256: 32, sha384: 48, sha512: 64, "sha512-224": 28, "sha512-256": 32, "sha3-224": 28, "sha3-256": 32, "sha3-384": 48, "sha3-512": 64,
+};
+const sizes = new Map(Object.entries(hashes));
+const sizeOf = (hash) => sizes.get(hash.toLowerCase().replace(/^rsa-/, "").replace(/^sha-/, "sha"));
 
-function bytes(data, encoding, name = "data") {
-  if (typeof data === "string") return Buffer.from(data, encoding);
-  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  if (data instanceof ArrayBuffer) return new Uint8Array(data);
-  throw wrong(name, "of type string or an instance of Buffer, TypedArray, or DataView", data);
+const digest = required((value, label) => {
+  if (!sizeOf(string(value, label))) throw core.fail(TypeError, "ERR_CRYPTO_INVALID_DIGEST", `Invalid digest: ${value}`);
+  return value;
+});
+
+// Only the SHAKE functions, which scripts do not have, allow another outputLength than their own.
+const hashOptions = (hash) => ({ outputLength: oneOf(sizeOf(hash)) });
+
+// doneOf returns the last argument of a function, which must be a callback.
+const doneOf = (operation, done) => callback(done, labelOf(operation, "callback"));
+
+// deliver returns the result of work or, if there is a callback, passes the result or the error to it.
+function deliver(operation, done, work) {
+  if (done === undefined) return work();
+  doneOf(operation, done);
+  settle(new Promise((resolve) => resolve([work()])), done);
 }
 
-const buffer = (out) => Buffer.from(out.buffer);
-const text = (out, encoding) => (encoding === undefined || encoding === "buffer" ? buffer(out) : buffer(out).toString(encoding));
+// settle calls done with the error of a promise, or with the elements of its result.
+const settle = (promise, done) => void promise.then((results) => done(null, ...results), (e) => done(e));
 
 class Hash {
   #hash;
   #state;
+  #key; // of an Hmac
 
-  constructor(hash, state) {
+  constructor(hash, state, key) {
     this.#hash = hash;
     this.#state = state;
+    this.#key = key;
+  }
+
+  #current() {
+    if (this.#state === undefined) throw core.fail(Error, "ERR_CRYPTO_HASH_FINALIZED", "Digest already called");
+    return this.#state;
   }
 
   update(data, encoding) {
-    if (this.#state === undefined) throw core.fail(Error, "ERR_CRYPTO_HASH_FINALIZED", "Digest already called");
-    this.#state = run("update", { hash: this.#hash }, this.#state, bytes(data, encoding));
+    this.#state = run("update", { hash: this.#hash }, this.#current(), bytes(data, 'hash.update: "data"', encoding));
     return this;
   }
 
   digest(encoding) {
-    if (this.#state === undefined) throw core.fail(Error, "ERR_CRYPTO_HASH_FINALIZED", "Digest already called");
-    const out = this.finish(this.#hash, this.#state);
+    const hash = this.#hash;
+    const out = this.#key ? run("digestHMAC", { hash }, this.#current(), this.#key) : run("digest", { hash }, this.#current());
     this.#state = undefined;
-    return text(out, encoding);
+    return encode(out, encoding);
   }
 
-  copy() {
-    if (this.#state === undefined) throw core.fail(Error, "ERR_CRYPTO_HASH_FINALIZED", "Digest already called");
-    return new Hash(this.#hash, this.#state);
-  }
-}
-Object.defineProperty(Hash.prototype, "finish", { value: (hash, state) => run("digest", { hash }, state) });
-
-class Hmac extends Hash {
-  constructor(hash, key) {
-    super(hash, run("hmac", { hash }, key));
-    Object.defineProperty(this, "finish", { value: (_, state) => run("digestHMAC", { hash }, state, key) });
+  copy(options) {
+    read("hash.copy", options, hashOptions(this.#hash));
+    return new this.constructor(this.#hash, this.#current(), this.#key);
   }
 }
 
-const hashes = ["md5", "sha1", "sha224", "sha256", "sha384", "sha512", "sha512-224", "sha512-256", "sha3-224", "sha3-256", "sha3-384", "sha3-512"];
-const known = (hash) => hashes.includes(String(hash).toLowerCase().replace(/^rsa-/, "").replace(/^sha-/, "sha"));
+class Hmac extends Hash {}
 
-function createHash(hash) {
-  if (typeof hash !== "string") throw wrong("algorithm", "of type string", hash);
-  if (!known(hash)) throw new Error("Digest method not supported");
+function createHash(hash, options) {
+  if (!sizeOf(string(hash, 'crypto.createHash: "algorithm"'))) throw new Error("Digest method not supported");
+  if (options !== undefined) read("crypto.createHash", options, hashOptions(hash));
   return new Hash(hash, run("hash", { hash }));
 }
 
-function createHmac(hash, key) {
-  if (typeof hash !== "string") throw wrong("hmac", "of type string", hash);
-  if (!known(hash)) throw core.fail(TypeError, "ERR_CRYPTO_INVALID_DIGEST", `Invalid digest: ${hash}`);
-  return new Hmac(hash, key instanceof KeyObject || key instanceof CryptoKey ? secretOf(key) : bytes(key, "utf8", "key").slice());
+function createHmac(hash, key, options) {
+  digest(hash, 'crypto.createHmac: "algorithm"');
+  const secret = secretOf(key, 'crypto.createHmac: "key"', read("crypto.createHmac", options, { encoding }).encoding).slice();
+  return new Hmac(hash, run("hmac", { hash }, secret), secret);
+}
+
+function hash(algorithm, data, options) {
+  const given = typeof options === "string" ? { outputEncoding: options } : options;
+  const { outputEncoding = "hex" } = read("crypto.hash", given, { outputEncoding: encoding });
+  return createHash(algorithm, given).update(data).digest(outputEncoding);
 }
 
 const curves = { "P-256": "prime256v1", "P-384": "secp384r1", "P-521": "secp521r1" };
-const labels = { pkcs8: "PRIVATE KEY", spki: "PUBLIC KEY", sec1: "EC PRIVATE KEY" };
+
+const incompatible = (label, why) => core.fail(Error, "ERR_CRYPTO_INCOMPATIBLE_KEY_OPTIONS", `${label} ${why}`);
+
+// cipher returns the size of the AES key in bits.
+function cipher(value, label) {
+  const found = /^aes(?:-(128|192|256)-cbc|(128|192|256))$/i.exec(string(value, label));
+  if (!found) throw unavailable(`${label} with the value ${JSON.stringify(value)}`, "use aes-128-cbc, aes-192-cbc or aes-256-cbc");
+  return Number(found[1] ?? found[2]);
+}
+
+// exportOptions returns the parameters with which the host exports a public or private key.
+function exportOptions(operation, given, visibility, keyType) {
+  const types = visibility === "private" ? ["pkcs8", "pkcs1", "sec1"] : ["spki", "pkcs1"];
+  const { format = "pem" } = read(operation, given, { format: oneOf("pem", "der", "jwk") });
+  const { type = types[0] } = format === "jwk" ? {} : read(operation, given, { type: oneOf(...types) });
+  const needed = { pkcs1: "rsa", sec1: "ec" }[type] ?? keyType;
+  if (keyType !== needed) throw incompatible(labelOf(operation, "type"), `can be ${type} only for keys of the type ${needed}`);
+  const params = { format: format === "jwk" ? format : type, pem: format === "pem" };
+  if (visibility === "public") return params; // only private keys have a cipher
+  const { cipher: bits, passphrase } = read(operation, given, { cipher, passphrase: bytes });
+  if (bits === undefined && passphrase === undefined) return params;
+  if (format === "jwk" || format === "der" && type !== "pkcs8") throw incompatible(labelOf(operation, "passphrase"), `needs the format pem, or der with the type pkcs8`);
+  if (bits === undefined) throw wrongValue(labelOf(operation, "cipher"), 'set with "passphrase"', undefined);
+  if (passphrase === undefined) throw wrongValue(labelOf(operation, "passphrase"), 'set with "cipher"', undefined);
+  return { ...params, bits, passphrase: passphrase.toBase64() };
+}
+
+const derOf = (key) => Uint8Array.fromBase64(inner(key).der);
+
+// exported takes the result of exportOptions.
+const exported = (key, params) => (params.format === "jwk" ? toJWK(inner(key)) : encode(run("export", params, derOf(key)), params.pem ? "utf8" : "buffer"));
 
 let inner; // returns the data of a KeyObject, like dataOf for a CryptoKey
 
@@ -96,170 +147,243 @@ class KeyObject {
     return type === "ec" ? { namedCurve: curves[curve] } : {};
   }
 
-  export({ format, type } = {}) {
-    if (this.type === "secret") {
-      if (format !== "jwk") return Buffer.from(this.#data);
-      return { kty: "oct", k: this.#data.toBase64({ alphabet: "base64url", omitPadding: true }) };
-    }
-    if (format === "jwk") return toJWK(this.#data);
-    const der = Uint8Array.fromBase64(this.#data.der);
-    const standard = this.type === "private" ? "pkcs8" : "spki";
-    type ??= standard;
-    const out = type === standard ? der : run("export", { format: type }, der);
-    if (format === "der") return buffer(out);
-    const label = labels[type] ?? (this.type === "private" ? "RSA PRIVATE KEY" : "RSA PUBLIC KEY");
-    return `-----BEGIN ${label}-----\n${out.toBase64().replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
+  export(options) {
+    if (this.type !== "secret") return exported(this, exportOptions("key.export", options, this.type, this.asymmetricKeyType));
+    const { format } = read("key.export of a secret key", options, { format: oneOf("buffer", "jwk"), cipher: unsupported, passphrase: unsupported });
+    return format === "jwk" ? { kty: "oct", k: this.#data.toBase64({ alphabet: "base64url", omitPadding: true }) } : Buffer.from(this.#data);
   }
 
   equals(other) {
-    if (!(other instanceof KeyObject)) throw wrong("otherKeyObject", "an instance of KeyObject", other);
-    const raw = (key) => (key.type === "secret" ? key.export() : key.export({ format: "der" }));
-    return this.type === other.type && raw(this).equals(raw(other));
+    if (!(other instanceof KeyObject)) throw wrongType('key.equals: "otherKeyObject"', "a KeyObject", other);
+    const raw = (key) => (key.type === "secret" ? inner(key) : derOf(key));
+    return this.type === other.type && raw(this).length === raw(other).length && timingSafeEqual(raw(this), raw(other));
   }
 }
 
-const secretOf = (key) => {
-  if (key.type !== "secret") throw core.fail(TypeError, "ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE", `Invalid key object type ${key.type}, expected secret.`);
-  return key instanceof KeyObject ? inner(key) : dataOf(key);
-};
+const isKey = (key) => key instanceof KeyObject || key instanceof CryptoKey;
+const keyObject = (key) => (key instanceof KeyObject ? key : KeyObject.from(key));
+const wrongKey = (key, wanted) => core.fail(TypeError, "ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE", `Invalid key object type ${key.type}, expected ${wanted}.`);
 
-const createSecretKey = (key, encoding) => new KeyObject("secret", bytes(key, encoding, "key").slice());
-
-// parse returns the KeyObject for what Node.js accepts as a key.
-function parse(key) {
-  if (key instanceof KeyObject) return key;
-  if (key instanceof CryptoKey) return KeyObject.from(key);
-  if (key?.key !== undefined && !ArrayBuffer.isView(key)) {
-    const { format = "pem", type } = key;
-    if (key.key instanceof KeyObject || key.key instanceof CryptoKey) return parse(key.key);
-    if (format === "jwk") return described(run("import", { format }, host.utf8Encode(JSON.stringify(key.key))));
-    if (format === "der") return described(run("parse", { format: type }, bytes(key.key, key.encoding, "key")));
-    key = key.key;
-  }
-  return described(run("parse", {}, bytes(key, "utf8", "key")));
+// secretOf returns the bytes of a secret key, a string or a buffer.
+function secretOf(key, label, encoding) {
+  if (!isKey(key)) return bytes(key, label, encoding);
+  if (key.type !== "secret") throw wrongKey(key, "secret");
+  return inner(keyObject(key));
 }
 
+const createSecretKey = (key, encoding) => new KeyObject("secret", bytes(key, 'crypto.createSecretKey: "key"', encoding).slice());
 const described = (data) => new KeyObject(data.private ? "private" : "public", data);
 
-function createPrivateKey(key) {
-  const found = parse(key);
-  if (found.type === "private") return found;
-  throw core.fail(TypeError, "ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE", `Invalid key object type ${found.type}, expected private.`);
+// withOptions returns a key in the form { key, ...options }.
+const withOptions = (key) => (typeof key !== "object" || key === null || isKey(key) || isBytes(key) ? { key } : key);
+
+// parse returns the KeyObject for what Node.js accepts as a key.
+function parse(operation, given, wantPrivate) {
+  const options = withOptions(given);
+  const { key } = options;
+  if (isKey(key)) return keyObject(key);
+  const { format = "pem", encoding: from } = read(operation, options, { format: oneOf("pem", "der", "jwk"), encoding });
+  if (format === "jwk") return described(run("import", { format }, host.utf8Encode(JSON.stringify(key))));
+  const { type, passphrase } = read(operation, options, {
+    type: format === "der" ? required(oneOf("pkcs8", "spki", "pkcs1", "sec1")) : hint, // PEM names its type
+    passphrase: (value, label) => bytes(value, label, from).toBase64(),
+  });
+  return described(run("parse", { format: type, passphrase, private: wantPrivate }, bytes(key, labelOf(operation, "key"), from)));
 }
 
-function createPublicKey(key) {
-  const found = parse(key);
-  if (found.type === "secret") throw core.fail(TypeError, "ERR_CRYPTO_INVALID_KEY_OBJECT_TYPE", "Invalid key object type secret, expected private or public.");
-  return found.type === "public" ? found : described(run("public", {}, Uint8Array.fromBase64(inner(found).der)));
+function privateKeyOf(operation, key) {
+  const found = parse(operation, key, true);
+  if (found.type !== "private") throw wrongKey(found, "private");
+  return found;
 }
 
-const constants = { RSA_PKCS1_PADDING: 1, RSA_PKCS1_OAEP_PADDING: 4, RSA_PKCS1_PSS_PADDING: 6, RSA_PSS_SALTLEN_DIGEST: -1, RSA_PSS_SALTLEN_AUTO: -2, RSA_PSS_SALTLEN_MAX_SIGN: -2 };
-const signing = (hash, options) => ({
-  hash: hash ?? "sha256", pss: options?.padding === constants.RSA_PKCS1_PSS_PADDING, salt: options?.saltLength ?? -2,
-  der: options?.dsaEncoding !== "ieee-p1363",
-});
-
-function sign(hash, data, key, done) {
-  const out = buffer(run("sign", signing(hash, key), Uint8Array.fromBase64(inner(createPrivateKey(key)).der), bytes(data)));
-  return done ? void queueMicrotask(() => done(null, out)) : out;
+function publicKeyOf(operation, key) {
+  const found = parse(operation, key, false);
+  if (found.type === "secret") throw wrongKey(found, "private or public");
+  return found.type === "public" ? found : described(run("public", {}, derOf(found)));
 }
 
-function verify(hash, data, key, signature, done) {
-  const out = run("verify", signing(hash, key), Uint8Array.fromBase64(inner(createPublicKey(key)).der), bytes(data), bytes(signature, undefined, "signature"));
-  return done ? void queueMicrotask(() => done(null, out)) : out;
+// Paddings that scripts lack have a constant too, because undefined would select the default.
+const constants = {
+  RSA_PKCS1_PADDING: 1, RSA_NO_PADDING: 3, RSA_PKCS1_OAEP_PADDING: 4, RSA_X931_PADDING: 5, RSA_PKCS1_PSS_PADDING: 6,
+  RSA_PSS_SALTLEN_DIGEST: -1, RSA_PSS_SALTLEN_AUTO: -2, RSA_PSS_SALTLEN_MAX_SIGN: -2,
+};
+
+// signing returns the parameters with which the host makes or verifies a signature.
+function signing(operation, algorithm, key, options) {
+  const type = key.asymmetricKeyType;
+  const hash = digest(algorithm ?? "sha256", labelOf(operation, "algorithm"));
+  if (type === "ed25519" && (algorithm ?? null) !== null) throw wrongValue(labelOf(operation, "algorithm"), "null for an Ed25519 key, which has its own hash", algorithm);
+  const { padding, saltLength = constants.RSA_PSS_SALTLEN_AUTO, dsaEncoding } = read(operation, withOptions(options), {
+    padding: type === "rsa" ? oneOf(constants.RSA_PKCS1_PADDING, constants.RSA_PKCS1_PSS_PADDING) : integer(0),
+    saltLength: integer(-2, 2 ** 31 - 1), dsaEncoding: oneOf("der", "ieee-p1363"), context: unsupported,
+  });
+  return { hash, pss: padding === constants.RSA_PKCS1_PSS_PADDING, salt: saltLength, der: dsaEncoding !== "ieee-p1363" };
 }
 
+function sign(algorithm, data, key, done) {
+  const found = privateKeyOf("crypto.sign", key);
+  const args = [signing("crypto.sign", algorithm, found, key), derOf(found), bytes(data, 'crypto.sign: "data"')];
+  return deliver("crypto.sign", done, () => encode(run("sign", ...args)));
+}
+
+function verify(algorithm, data, key, signature, done) {
+  const found = publicKeyOf("crypto.verify", key);
+  const args = [signing("crypto.verify", algorithm, found, key), derOf(found), bytes(data, 'crypto.verify: "data"'), bytes(signature, 'crypto.verify: "signature"')];
+  return deliver("crypto.verify", done, () => run("verify", ...args));
+}
+
+// A Signer has the methods write and end of a stream, but no events.
 class Signer {
   #hash;
+  #encoding;
   #parts = [];
-  constructor(hash) {
-    if (!known(hash)) throw new Error(`Invalid digest: ${hash}`);
-    this.#hash = hash;
+
+  constructor(hash, options) {
+    const operation = `crypto.create${new.target.name}`;
+    this.#hash = digest(hash, labelOf(operation, "algorithm"));
+    this.#encoding = read(operation, options, { defaultEncoding: encoding, highWaterMark: hint, signal: unsupported }).defaultEncoding;
   }
   update(data, encoding) {
-    this.#parts.push(bytes(data, encoding).slice());
+    this.#parts.push(bytes(data, 'update: "data"', encoding).slice());
     return this;
   }
-  write(data, encoding) { this.update(data, encoding); }
-  end(data, encoding) { if (data !== undefined) this.update(data, encoding); }
+  write(data, encoding, done = encoding) {
+    this.update(data, typeof encoding === "string" ? encoding : this.#encoding);
+    if (typeof done === "function") queueMicrotask(done);
+    return true;
+  }
+  end(...args) {
+    if (typeof args.at(-1) === "function") queueMicrotask(args.pop());
+    if ((args[0] ?? null) !== null) this.write(...args);
+    return this;
+  }
   all() { return [this.#hash, Buffer.concat(this.#parts)]; }
 }
 class Sign extends Signer {
-  sign(key, encoding) { return text(sign(...this.all(), key), encoding); }
+  sign(key, encoding) { return encode(sign(...this.all(), key), encoding); }
 }
 class Verify extends Signer {
-  verify(key, signature, encoding) { return verify(...this.all(), key, bytes(signature, encoding, "signature")); }
+  verify(key, signature, encoding) { return verify(...this.all(), key, bytes(signature, 'verify: "signature"', encoding)); }
 }
 
-function pair(made, { publicKeyEncoding, privateKeyEncoding }) {
-  const privateKey = described(made);
-  const publicKey = createPublicKey(privateKey);
-  return {
-    publicKey: publicKeyEncoding ? publicKey.export(publicKeyEncoding) : publicKey,
-    privateKey: privateKeyEncoding ? privateKey.export(privateKeyEncoding) : privateKey,
-  };
+// The options of generateKeyPair for each type of key.
+const keyOptions = {
+  rsa: { modulusLength: required(integer(0, 2 ** 32 - 1)), publicExponent: integer(3, 2 ** 31 - 1) },
+  ec: {
+    namedCurve: required((value, label) => Object.keys(curves).find((name) => curves[name] === value) ?? string(value, label)),
+    paramEncoding: oneOf("named"),
+  },
+  ed25519: {},
+  x25519: {},
+};
+
+// pair returns the parameters for a new key, and the function that makes a pair of the host's result.
+function pair(operation, type, options) {
+  oneOf(...Object.keys(keyOptions))(type, labelOf(operation, "type"));
+  const encodingOf = (visibility) => (value) => exportOptions(`${operation}: ${visibility}KeyEncoding`, value, visibility, type);
+  const how = read(operation, options, { ...keyOptions[type], publicKeyEncoding: encodingOf("public"), privateKeyEncoding: encodingOf("private") });
+  const encoded = (key, params) => (params ? exported(key, params) : key);
+  const finish = (made) => ({
+    publicKey: encoded(publicKeyOf(operation, described(made)), how.publicKeyEncoding),
+    privateKey: encoded(described(made), how.privateKeyEncoding),
+  });
+  return [{ key: type, bits: how.modulusLength, exponent: how.publicExponent, curve: how.namedCurve }, finish];
 }
-const kind = (type, { modulusLength, namedCurve } = {}) =>
-  ({ key: type, bits: modulusLength, curve: Object.keys(curves).find((name) => curves[name] === namedCurve) ?? namedCurve });
 
-// callback calls done with the result of a promise, like a function of Node.js.
-const callback = (promise, done) => void promise.then((out) => done(null, ...[out].flat(1)), (e) => done(e));
-
-function generateKeyPair(type, options, done = options) {
-  callback(later("generate", kind(type, options)).then((made) => pair(made, options)).then((p) => [p.publicKey, p.privateKey]), done);
+function generateKeyPairSync(type, options) {
+  const [params, finish] = pair("crypto.generateKeyPairSync", type, options);
+  return finish(run("generate", params));
 }
 
-function randomBytes(size, done) {
-  if (typeof size !== "number") throw wrong("size", "of type number", size);
-  if (!(size >= 0 && size < 2 ** 31)) throw core.fail(RangeError, "ERR_OUT_OF_RANGE", `The value of "size" is out of range. It must be >= 0 && <= 2147483647. Received ${size}`);
-  const out = randomFillSync(Buffer.alloc(size));
-  return done ? void queueMicrotask(() => done(null, out)) : out;
+function generateKeyPair(type, ...rest) {
+  const done = doneOf("crypto.generateKeyPair", rest.pop());
+  const [params, finish] = pair("crypto.generateKeyPair", type, rest[0]);
+  settle(later("generate", params).then((made) => Object.values(finish(made))), done);
+}
+promisedAs(generateKeyPair, "publicKey", "privateKey");
+
+// Node.js truncates the sizes of random data.
+const size = (max) => (value, label) => integer(0, max)(typeof value === "number" ? Math.trunc(value) : value, label);
+
+function randomBytes(n, done) {
+  const out = Buffer.alloc(size(2 ** 31 - 1)(n, 'crypto.randomBytes: "size"'));
+  return deliver("crypto.randomBytes", done, () => fill(out));
 }
 
-function randomFillSync(target, offset = 0, size) {
-  const all = bytes(target, undefined, "buf");
-  const part = all.subarray(offset, size === undefined ? undefined : offset + size);
+function fill(part) {
   for (let i = 0; i < part.length; i += 65536) crypto.getRandomValues(part.subarray(i, i + 65536));
+  return part;
+}
+
+// The offset and the size count elements, not bytes.
+function randomFillSync(target, offset = 0, count = undefined) {
+  const all = view(target, 'crypto.randomFill: "buffer"');
+  const element = target.BYTES_PER_ELEMENT ?? 1;
+  const start = size(all.length / element)(offset, 'crypto.randomFill: "offset"');
+  const left = all.length / element - start;
+  fill(all.subarray(start * element, (start + size(left)(count ?? left, 'crypto.randomFill: "size"')) * element));
   return target;
+}
+
+function randomFill(target, ...rest) {
+  const done = doneOf("crypto.randomFill", rest.pop());
+  randomFillSync(target, ...rest);
+  deliver("crypto.randomFill", done, () => target);
 }
 
 // randomInt rejects the few numbers that would make the first results more likely.
 function randomInt(min, max, done) {
   if (max === undefined || typeof max === "function") [min, max, done] = [0, min, max];
-  const range = max - min;
-  if (!Number.isSafeInteger(min) || !Number.isSafeInteger(max) || range <= 0 || range >= 2 ** 48) {
-    throw core.fail(RangeError, "ERR_OUT_OF_RANGE", `The value of "max" is out of range. It must be greater than the value of "min" (${min}). Received ${max}`);
-  }
+  integer(Number.MIN_SAFE_INTEGER)(min, 'crypto.randomInt: "min"');
+  const range = integer(min + 1, Math.min(min + 2 ** 48 - 1, Number.MAX_SAFE_INTEGER))(max, 'crypto.randomInt: "max"') - min;
   const limit = 2 ** 48 - (2 ** 48 % range);
   let n;
   do n = randomBytes(6).readUIntBE(0, 6); while (n >= limit);
-  n = min + (n % range);
-  return done ? void queueMicrotask(() => done(null, n)) : n;
+  return deliver("crypto.randomInt", done, () => min + (n % range));
 }
 
 function timingSafeEqual(a, b) {
-  [a, b] = [bytes(a, undefined, "buf1"), bytes(b, undefined, "buf2")];
+  [a, b] = [bytes(a, 'crypto.timingSafeEqual: "buf1"'), bytes(b, 'crypto.timingSafeEqual: "buf2"')];
   if (a.length !== b.length) throw core.fail(RangeError, "ERR_CRYPTO_TIMING_SAFE_EQUAL_LENGTH", "Input buffers must have the same byte length");
   let differ = 0;
   for (let i = 0; i < a.length; i++) differ |= a[i] ^ b[i];
   return differ === 0;
 }
 
-const pbkdf2 = (password, salt, iterations, length, hash) => [{ hash, iterations, length }, bytes(password, "utf8", "password"), bytes(salt, "utf8", "salt")];
-const hkdf = (hash, key, salt, info, length) =>
-  run("hkdf", { hash, length }, key instanceof KeyObject ? secretOf(key) : bytes(key, "utf8", "ikm"), bytes(salt, "utf8", "salt"), bytes(info, "utf8", "info")).buffer;
+const input = required(bytes);
+const keylen = required(integer(0, 2 ** 31 - 1));
+
+// pbkdf2Args and hkdfArgs return the arguments for the host.
+function pbkdf2Args(password, salt, iterations, length, hash) {
+  const a = read("crypto.pbkdf2", { password, salt, iterations, keylen: length, digest: hash }, {
+    password: input, salt: input, iterations: required(integer(1, 2 ** 31 - 1)), keylen, digest,
+  });
+  return ["pbkdf2", { hash, iterations, length }, a.password, a.salt];
+}
+
+function hkdfArgs(hash, ikm, salt, info, length) {
+  const a = read("crypto.hkdf", { digest: hash, ikm, salt, info, keylen: length }, { digest, ikm: required(secretOf), salt: input, info: input, keylen });
+  return ["hkdf", { hash, length }, a.ikm, a.salt, a.info];
+}
+
+function pbkdf2(...args) {
+  const done = doneOf("crypto.pbkdf2", args.pop());
+  settle(later(...pbkdf2Args(...args)).then((key) => [encode(key)]), done);
+}
+
+function hkdf(...given) {
+  const done = doneOf("crypto.hkdf", given.pop());
+  const args = hkdfArgs(...given);
+  deliver("crypto.hkdf", done, () => run(...args).buffer);
+}
 
 module.exports = {
-  createHash, createHmac, Hash, Hmac, hash: (hash, data, encoding = "hex") => createHash(hash).update(data).digest(encoding),
-  getHashes: () => [...hashes], getCurves: () => Object.values(curves),
-  KeyObject, createSecretKey, createPrivateKey, createPublicKey,
-  generateKeyPair, generateKeyPairSync: (type, options = {}) => pair(run("generate", kind(type, options)), options),
-  createSign: (hash) => new Sign(hash), createVerify: (hash) => new Verify(hash), Sign, Verify, sign, verify,
-  pbkdf2(...args) { const done = args.pop(); callback(later("pbkdf2", ...pbkdf2(...args)).then(buffer), done); },
-  pbkdf2Sync: (...args) => buffer(run("pbkdf2", ...pbkdf2(...args))),
-  hkdf(...args) { const done = args.pop(); callback(Promise.resolve().then(() => hkdf(...args)), done); },
-  hkdfSync: hkdf,
-  randomBytes, randomFillSync, randomInt, timingSafeEqual, constants,
-  randomFill(target, ...rest) { const done = rest.pop(); randomFillSync(target, ...rest); queueMicrotask(() => done(null, target)); },
+  createHash, createHmac, Hash, Hmac, hash, getHashes: () => Object.keys(hashes), getCurves: () => Object.values(curves),
+  KeyObject, createSecretKey, generateKeyPair, generateKeyPairSync,
+  createPrivateKey: (key) => privateKeyOf("crypto.createPrivateKey", key), createPublicKey: (key) => publicKeyOf("crypto.createPublicKey", key),
+  createSign: (hash, options) => new Sign(hash, options), createVerify: (hash, options) => new Verify(hash, options), Sign, Verify, sign, verify,
+  pbkdf2, pbkdf2Sync: (...args) => encode(run(...pbkdf2Args(...args))), hkdf, hkdfSync: (...args) => run(...hkdfArgs(...args)).buffer,
+  randomBytes, randomFill, randomFillSync, randomInt, timingSafeEqual, constants,
   randomUUID: crypto.randomUUID, getRandomValues: crypto.getRandomValues, webcrypto: globalThis.crypto, subtle,
 };

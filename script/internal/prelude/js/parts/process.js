@@ -16,7 +16,8 @@ class WriteStream {
     }
     if (typeof chunk === "string" && typeof encoding === "string") chunk = core.part("options").bytes(chunk, "", encoding);
     try {
-      host.print(this.fd, chunk, true);
+      // Without a callback or a listener, the host reports an error, even if the script exits first.
+      host.print(this.fd, chunk, typeof done === "function" || this.listenerCount("error") > 0);
     } catch (err) {
       core.timers.setImmediate(() => {
         if (typeof done === "function") done(err);

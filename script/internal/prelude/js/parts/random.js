@@ -1,6 +1,6 @@
 // The global crypto. Only crypto.subtle loads the part with the algorithms.
 function getRandomValues(view) {
-  if (!ArrayBuffer.isView(view) || view instanceof Float32Array || view instanceof Float64Array || view instanceof DataView) {
+  if (!ArrayBuffer.isView(view) || view instanceof DataView || view[Symbol.toStringTag].startsWith("Float")) {
     throw new DOMException("The data argument must be an integer-type TypedArray", "TypeMismatchError");
   }
   if (view.byteLength > 65536) {
@@ -10,7 +10,8 @@ function getRandomValues(view) {
   return view;
 }
 
-function randomUUID() {
+function randomUUID(options) {
+  if (options !== undefined) core.part("options").read("crypto.randomUUID", options, { disableEntropyCache: core.part("options").hint });
   const bytes = host.random(16);
   bytes[6] = (bytes[6] & 0x0f) | 0x40;
   bytes[8] = (bytes[8] & 0x3f) | 0x80;

@@ -1,29 +1,26 @@
 // crypto.subtle and CryptoKey, as specified by the Web Cryptography API. The host does the work; see
 // package webcrypto.
 const { DOMException } = core.part("dom");
+const { read, labelOf, wrongType, required, integer, view } = core.part("options");
 const fail = (name, message) => { throw new DOMException(message, name); };
-
-// bytes returns a Uint8Array for a buffer or a view.
-function bytes(data) {
-  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  if (data instanceof ArrayBuffer) return new Uint8Array(data);
-  throw core.fail(TypeError, "ERR_INVALID_ARG_TYPE", "The data must be an ArrayBuffer or a view of one.");
-}
+const bytes = (data, name = "data") => view(data, labelOf("crypto.subtle", name));
 
 const run = (operation, params, ...inputs) => host.crypto(operation, JSON.stringify(params), undefined, ...inputs);
 
-// Operations that take long run in the background, two at a time.
+// Operations that take long run in the background, two at a time. They have copies of their inputs,
+// because callers wipe passwords after the call.
 const queue = [];
 let running = 0;
 
 function later(operation, params, ...inputs) {
+  const copies = inputs.map((input) => new Uint8Array(input));
   return new Promise((resolve, reject) => {
     queue.push(() => host.crypto(operation, JSON.stringify(params), (failed, result) => {
       running--;
       next();
       if (failed === undefined) resolve(result);
       else reject(new Error(failed));
-    }, ...inputs));
+    }, ...copies));
     next();
   });
 }
@@ -57,37 +54,71 @@ class CryptoKey {
   }
 }
 
-// The algorithms: the type of the key in the host, what its public and private or secret keys are for,
-// and the name in JSON Web Keys.
-const rsa = (pub, priv, alg) => ({ key: "rsa", pub, priv, alg });
-const aes = (cipher, alg) => ({ aes: true, cipher, priv: cipher === "kw" ? ["wrapKey", "unwrapKey"] : ["encrypt", "decrypt", "wrapKey", "unwrapKey"], alg });
-const derive = ["deriveKey", "deriveBits"];
-const size = (hash) => hash.name.slice(4);
-const algorithms = {
-  HMAC: { priv: ["sign", "verify"], alg: (a) => `HS${size(a.hash)}` },
-  "AES-GCM": aes("gcm", (n) => `A${n}GCM`), "AES-CBC": aes("cbc", (n) => `A${n}CBC`),
-  "AES-CTR": aes("ctr", (n) => `A${n}CTR`), "AES-KW": aes("kw", (n) => `A${n}KW`),
-  "RSASSA-PKCS1-v1_5": rsa(["verify"], ["sign"], (a) => `RS${size(a.hash)}`),
-  "RSA-PSS": rsa(["verify"], ["sign"], (a) => `PS${size(a.hash)}`),
-  "RSA-OAEP": rsa(["encrypt", "wrapKey"], ["decrypt", "unwrapKey"], (a) => (size(a.hash) === "1" ? "RSA-OAEP" : `RSA-OAEP-${size(a.hash)}`)),
-  ECDSA: { key: "ec", pub: ["verify"], priv: ["sign"] },
-  ECDH: { key: "ec", pub: [], priv: derive },
-  Ed25519: { key: "ed25519", pub: ["verify"], priv: ["sign"], alg: () => "Ed25519" },
-  X25519: { key: "x25519", pub: [], priv: derive },
-  PBKDF2: { priv: derive }, HKDF: { priv: derive },
-};
 const hashes = { "SHA-1": 64, "SHA-256": 64, "SHA-384": 128, "SHA-512": 128 }; // sizes of their blocks
 
-// normal returns a copy of an algorithm with the names in their usual spelling.
-function normal(algorithm) {
-  const all = typeof algorithm === "string" ? { name: algorithm } : { ...algorithm };
-  const find = (table, name) => Object.keys(table).find((known) => known.toLowerCase() === String(name).toLowerCase());
-  const name = find(algorithms, all.name) ?? find(hashes, all.name) ?? fail("NotSupportedError", "Unrecognized algorithm name");
-  if (all.hash !== undefined) {
-    const hash = find(hashes, all.hash.name ?? all.hash) ?? fail("NotSupportedError", "Unrecognized algorithm name");
-    all.hash = { name: hash };
-  }
-  return { ...all, name };
+// nameIn returns the usual spelling of the name of an algorithm, which may also be an object.
+function nameIn(table, algorithm, label) {
+  const name = typeof algorithm === "string" ? algorithm : algorithm?.name;
+  if (name === undefined) throw wrongType(label, "a name or an object with a name", algorithm);
+  return Object.keys(table).find((known) => known.toLowerCase() === String(name).toLowerCase()) ?? fail("NotSupportedError", `Unrecognized algorithm name ${name}`);
+}
+
+// Readers for the parameters of algorithms. Numbers are converted as Web IDL defines.
+const hash = required((value, label) => ({ name: nameIn(hashes, value, label) }));
+const data = required(view);
+const number = (value, label) => integer(0, 2 ** 32 - 1)(value === undefined ? value : Math.trunc(value), label);
+const count = required(number);
+const namedCurve = required((value, label) => (["P-256", "P-384", "P-521"].includes(value) ? value : fail("NotSupportedError", `${label} must be P-256, P-384 or P-521`)));
+const tagLength = (value, label) =>
+  ([32, 64, 96, 104, 112, 120, 128].includes(number(value, label)) ? number(value, label) : fail("OperationError", `${label} must be 32, 64, 96, 104, 112, 120 or 128`));
+const publicKey = required((value, label) => {
+  if (!(value instanceof CryptoKey)) throw wrongType(label, "a CryptoKey", value);
+  return value.type === "public" ? value : fail("InvalidAccessError", `${label} must be a public key`);
+});
+
+// An entry of algorithms has these properties:
+//   key                      the type of an asymmetric key in the host
+//   pub, priv                what its public keys, and its private or secret keys, can be used for
+//   alg                      returns the values of "alg" in a JSON Web Key; the first one is exported
+//   generate, import, use    the parameters of generateKey, of importKey, and of operations with a key
+const size = (a) => a.hash.name.slice(4);
+const signs = { pub: ["verify"], priv: ["sign"] };
+const derives = { pub: [], priv: ["deriveKey", "deriveBits"] };
+const rsa = { key: "rsa", generate: { modulusLength: count, publicExponent: data, hash }, import: { hash } };
+const ec = { key: "ec", generate: { namedCurve }, import: { namedCurve } };
+const aes = (cipher, use) => ({
+  cipher, use, priv: ["wrapKey", "unwrapKey", ...(cipher === "kw" ? [] : ["encrypt", "decrypt"])], generate: { length: count },
+  alg: (a) => [`A${a.length}${cipher.toUpperCase()}`],
+});
+const algorithms = {
+  HMAC: { priv: ["sign", "verify"], alg: (a) => [`HS${size(a)}`], generate: { hash, length: number }, import: { hash, length: number } },
+  "AES-GCM": aes("gcm", { iv: data, additionalData: view, tagLength }),
+  "AES-CBC": aes("cbc", { iv: data }),
+  "AES-CTR": aes("ctr", { counter: data, length: count }),
+  "AES-KW": aes("kw"),
+  "RSASSA-PKCS1-v1_5": { ...rsa, ...signs, alg: (a) => [`RS${size(a)}`] },
+  "RSA-PSS": { ...rsa, ...signs, alg: (a) => [`PS${size(a)}`], use: { saltLength: number } },
+  "RSA-OAEP": {
+    ...rsa, pub: ["encrypt", "wrapKey"], priv: ["decrypt", "unwrapKey"], use: { label: view },
+    alg: (a) => [size(a) === "1" ? "RSA-OAEP" : `RSA-OAEP-${size(a)}`],
+  },
+  ECDSA: { ...ec, ...signs, use: { hash }, alg: (a) => [undefined, `ES${a.namedCurve.slice(2).replace("521", "512")}`] },
+  ECDH: { ...ec, ...derives, use: { public: publicKey } },
+  Ed25519: { key: "ed25519", ...signs, generate: {}, alg: () => ["Ed25519", "EdDSA"] },
+  X25519: { key: "x25519", ...derives, generate: {}, use: { public: publicKey } },
+  PBKDF2: { ...derives, use: { hash, salt: data, iterations: count } },
+  HKDF: { ...derives, use: { hash, salt: data, info: data } },
+};
+
+// normal returns the name of an algorithm and its parameters for a purpose: "generate", "import" or "use".
+function normal(algorithm, purpose) {
+  const name = nameIn(algorithms, algorithm, labelOf("crypto.subtle", "algorithm"));
+  return { ...read(name, typeof algorithm === "string" ? {} : algorithm, algorithms[name][purpose]), name };
+}
+
+function usageList(usages) {
+  if (typeof usages !== "object" || !usages?.[Symbol.iterator]) throw wrongType(labelOf("crypto.subtle", "keyUsages"), "an array", usages);
+  return [...usages];
 }
 
 function checkUsages(usages, allowed, needed) {
@@ -97,7 +128,7 @@ function checkUsages(usages, allowed, needed) {
 
 // use returns the data of a key and its algorithm after checking what it is for.
 function use(algorithm, key, usage, types) {
-  const a = normal(algorithm);
+  const a = normal(algorithm, "use");
   const data = dataOf(key);
   if (a.name !== key.algorithm.name) fail("InvalidAccessError", "Key algorithm mismatch");
   if (!key.usages.includes(usage)) fail("InvalidAccessError", `Unable to use this key to ${usage}`);
@@ -128,12 +159,13 @@ function toJWK(key) {
 function secretKey(data, a, extractable, usages) {
   const about = { name: a.name };
   const kind = algorithms[a.name];
-  if (kind.aes) {
+  if (kind.cipher) {
     if (![16, 24, 32].includes(data.length)) fail("DataError", "Invalid key length");
     about.length = data.length * 8;
   } else if (a.name === "HMAC") {
     if (data.length === 0) fail("DataError", "Zero-length key is not supported");
-    about.hash = a.hash ?? fail("SyntaxError", "HMAC needs a hash");
+    if (a.length !== undefined && a.length !== data.length * 8) fail("DataError", `HMAC: "length" is ${a.length}, but the key has ${data.length * 8} bits`);
+    about.hash = a.hash;
     about.length = data.length * 8;
   }
   checkUsages(usages, kind.priv, true);
@@ -154,36 +186,52 @@ function asymmetricKey(found, a, extractable, usages) {
   return new CryptoKey(fail, found, found.private ? "private" : "public", about, found.private ? extractable : true, usages);
 }
 
-async function importKey(format, keyData, algorithm, extractable, usages) {
-  const a = normal(algorithm);
-  const kind = algorithms[a.name] ?? fail("NotSupportedError", "Unrecognized algorithm name");
-  if (format === "jwk" && (keyData === null || typeof keyData !== "object")) fail("DataError", "Invalid keyData");
-  if (format === "jwk" && keyData.ext === false && extractable) fail("DataError", "JWK is not extractable");
+// checkJWK checks that a JSON Web Key allows what has been requested for it.
+function checkJWK(jwk, key, extractable) {
+  const { alg, priv } = algorithms[key.algorithm.name];
+  const mismatch = (name) => fail("DataError", `The "${name}" of the JSON Web Key does not allow the requested algorithm or usages`);
+  if (jwk.ext === false && extractable) fail("DataError", 'The "ext" of the JSON Web Key does not allow an extractable key');
+  if (jwk.use !== undefined && key.usages.length > 0 && jwk.use !== (priv.includes("sign") ? "sig" : "enc")) mismatch("use");
+  if (jwk.alg !== undefined && alg && !alg(key.algorithm).includes(jwk.alg)) mismatch("alg");
+  const allowed = jwk.key_ops ?? key.usages;
+  if (!Array.isArray(allowed) || new Set(allowed).size !== allowed.length || key.usages.some((usage) => !allowed.includes(usage))) mismatch("key_ops");
+  return key;
+}
+
+function fromJWK(jwk, a, extractable, usages) {
+  if (jwk === null || typeof jwk !== "object") fail("DataError", "Invalid keyData");
+  const kind = algorithms[a.name];
   if (kind.key === undefined) {
-    if (format === "jwk" && keyData.kty !== "oct") fail("DataError", 'Invalid JWK "kty" Parameter');
-    if (format !== "jwk" && format !== "raw") fail("NotSupportedError", `Unable to import ${a.name} key using ${format} format`);
-    const data = format === "jwk" ? attempt(() => Uint8Array.fromBase64(keyData.k, { alphabet: "base64url" }), "DataError") : bytes(keyData).slice();
-    return secretKey(data, a, extractable, usages);
+    if (jwk.kty !== "oct") fail("DataError", 'Invalid JWK "kty" Parameter');
+    return secretKey(attempt(() => Uint8Array.fromBase64(jwk.k, { alphabet: "base64url" }), "DataError"), a, extractable, usages);
   }
-  if (format === "jwk" && kind.key === "ec" && keyData.crv !== a.namedCurve) fail("DataError", 'JWK "crv" does not match the requested algorithm');
-  const found = attempt(() => {
-    if (format === "jwk") return run("import", { format }, host.utf8Encode(JSON.stringify(keyData)));
-    if (format === "raw") return run("import", { format, key: kind.key, curve: a.namedCurve }, bytes(keyData));
-    return run("parse", { format }, bytes(keyData));
-  }, "DataError");
+  if (kind.key === "ec" && jwk.crv !== a.namedCurve) fail("DataError", 'JWK "crv" does not match the requested algorithm');
+  return asymmetricKey(attempt(() => run("import", { format: "jwk" }, host.utf8Encode(JSON.stringify(jwk))), "DataError"), a, extractable, usages);
+}
+
+// imported takes the results of normal and usageList.
+function imported(format, keyData, a, extractable, usages) {
+  if (format === "jwk") return checkJWK(keyData, fromJWK(keyData, a, extractable, usages), extractable);
+  const kind = algorithms[a.name];
+  if (kind.key === undefined) {
+    if (format !== "raw") fail("NotSupportedError", `Unable to import ${a.name} key using ${format} format`);
+    return secretKey(bytes(keyData, "keyData").slice(), a, extractable, usages);
+  }
+  const found = attempt(() => run(format === "raw" ? "import" : "parse", { format, key: kind.key, curve: a.namedCurve }, bytes(keyData, "keyData")), "DataError");
   return asymmetricKey(found, a, extractable, usages);
 }
 
-async function exportKey(format, key) {
+const importKey = (format, keyData, algorithm, extractable, usages) => imported(format, keyData, normal(algorithm, "import"), extractable, usageList(usages));
+
+function exportKey(format, key) {
   const data = dataOf(key);
   if (!key.extractable) fail("InvalidAccessError", "key is not extractable");
-  const { alg } = algorithms[key.algorithm.name];
   if (format === "jwk") {
-    const about = { key_ops: key.usages, ext: true };
+    const about = { key_ops: [...key.usages], ext: true };
     if (key.type === "secret") Object.assign(about, { kty: "oct", k: data.toBase64({ alphabet: "base64url", omitPadding: true }) });
     else Object.assign(about, toJWK(data));
-    if (alg) about.alg = alg(key.algorithm.length && key.algorithm.name !== "HMAC" ? key.algorithm.length : key.algorithm);
-    return about;
+    const alg = algorithms[key.algorithm.name].alg?.(key.algorithm)[0];
+    return alg === undefined ? about : { ...about, alg };
   }
   if (key.type === "secret" && format === "raw") return data.slice().buffer;
   if (format === "raw" && key.type === "public") return attempt(() => run("export", { format }, der(data)).buffer);
@@ -191,63 +239,61 @@ async function exportKey(format, key) {
   return fail("NotSupportedError", `Unable to export a ${key.type} ${key.algorithm.name} key using ${format} format`);
 }
 
-async function generateKey(algorithm, extractable, usages) {
-  const a = normal(algorithm);
+// secretBits returns the size of a new key, or null if the algorithm has none.
+function secretBits(a) {
+  const bits = a.name === "HMAC" ? a.length ?? hashes[a.hash.name] * 8 : a.length ?? null;
+  const valid = a.name === "HMAC" ? bits > 0 && bits % 8 === 0 && bits <= 8 * 65536 : [128, 192, 256, null].includes(bits);
+  return valid ? bits : fail("OperationError", `${a.name}: a key cannot have a "length" of ${bits} bits`);
+}
+
+async function generateKey(algorithm, extractable, given) {
+  const [a, usages] = [normal(algorithm, "generate"), usageList(given)];
   const kind = algorithms[a.name];
-  if (kind?.key === undefined) {
-    if (!kind?.aes && a.name !== "HMAC") fail("NotSupportedError", "Unrecognized algorithm name");
-    const n = (a.length ?? hashes[a.hash?.name] * 8) / 8;
-    return secretKey(random(n), a, extractable, usages);
-  }
+  if (!kind.generate) fail("NotSupportedError", `Unable to generate a ${a.name} key`);
+  if (kind.key === undefined) return secretKey(host.random(secretBits(a) / 8), a, extractable, usages);
   checkUsages(usages, [...kind.pub, ...kind.priv], false);
-  const params = { key: kind.key, curve: a.namedCurve, bits: a.modulusLength };
-  if (kind.key === "rsa" && Number(`0x${bytes(a.publicExponent).toHex()}`) !== 65537) fail("OperationError", "The public exponent must be 65537");
-  const made = await later("generate", params).catch((e) => fail("OperationError", e.message));
+  const exponent = a.publicExponent && Number(`0x0${a.publicExponent.toHex()}`);
+  if (exponent === 0 || exponent >= 2 ** 31) fail("OperationError", `${a.name}: "publicExponent" must be from 3 to 2147483647`);
+  const made = await later("generate", { key: kind.key, curve: a.namedCurve, bits: a.modulusLength, exponent }).catch((e) => fail("OperationError", e.message));
   const privateKey = asymmetricKey(made, a, extractable, usages.filter((u) => kind.priv.includes(u)));
   const publicKey = asymmetricKey(run("public", {}, der(made)), a, true, usages.filter((u) => kind.pub.includes(u)));
   return { publicKey, privateKey };
 }
 
-function random(n) {
-  if (!(n > 0 && n <= 65536 && Number.isInteger(n))) fail("OperationError", "Invalid key length");
-  return host.random(n);
-}
-
-const signing = (a, key) => ({ hash: (a.hash ?? key.algorithm.hash)?.name, pss: a.name === "RSA-PSS", salt: a.saltLength });
+const signing = (a, key) => ({ hash: (a.hash ?? key.algorithm.hash)?.name, pss: a.name === "RSA-PSS", salt: a.saltLength ?? -2 });
 
 function hmac(key, data) {
   const hash = key.algorithm.hash.name;
   return run("digestHMAC", { hash }, run("update", { hash }, run("hmac", { hash }, dataOf(key)), data), dataOf(key));
 }
 
-async function sign(algorithm, key, data) {
+function sign(algorithm, key, data) {
   const [a, found] = use(algorithm, key, "sign", ["secret", "private"]);
   if (a.name === "HMAC") return hmac(key, bytes(data)).buffer;
   return attempt(() => run("sign", signing(a, key), der(found), bytes(data)).buffer);
 }
 
-async function verify(algorithm, key, signature, data) {
+function verify(algorithm, key, signature, data) {
   const [a, found] = use(algorithm, key, "verify", ["secret", "public"]);
-  if (a.name !== "HMAC") return attempt(() => run("verify", signing(a, key), der(found), bytes(data), bytes(signature)));
+  if (a.name !== "HMAC") return attempt(() => run("verify", signing(a, key), der(found), bytes(data), bytes(signature, "signature")));
   const want = hmac(key, bytes(data));
-  const got = bytes(signature);
+  const got = bytes(signature, "signature");
   return want.length === got.length && want.reduce((differ, b, i) => differ | (b ^ got[i]), 0) === 0;
 }
 
-async function digest(algorithm, data) {
-  const hash = normal(algorithm).name;
-  if (!hashes[hash]) fail("NotSupportedError", "Unrecognized algorithm name");
+function digest(algorithm, data) {
+  const hash = nameIn(hashes, algorithm, labelOf("crypto.subtle", "algorithm"));
   return run("digest", { hash }, run("update", { hash }, run("hash", { hash }), bytes(data))).buffer;
 }
 
 function cipher(operation, usage) {
-  return async (algorithm, key, data) => {
+  return (algorithm, key, data) => {
     const [a, found, kind] = use(algorithm, key, usage);
     const params = { cipher: kind.cipher ?? "oaep", hash: key.algorithm.hash?.name, tag: (a.tagLength ?? 128) / 8, bits: a.length };
     const nothing = new Uint8Array();
     const iv = a.iv ?? a.counter ?? a.label ?? nothing;
     const secret = key.type === "secret" ? found : der(found);
-    return attempt(() => run(operation, params, secret, bytes(iv), bytes(a.additionalData ?? nothing), bytes(data)).buffer);
+    return attempt(() => run(operation, params, secret, iv, a.additionalData ?? nothing, bytes(data)).buffer);
   };
 }
 const encrypt = cipher("encrypt", "encrypt");
@@ -257,42 +303,45 @@ const unwrap = cipher("decrypt", "unwrapKey");
 
 async function bits(algorithm, key, length, usage) {
   const [a, found] = use(algorithm, key, usage, ["secret", "private"]);
-  if (length !== null && (length === undefined || length % 8 !== 0)) fail("OperationError", "length must be a multiple of 8");
+  if (length !== null) length = number(length, labelOf(a.name, "length"));
+  if (length % 8 !== 0 || length === null && !a.public) fail("OperationError", `${a.name}: "length" must be a multiple of 8`);
   const hash = a.hash?.name;
   if (a.name === "PBKDF2") {
     const params = { hash, iterations: a.iterations, length: length / 8 };
-    return (await later("pbkdf2", params, found, bytes(a.salt)).catch((e) => fail("OperationError", e.message))).buffer;
+    return (await later("pbkdf2", params, found, a.salt).catch((e) => fail("OperationError", e.message))).buffer;
   }
-  if (a.name === "HKDF") return attempt(() => run("hkdf", { hash, length: length / 8 }, found, bytes(a.salt), bytes(a.info)).buffer);
-  if (a.public?.algorithm.name !== a.name) fail("InvalidAccessError", "Keys must be of the same type");
+  if (a.name === "HKDF") return attempt(() => run("hkdf", { hash, length: length / 8 }, found, a.salt, a.info).buffer);
+  if (a.public.algorithm.name !== a.name || a.public.algorithm.namedCurve !== key.algorithm.namedCurve) fail("InvalidAccessError", "Keys must be of the same type");
   const shared = attempt(() => run("ecdh", {}, der(found), der(dataOf(a.public))));
   if (length > shared.length * 8) fail("OperationError", "derived bit length is too small");
   return shared.slice(0, length === null ? undefined : length / 8).buffer;
 }
 
-async function deriveKey(algorithm, key, derived, extractable, usages) {
-  const a = normal(derived);
-  const length = a.length ?? (a.name === "HMAC" ? hashes[a.hash.name] * 8 : null);
-  return importKey("raw", await bits(algorithm, key, length, "deriveKey"), a, extractable, usages);
+async function deriveKey(algorithm, key, derived, extractable, given) {
+  const [a, usages] = [normal(derived, "generate"), usageList(given)];
+  return imported("raw", await bits(algorithm, key, secretBits(a), "deriveKey"), a, extractable, usages);
 }
 
-async function wrapKey(format, key, wrappingKey, algorithm) {
-  const data = await exportKey(format, key);
-  return wrap(algorithm, wrappingKey, format === "jwk" ? host.utf8Encode(JSON.stringify(data)) : data);
+function wrapKey(format, key, wrappingKey, algorithm) {
+  const data = exportKey(format, key);
+  if (format !== "jwk") return wrap(algorithm, wrappingKey, data);
+  const text = JSON.stringify(data); // ASCII; AES-KW needs a multiple of 8 bytes
+  return wrap(algorithm, wrappingKey, host.utf8Encode(wrappingKey?.algorithm?.name === "AES-KW" ? text.padEnd(Math.ceil(text.length / 8) * 8) : text));
 }
 
-async function unwrapKey(format, wrapped, unwrappingKey, algorithm, keyAlgorithm, extractable, usages) {
-  const data = await unwrap(algorithm, unwrappingKey, wrapped);
+function unwrapKey(format, wrapped, unwrappingKey, algorithm, keyAlgorithm, extractable, usages) {
+  const data = unwrap(algorithm, unwrappingKey, wrapped);
   const key = format === "jwk" ? attempt(() => JSON.parse(host.utf8Decode(new Uint8Array(data), true, true)), "DataError") : data;
   return importKey(format, key, keyAlgorithm, extractable, usages);
 }
 
+const deriveBits = (algorithm, key, length = null) => bits(algorithm, key, length, "deriveBits");
+
 class SubtleCrypto {
   get [Symbol.toStringTag]() { return "SubtleCrypto"; }
 }
-Object.assign(SubtleCrypto.prototype, {
-  importKey, exportKey, generateKey, sign, verify, digest, encrypt, decrypt, deriveKey, wrapKey, unwrapKey,
-  deriveBits: (algorithm, key, length = null) => bits(algorithm, key, length, "deriveBits"),
-});
+// Each method has read all its arguments when it returns its promise.
+const methods = { importKey, exportKey, generateKey, sign, verify, digest, encrypt, decrypt, deriveBits, deriveKey, wrapKey, unwrapKey };
+for (const name in methods) SubtleCrypto.prototype[name] = async (...args) => methods[name](...args);
 
 module.exports = { subtle: new SubtleCrypto(), CryptoKey, run, later, dataOf, toJWK };

@@ -1,0 +1,37 @@
+// What Node.js has made with the keys of ../../node/keys.js.
+
+// The EC key with the passphrase "secret".
+exports.encrypted = {
+  pkcs8: `-----BEGIN ENCRYPTED PRIVATE KEY-----
+MIHsMFcGCSqGSIb3DQEFDTBKMCkGCSqGSIb3DQEFDDAcBAjqYy6SOm5zYAICCAAw
+DAYIKoZIhvcNAgkFADAdBglghkgBZQMEASoEEHlbQkr7q2pdZIsYrLcT/HMEgZDv
+PonWmoov90QzYA9S6TRyt3aEHMq+sojeHQ8ejq1oxUhANRIKdPMXUgXhQ+7qcw6v
+8QDk6xjKy20o6xOVl8dgTJp4IAeyZXYdnjSfER84CidLoLOl5+z80Ryo2s/IY57c
+GXbqSXMOyUSY3Rcb3CZQOdtjVPDvjVBAXU3DT05syjTUVSwPXDnr0nEr1Rm7PNE=
+-----END ENCRYPTED PRIVATE KEY-----
+`,
+  sec1: `-----BEGIN EC PRIVATE KEY-----
+Proc-Type: 4,ENCRYPTED
+DEK-Info: AES-128-CBC,6209FC4780167D3357BE5C2B74B41A26
+
+gcuvfnPZ+xscaFKkWj0rU2xiyeRcJsMheUQ3PgADZnvIXQcl5FMvLJ2zum55+gtp
+y7oS1KznU8Keskh3QYVkUMmvgOV0Ker+D3R7PWj+gkJJwbR86cB1Pf3r3JbwEcFH
+i5pv/W5RxgdxvZR3Q+HFNdHQ4ShOTdcWMvu5if/gCm0=
+-----END EC PRIVATE KEY-----
+`,
+  des3: `-----BEGIN EC PRIVATE KEY-----
+Proc-Type: 4,ENCRYPTED
+DEK-Info: DES-EDE3-CBC,2ECF2598D41E8D5D
+
+lm6vdf5cuHkX7pwuwYFVOr4NkAePAYJje/59MU59doSy9qm3V+Jf0XRKvHX6geZW
+4AX04QdbLrLfdkQBPTjOsGXMQeg+1zJtTir/8XvA3gy4PZdTAJJB3bGta8LitDtV
+Sub0RsbfepdUim6db8IKZyfj9pF7gggmEuuHbubHOis=
+-----END EC PRIVATE KEY-----
+`,
+};
+
+// RSA-PSS signatures of "x" with SHA-256, by the length of their salt.
+exports.signatures = {
+  0: "D6m0SYemHiZWLYT6ldOHtXLJ+9m1CqVc3YLi2H0PKH4uMrV7AehrqcBH5/G57Z5Za4LGyYCpK1BDw+X5rtnIMBMKpf2KO7+eYGPYLdRA228nt4ZVEZA01d1ysKqjJP29yJmwF+XNpwOglgBIQlECaKYJQNRTYkb4+VSwlABmruhahKwy2JbleLgo9WHoM3+S3eDQt+PICt5AhsA3ETJ9AC3HeL3q/tpB5Kz4KU92GwH15L31uHGkp3jplo6GX5h9rzTBvw20gluZpIs3A0ACakfDIQvSwF7lVRh8cmBONySgtAbRhoAbAewHgFEr/AFqp91KlgBRozrYgZUfKO1N/g==",
+  32: "enixZI/TIu8/+q6+cFC1roRmFFQs8h/m/hL5qAdwoj0hiuBbAtb+XCpau8LlSZqvp4ahv+/31VkIdc99OORfSBKUde/JTcdghy1fqMfBJ/2wixUtyQQ1pcET9DD2QkGZlUe9ssFerkVk6TT1qVwLMP2RPk/w5EXWvQlApT4ZS7L+rRHzdyu2jp/CZ/achS8Ugox/ZLYUXRdzRIo6T2+8+vKUQSQOdaAmxPkj4Xou+AikZAE0d7C8CLO1NWlpcoQqUNqS9FXRAG5iQdIkdZ0iBzq/bIZwRGnIO0FYAAV3wIj/QM9hpodh3n+QlgzNxJimWv0oRgw2PQkMxdd6UWDsyg==",
+};
