@@ -819,11 +819,29 @@ declare var Headers: typeof globalThis extends { onmessage: any; Headers: infer 
 interface KithRequestInit {
   method?: string;
   headers?: KithHeaders;
-  body?: string | KithBytes | URLSearchParams | null;
+  /** A stream or another async iterable needs duplex, and cannot follow a redirect other than 303. */
+  body?: string | KithBytes | URLSearchParams | AsyncIterable<string | KithBytes> | null;
+  duplex?: "half";
   redirect?: "follow" | "manual" | "error";
-  signal?: AbortSignal;
+  signal?: AbortSignal | null;
+  /** For example "sha256-" and the digest of the decoded body in base64. */
+  integrity?: string;
+  referrer?: string;
+  referrerPolicy?: "" | "no-referrer" | "no-referrer-when-downgrade" | "same-origin" | "origin" | "strict-origin" | "origin-when-cross-origin" | "strict-origin-when-cross-origin" | "unsafe-url";
+  mode?: "cors" | "no-cors" | "same-origin";
+  /** Scripts have no cache, so this only sets headers. */
+  cache?: "default" | "no-store" | "reload" | "no-cache" | "force-cache" | "only-if-cached";
+  credentials?: "omit" | "same-origin" | "include";
+  keepalive?: boolean;
+  priority?: "high" | "low" | "auto";
 }
-interface Request {
+/** The part of a ReadableStream that scripts have. */
+interface KithBodyStream extends AsyncIterable<Uint8Array> {
+  getReader(): { read(): Promise<IteratorResult<Uint8Array, undefined>>; cancel(): Promise<void>; releaseLock(): void };
+  cancel(): Promise<void>;
+}
+type KithBody = typeof globalThis extends { onmessage: any } ? {} : { readonly body: KithBodyStream | null };
+interface Request extends KithBody {
   readonly headers: Headers;
   readonly bodyUsed: boolean;
   arrayBuffer(): Promise<ArrayBuffer>;
@@ -837,7 +855,7 @@ interface Request {
 }
 declare var Request: typeof globalThis extends { onmessage: any; Request: infer T } ? T : { prototype: Request; new (input: string | URL | Request, init?: KithRequestInit): Request };
 
-interface Response {
+interface Response extends KithBody {
   readonly headers: Headers;
   readonly bodyUsed: boolean;
   arrayBuffer(): Promise<ArrayBuffer>;
@@ -1069,20 +1087,32 @@ declare module "crypto" {
     update(data: Data, encoding?: BufferEncoding): this;
     digest(): Buffer;
     digest(encoding: BufferEncoding): string;
-    copy(): Hash;
+    copy(options?: { outputLength?: number }): Hash;
   }
   export class Hmac extends Hash {}
+  interface KeyEncoding {
+    /** "pem", "der" or "jwk"; for a secret key "buffer" or "jwk". */
+    format?: string;
+    /** "pkcs8", "spki", "pkcs1" or "sec1". */
+    type?: string;
+    /** "aes-128-cbc", "aes-192-cbc" or "aes-256-cbc". It encrypts a private key with the passphrase. */
+    cipher?: string;
+    passphrase?: Data;
+    encoding?: BufferEncoding;
+  }
   export class KeyObject {
     static from(key: CryptoKey): KeyObject;
     readonly type: "secret" | "public" | "private";
     readonly symmetricKeySize?: number;
     readonly asymmetricKeyType?: string;
     readonly asymmetricKeyDetails?: { modulusLength?: number; publicExponent?: bigint; namedCurve?: string };
-    /** The formats are "pem", "der" and "jwk", the types "pkcs8", "spki", "pkcs1" and "sec1". */
-    export(options?: { format?: string; type?: string }): any;
+    export(options?: KeyEncoding): any;
     equals(other: KeyObject): boolean;
   }
-  type Key = Data | KeyObject | CryptoKey | { key: any; format?: string; type?: string; padding?: number; saltLength?: number; dsaEncoding?: "der" | "ieee-p1363" };
+  type Key = Data | KeyObject | CryptoKey | {
+    key: any; format?: string; type?: string; passphrase?: Data; encoding?: BufferEncoding;
+    padding?: number; saltLength?: number; dsaEncoding?: "der" | "ieee-p1363";
+  };
   export class Sign {
     update(data: Data, encoding?: BufferEncoding): this;
     sign(key: Key): Buffer;
@@ -1094,12 +1124,14 @@ declare module "crypto" {
   }
   interface PairOptions {
     modulusLength?: number;
+    publicExponent?: number;
     namedCurve?: string;
+    paramEncoding?: "named";
     publicKeyEncoding?: { format: string; type?: string };
-    privateKeyEncoding?: { format: string; type?: string };
+    privateKeyEncoding?: KeyEncoding;
   }
-  export function createHash(algorithm: string): Hash;
-  export function createHmac(algorithm: string, key: Data | KeyObject | CryptoKey): Hmac;
+  export function createHash(algorithm: string, options?: { outputLength?: number }): Hash;
+  export function createHmac(algorithm: string, key: Data | KeyObject | CryptoKey, options?: { encoding?: BufferEncoding }): Hmac;
   export function hash(algorithm: string, data: Data, encoding?: BufferEncoding): string;
   export function getHashes(): string[];
   export function getCurves(): string[];
@@ -1111,7 +1143,9 @@ declare module "crypto" {
   export function createSign(algorithm: string): Sign;
   export function createVerify(algorithm: string): Verify;
   export function sign(algorithm: string | null | undefined, data: Data, key: Key): Buffer;
+  export function sign(algorithm: string | null | undefined, data: Data, key: Key, callback: Callback<Buffer>): void;
   export function verify(algorithm: string | null | undefined, data: Data, key: Key, signature: Data): boolean;
+  export function verify(algorithm: string | null | undefined, data: Data, key: Key, signature: Data, callback: Callback<boolean>): void;
   export function pbkdf2Sync(password: Data, salt: Data, iterations: number, length: number, algorithm: string): Buffer;
   export function pbkdf2(password: Data, salt: Data, iterations: number, length: number, algorithm: string, callback: Callback<Buffer>): void;
   export function hkdfSync(algorithm: string, key: Data | KeyObject, salt: Data, info: Data, length: number): ArrayBuffer;
@@ -1120,8 +1154,9 @@ declare module "crypto" {
   export function randomBytes(size: number, callback: Callback<Buffer>): void;
   export function randomInt(max: number): number;
   export function randomInt(min: number, max: number): number;
+  /** The offset and the size count elements, not bytes. */
   export function randomFillSync<T extends KithBytes>(target: T, offset?: number, size?: number): T;
-  export function randomUUID(): string;
+  export function randomUUID(options?: { disableEntropyCache?: boolean }): string;
   export function getRandomValues<T extends ArrayBufferView>(array: T): T;
   export function timingSafeEqual(a: KithBytes, b: KithBytes): boolean;
   export const constants: { readonly [name: string]: number };
@@ -1186,52 +1221,82 @@ declare module "node:stream/promises" {
 /** Files other than standard output and standard error require kith run --allow-files. */
 declare module "fs" {
   type Path = string | URL | Uint8Array;
-  type Encoding = BufferEncoding | { encoding?: BufferEncoding | null; flag?: string; mode?: number } | null;
-  export interface Dirent {
+  /** Permissions, as a number or an octal string. */
+  type Mode = number | string;
+  type Encoding = BufferEncoding | { encoding?: BufferEncoding | null; flag?: string | number; mode?: Mode; flush?: boolean; signal?: AbortSignal } | null;
+  interface Entry {
+    isFile(): boolean;
+    isDirectory(): boolean;
+    isSymbolicLink(): boolean;
+  }
+  export interface Dirent extends Entry {
     readonly name: string;
     readonly parentPath: string;
-    isFile(): boolean;
-    isDirectory(): boolean;
-    isSymbolicLink(): boolean;
   }
-  export interface Stats {
-    readonly size: number;
-    readonly mode: number;
+  export interface Stats<N = number> extends Entry {
+    readonly size: N;
+    readonly mode: N;
     readonly mtime: Date;
-    readonly mtimeMs: number;
-    isFile(): boolean;
-    isDirectory(): boolean;
-    isSymbolicLink(): boolean;
+    readonly mtimeMs: N;
+  }
+  interface Span {
+    offset?: number;
+    length?: number;
+    position?: number | bigint | null;
+  }
+  interface StreamOptions {
+    flags?: string | number;
+    mode?: Mode;
+    encoding?: BufferEncoding;
+    fd?: number;
+    start?: number;
+    autoClose?: boolean;
+    emitClose?: boolean;
+    highWaterMark?: number;
+    signal?: AbortSignal;
+    /** Replaces the functions open, read, write, fsync and close. */
+    fs?: object;
+  }
+  interface FileStream {
+    readonly path?: string | Buffer;
+    close(callback?: (error?: Error | null) => void): void;
   }
   export function existsSync(path: Path): boolean;
-  export function accessSync(path: Path): void;
-  export function readFileSync(path: Path | number, options?: { flag?: string } | null): Buffer;
+  export function accessSync(path: Path, mode?: number): void;
+  export function readFileSync(path: Path | number, options?: { flag?: string | number } | null): Buffer;
   export function readFileSync(path: Path | number, options: Encoding): string;
   export function writeFileSync(path: Path | number, data: string | ArrayBufferView, options?: Encoding): void;
   export function appendFileSync(path: Path | number, data: string | ArrayBufferView, options?: Encoding): void;
-  export function copyFileSync(from: Path, to: Path): void;
+  export function copyFileSync(from: Path, to: Path, mode?: number): void;
+  export function statSync(path: Path, options: { bigint: true; throwIfNoEntry: false }): Stats<bigint> | undefined;
+  export function statSync(path: Path, options: { bigint: true }): Stats<bigint>;
+  export function statSync(path: Path, options: { throwIfNoEntry: false }): Stats | undefined;
   export function statSync(path: Path): Stats;
-  export function lstatSync(path: Path): Stats;
-  export function readdirSync(path: Path): string[];
-  export function readdirSync(path: Path, options: { withFileTypes: true }): Dirent[];
-  export function mkdirSync(path: Path, options?: { recursive?: boolean }): void;
+  export const lstatSync: typeof statSync;
+  export function readdirSync(path: Path, options?: BufferEncoding | { encoding?: BufferEncoding; recursive?: boolean; withFileTypes?: false }): string[];
+  export function readdirSync(path: Path, options: "buffer" | { encoding: "buffer"; recursive?: boolean }): Buffer[];
+  export function readdirSync(path: Path, options: { withFileTypes: true; recursive?: boolean }): Dirent[];
+  /** With recursive, it returns the path of the first directory that it has created, or undefined. */
+  export function mkdirSync(path: Path, options?: Mode | { recursive?: boolean; mode?: Mode }): any;
   export function rmdirSync(path: Path): void;
-  export function rmSync(path: Path, options?: { recursive?: boolean; force?: boolean }): void;
+  export function rmSync(path: Path, options?: { recursive?: boolean; force?: boolean; maxRetries?: number; retryDelay?: number }): void;
   export function unlinkSync(path: Path): void;
   export function renameSync(from: Path, to: Path): void;
-  export function openSync(path: Path, flags?: string, mode?: number): number;
+  export function openSync(path: Path, flags?: string | number, mode?: Mode): number;
   export function closeSync(fd: number): void;
   export function fsyncSync(fd: number): void;
+  export function fstatSync(fd: number, options: { bigint: true }): Stats<bigint>;
   export function fstatSync(fd: number): Stats;
-  export function readSync(fd: number, buffer: ArrayBufferView, offset?: number, length?: number, position?: number | null): number;
+  export function readSync(fd: number, buffer: ArrayBufferView, offset?: number, length?: number, position?: number | bigint | null): number;
+  export function readSync(fd: number, buffer: ArrayBufferView, options: Span): number;
   export function writeSync(fd: number, data: string | ArrayBufferView, ...position: any[]): number;
   /** The functions above also exist without Sync. Then the last argument is a callback. */
   export const readFile: (...args: any[]) => void, writeFile: typeof readFile, appendFile: typeof readFile, copyFile: typeof readFile,
     stat: typeof readFile, lstat: typeof readFile, access: typeof readFile, readdir: typeof readFile, mkdir: typeof readFile,
     rmdir: typeof readFile, rm: typeof readFile, unlink: typeof readFile, rename: typeof readFile, open: typeof readFile,
     close: typeof readFile, fsync: typeof readFile, fstat: typeof readFile, read: typeof readFile, write: typeof readFile;
-  export function createReadStream(path: Path, options?: BufferEncoding | { encoding?: BufferEncoding; start?: number; end?: number; highWaterMark?: number }): import("stream").Readable;
-  export function createWriteStream(path: Path, options?: { flags?: string; fd?: number }): import("stream").Writable;
+  export function createReadStream(path: Path | null, options?: BufferEncoding | (StreamOptions & { end?: number })): import("stream").Readable & FileStream & { readonly bytesRead: number };
+  export function createWriteStream(path: Path | null, options?: BufferEncoding | (StreamOptions & { flush?: boolean })): import("stream").Writable & FileStream & { readonly bytesWritten: number };
   export const promises: typeof import("fs/promises");
   export const constants: { readonly [name: string]: number };
 }
@@ -1239,24 +1304,26 @@ declare module "node:fs" {
   export * from "fs";
 }
 declare module "fs/promises" {
-  import type { Dirent, Stats } from "fs";
-  type Path = string | URL | Uint8Array;
-  type Encoding = BufferEncoding | { encoding?: BufferEncoding | null; flag?: string; mode?: number } | null;
-  export function access(path: Path): Promise<void>;
-  export function readFile(path: Path, options?: { flag?: string } | null): Promise<Buffer>;
+  import type { Dirent, Encoding, Mode, Path, Stats } from "fs";
+  type Data = string | ArrayBufferView | Iterable<string | ArrayBufferView> | AsyncIterable<string | ArrayBufferView>;
+  export function access(path: Path, mode?: number): Promise<void>;
+  export function readFile(path: Path, options?: { flag?: string | number; signal?: AbortSignal } | null): Promise<Buffer>;
   export function readFile(path: Path, options: Encoding): Promise<string>;
-  export function writeFile(path: Path, data: string | ArrayBufferView, options?: Encoding): Promise<void>;
-  export function appendFile(path: Path, data: string | ArrayBufferView, options?: Encoding): Promise<void>;
-  export function copyFile(from: Path, to: Path): Promise<void>;
+  export function writeFile(path: Path, data: Data, options?: Encoding): Promise<void>;
+  export function appendFile(path: Path, data: Data, options?: Encoding): Promise<void>;
+  export function copyFile(from: Path, to: Path, mode?: number): Promise<void>;
+  export function stat(path: Path, options: { bigint: true }): Promise<Stats<bigint>>;
   export function stat(path: Path): Promise<Stats>;
-  export function lstat(path: Path): Promise<Stats>;
-  export function readdir(path: Path): Promise<string[]>;
-  export function readdir(path: Path, options: { withFileTypes: true }): Promise<Dirent[]>;
-  export function mkdir(path: Path, options?: { recursive?: boolean }): Promise<void>;
+  export const lstat: typeof stat;
+  export function readdir(path: Path, options?: BufferEncoding | { encoding?: BufferEncoding; recursive?: boolean; withFileTypes?: false }): Promise<string[]>;
+  export function readdir(path: Path, options: "buffer" | { encoding: "buffer"; recursive?: boolean }): Promise<Buffer[]>;
+  export function readdir(path: Path, options: { withFileTypes: true; recursive?: boolean }): Promise<Dirent[]>;
+  export function mkdir(path: Path, options?: Mode | { recursive?: boolean; mode?: Mode }): Promise<any>;
   export function rmdir(path: Path): Promise<void>;
-  export function rm(path: Path, options?: { recursive?: boolean; force?: boolean }): Promise<void>;
+  export function rm(path: Path, options?: { recursive?: boolean; force?: boolean; maxRetries?: number; retryDelay?: number }): Promise<void>;
   export function unlink(path: Path): Promise<void>;
   export function rename(from: Path, to: Path): Promise<void>;
+  export const constants: typeof import("fs").constants;
 }
 declare module "node:fs/promises" {
   export * from "fs/promises";

@@ -20,11 +20,12 @@ for (const encoding of [undefined, null, "buffer", "hex", "base64", "latin1", "u
 }
 same("update with a number", () => crypto.createHash("md5").update(5));
 since(21, "hash", '["9dd4e461268c8034f5c8564e155c67a6","ndTkYSaMgDT1yFZOFVxnpg==",16]', () => [crypto.hash("md5", "x"), crypto.hash("md5", x, "base64"), crypto.hash("md5", x, "buffer").length]);
-since(25, "hash outputEncoding", '"ndTkYSaMgDT1yFZOFVxnpg=="', () => crypto.hash("md5", "x", { outputEncoding: "base64" }));
+since(26, "hash outputEncoding", '"ndTkYSaMgDT1yFZOFVxnpg=="', () => crypto.hash("md5", "x", { outputEncoding: "base64" }));
 for (const encoding of [undefined, "hex", "base64"]) {
   same(`createHmac encoding ${encoding}`, () => crypto.createHmac("sha256", "00ff", { encoding }).update("61").digest("hex"));
   same(`createSecretKey encoding ${encoding}`, () => crypto.createSecretKey("00ff", encoding).export());
 }
+same("a string as the options", () => [crypto.createHash("md5", "utf8").digest("hex"), crypto.createHmac("md5", "00", "hex").digest("hex")]);
 same("createHmac copies its key", () => {
   const key = Buffer.from("key");
   const mac = crypto.createHmac("sha1", key);
@@ -53,6 +54,7 @@ for (const options of [{ ...pem, cipher: "aes-256-cbc" }, { ...pem, passphrase: 
   { ...pem, cipher: "aes-256-cbc", passphrase: "" }, { ...pem, cipher: "aes-256-cbc", passphrase: x }]) {
   same(`export ${JSON.stringify(options)}`, () => shape(ec.export(options)));
 }
+same("export with an encoding", () => crypto.createPrivateKey({ key: ec.export({ ...pem, cipher: "aes128", passphrase: "6162", encoding: "hex" }), passphrase: "ab" }).type);
 rejected("export with 3DES", '"cipher"', () => ec.export({ ...pem, cipher: "des-ede3-cbc", passphrase: "x" }));
 rejected("export of a secret key with a passphrase", '"passphrase"', () => crypto.createSecretKey(x).export({ passphrase: "x" }));
 same("export of a secret key as PEM", () => crypto.createSecretKey(x).export({ format: "pem" }));

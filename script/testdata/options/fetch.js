@@ -102,13 +102,13 @@ rejected("integrity with an unknown hash", '"integrity"', () => fetch(url(), { i
 for (const cache of ["default", "no-store", "reload", "no-cache", "force-cache"]) same(`cache ${cache}`, () => seen("cache-control pragma", url(), { cache }));
 same("a conditional request", () => seen("cache-control pragma", url(), { headers: { "if-none-match": "1" } }));
 invalid("only-if-cached", '"mode"', { cache: "only-if-cached" });
-for (const [referrerPolicy, toSame, toOther] of [["", "HERE/page?a", "HERE/"], ["no-referrer", null, null], ["origin", "HERE/", "HERE/"], ["same-origin", "HERE/page?a", null],
-  ["strict-origin", "HERE/", "HERE/"], ["origin-when-cross-origin", "HERE/page?a", "HERE/"], ["no-referrer-when-downgrade", "HERE/page?a", "HERE/page?a"], ["unsafe-url", "HERE/page?a", "HERE/page?a"]]) {
-  since(24, `referrerPolicy ${referrerPolicy}`, JSON.stringify([[toSame], [toOther]]),
+for (const [referrerPolicy, toSame, toOther] of [["", "HERE/page?a", "HERE/"], ["no-referrer", null, null], ["origin", "HERE/", "HERE/"], ["same-origin", null, null],
+  ["strict-origin", "HERE/", "HERE/"], ["origin-when-cross-origin", "HERE/", "HERE/"], ["no-referrer-when-downgrade", "HERE/page?a", "HERE/page?a"], ["unsafe-url", "HERE/page?a", "HERE/page?a"]]) {
+  since(26, `referrerPolicy ${referrerPolicy}`, JSON.stringify([[toSame], [toOther]]),
     () => Promise.all([url(), away].map((to) => seen("referer", to, { referrer: `${here}/page?a#b`, referrerPolicy }))));
 }
 since(20, "referrer", '["HERE/page?a"]', () => seen("referer", url(), { referrer: `${here}/page?a#b` }));
-since(24, "Referrer-Policy of a redirect", "[null]", () => seen("referer", moved(302, url(), ["header", "Referrer-Policy: no-referrer"]), { referrer: here }));
+since(26, "Referrer-Policy of a redirect", "[null]", () => seen("referer", moved(302, url(), ["header", "Referrer-Policy: no-referrer"]), { referrer: here }));
 for (const [name, to] of [["itself", url()], ["another origin", away]]) same(`same-origin and a redirect to ${name}`, () => seen("method", moved(302, to), { mode: "same-origin" }));
 same("hints", () => seen("method", url(), { keepalive: true, priority: "high", credentials: "include", window: null, unknown: 1 }));
 for (const [name, value] of Object.entries({ mode: "navigate", credentials: "all", cache: "none", referrerPolicy: "none", method: "TRACE", window: {}, signal: 1 })) {

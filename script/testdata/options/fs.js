@@ -159,6 +159,7 @@ for (const [form, get] of Object.entries(forms)) {
 }
 
 same("statSync throwIfNoEntry", () => [fs.statSync(fresh(), { throwIfNoEntry: false }), fs.lstatSync(fresh(), { throwIfNoEntry: false })]);
+same("statSync in map", () => [file(), file()].map(fs.statSync).map((s) => s.size));
 same("fstatSync bigint", () => opened("r", (fd) => fs.fstatSync(fd, { bigint: true }).size));
 same("an invalid option throws although there is a callback", () => fs.readFile(file(), "none", () => {}));
 same("promisify(exists)", async () => [await promisify(fs.exists)(file()), await promisify(fs.exists)(fresh()), fs.existsSync(""), fs.existsSync(5)]);

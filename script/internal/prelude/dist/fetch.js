@@ -37,10 +37,10 @@ throw new TypeError(`Failed to parse URL from ${url}`,{cause})}}function method(
 test(value)||/^(connect|trace|track)$/i.test(value))throw wrongValue(label,"an HTTP method other tha\
 n CONNECT, TRACE and TRACK",value);return String(value).replace(/^(delete|get|head|options|post|put)$/i,
 name=>name.toUpperCase())}var referrerPolicies={"no-referrer":[],"no-referrer-when-downgrade":["url",
-"url"],"same-origin":["url"],origin:["origin","origin","origin"],"strict-origin":["origin","origin"],
-"origin-when-cross-origin":["url","origin","origin"],"strict-origin-when-cross-origin":["url","origi\
-n"],"":["url","origin"],"unsafe-url":["url","url","url"]},requestOptions={method,signal,redirect:oneOf(
-"follow","manual","error"),integrity:String,keepalive:Boolean,duplex:oneOf("half"),mode:oneOf("cors",
+"url"],"same-origin":[],origin:["origin","origin","origin"],"strict-origin":["origin","origin"],"ori\
+gin-when-cross-origin":["origin","origin","origin"],"strict-origin-when-cross-origin":["url","origin"],
+"":["url","origin"],"unsafe-url":["url","url","url"]},requestOptions={method,signal,redirect:oneOf("\
+follow","manual","error"),integrity:String,keepalive:Boolean,duplex:oneOf("half"),mode:oneOf("cors",
 "no-cors","same-origin"),credentials:oneOf("omit","same-origin","include"),cache:oneOf("default","no\
 -store","reload","no-cache","force-cache","only-if-cached"),referrer:value=>value===""?value:parse(value).
 href,referrerPolicy:oneOf(...Object.keys(referrerPolicies))},requestDefaults={method:"GET",signal:void 0,

@@ -1,7 +1,7 @@
-(function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;var{Buffer}=core.part("buffer"),{read,labelOf,wrongType,wrongValue,unavailable,hint,required,callback,
-integer,encoding,signal,view,bytes,encode,promisedAs}=core.part("options"),constants={F_OK:0,R_OK:4,
-W_OK:2,X_OK:1,COPYFILE_EXCL:1,COPYFILE_FICLONE:2,COPYFILE_FICLONE_FORCE:4,O_RDONLY:0,O_WRONLY:1,O_RDWR:2,
-O_CREAT:64,O_EXCL:128,O_NOCTTY:256,O_TRUNC:512,O_APPEND:1024,O_NONBLOCK:2048,O_DSYNC:4096,O_DIRECT:16384,
+(function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;var{Buffer}=core.part("buffer"),{read,ifObject,labelOf,wrongType,wrongValue,unavailable,hint,required,
+callback,integer,encoding,signal,view,bytes,encode,promisedAs}=core.part("options"),constants={F_OK:0,
+R_OK:4,W_OK:2,X_OK:1,COPYFILE_EXCL:1,COPYFILE_FICLONE:2,COPYFILE_FICLONE_FORCE:4,O_RDONLY:0,O_WRONLY:1,
+O_RDWR:2,O_CREAT:64,O_EXCL:128,O_NOCTTY:256,O_TRUNC:512,O_APPEND:1024,O_NONBLOCK:2048,O_DSYNC:4096,O_DIRECT:16384,
 O_DIRECTORY:65536,O_NOFOLLOW:131072,O_NOATIME:262144,O_SYNC:1052672,S_IFMT:61440,S_IFIFO:4096,S_IFCHR:8192,
 S_IFDIR:16384,S_IFBLK:24576,S_IFREG:32768,S_IFLNK:40960,S_IFSOCK:49152,S_IRWXU:448,S_IRUSR:256,S_IWUSR:128,
 S_IXUSR:64,S_IRWXG:56,S_IRGRP:32,S_IWGRP:16,S_IXGRP:8,S_IRWXO:7,S_IROTH:4,S_IWOTH:2,S_IXOTH:1},{O_RDONLY,
@@ -41,8 +41,10 @@ file(operation,at),bigint)}catch(e){if(throwIfNoEntry===!1&&(e.code==="ENOENT"||
 return;throw e}}function find(at){try{return stat("stat",path(at,""),{})}catch{return}}var open=(at,flags2,mode2=438)=>host.
 file("open",at,flags2,mode2);function withFile(file2,flags2,mode2,work){if(typeof file2=="number")return work(
 file2);let fd2=open(file2,flags2,mode2);try{return work(fd2)}finally{use("close",fd2)}}function write(fd2,data,at){
-return isOutput(fd2)&&at===void 0?host.print(fd2,data,!0):use("write",fd2,data,at),data.length}var writeOptions=(operation,options)=>read(
-operation,withEncoding(options),{encoding,flag:flags,mode:fileMode,flush:Boolean,signal}),writeFile=(operation,usual)=>(at,data,options)=>{
+return isOutput(fd2)&&at===void 0?host.print(fd2,data,!0):use("write",fd2,data,at),data.length}function noMode(operation,options){
+if(typeof options=="number")throw wrongType(labelOf(operation,"options"),"an encoding or an object",
+options);return withEncoding(options)}var writeOptions=(operation,options)=>read(operation,noMode(operation,
+options),{encoding,flag:flags,mode:fileMode,flush:Boolean,signal}),writeFile=(operation,usual)=>(at,data,options)=>{
 let to=file(at,labelOf(operation,"path")),{encoding:encoding2,flag=usual,mode:mode2,flush,signal:signal2}=writeOptions(
 operation,options),given=bytes(data,labelOf(operation,"data"),encoding2),all=signal2?given.slice():given;
 return Object.assign(()=>withFile(to,flag,mode2,fd2=>{write(fd2,all),flush&&use("fsync",fd2)}),{signal:signal2})};
@@ -63,7 +65,7 @@ entry)?.isDirectory()&&directories.push([join(directory,name),join(relative,name
 recursive,force}){let found=stat("lstat",at,{throwIfNoEntry:!force});if(found?.isDirectory()&&!recursive)
 throw core.fail(Error,"ERR_FS_EISDIR",`Path is a directory: rm returned EISDIR (is a directory) ${at}`);
 found&&host.file("rm",at)}var removal={recursive:Boolean,maxRetries:hint,retryDelay:hint},statOf=operation=>(at,options)=>{
-let found=path(at,labelOf(`fs.${operation}`,"path")),how=read(`fs.${operation}`,options,{bigint:Boolean,
+let found=path(at,labelOf(`fs.${operation}`,"path")),how=read(`fs.${operation}`,ifObject(options),{bigint:Boolean,
 throwIfNoEntry:Boolean});return()=>stat(operation,found,how)},functions={open(at,how,permissions){let a=read(
 "fs.open",{path:at,flags:how,mode:permissions},{path,flags,mode:fileMode});return()=>open(a.path,a.flags??
 O_RDONLY,a.mode)},close(number){return read("fs.close",{fd:number},{fd}),()=>{use("close",number)}},
@@ -113,9 +115,9 @@ setImmediate(callback(done,labelOf("fs.exists","callback")),fs.existsSync(at))};
 fs.exists,Symbol.for("nodejs.util.promisify.custom"),{value:async at=>fs.existsSync(at)});promisedAs(
 fs.read,"bytesRead","buffer");promisedAs(fs.write,"bytesWritten","buffer");var direct={open:fs.open};
 for(let name of["read","write","fsync","close"])direct[name]=withCallback(name,(done,...results)=>done(
-...results));function streamOptions(operation,at,options,usual,more){let given=withEncoding(options),
-how=read(operation,given,{flags:(value,label)=>(flags(value,label),value),mode:fileMode,encoding,fd:descriptor,
-start:integer(0),fs:Object,autoClose:Boolean,emitClose:Boolean,highWaterMark:integer(0),signal,objectMode:Boolean,
+...results));function streamOptions(operation,at,options,usual,more){let how=read(operation,noMode(operation,
+options),{flags:(value,label)=>(flags(value,label),value),mode:fileMode,encoding,fd:descriptor,start:integer(
+0),fs:Object,autoClose:Boolean,emitClose:Boolean,highWaterMark:integer(0),signal,objectMode:Boolean,
 ...more});return how.fd===void 0&&(how.path=path(at,labelOf(operation,"path"))),{flags:usual,mode:438,
 fs:direct,autoClose:!0,...how}}function fileStream(Stream,how,methods){let{emitClose,highWaterMark,objectMode,
 signal:signal2,autoClose:autoDestroy}=how,stream=new Stream({emitClose,highWaterMark,objectMode,signal:signal2,

@@ -1,9 +1,10 @@
-(function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;function read(operation,given,readers){if(given??={},typeof given!="object")throw wrongType(labelOf(
-operation,"options"),"an object",given);let options={};for(let name in readers){let value=given[name]??
-void 0;(value!==void 0||readers[name].required)&&(options[name]=readers[name](value,labelOf(operation,
-name)))}return options}var labelOf=(operation,name)=>`${operation}: "${name}"`,show=value=>core.part(
-"inspect").inspect(value,{depth:0}),wrongType=(label,wanted,value)=>core.fail(TypeError,"ERR_INVALID\
-_ARG_TYPE",`${label} must be ${wanted}. Received ${value===null?"null":`type ${typeof value}`}`),wrongValue=(label,wanted,value)=>core.
+(function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;function read(operation,given,readers){if((given==null||typeof given=="number")&&(given={}),typeof given!=
+"object")throw wrongType(labelOf(operation,"options"),"an object",given);let options={};for(let name in readers){
+let value=given[name]??void 0;(value!==void 0||readers[name].required)&&(options[name]=readers[name](
+value,labelOf(operation,name)))}return options}var ifObject=given=>typeof given=="object"?given:void 0,
+labelOf=(operation,name)=>`${operation}: "${name}"`,show=value=>core.part("inspect").inspect(value,{
+depth:0}),wrongType=(label,wanted,value)=>core.fail(TypeError,"ERR_INVALID_ARG_TYPE",`${label} must \
+be ${wanted}. Received ${value===null?"null":`type ${typeof value}`}`),wrongValue=(label,wanted,value)=>core.
 fail(TypeError,"ERR_INVALID_ARG_VALUE",`${label} must be ${wanted}. Received ${show(value)}`),unavailable=(label,advice)=>core.
 fail(Error,"ERR_FEATURE_UNAVAILABLE",`${label} is not supported in scripts${advice===void 0?"":`; ${advice}`}`),
 hint=()=>{};function unsupported(_,label){throw unavailable(label)}var required=reader=>Object.assign(
@@ -27,6 +28,6 @@ label)}function encode(data,encoding2){let buffer=core.part("buffer").Buffer.fro
 encoding2==="buffer"?buffer:buffer.toString(encoding2)}function promisedAs(call,...names){let value=(...args)=>new Promise(
 (resolve,reject)=>{call(...args,(err,...results)=>err?reject(err):resolve(Object.fromEntries(names.map(
 (name,i)=>[name,results[i]]))))});Object.defineProperty(call,Symbol.for("nodejs.util.promisify.custo\
-m"),{value})}module.exports={read,labelOf,wrongType,wrongValue,unavailable,hint,unsupported,required,
-string,callback,oneOf,integer,encoding,signal,view,bytes,isBytes,encode,promisedAs};
+m"),{value})}module.exports={read,ifObject,labelOf,wrongType,wrongValue,unavailable,hint,unsupported,
+required,string,callback,oneOf,integer,encoding,signal,view,bytes,isBytes,encode,promisedAs};
 return module.exports})

@@ -2,17 +2,17 @@
 {fd,writable:!0,isTTY:host.tty(fd)||void 0})}write(chunk,encoding,done=encoding){if(typeof chunk!="s\
 tring"&&!(chunk instanceof Uint8Array))throw core.fail(TypeError,"ERR_INVALID_ARG_TYPE",'The "chunk"\
  argument must be of type string or an instance of Buffer or Uint8Array.');typeof chunk=="string"&&typeof encoding==
-"string"&&(chunk=core.part("options").bytes(chunk,"",encoding));try{host.print(this.fd,chunk,typeof done==
-"function"||this.listenerCount("error")>0)}catch(err){return core.timers.setImmediate(()=>{if(typeof done==
-"function"&&done(err),!this.emit("error",err))throw err}),!1}return typeof done=="function"&&queueMicrotask(
-done),!0}end(...args){return args.length>0&&typeof args[0]!="function"&&this.write(...args),queueMicrotask(
-()=>{this.emit("finish"),typeof args.at(-1)=="function"&&args.at(-1)()}),this}emit(...args){return this.#emitter!==
-void 0&&this.#emitter.emit(...args)}listenerCount(event){return this.#emitter?.listenerCount(event)??
-0}listen(method,event,listener){return this.#emitter??=new(require("events")),this.#emitter[method](
-event,listener),this}hasColors(){return!!host.tty(this.fd)}getColorDepth(){return host.tty(this.fd)?
-4:1}get columns(){return host.columns(this.fd)||void 0}};for(let name of["on","once","off","addListe\
-ner","removeListener","prependListener"]){let value=function(event,listener){return this.listen(name,
-event,listener)};Object.defineProperty(WriteStream.prototype,name,{value,writable:!0,configurable:!0})}
+"string"&&encoding!==""&&(chunk=core.part("options").bytes(chunk,"",encoding));try{host.print(this.fd,
+chunk,typeof done=="function"||this.listenerCount("error")>0)}catch(err){return core.timers.setImmediate(
+()=>{if(typeof done=="function"&&done(err),!this.emit("error",err))throw err}),!1}return typeof done==
+"function"&&queueMicrotask(done),!0}end(...args){return args.length>0&&typeof args[0]!="function"&&this.
+write(...args),queueMicrotask(()=>{this.emit("finish"),typeof args.at(-1)=="function"&&args.at(-1)()}),
+this}emit(...args){return this.#emitter!==void 0&&this.#emitter.emit(...args)}listenerCount(event){return this.#emitter?.
+listenerCount(event)??0}listen(method,event,listener){return this.#emitter??=new(require("events")),
+this.#emitter[method](event,listener),this}hasColors(){return!!host.tty(this.fd)}getColorDepth(){return host.
+tty(this.fd)?4:1}get columns(){return host.columns(this.fd)||void 0}};for(let name of["on","once","o\
+ff","addListener","removeListener","prependListener"]){let value=function(event,listener){return this.
+listen(name,event,listener)};Object.defineProperty(WriteStream.prototype,name,{value,writable:!0,configurable:!0})}
 function status(code){let n=typeof code=="boolean"||typeof code=="string"&&code!==""?Number(code):code??
 0;if(typeof n!="number"||Number.isNaN(n))throw core.fail(TypeError,"ERR_INVALID_ARG_TYPE",`The "code\
 " argument must be of type number. Received ${inspect(code)}`);if(!Number.isInteger(n))throw core.fail(

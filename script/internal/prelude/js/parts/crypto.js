@@ -4,7 +4,7 @@ const { subtle, CryptoKey, run, later, dataOf, toJWK } = core.part("subtle");
 const { crypto } = core.part("random");
 const { Buffer } = core.part("buffer");
 const {
-  read, labelOf, wrongType, wrongValue, unavailable, hint, unsupported, required, string, callback, oneOf, integer, encoding, view, bytes, isBytes, encode, promisedAs,
+  read, ifObject, labelOf, wrongType, wrongValue, unavailable, hint, unsupported, required, string, callback, oneOf, integer, encoding, view, bytes, isBytes, encode, promisedAs,
 } = core.part("options");
 
 // The sizes of the digests in bytes.
@@ -64,7 +64,7 @@ class Hash {
   }
 
   copy(options) {
-    read("hash.copy", options, hashOptions(this.#hash));
+    read("hash.copy", ifObject(options), hashOptions(this.#hash));
     return new this.constructor(this.#hash, this.#current(), this.#key);
   }
 }
@@ -73,13 +73,13 @@ class Hmac extends Hash {}
 
 function createHash(hash, options) {
   if (!sizeOf(string(hash, 'crypto.createHash: "algorithm"'))) throw new Error("Digest method not supported");
-  if (options !== undefined) read("crypto.createHash", options, hashOptions(hash));
+  if (options !== undefined) read("crypto.createHash", ifObject(options), hashOptions(hash));
   return new Hash(hash, run("hash", { hash }));
 }
 
 function createHmac(hash, key, options) {
   digest(hash, 'crypto.createHmac: "algorithm"');
-  const secret = secretOf(key, 'crypto.createHmac: "key"', read("crypto.createHmac", options, { encoding }).encoding).slice();
+  const secret = secretOf(key, 'crypto.createHmac: "key"', read("crypto.createHmac", ifObject(options), { encoding }).encoding).slice();
   return new Hmac(hash, run("hmac", { hash }, secret), secret);
 }
 
@@ -100,6 +100,9 @@ function cipher(value, label) {
   return Number(found[1] ?? found[2]);
 }
 
+// The host receives a passphrase in base64.
+const passphraseIn = (encoding) => (value, label) => bytes(value, label, encoding).toBase64();
+
 // exportOptions returns the parameters with which the host exports a public or private key.
 function exportOptions(operation, given, visibility, keyType) {
   const types = visibility === "private" ? ["pkcs8", "pkcs1", "sec1"] : ["spki", "pkcs1"];
@@ -109,12 +112,13 @@ function exportOptions(operation, given, visibility, keyType) {
   if (keyType !== needed) throw incompatible(labelOf(operation, "type"), `can be ${type} only for keys of the type ${needed}`);
   const params = { format: format === "jwk" ? format : type, pem: format === "pem" };
   if (visibility === "public") return params; // only private keys have a cipher
-  const { cipher: bits, passphrase } = read(operation, given, { cipher, passphrase: bytes });
+  const { encoding: from } = read(operation, given, { encoding });
+  const { cipher: bits, passphrase } = read(operation, given, { cipher, passphrase: passphraseIn(from) });
   if (bits === undefined && passphrase === undefined) return params;
-  if (format === "jwk" || format === "der" && type !== "pkcs8") throw incompatible(labelOf(operation, "passphrase"), `needs the format pem, or der with the type pkcs8`);
+  if (format === "jwk" || format === "der" && type !== "pkcs8") throw incompatible(labelOf(operation, "passphrase"), "needs the format pem, or der with the type pkcs8");
   if (bits === undefined) throw wrongValue(labelOf(operation, "cipher"), 'set with "passphrase"', undefined);
   if (passphrase === undefined) throw wrongValue(labelOf(operation, "passphrase"), 'set with "cipher"', undefined);
-  return { ...params, bits, passphrase: passphrase.toBase64() };
+  return { ...params, bits, passphrase };
 }
 
 const derOf = (key) => Uint8Array.fromBase64(inner(key).der);
@@ -186,7 +190,7 @@ function parse(operation, given, wantPrivate) {
   if (format === "jwk") return described(run("import", { format }, host.utf8Encode(JSON.stringify(key))));
   const { type, passphrase } = read(operation, options, {
     type: format === "der" ? required(oneOf("pkcs8", "spki", "pkcs1", "sec1")) : hint, // PEM names its type
-    passphrase: (value, label) => bytes(value, label, from).toBase64(),
+    passphrase: passphraseIn(from),
   });
   return described(run("parse", { format: type, passphrase, private: wantPrivate }, bytes(key, labelOf(operation, "key"), from)));
 }
@@ -242,7 +246,7 @@ class Signer {
   constructor(hash, options) {
     const operation = `crypto.create${new.target.name}`;
     this.#hash = digest(hash, labelOf(operation, "algorithm"));
-    this.#encoding = read(operation, options, { defaultEncoding: encoding, highWaterMark: hint, signal: unsupported }).defaultEncoding;
+    this.#encoding = read(operation, ifObject(options), { defaultEncoding: encoding, highWaterMark: hint, signal: unsupported }).defaultEncoding;
   }
   update(data, encoding) {
     this.#parts.push(bytes(data, 'update: "data"', encoding).slice());

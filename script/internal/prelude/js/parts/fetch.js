@@ -141,10 +141,11 @@ function method(value, label) {
   return String(value).replace(/^(delete|get|head|options|post|put)$/i, (name) => name.toUpperCase());
 }
 
-// What each policy sends of the referrer: to its own origin, to another one, and from HTTPS to HTTP.
+// What each policy sends of the referrer: to its own origin, to another one, and from HTTPS to HTTP. A script has no
+// origin, so as in Node.js "same-origin" sends nothing, and "origin-when-cross-origin" only the origin.
 const referrerPolicies = {
-  "no-referrer": [], "no-referrer-when-downgrade": ["url", "url"], "same-origin": ["url"], origin: ["origin", "origin", "origin"],
-  "strict-origin": ["origin", "origin"], "origin-when-cross-origin": ["url", "origin", "origin"],
+  "no-referrer": [], "no-referrer-when-downgrade": ["url", "url"], "same-origin": [], origin: ["origin", "origin", "origin"],
+  "strict-origin": ["origin", "origin"], "origin-when-cross-origin": ["origin", "origin", "origin"],
   "strict-origin-when-cross-origin": ["url", "origin"], "": ["url", "origin"], "unsafe-url": ["url", "url", "url"],
 };
 

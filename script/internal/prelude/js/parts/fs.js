@@ -3,7 +3,7 @@
 // the same for all of them.
 const { Buffer } = core.part("buffer");
 const {
-  read, labelOf, wrongType, wrongValue, unavailable, hint, required, callback, integer, encoding, signal, view, bytes, encode, promisedAs,
+  read, ifObject, labelOf, wrongType, wrongValue, unavailable, hint, required, callback, integer, encoding, signal, view, bytes, encode, promisedAs,
 } = core.part("options");
 
 // The values are those of Linux on every system; the host translates them.
@@ -146,7 +146,13 @@ function write(fd, data, at) {
   return data.length;
 }
 
-const writeOptions = (operation, options) => read(operation, withEncoding(options), { encoding, flag: flags, mode: fileMode, flush: Boolean, signal });
+// noMode rejects a mode in the place of the options of a new file.
+function noMode(operation, options) {
+  if (typeof options === "number") throw wrongType(labelOf(operation, "options"), "an encoding or an object", options);
+  return withEncoding(options);
+}
+
+const writeOptions = (operation, options) => read(operation, noMode(operation, options), { encoding, flag: flags, mode: fileMode, flush: Boolean, signal });
 
 const writeFile = (operation, usual) => (at, data, options) => {
   const to = file(at, labelOf(operation, "path"));
@@ -216,7 +222,7 @@ const removal = { recursive: Boolean, maxRetries: hint, retryDelay: hint };
 
 const statOf = (operation) => (at, options) => {
   const found = path(at, labelOf(`fs.${operation}`, "path"));
-  const how = read(`fs.${operation}`, options, { bigint: Boolean, throwIfNoEntry: Boolean });
+  const how = read(`fs.${operation}`, ifObject(options), { bigint: Boolean, throwIfNoEntry: Boolean });
   return () => stat(operation, found, how);
 };
 
@@ -371,8 +377,7 @@ for (const name of ["read", "write", "fsync", "close"]) direct[name] = withCallb
 
 // streamOptions reads the options that both kinds of streams have, and those in more.
 function streamOptions(operation, at, options, usual, more) {
-  const given = withEncoding(options);
-  const how = read(operation, given, {
+  const how = read(operation, noMode(operation, options), {
     flags: (value, label) => (flags(value, label), value), mode: fileMode, encoding, fd: descriptor, start: integer(0), fs: Object,
     autoClose: Boolean, emitClose: Boolean, highWaterMark: integer(0), signal, objectMode: Boolean, ...more,
   });

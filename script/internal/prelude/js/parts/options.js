@@ -17,7 +17,7 @@
  * @returns {Record<string, any>}
  */
 function read(operation, given, readers) {
-  given ??= {};
+  if (given === undefined || given === null || typeof given === "number") given = {}; // paths.map(fs.statSync) passes an index
   if (typeof given !== "object") throw wrongType(labelOf(operation, "options"), "an object", given);
   const options = {};
   for (const name in readers) {
@@ -26,6 +26,12 @@ function read(operation, given, readers) {
   }
   return options;
 }
+
+/**
+ * ifObject is for the functions that Node.js also allows to be called with other values as options.
+ * @type {(given: any) => object | undefined}
+ */
+const ifObject = (given) => (typeof given === "object" ? given : undefined);
 
 const labelOf = (operation, name) => `${operation}: "${name}"`;
 const show = (value) => core.part("inspect").inspect(value, { depth: 0 });
@@ -129,7 +135,7 @@ function promisedAs(call, ...names) {
 }
 
 module.exports = {
-  read, labelOf, wrongType, wrongValue, unavailable,
+  read, ifObject, labelOf, wrongType, wrongValue, unavailable,
   hint, unsupported, required, string, callback, oneOf, integer, encoding, signal, view, bytes,
   isBytes, encode, promisedAs,
 };

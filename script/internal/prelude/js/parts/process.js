@@ -14,7 +14,7 @@ class WriteStream {
     if (typeof chunk !== "string" && !(chunk instanceof Uint8Array)) {
       throw core.fail(TypeError, "ERR_INVALID_ARG_TYPE", 'The "chunk" argument must be of type string or an instance of Buffer or Uint8Array.');
     }
-    if (typeof chunk === "string" && typeof encoding === "string") chunk = core.part("options").bytes(chunk, "", encoding);
+    if (typeof chunk === "string" && typeof encoding === "string" && encoding !== "") chunk = core.part("options").bytes(chunk, "", encoding);
     try {
       // Without a callback or a listener, the host reports an error, even if the script exits first.
       host.print(this.fd, chunk, typeof done === "function" || this.listenerCount("error") > 0);
