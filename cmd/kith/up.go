@@ -376,8 +376,7 @@ func (n *upNode) run(whileStdin bool) error {
 	status := n.backend.Status()
 	status.Problems = nil // it has had no time to join
 	status.Health = slices.DeleteFunc(status.Health, func(p admin.Problem) bool { return p.Kind == "not-joined" })
-	// Errors of Line are ignored: the node also runs if no process reads its output.
-	_ = n.app.Line(status, func() string { return statusTable(status, time.Now()).String() + "ready" })
+	n.app.Announce(status, func() string { return statusTable(status, time.Now()).String() + "ready" })
 	newer := "" // address of the run that has superseded this one
 	n.loops.Go(func() {
 		for e := range events {
@@ -385,7 +384,7 @@ func (n *upNode) run(whileStdin bool) error {
 				newer = e.Other
 			}
 			if e.Kind != gossip.Changed.String() { // which is only interesting for kith events
-				_ = n.app.Line(e, func() string { return eventLine(e) })
+				n.app.Announce(e, func() string { return eventLine(e) })
 			}
 		}
 	})

@@ -44,7 +44,7 @@ func (s *Server) listen(number uint16, g *portGroup) (stop func(), err error) {
 // offer resets a connection unless one of the programs takes it over. They can do so after the port is closed.
 func (g *portGroup) offer(conn tunnel.Conn) {
 	if err := g.try(func(p *programPort) error { return p.offer(conn) }); err != nil {
-		tunnel.Reset(conn, err)
+		tunnel.Fail(conn, err)
 	}
 }
 

@@ -91,8 +91,8 @@ type openService struct {
 
 func (s *openService) Info() admin.Connected { return admin.Connected{Name: s.service.Name()} }
 
-func (s *openService) Request(ctx context.Context, _ uint32, data []byte) ([]byte, error) {
-	reply, err := s.service.Request(ctx, data)
+func (s *openService) Request(ctx context.Context, index uint32, data []byte) ([]byte, error) {
+	reply, err := s.service.RequestIndex(ctx, index, data)
 	return reply, messageError(s.to, err)
 }
 

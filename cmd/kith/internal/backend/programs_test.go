@@ -140,6 +140,16 @@ func TestMessages_Request(t *testing.T) {
 	wantCode(t, "after cancel", err, "ECLOSED", true)
 }
 
+func TestMessages_ServiceIndex(t *testing.T) {
+	a, _ := startPair(t)
+	serve(t, a, `{"do":"serve","port":7,"name":"upper","mode":"request"}`, upper)
+	to := do(t, a, `{"do":"connect","peer":"@upper"}`, nil)
+	reply, err := a.Request(t.Context(), frames.RequestBody{Connect: to, Index: 5, Data: []byte("x")})
+	if string(reply) != "X 5 true" || err != nil {
+		t.Errorf("request returned %q, %v", reply, err)
+	}
+}
+
 // A program sends messages to its own port through its node. Its handler replies after a request of its own.
 func TestMessages_ProgramCallsItself(t *testing.T) {
 	a, _ := startPair(t)
