@@ -12,17 +12,22 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
+import logging
 import math
 import os
 import struct
 import tempfile
 import urllib.parse
+from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
 DO, REQUEST, SEND, MESSAGE, RESULT, ERROR, CANCEL, EVENT = range(1, 9)
 MAX_PIECE, RESET = 1 << 20, 1 << 31
+MAX_MESSAGE, MAX_REASON = 16 << 20, 4 << 10
+
+log = logging.getLogger("kith")
 
 
 class KithError(Exception):
@@ -31,6 +36,10 @@ class KithError(Exception):
     def __init__(self, code: str, message: str, not_run: bool = False) -> None:
         super().__init__(message)
         self.code, self.not_run = code, not_run
+
+
+class _CallError(KithError):
+    """A call of this program has failed. If a handler passes it on, its code is not about the handler, which has run."""
 
 
 @dataclass(frozen=True)
@@ -60,18 +69,27 @@ async def start(config: Document, program: str = "kith") -> Node:
     folder = tempfile.TemporaryDirectory(prefix="k")  # its path is short enough for that of a socket
     path = os.path.join(folder.name, "sock")
     command = [program, "up", "-c", "-", "--while-stdin", "--admin", path]
-    process = await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.DEVNULL)
+    # The signals of a terminal or a supervisor are for this program, which needs its node while it finishes.
+    env = {**os.environ, "KITH_IGNORE_SIGNALS": "1"}
+    process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=DEVNULL, env=env, start_new_session=True)
     assert process.stdin
-    process.stdin.write(json.dumps(config).encode() + b"\n")
-    while process.returncode is None:
-        try:
-            node = await connect(path)
-        except (FileNotFoundError, ConnectionRefusedError):
-            await asyncio.sleep(0.02)
-            continue
+    try:
+        process.stdin.write(json.dumps(config).encode() + b"\n")
+        node = await _await_socket(process, path)
         node.process, node.folder = process, folder
         await node.do("ready")
         return node
+    except BaseException:
+        process.stdin.close()  # otherwise the node would run without an owner
+        raise
+
+
+async def _await_socket(process: asyncio.subprocess.Process, path: str) -> Node:
+    while process.returncode is None:
+        try:
+            return await connect(path)
+        except (FileNotFoundError, ConnectionRefusedError):
+            await asyncio.sleep(0.02)
     raise KithError("EFAILED", f"kith up ended with {process.returncode}; its standard error says why")
 
 
@@ -84,7 +102,7 @@ async def _upgrade(path: str, request: str, protocol: str) -> Stream:
         return reader, writer, headers
     error = json.loads(await reader.readexactly(int(headers["content-length"])))["error"]
     writer.close()
-    raise KithError(error["name"], error["message"], error.get("not_run", False))
+    raise _CallError(error["name"], error["message"], error.get("not_run", False))
 
 
 class Node:
@@ -96,9 +114,10 @@ class Node:
         self.folder: tempfile.TemporaryDirectory[str] | None = None
         self._reader, self._writer, self._out = reader, writer, bytearray()
         self._last_id = 0
+        self._closing = False
         self._answers: dict[int, asyncio.Future[bytes]] = {}
-        self._events: dict[int, asyncio.Queue[Document]] = {}
-        self._handlers: dict[int, Handler] = {}
+        self._events: dict[int, asyncio.Queue[Document | KithError | None]] = {}  # None after close
+        self._handlers: dict[int, tuple[Handler, str, str]] = {}  # with the port for the log, and its mode
         self._running: dict[int, asyncio.Task[None]] = {}  # handlers, by the id of the message
         self._reading = asyncio.create_task(self._read())
 
@@ -110,6 +129,7 @@ class Node:
 
     async def close(self) -> None:
         """Disconnects. A node of start() completes the calls in progress, leaves its cluster and ends."""
+        self._closing = True
         if self.process and self.process.stdin:
             self.process.stdin.close()
             await self.process.wait()
@@ -119,14 +139,18 @@ class Node:
             self.folder.cleanup()
 
     async def events(self) -> AsyncIterator[Document]:
-        """Returns what happens to members from now on: async for event in await node.events()."""
-        queue = self._events[number := self.new_id()] = asyncio.Queue[Document]()
+        """Returns what happens to members from now on: async for event in await node.events().
+
+        The loop ends after close, and raises a KithError if the node stops for another reason."""
+        queue = self._events[number := self.new_id()] = asyncio.Queue[Document | KithError | None]()
         await self.call(DO, b'{"do": "events"}', number)
 
         async def iterate() -> AsyncIterator[Document]:
             try:
-                while True:
-                    yield await queue.get()
+                while (event := await queue.get()) is not None:
+                    if isinstance(event, KithError):
+                        raise event
+                    yield event
             finally:
                 self.cancel(number)
 
@@ -146,22 +170,30 @@ class Node:
         number = self.new_id()
         return Port(self, number, json.loads(await self.call(DO, json.dumps(body).encode(), number)))
 
-    async def serve(self, port: int, name: str, handler: Handler, mode: str = "request") -> int:
-        """Serves a port until cancel() is called with the returned number."""
-        body = {"do": "serve", "port": port, "name": name, "mode": mode}
-        self._handlers[number := self.new_id()] = handler
-        await self.call(DO, json.dumps(body).encode(), number)
+    async def serve(self, port: int, name: str, handler: Handler, mode: str = "request", share: str = "") -> int:
+        """Serves a port until cancel() is called with the returned number, together with programs that pass the same share."""
+        body = {"do": "serve", "port": port, "name": name, "mode": mode, "share": share}
+        self._handlers[number := self.new_id()] = handler, f"port {port}", mode
+        try:
+            await self.call(DO, json.dumps(body).encode(), number)
+        except KithError:
+            del self._handlers[number]
+            raise
         return number
 
-    async def listen(self, port: int, name: str, handler: Callable[[Connection], Awaitable[None]]) -> int:
+    async def listen(self, port: int, name: str, handler: Callable[[Connection], Awaitable[None]], share: str = "") -> int:
         """Is like serve for connections. Each ends when its handler returns."""
 
         async def accept(message: Message) -> None:
             connection = Connection(*await _upgrade(self.path, f"accept?connection={message.data.decode()}", "kith-stream"))
             self._running[-id(connection)] = task = asyncio.create_task(connection.use(handler))
-            task.add_done_callback(lambda _: self._running.pop(-id(connection)))
+            task.add_done_callback(lambda _: finished(self._running.pop(-id(connection))))
 
-        return await self.serve(port, name, accept, "stream")
+        def finished(task: asyncio.Task[None]) -> None:
+            if not task.cancelled() and task.exception():
+                log.error("port %d: the handler of a connection has failed", port, exc_info=task.exception())
+
+        return await self.serve(port, name, accept, "stream", share)
 
     async def dial(self, peer: str, port: int, timeout: float = 5) -> Connection:
         """Opens a connection to a port of a member."""
@@ -178,9 +210,11 @@ class Node:
 
     async def call(self, kind: int, body: bytes, number: int = 0) -> bytes:
         """Sends a frame and returns the answer."""
+        if self._reading.done():
+            raise KithError("ECLOSED", "the connection with the node has ended", True)
         number = number or self.new_id()
-        answer = self._answers[number] = asyncio.get_running_loop().create_future()
         self._send(kind, number, body)
+        answer = self._answers[number] = asyncio.get_running_loop().create_future()
         try:
             return await answer
         except asyncio.CancelledError:
@@ -196,8 +230,10 @@ class Node:
 
     def _send(self, kind: int, number: int, body: bytes = b"") -> None:
         """Collects the frames of one turn of the event loop, which then need one system call."""
+        if len(body) > MAX_MESSAGE + 12:  # the numbers of a request; the node would disconnect after a much longer frame
+            raise KithError("EMSGSIZE", f"the message has more than {MAX_MESSAGE} bytes", True)
         if self._reading.done():
-            raise KithError("ECLOSED", "the connection with the node has ended", True)
+            return  # operations and messages have ended with the connection
         if not self._out:
             asyncio.get_running_loop().call_soon(self._flush)
         self._out += struct.pack(">IBI", 5 + len(body), kind, number) + body
@@ -207,44 +243,59 @@ class Node:
         self._out = bytearray()
 
     async def _read(self) -> None:
+        why = "the connection with the node has ended"
         try:
             while True:
                 length, kind, number = struct.unpack(">IBI", await self._reader.readexactly(9))
-                self._receive(kind, number, await self._reader.readexactly(length - 5))
+                body = await self._reader.readexactly(length - 5)
+                if kind == ERROR and number == 0:
+                    why += f": {json.loads(body)['message']}"
+                self._receive(kind, number, body)
         except (asyncio.IncompleteReadError, ConnectionError):
             pass  # the node has ended, or close was called
-        for answer in self._answers.values():
-            if not answer.done():
-                answer.set_exception(KithError("ECLOSED", "the connection with the node has ended"))
-        for task in self._running.values():
-            task.cancel()
+        finally:
+            for number in [*self._answers, *self._events]:
+                self._fail(number, KithError("ECLOSED", why))
+            for task in self._running.values():
+                task.cancel()
 
     def _receive(self, kind: int, number: int, body: bytes) -> None:
         answer = self._answers.get(number)
         if kind == MESSAGE:
-            self._running[number] = asyncio.create_task(self._handle(number, body))
+            self._running[number] = task = asyncio.create_task(self._handle(number, body))
+            task.add_done_callback(lambda _: self._running.pop(number))
         elif kind == CANCEL and number in self._running:
             self._running[number].cancel()
         elif kind == EVENT and number in self._events:
             self._events[number].put_nowait(json.loads(body))
         elif kind == RESULT and answer and not answer.done():
             answer.set_result(body)
-        elif kind == ERROR and answer and not answer.done():
+        elif kind == ERROR:
             error = json.loads(body)
-            answer.set_exception(KithError(error["code"], error["message"], error.get("not_run", False)))
+            self._fail(number, _CallError(error["code"], error["message"], error.get("not_run", False)))
+
+    def _fail(self, number: int, error: KithError) -> None:
+        if (answer := self._answers.get(number)) and not answer.done():
+            answer.set_exception(error)
+        if queue := self._events.pop(number, None):
+            queue.put_nowait(None if self._closing else error)
 
     async def _handle(self, number: int, body: bytes) -> None:
         served, index, timeout, length = struct.unpack_from(">IIIB", body)
         name = 14 + length
         data = name + body[name - 1]
         message = Message(body[data:], index, body[13 : name - 1].decode(), body[name:data].decode(), timeout / 1000 or None)
+        if served not in self._handlers:  # the message has crossed cancel
+            self._send(ERROR, number, b'{"code": "ESHUTDOWN", "message": "the port is being closed"}')
+            return
+        handler, where, mode = self._handlers[served]
         try:
-            self._send(RESULT, number, await self._handlers[served](message) or b"")
-        except Exception as error:  # the caller receives it
-            code = error.code if isinstance(error, KithError) else "EFAILED"
+            self._send(RESULT, number, await handler(message) or b"")
+        except Exception as error:
+            if mode != "request":  # otherwise the caller receives it
+                log.exception("%s: the handler has failed", where)
+            code = error.code if isinstance(error, KithError) and not isinstance(error, _CallError) else "EFAILED"
             self._send(ERROR, number, json.dumps({"code": code, "message": str(error) or repr(error)}).encode())
-        finally:
-            del self._running[number]
 
 
 @dataclass(frozen=True)
@@ -270,15 +321,35 @@ class Connection:
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, headers: dict[str, str]) -> None:
         self._reader, self._writer, self.headers = reader, writer, headers
+        self._sent_end = self._received_end = False
+        self._unconfirmed = headers.get("kith-confirm") == "1"  # nodes of earlier versions do not confirm
 
     async def read(self) -> bytes:
-        """Returns the next bytes, or none at the end of the data."""
-        (length,) = struct.unpack(">I", await self._reader.readexactly(4))
+        """Returns the next bytes, or none at the end of the data. If the connection breaks, it raises ConnectionResetError.
+
+        After end, it returns the end of the data only when the node has confirmed that both directions are complete."""
+        if not self._received_end:
+            if data := await self._piece():
+                return data
+            self._received_end = True
+        if self._sent_end and self._unconfirmed:
+            await self._piece()
+            self._unconfirmed = False
+        return b""
+
+    async def _piece(self) -> bytes:
+        try:
+            (length,) = struct.unpack(">I", await self._reader.readexactly(4))
+            data = await self._reader.readexactly(length % RESET)
+        except asyncio.IncompleteReadError as error:  # an EOFError, which callers could take for the end of the data
+            raise ConnectionResetError("the node or the other side has ended") from error
         if length >= RESET:
-            raise ConnectionResetError((await self._reader.readexactly(length - RESET)).decode())
-        return await self._reader.readexactly(length)
+            raise ConnectionResetError(data.decode(errors="replace"))
+        return data
 
     async def write(self, data: bytes) -> None:
+        if self._sent_end:
+            raise BrokenPipeError("write after the end of the data")
         for start in range(0, len(data), MAX_PIECE):
             piece = data[start : start + MAX_PIECE]
             self._writer.write(struct.pack(">I", len(piece)) + piece)
@@ -286,7 +357,9 @@ class Connection:
 
     def end(self) -> None:
         """Ends the data in this direction. The other one continues."""
-        self._writer.write(struct.pack(">I", 0))
+        if not self._sent_end:
+            self._writer.write(struct.pack(">I", 0))
+        self._sent_end = True
 
     def close(self) -> None:
         self._writer.close()
@@ -295,5 +368,9 @@ class Connection:
         try:
             await handler(self)
             self.end()
+        except Exception as error:
+            reason = (str(error) or repr(error)).encode()[:MAX_REASON]
+            self._writer.write(struct.pack(">I", RESET + len(reason)) + reason)
+            raise
         finally:
             self.close()  # without end(), the peer gets an error

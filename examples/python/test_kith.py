@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -73,3 +74,75 @@ class Test(unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(kith.KithError) as raised:
             await self.b.dial("a", 8)
         self.assertEqual(raised.exception.code, "ENOPORT")
+
+    async def test_signals_are_for_the_program(self) -> None:
+        assert self.a.process
+        self.assertNotEqual(os.getsid(self.a.process.pid), os.getsid(0))
+        for number in signal.SIGTERM, signal.SIGINT:
+            self.a.process.send_signal(number)
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(self.a.process.wait(), 0.5)
+        await self.a.set("still", b"running")
+
+    async def test_end_of_the_node(self) -> None:
+        await self.a.listen(7, "silent", lambda _: asyncio.sleep(3600))
+        connection = await self.b.dial("a", 7)
+        self.addCleanup(connection.close)
+        closed, killed = await self.a.events(), await self.b.events()
+        assert self.b.process
+        self.b.process.kill()
+        with self.assertRaises(ConnectionResetError):
+            await connection.read()
+        with self.assertRaisesRegex(kith.KithError, "has ended"):
+            async for _ in killed:
+                pass
+        assert self.a.process
+        self.a.process.kill()  # it would wait for the connection
+        await self.a.close()
+        async for _ in closed:
+            pass
+
+    async def test_errors_of_handlers(self) -> None:
+        async def busy(_: kith.Message) -> bytes:
+            raise kith.KithError("EBUSY", "later")
+
+        await self.a.serve(1, "busy", busy)
+        inner = await self.b.connect("a", 1)
+        await self.a.serve(2, "large", lambda _: asyncio.sleep(0, bytes(17 << 20)))
+        await self.b.serve(3, "outer", lambda _: inner.request(b""))
+        for port, code in (inner, "EBUSY"), (await self.b.connect("a", 2), "EHANDLER"), (await self.a.connect("b", 3), "EHANDLER"):
+            with self.assertRaises(kith.KithError) as raised:
+                await port.request(b"")
+            self.assertEqual((raised.exception.code, raised.exception.not_run), (code, code == "EBUSY"))
+
+        await self.a.serve(4, "notes", busy, "send")
+        with self.assertLogs("kith") as logs:
+            await (await self.b.connect("a", 4)).send(b"")
+            while not logs.records:
+                await asyncio.sleep(0.01)
+
+    async def test_failure_after_the_end_of_the_data(self) -> None:
+        async def store(connection: kith.Connection) -> None:
+            connection.end()
+            await connection.read()
+            raise OSError("disk full")
+
+        await self.a.listen(7, "store", store)
+        connection = await self.b.dial("a", 7)
+        self.addCleanup(connection.close)
+        self.assertEqual(await connection.read(), b"")
+        with self.assertLogs("kith") as logs:
+            await connection.write(b"data")
+            while not logs.records:
+                await asyncio.sleep(0.01)
+        with self.assertRaises(ConnectionError):
+            while True:
+                await connection.write(b"more")
+                await asyncio.sleep(0.01)
+
+    async def test_shared_port(self) -> None:
+        async with await kith.connect(self.a.path) as worker:
+            await self.a.serve(1, "work", lambda _: asyncio.sleep(0, b"1"), share="app")
+            await worker.serve(1, "work", lambda _: asyncio.sleep(0, b"2"), share="app")
+            port = await self.b.connect("a", 1)
+            self.assertEqual({await port.request(b"") for _ in range(2)}, {b"1", b"2"})
