@@ -35,7 +35,9 @@ function command(version, target, directory) {
 /** Writes the manifest of kith-p2p, which depends on the other packages. */
 function library(version, directory, ...names) {
   const { devDependencies: _, files: __, ...manifest } = main;
-  write(directory, { ...manifest, version, optionalDependencies: Object.fromEntries(names.map((name) => [name, version])) });
+  const optionalDependencies = Object.fromEntries(names.map((name) => [name, version]));
+  // Node.js cannot load the hooks of kith-p2p/register from the zip files of Yarn's Plug'n'Play.
+  write(directory, { ...manifest, version, optionalDependencies, preferUnplugged: true });
 }
 
 function write(directory, manifest) {

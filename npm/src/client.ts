@@ -18,6 +18,9 @@ export interface RequestOptions extends CallOptions {
   index?: number | undefined;
 }
 
+/** setTimeout takes a longer delay for 1 ms. */
+const maxDelay = 2 ** 31 - 1;
+
 /** A connection to a port of a member, or to all ports with the same name. */
 export class Client {
   readonly peer: string;
@@ -57,9 +60,19 @@ export class Client {
     return this.#session.call(Type.request, bytes, signal, this.#operation.id, checkNumber(index, 0xffffffff, "request: index"), ms);
   }
 
-  async send(data: Payload, signal?: AbortSignal): Promise<void> {
+  /** Without a timeout, it waits as long as the receiver has no room for the message. */
+  async send(data: Payload, signal?: AbortSignal, timeout?: number): Promise<void> {
     this.#check();
-    await this.#session.call(Type.send, bytesOf(data, "send"), signal, this.#operation.id);
+    const bytes = bytesOf(data, "send");
+    if (!timeout) return void (await this.#session.call(Type.send, bytes, signal, this.#operation.id));
+    const late = new AbortController(); // the frame has no field for a timeout
+    const expire = () => late.abort(new KithError("ETIMEDOUT", `send: the receiver had no room for ${timeout} ms`));
+    const timer = setTimeout(expire, Math.min(timeout, maxDelay));
+    try {
+      await this.send(bytes, signal ? AbortSignal.any([signal, late.signal]) : late.signal);
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   #check(): void {

@@ -1,4 +1,4 @@
-import { type CallOptions, Client, type RequestOptions } from "./client.js";
+import { type CallOptions, Client, checkTimeout, type RequestOptions } from "./client.js";
 import { KithError } from "./errors.js";
 import type { Payload } from "./payload.js";
 import type { Session } from "./session.js";
@@ -26,8 +26,7 @@ export class Clients {
       if (known instanceof Client) return await known.request(data, options);
       const begin = Date.now();
       const client = await this.#connect(key, peer, port, options);
-      const timeout = options.timeout && Math.max(1, options.timeout - (Date.now() - begin));
-      return await client.request(data, { ...options, timeout });
+      return await client.request(data, { ...options, timeout: timeLeft(options.timeout, begin) });
     } catch (e) {
       throw this.#failed(key, e);
     }
@@ -36,7 +35,9 @@ export class Clients {
   async send(peer: string, port: number, data: Payload, options: CallOptions): Promise<void> {
     const key = `${peer}:${port}`;
     try {
-      await (await this.#connect(key, peer, port, options)).send(data, options.signal);
+      const begin = Date.now();
+      const client = await this.#connect(key, peer, port, options);
+      await client.send(data, options.signal, timeLeft(options.timeout, begin));
     } catch (e) {
       throw this.#failed(key, e);
     }
@@ -78,6 +79,10 @@ export class Clients {
     }
     return e;
   }
+}
+
+function timeLeft(timeout: number | undefined, begin: number): number | undefined {
+  return checkTimeout(timeout, "call") && Math.max(1, (timeout as number) - (Date.now() - begin));
 }
 
 /** Resolves like a promise, but rejects when the signal is aborted. */

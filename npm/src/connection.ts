@@ -9,14 +9,22 @@ import { type Upgraded, upgrade } from "./local.js";
 //	4 bytes  length, big endian
 //	         0: the end of the data; the other direction continues
 //	         2^31 + n: the connection was reset; n bytes of text say why
+//
+// After the end of the data, a reset can still follow, or a second 0, which confirms that both directions have arrived.
 const resetBit = 2 ** 31;
 const maxPiece = 1 << 20;
 const maxReason = 4 << 10;
 const protocol = "kith-stream";
 
+/** How long a failure waits for the program to read the data that came before it. The node waits as long. */
+const stallLimit = 10_000;
+
+type Done = (e?: Error | null) => void;
+
 /**
  * A connection to a port of a member: a stream of bytes in both directions. The nodes encrypt it and authenticate each
- * other. If the other side breaks it off, it fails with the code ECONNRESET, so that its data is not taken for complete.
+ * other. If it breaks in either direction, it delivers what has arrived and then fails with the code ECONNRESET. The later
+ * one of the events `end` and `finish` waits until the node confirms that no data was lost.
  */
 export class Connection extends Duplex {
   /** The id of the other node, with its generation. */
@@ -25,9 +33,16 @@ export class Connection extends Duplex {
   readonly peerName: string;
   readonly port: number;
   readonly #socket: Socket;
+  readonly #confirms: boolean; // nodes of earlier versions do not
   #rest: Buffer = Buffer.alloc(0); // what has arrived of a length or a reason
   #left = 0; // of the current piece
-  #ended = false; // the data of the other side
+  #receivedEnd = false;
+  #sentEnd = false;
+  #confirmed = false;
+  #onConfirmed: (() => void) | undefined;
+  #writing: Done | undefined; // of the running _writev or _final
+  #failure: KithError | undefined;
+  #stalled: NodeJS.Timeout | undefined;
 
   /** @internal */
   constructor({ socket, head, headers }: Upgraded) {
@@ -35,6 +50,7 @@ export class Connection extends Duplex {
     this.peer = String(headers["kith-peer"]);
     this.peerName = decodeURIComponent(String(headers["kith-name"]));
     this.port = Number(headers["kith-port"]);
+    this.#confirms = headers["kith-confirm"] === "1";
     this.#socket = socket;
     socket.on("data", (chunk) => this.#receive(chunk));
     socket.on("error", () => {}); // close follows
@@ -45,13 +61,27 @@ export class Connection extends Duplex {
     if (head.length > 0) this.#receive(head);
   }
 
+  /** Whether the other side or a node has broken the connection. @internal */
+  get lost(): boolean {
+    return this.#failure !== undefined;
+  }
+
   override _read(): void {
     this.#socket.resume();
   }
 
+  override read(size?: number): ReturnType<Duplex["read"]> {
+    const chunk = super.read(size);
+    if (this.#failure !== undefined && size !== 0) {
+      if (chunk === null || this.readableLength === 0) this.destroy(this.#failure);
+      else this.#stalled?.refresh();
+    }
+    return chunk;
+  }
+
   #receive(chunk: Buffer): void {
     let rest = this.#rest.length > 0 ? Buffer.concat([this.#rest, chunk]) : chunk;
-    while (!this.#ended) {
+    while (this.#failure === undefined) {
       const data = rest.subarray(0, this.#left);
       this.#left -= data.length;
       if (data.length > 0 && !this.push(data)) this.#socket.pause();
@@ -67,31 +97,59 @@ export class Connection extends Duplex {
 
   /** Begins a piece with this length. */
   #begin(length: number, rest: Buffer): void {
-    this.#ended = length === 0 || length > maxPiece;
-    if (length === 0) this.push(null);
-    else if (length >= resetBit) this.#fail(rest.toString("utf8", 0, length - resetBit) || "reset by the other side");
-    else if (length > maxPiece) this.#fail(`the node has sent a piece of ${length} bytes`);
+    if (length >= resetBit) this.#fail(rest.toString("utf8", 0, length - resetBit) || "reset by the other side");
+    else if (length === 0 && this.#receivedEnd) this.#confirm();
+    else if (length === 0) this.#receiveEnd();
+    else if (length > maxPiece || this.#receivedEnd) this.#fail(`the node has sent an unexpected piece of ${length} bytes`);
     else this.#left = length;
   }
 
+  #receiveEnd(): void {
+    this.#receivedEnd = true;
+    this.#socket.resume(); // only a reset or the confirmation can follow
+    this.#whenComplete(() => this.push(null));
+  }
+
+  /** Reports the end of a direction: that of the first at once, that of the second after the confirmation. */
+  #whenComplete(report: () => void): void {
+    if (this.#confirms && this.#receivedEnd && this.#sentEnd && !this.#confirmed) this.#onConfirmed = report;
+    else report();
+  }
+
+  #confirm(): void {
+    this.#confirmed = true;
+    this.#onConfirmed?.();
+    this.#onConfirmed = undefined;
+  }
+
   #fail(reason: string): void {
-    this.destroy(new KithError("ECONNRESET", `connection to ${this.peerName || this.peer}: ${reason}`));
+    if (this.#failure !== undefined || this.destroyed) return;
+    const failure = new KithError("ECONNRESET", `connection to ${this.peerName || this.peer}: ${reason}`);
+    this.#failure = failure;
+    if (this.readableLength === 0) {
+      this.destroy(failure);
+      return;
+    }
+    this.#stalled = setTimeout(() => this.destroy(failure), stallLimit); // destroy drops the data that has not been read
+    this.emit("readable"); // for a reader that waits for more than there is
   }
 
   #socketClosed(): void {
-    if (!this.#ended || !this.writableFinished) this.#fail("the node or the other side has ended");
+    const complete = this.#confirms ? this.#confirmed : this.#receivedEnd && this.#sentEnd;
+    if (!complete) this.#fail("the node or the other side has ended");
   }
 
-  override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {
+  override _write(chunk: Buffer, _encoding: BufferEncoding, done: Done): void {
     this._writev([{ chunk }], done);
   }
 
-  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+  override _writev(chunks: { chunk: Buffer }[], done: Done): void {
+    this.#writing = done;
     this.#socket.cork();
     for (const { chunk } of chunks) {
       for (let at = 0; at < chunk.length; at += maxPiece) this.#piece(chunk.subarray(at, at + maxPiece));
     }
-    this.#socket.write("", (e) => (e ? this.#fail(e.message) : done()));
+    this.#socket.write("", (e) => (e ? this.#fail(e.message) : this.#written()));
     this.#socket.uncork();
   }
 
@@ -102,16 +160,27 @@ export class Connection extends Duplex {
     if (data.length > 0) this.#socket.write(data);
   }
 
-  override _final(done: () => void): void {
-    this.#piece(Buffer.alloc(0));
-    done();
+  #written(e?: Error): void {
+    const done = this.#writing;
+    this.#writing = undefined;
+    done?.(e);
   }
 
-  override _destroy(e: Error | null, done: (e?: Error | null) => void): void {
-    if (e !== null && !this.writableFinished && this.#socket.writable) {
+  override _final(done: Done): void {
+    this.#writing = done;
+    if (this.#failure !== undefined) return; // _destroy reports it
+    this.#sentEnd = true;
+    this.#piece(Buffer.alloc(0));
+    this.#whenComplete(() => this.#written());
+  }
+
+  override _destroy(e: Error | null, done: Done): void {
+    clearTimeout(this.#stalled);
+    if (e !== null && !this.lost && (this.#confirms || !this.#sentEnd) && this.#socket.writable) {
       this.#piece(Buffer.from(e.message).subarray(0, maxReason), resetBit);
     }
     this.#socket.destroySoon();
+    this.#written(e ?? new KithError("ECLOSED", "the connection was destroyed during a write"));
     done(e);
   }
 }

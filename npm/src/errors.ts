@@ -36,11 +36,24 @@ export class KithError extends Error {
   }
 }
 
+/**
+ * The errors of this program's own calls. If a handler passes one on, its code is about that call: the handler itself has
+ * run, and must not be repeated.
+ */
+export const errorsOfCalls = new WeakSet<object>();
+
+/** Returns an error for a call of this program. */
+export function callError(code: ErrorCode, message: string, notRun: boolean): KithError {
+  const e = new KithError(code, message, { notRun });
+  errorsOfCalls.add(e);
+  return e;
+}
+
 /** Parses the body of an error frame. */
 export function parseError(body: Buffer): KithError {
   try {
     const { code, message, not_run } = JSON.parse(body.toString());
-    return new KithError(code, String(message), { notRun: not_run === true });
+    return callError(code, String(message), not_run === true);
   } catch {
     return new KithError("EFAILED", `the node has sent an invalid error: ${body}`);
   }

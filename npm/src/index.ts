@@ -1,6 +1,7 @@
 export type { CallOptions, Mode, RequestOptions } from "./client.js";
 export { Connection } from "./connection.js";
 export { type ErrorCode, KithError } from "./errors.js";
+export { binaryPath } from "./installation.js";
 export type { Member, MemberEvent } from "./members.js";
 export { Message } from "./message.js";
 export { type Config, Node, type NodeEvents, type Service } from "./node.js";

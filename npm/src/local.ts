@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import http from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { type ErrorCode, KithError } from "./errors.js";
+import { callError, type ErrorCode, KithError } from "./errors.js";
 
 /** The answer to a request whose connection then carries another protocol. */
 export interface Upgraded {
@@ -47,7 +47,8 @@ export async function get<T>(path: string, request: string, timeout: number): Pr
 
 async function addressOf(path: string): Promise<http.RequestOptions> {
   if (!path.endsWith(".token")) return { socketPath: path, headers: { Host: "kith" } };
-  const { address, token } = JSON.parse(await readFile(path, "utf8"));
+  const text = await readFile(path, "utf8").catch((e) => Promise.reject(unreachable(path, e)));
+  const { address, token } = JSON.parse(text);
   const colon = address.lastIndexOf(":");
   const host = address.slice(0, colon).replace(/^\[|\]$/g, "");
   return { host, port: address.slice(colon + 1), headers: { Host: "kith", Authorization: `Bearer ${token}` } };
@@ -68,7 +69,7 @@ async function readError(answer: http.IncomingMessage): Promise<KithError> {
   const text = await textOf(answer);
   try {
     const { name, message, not_run } = JSON.parse(text).error;
-    return new KithError((name as ErrorCode) ?? "EFAILED", message, { notRun: not_run === true });
+    return callError((name as ErrorCode) ?? "EFAILED", message, not_run === true);
   } catch {
     return new KithError("EFAILED", `the node answered ${answer.statusCode} ${text.trim()}`);
   }

@@ -1,6 +1,6 @@
 // Finds the nodes that run on this machine, in the same places as the command kith.
-import { readdir } from "node:fs/promises";
-import { tmpdir, userInfo } from "node:os";
+import { lstat, readdir } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { KithError } from "./errors.js";
 import { get } from "./local.js";
@@ -16,53 +16,66 @@ export interface Status {
   admin: string;
 }
 
+/** Unlike os.userInfo, this needs no entry in /etc/passwd, which containers often lack. It is undefined on Windows. */
+const uid = process.getuid?.();
+
+/** How long a node may take to answer, in milliseconds. */
+const statusTimeout = 1000;
+
 /** The node that systemd runs. */
 const serviceSocket = "/run/kith/node.sock";
 
 /** Returns the path of a node's socket, by the path itself, a name, or an id or the beginning of it. Without it, only one node may run. */
 export async function locate(which = process.env.KITH_NODE ?? ""): Promise<string> {
   if (/[\\/]|\.(sock|token)$/.test(which)) return which;
-  const all = await running();
+  const problems: string[] = [];
+  const all = await running(problems);
   const named = all.filter((s) => s.name === which);
   const hits = named.length > 0 ? named : all.filter((s) => s.id.startsWith(which));
   if (hits.length === 1) return (hits[0] as Status).admin;
-  const list = (hits.length > 0 ? hits : all).map((s) => `\n  ${s.name}  ${s.admin}`).join("");
-  if (all.length === 0) throw new KithError("ENONODE", `no running node: nothing answers in ${directories().join(" or ")}`);
-  if (hits.length === 0) throw new KithError("ENONODE", `no running node ${JSON.stringify(which)}; these nodes are running:${list}`);
-  throw new KithError("ENONODE", `several nodes are running; pass the name or the path of one:${list}`);
+  const nodes = (hits.length > 0 ? hits : all).map((s) => `${s.name}  ${s.admin}`);
+  const failure = (text: string) => new KithError("ENONODE", [text, ...nodes, ...problems].join("\n  "));
+  if (all.length === 0) throw failure(`no running node: nothing answers in ${directories().join(" or ")}`);
+  if (hits.length === 0) throw failure(`no running node ${JSON.stringify(which)}; these nodes are running:`);
+  throw failure("several nodes are running; pass the name or the path of one:");
 }
 
-async function running(): Promise<Status[]> {
-  const lists = await Promise.all(directories().map(socketsIn));
+/** Returns the nodes that answer, and adds to problems why others may be missing. */
+async function running(problems: string[]): Promise<Status[]> {
+  const note = (e: NodeJS.ErrnoException): [] => {
+    const { code } = (e.cause ?? e) as NodeJS.ErrnoException;
+    if (code !== "ENOENT" && code !== "ECONNREFUSED") problems.push(e.message); // these mean that no node is there
+    return [];
+  };
+  const answering = async (paths: string[]) => (await Promise.all(paths.map((path) => statusAt(path).catch(note)))).flat();
+  const lists = await Promise.all(directories().map((directory) => socketsIn(directory).catch(note)));
   const found = await answering(lists.flat());
   return found.length > 0 || isSeparate() ? found : answering([serviceSocket]);
 }
 
-async function answering(paths: string[]): Promise<Status[]> {
-  const all = await Promise.all(
-    paths.map(async (path) => {
-      const status = await get<Status>(path, "/v1/status", 1000).catch(() => undefined);
-      return status && { ...status, admin: path };
-    }),
-  );
-  return all.filter((s) => s !== undefined);
+async function statusAt(path: string): Promise<Status> {
+  return { ...(await get<Status>(path, "/v1/status", statusTimeout)), admin: path };
 }
 
+/** Rejects a directory in which another user could have put a socket, as the command does. */
 async function socketsIn(directory: string): Promise<string[]> {
-  const files = await readdir(directory).catch(() => []); // it may not exist, or belong to another user
+  const { uid: owner, mode } = await lstat(directory);
+  if (uid !== undefined && owner !== uid) throw new Error(`${directory} belongs to another user`);
+  if (uid !== undefined && (mode & 0o077) !== 0) throw new Error(`other users can access ${directory}; run chmod 700 on it`);
+  const files = await readdir(directory);
   return files.filter((f) => /^[^.].*\.(sock|token)$/.test(f)).map((f) => join(directory, f));
 }
 
 function directories(): string[] {
   const runtime = process.env.XDG_RUNTIME_DIR;
   if (process.platform === "win32") return [join(process.env.LocalAppData ?? tmpdir(), "kith")];
-  const temp = join(process.env.TMPDIR || "/tmp", `kith-${userInfo().uid}`);
+  const temp = join(process.env.TMPDIR || "/tmp", `kith-${uid}`);
   const own = runtime ? join(runtime, "kith") : temp;
   return isSeparate() ? [own] : [...new Set([own, join(loginDirectory(), "kith"), temp])];
 }
 
 function loginDirectory(): string {
-  return `/run/user/${userInfo().uid}`;
+  return `/run/user/${uid}`;
 }
 
 /** Reports whether XDG_RUNTIME_DIR keeps the nodes apart on purpose, for example those of a test. */

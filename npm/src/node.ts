@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { setTimeout } from "node:timers/promises";
+import { inspect } from "node:util";
 import { type CallOptions, Client, checkNumber, type Mode, type RequestOptions } from "./client.js";
 import { Clients } from "./clients.js";
 import { type Connection, dial } from "./connection.js";
@@ -114,9 +115,14 @@ export class Node extends EventEmitter<NodeEvents> {
   /** Uses a node that runs on this machine, by its name, its id or the path of its socket. Without an argument, there must be only one. */
   static async attach(which?: string): Promise<Node> {
     const session = await Session.open(await locate(which));
-    const node = new Node(session, await session.do<Status>({ do: "status" }));
-    await node.#members.watch(session);
-    return node;
+    try {
+      const node = new Node(session, await session.do<Status>({ do: "status" }));
+      await node.#members.watch(session);
+      return node;
+    } catch (e) {
+      session.close(); // it would keep the program running
+      throw e;
+    }
   }
 
   /** The path of the local socket of the node, for attach in another process or thread. */
@@ -149,10 +155,12 @@ export class Node extends EventEmitter<NodeEvents> {
   serve(port: number, options: ServeOptions<"stream"> & { mode: "stream" }, handler: ConnectionHandler): Promise<ServedPort>;
   serve(port: number, options: ServeOptions<Exclude<Mode, "stream">>, handler: Handler): Promise<ServedPort>;
   async serve(port: number, options: ServeOptions, handler: Handler | ConnectionHandler): Promise<ServedPort> {
-    const { name, mode = "request" } = options;
+    const { name, mode = "request", share = false } = options;
     checkNumber(port, 0xffff, "serve: port", 1);
     if (typeof name !== "string") throw invalid(`serve: name: ${typeName(name)}: want a string`);
     if (!modes.includes(mode)) throw invalid(`serve: mode: ${String(mode)}: want ${modes.join(", ")}`);
+    if (share !== false && (typeof share !== "string" || share === ""))
+      throw invalid(`serve: share: ${inspect(share)}: want a text or false`);
     checkHandler(handler, "serve");
     return ServedPort.open(this.#calls, port, options, handler);
   }
@@ -162,7 +170,7 @@ export class Node extends EventEmitter<NodeEvents> {
     return this.#clients.request(peer, port, data, options);
   }
 
-  /** Sends a message to a port of the mode send or unreliable. The promise resolves when it is on its way. */
+  /** Sends a message to a port of the mode send or unreliable. The promise resolves when it is on its way, or rejects after the timeout. */
   send(peer: string, port: number, data: Payload, options: CallOptions = {}): Promise<void> {
     return this.#clients.send(peer, port, data, options);
   }
@@ -200,10 +208,13 @@ export class Node extends EventEmitter<NodeEvents> {
     await this.close();
   }
 
-  /** Closes the node: one that this program has started completes its calls and leaves the cluster; any other continues. */
+  /** Completes the calls that this program handles. A node that it has started then leaves the cluster; any other continues. */
   async close(): Promise<void> {
-    if (this.#process !== undefined) await this.#process.stop();
-    this.#session.close();
+    try {
+      await (this.#process?.stop() ?? this.#calls.drain());
+    } finally {
+      this.#session.close();
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -3,21 +3,11 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { type ErrorCode, KithError } from "./errors.js";
+import { binaryPath } from "./installation.js";
 import type { Status } from "./locate.js";
 
 /** How long a node may take to complete calls and leave. It limits itself to 10 s. */
 const stopTimeout = 15_000;
-
-/** Returns the path of the command kith: that of the variable KITH_BINARY, or of the package for this system. */
-export function binaryPath(): string {
-  if (process.env.KITH_BINARY) return process.env.KITH_BINARY;
-  const name = `@kith-p2p/${process.platform}-${process.arch}`;
-  try {
-    return require.resolve(`${name}/bin/kith${process.platform === "win32" ? ".exe" : ""}`);
-  } catch {
-    throw new KithError("ENONODE", `the package ${name} is not installed; install it, or set KITH_BINARY to the path of the command kith`);
-  }
-}
 
 /** A node in a process of its own, which ends with this program, however that ends. */
 export class NodeProcess {
@@ -38,7 +28,7 @@ export class NodeProcess {
     const { child, exited, messages } = run("up", "-c", "-", "--while-stdin", "-o", "json");
     child.stdin.write(`${config}\n`); // the node leaves when its standard input ends
     const line = await Promise.race([firstLine(child.stdout), exited.then(() => "")]);
-    if (line === "") throw messages.failure((await exited) ?? 1);
+    if (line === "") throw messages.failure(child);
     child.stdout.destroy(); // events, which the session has too
     for (const part of partsOf(child)) part.unref(); // the session keeps this program running
     messages.forward();
@@ -52,6 +42,7 @@ export class NodeProcess {
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), stopTimeout);
     await this.exited;
     clearTimeout(timer);
+    if (this.#child.killed) throw new KithError("ETIMEDOUT", `the node has not stopped within ${stopTimeout} ms, and was killed`);
   }
 }
 
@@ -59,11 +50,17 @@ function partsOf(child: ChildProcess): Socket[] {
   return [child, child.stdin, child.stderr] as unknown as Socket[];
 }
 
-/** Runs the command in a process group of its own, because Ctrl-C is for this program. */
+/** Runs the command in a session of its own, because the signals of the terminal are for this program. */
 function run(...args: string[]) {
-  const child = spawn(binaryPath(), args, { env: environment(), detached: process.platform !== "win32", windowsHide: true });
-  const exited = once(child, "close").then(([code]) => code as number | null);
-  exited.catch(() => {}); // whoever waits for it receives the error
+  const binary = binaryPath();
+  const child = spawn(binary, args, { env: environment(), detached: process.platform !== "win32", windowsHide: true });
+  const exited = once(child, "close").then(
+    ([code]) => code as number | null,
+    (cause: Error) => {
+      throw new KithError("ENONODE", `cannot run ${binary}: ${cause.message}`, { notRun: true, cause });
+    },
+  );
+  exited.catch(() => {}); // the caller that waits for it receives the error
   child.stdin.on("error", () => {}); // the process has ended, as exited reports
   return { child, exited, messages: new Messages(child.stderr) };
 }
@@ -82,13 +79,16 @@ async function checkConfig(config: string): Promise<void> {
   const { child, exited, messages } = run("config", "check", "-");
   child.stdin.end(config);
   child.stdout.resume();
-  const code = await exited;
-  if (code !== 0) throw messages.failure(code ?? 1);
+  if ((await exited) !== 0) throw messages.failure(child);
 }
 
-/** The variables KITH_… would change the configuration, which is that of this program. */
+/**
+ * The variables KITH_… would change the configuration, which is that of this program. A supervisor may send its stop signal
+ * to all processes, so the node ignores it. That is a variable, because an earlier KITH_BINARY would reject the flag.
+ */
 function environment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("KITH_")));
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("KITH_"));
+  return { ...Object.fromEntries(inherited), KITH_IGNORE_SIGNALS: "1" };
 }
 
 async function firstLine(stream: Readable): Promise<string> {
@@ -122,12 +122,12 @@ class Messages {
   }
 
   /** Returns why the node has not started, and prints the rest, such as hints. */
-  failure(code: number): KithError {
+  failure({ exitCode, signalCode }: ChildProcess): KithError {
     const error = /^kith: error: (.*(?:\n +.*)*)\n?/m;
     const text = withoutFile(this.#text);
     process.stderr.write(text.replace(error, ""));
-    const message = error.exec(text)?.[1]?.replaceAll("\n  ", "\n") ?? `the node has ended with exit code ${code}`;
-    return new KithError(codeOf(code, message), message);
+    const message = error.exec(text)?.[1]?.replaceAll("\n  ", "\n") ?? `the node has ended with ${signalCode ?? `exit code ${exitCode}`}`;
+    return new KithError(codeOf(exitCode, message), message);
   }
 }
 
@@ -136,7 +136,7 @@ function withoutFile(text: string): string {
   return text.replace(/( )-: (?=line \d)/g, "$1");
 }
 
-function codeOf(exitCode: number, message: string): ErrorCode {
+function codeOf(exitCode: number | null, message: string): ErrorCode {
   if (message.includes("address already in use")) return "EADDRINUSE";
   if (message.startsWith("certificate")) return "ECERT";
   return exitCode === 3 ? "ECONFIG" : "EFAILED";

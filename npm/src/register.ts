@@ -5,9 +5,9 @@ import { pathToFileURL } from "node:url";
 import { isMainThread } from "node:worker_threads";
 import { running } from "./p2pnat/nat.js";
 import { enableNotes } from "./p2pnat/notes.js";
-import { compile, formatOf, isTypeScript, mustCompile } from "./register/compile.js";
+import { compile, isTypeScript } from "./register/compile.js";
 import { load, resolve } from "./register/hooks.js";
-import { fileFor } from "./register/resolve.js";
+import { fileFor, ownFileFor } from "./register/resolve.js";
 
 // Otherwise Buffer.from(text).buffer has 8 KiB, with other data around the text, and handlers reply with it.
 Buffer.poolSize = 0;
@@ -15,7 +15,7 @@ Buffer.poolSize = 0;
 enableNotes();
 
 interface Loader {
-  _resolveFilename(name: string, ...rest: unknown[]): string;
+  _resolveFilename(name: string, parent?: { filename?: string } | null, ...rest: unknown[]): string;
   _extensions: { [extension: string]: (module: Compiling, file: string) => void };
   registerHooks?(hooks: object): void;
 }
@@ -27,26 +27,38 @@ interface Compiling {
 
 const loader = Module as unknown as Loader;
 const resolveFilename = loader._resolveFilename;
-loader._resolveFilename = (name, ...rest) => fileFor(name) ?? resolveFilename(name, ...rest);
+loader._resolveFilename = (name, parent, ...rest) =>
+  fileFor(name) ?? (parent?.filename ? ownFileFor(name, parent.filename) : undefined) ?? resolveFilename(name, parent, ...rest);
 
-for (const extension of [".js", ".ts", ".cts"]) {
-  const load = loader._extensions[extension] ?? loader._extensions[".js"];
-  loader._extensions[extension] = (module, file) => {
-    const code = readFileSync(file, "utf8");
-    if (!mustCompile(file, code)) load?.(module, file);
-    else if (module.id === "." && isTypeScript(file) && formatOf(file, code) === "esm") void import(pathToFileURL(file).href);
-    else module._compile(compile(file, code, "cjs"), file);
-  };
+if (loader.registerHooks) {
+  loader.registerHooks({ resolve, load });
+} else {
+  for (const extension of [".js", ".ts", ".cts"]) compileOnRequire(extension);
+  Module.register(pathToFileURL(require.resolve("./register/hooks.js")).href);
 }
 
-if (loader.registerHooks) loader.registerHooks({ resolve, load });
-else Module.register(pathToFileURL(require.resolve("./register/hooks.js")).href);
+// Stack traces then have the lines of the source, not those of the compiled code.
+if (isTypeScript(process.argv[1] ?? "")) process.setSourceMapsEnabled(true);
+
+function compileOnRequire(extension: string): void {
+  const load = loader._extensions[extension] ?? loader._extensions[".js"];
+  loader._extensions[extension] = (module, file) => {
+    const compiled = compile(file, readFileSync(file, "utf8"), module.id === "." ? undefined : "commonjs");
+    if (compiled === undefined) load?.(module, file);
+    else if (compiled.format === "module") void import(pathToFileURL(file).href);
+    else module._compile(compiled.source, file);
+  };
+}
 
 /** Ends the program like `kith run`, unless it handles the signal itself. */
 function interrupted(signal: NodeJS.Signals): void {
   if (process.listenerCount(signal) > 1) return;
   process.once(signal, () => process.exit(1)); // the second time it does not wait
-  void Promise.allSettled([...running].map((p2p) => p2p.close())).then(() => process.exit(0));
+  void Promise.allSettled([...running].map((p2p) => p2p.close())).then((results) => {
+    const failures = results.filter((result) => result.status === "rejected");
+    for (const { reason } of failures) console.error(reason);
+    process.exit(failures.length > 0 ? 1 : 0);
+  });
 }
 
 if (isMainThread) {

@@ -1,7 +1,9 @@
+import cluster from "node:cluster";
+import { setTimeout } from "node:timers/promises";
 import { inspect } from "node:util";
 import type { Mode } from "./client.js";
 import { accept, type Connection } from "./connection.js";
-import { invalid, KithError, Refusal } from "./errors.js";
+import { errorsOfCalls, invalid, KithError, Refusal } from "./errors.js";
 import { Message } from "./message.js";
 import { bytesOf, type Payload } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
@@ -11,6 +13,11 @@ export interface ServeOptions<M extends Mode = Mode> {
   name: string;
   /** The default is request. */
   mode?: M | undefined;
+  /**
+   * Programs that use one node and pass the same text serve the port together, and receive its calls in turn. By default
+   * the workers of node:cluster that run the same script do so; false prevents that.
+   */
+  share?: string | false | undefined;
   /** @internal Names the function in messages about its errors. */
   label?: string;
 }
@@ -28,8 +35,16 @@ export type ConnectionHandler = (connection: Connection) => unknown;
 /** Codes of errors with which a handler says that it has done nothing. The caller receives them unchanged. */
 const refusals = ["EBUSY", "ENOTALLOWED", "ESHUTDOWN"];
 
-/** Codes of errors by which the handler of a connection learns that the other side has ended it. */
-const lost: readonly unknown[] = ["ECONNRESET", "EPIPE"];
+/** Returns the code of an error with which a handler refuses a call. That of a system call, such as EBUSY of a file, is a failure. */
+function refusalOf(e: unknown): string | undefined {
+  const { code, syscall } = Object(e) as NodeJS.ErrnoException;
+  return refusals.find((refusal) => refusal === code && syscall === undefined && !errorsOfCalls.has(e as object));
+}
+
+/** The script is part of it, because with pm2 the workers of all applications have the same primary process. */
+function defaultShare(): string | false {
+  return cluster.isWorker && `node:cluster ${process.ppid} ${process.argv[1]}`;
+}
 
 /** A port that this program serves. */
 export class ServedPort {
@@ -39,16 +54,18 @@ export class ServedPort {
   readonly #session: Session;
   readonly #operation: OpenOperation;
   readonly #calls: Map<number, Message>;
+  readonly #ports: Set<ServedPort>;
   readonly #where: string; // in messages about errors
 
-  private constructor(calls: Calls, port: number, { name, mode = "request", label = "" }: ServeOptions) {
+  private constructor(calls: Calls, port: number, { name, mode = "request", label = "", share = defaultShare() }: ServeOptions) {
     this.port = port;
     this.name = name;
     this.mode = mode;
     this.#where = `port ${port} ${JSON.stringify(name)} ${label}`.trimEnd();
     this.#session = calls.session;
     this.#calls = calls.open;
-    this.#operation = calls.session.open({ do: "serve", port, name, mode });
+    this.#operation = calls.session.open({ do: "serve", port, name, mode, share: share || undefined });
+    this.#ports = calls.ports;
   }
 
   /** Serves a port. The promise rejects if the node serves it already. */
@@ -60,7 +77,13 @@ export class ServedPort {
       served.#calls.set(id, message);
       served.#run(id, message, handle);
     });
-    await served.#operation.result;
+    try {
+      await served.#operation.result;
+    } catch (e) {
+      served.#session.stopReceiving(served.#operation.id);
+      throw e;
+    }
+    calls.ports.add(served);
     return served;
   }
 
@@ -90,10 +113,10 @@ export class ServedPort {
   }
 
   #fail(id: number, e: unknown): void {
-    const code = (e as { code?: unknown } | null | undefined)?.code;
-    const refused = typeof code === "string" && refusals.includes(code);
-    if (!refused && !(e instanceof Refusal)) report(this.#where, e);
-    if (this.#calls.delete(id)) this.#session.refuse(id, refused ? code : "EHANDLER", textOf(e));
+    const refusal = refusalOf(e);
+    const hasCaller = this.mode === "request" || this.mode === "stream";
+    if (!hasCaller || (refusal === undefined && !(e instanceof Refusal))) report(this.#where, e);
+    if (this.#calls.delete(id)) this.#session.refuse(id, refusal ?? "EHANDLER", textOf(e));
   }
 
   /** Returns a handler of messages that announce connections. */
@@ -112,15 +135,18 @@ export class ServedPort {
       await out;
       connection.end(() => connection.destroy());
     } catch (e) {
-      if (!lost.includes((e as { code?: unknown } | null)?.code)) report(this.#where, e);
+      if (!connection.lost || (e as { code?: unknown } | null)?.code !== "ECONNRESET") report(this.#where, e);
       connection.destroy(e instanceof Error ? e : new Error(String(e)));
     }
   }
 
   /** Closes the port. Calls in progress are completed. The promise resolves when it can be served again. */
   async close(): Promise<void> {
+    this.#ports.delete(this);
     this.#operation.cancel();
-    await this.#session.do({ do: "get", key: "" }).catch(() => {}); // the node answers in order, or has ended
+    // The node answers in order, so the messages that were on their way arrive before any answer, even an error.
+    await this.#session.do({ do: "get", key: "" }).catch(() => {});
+    this.#session.stopReceiving(this.#operation.id);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -138,10 +164,14 @@ function textOf(e: unknown): string {
   return e instanceof KithError || (e instanceof Error && e.name === "Error") ? e.message : String(e);
 }
 
+/** As long as a node that stops waits for its calls. */
+const drainTimeout = 6000;
+
 /** The messages that this program handles. */
 export class Calls {
   readonly session: Session;
   readonly open = new Map<number, Message>();
+  readonly ports = new Set<ServedPort>();
 
   constructor(session: Session) {
     this.session = session;
@@ -149,6 +179,17 @@ export class Calls {
     void session.ended.then(() => {
       for (const id of this.open.keys()) this.#cancel(id);
     });
+  }
+
+  /** Closes all ports and waits for their handlers, but not longer than drainTimeout. */
+  async drain(): Promise<void> {
+    let closed = this.ports.size === 0;
+    void Promise.all([...this.ports].map((port) => port.close())).then(() => {
+      closed = true;
+    });
+    const end = performance.now() + drainTimeout;
+    while ((!closed || this.open.size > 0) && performance.now() < end) await setTimeout(10);
+    if (this.open.size > 0) report("close", `${this.open.size} calls have not ended within ${drainTimeout} ms`);
   }
 
   #cancel(id: number): void {
@@ -161,6 +202,7 @@ export class Calls {
 /** How many errors of handlers are printed at once, because callers can cause any number of them. One more is allowed each second. */
 const maxBurst = 20;
 let printed = 0;
+let omitted = 0;
 let since = Date.now();
 
 /** Prints an error that has no caller in this program. */
@@ -168,8 +210,13 @@ export function report(where: string, e: unknown): void {
   const now = Date.now();
   printed = Math.max(0, printed - (now - since) / 1000);
   since = now;
-  if (printed >= maxBurst) return;
+  if (printed >= maxBurst) {
+    omitted++;
+    return;
+  }
+  if (omitted > 0) console.error(`${omitted} errors were not printed`);
   printed++;
+  omitted = 0;
   console.error(`${where}: ${inspect(e)}`);
 }
 

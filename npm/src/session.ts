@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { KithError, parseError } from "./errors.js";
+import { callError, KithError, parseError } from "./errors.js";
 import { Decoder, Encoder, Type } from "./frames.js";
 import { upgrade } from "./local.js";
 
@@ -55,7 +55,7 @@ export class Session {
       try {
         decoder.push(chunk);
       } catch (e) {
-        this.#end(e instanceof KithError ? e : new KithError("EFAILED", "reading from the node failed", { cause: e }));
+        this.#end(e instanceof KithError ? e : new KithError("EFAILED", `reading from the node failed: ${e}`, { cause: e }));
       }
     };
     socket.on("data", push);
@@ -113,7 +113,7 @@ export class Session {
     const waiting = this.#socket.writableLength + this.#out.waiting;
     if (this.#operations.size >= maxOperations || waiting > maxWaiting) {
       const why = `${this.#operations.size} operations are in progress, and ${waiting} bytes wait to be sent`;
-      throw new KithError("EBUSY", why, { notRun: true });
+      throw callError("EBUSY", why, true);
     }
     const id = this.#nextId();
     this.#write(type, id, data, numbers);
@@ -130,7 +130,6 @@ export class Session {
 
   /** Ends an operation. It gets no answer. */
   cancel(id: number): void {
-    this.#receivers.delete(id);
     if (this.#operations.delete(id)) this.#write(Type.cancel, id, "", []);
   }
 
@@ -147,6 +146,11 @@ export class Session {
   /** Passes the messages of a serve operation to receive. */
   receive(serve: number, receive: MessageReceiver): void {
     this.#receivers.set(serve, receive);
+  }
+
+  /** Refuses further messages of a serve operation. */
+  stopReceiving(serve: number): void {
+    this.#receivers.delete(serve);
   }
 
   close(): void {

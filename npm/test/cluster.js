@@ -3,7 +3,7 @@ const { execFileSync, spawn } = require("node:child_process");
 const { mkdtempSync, rmSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
-const { binaryPath } = require("../lib/process.js");
+const { binaryPath } = require("kith-p2p");
 
 const directory = mkdtempSync(join(tmpdir(), "kith-"));
 process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
@@ -64,4 +64,7 @@ function start(test, command, args, options = {}) {
   return { child, output, exited, until };
 }
 
-module.exports = { config, directory, kith, start };
+/** The programs of the versions of Node.js that are tested. */
+const nodes = { [process.version]: process.execPath, ...(process.env.NODE24 && { v24: process.env.NODE24 }) };
+
+module.exports = { config, directory, kith, nodes, start };

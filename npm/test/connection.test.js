@@ -1,10 +1,12 @@
 const assert = require("node:assert/strict");
 const { randomBytes } = require("node:crypto");
 const { once } = require("node:events");
+const { createServer } = require("node:net");
 const { buffer, text } = require("node:stream/consumers");
 const { pipeline } = require("node:stream/promises");
 const { Readable, Writable } = require("node:stream");
 const { after, before, test } = require("node:test");
+const { setTimeout } = require("node:timers/promises");
 const { Node } = require("kith-p2p");
 const { config } = require("./cluster.js");
 
@@ -74,6 +76,45 @@ test("destroy resets the connection, and a signal does so too", async (t) => {
   await assert.rejects(b.dial("a", 7, { signal: AbortSignal.abort() }), { name: "AbortError" });
 });
 
+test("a reply that precedes a reset is delivered", async (t) => {
+  await listen(t, (c) => c.write("denied", () => c.destroy(new Error("no more"))));
+  const connection = await b.dial("a", 7);
+  connection.read(0); // receives, but leaves the data in the buffer
+  while (!connection.lost) await setTimeout(10);
+  let reply = "";
+  await assert.rejects(
+    async () => {
+      for await (const chunk of connection) reply += chunk;
+    },
+    { code: "ECONNRESET", message: /no more/ },
+  );
+  assert.equal(reply, "denied");
+});
+
+test("an upload fails if the other side breaks after the end of its own data", async (t) => {
+  await listen(t, (c) => c.end().once("data", () => c.destroy(new Error("disk full"))));
+  const connection = await b.dial("a", 7);
+  await buffer(connection);
+  const upload = async function* () {
+    for (;;) yield Buffer.alloc(64 << 10);
+  };
+  await assert.rejects(pipeline(upload, connection), { code: "ECONNRESET" });
+});
+
+test("the data does not end normally if the service has not taken the upload", async (t) => {
+  // It closes without reading, and the upload is complete as far as the program can see.
+  const server = createServer({ pauseOnConnect: true, allowHalfOpen: true });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const ann = await Node.start({ ...config("ann", a), serve: [{ port: 7, name: "tcp", address: `127.0.0.1:${server.address().port}` }] });
+  t.after(() => ann.close());
+  const [[socket], connection] = await Promise.all([once(server, "connection"), b.dial("ann", 7)]);
+  connection.end(Buffer.alloc(200 << 10));
+  await once(connection, "finish");
+  socket.end(() => socket.destroy());
+  await assert.rejects(buffer(connection), { code: "ECONNRESET" });
+});
+
 test("a writer waits for a slow reader", async (t) => {
   let read = () => {};
   const start = new Promise((resolve) => {
@@ -86,7 +127,7 @@ test("a writer waits for a slow reader", async (t) => {
   const connection = await b.dial("a", 7);
   const chunk = Buffer.alloc(1 << 20);
   while (connection.write(chunk)) await new Promise((resolve) => setImmediate(resolve));
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await setTimeout(100);
   assert.ok(connection.writableLength > 0); // nothing is lost or buffered without limit
   read();
   await once(connection, "drain");

@@ -3,8 +3,8 @@ const assert = require("node:assert/strict");
 const { cpSync, readFileSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
-const { binaryPath } = require("../lib/process.js");
-const { directory, start } = require("./cluster.js");
+const { binaryPath } = require("kith-p2p");
+const { directory, nodes, start } = require("./cluster.js");
 
 cpSync(join(__dirname, "../../examples/js"), directory, { recursive: true });
 const onLoopback = readFileSync(join(directory, "p2p.js"), "utf8")
@@ -14,9 +14,6 @@ writeFileSync(join(directory, "p2p.js"), onLoopback);
 writeFileSync(join(directory, "p2p_request.js"), onLoopback.replace('"test port", 1', '"test port", 2'));
 
 const register = ["--require", require.resolve("kith-p2p/register")];
-const runners = { [process.version]: [process.execPath, ...register] };
-// Earlier versions of Node.js need esbuild for some of the scripts; this one runs them directly.
-if (process.env.NODE24) runners.v24 = [process.env.NODE24, ...register];
 
 /** Runs programs, and collects what they print. */
 class Run {
@@ -128,8 +125,8 @@ for (const [name, scenario] of Object.entries(scenarios)) {
   test(`${name} prints the same with kith run and in Node.js`, async (t) => {
     const want = await outputOf(scenario, t, [binaryPath(), "run"]);
     assert.notEqual(want[0].err, "");
-    for (const [version, command] of Object.entries(runners)) {
-      await t.test(version, async (t) => assert.deepEqual(await outputOf(scenario, t, command), want));
+    for (const [version, node] of Object.entries(nodes)) {
+      await t.test(version, async (t) => assert.deepEqual(await outputOf(scenario, t, [node, ...register]), want));
     }
   });
 }

@@ -1,10 +1,11 @@
 // Run by npm/check in a directory in which only the packages of npm/dist are installed. It runs the examples of the README.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
+import { promisify } from "node:util";
 import { Node } from "kith-p2p";
 
 const [examples, command] = process.argv.slice(2);
@@ -16,6 +17,22 @@ assert.equal(p2pConfigDefault.phi_threshold, 8);
 const readme = readFileSync("readme.mjs", "utf8").replace('seed_host: "127.0.0.1:24080"', "seed_host: a.address").replace(":24080", ":0");
 writeFileSync("readme.mjs", readme);
 assert.equal(execFileSync(process.execPath, ["readme.mjs"], { encoding: "utf8" }), "HELLO\n");
+
+writeFileSync("workers.mjs", readFileSync("workers.mjs", "utf8").replace(":24080", ":0"));
+const primary = spawn(process.execPath, ["workers.mjs"], { stdio: ["ignore", "inherit", "inherit"] });
+const replies = new Set();
+while (replies.size < 2) {
+  assert.equal(primary.exitCode, null);
+  const call = promisify(execFile)("node_modules/.bin/kith", ["call", "self", "8080", "x"]);
+  await call.then(
+    ({ stdout }) => replies.add(stdout.trim()),
+    () => {},
+  ); // it fails until a worker serves the port
+}
+assert.deepEqual([...replies].sort(), ["worker 1", "worker 2"]);
+const shared = await Node.attach("a");
+primary.kill();
+await shared.ended;
 
 mkdirSync("tests/ca", { recursive: true });
 mkdirSync("tests/A");

@@ -20,10 +20,10 @@ async function serve(t, ...args) {
 }
 
 /** Resolves when b has learned of a port of a. */
-async function announced(port) {
+async function announced(name) {
   for await (const members of b.watch()) {
     const member = members.find((m) => m.name === "a");
-    if (member?.ports.some((p) => p.port === port)) return member;
+    if (member?.ports.some((p) => p.name === name)) return member;
   }
 }
 
@@ -36,7 +36,7 @@ test("a request reaches the handler, and its reply the caller", async (t) => {
   );
   assert.equal((await b.request("a", 1, "hello", { index: 7 })).toString(), "HELLO b true 7");
   assert.equal((await b.request(a.id, 1, Buffer.from("hello"))).toString(), "HELLO b true 0");
-  await announced(1);
+  await announced("upper");
   assert.equal((await b.service("upper").request(new TextEncoder().encode("é").buffer)).toString(), "É b true 0");
   await port.close();
   await assert.rejects(b.request("a", 1, ""), { code: "ENOPORT", notRun: true });
@@ -101,6 +101,34 @@ test("errors have a code", async (t) => {
   }
 });
 
+test("a handler that has run is not taken for one that refuses", async (t) => {
+  await serve(t, 1, { name: "busy" }, () => Promise.reject(new KithError("EBUSY", "later")));
+  await serve(t, 2, { name: "calls" }, () => a.request("self", 1, ""));
+  await serve(t, 3, { name: "file" }, () => Promise.reject(Object.assign(new Error("locked"), { code: "EBUSY", syscall: "rename" })));
+  await assert.rejects(b.request("a", 1, ""), { code: "EBUSY", notRun: true });
+  for (const port of [2, 3]) await assert.rejects(b.request("a", port, ""), { code: "EHANDLER", notRun: false });
+});
+
+test("send gives up after its timeout", async (t) => {
+  const attached = await Node.attach(a.path);
+  let release;
+  const blocked = new Promise((resolve) => {
+    release = resolve;
+  });
+  await attached.serve(20, { name: "stuck", mode: "send" }, () => blocked);
+  t.after(() => attached.close());
+  await b.send("a", 20, "");
+  const data = Buffer.alloc(16 << 10);
+  await assert
+    .rejects(
+      async () => {
+        for (;;) await b.send("a", 20, data, { timeout: 200 });
+      },
+      { code: "ETIMEDOUT" },
+    )
+    .finally(release);
+});
+
 test("a port can admit some members only", async () => {
   const c = await Node.start({ ...config("ann", a), allow: { 1: ["a"] } });
   await c.serve(1, { name: "private" }, () => "secret");
@@ -149,9 +177,9 @@ test("an aborted call ends, and the handler learns of it", async (t) => {
 
 test("members are listed with their ports and metadata", async (t) => {
   await a.set("zone", "north");
-  await serve(t, 1, { name: "upper" }, () => "");
-  const { ports, meta, id } = await announced(1);
-  assert.deepEqual(ports, [{ port: 1, name: "upper", mode: "request" }]);
+  await serve(t, 1, { name: "listed" }, () => "");
+  const { ports, meta, id } = await announced("listed");
+  assert.deepEqual(ports, [{ port: 1, name: "listed", mode: "request" }]);
   assert.equal(meta.zone.toString(), "north");
   assert.equal(id, a.id);
   const abort = new AbortController();

@@ -3,7 +3,7 @@ const { writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { after, before, test } = require("node:test");
 const { openPid, P2PClientNat, P2PNat, p2pConfigDefault } = require("kith-p2p");
-const { binaryPath } = require("../lib/process.js");
+const { binaryPath } = require("kith-p2p");
 const { config, directory, start } = require("./cluster.js");
 
 let a;
@@ -94,6 +94,21 @@ test("a handler replies once, and must reply", async () => {
   await assert.rejects(client.request(0, "none"), /without a reply/);
   await assert.rejects(client.request(0, 5), { code: "ERR_INVALID_ARG_VALUE" });
   await client.send("x").catch((e) => assert.equal(e.code, "ERR_WRONG_MODE"));
+});
+
+test("write and end report a broken connection", async () => {
+  await a.listen(5, "fails", async (connection) => {
+    await connection.read();
+    throw new Error("disk full");
+  });
+  const connection = await b.dial("a", 5);
+  await assert.rejects(
+    async () => {
+      for (;;) await connection.write(new Uint8Array(1 << 20));
+    },
+    { code: "ECONNRESET" },
+  );
+  await assert.rejects(connection.end(), { code: "ECONNRESET" });
 });
 
 test("metadata is read at once", async () => {

@@ -1,13 +1,20 @@
 const assert = require("node:assert/strict");
+const { chmodSync, mkdirSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const { Node } = require("kith-p2p");
-const { config, start } = require("./cluster.js");
+const { config, directory, start } = require("./cluster.js");
 
 const program = `
   const { Node } = require(${JSON.stringify(join(__dirname, "../lib/index.js"))});
   Node.start(${JSON.stringify(config("a"))}).then(async (node) => {
     const { pid } = JSON.parse(require("node:child_process").execFileSync(process.env.KITH_BINARY, ["status", "-o", "json"]));
+    process.on("SIGTERM", async () => {
+      await require("node:timers/promises").setTimeout(500); // a node that follows the signal has stopped by then
+      await node.serve(1, { name: "last" }, () => "last call");
+      console.log(String(await node.request("self", 1, "")));
+      await node.close();
+    });
     console.log("node", pid);
   });`;
 
@@ -31,6 +38,40 @@ for (const signal of ["SIGKILL", "SIGINT"]) {
     while (isRunning(pid)) await new Promise((resolve) => setTimeout(resolve, 50));
   });
 }
+
+test("the node outlasts a signal to all processes, until the program has finished", async (t) => {
+  const { child, output, exited, until } = start(t, process.execPath, ["-e", program]);
+  await until(/node \d+\n/);
+  for (const pid of [/node (\d+)/.exec(output.out)[1], child.pid]) process.kill(pid, "SIGTERM");
+  assert.equal(await exited, 0, output.err);
+  assert.match(output.out, /last call/);
+});
+
+/** Runs code that has Node, and returns the code and the message of its error. */
+async function failureOf(t, code, env) {
+  const source = `const { Node } = require(${JSON.stringify(require.resolve("kith-p2p"))}); ${code}.catch((e) => console.log(e.code, e.message))`;
+  const { output, exited } = start(t, process.execPath, ["-e", source], { env: { ...process.env, ...env } });
+  await exited;
+  return output.out + output.err;
+}
+
+test("start reports a command that cannot run", async (t) => {
+  assert.match(await failureOf(t, "Node.start({})", { KITH_BINARY: directory }), /^ENONODE cannot run .* EACCES/);
+});
+
+test("attach works for a user without an entry in passwd", async (t) => {
+  // Only root can become such a user. For others, os.userInfo fails as it would there.
+  const become = process.getuid() === 0 ? "process.setuid(54321);" : 'require("node:os").userInfo = () => { throw new Error("ENOENT"); };';
+  const failure = await failureOf(t, `${become} Node.attach()`, { XDG_RUNTIME_DIR: join(directory, "none") });
+  assert.match(failure, /^ENONODE no running node: nothing answers in /);
+});
+
+test("attach says why it ignores a directory", async (t) => {
+  const path = join(directory, "open/kith");
+  mkdirSync(path, { recursive: true });
+  chmodSync(path, 0o777);
+  assert.match(await failureOf(t, "Node.attach()", { XDG_RUNTIME_DIR: join(path, "..") }), /^ENONODE .*\n {2}other users can access /);
+});
 
 test("start reports all problems of a configuration", async () => {
   await assert.rejects(Node.start({ ca_cert_file: "x", phi: 3 }), {

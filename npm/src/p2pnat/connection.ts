@@ -1,5 +1,5 @@
-import { once } from "node:events";
 import { addAbortSignal } from "node:stream";
+import { finished } from "node:stream/promises";
 import { inspect } from "node:util";
 import type { Connection } from "../connection.js";
 import { KithError } from "../errors.js";
@@ -42,7 +42,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
       if (chunk !== null) return new Uint8Array(chunk);
       if (stream.errored) return translated(() => Promise.reject(stream.errored));
       if (stream.destroyed) break;
-      await Promise.race(["readable", "end", "close"].map((event) => once(stream, event))).catch(() => {});
+      await change(stream);
     }
     return null;
   }
@@ -75,7 +75,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     const written = data === undefined ? undefined : this.write(data);
     return ignorable(
       translated(async () => {
-        await Promise.all([written, new Promise<void>((resolve) => this.#connection.end(resolve))]);
+        await Promise.all([written, finished(this.#connection.end(), { readable: false, cleanup: true })]);
       }),
     );
   }
@@ -94,4 +94,16 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   [inspect.custom](): string {
     return `P2PConnection { ${this.peerName || this.peer} port ${this.port} }`;
   }
+}
+
+/** Resolves when a read may have another result. */
+function change(stream: Connection): Promise<void> {
+  const events = ["readable", "end", "close"];
+  return new Promise((resolve) => {
+    const changed = () => {
+      for (const event of events) stream.off(event, changed);
+      resolve();
+    };
+    for (const event of events) stream.on(event, changed);
+  });
 }

@@ -1,4 +1,4 @@
-import { type ErrorCode, KithError } from "../errors.js";
+import { type ErrorCode, errorsOfCalls, KithError } from "../errors.js";
 
 /** The codes of P2PNat. Others are the same in both APIs, and EFAILED has none. */
 const codes: { [code in ErrorCode]?: string } = {
@@ -34,6 +34,7 @@ export function natError(e: unknown): unknown {
   if (e.code !== "EFAILED") out.code = codes[e.code] ?? e.code;
   if (e.notRun && e.code !== "EINVAL") out.notRun = true;
   out.stack = String(e.stack).replace(/^KithError/, "Error");
+  if (errorsOfCalls.has(e)) errorsOfCalls.add(out);
   return out;
 }
 

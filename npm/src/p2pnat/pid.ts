@@ -1,8 +1,7 @@
-import { createRequire } from "node:module";
-import { dirname, join, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { checkNumber } from "../client.js";
 import { invalid } from "../errors.js";
+import { callerFile, resolveFrom } from "../installation.js";
 import { typeName } from "../payload.js";
 import { natError } from "./errors.js";
 import type { Served, Service } from "./serve.js";
@@ -26,7 +25,7 @@ export function openPid(thread: number, file: string, exportName: string): numbe
     ]) {
       if (typeof x !== "string") throw invalid(`openPid: ${what}: ${typeName(x)}: want a string`);
     }
-    const path = locate(file);
+    const path = locate(file, callerFile(openPid));
     const t = threads.get(thread) ?? new Thread();
     threads.set(thread, t);
     return thread * 2 ** 32 + t.load({ path, file, exportName });
@@ -43,27 +42,11 @@ export async function servePid(node: string, service: Service, pid: number): Pro
 }
 
 /** Finds a file relative to the one that calls openPid, and otherwise in the working directory. */
-function locate(file: string): string {
-  const places = [callerFile(), join(process.cwd(), "x")];
+function locate(file: string, caller: string | undefined): string {
+  const places = [caller ?? [], join(process.cwd(), "x")].flat();
   for (const from of places) {
-    for (const name of [file, `./${file}`]) {
-      try {
-        return createRequire(from).resolve(name);
-      } catch {
-        // the next place
-      }
-    }
+    const path = resolveFrom(from, file) ?? resolveFrom(from, `./${file}`);
+    if (path !== undefined) return path;
   }
   throw Object.assign(new Error(`openPid: cannot find ${JSON.stringify(file)} from ${places[0]}`), { code: "MODULE_NOT_FOUND" });
-}
-
-/** Returns the file that has called this package. */
-function callerFile(): string {
-  const prepare = Error.prepareStackTrace;
-  Error.prepareStackTrace = (_, sites) => sites.map((site) => site.getFileName());
-  const files = new Error().stack as unknown as (string | null)[];
-  Error.prepareStackTrace = prepare;
-  const here = dirname(__dirname) + sep;
-  const file = files.find((f) => f && !f.startsWith("node:") && !f.startsWith(here)) ?? process.argv[1] ?? here;
-  return file.startsWith("file:") ? fileURLToPath(file) : file;
 }

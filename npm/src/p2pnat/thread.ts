@@ -1,5 +1,6 @@
-import { join } from "node:path";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
+import { workerPath } from "../installation.js";
+import { report } from "../serve.js";
 import type { Served, Service } from "./serve.js";
 
 /** How long a file may take to load. */
@@ -33,7 +34,7 @@ export class Thread {
   #works = false; // its functions are loaded
 
   #start(): Worker {
-    const worker = new Worker(join(__dirname, "worker.js"));
+    const worker = new Worker(workerPath());
     worker.on("message", (code: number) => process.exit(code)); // it has called process.exit
     worker.on("error", (e) => console.error("Uncaught", e)); // exit follows
     worker.on("exit", () => void this.#restart());
@@ -47,7 +48,12 @@ export class Thread {
     this.#works = false;
     this.#worker = this.#start();
     const tasks: Task[] = [...this.#functions.map((load) => ({ load })), ...[...this.#ports].map((serve) => ({ serve }))];
-    for (const task of tasks) await this.#run(task);
+    for (const task of tasks) {
+      const { error } = await this.#run(task);
+      if (error === undefined) continue;
+      report("openPid: a thread has ended, and cannot be restored", error.message);
+      if ("load" in task) return; // the functions after it would get wrong numbers
+    }
     this.#works = true;
   }
 
@@ -87,6 +93,7 @@ export class Thread {
     this.#worker.postMessage({ task, answer: port2 }, [port2]);
     return new Promise((resolve) => {
       port1.once("message", resolve);
+      port1.once("close", () => resolve({ error: { message: "the thread has ended" } }));
       port1.unref(); // a thread that loops never answers
     });
   }

@@ -70,6 +70,6 @@ parentPort?.on("message", async ({ task, answer, done }: Request) => {
 process.on("uncaughtException", (e) => report("Uncaught", e));
 const exit = process.exit;
 process.exit = (code) => {
-  parentPort?.postMessage(Number(code ?? 0));
+  parentPort?.postMessage(Number(code ?? process.exitCode ?? 0));
   return exit(code);
 };

@@ -1,65 +1,74 @@
-// `kith run` supports more of the language than earlier versions of Node.js: TypeScript, which Node.js has since 22.18, and
-// declarations with `using`, since 24. There, esbuild compiles files that need them, if the program has installed it.
-import { createRequire } from "node:module";
-import { extname } from "node:path";
+// `kith run` supports more of the language than Node.js: all of TypeScript, of which Node.js 22.18 only removes the types,
+// and declarations with `using`, which need Node.js 24. esbuild compiles such files, if the program has installed it.
+import { spawnSync } from "node:child_process";
+import { compileFunction } from "node:vm";
+import { resolveFrom } from "../installation.js";
 
-export type Format = "cjs" | "esm";
+export interface Compiled {
+  format: "commonjs" | "module";
+  source: string;
+}
 
-const hasTypes = Boolean((process.features as { typescript?: string | false }).typescript);
-const hasUsing = canParse("{ using x = null; }");
+const stripsTypes = Boolean((process.features as { typescript?: string | false }).typescript);
+const hasUsing = isCommonJS("{ using x = null; }");
 
-function canParse(code: string): boolean {
+/** Matches every declaration with `using`, and some comments and strings. */
+const maybeUsing = /\busing\s+[^\s=;]+\s*(=|of\b)/;
+
+export function isTypeScript(file: string): boolean {
+  return /\.[cm]?ts$/.test(file);
+}
+
+/** Reports whether a file belongs to a package. Those are made for Node.js. */
+export function isInPackage(file: string): boolean {
+  return /[\\/]node_modules[\\/]/.test(file);
+}
+
+/** Compiles a file for this version of Node.js. It returns undefined if Node.js should load the file itself. */
+export function compile(file: string, code: string, format?: Compiled["format"]): Compiled | undefined {
+  if (isInPackage(file) || !(isTypeScript(file) || needsUsing(code))) return undefined;
+  const esbuild = esbuildFor(file);
+  if (esbuild === undefined) {
+    if (isTypeScript(file) && stripsTypes) return undefined;
+    const why = isTypeScript(file) ? "TypeScript" : "a declaration with `using`, or a syntax error";
+    throw new SyntaxError(`${file} has ${why}, which Node.js ${process.version} cannot run; use Node.js 24, or: npm install esbuild`);
+  }
+  const loader = isTypeScript(file) ? "ts" : "js";
+  const options = { loader, target: `node${process.versions.node}`, sourcefile: file, sourcemap: "inline", platform: "node" };
+  const { code: source } = esbuild.transformSync(code, options);
+  // As in `kith run`, imports and exports decide unless the extension does.
+  const isModule = /\.m[jt]s$/.test(file) || !isCommonJS(source);
+  if (!isModule) return { format: format ?? "commonjs", source };
+  if (format !== "commonjs" && !/\.c[jt]s$/.test(file)) return { format: "module", source };
+  return { format: "commonjs", source: esbuild.transformSync(code, { ...options, format: "cjs" }).code };
+}
+
+function needsUsing(code: string): boolean {
+  return !hasUsing && maybeUsing.test(code) && !isCommonJS(code) && !isESModule(code);
+}
+
+function isCommonJS(code: string): boolean {
   try {
-    new Function(code);
+    compileFunction(code.replace(/^#!/, "//"));
     return true;
   } catch {
     return false;
   }
 }
 
-export function isTypeScript(file: string): boolean {
-  return /\.[cm]?ts$/.test(file);
-}
-
-/** Reports whether this version of Node.js may be unable to run a file. Those of packages are made for it. */
-export function mustCompile(file: string, code: string): boolean {
-  if (/[\\/]node_modules[\\/]/.test(file)) return false;
-  return (!hasTypes && isTypeScript(file)) || (!hasUsing && /\busing\s+[\w$]/.test(code));
-}
-
-/** Returns the format of TypeScript. As in `kith run`, imports and exports decide unless the extension does. */
-export function formatOf(file: string, code: string): Format {
-  const extension = extname(file);
-  if (extension === ".mts" || extension === ".cts") return extension === ".mts" ? "esm" : "cjs";
-  return /^(import|export)\b/m.test(code) ? "esm" : "cjs";
+/** Needs a process, because Node.js has no stable function that parses a module. */
+function isESModule(code: string): boolean {
+  const env = { ...process.env, NODE_OPTIONS: "" };
+  const { status, error } = spawnSync(process.execPath, ["--input-type=module", "--check"], { input: code, env });
+  if (error !== undefined) throw error;
+  return status === 0;
 }
 
 interface Esbuild {
   transformSync(code: string, options: object): { code: string };
 }
 
-export function compile(file: string, code: string, format: Format): string {
-  const loader = isTypeScript(file) ? "ts" : "js";
-  return esbuildFor(file).transformSync(code, {
-    loader,
-    format,
-    target: `node${process.versions.node}`,
-    sourcefile: file,
-    sourcemap: "inline",
-    platform: "node",
-  }).code;
-}
-
-function esbuildFor(file: string): Esbuild {
-  try {
-    return createRequire(file)("esbuild");
-  } catch {
-    // perhaps it is installed next to this package
-  }
-  try {
-    return require("esbuild");
-  } catch {
-    const why = isTypeScript(file) ? "TypeScript" : "declarations with `using`";
-    throw new Error(`${file} has ${why}, which Node.js ${process.version} cannot run; use Node.js 24, or: npm install esbuild`);
-  }
+function esbuildFor(file: string): Esbuild | undefined {
+  const path = resolveFrom(file, "esbuild") ?? resolveFrom(__filename, "esbuild");
+  return path === undefined ? undefined : require(path);
 }

@@ -1,40 +1,39 @@
-// Hooks for import: they resolve the modules of P2PNat, and compile what this version of Node.js cannot run.
+// Hooks for import, and since Node.js 22.15 also for require: they resolve the modules of P2PNat, and compile what this
+// version of Node.js cannot run.
 import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { compile, formatOf, isTypeScript, mustCompile } from "./compile.js";
-import { fileFor } from "./resolve.js";
+import { compile, isTypeScript } from "./compile.js";
+import { fileFor, ownFileFor } from "./resolve.js";
 
 type Next<T> = (name: string, context: object) => T | Promise<T>;
 
 interface Loaded {
-  format: string;
+  format?: string;
   source?: string | Uint8Array | null;
   shortCircuit?: boolean;
 }
 
-export function resolve(name: string, context: object, next: Next<object>): object {
-  const file = fileFor(name);
-  return file === undefined ? next(name, context) : { url: pathToFileURL(file).href, format: "commonjs", shortCircuit: true };
+export function resolve(name: string, context: { parentURL?: string }, next: Next<object>): object {
+  const provided = fileFor(name);
+  if (provided !== undefined) return { url: pathToFileURL(provided).href, format: "commonjs", shortCircuit: true };
+  const own = context.parentURL?.startsWith("file:") ? ownFileFor(name, fileURLToPath(context.parentURL)) : undefined;
+  return own === undefined ? next(name, context) : { url: pathToFileURL(own).href, shortCircuit: true };
 }
 
 export function load(url: string, context: object, next: Next<Loaded>): Loaded | Promise<Loaded> {
   if (!url.startsWith("file:")) return next(url, context);
   const file = fileURLToPath(url);
-  if (isTypeScript(file)) return loadTypeScript(file) ?? next(url, context);
+  if (isTypeScript(file)) {
+    const compiled = compile(file, readFileSync(file, "utf8"));
+    return compiled === undefined ? next(url, context) : { ...compiled, shortCircuit: true };
+  }
   const loaded = next(url, context);
-  return loaded instanceof Promise ? loaded.then((l) => compiled(file, l)) : compiled(file, loaded);
+  return loaded instanceof Promise ? loaded.then((l) => withUsing(file, l)) : withUsing(file, loaded);
 }
 
-function loadTypeScript(file: string): Loaded | undefined {
-  const code = readFileSync(file, "utf8");
-  if (!mustCompile(file, code)) return undefined;
-  const format = formatOf(file, code);
-  return { format: format === "esm" ? "module" : "commonjs", source: compile(file, code, format), shortCircuit: true };
-}
-
-/** Compiles an ES module. CommonJS modules are compiled when they are required. */
-function compiled(file: string, loaded: Loaded): Loaded {
-  if (loaded.format !== "module" || !loaded.source) return loaded;
+/** Compiles JavaScript if necessary. A CommonJS module without source is compiled when it is required. */
+function withUsing(file: string, loaded: Loaded): Loaded {
+  if (!/\.[cm]?js$/.test(file) || !loaded.source) return loaded;
   const code = Buffer.from(loaded.source as Uint8Array).toString();
-  return mustCompile(file, code) ? { ...loaded, source: compile(file, code, "esm") } : loaded;
+  return { ...loaded, ...compile(file, code, loaded.format === "module" ? "module" : undefined) };
 }

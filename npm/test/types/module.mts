@@ -1,5 +1,5 @@
 // Compiled, not run: the types of kith-p2p in an ES module.
-import { type Connection, type KithError, type Member, Node } from "kith-p2p";
+import { binaryPath, type Connection, type KithError, type Member, Node } from "kith-p2p";
 
 const node: Node = await Node.start({ ca_cert_file: "ca.pem", cert_file: "a.crt", key_file: "a.key", seeds: ["10.0.0.1:24080"] });
 const members: readonly Member[] = node.members();
@@ -20,3 +20,4 @@ for await (const chunk of await node.dial("b", 7)) console.log(chunk);
 for await (const all of node.watch()) if (all.length > members.length) break;
 await port.close();
 await node.close();
+await node.serve(1, { name: binaryPath(), share: "app" }, () => "");

@@ -1,0 +1,73 @@
+// The languages that kith-p2p/register accepts, in each version of Node.js.
+const assert = require("node:assert/strict");
+const { cpSync, mkdirSync, writeFileSync } = require("node:fs");
+const { dirname, join } = require("node:path");
+const { test } = require("node:test");
+const { binaryPath } = require("kith-p2p");
+const { directory, nodes, start } = require("./cluster.js");
+
+const withEsbuild = require.resolve("kith-p2p/register");
+const copy = join(directory, "node_modules/kith-p2p");
+for (const file of ["lib", "package.json"]) cpSync(join(__dirname, "..", file), join(copy, file), { recursive: true });
+const withoutEsbuild = join(copy, "lib/register.js");
+
+const comment = '// Answers by using the upper case, or using f = g.\nconsole.log("using x = y".length);';
+const declaration = "{ using x = { [Symbol.dispose]: () => console.log(11) }; }";
+const files = {
+  "comment.js": comment,
+  "comment.mjs": `import "./comment.js";\n${comment.replace("console.log", "await ")}`,
+  "using.js": declaration,
+  "using.mjs": `export {};\n${declaration}`,
+  "types/color.ts": "export enum Color { Red = 5 }\nexport interface Shape { size: number }",
+  "types/box/index.ts": "export class Box { constructor(readonly size: number) {} }",
+  "import.ts": `
+import { Color, Shape } from "./types/color.js";
+import { Box } from "./types/box";
+const shape: Shape = await Promise.resolve(new Box(6));
+console.log(Color.Red + shape.size);`,
+  "require.ts": `
+import type { Shape } from "./types/color";
+const shape: Shape = { size: require("./types/color.js").Color.Red };
+console.log(shape.size + new (require("./types/box").Box)(6).size);`,
+  "throws.ts": "interface A {\n  a: 1;\n}\nenum B {}\nthrow new Error();",
+};
+for (const [name, source] of Object.entries(files)) {
+  mkdirSync(dirname(join(directory, name)), { recursive: true });
+  writeFileSync(join(directory, name), source);
+}
+
+async function run(t, command, ...args) {
+  const { output, exited } = start(t, command, args);
+  await exited;
+  return output;
+}
+
+const compiled = ["using.js", "using.mjs", "import.ts", "require.ts"];
+
+test("kith run accepts the programs", async (t) => {
+  for (const file of compiled) assert.deepEqual(await run(t, binaryPath(), "run", file), { out: "11\n", err: "", code: 0 }, file);
+});
+
+for (const [version, node] of Object.entries(nodes)) {
+  for (const [register, list] of [
+    [withoutEsbuild, ["comment.js", "comment.mjs"]],
+    [withEsbuild, compiled],
+  ]) {
+    for (const file of list) {
+      test(`${version} runs ${file}`, async (t) => {
+        assert.deepEqual(await run(t, node, "--require", register, file), { out: "11\n", err: "", code: 0 });
+      });
+    }
+  }
+
+  test(`${version} shows the line of an error in TypeScript`, async (t) => {
+    const { err, code } = await run(t, node, "--require", withEsbuild, "throws.ts");
+    assert.equal(code, 1);
+    assert.match(err, /throws\.ts:5:/);
+  });
+
+  test(`${version} runs a declaration with using, or asks for esbuild`, async (t) => {
+    const { out, err } = await run(t, node, "--require", withoutEsbuild, "using.js");
+    assert.match(out + err, Number.parseInt(version.slice(1), 10) >= 24 ? /^11\n$/ : /npm install esbuild/);
+  });
+}
