@@ -100,6 +100,9 @@ func (c *runCmd) Run(a *app) error {
 	defer ready()
 	log := c.logger(a)
 	n := &scriptNodes{app: a, admin: c.Admin, log: log, end: cancel, ready: ready, systemd: systemd.FromEnvironment(log)}
+	lifetime, endLifetime := context.WithCancel(context.Background())
+	defer endLifetime()
+	n.lifetime = lifetime
 	go hangups.watch(ctx, n.reload, cancel)
 	go n.systemd.Run(ctx, n.serviceStatus, n.live)
 	defer n.systemd.Stopping()
@@ -192,6 +195,8 @@ type scriptNodes struct {
 	systemd *systemd.Notifier
 	loops   sync.WaitGroup // one for each node
 
+	lifetime context.Context // ends when the script and its nodes have ended
+
 	mu            sync.Mutex // protects the fields below
 	count         int
 	running       []*cluster.Node
@@ -217,7 +222,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 	if err := mapPorts(node, conf); err != nil {
 		return err
 	}
-	return servePorts(node, conf.Serve)
+	return servePorts(n.lifetime, node, conf.Serve)
 }
 
 // started prints the id of a node and opens its admin socket.

@@ -112,6 +112,8 @@ func (c *upCmd) Run(a *app) error {
 	defer ready()
 	log := c.logger(a)
 	n := &upNode{app: a, log: log, joined: ready, hangups: catchHangups(), systemd: systemd.FromEnvironment(log)}
+	n.lifetime, n.endLifetime = context.WithCancel(context.Background())
+	defer n.endLifetime()
 	conf, err := c.loadFirst(a)
 	if err != nil {
 		return err
@@ -179,6 +181,9 @@ type upNode struct {
 	reload  func() // called after a SIGHUP
 	systemd *systemd.Notifier
 	loops   sync.WaitGroup
+
+	lifetime    context.Context // ends when the node has drained
+	endLifetime context.CancelFunc
 }
 
 func (n *upNode) prepare(conf *cluster.Config) error {
@@ -206,7 +211,7 @@ func (n *upNode) prepareCluster(conf *cluster.Config) error {
 	if n.dash, err = newDash(n.app, conf, n.cluster); err != nil {
 		return err
 	}
-	return servePorts(n.cluster, conf.Serve)
+	return servePorts(n.lifetime, n.cluster, conf.Serve)
 }
 
 func (n *upNode) prepareOpen(conf *cluster.Open) error {
@@ -224,7 +229,7 @@ func (n *upNode) prepareOpen(conf *cluster.Open) error {
 	if mapper != nil {
 		n.open.Server.NAT = &loggedNAT{NAT: mapper, log: n.log}
 	}
-	return servePrograms(conf.Serve, "open.serve", admin.NetOpen, n.open.Ports.Handle)
+	return servePrograms(n.lifetime, n.log, conf.Serve, "open.serve", admin.NetOpen, n.open.Ports.Handle)
 }
 
 // openNetworkKey loads the key of a node and creates it if the file is missing.
@@ -260,7 +265,7 @@ func searchLAN(n *cluster.Node, conf *cluster.Config, log *slog.Logger) error {
 
 // servePorts serves the ports of a configuration in a cluster. Those with an address or a folder are like
 // those of kith expose.
-func servePorts(n *cluster.Node, serve []cluster.Serve) error {
+func servePorts(lifetime context.Context, n *cluster.Node, serve []cluster.Serve) error {
 	for i, s := range serve {
 		if s.Command != nil {
 			continue
@@ -270,11 +275,13 @@ func servePorts(n *cluster.Node, serve []cluster.Serve) error {
 			return exit.Errorf(exit.Config, "kith config explain serve", "config: serve[%d]: %w", i, err)
 		}
 	}
-	return servePrograms(serve, "serve", admin.NetCluster, n.Handle)
+	return servePrograms(lifetime, n.Logger, serve, "serve", admin.NetCluster, n.Handle)
 }
 
-// servePrograms serves the ports for which a configuration names a program, listed under key.
+// servePrograms serves the ports for which a configuration names a program, listed under key. Messages
+// without a reply are cancelled when lifetime ends.
 func servePrograms(
+	lifetime context.Context, log *slog.Logger,
 	serve []cluster.Serve, key string, net admin.Network, handle func(uint16, string, port.Mode, port.Handler) error,
 ) error {
 	for i, s := range serve {
@@ -282,10 +289,10 @@ func servePrograms(
 			continue
 		}
 		slots := command.NewSlots(command.DefaultWorkers())
-		h := command.Handler{Args: s.Command, Slots: slots, Network: string(net)}
+		h := command.Handler{Args: s.Command, Slots: slots, Network: string(net), Losses: &command.Losses{Log: log}}
 		err := h.Check()
 		if err == nil {
-			err = handle(s.Port, s.Name, s.Mode, h)
+			err = handle(s.Port, s.Name, s.Mode, backend.Outlive(lifetime, h))
 		}
 		if err != nil {
 			return exit.Errorf(exit.Config, "kith config explain "+key, "config: %s[%d]: %w", key, i, err)
@@ -505,8 +512,9 @@ func (n *upNode) stop() {
 		if errors.Is(n.drain(), context.DeadlineExceeded) {
 			n.app.Note("kith: warning: some calls or connections have not ended within %v", drainTimeout)
 		}
+		n.endLifetime()
+		n.backend.Close() // the nodes wait for the programs that these two cancel
 		n.closeNodes()
-		n.backend.Close()
 		n.server.Close()
 	}()
 	select {
