@@ -139,7 +139,7 @@ const roomPatience = 100 * time.Millisecond
 
 // send waits until one of the programs has room for a message.
 func (g *portGroup) send(ctx context.Context, m *port.Message) error {
-	for ctx.Err() == nil {
+	for {
 		var full *programPort
 		err := g.try(func(p *programPort) error {
 			err := p.notify(ctx, m)
@@ -151,7 +151,9 @@ func (g *portGroup) send(ctx context.Context, m *port.Message) error {
 		if err == nil || full == nil {
 			return err
 		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		full.awaitRoom(ctx, roomPatience)
 	}
-	return ctx.Err()
 }
