@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -146,18 +147,23 @@ func (f *files) useOpen(operation string, number int, args []js.Value) (any, err
 		size = f.max + 1
 	}
 	if positioned {
-		return f.read(io.NewSectionReader(file, position, size))
+		return f.read(file, io.NewSectionReader(file, position, size), size)
 	}
-	return f.read(io.LimitReader(file, size))
+	return f.read(file, io.LimitReader(file, size), size)
 }
 
-// read does not rely on the size of the file, which can grow, and which is 0 in /proc.
-func (f *files) read(r io.Reader) ([]byte, error) {
-	data, err := io.ReadAll(r)
-	if int64(len(data)) > f.max {
-		return nil, f.errTooLarge()
+// read reads r, which has at most size bytes of file. The size of the file only sets the first
+// capacity, because it can grow, and because it is 0 in /proc.
+func (f *files) read(file *openFile, r io.Reader, size int64) ([]byte, error) {
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
 	}
-	return data, err
+	data := bytes.NewBuffer(make([]byte, 0, min(size, info.Size())+bytes.MinRead))
+	if n, err := data.ReadFrom(r); n <= f.max {
+		return data.Bytes(), err
+	}
+	return nil, f.errTooLarge()
 }
 
 func (f *files) errTooLarge() error { return fmt.Errorf("the file has more than %d bytes", f.max) }

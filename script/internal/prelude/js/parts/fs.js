@@ -27,8 +27,7 @@ const path = required((value, label) => {
   return value;
 });
 const descriptor = integer(0, 2 ** 31 - 1);
-const fd = required(descriptor);
-const file = required((value, label) => (typeof value === "number" ? fd : path)(value, label));
+const file = required((value, label) => (typeof value === "number" ? descriptor : path)(value, label));
 
 function flags(value, label) {
   if (typeof value === "number") {
@@ -54,23 +53,22 @@ function fileMode(value, label) {
 
 // position returns undefined for the current position.
 function position(value, label) {
-  const at = integer(-1)(typeof value === "bigint" ? Number(value) : value, label);
-  return at === -1 ? undefined : at;
+  if (value === undefined || value === null || value === -1 || value === -1n) return undefined;
+  return integer(0)(typeof value === "bigint" ? Number(value) : value, label);
 }
 
 // A string instead of the options is an encoding.
 const withEncoding = (options) => (typeof options === "string" ? { encoding: options } : options);
 
-// span returns the part of a buffer, and the position in the file, for fs.read and fs.write.
-function span(operation, buffer, given) {
-  const all = view(buffer, labelOf(operation, "buffer"));
-  const { offset = 0, position: at } = read(operation, given, { offset: integer(0, all.length), position });
-  const { length = all.length - offset } = read(operation, given, { length: integer(0, all.length - offset) });
-  return [all.subarray(offset, offset + length), at];
+// span returns the part of a buffer, and the position in the file, for fs.read and fs.write. They can
+// also be in an object. Logs call this for each line, and `read` would make a write four times as slow.
+function span(operation, buffer, offset, length, at) {
+  if (typeof offset === "object" && offset !== null) ({ offset, length, position: at } = offset);
+  let part = view(buffer, labelOf(operation, "buffer"));
+  if ((offset ?? 0) !== 0) part = part.subarray(integer(0, part.length)(offset, labelOf(operation, "offset")));
+  if ((length ?? part.length) !== part.length) part = part.subarray(0, integer(0, part.length)(length, labelOf(operation, "length")));
+  return [part, position(at, labelOf(operation, "position"))];
 }
-
-// spanOptions accepts the offset, length and position as arguments or in an object.
-const spanOptions = (offset, length, position) => (typeof offset === "object" && offset !== null ? offset : { offset, length, position });
 
 const use = (operation, fd, ...args) => host.file(operation, "", fd, ...args);
 const isOutput = (fd) => fd === 1 || fd === 2;
@@ -234,33 +232,34 @@ const functions = {
     return () => open(a.path, a.flags ?? O_RDONLY, a.mode);
   },
   close(number) {
-    read("fs.close", { fd: number }, { fd });
+    descriptor(number, 'fs.close: "fd"');
     return () => void use("close", number);
   },
   fsync(number) {
-    read("fs.fsync", { fd: number }, { fd });
+    descriptor(number, 'fs.fsync: "fd"');
     return () => void use("fsync", number);
   },
   fstat(number, options) {
-    read("fs.fstat", { fd: number }, { fd });
+    descriptor(number, 'fs.fstat: "fd"');
     const { bigint } = read("fs.fstat", options, { bigint: Boolean });
     return () => new Stats(number > 2 ? use("fstat", number) : { mode: 0o620, size: 0, seconds: Math.floor(Date.now() / 1e3), nanoseconds: 0 }, bigint);
   },
   // write(fd, text, position, encoding), write(fd, buffer, offset, length, position) or write(fd, buffer, options)
   write(number, data, ...rest) {
-    read("fs.write", { fd: number }, { fd });
+    descriptor(number, 'fs.write: "fd"');
     if (typeof data !== "string") {
-      const [part, at] = span("fs.write", data, spanOptions(...rest));
+      const [part, at] = span("fs.write", data, ...rest);
       return () => write(number, part, at);
     }
     // An encoding in the place of the position is a common mistake, which Node.js ignores.
-    if (typeof rest[0] === "string" && /^utf-?8$/i.test(rest[0])) rest[0] = undefined;
-    const a = read("fs.write", { position: rest[0], encoding: rest[1] }, { position, encoding });
-    return () => write(number, bytes(data, "", a.encoding), a.position);
+    if (rest[0] === "utf8" || rest[0] === "utf-8") rest[0] = undefined;
+    const at = position(rest[0], 'fs.write: "position"');
+    const text = bytes(data, "", rest[1] ? encoding(rest[1], 'fs.write: "encoding"') : undefined);
+    return () => write(number, text, at);
   },
   read(number, buffer, ...rest) {
-    read("fs.read", { fd: number }, { fd });
-    const [part, at] = span("fs.read", buffer, spanOptions(...rest));
+    descriptor(number, 'fs.read: "fd"');
+    const [part, at] = span("fs.read", buffer, ...rest);
     return () => {
       const data = use("read", number, part.length, at);
       part.set(data);
