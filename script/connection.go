@@ -179,13 +179,22 @@ func (c *connection) failed(op string, err error) error {
 	return fmt.Errorf("%s %s: %w", op, peer, err)
 }
 
+// cutShort returns the error for a read from a connection that this side has reset. It is nil if the
+// script has done that itself. After a signal, a handler must not take a part of an upload for all of it.
+func (r *runner) cutShort() error {
+	if r.signalled.Load() {
+		return &rewordedError{"the connection was reset because the program is stopping", syscall.ECONNRESET}
+	}
+	return nil
+}
+
 // read resolves to the next chunk, or to undefined at the end of the data.
 func (v *vm) read(a args) (js.Value, error) {
 	c, err := v.connection(a, 1)
 	if err != nil {
 		done, err := v.beginPromise(a.float(0))
 		if err == nil {
-			done(nil, nil)
+			done(nil, v.run.cutShort())
 		}
 		return js.Value{}, err
 	}
@@ -203,8 +212,10 @@ func (v *vm) read(a args) (js.Value, error) {
 		switch {
 		case n > 0:
 			return func(engine *js.VM) js.Value { return engine.Bytes(chunk[:n]) }, nil
-		case errors.Is(err, io.EOF) || c.closed():
+		case errors.Is(err, io.EOF) || c.state.Load() == connFinishing:
 			return nil, nil
+		case c.closed():
+			return nil, v.run.cutShort()
 		}
 		return nil, c.failed("read from", err)
 	})

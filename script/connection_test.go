@@ -257,6 +257,34 @@ func TestListen_Interrupt(t *testing.T) {
 	})
 }
 
+// A handler must not take a connection that Ctrl-C has reset for complete, whether it is reading or busy.
+func TestListen_InterruptedUpload(t *testing.T) {
+	for name, pause := range map[string]string{"reading": "", "busy": "await new Promise((r) => setTimeout(r, 2000))"} {
+		t.Run(name, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, network *p2ptest.Network) {
+				r := runProgram(t, network, "a", files(t, "main.js", preamble+`start().then(async (p2p) => {
+  await p2p.start_port(1, "slow", 2, () => new Promise((r) => setTimeout(r, 5000, "")));
+  await p2p.listen(7, "n", async (c) => {
+    try { for await (const chunk of c) { `+pause+` } console.log("complete") } catch (e) { console.log(e.code) }
+  });
+  (await p2p.connect("self", 1)).request(0, "").catch(() => {}); // the program waits for this call
+})`)+"/main.js", unlimitedTurn)
+				c, err := startPeer(t, network, r.waitStarted(2)).Dial(t.Context(), "a:7")
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				if _, err := c.Write([]byte("part")); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+				r.interrupt()
+				r.expect(0, "ECONNRESET\n")
+			})
+		})
+	}
+}
+
 // The time of a loop is real, so this test uses no virtual time.
 func TestListen_EndlessLoop(t *testing.T) {
 	r, dial := dialScript(t, `exports.handle = async (c) => { await c.read(); for (;;); }`, func(p *script.Program) { p.Limits.Turn = 3 * time.Second })

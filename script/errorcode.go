@@ -61,6 +61,8 @@ func codeOf(err error) string {
 		invalid     *argumentError
 	)
 	switch {
+	case errors.Is(err, syscall.ECONNREFUSED) && errors.As(err, &remote): // without remote, the node itself is down
+		return "ECONNREFUSED"
 	case errors.As(err, &remote):
 		return "ERR_HANDLER_FAILED"
 	case errors.As(err, &config):
@@ -110,7 +112,7 @@ func nameTimeout(ctx context.Context, timeout time.Duration, err error) error {
 		return err
 	}
 	text := fmt.Sprintf("timeout after %d ms", timeout.Milliseconds())
-	return &rewordedError{strings.ReplaceAll(err.Error(), context.DeadlineExceeded.Error(), text), err}
+	return &rewordedError{strings.ReplaceAll(withoutNetwork(err), context.DeadlineExceeded.Error(), text), err}
 }
 
 // goTerms are texts of the standard library that mean nothing to authors of scripts.
@@ -122,13 +124,27 @@ var goTerms = strings.NewReplacer(
 	"i/o timeout", "timeout",
 )
 
+// withoutNetwork returns the text of err without the network "kith" and the IDs that a *net.OpError
+// adds to it. Scripts have only this network, and connection.failed has named the peer.
+func withoutNetwork(err error) string {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Net != (port.Addr{}).Network() {
+		return err.Error()
+	}
+	plain := op.Err.Error()
+	if op.Op == "dial" && op.Addr != nil {
+		plain = fmt.Sprintf("cluster: dial %v: %s", op.Addr, plain)
+	}
+	return strings.Replace(err.Error(), op.Error(), plain, 1)
+}
+
 // errorValue returns the JavaScript Error for err, with the properties code and notRun. An exception
 // of a script stays as it is.
 func errorValue(engine *js.VM, err error) js.Value {
 	if thrown, ok := err.(*js.Error); ok {
 		return engine.Error(thrown)
 	}
-	value := engine.Error(&rewordedError{goTerms.Replace(err.Error()), err})
+	value := engine.Error(&rewordedError{goTerms.Replace(withoutNetwork(err)), err})
 	// Set fails only for lack of memory, which the next call reports.
 	if code := codeOf(err); code != "" {
 		_ = value.Set("code", engine.String(code))

@@ -103,3 +103,47 @@ exports.big = () => new Uint8Array(17 << 20);`
 		})
 	}
 }
+
+// The errors of connections name the operation and the peer once, although they are *net.OpError in Go.
+func TestErrorCodes_Connections(t *testing.T) {
+	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+		r := runProgram(t, net, "a", files(t, "main.js", preamble+`
+start().then(async (p2p) => {
+  const told = (p) => p.catch((e) => console.log(e.code, e.notRun, e.message.replace(/(read from|write to) \w+/, "$1 b")));
+  await p2p.start_port(1, "r", 2, () => "x");
+  await told(p2p.dial("self", 1));
+  await told(p2p.dial("self", 9));
+  await told(p2p.dial("nobody", 9, 100));
+  await told(p2p.service("none").dial());
+  while (!p2p.members().some((m) => m.name === "b" && m.ports.length === 2)) await new Promise((r) => setTimeout(r, 10));
+  const c = await p2p.dial("b", 1);
+  await told(c.read());
+  await told(c.write("x"));
+  await told(p2p.dial("b", 2));
+  await p2p.close();
+})`)+"/main.js", unlimitedTurn)
+		b := startPeer(t, net, r.waitStarted(0))
+		resets, err := b.Listen(1, "resets")
+		if err != nil {
+			t.Fatal(err)
+		}
+		refuses, err := b.ListenDeferred(2, "refuses")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c, err := resets.Accept(); err == nil {
+			c.(*port.Conn).ResetFor("broken")
+		}
+		if c, err := refuses.Accept(); err == nil {
+			c.(*port.Conn).ResetFor("the server is down")
+		}
+		r.expect(0, `ERR_WRONG_MODE true cluster: dial self:1: wrong mode: the port takes requests only (mode request)
+ERR_NO_PORT true cluster: dial self:9: no such port
+ERR_UNKNOWN_MEMBER true cluster: dial nobody:9: lookup nobody: gossip: not a member: "nobody": timeout after 100 ms
+ERR_NO_PORT true cluster: dial @none: no member offers it: no such port
+ECONNRESET undefined read from b: port: connection reset: broken
+ECONNRESET undefined write to b: port: connection reset: broken
+ECONNREFUSED true cluster: dial b:2: the service is unavailable: the server is down
+`)
+	})
+}

@@ -156,6 +156,7 @@ type runner struct {
 	stop          context.CancelFunc
 	exits         chan int              // exit codes passed to process.exit, or 1 after an uncaught error in the main script; buffers one
 	finished      atomic.Bool           // the main script has completed and only exit listeners are left
+	signalled     atomic.Bool           // a signal stops the program, and no listener has ended it
 	manyEndpoints chan struct{}         // wakes collectForgotten; buffers one
 	lostOutput    atomic.Pointer[error] // the first failed write to standard output that no script has seen
 	goroutines    sync.WaitGroup
@@ -342,6 +343,7 @@ func (r *runner) interrupted(ctx context.Context, done <-chan error) (int, error
 			r.log.Warn("the script handles the signal but has not ended", "took", drainTimeout)
 		}
 	}
+	r.signalled.Store(true)
 	r.eachNode(func(in *instance) { r.drain(context.Background(), in) })
 	return r.exitStatus(0)
 }
