@@ -315,6 +315,12 @@ check_cp() {
 			done
 		done
 	done
+	for client in c d; do
+		check "cp: several files and standard output, ${node_version[$client]} node, old server" copies_several $client
+		check "cp: a warning about permissions, ${node_version[$client]} node, old server" warns $client
+		check "cp: trees and standard input fail, ${node_version[$client]} node, old server" needs_new_server $client
+	done
+	check 'cp: a tree and standard input, old node, new server' copies_tree c
 	stop_processes expose-a expose-b
 	stop_nodes "$old_kith" a b c d
 }
@@ -331,13 +337,49 @@ copies() {
 		exits 1 "${cp[@]}" "$server:missing" back && exits 1 "${cp[@]}" empty "$server:../outside"
 }
 
+# new_cp NODE ARGUMENT… runs the new kith cp.
+new_cp() { on new "$1" cp --timeout ${patience}s "${@:2}"; }
+
+# create_tree empties the directories back and share-*, and creates a directory with two files.
+create_tree() { rm -rf back tree share-[ab]/* && mkdir back tree && seq 1000 >tree/one && seq 2000 >tree/two; }
+
+# copies_several NODE
+copies_several() {
+	create_tree && new_cp "$1" tree/one tree/two a: && new_cp "$1" a:one a:two back && diff -r tree share-a >&2 && diff -r tree back >&2 &&
+		new_cp "$1" a:two - >back/output && cmp tree/two back/output >&2
+}
+
+# warns NODE copies a private file, whose permissions the old server neither receives nor sends.
+warns() {
+	create_tree && chmod 600 tree/one || return
+	exits 0 new_cp "$1" tree/one a: && says 'warning: .*older version.*permissions' &&
+		exits 0 new_cp "$1" a:one back && says 'warning: .*older version.*permissions' && expect "$(stat -c %a back/one)" 600
+}
+
+# says PATTERN looks for a line in the error output that exits has kept.
+says() { grep -q "$1" stderr || expect "$(cat stderr)" "$1"; }
+
+# needs_new_server NODE checks that the copies fail before they have written anything.
+needs_new_server() {
+	local too_old='error: .*older version'
+	create_tree && cp -r tree share-a/theirs || return
+	exits 1 new_cp "$1" -r tree/one tree a: && says "$too_old" && exits 1 new_cp "$1" -r a:theirs back && says "$too_old" &&
+		exits 1 new_cp "$1" - a:input <tree/one && says "$too_old" && expect "$(ls -A share-a)$(ls -A back)" theirs
+}
+
+# copies_tree NODE shows that the version of the caller's node does not matter.
+copies_tree() {
+	create_tree && new_cp "$1" -r tree b: && new_cp "$1" -r b:tree back && diff -r tree back/tree >&2 &&
+		new_cp "$1" - b:input <tree/one && cmp tree/one share-b/input >&2
+}
+
 # check_partial lets the old version leave partial copies, because its files cannot grow beyond 6 MiB. The old node b
 # that has received one is then upgraded. The long name is shortened in the name of a partial copy.
 check_partial() {
 	local serve='"serve": [{"port": 21, "files": "share", "write": true}]' long name
 	enter_member_directory partial && mkdir share here left-by-put left-by-get || return
 	long=$(printf 'x%.0s' {1..250})
-	seq 2000000 | head -c $((8 << 20)) | tee share/source >"share/$long"
+	seq 2000000 | head -c $((8 << 20)) | tee share/source >"share/$long" && chmod 600 share/source
 	join old a "$serve" && join old c && join new d || return
 	ulimit -S -f 6144
 	join old b "$serve"
@@ -356,6 +398,7 @@ check_partial() {
 	check 'partial: also that of a file with a long name' resumes get "here/$long" new d "b:$long" here
 	check 'partial: a new server resumes an upload of the old command' resumes put share/put old c share/source b:put
 	check 'partial: a new server resumes an upload of the new command' resumes put share/put new d share/source b:put
+	check 'partial: the copy has the permissions of its source, not those of the partial copy' expect "$(stat -c %a share/put)" 600
 	check 'partial: an old server resumes an upload of the new command' resumes put share/put new d share/source a:put
 	stop_nodes "$old_kith" a b c d
 }
@@ -388,8 +431,8 @@ check_signer() {
 	join "$signer" a '"ca_key_file": "pki/ca.key", "ca_passphrase_file": "passphrase"' || return
 	mkdir -p member/pki && cp pki/ca.pem member/pki && cp pki/due.crt member/pki/b.crt && cp pki/due.key member/pki/b.key && cd member || return
 	join "$member" b || return
-	check "renewal: the $signer signer renews the certificate of the $member member" wait_until $((2 * patience)) is_renewed
-	check "renewal: the $member member receives the revocation list" wait_until $patience has_list
+	check "renewal: the $signer signer renews the certificate of the $member member" eventually is_renewed
+	check "renewal: the $member member receives the revocation list" eventually has_list
 	stop_nodes "$old_kith" b
 	cd .. && stop_nodes "$old_kith" a && cd member || return
 
@@ -405,8 +448,15 @@ create_certificates() {
 		"$(binary "$1")" certs revoke e --dir pki --passphrase-file passphrase
 }
 
-is_renewed() { [ "$(on old b status -o json | json_value certificate_days_left)" -gt 80 ]; }
+# eventually COMMAND… allows for the 30 seconds after which a member repeats a failed renewal.
+eventually() { wait_until $((2 * patience)) "$@" || "$@"; }
 
-has_list() { [ -s pki/b.key.state.crl ] && [ "$(metric b kith_crl_number)" -gt 0 ]; }
+is_renewed() {
+	local days
+	days=$(on old b status -o json | json_value certificate_days_left)
+	[ "$days" -gt 80 ] || expect "$days days left" 'about 90'
+}
+
+has_list() { ls pki/b.key.state.crl && { [ "$(metric b kith_crl_number)" -gt 0 ] || expect 'kith_crl_number 0' 'the number of the list'; }; }
 
 main 'programs wire data cli scripts json clients relay connections cp partial renewal' 'data cli json' "$@"
