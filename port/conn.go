@@ -408,11 +408,18 @@ func (c *Conn) setSent() {
 }
 
 // CloseWrite sends the end of the data: when the peer has read everything, its Read returns io.EOF.
-// Reading remains possible.
+// Reading remains possible. It fails if the end cannot be sent, because the session has ended or the peer has
+// reset the connection for a reason.
 func (c *Conn) CloseWrite() error {
 	c.confirm()
-	if _, ok := c.endWriting(true, false); !ok {
+	broken, ok := c.endWriting(true, false)
+	if !ok {
 		return ErrClosed
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if broken && c.writeErr != errPeerClosed {
+		return c.opError("close", c.writeErr)
 	}
 	return nil
 }

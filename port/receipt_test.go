@@ -64,6 +64,18 @@ func TestConn_WaitForAProxy(t *testing.T) {
 	})
 }
 
+func TestConn_CloseWriteAfterAReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far, stop := connPair(t, "direct")
+		defer stop()
+		far.ResetFor("disk full")
+		synctest.Wait()
+		if err := near.CloseWrite(); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("CloseWrite = %v, want %v", err, syscall.ECONNRESET)
+		}
+	})
+}
+
 func TestConn_ErrorsAreOpErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far, stop := connPair(t, "direct")
