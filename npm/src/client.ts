@@ -18,6 +18,9 @@ export interface RequestOptions extends CallOptions {
   index?: number | undefined;
 }
 
+/** The default timeout of the lookup of a port, in milliseconds. */
+export const connectTimeout = 5000;
+
 /** setTimeout takes a longer delay for 1 ms. */
 const maxDelay = 2 ** 31 - 1;
 
@@ -44,7 +47,7 @@ export class Client {
   static async connect(session: Session, peer: string, port: number, timeout?: number): Promise<Client> {
     if (typeof peer !== "string" || peer === "") throw invalid(`peer: ${String(peer) || '""'}: want the name or the id of a member`);
     if (!peer.startsWith("@")) checkNumber(port, 0xffff, "port", 1);
-    const operation = session.open({ do: "connect", peer, port, timeout: checkTimeout(timeout, "connect") || 5000 });
+    const operation = session.open({ do: "connect", peer, port, timeout: checkTimeout(timeout, "connect") || connectTimeout });
     return new Client(session, operation, JSON.parse((await operation.result).toString()));
   }
 
@@ -65,14 +68,8 @@ export class Client {
     this.#check();
     const bytes = bytesOf(data, "send");
     if (!timeout) return void (await this.#session.call(Type.send, bytes, signal, this.#operation.id));
-    const late = new AbortController(); // the frame has no field for a timeout
-    const expire = () => late.abort(new KithError("ETIMEDOUT", `send: the receiver had no room for ${timeout} ms`));
-    const timer = setTimeout(expire, Math.min(timeout, maxDelay));
-    try {
-      await this.send(bytes, signal ? AbortSignal.any([signal, late.signal]) : late.signal);
-    } finally {
-      clearTimeout(timer);
-    }
+    const late = () => new KithError("ETIMEDOUT", `send: the receiver had no room within ${timeout} ms`);
+    await within(timeout, late, signal, (both) => this.send(bytes, both));
   }
 
   #check(): void {
@@ -83,6 +80,22 @@ export class Client {
   close(): void {
     this.#closed = true;
     this.#operation.cancel();
+  }
+}
+
+/** Calls work with a signal that is also aborted after the timeout, for waits that the node does not limit. */
+export async function within<T>(
+  timeout: number,
+  error: () => Error,
+  signal: AbortSignal | undefined,
+  work: (both: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(error()), Math.min(timeout, maxDelay));
+  try {
+    return await work(signal ? AbortSignal.any([signal, late.signal]) : late.signal);
+  } finally {
+    clearTimeout(timer);
   }
 }
 

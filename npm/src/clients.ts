@@ -1,4 +1,4 @@
-import { type CallOptions, Client, checkTimeout, type RequestOptions } from "./client.js";
+import { type CallOptions, Client, checkTimeout, connectTimeout, type RequestOptions, within } from "./client.js";
 import { KithError } from "./errors.js";
 import type { Payload } from "./payload.js";
 import type { Session } from "./session.js";
@@ -13,6 +13,7 @@ const stale: readonly unknown[] = ["ENOPORT", "EMODE", "ESTALE", "ECLOSED", "ENO
 export class Clients {
   readonly #session: Session;
   readonly #open = new Map<string, Client | Promise<Client>>();
+  readonly #timeouts = new WeakMap<Promise<Client>, number>(); // of the lookups, which calls with a shorter one also wait for
 
   constructor(session: Session) {
     this.#session = session;
@@ -45,9 +46,14 @@ export class Clients {
 
   #connect(key: string, peer: string, port: number, { timeout, signal }: CallOptions): Promise<Client> {
     const known = this.#open.get(key);
+    if (known instanceof Promise && timeout && timeout < (this.#timeouts.get(known) as number)) {
+      const late = () => new KithError("ETIMEDOUT", `connect to ${key}: no answer within ${timeout} ms`, { notRun: true });
+      return within(checkTimeout(timeout, "connect"), late, signal, (both) => until(both, known));
+    }
     if (known !== undefined) return until(signal, known);
     const client = Client.connect(this.#session, peer, port, timeout);
     this.#open.set(key, client);
+    this.#timeouts.set(client, timeout || connectTimeout);
     client.then(
       (c) => this.#replace(key, client, c),
       () => this.#replace(key, client),

@@ -109,6 +109,14 @@ test("a handler that has run is not taken for one that refuses", async (t) => {
   for (const port of [2, 3]) await assert.rejects(b.request("a", port, ""), { code: "EHANDLER", notRun: false });
 });
 
+test("a call that waits for the lookup of another one has its own timeout", async () => {
+  const abort = new AbortController();
+  const patient = b.request("absent", 1, "", { timeout: 600_000, signal: abort.signal });
+  await assert.rejects(b.request("absent", 1, "", { timeout: 50 }), { code: "ETIMEDOUT", notRun: true });
+  abort.abort();
+  await assert.rejects(patient, { name: "AbortError" });
+});
+
 test("send gives up after its timeout", async (t) => {
   const attached = await Node.attach(a.path);
   let release;
