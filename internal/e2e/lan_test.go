@@ -250,6 +250,23 @@ func TestLAN_MembersFindEachOther(t *testing.T) {
 	}
 }
 
+func TestLAN_ScriptFindsMembers(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	w := newTestCluster(t, l, newCA(t, "a", "b"))
+	a := w.startMember("a", map[string]any{"seeds": []string{"lan"}})
+	config, err := os.ReadFile(w.writeConfig("b", "0.0.0.0:38080", []string{"lan"}, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := filepath.Join(w.dir, "b.js")
+	if err := os.WriteFile(script, fmt.Appendf(nil, `require("native/js_p2p.js").P2PNat.startP2P(%s)`, config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.host().launch(w.kith, "run", "--turn", "10m", "--admin", filepath.Join(w.dir, "b.sock"), script)
+	a.waitState(maxWait, "alive", "a", "b")
+}
+
 // Machines on a cable or a switch without DHCP have only link-local addresses. The zone of an IPv6
 // address is valid on only one of them.
 func TestLAN_LinkLocalMembers(t *testing.T) {
