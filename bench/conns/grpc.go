@@ -32,7 +32,7 @@ func startGRPC(id *load.Identity, delay time.Duration) (*pair, error) {
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(serverTLS)),
 		grpc.ForceServerCodecV2(messages.RawCodec{}), grpc.UnknownServiceHandler(handle))
 	go server.Serve(ln)
-	addr, stop, err1 := slowLine(ln.Addr().String(), delay)
+	addr, stop, err1 := SlowLine(ln.Addr().String(), delay)
 	client, err2 := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(credentials.NewTLS(clientTLS)))
 	return &pair{
 		dial: func() (conn, error) {

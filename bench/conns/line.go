@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// slowLine returns an address that leads to addr over a line with a delay in each direction and
+// SlowLine returns an address that leads to addr over a line with a delay in each direction and
 // unlimited bandwidth.
-func slowLine(addr string, delay time.Duration) (via string, stop func(), err error) {
+func SlowLine(addr string, delay time.Duration) (via string, stop func(), err error) {
 	if delay == 0 {
 		return addr, func() {}, nil
 	}

@@ -38,7 +38,7 @@ func startTLS(id *load.Identity, delay time.Duration) (*pair, error) {
 	if err != nil {
 		return nil, err
 	}
-	addr, stop, err := slowLine(ln.Addr().String(), delay)
+	addr, stop, err := SlowLine(ln.Addr().String(), delay)
 	return &pair{
 		dial: func() (conn, error) { return tls.Dial("tcp", addr, client) },
 		accept: func() (conn, error) {
@@ -125,7 +125,7 @@ func startKith(id *load.Identity, delay time.Duration) (*pair, error) {
 	if err != nil {
 		return nil, err
 	}
-	addr, stop, err := slowLine(server.Addr().String(), delay)
+	addr, stop, err := SlowLine(server.Addr().String(), delay)
 	to := &node.Node{ID: server.Self().ID, Hosts: []string{addr}}
 	return &pair{
 		dial:   func() (conn, error) { return near.Dial(context.Background(), client, to, 0, 80) },
