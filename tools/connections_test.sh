@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# connections_test.sh runs the commands of docs/CONNECTIONS.md with PostgreSQL, sshd and a web server.
+# connections_test.sh runs the commands of docs/CONNECTIONS.md and FILES.md with PostgreSQL, sshd and a web server.
 # package_test.sh runs it as root on a system that exists only for this test. The services are at member db1;
 # member app1 has a network namespace of its own.
 set -euo pipefail
@@ -17,7 +17,7 @@ app1 sh -c 'ip link set lo up && ip address add 198.18.1.2/24 dev app1 && ip lin
 
 # at MEMBER COMMAND [MORE] runs a command that the page quotes.
 at() {
-	grep -qF "\`$2\`" /test/docs/CONNECTIONS.md || fail "the page does not have the command $2"
+	grep -qF "\`$2\`" /test/docs/{CONNECTIONS,FILES}.md || fail "the pages do not have the command $2"
 	"$1" bash -c "$2 ${3:-}"
 }
 
@@ -54,13 +54,18 @@ eventually prints '^user' at app1 "ssh -o ProxyCommand='kith connect %h 22' user
 text docs/CONNECTIONS.md#with-the-command >>~/.ssh/config
 prints '^user' at app1 'ssh db1' whoami
 
-at db1 'kith expose --files DIR' --write >>log 2>&1 &
+at db1 'kith expose --files DIR --write' >>log 2>&1 &
 eventually prints photos at app1 'kith cp db1:'
 at app1 'kith cp db1:photos/cat.jpg .' >/dev/null
 cmp cat.jpg DIR/photos/cat.jpg
 tar -cf backup.tar cat.jpg
-at app1 'kith cp backup.tar db1:' >/dev/null
+mkdir -p photos && echo notes | tee notes.txt >photos/mouse.jpg
+at app1 'kith cp backup.tar notes.txt db1:' >/dev/null
 cmp backup.tar DIR/backup.tar
+at app1 'kith cp -r photos db1:' >/dev/null
+cmp photos/mouse.jpg DIR/photos/mouse.jpg
+at app1 'kith cp - db1:shop.sql' <notes.txt >/dev/null
+prints '^notes' at app1 'kith cp db1:shop.sql -'
 
 # The same permanently.
 db1 kith leave >/dev/null

@@ -8,12 +8,13 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
+	"kith/port"
 )
 
 const (
 	retryPause = time.Second
-	// beginTimeout is how long a copy tries to begin at a port that accepts connections but ends them, as
-	// one does that is busy with other copies.
+	// beginTimeout is how long a copy tries to begin at a port that is busy with other copies. One of an older
+	// node accepts the connection then, and resets it.
 	beginTimeout = 5 * time.Second
 )
 
@@ -50,7 +51,7 @@ func mayPass(c *files.Copy, err error, interrupted bool) bool {
 	if c.Began() && (c.Input != nil || c.Output != nil) {
 		return false
 	}
-	if errors.Is(err, files.ErrInterrupted) {
+	if errors.Is(err, files.ErrInterrupted) || errors.Is(err, port.ErrBusy) {
 		return true
 	}
 	if _, isProblem := errors.AsType[*files.Problem](err); isProblem {
@@ -58,5 +59,5 @@ func mayPass(c *files.Copy, err error, interrupted bool) bool {
 	}
 	// A member that reboots passes through many states: it stops, is unreachable or unknown, and has no port.
 	_, fromDial := errors.AsType[*exit.Error](err)
-	return c.Began() && fromDial
+	return c.Began() && fromDial && (exit.CodeOf(err) != exit.Refused || errors.Is(err, port.ErrDraining))
 }

@@ -15,6 +15,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
+	"kith/port"
 )
 
 // A dyingConn is the end of a member that dies after it has written some bytes.
@@ -47,6 +48,9 @@ func TestCopyPatiently(t *testing.T) {
 		"reboot":             {size * 3 / 4, 9 * time.Minute, unreachable, false, 10 * time.Minute, 9 * time.Minute, ""},
 		"two reboots":        {size / 2, 9 * time.Minute, unreachable, false, 10 * time.Minute, 18 * time.Minute, ""},
 		"never returns":      {size / 2, forever, unreachable, false, 10 * time.Minute, 10 * time.Minute, "gave up after 10m0s: unreachable"},
+		"stops slowly":       {size * 3 / 4, 9 * time.Second, exit.With(port.ErrDraining, exit.Refused, ""), false, time.Minute, 9 * time.Second, ""},
+		"access withdrawn":   {size / 2, forever, exit.With(port.ErrNotAllowed, exit.Refused, ""), false, time.Minute, retryPause, "not allowed"},
+		"busy":               {-1, forever, exit.With(port.ErrBusy, exit.Refused, ""), false, time.Minute, beginTimeout, "busy"},
 		"no patience":        {size / 2, forever, unreachable, false, 0, 0, "interrupted"},
 		"standard output":    {size / 2, 0, nil, true, time.Minute, 0, "interrupted"},
 		"no progress":        {1000, 0, nil, false, time.Minute, time.Minute, "gave up"},
@@ -77,7 +81,7 @@ func TestCopyPatiently(t *testing.T) {
 				if took := time.Since(began); took != test.took || (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
 					t.Errorf("copyPatiently = %v after %v, want %q after %v", err, took, test.want, test.took)
 				}
-				if waited := test.took > beginTimeout; strings.Contains(notes, "waiting") != waited {
+				if waited := test.took > 0 && c.Began(); strings.Contains(notes, "waiting") != waited {
 					t.Errorf("the notes are %q", notes)
 				}
 			})

@@ -53,7 +53,22 @@ func readError(r *http.Response) error {
 	if err != nil || body.Error.Message == "" {
 		return exit.Errorf(exit.Failed, "", "the node answered %s", r.Status)
 	}
-	return &exit.Error{Code: body.Error.Code, Err: errors.New(body.Error.Message), Hint: body.Error.Hint}
+	f := body.Error
+	return &exit.Error{Code: f.Code, Err: nodeError{f.Message, f.Name}, Hint: f.Hint}
+}
+
+// A nodeError is an error that the node has sent. errors.Is matches it with the cause that its code names.
+type nodeError struct{ message, code string }
+
+func (e nodeError) Error() string { return e.message }
+
+func (e nodeError) Is(target error) bool {
+	for _, c := range errorCodes {
+		if c.code == e.code {
+			return c.err == target
+		}
+	}
+	return false
 }
 
 // Windows has other numbers than package syscall.

@@ -1,8 +1,10 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 
 	"kith/cluster"
@@ -16,7 +18,7 @@ const (
 	// maxExposed limits the connections of an exposed service. Each needs a file descriptor and up to
 	// 128 KiB.
 	maxExposed = 1024
-	// maxCopies limits the files that are copied at once. Each needs 100 KiB.
+	// maxCopies limits the copies at a time. That of one file needs 200 KiB.
 	maxCopies = 64
 )
 
@@ -25,7 +27,9 @@ const (
 func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 	limit, handle := maxExposed, tunnel.To(e.Address)
 	if e.Folder != "" {
-		server := &files.Server{Dir: e.Folder, Write: e.Write}
+		server := &files.Server{Dir: e.Folder, Write: e.Write, Warn: func(p *files.Problem) {
+			cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
+		}}
 		if err := server.Check(); err != nil {
 			return nil, exit.With(err, exit.Failed, "")
 		}
