@@ -79,19 +79,19 @@ if-range"].some(name=>headers.has(name)),uncached=request.cache==="no-store"||re
 d"||request.cache==="default"&&conditional,implied={accept:"*/*","accept-encoding":headers.has("rang\
 e")?"identity":"gzip, deflate",referer:request.referrer,"cache-control":uncached?"no-cache":request.
 cache==="no-cache"&&"max-age=0",pragma:uncached&&"no-cache"};for(let name in implied)implied[name]&&
-!headers.has(name)&&headers.set(name,implied[name]);return[...headers]}async function upload(id,stream){
+!headers.has(name)&&headers.set(name,implied[name]);return[...headers]}async function upload(id,stream,signal2){
 let send=chunk=>new Promise(resolve=>host.upload(id,chunk,failed=>resolve(failed===void 0)));for await(let chunk of stream)
-if(!await send(chunkOf(chunk)))return;await send(void 0)}async function abortable(signal2,work){let{
-promise,resolve,reject}=Promise.withResolvers(),abort=()=>reject(signal2.reason);if(signal2?.aborted)
+if(!await send(chunkOf(chunk)))return;signal2?.aborted||await send(void 0)}async function abortable(signal2,work){
+let{promise,resolve,reject}=Promise.withResolvers(),abort=()=>reject(signal2.reason);if(signal2?.aborted)
 throw signal2.reason;signal2?.addEventListener("abort",abort);try{return work(resolve,reject),await promise}finally{
 signal2?.removeEventListener("abort",abort)}}var last=0;async function exchange(request){let id=++last,
 {url,method:method2,redirect:redirect2,source}=request,stream=isStream(source),about=JSON.stringify(
 {id,url:url.href,method:method2,redirect:redirect2,stream,headers:headersOf(request)}),started=!1;try{
 return await abortable(request.signal,(resolve,reject)=>{host.fetch(about,stream?void 0:source,(failed,answer)=>failed===
-void 0?resolve(answer):reject(failure(failed))),started=!0,stream&&upload(id,source).catch(e=>reject(
-failure(e)))})}finally{started&&host.fetch(id)}}function redirect(request,status2,headers){let url=URL.
-parse(headers.get("location"),request.url.href);if(!/^https?:$/.test(url?.protocol))throw failure("t\
-he Location of a redirect is not an HTTP URL");if(url.username!==""||url.password!=="")throw failure(
+void 0?resolve(answer):reject(failure(failed))),started=!0,stream&&upload(id,source,request.signal).
+catch(e=>reject(failure(e)))})}finally{started&&host.fetch(id)}}function redirect(request,status2,headers){
+let url=URL.parse(headers.get("location"),request.url.href);if(!/^https?:$/.test(url?.protocol))throw failure(
+"the Location of a redirect is not an HTTP URL");if(url.username!==""||url.password!=="")throw failure(
 "the Location of a redirect contains credentials");if(++request.redirects>20)throw failure("redirect\
  count exceeded");if(status2!==303&&isStream(request.source))throw failure(`a redirect with the stat\
 us ${status2} cannot send a stream again`);let drop=(...names)=>names.forEach(name=>request.headers.

@@ -235,10 +235,10 @@ function headersOf(request) {
 
 // upload sends a stream as the body of a request, a chunk at a time. It stops without an error if the
 // request has ended, because then the response or the error of the request says why.
-async function upload(id, stream) {
+async function upload(id, stream, signal) {
   const send = (chunk) => new Promise((resolve) => host.upload(id, chunk, (failed) => resolve(failed === undefined)));
   for await (const chunk of stream) if (!(await send(chunkOf(chunk)))) return;
-  await send(undefined);
+  if (!signal?.aborted) await send(undefined); // the stream may have ended early because of the signal
 }
 
 // abortable returns a promise that work settles, unless the signal is aborted first.
@@ -268,7 +268,7 @@ async function exchange(request) {
     return await abortable(request.signal, (resolve, reject) => {
       host.fetch(about, stream ? undefined : source, (failed, answer) => (failed === undefined ? resolve(answer) : reject(failure(failed))));
       started = true;
-      if (stream) upload(id, source).catch((e) => reject(failure(e)));
+      if (stream) upload(id, source, request.signal).catch((e) => reject(failure(e)));
     });
   } finally {
     if (started) host.fetch(id);

@@ -61,7 +61,7 @@ function position(value, label) {
 const withEncoding = (options) => (typeof options === "string" ? { encoding: options } : options);
 
 // span returns the part of a buffer, and the position in the file, for fs.read and fs.write. They can
-// also be in an object. Logs call this for each line, and `read` would make a write four times as slow.
+// also be in an object. Logs call this for each line, and `read` would make a write up to four times as slow.
 function span(operation, buffer, offset, length, at) {
   if (typeof offset === "object" && offset !== null) ({ offset, length, position: at } = offset);
   let part = view(buffer, labelOf(operation, "buffer"));
