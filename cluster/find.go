@@ -139,7 +139,7 @@ func (r *run) named(members []gossip.Member, name string) (found []gossip.Member
 func (n *Node) ConnectTo(ctx context.Context, peer string, number uint16) (*port.Client, error) {
 	r, err := n.running()
 	if err != nil {
-		return nil, &notRunError{err: err}
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()

@@ -142,9 +142,9 @@ const DefaultDialTimeout = 5 * time.Second
 
 var (
 	// ErrClosed is returned by methods that are called after Close. It wraps net.ErrClosed.
-	ErrClosed = fmt.Errorf("cluster: node closed: %w", net.ErrClosed)
+	ErrClosed error = &notRunError{"cluster: node closed", net.ErrClosed}
 	// ErrNotStarted is returned by methods that need a started node.
-	ErrNotStarted = errors.New("cluster: node not started")
+	ErrNotStarted error = &notRunError{err: errors.New("cluster: node not started")}
 	// ErrSuperseded means that the node has ended because a newer run with the same key has joined.
 	ErrSuperseded = errors.New("cluster: superseded by a newer run with the same key")
 )

@@ -43,3 +43,21 @@ func TestNotRun(t *testing.T) {
 }
 
 func errorOf[T any](_ T, err error) error { return err }
+
+// Programs compare these errors with ==.
+func TestNotRun_NodeIsNotRunning(t *testing.T) {
+	n := new(cluster.Node)
+	for _, want := range []error{cluster.ErrNotStarted, cluster.ErrClosed} {
+		_, connect := n.Connect(t.Context(), node.Ref{}, 1)
+		_, connectTo := n.ConnectTo(t.Context(), "b", 1)
+		_, request := n.Service("s").Request(t.Context(), nil)
+		for _, err := range []error{connect, connectTo, request} {
+			if err != want || !port.NotRun(err) {
+				t.Errorf("got %#v, want exactly %v, and that the call did not run", err, want)
+			}
+		}
+		if err := n.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -153,7 +153,7 @@ func (n *Node) Ports() []port.Port {
 func (n *Node) Connect(ctx context.Context, ref node.Ref, number uint16) (*port.Client, error) {
 	r, err := n.running()
 	if err != nil {
-		return nil, &notRunError{err: err}
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()

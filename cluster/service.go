@@ -203,7 +203,7 @@ func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) er
 	var tried []*provider
 	var failed error
 	if _, err := s.node.running(); err != nil {
-		return &notRunError{err: err}
+		return err
 	}
 	for {
 		p := s.choose(mode, tried)
