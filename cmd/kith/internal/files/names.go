@@ -122,10 +122,14 @@ func isDir(dir *os.Root, info fs.FileInfo) bool {
 // openRegular opens a file. It does not open pipes, which would block, and devices.
 func openRegular(dir fileSystem, name string, flag int) (*os.File, fs.FileInfo, error) {
 	info, err := dir.Stat(name)
-	if err == nil {
-		err = checkRegular(info)
-	}
 	if err != nil {
+		return nil, nil, err
+	}
+	return openFound(dir, name, flag, info)
+}
+
+func openFound(dir fileSystem, name string, flag int, info fs.FileInfo) (*os.File, fs.FileInfo, error) {
+	if err := checkRegular(info); err != nil {
 		return nil, nil, err
 	}
 	f, err := dir.OpenFile(name, flag|noBlock, 0) // the name may be that of a pipe by now
@@ -150,7 +154,7 @@ func openEntry(dir *os.Root, name string, flag int) (*os.File, fs.FileInfo, erro
 	} else if entry.Mode().Type() == fs.ModeSymlink {
 		return nil, nil, errLink
 	}
-	f, info, err := openRegular(dir, name, flag)
+	f, info, err := openFound(dir, name, flag, entry)
 	if err == nil && !os.SameFile(entry, info) {
 		f.Close()
 		return nil, nil, errMoved

@@ -24,10 +24,13 @@ type partial struct {
 	dir        *os.Root
 	name, temp string
 	size       int64
+	left       bool // the file was renamed or removed, so temp may be that of another copy
 }
 
 const (
 	partialMode = 0o600
+	// createFlags has noBlock only because package os makes four more system calls without it.
+	createFlags = os.O_RDWR | os.O_CREATE | os.O_EXCL | noBlock
 	// busyWait is how long a copy waits for another one, which may be ending after a Ctrl-C.
 	busyWait = time.Second
 )
@@ -83,7 +86,7 @@ func tryPartial(dir *os.Root, name string) (*partial, error) {
 	}
 	if errors.Is(err, errors.ErrUnsupported) { // without locks, only a name of its own is safe
 		p.temp = partialName(rand.Text())
-		if p.File, err = dir.OpenFile(p.temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, partialMode); err == nil {
+		if p.File, err = dir.OpenFile(p.temp, createFlags, partialMode); err == nil {
 			p.info, err = p.statOrClose()
 		}
 	}
@@ -94,7 +97,7 @@ func tryPartial(dir *os.Root, name string) (*partial, error) {
 }
 
 func (p *partial) create() (err error) {
-	if p.File, err = p.dir.OpenFile(p.temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, partialMode); err != nil {
+	if p.File, err = p.dir.OpenFile(p.temp, createFlags, partialMode); err != nil {
 		return err
 	}
 	if err = p.lock(); errors.Is(err, errors.ErrUnsupported) {
@@ -216,7 +219,9 @@ func (p *partial) commit(path string, mode fs.FileMode, modified time.Time) comm
 		if _, isWarning := errors.AsType[warning](modeErr); modeErr != nil && !isWarning {
 			return modeErr
 		}
-		return cmp.Or(p.dir.Rename(p.temp, p.name), modeErr, timeErr)
+		err := p.dir.Rename(p.temp, p.name)
+		p.left = err == nil
+		return cmp.Or(err, modeErr, timeErr)
 	}}
 }
 
@@ -231,9 +236,10 @@ func (p *partial) close() {
 
 // remove closes the file, and removes it unless it has got its name.
 func (p *partial) remove() {
-	if p.hasName() {
+	if !p.left && p.hasName() {
 		_ = p.dir.Remove(p.temp) // the next copy uses or replaces what stays
 	}
+	p.left = true
 	p.Close() // a sync has reported the errors of the writes that matter
 }
 

@@ -199,7 +199,7 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 		return r.discardFile(m)
 	}
 	sum := sha256.New()
-	p, err := r.openPartial(ctx, at)
+	p, err := r.openPartial(ctx, at, m)
 	if err == nil {
 		if err = p.resume(ctx, m.From, sum, r.chunk); err != nil {
 			p.remove()
@@ -232,9 +232,11 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 }
 
 // openPartial commits the waiting files first if one of them has the partial file. Long names can share one.
-func (r *receiver) openPartial(ctx context.Context, at slot) (*partial, error) {
-	if err := checkReplaceable(at.dir, at.name); err != nil {
-		return nil, err
+func (r *receiver) openPartial(ctx context.Context, at slot, m message) (*partial, error) {
+	if m.Stream || m.Size > chunkSize { // the commit checks this too, but after all data has been sent
+		if err := checkReplaceable(at.dir, at.name); err != nil {
+			return nil, err
+		}
 	}
 	p, err := tryPartial(at.dir, at.name)
 	if !errors.Is(err, ErrBusy) {

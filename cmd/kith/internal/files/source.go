@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"hash"
+	"hash/maphash"
 	"io"
 	"io/fs"
 	"os"
@@ -27,6 +28,8 @@ type source struct {
 	began  time.Time
 	sum    hash.Hash // of the bytes before offset
 	offset int64
+	// check hashes the same bytes for verify. It need not resist an attacker, and is ten times as fast.
+	check maphash.Hash
 }
 
 // newSource returns a source that reads f from its beginning, with chunk as its buffer.
@@ -40,13 +43,14 @@ func (s *source) skip(ctx context.Context, theirs message) error {
 	if theirs.Have == 0 || theirs.Have > s.info.Size() || theirs.Whole && theirs.Have != s.info.Size() {
 		return nil
 	}
-	if err := hashFile(ctx, s.sum, s.file, theirs.Have, s.chunk); err != nil {
+	if err := hashFile(ctx, io.MultiWriter(s.sum, &s.check), s.file, theirs.Have, s.chunk); err != nil {
 		return err
 	}
 	if bytes.Equal(s.sum.Sum(nil), theirs.Sum) {
 		s.offset = theirs.Have
 	} else {
 		s.sum.Reset()
+		s.check.Reset()
 	}
 	return nil
 }
@@ -67,6 +71,7 @@ func (s *source) next(ctx context.Context) ([]byte, error) {
 		return nil, shorter(err)
 	}
 	s.sum.Write(chunk)
+	s.check.Write(chunk)
 	s.offset += int64(len(chunk))
 	return chunk, nil
 }
@@ -82,11 +87,12 @@ func (s *source) verify(ctx context.Context) error {
 		}
 	}
 	if s.began.Sub(changeTime(s.info)) < settleTime {
-		again := sha256.New()
-		if err := hashFile(ctx, again, s.file, s.offset, s.chunk); err != nil {
+		var again maphash.Hash
+		again.SetSeed(s.check.Seed())
+		if err := hashFile(ctx, &again, s.file, s.offset, s.chunk); err != nil {
 			return err
 		}
-		if !bytes.Equal(again.Sum(nil), s.sum.Sum(nil)) {
+		if again.Sum64() != s.check.Sum64() {
 			return errChanged
 		}
 	}
@@ -108,7 +114,7 @@ func (s *source) checkStamps() error {
 }
 
 // hashFile adds the first size bytes of f to sum. The error is errChanged if f has fewer.
-func hashFile(ctx context.Context, sum hash.Hash, f *os.File, size int64, buffer []byte) error {
+func hashFile(ctx context.Context, sum io.Writer, f *os.File, size int64, buffer []byte) error {
 	for offset := int64(0); offset < size; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -117,7 +123,7 @@ func hashFile(ctx context.Context, sum hash.Hash, f *os.File, size int64, buffer
 		if err != nil {
 			return shorter(err)
 		}
-		sum.Write(buffer[:n])
+		_, _ = sum.Write(buffer[:n]) // hashes never fail
 		offset += int64(n)
 	}
 	return nil
