@@ -9,6 +9,13 @@ const { KithError, Node } = require("kith-p2p");
 
 const patient = { timeout: 60_000 };
 
+// check.sh sends SIGTERM if the program takes too long.
+let step = "start";
+process.on("SIGTERM", () => {
+  console.error(`Error: no progress in the step ${step}`);
+  process.exit(1);
+});
+
 const config = (name, seed) => ({
   ca_cert_file: "pki/ca.pem",
   cert_file: `pki/${name}.crt`,
@@ -107,6 +114,7 @@ async function members(a, b) {
   assert.deepEqual([ports.at(-1).name, ports.at(-1).mode, String(meta.zone)], ["greet", "request", "north"]);
   assert.equal(String(await b.service("greet").request("", patient)), "hello b");
 
+  step = "leave";
   const left = once(a, "left");
   const closed = once(b, "close");
   await b.close();
@@ -119,12 +127,17 @@ async function main() {
   await assert.rejects(Node.start({ ...config("b", a), nosuch: 1 }), { code: "ECONFIG" });
   await assert.rejects(Node.start({ ...config("b", a), key_file: "pki/c.key" }), { code: "ECERT" });
   const b = await Node.start(config("b", a));
+  step = "join";
   await Promise.all([member(a, "b"), member(b, "a")]);
   for (const test of [requests, oneWay, errors, connections]) {
+    step = `${test.name} of a`;
     await test(a, b);
+    step = `${test.name} of b`;
     await test(b, a);
   }
+  step = "members";
   await members(a, b);
+  step = "close";
   await a.close();
   console.log("ok");
 }
