@@ -3,8 +3,10 @@ package files
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -23,6 +25,7 @@ const (
 type commit struct {
 	path   string
 	file   *os.File
+	info   fs.FileInfo // of file
 	size   int64
 	isNew  bool         // the file must be on the disk before finish, or a power failure could leave it empty
 	finish func() error // sets its name, permissions and time
@@ -30,12 +33,14 @@ type commit struct {
 	err    error
 }
 
-// A committer syncs and finishes one batch in the background while the receiver collects the next.
+// A committer syncs and finishes batches in the background while the receiver collects the next one.
 type committer struct {
-	settle  func(path string, err error) error
-	batch   []commit
-	bytes   int64
-	running chan []commit // nil if no batch is running
+	settle func(path string, err error) error
+	batch  []*commit
+	bytes  int64
+
+	named, naming []*commit     // the arguments of the running step
+	running       chan struct{} // closed when that has returned
 }
 
 // committers counts those of the process, which share its file descriptors.
@@ -46,59 +51,60 @@ func (c *committer) start(settle func(string, error) error) {
 	committers.Add(1)
 }
 
-func (c *committer) stop() { committers.Add(-1) }
+// stop must follow finish.
+func (c *committer) stop() {
+	<-c.running
+	committers.Add(-1)
+}
 
 // add returns the error of an earlier batch, if that ends the copy.
 func (c *committer) add(next commit) error {
-	c.batch, c.bytes = append(c.batch, next), c.bytes+next.size
-	// With two batches, and two descriptors for a directory, all copies use at most half of the limit.
-	if int64(len(c.batch)) < min(maxBatch, maxOpenFiles()/8/committers.Load()) && c.bytes < maxBatchBytes {
+	c.batch, c.bytes = append(c.batch, &next), c.bytes+next.size
+	// With three batches, and two descriptors for a directory, all copies use at most half of the limit.
+	if int64(len(c.batch)) < min(maxBatch, maxOpenFiles()/12/committers.Load()) && c.bytes < maxBatchBytes {
 		return nil
 	}
 	return c.rotate()
 }
 
 // finish commits everything that was added.
-func (c *committer) finish() error { return cmp.Or(c.rotate(), c.rotate()) }
+func (c *committer) finish() error { return cmp.Or(c.rotate(), c.rotate(), c.rotate()) }
 
-// rotate waits for the running batch, and starts the collected one.
+// rotate waits for the running step, and starts the next one with the collected batch.
 func (c *committer) rotate() (err error) {
 	if c.running != nil {
-		for _, done := range <-c.running {
-			if err == nil { // a failed disk is reported once
-				err = c.settle(done.path, done.err)
-			}
-			done.close()
+		<-c.running
+	}
+	for _, done := range c.named {
+		if err == nil { // a failed disk is reported once
+			err = c.settle(done.path, done.err)
 		}
-		c.running = nil
+		done.close()
 	}
-	if batch := c.batch; len(batch) > 0 {
-		running := make(chan []commit, 1)
-		c.running, c.batch, c.bytes = running, nil, 0
-		go func() {
-			commitAll(batch)
-			running <- batch
-		}()
-	}
+	named, naming, running := c.naming, c.batch, make(chan struct{})
+	c.named, c.naming, c.running, c.batch, c.bytes = named, naming, running, nil, 0
+	go func() {
+		defer close(running)
+		step(named, naming)
+	}()
 	return err
 }
 
-// commitAll sets the error of each commit.
-func commitAll(batch []commit) {
-	var written, finished []*commit
-	for i := range batch {
-		if batch[i].isNew {
-			written = append(written, &batch[i])
+// step makes the names of one batch permanent, and gives those of the next. One sync serves both, which
+// halves the time that the disk needs for small files. It sets the error of each commit.
+func step(named, naming []*commit) {
+	batch := slices.Clone(named)
+	for _, c := range naming {
+		if c.isNew {
+			batch = append(batch, c)
 		}
 	}
-	syncAll(written)
-	for i := range batch {
-		if c := &batch[i]; c.err == nil {
+	syncAll(batch)
+	for _, c := range naming {
+		if c.err == nil {
 			c.err = c.finish()
-			finished = append(finished, c)
 		}
 	}
-	syncAll(finished)
 }
 
 func syncAll(batch []*commit) {

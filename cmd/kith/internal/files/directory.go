@@ -74,13 +74,13 @@ func (r *receiver) leave(m message) error {
 		d.close(true)
 		return nil
 	}
-	f, err := d.root.Open(".")
+	f, info, err := openSelf(d.root)
 	if err != nil {
 		// Its files are waiting, and need it to be open.
 		defer d.close(false)
 		return errors.Join(r.commits.finish(), r.settle(d.path, err))
 	}
-	return r.commits.add(commit{path: d.path, file: f, finish: func() error { return d.finish(f, m) }, close: func() {
+	return r.commits.add(commit{path: d.path, file: f, info: info, finish: func() error { return d.finish(f, m) }, close: func() {
 		f.Close()
 		d.close(r.progress.Failures.Load() == 0)
 	}})

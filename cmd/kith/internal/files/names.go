@@ -114,6 +114,16 @@ func openDir(parent *os.Root, name string) (*os.Root, error) {
 	return dir, err
 }
 
+// openSelf opens a directory as a file.
+func openSelf(dir *os.Root) (*os.File, fs.FileInfo, error) {
+	info, err := dir.Stat(".")
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := dir.Open(".")
+	return f, info, err
+}
+
 func isDir(dir *os.Root, info fs.FileInfo) bool {
 	opened, err := dir.Stat(".")
 	return err == nil && os.SameFile(opened, info)

@@ -210,7 +210,7 @@ func (p *partial) write(data []byte, hole bool) (err error) {
 
 // commit returns the steps that give the complete file its name.
 func (p *partial) commit(path string, mode fs.FileMode, modified time.Time) commit {
-	return commit{path: path, file: p.File, size: p.size, isNew: true, close: p.remove, finish: func() error {
+	return commit{path: path, file: p.File, info: p.info, size: p.size, isNew: true, close: p.remove, finish: func() error {
 		if !p.hasName() {
 			return errMoved
 		}

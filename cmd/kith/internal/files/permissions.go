@@ -28,15 +28,11 @@ func sourceMode(f *os.File, info fs.FileInfo) (fs.FileMode, error) {
 }
 
 func dirMode(dir *os.Root) (fs.FileMode, error) {
-	f, err := dir.Open(".")
+	f, info, err := openSelf(dir)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
 	return sourceMode(f, info)
 }
 

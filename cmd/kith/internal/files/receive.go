@@ -267,7 +267,7 @@ func (r *receiver) keepFile(at slot, m message) error {
 	}
 	r.progress.Files.Add(1)
 	r.progress.Bytes.Add(info.Size())
-	return r.commits.add(commit{path: at.path, file: f, close: func() { f.Close() }, finish: func() error {
+	return r.commits.add(commit{path: at.path, file: f, info: info, close: func() { f.Close() }, finish: func() error {
 		if info.Size() != m.Size {
 			return errMoved
 		} else if info.ModTime().Equal(m.Time.time()) {

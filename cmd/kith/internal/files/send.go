@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
+	"sync"
 	"sync/atomic"
 )
 
@@ -32,6 +34,8 @@ type sender struct {
 	fsys fileSystem
 	dirs dirStack
 	sent int64 // messages of opFile
+	// counted delivers the message of opTotal, for which the copy does not wait. It is nil when that is sent.
+	counted chan message
 
 	// The goroutine in readAnswers writes these.
 	haves    chan message
@@ -42,29 +46,47 @@ type sender struct {
 func sendTree(ctx context.Context, on *side, fsys fileSystem, sources []entry, recursive bool) error {
 	s := &sender{side: on, fsys: fsys}
 	defer s.dirs.close()
+	var counting sync.WaitGroup
+	defer counting.Wait()
 	return s.run(ctx, func(ctx context.Context) error {
-		if err := s.sendTotal(ctx, sources, recursive); err != nil {
-			return err
-		}
-		var asked []entry
-		for e := range walk(fsys, sources, recursive) {
-			if err := s.ask(e); err != nil {
+		entries := walk(fsys, sources, recursive)
+		counted := make(chan message, 1)
+		counting.Go(func() { counted <- count(ctx, entries) })
+		s.counted = counted
+		for e, err := range s.askAhead(entries) {
+			if err != nil {
 				return err
 			}
+			if err := s.sendEntry(ctx, e); err != nil {
+				return err
+			}
+		}
+		return s.sendTotal(true)
+	})
+}
+
+// askAhead returns each entry when the questions about a window of later ones have been written.
+func (s *sender) askAhead(entries iter.Seq[entry]) iter.Seq2[entry, error] {
+	return func(yield func(entry, error) bool) {
+		var asked []entry
+		for e := range entries {
+			if err := s.ask(e); err != nil {
+				yield(e, err)
+				return
+			}
 			if asked = append(asked, e); len(asked) > window {
-				if err := s.sendEntry(ctx, asked[0]); err != nil {
-					return err
+				if !yield(asked[0], nil) {
+					return
 				}
 				asked = asked[1:]
 			}
 		}
 		for _, e := range asked {
-			if err := s.sendEntry(ctx, e); err != nil {
-				return err
+			if !yield(e, nil) {
+				return
 			}
 		}
-		return nil
-	})
+	}
 }
 
 // run calls send while another goroutine reads the answers, so that the receiver never waits to write one.
@@ -119,17 +141,26 @@ func (s *sender) readAnswers() error {
 	}
 }
 
-func (s *sender) sendTotal(ctx context.Context, sources []entry, recursive bool) error {
+func count(ctx context.Context, entries iter.Seq[entry]) message {
 	total := message{Op: opTotal}
-	for e := range walk(s.fsys, sources, recursive) {
+	for e := range entries {
 		if ctx.Err() != nil {
-			return context.Cause(ctx)
+			break
 		}
 		if e.op == opFile {
 			total.Count++
 			total.Size += e.info.Size()
 		}
 	}
+	return total
+}
+
+func (s *sender) sendTotal(wait bool) error {
+	if s.counted == nil || !wait && len(s.counted) == 0 {
+		return nil
+	}
+	total := <-s.counted
+	s.counted = nil
 	s.progress.setTotal(total.Count, total.Size)
 	return s.write(total)
 }
@@ -165,6 +196,9 @@ func (s *sender) sendEntry(ctx context.Context, e entry) (err error) {
 	var theirs message
 	if e.op == opFile {
 		if theirs, err = s.have(ctx); err != nil {
+			return err
+		}
+		if err := s.sendTotal(e.local != ""); err != nil { // files on the command line are counted at once
 			return err
 		}
 	}

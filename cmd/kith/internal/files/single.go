@@ -248,13 +248,13 @@ func (s *side) storeSingle(ctx context.Context, t *target, name, path string, mo
 }
 
 func (s *side) commitSingle(t *target, c commit) error {
-	batch := []commit{c}
-	commitAll(batch)
 	defer c.close()
-	if _, isWarning := errors.AsType[warning](batch[0].err); isWarning {
-		s.note(&Problem{Path: c.path, Err: batch[0].err, Warning: true})
-	} else if batch[0].err != nil {
-		return batch[0].err
+	step(nil, []*commit{&c})
+	step([]*commit{&c}, nil)
+	if _, isWarning := errors.AsType[warning](c.err); isWarning {
+		s.note(&Problem{Path: c.path, Err: c.err, Warning: true})
+	} else if c.err != nil {
+		return c.err
 	}
 	return t.sync()
 }

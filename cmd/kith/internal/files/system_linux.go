@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -68,16 +69,11 @@ const minSyncfs = 32
 // syncFileSystem reports whether it has synced all files with one call. Otherwise each needs its own, which
 // also finds the ones that have failed.
 func syncFileSystem(batch []*commit) bool {
-	if len(batch) < minSyncfs {
-		return false
+	isElsewhere := func(c *commit) bool {
+		return c.info.Sys().(*syscall.Stat_t).Dev != batch[0].info.Sys().(*syscall.Stat_t).Dev
 	}
-	var device uint64
-	for i, c := range batch {
-		var stat unix.Stat_t
-		if unix.Fstat(int(c.file.Fd()), &stat) != nil || i > 0 && uint64(stat.Dev) != device {
-			return false
-		}
-		device = uint64(stat.Dev)
+	if len(batch) < minSyncfs || slices.ContainsFunc(batch, isElsewhere) {
+		return false
 	}
 	if fd := int(batch[0].file.Fd()); !isLocal(fd) || unix.Syncfs(fd) != nil {
 		return false
