@@ -36,12 +36,15 @@ export class Members {
 
   /** Resolves when the list has arrived. */
   async watch(session: Session): Promise<void> {
+    let updated = false;
     const update = (body: Buffer) => {
+      updated = true;
       this.all = (JSON.parse(body.toString()).members as MemberDocument[]).map(memberOf);
       queueMicrotask(() => this.#report()); // so that an error of a listener does not end the session
       this.wake();
     };
-    update(await session.open({ do: "members", watch: true }, update).result);
+    const first = await session.open({ do: "members", watch: true }, update).result;
+    if (!updated) update(first); // a newer list that has arrived in the same read is handled before this promise resolves
   }
 
   /** Resolves after the next change. */

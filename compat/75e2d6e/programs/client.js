@@ -128,6 +128,7 @@ async function main() {
   await assert.rejects(Node.start({ ...config("b", a), key_file: "pki/c.key" }), { code: "ECERT" });
   const b = await Node.start(config("b", a));
   step = "join";
+  await b.set("started", "yes"); // the released package can miss the second list of members, so it gets a third
   await Promise.all([member(a, "b"), member(b, "a")]);
   for (const test of [requests, oneWay, errors, connections]) {
     step = `${test.name} of a`;
