@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"kith/internal/safetext"
@@ -132,6 +133,9 @@ func interrupted(err error) error {
 		return nil
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return ErrInterrupted
+	}
+	if e, ok := errors.AsType[*os.SyscallError](err); ok {
+		err = e.Err // without the path of the local socket
 	}
 	return fmt.Errorf("%w: %w", ErrInterrupted, err)
 }
