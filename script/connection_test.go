@@ -84,10 +84,10 @@ console.log(await code(p2p.listen(7, "n", all)), await code(p2p.listen(0, "n", a
 			"ERR_WRONG_MODE ERR_NO_PORT ERR_WRONG_MODE ERR_UNKNOWN_MEMBER ERR_UNKNOWN_MEMBER\nERR_PORT_IN_USE ERR_INVALID_ARG_VALUE ERR_INVALID_ARG_VALUE ERR_INVALID_ARG_VALUE ERR_INVALID_ARG_VALUE\n",
 		},
 		{
-			"an AbortSignal", `await p2p.listen(7, "n", async (c) => { try { await all(c) } catch (e) { console.log(e.code) } });
+			"an AbortSignal", `let ended; const end = new Promise((r) => { ended = r }); await p2p.listen(7, "n", (c) => all(c).then(() => ended("no error"), (e) => ended(e.code)));
 const name = (p) => p.then(() => "no error", (e) => e.name);
 console.log(await name(p2p.dial("self", 7, { signal: AbortSignal.abort() })), await name(p2p.dial("nobody", 7, { signal: AbortSignal.timeout(10) })));
-const c = await p2p.dial("self", 7, { signal: AbortSignal.timeout(10) }); console.log(await name(all(c)), await name(c.write("x"))); await sleep(50)`,
+const c = await p2p.dial("self", 7, { signal: AbortSignal.timeout(10) }); console.log(await name(all(c)), await name(c.write("x"))); console.log(await end)`,
 			"AbortError TimeoutError\nTimeoutError Error\nECONNRESET\n",
 		},
 		{
