@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 if [ $# = 1 ]; then
-	git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!bench' ':!internal/interop' | sed 's|/[^/]*:func | |' | sort -u |
+	git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!bench' ':!test/interop' | sed 's|/[^/]*:func | |' | sort -u |
 		xargs -n 2 -P "$(getconf _NPROCESSORS_ONLN)" bash .ci/fuzz.sh "$1"
 	exit
 fi

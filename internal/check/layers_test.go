@@ -55,9 +55,9 @@ var layers = map[string]int{
 	"kith/examples":                9,
 	"kith/examples/foobar":         9,
 	"kith/internal/check":          9,
-	"kith/internal/e2e":            9,
+	"kith/test/e2e":                9,
 	"kith/internal/manual/example": 9,
-	"kith/internal/routerlab":      9,
+	"kith/test/routerlab":          9,
 	"kith":                         9, // has no code
 }
 

@@ -2,7 +2,7 @@
 //
 //	npm install --prefix DIR playwright-core@1.66.1 axe-core@4.14.1
 //	go build -o DIR/ ./cmd/kith
-//	PATH=DIR:$PATH NODE_PATH=DIR/node_modules node internal/browser/page.js
+//	PATH=DIR:$PATH NODE_PATH=DIR/node_modules node test/browser/page.js
 //
 // With SCREENSHOTS=DIR it saves a picture of each state.
 "use strict";
