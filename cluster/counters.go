@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"math/big"
 	"sync/atomic"
 	"time"
@@ -34,7 +35,7 @@ func (n *Node) ListNumber() *big.Int {
 		return highest
 	}
 	for _, list := range r.certs.Current().Trust.Lists() {
-		if number := numberOf(list); number.Cmp(highest) > 0 {
+		if number := cmp.Or(list.Number, new(big.Int)); number.Cmp(highest) > 0 {
 			highest = number
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/pki"
 	"kith/gossip"
 	"kith/mtls"
 	"kith/node"
@@ -157,7 +158,7 @@ type run struct {
 	log    *slog.Logger
 	files  *cert.Files // nil if the user has set a Transport
 	certs  *certSource // nil if files is
-	signer *signer     // nil without Node.CAKey
+	signer *pki.Signer // nil without Node.CAKey
 	server *p2p.Server
 	mux    *port.Mux
 	gossip *gossip.Gossip
@@ -167,7 +168,7 @@ type run struct {
 	circuits *relay.Relay
 	mtls     *mtls.Transport // nil if circuits is
 	self     *selfTransport  // nil if the Transport uses no TCP
-	renewal  *renewal        // nil without certificate files
+	renewal  *pki.Renewal    // nil without certificate files
 	// unmapped is whether the log says that the router does not forward the port.
 	unmapped atomic.Bool
 	// unreachable is whether others can neither dial this node nor use a relay.
@@ -257,7 +258,7 @@ func (n *Node) begin() (*run, error) {
 		r.loops.Go(r.announceName)
 	}
 	if r.renewal != nil {
-		r.loops.Go(func() { r.renewal.loop(r.ctx) })
+		r.loops.Go(func() { r.renewal.Loop(r.ctx) })
 	}
 	r.loops.Go(r.endWhenSuperseded)
 	for _, f := range n.Finders {
@@ -356,7 +357,7 @@ func (n *Node) identify(r *run) (p2p.Transport, crypto.Signer, error) {
 	}
 	r.files, r.certs = files, newCertSource(files, r.log)
 	var err error
-	if r.signer, err = n.newSigner(files, r.log); err != nil {
+	if r.signer, err = pki.NewSigner(files, n.CAKey, n.CAPassphrase, r.log); err != nil {
 		return nil, nil, err
 	}
 	now := files.Current()

@@ -121,7 +121,7 @@ func (r *run) view(now time.Time) *problem.View {
 		}
 	}
 	if r.renewal != nil {
-		v.RenewalErr = r.renewal.failure()
+		v.RenewalErr = r.renewal.Err()
 	}
 	return v
 }

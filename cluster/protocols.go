@@ -37,6 +37,14 @@ func (r *run) setProtocols() {
 	r.server.Protocols = slices.Concat(custom, []p2p.Protocol{r.observeAddrs(r.gossip.Protocol()), r.mux.Protocol()}, later)
 }
 
+// unlessCustom returns p, or nothing if a custom protocol has its name.
+func (r *run) unlessCustom(p p2p.Protocol) []p2p.Protocol {
+	if slices.ContainsFunc(r.node.Protocols, func(q p2p.Protocol) bool { return q.Name == p.Name }) {
+		return nil
+	}
+	return []p2p.Protocol{p}
+}
+
 // protocolNames keeps the messages of custom and built-in protocols with the same name apart.
 type protocolNames struct {
 	custom []p2p.Protocol

@@ -2,53 +2,21 @@ package cluster
 
 import (
 	"context"
-	"crypto/x509"
-	"errors"
-	"fmt"
-	"log/slog"
-	"math/rand/v2"
-	"slices"
-	"sync"
-	"time"
 
-	"kith/cert"
-	"kith/gossip"
-	"kith/internal/safetext"
+	"kith/cluster/internal/pki"
 	"kith/node"
 	"kith/p2p"
 )
 
-// Members renew their certificates before they expire. A member with the key of the authority, see
-// Node.CAKey, publishes that in its record (gossip.Member.Renewer) and signs the new certificates:
-//
-//	member                                         member with Node.CAKey
-//	a third of the lifetime is left
-//	renew: its certificate          ──────────>    checks that it belongs to the peer, is valid and not
-//	                                               revoked, and that at most half of its lifetime is left
-//	checks and uses the new one     <──────────    renewed: the same with a later validity
-//	asks another member, or later   <──────────    or refused: why
-const (
-	renewalName = "kith-renewal"
-
-	codeRenew   = 0 // the certificate to renew (DER)
-	codeRenewed = 1 // the new certificate (DER)
-	codeRefused = 2 // why there is none, a text
-
-	// maxCertificate is the maximum size of a message. Certificates of nodes have about 500 bytes.
-	maxCertificate = 16 << 10
-	// askTimeout limits the time for the answer of one member, besides that for a session with it.
-	askTimeout = 10 * time.Second
-)
-
 // ErrNoRenewal means that the node's certificate is due for renewal, and no living member has the key of
-// the authority.
-var ErrNoRenewal = errors.New("cluster: no member renews certificates")
+// the CA.
+var ErrNoRenewal = pki.ErrNoRenewal
 
 // RenewalErr returns why the last automatic renewal of the node's certificate has failed. It is nil while
 // more than a third of the lifetime is left. The node tries again, at most every 15 minutes.
 func (n *Node) RenewalErr() error {
 	if r := n.latest(); r != nil && r.renewal != nil {
-		return r.renewal.failure()
+		return r.renewal.Err()
 	}
 	return nil
 }
@@ -56,282 +24,21 @@ func (n *Node) RenewalErr() error {
 // renewalProtocol returns the protocol with which members renew certificates. There is none without
 // certificate files, or if the user has a protocol with the same name.
 func (r *run) renewalProtocol() []p2p.Protocol {
-	named := func(q p2p.Protocol) bool { return q.Name == renewalName }
-	if r.files == nil || slices.ContainsFunc(r.node.Protocols, named) {
+	if r.files == nil {
 		return nil
 	}
-	x := newRenewal(r.ref.ID, r.files, r.signer, r.log, r.ctx.Done())
-	x.members = r.gossip.Members
-	x.dial = func(ctx context.Context, id node.ID) (release func(), err error) {
+	x := pki.NewRenewal(r.ref.ID, r.files, r.signer, r.log, r.ctx.Done())
+	x.Members = r.gossip.Members
+	x.Dial = func(ctx context.Context, id node.ID) (release func(), err error) {
 		lease, err := r.server.Dial(ctx, &node.Node{ID: id})
 		if err != nil {
 			return nil, err
 		}
 		return lease.Release, nil
 	}
-	r.renewal = x
-	return []p2p.Protocol{{
-		Name: renewalName, Version: 1, Length: 3, MaxMessage: maxCertificate,
-		Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), rw) },
-	}}
-}
-
-// A renewal renews the certificate of this node, and answers the requests of others.
-type renewal struct {
-	self    node.ID
-	files   *cert.Files
-	signer  *signer // nil if this node does not renew certificates
-	log     *slog.Logger
-	stop    <-chan struct{} // closed when the node ends
-	members func() []gossip.Member
-	dial    func(ctx context.Context, id node.ID) (release func(), err error)
-
-	mu     sync.Mutex // protects the fields below; never held while waiting
-	err    error      // see Node.RenewalErr
-	peers  map[node.ID]*renewalPeer
-	joined chan struct{} // closed when a peer is added
-}
-
-// A renewalPeer is a member on a session with the protocol.
-type renewalPeer struct {
-	rw      p2p.MsgReadWriter
-	answers chan p2p.Msg // has room for one
-	ended   chan struct{}
-}
-
-func newRenewal(self node.ID, files *cert.Files, s *signer, log *slog.Logger, stop <-chan struct{}) *renewal {
-	return &renewal{self: self, files: files, signer: s, log: log, stop: stop, peers: make(map[node.ID]*renewalPeer), joined: make(chan struct{})}
-}
-
-// loop renews the certificate of this node whenever that is due.
-func (x *renewal) loop(ctx context.Context) {
-	failures := 0
-	for ctx.Err() == nil {
-		changed := x.files.Changed()
-		leaf := x.files.Current().Leaf
-		wait := time.Until(dueAt(leaf, x.self))
-		if wait <= 0 {
-			err := x.renew(ctx)
-			x.note(err)
-			if err == nil {
-				failures = 0
-				continue
-			}
-			wait = retryDelay(failures, time.Until(leaf.NotAfter))
-			failures++
-		} else {
-			x.note(nil)
-		}
-		next := time.NewTimer(min(wait, lastRetry)) // timers stand still while the machine sleeps
-		select {
-		case <-changed:
-			if !x.files.Current().Leaf.Equal(leaf) {
-				failures = 0
-			}
-		case <-next.C:
-		case <-ctx.Done():
-		}
-		next.Stop()
+	protocols := r.unlessCustom(x.Protocol())
+	if protocols != nil {
+		r.renewal = x
 	}
-}
-
-// dueAt spreads the renewals of certificates that were issued together over a hundredth of their
-// lifetime.
-func dueAt(c *x509.Certificate, id node.ID) time.Time {
-	delay := c.NotAfter.Sub(c.NotBefore) / 100 * time.Duration(id[0]) / 256
-	return cert.ExtendAt(c).Add(delay)
-}
-
-const (
-	firstRetry = 30 * time.Second
-	lastRetry  = 15 * time.Minute
-)
-
-// retryDelay returns when to try again after a number of earlier failures. Short-lived certificates leave
-// less time.
-func retryDelay(failures int, left time.Duration) time.Duration {
-	if left <= 0 { // only a new file helps
-		return lastRetry
-	}
-	delay := min(firstRetry<<min(failures, 10), lastRetry, max(left/10, time.Second))
-	return delay/2 + rand.N(delay/2)
-}
-
-// note remembers the result of the last renewal, and logs the first of several failures. What remains
-// unsolved becomes a problem when less than a fifth of the lifetime is left.
-func (x *renewal) note(err error) {
-	x.mu.Lock()
-	before := x.err
-	x.err = err
-	x.mu.Unlock()
-	if err != nil && before == nil {
-		x.log.Info("the node's certificate is due for renewal; trying again", "err", err)
-	}
-}
-
-func (x *renewal) failure() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.err
-}
-
-// renew asks one member after the other, but first this node itself.
-func (x *renewal) renew(ctx context.Context) error {
-	old := x.files.Current().Leaf
-	if time.Now().After(old.NotAfter) {
-		return errors.New("cluster: the certificate has expired, and members renew only valid ones")
-	}
-	failed := ErrNoRenewal
-	for _, m := range x.signers() {
-		next, err := x.request(ctx, m.ID, old)
-		if err == nil {
-			err = x.files.Extend(ctx, next)
-		}
-		if err == nil {
-			x.log.Info("certificate renewed", "by", m.Name, "until", next.NotAfter)
-			return nil
-		}
-		if err = fmt.Errorf("%s: %w", safetext.Line(m.Name, 64), err); failed == ErrNoRenewal {
-			failed = fmt.Errorf("cluster: renew the certificate: %w", err)
-		} else {
-			failed = fmt.Errorf("%w; %w", failed, err)
-		}
-	}
-	return failed
-}
-
-// maxSigners limits how many members are asked at a time.
-const maxSigners = 3
-
-// signers returns members that renew certificates in random order, but this node first.
-func (x *renewal) signers() (all []gossip.Member) {
-	for _, m := range x.members() {
-		if m.Renewer && m.State == gossip.Alive && m.ID != x.self {
-			all = append(all, m)
-		}
-	}
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	if x.signer != nil {
-		all = slices.Insert(all, 0, gossip.Member{ID: x.self, Name: "this node"})
-	}
-	return all[:min(len(all), maxSigners)]
-}
-
-func (x *renewal) request(ctx context.Context, id node.ID, old *x509.Certificate) (*x509.Certificate, error) {
-	if id == x.self {
-		return x.signer.renew(id, old.Raw, time.Now())
-	}
-	answer, err := x.ask(ctx, id, old.Raw)
-	if err != nil {
-		return nil, err
-	}
-	return parseAnswer(answer)
-}
-
-func parseAnswer(m p2p.Msg) (*x509.Certificate, error) {
-	if m.Code == codeRefused {
-		return nil, errors.New(safetext.Line(string(m.Payload), 300))
-	}
-	return x509.ParseCertificate(m.Payload)
-}
-
-// ask sends a certificate to a member and returns the answer.
-func (x *renewal) ask(ctx context.Context, id node.ID, der []byte) (answer p2p.Msg, err error) {
-	release, err := x.dial(ctx, id)
-	if err != nil {
-		return answer, err
-	}
-	defer release()
-	ctx, cancel := context.WithTimeoutCause(ctx, askTimeout, fmt.Errorf("no answer within %v", askTimeout))
-	defer cancel()
-	p, err := x.peer(ctx, id)
-	if err != nil {
-		return answer, err
-	}
-	select {
-	case <-p.answers: // late, to an earlier request
-	default:
-	}
-	if err := p.rw.WriteMsg(p2p.Msg{Code: codeRenew, Payload: der}); err != nil {
-		return answer, err
-	}
-	select {
-	case m := <-p.answers:
-		return m, nil
-	case <-p.ended:
-		return answer, errors.New("the session ended before the answer")
-	case <-ctx.Done():
-		return answer, context.Cause(ctx)
-	}
-}
-
-// peer waits until the protocol runs on the session with a member.
-func (x *renewal) peer(ctx context.Context, id node.ID) (*renewalPeer, error) {
-	for {
-		x.mu.Lock()
-		p, joined := x.peers[id], x.joined
-		x.mu.Unlock()
-		if p != nil {
-			return p, nil
-		}
-		select {
-		case <-joined:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-}
-
-// renewRequestInterval is the shortest time between two requests on a session.
-const renewRequestInterval = time.Second
-
-// run reads the messages of one peer.
-func (x *renewal) run(id node.ID, rw p2p.MsgReadWriter) error {
-	p := &renewalPeer{rw: rw, answers: make(chan p2p.Msg, 1), ended: make(chan struct{})}
-	x.mu.Lock()
-	x.peers[id] = p
-	close(x.joined)
-	x.joined = make(chan struct{})
-	x.mu.Unlock()
-	defer x.forget(id, p)
-	for {
-		m, err := rw.ReadMsg()
-		if err != nil {
-			return err
-		}
-		if m.Code != codeRenew {
-			select {
-			case p.answers <- m:
-			default: // not requested
-			}
-			continue
-		}
-		if err := rw.WriteMsg(x.answer(id, m.Payload)); err != nil {
-			return err
-		}
-		select {
-		case <-time.After(renewRequestInterval):
-		case <-x.stop:
-		}
-	}
-}
-
-func (x *renewal) forget(id node.ID, p *renewalPeer) {
-	close(p.ended)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.peers[id] == p { // else there is a newer session
-		delete(x.peers, id)
-	}
-}
-
-func (x *renewal) answer(id node.ID, der []byte) p2p.Msg {
-	if x.signer == nil {
-		return p2p.Msg{Code: codeRefused, Payload: []byte("this member does not renew certificates")}
-	}
-	next, err := x.signer.renew(id, der, time.Now())
-	if err != nil {
-		return p2p.Msg{Code: codeRefused, Payload: []byte(err.Error())}
-	}
-	return p2p.Msg{Code: codeRenewed, Payload: next.Raw}
+	return protocols
 }

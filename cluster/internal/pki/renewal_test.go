@@ -1,4 +1,4 @@
-package cluster
+package pki
 
 import (
 	"bytes"
@@ -34,7 +34,7 @@ type renewalRig struct {
 }
 
 type rigMember struct {
-	*renewal
+	*Renewal
 	name string
 	dir  cert.Dir
 	log  *rigLog
@@ -113,20 +113,20 @@ func (r *renewalRig) member(name string, signs bool) *rigMember {
 	if err := files.Start(); err != nil {
 		r.t.Fatal(err)
 	}
-	n := new(Node)
+	keyFile := ""
 	if signs {
-		n.CAKey = r.pki.CAKeyPath()
+		keyFile = r.pki.CAKeyPath()
 	}
 	self := node.ID(files.Current().ID)
-	m.renewal = newRenewal(self, files, must(n.newSigner(files, log)), log, r.ctx.Done())
-	m.renewal.members = r.list
-	m.renewal.dial = func(_ context.Context, id node.ID) (func(), error) { return r.dial(self, id) }
+	m.Renewal = NewRenewal(self, files, must(NewSigner(files, keyFile, "", log)), log, r.ctx.Done())
+	m.Members = r.list
+	m.Dial = func(_ context.Context, id node.ID) (func(), error) { return r.dial(self, id) }
 	m.accept(m.run)
 	r.mu.Lock()
 	r.members[self] = m
 	r.mu.Unlock()
 	r.wg.Go(func() {
-		m.loop(r.ctx)
+		m.Loop(r.ctx)
 		files.Close()
 	})
 	return m
@@ -179,7 +179,7 @@ func TestRenewal_ManyInARow(t *testing.T) {
 		}
 		for _, m := range all {
 			n := m.log.count("certificate renewed")
-			if n < 7 || n > 9 || m.log.count("WARN") > 0 || m.log.count("ERROR") > 0 || m.failure() != nil {
+			if n < 7 || n > 9 || m.log.count("WARN") > 0 || m.log.count("ERROR") > 0 || m.Err() != nil {
 				t.Errorf("%s: %d renewals in five lifetimes, want 8; log:\n%s", m.name, n, m.log)
 			}
 		}
@@ -220,18 +220,18 @@ func TestRenewal_Expired(t *testing.T) {
 		a := r.member("a", false)
 		before := a.leaf()
 		time.Sleep(lifetime / 2)
-		if err := a.failure(); err != nil {
+		if err := a.Err(); err != nil {
 			t.Errorf("error %v before the certificate is due", err)
 		}
 		time.Sleep(lifetime * 2 / 5)
-		if err := a.failure(); !errors.Is(err, ErrNoRenewal) {
+		if err := a.Err(); !errors.Is(err, ErrNoRenewal) {
 			t.Errorf("error %v without a member that renews certificates, want %v", err, ErrNoRenewal)
 		}
 		time.Sleep(lifetime / 5)
 		r.member("signer", true)
 		time.Sleep(lifetime)
-		if !a.leaf().Equal(before) || a.failure() == nil {
-			t.Errorf("an expired certificate was renewed, error %v", a.failure())
+		if !a.leaf().Equal(before) || a.Err() == nil {
+			t.Errorf("an expired certificate was renewed, error %v", a.Err())
 		}
 		if n := a.log.count("is due for renewal"); n != 1 {
 			t.Errorf("%d messages, want one:\n%s", n, a.log)
@@ -252,13 +252,13 @@ func TestRenewal_SignersFail(t *testing.T) {
 				fail(first)
 				fail(second)
 				time.Sleep(lifetime*2/3 + lifetime/20)
-				if err := a.failure(); err == nil || !strings.Contains(err.Error(), "first: no answer") || !strings.Contains(err.Error(), "second: no answer") {
+				if err := a.Err(); err == nil || !strings.Contains(err.Error(), "first: no answer") || !strings.Contains(err.Error(), "second: no answer") {
 					t.Errorf("error %v while no member answers, want the reason of each", err)
 				}
 				second.accept(second.run)
 				time.Sleep(lifetime / 10)
-				if a.failure() != nil || time.Until(a.leaf().NotAfter) < lifetime*2/3 {
-					t.Errorf("not renewed after one member has returned: %v", a.failure())
+				if a.Err() != nil || time.Until(a.leaf().NotAfter) < lifetime*2/3 {
+					t.Errorf("not renewed after one member has returned: %v", a.Err())
 				}
 			})
 		})
@@ -308,8 +308,8 @@ func TestRenewal_HostileSigner(t *testing.T) {
 		}
 		honest.accept(honest.run)
 		time.Sleep(lifetime / 20)
-		if a.leaf().Equal(before) || a.failure() != nil {
-			t.Errorf("not renewed by an honest member: %v", a.failure())
+		if a.leaf().Equal(before) || a.Err() != nil {
+			t.Errorf("not renewed by an honest member: %v", a.Err())
 		}
 	})
 }
@@ -452,13 +452,12 @@ func TestNewSigner_Errors(t *testing.T) {
 			{"right passphrase", r.pki.CAKeyPath(), write("right", "\ufeffone two\r\nmore"), ""},
 			{"needless passphrase", plain, write("needless", "one"), ""},
 		} {
-			n := &Node{CAKey: c.key, CAPassphrase: c.passphrase}
-			s, err := n.newSigner(m.files, slog.Default())
+			s, err := NewSigner(m.files, c.key, c.passphrase, slog.Default())
 			if _, ok := errors.AsType[*cert.LoadError](err); ok != (c.want != "") {
-				t.Errorf("%s: newSigner returned a %T", c.name, err)
+				t.Errorf("%s: NewSigner returned a %T", c.name, err)
 			}
 			if c.want == "" && (err != nil || s == nil) || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-				t.Errorf("%s: newSigner = %v, want %q", c.name, err, c.want)
+				t.Errorf("%s: NewSigner = %v, want %q", c.name, err, c.want)
 			}
 		}
 	})
@@ -480,7 +479,7 @@ func FuzzRenew(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { files.Close() })
-	s := &signer{ca: ca, files: files, log: slog.New(slog.DiscardHandler), recent: make(map[[32]byte]signature)}
+	s := &Signer{ca: ca, files: files, log: slog.New(slog.DiscardHandler), recent: make(map[[32]byte]signature)}
 	due := cert.ExtendAt(a.Cert)
 	next := must(ca.Extend(a.Cert, due))
 	f.Add(a.Cert.Raw)

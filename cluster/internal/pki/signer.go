@@ -1,4 +1,4 @@
-package cluster
+package pki
 
 import (
 	"crypto/sha256"
@@ -19,10 +19,10 @@ import (
 	"kith/node"
 )
 
-// A signer renews the certificates of members with the key of the authority.
-type signer struct {
+// A Signer renews the certificates of members with the key of the authority.
+type Signer struct {
 	ca    *cert.CA
-	files *cert.Files
+	files cert.Source
 	log   *slog.Logger
 
 	mu     sync.Mutex // protects recent; never held while waiting
@@ -45,16 +45,17 @@ const (
 // errBusy means that the limit of renewals is reached.
 var errBusy = fmt.Errorf("%d certificates have been renewed in the last minute; try again later", maxRecent)
 
-// newSigner returns nil without Node.CAKey.
-func (n *Node) newSigner(files *cert.Files, log *slog.Logger) (*signer, error) {
-	if n.CAKey == "" {
+// NewSigner reads the key of the CA and the file with its passphrase, if there is one. It returns nil if
+// keyFile is empty.
+func NewSigner(files cert.Source, keyFile, passphraseFile string, log *slog.Logger) (*Signer, error) {
+	if keyFile == "" {
 		return nil, nil
 	}
-	ca, err := loadCA(files.Current(), n.CAKey, n.CAPassphrase)
+	ca, err := loadCA(files.Current(), keyFile, passphraseFile)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: start: %w", err)
 	}
-	return &signer{ca: ca, files: files, log: log, recent: make(map[[sha256.Size]byte]signature)}, nil
+	return &Signer{ca: ca, files: files, log: log, recent: make(map[[sha256.Size]byte]signature)}, nil
 }
 
 // loadCA reads a key and, unless its path is empty, the file with the passphrase in the first line. The error
@@ -99,7 +100,7 @@ func loadError(file string, err error) error {
 }
 
 // renew returns a new certificate for the member with the given id. The error may be sent to it.
-func (s *signer) renew(id node.ID, der []byte, now time.Time) (*x509.Certificate, error) {
+func (s *Signer) renew(id node.ID, der []byte, now time.Time) (*x509.Certificate, error) {
 	old, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, errors.New("malformed certificate")

@@ -1,4 +1,4 @@
-package cluster
+package pki
 
 import (
 	"bytes"
@@ -46,27 +46,27 @@ func withListRig(t *testing.T, f func(r *listRig)) {
 	})
 }
 
-func (r *listRig) member(name string) *listExchange {
+func (r *listRig) member(name string) *Exchange {
 	files := &cert.Files{CA: r.dir.CAPath(), Cert: r.dir.CertPath("a"), Key: r.dir.KeyPath("a"), Logger: slog.New(slog.DiscardHandler)}
 	if err := files.Start(); err != nil {
 		r.t.Fatal(err)
 	}
-	x := newListExchange(files, filepath.Join(r.dir.Path, name+".kept"), slog.New(slog.NewTextHandler(&r.log, nil)))
-	x.restore(r.ctx)
+	x := NewExchange(files, filepath.Join(r.dir.Path, name+".kept"), slog.New(slog.NewTextHandler(&r.log, nil)))
+	x.Restore(r.ctx)
 	r.wg.Go(func() {
-		x.loop(r.ctx)
+		x.Loop(r.ctx)
 		files.Close()
 	})
 	return x
 }
 
 // connect returns a pipe that ends when the test does.
-func (r *listRig) connect(x, y *listExchange) {
+func (r *listRig) connect(x, y *Exchange) {
 	a := r.dial(x)
 	r.wg.Go(func() { _ = y.run(y.log, a) })
 }
 
-func (r *listRig) dial(x *listExchange) *p2p.PipeEnd {
+func (r *listRig) dial(x *Exchange) *p2p.PipeEnd {
 	a, b := p2p.MsgPipe()
 	context.AfterFunc(r.ctx, func() { a.Close() })
 	r.wg.Go(func() { _ = x.run(x.log, b) })
@@ -94,7 +94,7 @@ func (r *listRig) listBy(ca *cert.CA, number int64, entries int) *x509.Revocatio
 	return list
 }
 
-func (r *listRig) number(x *listExchange) int64 {
+func (r *listRig) number(x *Exchange) int64 {
 	if list := x.files.Current().Trust.List(r.ca.Cert); list != nil {
 		return list.Number.Int64()
 	}
@@ -104,7 +104,7 @@ func (r *listRig) number(x *listExchange) int64 {
 // One new list reaches all members through others, and survives a restart.
 func TestRevocationLists_AreForwarded(t *testing.T) {
 	withListRig(t, func(r *listRig) {
-		var all []*listExchange
+		var all []*Exchange
 		for i := range 10 {
 			all = append(all, r.member(string(rune('a'+i))))
 			if i > 0 {
