@@ -77,9 +77,9 @@ func (r *route) call(reply, msg js.Value) (js.Value, error) {
 	case err != nil:
 		return f, err
 	case r.pid.inline:
-		return f.CallForResult(this, msg, reply)
+		return f.Call(this, msg, reply)
 	}
-	return f.CallForResult(this, reply, msg)
+	return f.Call(this, reply, msg)
 }
 
 // newVM creates the VM of a slot, or the main script's if slot is nil.

@@ -281,8 +281,8 @@ func memberTargets() []Target {
 func scriptTargets() []Target {
 	return []Target{
 		value(kith, NodeJS, load.Rate).least(20e3),
-		ratio("script/echo/64B/64", load.Rate, kithJS, kithGo).least(0.5).limit(engine),
-		ratio("script/echo/64B/64", load.Rate, "kith js plain", kithGo).least(0.5).limit(engine),
+		ratio("script/echo/64B/64", load.Rate, kithJS, kithGo).least(0.35).limit(engine),
+		ratio("script/echo/64B/64", load.Rate, "kith js plain", kithGo).least(0.35).limit(engine),
 		value(binding, "script/handler/64B", load.PerCPU).least(120e3).limit(engine),
 		value(binding, "script/handler/64KiB", load.PerCPU).least(35e3).limit(engine),
 		value(host, newVM, load.CPU).most(2000),

@@ -21,9 +21,7 @@
 //	scope.go     Value and its lifetime, Ref
 //	value.go     convert values between Go and JavaScript, properties and calls
 //	shape.go     fast creation of the objects that every call needs
-//	reuse.go     reuse of these objects if no script has kept them
 //	callback.go  Go functions that scripts call, promises
-//	async.go     calls of async functions that need no promise
 //	module.go    ES modules
 //	error.go     exceptions as Go errors, and Go errors as exceptions
 //	stack.go     e.stack as in V8

@@ -67,7 +67,6 @@ func (vm *VM) closeScope() {
 		return
 	}
 	vm.makeFailed = false
-	vm.dropUsedSpares()
 	if vm.allocations > 1000 {
 		vm.pinBlocks()
 	}

@@ -18,7 +18,7 @@ func (vm *VM) keepShapes() error {
 		vm.own(*slot(settle, 0))
 		vm.own(*slot(settle, 1))
 	}
-	array := vm.newBytes([]byte{0})
+	vm.Bytes([]byte{0})
 	function := func() Value {
 		return vm.newValue(lib.XJS_NewObjectProto(vm.tls, vm.ctx, ptr[lib.TJSContext](vm.ctx).Ffunction_proto))
 	}
@@ -27,7 +27,6 @@ func (vm *VM) keepShapes() error {
 	if vm.makeFailed {
 		return ErrMemory
 	}
-	vm.arrays = vm.addShape(&Shape{shape: shapeOf(pointerOf(array.raw()))})
 	if lib.XJS_DefinePropertyValue(vm.tls, vm.ctx, f.raw(), lib.EJS_ATOM_length, vm.Int(0).raw(), lib.MJS_PROP_CONFIGURABLE) < 0 {
 		return vm.takeException()
 	}
@@ -41,13 +40,6 @@ type Shape struct {
 	proto lib.TJSValue
 	keys  []string
 	shape uintptr // of the engine
-	spare spare
-}
-
-func (vm *VM) addShape(s *Shape) *Shape {
-	s.vm = vm
-	vm.shapes = append(vm.shapes, s)
-	return s
 }
 
 // Shape returns a Shape for objects with this prototype and these properties. It exists until
@@ -56,7 +48,7 @@ func (vm *VM) Shape(proto Value, keys ...string) (*Shape, error) {
 	if vm.unusable != nil {
 		return nil, vm.unusable
 	}
-	s := &Shape{proto: dup(proto.in(vm)), keys: slices.Clone(keys)}
+	s := &Shape{vm: vm, proto: dup(proto.in(vm)), keys: slices.Clone(keys)}
 	// Both objects are never freed, so that their shapes always exist.
 	bare := lib.XJS_NewObjectProto(vm.tls, vm.ctx, s.proto)
 	full := lib.XJS_NewObjectProto(vm.tls, vm.ctx, s.proto)
@@ -70,8 +62,8 @@ func (vm *VM) Shape(proto Value, keys ...string) (*Shape, error) {
 		}
 		vm.freeAtom(a, kept)
 	}
-	s.shape = shapeOf(pointerOf(full))
-	return vm.addShape(s), nil
+	s.shape = ptr[lib.TJSObject](pointerOf(full)).Fshape
+	return s, nil
 }
 
 // Object returns a new object. It needs one value for each property.
@@ -79,33 +71,11 @@ func (s *Shape) Object(values ...Value) Value {
 	if s.vm.unusable != nil {
 		return Value{}
 	}
-	s.checkValues(values)
-	if v, ok := s.reuseObject(values); ok {
-		return v
-	}
-	return s.setSpare(s.apply(s.vm.newValue(lib.XJS_NewObjectProto(s.vm.tls, s.vm.ctx, s.proto)), values))
+	return s.apply(s.vm.newValue(lib.XJS_NewObjectProto(s.vm.tls, s.vm.ctx, s.proto)), values)
 }
 
 // Bytes is VM.Bytes for a subclass of Uint8Array. The Shape must have no properties.
-func (s *Shape) Bytes(b []byte) Value {
-	if s.vm.unusable != nil {
-		return Value{}
-	}
-	s.checkValues(nil)
-	if len(b) > maxSpareBytes {
-		return s.apply(s.vm.newBytes(b), nil)
-	}
-	if v, ok := s.reuseBytes(b); ok {
-		return v
-	}
-	return s.setSpare(s.apply(s.vm.newBytes(b), nil))
-}
-
-func (s *Shape) checkValues(values []Value) {
-	if len(values) != len(s.keys) {
-		panic("js: not as many values as the Shape has keys")
-	}
-}
+func (s *Shape) Bytes(b []byte) Value { return s.apply(s.vm.Bytes(b), nil) }
 
 // CopyOf is Bytes for the content of v. It returns false unless v is a Uint8Array that is not detached.
 func (s *Shape) CopyOf(v Value) (Value, bool) {
@@ -119,6 +89,9 @@ func (s *Shape) CopyOf(v Value) (Value, bool) {
 // apply gives a new object the prototype and the properties. The engine takes five times as long to
 // add them one by one, with the same result: a larger array of property values and another shape.
 func (s *Shape) apply(v Value, values []Value) Value {
+	if len(values) != len(s.keys) {
+		panic("js: not as many values as the Shape has keys")
+	}
 	if v.Kind() != Object { // there was no memory for it
 		return v
 	}

@@ -64,27 +64,3 @@ func classOf(v lib.TJSValue) int {
 func classData(object uintptr) uintptr {
 	return *(*uintptr)(unsafe.Pointer(&ptr[lib.TJSObject](object).Fu))
 }
-
-func shapeOf(object uintptr) uintptr { return ptr[lib.TJSObject](object).Fshape }
-
-// flagsOf returns the first bit fields of an object, which include whether it is extensible.
-// JS_IsExtensible would add 5 % to the time of a call.
-func flagsOf(object uintptr) uint8 {
-	return *ptr[uint8](object + unsafe.Sizeof(lib.TJSGCObjectHeader{}))
-}
-
-// viewOf returns the description of a typed array or a DataView, and that of its buffer.
-func viewOf(object uintptr) (*lib.TJSTypedArray, *lib.TJSArrayBuffer) {
-	view := ptr[lib.TJSTypedArray](classData(object))
-	return view, ptr[lib.TJSArrayBuffer](classData(view.Fbuffer))
-}
-
-// A typedArray is the class data of such an object. The engine reads and writes elements through it.
-type typedArray struct {
-	_, data uintptr
-	length  uint32
-}
-
-func typedArrayOf(object uintptr) *typedArray {
-	return (*typedArray)(unsafe.Pointer(&ptr[lib.TJSObject](object).Fu))
-}

@@ -101,9 +101,10 @@ func (vm *VM) JSON(text string) (v Value, err error) {
 }
 
 // Bytes returns a new Uint8Array with a copy of b, in an ArrayBuffer of exactly that size.
-func (vm *VM) Bytes(b []byte) Value { return vm.arrays.Bytes(b) }
-
-func (vm *VM) newBytes(b []byte) Value {
+func (vm *VM) Bytes(b []byte) Value {
+	if vm.unusable != nil {
+		return Value{}
+	}
 	p := lib.Xjs_malloc(vm.tls, vm.ctx, lib.Tsize_t(max(len(b), 1)))
 	if p == 0 {
 		return vm.newValue(tagged(lib.EJS_TAG_EXCEPTION, 0))
@@ -297,7 +298,8 @@ func (v Value) bytes() ([]byte, bool) {
 		b := ptr[lib.TJSArrayBuffer](p)
 		return memory(b.Fdata, int(b.Fbyte_length)), b.Fdetached == 0
 	}
-	view, b := viewOf(pointerOf(w))
+	view := ptr[lib.TJSTypedArray](p)
+	b := ptr[lib.TJSArrayBuffer](classData(view.Fbuffer))
 	first, n, all := int(view.Foffset), int(view.Flength), int(b.Fbyte_length)
 	if view.Ftrack_rab != 0 {
 		n = max(all-first, 0) &^ (elementSizes[class-lib.EJS_CLASS_UINT8C_ARRAY] - 1)
@@ -361,14 +363,7 @@ func (v Value) Set(key string, x Value) (err error) {
 }
 
 // Call calls the function v. It does not run microtasks; see [VM.Jobs].
-func (v Value) Call(this Value, args ...Value) (Value, error) {
-	return v.call(lib.XJS_Call, this, args)
-}
-
-// A callFunc is JS_Call or a replacement.
-type callFunc func(tls *libc.TLS, ctx uintptr, f, this lib.TJSValue, argc int32, argv uintptr) lib.TJSValue
-
-func (v Value) call(run callFunc, this Value, args []Value) (r Value, err error) {
+func (v Value) Call(this Value, args ...Value) (r Value, err error) {
 	w, vm := v.engineValue()
 	if vm == nil {
 		return Value{}, v.noVMError()
@@ -384,7 +379,7 @@ func (v Value) call(run callFunc, this Value, args []Value) (r Value, err error)
 	}
 	self := this.in(vm)
 	defer vm.exitEngine(vm.enterEngine(), &err)
-	return vm.result(run(vm.tls, vm.ctx, w, self, int32(len(args)), argv))
+	return vm.result(lib.XJS_Call(vm.tls, vm.ctx, w, self, int32(len(args)), argv))
 }
 
 // withCString calls f with a copy of s in C memory, followed by a NUL byte.

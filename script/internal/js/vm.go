@@ -38,8 +38,6 @@ type VM struct {
 	atoms       map[string]lib.TJSAtom
 	kept        []lib.TJSValue // values of Refs
 	freeRefs    []int          // unused indexes of kept
-	shapes      []*Shape
-	arrays      *Shape // of Uint8Array
 	causes      [32]cause
 	nextCause   int // index in causes
 	loader      Loader
