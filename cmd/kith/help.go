@@ -3,9 +3,21 @@ package main
 import (
 	"strconv"
 
+	"github.com/alecthomas/kong"
+
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
 )
+
+// commandGroups has the headings for the tag group in cli, whose fields decide the order.
+var commandGroups = kong.Groups{
+	"start":    "Start and stop:",
+	"inspect":  "Inspect a running node:",
+	"services": "Offer and use services:",
+	"setup":    "Manage certificates and configurations:",
+	"open":     "Work with open networks:",
+	"other":    "Other commands:",
+}
 
 type helpCmd struct {
 	Topic []string `arg:"" optional:"" complete:"command" help:"A command, or exit-codes (default: the list of all commands)."`

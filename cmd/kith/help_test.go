@@ -44,6 +44,18 @@ func TestHelp_Examples(t *testing.T) {
 	}
 }
 
+func TestHelp_Groups(t *testing.T) {
+	parser, err := newParser(new(cli))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range parser.Model.Children {
+		if command.Group == nil || commandGroups[command.Group.Key] == "" {
+			t.Errorf("%s is in no group of commandGroups", command.FullPath())
+		}
+	}
+}
+
 func TestHelp_Defaults(t *testing.T) {
 	parser, err := newParser(new(cli))
 	if err != nil {

@@ -29,37 +29,41 @@ type cli struct {
 	Node   string        `help:"The node to use: its admin socket, name or id (default: the only one that runs)." placeholder:"NODE" env:"KITH_NODE" complete:"node"`
 	Output output.Format `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Format." placeholder:"FORMAT"`
 
-	Demo    demoCmd    `cmd:"" ignores:"node,output" help:"Show both kinds of network on this machine."`
-	Init    initCmd    `cmd:"" ignores:"node" help:"Create a configuration, with keys and certificates."`
-	Up      upCmd      `cmd:"" ignores:"node" help:"Run a node."`
-	Run     runCmd     `cmd:"" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
-	Types   typesCmd   `cmd:"" ignores:"node,output" help:"Print the type declarations for scripts."`
-	Status  statusCmd  `cmd:"" help:"Show the status of the node."`
-	Doctor  doctorCmd  `cmd:"" help:"Find out what is wrong with a node, and how to solve it."`
-	Health  healthCmd  `cmd:"" help:"Check whether the node is ready, for example in a container."`
-	Members membersCmd `cmd:"" help:"List the members of the cluster, or show how others see one of them."`
-	Peers   peersCmd   `cmd:"" help:"List the connected nodes."`
-	Events  eventsCmd  `cmd:"" help:"Show what happens in the networks."`
-	Dash    dashCmd    `cmd:"" help:"Open the operator's page of the node."`
-	Ports   portsCmd   `cmd:"" help:"List the services of the nodes."`
-	Ping    pingCmd    `cmd:"" help:"Measure the round trip time to a peer."`
-	Call    callCmd    `cmd:"" ignores:"output" help:"Send a request to a port and print the reply."`
-	Send    sendCmd    `cmd:"" ignores:"output" help:"Send a message to a port."`
-	Dgram   dgramCmd   `cmd:"" ignores:"output" help:"Send a small message that may be lost to a port."`
-	Serve   serveCmd   `cmd:"" ignores:"output" help:"Serve a port with a program."`
-	Expose  exposeCmd  `cmd:"" ignores:"output" help:"Offer a TCP service or a folder of this machine to members."`
-	Connect connectCmd `cmd:"" ignores:"output" help:"Connect standard input and output to a port, for example for ssh."`
-	Forward forwardCmd `cmd:"" ignores:"output" help:"Forward a local TCP port to a port of a member."`
-	Cp      cpCmd      `cmd:"" help:"Copy files to or from a member that has exposed a directory."`
-	Leave   leaveCmd   `cmd:"" help:"Leave the networks and stop the node."`
-	Certs   certsCmd   `cmd:"" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
-	Config  configCmd  `cmd:"" ignores:"node" help:"Check and explain configurations."`
-	Sim     simCmd     `cmd:"" ignores:"node" help:"Simulate what can happen to a cluster."`
-	Devp2p  devp2pCmd  `cmd:"" name:"devp2p" ignores:"node" help:"Tools for open networks, such as keys, records and pings."`
-	Version versionCmd `cmd:"" ignores:"node" help:"Show the version, or the licenses of all dependencies."`
+	Demo  demoCmd  `cmd:"" group:"start" ignores:"node,output" help:"Show both kinds of network on this machine."`
+	Init  initCmd  `cmd:"" group:"start" ignores:"node" help:"Create a configuration, with keys and certificates."`
+	Up    upCmd    `cmd:"" group:"start" ignores:"node" help:"Run a node."`
+	Run   runCmd   `cmd:"" group:"start" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
+	Leave leaveCmd `cmd:"" group:"start" help:"Leave the networks and stop the node."`
 
-	Completion completionCmd `cmd:"" ignores:"node,output" help:"Print a script with which a shell completes commands."`
-	Help       helpCmd       `cmd:"" ignores:"node" help:"Show the help of a command, or the exit codes."`
+	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the status of the node."`
+	Members membersCmd `cmd:"" group:"inspect" help:"List the members of the cluster, or show how others see one of them."`
+	Ports   portsCmd   `cmd:"" group:"inspect" help:"List the services of the nodes."`
+	Dash    dashCmd    `cmd:"" group:"inspect" help:"Open the dashboard of the node."`
+	Events  eventsCmd  `cmd:"" group:"inspect" help:"Show what happens in the networks."`
+	Peers   peersCmd   `cmd:"" group:"inspect" help:"List the connected nodes."`
+	Ping    pingCmd    `cmd:"" group:"inspect" help:"Measure the round trip time to a peer."`
+	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Find out what is wrong with a node, and how to solve it."`
+	Health  healthCmd  `cmd:"" group:"inspect" help:"Check whether the node is ready, for example in a container."`
+
+	Expose  exposeCmd  `cmd:"" group:"services" ignores:"output" help:"Offer a TCP service or a directory of this machine to members."`
+	Forward forwardCmd `cmd:"" group:"services" ignores:"output" help:"Forward a local TCP port to a port of a member."`
+	Connect connectCmd `cmd:"" group:"services" ignores:"output" help:"Connect standard input and output to a port, for example for ssh."`
+	Cp      cpCmd      `cmd:"" group:"services" help:"Copy files to or from a member that has exposed a directory."`
+	Serve   serveCmd   `cmd:"" group:"services" ignores:"output" help:"Serve a port with a program."`
+	Call    callCmd    `cmd:"" group:"services" ignores:"output" help:"Send a request to a port and print the reply."`
+	Send    sendCmd    `cmd:"" group:"services" ignores:"output" help:"Send a message to a port."`
+	Dgram   dgramCmd   `cmd:"" group:"services" ignores:"output" help:"Send a small message that may be lost to a port."`
+
+	Certs  certsCmd  `cmd:"" group:"setup" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
+	Config configCmd `cmd:"" group:"setup" ignores:"node" help:"Check and explain configurations."`
+
+	Devp2p devp2pCmd `cmd:"" group:"open" name:"devp2p" ignores:"node" help:"Tools for open networks, such as keys, records and pings."`
+
+	Sim        simCmd        `cmd:"" group:"other" ignores:"node" help:"Simulate what can happen to a cluster."`
+	Types      typesCmd      `cmd:"" group:"other" ignores:"node,output" help:"Print the type declarations for scripts."`
+	Version    versionCmd    `cmd:"" group:"other" ignores:"node" help:"Show the version, or the licenses of all dependencies."`
+	Completion completionCmd `cmd:"" group:"other" ignores:"node,output" help:"Print a script with which a shell completes commands."`
+	Help       helpCmd       `cmd:"" group:"other" ignores:"node" help:"Show the help of a command, or the exit codes."`
 }
 
 const description = "Kith runs nodes that call each other's services: in private clusters, where each node " +
@@ -134,6 +138,7 @@ func newParser(c *cli) (*kong.Kong, error) {
 		kong.Name("kith"),
 		kong.Description(description),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
+		commandGroups,
 		kong.ValueFormatter(describeValue),
 		exactArguments(),
 	)
