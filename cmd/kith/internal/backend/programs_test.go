@@ -39,7 +39,7 @@ type program struct {
 	socket string
 }
 
-func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *program {
+func startMember(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *cluster.Node {
 	t.Helper()
 	n := &cluster.Node{
 		Transport: network.Transport(name), Signer: p2ptest.Key(name), Name: name, ListenAddr: name + ":1", Seeds: seeds,
@@ -49,6 +49,12 @@ func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...str
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() })
+	return n
+}
+
+func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *program {
+	t.Helper()
+	n := startMember(t, network, name, seeds...)
 	dir, err := os.MkdirTemp("", "k") // short enough for the path of a socket
 	if err != nil {
 		t.Fatal(err)
