@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"time"
 
 	"kith/cert"
 	"kith/mtls"
@@ -24,16 +23,6 @@ func (n *Node) Certificate() (*x509.Certificate, error) {
 		return nil, nil
 	}
 	return r.certs.Current().Leaf, r.certs.Err()
-}
-
-// Expiring returns what expires soon or has expired of this node's certificate, its authorities and
-// revocation lists. It is nil before Start and if a Transport is set.
-func (n *Node) Expiring(now time.Time) []cert.Expiring {
-	r := n.latest()
-	if r == nil || r.certs == nil {
-		return nil
-	}
-	return r.certs.Current().Expiring(now)
 }
 
 // PeerCertificate returns the certificate of a member, which must not be modified. It is nil for an

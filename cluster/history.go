@@ -41,15 +41,6 @@ type CallSample struct {
 	Calls, Errors, Busy uint64
 }
 
-// History returns the events and measurements since Start. It is empty before Start, and remains after
-// Close.
-func (n *Node) History() History {
-	if r := n.latest(); r != nil {
-		return r.history.current()
-	}
-	return History{}
-}
-
 const (
 	maxHistory     = 1000 // events
 	sampleInterval = 5 * time.Second

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 
 	"kith/gossip"
@@ -86,6 +87,24 @@ func (n *Node) JoinErr() error {
 		return err
 	}
 	return r.gossip.JoinErr()
+}
+
+// AwaitJoin waits until the node knows the other members or needs no seed, and then returns nil. If a seed
+// rejects the node, it returns the *gossip.JoinError at once. Seeds that do not answer may be starting too,
+// so it waits for them until ctx ends; the error then wraps both JoinErr and that of ctx. In all cases the
+// node keeps trying to join. If the node is not running, the error is ErrNotStarted or ErrClosed.
+func (n *Node) AwaitJoin(ctx context.Context) error {
+	for range n.Watch(ctx) { // yields when JoinErr changes too
+		err := n.JoinErr()
+		if why, ok := errors.AsType[*gossip.JoinError](err); !ok || why.Cause != gossip.NoAnswer {
+			return err
+		}
+	}
+	err := n.JoinErr()
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", err, ctx.Err())
+	}
+	return err
 }
 
 // Leave notifies the members that this node leaves. It returns when the node's neighbours know, or

@@ -24,7 +24,23 @@ import (
 
 // A Node is a member of a private cluster. Start reads its fields; the Node never modifies them.
 // All methods are safe for concurrent use and may be called in any order, also before Start and
-// after Close.
+// after Close. They serve five purposes:
+//
+//   - Lifecycle: [Node.Start], [Node.AwaitJoin], [Node.Reload], [Node.Drain], [Node.Leave], [Node.Close],
+//     [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles] return its parts.
+//   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.SetAllow],
+//     [Node.Ports].
+//   - Calling: [Node.Service] calls any member that offers a service, and [Node.Services] lists those in
+//     use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext] and [Node.Ping] call one member.
+//   - Membership: [Node.Members], [Node.Member], [Node.Past], [Node.Find], [Node.Watch], [Node.Events],
+//     [Node.WaitMembers], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate]; [Node.SetMeta], [Node.MetaOf]
+//     and [Node.WatchMeta] share metadata.
+//   - Monitoring: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats] and [Node.Certificate]
+//     return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes. [Node.Observers],
+//     [Node.Path], [Node.Callers] and [Node.CheckSeeds] examine one member, port or seed.
+//     [Node.CountScriptRestart] is for package script.
+//
+// A new capability adds one method that returns a handle, as Service does.
 type Node struct {
 	// CA, Cert and Key are the paths of PEM files: the CAs whose nodes may join, and this node's
 	// certificate and private key. New certificates are used without a restart, but the key must stay
@@ -37,7 +53,7 @@ type Node struct {
 	CRL string
 	// CAKey is the path of the private key of an authority in CA. With it, this node renews the
 	// certificates of other members and its own. CAPassphrase is the path of a file whose first line is
-	// the passphrase of the key. Members without CAKey ask those that have it, see RenewalErr.
+	// the passphrase of the key. Members without CAKey ask those that have it, see Status.RenewalErr.
 	CAKey, CAPassphrase string
 	// ListenAddr is the "host:port" to accept sessions at. Port 0 picks a free port. If it is empty,
 	// members can call the node only over sessions that it has opened, or through a relay.

@@ -202,12 +202,6 @@ func (n *Node) Drain(ctx context.Context) error {
 	return r.mux.Drain(ctx)
 }
 
-// Draining reports whether Drain was called: the node accepts no new calls.
-func (n *Node) Draining() bool {
-	r := n.latest()
-	return r != nil && r.draining.Load()
-}
-
 // announcePorts sends the members every change of the ports, beginning with those since the start
 // of the gossip.
 func (r *run) announcePorts() {

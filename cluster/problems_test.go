@@ -232,7 +232,7 @@ func TestProblems_Log(t *testing.T) {
 func TestHistory(t *testing.T) {
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		a, b, _ := startThree(t, net, nil)
-		if h := new(cluster.Node).History(); len(h.Events)+len(h.Samples) != 0 {
+		if h := new(cluster.Node).Status().History; len(h.Events)+len(h.Samples) != 0 {
 			t.Errorf("before Start: %v", h)
 		}
 		if err := a.Handle(80, "echo", port.Request, echo); err != nil {
@@ -244,7 +244,7 @@ func TestHistory(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		h := a.History()
+		h := a.Status().History
 		if n := len(h.Events); n != 1000 || !h.Events[0].Time.Before(h.Events[n-1].Time) || time.Since(h.Events[n-1].Time) > 2*time.Second {
 			t.Errorf("%d events", n)
 		}

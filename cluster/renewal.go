@@ -12,15 +12,6 @@ import (
 // the CA.
 var ErrNoRenewal = pki.ErrNoRenewal
 
-// RenewalErr returns why the last automatic renewal of the node's certificate has failed. It is nil while
-// more than a third of the lifetime is left. The node tries again, at most every 15 minutes.
-func (n *Node) RenewalErr() error {
-	if r := n.latest(); r != nil && r.renewal != nil {
-		return r.renewal.Err()
-	}
-	return nil
-}
-
 // renewalProtocol returns the protocol with which members renew certificates. There is none without
 // certificate files, or if the user has a protocol with the same name.
 func (r *run) renewalProtocol() []p2p.Protocol {

@@ -116,13 +116,8 @@ func clockOf(s p2p.Session, epoch uint64, now time.Time) *time.Duration {
 	return nil
 }
 
-// ClockOffset returns how far the clocks of other members are ahead of that of this machine: the median of
-// those with a session, to within a few seconds. ok is false if none is known.
-func (n *Node) ClockOffset() (ahead time.Duration, ok bool) {
-	r := n.latest()
-	if r == nil {
-		return 0, false
-	}
+// clockOffset returns Status.ClockOffset.
+func (r *run) clockOffset() *time.Duration {
 	var all []time.Duration
 	for _, p := range r.server.Peers() {
 		if c := clockOf(p.Session(), p.Ref().Generation, time.Now()); c != nil {
@@ -130,8 +125,8 @@ func (n *Node) ClockOffset() (ahead time.Duration, ok bool) {
 		}
 	}
 	if len(all) == 0 {
-		return 0, false
+		return nil
 	}
 	slices.Sort(all)
-	return all[len(all)/2], true
+	return &all[len(all)/2]
 }

@@ -25,16 +25,11 @@ func (s *Server) serveLive(w http.ResponseWriter, _ *http.Request) {
 // and a cut-off node are only reported with ?verbose, because one failure must not take all nodes out of
 // service.
 func (s *Server) serveReady(w http.ResponseWriter, r *http.Request) {
-	problems := s.Node.Problems()
-	ready := s.Node.ID().Generation != 0 && s.Node.Err() == nil && !s.Node.Draining()
-	for _, p := range problems {
-		ready = ready && !p.NotReady
-	}
 	details := ""
 	if r.URL.Query().Has("verbose") {
-		details = describe(problems)
+		details = describe(s.Node.Problems())
 	}
-	writeProbe(w, ready, details)
+	writeProbe(w, s.Node.Ready() == nil, details)
 }
 
 func writeProbe(w http.ResponseWriter, ok bool, details string) {

@@ -44,13 +44,14 @@ func (c *snapshots) latest(s *Server) *Overview {
 	if c.last != nil && now.Sub(c.at) < freshness {
 		return c.last
 	}
+	status := s.Node.Status()
 	v := &view{
-		now: now, self: s.Node.ID(), kith: s.Version, members: listed(s.Node.Members(), s.Node.Past()),
-		problems: s.Node.Problems(), history: s.Node.History(), ports: s.Node.Ports(), sessions: sessions(s.Node),
+		now: now, self: status.Ref, kith: s.Version, members: listed(status.Members, status.Past),
+		problems: status.Problems, history: status.History, ports: status.Ports, sessions: sessions(s.Node),
 	}
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
 	if now.Sub(c.expiresAt) > certificateAge || slices.ContainsFunc(v.members, isNew) {
-		c.expires, c.expiresAt = expiries(s.Node, v.members), now
+		c.expires, c.expiresAt = expiries(s.Node, status.Certificate, v.members), now
 	}
 	v.expires, v.callers = c.expires, make(map[uint16][]cluster.Caller)
 	for _, p := range v.ports {
@@ -95,13 +96,11 @@ func sessions(n *cluster.Node) map[node.ID]p2p.SessionStats {
 	return all
 }
 
-func expiries(n *cluster.Node, members []gossip.Member) map[node.ID]time.Time {
+func expiries(n *cluster.Node, own *x509.Certificate, members []gossip.Member) map[node.ID]time.Time {
 	all := make(map[node.ID]time.Time, len(members))
 	for i := range members {
-		var leaf *x509.Certificate
-		if members[i].Self {
-			leaf, _ = n.Certificate()
-		} else {
+		leaf := own
+		if !members[i].Self {
 			leaf = n.PeerCertificate(members[i].ID)
 		}
 		all[members[i].ID] = time.Time{}

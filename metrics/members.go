@@ -24,11 +24,10 @@ var (
 	listNumber = describe("crl_number", "Number of the newest revocation list that the node uses, or 0.")
 )
 
-func (s sink) members(n *cluster.Node) {
+func (s sink) members(now *cluster.Status) {
 	count, worst := make(map[gossip.State]int), 0.0
-	listed := n.Members()
-	for i := range listed {
-		m := &listed[i]
+	for i := range now.Members {
+		m := &now.Members[i]
 		count[m.State]++
 		if m.Observed && m.Heartbeat > 0 && m.Mean > m.Heartbeat {
 			worst = max(worst, 1-m.Heartbeat.Seconds()/m.Mean.Seconds())
@@ -37,18 +36,18 @@ func (s sink) members(n *cluster.Node) {
 	for _, state := range []gossip.State{gossip.Alive, gossip.Suspect, gossip.Dead, gossip.Left} {
 		s.gauge(members, float64(count[state]), state.String())
 	}
-	s.gauge(joined, flag(n.Joined()))
+	s.gauge(joined, flag(now.Joined))
 	s.gauge(loss, worst)
-	for kind, n := range n.EventCounts() {
+	for kind, n := range now.EventCounts {
 		s.counter(events, n, kind.String())
 	}
 }
 
 // problems exports what the node has concluded from all that it knows: while it is cut off, the members that
 // it does not hear are not missing.
-func (s sink) problems(n *cluster.Node) {
+func (s sink) problems(now *cluster.Status) {
 	gone, cut := 0, false
-	for _, p := range n.Problems() {
+	for _, p := range now.Problems {
 		switch p.Kind {
 		case cluster.ProblemDead, cluster.ProblemAlone:
 			gone += len(p.Members)
@@ -60,8 +59,8 @@ func (s sink) problems(n *cluster.Node) {
 	s.gauge(cutOff, flag(cut))
 }
 
-func (s sink) gossip(n *cluster.Node) {
-	st := n.Stats().Gossip
+func (s sink) gossip(now *cluster.Status) {
+	st := now.Stats.Gossip
 	s.counter(refutations, st.Refutations)
 	s.counter(pauses, st.Pauses)
 	s.counter(gossipBytes, st.BytesReceived, "in")
@@ -74,13 +73,13 @@ func (s sink) gossip(n *cluster.Node) {
 	}
 }
 
-func (s sink) certificates(n *cluster.Node) {
-	if own, _ := n.Certificate(); own != nil {
+func (s sink) certificates(now *cluster.Status) {
+	if own := now.Certificate; own != nil {
 		s.gauge(expiry, float64(own.NotAfter.Unix()), "self")
 	}
-	if first := n.FirstExpiry(); !first.IsZero() {
+	if first := now.FirstExpiry; !first.IsZero() {
 		s.gauge(expiry, float64(first.Unix()), "first")
 	}
-	number, _ := new(big.Float).SetInt(n.ListNumber()).Float64()
+	number, _ := new(big.Float).SetInt(now.ListNumber).Float64()
 	s.gauge(listNumber, number)
 }

@@ -43,15 +43,15 @@ func (collector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	s := sink(out)
+	s, now := sink(out), c.node.Status()
 	s.gauge(buildInfo, 1, version())
-	s.members(c.node)
-	s.problems(c.node)
-	s.gossip(c.node)
-	s.certificates(c.node)
-	s.sessions(c.node)
-	s.ports(c.node)
-	s.scripts(c.node)
+	s.members(&now)
+	s.problems(&now)
+	s.gossip(&now)
+	s.certificates(&now)
+	s.sessions(&now)
+	s.ports(&now)
+	s.scripts(&now)
 }
 
 // descs has the description of every metric.

@@ -26,8 +26,8 @@ var (
 	restarts = describe("script_restarts_total", "VMs of scripts that were replaced, which loses their variables, by reason.", "reason")
 )
 
-func (s sink) sessions(n *cluster.Node) {
-	st := n.Stats().Server
+func (s sink) sessions(now *cluster.Status) {
+	st := now.Stats.Server
 	s.gauge(peers, float64(st.Peers))
 	for result, n := range map[string]uint64{
 		"connected": st.Connected, "dial_failed": st.DialFailures, "refused": st.Refused,
@@ -35,19 +35,15 @@ func (s sink) sessions(n *cluster.Node) {
 	} {
 		s.counter(connections, n, result)
 	}
-	server := n.Server()
-	if server == nil {
-		return
-	}
-	for carrier, t := range server.Traffic() {
+	for carrier, t := range now.Traffic {
 		carrier = strings.ToValidUTF8(carrier, "?") // of a custom transport
 		s.counter(peerBytes, t.BytesIn, "in", carrier)
 		s.counter(peerBytes, t.BytesOut, "out", carrier)
 	}
 }
 
-func (s sink) ports(n *cluster.Node) {
-	for _, p := range n.Ports() {
+func (s sink) ports(now *cluster.Status) {
+	for _, p := range now.Ports {
 		number, st := strconv.Itoa(int(p.Number)), &p.Stats
 		s.counter(calls, st.Calls, number)
 		s.counter(failed, st.Errors, number)
@@ -59,7 +55,7 @@ func (s sink) ports(n *cluster.Node) {
 			s.durations(st, number)
 		}
 	}
-	st := n.Stats().Ports
+	st := now.Stats.Ports
 	s.counter(clientCalls, st.Requests+st.Sends+st.Conns, "ok")
 	s.counter(clientCalls, st.Errors, "error")
 	s.counter(clientCalls, st.Dropped, "dropped")
@@ -79,8 +75,8 @@ func (s sink) durations(st *port.PortStats, number string) {
 	s <- prometheus.MustNewConstHistogram(duration, total, st.Duration.Seconds(), buckets, number)
 }
 
-func (s sink) scripts(n *cluster.Node) {
-	for reason, n := range n.ScriptRestarts() {
+func (s sink) scripts(now *cluster.Status) {
+	for reason, n := range now.ScriptRestarts {
 		s.counter(restarts, n, reason.String())
 	}
 }

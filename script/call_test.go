@@ -209,7 +209,7 @@ func TestCall_OutOfMemoryAffectsOneVM(t *testing.T) {
 		if err := <-failed; !containsAny(err, "the script ran out of memory and was restarted") {
 			t.Errorf("other call of the VM = %v, want the reason of the restart", err)
 		}
-		if got := r.node.ScriptRestarts(); got[cluster.OutOfMemory] != 1 || got[cluster.Stuck] != 0 {
+		if got := r.node.Status().ScriptRestarts; got[cluster.OutOfMemory] != 1 || got[cluster.Stuck] != 0 {
 			t.Errorf("ScriptRestarts() = %v, want one because of memory", got)
 		}
 		for _, number := range []uint16{1, 2} {
@@ -235,7 +235,7 @@ func TestCall_EndlessBuiltinAffectsOneVM(t *testing.T) {
 	if err := <-failed; !containsAny(err, "the script did not stop and was restarted") {
 		t.Errorf("other call of the VM = %v, want the reason of the restart", err)
 	}
-	if got := r.node.ScriptRestarts(); got[cluster.Stuck] != 1 || got[cluster.OutOfMemory] != 0 {
+	if got := r.node.Status().ScriptRestarts; got[cluster.Stuck] != 1 || got[cluster.OutOfMemory] != 0 {
 		t.Errorf("ScriptRestarts() = %v, want one because the script was stuck", got)
 	}
 	if reply, err := request(t, peer, r.node, 1, "hi", timeout); err != nil || reply != "hi" {

@@ -80,7 +80,9 @@ func (r *runner) startNode(owner *vm, text []byte) (*instance, error) {
 	if r.p.Started != nil {
 		r.p.Started(n, conf)
 	}
-	awaitJoin(r.ctx, n)
+	ctx, cancel := context.WithTimeout(r.ctx, joinTimeout)
+	defer cancel()
+	_ = n.AwaitJoin(ctx) // the node logs why it has not joined, and keeps trying
 	in.begin = func() { r.spawn(func() { r.forwardEvents(in, events) }) }
 	return in, nil
 }
@@ -98,21 +100,8 @@ func chosenWarnings(c *cluster.Config) []cluster.Problem {
 	return slices.DeleteFunc(c.Warnings, func(w cluster.Problem) bool { return timing[w.Key] })
 }
 
-// joinTimeout is how long startP2P waits for a seed.
+// joinTimeout is how long startP2P waits for a seed, so that scripts can use the other members at once.
 const joinTimeout = 3 * time.Second
-
-// awaitJoin waits until the node knows the other members, so that scripts can use them at once. It
-// gives up if the seeds reject the node or do not answer: the node then continues to try.
-func awaitJoin(ctx context.Context, n *cluster.Node) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
-	for range n.Watch(ctx) {
-		why, failed := errors.AsType[*gossip.JoinError](n.JoinErr())
-		if !failed || why.Cause != gossip.NoAnswer {
-			return
-		}
-	}
-}
 
 // keepNode registers a node. It returns false if the program has ended.
 func (r *runner) keepNode(in *instance) bool {

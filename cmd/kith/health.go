@@ -15,8 +15,9 @@ func (healthCmd) Help() string {
 Reports whether the running node is ready. The exit code is 0 if it is, 1 if it is not, with the reason on
 one line, and 4 if there is no node. The command does not wait for a node that is starting.
 
-A node is not ready while it cannot join its cluster, and when its certificate has expired or is revoked.
-A restart solves none of these, so use the result to notify a person or to direct callers to other nodes.
+A node is not ready while it cannot join its cluster, when its certificate has expired or is revoked, and
+while it finishes its last calls. The probe /readyz gives the same answer. A restart solves none of these, so
+use the result to notify a person or to direct callers to other nodes.
 Failed members do not matter: kith status shows them.
 
 Example:
@@ -57,9 +58,12 @@ func (healthCmd) Run(a *app) error {
 	return err
 }
 
-// notReady returns the same reasons as the probe /readyz, which a node only has in a cluster.
+// notReady returns the reasons that the node has sent. Nodes of earlier versions send only their problems.
 func notReady(s *admin.Status) (why []string) {
-	if s.Health == nil {
+	switch {
+	case s.NotReady != nil:
+		return s.NotReady
+	case s.Health == nil:
 		return s.Problems
 	}
 	for _, p := range s.Health {

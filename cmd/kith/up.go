@@ -381,7 +381,7 @@ func (n *upNode) run(whileStdin bool) error {
 	defer cancel()
 	events := n.backend.Events(ctx)
 	status := n.backend.Status()
-	status.Problems = nil // it has had no time to join
+	status.Problems, status.NotReady = nil, nil // it has had no time to join
 	status.Health = slices.DeleteFunc(status.Health, func(p admin.Problem) bool { return p.Kind == "not-joined" })
 	n.app.Announce(status, func() string { return statusTable(status, time.Now()).String() + "ready" })
 	newer := "" // address of the run that has superseded this one
@@ -396,7 +396,7 @@ func (n *upNode) run(whileStdin bool) error {
 		}
 	})
 	n.loops.Go(func() {
-		n.awaitJoined(ctx)
+		_ = n.backend.AwaitJoin(ctx) // the node logs why it has not joined
 		n.joined()
 	})
 	n.systemd.Ready() // members may be started one after the other, so it does not wait for others
@@ -455,20 +455,6 @@ func (n *upNode) supersededBy(addr string) error {
 		pause(n.app.ctx, 100*time.Millisecond)
 	}
 	return supersededError(err)
-}
-
-// awaitJoined returns when the node has joined its cluster or a seed has rejected it. A seed that does
-// not answer may also be starting.
-func (n *upNode) awaitJoined(ctx context.Context) {
-	if n.cluster == nil {
-		return
-	}
-	for range n.cluster.Watch(ctx) { // yields when JoinErr changes too
-		reason, ok := errors.AsType[*gossip.JoinError](n.cluster.JoinErr())
-		if !ok || reason.Cause != gossip.NoAnswer {
-			return
-		}
-	}
 }
 
 func supersededError(err error) error {
@@ -535,7 +521,7 @@ func (n *upNode) drain() error {
 		both.Go(func() { clusterErr = n.cluster.Drain(ctx) })
 	}
 	if n.open != nil {
-		both.Go(func() { openErr = n.open.Ports.Drain(ctx) })
+		both.Go(func() { openErr = n.open.Drain(ctx) })
 	}
 	both.Wait()
 	return errors.Join(clusterErr, openErr)

@@ -66,7 +66,7 @@ type Renewal struct {
 	stop   <-chan struct{} // closed when the node ends
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
-	err    error      // see Node.RenewalErr
+	err    error      // see cluster.Status.RenewalErr
 	peers  map[node.ID]*renewalPeer
 	joined chan struct{} // closed when a peer is added
 }

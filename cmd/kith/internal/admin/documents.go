@@ -41,6 +41,9 @@ type Status struct {
 	// Health has everything that an operator should know, the most severe first, also while the node is
 	// ready. It is missing if the node is in no cluster or of an earlier version.
 	Health []Problem `json:"health,omitzero"`
+	// NotReady has the reasons why callers should not use the node, and is empty if it is ready. It is missing
+	// if the node is of an earlier version.
+	NotReady []string `json:"not_ready,omitzero"`
 }
 
 // A Problem is something that an operator should know. docs/OPERATIONS.md lists the kinds.

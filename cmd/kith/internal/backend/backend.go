@@ -129,6 +129,7 @@ func (b *Backend) Status() admin.Status {
 		s.Open = &o
 		s.Network, s.ID, s.Name, s.Listening = admin.NetOpen, o.ID, o.Name, o.Listening
 		s.Problems = b.open.problems()
+		s.NotReady = nonNil(s.Problems)
 	}
 	if b.cluster != nil {
 		s.Version = versionText(b.info.Version)

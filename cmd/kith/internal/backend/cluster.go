@@ -208,32 +208,6 @@ func beginningWith(text string, members []gossip.Member) []string {
 // isAlive includes suspect members, because most of them turn out to be alive.
 func isAlive(m *gossip.Member) bool { return m.State == gossip.Alive || m.State == gossip.Suspect }
 
-func (c *clusterNetwork) addStatus(s *admin.Status) {
-	self := c.node.ID()
-	s.Network, s.ID, s.Generation = admin.NetCluster, self.ID.String(), self.Generation
-	s.Listening = addrText(c.node.Addr())
-	members, now := c.node.Members(), time.Now()
-	for _, m := range members {
-		s.Members++
-		if m.State == gossip.Alive {
-			s.Alive++
-		}
-		if m.Self {
-			s.Name, s.Advertised = m.Name, nonNil(m.Addresses)
-		}
-	}
-	leaf, alarm := c.node.Certificate()
-	if leaf != nil {
-		info := cert.Inspect(leaf, now)
-		s.Expires, s.DaysLeft = info.NotAfter, &info.DaysLeft
-	}
-	s.Expiring = c.node.Expiring(now)
-	s.Health = c.health()
-	if alarm != nil {
-		s.Alarm = alarm.Error()
-	}
-}
-
 func (c *clusterNetwork) members(members []gossip.Member) []admin.Member {
 	rtts := c.rtts()
 	all := make([]admin.Member, 0, len(members))

@@ -130,14 +130,10 @@ func (b *Backend) AwaitJoin(ctx context.Context) error {
 	if b.cluster == nil {
 		return nil
 	}
-	n := b.cluster.node
-	for range n.Watch(ctx) { // yields when JoinErr changes too
-		why, failed := errors.AsType[*gossip.JoinError](n.JoinErr())
-		if !failed || why.Cause != gossip.NoAnswer {
-			break
-		}
+	if b.cluster.node.AwaitJoin(ctx) == nil {
+		return nil
 	}
-	return n.JoinErr()
+	return b.cluster.node.JoinErr() // without the timeout, which is not the cause
 }
 
 func (b *Backend) SetMeta(key string, value []byte) error {

@@ -21,7 +21,7 @@ const maxClock = time.Minute
 // maxText limits texts from other nodes.
 const maxText = 400
 
-func checkCluster(ctx context.Context, n *cluster.Node) []admin.Check {
+func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) []admin.Check {
 	seeds, err := n.CheckSeeds(ctx)
 	if err != nil { // the check of the certificate says why
 		return nil
@@ -37,14 +37,14 @@ func checkCluster(ctx context.Context, n *cluster.Node) []admin.Check {
 	if len(seeds) == 0 {
 		all = append(all, ok("seed", "none is configured: this is the first node, or others join through it"))
 	}
-	if ahead, known := n.ClockOffset(); known {
-		clocks = []time.Duration{ahead}
+	if status.ClockOffset != nil {
+		clocks = []time.Duration{*status.ClockOffset}
 	}
 	if len(clocks) > 0 {
 		slices.Sort(clocks)
 		all = append(all, clock(clocks[len(clocks)/2]))
 	}
-	return append(all, problems(n)...)
+	return append(all, problems(status)...)
 }
 
 func seed(s *cluster.SeedCheck) admin.Check {
@@ -86,10 +86,10 @@ func clock(ahead time.Duration) admin.Check {
 }
 
 // problems returns what a running node has found.
-func problems(n *cluster.Node) []admin.Check {
+func problems(status *cluster.Status) []admin.Check {
 	var all []admin.Check
 	reached := true
-	for _, p := range n.Problems() {
+	for _, p := range status.Problems {
 		reached = reached && !p.NotReady && p.Kind != cluster.ProblemCutOff && p.Kind != cluster.ProblemAlone
 		switch p.Kind {
 		case cluster.ProblemCertificate, cluster.ProblemNotJoined: // they have checks of their own
@@ -99,7 +99,7 @@ func problems(n *cluster.Node) []admin.Check {
 			all = append(all, failedBy(string(p.Kind), &p))
 		}
 	}
-	if n.Joined() && reached {
+	if status.Joined && reached {
 		all = append(all, ok("reachable", "other members can reach this node"))
 	}
 	return all

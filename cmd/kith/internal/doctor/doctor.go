@@ -28,10 +28,11 @@ func Examine(ctx context.Context, n *cluster.Node) []admin.Check {
 	if n == nil {
 		return all
 	}
+	status := n.Status()
 	var seeds []admin.Check
 	var dials sync.WaitGroup
-	dials.Go(func() { seeds = checkCluster(ctx, n) })
-	all = append(all, certificate(n), revocationList(n))
+	dials.Go(func() { seeds = checkCluster(ctx, n, &status) })
+	all = append(all, certificate(n, &status), revocationList(n))
 	dials.Wait()
 	return append(all, seeds...)
 }

@@ -21,7 +21,7 @@ import (
 // soon is how long a certificate must remain valid.
 const soon = 7 * 24 * time.Hour
 
-func certificate(n *cluster.Node) admin.Check {
+func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	const name = "certificate"
 	files := n.CertFiles()
 	files.CRL = "" // revocationList checks it
@@ -29,17 +29,17 @@ func certificate(n *cluster.Node) admin.Check {
 	if err != nil {
 		return failed(name, oneLine(err), fmt.Sprintf("kith certs verify --ca %s %s", safetext.Quote(n.CA), safetext.Quote(n.Cert)))
 	}
-	for _, p := range n.Problems() { // only a running node knows that members have revoked it
+	for _, p := range status.Problems { // only a running node knows that members have revoked it
 		if p.Kind == cluster.ProblemCertificate && p.NotReady {
 			return failedBy(name, &p)
 		}
 	}
 	left := time.Until(now.Leaf.NotAfter)
 	until := now.Leaf.NotAfter.Local().Format(time.DateTime)
-	renewed := isRenewed(n)
+	renewed := isRenewed(status)
 	if left < soon && !renewed {
 		found := fmt.Sprintf("expires in %s, at %s; other members then reject this node", roughly(left), until)
-		if err := n.RenewalErr(); err != nil {
+		if err := status.RenewalErr; err != nil {
 			found += "; it is not renewed: " + safetext.Line(strings.TrimPrefix(err.Error(), "cluster: "), maxText)
 		}
 		return failed(name, found, "kith certs renew "+now.Name+" on the machine with the authority")
@@ -57,9 +57,9 @@ func certificate(n *cluster.Node) admin.Check {
 }
 
 // isRenewed reports whether a member renews the certificate of a running node in time.
-func isRenewed(n *cluster.Node) bool {
+func isRenewed(status *cluster.Status) bool {
 	renews := func(m gossip.Member) bool { return m.Renewer && m.State == gossip.Alive }
-	return n.RenewalErr() == nil && slices.ContainsFunc(n.Members(), renews)
+	return status.RenewalErr == nil && slices.ContainsFunc(status.Members, renews)
 }
 
 func roughly(d time.Duration) string {

@@ -39,7 +39,7 @@ func TestCertificate_RenewedElsewhere(t *testing.T) {
 		}
 	}
 	n := &cluster.Node{CA: dir.CAPath(), Cert: dir.CertPath("a"), Key: dir.KeyPath("a")}
-	if got := certificate(n); !got.OK || !strings.Contains(got.Found, next.NotAfter.Local().Format(time.DateOnly)) {
+	if got := certificate(n, new(n.Status())); !got.OK || !strings.Contains(got.Found, next.NotAfter.Local().Format(time.DateOnly)) {
 		t.Errorf("certificate = %+v, want the renewed one, until %v", got, next.NotAfter)
 	}
 	if _, err := n.CheckSeeds(t.Context()); err != nil {

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"kith/cluster"
 	"kith/crypto"
@@ -47,7 +48,9 @@ func LoadKey(path string) (key *crypto.PrivateKey, created bool, err error) {
 type Node struct {
 	Server p2p.Server
 	Ports  port.Mux
-	key    *crypto.PrivateKey
+
+	key      *crypto.PrivateKey
+	draining atomic.Bool
 }
 
 // New creates a node from a configuration's section "open", without its NAT. It has not started.
@@ -84,6 +87,15 @@ func (n *Node) Self() *node.Node {
 func (n *Node) Connect(ctx context.Context, to *node.Node, number uint16) (*port.Client, error) {
 	return n.Ports.Connect(ctx, &n.Server, to, 0, number)
 }
+
+// Drain rejects new calls, and waits until those in progress are answered or ctx ends.
+func (n *Node) Drain(ctx context.Context) error {
+	n.draining.Store(true)
+	return n.Ports.Drain(ctx)
+}
+
+// Draining reports whether Drain was called.
+func (n *Node) Draining() bool { return n.draining.Load() }
 
 // Close disconnects all peers and waits until everything has stopped. It may be called before
 // Start, and more than once.

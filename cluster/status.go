@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"crypto/x509"
+	"math/big"
+	"net"
+	"strings"
+	"time"
+
+	"kith/cert"
+	"kith/gossip"
+	"kith/node"
+	"kith/p2p"
+	"kith/port"
+)
+
+// A Status is a snapshot of a Node, for monitoring. Fields that are named after a method of Node have its
+// result. What the fields refer to may be shared and must not be modified.
+type Status struct {
+	Time time.Time
+	Ref  node.Ref // see Node.ID
+	Addr net.Addr
+	// NotReady is the result of Node.Ready for these Problems.
+	NotReady error
+	Problems []NodeProblem
+	// Draining reports whether Drain was called.
+	Joined, Draining bool
+	Members, Past    []gossip.Member
+	Ports            []port.Port
+	// ClockOffset is how far the clocks of other members are ahead of that of this machine: the median of
+	// those with a session, to within a few seconds. It is nil if none is known.
+	ClockOffset *time.Duration
+
+	// Certificate is the one in use, or nil if the node has none. CertificateErr is the reason why newer
+	// credentials are not used.
+	Certificate    *x509.Certificate
+	CertificateErr error
+	// RenewalErr is why the last automatic renewal of Certificate has failed. It is nil while more than a
+	// third of the lifetime is left. The node tries again, at most every 15 minutes.
+	RenewalErr error
+	// Expiring is what expires soon or has expired of Certificate, the CAs and the revocation lists.
+	Expiring []cert.Expiring
+	// FirstExpiry is when the first certificate of a living member expires, including that of this node.
+	// It is zero if members have no certificates.
+	FirstExpiry time.Time
+	// ListNumber is the highest number of the revocation lists in use, or 0.
+	ListNumber *big.Int
+
+	Stats Stats
+	// Traffic has the bytes of all sessions since Start by carrier, EventCounts the events of members, and
+	// ScriptRestarts how often VMs of scripts were replaced.
+	Traffic        map[string]p2p.Traffic
+	EventCounts    map[gossip.EventKind]uint64
+	ScriptRestarts map[ScriptRestart]uint64
+	History        History
+}
+
+// Status returns a snapshot of the node. It does not use the network, but copies the members and the
+// history, so it is not meant for every call. Before Start most fields are zero; after Close the members and
+// counters remain.
+func (n *Node) Status() Status {
+	s := Status{Time: time.Now(), Problems: n.Problems(), Ports: n.Ports(), ListNumber: new(big.Int), ScriptRestarts: n.restarts.counts()}
+	s.NotReady = n.readiness(s.Problems)
+	r := n.latest()
+	if r == nil {
+		return s
+	}
+	s.Ref, s.Addr, s.Joined, s.Draining = r.ref, r.server.Addr(), r.gossip.Joined(), r.draining.Load()
+	s.Members, s.Past, s.ClockOffset, s.FirstExpiry = r.gossip.Members(), r.gossip.Past(), r.clockOffset(), r.gossip.FirstExpiry()
+	s.Stats, s.Traffic, s.EventCounts, s.History = n.Stats(), r.server.Traffic(), r.gossip.EventCounts(), r.history.current()
+	if r.certs != nil {
+		current := r.certs.Current()
+		s.Certificate, s.CertificateErr, s.Expiring = current.Leaf, r.certs.Err(), current.Expiring(s.Time)
+		for _, ofCA := range current.Trust.Revocations() {
+			if number := ofCA.Lists[0].Number; number.Cmp(s.ListNumber) > 0 {
+				s.ListNumber.Set(number)
+			}
+		}
+	}
+	if r.renewal != nil {
+		s.RenewalErr = r.renewal.Err()
+	}
+	return s
+}
+
+// Live reports whether this node works, whatever the state of other members: its gossip has run within
+// the last three heartbeats. If not, the process hangs, and a supervisor should restart it. Live never
+// waits for the gossip, and returns false before Start and after Close.
+func (n *Node) Live() bool {
+	r := n.latest()
+	return r != nil && r.gossip.Live()
+}
+
+// Ready returns nil if callers should use this node: it runs, has joined its cluster, has a valid
+// certificate and is not draining. Otherwise the error is a *NotReadyError. Failed members and partitions do
+// not matter, because one failure must not take all nodes out of service.
+func (n *Node) Ready() error { return n.readiness(n.Problems()) }
+
+// A NotReadyError says why callers should not use a node.
+type NotReadyError struct {
+	// Reasons are lines for people, such as the titles of problems. There is at least one.
+	Reasons []string
+	// Err is ErrNotStarted, ErrClosed or port.ErrDraining, or nil if the only reasons are problems.
+	Err error
+}
+
+func (e *NotReadyError) Error() string { return "cluster: not ready: " + strings.Join(e.Reasons, "; ") }
+
+// Unwrap returns Err.
+func (e *NotReadyError) Unwrap() error { return e.Err }
+
+func (n *Node) readiness(problems []NodeProblem) error {
+	e := new(NotReadyError)
+	if r, err := n.running(); err != nil {
+		e.Err, e.Reasons = err, []string{"the node is not running"}
+	} else if r.draining.Load() {
+		e.Err, e.Reasons = port.ErrDraining, []string{"the node is draining: it accepts no new calls"}
+	}
+	for _, p := range problems {
+		if p.NotReady {
+			e.Reasons = append(e.Reasons, p.Title)
+		}
+	}
+	if e.Reasons == nil {
+		return nil
+	}
+	return e
+}
