@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"iter"
 	"net"
 	"net/http"
 	"os"
@@ -28,7 +27,6 @@ import (
 // A fakeNode is a Backend without a network: all messages go to its own ports.
 type fakeNode struct {
 	name, id string
-	left     chan struct{}
 	exposed  chan bool
 
 	mu    sync.Mutex // protects ports
@@ -36,48 +34,30 @@ type fakeNode struct {
 }
 
 func newFake(name string) *fakeNode {
-	return &fakeNode{name: name, id: "id-of-" + name, left: make(chan struct{}), exposed: make(chan bool, 2), ports: make(map[uint16]port.Handler)}
+	return &fakeNode{name: name, id: "id-of-" + name, exposed: make(chan bool, 2), ports: make(map[uint16]port.Handler)}
 }
 
-func (f *fakeNode) Status() admin.Status {
-	return admin.Status{Schema: admin.Schema, Name: f.name, ID: f.id, Generation: 7}
-}
-
-func (f *fakeNode) Members() []admin.Member {
-	return []admin.Member{{ID: f.id, Name: f.name, State: "alive", Self: true}}
-}
-
-func (f *fakeNode) Doctor(context.Context) []admin.Check {
-	return []admin.Check{{Name: "seed", OK: true}}
-}
-
-func (f *fakeNode) Past() []admin.Member { return []admin.Member{{Name: "z", State: "dead"}} }
-
-func (f *fakeNode) Watch(ctx context.Context) iter.Seq[[]admin.Member] {
-	return func(yield func([]admin.Member) bool) {
-		if yield(f.Members()) && yield(nil) {
-			<-ctx.Done()
-		}
+// Operations has what the tests of the transports need. Package backend tests the real table.
+func (f *fakeNode) Operations(*admin.Server) []admin.Operation {
+	status := func(context.Context, struct{}) (admin.Status, error) {
+		return admin.Status{Schema: admin.Schema, Name: f.name, ID: f.id, Generation: 7}, nil
 	}
-}
-
-func (f *fakeNode) Observers(_ context.Context, peer string) (admin.Observers, error) {
-	if peer != f.name {
-		return admin.Observers{}, exit.Errorf(exit.NotFound, "kith members", "no member %q", peer)
+	members := func(ctx context.Context, _ struct{}) (admin.Stream, error) {
+		return func(yield func(any) bool) {
+			if yield(admin.Members{Members: []admin.Member{{Name: f.name}}}) && yield(admin.Members{}) {
+				<-ctx.Done()
+			}
+		}, nil
 	}
-	return admin.Observers{Schema: admin.Schema, Observers: []admin.Observer{{Name: "b", Answered: true}}}, nil
-}
-
-func (f *fakeNode) Events(ctx context.Context) iter.Seq[admin.Event] {
-	return func(yield func(admin.Event) bool) { yield(admin.Event{Kind: "joined", Text: "b joined"}) }
-}
-
-func (f *fakeNode) Peers(net admin.Network) ([]admin.Peer, error) {
-	return []admin.Peer{{Network: net, Name: "p"}}, nil
-}
-
-func (f *fakeNode) Ports(net admin.Network, peer string) ([]admin.Port, error) {
-	return []admin.Port{{Network: net, Number: 8080, Name: peer}}, nil
+	events := func(context.Context, struct{}) (admin.Stream, error) {
+		return admin.Stream(slices.Values([]any{nil, admin.Event{Kind: "joined", Text: "b joined"}})), nil
+	}
+	return []admin.Operation{
+		{Name: "status", Method: "GET", Func: admin.Bind(status)},
+		{Name: "members", Method: "GET", Func: admin.Bind(members)},
+		{Name: "events", Method: "GET", Func: admin.Bind(events)},
+		{Name: "echo", Method: "POST", Func: admin.Bind(func(_ context.Context, a echoArgs) (echoArgs, error) { return a, nil })},
+	}
 }
 
 // Connect returns a connection to port 7 that sends everything back at its end, or else is reset.
@@ -116,14 +96,6 @@ func (f *fakeNode) Expose(e admin.Exposed) (stop func(), err error) {
 	}
 	f.exposed <- true
 	return func() { f.exposed <- false }, nil
-}
-
-func (f *fakeNode) Ping(ctx context.Context, to admin.Target) (admin.Pong, error) {
-	if to.Peer != "self" {
-		return admin.Pong{}, exit.Errorf(exit.NotFound, "kith members", "no member %q", to.Peer)
-	}
-	<-ctx.Done()
-	return admin.Pong{}, exit.With(ctx.Err(), exit.Timeout, "")
 }
 
 func (f *fakeNode) Call(ctx context.Context, to admin.Target, data []byte) ([]byte, error) {
@@ -167,16 +139,6 @@ func (f *fakeNode) Open(context.Context, admin.Target) (admin.Remote, error) {
 
 func (f *fakeNode) Listen(uint16, string) (net.Listener, error) { return nil, port.ErrInUse }
 
-func (f *fakeNode) AwaitJoin(context.Context) error { return nil }
-
-func (f *fakeNode) SetMeta(string, []byte) error { return nil }
-
-func (f *fakeNode) Meta(string, string) ([]byte, bool, error) { return nil, false, nil }
-
-func (f *fakeNode) Subject(*admin.Event) *admin.Member { return nil }
-
-func (f *fakeNode) Leave(context.Context) error { close(f.left); return nil }
-
 func open(t *testing.T, f *fakeNode, path string) *admin.Client {
 	t.Helper()
 	ln, err := admin.Listen(path, f.id, f.name)
@@ -210,50 +172,18 @@ func TestClient(t *testing.T) {
 	for _, file := range files {
 		t.Run(file, func(t *testing.T) {
 			dir := shortDir(t)
-			l := newFake("a")
-			c := open(t, l, filepath.Join(dir, file))
+			c := open(t, newFake("a"), filepath.Join(dir, file))
 			ctx := t.Context()
 			if s, err := c.Status(ctx); err != nil || s.Name != "a" || s.Generation != 7 {
 				t.Errorf("Status() = %+v, %v", s, err)
 			}
-			if m, err := c.Members(ctx); err != nil || len(m.Members) != 1 || m.Schema != admin.Schema {
-				t.Errorf("Members() = %+v, %v", m, err)
-			}
-			if m, err := c.Past(ctx); err != nil || len(m.Members) != 1 || m.Members[0].Name != "z" {
-				t.Errorf("Past() = %+v, %v", m, err)
-			}
-			if o, err := c.Observers(ctx, "a"); err != nil || len(o.Observers) != 1 || !o.Observers[0].Answered {
-				t.Errorf("Observers() = %+v, %v", o, err)
-			}
-			_, err := c.Observers(ctx, "b&c")
-			if exit.CodeOf(err) != exit.NotFound || err.Error() != `no member "b&c"` {
-				t.Errorf("Observers(b&c) = %v", err)
-			}
-			p, err := c.Ports(ctx, admin.NetOpen, "b c")
-			if err != nil || p.Ports[0].Name != "b c" || p.Ports[0].Network != admin.NetOpen {
-				t.Errorf("Ports() = %+v, %v", p, err)
-			}
-			if p, err := c.Peers(ctx, admin.NetCluster); err != nil || p.Peers[0].Network != admin.NetCluster {
-				t.Errorf("Peers() = %+v, %v", p, err)
-			}
-			if _, err := c.Peers(ctx, "nonsense"); exit.CodeOf(err) != exit.Usage {
-				t.Errorf("Peers(nonsense) = %v, want usage", err)
-			}
-			_, err = c.Ping(ctx, admin.Target{Peer: "nobody"}, time.Second)
+			_, err := c.Call(ctx, admin.Target{Peer: "self", Port: 1}, nil, time.Minute)
 			e, ok := errors.AsType[*exit.Error](err)
-			if !ok || e.Code != exit.NotFound || e.Hint != "kith members" || e.Error() != `no member "nobody"` {
-				t.Errorf("Ping(nobody) = %v", err)
+			if !ok || e.Code != exit.NotFound || e.Hint != "kith ports" || e.Error() != "no such port" || !errors.Is(err, port.ErrNoPort) {
+				t.Errorf("Call = %v, want the error of the node", err)
 			}
-			if _, err := c.Ping(ctx, admin.Target{Peer: "self"}, time.Millisecond); exit.CodeOf(err) != exit.Timeout {
-				t.Errorf("Ping(self) = %v, want a timeout", err)
-			}
-			if err := c.Leave(ctx); err != nil {
-				t.Error(err)
-			}
-			select {
-			case <-l.left:
-			default:
-				t.Error("Leave did not reach the node")
+			if _, err := c.Doctor(ctx); !errors.Is(err, admin.ErrNoDoctor) {
+				t.Errorf("Doctor of a node without the operation = %v, want %v", err, admin.ErrNoDoctor)
 			}
 		})
 	}

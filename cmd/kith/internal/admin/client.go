@@ -25,7 +25,7 @@ import (
 // timeout get this much more. A slower node hangs.
 const answerTimeout = 5 * time.Second
 
-// A Client sends requests to one node. See Backend for its methods. It is safe for concurrent use.
+// A Client sends requests to one node. It is safe for concurrent use.
 type Client struct {
 	path string
 	http *http.Client
@@ -212,27 +212,27 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 func (c *Client) Path() string { return c.path }
 
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	return query[Status](ctx, c, "status", nil)
+	return Query[Status](ctx, c, "status", nil)
 }
 
 func (c *Client) Members(ctx context.Context) (Members, error) {
-	return query[Members](ctx, c, "members", nil)
+	return Query[Members](ctx, c, "members", nil)
 }
 
 func (c *Client) Past(ctx context.Context) (Members, error) {
-	return query[Members](ctx, c, "members", url.Values{"past": {"1"}})
+	return Query[Members](ctx, c, "members", url.Values{"past": {"1"}})
 }
 
 func (c *Client) Observers(ctx context.Context, peer string) (Observers, error) {
-	return query[Observers](ctx, c, "observers", url.Values{"peer": {peer}})
+	return Query[Observers](ctx, c, "observers", url.Values{"peer": {peer}})
 }
 
 func (c *Client) Peers(ctx context.Context, net Network) (Peers, error) {
-	return query[Peers](ctx, c, "peers", url.Values{"net": {string(net)}})
+	return Query[Peers](ctx, c, "peers", url.Values{"net": {string(net)}})
 }
 
 func (c *Client) Ports(ctx context.Context, net Network, peer string) (Ports, error) {
-	return query[Ports](ctx, c, "ports", url.Values{"net": {string(net)}, "peer": {peer}})
+	return Query[Ports](ctx, c, "ports", url.Values{"net": {string(net)}, "peer": {peer}})
 }
 
 // Watch ends with an error that says whether ctx or the node has ended.
@@ -252,7 +252,7 @@ var ErrNoDoctor = errors.New("the running node is of an earlier version, which c
 func (c *Client) Doctor(ctx context.Context) ([]Check, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	doc, err := get[Checks](ctx, c, "GET", "doctor", nil)
+	doc, err := Ask[Checks](ctx, c, "GET", "doctor", nil)
 	if err != nil && strings.HasSuffix(err.Error(), "404 Not Found") {
 		return nil, exit.Errorf(exit.Failed, "kith doctor -c FILE examines the node with this configuration",
 			"%w", ErrNoDoctor)
@@ -263,7 +263,7 @@ func (c *Client) Doctor(ctx context.Context) ([]Check, error) {
 func (c *Client) Ping(ctx context.Context, to Target, timeout time.Duration) (Pong, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout+answerTimeout)
 	defer cancel()
-	return get[Pong](ctx, c, "POST", "ping", to.query(timeout))
+	return Ask[Pong](ctx, c, "POST", "ping", to.query(timeout))
 }
 
 func (c *Client) Call(ctx context.Context, to Target, data []byte, timeout time.Duration) ([]byte, error) {
@@ -281,7 +281,7 @@ func (c *Client) Dgram(ctx context.Context, to Target, data []byte, timeout time
 }
 
 func (c *Client) Leave(ctx context.Context) error {
-	_, err := get[struct{}](ctx, c, "POST", "leave", nil)
+	_, err := Ask[struct{}](ctx, c, "POST", "leave", nil)
 	return err
 }
 
@@ -313,14 +313,15 @@ func (to Target) query(timeout time.Duration) url.Values {
 	return q
 }
 
-// query requests a document that the node can return at once.
-func query[T any](ctx context.Context, c *Client, what string, params url.Values) (T, error) {
+// Query is Ask for an operation of method GET that the node can answer at once.
+func Query[T any](ctx context.Context, c *Client, what string, params url.Values) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	return get[T](ctx, c, "GET", what, params)
+	return Ask[T](ctx, c, "GET", what, params)
 }
 
-func get[T any](ctx context.Context, c *Client, method, what string, params url.Values) (doc T, err error) {
+// Ask runs an operation of the table and returns its result.
+func Ask[T any](ctx context.Context, c *Client, method, what string, params url.Values) (doc T, err error) {
 	answer, err := c.do(ctx, method, what, params, nil)
 	if err != nil {
 		return doc, err

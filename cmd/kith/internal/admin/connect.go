@@ -58,7 +58,6 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
 	if err := checkUpgrade(r); err != nil {
 		return err
 	}
-	to.Wait = r.URL.Query().Get("wait") != ""
 	ctx, cancel, err := withTimeoutParam(r)
 	if err != nil {
 		return err

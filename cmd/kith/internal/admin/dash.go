@@ -6,8 +6,6 @@ import (
 	"log"
 	"net/http"
 	"net/http/httputil"
-
-	"kith/cmd/kith/internal/exit"
 )
 
 // A DashPlace says where the operator's page of a node is.
@@ -17,16 +15,9 @@ type DashPlace struct {
 	URL string `json:"url"`
 }
 
-func (s *Server) dashPlace(*http.Request) (any, error) {
-	if s.Dash == nil {
-		return nil, exit.Errorf(exit.NotFound, "kith status shows its network", "this node is in no cluster, so it has no page")
-	}
-	return DashPlace{Schema, s.Dash.URL()}, nil
-}
-
 // Dash returns where the node serves its page.
 func (c *Client) Dash(ctx context.Context) (DashPlace, error) {
-	return query[DashPlace](ctx, c, "dash", nil)
+	return Query[DashPlace](ctx, c, "dash", nil)
 }
 
 // DashHandler forwards requests to the page of the node, also if the node does not listen for it.

@@ -9,7 +9,6 @@ import (
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
-	"kith/cmd/kith/internal/exit"
 	"kith/dash"
 )
 
@@ -26,9 +25,6 @@ func TestDash(t *testing.T) {
 			defer s.Close()
 			c := admin.Open(l.Addr().String())
 			defer c.Close()
-			if place, err := c.Dash(t.Context()); err != nil || place.URL != "" {
-				t.Errorf("Dash() = %+v, %v; want no URL", place, err)
-			}
 			page := httptest.NewServer(c.DashHandler())
 			defer page.Close()
 			for path, want := range map[string]string{"/": "<!doctype html>", "/api/v1/overview": `"headline"`, "/livez": "not ok"} {
@@ -43,12 +39,5 @@ func TestDash(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestDash_OpenNetwork(t *testing.T) {
-	c := open(t, newFake("a"), filepath.Join(shortDir(t), "x.sock"))
-	if _, err := c.Dash(t.Context()); exit.CodeOf(err) != exit.NotFound {
-		t.Errorf("Dash() of a node without a cluster = %v, want not found", err)
 	}
 }

@@ -277,6 +277,9 @@ type Event struct {
 	// (its next run has connected) or expired (no observer votes against it any longer).
 	Relief string   `json:"relief,omitempty"`
 	By     []string `json:"by,omitempty"` // the members that reported it
+
+	// Member is the member as it is after the event, if the caller has asked for it.
+	Member *Member `json:"member,omitempty"`
 }
 
 // A Pong is the answer to a ping.
@@ -290,4 +293,15 @@ type Pong struct {
 	RTT        float64 `json:"rtt_ms"`
 	Carrier    string  `json:"carrier,omitempty"` // tcp, quic or relay; empty for the node itself
 	Relayed
+}
+
+// Joined is the result of ready.
+type Joined struct {
+	Joined bool   `json:"joined"`
+	Why    string `json:"why,omitempty"` // the node has not joined
+}
+
+// Metadata is the result of get.
+type Metadata struct {
+	Value *[]byte `json:"value,omitempty"` // missing if the member has not set the key
 }

@@ -50,7 +50,7 @@ type outgoing struct {
 	data []byte
 }
 
-func (c *programConn) connect(id uint32, r *doRequest) error {
+func (c *programConn) connect(id uint32, r *portArgs) error {
 	to := Target{Peer: r.Peer, Port: r.Port}
 	if _, ok := to.Service(); !ok && to.Port == 0 {
 		return c.refuse(id, exit.Errorf(exit.Usage, "", "connect: the port is missing"))
@@ -63,7 +63,9 @@ func (c *programConn) connect(id uint32, r *doRequest) error {
 	}
 	c.loops.Go(func() {
 		defer cancel()
-		opened, err := c.open(ctx, to, r.timeout(connectTimeout))
+		limited, stop := r.Timeout.Context(ctx, connectTimeout)
+		opened, err := c.server.Backend.Open(limited, to)
+		stop()
 		if err != nil {
 			if c.operations.end(id, op) {
 				c.answer(id, nil, err)
@@ -78,12 +80,6 @@ func (c *programConn) connect(id uint32, r *doRequest) error {
 		}
 	})
 	return nil
-}
-
-func (c *programConn) open(ctx context.Context, to Target, timeout time.Duration) (Remote, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return c.server.Backend.Open(ctx, to)
 }
 
 func (c *programConn) request(f *frames.Frame) error {

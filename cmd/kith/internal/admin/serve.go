@@ -21,7 +21,8 @@ import (
 	"kith/port"
 )
 
-// A program serves a port of a running node over these requests:
+// Long polling is frozen: it stays because releases use it, and new features belong to frames. With it, a program
+// serves a port of a running node over these requests:
 //
 //	POST /v1/serve           stays open while the port is served. Its first line is an
 //	                         attachment, each later one the cancellation of a job.

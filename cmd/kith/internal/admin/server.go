@@ -20,14 +20,10 @@ import (
 	"kith/dash"
 )
 
-const (
-	// MaxData is the largest message that the command can send, and the largest reply of a program
-	// that serves a port. It is slightly larger than a port's limit, so that the error comes from
-	// the port and names that limit.
-	MaxData = 16<<20 + 1<<10
-	// defaultTimeout applies to requests without a timeout.
-	defaultTimeout = time.Hour
-)
+// MaxData is the largest message that the command can send, and the largest reply of a program
+// that serves a port. It is slightly larger than a port's limit, so that the error comes from
+// the port and names that limit.
+const MaxData = 16<<20 + 1<<10
 
 // A Server answers the requests of Clients. Start reads the fields.
 type Server struct {
@@ -39,6 +35,7 @@ type Server struct {
 	// Logger receives a warning if commands cannot reach the node. Nil means slog.Default.
 	Logger *slog.Logger
 
+	table  map[string]Operation
 	http   *http.Server
 	stop   context.CancelFunc
 	loop   sync.WaitGroup
@@ -55,19 +52,14 @@ func (s *Server) Start() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	mux := http.NewServeMux()
-	mux.Handle("GET /v1/status", document(s.status))
-	mux.Handle("GET /v1/members", handler(s.members))
-	mux.Handle("GET /v1/observers", document(s.observers))
-	mux.Handle("GET /v1/peers", document(s.peers))
-	mux.Handle("GET /v1/events", handler(s.events))
-	mux.Handle("GET /v1/ports", document(s.ports))
-	mux.Handle("GET /v1/doctor", document(s.doctor))
-	mux.Handle("POST /v1/ping", document(s.ping))
+	s.table = make(map[string]Operation)
+	for _, op := range s.Backend.Operations(s) {
+		s.table[op.Name] = op
+		mux.Handle(op.Method+" /v1/"+op.Name, handler(op.serveHTTP))
+	}
 	mux.Handle("POST /v1/call", handler(s.message))
 	mux.Handle("POST /v1/send", handler(s.message))
 	mux.Handle("POST /v1/dgram", handler(s.message))
-	mux.Handle("POST /v1/leave", document(s.leave))
-	mux.Handle("GET /v1/dash", document(s.dashPlace))
 	if s.Dash != nil {
 		mux.Handle("/dash/", http.StripPrefix("/dash", s.Dash.Handler()))
 	}
@@ -132,92 +124,31 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-type document func(*http.Request) (any, error)
-
-func (d document) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	doc, err := d(r)
-	if err != nil {
-		writeError(w, err)
-		return
-	}
-	writeJSON(w, doc)
-}
-
 func writeJSON(w http.ResponseWriter, doc any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(doc) // fails only if the caller has disconnected
 }
 
-func (s *Server) status(*http.Request) (any, error) {
-	doc := s.Backend.Status()
-	doc.Admin = s.Listener.Addr().String()
-	return doc, nil
-}
-
-func (s *Server) observers(r *http.Request) (any, error) {
-	return s.Backend.Observers(r.Context(), r.FormValue("peer"))
-}
-
-func (s *Server) leave(r *http.Request) (any, error) { return struct{}{}, s.Backend.Leave(r.Context()) }
-
-func (s *Server) peers(r *http.Request) (any, error) {
-	net, err := networkParam(r)
-	if err != nil {
-		return nil, err
+func (op Operation) serveHTTP(w http.ResponseWriter, r *http.Request) error {
+	args := op.Func.newArgs()
+	if err := r.ParseForm(); err != nil {
+		return exit.With(err, exit.Usage, "")
 	}
-	peers, err := s.Backend.Peers(net)
-	return Peers{Schema, peers}, err
-}
-
-func (s *Server) ports(r *http.Request) (any, error) {
-	net, err := networkParam(r)
-	if err != nil {
-		return nil, err
+	if err := decodeQuery(r.Form, args); err != nil {
+		return err
 	}
-	ports, err := s.Backend.Ports(net, r.FormValue("peer"))
-	return Ports{Schema, ports}, err
-}
-
-func (s *Server) doctor(r *http.Request) (any, error) {
-	return Checks{Schema, s.Backend.Doctor(r.Context())}, nil
-}
-
-func (s *Server) ping(r *http.Request) (any, error) {
-	net, err := networkParam(r)
+	result, err := op.Func.call(r.Context(), args)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ctx, cancel, err := withTimeoutParam(r)
-	if err != nil {
-		return nil, err
-	}
-	defer cancel()
-	return s.Backend.Ping(ctx, Target{Network: net, Peer: r.FormValue("peer")})
-}
-
-func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
-	switch {
-	case r.FormValue("past") != "":
-		writeJSON(w, Members{Schema, s.Backend.Past()})
-		return nil
-	case r.FormValue("watch") == "":
-		writeJSON(w, Members{Schema, s.Backend.Members()})
+	docs, isStream := result.(Stream)
+	if !isStream {
+		writeJSON(w, result)
 		return nil
 	}
 	write := startStream(w)
-	for members := range s.Backend.Watch(r.Context()) {
-		if write(Members{Schema, members}) != nil {
-			break
-		}
-	}
-	return nil
-}
-
-func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
-	events := s.Backend.Events(r.Context()) // before the header, so that the caller misses none that follows it
-	write := startStream(w)
-	for e := range events {
-		if write(e) != nil {
+	for doc := range docs {
+		if doc != nil && write(doc) != nil {
 			break
 		}
 	}
@@ -243,7 +174,6 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request) error {
 	case "/v1/call":
 		reply, err = s.Backend.Call(ctx, to, data)
 	case "/v1/send":
-		to.Confirm = r.URL.Query().Get("confirm") != ""
 		err = s.Backend.Send(ctx, to, data)
 	default:
 		err = s.Backend.Dgram(ctx, to, data)
@@ -258,13 +188,12 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request) error {
 }
 
 // targetParams reads a target, which needs a port unless it is a service.
-func targetParams(r *http.Request) (Target, error) {
-	net, err := networkParam(r)
-	if err != nil {
-		return Target{}, err
+func targetParams(r *http.Request) (to Target, err error) {
+	query := r.URL.Query()
+	if err := decodeQuery(query, &to); err != nil {
+		return to, err
 	}
-	to := Target{Network: net, Peer: r.URL.Query().Get("peer")}
-	text := r.URL.Query().Get("port")
+	text := query.Get("port")
 	if _, ok := to.Service(); ok && text == "" {
 		return to, nil
 	}
@@ -276,25 +205,14 @@ func targetParams(r *http.Request) (Target, error) {
 	return to, nil
 }
 
-func networkParam(r *http.Request) (Network, error) {
-	switch net := Network(r.URL.Query().Get("net")); net {
-	case "", NetCluster, NetOpen, NetBoth:
-		return net, nil
-	default:
-		return "", exit.Errorf(exit.Usage, "", "network %q: must be cluster or open", net)
-	}
-}
-
 func withTimeoutParam(r *http.Request) (context.Context, context.CancelFunc, error) {
-	timeout := defaultTimeout
-	if text := r.URL.Query().Get("timeout"); text != "" {
-		d, err := time.ParseDuration(text)
-		if err != nil || d <= 0 {
-			return nil, nil, exit.Errorf(exit.Usage, "", "timeout %q: must be a duration such as 5s", text)
-		}
-		timeout = d
+	var args struct {
+		Timeout Timeout `json:"timeout"`
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	if err := decodeQuery(r.URL.Query(), &args); err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := args.Timeout.Context(r.Context(), DefaultTimeout)
 	return ctx, cancel, nil
 }
 

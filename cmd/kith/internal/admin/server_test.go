@@ -101,17 +101,3 @@ func TestServer_SurvivesAcceptErrors(t *testing.T) {
 		}
 	})
 }
-
-func TestServer_LongTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := chanListener{make(chan net.Conn), make(chan struct{})}
-		s := &admin.Server{Backend: newFake("a"), Listener: l}
-		s.Start()
-		defer s.Close()
-		began := time.Now()
-		got := l.request(t, "POST /v1/ping?peer=self&timeout=3h")
-		if took := time.Since(began); got != http.StatusGatewayTimeout || took != 3*time.Hour {
-			t.Errorf("status = %d after %v, want 504 after 3h", got, took)
-		}
-	})
-}

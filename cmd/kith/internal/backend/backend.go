@@ -1,8 +1,9 @@
-// Package backend answers the requests of the admin socket for a running node.
+// Package backend answers the requests of the local socket for a running node.
 //
-// [New] creates a [Backend] from a started cluster.Node, opennet.Node, or both. For each of the
-// two, cluster.go and open.go implement the interface network: they find peers by name and convert
-// data to the documents of package admin. errors.go adds exit codes and hints.
+// [New] creates a [Backend] from a started cluster.Node, opennet.Node, or both. ops.go has the table of
+// operations; those that carry data are in this file and in programs.go. For each kind of node, cluster.go and
+// open.go implement the interface network: they find peers by name and convert data to the documents of package
+// admin. errors.go adds hints.
 package backend
 
 import (
@@ -17,7 +18,6 @@ import (
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
-	"kith/cmd/kith/internal/doctor"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/tunnel"
@@ -160,43 +160,7 @@ func addrText(a net.Addr) string {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-func (b *Backend) Members() []admin.Member {
-	if b.cluster == nil {
-		return []admin.Member{}
-	}
-	return b.cluster.members(b.cluster.node.Members())
-}
-
-func (b *Backend) Past() []admin.Member {
-	if b.cluster == nil {
-		return []admin.Member{}
-	}
-	return b.cluster.members(b.cluster.node.Past())
-}
-
-func (b *Backend) Watch(ctx context.Context) iter.Seq[[]admin.Member] {
-	return func(yield func([]admin.Member) bool) {
-		if b.cluster == nil {
-			if yield([]admin.Member{}) {
-				<-ctx.Done()
-			}
-			return
-		}
-		for members := range b.cluster.node.Watch(ctx) {
-			if !yield(b.cluster.members(members)) {
-				return
-			}
-		}
-	}
-}
-
-func (b *Backend) Observers(ctx context.Context, peer string) (admin.Observers, error) {
-	if b.cluster == nil {
-		return admin.Observers{}, notIn(admin.NetCluster)
-	}
-	return b.cluster.observers(ctx, peer)
-}
-
+// Events returns the events of both networks from now on.
 func (b *Backend) Events(ctx context.Context) iter.Seq[admin.Event] {
 	switch {
 	case b.cluster == nil:
@@ -243,18 +207,7 @@ func merge(stop func(), sources ...iter.Seq[admin.Event]) iter.Seq[admin.Event] 
 	}
 }
 
-func (b *Backend) Peers(net admin.Network) ([]admin.Peer, error) {
-	networks, err := b.networks(net)
-	if err != nil {
-		return nil, err
-	}
-	all := []admin.Peer{}
-	for _, n := range networks {
-		all = append(all, n.peers()...)
-	}
-	return all, nil
-}
-
+// Ports returns a peer's ports, or those of all nodes if peer is empty.
 func (b *Backend) Ports(net admin.Network, peer string) ([]admin.Port, error) {
 	networks, err := b.networks(net)
 	if err != nil {
@@ -272,14 +225,6 @@ func (b *Backend) Ports(net admin.Network, peer string) ([]admin.Port, error) {
 		all = append(all, ports...)
 	}
 	return all, nil
-}
-
-func (b *Backend) Ping(ctx context.Context, to admin.Target) (admin.Pong, error) {
-	n, err := b.network(to.Network)
-	if err != nil {
-		return admin.Pong{}, err
-	}
-	return n.ping(ctx, to.Peer)
 }
 
 // service returns the service that the target names, or nil if it is a peer.
@@ -403,21 +348,5 @@ func serveError(err error, hint string) error {
 	return exit.With(err, exit.Usage, hint)
 }
 
-// Leave notifies the other members and closes the channel of Leaving.
-func (b *Backend) Leave(ctx context.Context) (err error) {
-	if b.cluster != nil {
-		err = b.cluster.leave(ctx)
-	}
-	b.leaveOnce.Do(func() { close(b.leaving) })
-	return err
-}
-
 // Leaving returns a channel that is closed when the node should end.
 func (b *Backend) Leaving() <-chan struct{} { return b.leaving }
-
-func (b *Backend) Doctor(ctx context.Context) []admin.Check {
-	if b.cluster == nil {
-		return doctor.Examine(ctx, nil)
-	}
-	return doctor.Examine(ctx, b.cluster.node)
-}

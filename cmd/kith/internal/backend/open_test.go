@@ -84,17 +84,12 @@ func TestBackend_OpenNetworkOnly(t *testing.T) {
 		s.Open.MaxPeers != 3 || len(s.Open.Protocols) != 2 {
 		t.Errorf("Status = %+v, open %+v", s, s.Open)
 	}
-	if m := n.Members(); m == nil || len(m) != 0 {
-		t.Errorf("Members = %v, want an empty list", m)
-	}
-	if p, err := n.Peers(""); err != nil || p == nil || len(p) != 0 {
-		t.Errorf("Peers = %v, %v; want an empty list", p, err)
-	}
+	ops := operations{Backend: n}
 	for _, err := range []error{
-		func() error { _, err := n.Peers(admin.NetCluster); return err }(),
+		func() error { _, err := ops.peers(t.Context(), peersArgs{admin.NetCluster}); return err }(),
 		func() error { _, err := n.Ports(admin.NetCluster, ""); return err }(),
 		func() error {
-			_, err := n.Ping(t.Context(), admin.Target{Network: admin.NetCluster, Peer: "self"})
+			_, err := ops.ping(t.Context(), pingArgs{Net: admin.NetCluster, Peer: "self"})
 			return err
 		}(),
 		n.Send(t.Context(), admin.Target{Network: admin.NetCluster, Peer: "self", Port: 1}, nil),
@@ -125,7 +120,7 @@ func TestPing_PeerWithoutPorts(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	pong, err := n.Ping(ctx, admin.Target{Peer: server.Self().String()})
+	pong, err := n.open.ping(ctx, server.Self().String())
 	if err != nil || pong.RTT <= 0 {
 		t.Errorf("Ping = %+v, %v; want a round trip", pong, err)
 	}
@@ -201,8 +196,13 @@ func TestWatch_OpenNetworkOnly(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	times := 0
-	for m := range n.Watch(ctx) {
-		if times++; m == nil || len(m) != 0 {
+	docs, err := operations{Backend: n}.members(ctx, membersArgs{Watch: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for doc := range docs.(admin.Stream) {
+		times++
+		if m := doc.(admin.Members).Members; m == nil || len(m) != 0 {
 			t.Errorf("Watch returned %v, want an empty list", m)
 		}
 		cancel()

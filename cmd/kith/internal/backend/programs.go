@@ -3,14 +3,11 @@ package backend
 import (
 	"context"
 	"errors"
-	"math"
 	"net"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
-	"kith/cmd/kith/internal/exit"
 	"kith/gossip"
-	"kith/node"
 	"kith/port"
 )
 
@@ -134,47 +131,4 @@ func (b *Backend) AwaitJoin(ctx context.Context) error {
 		return nil
 	}
 	return b.cluster.node.JoinErr() // without the timeout, which is not the cause
-}
-
-func (b *Backend) SetMeta(key string, value []byte) error {
-	if b.cluster == nil {
-		return notIn(admin.NetCluster)
-	}
-	return exit.With(b.cluster.node.SetMeta(key, value), exit.Usage, "")
-}
-
-func (b *Backend) Meta(peer, key string) (value []byte, ok bool, err error) {
-	if b.cluster == nil {
-		return nil, false, notIn(admin.NetCluster)
-	}
-	ref, err := b.cluster.node.Find(peer)
-	if err != nil {
-		return nil, false, err
-	}
-	value, ok = b.cluster.node.MetaOf(ref.ID, key)
-	return value, ok, nil
-}
-
-func (b *Backend) Subject(e *admin.Event) *admin.Member {
-	id, err := node.ParseID(e.ID)
-	if b.cluster == nil || e.Network != admin.NetCluster || err != nil {
-		return nil
-	}
-	m, ok := b.cluster.node.Member(id)
-	if !ok || m.Generation != e.Generation { // it has been forgotten, or has restarted
-		m = gossip.Member{ID: id, Generation: e.Generation, Name: e.Name, Since: e.Time, Phi: math.NaN()}
-		if e.Address != "" {
-			m.Addresses = []string{e.Address}
-		}
-	}
-	if state, ok := stateAfter[e.Kind]; ok { // it may have changed again
-		m.State = state
-	}
-	return &b.cluster.members([]gossip.Member{m})[0]
-}
-
-// stateAfter has the state of a member after each event that changes it.
-var stateAfter = map[string]gossip.State{
-	gossip.Joined.String(): gossip.Alive, gossip.Returned.String(): gossip.Alive, gossip.Cleared.String(): gossip.Alive,
-	gossip.Suspected.String(): gossip.Suspect, gossip.Died.String(): gossip.Dead, gossip.Departed.String(): gossip.Left,
 }
