@@ -1,52 +1,18 @@
 package cluster
 
 import (
-	"time"
+	"fmt"
+	"log/slog"
 
+	"kith/cert"
 	"kith/cluster/internal/config"
+	"kith/cluster/internal/pki"
 )
 
-// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with
-// it, without Admin, Dash, Serve, LAN, NAT and Open, which are meant for programs such as the command kith.
-type Config struct {
-	// CA, Cert and Key are paths, as written. All are empty if the node is in an open network only.
-	CA, Cert, Key string
-	// CAKey and CAPassphrase are paths. Without CAKey this node renews no certificates of other members.
-	CAKey, CAPassphrase string
-	// CRL and StateFile are paths. Empty means no revocation list, and the default state file.
-	CRL, StateFile string
-	ListenAddr     string
-	// Seeds are in the form of Node.Seeds. The first is seed_host, with its id if seed_host_name is
-	// one.
-	Seeds []string
-	// LAN reports whether to find members on the same networks by multicast.
-	LAN bool
-	// SeedName is seed_host_name if that is a name in a certificate.
-	SeedName  string
-	Advertise []string
-	// NAT is in the form of nat.Parse, whose result can be assigned to Node.NAT.
-	NAT string
-	// NoRelay is the opposite of the key relay.
-	NoRelay     bool
-	Version     [3]uint16
-	Profile     Profile
-	DialTimeout time.Duration
-	// Allow is in the form of Node.Allow.
-	Allow map[uint16][]string
-	// Admin is the path of the socket through which the command reaches the node. Empty means the
-	// default.
-	Admin string
-	// Dash, DashTokenFile and DashHosts are for a dash.Server. Dash is empty if there is to be none.
-	Dash, DashTokenFile string
-	DashHosts           []string
-	Serve               []Serve
-	// Open is the section about an open network, or nil.
-	Open *Open
-	// Warnings are about settings that are probably not meant.
-	Warnings []Problem
-
-	parsed config.Config // what the methods need besides the fields above
-}
+// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it.
+// Most fields are those of [Node] with the same names. The others are for programs such as the command
+// kith: Admin, Dash, DashTokenFile, DashHosts, LAN, NAT, Serve, Open and Warnings.
+type Config config.Config
 
 type (
 	// Open is the section about an open network, which any node may join over RLPx. Its fields
@@ -74,16 +40,7 @@ func FromJSON(data []byte) (*Config, error) { return FromLayers(Layer{Data: data
 // The error is a *ConfigError with all problems.
 func FromLayers(layers ...Layer) (*Config, error) {
 	c, err := config.FromLayers(layers...)
-	if err != nil {
-		return nil, err
-	}
-	return &Config{
-		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile, ListenAddr: c.ListenAddr,
-		Seeds: c.Seeds, LAN: c.LAN, SeedName: c.SeedName, Advertise: c.Advertise, NAT: c.NAT, NoRelay: c.NoRelay, Version: c.Version,
-		Profile: Profile(c.Profile), DialTimeout: c.DialTimeout, Allow: c.Allow, Admin: c.Admin, Serve: c.Serve,
-		Dash: c.Dash, DashTokenFile: c.DashTokenFile, DashHosts: c.DashHosts,
-		Open: c.Open, Warnings: c.Warnings, parsed: *c,
-	}, nil
+	return (*Config)(c), err
 }
 
 // Keys returns all keys: the 18 of P2PNat in its order, then others, last those of the section
@@ -93,32 +50,50 @@ func Keys() []Key { return config.Keys() }
 // Schema returns a JSON schema (draft 2020-12) of configurations.
 func Schema() []byte { return config.Schema() }
 
-// Node returns a new Node with this configuration.
-func (c *Config) Node() *Node {
-	return &Node{
-		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
-		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
-		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
-	}
-}
-
-func (c *Config) internal() *config.Config {
-	p := c.parsed
-	p.CA, p.Cert, p.Key, p.CAKey, p.CAPassphrase, p.CRL, p.Open = c.CA, c.Cert, c.Key, c.CAKey, c.CAPassphrase, c.CRL, c.Open
-	return &p
-}
-
 // Text returns the JSON text of a key's value or default. It is empty for a missing required key
 // and for an unknown key.
-func (c *Config) Text(key string) string { return c.internal().Text(key) }
+func (c *Config) Text(key string) string { return (*config.Config)(c).Text(key) }
 
 // Origin returns the source of a key's value: "line 4", the name of the layer and the line,
 // "profile fast" or "default".
-func (c *Config) Origin(key string) string { return c.internal().Origin(key) }
+func (c *Config) Origin(key string) string { return (*config.Config)(c).Origin(key) }
 
 // InCluster reports whether the node is in a cluster. Otherwise it is in an open network only.
-func (c *Config) InCluster() bool { return c.internal().InCluster() }
+func (c *Config) InCluster() bool { return (*config.Config)(c).InCluster() }
 
-// CheckFiles opens the certificate files and reads the key of the open network. Unreadable files
-// are reported as a *ConfigError. Only Start verifies the certificates.
-func (c *Config) CheckFiles() error { return c.internal().CheckFiles() }
+// CheckFiles opens the certificate files and reads the key of the open network. Unreadable files,
+// and a file that one key reads and another overwrites, are reported as a *ConfigError. Only Start and
+// CheckStart verify the certificates.
+func (c *Config) CheckFiles() error { return (*config.Config)(c).CheckFiles() }
+
+// The gossip's limits for what a member announces, in bytes: its certificates, and its ports and addresses.
+// The latter leaves 1 KiB of the record for the key, the signature and the addresses that the node finds.
+const maxChain, maxAnnounced = 8 << 10, 15 << 10
+
+// CheckStart returns the certificates with which a node of the cluster would start, or why it would not. It
+// writes no file and opens no socket.
+func (c *Config) CheckStart() (*cert.Snapshot, error) {
+	n := c.Node()
+	n.Logger = slog.New(slog.DiscardHandler)
+	now, err := n.CertFiles().Load()
+	if err == nil {
+		_, err = pki.NewSigner(now, c.CAKey, c.CAPassphrase, n.Logger)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if size := len(now.Chain()); size > maxChain {
+		return nil, fmt.Errorf("config: cert_file: the certificates have %d bytes, at most %d are allowed", size, maxChain)
+	}
+	size := 0
+	for _, s := range c.Serve {
+		size += 5 + len(s.Name)
+	}
+	for _, a := range c.Advertise {
+		size += 3 + len(a)
+	}
+	if size > maxAnnounced {
+		return nil, fmt.Errorf("config: serve: the ports need %d bytes, but a member can announce %d; shorten their names", size, maxAnnounced)
+	}
+	return now, nil
+}

@@ -145,6 +145,15 @@ type Node struct {
 	err      error         // why the node has ended or is ending
 }
 
+// Node returns a new Node with this configuration.
+func (c *Config) Node() *Node {
+	return &Node{
+		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
+		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
+		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
+	}
+}
+
 type state uint8
 
 const (

@@ -528,9 +528,3 @@ func problemTexts(err error) []string {
 	}
 	return append(all, strings.TrimPrefix(err.Error(), "cert: "))
 }
-
-// isCertError reports whether a node could not start because of its certificates.
-func isCertError(err error) bool {
-	_, ok := errors.AsType[*cert.LoadError](err)
-	return ok || cert.ReasonOf(err) != ""
-}

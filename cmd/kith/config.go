@@ -14,10 +14,9 @@ import (
 	"unicode"
 
 	"kith/cluster"
+	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
-	"kith/crypto"
-	"kith/internal/safetext"
 )
 
 type configCmd struct {
@@ -157,44 +156,14 @@ func configHint(err error) string {
 	return "kith config explain lists the keys; kith init creates a configuration"
 }
 
-// checkFiles lists all problems of a configuration's files.
-func checkFiles(c *cluster.Config) error {
-	_, err := inspectFiles(c)
-	return err
-}
-
-// inspectFiles is like checkFiles, and also returns warnings, such as what expires soon.
-func inspectFiles(c *cluster.Config) (warnings []string, err error) {
-	if err := c.CheckFiles(); err != nil {
-		return nil, exit.With(err, exit.Config, filesHint(c))
-	}
-	if !c.InCluster() {
-		return nil, nil
-	}
-	now, err := c.Node().CertFiles().Load()
-	if err != nil {
-		return nil, exit.Errorf(exit.Config, verifyHint(c), "certificates:\n%s", strings.Join(problemTexts(err), "\n"))
+// checkStart returns why a node would not start with a configuration, or else warnings, such as what expires
+// soon.
+func checkStart(c *cluster.Config) (warnings []string, err error) {
+	now, err := daemon.Check(c)
+	if now == nil {
+		return nil, err
 	}
 	return certWarnings(now.Trust, now.Expiring(time.Now())), nil
-}
-
-// filesHint says how to create a configuration's files if one is missing or has no key.
-func filesHint(c *cluster.Config) string {
-	for _, file := range []string{c.CA, c.Cert, c.Key} {
-		if file != "" && !exists(file) {
-			return "kith certs ca and kith certs node create them; paths are relative to the current directory"
-		}
-	}
-	if c.Open != nil && c.Open.KeyFile != "" {
-		if _, err := crypto.LoadKey(c.Open.KeyFile); errors.Is(err, crypto.ErrBadKey) {
-			return "kith devp2p key --out FILE creates one"
-		}
-	}
-	return ""
-}
-
-func verifyHint(c *cluster.Config) string {
-	return "kith certs verify --ca " + safetext.Quote(c.CA) + " " + safetext.Quote(c.Cert)
 }
 
 type configCheckCmd struct {
@@ -204,7 +173,9 @@ type configCheckCmd struct {
 
 func (configCheckCmd) Help() string {
 	return `
-Checks a configuration, and the certificates and keys that it names. It does not start a node.
+Checks a configuration, and the certificates, keys, programs and directories that it names. It neither starts
+a node nor creates the node's files. If it succeeds, kith up can fail only because of the machine, for example
+if an address is in use: kith doctor -c FILE checks that.
 
 Example:
 
@@ -217,7 +188,7 @@ func (c *configCheckCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	warnings, err := inspectFiles(conf)
+	warnings, err := checkStart(conf)
 	if err != nil {
 		return err
 	}

@@ -34,9 +34,9 @@ func TestInspectFiles_ReportsWhatExpiresSoon(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	warnings, err := inspectFiles(conf)
+	warnings, err := checkStart(conf)
 	if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "certificate of a expires at ") {
-		t.Errorf("inspectFiles = %q, %v; want the certificate of a", warnings, err)
+		t.Errorf("checkStart = %q, %v; want the certificate of a", warnings, err)
 	}
 }
 

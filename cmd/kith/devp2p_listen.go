@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/backend"
+	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/internal/safetext"
@@ -75,7 +76,7 @@ func (c *devp2pListenCmd) Validate() error {
 
 func (c *devp2pListenCmd) Run(a *app) error {
 	surviveClosedOutput()
-	key, err := openNetworkKey(a, c.Key)
+	key, err := daemon.OpenKey(c.Key, a.Note)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/doctor"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
@@ -136,7 +137,7 @@ func mergeChecks(checks, live []admin.Check) []admin.Check {
 func checkAddress(ctx context.Context, addr, key string) admin.Check {
 	check := admin.Check{Schema: admin.Schema, Name: "address"}
 	if err := tryListen(ctx, addr); err != nil {
-		check.Found, check.Do = err.Error(), listenHint(ctx, err, key)
+		check.Found, check.Do = err.Error(), daemon.ListenHint(ctx, err, key)
 		return check
 	}
 	check.OK, check.Found = true, addr+" is free"

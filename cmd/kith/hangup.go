@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/safetext"
 )
 
 // hangups are the signals SIGHUP of this process. Services are sent one to reload their files. But a
@@ -61,21 +60,6 @@ func hasTerminal() bool {
 		f.Close()
 	}
 	return err == nil
-}
-
-// reloadCertificates makes a node use changed certificate files now, and prints the result.
-func reloadCertificates(a *app, n *cluster.Node) {
-	ctx, cancel := context.WithTimeout(a.ctx, 10*time.Second)
-	defer cancel()
-	err := n.Reload(ctx)
-	leaf, _ := n.Certificate()
-	switch {
-	case err != nil:
-		a.Note("kith: warning: the certificate files were not reloaded: %s", safetext.Line(err.Error(), 4000))
-	case leaf != nil:
-		a.Note("kith: reloaded the certificates, authorities and revocation lists; the certificate of %s is valid until %s",
-			safetext.Line(leaf.Subject.CommonName, maxName), leaf.NotAfter.Local().Format(time.DateTime))
-	}
 }
 
 // changedKeys returns the keys that differ between two configurations.

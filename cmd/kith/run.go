@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
-	"kith/cmd/kith/internal/backend"
+	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/systemd"
 	"kith/internal/safetext"
@@ -188,7 +189,7 @@ func (s *size) UnmarshalText(text []byte) error {
 // scriptNodes are a script's nodes. The methods are callbacks of a script.Program.
 type scriptNodes struct {
 	app     *app
-	admin   string // path of the first node's admin socket; may be empty
+	admin   string // path of the first node's local socket; may be empty
 	log     *slog.Logger
 	end     context.CancelFunc // ends the script
 	ready   func()             // ends the wait of other commands; may be called more than once
@@ -199,72 +200,45 @@ type scriptNodes struct {
 
 	mu            sync.Mutex // protects the fields below
 	count         int
-	running       []*cluster.Node
+	running       []*daemon.Daemon
 	invalidConfig bool // a node has not started because of its configuration or certificates
 	hints         []string
 }
 
-// prepare checks a configuration before the node starts.
+// prepare applies a configuration to a node before it starts.
 func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 	printWarnings(n.app, conf)
-	if err := checkFiles(conf); err != nil {
-		if commands := createFilesCommand(conf); commands != "" {
-			return exit.Errorf(exit.Config, commands, "%w", err)
-		}
-		return err
-	}
 	if conf.Open != nil {
 		n.app.Note("kith: warning: the key open has no effect, because scripts join only clusters; kith up joins open networks")
 	}
-	if err := searchLAN(node, conf, n.log); err != nil {
-		return err
+	err := daemon.Prepare(n.lifetime, node, conf)
+	if commands := createFilesCommand(conf); err != nil && commands != "" {
+		return exit.Errorf(exit.Config, commands, "%w", err)
 	}
-	if err := mapPorts(node, conf); err != nil {
-		return err
-	}
-	return servePorts(n.lifetime, node, conf.Serve)
+	return err
 }
 
-// started prints the id of a node and opens its admin socket.
+// started prints the id of a node and opens its local socket and its dashboard.
 func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 	n.systemd.Ready()
 	n.app.Note("node %s %s", node.ID(), listeningText(node, conf))
+	d := &daemon.Daemon{Config: conf, Cluster: node, Log: n.log, Note: n.app.Note, Version: kithVersion()}
 	n.mu.Lock()
-	n.running = append(n.running, node)
-	n.count++
-	path := conf.Admin
-	if n.count == 1 && n.admin != "" {
-		path = n.admin
+	n.running = append(n.running, d)
+	if n.count++; n.count == 1 {
+		conf.Admin = cmp.Or(n.admin, conf.Admin)
 	}
 	n.mu.Unlock()
-	l, err := admin.Listen(path, node.ID().ID.String(), node.ID().ID.Short())
-	if err != nil {
-		n.app.Note("kith: warning: commands cannot reach this node: %v; kith run --admin PATH sets another path", err)
-		return
-	}
-	b := backend.New(node, nil, newInfo(conf, l.Addr().String(), time.Now()))
-	page, err := newDash(n.app, conf, node)
-	if err == nil {
-		err = startDash(n.app.ctx, conf, page)
-	}
-	if err != nil {
-		n.app.Note("kith: warning: this node has no page for operators: %v", err)
-	}
-	server := &admin.Server{Backend: b, Listener: l, Dash: page, Logger: n.log}
-	server.Start()
+	d.Attach(n.app.ctx)
 	time.AfterFunc(time.Second, n.ready) // for scripts that serve no port
 	n.loops.Go(func() {
 		select {
 		case <-node.Done():
-		case <-b.Leaving():
+		case <-d.Backend.Leaving():
 			n.end()
 			<-node.Done()
 		}
-		b.Close()
-		server.Close()
-		if page != nil {
-			_ = page.Close() // always returns nil
-		}
+		d.Close()
 	})
 }
 
@@ -272,17 +246,28 @@ func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 func (n *scriptNodes) reload() {
 	n.systemd.Reloading()
 	defer n.systemd.Ready()
-	for _, node := range n.current() {
-		reloadCertificates(n.app, node)
+	for _, d := range n.current() {
+		d.Reload(n.app.ctx)
 	}
 }
 
 // current returns the nodes that have not ended.
-func (n *scriptNodes) current() []*cluster.Node {
+func (n *scriptNodes) current() []*daemon.Daemon {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.running = slices.DeleteFunc(n.running, func(x *cluster.Node) bool { return x.Err() != nil })
+	n.running = slices.DeleteFunc(n.running, func(d *daemon.Daemon) bool { return d.Cluster.Err() != nil })
 	return slices.Clone(n.running)
+}
+
+func (n *scriptNodes) serviceStatus() string {
+	if running := n.current(); len(running) > 0 {
+		return serviceStatus(running[0])
+	}
+	return ""
+}
+
+func (n *scriptNodes) live() bool {
+	return !slices.ContainsFunc(n.current(), func(d *daemon.Daemon) bool { return !d.Live() })
 }
 
 // listeningText returns the configured address with the actual port.
@@ -305,17 +290,11 @@ func (n *scriptNodes) opened(_ *cluster.Node, p script.Port) {
 
 // failed prints a hint for a node that has not started; the script can print the error.
 func (n *scriptNodes) failed(err error) {
-	code, hint := exit.Failed, listenHint(n.app.ctx, err, "local_host")
-	known, isKnown := errors.AsType[*exit.Error](err)
-	_, isConfig := errors.AsType[*cluster.ConfigError](err)
-	switch {
-	case isKnown:
-		code, hint = known.Code, known.Hint
-	case isConfig:
-		code, hint = exit.Config, configHint(err)
-	case isCertError(err), errors.Is(err, fs.ErrNotExist):
-		code, hint = exit.Config, "kith certs verify shows what is wrong with a certificate"
+	if _, isConfig := errors.AsType[*cluster.ConfigError](err); isConfig {
+		err = exit.With(err, exit.Config, configHint(err))
 	}
+	known, _ := errors.AsType[*exit.Error](daemon.StartError(n.app.ctx, err, nil))
+	code, hint := known.Code, known.Hint
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.invalidConfig = n.invalidConfig || code == exit.Config

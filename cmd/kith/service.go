@@ -2,37 +2,18 @@ package main
 
 import (
 	"fmt"
-	"slices"
 
-	"kith/cluster"
+	"kith/cmd/kith/internal/daemon"
 	"kith/gossip"
 	"kith/internal/safetext"
 )
 
-// serviceStatus is the line that systemctl status shows.
-func (n *upNode) serviceStatus() string {
-	if n.cluster == nil {
-		return plural(len(n.open.Server.Peers()), "peer") + " in the open network"
+// serviceStatus is the line that systemctl status shows: the worst problem, or the number of members.
+func serviceStatus(d *daemon.Daemon) string {
+	n := d.Cluster
+	if n == nil {
+		return plural(len(d.Open.Server.Peers()), "peer") + " in the open network"
 	}
-	return clusterStatus(n.cluster)
-}
-
-// live reports whether the watchdog should leave the process running.
-func (n *upNode) live() bool { return n.cluster == nil || n.cluster.Live() }
-
-func (n *scriptNodes) serviceStatus() string {
-	if running := n.current(); len(running) > 0 {
-		return clusterStatus(running[0])
-	}
-	return ""
-}
-
-func (n *scriptNodes) live() bool {
-	return !slices.ContainsFunc(n.current(), func(x *cluster.Node) bool { return !x.Live() && x.Err() == nil })
-}
-
-// clusterStatus returns the worst problem of a node, or how many members there are.
-func clusterStatus(n *cluster.Node) string {
 	if problems := n.Problems(); len(problems) > 0 {
 		return safetext.Line(problems[0].Title, 200)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,20 +14,12 @@ import (
 	"sync"
 	"time"
 
-	"kith/cert"
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
-	"kith/cmd/kith/internal/backend"
-	"kith/cmd/kith/internal/command"
+	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
-	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/systemd"
-	"kith/crypto"
-	"kith/dash"
 	"kith/gossip"
-	"kith/lan"
-	"kith/p2p"
-	"kith/port"
 )
 
 type upCmd struct {
@@ -75,7 +66,7 @@ Example:
 }
 
 type adminFlag struct {
-	Admin string `help:"Path of the admin socket (default: in $XDG_RUNTIME_DIR/kith)." placeholder:"PATH"`
+	Admin string `help:"Path of the local socket (default: in $XDG_RUNTIME_DIR/kith)." placeholder:"PATH"`
 }
 
 type logLevelFlag struct {
@@ -95,13 +86,6 @@ func (f logFlags) logger(a *app) *slog.Logger {
 	return slog.New(slog.NewTextHandler(a.stderr, options))
 }
 
-// The node ends within ten seconds: calls have drainTimeout to finish, and the process ends after
-// stopTimeout even if something hangs.
-const (
-	drainTimeout = 6 * time.Second
-	stopTimeout  = 9500 * time.Millisecond
-)
-
 func (c *upCmd) Run(a *app) error {
 	surviveClosedOutput()
 	if c.IgnoreSignals {
@@ -111,29 +95,17 @@ func (c *upCmd) Run(a *app) error {
 	ready := admin.AnnounceStart(admin.StartNode)
 	defer ready()
 	log := c.logger(a)
-	n := &upNode{app: a, log: log, joined: ready, hangups: catchHangups(), systemd: systemd.FromEnvironment(log)}
-	n.lifetime, n.endLifetime = context.WithCancel(context.Background())
-	defer n.endLifetime()
+	n := &upNode{app: a, cmd: c, joined: ready, hangups: catchHangups(), systemd: systemd.FromEnvironment(log)}
 	conf, err := c.loadFirst(a)
 	if err != nil {
 		return err
 	}
-	if err := checkFiles(conf); err != nil {
-		return err
-	}
-	n.reload = func() {
-		n.systemd.Reloading()
-		defer n.systemd.Ready()
-		c.reload(n, conf)
-	}
-	if err := n.prepare(conf); err != nil {
-		return err
-	}
 	conf.Admin = cmp.Or(c.Admin, conf.Admin)
-	if err := n.start(conf); err != nil {
+	n.Daemon = &daemon.Daemon{Config: conf, Log: log, Note: a.Note, Version: kithVersion()}
+	if err := n.Start(a.ctx); err != nil {
 		return err
 	}
-	return n.run(c.WhileStdin)
+	return n.run()
 }
 
 // loadFirst loads the configuration. If standard input says how long to run, it reads only one JSON value
@@ -149,238 +121,41 @@ func (c *upCmd) loadFirst(a *app) (*cluster.Config, error) {
 	return c.parse(a, c.Config, value)
 }
 
+// An upNode is the node of kith up, with what connects it to the terminal and the service manager.
+type upNode struct {
+	*daemon.Daemon
+	app     *app
+	cmd     *upCmd
+	joined  func() // called when the node has joined its cluster or cannot
+	hangups hangups
+	systemd *systemd.Notifier
+	loops   sync.WaitGroup
+}
+
 // reload loads what can change while the node runs, and says what else has changed.
-func (c *upCmd) reload(n *upNode, running *cluster.Config) {
-	if n.cluster != nil {
-		reloadCertificates(n.app, n.cluster)
-	}
-	if c.Config == "-" {
+func (n *upNode) reload() {
+	n.systemd.Reloading()
+	defer n.systemd.Ready()
+	n.Reload(n.app.ctx)
+	if n.cmd.Config == "-" {
 		return
 	}
-	now, err := c.load(n.app, c.Config)
+	now, err := n.cmd.load(n.app, n.cmd.Config)
 	if err != nil {
 		n.app.Note("kith: warning: the node keeps its configuration, and would not start again: %v", err)
 		return
 	}
-	if changed := changedKeys(running, now); len(changed) > 0 {
+	if changed := changedKeys(n.Config, now); len(changed) > 0 {
 		n.app.Note("kith: warning: restart the node to use the new values of %s", strings.Join(changed, ", "))
 	}
 }
 
-// An upNode is the node that kith up runs, with its admin socket.
-type upNode struct {
-	app     *app
-	log     *slog.Logger
-	cluster *cluster.Node // nil if the node is not in a cluster
-	open    *opennet.Node // nil if the node is not in an open network
-	backend *backend.Backend
-	server  *admin.Server
-	dash    *dash.Server // nil if the node is not in a cluster
-	joined  func()       // called when the node has joined its cluster or cannot
-	hangups hangups
-	reload  func() // called after a SIGHUP
-	systemd *systemd.Notifier
-	loops   sync.WaitGroup
-
-	lifetime    context.Context // ends when the node has drained
-	endLifetime context.CancelFunc
-}
-
-func (n *upNode) prepare(conf *cluster.Config) error {
-	if conf.InCluster() {
-		if err := n.prepareCluster(conf); err != nil {
-			return err
-		}
-	}
-	if conf.Open != nil {
-		return n.prepareOpen(conf.Open)
-	}
-	return nil
-}
-
-func (n *upNode) prepareCluster(conf *cluster.Config) error {
-	n.cluster = conf.Node()
-	n.cluster.Logger = n.log
-	if err := searchLAN(n.cluster, conf, n.log); err != nil {
-		return err
-	}
-	if err := mapPorts(n.cluster, conf); err != nil {
-		return err
-	}
-	var err error
-	if n.dash, err = newDash(n.app, conf, n.cluster); err != nil {
-		return err
-	}
-	return servePorts(n.lifetime, n.cluster, conf.Serve)
-}
-
-func (n *upNode) prepareOpen(conf *cluster.Open) error {
-	key, err := openNetworkKey(n.app, conf.KeyFile)
-	if err != nil {
-		return err
-	}
-	if n.open, err = opennet.New(conf, key, n.log); err != nil {
-		return exit.With(err, exit.Config, "kith config explain open")
-	}
-	mapper, err := newNAT(conf.NAT, key.Bytes())
-	if err != nil {
-		return exit.With(err, exit.Config, "kith config explain open.nat")
-	}
-	if mapper != nil {
-		n.open.Server.NAT = &loggedNAT{NAT: mapper, log: n.log}
-	}
-	return servePrograms(n.lifetime, n.log, conf.Serve, "open.serve", admin.NetOpen, n.open.Ports.Handle)
-}
-
-// openNetworkKey loads the key of a node and creates it if the file is missing.
-func openNetworkKey(a *app, path string) (*crypto.PrivateKey, error) {
-	key, created, err := opennet.LoadKey(path)
-	if err != nil {
-		hint := ""
-		if errors.Is(err, crypto.ErrBadKey) {
-			hint = "kith devp2p key --out FILE creates another key"
-		}
-		return nil, exit.With(err, exit.Config, hint)
-	}
-	if created {
-		a.Note("kith: created %s, the key of this node; keep it, because it is the node's identity", path)
-	}
-	return key, nil
-}
-
-// searchLAN lets a node find members on the local network, if the configuration asks for that. They announce
-// a hash of the CA's public key, so that nodes of other clusters ignore them.
-func searchLAN(n *cluster.Node, conf *cluster.Config, log *slog.Logger) error {
-	if !conf.LAN {
-		return nil
-	}
-	all, err := readPEM(conf.CA, cert.DecodeCerts)
-	if err != nil {
-		return exit.With(err, exit.Config, "kith certs inspect "+conf.CA)
-	}
-	sum := sha256.Sum256(all[0].RawSubjectPublicKeyInfo)
-	n.Finders = []p2p.Discovery{&lan.Discovery{Cluster: fmt.Sprintf("%x", sum[:16]), Logger: log}}
-	return nil
-}
-
-// servePorts serves the ports of a configuration in a cluster. Those with an address or a folder are like
-// those of kith expose.
-func servePorts(lifetime context.Context, n *cluster.Node, serve []cluster.Serve) error {
-	for i, s := range serve {
-		if s.Command != nil {
-			continue
-		}
-		e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-		if _, err := backend.Expose(n, e); err != nil { // it stops with the node
-			return exit.Errorf(exit.Config, "kith config explain serve", "config: serve[%d]: %w", i, err)
-		}
-	}
-	return servePrograms(lifetime, n.Logger, serve, "serve", admin.NetCluster, n.Handle)
-}
-
-// servePrograms serves the ports for which a configuration names a program, listed under key. Messages
-// without a reply are cancelled when lifetime ends.
-func servePrograms(
-	lifetime context.Context, log *slog.Logger,
-	serve []cluster.Serve, key string, net admin.Network, handle func(uint16, string, port.Mode, port.Handler) error,
-) error {
-	for i, s := range serve {
-		if s.Command == nil {
-			continue
-		}
-		slots := command.NewSlots(command.DefaultWorkers())
-		h := command.Handler{Args: s.Command, Slots: slots, Network: string(net), Losses: &command.Losses{Log: log}}
-		err := h.Check()
-		if err == nil {
-			err = handle(s.Port, s.Name, s.Mode, backend.Outlive(lifetime, h))
-		}
-		if err != nil {
-			return exit.Errorf(exit.Config, "kith config explain "+key, "config: %s[%d]: %w", key, i, err)
-		}
-	}
-	return nil
-}
-
-// start starts the nodes and then the admin socket. If it fails, nothing is running.
-func (n *upNode) start(conf *cluster.Config) error {
-	started := time.Now()
-	if err := startDash(n.app.ctx, conf, n.dash); err != nil {
-		return err
-	}
-	id, short, err := n.startNodes(conf)
-	if err != nil {
-		n.closeDash()
-		return err
-	}
-	l, err := admin.Listen(conf.Admin, id, short)
-	if err != nil {
-		n.closeNodes()
-		return exit.With(err, exit.Failed, "kith up --admin PATH sets another path")
-	}
-	n.backend = backend.New(n.cluster, n.open, newInfo(conf, l.Addr().String(), started))
-	n.server = &admin.Server{Backend: n.backend, Listener: l, Dash: n.dash, Logger: n.log}
-	n.server.Start()
-	return nil
-}
-
-func newInfo(conf *cluster.Config, adminPath string, started time.Time) backend.Info {
-	return backend.Info{
-		Version: conf.Version, Kith: kithVersion(), Seeds: conf.Seeds, Admin: adminPath, Started: started,
-	}
-}
-
-// startNodes returns the id for the admin socket: that of the cluster, if the node is in one.
-func (n *upNode) startNodes(conf *cluster.Config) (id, short string, err error) {
-	if n.open != nil {
-		if err := n.open.Server.Start(); err != nil {
-			return "", "", exit.With(err, exit.Failed, listenHint(n.app.ctx, err, "open.listen"))
-		}
-		id, short = n.open.Self().IDText(), n.open.Self().Short()
-	}
-	if n.cluster != nil {
-		if err := n.cluster.Start(); err != nil {
-			n.closeNodes()
-			return "", "", startError(n.app.ctx, err, conf)
-		}
-		id, short = n.cluster.ID().ID.String(), n.cluster.ID().ID.Short()
-	}
-	return id, short, nil
-}
-
-func startError(ctx context.Context, err error, conf *cluster.Config) error {
-	if _, ok := errors.AsType[*cluster.ConfigError](err); ok || isCertError(err) {
-		return exit.With(err, exit.Config, verifyHint(conf))
-	}
-	if _, ok := errors.AsType[*os.PathError](err); ok {
-		return exit.With(err, exit.Config, "")
-	}
-	return exit.With(err, exit.Failed, listenHint(ctx, err, "local_host"))
-}
-
-func (n *upNode) closeDash() {
-	if n.dash != nil {
-		_ = n.dash.Close() // always returns nil
-	}
-}
-
-func (n *upNode) closeNodes() {
-	n.closeDash()
-	if n.cluster != nil {
-		_ = n.cluster.Close() // always returns nil
-	}
-	if n.open != nil {
-		if err := n.open.Close(); err != nil {
-			n.log.Warn("failed to leave the open network", "err", err)
-		}
-	}
-}
-
 // run prints events until the node should end, and stops it.
-func (n *upNode) run(whileStdin bool) error {
+func (n *upNode) run() error {
 	ctx, cancel := context.WithCancel(n.app.ctx)
 	defer cancel()
-	events := n.backend.Events(ctx)
-	status := n.backend.Status()
+	events := n.Backend.Events(ctx)
+	status := n.Backend.Status()
 	status.Problems, status.NotReady = nil, nil // it has had no time to join
 	status.Health = slices.DeleteFunc(status.Health, func(p admin.Problem) bool { return p.Kind == "not-joined" })
 	n.app.Announce(status, func() string { return statusTable(status, time.Now()).String() + "ready" })
@@ -396,59 +171,58 @@ func (n *upNode) run(whileStdin bool) error {
 		}
 	})
 	n.loops.Go(func() {
-		_ = n.backend.AwaitJoin(ctx) // the node logs why it has not joined
+		_ = n.Backend.AwaitJoin(ctx) // the node logs why it has not joined
 		n.joined()
 	})
 	n.systemd.Ready() // members may be started one after the other, so it does not wait for others
-	n.loops.Go(func() { n.systemd.Run(ctx, n.serviceStatus, n.live) })
+	n.loops.Go(func() { n.systemd.Run(ctx, func() string { return serviceStatus(n.Daemon) }, n.Live) })
 	n.loops.Go(func() { n.hangups.watch(ctx, n.reload, cancel) })
 	n.checkStaticNodes(ctx)
-	failure := n.awaitEnd(ctx, whileStdin)
+	failure := n.awaitEnd(ctx)
 	n.systemd.Stopping()
-	n.stop()
+	n.Stop()
 	cancel()
 	n.loops.Wait()
-	if n.cluster != nil && errors.Is(n.cluster.Err(), cluster.ErrSuperseded) {
+	if n.Cluster != nil && errors.Is(n.Cluster.Err(), cluster.ErrSuperseded) {
 		return n.supersededBy(newer)
 	}
 	return failure
 }
 
 // awaitEnd returns when the node should stop. The error is the reason, if that is a failure.
-func (n *upNode) awaitEnd(ctx context.Context, whileStdin bool) error {
+func (n *upNode) awaitEnd(ctx context.Context) error {
 	var stdinEnd <-chan error
 	var clusterEnd <-chan struct{}
-	if whileStdin {
+	if n.cmd.WhileStdin {
 		stdinEnd = endOf(n.app.stdin)
 	}
-	if n.cluster != nil {
-		clusterEnd = n.cluster.Done()
+	if n.Cluster != nil {
+		clusterEnd = n.Cluster.Done()
 	}
 	select {
 	case <-ctx.Done():
 		n.app.Note("kith: leaving")
-	case <-n.backend.Leaving():
+	case <-n.Backend.Leaving():
 	case err := <-stdinEnd:
 		return err
 	case <-clusterEnd:
-		_ = n.server.Listener.Close() // the newer run gets the admin socket at once
 	}
 	return nil
 }
 
-// supersededBy says which run has taken over. One on this machine gets the admin socket within a
+// supersededBy says which run has taken over. One on this machine gets the local socket within a
 // second.
 func (n *upNode) supersededBy(addr string) error {
 	err := cluster.ErrSuperseded
 	if addr != "" {
 		err = fmt.Errorf("%w, at %s", err, addr)
 	}
-	path := n.server.Listener.Addr().String()
+	path := n.Socket
 	client := admin.Open(path)
 	defer client.Close()
 	for range 10 {
 		s, failed := client.Status(context.Background())
-		if failed == nil && s.ID == n.cluster.ID().ID.String() {
+		if failed == nil && s.ID == n.Cluster.ID().ID.String() {
 			hint := fmt.Sprintf("the node was started twice; kith --node %s leave stops the other process", path)
 			return exit.Errorf(exit.Superseded, hint, "%w, process %d on this machine", err, s.PID)
 		}
@@ -465,13 +239,13 @@ func supersededError(err error) error {
 // checkStaticNodes warns about static nodes that cannot be reached at first. The server keeps
 // trying.
 func (n *upNode) checkStaticNodes(ctx context.Context) {
-	if n.open == nil {
+	if n.Open == nil {
 		return
 	}
-	for _, static := range n.open.Server.StaticNodes {
+	for _, static := range n.Open.Server.StaticNodes {
 		n.loops.Go(func() {
-			if why := dialProblem(ctx, &n.open.Server, static); why != "" {
-				n.log.Warn("static node cannot be reached, trying again", "err", why)
+			if why := dialProblem(ctx, &n.Open.Server, static); why != "" {
+				n.Log.Warn("static node cannot be reached, trying again", "err", why)
 			}
 		})
 	}
@@ -488,41 +262,4 @@ func endOf(stdin io.Reader) <-chan error {
 		done <- err
 	}()
 	return done
-}
-
-// stop lets calls finish and closes everything, within stopTimeout.
-func (n *upNode) stop() {
-	done := make(chan struct{})
-	go func() { // may only end with the process
-		defer close(done)
-		if errors.Is(n.drain(), context.DeadlineExceeded) {
-			n.app.Note("kith: warning: some calls or connections have not ended within %v", drainTimeout)
-		}
-		n.endLifetime()
-		n.backend.Close() // the nodes wait for the programs that these two cancel
-		n.closeNodes()
-		n.server.Close()
-	}()
-	select {
-	case <-done:
-	case <-time.After(stopTimeout):
-		n.app.Note("kith: warning: the node has not stopped within %v", stopTimeout)
-		_ = n.server.Listener.Close() // removes the socket file
-	}
-}
-
-// drain waits until the calls in both networks have finished.
-func (n *upNode) drain() error {
-	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
-	defer cancel()
-	var both sync.WaitGroup
-	var clusterErr, openErr error
-	if n.cluster != nil {
-		both.Go(func() { clusterErr = n.cluster.Drain(ctx) })
-	}
-	if n.open != nil {
-		both.Go(func() { openErr = n.open.Drain(ctx) })
-	}
-	both.Wait()
-	return errors.Join(clusterErr, openErr)
 }

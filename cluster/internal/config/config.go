@@ -3,9 +3,8 @@
 //
 // [FromLayers] does everything, in the order of the files: parse.go splits the text into keys and
 // values and continues after a syntax error; read.go merges the layers, fills in the defaults and
-// checks the rules between keys; keys.go is the table of all keys. To add a key, add a field to
-// [Config] and a row to that table, from which the documentation, the schema and the suggestions
-// for misspelt keys are made.
+// checks the rules between keys; keys.go is the table of all keys. The documentation, the schema
+// and the suggestions for misspelt keys are made from that table. CONTRIBUTING.md says how to add a key.
 package config
 
 import (
@@ -14,6 +13,8 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,46 +23,28 @@ import (
 	"kith/port"
 )
 
-// A Config is a valid configuration with its defaults filled in: a zero field stands for a default
-// only where its comment says so. cluster.Config describes most of the fields.
-type Config struct {
-	CA, Cert, Key  string
-	CAKey          string
-	CAPassphrase   string
-	CRL, StateFile string
-	ListenAddr     string
-	// Seeds are in the form of cluster.Node.Seeds, seed_host first.
-	Seeds       []string
-	LAN         bool
-	SeedName    string
-	Advertise   []string
-	NAT         string
-	NoRelay     bool
-	Version     [3]uint16
-	Profile     Profile
-	DialTimeout time.Duration
-	Allow       map[uint16][]string
-	Admin       string
-	Dash        string
-	// DashTokenFile and DashHosts are about Dash.
-	DashTokenFile string
-	DashHosts     []string
-	Serve         []Serve
-	Open          *Open
-	Warnings      []Problem
-
-	fields   []field // what was set, by first appearance
-	profile  string  // "fast" or "seed"
-	seedHost string
-}
-
-// A Profile has the fields of cluster.Profile.
+// A Profile is a cluster.Profile.
 type Profile struct {
-	Heartbeat, Initial, MaxInterval time.Duration
-	Window                          int
-	Phi                             float64
-	Grace, Collect, Sync            time.Duration
-	Seeds, Others                   int
+	// Heartbeat is the interval between heartbeats to a node's observers.
+	Heartbeat time.Duration
+	// Initial is the interval expected of a member before enough heartbeats have been measured.
+	Initial time.Duration
+	// MaxInterval is the most that one interval counts for in the mean.
+	MaxInterval time.Duration
+	// Window is the number of intervals remembered for each member.
+	Window int
+	// Phi is the number of mean intervals without a heartbeat after which an observer considers a
+	// member dead. The member is dead once its observers agree.
+	Phi float64
+	// Grace is how long a dead member stays in the list of members.
+	Grace time.Duration
+	// Collect is the interval at which such members are removed.
+	Collect time.Duration
+	// Sync is the timeout for exchanging member tables.
+	Sync time.Duration
+	// Seeds and Others are the most seeds and other members with which a node compares its member
+	// table in each round, besides its heartbeats.
+	Seeds, Others int
 }
 
 // Open is the section about an open network, which any node may join over RLPx. The command runs it
@@ -158,7 +141,20 @@ func (c *Config) CheckFiles() error {
 		f, _ := c.find(key)
 		failed.Problems = append(failed.Problems, Problem{f.origin, f.line, key, excerpt(f.raw), rule + err.Error()})
 	}
-	for _, f := range []struct{ key, path string }{{"ca_cert_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}, {"ca_key_file", c.CAKey}, {"ca_passphrase_file", c.CAPassphrase}, {"crl_file", c.CRL}} {
+	read := []keyPath{{"ca_cert_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}, {"ca_key_file", c.CAKey}, {"ca_passphrase_file", c.CAPassphrase}, {"crl_file", c.CRL}}
+	// A node moves a state file with other content aside, so a shared file would be lost.
+	written := []keyPath{{"state_file", c.StateFile}, {"admin", c.Admin}}
+	if c.Open != nil {
+		written = append(written, keyPath{"open.key_file", c.Open.KeyFile}, keyPath{"open.nodes_file", c.Open.NodesFile})
+	}
+	taken := append(slices.Clone(read), keyPath{"dash_token_file", c.DashTokenFile})
+	for _, f := range written {
+		if i := slices.IndexFunc(taken, f.sameFile); i >= 0 {
+			reject(f.key, "must not be the file of ", errors.New(taken[i].key))
+		}
+		taken = append(taken, f)
+	}
+	for _, f := range read {
 		if f.path == "" {
 			continue
 		}
@@ -180,4 +176,16 @@ func (c *Config) CheckFiles() error {
 		return failed
 	}
 	return nil
+}
+
+// A keyPath is a key and the file that it names, if any.
+type keyPath struct{ key, path string }
+
+func (a keyPath) sameFile(b keyPath) bool {
+	x, errX := os.Stat(a.path)
+	y, errY := os.Stat(b.path)
+	if errX == nil && errY == nil {
+		return os.SameFile(x, y) && x.Mode().IsRegular()
+	}
+	return a.path != "" && filepath.Clean(a.path) == filepath.Clean(b.path)
 }

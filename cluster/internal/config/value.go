@@ -210,8 +210,8 @@ func natMethod(s string) (string, error) {
 
 func parseNetwork(s string) (netip.Prefix, bool) {
 	if p, err := netip.ParsePrefix(s); err == nil {
-		return p.Masked(), true
+		return p.Masked(), !p.Masked().Addr().Is4In6() // which p2p.Server rejects
 	}
 	a, err := netip.ParseAddr(s)
-	return netip.PrefixFrom(a, a.BitLen()), err == nil && a.Zone() == ""
+	return netip.PrefixFrom(a, a.BitLen()), err == nil && a.Zone() == "" && !a.Is4In6()
 }

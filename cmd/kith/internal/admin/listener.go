@@ -315,21 +315,47 @@ type busyError struct{ reason string }
 
 func (e *busyError) Error() string { return e.reason }
 
-// checkReplaceable returns an error if there is a file at path that must stay: one of another kind,
-// or a socket at which a process listens.
-func checkReplaceable(ctx context.Context, path, id string) error {
+// CheckPath returns why Listen cannot use a path, whichever processes run. It creates nothing.
+func CheckPath(path string) error {
+	if path == "" {
+		return nil
+	}
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return err
+	}
+	if n := socketLength(path); n > maxSocketPath && filepath.Ext(path) != tokenExt {
+		return fmt.Errorf("%s: the path needs %d bytes, but that of a socket can have at most %d", path, n, maxSocketPath)
+	}
+	if _, err := checkKind(path); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+// checkKind returns an error if there is a file at path that no node has created.
+func checkKind(path string) (exists bool, err error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return false, nil
 	} else if err != nil {
-		return err
+		return false, err
 	}
 	isToken := filepath.Ext(path) == tokenExt
 	if isToken {
 		_, err = readTokenFile(path)
 	}
 	if err != nil || isToken != info.Mode().IsRegular() || !isToken && info.Mode()&fs.ModeSocket == 0 {
-		return errors.New("there is another file; remove it, or choose another path")
+		return true, errors.New("there is another file; remove it, or choose another path")
+	}
+	return true, nil
+}
+
+// checkReplaceable returns an error if there is a file at path that must stay: one of another kind,
+// or a socket at which a process listens.
+func checkReplaceable(ctx context.Context, path, id string) error {
+	if exists, err := checkKind(path); err != nil || !exists {
+		return err
 	}
 	c := Open(path)
 	defer c.Close()
@@ -339,7 +365,7 @@ func checkReplaceable(ctx context.Context, path, id string) error {
 		return &busyError{fmt.Sprintf("process %d also runs this node, and has the socket until it ends", other.PID)}
 	case err == nil:
 		return fmt.Errorf("node %s (%s) listens there; choose another path", other.Name, other.ID)
-	case isRefused(err), isToken, slices.Contains(dirs(), filepath.Dir(path)):
+	case isRefused(err), filepath.Ext(path) == tokenExt, slices.Contains(dirs(), filepath.Dir(path)):
 		return nil // only nodes create these files, so the process has ended or hangs
 	case exit.CodeOf(err) == exit.NoNode, exit.CodeOf(err) == exit.Timeout:
 		return &busyError{"the process that listens there does not answer"}

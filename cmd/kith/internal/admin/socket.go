@@ -68,11 +68,15 @@ const serviceSocket = "/run/kith/node.sock"
 // sockets or the path would be too long.
 func PathIn(dir, name string) string {
 	path := filepath.Join(dir, name+socketExt)
-	temp := filepath.Join(dir, ".0123456789", "s") // as in listenUnix
-	if runtime.GOOS == "windows" || max(len(path), len(temp)) > maxSocketPath {
+	if runtime.GOOS == "windows" || socketLength(path) > maxSocketPath {
 		return filepath.Join(dir, name+tokenExt)
 	}
 	return path
+}
+
+// socketLength returns the bytes that a socket's path needs, also under its temporary name in listenUnix.
+func socketLength(path string) int {
+	return max(len(path), len(filepath.Join(filepath.Dir(path), ".0123456789", "s")))
 }
 
 // makeDir creates a path's directory. Those of dirs must be private: otherwise another user could

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"cmp"
@@ -10,23 +10,9 @@ import (
 	"net/netip"
 	"sync/atomic"
 
-	"kith/cluster"
-	"kith/cmd/kith/internal/exit"
 	"kith/nat"
 	"kith/p2p"
 )
-
-// mapPorts lets a member map its port on the router if its configuration says so.
-func mapPorts(n *cluster.Node, conf *cluster.Config) error {
-	key, err := readFile(conf.Key, maxFile)
-	if err != nil {
-		return exit.With(err, exit.Config, "")
-	}
-	if n.NAT, err = newNAT(conf.NAT, key); err != nil {
-		return exit.With(err, exit.Config, "kith config explain nat")
-	}
-	return nil
-}
 
 // newNAT returns what maps the ports of a node as the key nat of its configuration says, or nil. The
 // node's private key lets it get its mappings back after a crash; routers receive nothing from which

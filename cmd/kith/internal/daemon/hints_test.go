@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"errors"
@@ -37,7 +37,7 @@ func TestListenHint_FollowsFromTheError(t *testing.T) {
 		{"full disk", fmt.Errorf("cluster: start: state file: %w", syscall.ENOSPC), ""},
 		{"unknown", errors.New("it broke"), ""},
 	} {
-		got := listenHint(t.Context(), c.err, "local_host")
+		got := ListenHint(t.Context(), c.err, "local_host")
 		if c.want == "" && got != "" || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: hint %q, want %q…", c.name, got, c.want)
 		}
@@ -55,9 +55,9 @@ func TestStartError_HintFollowsFromTheError(t *testing.T) {
 		{&os.PathError{Op: "open", Path: "x", Err: syscall.EACCES}, exit.Config, ""},
 		{syscall.ENOSPC, exit.Failed, ""},
 	} {
-		e, ok := errors.AsType[*exit.Error](startError(t.Context(), c.err, conf))
+		e, ok := errors.AsType[*exit.Error](StartError(t.Context(), c.err, conf))
 		if !ok || e.Code != c.code || e.Hint != c.hint {
-			t.Errorf("startError(%v) = %+v, want code %d, hint %q", c.err, e, c.code, c.hint)
+			t.Errorf("StartError(%v) = %+v, want code %d, hint %q", c.err, e, c.code, c.hint)
 		}
 	}
 }

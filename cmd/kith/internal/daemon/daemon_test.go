@@ -1,0 +1,57 @@
+package daemon
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"kith/cluster"
+	"kith/cmd/kith/internal/admin"
+)
+
+func TestStart_FailureLeavesNothingRunning(t *testing.T) {
+	enter(t)
+	d := newDaemon(t, `"dash": "127.0.0.1:0", "admin": "ca.key"`)
+	if err := d.Start(t.Context()); err == nil || d.Cluster.Err() == nil || d.dash.Start() == nil || d.Open.Server.Start() == nil {
+		t.Errorf("Start = %v, and has not closed everything", err)
+	}
+}
+
+func TestAttach_FailuresAreWarnings(t *testing.T) {
+	enter(t)
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer busy.Close()
+	d := newDaemon(t, fmt.Sprintf(`"dash": %q, "admin": "ca.key"`, busy.Addr()))
+	notes := ""
+	d.Note = func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }
+	d.Cluster = d.Config.Node()
+	d.Cluster.Logger = d.Log
+	must(t, d.Cluster.Start())
+	d.Attach(t.Context())
+	if !strings.Contains(notes, "no dashboard") || !strings.Contains(notes, "commands cannot reach") || d.Cluster.Ready() != nil {
+		t.Errorf("notes = %q, Ready = %v; want two warnings and a ready node", notes, d.Cluster.Ready())
+	}
+}
+
+func TestDrain_IsNotReadyInEitherNetwork(t *testing.T) {
+	enter(t)
+	for _, text := range []string{base, `{"open": {"listen": "", "discover": []}}`} {
+		d := newDaemon(t)
+		var err error
+		d.Config, err = cluster.FromJSON([]byte(text))
+		must(t, err)
+		must(t, d.Start(t.Context()))
+		client := admin.Open(d.Socket)
+		defer client.Close()
+		for _, want := range [][]string{{}, {"the node is draining: it accepts no new calls"}} {
+			if s, err := client.Status(t.Context()); err != nil || s.NotReady == nil || !slices.Equal(s.NotReady, want) {
+				t.Errorf("NotReady = %q, %v; want %q", s.NotReady, err, want)
+			}
+			must(t, d.drain())
+		}
+		d.Stop()
+	}
+}

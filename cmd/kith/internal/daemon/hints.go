@@ -1,0 +1,94 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"strings"
+	"syscall"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/exit"
+	"kith/crypto"
+	"kith/internal/safetext"
+)
+
+// A hint must follow from the type of the error. If the cause is unknown, there is no hint, because a
+// wrong one costs more time than none.
+
+// windowsInUse is WSAEADDRINUSE, which syscall.EADDRINUSE does not match on Windows.
+const windowsInUse = syscall.Errno(10048)
+
+// ListenHint says why a node cannot listen, or nothing if err has another cause. key is the key of the
+// configuration that sets the address.
+func ListenHint(ctx context.Context, err error, key string) string {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "listen" {
+		return ""
+	}
+	if _, isLookup := errors.AsType[*net.DNSError](err); isLookup {
+		return key + " must have an address of this machine; 0.0.0.0 means all of them"
+	}
+	at, _ := netip.ParseAddrPort(fmt.Sprint(op.Addr)) // invalid if unknown
+	other := fmt.Sprintf("; --set %s=HOST:PORT sets another address", key)
+	switch {
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fmt.Sprintf("this machine does not have the address %v", at.Addr()) + other
+	case errors.Is(err, fs.ErrPermission) && at.IsValid() && at.Port() < 1024:
+		return "only root may use ports below 1024" + other
+	case !errors.Is(err, syscall.EADDRINUSE) && !errors.Is(err, windowsInUse) || !at.IsValid():
+		return ""
+	}
+	for _, s := range admin.Running(ctx) {
+		if overlap(s.Listening, at.String()) || s.Open != nil && overlap(s.Open.Listening, at.String()) {
+			return fmt.Sprintf("the node %s uses this address, process %d; kith --node %s leave stops it", s.Name, s.PID, s.Admin)
+		}
+	}
+	return fmt.Sprintf("another program uses %s port %d", strings.ToUpper(op.Addr.Network()), at.Port()) + other
+}
+
+// StartError adds the exit code and the hint to an error of cluster.Node.Start. conf is nil if it is not
+// known.
+func StartError(ctx context.Context, err error, conf *cluster.Config) error {
+	_, isConfig := errors.AsType[*cluster.ConfigError](err)
+	if _, isLoad := errors.AsType[*cert.LoadError](err); isConfig || isLoad || cert.ReasonOf(err) != "" {
+		return exit.With(err, exit.Config, verifyHint(conf))
+	}
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
+		return exit.With(err, exit.Config, "")
+	}
+	return exit.With(err, exit.Failed, ListenHint(ctx, err, "local_host"))
+}
+
+// keyError says that the value of a key, or what it names, cannot be used.
+func keyError(key string, err error) error {
+	name, _, _ := strings.Cut(key, "[")
+	return exit.Errorf(exit.Config, "kith config explain "+name, "config: %s: %w", key, err)
+}
+
+// filesHint says how to create a configuration's files if one is missing or has no key.
+func filesHint(c *cluster.Config) string {
+	for _, file := range []string{c.CA, c.Cert, c.Key} {
+		if file != "" && isMissing(file) {
+			return "kith certs ca and kith certs node create them; paths are relative to the current directory"
+		}
+	}
+	if c.Open != nil && c.Open.KeyFile != "" {
+		if _, err := crypto.LoadKey(c.Open.KeyFile); errors.Is(err, crypto.ErrBadKey) {
+			return "kith devp2p key --out FILE creates one"
+		}
+	}
+	return ""
+}
+
+func verifyHint(c *cluster.Config) string {
+	if c == nil {
+		return "kith certs verify shows what is wrong with a certificate"
+	}
+	return "kith certs verify --ca " + safetext.Quote(c.CA) + " " + safetext.Quote(c.Cert)
+}
