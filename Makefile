@@ -1,8 +1,10 @@
-# check: linters and the race detector     test: all tests
-# long: tests that take about two hours    fuzz: ten minutes for each parser
-# bench: Kith compared with other systems  cover: coverage by function
+# check: formatting, vet and the short tests  test: all tests
+# long: tests that take about two hours       fuzz: ten minutes for each parser
+# bench: Kith compared with other systems     cover: coverage by function
 check:
-	bash .ci/check.sh
+	bash .ci/format.sh
+	go vet ./...
+	go test -short -vet=off ./...
 test:
 	go test ./...
 long:

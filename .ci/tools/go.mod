@@ -2,6 +2,11 @@ module kith/tools
 
 go 1.26.0
 
+tool (
+	honnef.co/go/tools/cmd/staticcheck
+	mvdan.cc/gofumpt
+)
+
 require (
 	honnef.co/go/tools v0.8.2
 	mvdan.cc/gofumpt v0.12.0

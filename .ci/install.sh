@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# install.sh DIR installs the programs that the checks need: those from Debian on this machine, if they are missing,
+# and those from npm into DIR/node_modules/.bin.
+set -euo pipefail
+
+missing=()
+need() { command -v "$1" >/dev/null 2>&1 || [ -x "/usr/sbin/$1" ] || missing+=("$2"); }
+need gcc gcc
+need openssl openssl
+need nft nftables
+need ip iproute2
+need miniupnpd miniupnpd-nftables
+need make make
+need shellcheck shellcheck
+need node nodejs
+need npm npm
+need python3 python3
+need zip zip
+need unzip unzip
+need mmdebstrap mmdebstrap
+need systemd-nspawn systemd-container
+need sshd openssh-server
+need ssh openssh-client
+need chromium chromium
+need promtool prometheus
+need zsh zsh
+need fish fish
+ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || missing+=(postgresql)
+if [ ${#missing[@]} -gt 0 ]; then
+	sudo=""
+	[ "$(id -u)" = 0 ] || sudo=sudo
+	$sudo apt-get update -qq
+	# RUNLEVEL=1 keeps the packages from starting servers
+	$sudo env RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
+fi
+npm install --prefix "$1" --silent --no-audit --no-fund typescript@7.0.2 pyright@1.1.414
