@@ -11,6 +11,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/slow"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p/p2ptest"
@@ -216,6 +217,7 @@ func TestMembership_LeaveAndReturn(t *testing.T) {
 }
 
 func TestMembership_Partition(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		split := func(away, _ []*machine) { c.net.partition(away) }
 		half := c.all[:len(c.all)/2]
@@ -230,6 +232,7 @@ func TestMembership_Partition(t *testing.T) {
 }
 
 func TestMembership_OneWayPartition(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.isolate(t, lossy, c.all[:len(c.all)/2], time.Minute, func(away, rest []*machine) {
 			for _, from := range away {
@@ -269,6 +272,7 @@ func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration
 
 // A node with a longer heartbeat interval does not count as dead.
 func TestMembership_MixedProfiles(t *testing.T) {
+	slow.Test(t)
 	mixed := func(n *cluster.Node, i int) {
 		if i%2 == 1 {
 			n.Profile = cluster.Seed()

@@ -12,6 +12,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -318,6 +319,7 @@ func TestRequest_DuringPartition(t *testing.T) {
 // that retry once, at the same node or the next, lose no request. The e2e tests do the same with
 // processes.
 func TestRequest_DuringRollingRestart(t *testing.T) {
+	slow.Test(t)
 	serve := func(n *cluster.Node, i int) {
 		if i == 0 {
 			return // the caller

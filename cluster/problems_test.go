@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/slow"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
@@ -65,6 +66,7 @@ func others(c *simCluster, gone ...int) (nodes []*simNode) {
 }
 
 func TestProblems_OneMember(t *testing.T) {
+	slow.Test(t)
 	withSimCluster(t, 1, 6, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
 		for _, s := range c.all {
@@ -94,6 +96,7 @@ func TestProblems_OneMember(t *testing.T) {
 }
 
 func TestProblems_SeveralMembers(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		name string
 		gone []int
@@ -125,6 +128,7 @@ func TestProblems_SeveralMembers(t *testing.T) {
 }
 
 func TestProblems_CutOff(t *testing.T) {
+	slow.Test(t)
 	for _, size := range []int{3, 6, 12} {
 		withSimCluster(t, 1, size, nil, func(t *testing.T, c *simCluster) {
 			time.Sleep(20 * time.Second)
@@ -149,6 +153,7 @@ func TestProblems_CutOff(t *testing.T) {
 
 // In a smaller part of two members, both observers can declare the others dead.
 func TestProblems_SmallPart(t *testing.T) {
+	slow.Test(t)
 	withSimCluster(t, 1, 6, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
 		c.net.partition([]*machine{c.all[4].m, c.all[5].m})
@@ -192,6 +197,7 @@ func TestProblems_NotJoined(t *testing.T) {
 
 // Lost packets cause no problem, except that members are suspect for a moment.
 func TestProblems_PacketLoss(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		for range 10 * 60 {
 			time.Sleep(time.Second)

@@ -9,12 +9,14 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/slow"
 	"kith/p2p"
 )
 
 // One list on one member is enough: all members reject the revoked node, also after a restart with
 // the old files.
 func TestRevoke_OneMemberHasTheList(t *testing.T) {
+	slow.Test(t)
 	dir := testCerts(t)
 	log, logC := new(logBuffer), new(logBuffer)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
@@ -64,6 +66,7 @@ const revokedProblem = "certificate: the certificate was revoked, so other membe
 
 // A node that does not receive the list learns the reason from the end of its session.
 func TestRevoke_NodeWithoutTheList(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p/p2ptest"
 )
@@ -171,6 +172,7 @@ func TestLongPartition(t *testing.T) {
 }
 
 func TestLoss(t *testing.T) {
+	slow.Test(t)
 	net := wan()
 	net.Loss = 0.2
 	runCluster(t, 10, net, func(t *testing.T, r *rig) {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"kith/internal/slow"
 )
 
 const (
@@ -45,6 +47,7 @@ func TestDeploy_MetricsExist(t *testing.T) {
 }
 
 func TestDeploy_PromtoolAcceptsRules(t *testing.T) {
+	slow.Test(t)
 	promtool(t, "", "check", "rules", rulesFile)
 	promtool(t, "", "test", "rules", "../deploy/prometheus/kith.test.yml")
 }

@@ -39,7 +39,7 @@ func TestHandler(t *testing.T) {
 			return n
 		}
 		a, b, c := start("a"), start("b"), start("c")
-		if err := a.Handle(80, "slow", port.Request, port.HandlerFunc(slow)); err != nil {
+		if err := a.Handle(80, "slow", port.Request, port.HandlerFunc(sleepy)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
@@ -76,8 +76,8 @@ func TestHandler(t *testing.T) {
 	})
 }
 
-// slow sleeps as long as the request says, or fails.
-func slow(_ context.Context, m *port.Message) ([]byte, error) {
+// sleepy sleeps as long as the request says, or fails.
+func sleepy(_ context.Context, m *port.Message) ([]byte, error) {
 	d, err := time.ParseDuration(string(m.Data))
 	if err != nil {
 		return nil, errors.New("no duration")
@@ -148,7 +148,7 @@ func live(t *testing.T) string {
 		t.Cleanup(func() { n.Close() })
 		nodes = append(nodes, n)
 	}
-	if err := nodes[0].Handle(80, "slow", port.Request, port.HandlerFunc(slow)); err != nil {
+	if err := nodes[0].Handle(80, "slow", port.Request, port.HandlerFunc(sleepy)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := nodes[1].WaitMembers(t.Context(), 2); err != nil {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"kith/internal/slow"
 )
 
 // noFiles is a Network whose listeners fail a few times for lack of file descriptors.
@@ -53,6 +55,7 @@ func TestListen_TooManyOpenFiles(t *testing.T) {
 
 // Our port and the order in which addresses fail differ each time, but the text does not.
 func TestDial_SameTextEachTime(t *testing.T) {
+	slow.Test(t)
 	w := newWorld(t)
 	a, b := w.transport("a"), w.transport("b")
 	n, _ := listen(t, b)

@@ -17,12 +17,14 @@ import (
 	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"kith/cert"
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 )
 
 // This also works if TCP is blocked or switched off.
 func TestQUIC_CarriesEverything(t *testing.T) {
+	slow.Test(t)
 	w := newWorld(t)
 	t.Run("TCP is blocked", func(t *testing.T) {
 		b := w.transport("b")

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -254,6 +255,7 @@ func tokens(mu *sync.Mutex, all map[*p2p.Peer]string) p2p.Protocol {
 // and restarts. Afterwards both must use the same session, and it must be a direct one if there is
 // a direct way.
 func TestRelay_BothSidesUseTheSameSession(t *testing.T) {
+	slow.Test(t)
 	for seed := range uint64(500) {
 		synctest.Test(t, func(t *testing.T) { crossPaths(t, seed) })
 		if t.Failed() {

@@ -8,12 +8,14 @@ import (
 	"golang.org/x/net/nettest"
 
 	"kith/cert"
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
 )
 
 func TestConn_Nettest(t *testing.T) {
+	slow.Test(t)
 	for _, session := range []string{"direct", "plain", "self", "tls"} {
 		for _, dialler := range []bool{true, false} {
 			t.Run(session+map[bool]string{true: " from the dialling side", false: " from the accepting side"}[dialler], func(t *testing.T) {

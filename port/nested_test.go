@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -82,6 +83,7 @@ func innermost(err error) error {
 
 // The handler does not pass its context on.
 func TestNested_AllCallsEnd(t *testing.T) {
+	slow.Test(t)
 	for _, test := range []struct{ members, calls, depth int }{
 		{2, 300, 3},
 		{2, 300, 50},

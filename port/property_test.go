@@ -11,12 +11,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"kith/internal/slow"
 )
 
 // Sessions reject messages and callers cancel at random. Still, each reply must belong to its
 // request, no request may run twice, one-way messages must arrive in order and without gaps, and
 // all memory must be released.
 func TestPort_RandomWorkload(t *testing.T) {
+	slow.Test(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		w := workload{
 			callers:  rapid.IntRange(1, 8).Draw(rt, "callers"),

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -265,6 +266,7 @@ func TestServe_LongCallKeepsSession(t *testing.T) {
 
 // Callers change what they have sent, as soon as the call returns.
 func TestHandler_MayKeepMessages(t *testing.T) {
+	slow.Test(t)
 	sizes := []int{64, MaxUnreliable, 10_000, 100_000, 1_000_000}
 	for mode := Send; mode <= Unreliable; mode++ {
 		t.Run(mode.String(), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 )
@@ -133,6 +134,7 @@ func TestSingle_End(t *testing.T) {
 
 // More callers at once end the mode for single calls, and each gets its own reply.
 func TestSingle_ThenSeveral(t *testing.T) {
+	slow.Test(t)
 	c, _, _, _ := singleCaller(t, echo)
 	for callers := range 5 {
 		var all sync.WaitGroup

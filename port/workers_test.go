@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/slow"
 	"kith/p2p/p2ptest"
 )
 
@@ -75,6 +76,7 @@ func liveMemory() int {
 
 // At most 2 MiB are used in all modes without a reply, even if the peer continues to send.
 func TestPool_StuckHandlerUsesLittleMemory(t *testing.T) {
+	slow.Test(t)
 	const most = 2 << 20
 	for _, test := range []struct {
 		mode    Mode

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/slow"
 	"kith/p2p/p2ptest"
 	"kith/port"
 	"kith/script"
@@ -79,6 +80,7 @@ func startHostile(t *testing.T, shape func(p *script.Program), names ...string) 
 }
 
 func TestCall_HostileHandlers(t *testing.T) {
+	slow.Test(t)
 	const stopped = "handler failed: the handler was stopped: it ran for too long without a break|" + // on a slow machine the caller may time out first:
 		"deadline exceeded"
 	const memory = "out of memory|wanted more memory|too large|invalid array|invalid string length|invalid repeat count|string too long"
@@ -308,6 +310,7 @@ start().then(async (p2p) => {
 
 // With KITH_LONG set, the test uses a million calls.
 func TestCall_NoMemoryLeak(t *testing.T) {
+	slow.Test(t)
 	calls := 30_000
 	switch {
 	case os.Getenv("KITH_LONG") != "":

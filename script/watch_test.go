@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/slow"
 	"kith/script"
 )
 
@@ -37,6 +38,7 @@ func waitReply(t *testing.T, r *testProgram, b *cluster.Node, want string) {
 }
 
 func TestWatch(t *testing.T) {
+	slow.Test(t)
 	r, b := withPeer(t, `exports.handle = async (reply, msg) => { if (msg.length) { console.log("begun"); await new Promise((r) => setTimeout(r, 2000)) } return require("./words").word }`,
 		`console.log("ready")`, func(p *script.Program) {
 			p.Watch = true

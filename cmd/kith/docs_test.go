@@ -18,11 +18,13 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/internal/manual"
 	"kith/internal/safetext"
+	"kith/internal/slow"
 )
 
 // The commands in the manual work as they are written there, one example after the other. Addresses are
 // replaced by free ones, and the command is not built again.
 func TestDocs_Commands(t *testing.T) {
+	slow.Test(t)
 	machines := example(t, "docs/CLUSTERS.md#several-machines") + "cd ../one\n" +
 		example(t, "docs/CLUSTERS.md#renew-certificates:2") + example(t, "docs/CLUSTERS.md#revoke-a-node")
 	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "go test") // .ci/run runs the rest
@@ -89,6 +91,7 @@ func TestDocs_Configurations(t *testing.T) {
 
 // Commands print what the manual shows, except for numbers and the parts that it omits.
 func TestDocs_Output(t *testing.T) {
+	slow.Test(t)
 	const invalid = `{"ca_cert_file": "ca.pem",
 		"cert_file": "a.crt",
 		"key_file": "a.key",
@@ -125,6 +128,7 @@ func TestDocs_Output(t *testing.T) {
 
 // The list that the commands create is served by DNS, and read again.
 func TestDocs_DNS(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
 	address, stop, err := serveZone(filepath.Join(dir, "nodes.zone"))
@@ -141,6 +145,7 @@ func TestDocs_DNS(t *testing.T) {
 
 // Prometheus scrapes two members with the configuration of the manual, and loads the rules.
 func TestDocs_Prometheus(t *testing.T) {
+	slow.Test(t)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("SKIP prometheus: no tool")
 	}
@@ -166,6 +171,7 @@ func TestDocs_Prometheus(t *testing.T) {
 
 // The request of the manual opens a connection for messages.
 func TestDocs_LocalSocket(t *testing.T) {
+	slow.Test(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("SKIP python3: no tool")
 	}
@@ -197,6 +203,7 @@ func saveProgram(name, text string) string {
 }
 
 func TestDocs_ReadmeProgram(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	program := `package main
 		import ("context"; "fmt"; "kith/cluster"; "kith/port")
@@ -212,6 +219,7 @@ func TestDocs_ReadmeProgram(t *testing.T) {
 
 // The examples of the page, one after the other, are one script.
 func TestDocs_Scripts(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	serve, handler, _ := strings.Cut(example(t, "docs/JAVASCRIPT.md#handlers"), "// echo.js")
 	script := example(t, "docs/JAVASCRIPT.md#start-a-node") + serve + example(t, "docs/JAVASCRIPT.md#connections") +

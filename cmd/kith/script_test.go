@@ -25,6 +25,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/dnsdisc"
+	"kith/internal/slow"
 )
 
 // programs are the commands of the scripts that this test binary runs.
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) { testscript.Main(m, programs) }
 
 // Each file in testdata/script is a session in a shell.
 func TestScripts(t *testing.T) {
+	slow.Test(t)
 	examples, err := filepath.Abs(examplesDir)
 	if err != nil {
 		t.Fatal(err)

@@ -12,10 +12,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"kith/internal/slow"
 )
 
 // Both commands that run nodes can be services of systemd with Type=notify.
 func TestServices_NotifySystemd(t *testing.T) {
+	slow.Test(t)
 	dir := t.TempDir()
 	kith := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("kith", args...)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/slow"
 	"kith/script"
 )
 
@@ -25,6 +26,7 @@ var (
 // Everything that the type declarations contain must exist: global variables, modules, their
 // exports and the methods of classes.
 func TestTypes_Exist(t *testing.T) {
+	slow.Test(t)
 	var text strings.Builder
 	want := 0
 	check := func(what, expression string) {
@@ -71,6 +73,7 @@ func TestTypes_Exist(t *testing.T) {
 
 // The TypeScript compiler must accept the examples.
 func TestTypes_Examples(t *testing.T) {
+	slow.Test(t)
 	tsc, err := exec.LookPath("tsc")
 	if err != nil {
 		t.Skip("SKIP types: no tsc")

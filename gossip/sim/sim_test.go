@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kith/internal/slow"
 )
 
 // The monitor's counts must match the nodes' tables.
 func TestNamed(t *testing.T) {
+	slow.Test(t)
 	for _, k := range Kinds() {
 		s, err := Named(k.Name, 30, Fast, 60)
 		if err != nil {

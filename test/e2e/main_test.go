@@ -33,6 +33,9 @@ func TestMain(m *testing.M) {
 	}
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	flag.Parse()
+	if testing.Short() { // all tests here start processes
+		return
+	}
 	// The parallel tests mostly wait.
 	if err := flag.Set("test.parallel", "32"); err != nil {
 		panic(err)

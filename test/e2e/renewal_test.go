@@ -19,11 +19,6 @@ func TestRenewal(t *testing.T) {
 	w.run("", "certs", "ca", "--dir", w.dir).want(t, "certs ca", 0)
 	w.run("", "certs", "node", "signer", "--dir", w.dir).want(t, "certs node", 0)
 	dir := cert.Dir{Path: w.dir}
-	// Of this lifetime less than a third is left already, because it begins five minutes earlier.
-	first, err := dir.Issue(cert.NodeOptions{Name: "a", Validity: 2 * time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
 	secret := filepath.Join(w.dir, "passphrase")
 	if err := os.WriteFile(secret, []byte("correct horse\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -31,6 +26,16 @@ func TestRenewal(t *testing.T) {
 	w.run("", "certs", "protect", "--dir", w.dir, "--new-passphrase-file", secret).want(t, "certs protect", 0)
 
 	signer := w.startMember("signer", map[string]any{"ca_key_file": dir.CAKeyPath(), "ca_passphrase_file": secret})
+	dir, err := dir.Unlock("correct horse")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Of this lifetime less than a third is left already, because it begins five minutes earlier. It is
+	// issued last, because the node warns when only a fifth is left.
+	first, err := dir.Issue(cert.NodeOptions{Name: "a", Validity: 2 * time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
 	a := w.startMember("a", nil, signer)
 	var now *x509.Certificate
 	renewed := func(before *x509.Certificate) func() bool {

@@ -11,6 +11,7 @@ import (
 	"kith/discover/internal/sim"
 	"kith/discover/internal/table"
 	"kith/discover/internal/v5"
+	"kith/internal/slow"
 	"kith/node"
 )
 
@@ -75,6 +76,7 @@ func (c *network) lookup(from *member, target node.ID) (found []table.Contact) {
 // All nodes know only one at the start. Then each looks up another. Requests are sent only once, so
 // with losses many lookups fail.
 func TestNetwork(t *testing.T) {
+	slow.Test(t)
 	const size, lookups = 30, 15
 	for name, c := range map[string]struct {
 		loss  float64
@@ -118,6 +120,7 @@ func TestNetwork(t *testing.T) {
 // Other nodes join and leave for 12 hours. The state of the remaining nodes does not grow, and they
 // still know each other.
 func TestNetwork_HalfADay(t *testing.T) {
+	slow.Test(t)
 	const size = 8
 	w := &network{Network: sim.New(1), t: t, keys: sim.NewKeys()}
 	boot := w.join()

@@ -7,6 +7,7 @@ import (
 	"kith/gossip/internal/phi"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/slow"
 	"kith/node"
 )
 
@@ -282,6 +283,7 @@ func TestHostile_FloodOfInventedMembers(t *testing.T) {
 
 // The last few members learn of a death by a repair.
 func TestHostile_MembersThatForwardNothing(t *testing.T) {
+	slow.Test(t)
 	const n, j = 200, 20
 	for _, c := range []struct {
 		percent int

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kith/internal/slow"
 )
 
 // Only the garbage collector finds garbage in cycles.
@@ -43,6 +45,7 @@ func heap() int {
 }
 
 func TestVM_NoMemoryLeak(t *testing.T) {
+	slow.Test(t)
 	calls := 200_000
 	switch {
 	case os.Getenv("KITH_LONG") != "":

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kith/internal/slow"
 )
 
 func TestInterrupt(t *testing.T) {
@@ -129,6 +131,7 @@ var hostileScripts = []struct {
 
 // Every script ends with the expected error, and the VM can be used or replaced.
 func TestWatchdog_HostileScripts(t *testing.T) {
+	slow.Test(t)
 	limits := Limits{Memory: 16 << 20, Stack: 256 << 10}
 	if raced {
 		limits.Memory = 4 << 20 // filling more takes too long

@@ -18,6 +18,7 @@ import (
 	"text/tabwriter"
 
 	"kith/cert"
+	"kith/internal/slow"
 )
 
 var (
@@ -93,6 +94,7 @@ func countRounds() int {
 }
 
 func TestFaults(t *testing.T) {
+	slow.Test(t)
 	s := newSeries(t)
 	var running sync.WaitGroup
 	free := make(chan struct{}, lanes)

@@ -7,9 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kith/internal/slow"
 )
 
 func TestBuild_DistIsUpToDate(t *testing.T) {
+	slow.Test(t)
 	if _, err := exec.LookPath("npm"); err != nil {
 		t.Skip("SKIP build: no npm")
 	}
