@@ -11,6 +11,7 @@ import (
 
 	"kith/cluster/internal/config"
 	"kith/gossip"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/port"
 )
@@ -115,7 +116,7 @@ func (n *Node) Dial(ctx context.Context, address string) (net.Conn, error) {
 // DialContext is Dial for http.Transport, database drivers and others. The network is "tcp" or "kith".
 func (n *Node) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if !slices.Contains([]string{"tcp", "tcp4", "tcp6", "kith"}, network) {
-		return nil, &net.OpError{Op: "dial", Net: network, Err: &notRunError{err: net.UnknownNetworkError(network)}}
+		return nil, &net.OpError{Op: "dial", Net: network, Err: notRun("", net.UnknownNetworkError(network))}
 	}
 	return n.Dial(ctx, address)
 }
@@ -137,19 +138,15 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	defer cancel()
 	ref, err := r.awaitName(ctx, host)
 	if errors.Is(err, gossip.ErrUnknown) {
-		return nil, &net.DNSError{UnwrapErr: err, Err: err.Error(), Name: host, IsNotFound: true}
+		return nil, operr.New(err.Error(), &net.DNSError{UnwrapErr: err, Err: err.Error(), Name: host, IsNotFound: true})
 	} else if err != nil {
 		return nil, err
 	}
-	c, err := r.mux.Dial(ctx, r.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
-	if op, ok := err.(*net.OpError); ok {
-		err = errors.Unwrap(op.Err) // the caller names the member and the port
-	}
-	return c, err
+	return r.mux.Dial(ctx, r.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
 }
 
 func dialError(address string, err error) error {
-	return &net.OpError{Op: "dial", Net: "kith", Addr: dialAddr(address), Err: &notRunError{err: err}}
+	return &net.OpError{Op: "dial", Net: "kith", Addr: dialAddr(address), Err: notRun("", operr.Cause(err))}
 }
 
 // A dialAddr is the argument of a Dial that has failed.

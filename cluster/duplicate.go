@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"kith/gossip"
@@ -59,7 +58,8 @@ func isSelfOnTCP(err error) bool {
 	if all, ok := errors.AsType[dialrace.Errors](err); ok {
 		return slices.ContainsFunc(all, isSelfOnTCP)
 	}
-	return errors.Is(err, p2p.DiscSelf) && !strings.Contains(err.Error(), "on QUIC: ")
+	_, triedQUIC := errors.AsType[*dialrace.CarriersError](err)
+	return errors.Is(err, p2p.DiscSelf) && !triedQUIC
 }
 
 // Listen counts the accepted connections.

@@ -10,6 +10,8 @@ import (
 
 	"kith/cert"
 	"kith/gossip"
+	"kith/internal/operr"
+	"kith/internal/safetext"
 	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
@@ -71,9 +73,9 @@ func (r *run) findName(name string) (node.ID, error) {
 	})
 	switch {
 	case len(found) == 0 && claimed != nil && r.gossip.Certificate(claimed.ID) == nil:
-		return node.ID{}, fmt.Errorf("%w: %q has no valid certificate: it was revoked or has expired", gossip.ErrUnknown, name)
+		return node.ID{}, noMember(name, ": its certificate was revoked or has expired")
 	case len(found) == 0 && claimed != nil:
-		return node.ID{}, fmt.Errorf("%w: %s calls itself %q, but its certificate has another name", gossip.ErrUnknown, claimed.ID, name)
+		return node.ID{}, noMember(name, fmt.Sprintf(": %s calls itself so, but its certificate has another name", claimed.ID))
 	case len(found) == 0:
 		return node.ID{}, unknownName(members, name)
 	case len(found) > 1 && rank(found[0].State) == rank(found[1].State) && rank(found[0].State) < rank(gossip.Dead):
@@ -93,10 +95,14 @@ func (r *run) findName(name string) (node.ID, error) {
 func unknownName(members []gossip.Member, name string) error {
 	for _, m := range members {
 		if m.Name != "" && strings.EqualFold(m.Name, strings.TrimSuffix(name, ".")) {
-			return fmt.Errorf("%w: %q (letter case and dots count: there is %q)", gossip.ErrUnknown, name, m.Name)
+			return noMember(name, fmt.Sprintf(" (letter case and dots count: there is %q)", m.Name))
 		}
 	}
-	return fmt.Errorf("%w: %q", gossip.ErrUnknown, name)
+	return noMember(name, "")
+}
+
+func noMember(name, why string) error {
+	return operr.New(fmt.Sprintf("no member %q%s", name, why), gossip.ErrUnknown)
 }
 
 // rank prefers members that are certainly alive. After a restart with a new key, the old id is
@@ -145,16 +151,18 @@ func (n *Node) ConnectTo(ctx context.Context, peer string, number uint16) (*port
 	defer cancel()
 	ref, err := r.awaitName(ctx, peer)
 	if err != nil {
-		return nil, &notRunError{fmt.Sprintf("cluster: connect to port %d of %s", number, peer), err}
+		return nil, notRun(connectTo(number, peer), err)
 	}
-	c, err := r.mux.Connect(ctx, r.dialerFor(peer, ref), &node.Node{ID: ref.ID}, ref.Generation, number)
-	if err != nil {
-		if _, notID := node.ParseRef(peer); notID == nil {
-			peer = ref.ID.Short()
-		}
-		return nil, fmt.Errorf("cluster: connect to port %d of %s: %w", number, peer, err)
+	return r.connect(ctx, r.dialerFor(peer, ref), ref, number)
+}
+
+// nameOf returns the name under which Find knows a member, or else its short id.
+func (r *run) nameOf(id node.ID) string {
+	m, _ := r.gossip.Member(id)
+	if found, _ := r.named([]gossip.Member{m}, m.Name); m.Name == "" || found == nil {
+		return id.Short()
 	}
-	return c, nil
+	return safetext.Line(m.Name, 256)
 }
 
 // awaitName is like find, but waits for an unknown name.
@@ -171,11 +179,11 @@ func (r *run) awaitName(ctx context.Context, peer string) (node.Ref, error) {
 
 // gaveUp adds to err why the wait for a member has ended, and why this node has not joined.
 func (r *run) gaveUp(ctx context.Context, err error) error {
-	end := ctx.Err()
-	if end == nil {
-		end = ErrClosed
+	end, text := cmp.Or(ctx.Err(), ErrClosed), err.Error()
+	if end != context.DeadlineExceeded { // which err implies
+		text += ": " + operr.Text(end)
 	}
-	err = fmt.Errorf("%w: %w", err, end)
+	err = operr.New(text, errors.Join(err, end))
 	if why := r.gossip.JoinErr(); why != nil {
 		err = fmt.Errorf("%w; this node has not joined: %w", err, why)
 	}

@@ -15,6 +15,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/pki"
 	"kith/gossip"
+	"kith/internal/operr"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -168,9 +169,9 @@ const DefaultDialTimeout = 5 * time.Second
 
 var (
 	// ErrClosed is returned by methods that are called after Close. It wraps net.ErrClosed.
-	ErrClosed error = &notRunError{"cluster: node closed", net.ErrClosed}
+	ErrClosed error = notRun("", operr.New("cluster: node closed", net.ErrClosed))
 	// ErrNotStarted is returned by methods that need a started node.
-	ErrNotStarted error = &notRunError{err: errors.New("cluster: node not started")}
+	ErrNotStarted error = notRun("", errors.New("cluster: node not started"))
 	// ErrSuperseded means that the node has ended because a newer run with the same key has joined.
 	ErrSuperseded = errors.New("cluster: superseded by a newer run with the same key")
 )

@@ -2,13 +2,16 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
+	"net"
 	"net/netip"
 	"slices"
-	"strings"
+	"syscall"
 
 	"kith/gossip"
+	"kith/internal/dialrace"
 	"kith/node"
-	"kith/port"
+	"kith/p2p"
 )
 
 // A Path is how a session with a member runs.
@@ -80,13 +83,24 @@ func noDirectPath(self *vantage, member *gossip.Member, err error) string {
 
 // dialText replaces the error of a dial in which no address has answered by what that means.
 func dialText(err error) string {
-	text := (&port.UnreachableError{Err: err}).Error()
-	for _, cause := range strings.Split(strings.TrimPrefix(text, "unreachable: "), "; ") {
-		if !slices.Contains([]string{"timed out", "no answer", "connection refused"}, cause) {
-			return err.Error()
-		}
+	if !isUnanswered(err) {
+		return err.Error()
 	}
 	return "the routers let no packets through"
+}
+
+// isUnanswered reports whether every attempt of a dial has timed out or has found a closed port.
+func isUnanswered(err error) bool {
+	if t, ok := err.(net.Error); ok && t.Timeout() {
+		return true
+	}
+	if all, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(all.Unwrap(), func(err error) bool { return err != nil && !isUnanswered(err) })
+	}
+	if inner := errors.Unwrap(err); inner != nil {
+		return isUnanswered(inner)
+	}
+	return err == p2p.ErrBackOff || err == syscall.ECONNREFUSED || err == dialrace.ErrRefused || err == dialrace.ErrNoAnswer
 }
 
 // cannotPunch returns why no hole can be punched between two members that others cannot dial, if that is

@@ -3,9 +3,11 @@ package cluster
 import (
 	"context"
 	"errors"
+	"syscall"
 	"testing"
 
 	"kith/gossip"
+	"kith/internal/dialrace"
 	"kith/node"
 )
 
@@ -17,7 +19,7 @@ func TestNoDirectPath(t *testing.T) {
 	behind := gossip.Reach{Relays: relays}
 	perPeer := gossip.Reach{Relays: relays, PortPerPeer: true}
 	noUDP := gossip.Reach{Relays: relays, NoUDP: true}
-	timeout := errors.Join(errors.New("no answer"), context.DeadlineExceeded)
+	timeout := errors.Join(dialrace.ErrNoAnswer, syscall.ECONNREFUSED, context.DeadlineExceeded)
 	self := func(reach gossip.Reach, own string) *vantage {
 		return &vantage{Reach: reach, hosts: []string{"203.0.113.1:1", own}, own: []string{own}}
 	}

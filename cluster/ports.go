@@ -9,6 +9,7 @@ import (
 
 	"kith/cluster/internal/config"
 	"kith/gossip"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -157,12 +158,23 @@ func (n *Node) Connect(ctx context.Context, ref node.Ref, number uint16) (*port.
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()
-	c, err := r.mux.Connect(ctx, r.server, &node.Node{ID: ref.ID}, ref.Generation, number)
+	return r.connect(ctx, r.server, ref, number)
+}
+
+func (r *run) connect(ctx context.Context, d p2p.Dialer, ref node.Ref, number uint16) (*port.Client, error) {
+	c, err := r.mux.Connect(ctx, d, &node.Node{ID: ref.ID}, ref.Generation, number)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: connect to port %d of %s: %w", number, ref.ID.Short(), err)
+		return nil, operr.Rename(connectTo(number, r.nameOf(ref.ID)), err)
 	}
 	return c, nil
 }
+
+func connectTo(number uint16, peer string) string {
+	return fmt.Sprintf("cluster: connect to port %d of %s", number, peer)
+}
+
+// notRun returns the error of a call that has certainly not reached a handler. op may be empty.
+func notRun(op string, err error) error { return &operr.Error{Op: op, Err: err, Repeatable: true} }
 
 // Ping measures how long a node takes to answer, without the time to open a session. A generation
 // in ref has the same meaning as for Connect. A draining node answers too.
@@ -174,7 +186,7 @@ func (n *Node) Ping(ctx context.Context, ref node.Ref) (time.Duration, error) {
 	if ref.ID != r.ref.ID {
 		lease, err := r.server.Dial(ctx, &node.Node{ID: ref.ID})
 		if err != nil {
-			return 0, fmt.Errorf("cluster: ping: %w", &port.UnreachableError{Err: err})
+			return 0, notRun("cluster: ping "+r.nameOf(ref.ID), &port.UnreachableError{Err: err})
 		}
 		defer lease.Release()
 	}
@@ -188,7 +200,7 @@ func (n *Node) Ping(ctx context.Context, ref node.Ref) (time.Duration, error) {
 	case errors.Is(err, port.ErrNoPort) || errors.Is(err, port.ErrDraining):
 		return took, nil
 	}
-	return 0, fmt.Errorf("cluster: ping %s: %w", ref.ID.Short(), err)
+	return 0, operr.Rename("cluster: ping "+r.nameOf(ref.ID), err)
 }
 
 // Drain rejects new calls with port.ErrDraining. It returns when all calls in progress are

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/port"
 )
@@ -145,27 +146,20 @@ func (s *Service) Dial(ctx context.Context) (conn net.Conn, err error) {
 	err = s.call(ctx, port.Stream, func(p *provider) (err error) {
 		conn, err = s.node.dial(ctx, net.JoinHostPort(p.ref.String(), strconv.Itoa(int(p.port.Number))))
 		if err != nil {
-			return &notRunError{fmt.Sprintf("port %d of %q", p.port.Number, p.member), err}
+			return notRun("", operr.Cause(err))
 		}
 		return nil
 	})
-	if all, ok := err.(*serviceError); ok {
-		err = all.err // the address names the service
-	}
 	if err != nil {
 		return nil, dialError("@"+s.name, err)
 	}
 	return conn, nil
 }
 
-// A serviceError is the error of a call that no member has answered.
-type serviceError struct {
-	name string
-	err  error
+// failed names the service in the error of a call.
+func (s *Service) failed(err error) error {
+	return &operr.Error{Op: fmt.Sprintf("cluster: service %q", s.name), Err: err, Repeatable: port.NotRun(err)}
 }
-
-func (e *serviceError) Error() string { return fmt.Sprintf("cluster: service %q: %v", e.name, e.err) }
-func (e *serviceError) Unwrap() error { return e.err }
 
 // withClient lets call use a function that needs the Client of a provider.
 func (s *Service) withClient(ctx context.Context, f func(*port.Client) error) func(*provider) error {
@@ -208,15 +202,19 @@ func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) er
 	for {
 		p := s.choose(mode, tried)
 		if p == nil {
-			return &serviceError{s.name, cmp.Or(failed, s.noProvider(mode))}
+			return s.failed(cmp.Or(failed, s.noProvider(mode)))
 		}
 		err := f(p)
 		s.done(p, err)
-		if errors.Is(err, port.ErrClosed) && !port.NotRun(err) {
-			return &serviceError{s.name, fmt.Errorf("the call may have run on %q: %w", p.member, err)}
+		if err == nil {
+			return nil
 		}
-		if err == nil || !port.NotRun(err) || ctx.Err() != nil {
-			return err
+		where := fmt.Sprintf("port %d of %q", p.port.Number, p.member)
+		if errors.Is(err, port.ErrClosed) && !port.NotRun(err) {
+			where = fmt.Sprintf("the call may have run on %q", p.member)
+		}
+		if err = operr.Rename(where, err); !port.NotRun(err) || ctx.Err() != nil {
+			return s.failed(err)
 		}
 		tried, failed = append(tried, p), err
 	}

@@ -146,7 +146,7 @@ func (d *dialler) dial(ctx context.Context, addr netip.AddrPort) (*session, erro
 	}
 	switch {
 	case r.tcpErr != nil && r.quicErr != nil:
-		err = fmt.Errorf("%w; on QUIC: %w", r.tcpErr, r.quicErr)
+		err = &dialrace.CarriersError{TCP: r.tcpErr, QUIC: r.quicErr}
 	case r.tcpErr != nil:
 		err = r.tcpErr
 	case r.quicErr != nil:
@@ -161,7 +161,7 @@ func (r *race) dialTCP(ctx context.Context) (*session, error) {
 	if err != nil {
 		r.tcpFailed(err)
 		if !r.punch && !ownNetworks().contain(r.addr.Addr()) {
-			time.AfterFunc(refusedWait+4*time.Since(start), func() { r.stop(errNoAnswer) })
+			time.AfterFunc(refusedWait+4*time.Since(start), func() { r.stop(dialrace.ErrNoAnswer) })
 		}
 		return nil, err
 	}
@@ -183,8 +183,6 @@ func (r *race) dialTCP(ctx context.Context) (*session, error) {
 // system reports that the UDP port is closed.
 const refusedWait = 500 * time.Millisecond
 
-var errNoAnswer = errors.New("no answer")
-
 func (r *race) tcpFailed(err error) {
 	r.tcpErr = err
 	close(r.failed)
@@ -200,7 +198,7 @@ func (r *race) dialQUIC(ctx context.Context) (*session, error) {
 		r.waitForTCP(ctx)
 		return s, nil
 	case errors.Is(err, context.DeadlineExceeded):
-		err = errNoAnswer
+		err = dialrace.ErrNoAnswer
 	}
 	if !errors.Is(err, context.Canceled) {
 		r.quicErr = err

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/dialrace"
+
 	"github.com/quic-go/quic-go"
 
 	"kith/cert"
@@ -131,7 +133,7 @@ func (t *Transport) openQUIC(ctx context.Context, cfg *config, sock *socket, add
 	return conn, stream, nil
 }
 
-var errPortClosed = errors.New("udp: connection refused")
+var errPortClosed = fmt.Errorf("udp: %w", dialrace.ErrRefused)
 
 // probeUDP calls cancel if the system reports that the peer's UDP port is closed. Only a connected
 // socket receives that report, so QUIC alone would dial a stopped node until its timeout.

@@ -2,18 +2,18 @@ package p2p
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 
 	"kith/internal/disconnect"
+	"kith/internal/operr"
 )
 
 // Errors to compare with errors.Is. ErrClosed wraps net.ErrClosed.
 var (
 	ErrNoTransport   = errors.New("p2p: no Transport: set PrivateKey for RLPx, or Transport")
 	ErrTwoTransports = errors.New("p2p: PrivateKey and Transport are both set: PrivateKey is for RLPx alone")
-	ErrClosed        = fmt.Errorf("p2p: server closed: %w", net.ErrClosed)
+	ErrClosed        = operr.New("p2p: server closed", net.ErrClosed)
 	ErrNotRunning    = errors.New("p2p: server not started")
 	ErrNoAddress     = errors.New("no address known")
 	ErrBackOff       = errors.New("backing off after a failed dial")

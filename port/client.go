@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"kith/internal/evict"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/p2p"
 )
@@ -216,12 +218,21 @@ func (c *Client) canRetry(s *leasedStream, err error, try int) bool {
 	return c.ctx.Err() == nil && (err == errLeft || try == 0 && s.isClosed() && err == s.err)
 }
 
+// wrapError names the node as the certificate of its latest session does, if there was one.
 func (c *Client) wrapError(operation string, err error, notRun bool) error {
 	peer := c.node.Short()
 	if c.node.ID.IsZero() && len(c.node.Hosts) > 0 {
 		peer = c.node.Hosts[0]
 	}
-	return &callError{fmt.Sprintf("port: %s %d at %s", operation, c.number, peer), err, notRun}
+	c.mu.Lock()
+	if s := c.latest.clientStream; s != nil {
+		peer = cmp.Or(s.link.callerName(), peer)
+	}
+	c.mu.Unlock()
+	if err == ErrClosed { // its text is that of package net, which libraries look for in the errors of connections
+		err = operr.New("closed", err)
+	}
+	return &operr.Error{Op: fmt.Sprintf("port: %s %d at %s", operation, c.number, peer), Err: err, Repeatable: notRun}
 }
 
 // Close ends the Client's calls in flight with ErrClosed and releases the session. It may be called

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"kith/internal/operr"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"
@@ -105,15 +106,15 @@ type connError struct {
 }
 
 func (e *connError) Error() string {
-	text := "port: connection reset"
+	text := "connection reset"
 	switch e.errno {
 	case syscall.EPIPE:
-		text = "port: the peer has closed the connection"
+		text = "the peer has closed the connection"
 	case syscall.ECONNREFUSED:
 		return "the service is unavailable: " + e.cause.(*RemoteError).Message
 	}
 	if e.cause != nil {
-		text += ": " + e.cause.Error()
+		text += ": " + operr.Text(e.cause)
 	}
 	return text
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"kith/internal/operr"
 	"kith/p2p"
 )
 
@@ -133,7 +134,7 @@ func causes(err error) []string {
 		}
 	}
 	if texts == nil {
-		texts = []string{strings.TrimPrefix(err.Error(), "udp: ")} // mtls tries TCP and QUIC
+		texts = []string{operr.Text(err)}
 	}
 	return texts
 }
@@ -143,23 +144,6 @@ type waitError struct{ ctx, last error }
 
 func (e *waitError) Error() string   { return e.last.Error() }
 func (e *waitError) Unwrap() []error { return []error{e.ctx, e.last} }
-
-// A callError is the error of a call or of Connect.
-type callError struct {
-	text   string // what failed
-	err    error
-	notRun bool
-}
-
-func (e *callError) Error() string { return e.text + ": " + e.err.Error() }
-func (e *callError) Unwrap() error { return e.err }
-func (e *callError) NotRun() bool  { return e.notRun }
-
-// Timeout is for net.OpError, which asks only the error that it contains directly.
-func (e *callError) Timeout() bool {
-	t, ok := errors.AsType[net.Error](e.err)
-	return ok && t.Timeout()
-}
 
 // NotRun reports whether the call that failed with err has certainly not reached a handler, so that
 // it may be repeated: the node could not be reached or has rejected the call, or the call was not
@@ -198,7 +182,7 @@ func (e *sessionError) Error() string {
 	if e.cause == nil {
 		return "session closed"
 	}
-	return "session closed: " + e.cause.Error()
+	return "session closed: " + operr.Text(e.cause)
 }
 
 func (e *sessionError) Unwrap() error        { return e.cause }

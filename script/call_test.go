@@ -82,7 +82,7 @@ func startHostile(t *testing.T, shape func(p *script.Program), names ...string) 
 func TestCall_HostileHandlers(t *testing.T) {
 	slow.Test(t)
 	const stopped = "handler failed: the handler was stopped: it ran for too long without a break|" + // on a slow machine the caller may time out first:
-		"deadline exceeded"
+		"no answer in time"
 	const memory = "out of memory|wanted more memory|too large|invalid array|invalid string length|invalid repeat count|string too long"
 	cases := []struct{ name, reply, failure string }{ // failure lists possible parts of the error
 		{"throws", "", "handler failed: thrown"},
@@ -106,7 +106,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 		{"throwsOdd", "", "handler failed: "},
 		{"throwsNull", "", "handler failed: "},
 		{"throwsLong", "", "handler failed: yyy"},
-		{"never", "", "deadline exceeded"},
+		{"never", "", "no answer in time"},
 		{"thenThrows", "", "of then"},
 		{"mangled", "", "not one that a handler was given"},
 		{"mangledMore", "", "not one that a handler was given"},
@@ -231,7 +231,7 @@ func TestCall_EndlessBuiltinAffectsOneVM(t *testing.T) {
 		failed <- err
 	}()
 	waitRunning(t, r.node, uint16(first))
-	if _, err := request(t, peer, r.node, uint16(first+1), "", time.Second); !containsAny(err, "ran for too long|deadline exceeded") {
+	if _, err := request(t, peer, r.node, uint16(first+1), "", time.Second); !containsAny(err, "ran for too long|no answer in time") {
 		t.Errorf("call of builtin = %v, want an interruption", err)
 	}
 	if err := <-failed; !containsAny(err, "the script did not stop and was restarted") {

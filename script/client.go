@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/operr"
 	"kith/node"
 	"kith/port"
 	"kith/script/internal/js"
@@ -74,7 +75,7 @@ func (t *target) reach(ctx context.Context, connect func(context.Context) error)
 		}
 	}
 	if err := connect(ctx); err != nil {
-		return nameTimeout(ctx, t.timeout, err)
+		return callError(ctx, t.timeout, err)
 	}
 	return nil
 }
@@ -105,7 +106,7 @@ func (v *vm) client(a args, i int) (*client, error) {
 	if c, ok := v.endpoint(a, i).(*client); ok {
 		return c, nil
 	}
-	return nil, &rewordedError{"the client is closed", port.ErrClosed}
+	return nil, operr.New("the client is closed", port.ErrClosed)
 }
 
 func (v *vm) clientInfo(a args) (js.Value, error) {
@@ -141,7 +142,7 @@ func (v *vm) request(a args) (js.Value, error) {
 		defer cancel()
 		reply, err := c.port.RequestIndex(ctx, uint32(index), data)
 		if err != nil {
-			return nil, nameTimeout(ctx, limit, err)
+			return nil, callError(ctx, limit, err)
 		}
 		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, nil
 	})

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"kith/internal/operr"
 	"kith/port"
 	"kith/script/internal/js"
 )
@@ -164,7 +165,7 @@ func (v *vm) connection(a args, i int) (*connection, error) {
 	if c, ok := v.endpoint(a, i).(*connection); ok && !c.closed() {
 		return c, nil
 	}
-	return nil, &rewordedError{"the connection is closed", port.ErrClosed}
+	return nil, operr.New("the connection is closed", port.ErrClosed)
 }
 
 // failed adds to an error the operation and the peer.
@@ -176,14 +177,14 @@ func (c *connection) failed(op string, err error) error {
 	if peer == "" {
 		peer = c.from.Node.ID.Short()
 	}
-	return fmt.Errorf("%s %s: %w", op, peer, err)
+	return operr.Rename(op+" "+peer, err)
 }
 
 // cutShort returns the error for a read from a connection that this side has reset. It is nil if the
 // script has done that itself. After a signal, a handler must not take a part of an upload for all of it.
 func (r *runner) cutShort() error {
 	if r.signalled.Load() {
-		return &rewordedError{"the connection was reset because the program is stopping", syscall.ECONNRESET}
+		return operr.New("the connection was reset because the program is stopping", syscall.ECONNRESET)
 	}
 	return nil
 }
@@ -252,7 +253,7 @@ func (v *vm) transmit(a args, size int, send func(*connection) error) (js.Value,
 		return js.Value{}, err
 	}
 	if c.ended {
-		return js.Value{}, &rewordedError{"write after end", syscall.EPIPE}
+		return js.Value{}, operr.New("write after end", syscall.EPIPE)
 	}
 	done, err := v.beginPromise(a.float(0))
 	if err != nil {

@@ -139,10 +139,10 @@ start().then(async (p2p) => {
 		}
 		r.expect(0, `ERR_WRONG_MODE true cluster: dial self:1: wrong mode: the port takes requests only (mode request)
 ERR_NO_PORT true cluster: dial self:9: no such port
-ERR_UNKNOWN_MEMBER true cluster: dial nobody:9: lookup nobody: gossip: not a member: "nobody": timeout after 100 ms
+ERR_UNKNOWN_MEMBER true cluster: dial nobody:9: no member "nobody": timeout after 100 ms
 ERR_NO_PORT true cluster: dial @none: no member offers it: no such port
-ECONNRESET undefined read from b: port: connection reset: broken
-ECONNRESET undefined write to b: port: connection reset: broken
+ECONNRESET undefined read from b: connection reset: broken
+ECONNRESET undefined write to b: connection reset: broken
 ECONNREFUSED true cluster: dial b:2: the service is unavailable: the server is down
 `)
 	})

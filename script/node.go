@@ -13,6 +13,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/operr"
 	"kith/port"
 	"kith/script/internal/host"
 	"kith/script/internal/js"
@@ -136,7 +137,7 @@ func (r *runner) awaitEnd(in *instance) {
 		_, isClient := e.(*client) // the scripts must see that their connections are reset
 		return isClient && e.base().instance == in
 	})
-	r.emitEvent(in, "close", map[string]string{"reason": goTerms.Replace(why.Error())})
+	r.emitEvent(in, "close", map[string]string{"reason": operr.Text(why)})
 	hold.Drop()
 }
 

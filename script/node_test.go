@@ -131,10 +131,10 @@ exports.serves = (reply) => reply.p2p.start_port(3, "n", 2, () => "x").then(() =
 		},
 		{
 			"stop_port", `const c = await client("echo"); console.log(await p2p.stop_port(1), await p2p.stop_port(1)); console.log(await said(p2p.connect(p2p.id(), 1, 1000)))`,
-			"true false\ncluster: connect to port 1 of ID: port: connect to 1 at ID: no such port\n",
+			"true false\ncluster: connect to port 1 of a: no such port\n",
 		},
-		{"no such port", `console.log(await said(p2p.connect(p2p.id(), 99, 1000)))`, "cluster: connect to port 99 of ID: port: connect to 99 at ID: no such port\n"},
-		{"invalid peers", `for (const peer of ["", 7]) console.log((await said(p2p.connect(peer, 1, 1000))).startsWith("connect: peer: ")); console.log(await said(p2p.connect("nobody", 1, 1000)))`, "true\ntrue\ncluster: connect to port 1 of nobody: gossip: not a member: \"nobody\": timeout after 1000 ms\n"},
+		{"no such port", `console.log(await said(p2p.connect(p2p.id(), 99, 1000)))`, "cluster: connect to port 99 of a: no such port\n"},
+		{"invalid peers", `for (const peer of ["", 7]) console.log((await said(p2p.connect(peer, 1, 1000))).startsWith("connect: peer: ")); console.log(await said(p2p.connect("nobody", 1, 1000)))`, "true\ntrue\ncluster: connect to port 1 of nobody: no member \"nobody\": timeout after 1000 ms\n"},
 		{"id", `const [name, generation] = p2p.id().split("/"); console.log(name.length > 40, new Date(Number(generation)))`, "true 2000-01-01T00:00:00.000Z\n"},
 		{"members", `const [me] = p2p.members(); console.log(p2p.members().length, me.id === p2p.id(), me.name, me.state, me.self, typeof me.address, me.version)`, "1 true a alive true string [ 0, 1, 0 ]\n"},
 		{

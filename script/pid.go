@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kith/internal/operr"
 	"kith/script/internal/js"
 )
 
@@ -79,7 +80,7 @@ func (v *vm) openPid(a args) (js.Value, error) {
 	defer cancel()
 	p, err := v.run.openPid(ctx, v, from, uint32(id), file, name)
 	if err != nil {
-		return js.Value{}, &rewordedError{"openPid: " + withLocation(v.host.Map(err)), err} // a value of another VM cannot be thrown here
+		return js.Value{}, operr.New("openPid: "+withLocation(v.host.Map(err)), err) // a value of another VM cannot be thrown here
 	}
 	return v.engine.Number(p.value()), nil
 }

@@ -18,7 +18,7 @@ func (v *vm) requestService(a args) (js.Value, error) {
 		defer cancel()
 		reply, err := s.Request(ctx, data)
 		if err != nil {
-			return nil, nameTimeout(ctx, limit, err)
+			return nil, callError(ctx, limit, err)
 		}
 		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, nil
 	})
@@ -39,7 +39,7 @@ func (v *vm) dialService(a args) (js.Value, error) {
 		defer cancel()
 		conn, err := s.Dial(ctx)
 		if err != nil {
-			return nil, nameTimeout(ctx, limit, err)
+			return nil, callError(ctx, limit, err)
 		}
 		return conn, nil
 	})

@@ -5,13 +5,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
 
 	"golang.org/x/term"
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/tunnel"
+	"kith/internal/operr"
 )
 
 type connectCmd struct{ portArg }
@@ -158,5 +158,5 @@ func connectionError(to admin.Target, err error) error {
 	case op != nil:
 		return exit.Errorf(exit.Failed, "", "%v: the other side has closed the connection before it had all data", to)
 	}
-	return exit.Errorf(exit.Failed, "", "%v: %s", to, strings.TrimPrefix(err.Error(), "port: "))
+	return exit.Errorf(exit.Failed, "", "%w", operr.Rename(to.String(), err))
 }

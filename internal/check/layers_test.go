@@ -29,6 +29,7 @@ var layers = map[string]int{
 	"kith/internal/evict":          0,
 	"kith/internal/feed":           0,
 	"kith/internal/manual":         0,
+	"kith/internal/operr":          0,
 	"kith/internal/pkcs8":          0,
 	"kith/internal/safetext":       0,
 	"kith/internal/slow":           0,
@@ -51,17 +52,18 @@ var layers = map[string]int{
 	"kith/relay":                   5,
 	"kith/cluster":                 6,
 	"kith/gossip/sim":              6,
-	"kith/script":                  7,
-	"kith/metrics":                 7,
-	"kith/dash":                    7,
-	"kith/cmd/kith":                8,
-	"kith/examples":                9,
-	"kith/examples/foobar":         9,
-	"kith/internal/check":          9,
-	"kith/test/e2e":                9,
-	"kith/internal/manual/example": 9,
-	"kith/test/routerlab":          9,
-	"kith":                         9, // has no code
+	"kith/internal/errcode":        7,
+	"kith/script":                  8,
+	"kith/metrics":                 8,
+	"kith/dash":                    8,
+	"kith/cmd/kith":                9,
+	"kith/examples":                10,
+	"kith/examples/foobar":         10,
+	"kith/internal/check":          10,
+	"kith/test/e2e":                10,
+	"kith/internal/manual/example": 10,
+	"kith/test/routerlab":          10,
+	"kith":                         10, // has no code
 }
 
 // exclusive names the packages that may import an external module, so that a program

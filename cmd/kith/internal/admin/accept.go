@@ -12,6 +12,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/tunnel"
+	"kith/internal/operr"
 	"kith/port"
 )
 
@@ -84,9 +85,7 @@ func (p *programPort) offer(conn tunnel.Conn) error {
 
 var errNotAccepted = errors.New("the program that serves this port has not accepted the connection")
 
-var errNoConnection = &messageError{
-	Code: "ECLOSED", Message: fmt.Sprintf("no connection with this token waits; it must be accepted within %v", acceptTimeout),
-}
+var errNoConnection = operr.New(fmt.Sprintf("no connection with this token waits; it must be accepted within %v", acceptTimeout), net.ErrClosed)
 
 // accept answers the request with which a program takes over a connection to its port.
 func (s *Server) accept(w http.ResponseWriter, r *http.Request) error {

@@ -253,7 +253,7 @@ func (c *Client) Doctor(ctx context.Context) ([]Check, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	doc, err := Ask[Checks](ctx, c, "GET", "doctor", nil)
-	if err != nil && strings.HasSuffix(err.Error(), "404 Not Found") {
+	if errors.Is(err, ErrOldNode) {
 		return nil, exit.Errorf(exit.Failed, "kith doctor -c FILE examines the node with this configuration",
 			"%w", ErrNoDoctor)
 	}

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"net"
 	"time"
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/frames"
+	"kith/internal/operr"
 	"kith/port"
 )
 
@@ -76,4 +78,4 @@ func (c *programConn) stream(ctx context.Context, id uint32, docs Stream) error 
 	return errStopping
 }
 
-var errStopping = &messageError{Code: "ECLOSED", Message: "the node is stopping"}
+var errStopping = operr.New("the node is stopping", net.ErrClosed)

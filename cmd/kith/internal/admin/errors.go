@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -9,13 +10,41 @@ import (
 	"syscall"
 
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/errcode"
+	"kith/internal/operr"
 )
 
+// A frameError is the body of an Error frame.
+type frameError struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+	NotRun  bool   `json:"not_run,omitempty"`
+}
+
+// describe is the source of the errors of both transports.
+func describe(err error) frameError {
+	class := errcode.Of(err)
+	return frameError{class.Socket, operr.Text(err), class.NotRun}
+}
+
+// readFrameError returns the error of a program that serves a port. Some codes reach the caller as such.
+func readFrameError(body []byte) error {
+	var e frameError
+	if json.Unmarshal(body, &e) != nil {
+		return errors.New("the program has sent an invalid error")
+	}
+	if slices.Contains([]string{"EBUSY", "ENOTALLOWED", "ESHUTDOWN"}, e.Code) {
+		return errcode.Cause(e.Code)
+	}
+	return errors.New(cmp.Or(e.Message, e.Code, "failed"))
+}
+
+// A failure is an error over HTTP.
 type failure struct {
 	Code    exit.Code `json:"code"`
 	Message string    `json:"message"`
 	Hint    string    `json:"hint,omitempty"`
-	// Name and NotRun are Code and NotRun of a messageError. Nodes of earlier versions do not send them.
+	// Name and NotRun are Code and NotRun of a frameError. Nodes of earlier versions do not send them.
 	Name   string `json:"name,omitempty"`
 	NotRun bool   `json:"not_run,omitempty"`
 }
@@ -34,42 +63,31 @@ var httpStatus = map[exit.Code]int{
 }
 
 func writeError(w http.ResponseWriter, err error) {
-	f := failure{Code: exit.CodeOf(err), Message: err.Error(), Name: codeOf(err), NotRun: notRun(err)}
+	d := describe(err)
+	f := failure{Code: exit.CodeOf(err), Message: d.Message, Name: d.Code, NotRun: d.NotRun}
 	if e, ok := errors.AsType[*exit.Error](err); ok {
 		f.Hint = e.Hint
 	}
-	status := httpStatus[f.Code]
-	if status == 0 {
-		status = http.StatusInternalServerError
-	}
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
+	w.WriteHeader(cmp.Or(httpStatus[f.Code], http.StatusInternalServerError))
 	_ = json.NewEncoder(w).Encode(failureBody{f}) // fails only if the caller has disconnected
 }
 
 func readError(r *http.Response) error {
 	var body failureBody
 	err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, 1<<20)).Decode(&body)
-	if err != nil || body.Error.Message == "" {
-		return exit.Errorf(exit.Failed, "", "the node answered %s", r.Status)
-	}
 	f := body.Error
-	return &exit.Error{Code: f.Code, Err: nodeError{f.Message, f.Name}, Hint: f.Hint}
-}
-
-// A nodeError is an error that the node has sent. errors.Is matches it with the cause that its code names.
-type nodeError struct{ message, code string }
-
-func (e nodeError) Error() string { return e.message }
-
-func (e nodeError) Is(target error) bool {
-	for _, c := range errorCodes {
-		if c.code == e.code {
-			return c.err == target
-		}
+	switch {
+	case err == nil && f.Message != "":
+		return &exit.Error{Code: f.Code, Err: operr.New(f.Message, errcode.Cause(f.Name)), Hint: f.Hint}
+	case r.StatusCode == http.StatusNotFound:
+		return exit.With(ErrOldNode, exit.Failed, "")
 	}
-	return false
+	return exit.Errorf(exit.Failed, "", "the node answered %s", r.Status)
 }
+
+// ErrOldNode means that the node does not have an operation.
+var ErrOldNode = errors.New("the node answered 404 Not Found: it may be of an earlier version")
 
 // Windows has other numbers than package syscall.
 const (

@@ -73,7 +73,7 @@ func (c *programConn) serve(cancel func(), conn net.Conn, in io.Reader) {
 		c.server.log().Warn("a program has disconnected without confirming messages; they may be lost", "messages", n)
 	}
 	if _, ok := errors.AsType[*frames.FormatError](err); ok {
-		c.answer(0, nil, err)
+		c.answer(0, nil, exit.With(err, exit.Usage, ""))
 	}
 	_ = conn.SetWriteDeadline(time.Now().Add(lastWrites)) // fails only if the program has disconnected
 	c.out.Close()
@@ -101,7 +101,7 @@ func (c *programConn) run(r *frames.Reader) error {
 		case frames.Result:
 			c.deliveries.end(f.ID, delivered{reply: f.Keep()})
 		case frames.Error:
-			c.deliveries.end(f.ID, delivered{err: readMessageError(f.Body)})
+			c.deliveries.end(f.ID, delivered{err: readFrameError(f.Body)})
 		case frames.Cancel:
 			c.operations.cancel(f.ID)
 		}

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"kith/cmd/kith/internal/frames"
+	"kith/internal/errcode"
+	"kith/internal/operr"
 	"kith/port"
 )
 
@@ -74,9 +76,7 @@ func (o *operations) beginCall(id uint32, op *operation, connect uint32) (*remot
 	return via.remote, nil
 }
 
-var errNotConnected = &messageError{
-	Code: "ECLOSED", Message: "the message names no successful connect operation that is still open", NotRun: true,
-}
+var errNotConnected = operr.New("the message names no successful connect operation that is still open", errcode.ErrNotOpen)
 
 // setRemote lets calls use a remote until its operation is cancelled. It returns false if that has happened.
 func (o *operations) setRemote(id uint32, op *operation, r *remote) bool {
@@ -131,7 +131,7 @@ func (c *programConn) answer(id uint32, result []byte, err error) {
 		c.out.Add(frames.Result, id, nil, result)
 		return
 	}
-	text, _ := json.Marshal(newMessageError(err)) // never fails for texts
+	text, _ := json.Marshal(describe(err)) // never fails for texts
 	c.out.Add(frames.Error, id, nil, text)
 }
 

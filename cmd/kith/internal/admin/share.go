@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kith/cmd/kith/internal/exit"
 	"kith/port"
 )
 
@@ -46,7 +45,7 @@ func (all *portGroups) join(p *programPort, terms portTerms, open func(*portGrou
 	g := all.byNumber[p.number]
 	if g != nil && terms.share != "" {
 		if why := g.conflict(p, terms); why != "" {
-			return nil, exit.With(fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why), exit.Refused, "")
+			return nil, fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why)
 		}
 		g.set(append(slices.Clone(g.list()), p))
 		return func() { all.leave(p) }, nil

@@ -21,6 +21,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/tunnel"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/port"
 )
@@ -276,7 +277,7 @@ func (b *Backend) send(ctx context.Context, mode port.Mode, to admin.Target, dat
 			return err
 		}
 		if err := n.confirm(ctx, c.Peer()); err != nil {
-			return fmt.Errorf("send: %w", fmt.Errorf("the message may be lost: %w", err)) // call removes the outer text
+			return &operr.Error{Err: operr.Rename("the message may be lost", err)} // it may also have arrived
 		}
 		return nil
 	})

@@ -20,6 +20,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/tunnel"
 	"kith/gossip"
+	"kith/internal/errcode"
 	"kith/node"
 	"kith/port"
 )
@@ -59,22 +60,13 @@ func (c *clusterNetwork) call(ctx context.Context, to admin.Target, f func(*port
 	if err != nil {
 		return err
 	}
-	connect := func() (*port.Client, error) {
-		client, err := c.node.Connect(ctx, ref, to.Port)
-		if err != nil {
-			return nil, dropOuter(err) // package cluster repeats what package port says
-		}
-		return client, nil
-	}
+	connect := func() (*port.Client, error) { return c.node.Connect(ctx, ref, to.Port) }
 	return c.callError(to, c.clients.use(target{ref, to.Port}, connect, f))
 }
 
 func (c *clusterNetwork) confirm(ctx context.Context, peer node.Ref) error {
 	_, err := c.node.Ping(ctx, peer)
-	if unreachable, ok := errors.AsType[*port.UnreachableError](err); ok {
-		return unreachable
-	}
-	return dropOuter(dropOuter(err)) // the packages cluster and port describe the ping, not the message
+	return err
 }
 
 func (c *clusterNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
@@ -92,7 +84,7 @@ func (c *clusterNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn
 	}
 	conn, err := c.node.Dial(ctx, net.JoinHostPort(host, strconv.Itoa(int(to.Port))))
 	if err != nil {
-		return nil, c.callError(to, dropOuter(err)) // package cluster repeats what package port says
+		return nil, c.callError(to, err)
 	}
 	return conn.(*port.Conn), nil
 }
@@ -111,7 +103,7 @@ func (c *clusterNetwork) callError(to admin.Target, err error) error {
 	if _, ok := to.Service(); ok {
 		where = "the configurations of the members that offer it"
 	}
-	return exit.With(e.Err, exit.Refused, fmt.Sprintf("the key allow in %s must list %s", where, name))
+	return exit.With(e.Err, e.Code, fmt.Sprintf("the key allow in %s must list %s", where, name))
 }
 
 func (c *clusterNetwork) ping(ctx context.Context, peer string) (admin.Pong, error) {
@@ -121,7 +113,7 @@ func (c *clusterNetwork) ping(ctx context.Context, peer string) (admin.Pong, err
 	}
 	rtt, err := c.node.Ping(ctx, ref)
 	if err != nil {
-		return admin.Pong{}, pingError(admin.Target{Peer: peer}, dropOuter(err))
+		return admin.Pong{}, pingError(admin.Target{Peer: peer}, err)
 	}
 	pong := admin.Pong{Schema: admin.Schema, Network: admin.NetCluster, ID: ref.ID.String(), RTT: millis(rtt)}
 	pong.Carrier, pong.Relayed = c.path(ref.ID)
@@ -166,11 +158,7 @@ func findError(peer string, err error) error {
 	if !errors.Is(err, gossip.ErrUnknown) {
 		return exit.With(err, exit.Usage, "kith members shows the generations")
 	}
-	text := fmt.Sprintf("no member %q", peer)
-	if why := strings.TrimPrefix(err.Error(), gossip.ErrUnknown.Error()+": "); why != strconv.Quote(peer) {
-		text += ": " + why
-	}
-	return exit.With(&targetError{text, err}, exit.NotFound, "kith members lists the members")
+	return exit.With(err, exit.NotFound, "kith members lists the members")
 }
 
 func ambiguous(peer string, ids []string) error {
@@ -319,8 +307,7 @@ func (c *clusterNetwork) observers(ctx context.Context, peer string) (admin.Obse
 	}
 	all, err := c.node.Observers(ctx, ref.ID)
 	if err != nil {
-		code, _ := explain(admin.Target{Peer: peer}, err)
-		return admin.Observers{}, exit.With(err, code, "kith members lists the members")
+		return admin.Observers{}, exit.With(err, exit.Code(errcode.Of(err).Exit), "kith members lists the members")
 	}
 	doc := admin.Observers{Schema: admin.Schema, Observers: make([]admin.Observer, len(all))}
 	for i := range all {

@@ -2,7 +2,6 @@ package backend
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -45,8 +44,7 @@ func TestFindError(t *testing.T) {
 		want string
 	}{
 		{nil, exit.OK, ""},
-		{fmt.Errorf("%w: %q", gossip.ErrUnknown, "b"), exit.NotFound, `no member "b"`},
-		{fmt.Errorf("%w: x calls itself b", gossip.ErrUnknown), exit.NotFound, `no member "b": x calls itself b`},
+		{gossip.ErrUnknown, exit.NotFound, "not a member"},
 		{&cluster.AmbiguousError{Name: "b", IDs: []node.ID{{4}, id}}, exit.NotFound, id.String()},
 		{errors.New("bad generation"), exit.Usage, "bad generation"},
 	} {

@@ -54,7 +54,7 @@ func (o *openNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, e
 	}
 	c, err := o.node.Ports.Dial(ctx, &o.node.Server, n, 0, to.Port)
 	if err != nil {
-		return nil, callError(to, dropOuter(err)) // a *net.OpError
+		return nil, callError(to, err)
 	}
 	return c, nil
 }
@@ -71,7 +71,7 @@ func (o *openNetwork) confirm(ctx context.Context, peer node.Ref) error {
 	case errors.Is(err, port.ErrNoPort), errors.Is(err, port.ErrDraining):
 		return nil
 	}
-	return dropOuter(err)
+	return err
 }
 
 // ping measures the round trip time with a request, or takes that of the session if the peer has no
@@ -106,7 +106,7 @@ func (o *openNetwork) ping(ctx context.Context, peer string) (admin.Pong, error)
 	start := time.Now()
 	c, err := o.node.Connect(ctx, n, pingPort)
 	if err != nil && !errors.Is(err, port.ErrNoPort) {
-		return pong, pingError(to, dropOuter(err))
+		return pong, pingError(to, err)
 	}
 	pong.RTT = millis(time.Since(start))
 	if err == nil {

@@ -15,7 +15,7 @@ import (
 // ports.
 func (b *Backend) Open(ctx context.Context, to admin.Target) (admin.Remote, error) {
 	if s := b.service(to); s != nil {
-		return &openService{b.cluster, to, s}, nil
+		return &openService{to, s}, nil
 	}
 	n, err := b.network(to.Network)
 	if err != nil {
@@ -24,18 +24,14 @@ func (b *Backend) Open(ctx context.Context, to admin.Target) (admin.Remote, erro
 	to.Network = n.name()
 	client, err := n.open(ctx, to)
 	if err != nil {
-		return nil, messageError(to, err)
+		return nil, callError(to, err)
 	}
 	return &openPort{to, client}, nil
 }
 
 func (c *clusterNetwork) open(ctx context.Context, to admin.Target) (*port.Client, error) {
 	c.awaitPeer(ctx, to.Peer)
-	client, err := c.node.ConnectTo(ctx, to.Peer, to.Port)
-	if err != nil {
-		return nil, dropOuter(err) // package cluster repeats what package port says
-	}
-	return client, nil
+	return c.node.ConnectTo(ctx, to.Peer, to.Port)
 }
 
 // awaitPeer waits until the peer is known, because programs often connect immediately after their nodes have
@@ -70,18 +66,17 @@ func (p *openPort) Info() admin.Connected {
 
 func (p *openPort) Request(ctx context.Context, index uint32, data []byte) ([]byte, error) {
 	reply, err := p.client.RequestIndex(ctx, index, data)
-	return reply, messageError(p.to, err)
+	return reply, callError(p.to, err)
 }
 
 func (p *openPort) Send(ctx context.Context, data []byte) error {
-	return messageError(p.to, p.client.Send(ctx, data))
+	return callError(p.to, p.client.Send(ctx, data))
 }
 
 func (p *openPort) Close() { _ = p.client.Close() } // never fails
 
 // An openService is the admin.Remote of a service.
 type openService struct {
-	network *clusterNetwork
 	to      admin.Target
 	service *cluster.Service
 }
@@ -90,30 +85,14 @@ func (s *openService) Info() admin.Connected { return admin.Connected{Name: s.se
 
 func (s *openService) Request(ctx context.Context, index uint32, data []byte) ([]byte, error) {
 	reply, err := s.service.RequestIndex(ctx, index, data)
-	return reply, messageError(s.to, err)
+	return reply, callError(s.to, err)
 }
 
 func (s *openService) Send(ctx context.Context, data []byte) error {
-	return messageError(s.to, s.service.Send(ctx, data))
+	return callError(s.to, s.service.Send(ctx, data))
 }
 
 func (s *openService) Close() {}
-
-// A targetError has a text for people, and wraps the original error, which codes and port.NotRun need.
-type targetError struct {
-	text string
-	err  error
-}
-
-func (e *targetError) Error() string { return e.text }
-func (e *targetError) Unwrap() error { return e.err }
-
-func messageError(to admin.Target, err error) error {
-	if err == nil {
-		return nil
-	}
-	return &targetError{callError(to, err).Error(), err}
-}
 
 func (b *Backend) Listen(number uint16, name string) (net.Listener, error) {
 	if b.cluster == nil {

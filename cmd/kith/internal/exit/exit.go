@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"kith/cmd/kith/internal/output"
+	"kith/internal/errcode"
 )
 
 // A Code is the process's exit code.
@@ -62,6 +63,9 @@ func (e *Error) Error() string { return e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
+// Is gives an error of the command line the class of other invalid arguments.
+func (e *Error) Is(target error) bool { return e.Code == Usage && target == errcode.ErrInvalid }
+
 // Silent is an error that only sets the exit code: Report prints nothing. It is used when the cause
 // has been printed already, for example by a script.
 type Silent Code
@@ -81,7 +85,8 @@ func With(err error, code Code, hint string) error {
 	return &Error{Code: code, Err: err, Hint: hint}
 }
 
-// CodeOf returns any error's exit code. Only Silent can give an error the code OK.
+// CodeOf returns any error's exit code: that of its class in package errcode, unless it has its own. Only Silent
+// can give an error the code OK.
 func CodeOf(err error) Code {
 	if err == nil {
 		return OK
@@ -92,13 +97,11 @@ func CodeOf(err error) Code {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return cmp.Or(e.Code, Failed)
 	}
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
-		return Timeout
-	case errors.Is(err, context.Canceled):
+	code := Code(errcode.Of(err).Exit)
+	if code == Failed && errors.Is(err, context.Canceled) {
 		return Interrupted
 	}
-	return Failed
+	return code
 }
 
 // Report prints an error as "kith: error: …" and its hint as "kith: hint: …", and returns the exit code.

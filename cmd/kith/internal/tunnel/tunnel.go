@@ -17,12 +17,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"kith/port"
+	"kith/internal/operr"
 )
 
 // A Conn can end one direction and continue with the other, as TCP connections can.
@@ -233,8 +231,5 @@ func Reset(c Conn, reason error) {
 // Reason returns the text of a connection's error for a person at the other end of the tunnel, who has no use
 // for node ids and the names of packages.
 func Reason(err error) string {
-	if op, ok := err.(*net.OpError); ok && op.Net == (port.Addr{}).Network() {
-		err = op.Err
-	}
-	return strings.TrimPrefix(cmp.Or(err, errStopped).Error(), "port: ")
+	return operr.Cause(cmp.Or(err, errStopped)).Error()
 }

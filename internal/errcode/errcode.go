@@ -1,0 +1,118 @@
+// Package errcode decides what kind of error has occurred. The local socket, scripts and the command all take
+// their codes from its table, which looks only at the types and sentinels that an error wraps.
+package errcode
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"syscall"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/gossip"
+	"kith/p2p"
+	"kith/port"
+)
+
+// A Class has the codes of one kind of error. Programs rely on them, so they never change.
+type Class struct {
+	Socket string // of the local socket
+	Script string // e.code in scripts; may be empty
+	Exit   int    // of the command, as package exit lists them
+	// NotRun means that no handler has received the message, so that it may be sent again.
+	NotRun bool
+}
+
+var (
+	// ErrInvalid is the cause of an error in the arguments of an operation.
+	ErrInvalid = errors.New("invalid argument")
+	// ErrNotOpen is the cause of a message that was not sent because its sender had closed the port.
+	ErrNotOpen = errors.New("not open")
+)
+
+const timeoutExit = 5
+
+// An error has the class of the first row that it matches. Specific causes come first, because a call that has
+// failed for one of them may also have timed out or been closed. A row matches the errors that wrap its cause, or
+// those that its function accepts.
+var table = []struct {
+	Class
+	cause error
+	match func(error) bool
+}{
+	{Class{"EHANDLER", "ECONNREFUSED", 1, false}, nil, isRefusedConnection},
+	{Class{"EHANDLER", "ERR_HANDLER_FAILED", 1, false}, nil, has[*port.RemoteError]},
+	{Class{"EFAILED", "ERR_INVALID_CONFIG", 3, false}, nil, has[*cluster.ConfigError]},
+	{Class{"EFAILED", "ERR_INVALID_CERTIFICATE", 3, false}, nil, has[*cert.LoadError]},
+	{Class{"ENOMEMBER", "ERR_UNKNOWN_MEMBER", 6, true}, gossip.ErrUnknown, nil},
+	{Class{"ENOPORT", "ERR_NO_PORT", 6, false}, port.ErrNoPort, nil},
+	{Class{"EMODE", "ERR_WRONG_MODE", 7, false}, port.ErrWrongMode, nil},
+	{Class{"ENOTALLOWED", "ENOTALLOWED", 7, false}, port.ErrNotAllowed, nil},
+	{Class{"EADDRINUSE", "ERR_PORT_IN_USE", 7, false}, port.ErrInUse, nil},
+	{Class{"EMSGSIZE", "ERR_TOO_LARGE", 7, false}, port.ErrTooLarge, nil},
+	{Class{"EBUSY", "ERR_BUSY", 7, false}, port.ErrBusy, nil},
+	{Class{"ESHUTDOWN", "ERR_LEAVING", 7, false}, port.ErrDraining, nil},
+	{Class{"ESTALE", "ERR_RESTARTED", 6, false}, port.ErrStale, nil},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", 7, false}, p2p.DiscRefused, nil},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", timeoutExit, false}, nil, func(err error) bool { return isRejected(err) && has[*port.UnreachableError](err) }},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", 1, false}, nil, isRejected},
+	{Class{"EHOSTUNREACH", "ERR_NOT_CONNECTED", timeoutExit, false}, nil, has[*port.UnreachableError]},
+	{Class{"ETIMEDOUT", "ERR_TIMEOUT", timeoutExit, false}, nil, isTimeout},
+	{Class{"ECLOSED", "ERR_CLOSED", 1, false}, nil, isClosed},
+	{Class{"ECLOSED", "ERR_CLOSED", 1, true}, ErrNotOpen, nil},
+	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, ErrInvalid, nil},
+	{Class{"EFAILED", "EADDRINUSE", 1, false}, syscall.EADDRINUSE, nil},
+	{Class{"EFAILED", "EADDRNOTAVAIL", 1, false}, syscall.EADDRNOTAVAIL, nil},
+	{Class{"EFAILED", "EACCES", 1, false}, fs.ErrPermission, nil},
+	{Class{"EFAILED", "ENOENT", 1, false}, fs.ErrNotExist, nil},
+	{Class{"EFAILED", "ECONNRESET", 1, false}, syscall.ECONNRESET, nil},
+	{Class{"EFAILED", "EPIPE", 1, false}, syscall.EPIPE, nil},
+}
+
+// Of returns the class of an error that is not nil.
+func Of(err error) Class {
+	class := Class{Socket: "EFAILED", Exit: 1}
+	for _, row := range table {
+		if row.match != nil && row.match(err) || errors.Is(err, row.cause) {
+			class = row.Class
+			break
+		}
+	}
+	if isTimeout(err) { // the codes say what the call has waited for, and the exit code that waiting longer may help
+		class.Exit = timeoutExit
+	}
+	class.NotRun = class.NotRun || port.NotRun(err)
+	return class
+}
+
+// Cause returns the sentinel that a code of the local socket stands for, or nil if it has several causes.
+func Cause(socket string) error {
+	for _, row := range table {
+		if row.Socket == socket {
+			return row.cause
+		}
+	}
+	return nil
+}
+
+func has[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+// Without a RemoteError, ECONNREFUSED means that the node itself is down.
+func isRefusedConnection(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) && has[*port.RemoteError](err)
+}
+
+// isRejected reports whether this node rejects the certificate or the version of the other one.
+func isRejected(err error) bool {
+	return cert.ReasonOf(err) != "" || errors.Is(err, p2p.DiscIncompatibleVersion)
+}
+
+func isTimeout(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
+func isClosed(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed)
+}

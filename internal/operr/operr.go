@@ -1,0 +1,84 @@
+// Package operr builds errors that name their operation once. A higher layer replaces the name that a lower one
+// has chosen with [Rename], instead of repeating it or editing the text:
+//
+//	port: connect to 7 at 3sDrkWon: no such port
+//	cluster: connect to port 7 of c: no such port
+//
+// The result always wraps the original error, so its type and port.NotRun are never lost.
+package operr
+
+import (
+	"context"
+	"errors"
+	"net"
+)
+
+// An Error is the failure of an operation.
+type Error struct {
+	Op  string // may be empty
+	Err error
+	// Repeatable means that the call has certainly not reached a handler.
+	Repeatable bool
+}
+
+func (e *Error) Error() string { return join(e.Op, e.Err) }
+func (e *Error) Unwrap() error { return e.Err }
+
+// NotRun is for port.NotRun.
+func (e *Error) NotRun() bool { return e.Repeatable }
+
+// Timeout is for net.OpError, which asks only the error that it contains directly.
+func (e *Error) Timeout() bool {
+	t, ok := errors.AsType[net.Error](e.Err)
+	return ok && t.Timeout()
+}
+
+// Rename returns err as the error of op, or nil for nil. If err is an *Error or the *net.OpError of a port, op
+// replaces its operation.
+func Rename(op string, err error) error {
+	if err == nil {
+		return nil
+	}
+	cause := err
+	if e, ok := err.(*net.OpError); ok && e.Net == "kith" {
+		cause = e.Err
+	}
+	if e, ok := cause.(*Error); ok {
+		return &Error{op, New(Text(e.Err), err), e.Repeatable}
+	}
+	return New(join(op, cause), err)
+}
+
+// Cause returns err without the name of its operation.
+func Cause(err error) error { return Rename("", err) }
+
+func join(op string, err error) string {
+	if op == "" {
+		return Text(err)
+	}
+	return op + ": " + Text(err)
+}
+
+// Text is err.Error, except for errors of the standard library whose texts mean nothing to most users.
+func Text(err error) string {
+	switch err {
+	case context.DeadlineExceeded:
+		return "no answer in time"
+	case context.Canceled:
+		return "canceled"
+	case net.ErrClosed:
+		return "closed"
+	}
+	return err.Error()
+}
+
+// New returns an error that has only this text, and wraps cause.
+func New(text string, cause error) error { return &worded{text, cause} }
+
+type worded struct {
+	text  string
+	cause error
+}
+
+func (e *worded) Error() string { return e.text }
+func (e *worded) Unwrap() error { return e.cause }
