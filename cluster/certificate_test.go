@@ -67,7 +67,7 @@ func TestReload(t *testing.T) {
 	if err != nil || renewed.Equal(old) {
 		t.Errorf("Certificate after Renew and Reload is valid until %v, %v; want the renewed one", renewed.NotAfter, err)
 	}
-	if got := a.Expiring(time.Now()); len(got) != 0 {
+	if got := a.Status().Expiring; len(got) != 0 {
 		t.Errorf("Expiring = %v, want nothing about a new certificate", got)
 	}
 	if got := a.Expiring(renewed.NotAfter.Add(time.Hour)); len(got) != 1 || got[0].Name != "a" {

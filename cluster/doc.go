@@ -10,12 +10,47 @@
 // a session; the Server gets the member's addresses from the Gossip. Then the port.Client and the
 // other member's Mux communicate directly.
 //
-// The files in reading order: node.go starts and closes a Node; ports.go and members.go have its
-// other methods; protocols.go decides which protocols run with a peer; find.go finds members by
-// name; join.go finds the first members; state.go keeps what the next start needs; address.go finds
-// out how other members reach this node; certificate.go replaces certificates while the node runs;
-// revocation.go distributes the list of revoked certificates; duplicate.go detects another node
-// with the same certificate; config.go reads configurations with cluster/internal/config.
+// The comment of Node lists its methods by purpose. The files, in the same order:
+//
+//	Lifecycle
+//	node.go         starts and closes a Node
+//	config.go       reads configurations, with internal/config
+//	profile.go      how quickly the cluster notices changes
+//	protocols.go    which protocols run with a peer
+//	state.go        keeps what the next start needs, with internal/statefile
+//
+//	Serving and calling
+//	ports.go        offers ports, connects to them, and drains the node
+//	conn.go         ports as net.Listener and net.Conn
+//	find.go         finds members by name
+//	service.go      load balancing between the members that offer a service
+//
+//	Membership
+//	join.go         finds the first members
+//	members.go      lists and watches members and their metadata
+//	duplicate.go    detects another process with the same certificate
+//
+//	NAT traversal
+//	address.go      finds the addresses at which members can dial this node
+//	nat.go          maps the port on the router
+//	reach.go        decides whether the node relays or needs relays
+//	relay.go        hole punching, and sessions through relays
+//
+//	Certificates, with internal/pki
+//	certificate.go  loads the credentials, and replaces them while the node runs
+//	renewal.go      renews them through a signer
+//	revocation.go   distributes revocations
+//	secrets.go      rejects keys that are passed as paths
+//
+//	Monitoring
+//	status.go       the snapshot, and the answers of the probes
+//	problems.go     what is wrong, with internal/problem
+//	history.go      the last events and samples
+//	path.go         whether a session is direct, and why not
+//	callers.go      which members call a port
+//	seedcheck.go    examines the seeds without joining
+//	restarts.go     counts the restarts of scripts
+//	deprecated.go   the methods that Status replaces
 //
 // The build tag nosecp256k1 makes a program 0.8 MB smaller. It removes RLPx and the keys of open
 // networks; see package crypto.
