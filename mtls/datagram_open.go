@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"kith/internal/deadline"
+	"kith/internal/operr"
 )
 
 // This file opens and replaces the datagram connection of a session:
@@ -38,7 +39,7 @@ const (
 )
 
 var (
-	errNoQUIC    = &plainError{"this session has no QUIC", errors.ErrUnsupported}
+	errNoQUIC    = operr.New("this session has no QUIC", errors.ErrUnsupported)
 	errTooSoon   = errors.New("the last attempt was less than a second ago")
 	errNoSession = errors.New("no session matches this datagram connection")
 )

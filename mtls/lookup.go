@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/internal/dialrace"
+	"kith/internal/operr"
 )
 
 // maxAddresses limits the addresses of a node that a dial tries. The error names the others.
@@ -68,7 +69,7 @@ func lookUpHost(ctx context.Context, hostport string) ([]netip.AddrPort, error) 
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsTimeout {
-		err = &plainError{"the name server does not answer", err}
+		err = operr.New("the name server does not answer", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("mtls: look up %s: %w", hostport, err)

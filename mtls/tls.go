@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"kith/cert"
+	"kith/internal/operr"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"
@@ -139,16 +140,8 @@ func describeError(err error) error {
 	return withoutAddrs(err)
 }
 
-// A plainError has a text without the addresses of the connection: ours has another port each time,
-// and repeated errors must have the same text.
-type plainError struct {
-	text string
-	error
-}
-
-func (e *plainError) Error() string { return e.text }
-func (e *plainError) Unwrap() error { return e.error }
-
+// withoutAddrs hides the addresses of the connection: ours has another port each time, and repeated errors must
+// have the same text.
 func withoutAddrs(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok {
@@ -158,7 +151,7 @@ func withoutAddrs(err error) error {
 	if call, ok := cause.(*os.SyscallError); ok { // a broken connection fails in read or write
 		cause = call.Err
 	}
-	return &plainError{cause.Error(), err}
+	return operr.New(cause.Error(), err)
 }
 
 // rejectionText is the reason for a rejected peer, without a package prefix.

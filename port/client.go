@@ -328,7 +328,7 @@ func (c *Client) timeoutError(r *redial, err error) error {
 	if last == nil {
 		return err
 	}
-	return &waitError{err, last}
+	return operr.New(last.Error(), errors.Join(err, last))
 }
 
 // joinRedial returns the running redial or starts one. It returns nil if s is no longer the current

@@ -139,12 +139,6 @@ func causes(err error) []string {
 	return texts
 }
 
-// A waitError is the error of a call whose context ended while it waited for the node.
-type waitError struct{ ctx, last error }
-
-func (e *waitError) Error() string   { return e.last.Error() }
-func (e *waitError) Unwrap() []error { return []error{e.ctx, e.last} }
-
 // NotRun reports whether the call that failed with err has certainly not reached a handler, so that
 // it may be repeated: the node could not be reached or has rejected the call, or the call was not
 // sent. It returns false if the handler may have run, and for nil. Errors of other packages,

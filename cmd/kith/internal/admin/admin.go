@@ -39,17 +39,15 @@ import (
 type Backend interface {
 	// Operations returns the table that s serves.
 	Operations(s *Server) []Operation
-	// Call sends a request; Send and Dgram send messages to ports of mode send and unreliable.
-	Call(ctx context.Context, to Target, data []byte) ([]byte, error)
-	Send(ctx context.Context, to Target, data []byte) error
-	Dgram(ctx context.Context, to Target, data []byte) error
+	// Call sends one message to a port that must have this mode. Only a request has a reply.
+	Call(ctx context.Context, to Target, mode port.Mode, data []byte) (reply []byte, err error)
 	// Connect opens a connection to a port of mode stream.
 	Connect(ctx context.Context, to Target) (tunnel.Conn, error)
 	// Expose connects a port with what e names, until stop is called.
 	Expose(e Exposed) (stop func(), err error)
 	// Open opens a port of a member, or a service, for many messages. It waits for a member that has not
 	// joined yet.
-	Open(ctx context.Context, to Target) (Remote, error)
+	Open(ctx context.Context, to Target) (*Remote, error)
 	// Serve serves a port until stop is called, with a handler for each network.
 	Serve(
 		net Network, number uint16, name string, mode port.Mode, handler func(Network) port.Handler,
@@ -83,6 +81,7 @@ type Target struct {
 	Port    uint16  // 0 for a ping and for a service
 	Wait    bool    `json:"wait"`    // for a member that has not joined yet; only used by Connect
 	Confirm bool    `json:"confirm"` // wait until the message has arrived at the peer's node; only used by Send
+	Timeout Timeout `json:"timeout"` // as the Server has received it
 }
 
 // String returns the target as people write it.

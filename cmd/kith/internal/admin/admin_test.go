@@ -98,7 +98,7 @@ func (f *fakeNode) Expose(e admin.Exposed) (stop func(), err error) {
 	return func() { f.exposed <- false }, nil
 }
 
-func (f *fakeNode) Call(ctx context.Context, to admin.Target, data []byte) ([]byte, error) {
+func (f *fakeNode) Call(ctx context.Context, to admin.Target, _ port.Mode, data []byte) ([]byte, error) {
 	f.mu.Lock()
 	h := f.ports[to.Port]
 	f.mu.Unlock()
@@ -106,15 +106,6 @@ func (f *fakeNode) Call(ctx context.Context, to admin.Target, data []byte) ([]by
 		return nil, exit.With(port.ErrNoPort, exit.NotFound, "kith ports")
 	}
 	return h.Handle(ctx, &port.Message{Data: data, Index: 3, From: node.Ref{ID: node.ID{9}, Generation: 7}})
-}
-
-func (f *fakeNode) Send(ctx context.Context, to admin.Target, data []byte) error {
-	_, err := f.Call(ctx, to, data)
-	return err
-}
-
-func (f *fakeNode) Dgram(ctx context.Context, to admin.Target, data []byte) error {
-	return f.Send(ctx, to, data)
 }
 
 func (f *fakeNode) Serve(
@@ -133,7 +124,7 @@ func (f *fakeNode) Serve(
 	}, nil
 }
 
-func (f *fakeNode) Open(context.Context, admin.Target) (admin.Remote, error) {
+func (f *fakeNode) Open(context.Context, admin.Target) (*admin.Remote, error) {
 	return nil, port.ErrNoPort
 }
 
@@ -298,7 +289,7 @@ func TestServe_SlowProgram(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	results := make(chan error, 200)
-	call := func() { _, err := l.Call(ctx, admin.Target{Peer: "self", Port: 1}, nil); results <- err }
+	call := func() { _, err := l.Call(ctx, admin.Target{Peer: "self", Port: 1}, port.Request, nil); results <- err }
 	go call()
 	<-started
 	for range 65 { // only 64 can wait for the worker
@@ -331,7 +322,7 @@ func TestServe_ProgramEnds(t *testing.T) {
 	})
 	result := make(chan error, 1)
 	go func() {
-		_, err := l.Call(context.Background(), admin.Target{Peer: "self", Port: 1}, nil)
+		_, err := l.Call(context.Background(), admin.Target{Peer: "self", Port: 1}, port.Request, nil)
 		result <- err
 	}()
 	<-started

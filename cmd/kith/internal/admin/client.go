@@ -237,12 +237,12 @@ func (c *Client) Ports(ctx context.Context, net Network, peer string) (Ports, er
 
 // Watch ends with an error that says whether ctx or the node has ended.
 func (c *Client) Watch(ctx context.Context) iter.Seq2[Members, error] {
-	return stream[Members](ctx, c, "members", url.Values{"watch": {"1"}})
+	return stream[Members](ctx, c, "GET", "members", url.Values{"watch": {"1"}})
 }
 
 // Events ends like Watch.
 func (c *Client) Events(ctx context.Context) iter.Seq2[Event, error] {
-	return stream[Event](ctx, c, "events", nil)
+	return stream[Event](ctx, c, "GET", "events", nil)
 }
 
 // ErrNoDoctor is returned by Doctor for a node that does not know the request.
@@ -334,10 +334,10 @@ func Ask[T any](ctx context.Context, c *Client, method, what string, params url.
 }
 
 // stream requests documents until the node ends the answer.
-func stream[T any](ctx context.Context, c *Client, what string, params url.Values) iter.Seq2[T, error] {
+func stream[T any](ctx context.Context, c *Client, method, what string, params url.Values) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var zero T
-		answer, err := c.do(ctx, "GET", what, params, nil)
+		answer, err := c.do(ctx, method, what, params, nil)
 		if err != nil {
 			yield(zero, err)
 			return

@@ -58,10 +58,7 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
 	if err := checkUpgrade(r); err != nil {
 		return err
 	}
-	ctx, cancel, err := withTimeoutParam(r)
-	if err != nil {
-		return err
-	}
+	ctx, cancel := to.Timeout.Context(r.Context(), DefaultTimeout)
 	defer cancel()
 	peer, err := s.Backend.Connect(ctx, to)
 	if err != nil {

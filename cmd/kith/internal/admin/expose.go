@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -31,18 +30,13 @@ func (c *Client) Expose(ctx context.Context, e Exposed, ready func()) error {
 		"port": {strconv.Itoa(int(e.Port))}, "name": {e.Name}, "address": {e.Address},
 		"folder": {e.Folder}, "write": {strconv.FormatBool(e.Write)}, "allow": e.Allow,
 	}
-	answer, err := c.do(ctx, "POST", "expose", params, nil)
-	if err != nil {
-		return err
+	var err error
+	for _, err = range stream[struct{}](ctx, c, "POST", "expose", params) {
+		if err == nil { // there is only one document
+			ready()
+		}
 	}
-	defer answer.Body.Close()
-	var line struct{}
-	lines := json.NewDecoder(answer.Body)
-	if err = lines.Decode(&line); err == nil {
-		ready()
-		err = lines.Decode(&line) // there is no second line
-	}
-	return streamError(ctx, err)
+	return err
 }
 
 func (s *Server) expose(w http.ResponseWriter, r *http.Request) error {

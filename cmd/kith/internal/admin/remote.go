@@ -11,13 +11,17 @@ import (
 )
 
 // A Remote is a port of a node, or a service, that a program has connected to.
-type Remote interface {
-	Info() Connected
-	// Request sends a request and returns the reply. It does not keep data.
-	Request(ctx context.Context, index uint32, data []byte) ([]byte, error)
-	// Send sends a message to a port of mode send or unreliable. It does not keep data.
+type Remote struct {
+	Sender
+	Info    Connected
+	Explain func(error) error // adds the target to an error of the Sender; returns nil for nil
+	Close   func()
+}
+
+// A Sender is a *port.Client or a *cluster.Service.
+type Sender interface {
+	RequestIndex(ctx context.Context, index uint32, data []byte) ([]byte, error)
 	Send(ctx context.Context, data []byte) error
-	Close()
 }
 
 // Connected is the result of connect. Of a service, only Name is set.
@@ -34,7 +38,7 @@ const requestTimeout = 10 * time.Second
 
 // A remote is a Remote with the calls that use it.
 type remote struct {
-	Remote
+	*Remote
 	calls sync.WaitGroup // those in progress; operations.beginCall adds to it
 
 	mu      sync.Mutex // protects the fields below
@@ -74,7 +78,7 @@ func (c *programConn) connect(id uint32, r *portArgs) error {
 		}
 		defer opened.Close()
 		if remote := (&remote{Remote: opened}); c.operations.setRemote(id, op, remote) {
-			c.answerJSON(id, opened.Info(), nil)
+			c.answerJSON(id, opened.Info, nil)
 			<-ctx.Done()
 			remote.calls.Wait()
 		}
@@ -97,9 +101,9 @@ func (c *programConn) request(f *frames.Frame) error {
 	c.workers.run(&c.loops, func() {
 		defer cancel()
 		defer remote.calls.Done()
-		reply, err := remote.Request(ctx, r.Index, r.Data)
+		reply, err := remote.RequestIndex(ctx, r.Index, r.Data)
 		if c.operations.end(f.ID, op) {
-			c.answer(f.ID, reply, err)
+			c.answer(f.ID, reply, remote.Explain(err))
 		}
 	})
 	return nil
@@ -149,7 +153,7 @@ func (c *programConn) sendQueue(r *remote) {
 			err := r.Send(o.ctx, o.data)
 			o.op.cancel()
 			if c.operations.end(o.id, o.op) {
-				c.answer(o.id, nil, err)
+				c.answer(o.id, nil, r.Explain(err))
 			}
 			r.calls.Done()
 		}

@@ -18,6 +18,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/dash"
+	"kith/port"
 )
 
 // MaxData is the largest message that the command can send, and the largest reply of a program
@@ -57,9 +58,9 @@ func (s *Server) Start() {
 		s.table[op.Name] = op
 		mux.Handle(op.Method+" /v1/"+op.Name, handler(op.serveHTTP))
 	}
-	mux.Handle("POST /v1/call", handler(s.message))
-	mux.Handle("POST /v1/send", handler(s.message))
-	mux.Handle("POST /v1/dgram", handler(s.message))
+	mux.Handle("POST /v1/call", s.message(port.Request))
+	mux.Handle("POST /v1/send", s.message(port.Send))
+	mux.Handle("POST /v1/dgram", s.message(port.Unreliable))
 	if s.Dash != nil {
 		mux.Handle("/dash/", http.StripPrefix("/dash", s.Dash.Handler()))
 	}
@@ -155,36 +156,27 @@ func (op Operation) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (s *Server) message(w http.ResponseWriter, r *http.Request) error {
-	to, err := targetParams(r)
-	if err != nil {
-		return err
+func (s *Server) message(mode port.Mode) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		to, err := targetParams(r)
+		if err != nil {
+			return err
+		}
+		data, err := readBody(w, r)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := to.Timeout.Context(r.Context(), DefaultTimeout)
+		defer cancel()
+		reply, err := s.Backend.Call(ctx, to, mode, data)
+		if err != nil {
+			return err
+		}
+		w.Header().Set("Content-Type", "application/octet-stream")
+		w.Header().Set("Content-Length", strconv.Itoa(len(reply)))
+		_, _ = w.Write(reply) // fails only if the caller has disconnected
+		return nil
 	}
-	data, err := readBody(w, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel, err := withTimeoutParam(r)
-	if err != nil {
-		return err
-	}
-	defer cancel()
-	var reply []byte
-	switch r.URL.Path {
-	case "/v1/call":
-		reply, err = s.Backend.Call(ctx, to, data)
-	case "/v1/send":
-		err = s.Backend.Send(ctx, to, data)
-	default:
-		err = s.Backend.Dgram(ctx, to, data)
-	}
-	if err != nil {
-		return err
-	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Length", strconv.Itoa(len(reply)))
-	_, _ = w.Write(reply) // fails only if the caller has disconnected
-	return nil
 }
 
 // targetParams reads a target, which needs a port unless it is a service.
@@ -203,17 +195,6 @@ func targetParams(r *http.Request) (to Target, err error) {
 	}
 	to.Port = uint16(number)
 	return to, nil
-}
-
-func withTimeoutParam(r *http.Request) (context.Context, context.CancelFunc, error) {
-	var args struct {
-		Timeout Timeout `json:"timeout"`
-	}
-	if err := decodeQuery(r.URL.Query(), &args); err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := args.Timeout.Context(r.Context(), DefaultTimeout)
-	return ctx, cancel, nil
 }
 
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {

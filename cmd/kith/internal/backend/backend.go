@@ -1,14 +1,13 @@
 // Package backend answers the requests of the local socket for a running node.
 //
 // [New] creates a [Backend] from a started cluster.Node, opennet.Node, or both. ops.go has the table of
-// operations; those that carry data are in this file and in programs.go. For each kind of node, cluster.go and
+// operations; those that carry data are in data.go. For each kind of node, cluster.go and
 // open.go implement the interface network: they find peers by name and convert data to the documents of package
 // admin. errors.go adds hints.
 package backend
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"net"
@@ -20,8 +19,6 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
-	"kith/cmd/kith/internal/tunnel"
-	"kith/internal/operr"
 	"kith/node"
 	"kith/port"
 )
@@ -31,6 +28,7 @@ type Backend struct {
 	cluster *clusterNetwork // nil if the node is not in a cluster
 	open    *openNetwork    // nil if the node is not in an open network
 	info    Info
+	clients clients
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -55,18 +53,20 @@ type network interface {
 	// ports returns a peer's ports, or all known ports if peer is empty.
 	ports(peer string) ([]admin.Port, error)
 	ping(ctx context.Context, peer string) (admin.Pong, error)
-	// call runs f with a client of the target. f reports port errors, which call explains.
-	call(ctx context.Context, to admin.Target, f func(*port.Client) error) error
-	// open opens a port for many messages. It reports port errors, like f of call.
-	open(ctx context.Context, to admin.Target) (*port.Client, error)
-	// dial opens a connection to the target. Its errors are like those of call.
-	dial(ctx context.Context, to admin.Target) (tunnel.Conn, error)
+	// locate finds the peer of a target.
+	locate(ctx context.Context, to admin.Target) (location, error)
 	// confirm makes a round trip to a peer. It follows the messages that the session has accepted, so an answer
 	// shows that they have arrived.
 	confirm(ctx context.Context, peer node.Ref) error
 	handle(number uint16, name string, mode port.Mode, h port.Handler) error
 	unhandle(number uint16)
-	close()
+}
+
+// A location is a port of a peer that has been found.
+type location struct {
+	peer    node.Ref
+	connect func() (*port.Client, error)
+	dial    func() (net.Conn, error)
 }
 
 // New creates a Backend for started nodes, of which one may be nil.
@@ -85,10 +85,7 @@ func New(c *cluster.Node, o *opennet.Node, info Info) *Backend {
 // Close closes the clients of other nodes' ports and cancels the programs' messages. It does not close the nodes.
 func (b *Backend) Close() {
 	b.stop()
-	all, _ := b.networks(admin.NetBoth) // there is always one
-	for _, n := range all {
-		n.close()
-	}
+	b.clients.close()
 }
 
 func (b *Backend) networks(net admin.Network) ([]network, error) {
@@ -177,33 +174,23 @@ func (b *Backend) Events(ctx context.Context) iter.Seq[admin.Event] {
 // buffer: the sources have bounded queues for slow readers. stop ends the sources.
 func merge(stop func(), sources ...iter.Seq[admin.Event]) iter.Seq[admin.Event] {
 	return func(yield func(admin.Event) bool) {
-		events, done := make(chan admin.Event), make(chan struct{})
+		events := make(chan admin.Event)
 		var readers sync.WaitGroup
-		defer readers.Wait()
-		defer close(done)
-		defer stop()
 		for _, source := range sources {
 			readers.Go(func() {
 				for e := range source {
-					select {
-					case events <- e:
-					case <-done:
-						return
-					}
+					events <- e
 				}
 			})
 		}
-		ended := make(chan struct{})
-		go func() { readers.Wait(); close(ended) }()
-		for {
-			select {
-			case e := <-events:
-				if !yield(e) {
-					return
-				}
-			case <-ended:
-				return
+		go func() { readers.Wait(); close(events) }()
+		for e := range events {
+			if !yield(e) {
+				break
 			}
+		}
+		stop()
+		for range events { // waits for the readers
 		}
 	}
 }
@@ -228,125 +215,12 @@ func (b *Backend) Ports(net admin.Network, peer string) ([]admin.Port, error) {
 	return all, nil
 }
 
-// service returns the service that the target names, or nil if it is a peer.
-func (b *Backend) service(to admin.Target) *cluster.Service {
-	if name, ok := to.Service(); ok && b.cluster != nil && to.Network != admin.NetOpen {
-		return b.cluster.node.Service(name)
-	}
-	return nil
-}
-
-func (b *Backend) Call(ctx context.Context, to admin.Target, data []byte) (reply []byte, err error) {
-	if s := b.service(to); s != nil {
-		reply, err = s.Request(ctx, data)
-		return reply, b.cluster.callError(to, err)
-	}
-	n, err := b.network(to.Network)
-	if err != nil {
-		return nil, err
-	}
-	err = n.call(ctx, to, func(c *port.Client) error {
-		reply, err = c.Request(ctx, data)
-		return err
-	})
-	return reply, err
-}
-
-func (b *Backend) Send(ctx context.Context, to admin.Target, data []byte) error {
-	if s := b.service(to); s != nil {
-		return b.cluster.callError(to, s.Send(ctx, data))
-	}
-	return b.send(ctx, port.Send, to, data)
-}
-
-func (b *Backend) Dgram(ctx context.Context, to admin.Target, data []byte) error {
-	return b.send(ctx, port.Unreliable, to, data)
-}
-
-// send checks the mode, because port.Client has the same method for both.
-func (b *Backend) send(ctx context.Context, mode port.Mode, to admin.Target, data []byte) error {
-	n, err := b.network(to.Network)
-	if err != nil {
-		return err
-	}
-	return n.call(ctx, to, func(c *port.Client) error {
-		if c.Mode() != mode {
-			return &port.ModeError{Mode: c.Mode()}
-		}
-		if err := c.Send(ctx, data); err != nil || !to.Confirm {
-			return err
-		}
-		if err := n.confirm(ctx, c.Peer()); err != nil {
-			return &operr.Error{Err: operr.Rename("the message may be lost", err)} // it may also have arrived
-		}
+// AwaitJoin returns nil when the node knows the other members or has no seeds, and otherwise why it has not joined.
+func (b *Backend) AwaitJoin(ctx context.Context) error {
+	if b.cluster == nil || b.cluster.node.AwaitJoin(ctx) == nil {
 		return nil
-	})
-}
-
-func (b *Backend) Connect(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
-	if s := b.service(to); s != nil {
-		c, err := s.Dial(ctx)
-		if err != nil {
-			return nil, b.cluster.callError(to, err)
-		}
-		return c.(*port.Conn), nil
 	}
-	n, err := b.network(to.Network)
-	if err != nil {
-		return nil, err
-	}
-	return n.dial(ctx, to)
-}
-
-func (b *Backend) Expose(e admin.Exposed) (stop func(), err error) {
-	if b.cluster == nil { // anyone could use the port in an open network
-		return nil, notIn(admin.NetCluster)
-	}
-	return Expose(b.cluster.node, e)
-}
-
-func (b *Backend) Serve(
-	net admin.Network, number uint16, name string, mode port.Mode, handler func(admin.Network) port.Handler,
-) (stop func(), err error) {
-	networks, err := b.networks(net)
-	if err != nil {
-		return nil, err
-	}
-	if net == "" {
-		networks = networks[:1]
-	}
-	var served []network
-	stop = func() {
-		for _, n := range served {
-			n.unhandle(number)
-		}
-	}
-	for _, n := range networks {
-		if err := n.handle(number, name, mode, Outlive(b.ctx, handler(n.name()))); err != nil {
-			stop()
-			return nil, serveError(err, "kith serve --help")
-		}
-		served = append(served, n)
-	}
-	return stop, nil
-}
-
-// Outlive lets h handle messages without a reply until the node ends, which ends lifetime. Their own context
-// ends with the session, so a sender that leaves after its last message would cancel that message.
-func Outlive(lifetime context.Context, h port.Handler) port.Handler {
-	return port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
-		if m.Mode != port.Request {
-			ctx = lifetime
-		}
-		return h.Handle(ctx, m)
-	})
-}
-
-func serveError(err error, hint string) error {
-	if errors.Is(err, port.ErrInUse) {
-		return exit.With(err, exit.Refused, "kith ports self lists the ports in use")
-	}
-	return exit.With(err, exit.Usage, hint)
+	return b.cluster.node.JoinErr() // without the timeout, which is not the cause
 }
 
 // Leaving returns a channel that is closed when the node should end.

@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
-	"kith/cmd/kith/internal/tunnel"
 	"kith/gossip"
 	"kith/internal/errcode"
 	"kith/node"
@@ -30,13 +28,10 @@ const leaveTimeout = 2 * time.Second
 
 // A clusterNetwork is the node's part in a cluster.
 type clusterNetwork struct {
-	node    *cluster.Node
-	clients clients
+	node *cluster.Node
 }
 
 func (c *clusterNetwork) name() admin.Network { return admin.NetCluster }
-
-func (c *clusterNetwork) close() { c.clients.close() }
 
 func (c *clusterNetwork) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
@@ -54,56 +49,36 @@ func (c *clusterNetwork) handle(number uint16, name string, mode port.Mode, h po
 
 func (c *clusterNetwork) unhandle(number uint16) { c.node.Unhandle(number) }
 
-func (c *clusterNetwork) call(ctx context.Context, to admin.Target, f func(*port.Client) error) error {
-	to.Network = admin.NetCluster // it may be empty
-	ref, err := c.find(to.Peer)
-	if err != nil {
-		return err
+func (c *clusterNetwork) locate(ctx context.Context, to admin.Target) (location, error) {
+	if to.Wait {
+		c.awaitPeer(ctx, to.Peer)
 	}
-	connect := func() (*port.Client, error) { return c.node.Connect(ctx, ref, to.Port) }
-	return c.callError(to, c.clients.use(target{ref, to.Port}, connect, f))
+	ref, err := c.find(to.Peer)
+	host := ref.ID.String
+	if ref.Generation != 0 {
+		host = ref.String
+	}
+	return location{
+		peer:    ref,
+		connect: func() (*port.Client, error) { return c.node.Connect(ctx, ref, to.Port) },
+		dial:    func() (net.Conn, error) { return c.node.Dial(ctx, fmt.Sprint(host(), ":", to.Port)) },
+	}, err
+}
+
+// awaitPeer waits until the peer is known, because programs often connect immediately after their nodes have
+// started.
+func (c *clusterNetwork) awaitPeer(ctx context.Context, peer string) {
+	for range c.node.Watch(ctx) {
+		ref, err := c.node.Find(peer)
+		if _, known := c.node.Member(ref.ID); known || !errors.Is(err, gossip.ErrUnknown) && c.node.Joined() {
+			return
+		}
+	}
 }
 
 func (c *clusterNetwork) confirm(ctx context.Context, peer node.Ref) error {
 	_, err := c.node.Ping(ctx, peer)
 	return err
-}
-
-func (c *clusterNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
-	to.Network = admin.NetCluster // it may be empty
-	if to.Wait {
-		c.awaitPeer(ctx, to.Peer)
-	}
-	ref, err := c.find(to.Peer)
-	if err != nil {
-		return nil, err
-	}
-	host := ref.ID.String()
-	if ref.Generation != 0 {
-		host = ref.String()
-	}
-	conn, err := c.node.Dial(ctx, net.JoinHostPort(host, strconv.Itoa(int(to.Port))))
-	if err != nil {
-		return nil, c.callError(to, err)
-	}
-	return conn.(*port.Conn), nil
-}
-
-// callError also says how a port can admit this node.
-func (c *clusterNetwork) callError(to admin.Target, err error) error {
-	err = callError(to, err)
-	e, ok := errors.AsType[*exit.Error](err)
-	if !ok || !errors.Is(err, port.ErrNotAllowed) {
-		return err
-	}
-	name, where := "the name in this node's certificate", "the configuration of "+to.Peer
-	if leaf, _ := c.node.Certificate(); leaf != nil {
-		name = strconv.Quote(cert.Name(leaf)) + ", " + name
-	}
-	if _, ok := to.Service(); ok {
-		where = "the configurations of the members that offer it"
-	}
-	return exit.With(e.Err, e.Code, fmt.Sprintf("the key allow in %s must list %s", where, name))
 }
 
 func (c *clusterNetwork) ping(ctx context.Context, peer string) (admin.Pong, error) {

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
+	"kith/cert"
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
@@ -17,12 +19,27 @@ import (
 )
 
 // callError names a failed call's port and peer as the user typed them, and adds a hint.
-func callError(to admin.Target, err error) error {
+func (b *Backend) callError(to admin.Target, err error) error {
 	if err == nil {
 		return nil
 	}
 	code, hint := explain(to, err)
+	if errors.Is(err, port.ErrNotAllowed) && b.cluster != nil {
+		hint = b.cluster.allowHint(to)
+	}
 	return exit.With(operr.Rename(to.String(), err), code, hint)
+}
+
+// allowHint says how a port can admit this node.
+func (c *clusterNetwork) allowHint(to admin.Target) string {
+	name, where := "the name in this node's certificate", "the configuration of "+to.Peer
+	if leaf, _ := c.node.Certificate(); leaf != nil {
+		name = strconv.Quote(cert.Name(leaf)) + ", " + name
+	}
+	if _, ok := to.Service(); ok {
+		where = "the configurations of the members that offer it"
+	}
+	return fmt.Sprintf("the key allow in %s must list %s", where, name)
 }
 
 func pingError(to admin.Target, err error) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,6 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
-	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"
@@ -22,13 +22,10 @@ import (
 
 // An openNetwork is the node's part in an open network.
 type openNetwork struct {
-	node    *opennet.Node
-	clients clients
+	node *opennet.Node
 }
 
 func (o *openNetwork) name() admin.Network { return admin.NetOpen }
-
-func (o *openNetwork) close() { o.clients.close() }
 
 func (o *openNetwork) handle(number uint16, name string, mode port.Mode, h port.Handler) error {
 	return o.node.Ports.Handle(number, name, mode, h)
@@ -36,27 +33,16 @@ func (o *openNetwork) handle(number uint16, name string, mode port.Mode, h port.
 
 func (o *openNetwork) unhandle(number uint16) { o.node.Ports.Unhandle(number) }
 
-func (o *openNetwork) call(ctx context.Context, to admin.Target, f func(*port.Client) error) error {
-	to.Network = admin.NetOpen // it may be empty
+func (o *openNetwork) locate(ctx context.Context, to admin.Target) (location, error) {
 	n, err := o.find(to.Peer)
 	if err != nil {
-		return err
+		return location{}, err
 	}
-	connect := func() (*port.Client, error) { return o.node.Connect(ctx, n, to.Port) }
-	return callError(to, o.clients.use(target{node.Ref{ID: n.ID}, to.Port}, connect, f))
-}
-
-func (o *openNetwork) dial(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
-	to.Network = admin.NetOpen // it may be empty
-	n, err := o.find(to.Peer)
-	if err != nil {
-		return nil, err
-	}
-	c, err := o.node.Ports.Dial(ctx, &o.node.Server, n, 0, to.Port)
-	if err != nil {
-		return nil, callError(to, err)
-	}
-	return c, nil
+	return location{
+		peer:    node.Ref{ID: n.ID},
+		connect: func() (*port.Client, error) { return o.node.Connect(ctx, n, to.Port) },
+		dial:    func() (net.Conn, error) { return o.node.Ports.Dial(ctx, &o.node.Server, n, 0, to.Port) },
+	}, nil
 }
 
 // pingPort is the port to which ping connects. The peer answers even if it does not exist.

@@ -92,7 +92,10 @@ func TestBackend_OpenNetworkOnly(t *testing.T) {
 			_, err := ops.ping(t.Context(), pingArgs{Net: admin.NetCluster, Peer: "self"})
 			return err
 		}(),
-		n.Send(t.Context(), admin.Target{Network: admin.NetCluster, Peer: "self", Port: 1}, nil),
+		func() error {
+			_, err := n.Call(t.Context(), admin.Target{Network: admin.NetCluster, Peer: "self", Port: 1}, port.Send, nil)
+			return err
+		}(),
 	} {
 		if exit.CodeOf(err) != exit.NotFound || !strings.Contains(err.Error(), "not in a cluster") {
 			t.Errorf("error = %v, want that the node is not in a cluster", err)
@@ -135,7 +138,7 @@ func TestServe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reply, err := n.Call(t.Context(), admin.Target{Peer: "self", Port: 8080}, nil)
+	reply, err := n.Call(t.Context(), admin.Target{Peer: "self", Port: 8080}, port.Request, nil)
 	if err != nil || string(reply) != "open" {
 		t.Errorf("Call = %q, %v; want open", reply, err)
 	}

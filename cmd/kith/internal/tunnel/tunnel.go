@@ -230,6 +230,4 @@ func Reset(c Conn, reason error) {
 
 // Reason returns the text of a connection's error for a person at the other end of the tunnel, who has no use
 // for node ids and the names of packages.
-func Reason(err error) string {
-	return operr.Cause(cmp.Or(err, errStopped)).Error()
-}
+func Reason(err error) string { return operr.Cause(cmp.Or(err, errStopped)).Error() }
