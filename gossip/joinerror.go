@@ -3,7 +3,6 @@ package gossip
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"strings"
 
 	"kith/cert"
@@ -50,8 +49,10 @@ type JoinError struct {
 }
 
 // Error returns one sentence.
-func (e *JoinError) Error() string {
-	var text string
+func (e *JoinError) Error() string { return "gossip: join through " + e.Seed + ": " + e.Reason() }
+
+// Reason returns the part of the message that follows the seed.
+func (e *JoinError) Reason() (text string) {
 	d, rejected := errors.AsType[*p2p.DisconnectError](e.Err)
 	c, invalid := errors.AsType[*cert.CheckError](e.Err)
 	switch {
@@ -72,7 +73,7 @@ func (e *JoinError) Error() string {
 			text = "no answer: " + text
 		}
 	}
-	return fmt.Sprintf("gossip: join through %s: %s", e.Seed, text)
+	return text
 }
 
 // Unwrap returns Err.

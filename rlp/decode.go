@@ -1,7 +1,6 @@
 package rlp
 
 import (
-	"errors"
 	"fmt"
 	"math/big"
 	"reflect"
@@ -18,7 +17,7 @@ import (
 func Unmarshal(b []byte, v any) error {
 	rv := reflect.ValueOf(v)
 	if rv.Kind() != reflect.Pointer || rv.IsNil() {
-		return &DecodeError{fmt.Sprintf("%T", v), "", errors.New("rlp: the target must be a non-nil pointer")}
+		return &DecodeError{fmt.Sprintf("%T", v), "", newError("the target must be a non-nil pointer")}
 	}
 	t := rv.Type().Elem()
 	plan, err := decPlanOf(t)

@@ -1,7 +1,6 @@
 package rlp
 
 import (
-	"errors"
 	"reflect"
 	"strconv"
 	"strings"
@@ -9,32 +8,52 @@ import (
 
 // Errors about an encoding. [Unmarshal] wraps them in a [DecodeError].
 var (
-	ErrExpectedString = errors.New("rlp: expected string, got list")
-	ErrExpectedList   = errors.New("rlp: expected list, got string")
-	ErrTruncated      = errors.New("rlp: input ends within a value")
-	ErrTrailing       = errors.New("rlp: bytes left after the value")
+	ErrExpectedString = newError("expected string, got list")
+	ErrExpectedList   = newError("expected list, got string")
+	ErrTruncated      = newError("input ends within a value")
+	ErrTrailing       = newError("bytes left after the value")
 	// ErrSize means that a size or a single byte is not in its shortest form.
-	ErrSize = errors.New("rlp: size is not canonical")
+	ErrSize = newError("size is not canonical")
 	// ErrInteger means that an integer starts with a zero byte.
-	ErrInteger = errors.New("rlp: integer is not canonical")
+	ErrInteger = newError("integer is not canonical")
 	// ErrOverflow means that an integer does not fit into its type.
-	ErrOverflow = errors.New("rlp: integer is too large")
-	ErrBool     = errors.New("rlp: bool is neither 0 nor 1")
+	ErrOverflow = newError("integer is too large")
+	ErrBool     = newError("bool is neither 0 nor 1")
 	// ErrLength means that a string is not as long as its array.
-	ErrLength  = errors.New("rlp: wrong length")
-	ErrTooFew  = errors.New("rlp: too few elements")
-	ErrTooMany = errors.New("rlp: too many elements")
-	ErrTooDeep = errors.New("rlp: lists nested too deep")
+	ErrLength  = newError("wrong length")
+	ErrTooFew  = newError("too few elements")
+	ErrTooMany = newError("too many elements")
+	ErrTooDeep = newError("lists nested too deep")
 	// ErrTooLarge means that a value in a stream exceeds the Decoder's limit.
-	ErrTooLarge = errors.New("rlp: value is too large")
+	ErrTooLarge = newError("value is too large")
 )
 
 // Errors about a value to encode. [Append] wraps them in an [EncodeError].
 var (
-	ErrNegative = errors.New("rlp: integer is negative")
+	ErrNegative = newError("integer is negative")
 	// ErrNotValue means that a Raw, or the output of an Appender, is not exactly one value.
-	ErrNotValue = errors.New("rlp: raw bytes are not one value")
+	ErrNotValue = newError("raw bytes are not one value")
 )
+
+// An ownError is an error of this package, which a DecodeError or an EncodeError does not name again.
+type ownError struct {
+	text string
+	is   error // may be nil
+}
+
+func newError(text string) error  { return &ownError{text: text} }
+func (e *ownError) Error() string { return "rlp: " + e.text }
+func (e *ownError) Unwrap() error { return e.is }
+
+func withoutPackage(err error) string {
+	switch e := err.(type) {
+	case *ownError:
+		return e.text
+	case *TypeError:
+		return e.Type.String() + " " + e.Reason
+	}
+	return err.Error()
+}
 
 // A DecodeError reports which part of a Go value could not be decoded.
 type DecodeError struct {
@@ -48,7 +67,7 @@ type DecodeError struct {
 }
 
 func (e *DecodeError) Error() string {
-	return "rlp: decode " + e.Type + e.Path + ": " + strings.TrimPrefix(e.Err.Error(), "rlp: ")
+	return "rlp: decode " + e.Type + e.Path + ": " + withoutPackage(e.Err)
 }
 
 func (e *DecodeError) Unwrap() error { return e.Err }
@@ -61,7 +80,7 @@ type EncodeError struct {
 }
 
 func (e *EncodeError) Error() string {
-	return "rlp: encode " + e.Type + e.Path + ": " + strings.TrimPrefix(e.Err.Error(), "rlp: ")
+	return "rlp: encode " + e.Type + e.Path + ": " + withoutPackage(e.Err)
 }
 
 func (e *EncodeError) Unwrap() error { return e.Err }
@@ -72,7 +91,7 @@ type TypeError struct {
 	Reason string
 }
 
-func (e *TypeError) Error() string { return "rlp: " + e.Type.String() + " " + e.Reason }
+func (e *TypeError) Error() string { return "rlp: " + withoutPackage(e) }
 
 // A pathError collects the path to the failed part while it is returned from there.
 type pathError struct {

@@ -1,7 +1,6 @@
 package rlp
 
 import (
-	"errors"
 	"fmt"
 	"math/big"
 )
@@ -77,7 +76,7 @@ func (r *Reader) List() error {
 // skips them.
 func (r *Reader) ListEnd() error {
 	if r.open == 0 {
-		return errors.New("rlp: no list is open")
+		return newError("no list is open")
 	}
 	if r.More() {
 		return ErrTooMany
@@ -171,7 +170,7 @@ func (r *Reader) Raw() (Raw, error) {
 func fill(dst, b []byte) (rest []byte, err error) {
 	content, rest, err := SplitString(b)
 	if err == nil && len(content) != len(dst) {
-		err = fmt.Errorf("%w: expected %d bytes, got %d", ErrLength, len(dst), len(content))
+		err = &ownError{fmt.Sprintf("wrong length: expected %d bytes, got %d", len(dst), len(content)), ErrLength}
 	}
 	if err != nil {
 		return b, err

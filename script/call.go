@@ -316,7 +316,7 @@ func (v *vm) fail(c callRef, err error) {
 		c.end(errEnded)
 		return
 	}
-	if v.engine.Exhausted() && err.Error() == "null" { // there was no memory to create the error
+	if thrown, ok := err.(*js.Error); ok && v.engine.Exhausted() && thrown.Name == "" && thrown.Message == "null" { // there was no memory to create the error
 		err = js.ErrMemory
 	}
 	v.interruptReported = errors.Is(err, js.ErrInterrupted)

@@ -16,6 +16,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
 	"kith/gossip/sim"
+	"kith/internal/operr"
 )
 
 type simCmd struct {
@@ -75,7 +76,7 @@ func (c *simCmd) Validate() error {
 func (c *simCmd) scenario() (*sim.Scenario, error) {
 	s, err := sim.Named(c.Scenario, c.Nodes, c.Profile, c.Rounds)
 	if err != nil {
-		return nil, errors.New(strings.TrimPrefix(err.Error(), "sim: "))
+		return nil, operr.Cause(err)
 	}
 	s.Seed, s.Loss, s.Nearest, s.Farthest = c.Seed, float64(c.Loss), c.Latency/100, c.Latency
 	return s, nil

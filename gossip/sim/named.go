@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"strings"
 	"time"
 )
@@ -45,13 +44,13 @@ func Named(name string, nodes int, p Profile, rounds int) (*Scenario, error) {
 			}
 			s.Steps = k.steps(s.nodes(), p.Round(), length)
 			if length < (quietStart+quietEnd)*p.Round() || len(s.Steps) == 0 {
-				return nil, fmt.Errorf("sim: %d rounds are too few for %s", rounds, name)
+				return nil, invalid("%d rounds are too few for %s", rounds, name)
 			}
 			return s, nil
 		}
 		names = append(names, k.Name)
 	}
-	return nil, fmt.Errorf("sim: no scenario %q: there are %s", name, strings.Join(names, ", "))
+	return nil, invalid("no scenario %q: there are %s", name, strings.Join(names, ", "))
 }
 
 // pick returns the k-th node in a pseudo-random order, the same for all seeds, without the node 0.

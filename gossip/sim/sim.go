@@ -22,6 +22,7 @@ import (
 	"kith/gossip/internal/machine"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/operr"
 	"kith/node"
 )
 
@@ -79,26 +80,26 @@ const MaxNodes = 10_000
 func (s *Scenario) Check() error {
 	switch {
 	case s.Nodes < 0 || s.Nodes == 1 || s.Nodes > MaxNodes:
-		return fmt.Errorf("sim: %d nodes: a scenario needs 2 to %d", s.Nodes, MaxNodes)
+		return invalid("%d nodes: a scenario needs 2 to %d", s.Nodes, MaxNodes)
 	case !(s.Loss >= 0 && s.Loss < 1):
-		return fmt.Errorf("sim: the loss is %v, want 0 or more and less than 1", s.Loss)
+		return invalid("the loss is %v, want 0 or more and less than 1", s.Loss)
 	case s.Nearest < 0 || s.Farthest < s.Nearest:
-		return fmt.Errorf("sim: the latency is %v to %v: the first value is negative or higher than the second", s.Nearest, s.Farthest)
+		return invalid("the latency is %v to %v: the first value is negative or higher than the second", s.Nearest, s.Farthest)
 	case s.Relays < 0 || s.Relays > s.nodes():
-		return fmt.Errorf("sim: %d of %d nodes are relays", s.Relays, s.nodes())
+		return invalid("%d of %d nodes are relays", s.Relays, s.nodes())
 	case !(s.Direct >= 0 && s.Direct <= 1):
-		return fmt.Errorf("sim: the share of direct connections is %v, want 0 to 1", s.Direct)
+		return invalid("the share of direct connections is %v, want 0 to 1", s.Direct)
 	case s.Length < 0:
-		return fmt.Errorf("sim: the length is %v", s.Length)
+		return invalid("the length is %v", s.Length)
 	}
 	switch s.Profile {
 	case "", Fast, Seed, Mixed:
 	default:
-		return fmt.Errorf("sim: unknown profile %q, want fast, seed or mixed", s.Profile)
+		return invalid("unknown profile %q, want fast, seed or mixed", s.Profile)
 	}
 	for i := range s.Steps {
 		if err := s.Steps[i].check(s.nodes()); err != nil {
-			return fmt.Errorf("sim: step %d, %s at %v: %w", i, s.Steps[i].Do, s.Steps[i].At, err)
+			return invalid("step %d, %s at %v: %w", i, s.Steps[i].Do, s.Steps[i].At, err)
 		}
 	}
 	return nil
@@ -205,4 +206,8 @@ func (p *simulation) newMachine(x *member, self wire.Record, seeds []string, rng
 		Threshold: gossip.DefaultPhi, Grace: gossip.DefaultGrace, Collect: gossip.DefaultCollect, SyncTimeout: gossip.DefaultSync,
 		Seeds: seeds, SeedAmount: 1, NotSeedAmount: 1, MaxTable: gossip.DefaultMaxTable, Peers: peers,
 	}, self, x.Key(), x.Notary, rng, p.net.Time(x))
+}
+
+func invalid(format string, args ...any) error {
+	return &operr.Error{Op: "sim", Err: fmt.Errorf(format, args...)}
 }

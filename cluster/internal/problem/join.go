@@ -3,7 +3,6 @@ package problem
 import (
 	"errors"
 	"net"
-	"strings"
 
 	"kith/gossip"
 	"kith/internal/safetext"
@@ -13,12 +12,13 @@ import (
 func (t *Tracker) notJoined(v *View) Problem {
 	p := Problem{
 		Kind: NotJoined, Severity: Failure, Since: t.since("not-joined", v.Now), NotReady: true,
-		Title: "cannot " + safetext.Line(strings.TrimPrefix(v.JoinErr.Error(), "gossip: "), maxText),
+		Title: "cannot join: " + safetext.Line(v.JoinErr.Error(), maxText),
 	}
 	e, ok := errors.AsType[*gossip.JoinError](v.JoinErr)
 	if !ok {
 		return p
 	}
+	p.Title = "cannot " + safetext.Line("join through "+e.Seed+": "+e.Reason(), maxText)
 	at := "on the seed, " + safetext.Line(hostOf(e.Seed), maxText)
 	p.Why = joinCauses[e.Cause]
 	switch e.Cause {

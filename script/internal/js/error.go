@@ -5,12 +5,14 @@ import (
 	"fmt"
 
 	lib "modernc.org/libquickjs"
+
+	"kith/internal/operr"
 )
 
 // The reasons for which the engine ends a script; an [Error] wraps them.
 var (
 	// ErrInterrupted reports an exceeded deadline.
-	ErrInterrupted = errors.New("js: interrupted")
+	ErrInterrupted error = &operr.Error{Op: "js", Err: errors.New("interrupted")}
 	// ErrMemory reports that a VM's memory limit was exceeded.
 	ErrMemory = errors.New("js: out of memory")
 	// ErrStack reports that the call stack is full.

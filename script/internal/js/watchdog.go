@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"kith/internal/operr"
 )
 
 // SetDeadline interrupts code that runs after t; the zero time means no deadline. The error wraps
@@ -165,7 +166,7 @@ func (vm *VM) exitEngine(before int32, err *error) {
 	}
 	reason := ErrInterrupted
 	if w.state.Swap(revoked) != revoked { // a bug in the engine
-		reason = fmt.Errorf("js: engine failed: %v", p)
+		reason = &operr.Error{Op: "js", Err: fmt.Errorf("engine failed: %v", p)}
 	} else if r := vm.stopReason(); r != nil {
 		reason = r
 	}
@@ -184,7 +185,7 @@ func (vm *VM) abandon(reason error) {
 	vm.arena.revoke()
 	vm.exhausted = true
 	if vm.unusable == nil {
-		vm.unusable = &Error{Name: "InternalError", Message: strings.TrimPrefix(reason.Error(), "js: "), cause: reason, ended: true}
+		vm.unusable = &Error{Name: "InternalError", Message: operr.Cause(reason).Error(), cause: reason, ended: true}
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"kith/cert"
@@ -267,17 +266,9 @@ func (r *run) killMember(ctx context.Context) error {
 	r.print("  a and b know it after %v", time.Since(start).Round(10*time.Millisecond))
 	to := admin.Target{Peer: "c", Port: notesPort}
 	if err := r.members[0].client.Send(ctx, to, []byte("are you there?"), 5*time.Second); err != nil {
-		r.print("  a -> c   send fails: %s", r.paint(rootCause(err), output.Bad))
+		r.print("  a -> c   send fails: %s", r.paint(err.Error(), output.Bad))
 	}
 	return nil
-}
-
-// rootCause returns the last part of the message for the first address that was tried. The admin
-// socket sends errors as text, so errors.Unwrap does not help.
-func rootCause(err error) string {
-	text, _, _ := strings.Cut(err.Error(), "; ")
-	parts := strings.Split(text, ": ")
-	return parts[len(parts)-1]
 }
 
 func (r *run) restartMember(ctx context.Context) error {

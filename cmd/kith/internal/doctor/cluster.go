@@ -55,8 +55,7 @@ func seed(s *cluster.SeedCheck) admin.Check {
 	case s.Err == nil:
 		return ok(name, s.Seed+" accepts this node")
 	case isJoin:
-		text := strings.TrimPrefix(why.Error(), "gossip: join through ")
-		return failed(name, safetext.Line(text, maxText), seedHints[why.Cause])
+		return failed(name, safetext.Line(why.Seed+": "+why.Reason(), maxText), seedHints[why.Cause])
 	}
 	return failed(name, safetext.Line(s.Err.Error(), maxText), "")
 }

@@ -40,7 +40,7 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	if left < soon && !renewed {
 		found := fmt.Sprintf("expires in %s, at %s; other members then reject this node", roughly(left), until)
 		if err := status.RenewalErr; err != nil {
-			found += "; it is not renewed: " + safetext.Line(strings.TrimPrefix(err.Error(), "cluster: "), maxText)
+			found += "; it is not renewed: " + safetext.Line(err.Error(), maxText)
 		}
 		return failed(name, found, "kith certs renew "+now.Name+" on the machine with the authority")
 	}
