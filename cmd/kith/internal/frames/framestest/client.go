@@ -88,8 +88,11 @@ func Upgrade(conn net.Conn, request, protocol, token string) (in *bufio.Reader, 
 	}
 	in = bufio.NewReader(conn)
 	answer, err := http.ReadResponse(in, r)
-	if err != nil || answer.StatusCode == http.StatusSwitchingProtocols {
-		return in, answer.Header, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if answer.StatusCode == http.StatusSwitchingProtocols {
+		return in, answer.Header, nil
 	}
 	defer answer.Body.Close()
 	var failed struct {
