@@ -40,7 +40,6 @@
 //	certificate.go  loads the credentials, and replaces them while the node runs
 //	renewal.go      renews them through a signer
 //	revocation.go   distributes revocations
-//	secrets.go      rejects keys that are passed as paths
 //
 //	Monitoring
 //	status.go       the snapshot, and the answers of the probes

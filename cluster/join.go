@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
 )
@@ -118,7 +119,7 @@ const (
 // rejoin joins through members of the last run, in case the seeds have failed. It dials all of them
 // once, and again while this node is alone.
 func (r *run) rejoin(known []*node.Node) {
-	r.sleep(rejoinDelay)
+	deadline.Sleep(r.ctx, rejoinDelay)
 	for wait := rejoinDelay; len(known) > 0 && r.ctx.Err() == nil; wait = min(2*wait, maxRejoinDelay) {
 		for some := range slices.Chunk(known, rejoinAtOnce) {
 			var dials sync.WaitGroup
@@ -127,7 +128,7 @@ func (r *run) rejoin(known []*node.Node) {
 			}
 			dials.Wait()
 		}
-		r.sleep(wait)
+		deadline.Sleep(r.ctx, wait)
 		if !r.alone() {
 			return
 		}
@@ -136,13 +137,4 @@ func (r *run) rejoin(known []*node.Node) {
 
 func (r *run) alone() bool {
 	return !slices.ContainsFunc(r.gossip.Members(), func(m gossip.Member) bool { return !m.Self && m.State == gossip.Alive })
-}
-
-func (r *run) sleep(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-r.ctx.Done():
-	}
 }

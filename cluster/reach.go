@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/deadline"
 	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
@@ -82,7 +83,7 @@ func (r *run) maintainReach() {
 			}
 		}
 		if first.Err() != nil || c.published.Relay || len(c.published.Relays) == maxRelays {
-			r.sleep(reachInterval)
+			deadline.Sleep(r.ctx, reachInterval)
 			continue
 		}
 		select {

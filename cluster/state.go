@@ -10,6 +10,7 @@ import (
 
 	"kith/cluster/internal/statefile"
 	"kith/gossip"
+	"kith/internal/deadline"
 	"kith/node"
 )
 
@@ -85,12 +86,12 @@ const (
 
 func (r *run) keepState() {
 	for range r.gossip.Watch(r.ctx) {
-		r.sleep(saveDelay)
+		deadline.Sleep(r.ctx, saveDelay)
 		r.saveState()
-		r.sleep(saveInterval)
+		deadline.Sleep(r.ctx, saveInterval)
 		for r.state.failed && r.ctx.Err() == nil {
 			r.saveState()
-			r.sleep(saveInterval)
+			deadline.Sleep(r.ctx, saveInterval)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/node"
 )
 
@@ -153,7 +154,7 @@ func (f *finder) find(ctx context.Context) *node.Node {
 			return s.node
 		}
 		if s.query.list == nil {
-			sleep(ctx, time.Until(s.wait))
+			deadline.Sleep(ctx, time.Until(s.wait))
 			continue
 		}
 		if n := f.lookup(ctx, s.query); n != nil {
@@ -206,7 +207,7 @@ func (d *Discovery) newClient() client {
 	return c
 }
 
-func (c *client) wait(ctx context.Context) { sleep(ctx, c.limit.take(time.Now())) }
+func (c *client) wait(ctx context.Context) { deadline.Sleep(ctx, c.limit.take(time.Now())) }
 
 // lookup returns the TXT records of a name, and how long the query took.
 func (c *client) lookup(ctx context.Context, name string) (texts []string, took time.Duration, err error) {
@@ -233,14 +234,4 @@ func (l *limiter) take(now time.Time) time.Duration {
 	}
 	l.next = l.next.Add(l.interval)
 	return l.next.Sub(now)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

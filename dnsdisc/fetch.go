@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"kith/internal/deadline"
 )
 
 const (
@@ -65,7 +67,7 @@ func (f *fetch) run(ctx context.Context) error {
 		}
 		f.pending, f.failed = f.failed, nil
 		if len(f.pending) > 0 {
-			sleep(ctx, backOff(try))
+			deadline.Sleep(ctx, backOff(try))
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/node"
 )
 
@@ -228,7 +229,7 @@ func (k *keeper) run(ctx context.Context, yield func(netip.AddrPort, error) bool
 			more = yield(netip.AddrPort{}, err)
 			wait, retry = retry, min(2*retry, maxRetryInterval)
 		}
-		if !more || !sleep(ctx, wait) {
+		if !more || !deadline.Sleep(ctx, wait) {
 			return
 		}
 	}
@@ -265,18 +266,6 @@ func (k *keeper) update(l lease, yield func(netip.AddrPort, error) bool) (more b
 	}
 	k.reported = l.external
 	return yield(l.external, nil)
-}
-
-// sleep returns false if ctx ends before d has passed.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // find runs all searches at once and adds the mapping on the first router that accepts it.

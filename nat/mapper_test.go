@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"kith/internal/deadline"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -47,7 +49,7 @@ type memSession struct {
 func (s memSession) String() string { return "mem" }
 
 func (s memSession) add(ctx context.Context, m mapping) (lease, error) {
-	if !sleep(ctx, s.delay) {
+	if !deadline.Sleep(ctx, s.delay) {
 		return lease{}, ctx.Err()
 	}
 	s.mu.Lock()
@@ -70,7 +72,7 @@ func (s memSession) add(ctx context.Context, m mapping) (lease, error) {
 }
 
 func (s memSession) remove(ctx context.Context, m mapping) error {
-	if !sleep(ctx, s.delay) {
+	if !deadline.Sleep(ctx, s.delay) {
 		return ctx.Err()
 	}
 	s.mu.Lock()

@@ -3,12 +3,12 @@ package p2p
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/internal/evict"
 	"kith/node"
 )
@@ -77,7 +77,7 @@ func (e *everyone) found(n *node.Node) {
 
 func (e *everyone) keepMeeting(id node.ID) {
 	for failures := 0; failures <= maxMeetFailures; failures++ {
-		if !e.core.sleep(e.delay(id, failures)) {
+		if !deadline.Sleep(e.core.ctx, e.delay(id, failures)) {
 			return
 		}
 		began := time.Now()
@@ -129,12 +129,4 @@ func (e *everyone) dial(id node.ID) (*Peer, error) {
 	}
 	l.Release()
 	return l.Peer(), nil
-}
-
-// sleep returns false if the server is closed in the meantime.
-func (c *core) sleep(d time.Duration) bool {
-	ctx, stop := context.WithTimeout(c.ctx, d)
-	defer stop()
-	<-ctx.Done()
-	return c.ctx.Err() == nil
 }

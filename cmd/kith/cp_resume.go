@@ -8,6 +8,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
+	"kith/internal/deadline"
 	"kith/port"
 )
 
@@ -40,7 +41,7 @@ func copyPatiently(ctx context.Context, c *files.Copy, patience time.Duration, n
 		if time.Since(since) >= limit {
 			return fmt.Errorf("gave up after %s: %w", formatDuration(limit), err)
 		}
-		if !pause(ctx, min(retryPause, limit)) {
+		if !deadline.Sleep(ctx, min(retryPause, limit)) {
 			return ctx.Err()
 		}
 	}

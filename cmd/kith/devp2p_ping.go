@@ -10,6 +10,7 @@ import (
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/output"
 	"kith/crypto"
+	"kith/internal/deadline"
 	"kith/internal/safetext"
 	"kith/p2p"
 )
@@ -98,7 +99,7 @@ func (c *devp2pPingCmd) ping(a *app, pinger *opennet.Pinger) error {
 		} else {
 			printErr = printRTT(a, millis(pong.RTT))
 		}
-		return printErr == nil && answered < c.Count && pause(a.ctx, c.Interval)
+		return printErr == nil && answered < c.Count && deadline.Sleep(a.ctx, c.Interval)
 	})
 	switch {
 	case a.ctx.Err() != nil:

@@ -14,6 +14,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/deadline"
 )
 
 // filesPort is the port of kith expose --files and kith cp, unless they are given another one.
@@ -156,7 +157,7 @@ func keepExposed(ctx context.Context, a *app, client *admin.Client, e admin.Expo
 		if exposed {
 			a.Note("kith: warning: the node has stopped; port %d is offered again when it is back", e.Port)
 		}
-		if !pause(ctx, exposeRetry) {
+		if !deadline.Sleep(ctx, exposeRetry) {
 			return ctx.Err()
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/deadline"
 )
 
 type leaveCmd struct{}
@@ -49,7 +50,7 @@ func awaitExit(a *app, client *admin.Client, left admin.Status) error {
 		if exit.CodeOf(err) == exit.NoNode || err == nil && now.PID != left.PID {
 			return nil
 		}
-		if !pause(a.ctx, 20*time.Millisecond) {
+		if !deadline.Sleep(a.ctx, 20*time.Millisecond) {
 			return a.ctx.Err()
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/deadline"
 	"kith/internal/safetext"
 )
 
@@ -53,7 +53,7 @@ func (c *pingCmd) Run(a *app, client *admin.Client) error {
 	}
 	failed, lastErr := 0, error(nil)
 	for i := range c.Count {
-		if i > 0 && !pause(a.ctx, c.Interval) {
+		if i > 0 && !deadline.Sleep(a.ctx, c.Interval) {
 			return a.ctx.Err()
 		}
 		var pong admin.Pong
@@ -86,14 +86,4 @@ func (c *pingCmd) Run(a *app, client *admin.Client) error {
 		return exit.Errorf(exit.Partly, "kith peers", "%d of %s not answered", failed, plural(c.Count, "ping"))
 	}
 	return lastErr
-}
-
-// pause waits and reports whether ctx is still active.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

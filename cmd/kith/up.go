@@ -20,6 +20,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/systemd"
 	"kith/gossip"
+	"kith/internal/deadline"
 )
 
 type upCmd struct {
@@ -226,7 +227,7 @@ func (n *upNode) supersededBy(addr string) error {
 			hint := fmt.Sprintf("the node was started twice; kith --node %s leave stops the other process", path)
 			return exit.Errorf(exit.Superseded, hint, "%w, process %d on this machine", err, s.PID)
 		}
-		pause(n.app.ctx, 100*time.Millisecond)
+		deadline.Sleep(n.app.ctx, 100*time.Millisecond)
 	}
 	return supersededError(err)
 }

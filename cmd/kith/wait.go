@@ -5,6 +5,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/deadline"
 )
 
 // Commands of one block in a shell start at the same time, for example kith up & kith members. The
@@ -26,7 +27,7 @@ func (a *app) connect() (*admin.Client, error) {
 		return nil, err
 	}
 	if s, err := client.Status(a.ctx); err == nil && time.Since(s.Started) < announceTime {
-		pause(a.ctx, announceTime) // the next command of the block may be another kith up
+		deadline.Sleep(a.ctx, announceTime) // the next command of the block may be another kith up
 		admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService)
 	}
 	return client, nil
@@ -52,7 +53,7 @@ func (a *app) retry(code exit.Code, f func() error) error {
 			return err
 		case waited > announceTime && !admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService):
 			return err
-		case !pause(a.ctx, announceTime/10):
+		case !deadline.Sleep(a.ctx, announceTime/10):
 			return a.ctx.Err()
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/output"
+	"kith/internal/deadline"
 )
 
 // watchFlag is the flag of the commands that show a state.
@@ -25,7 +26,7 @@ func show[T any](a *app, w watchFlag, get func(context.Context) (T, error), tabl
 		if err := a.Update(doc, func() *output.Table { return table(doc) }); err != nil {
 			return err
 		}
-		if !pause(a.ctx, time.Second) {
+		if !deadline.Sleep(a.ctx, time.Second) {
 			return a.ctx.Err()
 		}
 	}

@@ -23,15 +23,16 @@ import (
 	"kith/node"
 )
 
-// A Problem is a cluster.NodeProblem, which documents the fields.
+// A Problem is a cluster.NodeProblem.
 type Problem struct {
 	Kind     Kind
 	Severity Severity
 	Since    time.Time
-	Title    string
-	Why      string
-	Do       []Action
-	Members  []node.Ref
+	Title    string     // one line, such as "ams-2 is dead"
+	Why      string     // one or two sentences
+	Do       []Action   // what to do now, the most useful first
+	Members  []node.Ref // the affected members, if it is about members
+	// NotReady means that callers should use other nodes until it is solved.
 	NotReady bool
 }
 

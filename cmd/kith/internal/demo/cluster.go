@@ -12,6 +12,7 @@ import (
 	"kith/cert"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/output"
+	"kith/internal/deadline"
 	"kith/port"
 )
 
@@ -229,7 +230,7 @@ func (r *run) sendTicks(ctx context.Context, n int) error {
 		if r.ticks.Load()-before >= int64(n) {
 			break
 		}
-		if !pause(ctx, 20*time.Millisecond) {
+		if !deadline.Sleep(ctx, 20*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -239,7 +240,7 @@ func (r *run) sendTicks(ctx context.Context, n int) error {
 
 // killMember kills c and waits until the others have noticed it.
 func (r *run) killMember(ctx context.Context) error {
-	if !pause(ctx, time.Second) {
+	if !deadline.Sleep(ctx, time.Second) {
 		return ctx.Err()
 	}
 	c := r.members[2]
@@ -272,7 +273,7 @@ func (r *run) killMember(ctx context.Context) error {
 }
 
 func (r *run) restartMember(ctx context.Context) error {
-	if !pause(ctx, time.Second) {
+	if !deadline.Sleep(ctx, time.Second) {
 		return ctx.Err()
 	}
 	c := r.members[2]
@@ -293,7 +294,7 @@ func (r *run) restartMember(ctx context.Context) error {
 // continueTraffic sends a few messages every two seconds until ctx ends.
 func (r *run) continueTraffic(ctx context.Context) error {
 	r.title("More messages until Ctrl-C")
-	for i := 1; pause(ctx, 2*time.Second); i++ {
+	for i := 1; deadline.Sleep(ctx, 2*time.Second); i++ {
 		if err := r.checkProcesses(); err != nil {
 			return err
 		}

@@ -173,13 +173,3 @@ func (r *run) paint(text string, tone output.Tone) string {
 	}
 	return text
 }
-
-// pause waits and reports whether ctx is still active.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 // A Notifier sends messages about this process. All methods are safe for concurrent use, and do nothing if
@@ -64,7 +66,7 @@ func (n *Notifier) Run(ctx context.Context, status func() string, live func() bo
 		loops.Go(func() { n.feedWatchdog(ctx, live) })
 	}
 	sent := ""
-	for pause := time.Duration(0); sleep(ctx, pause); pause = statusInterval {
+	for pause := time.Duration(0); deadline.Sleep(ctx, pause); pause = statusInterval {
 		if now := status(); now != sent {
 			n.send("STATUS=" + strings.ReplaceAll(now, "\n", " ")) // a second line could be another message
 			sent = now
@@ -75,22 +77,12 @@ func (n *Notifier) Run(ctx context.Context, status func() string, live func() bo
 // feedWatchdog sends a message every half interval, as sd_watchdog_enabled(3) recommends. If live returns
 // false, it asks again soon, because a process that was only suspended continues at once.
 func (n *Notifier) feedWatchdog(ctx context.Context, live func() bool) {
-	for pause := time.Duration(0); sleep(ctx, pause); {
+	for pause := time.Duration(0); deadline.Sleep(ctx, pause); {
 		pause = n.watchdog / 20
 		if live() {
 			n.send("WATCHDOG=1")
 			pause = n.watchdog / 2
 		}
-	}
-}
-
-// sleep returns false as soon as ctx ends.
-func sleep(ctx context.Context, pause time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(pause):
-		return ctx.Err() == nil
 	}
 }
 
