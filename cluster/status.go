@@ -71,9 +71,9 @@ func (n *Node) Status() Status {
 	if r.certs != nil {
 		current := r.certs.Current()
 		s.Certificate, s.CertificateErr, s.Expiring = current.Leaf, r.certs.Err(), current.Expiring(s.Time)
-		for _, ofCA := range current.Trust.Revocations() {
-			if number := ofCA.Lists[0].Number; number.Cmp(s.ListNumber) > 0 {
-				s.ListNumber.Set(number)
+		for _, list := range current.Trust.Lists() {
+			if list.Number != nil && list.Number.Cmp(s.ListNumber) > 0 {
+				s.ListNumber.Set(list.Number)
 			}
 		}
 	}
