@@ -128,7 +128,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			limit := timeout
-			if strings.Contains(c.failure, "deadline") {
+			if strings.Contains(c.failure, "no answer in time") {
 				limit = 500 * time.Millisecond
 			}
 			reply, err := request(t, peer, r.node, uint16(first+i), "x", limit)
