@@ -28,8 +28,11 @@ func (n *Node) History() History { return n.Status().History }
 
 // Deprecated: Use the field ClockOffset of [Node.Status].
 func (n *Node) ClockOffset() (ahead time.Duration, ok bool) {
-	if offset := n.Status().ClockOffset; offset != nil {
-		return *offset, true
+	// Sessions have a method of this name, so the linker keeps this one. Status would add 20 KB to every program.
+	if r := n.latest(); r != nil {
+		if offset := r.clockOffset(); offset != nil {
+			return *offset, true
+		}
 	}
 	return 0, false
 }

@@ -1,17 +1,18 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
 	"kith/gossip"
+	"kith/internal/smallsort"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -127,6 +128,6 @@ func (r *run) clockOffset() *time.Duration {
 	if len(all) == 0 {
 		return nil
 	}
-	slices.Sort(all)
+	smallsort.Stable(all, cmp.Compare)
 	return &all[len(all)/2]
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -193,7 +192,7 @@ func (x *Renewal) signers() (all []gossip.Member) {
 	}
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	if x.signer != nil {
-		all = slices.Insert(all, 0, gossip.Member{ID: x.self, Name: "this node"})
+		all = append([]gossip.Member{{ID: x.self, Name: "this node"}}, all...)
 	}
 	return all[:min(len(all), maxSigners)]
 }
