@@ -14,3 +14,7 @@ func (c *config) identify() error {
 	}
 	return nil
 }
+
+// setAttributes has nothing to do, because only a node with a PrivateKey has a record. Without the encoder of its
+// entries, a program is 60 KB smaller.
+func (c *core) setAttributes() error { return nil }

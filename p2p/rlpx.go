@@ -40,6 +40,21 @@ func (c *config) identify() error {
 	return nil
 }
 
+// setAttributes adds the Attributes of the protocols to the record. Only open networks have records.
+func (c *core) setAttributes() error {
+	if c.scheme != node.V4 {
+		return nil
+	}
+	for _, p := range c.cfg.Protocols {
+		for key, v := range p.Attributes {
+			if err := c.local.Set(key, v); err != nil {
+				return fmt.Errorf("p2p: start: protocol %s: %w", p.Cap(), err)
+			}
+		}
+	}
+	return nil
+}
+
 // warnAboutHello logs what makes other implementations reject this node, whatever else it offers.
 // They only close the connection, so the cause would be hard to find.
 func (c *config) warnAboutHello() {

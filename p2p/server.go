@@ -249,21 +249,6 @@ func (c *config) local() *node.Local {
 	return node.NewLocal(c.Transport.ID(), node.Cert)
 }
 
-// Only open networks have records.
-func (c *core) setAttributes() error {
-	if c.scheme != node.V4 {
-		return nil
-	}
-	for _, p := range c.cfg.Protocols {
-		for key, v := range p.Attributes {
-			if err := c.local.Set(key, v); err != nil {
-				return fmt.Errorf("p2p: start: protocol %s: %w", p.Cap(), err)
-			}
-		}
-	}
-	return nil
-}
-
 func (c *core) listen() error {
 	if c.cfg.ListenAddr != "" {
 		ln, err := c.cfg.Transport.Listen(c.ctx, c.cfg.ListenAddr)
