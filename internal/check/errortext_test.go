@@ -29,6 +29,7 @@ var textIsAllThereIs = map[string]string{
 	"port/errors.go causes":      anyTransport,
 
 	"cert/pem.go decodeBundle":                     certPrefix,
+	"cert/snapshot.go text":                        certPrefix,
 	"cmd/kith/certs.go certWarnings":               certPrefix,
 	"cmd/kith/certs.go problemTexts":               certPrefix,
 	"cmd/kith/internal/daemon/check.go checkFiles": certPrefix,
