@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/slow"
 	"kith/p2p"
 )
 
@@ -103,6 +104,7 @@ func (r *listRig) number(x *Exchange) int64 {
 
 // One new list reaches all members through others, and survives a restart.
 func TestRevocationLists_AreForwarded(t *testing.T) {
+	slow.Test(t)
 	withListRig(t, func(r *listRig) {
 		var all []*Exchange
 		for i := range 10 {
