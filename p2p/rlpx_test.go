@@ -213,7 +213,7 @@ func TestCrossProduct_PortsOverRLPx(t *testing.T) {
 		t.Errorf("Connect to an unused port = %v, want ErrNoPort", err)
 	}
 	b.Close()
-	if _, err := request.Request(ctx, nil); err == nil || strings.Contains(err.Error(), "deadline") {
+	if _, err := request.Request(ctx, nil); err == nil || errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Request after Close = %v, want the reason why the session ended", err)
 	}
 }
