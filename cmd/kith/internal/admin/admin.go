@@ -52,8 +52,7 @@ type Backend interface {
 	Serve(
 		net Network, number uint16, name string, mode port.Mode, handler func(Network) port.Handler,
 	) (stop func(), err error)
-	// Listen serves a port of mode stream. A dial succeeds only when its connection is first used, so that the
-	// caller of a service tries another member if no program takes it.
+	// Listen serves a port of mode stream.
 	Listen(number uint16, name string) (net.Listener, error)
 }
 

@@ -110,7 +110,7 @@ func (b *Backend) Listen(number uint16, name string) (net.Listener, error) {
 	if b.cluster == nil {
 		return nil, notIn(admin.NetCluster)
 	}
-	ln, err := b.cluster.node.ListenDeferred(number, name)
+	ln, err := b.cluster.node.Listen(number, name)
 	return ln, serveError(err, "kith serve --help")
 }
 

@@ -310,16 +310,8 @@ func (p *program) stream(t *testing.T, request string) (*tunnel.Stream, http.Hea
 
 func TestMessages_Connections(t *testing.T) {
 	a, b := startPair(t)
-	tokens, streams := make(chan string, 1), make(chan *tunnel.Stream, 1)
-	accept := func(m *frames.MessageBody, reply func([]byte, error)) {
-		token := string(m.Data)
-		go func() {
-			s, _, err := b.stream(t, "accept?connection="+token)
-			reply(nil, err)
-			tokens <- token
-			streams <- s
-		}()
-	}
+	tokens, answers := make(chan string, 1), make(chan func([]byte, error), 1)
+	accept := func(m *frames.MessageBody, reply func([]byte, error)) { tokens <- string(m.Data); answers <- reply }
 	served := serve(t, b, `{"do":"serve","port":7,"name":"echo","mode":"stream"}`, accept)
 	dialled, header, err := a.stream(t, "connect?peer=b&port=7&wait=1")
 	if err != nil {
@@ -330,7 +322,12 @@ func TestMessages_Connections(t *testing.T) {
 	if peer, number := header.Get("Kith-Peer"), header.Get("Kith-Port"); !strings.HasPrefix(peer, status.ID+"/") || number != "7" {
 		t.Errorf("connected with port %s of %s, want 7 of %s", number, peer, status.ID)
 	}
-	token, accepted := <-tokens, <-streams
+	token := <-tokens
+	accepted, _, err := b.stream(t, "accept?connection="+token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	(<-answers)(nil, nil)
 	_, _, err = b.stream(t, "accept?connection="+token)
 	wantCode(t, "a connection that was accepted", err, "ECLOSED", false)
 	_, _, err = a.stream(t, "connect?peer=nobody&port=7&wait=1&timeout=1ms")
@@ -351,43 +348,16 @@ func TestMessages_Connections(t *testing.T) {
 		}
 	}
 
+	refused, _, err := a.stream(t, "connect?peer=b&port=7&wait=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-tokens
+	(<-answers)(nil, errors.New("not today"))
+	if _, err := io.ReadAll(refused); err == nil || !strings.Contains(err.Error(), "not today") {
+		t.Errorf("a refused connection ended with %v", err)
+	}
+
 	b.Cancel(served)
 	serve(t, b, `{"do":"serve","port":7,"name":"echo","mode":"stream"}`, accept)
-}
-
-func TestMessages_RefusedConnection(t *testing.T) {
-	a, b := startPair(t)
-	const op = `{"do":"serve","port":7,"name":"echo","mode":"stream"}`
-	refusals := make(chan error, 100)
-	serve(t, b, op, func(_ *frames.MessageBody, reply func([]byte, error)) { reply(nil, <-refusals) })
-	for code, want := range map[string]string{"EFAILED": "EHANDLER", "ESHUTDOWN": "EHANDLER", "EBUSY": "EBUSY"} {
-		refusals <- &framestest.Error{Code: code, Message: "not today"}
-		_, _, err := a.stream(t, "connect?peer=b&port=7&wait=1")
-		wantCode(t, "a connection that is refused with "+code, err, want, true)
-		if code == "EFAILED" && !strings.Contains(fmt.Sprint(err), "not today") {
-			t.Errorf("a refused connection has the error %v, want the reason", err)
-		}
-	}
-
-	// A caller of the service reaches a, whichever member it tries first.
-	accepted := make(chan error, 2)
-	serve(t, a, op, func(m *frames.MessageBody, reply func([]byte, error)) {
-		request := "accept?connection=" + string(m.Data)
-		go func() { _, _, err := a.stream(t, request); reply(nil, err); accepted <- err }()
-	})
-	for ports := new(admin.Ports); len(ports.Ports) < 2; {
-		do(t, a, `{"do":"ports"}`, ports)
-	}
-	refusals <- errors.New("not today")
-	for range 2 { // the members take turns
-		if _, _, err := a.stream(t, "connect?peer=@echo"); err != nil {
-			t.Fatalf("a connection to the service: %v", err)
-		}
-		if err := <-accepted; err != nil {
-			t.Error(err)
-		}
-	}
-	if len(refusals) > 0 {
-		t.Error("b was not tried")
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"testing"
 
 	"kith/cmd/kith/internal/frames"
@@ -137,22 +136,18 @@ func TestShare_Connections(t *testing.T) {
 	for _, p := range []*program{b, b.sibling(t)} {
 		serve(t, p, shared("stream"), func(m *frames.MessageBody, _ func([]byte, error)) { offers <- offer{p, string(m.Data)} })
 	}
-	var programs sync.WaitGroup
-	defer programs.Wait()
-	programs.Go(func() {
-		(<-offers).to.Close()
-		second := <-offers
-		accepted, _, err := second.to.stream(t, "accept?connection="+second.token)
-		if err == nil {
-			_, err = accepted.Write([]byte("hello"))
-			err = errors.Join(err, accepted.CloseWrite())
-		}
-		if err != nil {
-			t.Error(err)
-		}
-	})
 	dialled, _, err := a.stream(t, "connect?peer=b&port=7&wait=1")
 	if err != nil {
+		t.Fatal(err)
+	}
+	(<-offers).to.Close()
+	second := <-offers
+	accepted, _, err := second.to.stream(t, "accept?connection="+second.token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = accepted.Write([]byte("hello"))
+	if err := errors.Join(err, accepted.CloseWrite()); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(dialled); string(got) != "hello" || err != nil {
