@@ -35,8 +35,8 @@ var (
 const timeoutExit = 5
 
 // An error has the class of the first row that it matches. Specific causes come first, because a call that has
-// failed for one of them may also have timed out or been closed. A row matches the errors that wrap its cause, or
-// those that its function accepts.
+// failed for one of them may also have timed out or been closed. A row matches the errors that wrap its cause, if
+// it has one, and that its function accepts, if it has one.
 var table = []struct {
 	Class
 	cause error
@@ -55,7 +55,7 @@ var table = []struct {
 	{Class{"EBUSY", "ERR_BUSY", 7, false}, port.ErrBusy, nil},
 	{Class{"ESHUTDOWN", "ERR_LEAVING", 7, false}, port.ErrDraining, nil},
 	{Class{"ESTALE", "ERR_RESTARTED", 6, false}, port.ErrStale, nil},
-	{Class{"ECONNREFUSED", "ERR_REFUSED", 7, false}, p2p.DiscRefused, nil},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", 7, false}, p2p.DiscRefused, has[*p2p.DisconnectError]},
 	{Class{"ECONNREFUSED", "ERR_REFUSED", timeoutExit, false}, nil, func(err error) bool { return isRejected(err) && has[*port.UnreachableError](err) }},
 	{Class{"ECONNREFUSED", "ERR_REFUSED", 1, false}, nil, isRejected},
 	{Class{"EHOSTUNREACH", "ERR_NOT_CONNECTED", timeoutExit, false}, nil, has[*port.UnreachableError]},
@@ -75,12 +75,12 @@ var table = []struct {
 func Of(err error) Class {
 	class := Class{Socket: "EFAILED", Exit: 1}
 	for _, row := range table {
-		if row.match != nil && row.match(err) || errors.Is(err, row.cause) {
+		if (row.cause == nil || errors.Is(err, row.cause)) && (row.match == nil || row.match(err)) {
 			class = row.Class
 			break
 		}
 	}
-	if isTimeout(err) { // the codes say what the call has waited for, and the exit code that waiting longer may help
+	if isTimeout(err) { // the other codes name the cause, but the exit code says that a longer timeout may help
 		class.Exit = timeoutExit
 	}
 	class.NotRun = class.NotRun || port.NotRun(err)
@@ -107,9 +107,10 @@ func isRefusedConnection(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) && has[*port.RemoteError](err)
 }
 
-// isRejected reports whether this node rejects the certificate or the version of the other one.
+// isRejected reports whether a handshake has failed on a certificate, a version or a TLS alert. Any TLS server at
+// the old address of a member can cause that, so the member counts as unreachable.
 func isRejected(err error) bool {
-	return cert.ReasonOf(err) != "" || errors.Is(err, p2p.DiscIncompatibleVersion)
+	return cert.ReasonOf(err) != "" || errors.Is(err, p2p.DiscIncompatibleVersion) || errors.Is(err, p2p.DiscRefused)
 }
 
 func isTimeout(err error) bool { return errors.Is(err, context.DeadlineExceeded) }

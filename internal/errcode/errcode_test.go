@@ -61,6 +61,7 @@ func TestOf(t *testing.T) {
 		{unreachable(net.ErrClosed), "{EHOSTUNREACH ERR_NOT_CONNECTED 5 true}"},
 		{unreachable(gossip.ErrUnknown), "{ENOMEMBER ERR_UNKNOWN_MEMBER 6 true}"},
 		{unreachable(&p2p.DisconnectError{Reason: p2p.DiscRefused, Remote: true}), "{ECONNREFUSED ERR_REFUSED 7 true}"},
+		{unreachable(operr.New("a TLS alert", p2p.DiscRefused)), "{ECONNREFUSED ERR_REFUSED 5 true}"},
 		{unreachable(p2p.DiscIncompatibleVersion), "{ECONNREFUSED ERR_REFUSED 5 true}"},
 		{unreachable(expired), "{ECONNREFUSED ERR_REFUSED 5 true}"},
 		{expired, "{ECONNREFUSED ERR_REFUSED 1 false}"},
