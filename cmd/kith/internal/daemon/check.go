@@ -15,6 +15,7 @@ import (
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/opennet"
 )
 
 // Check returns why Start would fail, unless the cause lies outside the configuration, like an address that
@@ -30,7 +31,8 @@ func Check(conf *cluster.Config) (*cert.Snapshot, error) {
 		return nil, keyError("admin", err)
 	}
 	if conf.Open != nil && conf.Open.NodesFile != "" {
-		if err := checkWritable(conf.Open.NodesFile); err != nil {
+		_, used := opennet.Versions(conf.Open.Discover) // only discv4 and discv5 open the file
+		if err := checkWritable(conf.Open.NodesFile); used && err != nil {
 			return nil, keyError("open.nodes_file", err)
 		}
 	}

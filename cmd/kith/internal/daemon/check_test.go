@@ -132,6 +132,7 @@ func TestCheck_WhatItAcceptsStarts(t *testing.T) {
 		`"admin": "` + strings.Repeat("a", 110) + `.token"`,
 		`"dash": "localhost:0", "dash_token_file": "new.token", "dash_hosts": ["kith.example"]`,
 		`"dash_token_file": "missing/unused"`,
+		`"open": {"nodes_file": "missing/unused"}`,
 		`"serve": [{"port": 1, "name": "x", "files": "other"}, {"port": 65535, "name": "x", "mode": 3, "command": ` + program(t) + `}]`,
 		`"open": {"key_file": "new.key", "nodes_file": "new.nodes", "discover": ["v4", "v4", "v5"], "max_peers": 100000, "protocols": ["foobar"]}`,
 		`"open": {"listen": "", "max_peers": 1, "name": "` + strings.Repeat("n", 255) + `", "net_restrict": ["::1", "127.0.0.1/8"]}`,
