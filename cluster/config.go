@@ -9,9 +9,11 @@ import (
 	"kith/cluster/internal/pki"
 )
 
-// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it.
-// Most fields are those of [Node] with the same names. The others are for programs such as the command
-// kith: Admin, Dash, DashTokenFile, DashHosts, LAN, NAT, Serve, Open and Warnings.
+// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with
+// the fields CA, Cert, Key, CAKey, CAPassphrase, CRL, StateFile, ListenAddr, Advertise, NoRelay,
+// Seeds, SeedName, Profile, Version, DialTimeout and Allow. The others are for programs such as the command
+// kith: Admin, Dash, DashTokenFile, DashHosts, LAN, NAT, Serve, Open and Warnings. [config.Config]
+// describes each field: go doc kith/cluster/internal/config.Config.
 type Config config.Config
 
 type (
@@ -66,8 +68,8 @@ func (c *Config) InCluster() bool { return (*config.Config)(c).InCluster() }
 // CheckStart verify the certificates.
 func (c *Config) CheckFiles() error { return (*config.Config)(c).CheckFiles() }
 
-// The gossip's limits for what a member announces, in bytes: its certificates, and its ports and addresses.
-// The latter leaves 1 KiB of the record for the key, the signature and the addresses that the node finds.
+// The gossip limits a member's certificates to maxChain bytes. maxAnnounced is the room in its record for ports
+// and addresses, after 1 KiB for the key, the signature and the addresses that the node finds itself.
 const maxChain, maxAnnounced = 8 << 10, 15 << 10
 
 // CheckStart returns the certificates with which a node of the cluster would start, or why it would not. It

@@ -28,7 +28,8 @@ func (n *Node) History() History { return n.Status().History }
 
 // Deprecated: Use the field ClockOffset of [Node.Status].
 func (n *Node) ClockOffset() (ahead time.Duration, ok bool) {
-	// Sessions have a method of this name, so the linker keeps this one. Status would add 20 KB to every program.
+	// The linker keeps this method in every program, because sessions have one with the same name. A call of
+	// Status would make each of them 20 KB larger.
 	if r := n.latest(); r != nil {
 		if offset := r.clockOffset(); offset != nil {
 			return *offset, true

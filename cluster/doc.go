@@ -37,9 +37,9 @@
 //	relay.go        hole punching, and sessions through relays
 //
 //	Certificates, with internal/pki
-//	certificate.go  loads the credentials, and replaces them while the node runs
+//	certificate.go  loads the certificates, and replaces them while the node runs
 //	renewal.go      renews them through a signer
-//	revocation.go   distributes revocations
+//	revocation.go   distributes revocation lists
 //
 //	Monitoring
 //	status.go       the snapshot, and the answers of the probes

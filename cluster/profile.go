@@ -17,6 +17,7 @@ import (
 // Heartbeat is the interval between heartbeats, and Phi the number of mean intervals without one after which
 // an observer considers a member dead. Initial, MaxInterval and Window set how that mean is estimated; Grace
 // and Collect how long dead members are listed; Sync, Seeds and Others how member tables are compared.
+// [config.Profile] describes each field: go doc kith/cluster/internal/config.Profile.
 type Profile = config.Profile
 
 // Fast returns a profile that detects a silent crash within 7.5 seconds and a killed process

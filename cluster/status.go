@@ -23,7 +23,7 @@ type Status struct {
 	// NotReady is the result of Node.Ready for these Problems.
 	NotReady error
 	Problems []NodeProblem
-	// Draining reports whether Drain was called.
+	// Joined is the result of Node.Joined. Draining reports whether Drain was called.
 	Joined, Draining bool
 	Members, Past    []gossip.Member
 	Ports            []port.Port
@@ -31,8 +31,8 @@ type Status struct {
 	// those with a session, to within a few seconds. It is nil if none is known.
 	ClockOffset *time.Duration
 
-	// Certificate is the one in use, or nil if the node has none. CertificateErr is the reason why newer
-	// credentials are not used.
+	// Certificate is the one in use, or nil if the node has none. CertificateErr is the reason why changed
+	// certificate files are not used.
 	Certificate    *x509.Certificate
 	CertificateErr error
 	// RenewalErr is why the last automatic renewal of Certificate has failed. It is nil while more than a

@@ -15,12 +15,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kith/internal/dialrace"
-
 	"github.com/quic-go/quic-go"
 
 	"kith/cert"
 	"kith/internal/deadline"
+	"kith/internal/dialrace"
 	"kith/node"
 	"kith/p2p"
 )

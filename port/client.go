@@ -218,7 +218,8 @@ func (c *Client) canRetry(s *leasedStream, err error, try int) bool {
 	return c.ctx.Err() == nil && (err == errLeft || try == 0 && s.isClosed() && err == s.err)
 }
 
-// wrapError names the node as the certificate of its latest session does, if there was one.
+// wrapError adds the operation, the port and the node to err. It uses the name in the certificate of the latest
+// session, if there is one.
 func (c *Client) wrapError(operation string, err error, notRun bool) error {
 	peer := c.node.Short()
 	if c.node.ID.IsZero() && len(c.node.Hosts) > 0 {
@@ -229,7 +230,7 @@ func (c *Client) wrapError(operation string, err error, notRun bool) error {
 		peer = cmp.Or(s.link.callerName(), peer)
 	}
 	c.mu.Unlock()
-	if err == ErrClosed { // its text is that of package net, which libraries look for in the errors of connections
+	if err == ErrClosed { // its own text, that of net.ErrClosed, suits connections but not calls
 		err = operr.New("closed", err)
 	}
 	return &operr.Error{Op: fmt.Sprintf("port: %s %d at %s", operation, c.number, peer), Err: err, Repeatable: notRun}

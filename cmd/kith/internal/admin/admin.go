@@ -79,9 +79,9 @@ type Target struct {
 	Network Network `json:"net"`
 	Peer    string  `json:"peer"` // or @NAME, for any member that offers the service with this name
 	Port    uint16  // 0 for a ping and for a service
-	Wait    bool    `json:"wait"`    // for a member that has not joined yet; only used by Connect
-	Confirm bool    `json:"confirm"` // wait until the message has arrived at the peer's node; only used by Send
-	Timeout Timeout `json:"timeout"` // as the Server has received it
+	Wait    bool    `json:"wait"`    // for a member that has not joined yet
+	Confirm bool    `json:"confirm"` // in mode send, wait until the message has arrived at the peer's node
+	Timeout Timeout `json:"timeout"` // set only in the Server; methods of Client have a parameter
 }
 
 // String returns the target as people write it.

@@ -298,7 +298,7 @@ type Pong struct {
 // Joined is the result of ready.
 type Joined struct {
 	Joined bool   `json:"joined"`
-	Why    string `json:"why,omitempty"` // the node has not joined
+	Why    string `json:"why,omitempty"` // set if Joined is false
 }
 
 // Metadata is the result of get.

@@ -21,7 +21,7 @@ type frameError struct {
 	NotRun  bool   `json:"not_run,omitempty"`
 }
 
-// describe is the source of the errors of both transports.
+// describe returns the code and the message that both HTTP and frames send for an error.
 func describe(err error) frameError {
 	class := errcode.Of(err)
 	return frameError{class.Socket, operr.Text(err), class.NotRun}

@@ -21,7 +21,7 @@ func (b *Backend) service(to admin.Target) *cluster.Service {
 	return nil
 }
 
-// locate also completes the network of the target.
+// locate finds the peer of a target, and fills in to.Network if that is empty.
 func (b *Backend) locate(ctx context.Context, to *admin.Target) (network, location, error) {
 	n, err := b.network(to.Network)
 	if err != nil {
@@ -147,8 +147,8 @@ func (b *Backend) Serve(
 	return stop, nil
 }
 
-// Outlive lets h handle messages without a reply until the node ends, which ends lifetime. Their own context
-// ends with the session, so a sender that leaves after its last message would cancel that message.
+// Outlive makes h handle messages without a reply in the context lifetime. Their own context ends with the
+// session, so a sender that leaves after its last message would cancel that message.
 func Outlive(lifetime context.Context, h port.Handler) port.Handler {
 	return port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
 		if m.Mode != port.Request {

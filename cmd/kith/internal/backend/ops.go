@@ -172,7 +172,7 @@ func (o operations) doctor(ctx context.Context, _ none) (admin.Checks, error) {
 
 func (o operations) dash(context.Context, none) (admin.DashPlace, error) {
 	if o.server.Dash == nil {
-		return admin.DashPlace{}, exit.Errorf(exit.NotFound, "kith status shows its network", "this node is in no cluster, so it has no page")
+		return admin.DashPlace{}, exit.Errorf(exit.NotFound, "kith status shows its network", "this node is in no cluster, so it has no dashboard")
 	}
 	return admin.DashPlace{Schema: admin.Schema, URL: o.server.Dash.URL()}, nil
 }

@@ -155,7 +155,7 @@ func (d *Daemon) Stop() {
 		_ = d.server.Listener.Close() // the newer generation gets the socket at once
 	}
 	done := make(chan struct{})
-	go func() { // may only end with the process
+	go func() { // if a step hangs, this goroutine ends with the process
 		defer close(done)
 		if errors.Is(d.drain(), context.DeadlineExceeded) {
 			d.Note("kith: warning: some calls or connections have not ended within %v", drainTimeout)
@@ -189,7 +189,7 @@ func (d *Daemon) drain() error {
 // Close closes everything without waiting for calls.
 func (d *Daemon) Close() {
 	if d.cancel != nil {
-		d.cancel() // the nodes wait for the programs that this and the backend cancel
+		d.cancel() // first, like Backend.Close, because closing a node waits for the programs that these cancel
 	}
 	if d.Backend != nil {
 		d.Backend.Close()
