@@ -48,12 +48,6 @@ func (x *Exchange) Protocol() p2p.Protocol {
 	}
 }
 
-// A Store has the certificates of a node, and accepts revocation lists from other members.
-type Store interface {
-	cert.Source
-	AddLists(ctx context.Context, lists ...*x509.RevocationList) error
-}
-
 // An authorityID is the SHA-256 of the subject and the public key of an authority (both DER).
 type authorityID [sha256.Size]byte
 
@@ -63,7 +57,7 @@ func identify(ca *x509.Certificate) authorityID {
 
 // An Exchange offers, requests and keeps the revocation lists of one run.
 type Exchange struct {
-	files Store
+	files *cert.Files
 	path  string // of the file that keeps the lists for the next run
 	log   *slog.Logger
 	wake  chan struct{} // wakes loop; has room for one
@@ -92,7 +86,7 @@ type listPeer struct {
 }
 
 // NewExchange returns an Exchange that keeps the lists in the file at path.
-func NewExchange(files Store, path string, log *slog.Logger) *Exchange {
+func NewExchange(files *cert.Files, path string, log *slog.Logger) *Exchange {
 	return &Exchange{files: files, path: path, log: log, wake: make(chan struct{}, 1), peers: make(map[*listPeer]bool)}
 }
 
