@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"kith/internal/slow"
 )
 
 func TestExtend_ChangesOnlyTheValidity(t *testing.T) {
@@ -103,6 +105,7 @@ func TestExtend_UntilTheAuthorityEnds(t *testing.T) {
 const hours = 5 * time.Hour
 
 func TestFiles_Extend(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		ca := caNow(t, "ours")
 		p := newPlace(t, material(t, ca, NodeOptions{Name: "a", Validity: hours}))

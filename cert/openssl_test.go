@@ -176,6 +176,7 @@ func TestLoad_OpenSSLCertificates(t *testing.T) {
 }
 
 func TestLoad_OpenSSLExtensions(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		name, extensions string
 		want             Reason
@@ -233,6 +234,7 @@ func TestLoad_OpenSSLFormats(t *testing.T) {
 }
 
 func TestLoad_OpenSSLRevocationList(t *testing.T) {
+	slow.Test(t)
 	o := newOpenSSL(t)
 	o.makeCA(newkeys["RSA-2048"])
 	o.write("index.txt", "")

@@ -103,6 +103,7 @@ func TestMembership_JoinOnLAN(t *testing.T) {
 }
 
 func TestMembership_Meta(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.all[0].m.crash() // it works without the seed
 		time.Sleep(20 * time.Second)
@@ -120,6 +121,7 @@ func TestMembership_Meta(t *testing.T) {
 }
 
 func TestMembership_NoFalseDeaths(t *testing.T) {
+	slow.Test(t)
 	duration := 2 * time.Minute
 	if long() {
 		duration = time.Hour
@@ -158,6 +160,7 @@ func TestMembership_CrashedMachine(t *testing.T) {
 
 // Other members see a process that is killed and restarted within 100 ms as one leave and one join.
 func TestMembership_FastRestart(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		old := s.Node

@@ -211,6 +211,7 @@ func TestProblems_PacketLoss(t *testing.T) {
 }
 
 func TestProblems_Log(t *testing.T) {
+	slow.Test(t)
 	var log logBuffer
 	withSimCluster(t, 1, 6, func(n *cluster.Node, i int) {
 		if i == 0 {
@@ -236,6 +237,7 @@ func TestProblems_Log(t *testing.T) {
 }
 
 func TestHistory(t *testing.T) {
+	slow.Test(t)
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		a, b, _ := startThree(t, net, nil)
 		if h := new(cluster.Node).Status().History; len(h.Events)+len(h.Samples) != 0 {

@@ -103,6 +103,7 @@ func TestNodes_PausesWithoutNewNodes(t *testing.T) {
 }
 
 func TestDiscovery_BootNodeWithName(t *testing.T) {
+	slow.Test(t)
 	quiet := slog.New(slog.DiscardHandler)
 	x, y := &Discovery{ListenAddr: "127.0.0.1:0", Logger: quiet}, &Discovery{ListenAddr: "127.0.0.1:0", Logger: quiet}
 	if err := x.Start(node.NewLocalV4(key(t, 1))); err != nil {

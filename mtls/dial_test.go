@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 )
@@ -50,6 +51,7 @@ func TestDial_IPv6(t *testing.T) {
 }
 
 func TestDial_Errors(t *testing.T) {
+	slow.Test(t)
 	w, other := newWorld(t), newWorld(t)
 	a, b, foreign := w.transport("a"), w.transport("b"), other.transport("x")
 	n, _ := listen(t, b)

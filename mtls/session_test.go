@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/slow"
 	"kith/p2p"
 )
 
@@ -248,6 +249,7 @@ func TestKeepalive_EndsSessionAfterSevenSeconds(t *testing.T) {
 
 // This is the case even after it was busy.
 func TestSession_TwoGoroutinesWhenIdle(t *testing.T) {
+	slow.Test(t)
 	w := newWorld(t)
 	a, b := w.transport("a"), w.transport("b")
 	a.NoQUIC, b.NoQUIC = true, true

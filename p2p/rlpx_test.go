@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -484,6 +485,7 @@ func TestRLPx_DisconnectInAllForms(t *testing.T) {
 
 // Unknown nodes must not be able to fill the log, whatever the Policy.
 func TestRLPx_UnknownPeersAreNotLoggedOnDemand(t *testing.T) {
+	slow.Test(t)
 	var log logBuffer
 	s := startRLPx(t, 1, func(s *p2p.Server) { s.Policy, s.Logger = p2p.OnDemand, log.logger(slog.LevelInfo) })
 	conn, err := net.Dial("tcp", s.Addr().String())

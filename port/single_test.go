@@ -49,6 +49,7 @@ func callOften(t *testing.T, c *Client) {
 
 // Whatever a handler does on the goroutine of the session's reader, other calls are answered.
 func TestSingle_Handlers(t *testing.T) {
+	slow.Test(t)
 	stuck := make(chan struct{})
 	var back atomic.Pointer[Client]
 	c, near, far, server := singleCaller(t, func(ctx context.Context, m *Message) ([]byte, error) {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"kith/internal/slow"
 )
 
 // Messages arrive complete, and those of each sender in order.
@@ -161,6 +163,7 @@ func TestAppendMessage_TooLarge(t *testing.T) {
 }
 
 func TestWriteMsg_TooLargeDoesNotBlockOthers(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, b, as, bs := sessionPair(t)
 		got := make(chan int)

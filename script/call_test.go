@@ -160,6 +160,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 // A loop is interrupted shortly before its caller gives up, so that the caller receives the reason.
 // On a slow machine this may need several attempts.
 func TestCall_LoopEndsBeforeCallerGivesUp(t *testing.T) {
+	slow.Test(t)
 	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits.Turn = time.Hour }, "loop")
 	for limit := time.Now().Add(timeout); ; {
 		_, err := request(t, peer, r.node, uint16(first), "", time.Second)
@@ -224,6 +225,7 @@ func TestCall_OutOfMemoryAffectsOneVM(t *testing.T) {
 
 // A built-in function that cannot be interrupted makes the calls of its VM fail, with the reason.
 func TestCall_EndlessBuiltinAffectsOneVM(t *testing.T) {
+	slow.Test(t)
 	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits.Turn = 2 * time.Second }, "never", "builtin")
 	failed := make(chan error, 1)
 	go func() {

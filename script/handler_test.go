@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/slow"
 	"kith/port"
 	"kith/script"
 )
@@ -22,6 +23,7 @@ func newHandler(t *testing.T, text, export string) *script.Handler {
 }
 
 func TestHandler_Handle(t *testing.T) {
+	slow.Test(t)
 	h := newHandler(t, `
 let calls = 0;
 exports.handle = async (reply, msg) => {

@@ -91,6 +91,7 @@ func TestWatch_Off(t *testing.T) {
 
 // An open connection keeps the old code, and the next one gets the new code.
 func TestWatch_Connections(t *testing.T) {
+	slow.Test(t)
 	const handler = `exports.handle = async (c) => { await c.write("one"); await c.read(); await c.write("old") }`
 	r, dial := dialScript(t, handler, func(p *script.Program) { p.Watch = true })
 	read := func(c net.Conn) string {

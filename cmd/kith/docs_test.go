@@ -79,6 +79,7 @@ func exampleFile(t *testing.T, name string) string {
 
 // With each configuration in the manual, node a starts and calls b.
 func TestDocs_Configurations(t *testing.T) {
+	slow.Test(t)
 	for id, dir := range map[string]string{"docs/CONFIG.md#configuration": "pki", "docs/CLUSTERS.md#renew-certificates": "."} {
 		t.Run(id, func(t *testing.T) {
 			t.Parallel()

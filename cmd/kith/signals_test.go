@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/slow"
 )
 
 func (n *localNode) signal(t *testing.T, signals ...os.Signal) {
@@ -31,6 +32,7 @@ func TestSignals_StopNode(t *testing.T) {
 }
 
 func TestSignals_Ignored(t *testing.T) {
+	slow.Test(t)
 	n := newLocalCluster(t, "a").start(t, "a", "--ignore-signals")
 	c := n.connect(t)
 	for range 2 { // the second ones would end any other command at once

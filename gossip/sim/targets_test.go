@@ -113,6 +113,7 @@ func TestSilentCrash_NewCluster(t *testing.T) {
 
 // A new node may observe one that has just died, and the other observers wait for its vote.
 func TestSilentCrash_BetweenJoins(t *testing.T) {
+	slow.Test(t)
 	for seed := range shortOrLong[uint64](3, 12) {
 		s, err := Named("churn", 100, Fast, 120)
 		if err != nil {

@@ -31,6 +31,7 @@ func TestInterrupt(t *testing.T) {
 
 // An interruption passes through Go functions, and scripts cannot catch it there.
 func TestInterrupt_InGoFunction(t *testing.T) {
+	slow.Test(t)
 	vm := newVM(t, Limits{})
 	vm.Do(func() error {
 		return vm.Global().Set("call", vm.Func("call", 1, func(_ Value, args []Value) (Value, error) {
@@ -183,6 +184,7 @@ func runHostile(vm *VM, src string, jobs bool, limit time.Duration) error {
 // The Go function takes longer than the deadline and gracePeriod. The watchdog must still stop the
 // engine afterwards.
 func TestWatchdog_AfterSlowGoFunction(t *testing.T) {
+	slow.Test(t)
 	vm := newVM(t, Limits{})
 	slow := vm.Func("slow", 0, func(Value, []Value) (Value, error) {
 		for !vm.watchdogHasFired() {

@@ -254,6 +254,7 @@ func TestCopy_TargetChanges(t *testing.T) {
 }
 
 func TestCopy_TwoToOneName(t *testing.T) {
+	slow.Test(t)
 	for _, source := range []string{"d/a", "d"} {
 		t.Run(source, func(t *testing.T) {
 			t.Parallel()
