@@ -8,7 +8,7 @@ import (
 	"net/http/httputil"
 )
 
-// A DashPlace says where the operator's page of a node is.
+// A DashPlace says where the dashboard of a node is.
 type DashPlace struct {
 	Schema int `json:"schema"`
 	// URL has the token. It is empty if the node does not listen for the page.

@@ -31,7 +31,7 @@ type Server struct {
 	Backend Backend
 	// Listener is the result of Listen. Close closes it.
 	Listener net.Listener
-	// Dash serves the operator's page of a node in a cluster, or is nil.
+	// Dash serves the dashboard of a node in a cluster, or is nil.
 	Dash *dash.Server
 	// Logger receives a warning if commands cannot reach the node. Nil means slog.Default.
 	Logger *slog.Logger
