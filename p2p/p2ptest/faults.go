@@ -13,7 +13,7 @@ import (
 )
 
 // SetLoss changes Loss for all hosts, or for all traffic of the named hosts. Of the values of both
-// ends of a connection, the greater one applies.
+// ends of a connection, the greater one applies. Delays stay as they are.
 func (n *Network) SetLoss(loss float64, names ...string) {
 	n.setConditions(names, func(c *conditions) { c.loss = loss })
 }
@@ -119,7 +119,7 @@ func (n *Network) setConditions(names []string, set func(*conditions)) {
 		if len(names) == 0 {
 			set(&n.cond)
 			for _, h := range n.hosts {
-				h.cond = n.cond
+				set(&h.cond)
 			}
 		}
 		for _, name := range names {

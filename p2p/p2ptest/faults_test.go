@@ -253,6 +253,26 @@ func TestSetDelay(t *testing.T) {
 	})
 }
 
+// A change for all hosts leaves the other conditions of single hosts as they are.
+func TestSetLoss_KeepsDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := new(Network)
+		defer net.Close()
+		a, b := connect(t, net, "a", "b", 1)
+		net.SetDelay(30*time.Millisecond, 0, "a")
+		net.SetLoss(0)
+		began := time.Now()
+		write(t, b.rw[0], 0, "x")
+		ExpectMsg(t, a.rw[0], 0, []byte("x"))
+		took(t, began, 30*time.Millisecond)
+
+		net.SetLoss(1, "a")
+		net.SetDelay(0, 0)
+		write(t, b.rw[0], 0, "lost")
+		ExpectEnd(t, a.rw[0], p2p.DiscNetworkError)
+	})
+}
+
 func TestBandwidth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := &Network{Delay: 10 * time.Millisecond}
