@@ -40,9 +40,19 @@ func (n *Node) PeerCertificate(id node.ID) *x509.Certificate {
 	return r.gossip.Certificate(id)
 }
 
-// callerName returns a port.Mux.CallerName for a transport, which may be nil.
-func callerName(t *mtls.Transport) func(*p2p.Peer) string {
-	if t == nil {
+// A namingTransport has no certificates, but knows the names of the nodes that it authenticates, as that of
+// package clustertest does.
+type namingTransport interface {
+	CallerName(*p2p.Peer) string
+}
+
+// callerName returns a port.Mux.CallerName for a transport, or nil if it proves no names.
+func callerName(transport p2p.Transport) func(*p2p.Peer) string {
+	if t, ok := transport.(namingTransport); ok {
+		return t.CallerName
+	}
+	t, ok := transport.(*mtls.Transport)
+	if !ok {
 		return nil
 	}
 	return func(p *p2p.Peer) string {

@@ -346,6 +346,7 @@ func (n *Node) assemble(r *run) error {
 			r.log.Warn("this seed cannot be another machine", "addr", h, "err", why)
 		}
 	}
+	r.mux = n.startMux(r.ref, callerName(transport))
 	t, certified := transport.(*mtls.Transport)
 	if certified {
 		transport = &punchingTransport{t, r}
@@ -358,7 +359,6 @@ func (n *Node) assemble(r *run) error {
 		Name: r.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: r.ref.Generation,
 		DialTimeout: n.dialTimeout(), IdleTimeout: n.IdleTimeout, Logger: n.Logger,
 	}
-	r.mux = n.startMux(r.ref, callerName(t))
 	r.gossip = n.newGossip(r, signer, seeds)
 	if certified {
 		r.gossip.Credentials, r.gossip.DialBack = t.Credentials, r.dialBack

@@ -52,6 +52,7 @@ var layers = map[string]int{
 	"kith/relay":                   5,
 	"kith/cluster":                 6,
 	"kith/gossip/sim":              6,
+	"kith/cluster/clustertest":     7,
 	"kith/internal/errcode":        7,
 	"kith/script":                  8,
 	"kith/metrics":                 8,
