@@ -21,6 +21,7 @@ import (
 	"kith/p2p"
 	"kith/port"
 	"kith/relay"
+	"kith/topic"
 )
 
 // A Node is a member of a private cluster. Start reads its fields; the Node never modifies them.
@@ -104,6 +105,10 @@ type Node struct {
 	// node's calls to itself and Ping are always admitted. If members have no certificates, see
 	// Transport, only "*" admits them. SetAllow changes the lists.
 	Allow map[uint16][]string
+	// AllowTopics restricts who may publish and subscribe, by topic or pattern, with names as in Allow:
+	// {"orders.*": {Publish: {"shop-*"}, Subscribe: {"billing"}}}. The longest match applies. A topic
+	// without an entry, and a nil list, use number 0 of Allow. The first call of Topics reads it.
+	AllowTopics map[string]topic.Access
 	// Protocols are custom protocols. Each runs on every session with a member that has it too. In a
 	// cluster of more than about six members, most pairs have a session only while one calls the other:
 	// set p2p.Protocol.Everyone for a protocol that must run with all members. The names "gossip" and

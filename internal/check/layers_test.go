@@ -50,6 +50,7 @@ var layers = map[string]int{
 	"kith/gossip":                  5,
 	"kith/port":                    5,
 	"kith/relay":                   5,
+	"kith/topic":                   5,
 	"kith/cluster":                 6,
 	"kith/gossip/sim":              6,
 	"kith/cluster/clustertest":     7,

@@ -1,0 +1,109 @@
+package topic
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"kith/internal/operr"
+	"kith/node"
+)
+
+// Errors to compare with errors.Is.
+var (
+	// ErrClosed is returned after Close of the Hub or of the Subscription. It wraps net.ErrClosed.
+	ErrClosed = operr.New("topic: closed", net.ErrClosed)
+	// ErrTooLarge means that a message is larger than Hub.MaxMessage.
+	ErrTooLarge = errors.New("message too large")
+	// ErrNotAllowed means that Hub.Allow does not admit this node.
+	ErrNotAllowed = errors.New("not allowed")
+	// ErrBadTopic means that a topic or a pattern is invalid.
+	ErrBadTopic = errors.New("invalid topic")
+	// ErrBusy means that the node has reached MaxRoots, MaxPatterns or MaxStreams.
+	ErrBusy = errors.New("limit reached")
+	// ErrRejected means that Hub.Validate has rejected a message. The error wraps that of Validate too.
+	ErrRejected = errors.New("message rejected")
+)
+
+// A Reason is the cause of a gap.
+type Reason uint8
+
+// The causes of a gap.
+const (
+	// Slow means that the subscriber read too slowly, and the messages have left the log.
+	Slow Reason = iota + 1
+	// Unreachable means that the node had no contact with a source while the messages were in its log.
+	Unreachable
+	// Ended means that the publisher has failed, restarted or closed before the stream was complete.
+	Ended
+	// Rejected means that Validate or MaxMessage of this node has rejected the messages.
+	Rejected
+	// NotAllowed means that the publisher does not admit this node as a subscriber.
+	NotAllowed
+)
+
+// String returns "slow", "unreachable", "ended", "rejected" or "not-allowed".
+func (r Reason) String() string {
+	if r < Slow || r > NotAllowed {
+		return fmt.Sprintf("reason-%d", r)
+	}
+	return [...]string{"slow", "unreachable", "ended", "rejected", "not-allowed"}[r-Slow]
+}
+
+// A GapError reports that a Subscription has missed messages, at their place in the stream. The
+// iteration continues after it.
+type GapError struct {
+	// Topic, Publisher and From identify the stream, as in a Message.
+	Topic, Publisher string
+	From             node.Ref
+	// Count is the number of missed messages. 0 means that it is unknown, and perhaps none.
+	Count  uint64
+	Reason Reason
+}
+
+func (e *GapError) Error() string {
+	what := fmt.Sprintf("missed %d messages", e.Count)
+	switch e.Count {
+	case 0:
+		what = "may have missed messages"
+	case 1:
+		what = "missed 1 message"
+	}
+	why := e.Reason.String()
+	switch e.Reason {
+	case Slow:
+		why = "the subscriber reads too slowly"
+	case Unreachable:
+		why = "the publisher was unreachable for too long"
+	case Ended:
+		why = "the publisher has stopped before the stream was complete"
+	case Rejected:
+		why = "this node rejects the content or the size"
+	case NotAllowed:
+		why = "the publisher does not allow this node to subscribe"
+	}
+	return fmt.Sprintf("topic: %s of %s from %s: %s", what, e.Topic, e.Publisher, why)
+}
+
+// Is reports whether target is ErrNotAllowed and the Reason is NotAllowed.
+func (e *GapError) Is(target error) bool { return target == ErrNotAllowed && e.Reason == NotAllowed }
+
+// A FlushError reports that not all messages have been acknowledged.
+type FlushError struct {
+	// Subscribers are the sorted names of the members that have not acknowledged. It is empty in an open
+	// network, and if the node has not joined its cluster.
+	Subscribers []string
+	// Err is the error of the context, or ErrClosed.
+	Err error
+}
+
+func (e *FlushError) Error() string {
+	if len(e.Subscribers) == 0 {
+		return fmt.Sprintf("topic: flush: no other node has acknowledged the messages: %v", e.Err)
+	}
+	return fmt.Sprintf("topic: flush: no acknowledgement from %s: %v", strings.Join(e.Subscribers, ", "), e.Err)
+}
+
+// Unwrap returns Err.
+func (e *FlushError) Unwrap() error { return e.Err }
