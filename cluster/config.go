@@ -3,18 +3,57 @@ package cluster
 import (
 	"fmt"
 	"log/slog"
+	"reflect"
+	"time"
 
 	"kith/cert"
 	"kith/cluster/internal/config"
 	"kith/cluster/internal/pki"
+	"kith/gossip"
 )
 
-// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with
-// the fields CA, Cert, Key, CAKey, CAPassphrase, CRL, StateFile, ListenAddr, Advertise, NoRelay,
-// Seeds, SeedName, Profile, Version, DialTimeout and Allow. The others are for programs such as the command
-// kith: Admin, Dash, DashTokenFile, DashHosts, LAN, NAT, Serve, Open and Warnings. [config.Config]
-// describes each field: go doc kith/cluster/internal/config.Config.
-type Config config.Config
+// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it, without
+// Admin, the fields of the dashboard, LAN, NAT, Serve, Open and Warnings, which are for programs such as the
+// command kith. A zero field stands for a default only where its comment says so.
+type Config struct {
+	// CA, Cert and Key are paths, as written. All are empty if the node is in an open network only.
+	CA, Cert, Key string
+	// CAKey and CAPassphrase are paths. Without CAKey this node renews no certificates of other members.
+	CAKey, CAPassphrase string
+	// CRL and StateFile are paths. Empty means no revocation list, and the default state file.
+	CRL, StateFile string
+	ListenAddr     string
+	// Seeds are in the form of Node.Seeds. The first is seed_host, with its id if seed_host_name is
+	// one.
+	Seeds []string
+	// LAN reports whether to find members on the same networks by multicast.
+	LAN bool
+	// SeedName is seed_host_name if that is a name in a certificate.
+	SeedName  string
+	Advertise []string
+	// NAT is in the form of nat.Parse, whose result can be assigned to Node.NAT.
+	NAT string
+	// NoRelay is the opposite of the key relay.
+	NoRelay     bool
+	Version     [3]uint16
+	Profile     Profile
+	DialTimeout time.Duration
+	// Allow is in the form of Node.Allow.
+	Allow map[uint16][]string
+	// Admin is the path of the local socket through which the command reaches the node. Empty means the
+	// default.
+	Admin string
+	// Dash, DashTokenFile and DashHosts are for a dash.Server. Dash is empty if there is to be none.
+	Dash, DashTokenFile string
+	DashHosts           []string
+	Serve               []Serve
+	// Open is the section about an open network, or nil.
+	Open *Open
+	// Warnings are about settings that are probably not meant.
+	Warnings []Problem
+
+	parsed config.Config // also knows where each value came from
+}
 
 type (
 	// Open is the section about an open network, which any node may join over RLPx. Its fields
@@ -42,7 +81,25 @@ func FromJSON(data []byte) (*Config, error) { return FromLayers(Layer{Data: data
 // The error is a *ConfigError with all problems.
 func FromLayers(layers ...Layer) (*Config, error) {
 	c, err := config.FromLayers(layers...)
-	return (*Config)(c), err
+	if err != nil {
+		return nil, err
+	}
+	return copyFields(&Config{parsed: *c}, c), nil
+}
+
+// internal returns c as package config needs it, with the changes that the caller has made.
+func (c *Config) internal() *config.Config { return copyFields(new(c.parsed), c) }
+
+// copyFields converts between Config and config.Config, which have the same exported fields. With an alias, go doc
+// would show none of them.
+func copyFields[T any](to *T, from any) *T {
+	for field, value := range reflect.ValueOf(from).Elem().Fields() {
+		if field.IsExported() {
+			same := reflect.ValueOf(to).Elem().FieldByName(field.Name)
+			same.Set(value.Convert(same.Type()))
+		}
+	}
+	return to
 }
 
 // Keys returns all keys: the 18 of P2PNat in its order, then others, last those of the section
@@ -54,23 +111,23 @@ func Schema() []byte { return config.Schema() }
 
 // Text returns the JSON text of a key's value or default. It is empty for a missing required key
 // and for an unknown key.
-func (c *Config) Text(key string) string { return (*config.Config)(c).Text(key) }
+func (c *Config) Text(key string) string { return c.internal().Text(key) }
 
 // Origin returns the source of a key's value: "line 4", the name of the layer and the line,
 // "profile fast" or "default".
-func (c *Config) Origin(key string) string { return (*config.Config)(c).Origin(key) }
+func (c *Config) Origin(key string) string { return c.internal().Origin(key) }
 
 // InCluster reports whether the node is in a cluster. Otherwise it is in an open network only.
-func (c *Config) InCluster() bool { return (*config.Config)(c).InCluster() }
+func (c *Config) InCluster() bool { return c.internal().InCluster() }
 
 // CheckFiles opens the certificate files and reads the key of the open network. Unreadable files,
 // and a file that one key reads and another overwrites, are reported as a *ConfigError. Only Start and
 // CheckStart verify the certificates.
-func (c *Config) CheckFiles() error { return (*config.Config)(c).CheckFiles() }
+func (c *Config) CheckFiles() error { return c.internal().CheckFiles() }
 
-// The gossip limits a member's certificates to maxChain bytes. maxAnnounced is the room in its record for ports
-// and addresses, after 1 KiB for the key, the signature and the addresses that the node finds itself.
-const maxChain, maxAnnounced = 8 << 10, 15 << 10
+// maxAnnounced is the room in a member's record for ports and addresses, after 1 KiB for the key, the signature and
+// the addresses that the node finds itself.
+const maxAnnounced = gossip.MaxRecord - 1<<10
 
 // CheckStart returns the certificates with which a node of the cluster would start, or why it would not. It
 // writes no file and opens no socket.
@@ -84,8 +141,8 @@ func (c *Config) CheckStart() (*cert.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size := len(now.Chain()); size > maxChain {
-		return nil, fmt.Errorf("config: cert_file: the certificates have %d bytes, at most %d are allowed", size, maxChain)
+	if size := len(now.Chain()); size > gossip.MaxChain {
+		return nil, fmt.Errorf("config: cert_file: the certificates have %d bytes, at most %d are allowed", size, gossip.MaxChain)
 	}
 	size := 0
 	for _, s := range c.Serve {

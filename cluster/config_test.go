@@ -1,7 +1,9 @@
 package cluster_test
 
 import (
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,5 +92,15 @@ func TestConfig_Node(t *testing.T) {
 	}
 	if n.SeedName != "a" || !slices.Equal(n.Seeds, []string{"a.example:1", "kith://VmvoecS91YdyzncoXp94iFgkmCu82SitFTfFYT4DeKR@[::1]:2"}) {
 		t.Errorf("SeedName = %q, Seeds = %v", n.SeedName, n.Seeds)
+	}
+}
+
+// go doc lists neither the fields of an alias nor those of a type that is defined by another one.
+func TestDoc_ShowsFields(t *testing.T) {
+	for file, name := range map[string]string{"config.go": "Config", "profile.go": "Profile", "problems.go": "NodeProblem"} {
+		source, err := os.ReadFile(file)
+		if err != nil || !strings.Contains(string(source), "\ntype "+name+" struct {") {
+			t.Errorf("%s does not declare the fields of %s (%v)", file, name, err)
+		}
 	}
 }

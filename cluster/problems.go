@@ -10,14 +10,25 @@ import (
 	"kith/cluster/internal/problem"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/node"
 	"kith/p2p"
 )
 
 // A NodeProblem is something that an operator should know about this node or its cluster. Related
 // symptoms are one problem: a node that hears no other member has one, not one for each member. The texts
 // are safe to print: what members have sent is one line without control characters. (A [Problem] is one of
-// a configuration.) Its fields are Kind, Severity, Since, Title, Why, Do, Members and NotReady.
-type NodeProblem = problem.Problem
+// a configuration.)
+type NodeProblem struct {
+	Kind     ProblemKind
+	Severity Severity
+	Since    time.Time
+	Title    string     // one line, such as "ams-2 is dead"
+	Why      string     // one or two sentences
+	Do       []Action   // what to do now, the most useful first
+	Members  []node.Ref // the affected members, if it is about members
+	// NotReady means that callers should use other nodes until it is solved.
+	NotReady bool
+}
 
 // An Action is a command for an operator.
 type Action = problem.Action
@@ -56,7 +67,11 @@ func (n *Node) Problems() []NodeProblem {
 	if err := n.Err(); r == nil || err != nil && !errors.Is(err, ErrSuperseded) {
 		return nil
 	}
-	return append([]NodeProblem(nil), r.findProblems()...) // nil if there are none
+	var all []NodeProblem
+	for _, p := range r.findProblems() {
+		all = append(all, NodeProblem(p))
+	}
+	return all
 }
 
 // findProblems describes the node as it is now.

@@ -5,20 +5,34 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"kith/cluster/internal/config"
 )
 
 // A Profile sets how quickly a cluster notices changes, and so how much its members send. All
 // members should have the same one.
 //
 // A field that is 0 has the value of [Fast], but Seeds and Others only if both are 0.
-//
-// Heartbeat is the interval between heartbeats, and Phi the number of mean intervals without one after which
-// an observer considers a member dead. Initial, MaxInterval and Window set how that mean is estimated; Grace
-// and Collect how long dead members are listed; Sync, Seeds and Others how member tables are compared.
-// [config.Profile] describes each field: go doc kith/cluster/internal/config.Profile.
-type Profile = config.Profile
+type Profile struct {
+	// Heartbeat is the interval between heartbeats to a node's observers.
+	Heartbeat time.Duration
+	// Initial is the interval expected of a member before enough heartbeats have been measured.
+	Initial time.Duration
+	// MaxInterval is the most that one interval counts for in the mean.
+	MaxInterval time.Duration
+	// Window is the number of intervals remembered for each member.
+	Window int
+	// Phi is the number of mean intervals without a heartbeat after which an observer considers a
+	// member dead. The member is dead once its observers agree.
+	Phi float64
+	// Grace is how long a dead member stays in the list of members.
+	Grace time.Duration
+	// Collect is the interval at which such members are removed.
+	Collect time.Duration
+	// Sync is the timeout for exchanging member tables.
+	Sync time.Duration
+	// Seeds and Others are the most seeds and other members with which a node compares its member
+	// table in each round, besides its heartbeats.
+	Seeds, Others int
+}
 
 // Fast returns a profile that detects a silent crash within 7.5 seconds and a killed process
 // within 2 seconds. An idle member of a cluster of 200 sends 350 bytes a second.

@@ -48,6 +48,12 @@ var (
 // A LimitError reports which limit this node's published data exceeds.
 type LimitError = wire.LimitError
 
+// Limits of a member, in bytes.
+const (
+	MaxChain  = wire.MaxChain  // its certificates: 8 KiB
+	MaxRecord = wire.MaxRecord // its signed record, with addresses, ports and metadata: 16 KiB
+)
+
 // A Gossip is this node's membership of a cluster. It never modifies the exported fields, which
 // Start reads. All methods are safe for concurrent use, also before Start and after Close.
 type Gossip struct {

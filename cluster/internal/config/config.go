@@ -23,28 +23,13 @@ import (
 	"kith/port"
 )
 
-// A Profile is a cluster.Profile.
+// A Profile can be converted to a cluster.Profile, which describes the fields.
 type Profile struct {
-	// Heartbeat is the interval between heartbeats to a node's observers.
-	Heartbeat time.Duration
-	// Initial is the interval expected of a member before enough heartbeats have been measured.
-	Initial time.Duration
-	// MaxInterval is the most that one interval counts for in the mean.
-	MaxInterval time.Duration
-	// Window is the number of intervals remembered for each member.
-	Window int
-	// Phi is the number of mean intervals without a heartbeat after which an observer considers a
-	// member dead. The member is dead once its observers agree.
-	Phi float64
-	// Grace is how long a dead member stays in the list of members.
-	Grace time.Duration
-	// Collect is the interval at which such members are removed.
-	Collect time.Duration
-	// Sync is the timeout for exchanging member tables.
-	Sync time.Duration
-	// Seeds and Others are the most seeds and other members with which a node compares its member
-	// table in each round, besides its heartbeats.
-	Seeds, Others int
+	Heartbeat, Initial, MaxInterval time.Duration
+	Window                          int
+	Phi                             float64
+	Grace, Collect, Sync            time.Duration
+	Seeds, Others                   int
 }
 
 // Open is the section about an open network, which any node may join over RLPx. The command runs it

@@ -12,43 +12,19 @@ import (
 	"kith/node"
 )
 
-// A Config is a cluster.Config. A zero field stands for a default only where its comment says so.
+// A Config has the fields of cluster.Config, which describes them, and what its methods need.
 type Config struct {
-	// CA, Cert and Key are paths, as written. All are empty if the node is in an open network only.
-	CA, Cert, Key string
-	// CAKey and CAPassphrase are paths. Without CAKey this node renews no certificates of other members.
-	CAKey, CAPassphrase string
-	// CRL and StateFile are paths. Empty means no revocation list, and the default state file.
-	CRL, StateFile string
-	ListenAddr     string
-	// Seeds are in the form of cluster.Node.Seeds. The first is seed_host, with its id if seed_host_name is
-	// one.
-	Seeds []string
-	// LAN reports whether to find members on the same networks by multicast.
-	LAN bool
-	// SeedName is seed_host_name if that is a name in a certificate.
-	SeedName  string
-	Advertise []string
-	// NAT is in the form of nat.Parse, whose result can be assigned to cluster.Node.NAT.
-	NAT string
-	// NoRelay is the opposite of the key relay.
-	NoRelay     bool
-	Version     [3]uint16
-	Profile     Profile
-	DialTimeout time.Duration
-	// Allow is in the form of cluster.Node.Allow.
-	Allow map[uint16][]string
-	// Admin is the path of the local socket through which the command reaches the node. Empty means the
-	// default.
-	Admin string
-	// Dash, DashTokenFile and DashHosts are for a dash.Server. Dash is empty if there is to be none.
-	Dash, DashTokenFile string
-	DashHosts           []string
-	Serve               []Serve
-	// Open is the section about an open network, or nil.
-	Open *Open
-	// Warnings are about settings that are probably not meant.
-	Warnings []Problem
+	CA, Cert, Key, CAKey, CAPassphrase, CRL, StateFile    string
+	ListenAddr, SeedName, NAT, Admin, Dash, DashTokenFile string
+	Seeds, Advertise, DashHosts                           []string
+	LAN, NoRelay                                          bool
+	Version                                               [3]uint16
+	Profile                                               Profile
+	DialTimeout                                           time.Duration
+	Allow                                                 map[uint16][]string
+	Serve                                                 []Serve
+	Open                                                  *Open
+	Warnings                                              []Problem
 
 	fields   []field // what was set, by first appearance
 	profile  string  // "fast" or "seed"
