@@ -60,6 +60,8 @@ var layers = map[string]int{
 	"kith/dash":                    8,
 	"kith/cmd/kith":                9,
 	"kith/examples":                10,
+	"kith/examples/cache":          10,
+	"kith/examples/chat":           10,
 	"kith/examples/foobar":         10,
 	"kith/internal/check":          10,
 	"kith/test/e2e":                10,
