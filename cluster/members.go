@@ -54,7 +54,7 @@ func (n *Node) Observers(ctx context.Context, id node.ID) ([]gossip.Observation,
 }
 
 // Watch yields Members now and after each change, until ctx or the node ends. A slow reader misses
-// intermediate states but never the latest. It also yields when JoinErr changes. Before Start it yields
+// intermediate states but never the latest. It also yields when the cause of JoinErr changes. Before Start it yields
 // nothing.
 func (n *Node) Watch(ctx context.Context) iter.Seq[[]gossip.Member] {
 	if r := n.latest(); r != nil {
@@ -80,7 +80,7 @@ func (n *Node) Joined() bool {
 
 // JoinErr returns why this node has not joined its cluster, as a *gossip.JoinError with the address of
 // the seed and the cause. It is nil if the node has joined or needs no seed. Watch yields the members
-// again when it changes. If the node is not running, it is ErrNotStarted or ErrClosed.
+// again when its cause changes. If the node is not running, it is ErrNotStarted or ErrClosed.
 func (n *Node) JoinErr() error {
 	r, err := n.running()
 	if err != nil {

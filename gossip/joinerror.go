@@ -3,9 +3,13 @@ package gossip
 import (
 	"cmp"
 	"errors"
+	"net"
+	"net/netip"
 	"strings"
 
 	"kith/cert"
+	"kith/internal/dialrace"
+	"kith/internal/operr"
 	"kith/p2p"
 )
 
@@ -52,26 +56,29 @@ type JoinError struct {
 func (e *JoinError) Error() string { return "gossip: join through " + e.Seed + ": " + e.Reason() }
 
 // Reason returns the part of the message that follows the seed.
-func (e *JoinError) Reason() (text string) {
+func (e *JoinError) Reason() string {
 	d, rejected := errors.AsType[*p2p.DisconnectError](e.Err)
 	c, invalid := errors.AsType[*cert.CheckError](e.Err)
 	switch {
 	case e.Err == nil:
-		text = "no answer yet"
+		return "no answer yet"
 	case e.Cause == SameCertificate:
-		text = ErrSameCertificate.Error()
+		return ErrSameCertificate.Error()
 	case rejected && d.Remote:
-		text = "the seed rejects this node: " + cmp.Or(d.Text, d.Reason.Error())
+		return "the seed rejects this node: " + cmp.Or(d.Text, d.Reason.Error())
 	case invalid:
-		text = c.Text
-	default:
-		text = e.Err.Error()
-		if i := strings.LastIndex(text, e.Seed+": "); i >= 0 { // each layer repeats the address
-			text = text[i+len(e.Seed)+2:]
-		}
-		if e.Cause == NoAnswer {
-			text = "no answer: " + text
-		}
+		return c.Text
+	}
+	text := operr.Causes(e.Err, p2p.ErrBackOff, dialrace.ErrNoAnswer)
+	_, notAddress := netip.ParseAddrPort(e.Seed)
+	_, notFound := errors.AsType[*net.DNSError](e.Err)
+	if attempts, ok := errors.AsType[dialrace.Errors](e.Err); ok && notAddress != nil && !notFound {
+		text = attempts.Error() // shows the addresses that the name has
+	} else if rejected {
+		text = d.Error()
+	}
+	if e.Cause == NoAnswer {
+		return "no answer: " + text
 	}
 	return text
 }
@@ -99,14 +106,15 @@ func NewJoinError(seed string, err error) *JoinError {
 	case errors.Is(err, p2p.DiscTooManyPeers):
 		e.Cause = Full
 	case errors.Is(err, p2p.DiscRefused), errors.Is(err, p2p.DiscIncompatibleVersion):
-		e.Cause = rejectionCause(err.Error())
+		e.Cause = rejectionCause(err)
 	}
 	return e
 }
 
-// rejectionCause finds the cause in the text of a peer that has rejected this node, because the code
-// that it sends does not tell them apart.
-func rejectionCause(text string) JoinCause {
+// rejectionCause finds the cause in the text of a peer that has rejected this node, because released versions
+// send the same code for all of them.
+func rejectionCause(err error) JoinCause {
+	text := err.Error()
 	switch {
 	case !strings.Contains(text, "certificate") && strings.Contains(text, "version"):
 		return OtherVersion
@@ -120,7 +128,7 @@ func rejectionCause(text string) JoinCause {
 
 // JoinErr returns why this node has not joined: a *JoinError about the first seed that has rejected
 // it or was rejected, or else about the first without an answer. It is nil when Joined returns true.
-// Watch yields the members again when it changes.
+// Watch yields the members again when its cause changes.
 func (g *Gossip) JoinErr() error {
 	e, err := g.running()
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"fmt"
 	"iter"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/machine"
 	"kith/gossip/internal/wire"
+	"kith/internal/operr"
 	"kith/node"
 )
 
@@ -242,7 +242,7 @@ func (g *Gossip) Resolve(_ context.Context, id node.ID) (*node.Node, error) {
 	rec := e.m.Lookup(id)
 	e.mu.Unlock()
 	if rec == nil {
-		return nil, fmt.Errorf("%w: %s", ErrUnknown, id.Short())
+		return nil, operr.New(ErrUnknown.Error()+": "+id.Short(), ErrUnknown)
 	}
 	return nodeOf(rec), nil
 }

@@ -97,7 +97,7 @@ func (e *engine) dialSeed(s *seed) {
 		}
 		s.payload, s.dialing = nil, false
 		if !errors.Is(err, p2p.ErrClosed) && (!errors.Is(err, p2p.ErrBackOff) || s.err == nil) {
-			e.joinErrChanged = e.joinErrChanged || !sameText(s.err, err)
+			e.joinErrChanged = e.joinErrChanged || !sameCause(s.err, err)
 			s.err = err
 		}
 	})
@@ -149,7 +149,7 @@ func (e *engine) checkDeniedLocked(now time.Duration, peer node.ID, err error) (
 		if s.id != peer {
 			continue
 		}
-		changed := !sameText(s.denial, err)
+		changed := !sameCause(s.denial, err)
 		if changed || now-s.denialLogged >= remindEvery {
 			log, s.denialLogged = true, now
 		}
@@ -159,6 +159,7 @@ func (e *engine) checkDeniedLocked(now time.Duration, peer node.ID, err error) (
 	return log
 }
 
-func sameText(a, b error) bool {
-	return a == nil && b == nil || a != nil && b != nil && a.Error() == b.Error()
+func sameCause(a, b error) bool {
+	x, y := NewJoinError("", a), NewJoinError("", b)
+	return (a == nil) == (b == nil) && x.Cause == y.Cause && x.Remote == y.Remote
 }

@@ -101,7 +101,8 @@ func (p *tcpPending) handshake(ctx context.Context) (*session, error) {
 			return nil, p2p.DiscSelf
 		}
 		c.lingerAfter(ctx, err)
-		if err = describeError(err); err.Error() == alertText {
+		err = describeError(err)
+		if alert, ok := err.(*remoteAlert); ok && alert.badCertificate {
 			err = fmt.Errorf("%w, or an old version "+otherNode, err)
 		}
 		return nil, err

@@ -88,17 +88,14 @@ func (p expectedPeer) check(server *x509.Certificate) error {
 			return &verifyError{fmt.Errorf("wrong seed name: %w: %w", err, p2p.DiscUnexpectedIdentity)}
 		}
 	case !p.id.IsZero() && id != p.id:
-		return &verifyError{fmt.Errorf("%w: %s (%s) answered, wanted %s", p2p.DiscUnexpectedIdentity, node.ID(id).Short(), cert.Name(server), p.id.Short())}
+		text := fmt.Sprintf("%v: %s (%s) answered, wanted %s", p2p.DiscUnexpectedIdentity, node.ID(id).Short(), cert.Name(server), p.id.Short())
+		return &verifyError{operr.New(text, p2p.DiscUnexpectedIdentity)}
 	}
 	return nil
 }
 
-const (
-	// otherNode is what the accepting side gets if check fails.
-	otherNode = "looked for another node at this address"
-	// alertText is the alert that the first released version sends in that case, too.
-	alertText = "peer rejected the handshake: bad certificate"
-)
+// otherNode is what the accepting side gets if check fails.
+const otherNode = "looked for another node at this address"
 
 func verifyClient(now *cert.Snapshot, chain []*x509.Certificate) error {
 	if err := now.Check(chain, cert.Client, time.Now()); err != nil {
@@ -118,10 +115,19 @@ type verifyError struct{ error }
 func (e *verifyError) Unwrap() []error { return []error{e.error, p2p.DiscInvalidIdentity} }
 
 // A remoteAlert is the TLS alert with which the peer ended the handshake. It wraps p2p.DiscRefused.
-type remoteAlert struct{ text string }
+type remoteAlert struct {
+	text           string
+	badCertificate bool // what the first released version sends instead of otherNode
+}
+
+// decodeAlert reads the text of an alert, because crypto/tls does not export the type of a received one.
+func decodeAlert(alert error) *remoteAlert {
+	text := strings.TrimPrefix(alert.Error(), "tls: ")
+	return &remoteAlert{text, text == "bad certificate"}
+}
 
 func (a *remoteAlert) Error() string { return "peer rejected the handshake: " + a.text }
-func (a *remoteAlert) Unwrap() error { return p2p.DiscRefused }
+func (a *remoteAlert) Unwrap() error { return operr.New(a.Error(), p2p.DiscRefused) } // for operr.Causes
 
 // describeError replaces an error of crypto/tls or QUIC by the rejection that caused it, if any.
 func describeError(err error) error {
@@ -129,10 +135,10 @@ func describeError(err error) error {
 		return v
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return &remoteAlert{strings.TrimPrefix(op.Err.Error(), "tls: ")}
+		return decodeAlert(op.Err)
 	}
 	if e, ok := errors.AsType[*quic.TransportError](err); ok && e.Remote && e.ErrorCode.IsCryptoError() {
-		return &remoteAlert{strings.TrimPrefix(tls.AlertError(e.ErrorCode-0x100).Error(), "tls: ")}
+		return decodeAlert(tls.AlertError(e.ErrorCode - 0x100))
 	}
 	if e, ok := errors.AsType[*quic.ApplicationError](err); ok && e.Remote && e.ErrorCode == closeRejected {
 		return &p2p.DisconnectError{Reason: p2p.DiscRefused, Text: clean([]byte(e.ErrorMessage)), Remote: true}

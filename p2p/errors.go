@@ -94,8 +94,8 @@ func Disconnection(reason error) (DiscReason, string) {
 	}
 	var code DiscReason
 	if errors.As(reason, &code) {
-		if text := reason.Error(); text != code.Error() {
-			return code, text
+		if _, bare := reason.(DiscReason); !bare {
+			return code, reason.Error()
 		}
 		return code, ""
 	}

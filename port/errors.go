@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"kith/internal/operr"
 	"kith/p2p"
@@ -94,50 +93,16 @@ type UnreachableError struct {
 }
 
 func (e *UnreachableError) Error() string {
-	texts := causes(e.Err)
-	slices.Sort(texts)
-	texts = slices.Compact(texts)
-	if len(texts) > 1 { // some attempts time out before they fail
-		texts = slices.DeleteFunc(texts, func(s string) bool { return s == timedOut })
+	switch d, rejected := errors.AsType[*p2p.DisconnectError](e.Err); {
+	case rejected && d.Reason == p2p.DiscTooManyPeers:
+		return "unreachable: " + d.Reason.Error() // the text has their number
+	case rejected:
+		return "unreachable: " + d.Error()
 	}
-	return "unreachable: " + strings.Join(texts, "; ")
+	return "unreachable: " + operr.Causes(e.Err, p2p.ErrBackOff)
 }
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
-
-const timedOut = "timed out"
-
-// causes returns the texts of the errors that err wraps, without what the wrapping errors add before
-// them, such as addresses.
-func causes(err error) []string {
-	if err == p2p.ErrBackOff {
-		return nil
-	}
-	if t, ok := err.(net.Error); ok && t.Timeout() {
-		return []string{timedOut}
-	}
-	var texts []string
-	switch e := err.(type) {
-	case *p2p.DisconnectError:
-		if e.Reason == p2p.DiscTooManyPeers {
-			return []string{e.Reason.Error()} // the text has their number
-		}
-	case interface{ Unwrap() []error }:
-		for _, err := range e.Unwrap() {
-			if err != nil { // quic-go returns nil errors in its lists
-				texts = append(texts, causes(err)...)
-			}
-		}
-	case interface{ Unwrap() error }:
-		if inner := e.Unwrap(); inner != nil && !strings.HasPrefix(err.Error(), inner.Error()+": ") {
-			texts = causes(inner)
-		}
-	}
-	if texts == nil {
-		texts = []string{operr.Text(err)}
-	}
-	return texts
-}
 
 // NotRun reports whether the call that failed with err has certainly not reached a handler, so that
 // it may be repeated: the node could not be reached or has rejected the call, or the call was not

@@ -14,19 +14,14 @@ import (
 // textIsAllThereIs lists the functions that may look into the text of an error, with the reason.
 var textIsAllThereIs = map[string]string{
 	"cmd/kith/internal/files/wire.go Is": onTheWire,
+	"gossip/joinerror.go rejectionCause": onTheWire,
 	"p2p/errors.go Error":                onTheWire,
-	"p2p/errors.go Disconnection":        onTheWire,
 	"port/listen.go refuse":              onTheWire,
-	"rlpx/reason.go Error":               onTheWire,
 
 	"cluster/internal/config/problem.go cause": "parsers of the standard library quote a value that may be secret",
-	"mtls/tcp.go handshake":                    "crypto/tls does not export the type of a received alert",
-	"mtls/tls.go describeError":                "crypto/tls does not export the type of a received alert",
+	"mtls/tls.go decodeAlert":                  "crypto/tls does not export the type of a received alert",
+	"rlpx/reason.go Error":                     "the exported field Text may or may not contain the reason; nothing is decided",
 	"script/program.go signalOf":               "os/signal names the signal only in a text",
-
-	"gossip/joinerror.go Reason": anyTransport,
-	"gossip/seeds.go sameText":   "a message is logged again when its text has changed",
-	"port/errors.go causes":      anyTransport,
 
 	"cert/pem.go decodeBundle":                     certPrefix,
 	"cert/snapshot.go text":                        certPrefix,
@@ -37,9 +32,8 @@ var textIsAllThereIs = map[string]string{
 }
 
 const (
-	onTheWire    = "the text is what peers of released versions send or expect"
-	anyTransport = "shortens the errors of any p2p.Transport for display; nothing is decided"
-	certPrefix   = "omits the name of package cert in a list of its errors; nothing is decided"
+	onTheWire  = "the text is what peers of released versions send or expect"
+	certPrefix = "omits the name of package cert in a list of its errors; nothing is decided"
 )
 
 // Texts of errors change, so no decision may depend on one, and no layer rewrites that of another. Package operr

@@ -11,6 +11,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
+	"slices"
+	"strings"
 )
 
 // An Error is the failure of an operation.
@@ -82,3 +85,41 @@ type worded struct {
 
 func (e *worded) Error() string { return e.text }
 func (e *worded) Unwrap() error { return e.cause }
+
+const timedOut = "timed out"
+
+// Causes returns the texts of the innermost errors that err wraps, except ignored. It omits what the wrapping errors
+// add, such as addresses, so the result is the same for repeated attempts. An error of [New] counts as innermost.
+func Causes(err error, ignored ...error) string {
+	texts := causes(err, ignored)
+	slices.Sort(texts)
+	if texts = slices.Compact(texts); len(texts) > 1 { // some attempts time out before they fail
+		texts = slices.DeleteFunc(texts, func(s string) bool { return s == timedOut })
+	}
+	return strings.Join(texts, "; ")
+}
+
+func causes(err error, ignored []error) (texts []string) {
+	if err == nil || slices.Contains(ignored, err) { // quic-go has nil errors in its lists
+		return nil
+	}
+	if t, ok := err.(net.Error); ok && t.Timeout() {
+		return []string{timedOut}
+	}
+	switch e := err.(type) {
+	case *worded:
+		if errors.Is(e, os.ErrDeadlineExceeded) {
+			return []string{timedOut}
+		}
+	case interface{ Unwrap() []error }:
+		for _, err := range e.Unwrap() {
+			texts = append(texts, causes(err, ignored)...)
+		}
+	case interface{ Unwrap() error }:
+		texts = causes(e.Unwrap(), ignored)
+	}
+	if texts == nil {
+		return []string{Text(err)}
+	}
+	return texts
+}
