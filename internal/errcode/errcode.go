@@ -34,47 +34,50 @@ var (
 
 const timeoutExit = 5
 
-// An error has the class of the first row that it matches. Specific causes come first, because a call that has
-// failed for one of them may also have timed out or been closed. A row matches the errors that wrap its cause, if
-// it has one, and that its function accepts, if it has one.
-var table = []struct {
+// A Row matches the errors that wrap its cause, if it has one, and that its function accepts, if it has one.
+type Row struct {
 	Class
 	cause error
 	match func(error) bool
-}{
-	{Class{"EHANDLER", "ECONNREFUSED", 1, false}, nil, isRefusedConnection},
-	{Class{"EHANDLER", "ERR_HANDLER_FAILED", 1, false}, nil, has[*port.RemoteError]},
-	{Class{"EFAILED", "ERR_INVALID_CONFIG", 3, false}, nil, has[*cluster.ConfigError]},
-	{Class{"EFAILED", "ERR_INVALID_CERTIFICATE", 3, false}, nil, has[*cert.LoadError]},
-	{Class{"ENOMEMBER", "ERR_UNKNOWN_MEMBER", 6, true}, gossip.ErrUnknown, nil},
-	{Class{"ENOPORT", "ERR_NO_PORT", 6, false}, port.ErrNoPort, nil},
-	{Class{"EMODE", "ERR_WRONG_MODE", 7, false}, port.ErrWrongMode, nil},
-	{Class{"ENOTALLOWED", "ENOTALLOWED", 7, false}, port.ErrNotAllowed, nil},
-	{Class{"EADDRINUSE", "ERR_PORT_IN_USE", 7, false}, port.ErrInUse, nil},
-	{Class{"EMSGSIZE", "ERR_TOO_LARGE", 7, false}, port.ErrTooLarge, nil},
-	{Class{"EBUSY", "ERR_BUSY", 7, false}, port.ErrBusy, nil},
-	{Class{"ESHUTDOWN", "ERR_LEAVING", 7, false}, port.ErrDraining, nil},
-	{Class{"ESTALE", "ERR_RESTARTED", 6, false}, port.ErrStale, nil},
-	{Class{"ECONNREFUSED", "ERR_REFUSED", 7, false}, p2p.DiscRefused, has[*p2p.DisconnectError]},
-	{Class{"ECONNREFUSED", "ERR_REFUSED", timeoutExit, false}, nil, func(err error) bool { return isRejected(err) && has[*port.UnreachableError](err) }},
-	{Class{"ECONNREFUSED", "ERR_REFUSED", 1, false}, nil, isRejected},
-	{Class{"EHOSTUNREACH", "ERR_NOT_CONNECTED", timeoutExit, false}, nil, has[*port.UnreachableError]},
-	{Class{"ETIMEDOUT", "ERR_TIMEOUT", timeoutExit, false}, nil, isTimeout},
-	{Class{"ECLOSED", "ERR_CLOSED", 1, false}, nil, isClosed},
-	{Class{"ECLOSED", "ERR_CLOSED", 1, true}, ErrNotOpen, nil},
-	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, ErrInvalid, nil},
-	{Class{"EFAILED", "EADDRINUSE", 1, false}, syscall.EADDRINUSE, nil},
-	{Class{"EFAILED", "EADDRNOTAVAIL", 1, false}, syscall.EADDRNOTAVAIL, nil},
-	{Class{"EFAILED", "EACCES", 1, false}, fs.ErrPermission, nil},
-	{Class{"EFAILED", "ENOENT", 1, false}, fs.ErrNotExist, nil},
-	{Class{"EFAILED", "ECONNRESET", 1, false}, syscall.ECONNRESET, nil},
-	{Class{"EFAILED", "EPIPE", 1, false}, syscall.EPIPE, nil},
+	Doc   string // for docs/LOCAL.md
+}
+
+// Table gives an error the class of the first row that it matches. Specific causes come first, because a call that
+// has failed for one of them may also have timed out or been closed.
+var Table = []Row{
+	{Class{"EHANDLER", "ECONNREFUSED", 1, false}, nil, isRefusedConnection, "the service behind the port has refused the connection"},
+	{Class{"EHANDLER", "ERR_HANDLER_FAILED", 1, false}, nil, has[*port.RemoteError], "the handler has failed, with this message"},
+	{Class{"EFAILED", "ERR_INVALID_CONFIG", 3, false}, nil, has[*cluster.ConfigError], "the configuration is invalid"},
+	{Class{"EFAILED", "ERR_INVALID_CERTIFICATE", 3, false}, nil, has[*cert.LoadError], "the certificate files are invalid"},
+	{Class{"ENOMEMBER", "ERR_UNKNOWN_MEMBER", 6, true}, gossip.ErrUnknown, nil, "there is no such member"},
+	{Class{"ENOPORT", "ERR_NO_PORT", 6, false}, port.ErrNoPort, nil, "there is no such port or service"},
+	{Class{"EMODE", "ERR_WRONG_MODE", 7, false}, port.ErrWrongMode, nil, "the port has another mode"},
+	{Class{"ENOTALLOWED", "ENOTALLOWED", 7, false}, port.ErrNotAllowed, nil, "the port does not [admit](CONFIG.md#allow-who-may-call-a-port) this node"},
+	{Class{"EADDRINUSE", "ERR_PORT_IN_USE", 7, false}, port.ErrInUse, nil, "the port is in use"},
+	{Class{"EMSGSIZE", "ERR_TOO_LARGE", 7, false}, port.ErrTooLarge, nil, "the message is too large"},
+	{Class{"EBUSY", "ERR_BUSY", 7, false}, port.ErrBusy, nil, "the member, the node or the program has reached a limit"},
+	{Class{"ESHUTDOWN", "ERR_LEAVING", 7, false}, port.ErrDraining, nil, "the member is leaving"},
+	{Class{"ESTALE", "ERR_RESTARTED", 6, false}, port.ErrStale, nil, "the member has restarted, and the peer was given with a generation"},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", 7, false}, p2p.DiscRefused, has[*p2p.DisconnectError], "the member rejects this node, for example its certificate"},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", timeoutExit, false}, nil, func(err error) bool { return isRejected(err) && has[*port.UnreachableError](err) }, "the handshake with the member has failed on a certificate or a version"},
+	{Class{"ECONNREFUSED", "ERR_REFUSED", 1, false}, nil, isRejected, "a certificate or a version is not acceptable for another operation"},
+	{Class{"EHOSTUNREACH", "ERR_NOT_CONNECTED", timeoutExit, false}, nil, has[*port.UnreachableError], "the member cannot be reached"},
+	{Class{"ETIMEDOUT", "ERR_TIMEOUT", timeoutExit, false}, nil, isTimeout, "no answer within the timeout"},
+	{Class{"ECLOSED", "ERR_CLOSED", 1, false}, nil, isClosed, "the session with the member has ended"},
+	{Class{"ECLOSED", "ERR_CLOSED", 1, true}, ErrNotOpen, nil, "the `connect` operation has ended"},
+	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, ErrInvalid, nil, "the operation is invalid"},
+	{Class{"EFAILED", "EADDRINUSE", 1, false}, syscall.EADDRINUSE, nil, "another program uses the address"},
+	{Class{"EFAILED", "EADDRNOTAVAIL", 1, false}, syscall.EADDRNOTAVAIL, nil, "this machine does not have the address"},
+	{Class{"EFAILED", "EACCES", 1, false}, fs.ErrPermission, nil, "a permission is missing"},
+	{Class{"EFAILED", "ENOENT", 1, false}, fs.ErrNotExist, nil, "a file does not exist"},
+	{Class{"EFAILED", "ECONNRESET", 1, false}, syscall.ECONNRESET, nil, "the connection was reset"},
+	{Class{"EFAILED", "EPIPE", 1, false}, syscall.EPIPE, nil, "the other side has closed the connection"},
 }
 
 // Of returns the class of an error that is not nil.
 func Of(err error) Class {
 	class := Class{Socket: "EFAILED", Exit: 1}
-	for _, row := range table {
+	for _, row := range Table {
 		if (row.cause == nil || errors.Is(err, row.cause)) && (row.match == nil || row.match(err)) {
 			class = row.Class
 			break
@@ -89,7 +92,7 @@ func Of(err error) Class {
 
 // Cause returns the sentinel that a code of the local socket stands for, or nil if it has several causes.
 func Cause(socket string) error {
-	for _, row := range table {
+	for _, row := range Table {
 		if row.Socket == socket {
 			return row.cause
 		}

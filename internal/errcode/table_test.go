@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The manual explains each code, and the npm package translates socket codes to script codes as the table does.
+// The manual explains each script code, and the npm package translates socket codes to script codes as the table does.
 func TestTable_OtherPlacesAgree(t *testing.T) {
 	want := func(file, text string) {
 		t.Helper()
@@ -15,8 +15,7 @@ func TestTable_OtherPlacesAgree(t *testing.T) {
 			t.Errorf("%s lacks %s (%v)", file, text, err)
 		}
 	}
-	for _, row := range table {
-		want("docs/LOCAL.md", "`"+row.Socket+"`")
+	for _, row := range Table {
 		if row.Socket == "EFAILED" || !strings.HasPrefix(row.Script, "ERR_") {
 			continue
 		}

@@ -88,7 +88,7 @@ type programPort struct {
 	closed bool
 }
 
-func (c *programConn) servePort(id uint32, r *portArgs) error {
+func (c *programConn) servePort(id uint32, r *serveArgs) error {
 	op := new(operation)
 	err := c.operations.begin(id, op)
 	if err != nil {

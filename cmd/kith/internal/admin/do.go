@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"reflect"
 	"time"
 
 	"kith/cmd/kith/internal/exit"
@@ -13,38 +14,50 @@ import (
 	"kith/port"
 )
 
-// portArgs are the arguments of connect and serve.
-type portArgs struct {
-	Peer    string    `json:"peer"`
-	Port    uint16    `json:"port"`
-	Timeout Timeout   `json:"timeout"`
-	Name    string    `json:"name"`
-	Mode    port.Mode `json:"mode"`
-	Share   string    `json:"share"`
+// FrameOperations carry data, so they exist only as frames and have no Method.
+var FrameOperations = []Operation{
+	{Name: "connect", Func: bindFrame((*programConn).connect), Doc: "`id`, `port`, `name`, `mode` and `max_message` of the port; request and send use the id of this operation. The peer may join within the timeout (default: 5 s). The peer `@NAME` is a service, which needs no `port` and ignores one. Its calls are distributed among all members that offer it. It stays open; `cancel` lets calls in progress finish"},
+	{Name: "serve", Func: bindFrame((*programConn).servePort), Doc: "`{}` when members can use the port. The mode is `request`, `send`, `unreliable` or `stream`. It stays open. When the node has read `cancel`, it sends no further message, and the port can be served again. With `share`, [several programs](#share-a-port) can serve it"},
+}
+
+// bindFrame returns the Func of an operation that sends its own answers. An error of f ends the connection.
+func bindFrame[A any](f func(c *programConn, id uint32, args *A) error) Func {
+	return Func{Args: reflect.TypeFor[A](), start: func(c *programConn, id uint32, args any) error { return f(c, id, args.(*A)) }}
+}
+
+type connectArgs struct {
+	Peer    string  `json:"peer"`
+	Port    uint16  `json:"port"`
+	Timeout Timeout `json:"timeout"`
+}
+
+type serveArgs struct {
+	Port  uint16    `json:"port"`
+	Name  string    `json:"name"`
+	Mode  port.Mode `json:"mode"`
+	Share string    `json:"share"`
 }
 
 // connectTimeout applies to a connect operation without a timeout.
 const connectTimeout = 5 * time.Second
 
-// do starts the operation of a Do frame: one of the table, or one that carries data.
+// do starts the operation of a Do frame.
 func (c *programConn) do(f *frames.Frame) error {
 	var r struct{ Do string }
 	err := json.Unmarshal(f.Body, &r)
-	op, inTable := c.server.table[r.Do]
-	var args any = new(portArgs)
-	if inTable {
+	op, known := c.server.table[r.Do]
+	var args any
+	if known {
 		args = op.Func.newArgs()
-		err = json.Unmarshal([]byte(cmp.Or(op.FrameDefaults, "{}")), args)
+		err = cmp.Or(err, json.Unmarshal([]byte(cmp.Or(op.FrameDefaults, "{}")), args), json.Unmarshal(f.Body, args))
 	}
-	switch err = cmp.Or(err, json.Unmarshal(f.Body, args)); {
+	switch {
 	case err != nil:
 		return c.refuse(f.ID, exit.Errorf(exit.Usage, "", "invalid operation: %w", err))
-	case r.Do == "connect":
-		return c.connect(f.ID, args.(*portArgs))
-	case r.Do == "serve":
-		return c.servePort(f.ID, args.(*portArgs))
-	case !inTable:
+	case !known:
 		return c.refuse(f.ID, exit.Errorf(exit.Usage, "", "no operation %q", r.Do))
+	case op.Func.start != nil:
+		return op.Func.start(c, f.ID, args)
 	case op.InOrder:
 		doc, err := op.Func.call(c.ctx, args)
 		c.answerJSON(f.ID, doc, err)

@@ -54,7 +54,7 @@ type outgoing struct {
 	data []byte
 }
 
-func (c *programConn) connect(id uint32, r *portArgs) error {
+func (c *programConn) connect(id uint32, r *connectArgs) error {
 	to := Target{Peer: r.Peer, Port: r.Port}
 	if _, ok := to.Service(); !ok && to.Port == 0 {
 		return c.refuse(id, exit.Errorf(exit.Usage, "", "connect: the port is missing"))

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -54,9 +55,10 @@ func (s *Server) Start() {
 	s.stop = stop
 	mux := http.NewServeMux()
 	s.table = make(map[string]Operation)
-	for _, op := range s.Backend.Operations(s) {
-		s.table[op.Name] = op
-		mux.Handle(op.Method+" /v1/"+op.Name, handler(op.serveHTTP))
+	for _, op := range slices.Concat(s.Backend.Operations(s), FrameOperations) {
+		if s.table[op.Name] = op; op.Method != "" {
+			mux.Handle(op.Method+" /v1/"+op.Name, handler(op.serveHTTP))
+		}
 	}
 	mux.Handle("POST /v1/call", s.message(port.Request))
 	mux.Handle("POST /v1/send", s.message(port.Send))

@@ -32,13 +32,14 @@ type Operation struct {
 
 // A Func is the function of an Operation.
 type Func struct {
-	Args reflect.Type // a struct whose json tags name the arguments
-	call func(ctx context.Context, args any) (any, error)
+	Args  reflect.Type // a struct whose json tags name the arguments
+	call  func(ctx context.Context, args any) (any, error)
+	start func(c *programConn, id uint32, args any) error // instead of call: see FrameOperations
 }
 
 // Bind returns the Func for f, whose result is a document or a Stream.
 func Bind[A, R any](f func(context.Context, A) (R, error)) Func {
-	return Func{reflect.TypeFor[A](), func(ctx context.Context, args any) (any, error) { return f(ctx, *args.(*A)) }}
+	return Func{Args: reflect.TypeFor[A](), call: func(ctx context.Context, args any) (any, error) { return f(ctx, *args.(*A)) }}
 }
 
 func (f Func) newArgs() any { return reflect.New(f.Args).Interface() }

@@ -1,9 +1,12 @@
 package backend_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,6 +14,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/backend"
+	"kith/internal/errcode"
 )
 
 func operationTable() []admin.Operation { return new(backend.Backend).Operations(nil) }
@@ -31,7 +35,7 @@ func TestOperations_AreRecorded(t *testing.T) {
 
 func TestOperations_Manual(t *testing.T) {
 	table := "| operation | method | arguments | result |\n|---|---|---|---|\n"
-	for _, op := range operationTable() {
+	for _, op := range slices.Concat(operationTable(), admin.FrameOperations) {
 		var args []string
 		for field := range op.Func.Args.Fields() {
 			name := field.Tag.Get("json")
@@ -40,9 +44,26 @@ func TestOperations_Manual(t *testing.T) {
 			}
 			args = append(args, "`"+name+"`")
 		}
-		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", op.Name, op.Method, strings.Join(args, ", "), op.Doc)
+		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", op.Name, cmp.Or(op.Method, "none"), strings.Join(args, ", "), op.Doc)
 	}
 	checkGenerated(t, "operations", table)
+}
+
+func TestErrors_Manual(t *testing.T) {
+	other := errcode.Of(errors.New("")).Socket
+	causes := make(map[string][]string)
+	for _, row := range errcode.Table {
+		if row.Doc == "" {
+			t.Errorf("the row %v has no description", row.Class)
+		}
+		causes[row.Socket] = append(causes[row.Socket], row.Doc)
+	}
+	delete(causes, other) // only scripts tell these apart
+	table := "| code | cause |\n|---|---|\n"
+	for _, code := range slices.Sorted(maps.Keys(causes)) {
+		table += fmt.Sprintf("| `%s` | %s |\n", code, strings.Join(causes[code], "; "))
+	}
+	checkGenerated(t, "errors", table+"| `"+other+"` | anything else |\n")
 }
 
 // checkGenerated compares a table with the text between its two marks in the manual.
