@@ -282,7 +282,15 @@ func (s *session) connError(err error) error {
 // passes. Closing a connection with unread data would reset it, and the peer would lose our last
 // frame.
 func drain(conn io.Reader) {
-	io.Copy(io.Discard, io.LimitReader(conn, 1<<20))
+	// io.Copy would link the splice and sendfile code of os and net, 40 KB, into every program.
+	buf := make([]byte, 8<<10)
+	for left := 1 << 20; left > 0; {
+		n, err := conn.Read(buf[:min(left, len(buf))])
+		if err != nil {
+			return
+		}
+		left -= n
+	}
 }
 
 // keepalive detects a peer that no longer answers, with one timer and no goroutine. If nothing is
