@@ -26,10 +26,7 @@ func parseSeeds(texts []string) (seeds, error) {
 		host, err := node.CleanHost(text)
 		n := &node.Node{Hosts: []string{host}}
 		if strings.Contains(text, "://") {
-			n, err = node.Parse(text)
-			if err == nil && n.Scheme != node.Cert {
-				err = fmt.Errorf("%.40q is a node of an open network: %w", text, node.ErrBadNode)
-			}
+			n, err = node.ParseCluster(text)
 		}
 		if err == nil && len(n.Hosts) == 0 {
 			err = fmt.Errorf("%q has no address: %w", text, node.ErrBadNode)

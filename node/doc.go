@@ -1,6 +1,7 @@
 // Package node identifies nodes and describes how to reach them.
 //
 // [Parse] parses the text for a node: a kith:// or enode:// URL or a signed record, "enr:…".
+// [ParseCluster] accepts only the first form.
 //
 // The files in reading order:
 //

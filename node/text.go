@@ -55,6 +55,19 @@ func Parse(text string) (*Node, error) {
 	return nil, badText(text, "it must start with %s, %s or %s", enodePrefix, enrPrefix, prefix)
 }
 
+// ParseCluster is Parse for a node of a cluster: it accepts only a kith:// URL. A program that calls it
+// instead of Parse does not contain the decoder of signed records.
+func ParseCluster(text string) (*Node, error) {
+	text = plain(text)
+	switch {
+	case hasPrefix(text, prefix):
+		return parseKith(text)
+	case hasPrefix(text, enodePrefix), hasPrefix(text, enrPrefix):
+		return nil, fmt.Errorf("%.40q is a node of an open network: %w", text, ErrBadNode)
+	}
+	return nil, badText(text, "it must start with %s", prefix)
+}
+
 func hasPrefix(text, prefix string) bool {
 	return len(text) >= len(prefix) && strings.EqualFold(text[:len(prefix)], prefix)
 }

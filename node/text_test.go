@@ -219,3 +219,26 @@ func FuzzParseEnode(f *testing.F) {
 		}
 	})
 }
+
+func TestParseCluster(t *testing.T) {
+	for _, text := range []string{"kith://10.0.0.1:1,b.example:2", ` "KITH://` + node.ID{1}.String() + `@b.example:2"`} {
+		want, err := node.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := node.ParseCluster(text); err != nil || !got.Equal(want) {
+			t.Errorf("ParseCluster(%q) = %v, %v, want %v", text, got, err, want)
+		}
+	}
+	for text, want := range map[string]string{
+		"enode://" + strings.Repeat("a", 128): "is a node of an open network",
+		"enr:abc":                             "is a node of an open network",
+		"http://b.example:2":                  "it must start with kith://",
+		node.ID{1}.Hex():                      "it must start with kith://",
+		"kith://":                             "neither an id nor an address",
+	} {
+		if _, err := node.ParseCluster(text); !errors.Is(err, node.ErrBadNode) || !strings.Contains(err.Error(), want) {
+			t.Errorf("ParseCluster(%q) = %v, want ErrBadNode with %q", text, err, want)
+		}
+	}
+}

@@ -247,7 +247,7 @@ func (s *State) parseLine(word, value string) (err error) {
 		s.Generation, err = parseGeneration(value)
 	case "peer":
 		// An earlier version may have accepted an address that this one rejects.
-		if n, err := node.Parse(value); err == nil && peer(n) != nil && len(s.Peers) < MaxPeers {
+		if n, err := node.ParseCluster(value); err == nil && peer(n) != nil && len(s.Peers) < MaxPeers {
 			s.Peers = append(s.Peers, n)
 		}
 	case "gone":
