@@ -262,7 +262,7 @@ func (n *Node) begin() (*run, error) {
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	err := n.assemble(r)
 	if err == nil {
-		err = r.server.Start()
+		err = r.server.StartOnDemand()
 	}
 	if err != nil {
 		r.stop()

@@ -17,6 +17,9 @@ import (
 // any time. It is safe for concurrent use.
 type Local struct {
 	key *crypto.PrivateKey // nil in clusters
+	// resign is signLocked if there is a key. A direct call in update would link the encoder of
+	// records into programs that have none.
+	resign func(*Local)
 
 	mu         sync.Mutex // protects the fields below
 	node       Node       // its slices and its Record are replaced, never modified
@@ -37,6 +40,7 @@ func NewLocal(id ID, scheme Scheme) *Local {
 func NewLocalV4(key *crypto.PrivateKey) *Local {
 	l := NewLocal(V4ID(key.Public()), V4)
 	l.key, l.node.Key, l.advertiser.openNetwork = key, key.Public(), true
+	l.resign = (*Local).signLocked
 	l.record.seq = uint64(max(time.Now().UnixMilli(), 1)) - 1
 	l.signLocked()
 	return l
@@ -187,7 +191,7 @@ func (l *Local) update(change func(*advertiser) bool) {
 	}
 	l.endpoints, l.node.Hosts = endpoints, hosts
 	if moved && l.key != nil {
-		l.signLocked()
+		l.resign(l)
 	}
 	l.notifyLocked()
 }

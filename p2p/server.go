@@ -142,8 +142,9 @@ type core struct {
 	retired     []*Peer           // replaced ones whose sessions finish their work, oldest first
 	changed     chan struct{}     // closed and replaced when conns or relayed changes
 	dials       map[target]*sharedDial
-	backOff     backOff // after failed dials
-	plan        plan    // of automatic dials
+	backOff     backOff     // after failed dials
+	plan        plan        // of automatic dials
+	runPlan     func(*core) // see runPlanLocked; nil while the plan is empty
 	planTimer   *time.Timer
 	planDue     time.Time              // when planTimer fires; zero: not set
 	staticDials map[target]*staticDial // dials of static nodes, and leases on their sessions
@@ -160,7 +161,14 @@ type core struct {
 
 // Start opens the listener, starts the Discovery and returns. If it fails, it leaves nothing open
 // and may be called again. It returns ErrClosed after Close, or if Close is called in the meantime.
-func (s *Server) Start() error {
+func (s *Server) Start() error { return s.start(startAny) }
+
+// StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and neither
+// StaticNodes nor a NAT; it rejects others. A program that never calls Start does not contain RLPx,
+// signed records and the search for peers, and is 0.3 MB smaller.
+func (s *Server) StartOnDemand() error { return s.start(startOnDemand) }
+
+func (s *Server) start(begin func(config) (*core, error)) error {
 	s.mu.Lock()
 	switch s.state {
 	case closed:
@@ -174,7 +182,7 @@ func (s *Server) Start() error {
 	started := s.started
 	s.mu.Unlock()
 
-	c, err := start(s.config())
+	c, err := begin(s.config())
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,16 +201,43 @@ func (s *Server) Start() error {
 	return nil
 }
 
-func start(cfg config) (*core, error) {
+func startAny(cfg config) (*core, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
 	if err := cfg.identify(); err != nil {
 		return nil, err
 	}
+	c := newCore(cfg, cfg.local())
+	if err := c.setAttributes(); err != nil {
+		c.stop()
+		return nil, err
+	}
+	if err := c.start(); err != nil {
+		return nil, err
+	}
+	c.seekPeers()
+	return c, nil
+}
+
+func startOnDemand(cfg config) (*core, error) {
+	if err := cfg.check(); err != nil {
+		return nil, err
+	}
+	if cfg.Transport == nil || cfg.Policy != OnDemand || len(cfg.StaticNodes) > 0 || cfg.NAT != nil {
+		return nil, errors.New("p2p: start: StartOnDemand needs a Transport and Policy OnDemand, without StaticNodes and NAT; call Start")
+	}
+	c := newCore(cfg, node.NewLocal(cfg.Transport.ID(), node.Cert))
+	if err := c.start(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func newCore(cfg config, local *node.Local) *core {
 	c := &core{
 		cfg:         cfg,
-		local:       cfg.local(),
+		local:       local,
 		conns:       make(map[node.ID]*conn),
 		relayed:     make(map[node.ID]*conn),
 		changed:     make(chan struct{}),
@@ -222,24 +257,26 @@ func start(cfg config) (*core, error) {
 	for _, id := range cfg.TrustedNodes {
 		c.trusted[id] = true
 	}
-	if err := c.setAttributes(); err != nil {
-		c.stop()
-		return nil, err
-	}
+	return c
+}
+
+// start starts what every server has: listeners, Discovery and their goroutines. If it fails, it
+// leaves nothing open.
+func (c *core) start() error {
 	if err := c.listen(); err != nil {
 		c.stop()
-		return nil, err
+		return err
 	}
-	for i, d := range cfg.Discovery {
+	for i, d := range c.cfg.Discovery {
 		if err := d.Start(c.local); err != nil {
-			c.closeDiscovery(cfg.Discovery[:i])
+			c.closeDiscovery(c.cfg.Discovery[:i])
 			c.closeListener()
 			c.stop()
-			return nil, fmt.Errorf("p2p: start discovery: %w", err)
+			return fmt.Errorf("p2p: start discovery: %w", err)
 		}
 	}
 	c.run()
-	return c, nil
+	return nil
 }
 
 func (c *config) local() *node.Local {
@@ -277,14 +314,19 @@ func (c *core) run() {
 		c.loops.Go(func() { c.acceptLoop(c.relay) })
 		c.loops.Go(c.watchAddresses)
 	}
-	if c.scheme == node.V4 && c.local.ListenAddr().Addr().IsUnspecified() {
-		c.every(advertiseInterval, func(time.Time) { c.advertise() })
-	}
 	if c.cfg.Policy == OnDemand {
 		c.every(max(c.cfg.IdleTimeout/4, time.Millisecond), c.closeIdle)
 	}
-	c.startSources()
 	c.meetEveryone()
+}
+
+// seekPeers starts what StartOnDemand leaves out: it dials static and found nodes, and keeps the
+// addresses current at which others find this one.
+func (c *core) seekPeers() {
+	if c.scheme == node.V4 && c.local.ListenAddr().Addr().IsUnspecified() {
+		c.every(advertiseInterval, func(time.Time) { c.advertise() })
+	}
+	c.startSources()
 	c.mapPorts()
 	if c.cfg.ChurnInterval > 0 && c.cfg.Policy == Fill {
 		c.every(c.cfg.ChurnInterval, c.churn)

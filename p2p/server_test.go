@@ -272,6 +272,44 @@ func TestStart_InvalidFields(t *testing.T) {
 
 // A hello of RLPx limits the name, here with a port of five digits. Other transports have their own
 // limits.
+func TestStartOnDemand_RejectsWhatItLeavesOut(t *testing.T) {
+	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
+		for name, edit := range map[string]func(*p2p.Server){
+			"Fill":        fill,
+			"PrivateKey":  func(s *p2p.Server) { s.Transport, s.PrivateKey = nil, new(crypto.PrivateKey) },
+			"StaticNodes": func(s *p2p.Server) { s.StaticNodes = []*node.Node{at(nw, "b")} },
+			"NAT":         func(s *p2p.Server) { s.NAT = struct{ p2p.NAT }{} },
+		} {
+			s := &p2p.Server{Transport: nw.Transport("a"), Policy: p2p.OnDemand, Logger: quiet()}
+			edit(s)
+			if err := s.StartOnDemand(); err == nil || !strings.Contains(err.Error(), "call Start") {
+				t.Errorf("StartOnDemand with %s = %v, want an error that names Start", name, err)
+			}
+			s.Close()
+		}
+	})
+}
+
+func TestStartOnDemand_DialsAddedPeers(t *testing.T) {
+	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
+		b := server(t, nw, "b", nil)
+		s := &p2p.Server{Transport: nw.Transport("a"), Policy: p2p.OnDemand, Protocols: []p2p.Protocol{wait()}, Logger: quiet()}
+		defer s.Close()
+		if err := s.StartOnDemand(); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.AddPeer(at(nw, "b")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		b.RemovePeer(s.Self().ID)
+		time.Sleep(time.Minute)
+		if n := len(s.Peers()); n != 1 {
+			t.Errorf("%d peers after the static node has disconnected, want it to be dialled again", n)
+		}
+	})
+}
+
 func TestStart_LongNames(t *testing.T) {
 	nw := new(p2ptest.Network)
 	defer nw.Close()
