@@ -3,23 +3,37 @@
 # fuzz.sh DURATION DIR TARGET runs one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+duration=$1 programs=$(mktemp -d) corpus=$(go env GOCACHE)/fuzz/$(go list -m)
+trap 'rm -rf "$programs"' EXIT
+export duration programs corpus
+
+# build DIR links the tests of a package once. go test -fuzz would link them again for each target.
+build() { go test -c -fuzz Fuzz -o "$programs/$1/fuzz.test" "./$1"; }
+
+# fuzz DIR TARGET runs a target. When its time is up, the fuzzer sometimes fails with "context deadline exceeded"
+# and without an input. That is not a finding, so the target is run again, three times at most.
+fuzz() {
+	local log
+	cd "$1" || return
+	for _ in 1 2 3; do
+		if log=$("$programs/$1/fuzz.test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "$duration" -test.parallel 1 \
+			-test.fuzzcachedir "$corpus/$1" -test.paniconexit0 2>&1) && [[ $log != *'no fuzz tests to fuzz'* ]]; then
+			echo "ok $1 $2 $(grep -o 'execs: [0-9]*' <<<"$log" | tail -n 1)"
+			return
+		fi
+		if grep -q 'Failing input' <<<"$log" || ! grep -q '^ *context deadline exceeded' <<<"$log"; then
+			break
+		fi
+	done
+	printf 'FAIL %s %s\n%s\n' "$1" "$2" "$log"
+	return 1
+}
+export -f fuzz
 
 if [ $# = 1 ]; then
-	git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!bench' ':!test/interop' | sed 's|/[^/]*:func | |' | sort -u |
-		xargs -n 2 -P "$(getconf _NPROCESSORS_ONLN)" bash .ci/fuzz.sh "$1"
-	exit
+	targets=$(git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' ':!bench' ':!test/interop' | sed 's|/[^/]*:func | |' | sort -u)
+else
+	targets="$2 $3"
 fi
-
-# When its time is up, the fuzzer sometimes fails with "context deadline exceeded" and without an
-# input. That is not a finding, so the target is run again, three times at most.
-for _ in 1 2 3; do
-	if log=$(go test -run '^$' -fuzz "^$3\$" -fuzztime "$1" -parallel 1 "./$2" 2>&1); then
-		echo "ok $2 $3 $(grep -o 'execs: [0-9]*' <<<"$log" | tail -n 1)"
-		exit
-	fi
-	if grep -q 'Failing input' <<<"$log" || ! grep -q '^ *context deadline exceeded' <<<"$log"; then
-		break
-	fi
-done
-printf 'FAIL %s %s\n%s\n' "$2" "$3" "$log"
-exit 1
+cut -d ' ' -f 1 <<<"$targets" | uniq | while read -r dir; do build "$dir"; done
+xargs -n 2 -P "$(getconf _NPROCESSORS_ONLN)" bash -c 'fuzz "$@"' fuzz <<<"$targets"
