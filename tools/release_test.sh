@@ -21,6 +21,7 @@ git config --file "$work/gitconfig" user.name test
 git config --file "$work/gitconfig" user.email test@kith.invalid
 export GIT_CONFIG_GLOBAL=$work/gitconfig GIT_ALLOW_PROTOCOL=https:file
 export GOPROXY GOPRIVATE=kith.invalid GOSUMDB=off GOWORK=off
+export CGO_ENABLED=0 # with this and -trimpath, all builds here and in tools/package share their compiled packages
 cd "$work/kith"
 module=kith.invalid/kith.git
 
@@ -52,9 +53,8 @@ if out=$(tools/release $module v1.2.0 2>&1); then fail "the same version is rele
 [[ $out == *"the tag v1.2.0 exists already"* ]] || fail "the second release: $out"
 git show v1.2.0:README.md | grep -q "^go get $module@v1.2.0$" || fail "the README of the release does not say how to get it"
 
-# From here on as another program, which has nothing of this repository. Without the paths of the
-# module cache, and without cgo, it shares the compiled packages with tools/package.
-export CGO_ENABLED=0 GOMODCACHE=$work/mod GOFLAGS=-trimpath GOBIN=$work/bin
+# From here on as another program, which has nothing of this repository.
+export GOMODCACHE=$work/mod GOFLAGS=-trimpath GOBIN=$work/bin
 cd "$work"
 go install $module/cmd/kith@v1.2.0
 "$GOBIN/kith" version | grep -q '^kith  *v1\.2\.0 ' || fail "kith version prints $("$GOBIN/kith" version)"
