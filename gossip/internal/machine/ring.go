@@ -27,7 +27,7 @@ func shortAt(k int, key uint64) uint64 { return unmix(key) ^ salts[k] }
 
 // observersOf returns the members that observe r and vote on it: on each ring the closest living
 // member before r that is not in the list yet. So there are always K of them, or all other members.
-func (m *Machine) observersOf(r *row) []*row { return m.appendObservers(nil, r) }
+func (m *Machine) observersOf(r *row) []*row { return m.appendObservers(make([]*row, 0, K), r) }
 
 func (m *Machine) appendObservers(buf []*row, r *row) []*row {
 	buf = buf[:0]
