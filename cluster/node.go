@@ -181,9 +181,28 @@ var (
 	ErrSuperseded = errors.New("cluster: superseded by a newer run with the same key")
 )
 
+// nodeFields are the fields of a Node that its run reads. The run has no pointer to the Node, because
+// it is reachable from values of interface types: the linker would keep Node.DialContext, whose name
+// is that of a method of mtls.Network, in programs that open no connections.
+type nodeFields struct {
+	CA, Cert    string
+	Advertise   []string
+	NAT         p2p.NAT
+	NoRelay     bool
+	Protocols   []p2p.Protocol
+	DialTimeout time.Duration // never 0
+}
+
+func (n *Node) fields() nodeFields {
+	return nodeFields{
+		CA: n.CA, Cert: n.Cert, Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay, Protocols: n.Protocols,
+		DialTimeout: n.dialTimeout(),
+	}
+}
+
 // A run is everything that exists from Start to Close.
 type run struct {
-	node   *Node
+	node   nodeFields
 	ref    node.Ref
 	name   string
 	log    *slog.Logger
@@ -258,7 +277,7 @@ func (n *Node) begin() (*run, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	r := &run{node: n, log: cmp.Or(n.Logger, slog.Default())}
+	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default())}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	err := n.assemble(r)
 	if err == nil {
@@ -291,7 +310,7 @@ func (n *Node) begin() (*run, error) {
 	if r.renewal != nil {
 		r.loops.Go(func() { r.renewal.Loop(r.ctx) })
 	}
-	r.loops.Go(r.endWhenSuperseded)
+	r.loops.Go(func() { n.endWhenSuperseded(r) })
 	for _, f := range n.Finders {
 		r.loops.Go(func() { r.joinFound(f) })
 	}
@@ -469,10 +488,10 @@ func (r *run) close() {
 	r.log.Info("closed", "took", time.Since(began))
 }
 
-func (r *run) endWhenSuperseded() {
+func (n *Node) endWhenSuperseded(r *run) {
 	select {
 	case <-r.gossip.Superseded():
-		go r.node.end(ErrSuperseded) // not here, because end waits for this loop
+		go n.end(ErrSuperseded) // not here, because end waits for this loop
 	case <-r.ctx.Done():
 	}
 }
