@@ -93,9 +93,7 @@ func (l *link) closeRefused() {
 		}
 	}
 	for _, c := range l.conns() {
-		if !c.opener && l.refuses(c.svc) {
-			l.refuseConn(c)
-		}
+		c.checkAccess()
 	}
 }
 

@@ -584,6 +584,9 @@ func (c *Conn) sessionEnded(err error) {
 		err = &connError{syscall.ECONNRESET, s.cause}
 	}
 	c.end(err, err)
+	if !c.opener {
+		c.link.leaveAccepted(c)
+	}
 }
 
 // SetDeadline implements net.Conn.

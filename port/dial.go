@@ -14,6 +14,22 @@ import (
 	"kith/p2p"
 )
 
+// A linkedConn is a *Conn as its link uses it. Only Mux.Dial and the listener of Mux.Listen create
+// one, so the linker omits the code of connections from programs that call neither.
+type linkedConn interface {
+	// These methods handle the frames of the peer. onOpened and onClose are called if this side has
+	// dialled, onLeave if it has accepted.
+	onBytes(f *frame) error
+	onCredit(f *frame)
+	onOpened(f *frame)
+	onClose(f *frame)
+	onLeave()
+
+	setSent()
+	checkAccess()
+	sessionEnded(err error)
+}
+
 // Dial opens a connection to a port of mode [Stream] of node n, with the arguments and errors of
 // Connect, in a *net.OpError. If the node is absent, the first call fails at once and later ones wait for
 // it, see Patience. If a port of [Mux.ListenDeferred] refuses the connection, the error is ECONNREFUSED and
@@ -110,7 +126,7 @@ func (l *link) forget(c *Conn) {
 }
 
 // findConn returns a connection that the peer or this side has opened, or nil.
-func (l *link) findConn(id uint32, opener bool) *Conn {
+func (l *link) findConn(id uint32, opener bool) linkedConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if opener {
@@ -120,23 +136,18 @@ func (l *link) findConn(id uint32, opener bool) *Conn {
 }
 
 // onBytes receives the data of a connection, or its end.
-func (l *link) onBytes(c *Conn, f *frame) error {
-	switch {
-	case c == nil:
-		return nil
-	case f.kind == kindEnd || f.kind == kindReplyEnd:
+func (c *Conn) onBytes(f *frame) error {
+	if f.kind == kindEnd || f.kind == kindReplyEnd {
 		c.endRead()
 		return nil
 	}
-	l.noteArrival(&c.window)
+	c.link.noteArrival(&c.window)
 	return c.deliver(f.body)
 }
 
-// onConnOpened and onConnClose are called for a connection that this side has dialled, or nil.
-func (l *link) onConnOpened(c *Conn, f *frame) {
-	if c == nil {
-		return
-	}
+func (c *Conn) onCredit(f *frame) { c.link.addCredit(&c.queue, f.window) }
+
+func (c *Conn) onOpened(f *frame) {
 	if f.mode != Stream { // a peer of an earlier version
 		c.answer(&ModeError{f.mode})
 		return
@@ -144,14 +155,11 @@ func (l *link) onConnOpened(c *Conn, f *frame) {
 	c.mu.Lock()
 	c.promised = f.max&promisesClose != 0
 	c.mu.Unlock()
-	l.addCredit(&c.queue, f.window)
+	c.onCredit(f)
 	c.answer(nil)
 }
 
-func (l *link) onConnClose(c *Conn, f *frame) {
-	if c == nil {
-		return
-	}
+func (c *Conn) onClose(f *frame) {
 	text := safetext.Line(string(f.body), maxErrorText)
 	err := wireError(f.code, f.detail, text)
 	refusal := err
@@ -161,8 +169,8 @@ func (l *link) onConnClose(c *Conn, f *frame) {
 	if c.answer(refusal) {
 		return
 	}
-	l.forget(c)
-	l.sendControl(&frame{kind: kindLeave, id: c.id})
+	c.link.forget(c)
+	c.link.sendControl(&frame{kind: kindLeave, id: c.id})
 	if f.code == codeClosed {
 		if len(f.body) == 0 {
 			c.mu.Lock()
@@ -178,18 +186,15 @@ func (l *link) onConnClose(c *Conn, f *frame) {
 }
 
 // conns returns all connections of the link.
-func (l *link) conns() []*Conn {
+func (l *link) conns() []linkedConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Concat(slices.Collect(maps.Values(l.dialled)), slices.Collect(maps.Values(l.accepted)))
+	return slices.AppendSeq(slices.Collect(maps.Values(l.dialled)), maps.Values(l.accepted))
 }
 
 // endConns is called when the link has ended with err.
 func (l *link) endConns(err error) {
 	for _, c := range l.conns() {
 		c.sessionEnded(err)
-		if !c.opener {
-			l.leaveAccepted(c)
-		}
 	}
 }

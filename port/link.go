@@ -41,8 +41,8 @@ type link struct {
 	queuedReplies   int       // replies in send queues
 	smallQueue      sendQueue // small requests and replies, which need no credit
 	clientStreams   map[uint32]*clientStream
-	dialled         map[uint32]*Conn // by this side
-	accepted        map[uint32]*Conn
+	dialled         map[uint32]linkedConn // by this side
+	accepted        map[uint32]linkedConn
 	lastWindow      *window // the window that last returned credit, and when
 	lastReturn      time.Time
 	rtt             roundTrip
@@ -99,8 +99,8 @@ func newLink(m *Mux, peer node.Ref, d p2p.Direct, g p2p.Datagrams) *link {
 		maxBody:         min(d.MaxPost(), maxFragment) - maxHead,
 		clientStreams:   make(map[uint32]*clientStream),
 		leaving:         make(map[uint32]chan struct{}),
-		dialled:         make(map[uint32]*Conn),
-		accepted:        make(map[uint32]*Conn),
+		dialled:         make(map[uint32]linkedConn),
+		accepted:        make(map[uint32]linkedConn),
 		serverStreams:   make(map[uint32]*serverStream),
 		partialRequests: make(map[uint32]*assembly),
 		breaches:        make(chan error, 1),
@@ -323,7 +323,9 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 	case kindCredit:
 		l.onCredit(f)
 	case kindBytes, kindEnd, kindReplyBytes, kindReplyEnd:
-		return l.onBytes(l.findConn(f.id, k >= kindReplyBytes), f)
+		if c := l.findConn(f.id, k >= kindReplyBytes); c != nil {
+			return c.onBytes(f)
+		}
 	case kindPing: // measures the round trip in flow.go
 		l.sendControl(&frame{kind: kindPong, id: f.id})
 	case kindPong:
@@ -336,7 +338,7 @@ func (l *link) onCredit(f *frame) {
 	if s := l.findStream(f.id); s != nil {
 		l.addCredit(&s.queue, f.window)
 	} else if c := l.findConn(f.id, true); c != nil {
-		l.addCredit(&c.queue, f.window)
+		c.onCredit(f)
 	}
 }
 
@@ -344,7 +346,7 @@ func (l *link) onReplyCredit(f *frame) {
 	if s := l.serverStreams[f.id]; s != nil {
 		l.addCredit(&s.queue, f.window)
 	} else if c := l.findConn(f.id, false); c != nil {
-		l.addCredit(&c.queue, f.window)
+		c.onCredit(f)
 	}
 }
 

@@ -41,6 +41,13 @@ func (m *Mux) listen(number uint16, name string, deferred bool) (net.Listener, e
 	return ln, nil
 }
 
+// An acceptor is a *listener as its port uses it, for the same reason as linkedConn.
+type acceptor interface {
+	onOpen(l *link, f *frame)
+	waiting() int
+	end()
+}
+
 // A listener has the connections of a port that are not accepted yet.
 type listener struct {
 	svc      *service
@@ -184,8 +191,9 @@ func (m *Mux) openConns() (n int) {
 
 var tooManyConns = fmt.Sprintf("%d connections are open", maxConns)
 
-// accept handles an open frame for a port of mode Stream.
-func (l *link) accept(f *frame, svc *service) {
+// onOpen handles an open frame for the port.
+func (ln *listener) onOpen(l *link, f *frame) {
+	svc := ln.svc
 	if !l.mux.connBegins(l) {
 		svc.busy.Add(1)
 		svc.logRefusal(l, tooManyConns)
@@ -201,7 +209,7 @@ func (l *link) accept(f *frame, svc *service) {
 	opened := &frame{
 		kind: kindOpened, id: f.id, mode: Stream, window: uint32(c.window.size), detail: l.mux.Self.Generation, body: []byte(svc.name),
 	}
-	if svc.listener.deferred {
+	if ln.deferred {
 		opened.max, c.opened = promisesClose, opened
 	}
 	l.mu.Lock()
@@ -215,7 +223,7 @@ func (l *link) accept(f *frame, svc *service) {
 		c.release()
 		return
 	}
-	why, text := svc.listener.add(c, opened)
+	why, text := ln.add(c, opened)
 	switch {
 	case why != 0:
 		if why == codeBusy {
@@ -224,8 +232,8 @@ func (l *link) accept(f *frame, svc *service) {
 		l.leaveAccepted(c)
 		c.release()
 		l.sendClose(f.id, why, 0, text)
-	case l.refuses(svc): // SetAllow may have missed the new connection
-		l.refuseConn(c)
+	default:
+		c.checkAccess() // SetAllow may have missed the new connection
 	}
 }
 
@@ -270,8 +278,14 @@ func (l *link) leaveAccepted(c *Conn) {
 	}
 }
 
-// refuseConn resets a connection because the peer is no longer admitted.
-func (l *link) refuseConn(c *Conn) {
+func (c *Conn) onLeave() { c.link.leaveAccepted(c) }
+
+// checkAccess resets an accepted connection if the peer is no longer admitted.
+func (c *Conn) checkAccess() {
+	l := c.link
+	if c.opener || !l.refuses(c.svc) {
+		return
+	}
 	l.mux.countRefused(c.svc)
 	c.svc.logRefusal(l, l.refusal())
 	l.sendClose(c.id, codeNotAllowed, 0, l.refusal())

@@ -76,7 +76,9 @@ func (l *link) addStream(s *clientStream) error {
 func (l *link) onOpened(f *frame) {
 	s := l.findStream(f.id)
 	if s == nil {
-		l.onConnOpened(l.findConn(f.id, true), f)
+		if c := l.findConn(f.id, true); c != nil {
+			c.onOpened(f)
+		}
 		return
 	}
 	if s.mode != 0 {
@@ -106,7 +108,9 @@ func (l *link) onClose(f *frame) {
 	if s := l.findStream(f.id); s != nil {
 		s.close(wireError(f.code, f.detail, string(f.body)))
 	} else {
-		l.onConnClose(l.findConn(f.id, true), f)
+		if c := l.findConn(f.id, true); c != nil {
+			c.onClose(f)
+		}
 	}
 }
 

@@ -56,7 +56,7 @@ func (l *link) onOpen(f *frame) error {
 		return nil
 	}
 	if svc.mode == Stream {
-		l.accept(f, svc)
+		svc.listener.onOpen(l, f)
 		return nil
 	}
 	st := &serverStream{link: l, id: f.id, svc: svc, caller: svc.callers.enter(l), maxReply: int(min(f.max, 1<<31-1))}
@@ -116,7 +116,7 @@ func (l *link) onLeave(f *frame) {
 	st := l.serverStreams[f.id]
 	if st == nil {
 		if c := l.findConn(f.id, false); c != nil {
-			l.leaveAccepted(c)
+			c.onLeave()
 		}
 		return
 	}
@@ -601,7 +601,7 @@ type service struct {
 	removed atomic.Bool // by Unhandle
 
 	// Only of mode Stream:
-	listener *listener
+	listener acceptor
 	conns    atomic.Int64 // accepted and not released
 
 	// Protected by pool.mu.
