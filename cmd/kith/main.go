@@ -11,8 +11,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -22,6 +24,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
+	"kith/internal/errcode"
 )
 
 // cli is the command line. The tag ignores lists the global flags that a command does not use: see flags.go.
@@ -93,7 +96,12 @@ func run(args []string) exit.Code {
 	}
 	ctx, stop := untilInterrupted()
 	defer stop()
+	withCode := os.Getenv("KITH_ERROR_CODE") == "1"
+	_ = os.Unsetenv("KITH_ERROR_CODE") // not for the programs that serve ports; fails only for an invalid name
 	err := execute(ctx, args)
+	if err != nil && withCode {
+		defer fmt.Fprintln(os.Stderr, "kith: code:", cmp.Or(errcode.Of(err).Script, "EFAILED"))
+	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return exit.Interrupted
 	}

@@ -84,11 +84,11 @@ async function checkConfig(config: string): Promise<void> {
 
 /**
  * The variables KITH_… would change the configuration, which is that of this program. A supervisor may send its stop signal
- * to all processes, so the node ignores it. That is a variable, because an earlier KITH_BINARY would reject the flag.
+ * to all processes, so the node ignores it. Both settings are variables, because an earlier KITH_BINARY would reject flags.
  */
 function environment(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("KITH_"));
-  return { ...Object.fromEntries(inherited), KITH_IGNORE_SIGNALS: "1" };
+  return { ...Object.fromEntries(inherited), KITH_IGNORE_SIGNALS: "1", KITH_ERROR_CODE: "1" };
 }
 
 async function firstLine(stream: Readable): Promise<string> {
@@ -124,10 +124,12 @@ class Messages {
   /** Returns why the node has not started, and prints the rest, such as hints. */
   failure({ exitCode, signalCode }: ChildProcess): KithError {
     const error = /^kith: error: (.*(?:\n +.*)*)\n?/m;
-    const text = withoutFile(this.#text);
+    const codeLine = /^kith: code: (\w+)\n/m;
+    const text = withoutFile(this.#text).replace(codeLine, "");
     process.stderr.write(text.replace(error, ""));
     const message = error.exec(text)?.[1]?.replaceAll("\n  ", "\n") ?? `the node has ended with ${signalCode ?? `exit code ${exitCode}`}`;
-    return new KithError(codeOf(exitCode, message), message);
+    const code = codeLine.exec(this.#text)?.[1] ?? codeOfRelease(message);
+    return new KithError(startCodes[code] ?? (exitCode === 3 ? "ECONFIG" : "EFAILED"), message);
   }
 }
 
@@ -136,8 +138,11 @@ function withoutFile(text: string): string {
   return text.replace(/( )-: (?=line \d)/g, "$1");
 }
 
-function codeOf(exitCode: number | null, message: string): ErrorCode {
+/** The causes of a failed start that the exit code does not tell apart. */
+const startCodes: Record<string, ErrorCode> = { EADDRINUSE: "EADDRINUSE", ERR_INVALID_CERTIFICATE: "ECERT" };
+
+/** KITH_BINARY may name a released command, which prints no code. Its messages no longer change. */
+function codeOfRelease(message: string): string {
   if (message.includes("address already in use")) return "EADDRINUSE";
-  if (message.startsWith("certificate")) return "ECERT";
-  return exitCode === 3 ? "ECONFIG" : "EFAILED";
+  return message.startsWith("certificate") ? "ERR_INVALID_CERTIFICATE" : "EFAILED";
 }

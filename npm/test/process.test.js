@@ -81,3 +81,8 @@ test("start reports all problems of a configuration", async () => {
   await assert.rejects(Node.start("{"), { code: "ECONFIG", message: /line 1: the closing } is missing/ });
   await assert.rejects(Node.start({ ...config("a"), key_file: config("b").key_file }), { code: "ECERT", message: /has another key/ });
 });
+
+test("start takes the code of a failure from the command, not from its message", async () => {
+  const misleading = { ...config("a"), "address already in use": 1 };
+  await assert.rejects(Node.start(misleading), { code: "ECONFIG", message: /address already in use/ });
+});

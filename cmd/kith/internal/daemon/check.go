@@ -16,6 +16,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
+	"kith/internal/operr"
 )
 
 // Check returns why Start would fail, unless the cause lies outside the configuration, like an address that
@@ -57,7 +58,7 @@ func checkFiles(c *cluster.Config) error {
 		for _, p := range failed.Problems {
 			lines = append(lines, strings.TrimPrefix(p.Error(), "cert: "))
 		}
-		err = errors.New(strings.Join(lines, "\n"))
+		err = operr.New(strings.Join(lines, "\n"), err)
 	}
 	return exit.With(err, exit.Config, verifyHint(c))
 }
