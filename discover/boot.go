@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kith/discover/internal/table"
+	"kith/internal/deadline"
 	"kith/node"
 )
 
@@ -101,9 +102,7 @@ func (e *engine) lookupBoot(nodes []*node.Node) {
 		if e.isolated() {
 			e.bootstrap(nodes, lookupIP(e.ctx, new(error))) // ignore the error: the next attempt may succeed
 		}
-		select {
-		case <-time.After(pause):
-		case <-e.ctx.Done():
+		if !deadline.Sleep(e.ctx, pause) {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"kith/discover/internal/overlay"
 	"kith/discover/internal/v4"
 	"kith/discover/internal/v5"
+	"kith/internal/deadline"
 	"kith/node"
 )
 
@@ -207,10 +208,7 @@ func (e *engine) read() {
 			if bad == badReads {
 				e.log.Debug("cannot read packets", "err", err)
 			}
-			select {
-			case <-e.ctx.Done():
-			case <-time.After(readPause):
-			}
+			deadline.Sleep(e.ctx, readPause)
 		default:
 			bad = 0
 			e.do(func(now time.Time) {

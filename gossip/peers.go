@@ -8,6 +8,7 @@ import (
 
 	"kith/gossip/internal/machine"
 	"kith/gossip/internal/wire"
+	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
 )
@@ -404,9 +405,7 @@ func (e *engine) dial(n *node.Node) (*p2p.Lease, error) {
 		if !errors.Is(err, p2p.ErrNotRunning) {
 			return lease, err
 		}
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
+		if !deadline.Sleep(ctx, 5*time.Millisecond) {
 			return nil, err
 		}
 	}

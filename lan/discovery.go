@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/node"
 )
 
@@ -321,10 +322,7 @@ func (e *engine) receiveLoop(s *socket) {
 			return
 		case err != nil:
 			e.log.Debug("cannot receive", "interface", s.link.ifi.Name, "err", err)
-			select {
-			case <-time.After(time.Second):
-			case <-e.ctx.Done():
-			}
+			deadline.Sleep(e.ctx, time.Second)
 		default:
 			e.receive(s, b[:n], netip.AddrPortFrom(from.Addr().Unmap(), from.Port()))
 		}

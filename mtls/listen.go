@@ -13,6 +13,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"kith/internal/deadline"
 	"kith/p2p"
 )
 
@@ -141,10 +142,7 @@ func (l *listener) acceptTCP() {
 				return
 			}
 			l.logAcceptError(err)
-			select {
-			case <-time.After(delay):
-			case <-l.ctx.Done():
-			}
+			deadline.Sleep(l.ctx, delay)
 			delay = min(2*delay, maxDelay)
 			continue
 		}

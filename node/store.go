@@ -81,7 +81,7 @@ func (s *Store) open() error {
 		return err
 	}
 	if bad := s.loadLocked(b); bad != nil {
-		aside, err := setAside(s.path)
+		aside, err := atomicfile.SetAside(s.path)
 		if err != nil {
 			return err
 		}
@@ -93,18 +93,6 @@ func (s *Store) open() error {
 
 // Damage returns what was wrong with the file that OpenStore found, and its new name, or nil.
 func (s *Store) Damage() error { return s.damage }
-
-// setAside renames a file to a name that is not in use.
-func setAside(path string) (string, error) {
-	for i := 1; ; i++ {
-		aside := fmt.Sprintf("%s.bad%d", path, i)
-		if _, err := os.Lstat(aside); errors.Is(err, fs.ErrNotExist) {
-			return aside, os.Rename(path, aside)
-		} else if err != nil {
-			return "", err
-		}
-	}
-}
 
 // Put records that a node worked at a time, in whole seconds. The file contains the node's Record,
 // or its String if the Record does not contain the first of its Hosts.

@@ -93,7 +93,7 @@ func Read(path string, id node.ID) (State, error) {
 	if err != nil || damage == nil {
 		return s, err
 	}
-	aside, err := setAside(path)
+	aside, err := atomicfile.SetAside(path)
 	if err != nil {
 		return State{}, err
 	}
@@ -127,18 +127,6 @@ func load(path string, id node.ID) (s State, damage, err error) {
 		return State{Peers: s.Peers}, fmt.Errorf("it belongs to %s", s.Node.Short()), nil
 	}
 	return s, damage, nil
-}
-
-// setAside renames the file to the first free name: path.bad1, path.bad2 and so on.
-func setAside(path string) (string, error) {
-	for i := 1; ; i++ {
-		aside := fmt.Sprintf("%s.bad%d", path, i)
-		if _, err := os.Lstat(aside); errors.Is(err, fs.ErrNotExist) {
-			return aside, os.Rename(path, aside)
-		} else if err != nil {
-			return "", err
-		}
-	}
 }
 
 // Write replaces the file, which only its owner can read. It never lowers the generation: a run

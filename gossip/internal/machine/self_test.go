@@ -170,3 +170,5 @@ func TestOnNotice(t *testing.T) {
 		}
 	}
 }
+
+func (r *row) ref() node.Ref { return node.Ref{ID: r.rec.ID, Generation: r.rec.Generation} }

@@ -8,7 +8,6 @@ import (
 
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/wire"
-	"kith/node"
 )
 
 // A table has the rows of all known members, and a hash of the living ones for comparing tables.
@@ -85,8 +84,6 @@ const (
 
 // short returns the first 8 bytes of the id, by which messages name a member.
 func (r *row) short() uint64 { return wire.Short(r.rec.ID) }
-
-func (r *row) ref() node.Ref { return node.Ref{ID: r.rec.ID, Generation: r.rec.Generation} }
 
 func (r *row) is(gen uint64, inc uint32) bool { return r.rec.Generation == gen && r.inc == inc }
 

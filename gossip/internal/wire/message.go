@@ -230,13 +230,6 @@ func (m *Deny) Append(b []byte) []byte {
 	return be.AppendUint16(be.AppendUint32(b, m.Incarnation), m.Phi)
 }
 
-// ParseDeny parses the result of Append.
-func ParseDeny(b []byte) (m Deny, err error) {
-	c := cursor{b: b}
-	m = Deny{c.u64(), c.u64(), c.u32(), c.u16()}
-	return m, c.done("deny")
-}
-
 // A Notice tells its receiver that the sender considers it dead.
 //
 //	8 bytes  generation

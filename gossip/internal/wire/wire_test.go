@@ -132,8 +132,9 @@ func reencode(name string, b []byte) ([]byte, error) {
 		m, err := ParseVote(b)
 		return m.Append(nil), err
 	case "deny":
-		m, err := ParseDeny(b)
-		return m.Append(nil), err
+		c := cursor{b: b} // only earlier versions parse it
+		m := Deny{c.u64(), c.u64(), c.u32(), c.u16()}
+		return m.Append(nil), c.done("deny")
 	case "notice":
 		m, err := ParseNotice(b)
 		return m.Append(nil), err

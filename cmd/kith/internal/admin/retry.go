@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 const (
@@ -34,9 +36,7 @@ func (l *retryingListener) Accept() (net.Conn, error) {
 			l.warned = time.Now()
 			l.log.Warn("cannot accept connections of commands; trying again", "err", err)
 		}
-		select {
-		case <-time.After(acceptPause):
-		case <-l.ctx.Done():
+		if !deadline.Sleep(l.ctx, acceptPause) {
 			return nil, net.ErrClosed
 		}
 	}

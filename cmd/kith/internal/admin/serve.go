@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/deadline"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/port"
@@ -139,10 +140,7 @@ func (p *program) work(ctx context.Context) error {
 const endPatience = time.Second
 
 func (p *program) failed(ctx context.Context, what string, err error) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(endPatience):
-	}
+	deadline.Sleep(ctx, endPatience)
 	return fmt.Errorf("serve port %d: %s: %w", p.service.Port, what, err)
 }
 

@@ -9,6 +9,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/output"
+	"kith/internal/deadline"
 )
 
 // stepTimeout limits each wait for a node.
@@ -120,8 +122,6 @@ func (r *run) processes() []*process {
 func (r *run) await(ctx context.Context, what string, ready func(context.Context) (bool, error)) error {
 	waitCtx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		done, err := ready(waitCtx)
 		if done || err != nil {
@@ -130,13 +130,8 @@ func (r *run) await(ctx context.Context, what string, ready func(context.Context
 		if err := r.checkProcesses(); err != nil {
 			return err
 		}
-		select {
-		case <-tick.C:
-		case <-waitCtx.Done():
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			return fmt.Errorf("demo: the nodes took longer than %v %s", stepTimeout, what)
+		if !deadline.Sleep(waitCtx, 50*time.Millisecond) {
+			return cmp.Or(ctx.Err(), fmt.Errorf("demo: the nodes took longer than %v %s", stepTimeout, what))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/internal/safetext"
 )
 
@@ -69,9 +70,7 @@ func openPartial(ctx context.Context, dir *os.Root, name string) (*partial, erro
 		if !errors.Is(err, ErrBusy) || time.Since(began) > busyWait {
 			return p, err
 		}
-		select {
-		case <-time.After(busyWait / 50):
-		case <-ctx.Done():
+		if !deadline.Sleep(ctx, busyWait/50) {
 			return nil, ctx.Err()
 		}
 	}

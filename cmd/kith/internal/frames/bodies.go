@@ -32,13 +32,6 @@ func ParseRequest(b []byte) (r RequestBody, err error) {
 	return r, nil
 }
 
-// AppendHead appends what precedes the data.
-func (r *RequestBody) AppendHead(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, r.Connect)
-	b = binary.BigEndian.AppendUint32(b, r.Index)
-	return binary.BigEndian.AppendUint32(b, millis(r.Timeout))
-}
-
 // ParseSend parses the body of a Send: the id of the connect operation in 4 bytes, and the data.
 func ParseSend(b []byte) (connect uint32, data []byte, err error) {
 	if len(b) < 4 {
@@ -46,9 +39,6 @@ func ParseSend(b []byte) (connect uint32, data []byte, err error) {
 	}
 	return binary.BigEndian.Uint32(b), b[4:], nil
 }
-
-// AppendSend appends what precedes the data of a Send.
-func AppendSend(b []byte, connect uint32) []byte { return binary.BigEndian.AppendUint32(b, connect) }
 
 // A MessageBody is the body of a Message:
 //
@@ -63,26 +53,6 @@ type MessageBody struct {
 	Timeout      time.Duration
 	From, Caller string // at most 255 bytes
 	Data         []byte
-}
-
-const messageHead = 14 // without the texts
-
-// ParseMessage parses the body of a Message. Data shares its memory.
-func ParseMessage(b []byte) (m MessageBody, err error) {
-	if len(b) < messageHead {
-		return m, tooShort("message", len(b), messageHead)
-	}
-	m.Serve, m.Index = binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])
-	m.Timeout = time.Duration(binary.BigEndian.Uint32(b[8:])) * time.Millisecond
-	rest := b[12:]
-	for _, text := range []*string{&m.From, &m.Caller} {
-		if len(rest) == 0 || len(rest) <= int(rest[0]) {
-			return m, &FormatError{"the texts of a message are longer than the frame"}
-		}
-		*text, rest = string(rest[1:1+rest[0]]), rest[1+rest[0]:]
-	}
-	m.Data = rest
-	return m, nil
 }
 
 // AppendHead appends what precedes the data. Longer texts are cut.

@@ -42,7 +42,7 @@ const (
 	Do      Type = 1 // from the program: JSON that names the operation
 	Request Type = 2 // from the program: see ParseRequest
 	Send    Type = 3 // from the program: see ParseSend
-	Message Type = 4 // from the node: see ParseMessage
+	Message Type = 4 // from the node: see MessageBody
 	Result  Type = 5 // the answer to an operation
 	Error   Type = 6 // the answer to an operation that has failed: JSON
 	Cancel  Type = 7 // the sender no longer waits for the answer, or ends an operation that stays open

@@ -3,6 +3,7 @@ package frames
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -40,17 +41,22 @@ func FuzzReader(f *testing.F) {
 
 func checkBodies(t *testing.T, body []byte) {
 	t.Helper()
-	if m, err := ParseMessage(body); err == nil {
-		if again := append(m.AppendHead(nil), m.Data...); !bytes.Equal(again, body) {
-			t.Errorf("the message %x is sent as %x", body, again)
-		}
-	}
 	if r, err := ParseRequest(body); err == nil {
-		if again := append(r.AppendHead(nil), r.Data...); !bytes.Equal(again, body) {
+		again, _ := binary.Append(nil, binary.BigEndian, []uint32{r.Connect, r.Index, millis(r.Timeout)})
+		if again = append(again, r.Data...); !bytes.Equal(again, body) {
 			t.Errorf("the request %x is sent as %x", body, again)
 		}
 	}
 	_, _, _ = ParseSend(body)
+}
+
+func TestMessageBody_AppendHead(t *testing.T) {
+	long := strings.Repeat("x", 300)
+	m := MessageBody{Serve: 1, Index: 2, Timeout: 2500 * time.Microsecond, From: "a/1", Caller: long}
+	want := "\x00\x00\x00\x01\x00\x00\x00\x02\x00\x00\x00\x03\x03a/1\xff" + long[:255]
+	if got := string(m.AppendHead(nil)); got != want {
+		t.Errorf("AppendHead = %q, want %q", got, want)
+	}
 }
 
 func TestReader_Errors(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 // A Listener accepts TCP connections on all addresses of a host name. It survives errors such as a lack of
@@ -111,10 +113,7 @@ func (l *Listener) acceptLoop(s *net.TCPListener) {
 			if delay == firstAcceptDelay { // further attempts are for the same connection
 				l.report(fmt.Errorf("it cannot be accepted yet: %w", err))
 			}
-			select {
-			case <-time.After(delay):
-			case <-l.ctx.Done():
-			}
+			deadline.Sleep(l.ctx, delay)
 			delay = min(2*delay, maxAcceptDelay)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 // A socket is a TCP connection at an end of a tunnel. Unlike a net.TCPConn, it never turns a failure into a
@@ -130,9 +132,7 @@ func (s *socket) poll(ctx context.Context, done func(fd uintptr) bool) bool {
 		if err = raw.Control(func(fd uintptr) { finished = done(fd) }); finished {
 			return true
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !deadline.Sleep(ctx, delay) {
 			return false
 		}
 	}

@@ -4,11 +4,14 @@ package framestest
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"math"
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"kith/cmd/kith/internal/frames"
 )
@@ -146,10 +149,7 @@ func (c *Client) end(err error) {
 func (c *Client) receive(f *frames.Frame) error {
 	switch f.Type {
 	case frames.Message:
-		m, err := frames.ParseMessage(f.Body)
-		if err != nil {
-			return err
-		}
+		m := parseMessage(f.Body)
 		c.mu.Lock()
 		op := c.open[m.Serve]
 		c.mu.Unlock()
@@ -172,6 +172,18 @@ func (c *Client) receive(f *frames.Frame) error {
 	}
 	return nil
 }
+
+// parseMessage panics if the node has sent an invalid message, which fails the test.
+func parseMessage(b []byte) frames.MessageBody {
+	from := b[13:][:b[12]]
+	rest := b[13+len(from):]
+	return frames.MessageBody{
+		Serve: be.Uint32(b), Index: be.Uint32(b[4:]), Timeout: time.Duration(be.Uint32(b[8:])) * time.Millisecond,
+		From: string(from), Caller: string(rest[1:][:rest[0]]), Data: rest[1+int(rest[0]):],
+	}
+}
+
+var be = binary.BigEndian
 
 func (c *Client) reply(id uint32, reply []byte, err error) {
 	if err == nil {
@@ -253,12 +265,14 @@ func (c *Client) do(ctx context.Context, do string, result any, op *operation) (
 
 // Request sends a request to the port of a connect operation.
 func (c *Client) Request(ctx context.Context, r frames.RequestBody) ([]byte, error) {
-	_, reply, err := c.call(ctx, frames.Request, r.AppendHead(make([]byte, 0, 12)), r.Data, new(operation))
+	head := be.AppendUint32(be.AppendUint32(make([]byte, 0, 12), r.Connect), r.Index)
+	ms := uint32(min(r.Timeout.Milliseconds(), math.MaxUint32))
+	_, reply, err := c.call(ctx, frames.Request, be.AppendUint32(head, ms), r.Data, new(operation))
 	return reply, err
 }
 
 // Send sends a message to the port of a connect operation.
 func (c *Client) Send(ctx context.Context, connect uint32, data []byte) error {
-	_, _, err := c.call(ctx, frames.Send, frames.AppendSend(nil, connect), data, new(operation))
+	_, _, err := c.call(ctx, frames.Send, be.AppendUint32(nil, connect), data, new(operation))
 	return err
 }
