@@ -20,7 +20,7 @@ func (v *view) events() []Event {
 			continue
 		}
 		out = append(out, Event{
-			Time: millis(e.Time), Kind: e.Kind.String(), State: stateAfter(e), ID: e.ID.String(), Name: safetext.Line(cmp.Or(e.Name, e.ID.Short()), maxName),
+			Time: millis(e.Time), Kind: e.Kind.String(), State: shownState(e), ID: e.ID.String(), Name: safetext.Line(cmp.Or(e.Name, e.ID.Short()), maxName),
 			Text: safetext.Line(sentence(e), 300),
 		})
 		if len(out) == maxEvents {
@@ -31,19 +31,17 @@ func (v *view) events() []Event {
 	return out
 }
 
-func stateAfter(e *gossip.Event) string {
-	switch e.Kind {
-	case gossip.Suspected, gossip.Duplicate:
+// shownState is the state in whose color the page shows an event.
+func shownState(e *gossip.Event) string {
+	switch {
+	case e.Kind == gossip.Duplicate:
 		return Suspect
-	case gossip.Departed, gossip.Superseded:
+	case e.Kind == gossip.Superseded:
 		return Left
-	case gossip.Died:
-		if e.Local {
-			return NotHeard
-		}
-		return Dead
+	case e.Kind == gossip.Died && e.Local:
+		return NotHeard
 	}
-	return Alive
+	return e.After(gossip.Member{}).State.String()
 }
 
 // sentence continues the name of the member in plain words. kith events has the details.
@@ -105,9 +103,7 @@ func verdict(e *gossip.Event) string {
 	text := "is dead"
 	var names []string
 	for _, vote := range e.Votes {
-		if !vote.Deny {
-			names = append(names, cmp.Or(vote.Name, vote.ID.Short()))
-		}
+		names = append(names, cmp.Or(vote.Name, vote.ID.Short()))
 	}
 	if len(names) > 0 {
 		text += fmt.Sprintf(": %d of %d observers agree (%s)", len(names), max(e.Observers, len(names)), strings.Join(names, ", "))

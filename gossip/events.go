@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -61,6 +62,28 @@ type Event struct {
 	By     []string
 	// Missed is the number of events dropped before this one because the reader is slow.
 	Missed int
+}
+
+// After returns the member as it was after the event. now is the result of [Gossip.Member], which may have changed
+// its state again. If the member has restarted or was forgotten, the result has only what the event knows.
+func (e *Event) After(now Member) Member {
+	if now.ID != e.ID || now.Generation != e.Generation {
+		now = Member{ID: e.ID, Generation: e.Generation, Name: e.Name, Since: e.Time, Phi: math.NaN()}
+		if e.Address != "" {
+			now.Addresses = []string{e.Address}
+		}
+	}
+	switch e.Kind {
+	case Joined, Cleared, Returned:
+		now.State = Alive
+	case Suspected:
+		now.State = Suspect
+	case Died:
+		now.State = Dead
+	case Departed:
+		now.State = Left
+	}
+	return now
 }
 
 // Evidence says why a member is suspect or dead: the votes of its observers, and the measurements

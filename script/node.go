@@ -234,14 +234,8 @@ func (r *runner) forwardEvents(in *instance, events iter.Seq[gossip.Event]) {
 		if ev.ID == in.node.ID().ID || ev.Kind == gossip.Suspected && ev.Again {
 			continue // the node's own end is the close event, and a repeated suspicion is not new
 		}
-		m, ok := in.node.Member(ev.ID)
-		if !ok || m.Generation != ev.Generation {
-			m = gossip.Member{ID: ev.ID, Generation: ev.Generation, Name: ev.Name, State: stateAfter(ev.Kind)}
-		}
-		if ev.Kind != gossip.Changed { // the member may have changed its state again since the event
-			m.State = stateAfter(ev.Kind)
-		}
-		seen := memberOf(&m)
+		now, _ := in.node.Member(ev.ID)
+		seen := memberOf(new(ev.After(now)))
 		switch ev.Kind {
 		case gossip.Joined, gossip.Returned:
 			r.emitEvent(in, "member", seen)
@@ -250,18 +244,6 @@ func (r *runner) forwardEvents(in *instance, events iter.Seq[gossip.Event]) {
 		}
 		r.emitEvent(in, ev.Kind.String(), seen)
 	}
-}
-
-func stateAfter(k gossip.EventKind) gossip.State {
-	switch k {
-	case gossip.Departed:
-		return gossip.Left
-	case gossip.Died:
-		return gossip.Dead
-	case gossip.Suspected:
-		return gossip.Suspect
-	}
-	return gossip.Alive
 }
 
 // emitEvent calls the listeners in all VMs. It waits for the VM that started the node; others miss

@@ -159,15 +159,21 @@ func addrText(a net.Addr) string {
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // Events returns the events of both networks from now on.
-func (b *Backend) Events(ctx context.Context) iter.Seq[admin.Event] {
+func (b *Backend) Events(ctx context.Context) iter.Seq[admin.Event] { return b.events(ctx, false) }
+
+func (b *Backend) events(ctx context.Context, withMember bool) iter.Seq[admin.Event] {
 	switch {
 	case b.cluster == nil:
 		return b.open.events(ctx)
 	case b.open == nil:
-		return b.cluster.events(ctx)
+		return b.cluster.events(ctx, withMember)
 	}
 	ctx, stop := context.WithCancel(ctx)
-	return merge(stop, b.cluster.events(ctx), b.open.events(ctx))
+	return merge(stop, b.cluster.events(ctx, withMember), b.open.events(ctx))
+}
+
+func convert[A, B any](all iter.Seq[A], f func(A) B) iter.Seq[B] {
+	return func(yield func(B) bool) { all(func(a A) bool { return yield(f(a)) }) }
 }
 
 // merge returns the events of all sources until they have ended or the reader stops. It has no

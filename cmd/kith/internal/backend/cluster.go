@@ -124,11 +124,7 @@ func (c *clusterNetwork) find(peer string) (node.Ref, error) {
 
 func findError(peer string, err error) error {
 	if twins, ok := errors.AsType[*cluster.AmbiguousError](err); ok {
-		var ids []string
-		for _, id := range twins.IDs {
-			ids = append(ids, id.String())
-		}
-		return ambiguous(peer, ids)
+		return ambiguous(peer, Texts(twins.IDs))
 	}
 	if !errors.Is(err, gossip.ErrUnknown) {
 		return exit.With(err, exit.Usage, "kith members shows the generations")
@@ -265,12 +261,7 @@ func evidence(e *gossip.Evidence) admin.Evidence {
 		out.Silence = *s
 	}
 	for _, v := range e.Votes {
-		vote := admin.Vote{ID: v.ID.String(), Name: v.Name, Phi: v.Phi, Hard: v.Hard}
-		if v.Deny {
-			out.HeardBy = append(out.HeardBy, vote)
-		} else {
-			out.Votes = append(out.Votes, vote)
-		}
+		out.Votes = append(out.Votes, admin.Vote{ID: v.ID.String(), Name: v.Name, Phi: v.Phi, Hard: v.Hard})
 	}
 	return out
 }
@@ -384,15 +375,15 @@ func (c *clusterNetwork) calls() map[target]uint64 {
 	return all
 }
 
-func (c *clusterNetwork) events(ctx context.Context) iter.Seq[admin.Event] {
-	events := c.node.Events(ctx)
-	return func(yield func(admin.Event) bool) {
-		for e := range events {
-			if !yield(memberEvent(&e)) {
-				return
-			}
+func (c *clusterNetwork) events(ctx context.Context, withMember bool) iter.Seq[admin.Event] {
+	return convert(c.node.Events(ctx), func(e gossip.Event) admin.Event {
+		out := memberEvent(&e)
+		if withMember {
+			now, _ := c.node.Member(e.ID)
+			out.Member = &c.members([]gossip.Member{e.After(now)})[0]
 		}
-	}
+		return out
+	})
 }
 
 func memberEvent(e *gossip.Event) admin.Event {

@@ -14,6 +14,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
+	"kith/internal/deadline"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"
@@ -106,20 +107,9 @@ func (o *openNetwork) ping(ctx context.Context, peer string) (admin.Pong, error)
 func sessionRTT(ctx context.Context, p *p2p.Peer) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if rtt := p.Stats().RTT; rtt > 0 {
-			return rtt
-		}
-		select {
-		case <-tick.C:
-		case <-p.Done():
-			return 0
-		case <-ctx.Done():
-			return 0
-		}
+	for p.Stats().RTT == 0 && p.Err() == nil && deadline.Sleep(ctx, 20*time.Millisecond) {
 	}
+	return p.Stats().RTT
 }
 
 // find accepts self, an enode:// or enr: text, an id, or one of the connected nodes.
@@ -209,7 +199,7 @@ func peerOf(p *p2p.Peer) admin.Peer {
 	stats := p.Stats()
 	one := admin.Peer{
 		Name: p.Name(), Address: p.RemoteAddr().String(), Inbound: p.Inbound(), Since: p.Since(),
-		Protocols: capTexts(p.Running()), Capabilities: capTexts(p.Caps()),
+		Protocols: Texts(p.Running()), Capabilities: Texts(p.Caps()),
 		Carrier: stats.Carrier, BytesIn: stats.BytesIn, BytesOut: stats.BytesOut,
 	}
 	if stats.RTT > 0 {
@@ -224,11 +214,11 @@ func sortPeers(all []admin.Peer) {
 	})
 }
 
-// capTexts never returns nil, which would be null in JSON.
-func capTexts(caps []p2p.Cap) []string {
+// Texts returns the text of each element. It never returns nil, which would be null in JSON.
+func Texts[T fmt.Stringer](list []T) []string {
 	all := []string{}
-	for _, c := range caps {
-		all = append(all, c.String())
+	for _, one := range list {
+		all = append(all, one.String())
 	}
 	return all
 }
@@ -297,7 +287,7 @@ func PeerSentence(e p2p.Event) string {
 	if p.Inbound() {
 		direction = "from"
 	}
-	protocols := cmp.Or(strings.Join(capTexts(p.Running()), ", "), "no protocol")
+	protocols := cmp.Or(strings.Join(Texts(p.Running()), ", "), "no protocol")
 	name := safetext.Line(p.Name(), 60)
 	return fmt.Sprintf("peer connected %s (%s %s, %q), %s", id, direction, p.RemoteAddr(), name, protocols)
 }

@@ -3,7 +3,6 @@ package backend
 import (
 	"cmp"
 	"context"
-	"math"
 	"time"
 
 	"kith/cluster"
@@ -11,7 +10,6 @@ import (
 	"kith/cmd/kith/internal/doctor"
 	"kith/cmd/kith/internal/exit"
 	"kith/gossip"
-	"kith/node"
 )
 
 // Operations returns the operation table. A row and its function make an operation available over HTTP and
@@ -56,7 +54,7 @@ type membersArgs struct {
 }
 
 func (o operations) members(ctx context.Context, a membersArgs) (any, error) {
-	list := func(members []gossip.Member) admin.Members {
+	list := func(members []gossip.Member) any {
 		return admin.Members{Schema: admin.Schema, Members: o.cluster.members(members)}
 	}
 	switch empty := (admin.Members{Schema: admin.Schema, Members: []admin.Member{}}); {
@@ -73,13 +71,7 @@ func (o operations) members(ctx context.Context, a membersArgs) (any, error) {
 	case !a.Watch:
 		return list(o.cluster.node.Members()), nil
 	}
-	return admin.Stream(func(yield func(any) bool) {
-		for members := range o.cluster.node.Watch(ctx) {
-			if !yield(list(members)) {
-				return
-			}
-		}
-	}), nil
+	return admin.Stream(convert(o.cluster.node.Watch(ctx), list)), nil
 }
 
 type eventsArgs struct {
@@ -87,45 +79,12 @@ type eventsArgs struct {
 }
 
 func (o operations) events(ctx context.Context, a eventsArgs) (admin.Stream, error) {
-	events := o.Events(ctx) // before the first answer, so that the caller misses none that follows it
+	events := o.Backend.events(ctx, a.Member) // before the first answer, so that the caller misses none that follows it
 	return func(yield func(any) bool) {
-		if !yield(nil) {
-			return
-		}
-		for e := range events {
-			if a.Member {
-				e.Member = o.subject(&e)
-			}
-			if !yield(e) {
-				return
-			}
+		if yield(nil) {
+			events(func(e admin.Event) bool { return yield(e) })
 		}
 	}, nil
-}
-
-// subject returns the member that an event is about, as it is after the event, or nil if there is none.
-func (b *Backend) subject(e *admin.Event) *admin.Member {
-	id, err := node.ParseID(e.ID)
-	if b.cluster == nil || e.Network != admin.NetCluster || err != nil {
-		return nil
-	}
-	m, ok := b.cluster.node.Member(id)
-	if !ok || m.Generation != e.Generation { // it has been forgotten, or has restarted
-		m = gossip.Member{ID: id, Generation: e.Generation, Name: e.Name, Since: e.Time, Phi: math.NaN()}
-		if e.Address != "" {
-			m.Addresses = []string{e.Address}
-		}
-	}
-	if state, ok := stateAfter[e.Kind]; ok { // it may have changed again
-		m.State = state
-	}
-	return &b.cluster.members([]gossip.Member{m})[0]
-}
-
-// stateAfter has the state of a member after each event that changes it.
-var stateAfter = map[string]gossip.State{
-	gossip.Joined.String(): gossip.Alive, gossip.Returned.String(): gossip.Alive, gossip.Cleared.String(): gossip.Alive,
-	gossip.Suspected.String(): gossip.Suspect, gossip.Died.String(): gossip.Dead, gossip.Departed.String(): gossip.Left,
 }
 
 type peerArgs struct {
