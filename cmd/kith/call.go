@@ -63,9 +63,6 @@ type portArg struct {
 // parse returns the target, and what follows it if it is a service, which has no port.
 func (p portArg) parse() (to admin.Target, rest string, err error) {
 	to = p.target()
-	if p.Timeout <= 0 {
-		return to, "", errors.New("--timeout must be positive")
-	}
 	if err := p.Net.checkSingle(); err != nil {
 		return to, "", err
 	}

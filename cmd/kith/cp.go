@@ -83,8 +83,6 @@ func isOnDrive(text string) bool {
 
 func (c cpCmd) Validate() error {
 	switch {
-	case c.Timeout <= 0:
-		return errors.New("--timeout must be positive")
 	case c.ResumeTimeout < 0:
 		return errors.New("--resume-timeout must not be negative")
 	case c.Source == "":

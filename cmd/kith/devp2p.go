@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -198,9 +199,4 @@ func newFoundNode(n *node.Node) foundNode {
 }
 
 // line returns the record, or the enode of a node without one.
-func (f foundNode) line() string {
-	if f.Record != "" {
-		return f.Record
-	}
-	return f.Enode
-}
+func (f foundNode) line() string { return cmp.Or(f.Record, f.Enode) }

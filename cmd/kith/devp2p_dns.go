@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"kith/cmd/kith/internal/backend"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
 	"kith/crypto"
@@ -40,10 +41,7 @@ type listDoc struct {
 func newListDoc(z dnsdisc.Zone, l *dnsdisc.List, domain string) listDoc {
 	doc := listDoc{
 		Schema: schema, Domain: domain, Seq: l.Seq, TXT: z,
-		Nodes: []string{}, Links: append([]dnsdisc.URL{}, l.Links...), // never null in JSON
-	}
-	for _, r := range l.Nodes {
-		doc.Nodes = append(doc.Nodes, r.String())
+		Nodes: backend.Texts(l.Nodes), Links: append([]dnsdisc.URL{}, l.Links...), // never null in JSON
 	}
 	key, err := z.Signer()
 	doc.Signed = err == nil
@@ -208,10 +206,7 @@ func (f resolverFlags) Validate() error {
 func (f resolverFlags) fetch(a *app, u dnsdisc.URL) (dnsdisc.Zone, *dnsdisc.List, error) {
 	d := &dnsdisc.Discovery{Rate: f.Rate}
 	if f.DNS != "" {
-		server, err := node.CleanHost(f.DNS)
-		if err != nil {
-			return nil, nil, err // impossible: Validate has checked it
-		}
+		server, _ := node.CleanHost(f.DNS) // Validate has checked it
 		d.Resolver = dnsServer(server)
 	}
 	p := output.Progress{Out: a.stderr, Terminal: isTerminal(os.Stderr)}

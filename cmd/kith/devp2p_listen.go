@@ -202,17 +202,10 @@ func (l *listener) reportPeer(e p2p.Event) {
 
 func newPeerReport(kind string, p *p2p.Peer) listenReport {
 	n := p.Node()
-	r := listenReport{
-		Kind: kind, Enode: n.String(), ID: n.IDText(),
-		Name: p.Name(), Address: p.RemoteAddr().String(), Inbound: p.Inbound(),
+	return listenReport{
+		Kind: kind, Enode: n.String(), ID: n.IDText(), Name: p.Name(), Address: p.RemoteAddr().String(), Inbound: p.Inbound(),
+		Running: backend.Texts(p.Running()), Caps: backend.Texts(p.Caps()),
 	}
-	for _, one := range p.Running() {
-		r.Running = append(r.Running, one.String())
-	}
-	for _, one := range p.Caps() {
-		r.Caps = append(r.Caps, one.String())
-	}
-	return r
 }
 
 func (l *listener) reportAnswer(p *p2p.Peer, word string, took time.Duration) {

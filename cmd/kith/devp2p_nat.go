@@ -47,13 +47,6 @@ Example:
 `
 }
 
-func (c *natStatusCmd) Validate() error {
-	if c.Timeout <= 0 {
-		return errors.New("--timeout must be positive")
-	}
-	return nil
-}
-
 type natDoc struct {
 	Protocol string `json:"protocol"`
 	Outside  string `json:"outside,omitempty"` // the external address

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/cmd/kith/internal/backend"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/output"
@@ -40,7 +41,7 @@ Example:
 `
 }
 
-func (c *devp2pPingCmd) Validate() error { return checkPings(c.Count, c.Interval, c.Timeout) }
+func (c *devp2pPingCmd) Validate() error { return checkPings(c.Count, c.Interval) }
 
 // capFlag is a protocol in the form NAME/VERSION.
 type capFlag p2p.Cap
@@ -142,11 +143,8 @@ func printRTT(a *app, ms float64) error {
 func (c *devp2pPingCmd) print(a *app, pong *opennet.Pong) error {
 	doc := pongDoc{
 		Schema: schema, Enode: c.Node.String(), Address: pong.Address, Name: pong.Name,
-		BaseVersion: pong.Version, Capabilities: []string{}, Listening: pong.Port,
+		BaseVersion: pong.Version, Capabilities: backend.Texts(pong.Caps), Listening: pong.Port,
 		Connect: millis(pong.Connect), Handshake: millis(pong.Handshake),
-	}
-	for _, one := range pong.Caps {
-		doc.Capabilities = append(doc.Capabilities, one.String())
 	}
 	if pong.RTT > 0 {
 		doc.RTT = new(millis(pong.RTT))

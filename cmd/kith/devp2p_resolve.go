@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -39,8 +38,6 @@ func (c *devp2pResolveCmd) Validate() (err error) {
 		return err
 	case c.wanted.Scheme != node.V4:
 		return fmt.Errorf("%s: kith:// is for clusters; use enode://…, enr:… or an id in hexadecimal", c.Node)
-	case c.Timeout <= 0:
-		return errors.New("--timeout must be positive")
 	case len(c.wanted.UDPHosts()) == 0 && len(c.Bootnodes) == 0:
 		return fmt.Errorf("%.40s…: the address is missing: %w", c.Node, errNoBootnodes)
 	}

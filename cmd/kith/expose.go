@@ -114,29 +114,13 @@ func (c *exposeCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	ready := admin.AnnounceStart(admin.StartService)
-	defer ready()
-	client, err := a.find()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	surviveClosedOutput() // a warning that cannot be printed must not end the port
-	ctx, end := context.WithCancel(a.ctx)
-	defer end()
-	go catchHangups().watch(ctx, func() { a.Note("kith: nothing to reload") }, end)
-	err = keepExposed(ctx, a, client, e, func() {
-		ready()
-		who := "the members that the key allow admits (default: all)"
-		if len(c.To) > 0 {
-			who = strings.Join(c.To, ", ")
-		}
-		a.Note("port %d: %s, for %s; Ctrl-C stops it", e.Port, what, who)
+	who := cmp.Or(strings.Join(c.To, ", "), "the members that the key allow admits (default: all)")
+	return a.offer("kith: nothing to reload", func(ctx context.Context, client *admin.Client, ready func()) error {
+		return keepExposed(ctx, a, client, e, func() {
+			ready()
+			a.Note("port %d: %s, for %s; Ctrl-C stops it", e.Port, what, who)
+		})
 	})
-	if ctx.Err() != nil {
-		return nil // Ctrl-C is the normal end
-	}
-	return err
 }
 
 // exposeRetry is the interval at which kith expose looks for a node that has stopped.

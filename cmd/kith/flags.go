@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
@@ -48,6 +50,16 @@ func (a *app) checkFlags(command *kong.Node) {
 			a.warnUnused(fmt.Sprintf("because %v selects the default", value), f.Name)
 		}
 	}
+}
+
+// AfterApply is called by kong. It checks the flag --timeout of all commands. Without a default, 0 means no limit.
+func (cli) AfterApply(parsed *kong.Context) error {
+	for _, f := range givenFlags(parsed) {
+		if d, ok := f.Target.Interface().(time.Duration); ok && f.Name == "timeout" && f.Default != "" && d <= 0 {
+			return errors.New("--timeout must be positive")
+		}
+	}
+	return nil
 }
 
 // checkUTF8 rejects a value that is stored or sent as JSON, which would replace invalid bytes.

@@ -47,9 +47,6 @@ Example:
 const maxForwarded = 1024
 
 func (c forwardCmd) Validate() error {
-	if c.Timeout <= 0 {
-		return errors.New("--timeout must be positive")
-	}
 	if _, _, err := c.local(); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (leaveCmd) Run(a *app, client *admin.Client) error {
 	if err != nil {
 		return err
 	}
-	if err := client.Leave(a.ctx); err != nil {
+	if _, err := admin.Ask[struct{}](a.ctx, client, "POST", "leave", nil); err != nil {
 		return err
 	}
 	if err := awaitExit(a, client, status); err != nil {

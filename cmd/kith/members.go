@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,7 +50,7 @@ func (c *membersCmd) Run(a *app, client *admin.Client) error {
 		return exit.Errorf(exit.Usage, "kith members --help", "--watch and --past cannot be used together")
 	case c.Node != "":
 		a.warnUnused("with a NODE", "state", "sort")
-		doc, err := client.Observers(a.ctx, c.Node)
+		doc, err := admin.Query[admin.Observers](a.ctx, client, "observers", url.Values{"peer": {c.Node}})
 		if err != nil {
 			return err
 		}
@@ -82,7 +83,7 @@ func (c *membersCmd) Run(a *app, client *admin.Client) error {
 
 // printChanges prints the list after each change.
 func (c *membersCmd) printChanges(a *app, client *admin.Client) error {
-	for doc, err := range client.Watch(a.ctx) {
+	for doc, err := range admin.Follow[admin.Members](a.ctx, client, "GET", "members", url.Values{"watch": {"1"}}) {
 		if err == nil {
 			err = c.choose(a.ctx, client, &doc)
 		}

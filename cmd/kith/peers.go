@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +36,7 @@ Example:
 
 func (c *peersCmd) Run(a *app, client *admin.Client) error {
 	get := func(ctx context.Context) (admin.Peers, error) {
-		doc, err := client.Peers(ctx, c.Net.network())
+		doc, err := admin.Query[admin.Peers](ctx, client, "peers", url.Values{"net": {string(c.Net)}})
 		if compare := peerOrders[c.Sort]; compare != nil {
 			slices.SortStableFunc(doc.Peers, compare)
 		}

@@ -34,15 +34,15 @@ Example:
 }
 
 func (c pingCmd) Validate() error {
-	if err := checkPings(c.Count, c.Interval, c.Timeout); err != nil {
+	if err := checkPings(c.Count, c.Interval); err != nil {
 		return err
 	}
 	return c.Net.checkSingle()
 }
 
-func checkPings(count int, interval, timeout time.Duration) error {
-	if count < 1 || interval < 0 || timeout <= 0 {
-		return errors.New("--count and --timeout must be positive, and --interval must not be negative")
+func checkPings(count int, interval time.Duration) error {
+	if count < 1 || interval < 0 {
+		return errors.New("--count must be positive, and --interval must not be negative")
 	}
 	return nil
 }

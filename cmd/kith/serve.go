@@ -49,25 +49,19 @@ func (c *serveCmd) Run(a *app) error {
 	if err := (command.Handler{Args: c.Command}).Check(); err != nil {
 		return exit.Errorf(exit.Usage, "kith serve --help", "serve: %w", err)
 	}
-	surviveClosedOutput()
-	ready := admin.AnnounceStart(admin.StartService)
-	defer ready()
-	client, err := a.find()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
+	return a.offer("kith: nothing to reload: the program is started for each message", func(ctx context.Context, client *admin.Client, ready func()) error {
+		return c.serve(ctx, a, client, ready)
+	})
+}
+
+func (c *serveCmd) serve(ctx context.Context, a *app, client *admin.Client, ready func()) error {
 	var mode port.Mode
 	if err := mode.UnmarshalText([]byte(c.Mode)); err != nil {
 		return err
 	}
 	name := cmp.Or(c.Name, strings.ToValidUTF8(c.Command[0], "?"))
 	losses := &command.Losses{Log: a.warnings()}
-	ctx, end := context.WithCancel(a.ctx)
-	defer end()
-	nothing := func() { a.Note("kith: nothing to reload: the program is started for each message") }
-	go catchHangups().watch(ctx, nothing, end)
-	err = client.Serve(ctx, admin.Service{
+	return client.Serve(ctx, admin.Service{
 		Network: c.Net.network(), Port: uint16(c.Port), Name: name, Mode: mode,
 		Workers: cmp.Or(c.Workers, command.DefaultWorkers()),
 		Handle: func(ctx context.Context, net admin.Network, m *port.Message) ([]byte, error) {
@@ -82,8 +76,4 @@ func (c *serveCmd) Run(a *app) error {
 			a.Note("port %d %q mode=%s%s command=%q; Ctrl-C stops it", c.Port, name, mode, network, c.Command)
 		},
 	})
-	if ctx.Err() != nil {
-		return nil // Ctrl-C is the normal end
-	}
-	return err
 }

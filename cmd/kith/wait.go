@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"time"
 
 	"kith/cmd/kith/internal/admin"
@@ -57,4 +58,24 @@ func (a *app) retry(code exit.Code, f func() error) error {
 			return a.ctx.Err()
 		}
 	}
+}
+
+// offer runs a command that offers a port of the running node until Ctrl-C. Other commands wait until run has
+// called ready. SIGHUP prints onHangup.
+func (a *app) offer(onHangup string, run func(ctx context.Context, client *admin.Client, ready func()) error) error {
+	surviveClosedOutput() // a warning that cannot be printed must not end the port
+	ready := admin.AnnounceStart(admin.StartService)
+	defer ready()
+	client, err := a.find()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, end := context.WithCancel(a.ctx)
+	defer end()
+	go catchHangups().watch(ctx, func() { a.Note("%s", onHangup) }, end)
+	if err := run(ctx, client, ready); ctx.Err() == nil {
+		return err
+	}
+	return nil // Ctrl-C is the normal end
 }

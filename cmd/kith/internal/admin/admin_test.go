@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -193,7 +194,7 @@ func TestClient_Streams(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := 0
-	for m, err := range c.Watch(ctx) {
+	for m, err := range admin.Follow[admin.Members](ctx, c, "GET", "members", url.Values{"watch": {"1"}}) {
 		if n++; n == 2 {
 			cancel()
 		}

@@ -223,26 +223,12 @@ func (c *Client) Past(ctx context.Context) (Members, error) {
 	return Query[Members](ctx, c, "members", url.Values{"past": {"1"}})
 }
 
-func (c *Client) Observers(ctx context.Context, peer string) (Observers, error) {
-	return Query[Observers](ctx, c, "observers", url.Values{"peer": {peer}})
-}
-
-func (c *Client) Peers(ctx context.Context, net Network) (Peers, error) {
-	return Query[Peers](ctx, c, "peers", url.Values{"net": {string(net)}})
-}
-
 func (c *Client) Ports(ctx context.Context, net Network, peer string) (Ports, error) {
 	return Query[Ports](ctx, c, "ports", url.Values{"net": {string(net)}, "peer": {peer}})
 }
 
-// Watch ends with an error that says whether ctx or the node has ended.
-func (c *Client) Watch(ctx context.Context) iter.Seq2[Members, error] {
-	return stream[Members](ctx, c, "GET", "members", url.Values{"watch": {"1"}})
-}
-
-// Events ends like Watch.
 func (c *Client) Events(ctx context.Context) iter.Seq2[Event, error] {
-	return stream[Event](ctx, c, "GET", "events", nil)
+	return Follow[Event](ctx, c, "GET", "events", nil)
 }
 
 // ErrNoDoctor is returned by Doctor for a node that does not know the request.
@@ -277,11 +263,6 @@ func (c *Client) Send(ctx context.Context, to Target, data []byte, timeout time.
 
 func (c *Client) Dgram(ctx context.Context, to Target, data []byte, timeout time.Duration) error {
 	_, err := c.message(ctx, "dgram", to, data, timeout)
-	return err
-}
-
-func (c *Client) Leave(ctx context.Context) error {
-	_, err := Ask[struct{}](ctx, c, "POST", "leave", nil)
 	return err
 }
 
@@ -333,8 +314,8 @@ func Ask[T any](ctx context.Context, c *Client, method, what string, params url.
 	return doc, nil
 }
 
-// stream requests documents until the node ends the answer.
-func stream[T any](ctx context.Context, c *Client, method, what string, params url.Values) iter.Seq2[T, error] {
+// Follow is Ask for an operation that stays open. It ends with an error that says whether ctx or the node has ended.
+func Follow[T any](ctx context.Context, c *Client, method, what string, params url.Values) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var zero T
 		answer, err := c.do(ctx, method, what, params, nil)

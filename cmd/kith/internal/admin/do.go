@@ -64,7 +64,7 @@ func (c *programConn) do(f *frames.Frame) error {
 		return nil
 	}
 	id := f.ID
-	return c.start(id, func(ctx context.Context) (any, error) {
+	return c.start(c.ctx, id, func(ctx context.Context, _ *operation) (any, error) {
 		doc, err := op.Func.call(ctx, args)
 		if docs, ok := doc.(Stream); ok && err == nil {
 			return nil, c.stream(ctx, id, docs)

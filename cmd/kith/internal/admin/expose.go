@@ -31,7 +31,7 @@ func (c *Client) Expose(ctx context.Context, e Exposed, ready func()) error {
 		"folder": {e.Folder}, "write": {strconv.FormatBool(e.Write)}, "allow": e.Allow,
 	}
 	var err error
-	for _, err = range stream[struct{}](ctx, c, "POST", "expose", params) {
+	for _, err = range Follow[struct{}](ctx, c, "POST", "expose", params) {
 		if err == nil { // there is only one document
 			ready()
 		}

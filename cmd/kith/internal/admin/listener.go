@@ -106,10 +106,7 @@ func (l *listener) openAt(ctx context.Context, path string) (*socket, error) {
 	if err := checkReplaceable(ctx, path, l.id); err != nil {
 		return nil, err
 	}
-	if filepath.Ext(path) == tokenExt {
-		return listenLoopback(path, l.token)
-	}
-	return listenUnix(path)
+	return listenAt(path, l.token)
 }
 
 // use makes Accept continue with another socket.
@@ -214,73 +211,54 @@ func (l *listener) Close() error {
 	return s.close()
 }
 
-// listenUnix creates the socket in a private directory and then moves it, so that no other user can
-// connect before it has its mode.
-func listenUnix(path string) (*socket, error) {
+// listenAt creates a Unix socket or a token file in a private directory and then moves it, so that no other user
+// can connect before it has its mode.
+func listenAt(path, token string) (*socket, error) {
 	dir, err := os.MkdirTemp(filepath.Dir(path), ".")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	temp := filepath.Join(dir, "s")
-	if n := max(len(temp), len(path)); n > maxSocketPath {
-		return nil, fmt.Errorf("the path has %d bytes, but that of a socket can have at most %d; "+
+	s, temp := &socket{path: path}, filepath.Join(dir, "s")
+	if filepath.Ext(path) == tokenExt {
+		s.Listener, err = listenLoopback(temp, token)
+	} else if n := max(len(temp), len(path)); n > maxSocketPath {
+		err = fmt.Errorf("the path has %d bytes, but that of a socket can have at most %d; "+
 			"set a shorter one with --admin PATH", n, maxSocketPath)
+	} else {
+		s.Listener, err = listenUnix(temp)
 	}
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: temp, Net: "unix"})
+	if err == nil {
+		s.file, err = os.Lstat(temp)
+	}
+	if err == nil {
+		err = os.Rename(temp, path)
+	}
+	if err != nil && s.Listener != nil {
+		s.Listener.Close()
+	}
+	return s, err
+}
+
+// listenUnix also returns the listener if only its mode is wrong.
+func listenUnix(path string) (net.Listener, error) {
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {
 		return nil, err
 	}
 	l.SetUnlinkOnClose(false)
-	if err := os.Chmod(temp, 0o600); err != nil {
-		l.Close()
-		return nil, err
-	}
-	return publish(l, temp, path)
+	return l, os.Chmod(path, 0o600)
 }
 
-// listenLoopback listens on a loopback port. Every process that can read the token file can send
-// requests.
-func listenLoopback(path, token string) (*socket, error) {
+// listenLoopback listens on a loopback port, and then writes the token file. Every process that can read that
+// file can send requests.
+func listenLoopback(path, token string) (net.Listener, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	temp, err := writeTemp(filepath.Dir(path), tokenFile{l.Addr().String(), token})
-	if err != nil {
-		l.Close()
-		return nil, err
-	}
-	defer os.Remove(temp) // fails if the file was published
-	return publish(l, temp, path)
-}
-
-func writeTemp(dir string, content tokenFile) (name string, err error) {
-	data, err := json.Marshal(content)
-	if err != nil {
-		return "", err
-	}
-	f, err := os.CreateTemp(dir, ".") // with mode 0600
-	if err != nil {
-		return "", err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Close()); err != nil {
-		os.Remove(f.Name())
-	}
-	return f.Name(), err
-}
-
-func publish(l net.Listener, temp, path string) (*socket, error) {
-	file, err := os.Lstat(temp)
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		l.Close()
-		return nil, err
-	}
-	return &socket{l, path, file}, nil
+	data, _ := json.Marshal(tokenFile{l.Addr().String(), token}) // never fails for texts
+	return l, os.WriteFile(path, data, 0o600)
 }
 
 // created reports whether the file at path is that of this socket. The time distinguishes token files

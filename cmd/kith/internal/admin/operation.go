@@ -104,12 +104,8 @@ func (o *operations) end(id uint32, op *operation) bool {
 func (o *operations) cancel(id uint32) {
 	o.mu.Lock()
 	op := o.open[id]
-	if op != nil {
-		delete(o.open, id)
-		o.size -= op.size
-	}
 	o.mu.Unlock()
-	if op != nil {
+	if op != nil && o.end(id, op) {
 		op.cancel()
 	}
 }
@@ -153,9 +149,9 @@ func (c *programConn) refuse(id uint32, err error) error {
 	return nil
 }
 
-// start runs an operation in the background and sends what it returns.
-func (c *programConn) start(id uint32, run func(context.Context) (doc any, err error)) error {
-	ctx, cancel := context.WithCancel(c.ctx)
+// start runs an operation in the background and sends what it returns, unless the program has cancelled it.
+func (c *programConn) start(parent context.Context, id uint32, run func(context.Context, *operation) (doc any, err error)) error {
+	ctx, cancel := context.WithCancel(parent)
 	op := &operation{cancel: cancel}
 	if err := c.operations.begin(id, op); err != nil {
 		cancel()
@@ -163,7 +159,7 @@ func (c *programConn) start(id uint32, run func(context.Context) (doc any, err e
 	}
 	c.loops.Go(func() {
 		defer cancel()
-		doc, err := run(ctx)
+		doc, err := run(ctx, op)
 		if c.operations.end(id, op) {
 			c.answerJSON(id, doc, err)
 		}

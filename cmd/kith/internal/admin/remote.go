@@ -59,22 +59,12 @@ func (c *programConn) connect(id uint32, r *connectArgs) error {
 	if _, ok := to.Service(); !ok && to.Port == 0 {
 		return c.refuse(id, exit.Errorf(exit.Usage, "", "connect: the port is missing"))
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	op := &operation{cancel: cancel}
-	if err := c.operations.begin(id, op); err != nil {
-		cancel()
-		return c.refuse(id, err)
-	}
-	c.loops.Go(func() {
-		defer cancel()
+	return c.start(context.Background(), id, func(ctx context.Context, op *operation) (any, error) {
 		limited, stop := r.Timeout.Context(ctx, connectTimeout)
 		opened, err := c.server.Backend.Open(limited, to)
 		stop()
 		if err != nil {
-			if c.operations.end(id, op) {
-				c.answer(id, nil, err)
-			}
-			return
+			return nil, err
 		}
 		defer opened.Close()
 		if remote := (&remote{Remote: opened}); c.operations.setRemote(id, op, remote) {
@@ -82,8 +72,8 @@ func (c *programConn) connect(id uint32, r *connectArgs) error {
 			<-ctx.Done()
 			remote.calls.Wait()
 		}
+		return nil, ctx.Err() // not sent, because the program has cancelled the operation
 	})
-	return nil
 }
 
 func (c *programConn) request(f *frames.Frame) error {

@@ -74,7 +74,7 @@ func PathIn(dir, name string) string {
 	return path
 }
 
-// socketLength returns the bytes that a socket's path needs, also under its temporary name in listenUnix.
+// socketLength returns the bytes that a socket's path needs, also under its temporary name in listenAt.
 func socketLength(path string) int {
 	return max(len(path), len(filepath.Join(filepath.Dir(path), ".0123456789", "s")))
 }

@@ -23,11 +23,11 @@ func socketDir(t *testing.T) string {
 func TestSocket_RemoveFileOfAnotherRun(t *testing.T) {
 	dir := socketDir(t)
 	path := filepath.Join(dir, "a.sock")
-	older, err := listenUnix(path)
+	older, err := listenAt(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	newer, err := listenUnix(path)
+	newer, err := listenAt(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,11 +30,7 @@ func AnnounceStart(what string) (ready func()) {
 	if makeDir(filepath.Join(Dir(), "x")) != nil || makeDir(path) != nil {
 		return func() {} // then others do not wait
 	}
-	listen := listenUnix
-	if filepath.Ext(path) == tokenExt {
-		listen = func(path string) (*socket, error) { return listenLoopback(path, "") }
-	}
-	s, err := listen(path)
+	s, err := listenAt(path, "")
 	if err != nil {
 		return func() {}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -111,19 +112,19 @@ func TestOperations_Client(t *testing.T) {
 	if m, err := c.Past(ctx); err != nil || len(m.Members) != 0 {
 		t.Errorf("Past = %+v, %v", m, err)
 	}
-	if o, err := c.Observers(ctx, "a"); err != nil || o.Member.Name != "a" {
+	if o, err := admin.Query[admin.Observers](ctx, c, "observers", url.Values{"peer": {"a"}}); err != nil || o.Member.Name != "a" {
 		t.Errorf("Observers = %+v, %v", o, err)
 	}
 	if p, err := c.Ports(ctx, admin.NetCluster, "a"); err != nil || len(p.Ports) != 0 {
 		t.Errorf("Ports = %+v, %v", p, err)
 	}
-	if p, err := c.Peers(ctx, admin.NetOpen); err == nil {
+	if p, err := admin.Query[admin.Peers](ctx, c, "peers", url.Values{"net": {"open"}}); err == nil {
 		t.Errorf("Peers of the open network = %+v", p)
 	}
 	if p, err := c.Ping(ctx, admin.Target{Peer: "a"}, time.Minute); err != nil || p.Name != "a" {
 		t.Errorf("Ping = %+v, %v", p, err)
 	}
-	if err := c.Leave(ctx); err != nil {
+	if _, err := admin.Ask[struct{}](ctx, c, "POST", "leave", nil); err != nil {
 		t.Errorf("Leave = %v", err)
 	}
 }
