@@ -164,31 +164,32 @@ func (c *Cluster) Wait() {
 }
 
 func (c *Cluster) disagreement() error {
+	var running []*cluster.Node
 	for _, name := range c.names {
-		n := c.Node(name)
-		if n.Err() != nil {
-			continue
+		if n := c.Node(name); n.Err() == nil {
+			if err := n.JoinErr(); err != nil {
+				return fmt.Errorf("%s has not joined: %w", name, err)
+			}
+			running = append(running, n)
 		}
-		if err := n.JoinErr(); err != nil {
-			return fmt.Errorf("%s has not joined: %w", name, err)
-		}
-		for _, other := range c.names {
-			if m, _ := n.Member(c.Node(other).ID().ID); !describes(&m, c.Node(other)) {
-				return fmt.Errorf("%s lists %s as %v in generation %d with the ports %v", name, other, m.State, m.Generation, m.Ports)
+	}
+	for _, name := range c.names {
+		subject := c.Node(name)
+		ref, ports, ended := subject.ID(), subject.Ports(), subject.Err() != nil
+		for _, n := range running {
+			m, _ := n.Member(ref.ID)
+			absent := m.State != gossip.Alive && m.State != gossip.Suspect
+			current := m.State == gossip.Alive && m.Ref() == ref && slices.EqualFunc(m.Ports, ports, samePort)
+			if ended && !absent || !ended && !current {
+				return fmt.Errorf("%s lists %s as %v in generation %d with the ports %v", n.Name, name, m.State, m.Generation, m.Ports)
 			}
 		}
 	}
 	return nil
 }
 
-// describes reports whether m is the present state of n.
-func describes(m *gossip.Member, n *cluster.Node) bool {
-	if n.Err() != nil {
-		return m.State != gossip.Alive && m.State != gossip.Suspect
-	}
-	return m.State == gossip.Alive && m.Ref() == n.ID() && slices.EqualFunc(m.Ports, n.Ports(), func(p gossip.Port, q port.Port) bool {
-		return p == gossip.Port{Number: q.Number, Mode: uint8(q.Mode), Name: q.Name}
-	})
+func samePort(p gossip.Port, q port.Port) bool {
+	return p == gossip.Port{Number: q.Number, Mode: uint8(q.Mode), Name: q.Name}
 }
 
 // close ends all members at the same time, so that none spends time on the failure of another.

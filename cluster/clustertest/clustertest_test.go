@@ -138,7 +138,7 @@ func TestMistakes(t *testing.T) {
 		`member "a": cluster: start`: func(t testing.TB) {
 			clustertest.Start(t, func(n *cluster.Node) { n.MaxMessage = -1 }, "a")
 		},
-		"a lists b as": func(t testing.TB) {
+		"do not agree after 5m0s: b lists a as": func(t testing.TB) {
 			c := clustertest.Start(t, nil, "a", "b")
 			c.Network.Cut("a", "b")
 			offerCaller(c.Node("b"))
