@@ -24,6 +24,7 @@ type engine struct {
 	credentials cert.Source // nil if there is no certificate authority
 	localHosts  bool        // the published addresses are those of the local node
 	dialTimeout time.Duration
+	heartbeat   time.Duration
 	dialBack    func(ctx context.Context, n *node.Node) // nil ignores requests
 	start       time.Time
 	log         *slog.Logger
@@ -142,7 +143,7 @@ func (e *engine) loop(self *node.Local, hostsChanged, certChanged <-chan struct{
 func (e *engine) untilNext() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.wakeAt = min(e.m.Next(), e.now()+time.Minute)
+	e.wakeAt = min(e.m.Next(), e.now()+e.heartbeat) // so that the node is live after Leave too
 	return max(e.wakeAt-e.now(), 0)
 }
 

@@ -225,8 +225,8 @@ func (g *Gossip) build(self *node.Local) (*engine, error) {
 	}
 	e := &engine{
 		self: id, dialer: g.Dialer, credentials: g.Credentials, localHosts: g.Addresses == nil, dialTimeout: cmp.Or(g.DialTimeout, DefaultDialTimeout),
-		dialBack: g.DialBack,
-		start:    time.Now(), log: cmp.Or(g.Logger, slog.Default()), wake: make(chan struct{}, 1), superseded: make(chan struct{}),
+		dialBack: g.DialBack, heartbeat: cmp.Or(g.Heartbeat, DefaultHeartbeat),
+		start: time.Now(), log: cmp.Or(g.Logger, slog.Default()), wake: make(chan struct{}, 1), superseded: make(chan struct{}),
 		links: map[node.ID]*link{}, seeds: map[string]*seed{}, supersededBy: map[node.ID]bool{}, changed: make(chan struct{}),
 	}
 	e.ctx, e.stop = context.WithCancel(context.Background())

@@ -1,9 +1,6 @@
 package gossip
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
 // Live reports whether the loop that sends the heartbeats of this node has run within the last three
 // of them. If not, the process hangs, and restarting it helps. Other members do not matter. Live never
@@ -13,5 +10,5 @@ func (g *Gossip) Live() bool {
 	if err != nil || e.ctx.Err() != nil {
 		return false
 	}
-	return e.now()-time.Duration(e.ran.Load()) <= 3*cmp.Or(g.Heartbeat, DefaultHeartbeat)
+	return e.now()-time.Duration(e.ran.Load()) <= 3*e.heartbeat
 }
