@@ -3,7 +3,8 @@
 //
 // To join a cluster, set the fields of a [Node], or read them with [FromJSON], and call Start.
 // [Node.Handle] offers a port, and [Node.ConnectTo] connects to that of another member.
-// ExampleNode is a complete program.
+// ExampleNode is a complete program. A [Service] calls any member that offers a port, all of them, or
+// the owner of a key. Package clustertest runs a cluster in a unit test.
 //
 // A Node combines a p2p.Server, which opens sessions to other members on demand, with an
 // mtls.Transport, a gossip.Gossip and a port.Mux. ConnectTo calls the Mux, which asks the Server for
@@ -14,6 +15,7 @@
 //
 //	Lifecycle
 //	node.go         starts and closes a Node
+//	shutdown.go     ends it without failed calls
 //	config.go       reads configurations, with internal/config
 //	profile.go      how quickly the cluster notices changes
 //	protocols.go    which protocols run with a peer
@@ -24,6 +26,8 @@
 //	conn.go         ports as net.Listener and net.Conn
 //	find.go         finds members by name
 //	service.go      load balancing between the members that offer a service
+//	group.go        calls to all of them, or to one by name
+//	owners.go       which of them owns a key
 //
 //	Membership
 //	join.go         finds the first members

@@ -28,12 +28,14 @@ import (
 // All methods are safe for concurrent use and may be called in any order, also before Start and
 // after Close. They serve five purposes:
 //
-//   - Lifecycle: [Node.Start], [Node.AwaitJoin], [Node.Reload], [Node.Drain], [Node.Leave], [Node.Close],
-//     [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles] return its parts.
+//   - Lifecycle: [Node.Start], [Node.AwaitJoin], [Node.Reload], [Node.Shutdown], [Node.Leave], [Node.Drain],
+//     [Node.Close], [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles]
+//     return its parts.
 //   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.SetAllow],
 //     [Node.Ports].
-//   - Calling: [Node.Service] calls any member that offers a service, and [Node.Services] lists those in
-//     use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext] and [Node.Ping] call one member.
+//   - Calling: [Node.Service] calls any member that offers a service, all of them, or the owner of a key, and
+//     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
+//     and [Node.Ping] call one member.
 //   - Membership: [Node.Members], [Node.Member], [Node.Past], [Node.Find], [Node.Watch], [Node.Events],
 //     [Node.WaitMembers], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate]; [Node.SetMeta], [Node.MetaOf]
 //     and [Node.WatchMeta] share metadata.
@@ -443,7 +445,7 @@ func (n *Node) dialTimeout() time.Duration { return cmp.Or(n.DialTimeout, Defaul
 // notifies the members for at most two seconds, ends all sessions, fails the calls in progress,
 // waits for the handlers, writes the state file and stops watching the certificate files. It may be
 // called at any time and more than once, but not by a handler. To let calls finish first, call
-// Drain.
+// Shutdown.
 func (n *Node) Close() error {
 	n.end(ErrClosed)
 	<-n.Done()

@@ -26,8 +26,8 @@ type handler struct {
 }
 
 // Handle offers a port to the members, before Start or later. The number must be between 1 and
-// 65535; if it is in use, the error wraps port.ErrInUse. The name, for people, has at most 64
-// bytes.
+// 65535; if it is in use, the error wraps port.ErrInUse. The name has at most 64 bytes; the
+// members that offer a port with the same name form a [Service].
 func (n *Node) Handle(number uint16, name string, mode port.Mode, h port.Handler) error {
 	if len(name) > config.MaxPortName {
 		return fmt.Errorf("cluster: handle %d: the name has %d bytes, at most %d are allowed", number, len(name), config.MaxPortName)
@@ -204,7 +204,8 @@ func (n *Node) Ping(ctx context.Context, ref node.Ref) (time.Duration, error) {
 }
 
 // Drain rejects new calls with port.ErrDraining. It returns when all calls in progress are
-// answered, or when ctx ends. Call it before Close to shut down without failed calls.
+// answered and the connections that members have opened are closed, idle ones too, or when ctx ends.
+// Meanwhile the members list this node as alive and keep calling it; [Node.Shutdown] avoids that.
 func (n *Node) Drain(ctx context.Context) error {
 	r, err := n.running()
 	if err != nil {

@@ -18,13 +18,18 @@ import (
 	"kith/port"
 )
 
-// A Service distributes calls among all members that offer a port with its name, this node included.
-// Each call goes to the member with the fewest calls of this Service in progress. It is safe for
-// concurrent use.
+// A Service calls the members that offer a port with its name, this node included. They are its providers. It
+// keeps one connection to each, and is safe for concurrent use. The methods differ in which providers they call:
 //
-// Members that are not alive are skipped, and for a moment those that have just rejected a call because
-// they are busy, draining or unreachable. A call that certainly did not run is repeated elsewhere;
-// port.NotRun reports whether a failed one may be repeated.
+//   - any: [Service.Request], [Service.Send], [Service.Dial]
+//   - all: [Service.RequestAll], [Service.SendAll]
+//   - the owner of a key: [Service.RequestKey], [Service.Owners]
+//   - one by name: [Service.RequestTo]
+//
+// A call to any provider goes to the member with the fewest calls of this Service in progress. Members that are
+// not alive are skipped, and for a moment those that have just rejected a call because they are busy, draining
+// or unreachable. A call that certainly did not run is repeated elsewhere; port.NotRun reports whether a failed
+// one may be repeated. Such a call does not wait until the node has joined; see [Node.AwaitJoin].
 //
 // A member whose handler fails at once has no calls in progress, and would attract them all. So failures in a
 // row count as calls in progress, until a call succeeds. Such a member is tried again at least every 4 seconds.
@@ -32,18 +37,23 @@ type Service struct {
 	node *Node
 	name string
 
-	mu        sync.Mutex // protects the fields below; never held while waiting
-	providers []*provider
-	read      time.Time      // when providers were last compared with the members
-	next      int            // where to begin the search, so that idle members take turns
-	unused    []*port.Client // to be closed by unlock
+	mu        sync.Mutex      // protects the fields below; never held while waiting
+	providers []*provider     // of members that are alive or suspect, sorted by name, id and port
+	changed   <-chan struct{} // closed when providers and joined are out of date; nil before the first use
+	joined    bool            // see Node.Joined
+	next      int             // where to begin the search, so that idle members take turns
+	unused    []*port.Client  // to be closed by unlock
 }
 
 // A provider is a port of a member with the name of the service.
 type provider struct {
-	ref     node.Ref
-	member  string
-	port    gossip.Port
+	ref    node.Ref
+	member string
+	hash   uint64 // of member, see score
+	port   gossip.Port
+
+	suspect bool
+	foundAs string       // a text for which Node.Find has returned this member since the last change, or empty
 	client  *port.Client // nil: none yet
 	running int          // calls
 	calls   uint64       // in total
@@ -55,8 +65,6 @@ type provider struct {
 }
 
 const (
-	// providersFor is how long the list of members is used. News takes longer to reach all members.
-	providersFor = 100 * time.Millisecond
 	// skipFor is how long a member that has rejected a call is skipped. A queue of short calls is
 	// shorter by then, and a node that restarts is noticed by the gossip.
 	skipFor = 250 * time.Millisecond
@@ -136,7 +144,7 @@ func (s *Service) RequestIndex(ctx context.Context, index uint32, data []byte) (
 
 // Send sends a message to one of the members. It returns when the message is on its way.
 func (s *Service) Send(ctx context.Context, data []byte) error {
-	return s.call(ctx, port.Send, s.withClient(ctx, func(c *port.Client) error { return c.Send(ctx, data) }))
+	return s.call(ctx, port.Send, s.send(ctx, data))
 }
 
 // Dial opens a connection to one of the members, which take turns. If a member refuses it, for example
@@ -180,54 +188,84 @@ type Provider struct {
 	Calls  uint64 // that this node has made to it through the Service
 }
 
-// Providers returns the ports that offer the service now, sorted by the name of the member.
+// Providers returns the ports that offer the service now, sorted by the name of the member. Those of suspect
+// members are left out.
 func (s *Service) Providers() []Provider {
 	s.mu.Lock()
 	defer s.unlock()
-	s.refreshLocked(time.Now())
-	all := make([]Provider, len(s.providers))
-	for i, p := range s.providers {
-		all[i] = Provider{p.ref, p.member, p.port.Number, p.calls}
+	s.refreshLocked()
+	all := make([]Provider, 0, len(s.providers))
+	for _, p := range s.providers {
+		if !p.suspect {
+			all = append(all, p.describe())
+		}
 	}
 	return all
 }
 
+// describe needs the lock of the Service.
+func (p *provider) describe() Provider { return Provider{p.ref, p.member, p.port.Number, p.calls} }
+
+func (p *provider) takes(mode port.Mode) bool { return port.Mode(p.port.Mode) == mode }
+
 // call calls f with one member after the other, until the call may have run.
 func (s *Service) call(ctx context.Context, mode port.Mode, f func(*provider) error) error {
-	var tried []*provider
-	var failed error
 	if _, err := s.node.running(); err != nil {
 		return err
 	}
+	return s.failOver(ctx, mode, func(tried []*provider) *provider { return s.choose(mode, tried) }, port.NotRun, f)
+}
+
+// failOver calls f with the providers that choose returns, until it succeeds or fails with an error that
+// tryNext rejects. choose begins the call, and returns nil if all providers have been tried.
+func (s *Service) failOver(
+	ctx context.Context, mode port.Mode, choose func(tried []*provider) *provider, tryNext func(error) bool, f func(*provider) error,
+) error {
+	var tried []*provider
+	var failed error
 	for {
-		p := s.choose(mode, tried)
-		if p == nil {
-			return s.failed(cmp.Or(failed, s.noProvider(mode)))
+		p := choose(tried)
+		if p == nil && failed == nil {
+			return s.failed(s.noProvider(mode))
+		} else if p == nil {
+			return s.failed(failed)
 		}
-		err := f(p)
-		s.done(p, err)
+		err := s.attempt(p, f)
 		if err == nil {
 			return nil
 		}
-		where := fmt.Sprintf("port %d of %q", p.port.Number, p.member)
-		if errors.Is(err, port.ErrClosed) && !port.NotRun(err) {
-			where = fmt.Sprintf("the call may have run on %q", p.member)
-		}
-		if err = operr.Rename(where, err); !port.NotRun(err) || ctx.Err() != nil {
+		if !tryNext(err) || ctx.Err() != nil {
 			return s.failed(err)
 		}
 		tried, failed = append(tried, p), err
 	}
 }
 
-// noProvider returns ErrNoProvider, with the mode of a port that has the name but takes other calls.
+// attempt makes a call that beginLocked has counted. The error names the provider.
+func (s *Service) attempt(p *provider, f func(*provider) error) error {
+	err := f(p)
+	s.done(p, err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, port.ErrClosed) && !port.NotRun(err):
+		return operr.Rename(fmt.Sprintf("the call may have run on %q", p.member), err)
+	}
+	return operr.Rename(fmt.Sprintf("port %d of %q", p.port.Number, p.member), err)
+}
+
+// noProvider returns ErrNoProvider, with the mode of a port that has the name but takes other calls, or with the
+// reason why this node knows no members.
 func (s *Service) noProvider(mode port.Mode) error {
 	s.mu.Lock()
 	defer s.unlock()
 	for _, p := range s.providers {
-		if other := port.Mode(p.port.Mode); other != mode {
-			return fmt.Errorf("%w of mode %v; port %d of %q has mode %v", ErrNoProvider, mode, p.port.Number, p.member, other)
+		if !p.takes(mode) {
+			return fmt.Errorf("%w of mode %v; port %d of %q has mode %v", ErrNoProvider, mode, p.port.Number, p.member, port.Mode(p.port.Mode))
 		}
+	}
+	if why := s.node.JoinErr(); why != nil {
+		return fmt.Errorf("%w; this node has not joined: %v", ErrNoProvider, why)
 	}
 	return ErrNoProvider
 }
@@ -247,12 +285,10 @@ func (s *Service) choose(mode port.Mode, tried []*provider) (best *provider) {
 	s.mu.Lock()
 	defer s.unlock()
 	now := time.Now()
-	if now.Sub(s.read) > providersFor {
-		s.refreshLocked(now)
-	}
+	s.refreshLocked()
 	for i := range s.providers {
 		p := s.providers[(s.next+i)%len(s.providers)]
-		if port.Mode(p.port.Mode) != mode || slices.Contains(tried, p) {
+		if p.suspect || !p.takes(mode) || slices.Contains(tried, p) {
 			continue
 		}
 		if best == nil || p.preferTo(best, now) {
@@ -261,44 +297,69 @@ func (s *Service) choose(mode port.Mode, tried []*provider) (best *provider) {
 	}
 	if best != nil {
 		s.next++
-		best.running++
-		best.calls++
+		best.beginLocked()
 		if best.failed > 0 { // one call is enough to find out whether it has recovered
 			best.delayProbe(now)
-		}
-		if best.idle != nil {
-			best.idle.Stop()
 		}
 	}
 	return best
 }
 
-// refreshLocked compares the providers with the members.
-func (s *Service) refreshLocked(now time.Time) {
-	before := s.providers
-	s.providers, s.read = nil, now
-	for _, m := range s.node.Members() {
-		for _, q := range m.Ports {
-			if q.Name == s.name && m.State == gossip.Alive {
-				s.providers = append(s.providers, keepProvider(before, &m, q))
-			}
-		}
-	}
-	for _, p := range before {
-		if !slices.Contains(s.providers, p) {
-			p.gone = true
-			s.closeIfIdleLocked(p)
-		}
+// beginLocked counts a call, which keeps the client open until Service.done.
+func (p *provider) beginLocked() {
+	p.running++
+	p.calls++
+	if p.idle != nil {
+		p.idle.Stop()
 	}
 }
 
-func keepProvider(before []*provider, m *gossip.Member, q gossip.Port) *provider {
-	for _, p := range before {
-		if p.ref == m.Ref() && p.port == q {
-			return p
+// refreshLocked compares the providers with the members, if those have changed.
+func (s *Service) refreshLocked() {
+	if s.changed != nil {
+		select {
+		case <-s.changed:
+		default:
+			return
 		}
 	}
-	return &provider{ref: m.Ref(), member: m.Name, port: q}
+	if r := s.node.latest(); r != nil {
+		s.changed, s.joined = r.gossip.Changed(), r.gossip.Joined() // first, so that no change is missed
+		s.updateLocked(r.gossip.Members())
+	}
+}
+
+// updateLocked keeps the providers that are still there, with their clients and counters.
+func (s *Service) updateLocked(members []gossip.Member) {
+	type key struct {
+		node.Ref
+		gossip.Port
+		member string
+	}
+	before := make(map[key]*provider, len(s.providers))
+	for _, p := range s.providers {
+		before[key{p.ref, p.port, p.member}] = p
+	}
+	s.providers = nil
+	for i := range members {
+		m := &members[i]
+		for _, q := range m.Ports {
+			if q.Name != s.name || m.State != gossip.Alive && m.State != gossip.Suspect {
+				continue
+			}
+			k := key{m.Ref(), q, m.Name}
+			p := before[k]
+			if delete(before, k); p == nil {
+				p = &provider{ref: m.Ref(), member: m.Name, hash: hashText(m.Name), port: q}
+			}
+			p.suspect, p.foundAs = m.State == gossip.Suspect, ""
+			s.providers = append(s.providers, p)
+		}
+	}
+	for _, p := range before {
+		p.gone = true
+		s.closeIfIdleLocked(p)
+	}
 }
 
 // connect returns the client of a provider. If two calls make one, the second is closed.
@@ -358,9 +419,6 @@ func (s *Service) noteFailureLocked(p *provider, err error, now time.Time) {
 	if _, ok := errors.AsType[*port.RemoteError](err); ok {
 		p.failed = min(p.failed+1, maxFailed)
 		p.delayProbe(now)
-	}
-	if errors.Is(err, port.ErrStale) || errors.Is(err, port.ErrNoPort) {
-		s.read = time.Time{}
 	}
 }
 

@@ -232,6 +232,18 @@ func (g *Gossip) Watch(ctx context.Context) iter.Seq[[]Member] {
 	}
 }
 
+// Changed returns a channel that is closed at the next change for which Watch yields, so that a caller
+// can keep the result of Members until then. It is nil before Start.
+func (g *Gossip) Changed() <-chan struct{} {
+	e, err := g.running()
+	if err != nil {
+		return nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.changed
+}
+
 // Resolve implements [p2p.Resolver]: it returns the addresses of a member, even a dead one.
 func (g *Gossip) Resolve(_ context.Context, id node.ID) (*node.Node, error) {
 	e, err := g.running()

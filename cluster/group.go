@@ -1,0 +1,244 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+
+	"kith/gossip"
+	"kith/internal/operr"
+	"kith/node"
+	"kith/port"
+)
+
+// A Reply is the answer of one member to [Service.RequestAll].
+type Reply struct {
+	Provider
+	Data []byte
+	Err  error
+}
+
+// RequestAll sends a request to every provider, this node and suspect members included, and yields one Reply for
+// each as it arrives. The calls run concurrently, so a slow member delays only its own Reply; when ctx ends, those
+// that are missing have its error. Ending the loop cancels the other calls. Each loop over the result calls the
+// providers again.
+//
+// RequestAll waits until this node has joined, but never for a member to return. If it cannot call any member, it
+// yields a single Reply without a Provider, whose Err says why: ErrNoProvider, or one of the errors of
+// [Node.AwaitJoin].
+func (s *Service) RequestAll(ctx context.Context, data []byte) iter.Seq[Reply] {
+	return func(yield func(Reply) bool) {
+		for r := range s.callAll(ctx, port.Request, data) {
+			if r.Err != nil {
+				r.Err = s.failed(r.Err)
+			}
+			if !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// SendAll sends a message to every provider, this node and suspect members included. It waits until this node has
+// joined, and returns when the message is on its way to all. Each member handles the messages of one goroutine in
+// order. If the message could not be sent to some, the others still get it, and the error wraps a *SendAllError.
+//
+// Nil does not mean that the message has arrived: it is lost if a session ends. A member whose handler is far
+// behind delays SendAll until ctx ends. Use RequestAll for confirmations, or [Node.Topics], whose subscribers
+// learn what they have missed.
+func (s *Service) SendAll(ctx context.Context, data []byte) error {
+	var e SendAllError
+	for r := range s.callAll(ctx, port.Send, data) {
+		switch {
+		case r.Err == nil:
+			e.Sent++
+		case r.Port == 0: // there is no provider
+			return s.failed(r.Err)
+		default:
+			e.Failed = append(e.Failed, &r)
+		}
+	}
+	if e.Failed == nil {
+		return nil
+	}
+	slices.SortFunc(e.Failed, func(a, b *Reply) int { return strings.Compare(a.Name, b.Name) })
+	return s.failed(&e)
+}
+
+// A SendAllError reports that [Service.SendAll] could not send a message to some providers. It wraps their errors.
+type SendAllError struct {
+	Failed []*Reply // sorted by name; they have no Data
+	Sent   int      // the number of the other providers
+}
+
+func (e *SendAllError) Error() string {
+	causes := make([]string, len(e.Failed))
+	for i, r := range e.Failed {
+		causes[i] = r.Err.Error()
+	}
+	return fmt.Sprintf("not sent to %d of %d members: %s", len(e.Failed), len(e.Failed)+e.Sent, strings.Join(causes, "; "))
+}
+
+// Unwrap returns the errors of Failed.
+func (e *SendAllError) Unwrap() []error {
+	all := make([]error, len(e.Failed))
+	for i, r := range e.Failed {
+		all[i] = r.Err
+	}
+	return all
+}
+
+// NotRun reports whether no member has received the message, for port.NotRun.
+func (e *SendAllError) NotRun() bool { return e.Sent == 0 }
+
+// callAll implements RequestAll and SendAll. Its errors do not name the service. No call uses data after the
+// loop has ended.
+func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter.Seq[Reply] {
+	return func(yield func(Reply) bool) {
+		if err := s.awaitJoin(ctx); err != nil {
+			yield(Reply{Err: operr.Cause(err)})
+			return
+		}
+		all, replies := s.chooseAll(mode)
+		if len(all) == 0 {
+			yield(Reply{Err: s.noProvider(mode)})
+			return
+		}
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		answered := make(chan *Reply, len(all))
+		for i, p := range all {
+			calls.Go(func() {
+				r := &replies[i]
+				if mode == port.Request {
+					r.Err = s.attempt(p, s.request(ctx, data, &r.Data))
+				} else {
+					r.Err = s.attempt(p, s.send(ctx, data))
+				}
+				answered <- r
+			})
+		}
+		for range all {
+			if !yield(*<-answered) {
+				return
+			}
+		}
+	}
+}
+
+// chooseAll begins a call to each provider of a mode, and returns an empty Reply for each.
+func (s *Service) chooseAll(mode port.Mode) (all []*provider, replies []Reply) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.refreshLocked()
+	for _, p := range s.providers {
+		if p.takes(mode) {
+			p.beginLocked()
+			all, replies = append(all, p), append(replies, Reply{Provider: p.describe()})
+		}
+	}
+	return all, replies
+}
+
+// RequestTo sends a request to one provider, such as a leader or the second of [Service.Owners], and returns its
+// reply. peer refers to a member as in [Node.Find]. RequestTo waits until this node has joined. Unlike a client of
+// [Node.ConnectTo], it never waits for a member to return, so the caller can turn to another one at once.
+//
+// The error wraps gossip.ErrUnknown if there is no such member, a *port.UnreachableError if the member has died
+// or left, and port.ErrNoPort if the member does not take requests for the service.
+func (s *Service) RequestTo(ctx context.Context, peer string, data []byte) (reply []byte, err error) {
+	if err := s.awaitJoin(ctx); err != nil {
+		return nil, err
+	}
+	p, err := s.chooseNamed(peer)
+	if err == nil {
+		err = s.attempt(p, s.request(ctx, data, &reply))
+	}
+	if err != nil {
+		return nil, s.failed(err)
+	}
+	return reply, nil
+}
+
+// chooseNamed begins a call to the member that peer refers to.
+func (s *Service) chooseNamed(peer string) (*provider, error) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.refreshLocked()
+	// Find copies the members and parses a certificate, which takes longer than a call.
+	i := slices.IndexFunc(s.providers, func(p *provider) bool { return p.foundAs == peer && peer != "" })
+	if i < 0 {
+		ref, err := s.node.Find(peer)
+		if err != nil {
+			return nil, notRun("", err)
+		}
+		i = slices.IndexFunc(s.providers, func(p *provider) bool {
+			return p.takes(port.Request) && p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref)
+		})
+		if i < 0 {
+			return nil, notRun(fmt.Sprintf("member %q", peer), s.whyNoProvider(ref))
+		}
+	}
+	p := s.providers[i]
+	p.foundAs = peer
+	p.beginLocked()
+	return p, nil
+}
+
+// whyNoProvider returns why the result of Find takes no requests for the service.
+func (s *Service) whyNoProvider(ref node.Ref) error {
+	m, ok := s.node.Member(ref.ID)
+	if !ok {
+		past := s.node.Past()
+		i := slices.IndexFunc(past, func(m gossip.Member) bool { return m.ID == ref.ID })
+		if i < 0 {
+			return operr.New("no such member", gossip.ErrUnknown)
+		}
+		m = past[i]
+	}
+	switch {
+	case m.State == gossip.Dead:
+		return &port.UnreachableError{Err: errors.New("it has failed")}
+	case m.State == gossip.Left:
+		return &port.UnreachableError{Err: errors.New("it has left")}
+	case ref.Generation != 0 && ref.Generation != m.Generation:
+		return &port.StaleError{Generation: m.Generation}
+	}
+	return operr.New("it takes no requests for this service", port.ErrNoPort)
+}
+
+// awaitJoin waits until this node knows the other members. Before that it would take itself for the whole group.
+func (s *Service) awaitJoin(ctx context.Context) error {
+	if _, err := s.node.running(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.refreshLocked()
+	joined := s.joined
+	s.unlock()
+	if joined {
+		return nil
+	}
+	if err := s.node.AwaitJoin(ctx); err != nil {
+		return s.failed(notRun("this node has not joined", err))
+	}
+	return nil
+}
+
+// request returns a function for attempt that stores the reply.
+func (s *Service) request(ctx context.Context, data []byte, reply *[]byte) func(*provider) error {
+	return s.withClient(ctx, func(c *port.Client) (err error) {
+		*reply, err = c.Request(ctx, data)
+		return err
+	})
+}
+
+func (s *Service) send(ctx context.Context, data []byte) func(*provider) error {
+	return s.withClient(ctx, func(c *port.Client) error { return c.Send(ctx, data) })
+}

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"kith/port"
+)
+
+// Owners returns the providers in the order in which they own a key: the first is the owner, the second takes
+// over if that one fails, and so on. The order depends only on the names of the members and on the key
+// (rendezvous hashing, see docs/WIRE.md). So all members agree on it, a member that restarts gets its keys back,
+// and when a member joins or fails, no key moves between the others. Suspect members keep their keys. The result
+// is empty until this node has joined.
+//
+// Owners is not a lock. While news of a change spreads, and for as long as a network partition lasts, two members
+// can both consider themselves the owner. Use it for caches, shards and work that may be done twice; what must
+// happen only once needs consensus.
+//
+// A member with several ports of this name is listed once, with the first that takes requests, if one does. Of
+// members with the same name, the one that has started last comes first.
+func (s *Service) Owners(key string) []Provider {
+	s.mu.Lock()
+	defer s.unlock()
+	if s.refreshLocked(); !s.joined {
+		return nil
+	}
+	hash, order := hashText(key), slices.Clone(s.providers)
+	slices.SortFunc(order, func(p, q *provider) int { return compareOwners(p, q, hash) })
+	order = slices.CompactFunc(order, func(p, q *provider) bool { return p.ref == q.ref })
+	all := make([]Provider, len(order))
+	for i, p := range order {
+		all[i] = p.describe()
+	}
+	return all
+}
+
+// RequestKey sends a request to the first of [Service.Owners] and returns its reply. The handler receives only
+// data, not the key. RequestKey waits until this node has joined, but never for a member to return.
+//
+// If the owner is unreachable, shuts down or no longer has the port, and has certainly not run the call, the next
+// owner gets it. An owner that rejects the call keeps its keys: the error then wraps port.ErrBusy,
+// port.ErrNotAllowed or port.ErrTooLarge. A call that may have run is never repeated.
+func (s *Service) RequestKey(ctx context.Context, key string, data []byte) (reply []byte, err error) {
+	if err := s.awaitJoin(ctx); err != nil {
+		return nil, err
+	}
+	hash := hashText(key)
+	choose := func(tried []*provider) *provider { return s.chooseOwner(hash, tried) }
+	err = s.failOver(ctx, port.Request, choose, isAbsent, s.request(ctx, data, &reply))
+	return reply, err
+}
+
+// isAbsent reports whether a call has not run because the provider is not there. Other callers see the same, so
+// they turn to the same next owner. That does not hold for a rejection, which depends on the call or the caller.
+func isAbsent(err error) bool {
+	return port.NotRun(err) && !errors.Is(err, port.ErrBusy) && !errors.Is(err, port.ErrNotAllowed) && !errors.Is(err, port.ErrTooLarge)
+}
+
+// chooseOwner begins a call to the first owner that has not been tried, or returns nil.
+func (s *Service) chooseOwner(key uint64, tried []*provider) (best *provider) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.refreshLocked()
+	for _, p := range s.providers {
+		if p.takes(port.Request) && (best == nil || compareOwners(p, best, key) < 0) && !slices.Contains(tried, p) {
+			best = p
+		}
+	}
+	if best != nil {
+		best.beginLocked()
+	}
+	return best
+}
+
+// compareOwners is negative if p comes before q for the key with this hash.
+func compareOwners(p, q *provider, key uint64) int {
+	switch {
+	case p.hash != q.hash:
+		return cmp.Compare(score(q.hash, key), score(p.hash, key))
+	case p.ref != q.ref:
+		return cmp.Or(cmp.Compare(q.ref.Generation, p.ref.Generation), bytes.Compare(p.ref.ID[:], q.ref.ID[:]))
+	case p.takes(port.Request) == q.takes(port.Request):
+		return cmp.Compare(p.port.Number, q.port.Number)
+	case p.takes(port.Request):
+		return -1
+	}
+	return 1
+}
+
+// hashText returns the hash of a name or a key.
+func hashText(text string) uint64 {
+	sum := sha256.Sum256([]byte(text))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// score combines the hashes of a name and a key, so that a call costs one SHA-256 however many providers there
+// are. It is a bijection for each key: only equal hashes of names give equal scores. All versions must agree on
+// it; docs/WIRE.md has the test vectors.
+func score(name, key uint64) uint64 {
+	x := name ^ key
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
