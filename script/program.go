@@ -408,13 +408,17 @@ func (r *runner) countRestart(why error) {
 	r.eachNode(func(in *instance) { in.node.CountScriptRestart(reason) })
 }
 
-// drain completes the calls that the node has received. It does not wait for the connections that
+// drain leaves the cluster and completes the calls that the node has received, as cluster.Node.Shutdown
+// does, but the node stays open for the script's own connections. It does not wait for the connections that
 // members have opened, because they may have no end.
 func (r *runner) drain(ctx context.Context, in *instance) {
 	in.draining.Store(true)
 	r.endConnections(in, false)
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
+	leaving, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	_ = in.node.Leave(leaving) // Close tries again
 	if err := in.node.Drain(ctx); err != nil && !errors.Is(err, cluster.ErrClosed) {
 		r.log.Warn("some calls have not finished", "err", err)
 	}

@@ -157,8 +157,8 @@ func (d *Daemon) Stop() {
 	done := make(chan struct{})
 	go func() { // if a step hangs, this goroutine ends with the process
 		defer close(done)
-		if errors.Is(d.drain(), context.DeadlineExceeded) {
-			d.Note("kith: warning: some calls or connections have not ended within %v", drainTimeout)
+		if err := d.shutdown(); err != nil {
+			d.Note("kith: warning: some calls or connections have not ended within %v: %s", drainTimeout, safetext.Line(err.Error(), 4000))
 		}
 		d.Close()
 	}()
@@ -170,14 +170,15 @@ func (d *Daemon) Stop() {
 	}
 }
 
-// drain waits until the calls in both networks have finished.
-func (d *Daemon) drain() error {
+// shutdown leaves the cluster, and waits until the calls in both networks have finished.
+func (d *Daemon) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
+	defer context.AfterFunc(ctx, d.cancelPrograms)() // Shutdown then closes the node
 	var both sync.WaitGroup
 	var clusterErr, openErr error
-	if d.Cluster != nil {
-		both.Go(func() { clusterErr = d.Cluster.Drain(ctx) })
+	if d.Cluster != nil && d.Cluster.Err() == nil {
+		both.Go(func() { clusterErr = d.Cluster.Shutdown(ctx) })
 	}
 	if d.Open != nil {
 		both.Go(func() { openErr = d.Open.Drain(ctx) })
@@ -186,14 +187,19 @@ func (d *Daemon) drain() error {
 	return errors.Join(clusterErr, openErr)
 }
 
-// Close closes everything without waiting for calls.
-func (d *Daemon) Close() {
+// cancelPrograms cancels the programs that handle messages without a reply. Closing a node waits for them.
+func (d *Daemon) cancelPrograms() {
 	if d.cancel != nil {
-		d.cancel() // first, like Backend.Close, because closing a node waits for the programs that these cancel
+		d.cancel()
 	}
 	if d.Backend != nil {
 		d.Backend.Close()
 	}
+}
+
+// Close closes everything without waiting for calls.
+func (d *Daemon) Close() {
+	d.cancelPrograms()
 	if d.dash != nil {
 		_ = d.dash.Close() // always returns nil
 	}

@@ -1,0 +1,90 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"kith/cluster"
+	"kith/cluster/clustertest"
+	"kith/gossip"
+	"kith/port"
+)
+
+// A call in progress finishes, and meanwhile no other call waits for the member or fails.
+func TestShutdown_DoesNotStallCallers(t *testing.T) {
+	const work = 20 * time.Second
+	setup := func(n *cluster.Node) {
+		n.Handle(2, "slow", port.Request, port.HandlerFunc(func(ctx context.Context, _ *port.Message) ([]byte, error) {
+			time.Sleep(work)
+			return n.Service("who").RequestTo(ctx, "b", nil) // a node that has left can still call others
+		}))
+	}
+	inGroup(t, "a b c", setup, func(t *testing.T, c *clustertest.Cluster) {
+		s, leaving := c.Node("a").Service("who"), c.Node("c")
+		key := keyOf(s, "c")
+		ended := make(chan error, 2)
+		go func() { _, err := c.Node("a").Service("slow").RequestTo(t.Context(), "c", nil); ended <- err }()
+		time.Sleep(time.Second)
+		go func() { ended <- leaving.Shutdown(t.Context()) }()
+		for i := range 10 {
+			began := time.Now()
+			if _, err := s.RequestKey(t.Context(), key, nil); err != nil || time.Since(began) > 50*time.Millisecond {
+				t.Errorf("RequestKey = %v after %v, want a reply at once", err, time.Since(began))
+			}
+			time.Sleep(time.Second)
+			if answered, failed := askAll(t, t.Context(), c.Node("a")); answered != "a b" || failed != "" {
+				t.Errorf("after %d s, %q answer and %q fail, want only a and b", i+1, answered, failed)
+			}
+		}
+		if got := state(c.Node("a"), leaving); got != gossip.Left || !errors.Is(leaving.Ready(), port.ErrDraining) || !leaving.Live() {
+			t.Errorf("the member is %v, with Ready() = %v and Live() = %v; want left, draining and live", got, leaving.Ready(), leaving.Live())
+		}
+		if problems := leaving.Problems(); len(problems) > 0 {
+			t.Errorf("a node that shuts down has the problems %v", problems)
+		}
+		if err := errors.Join(<-ended, <-ended); err != nil || leaving.Err() != cluster.ErrClosed {
+			t.Errorf("the call and Shutdown = %v, and Err() = %v; want nil and ErrClosed", err, leaving.Err())
+		}
+	})
+}
+
+func TestShutdown_IdleConnection(t *testing.T) {
+	inGroup(t, "a b", nil, func(t *testing.T, c *clustertest.Cluster) {
+		ln, err := c.Node("b").Listen(4, "raft")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go ln.Accept()
+		conn, err := c.Node("a").Dial(t.Context(), "b:4")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		began := time.Now()
+		err = c.Node("b").Shutdown(timeLimit(t, 3*time.Second))
+		if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "1 connections open") || took > 3100*time.Millisecond {
+			t.Errorf("Shutdown = %v after %v, want a timeout after 3s that names the connection", err, took)
+		}
+		if _, err := io.ReadAll(conn); err == nil {
+			t.Error("the connection has ended without an error")
+		}
+	})
+}
+
+func TestShutdown_AtAnyTime(t *testing.T) {
+	inGroup(t, "a b c", nil, func(t *testing.T, c *clustertest.Cluster) {
+		c.Network.Partition([]string{"c"})
+		for name, n := range map[string]*cluster.Node{"not started": {}, "running": c.Node("a"), "in a partition": c.Node("c")} {
+			for range 2 {
+				began := time.Now()
+				if err := n.Shutdown(t.Context()); err != nil || n.Err() != cluster.ErrClosed || time.Since(began) > 5*time.Second {
+					t.Errorf("%s: Shutdown = %v after %v, and Err() = %v", name, err, time.Since(began), n.Err())
+				}
+			}
+		}
+	})
+}
