@@ -146,6 +146,7 @@ type Node struct {
 	handlers map[uint16]handler  // by port number
 	allowed  map[uint16][]string // by SetAllow
 	services map[string]*Service
+	topics   topics
 	mux      *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed
 	run      *run          // stays set after Close, for methods that only read
 	ready    chan struct{} // closed when Start returns
@@ -268,6 +269,9 @@ func (n *Node) Start() error {
 		return err
 	}
 	n.run = r
+	if n.topics.started != nil {
+		close(n.topics.started)
+	}
 	if n.state == starting {
 		n.state = running
 	}
@@ -351,6 +355,11 @@ func (n *Node) check() error {
 			return fmt.Errorf("cluster: start: protocol %s: the name is taken", q.Cap())
 		}
 	}
+	for pattern := range n.AllowTopics {
+		if err := topic.CheckPattern(pattern); err != nil {
+			return fmt.Errorf("cluster: start: AllowTopics: %w", err)
+		}
+	}
 	return checkProfile(n.Profile)
 }
 
@@ -393,7 +402,7 @@ func (n *Node) assemble(r *run) error {
 		r.server.Relay = &relayTransport{r, t, r.circuits}
 	}
 	r.server.Discovery = append([]p2p.Discovery{r.gossip}, n.Finders...)
-	r.setProtocols()
+	r.setProtocols(n.topicProtocol())
 	return nil
 }
 
@@ -466,6 +475,7 @@ func (n *Node) end(reason error) {
 	if wasStarting {
 		<-ready
 	}
+	n.closeTopics()
 	if r := n.latest(); r != nil {
 		r.close()
 	}

@@ -1,14 +1,191 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"slices"
+	"sync"
 
+	"kith/gossip"
+	"kith/internal/wildcard"
+	"kith/node"
+	"kith/p2p"
 	"kith/topic"
 )
 
+// topics is the part of publish and subscribe that every node has. It refers to the hub only through an
+// interface, so that a program that never calls Node.Topics does not link it.
+type topics struct {
+	hub     topicHub      // nil until Node.Topics is called
+	created chan struct{} // closed when hub is set; see createdLocked
+	started chan struct{} // closed by Start; nil without a hub that waits for it
+}
+
+type topicHub interface {
+	Protocol() p2p.Protocol
+	Flush(context.Context) error
+	Close() error
+}
+
+func (t *topics) createdLocked() chan struct{} {
+	if t.created == nil {
+		t.created = make(chan struct{})
+	}
+	return t.created
+}
+
 // Topics returns the hub for publish and subscribe, before Start or later. To change its limits or to
 // set Validate, set its fields before the first Publish or Subscribe. Close of the Node closes it.
-func (n *Node) Topics() *topic.Hub { return new(topic.Hub) }
+func (n *Node) Topics() *topic.Hub {
+	n.mu.Lock()
+	hub, exists := n.topics.hub.(*topic.Hub)
+	if !exists {
+		c := &topicCluster{node: n}
+		if n.run == nil {
+			c.started = make(chan struct{})
+		}
+		hub = &topic.Hub{Cluster: c, Allow: n.AllowTopics, Logger: n.Logger}
+		n.topics.hub, n.topics.started = hub, c.started
+		close(n.topics.createdLocked())
+	}
+	ended := n.state == ending
+	n.mu.Unlock()
+	if ended && !exists {
+		n.closeTopics()
+	}
+	return hub
+}
+
+func (n *Node) topicHub() topicHub {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.topics.hub
+}
+
+// topicProtocol is offered on every session, because the hub may be created later. Until then it sends
+// nothing, and what the peer sends waits in the session: a publisher's request of two bytes.
+func (n *Node) topicProtocol() p2p.Protocol {
+	n.mu.Lock()
+	created := n.topics.createdLocked()
+	n.mu.Unlock()
+	run := func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
+		select {
+		case <-created:
+			return n.topicHub().Protocol().Run(peer, rw)
+		case <-peer.Done():
+			return peer.Err()
+		}
+	}
+	return p2p.Protocol{Name: topic.ProtocolName, Version: topic.ProtocolVersion, Length: 1, MaxMessage: topic.MaxFrame, Run: run}
+}
 
 // flushTopics waits until the subscribers have acknowledged what this node has published.
-func (n *Node) flushTopics(ctx context.Context) error { return nil }
+func (n *Node) flushTopics(ctx context.Context) error {
+	if hub := n.topicHub(); hub != nil {
+		return hub.Flush(ctx)
+	}
+	return nil
+}
+
+func (n *Node) closeTopics() {
+	if hub := n.topicHub(); hub != nil {
+		if err := hub.Close(); err != nil {
+			cmp.Or(n.Logger, slog.Default()).Warn("subscribers may have missed the last messages", "err", err)
+		}
+	}
+}
+
+// topicCluster implements topic.Cluster. It also works while the node is closing.
+type topicCluster struct {
+	node    *Node
+	started chan struct{} // nil if the node had started before
+
+	mu    sync.Mutex // orders the changes of the record, and protects roots
+	roots []string
+}
+
+func (c *topicCluster) Self() node.Ref { return c.node.ID() }
+
+func (c *topicCluster) Dial(ctx context.Context, to *node.Node) (*p2p.Lease, error) {
+	return c.node.Server().Dial(ctx, to) // only members from Watch are dialled, so the node has started
+}
+
+func (c *topicCluster) Retry(id node.ID) { c.node.Server().Retry(id) }
+
+func (c *topicCluster) Announce(roots []string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.node.latest(); r != nil {
+		// After Leave there is no record, but the sessions still work.
+		if err := r.gossip.SetRoots(roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
+			return err
+		}
+	}
+	c.roots = roots
+	return nil
+}
+
+// awaitStart publishes the roots that were announced before Start. It returns nil if ctx ends first.
+func (c *topicCluster) awaitStart(ctx context.Context) *run {
+	if c.started == nil {
+		return c.node.latest()
+	}
+	select {
+	case <-c.started:
+	case <-ctx.Done():
+		return nil
+	}
+	r := c.node.latest()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Equal(r.gossip.Self().Roots, c.roots) {
+		if err := r.gossip.SetRoots(c.roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
+			r.log.Warn("cannot announce the subscriptions; only publishers with a session reach them", "err", err)
+		}
+	}
+	return r
+}
+
+func (c *topicCluster) Watch(ctx context.Context) iter.Seq[[]topic.Member] {
+	return func(yield func([]topic.Member) bool) {
+		r := c.awaitStart(ctx)
+		if r == nil {
+			return
+		}
+		for members := range r.gossip.Watch(ctx) {
+			others := make([]topic.Member, 0, len(members))
+			for i := range members {
+				if m := &members[i]; !m.Self {
+					others = append(others, topic.Member{Ref: m.Ref(), Name: m.Name, Alive: m.State == gossip.Alive || m.State == gossip.Suspect, Roots: m.Roots})
+				}
+			}
+			if (len(others) > 0 || r.gossip.Joined()) && !yield(others) {
+				return
+			}
+		}
+	}
+}
+
+func (c *topicCluster) Name(peer *p2p.Peer) string {
+	c.node.mu.Lock()
+	mux := c.node.mux // unlike the run, it is set before the first session
+	c.node.mu.Unlock()
+	if mux == nil || mux.CallerName == nil {
+		return ""
+	}
+	return mux.CallerName(peer)
+}
+
+func (c *topicCluster) Admits(name string) bool {
+	n := c.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	names, restricted := n.allowed[0]
+	if !restricted {
+		names, restricted = n.Allow[0]
+	}
+	return !restricted || slices.ContainsFunc(names, func(pattern string) bool { return wildcard.Match(pattern, name) })
+}

@@ -302,6 +302,12 @@ func (g *Gossip) SetPorts(ports []Port) error {
 	return g.update("set ports", func(r *wire.Record) { r.Ports = sortedPorts(ports) })
 }
 
+// SetRoots publishes the roots of the topics to which this node subscribes, at most 64. Members of
+// earlier versions forward them without reading them.
+func (g *Gossip) SetRoots(roots []string) error {
+	return g.update("set topic roots", func(r *wire.Record) { r.Roots = slices.Clone(roots) })
+}
+
 func sortedPorts(list []Port) []Port {
 	list = append([]Port(nil), list...)
 	smallsort.Stable(list, func(a, b Port) int { return cmp.Compare(a.Number, b.Number) })

@@ -44,8 +44,9 @@ type Member struct {
 	Heartbeat  time.Duration
 	Ports      []Port // sorted by number
 	Meta       map[string][]byte
-	Reach      Reach // what the member has published about how to reach it
-	Renewer    bool  // whether the member renews certificates of others
+	Reach      Reach    // what the member has published about how to reach it
+	Renewer    bool     // whether the member renews certificates of others
+	Roots      []string // the roots of the topics to which the member subscribes, see package topic
 
 	State State
 	Self  bool
@@ -193,7 +194,8 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 	rec := v.Record
 	m := Member{
 		ID: rec.ID, Generation: rec.Generation, Name: rec.Name, Addresses: rec.Addresses, Version: rec.Version, Heartbeat: rec.Heartbeat,
-		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, State: v.State, Self: v.Self, Local: v.Local, Incarnation: v.Incarnation,
+		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, Roots: rec.Roots,
+		State: v.State, Self: v.Self, Local: v.Local, Incarnation: v.Incarnation,
 		Phi: v.Phi, Observed: v.Observed, Mean: v.Mean, Since: e.start.Add(v.Since), Evidence: e.evidence(&v.Evidence),
 	}
 	if v.Self {

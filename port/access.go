@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"kith/internal/wildcard"
 	"kith/p2p"
 )
 
@@ -42,24 +42,7 @@ func (m *Mux) allows(number uint16, caller string) bool {
 	if !ok {
 		names, ok = m.allowed[0]
 	}
-	return !ok || slices.ContainsFunc(names, func(pattern string) bool { return matches(pattern, caller) })
-}
-
-// matches reports whether name has the form of pattern, in which * stands for any characters. A
-// caller without a name matches only "*".
-func matches(pattern, name string) bool {
-	parts := strings.Split(strings.ToLower(pattern), "*") // cert.CheckName ignores case as well
-	last := len(parts) - 1
-	if last == 0 {
-		return pattern != "" && strings.EqualFold(pattern, name)
-	}
-	name, ok := strings.CutPrefix(strings.ToLower(name), parts[0])
-	for _, p := range parts[1:last] {
-		if ok {
-			_, name, ok = strings.Cut(name, p)
-		}
-	}
-	return ok && strings.HasSuffix(name, parts[last])
+	return !ok || slices.ContainsFunc(names, func(pattern string) bool { return wildcard.Match(pattern, caller) })
 }
 
 // refuses reports whether the peer may not call s.

@@ -14,34 +14,6 @@ import (
 	"kith/p2p/p2ptest"
 )
 
-func TestMatches(t *testing.T) {
-	for _, c := range []struct {
-		pattern, name string
-		want          bool
-	}{
-		{"web", "web", true},
-		{"Web", "wEB", true},
-		{"web", "web-1", false},
-		{"web*", "web-1", true},
-		{"web*", "a-web", false},
-		{"*.example", "a.b.Example", true},
-		{"*.example", "example", false},
-		{"a*a", "a", false},
-		{"a*a", "aa", true},
-		{"a*b*c", "a-b-b-c", true},
-		{"a*b*c", "a-c-b", false},
-		{"*b*", "abc", true},
-		{"**", "abc", true},
-		{"*", "", true},
-		{"", "", false},
-		{"", "a", false},
-	} {
-		if got := matches(c.pattern, c.name); got != c.want {
-			t.Errorf("matches(%q, %q) = %v, want %v", c.pattern, c.name, got, c.want)
-		}
-	}
-}
-
 // named returns a CallerName for a peer whose certificate has the name, and for this node itself.
 func named(name *string) func(*p2p.Peer) string {
 	return func(peer *p2p.Peer) string {

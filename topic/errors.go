@@ -37,7 +37,7 @@ const (
 	Unreachable
 	// Ended means that the publisher has failed, restarted or closed before the stream was complete.
 	Ended
-	// Rejected means that Validate or MaxMessage of this node has rejected the messages.
+	// Rejected means that this node has rejected the messages, because of Validate, MaxMessage or MaxStreams.
 	Rejected
 	// NotAllowed means that the publisher does not admit this node as a subscriber.
 	NotAllowed
@@ -79,7 +79,7 @@ func (e *GapError) Error() string {
 	case Ended:
 		why = "the publisher has stopped before the stream was complete"
 	case Rejected:
-		why = "this node rejects the content or the size"
+		why = "this node rejects their content, or they exceed its limits"
 	case NotAllowed:
 		why = "the publisher does not allow this node to subscribe"
 	}

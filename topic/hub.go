@@ -1,13 +1,19 @@
-// Package topic implements publish and subscribe without a broker.
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"iter"
+	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"kith/crypto"
+	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
 )
@@ -46,7 +52,8 @@ type Hub struct {
 	// Allow restricts topics. Its keys are topics or patterns, and the longest match applies.
 	Allow map[string]Access
 	// Validate is called before a message is published, delivered or forwarded. Several goroutines call
-	// it, and it delays the other messages from the same peer. Nil accepts every message.
+	// it, perhaps twice for one message, and it delays the other messages from the same peer. Nil accepts
+	// every message.
 	Validate func(Message) error
 	// MaxMessage is the largest size of a message in bytes. 0 means 1 MiB, which is the maximum.
 	MaxMessage int
@@ -56,6 +63,27 @@ type Hub struct {
 	Budget int64
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
+
+	initOnce, startOnce, closeOnce sync.Once
+	startErr, closeErr             error
+	started                        chan struct{}   // closed when the fields below have been read
+	ctx                            context.Context // ends with Close
+	stop                           context.CancelFunc
+	loops                          sync.WaitGroup
+	knowsSelf                      atomic.Bool
+
+	key        *crypto.PrivateKey
+	validate   func(Message) error
+	maxMessage int
+	log        *slog.Logger
+
+	subscribing sync.Mutex // orders the calls of Cluster.Announce, and protects announced; taken before mu
+	announced   []string
+
+	mu       sync.Mutex // protects the fields below; never held while waiting or during a callback
+	m        *machine
+	sessions map[*link]*p2p.Peer
+	closing  bool
 }
 
 // Access lists the nodes that may use a topic, by the names of Message.Publisher. In a name, * stands
@@ -70,92 +98,247 @@ type Access struct {
 	Subscribe []string `json:"subscribe,omitzero"`
 }
 
-// A Message is one message of a stream.
-type Message struct {
-	Topic string
-	// From is the run of the publisher, proved by the session or the signature.
-	From node.Ref
-	// Publisher is the name in the certificate of the publisher. In an open network it is its ID in
-	// hexadecimal.
-	Publisher string
-	// Seq is the position in the stream: 1, 2, 3 and so on.
-	Seq uint64
-	// Data is shared between all subscriptions and must not be modified. It may be kept.
-	Data []byte
+const (
+	closeTimeout = 2 * time.Second
+	// linger is how long Close stays after the last message, so that news of a recent subscriber can arrive.
+	linger = time.Second
+)
+
+func (h *Hub) init() {
+	h.initOnce.Do(func() {
+		h.m, h.sessions, h.started = newMachine(h.Cluster == nil, time.Now().Add(-time.Millisecond)), map[*link]*p2p.Peer{}, make(chan struct{})
+		h.ctx, h.stop = context.WithCancel(context.Background())
+	})
 }
 
-// Cluster is what a Hub needs of the membership.
-type Cluster interface {
-	p2p.Retrier
-	// Self returns this run of the node, or zero before it has started.
-	Self() node.Ref
-	// Announce publishes the roots to which this node subscribes. It does not wait for the network.
-	Announce(roots []string) error
-	// Watch yields the other members when the node has joined, and after each change, until ctx ends.
-	Watch(ctx context.Context) iter.Seq[[]Member]
-	// Name returns the name in the certificate of a peer, or for nil that of this node.
-	Name(peer *p2p.Peer) string
-	// Admits reports whether a member may use the topics for which Hub.Allow has no list.
-	Admits(name string) bool
+func (h *Hub) lock() {
+	h.init()
+	h.mu.Lock()
 }
 
-// A Member is a node of a cluster.
-type Member struct {
-	Ref   node.Ref
-	Name  string
-	Alive bool
-	// Roots are those that the member has passed to Announce.
-	Roots []string
+func (h *Hub) now() time.Duration { return time.Since(h.m.born) }
+
+// start reads the fields and starts the goroutines, the first time that it is called.
+func (h *Hub) start() error {
+	h.startOnce.Do(func() {
+		if err := h.check(); err != nil {
+			h.startErr = fmt.Errorf("topic: start: %w", err)
+			return
+		}
+		h.lock()
+		defer h.mu.Unlock()
+		h.configure()
+		close(h.started)
+		h.loops.Go(h.loop)
+		if h.Cluster != nil {
+			h.loops.Go(h.watch)
+		}
+	})
+	if h.startErr == nil {
+		h.learnSelf()
+	}
+	return h.startErr
 }
 
-// Protocol returns the protocol kith-pub/1, for the Protocols of a p2p.Server.
-func (h *Hub) Protocol() p2p.Protocol {
-	return p2p.Protocol{Name: ProtocolName, Version: ProtocolVersion, Length: 1, Run: func(p *p2p.Peer, _ p2p.MsgReadWriter) error {
-		<-p.Done()
+func (h *Hub) check() error {
+	switch {
+	case (h.PrivateKey == nil) == (h.Cluster == nil):
+		return errors.New("set either PrivateKey, for an open network, or Cluster")
+	case h.MaxMessage < 0 || h.MaxMessage > MaxMessage:
+		return fmt.Errorf("MaxMessage is %d, and must be 0 to %d", h.MaxMessage, MaxMessage)
+	case h.Buffer < 0 || h.Budget < 0:
+		return errors.New("Buffer or Budget is negative") //lint:ignore ST1005 the name of a field
+	}
+	for pattern, a := range h.Allow {
+		if err := CheckPattern(pattern); err != nil {
+			return fmt.Errorf("allow: %w", err)
+		}
+		if h.Cluster == nil && a.Subscribe != nil {
+			return fmt.Errorf("allow %q: an open network cannot restrict who subscribes", pattern)
+		}
+	}
+	return nil
+}
+
+func (h *Hub) configure() {
+	h.key, h.validate, h.maxMessage, h.log = h.PrivateKey, h.Validate, cmp.Or(h.MaxMessage, MaxMessage), cmp.Or(h.Logger, slog.Default())
+	m := h.m
+	m.buffer, m.budget = int64(cmp.Or(h.Buffer, DefaultBuffer)), cmp.Or(h.Budget, DefaultBudget)
+	for pattern, a := range h.Allow {
+		m.allow.set(pattern, Access{slices.Clone(a.Publish), slices.Clone(a.Subscribe)})
+	}
+	if m.open {
+		m.self.ref = node.Ref{ID: node.V4ID(h.key.Public()), Generation: uint64(time.Now().UnixMilli())}
+		m.self.name = m.self.ref.ID.Hex()
+		h.knowsSelf.Store(true)
+	}
+}
+
+// learnSelf asks for the identity of a member, which has none before it starts.
+func (h *Hub) learnSelf() {
+	if !h.knowsSelf.Load() {
+		h.updateSelf()
+	}
+}
+
+func (h *Hub) updateSelf() {
+	if ref := h.Cluster.Self(); !ref.ID.IsZero() {
+		name := displayName(ref.ID, h.Cluster.Name(nil))
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.m.self.ref, h.m.self.name = ref, name
+		h.knowsSelf.Store(true)
+	}
+}
+
+// loop runs the timers of the machine.
+func (h *Hub) loop() {
+	dials := map[*peer]context.CancelFunc{}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for checked := h.now(); ; {
+		select {
+		case <-timer.C:
+		case <-h.m.wake:
+		case <-h.ctx.Done():
+			return
+		}
+		if h.Cluster != nil && h.now()-checked >= sweepEvery/2 {
+			checked = h.now()
+			h.updateIdentities()
+		}
+		h.mu.Lock()
+		now := h.now()
+		h.m.tick(now)
+		h.planLocked(dials)
+		warnings := h.m.warnings
+		h.m.warnings = nil
+		timer.Reset(h.m.due - now)
+		h.mu.Unlock()
+		for _, w := range warnings {
+			h.log.Warn(w.text, "peer", w.peer, "topic", w.topic)
+		}
+	}
+}
+
+func (h *Hub) watch() {
+	for members := range h.Cluster.Watch(h.ctx) {
+		h.mu.Lock()
+		h.m.setMembers(members, h.now())
+		h.mu.Unlock()
+	}
+}
+
+// updateIdentities follows renewed certificates and changes of Cluster.Admits.
+func (h *Hub) updateIdentities() {
+	h.updateSelf()
+	h.mu.Lock()
+	sessions := maps.Clone(h.sessions)
+	h.mu.Unlock()
+	for l, peer := range sessions {
+		id := h.identityOf(peer)
+		h.mu.Lock()
+		h.m.identify(l, id, h.now())
+		h.mu.Unlock()
+	}
+}
+
+// planLocked starts and stops the goroutines that keep sessions with subscribers.
+func (h *Hub) planLocked(dials map[*peer]context.CancelFunc) {
+	if !h.m.replan {
+		return
+	}
+	h.m.replan = false
+	for p, cancel := range dials {
+		if !h.m.needs(p) {
+			cancel()
+			delete(dials, p)
+		}
+	}
+	for id, p := range h.m.peers {
+		if dials[p] == nil && h.m.needs(p) {
+			ctx, cancel := context.WithCancel(h.ctx)
+			dials[p] = cancel
+			h.loops.Go(func() { h.keepSession(ctx, id) })
+		}
+	}
+}
+
+// keepSession dials more often than the server would, because the log keeps messages only for a minute.
+func (h *Hub) keepSession(ctx context.Context, id node.ID) {
+	const first, most = 100 * time.Millisecond, 2 * time.Second
+	for pause := first; ctx.Err() == nil; pause = min(2*pause, most) {
+		h.Cluster.Retry(id)
+		if lease, err := h.Cluster.Dial(ctx, &node.Node{ID: id}); err == nil {
+			began := time.Now()
+			select {
+			case <-lease.Peer().Done():
+			case <-ctx.Done():
+			}
+			lease.Release()
+			if time.Since(began) > most {
+				pause = first
+			}
+		} else if ctx.Err() == nil {
+			h.log.Debug("cannot reach a subscriber", "peer", id.Short(), "err", err)
+		}
+		deadline.Sleep(ctx, pause)
+	}
+}
+
+// Close ends the subscriptions, flushes for up to two seconds, ends the streams and waits for its
+// goroutines. It stays until the last message is one second old, so that news of a recent subscriber can
+// arrive. The error is a *FlushError. Close may be called at any time and more than once, and
+// cluster.Node.Close calls it. In an open network, call it before closing the p2p.Server.
+func (h *Hub) Close() error {
+	h.closeOnce.Do(func() {
+		h.startOnce.Do(func() { h.startErr = ErrClosed })
+		h.init()
+		if h.startErr == nil {
+			h.closeErr = h.finish()
+		}
+		h.stop()
+		h.loops.Wait()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		for _, s := range h.m.own {
+			h.m.abandon(s, h.now())
+		}
+	})
+	return h.closeErr
+}
+
+func (h *Hub) finish() error {
+	ctx, cancel := context.WithTimeout(h.ctx, closeTimeout)
+	defer cancel()
+	h.learnSelf()
+	h.subscribing.Lock()
+	h.mu.Lock()
+	h.closing = true
+	h.m.changed.fire()
+	goals, subs := h.m.goals("*"), slices.Concat(slices.Collect(maps.Values(h.m.subs.values))...)
+	h.mu.Unlock()
+	h.unsubscribe(subs...)
+	h.subscribing.Unlock()
+	if len(goals) == 0 || !h.knowsSelf.Load() {
+		return h.unconfirmed(goals, ErrClosed)
+	}
+	last := slices.MaxFunc(goals, func(a, b goal) int { return cmp.Compare(a.at, b.at) }).at
+	deadline.Sleep(ctx, last+linger-h.now())
+	final := goals
+	if h.Cluster != nil {
+		h.mu.Lock()
+		final = h.m.end(h.now())
+		h.mu.Unlock()
+	}
+	if h.await(ctx, final) == nil {
 		return nil
-	}}
+	}
+	return h.unconfirmed(goals, ctx.Err()) // a subscriber that has only missed the end has lost nothing
 }
 
-// Publish appends a copy of data to this node's stream on a topic, and returns when it is in the log.
-// If the log is full, it waits for slow readers for at most one second. The error wraps ErrBadTopic,
-// ErrTooLarge, ErrNotAllowed, ErrRejected, ErrBusy, ErrClosed or that of ctx.
-func (h *Hub) Publish(ctx context.Context, topic string, data []byte) error {
-	return errors.ErrUnsupported
+func (h *Hub) unconfirmed(goals []goal, cause error) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.m.flushError(goals, cause)
 }
-
-// Flush waits until the messages published before the call have been acknowledged: in a cluster by the
-// nodes of all known living subscribers, in an open network by one neighbour. If ctx ends or the Hub is
-// closed first, the error is a *FlushError.
-func (h *Hub) Flush(ctx context.Context) error { return errors.ErrUnsupported }
-
-// FlushTopic is like Flush for one topic.
-func (h *Hub) FlushTopic(ctx context.Context, topic string) error { return errors.ErrUnsupported }
-
-// Subscribe subscribes to a topic, or in a cluster also to a prefix followed by *. It does not wait:
-// messages that are published after it has returned are delivered or covered by a gap. The error wraps
-// ErrBadTopic, ErrBusy or ErrClosed. The caller must close the Subscription.
-func (h *Hub) Subscribe(pattern string) (*Subscription, error) { return nil, errors.ErrUnsupported }
-
-// Close flushes for up to two seconds, ends the streams and the subscriptions, and waits for the
-// goroutines. It returns a *FlushError if messages were not acknowledged. cluster.Node.Close calls it.
-func (h *Hub) Close() error { return nil }
-
-// A Subscription reads the streams of the topics that match a pattern.
-type Subscription struct{}
-
-// Messages yields the messages and, as a *GapError, the gaps between them; after a gap the iteration
-// continues. The last value is the error of ctx, or ErrClosed. A later call continues where the
-// previous one has stopped.
-func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Message, error] {
-	return func(yield func(Message, error) bool) { yield(Message{}, errors.ErrUnsupported) }
-}
-
-// Close ends the subscription. It may be called more than once.
-func (s *Subscription) Close() error { return nil }
-
-// CheckTopic returns an error that wraps ErrBadTopic unless name is 1 to MaxTopic bytes of UTF-8
-// without * and control characters.
-func CheckTopic(name string) error { return nil }
-
-// CheckPattern is like CheckTopic, but also accepts a * at the end.
-func CheckPattern(pattern string) error { return nil }

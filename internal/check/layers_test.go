@@ -35,6 +35,7 @@ var layers = map[string]int{
 	"kith/internal/slow":           0,
 	"kith/internal/smallsort":      0,
 	"kith/internal/textfile":       0,
+	"kith/internal/wildcard":       0,
 	"kith/rlp":                     1,
 	"kith/crypto":                  1,
 	"kith/node":                    2,

@@ -28,8 +28,9 @@ const (
 	MaxMetaKey     = 64 // bytes
 	MaxMetaValue   = 1 << 10
 	MaxMetaKeys    = 256
-	MaxMeta        = 8 << 10           // bytes, keys and values together
-	MaxRelays      = 2                 // one may fail; each costs its relay a standing session
+	MaxMeta        = 8 << 10 // bytes, keys and values together
+	MaxRelays      = 2       // one may fail; each costs its relay a standing session
+	MaxRoots       = 64
 	MaxKey         = 120               // bytes of a SubjectPublicKeyInfo: that of P-384
 	MaxSignature   = cert.MaxSignature // bytes
 	MaxIncarnation = 1<<30 - 1
@@ -90,6 +91,7 @@ type Port struct {
 //	   8 reach      1 byte: the Reach flags; absent if 0
 //	   9 relay      8 bytes: short of a member that relays for the node; one field for each
 //	  10 renewer    empty: the node renews certificates of others; absent if it does not
+//	  11 root       text: the node subscribes to topics with this root; one field for each
 type Record struct {
 	ID          node.ID
 	SPKI        []byte // the public key; nil if ID is an ed25519 key
@@ -104,6 +106,7 @@ type Record struct {
 	Reach       uint8    // a set of the Reach… flags, and those of later versions
 	Relays      []uint64 // shorts
 	Renewer     bool     // whether the node renews certificates of others
+	Roots       []string // of the topics to which the node subscribes
 
 	raw []byte           // see Raw
 	pub crypto.PublicKey // verified to match ID
@@ -129,6 +132,7 @@ const (
 	tagReach
 	tagRelay
 	tagRenewer
+	tagRoot
 )
 
 // Raw returns the encoded record: 1 byte signature length, signature, body. It must not be
@@ -152,6 +156,7 @@ func (r *Record) Check() error {
 		{What: "number of ports", Got: len(r.Ports), Max: MaxPorts},
 		{What: "number of metadata keys", Got: len(r.Meta), Max: MaxMetaKeys},
 		{What: "number of relays", Got: len(r.Relays), Max: MaxRelays},
+		{What: "number of topic roots", Got: len(r.Roots), Max: MaxRoots},
 		{What: "size of all metadata", Got: meta, Max: MaxMeta},
 		{What: "incarnation", Got: int(r.Incarnation), Max: MaxIncarnation},
 		{What: "heartbeat in ms", Got: int(r.Heartbeat / time.Millisecond), Max: int(MaxHeartbeat / time.Millisecond)},
@@ -238,6 +243,9 @@ func (r *Record) body() []byte {
 	}
 	if r.Renewer {
 		b = appendField(b, tagRenewer)
+	}
+	for _, root := range r.Roots {
+		b = appendField(b, tagRoot, []byte(root))
 	}
 	return b
 }
@@ -346,6 +354,11 @@ func (r *Record) field(tag uint8, v []byte) error {
 		r.Relays = append(r.Relays, c.u64())
 	case tagRenewer:
 		r.Renewer = true
+	case tagRoot:
+		// Earlier versions forward any number of these fields, so more than the limit must not be an error.
+		if len(r.Roots) < MaxRoots {
+			r.Roots = append(r.Roots, string(v))
+		}
 	}
 	if c.short {
 		return bad("record", "field %d is too short", tag)

@@ -1,0 +1,70 @@
+// Package topic implements publish and subscribe without a broker, in clusters and in open networks.
+//
+// In a cluster, cluster.Node.Topics returns the [Hub]. In an open network, create one with the key of the
+// p2p.Server, and add [Hub.Protocol] to its protocols.
+//
+//	sub, err := hub.Subscribe("orders.new")
+//	…
+//	for m, err := range sub.Messages(ctx) {
+//		if err != nil {
+//			return err // or, after a *topic.GapError, reload the state and continue
+//		}
+//		fmt.Println(m.Publisher, m.Seq, string(m.Data))
+//	}
+//
+// The root of a topic is the part before its first dot. A pattern is a topic, or a prefix followed by *.
+//
+// # Guarantees
+//
+// The messages of one run of a publisher on one topic are a stream.
+//
+//  1. A subscription receives the messages of a stream once and in order. Streams have no order among
+//     each other.
+//  2. A message that is published after Subscribe has returned is delivered or covered by a gap, if the two
+//     nodes get in contact while the publisher runs. Slightly earlier messages may arrive too. In an open
+//     network this needs a neighbour that has subscribed earlier; otherwise it holds from the first message.
+//  3. After a network partition or the crash of a forwarder, a node continues at its position if a log
+//     still has it: for 60 seconds, or Buffer bytes.
+//  4. Loss is reported by a [GapError] at its place in the stream. If a member fails without closing its
+//     streams, subscribers get a gap of unknown size when it restarts, or 60 seconds after its death. In an
+//     open network, only a later message reveals a loss.
+//  5. A slow reader costs the others at most one second each time it falls behind, and no memory beyond the
+//     log.
+//  6. In a cluster, a member that [Hub.Allow] does not admit never receives the messages. Open networks have
+//     no secrecy.
+//
+// Nothing is durable. An acknowledgement means that the node has a message, not that its program has
+// handled it.
+//
+// # From Publish to a subscriber
+//
+// Each node keeps the end of a stream in a bounded log, and every reader is a position in that log. Order,
+// repair and gaps all follow from the position. In a cluster a node follows the publisher, which the session
+// authenticates. In an open network it follows a neighbour, and batches are signed.
+//
+//	publisher or forwarder                       subscriber
+//	log: [41 42][43][44 45 46]                   log: [41 42] <- each Subscription
+//	            ^ outlet                          inlet
+//	            <-- want(pattern) --------------
+//	            --- open(stream, my clock) ---->
+//	            <-- follow(position or time) ---
+//	            --- start, data, data --------->
+//	            <-- ack(position, credit) ------
+//
+// The machine makes the decisions and does no I/O; the Hub adds the lock, the clock and the goroutines.
+// The files in reading order:
+//
+//	hub.go           the Hub: its fields, timers, dials and Close
+//	publish.go       Publish, batches, and when it waits
+//	subscription.go  Subscribe and Messages
+//	machine.go       streams, and when they are forgotten
+//	log.go           logs, cursors, Buffer and Budget
+//	session.go       the reader and the writer of a session; signatures and Validate
+//	link.go          the state of a session; patterns
+//	outlet.go        the sending side of a stream
+//	inlet.go         the receiving side: start, gaps and credit
+//	flush.go         acknowledgements
+//	members.go       clusters: which members to dial, and failed publishers
+//	route.go         open networks: announcements and the choice of sources
+//	wire.go          the records; docs/WIRE.md specifies them
+package topic

@@ -1,0 +1,327 @@
+package topic
+
+import (
+	"cmp"
+	"time"
+)
+
+// An inlet is a stream that a peer offers on a link.
+type inlet struct {
+	stream *stream // nil if this node has declined it, and after removeInlet
+	link   *link
+	number uint64
+	skew   time.Duration // the peer's clock minus ours, or less
+
+	following, started bool
+	denied, unproven   bool
+	from, to           uint64 // of the last start
+	reason             Reason // the same
+	window, credit     int64
+	confirm            uint64 // the position of an unanswered probe
+
+	// What output has to send.
+	scheduled bool
+	follow    *record
+	stop      stopMode
+	sendAck   bool
+	granted   int64
+
+	claim // in an open network
+}
+
+const (
+	maxUnproven = 1024
+	// maxWithOthers keeps other nodes from taking the room for the streams of this one.
+	maxWithOthers = MaxStreams - 4096
+)
+
+func (in *inlet) schedule() {
+	if !in.scheduled {
+		in.scheduled = true
+		in.link.replying.push(in)
+		in.link.wake.fire()
+	}
+}
+
+// position returns what this node has. Before the first batch that is what the peer has said.
+func (in *inlet) position() uint64 { return cmp.Or(in.stream.next, in.to) }
+
+func (in *inlet) output(out *output) {
+	if in.follow != nil {
+		out.put(*in.follow)
+	}
+	if in.sendAck && in.stream != nil {
+		out.put(record{kind: kindAck, stream: in.number, next: in.position(), credit: uint64(in.granted)})
+	}
+	if in.stop != 0 {
+		out.put(record{kind: kindStop, stream: in.number, reason: uint64(in.stop)})
+	}
+	in.scheduled, in.follow, in.sendAck, in.granted, in.stop = false, nil, false, 0, 0
+}
+
+func (m *machine) onOpen(l *link, r *record, now time.Duration) {
+	if old := l.inlets[r.stream]; old != nil {
+		m.removeInlet(old, 0)
+	}
+	in := &inlet{link: l, number: r.stream, skew: time.Duration(r.clock)*time.Millisecond - now, denied: r.kind == kindDeny}
+	s, stop := m.streamFor(l, r, now)
+	if s == nil {
+		in.stop = stop
+		in.schedule()
+		if stop == stopDecline && !m.open { // for reopen
+			l.inlets[in.number] = in
+		}
+		return
+	}
+	if old := s.inletOn(l); old != nil {
+		m.removeInlet(old, 0)
+	}
+	in.stream, l.inlets[in.number], s.inlets = s, in, append(s.inlets, in)
+	if m.open {
+		if in.unproven = s.next == 0; in.unproven {
+			l.unproven++
+		}
+		return
+	}
+	if in.denied && !s.denied {
+		m.addGap(s, 0, NotAllowed, now)
+	}
+	s.denied, s.finished = in.denied, false
+	for len(s.sources) > 0 { // the newer session replaces the older one
+		m.release(s.sources[0])
+	}
+	m.choose(s, now)
+}
+
+// streamFor returns the stream that a record opens, or how to refuse it.
+func (m *machine) streamFor(l *link, r *record, now time.Duration) (*stream, stopMode) {
+	key, publisher, id := streamKey{l.peer.ref, r.epoch, r.name}, l.peer, l.id
+	if m.open {
+		key.origin, id = r.origin, identity{r.origin.ID.Hex(), true}
+		publisher = &peer{ref: r.origin, name: id.name}
+	}
+	s := m.streams[key]
+	_, wanted := m.subs.longest(r.name)
+	switch {
+	case !wanted:
+		return nil, stopForget
+	case !id.isIn(m.access(r.name).Publish) || key.origin.ID == m.self.ref.ID:
+		if !m.open {
+			m.warn("a member is not allowed to publish", l.peer, r.name)
+		}
+		return nil, stopDecline
+	case m.open && (s == nil || s.next == 0) && l.unproven >= maxUnproven:
+		return nil, stopForget
+	case s != nil:
+		return s, 0
+	case len(m.numbered) < maxWithOthers:
+		return m.newStream(key, publisher, now), 0
+	case m.open:
+		return nil, stopForget
+	}
+	l.crowded = true
+	m.reportRefused(key, publisher, now)
+	return nil, stopDecline
+}
+
+func (s *stream) inletOn(l *link) *inlet {
+	for _, in := range s.inlets {
+		if in.link == l {
+			return in
+		}
+	}
+	return nil
+}
+
+// removeInlet sends a stop, unless that is 0.
+func (m *machine) removeInlet(in *inlet, stop stopMode) {
+	if s := in.stream; s != nil {
+		s.inlets, s.sources = without(s.inlets, in), without(s.sources, in)
+	}
+	in.prove()
+	in.stream, in.follow, in.following, in.stop = nil, nil, false, stop
+	delete(in.link.inlets, in.number)
+	if stop != 0 {
+		in.schedule()
+	}
+}
+
+// loseInlet removes an inlet of a stream that stays.
+func (m *machine) loseInlet(in *inlet, stop stopMode, now time.Duration) {
+	s := in.stream
+	if m.removeInlet(in, stop); s != nil {
+		m.choose(s, now)
+	}
+}
+
+func (in *inlet) prove() {
+	if in.unproven {
+		in.unproven = false
+		in.link.unproven--
+	}
+}
+
+// follow makes an inlet a source. Without a position it asks for everything since the oldest
+// subscription; the delay of the open has only moved that time earlier, so clocks need not agree.
+func (m *machine) follow(in *inlet) {
+	s := in.stream
+	in.window = min(m.budget/512+1, m.maxWindow()) // 256 publishers that begin at once fit in half of the budget
+	in.following, in.started, in.credit, in.granted, in.stop = true, false, in.window, 0, 0
+	in.follow = &record{kind: kindFollow, stream: in.number, next: s.next, credit: uint64(in.window)}
+	if s.next == 0 {
+		in.follow.clock = uint64(max(0, s.subscribedAt()+in.skew).Milliseconds())
+	}
+	s.sources = append(s.sources, in)
+	in.schedule()
+}
+
+func (m *machine) release(in *inlet) {
+	in.following, in.follow, in.stop = false, nil, stopPause
+	in.stream.sources = without(in.stream.sources, in)
+	in.schedule()
+}
+
+func (m *machine) handleInlet(in *inlet, r *record, now time.Duration) {
+	s := in.stream
+	switch {
+	case r.kind == kindEnd && s != nil && !m.open:
+		s.finished = true
+		m.removeInlet(in, stopDecline) // which confirms the end
+	case r.kind == kindEnd:
+		m.loseInlet(in, 0, now)
+	case s == nil || in.denied:
+	case r.kind == kindStart:
+		m.onStart(in, r, now)
+	case r.kind == kindProbe:
+		in.confirm = r.next
+		s.confirm()
+	case m.open:
+		m.onHave(in, r, now)
+	}
+}
+
+func (m *machine) onStart(in *inlet, r *record, now time.Duration) {
+	s := in.stream
+	in.started, in.from, in.to, in.reason = true, r.first, r.next, Reason(r.reason)
+	if !m.open && r.next > 0 { // an open network believes only signed batches
+		m.skipTo(in, r.next, now)
+	}
+	s.confirm()
+}
+
+// skipTo moves a stream to a position, and reports the messages before it as lost.
+func (m *machine) skipTo(in *inlet, position uint64, now time.Duration) {
+	s, why := in.stream, cmp.Or(in.reason, Unreachable)
+	if s.mutedUntil != 0 {
+		why = Rejected
+	}
+	if s.next == 0 {
+		m.beginAt(in, position, now)
+	}
+	if position > s.next {
+		m.addGap(s, position-s.next, why, now)
+	}
+}
+
+// beginAt sets the first position of a stream by the start of an inlet, whose messages begin at position.
+func (m *machine) beginAt(in *inlet, position uint64, now time.Duration) {
+	s := in.stream
+	s.begin(min(cmp.Or(in.from, position), position), now)
+	switch {
+	case in.from == 0 && s.next > 1:
+		s.covered = now
+		if in.reason != 0 {
+			m.addGap(s, 0, in.reason, now)
+		}
+	case s.next > 1:
+		s.covered = s.subscribedAt()
+	}
+	for _, in := range s.inlets {
+		in.prove()
+	}
+}
+
+// confirm answers the probes whose position the stream has reached.
+func (s *stream) confirm() {
+	for _, in := range s.inlets {
+		if in.confirm != 0 && in.position() >= in.confirm {
+			in.confirm, in.sendAck = 0, true
+			in.schedule()
+		}
+	}
+}
+
+// screen charges a batch to the credit of its inlet, and returns the inlet if the batch is worth checking.
+// Positions are compared before signatures, so that duplicates cost no verification.
+func (m *machine) screen(l *link, number uint64, b *batch, now time.Duration) *inlet {
+	in := l.inlets[number]
+	if in == nil || in.stream == nil {
+		return nil
+	}
+	if in.credit -= int64(len(b.rec)); !m.expects(in, b, now) {
+		return nil
+	}
+	return in
+}
+
+// expects reports whether b continues the stream. Otherwise it is done with the batch.
+func (m *machine) expects(in *inlet, b *batch, now time.Duration) bool {
+	s := in.stream
+	if s == nil || in.denied || now < s.mutedUntil {
+		return false
+	}
+	if b.first == cmp.Or(s.next, in.from) || b.first > s.next && in.following && in.started {
+		return true
+	}
+	if b.first < s.next {
+		s.topic.Duplicates += b.count
+	}
+	m.grant(s, now)
+	return false
+}
+
+// accept adds a batch that expects has accepted and whose signature is valid. If messages were rejected,
+// parts replace the batch.
+func (m *machine) accept(in *inlet, b *batch, parts []*batch, now time.Duration) {
+	s := in.stream
+	if m.open && !m.admit(in, b, now) {
+		return
+	}
+	m.skipTo(in, b.first, now)
+	if parts == nil {
+		b.renumber(s.number)
+		m.add(s, b, now)
+		s.topic.Received.add(b.count, b.data)
+	}
+	for _, p := range parts {
+		if m.add(s, p, now); p.reason == 0 {
+			s.topic.Received.add(p.count, p.data)
+		}
+	}
+	s.confirm()
+	if m.open {
+		m.afterBatch(in, parts == nil, now)
+	}
+	m.grant(s, now)
+}
+
+func (m *machine) maxWindow() int64 { return max(m.share()/4, 1) }
+
+// grant renews the credit of the sources, unless a reader is far behind. It waits only half as long as a
+// publisher, so that the source does not give up on this node first.
+func (m *machine) grant(s *stream, now time.Duration) {
+	for _, in := range s.sources {
+		if in.credit > in.window/2 {
+			continue
+		}
+		if until := s.waitUntil(m.share()/2, hold/2, now); until != 0 {
+			m.reviewAt(s, until)
+			return
+		}
+		in.window = min(2*in.window, m.maxWindow())
+		if more := in.window - in.credit; more > 0 {
+			in.credit, in.granted, in.sendAck = in.window, in.granted+more, true
+			in.schedule()
+		}
+	}
+}

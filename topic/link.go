@@ -1,0 +1,197 @@
+package topic
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"kith/node"
+)
+
+// A link is the protocol on one session. It queues no records, only the outlets and inlets that have
+// something to send, so a peer that does not read cannot make it grow.
+type link struct {
+	peer   *peer
+	id     identity
+	closed bool
+	wake   signal // output has something
+
+	// What this node sends.
+	wants                 patternMap[struct{}]
+	outlets               map[uint64]*outlet
+	sending               queue[outlet]
+	round, asked, answers uint64 // of ask: the latest, the last that was sent, the last that synced has answered
+
+	// What this node receives.
+	changes         map[string]bool // patterns to want or unwant; nil until the peer has asked
+	question, reply uint64          // of synced: the round to answer, and the last that was answered
+	inlets          map[uint64]*inlet
+	replying        queue[inlet]
+	unproven        int  // inlets whose stream has no valid batch yet
+	crowded         bool // an inlet was declined because of MaxStreams
+}
+
+const (
+	// frameTarget is the size at which output stops, so that other streams and records get their turn.
+	frameTarget = 128 << 10
+	// maxBacklog is more than the queues of a link hold for a peer that follows the protocol.
+	maxBacklog = 3 * MaxStreams
+)
+
+// connect adds a link. The caller must call disconnect.
+func (m *machine) connect(ref node.Ref, id identity, now time.Duration) *link {
+	l := &link{id: id, wake: newSignal(), outlets: map[uint64]*outlet{}, inlets: map[uint64]*inlet{}}
+	if m.open {
+		l.peer = &peer{ref: ref, name: id.name}
+		m.tellPatterns(l)
+	} else if l.peer = m.member(ref, now); l.peer == nil {
+		l.closed = true
+		return l
+	} else {
+		l.peer.links, l.peer.name = append(l.peer.links, l), displayName(ref.ID, id.name)
+		m.ask(l)
+	}
+	m.links = slices.Insert(m.links, rand.IntN(len(m.links)+1), l)
+	m.linksChanged()
+	return l
+}
+
+func (m *machine) disconnect(l *link, now time.Duration) {
+	if l.closed {
+		return
+	}
+	m.noteProgress(l, now)
+	l.closed, m.links, l.peer.links = true, without(m.links, l), without(l.peer.links, l)
+	for _, o := range l.outlets {
+		m.removeOutlet(o, now)
+	}
+	for _, in := range l.inlets {
+		m.loseInlet(in, 0, now)
+	}
+	m.linksChanged()
+	m.changed.fire()
+}
+
+// ask requests the patterns of a member. Only publishers do, so that other sessions stay silent.
+func (m *machine) ask(l *link) {
+	if !m.open && len(m.own) > 0 {
+		l.round++
+		l.wake.fire()
+	}
+}
+
+// isSynced reports whether l.wants has all patterns that this node must know.
+func (l *link) isSynced() bool { return l.round > 0 && l.answers == l.round }
+
+func (m *machine) tellPatterns(l *link) {
+	if l.changes == nil {
+		l.changes = map[string]bool{}
+		for pattern := range m.subs.values {
+			l.changes[pattern] = true
+		}
+	}
+	l.wake.fire()
+}
+
+// changePattern tells the peers that a pattern was added or removed.
+func (m *machine) changePattern(pattern string, wanted bool) {
+	for _, l := range m.links {
+		if _, unsent := l.changes[pattern]; unsent {
+			delete(l.changes, pattern) // the two changes cancel each other
+		} else if l.changes != nil {
+			l.changes[pattern] = wanted
+			l.wake.fire()
+		}
+	}
+}
+
+// handle processes a record other than kindData. An error is a protocol violation.
+func (m *machine) handle(l *link, r *record, now time.Duration) error {
+	if l.closed {
+		return nil
+	}
+	if l.sending.len() > maxBacklog || l.replying.len() > maxBacklog || len(l.inlets) > maxBacklog {
+		return violation("too many streams, or the answers are not read")
+	}
+	switch r.kind {
+	case kindAsk:
+		l.question = r.round
+		m.tellPatterns(l)
+	case kindSynced:
+		l.answers = r.round
+		m.changed.fire()
+	case kindWant:
+		return m.onWant(l, r.name, now)
+	case kindUnwant:
+		m.onUnwant(l, r.name, now)
+	case kindOpen, kindOffer, kindDeny:
+		if m.open != (r.kind == kindOffer) {
+			return violation("a record of kind %d in the wrong type of network", r.kind)
+		}
+		m.onOpen(l, r, now)
+	case kindFollow, kindAck, kindStop:
+		if o := l.outlets[r.stream]; o != nil {
+			m.handleOutlet(o, r, now)
+		}
+	default:
+		if in := l.inlets[r.stream]; in != nil {
+			m.handleInlet(in, r, now)
+		}
+	}
+	return nil
+}
+
+// An output is what a link sends next: the records, and then the batches.
+type output struct {
+	records []byte
+	batches []sending
+	size    int // of the batches
+}
+
+type sending struct {
+	*batch
+	stream *stream
+}
+
+func (out *output) put(r record) { out.records = r.append(out.records) }
+func (out *output) isFull() bool { return len(out.records)+out.size >= frameTarget }
+
+// output fills out with what l has to send. Patterns come first, so that the peer knows them when it
+// decides whether to open a stream again.
+func (m *machine) output(l *link, out *output, now time.Duration) {
+	if l.closed {
+		return
+	}
+	l.outputPatterns(out)
+	for l.replying.len() > 0 && !out.isFull() {
+		l.replying.pop().output(out)
+	}
+	for n := l.sending.len(); n > 0 && !out.isFull(); n-- { // one turn for each
+		m.outputOutlet(l.sending.pop(), out, now)
+	}
+	if out.isFull() {
+		l.wake.fire()
+	}
+}
+
+func (l *link) outputPatterns(out *output) {
+	if l.asked != l.round {
+		l.asked = l.round
+		out.put(record{kind: kindAsk, round: l.round})
+	}
+	for _, k := range [...]kind{kindUnwant, kindWant} { // in this order, the peer never has more than MaxPatterns
+		if len(l.changes) == 0 {
+			break
+		}
+		for pattern, wanted := range l.changes {
+			if wanted == (k == kindWant) && !out.isFull() {
+				delete(l.changes, pattern)
+				out.put(record{kind: k, name: pattern})
+			}
+		}
+	}
+	if l.reply != l.question && len(l.changes) == 0 {
+		l.reply = l.question
+		out.put(record{kind: kindSynced, round: l.question})
+	}
+}

@@ -1,0 +1,315 @@
+package topic
+
+import (
+	"slices"
+	"time"
+
+	"kith/node"
+)
+
+// A machine makes all decisions of a Hub. It has no clock, no goroutine and no lock, and never waits:
+// callers pass the time since born, which is never 0, and it wakes them by signals.
+type machine struct {
+	open           bool // whether the network is open, and not a cluster
+	born           time.Time
+	buffer, budget int64
+	allow          patternMap[Access]
+	self           peer
+
+	streams    map[streamKey]*stream // of other nodes
+	own        map[string]*stream    // by topic
+	numbered   map[uint32]*stream    // both
+	lastNumber uint32
+	epoch      uint64 // for new streams of this node; it rises when one is forgotten
+	topics     map[string]*topicState
+	totals     map[string]*Counters // of the forgotten topics, by Total.Root
+	bytes      int64                // of all logs
+	largeLogs  int
+
+	subs            patternMap[[]*subscriber]
+	subscribedRoots map[string]int // the number of patterns for each announcedRoot
+	links           []*link
+	ended           time.Duration // when Close has ended the streams of this node, or 0
+
+	membership
+	announcer
+	pending  map[*stream]time.Duration // when to review a stream
+	due      time.Duration             // when to call tick
+	sweptAt  time.Duration
+	wake     signal    // due has become earlier
+	changed  broadcast // Publish, Flush or Close may be able to continue
+	warnings []warning // for the Hub to log
+}
+
+// A streamKey identifies a stream.
+type streamKey struct {
+	origin node.Ref // zero for the streams of this node in a cluster
+	epoch  uint64
+	name   string
+}
+
+// A stream is the messages of one run of a publisher on one topic.
+type stream struct {
+	streamKey
+	log
+	number    uint32 // on the wire
+	own       bool
+	publisher *peer
+	topic     *topicState
+
+	outlets   []*outlet
+	followers int // the outlets with a cursor
+	inlets    []*inlet
+	sources   []*inlet // the inlets that this node follows
+
+	// Of a stream of this node.
+	root      *root
+	checkedAs string        // the name of this node for which Allow was checked
+	expected  time.Duration // until when a full log waits for subscribers that do not follow yet
+	flushTo   uint64        // the position for which acknowledgements are wanted
+
+	// Of a stream of another member.
+	denied   bool // this node may not subscribe
+	finished bool // the publisher has ended it, or a gap has reported that it has failed
+
+	route // in an open network
+}
+
+// A warning is about a member that Allow has rejected.
+type warning struct{ text, peer, topic string }
+
+const (
+	sweepEvery = time.Second
+	// restAfter is when an unused stream of an open network closes its outlets, and a topic leaves Stats.
+	restAfter = 10 * time.Minute
+)
+
+func newMachine(open bool, born time.Time) *machine {
+	m := &machine{
+		open: open, born: born, buffer: DefaultBuffer, budget: DefaultBudget, wake: newSignal(),
+		streams: map[streamKey]*stream{}, own: map[string]*stream{}, numbered: map[uint32]*stream{},
+		topics: map[string]*topicState{}, totals: map[string]*Counters{}, pending: map[*stream]time.Duration{},
+	}
+	m.subscribedRoots = map[string]int{}
+	m.peers, m.roots, m.news = map[node.ID]*peer{}, map[string]*root{}, map[*stream]int{}
+	return m
+}
+
+// newStream adds a stream, which the matching subscriptions read. The caller has checked MaxStreams.
+func (m *machine) newStream(key streamKey, publisher *peer, now time.Duration) *stream {
+	for m.lastNumber++; m.numbered[m.lastNumber] != nil; {
+		m.lastNumber++
+	}
+	s := &stream{streamKey: key, number: m.lastNumber, own: publisher == &m.self, publisher: publisher, topic: m.topic(key.name, now)}
+	s.last = now
+	m.numbered[s.number], s.topic.streams[s] = s, struct{}{}
+	publisher.streams++
+	if s.own {
+		m.own[key.name] = s
+	} else {
+		m.streams[key] = s
+	}
+	for subs := range m.subs.matching(key.name) {
+		for _, sub := range subs {
+			m.attach(sub, s)
+		}
+	}
+	return s
+}
+
+// forget removes a stream with its position.
+func (m *machine) forget(s *stream, now time.Duration) {
+	for len(s.inlets) > 0 {
+		m.removeInlet(s.inlets[0], stopForget)
+	}
+	m.withdraw(s, now)
+	for len(s.readers) > 0 {
+		delete(s.readers[0].sub.cursors, s.readers[0])
+		m.detach(s.readers[0], now)
+	}
+	s.entries = nil
+	m.resize(s, 0)
+	s.publisher.streams--
+	if s.own {
+		m.epoch++
+		m.releaseRoot(s)
+		delete(m.own, s.name)
+	} else {
+		delete(m.streams, s.streamKey)
+	}
+	delete(m.numbered, s.number)
+	delete(m.pending, s)
+	delete(m.news, s)
+	if delete(s.topic.streams, s); len(s.topic.streams) == 0 && len(m.topics) > MaxStreams {
+		m.forgetTopic(s.topic)
+	}
+}
+
+// abandon forgets a stream of this node after Close. A subscriber that is behind must not take it for
+// complete, so in a cluster it gets no end.
+func (m *machine) abandon(s *stream, now time.Duration) {
+	for !m.open && len(s.outlets) > 0 {
+		m.removeOutlet(s.outlets[0], now)
+	}
+	m.forget(s, now)
+}
+
+// streamsOf returns the streams whose topics match a pattern.
+func (m *machine) streamsOf(pattern string) (list []*stream) {
+	collect := func(t *topicState) {
+		for s := range t.streams {
+			list = append(list, s)
+		}
+	}
+	if t := m.topics[pattern]; t != nil {
+		collect(t)
+	} else if isWildcard(pattern) {
+		for name, t := range m.topics {
+			if matches(pattern, name) {
+				collect(t)
+			}
+		}
+	}
+	return list
+}
+
+func (m *machine) access(topic string) Access {
+	a, _ := m.allow.longest(topic)
+	return a
+}
+
+// warn keeps at most four warnings for each tick.
+func (m *machine) warn(text string, p *peer, topic string) {
+	if len(m.warnings) < 4 {
+		m.warnings = append(m.warnings, warning{text, p.name, topic})
+	}
+}
+
+func (m *machine) tickAt(at time.Duration) {
+	if at < m.due {
+		m.due = at
+		m.wake.fire()
+	}
+}
+
+// reviewAt makes tick review the sources and the credit of a stream.
+func (m *machine) reviewAt(s *stream, at time.Duration) {
+	if old, ok := m.pending[s]; !ok || at < old {
+		m.pending[s] = at
+		m.tickAt(at)
+	}
+}
+
+// tick does what is due, and sets m.due.
+func (m *machine) tick(now time.Duration) {
+	m.due = 0 // so that the calls below do not wake the caller
+	if now >= m.sweptAt+sweepEvery {
+		m.sweep(now)
+	}
+	for s, at := range m.pending {
+		if at <= now {
+			delete(m.pending, s)
+			m.grant(s, now)
+			m.choose(s, now)
+		}
+	}
+	m.announce(now)
+	m.due = m.sweptAt + sweepEvery
+	for _, at := range m.pending {
+		m.due = min(m.due, at)
+	}
+	if len(m.news) > 0 {
+		m.due = min(m.due, m.announceAt)
+	}
+}
+
+func (m *machine) sweep(now time.Duration) {
+	crowded := len(m.numbered) > MaxStreams-MaxStreams/8
+	for _, s := range m.numbered {
+		m.expire(s, now)
+		if m.open && now-s.last > restAfter {
+			m.withdraw(s, now)
+		}
+		if !m.open {
+			m.checkPublisher(s, now)
+		}
+		if s.isRead() && m.isObsolete(s, crowded, now) {
+			m.forget(s, now)
+		}
+	}
+	if !m.open {
+		m.sweepPeers(now)
+	}
+	m.sweepTopics(now)
+	m.sweptAt = now
+}
+
+// isObsolete reports whether the position of a stream is no longer needed. Positions are kept as long as
+// possible: without one, the next contact reports messages as lost that were delivered.
+func (m *machine) isObsolete(s *stream, crowded bool, now time.Duration) bool {
+	idle := now - s.last
+	switch {
+	case s.own:
+		return crowded && len(s.entries) == 0 && (m.open || m.isConfirmed(goal{s, s.next, s.last}))
+	case m.open && s.next == 0:
+		return idle > penalty
+	case m.open:
+		return crowded && idle > 2*maxSkew+time.Minute // until then, a batch could be replayed
+	case idle <= retention:
+		return false
+	}
+	return len(s.inlets) == 0 && (crowded || s.publisher.superseded || !s.publisher.alive && idle > 24*time.Hour)
+}
+
+// A signal wakes one goroutine.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) fire() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// A broadcast wakes all goroutines that have called wait.
+type broadcast struct{ c chan struct{} }
+
+func (b *broadcast) wait() <-chan struct{} {
+	if b.c == nil {
+		b.c = make(chan struct{})
+	}
+	return b.c
+}
+
+func (b *broadcast) fire() {
+	if b.c != nil {
+		close(b.c)
+		b.c = nil
+	}
+}
+
+// A queue is first in, first out, and reuses its memory.
+type queue[T any] struct {
+	items []*T
+	head  int
+}
+
+func (q *queue[T]) len() int  { return len(q.items) - q.head }
+func (q *queue[T]) push(v *T) { q.items = append(q.items, v) }
+
+func (q *queue[T]) pop() *T {
+	v := q.items[q.head]
+	if q.head++; 2*q.head >= len(q.items) {
+		q.items, q.head = slices.Delete(q.items, 0, q.head), 0
+	}
+	return v
+}
+
+func without[T comparable](list []T, v T) []T {
+	if i := slices.Index(list, v); i >= 0 {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
+}

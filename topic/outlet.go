@@ -1,0 +1,246 @@
+package topic
+
+import "time"
+
+// An outlet is a stream that this node offers on a link.
+//
+//	offer ──> opened ──follow──> following ──stop──> opened, declined or removed
+//	      └─> denied
+type outlet struct {
+	cursor // attached while the peer follows
+	of     *stream
+	link   *link
+	credit int64
+
+	denied, declined bool
+	removed          bool
+	told             uint64 // the position of the last have
+	began            uint64 // the position at which the peer began to follow
+	acked, probed    uint64
+	probedAt         time.Duration
+
+	// What output has to send.
+	scheduled, sendOpen, sendHave, sendEnd bool
+	start                                  *record
+	endSent                                bool
+}
+
+// maxCredit keeps the sum of the credit from overflowing.
+const maxCredit = 1 << 40
+
+func (o *outlet) schedule() {
+	if !o.scheduled {
+		o.scheduled = true
+		o.link.sending.push(o)
+		o.link.wake.fire()
+	}
+}
+
+func (o *outlet) isFollowed() bool { return o.stream != nil }
+
+// hasConfirmed reports whether no acknowledgement of the position is outstanding.
+func (o *outlet) hasConfirmed(position uint64) bool {
+	return o.denied || o.declined || o.acked >= position
+}
+
+func (l *link) outlet(s *stream) *outlet { return l.outlets[uint64(s.number)] }
+
+func (l *link) isSubscribed(s *stream) bool {
+	_, ok := l.wants.longest(s.name)
+	return ok
+}
+
+func (m *machine) onWant(l *link, pattern string, now time.Duration) error {
+	if l.wants.has(pattern) {
+		return nil
+	}
+	if len(l.wants.values) >= MaxPatterns || m.open && isWildcard(pattern) {
+		return violation("more than %d patterns, or a * in an open network", MaxPatterns)
+	}
+	l.wants.set(pattern, struct{}{})
+	for _, s := range m.streamsOf(pattern) {
+		m.offer(l, s, now)
+	}
+	return nil
+}
+
+func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
+	if !l.wants.has(pattern) {
+		return
+	}
+	l.wants.remove(pattern)
+	for _, s := range m.streamsOf(pattern) {
+		if o := l.outlet(s); o != nil && !l.isSubscribed(s) {
+			m.removeOutlet(o, now)
+		}
+	}
+	m.changed.fire()
+}
+
+// offer tells the peer of a stream, if it wants it and may be missing some of it.
+func (m *machine) offer(l *link, s *stream, now time.Duration) {
+	if m.open {
+		m.tell(l, s, now)
+	} else if s.own && l.outlet(s) == nil && l.isSubscribed(s) {
+		o := m.newOutlet(l, s, now)
+		if o.denied = !l.id.isIn(m.access(s.name).Subscribe); o.denied {
+			m.warn("a member is not allowed to subscribe", l.peer, s.name)
+		}
+	}
+}
+
+func (m *machine) newOutlet(l *link, s *stream, now time.Duration) *outlet {
+	o := &outlet{of: s, link: l, sendOpen: true}
+	o.outlet = o
+	l.outlets[uint64(s.number)], s.outlets, s.expected = o, append(s.outlets, o), now+hold
+	o.schedule()
+	return o
+}
+
+func (m *machine) unfollow(o *outlet, now time.Duration) {
+	if o.isFollowed() {
+		o.of.followers--
+		o.start, o.told = nil, max(o.told, o.next)
+		m.detach(&o.cursor, now)
+	}
+}
+
+func (m *machine) removeOutlet(o *outlet, now time.Duration) {
+	m.unfollow(o, now)
+	o.removed, o.of.outlets = true, without(o.of.outlets, o)
+	delete(o.link.outlets, uint64(o.of.number))
+}
+
+// withdraw tells the peers that this node no longer offers a stream.
+func (m *machine) withdraw(s *stream, now time.Duration) {
+	s.introduced = false
+	for len(s.outlets) > 0 {
+		o := s.outlets[0]
+		m.removeOutlet(o, now)
+		o.sendEnd = !o.sendOpen
+		o.schedule()
+	}
+}
+
+func (m *machine) handleOutlet(o *outlet, r *record, now time.Duration) {
+	s := o.of
+	switch {
+	case r.kind == kindStop && stopMode(r.reason) == stopForget:
+		m.removeOutlet(o, now)
+		if !m.open {
+			m.offer(o.link, s, now)
+		}
+		m.spread(s, now)
+	case r.kind == kindStop:
+		m.unfollow(o, now)
+		o.declined = stopMode(r.reason) == stopDecline
+		m.spread(s, now)
+	case o.denied:
+		return
+	case r.kind == kindFollow:
+		m.onFollow(o, r, now)
+	default:
+		o.credit = min(o.credit+int64(r.credit), maxCredit)
+		o.acked = max(o.acked, min(r.next, s.next))
+		s.acked = max(s.acked, o.acked)
+		o.schedule()
+	}
+	m.changed.fire()
+}
+
+func (m *machine) onFollow(o *outlet, r *record, now time.Duration) {
+	s := o.of
+	m.unfollow(o, now)
+	o.start = s.startFor(r)
+	o.index, _ = s.search(func(b *batch) bool { return b.end() > o.start.next })
+	o.stream, o.next, o.began, o.lagging = s, o.start.next, o.start.next, false
+	o.credit, o.declined, o.endSent = min(int64(r.credit), maxCredit), false, false
+	s.readers = append(s.readers, &o.cursor)
+	s.followers++
+	o.schedule()
+}
+
+// startFor answers a follow, which has a position or else the time of a subscription.
+func (s *stream) startFor(follow *record) *record {
+	r := &record{kind: kindStart, stream: uint64(s.number), first: follow.next, next: max(follow.next, s.first())}
+	if follow.next == 0 {
+		since := time.Duration(follow.clock) * time.Millisecond
+		_, r.next = s.search(func(b *batch) bool { return b.last >= since })
+		dropped := s.droppedAt != 0 && s.droppedAt >= since
+		switch {
+		case since < s.covered && !dropped: // this node has subscribed later, and cannot tell what was before
+		case !dropped:
+			r.first = r.next
+		case since >= s.covered && since <= s.beganAt:
+			r.first = s.began
+		default:
+			r.reason = uint64(Unreachable)
+		}
+	}
+	if r.first != 0 && r.first < r.next {
+		r.reason = uint64(Unreachable)
+	}
+	return r
+}
+
+// outputOutlet gives an outlet one turn.
+func (m *machine) outputOutlet(o *outlet, out *output, now time.Duration) {
+	s, number := o.of, uint64(o.of.number)
+	o.scheduled = false
+	if o.removed {
+		if o.sendEnd {
+			out.put(record{kind: kindEnd, stream: number})
+		}
+		return
+	}
+	if o.sendOpen {
+		r := record{kind: kindOpen, stream: number, epoch: s.epoch, clock: uint64(now.Milliseconds()), name: s.name, origin: s.origin}
+		if m.open {
+			r.kind = kindOffer
+		} else if o.denied {
+			r.kind = kindDeny
+		}
+		out.put(r)
+	}
+	if o.sendHave {
+		out.put(record{kind: kindHave, stream: number, first: s.first(), next: o.told})
+	}
+	if o.start != nil {
+		out.put(*o.start)
+	}
+	o.sendOpen, o.sendHave, o.start = false, false, nil
+	if o.probed < s.flushTo && !o.hasConfirmed(s.flushTo) {
+		if o.acked >= o.probed {
+			o.probedAt = now
+		}
+		o.probed = s.flushTo
+		out.put(record{kind: kindProbe, stream: number, next: o.probed})
+	}
+	if o.isFollowed() {
+		m.outputBatches(o, out, now)
+	}
+}
+
+func (m *machine) outputBatches(o *outlet, out *output, now time.Duration) {
+	s, number := o.of, uint64(o.of.number)
+	if lost, _ := o.skipLost(); lost > 0 {
+		out.put(record{kind: kindStart, stream: number, first: o.next - lost, next: o.next, reason: uint64(Slow)})
+	}
+	ending := m.ended != 0 && !m.open && !o.endSent
+	if o.index == s.endIndex() && ending { // in a turn without batches, because records precede them
+		o.endSent = true
+		out.put(record{kind: kindEnd, stream: number})
+		return
+	}
+	for o.index < s.endIndex() && o.credit > 0 && !out.isFull() {
+		wanted := o.next
+		if b := m.take(&o.cursor, now); b.rec != nil && b.end() > wanted {
+			out.batches, out.size = append(out.batches, sending{b, s}), out.size+len(b.rec)
+			o.credit -= int64(len(b.rec))
+			s.topic.Sent.add(b.count, b.data)
+		}
+	}
+	if done := o.index == s.endIndex(); done && ending || !done && o.credit > 0 {
+		o.schedule()
+	}
+}

@@ -1,0 +1,195 @@
+package topic
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Publish appends a copy of data to this node's stream on a topic, and returns when it is in the log.
+// If the log is full, it waits for slow readers for at most one second. The error wraps ErrBadTopic,
+// ErrTooLarge, ErrNotAllowed, ErrRejected, ErrBusy, ErrClosed or that of ctx.
+func (h *Hub) Publish(ctx context.Context, topic string, data []byte) error {
+	if err := h.start(); err != nil {
+		return err
+	}
+	err := h.checkOwn(topic, data)
+	for err == nil {
+		if err = ctx.Err(); err != nil {
+			break
+		}
+		var done bool
+		if done, err = h.tryPublish(ctx, topic, data); done {
+			return nil
+		}
+	}
+	return fmt.Errorf("topic: publish on %.255q: %w", topic, err)
+}
+
+func (h *Hub) checkOwn(topic string, data []byte) error {
+	if len(data) > h.maxMessage {
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), h.maxMessage)
+	}
+	if h.validate == nil {
+		return nil
+	}
+	if err := CheckTopic(topic); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	msg := Message{Topic: topic, From: h.m.self.ref, Publisher: h.m.self.name, Data: data}
+	h.mu.Unlock()
+	if err := h.validate(msg); err != nil {
+		return fmt.Errorf("%w: %w", ErrRejected, err)
+	}
+	return nil
+}
+
+// tryPublish publishes, or waits until that is worth another try.
+func (h *Hub) tryPublish(ctx context.Context, topic string, data []byte) (done bool, err error) {
+	h.mu.Lock()
+	now := h.now()
+	var s *stream
+	if err = ErrClosed; !h.closing {
+		s, err = h.m.ownStream(topic, now)
+	}
+	if err != nil {
+		h.mu.Unlock()
+		return false, err
+	}
+	until := h.m.publish(s, data, now)
+	if until == 0 {
+		h.mu.Unlock()
+		return true, nil
+	}
+	changed := h.m.changed.wait()
+	h.mu.Unlock()
+	timer := time.NewTimer(until - now)
+	defer timer.Stop()
+	select {
+	case <-changed:
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s.topic.Waited += h.now() - now
+	return false, nil
+}
+
+// ownStream returns the stream of this node on a topic, if it may publish there.
+func (m *machine) ownStream(topic string, now time.Duration) (*stream, error) {
+	s := m.own[topic]
+	if s != nil && s.checkedAs == m.self.name {
+		return s, nil
+	}
+	if err := CheckTopic(topic); err != nil {
+		return nil, err
+	}
+	// Before a node has started it has no name, and only its subscribers can check it.
+	if m.self.name != "" && !(identity{m.self.name, true}).isIn(m.access(topic).Publish) {
+		return nil, fmt.Errorf("%w: %s is not among the publishers of the topic", ErrNotAllowed, m.self.name)
+	}
+	if s == nil {
+		if len(m.numbered) >= MaxStreams {
+			return nil, fmt.Errorf("%w: the node has %d streams", ErrBusy, MaxStreams)
+		}
+		s = m.newOwnStream(topic, now)
+	}
+	s.checkedAs = m.self.name
+	return s, nil
+}
+
+func (m *machine) newOwnStream(topic string, now time.Duration) *stream {
+	key := streamKey{epoch: m.epoch, name: topic}
+	if m.open {
+		key.origin = m.self.ref
+	}
+	s := m.newStream(key, &m.self, now)
+	s.begin(1, now)
+	s.expected = now + hold
+	m.claimRoot(s)
+	for _, l := range m.links {
+		if l.round == 0 {
+			m.ask(l)
+		}
+		m.offer(l, s, now)
+	}
+	return s
+}
+
+// publish adds a message to the log, or returns until when to wait at most before the next try. Messages
+// join the last batch until a reader takes it, so batches need no timer.
+func (m *machine) publish(s *stream, data []byte, now time.Duration) (until time.Duration) {
+	size := len(data) + binary.MaxVarintLen32
+	if m.open {
+		size += trailerSize
+	}
+	limit := int(min(maxBatch, m.buffer/8, m.budget/16))
+	b := s.growing()
+	if b != nil && len(b.rec)+size <= limit && now-b.born < batchSpan {
+		before := cap(b.rec)
+		if before-len(b.rec) < size {
+			b.rec = append(make([]byte, 0, min(4*(len(b.rec)+size), limit)), b.rec...)
+		}
+		b.put(data)
+		b.last, s.last, s.next = now, now, b.end()
+		m.grow(s, cap(b.rec)-before, now)
+	} else if until = m.roomAt(s, int64(overhead+max(dataHead+size, limit)), now); until != 0 {
+		return until
+	} else {
+		m.seal(s)
+		b = &batch{first: s.next, rec: slices.Grow([]byte(nil), dataHead+size)[:dataHead]}
+		b.put(data)
+		m.add(s, b, now)
+	}
+	s.topic.Published.add(1, len(data))
+	if m.open {
+		m.introduce(s, now)
+	} else if s.root.last == 0 || now-s.root.last > leaseFor/2 {
+		m.planAgain(now)
+	}
+	s.root.last = now
+	return 0
+}
+
+func (b *batch) put(data []byte) {
+	b.rec = append(binary.AppendUvarint(b.rec, uint64(len(data))), data...)
+	b.count++
+	b.data += len(data)
+}
+
+// roomAt returns 0 if a log may grow by size, and otherwise until when to wait.
+func (m *machine) roomAt(s *stream, size int64, now time.Duration) time.Duration {
+	until := m.heldUntil(s, m.share()-size, now)
+	if until == 0 && m.bytes+size > m.budget {
+		if until = m.shrink(s, true, now); m.bytes+size <= m.budget {
+			return 0
+		}
+	}
+	return until
+}
+
+// heldUntil returns until when readers need more than limit bytes of a log of this node, or 0.
+func (m *machine) heldUntil(s *stream, limit int64, now time.Duration) time.Duration {
+	if now < s.expected && s.bytes > max(limit, 0) && m.awaitsReaders(s) {
+		if until := min(s.expected, s.entries[0].born+hold); until > now {
+			return until
+		}
+	}
+	return s.waitUntil(limit, hold, now)
+}
+
+// awaitsReaders reports whether subscribers are about to follow, so that a first burst does not overrun
+// them while they connect.
+func (m *machine) awaitsReaders(s *stream) bool {
+	if m.open {
+		return len(s.outlets) > 0 && s.followers == 0
+	}
+	for range m.lacking(s, s.last, func(o *outlet) bool { return o.isFollowed() || o.denied || o.declined }) {
+		return true
+	}
+	return !m.joined
+}

@@ -1,0 +1,221 @@
+package topic
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+
+	"kith/p2p"
+)
+
+// ownFrame is the size from which a batch is sent and kept without a copy.
+const ownFrame = 8 << 10
+
+// Protocol returns the protocol kith-pub/1, for the Protocols of a p2p.Server.
+func (h *Hub) Protocol() p2p.Protocol {
+	return p2p.Protocol{Name: ProtocolName, Version: ProtocolVersion, Length: 1, MaxMessage: MaxFrame, Run: h.run}
+}
+
+// run continues after Close, because in an open network its return would disconnect the peer.
+func (h *Hub) run(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
+	h.init()
+	if h.Cluster != nil { // where an unread protocol does not block the session
+		select {
+		case <-h.started:
+		case <-peer.Done():
+			return peer.Err()
+		}
+		h.learnSelf()
+	}
+	id := h.identityOf(peer)
+	h.mu.Lock()
+	l := h.m.connect(peer.Ref(), id, h.now())
+	h.sessions[l] = peer
+	h.mu.Unlock()
+
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	done := make(chan struct{})
+	defer close(done)
+	defer h.disconnect(l)
+	writer.Go(func() { h.write(l, peer, rw, done) })
+	for {
+		msg, err := rw.ReadMsg()
+		if err != nil {
+			return err
+		}
+		if err := h.receive(l, msg.Payload); err != nil {
+			peer.Disconnect(err) // ends a blocked writer, and lets the next session start afresh
+			return err
+		}
+	}
+}
+
+func (h *Hub) identityOf(peer *p2p.Peer) identity {
+	if h.Cluster == nil {
+		return identity{peer.ID().Hex(), true}
+	}
+	name := h.Cluster.Name(peer)
+	return identity{name, h.Cluster.Admits(name)}
+}
+
+func (h *Hub) disconnect(l *link) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.sessions, l)
+	h.m.disconnect(l, h.now())
+}
+
+func (h *Hub) write(l *link, peer *p2p.Peer, w p2p.MsgWriter, done <-chan struct{}) {
+	defer h.disconnect(l)
+	for {
+		select {
+		case <-l.wake:
+		case <-peer.Replaced(): // the streams continue on the new session
+			return
+		case <-done:
+			return
+		}
+		if err := h.send(l, w); err != nil {
+			if errors.Is(err, p2p.ErrTooLarge) { // other errors end the reader too
+				peer.Disconnect(err)
+			}
+			return
+		}
+	}
+}
+
+// outputs keeps idle links from holding buffers.
+var outputs = sync.Pool{New: func() any { return new(output) }}
+
+// send writes one output of the machine, with all small records and batches in one frame.
+func (h *Hub) send(l *link, w p2p.MsgWriter) (err error) {
+	out := outputs.Get().(*output)
+	h.mu.Lock()
+	h.m.output(l, out, h.now())
+	h.mu.Unlock()
+	write := func(frame []byte) {
+		if len(frame) > 0 && err == nil {
+			err = w.WriteMsg(p2p.Msg{Payload: frame})
+		}
+	}
+	frame := out.records
+	for _, b := range out.batches {
+		if h.Cluster == nil && b.stream.own {
+			b.sign(&b.stream.streamKey, h.key)
+		}
+		if len(b.rec) < ownFrame {
+			frame = append(frame, b.rec...)
+			continue
+		}
+		write(frame)
+		write(b.rec)
+		frame = frame[:0]
+	}
+	write(frame)
+	clear(out.batches)
+	*out = output{records: frame[:0], batches: out.batches[:0]}
+	outputs.Put(out)
+	return err
+}
+
+// receive handles a frame. An error is a protocol violation.
+func (h *Hub) receive(l *link, frame []byte) error {
+	for rest := frame; len(rest) > 0; {
+		r, after, err := parseRecord(rest)
+		switch {
+		case err != nil:
+		case r.kind == kindData:
+			if len(r.data) < ownFrame || len(r.data) < len(frame) { // the log must not keep more than it counts
+				r.data = bytes.Clone(r.data)
+			}
+			err = h.receiveBatch(l, &r)
+		default:
+			h.mu.Lock()
+			err = h.m.handle(l, &r, h.now())
+			h.mu.Unlock()
+		}
+		if err != nil {
+			return err
+		}
+		rest = after
+	}
+	return nil
+}
+
+func (h *Hub) receiveBatch(l *link, r *record) error {
+	signed := h.Cluster == nil
+	b, err := parseBatch(r.data, signed)
+	if err != nil {
+		return err
+	}
+	h.mu.Lock()
+	now := h.now()
+	in := h.m.screen(l, r.stream, b, now)
+	if in == nil || !signed && h.validate == nil && b.data <= h.maxMessage {
+		if in != nil {
+			h.m.accept(in, b, nil, now)
+		}
+		h.mu.Unlock()
+		return nil
+	}
+	s := in.stream
+	msg := Message{Topic: s.name, From: s.publisher.ref, Publisher: s.publisher.name}
+	h.mu.Unlock()
+	if signed {
+		if err := b.verify(&s.streamKey); err != nil {
+			return err
+		}
+	}
+	parts := h.sift(b, msg)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if now = h.now(); h.m.expects(in, b, now) {
+		h.m.accept(in, b, parts, now)
+	}
+	return nil
+}
+
+// sift returns nil if all messages of a batch are valid. Otherwise it splits the batch into runs of valid
+// messages and gaps, which have no signature and cannot be forwarded.
+func (h *Hub) sift(b *batch, msg Message) (parts []*batch) {
+	if h.validate == nil && b.data <= h.maxMessage {
+		return nil
+	}
+	var last *batch
+	var run []byte // from the first message of last
+	body := b.body
+	for msg.Seq = b.first; len(body) > 0; msg.Seq++ {
+		from, why := body, Reason(0)
+		if msg.Data, body = cutMessage(body); !h.accepts(msg) {
+			why = Rejected
+		}
+		if last == nil || last.reason != why {
+			last, run = &batch{first: msg.Seq, reason: why}, from
+			parts = append(parts, last)
+		}
+		if last.count++; why == 0 {
+			last.body, last.data = run[:len(run)-len(body)], last.data+len(msg.Data)
+		}
+	}
+	if len(parts) == 1 && last.reason == 0 {
+		return nil
+	}
+	for _, p := range parts {
+		p.body = bytes.Clone(p.body)
+	}
+	return parts
+}
+
+func (h *Hub) accepts(msg Message) bool {
+	var err error
+	if len(msg.Data) > h.maxMessage {
+		err = ErrTooLarge
+	} else if h.validate != nil {
+		err = h.validate(msg)
+	}
+	if err != nil {
+		h.log.Debug("message rejected", "peer", msg.Publisher, "topic", msg.Topic, "err", err)
+	}
+	return err == nil
+}

@@ -1,0 +1,321 @@
+package topic
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"kith/node"
+)
+
+// A Message is one message of a stream.
+type Message struct {
+	Topic string
+	// From is the run of the publisher, proved by the session or the signature.
+	From node.Ref
+	// Publisher is the name in the certificate of the publisher, or its ID if it has none. In an open
+	// network it is the ID in hexadecimal.
+	Publisher string
+	// Seq is the position in the stream: 1, 2, 3 and so on. It is 0 when Publish calls Validate.
+	Seq uint64
+	// Data is shared between all subscriptions and must not be modified. It may be kept.
+	Data []byte
+}
+
+// A Subscription reads the streams of the topics that match a pattern. Its methods are safe for
+// concurrent use; each message goes to one of the goroutines that read.
+type Subscription struct {
+	hub *Hub
+	sub *subscriber
+}
+
+// Subscribe subscribes to a topic, or in a cluster also to a prefix followed by *. It does not wait:
+// messages that are published after it has returned are delivered or covered by a gap. The error wraps
+// ErrBadTopic, ErrBusy or ErrClosed. The caller must close the Subscription.
+func (h *Hub) Subscribe(pattern string) (*Subscription, error) {
+	if err := h.start(); err != nil {
+		return nil, err
+	}
+	h.subscribing.Lock()
+	defer h.subscribing.Unlock()
+	h.mu.Lock()
+	sub, err := (*subscriber)(nil), ErrClosed
+	if !h.closing {
+		sub, err = h.m.subscribe(pattern, h.now())
+	}
+	h.mu.Unlock()
+	if err == nil {
+		if err = h.announceRoots(); err != nil {
+			h.unsubscribe(sub)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("topic: subscribe to %.255q: %w", pattern, err)
+	}
+	return &Subscription{h, sub}, nil
+}
+
+// announceRoots publishes the roots if they have changed. The caller holds h.subscribing.
+func (h *Hub) announceRoots() error {
+	h.mu.Lock()
+	roots := slices.Sorted(maps.Keys(h.m.subscribedRoots))
+	h.mu.Unlock()
+	if h.Cluster == nil || slices.Equal(roots, h.announced) {
+		return nil
+	}
+	err := h.Cluster.Announce(roots)
+	if err == nil {
+		h.announced = roots
+	}
+	return err
+}
+
+// unsubscribe closes subscriptions. The caller holds h.subscribing.
+func (h *Hub) unsubscribe(subs ...*subscriber) {
+	h.mu.Lock()
+	for _, sub := range subs {
+		h.m.unsubscribe(sub, h.now())
+	}
+	h.mu.Unlock()
+	if err := h.announceRoots(); err != nil { // a root too many only costs a session
+		h.log.Debug("cannot withdraw the roots of topics", "err", err)
+	}
+}
+
+// Close ends the subscription and discards what it has not read. It may be called more than once.
+func (s *Subscription) Close() error {
+	s.hub.subscribing.Lock()
+	defer s.hub.subscribing.Unlock()
+	s.hub.unsubscribe(s.sub)
+	return nil
+}
+
+// Messages yields the messages and, as a *GapError, the gaps between them; after a gap the iteration
+// continues. The last value is the error of ctx, or ErrClosed. A later call continues where the
+// previous one has stopped.
+func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Message, error] {
+	return func(yield func(Message, error) bool) {
+		var d delivery
+		defer s.putBack(&d)
+		for {
+			err := ctx.Err()
+			if err == nil && s.sub.isClosed() {
+				err = ErrClosed
+			}
+			switch {
+			case err != nil:
+				yield(Message{}, err)
+				return
+			case d.isEmpty():
+				d = s.next(ctx)
+			case !yield(d.cut()):
+				return
+			}
+		}
+	}
+}
+
+// next returns a delivery, or an empty one when it is worth trying again.
+func (s *Subscription) next(ctx context.Context) delivery {
+	h := s.hub
+	h.learnSelf()
+	h.mu.Lock()
+	d, more := h.m.read(s.sub, h.now())
+	h.mu.Unlock()
+	if more {
+		s.sub.wake.fire() // for another goroutine that reads
+	} else if d.isEmpty() {
+		select {
+		case <-s.sub.wake:
+		case <-s.sub.closed:
+		case <-ctx.Done():
+		}
+	}
+	return d
+}
+
+func (s *Subscription) putBack(d *delivery) {
+	if !d.isEmpty() {
+		s.hub.mu.Lock()
+		defer s.hub.mu.Unlock()
+		s.sub.unread = append(s.sub.unread, *d)
+		s.sub.wake.fire()
+	}
+}
+
+// A delivery is a gap, or the rest of a batch.
+type delivery struct {
+	next Message // without Data
+	body []byte
+	gap  *GapError
+}
+
+func (d *delivery) isEmpty() bool { return len(d.body) == 0 && d.gap == nil }
+
+func (d *delivery) cut() (Message, error) {
+	if gap := d.gap; gap != nil {
+		d.gap = nil
+		return Message{}, gap
+	}
+	msg := d.next
+	msg.Data, d.body = cutMessage(d.body)
+	d.next.Seq++
+	return msg, nil
+}
+
+// A subscriber is the part of a Subscription that belongs to the machine.
+type subscriber struct {
+	pattern string
+	since   time.Duration
+	cursors map[*cursor]struct{}
+	ready   queue[cursor] // those with something to read, in turn
+	unread  []delivery    // they precede the cursors
+	wake    signal
+	closed  chan struct{}
+}
+
+// maxUnread limits the gaps for streams that exceed MaxStreams.
+const maxUnread = 1024
+
+func (sub *subscriber) isClosed() bool {
+	select {
+	case <-sub.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+func (sub *subscriber) schedule(c *cursor) {
+	if !c.queued {
+		c.queued = true
+		sub.ready.push(c)
+		sub.wake.fire()
+	}
+}
+
+func (m *machine) subscribe(pattern string, now time.Duration) (*subscriber, error) {
+	if err := CheckPattern(pattern); err != nil {
+		return nil, err
+	}
+	if !m.subs.has(pattern) {
+		root := announcedRoot(pattern)
+		switch {
+		case m.open && isWildcard(pattern):
+			return nil, fmt.Errorf("%w: an open network has no patterns, because only the subscribers of a topic forward it", ErrBadTopic)
+		case len(m.subs.values) == MaxPatterns:
+			return nil, fmt.Errorf("%w: the node subscribes to %d patterns", ErrBusy, MaxPatterns)
+		case m.open:
+		case len(m.subscribedRoots) == MaxRoots && m.subscribedRoots[root] == 0:
+			return nil, fmt.Errorf("%w: the node subscribes to %d roots; give the topics a common part before the first dot", ErrBusy, MaxRoots)
+		default:
+			m.subscribedRoots[root]++
+		}
+		m.changePattern(pattern, true)
+	}
+	sub := &subscriber{pattern: pattern, since: now, cursors: map[*cursor]struct{}{}, wake: newSignal(), closed: make(chan struct{})}
+	m.subs.set(pattern, append(m.subs.values[pattern], sub))
+	for _, s := range m.streamsOf(pattern) {
+		m.attach(sub, s)
+		if s.denied && !s.publisher.superseded {
+			sub.unread = append(sub.unread, m.gap(s, 0, NotAllowed, now))
+		}
+	}
+	return sub, nil
+}
+
+// attach makes a subscription read a stream from its end.
+func (m *machine) attach(sub *subscriber, s *stream) {
+	m.seal(s)
+	c := &cursor{stream: s, index: s.endIndex(), next: s.next, sub: sub}
+	s.readers, sub.cursors[c] = append(s.readers, c), struct{}{}
+}
+
+func (m *machine) unsubscribe(sub *subscriber, now time.Duration) {
+	if sub.isClosed() {
+		return
+	}
+	close(sub.closed)
+	if rest := without(m.subs.values[sub.pattern], sub); len(rest) > 0 {
+		m.subs.set(sub.pattern, rest)
+	} else {
+		m.subs.remove(sub.pattern)
+		m.changePattern(sub.pattern, false)
+		root := announcedRoot(sub.pattern)
+		if m.subscribedRoots[root]--; m.subscribedRoots[root] <= 0 {
+			delete(m.subscribedRoots, root)
+		}
+	}
+	for c := range sub.cursors {
+		s := c.stream
+		m.detach(c, now)
+		if _, wanted := m.subs.longest(s.name); !wanted && !s.own {
+			m.forget(s, now)
+		}
+	}
+	sub.cursors, sub.ready, sub.unread = nil, queue[cursor]{}, nil
+}
+
+// subscribedAt returns the time of the oldest subscription that reads the stream.
+func (s *stream) subscribedAt() (since time.Duration) {
+	for _, c := range s.readers {
+		if c.sub != nil && (since == 0 || c.sub.since < since) {
+			since = c.sub.since
+		}
+	}
+	return since
+}
+
+// read returns the next delivery, which is empty if there is none, and whether there are more.
+func (m *machine) read(sub *subscriber, now time.Duration) (d delivery, more bool) {
+	if len(sub.unread) > 0 {
+		d, sub.unread = sub.unread[0], slices.Delete(sub.unread, 0, 1)
+	} else if sub.ready.len() > 0 {
+		d = m.readCursor(sub.ready.pop(), now)
+	}
+	return d, len(sub.unread)+sub.ready.len() > 0
+}
+
+func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
+	s := c.stream
+	if lost, fell := c.skipLost(); fell {
+		d = m.gap(s, lost, Slow, now)
+	} else if b := m.take(c, now); b.reason != 0 {
+		d = m.gap(s, b.count, b.reason, now)
+	} else {
+		d = delivery{next: Message{Topic: s.name, From: s.publisher.ref, Publisher: s.publisher.name, Seq: b.first}, body: b.body}
+	}
+	if c.queued = c.index < s.endIndex(); c.queued {
+		c.sub.ready.push(c)
+	}
+	if !m.open && !s.own {
+		m.expire(s, now)
+	}
+	return d
+}
+
+func (m *machine) gap(s *stream, count uint64, why Reason, now time.Duration) delivery {
+	s.topic.Gaps++
+	s.topic.Lost[why] += count
+	s.topic.noteLoss(&m.self, why, now)
+	return delivery{gap: &GapError{Topic: s.name, Publisher: s.publisher.name, From: s.publisher.ref, Count: count, Reason: why}}
+}
+
+// reportRefused gives the subscriptions a gap for a stream for which the node has no room.
+func (m *machine) reportRefused(key streamKey, publisher *peer, now time.Duration) {
+	s := &stream{streamKey: key, publisher: publisher, topic: m.topic(key.name, now)}
+	for subs := range m.subs.matching(key.name) {
+		for _, sub := range subs {
+			if len(sub.unread) < maxUnread {
+				sub.unread = append(sub.unread, m.gap(s, 0, Rejected, now))
+				sub.wake.fire()
+			}
+		}
+	}
+	if len(s.topic.streams) == 0 {
+		m.forgetTopic(s.topic)
+	}
+}
