@@ -197,6 +197,9 @@ func CheckMeta(key string, value []byte) error {
 	return nil
 }
 
+// Inlined, appendField would add 6 KB to a program.
+//
+//go:noinline
 func appendField(b []byte, tag byte, value ...[]byte) []byte {
 	n := 0
 	for _, v := range value {
