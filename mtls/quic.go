@@ -252,7 +252,7 @@ func (t *Transport) newQUICSession(cfg *config, conn *quic.Conn, stream *quic.St
 	if err != nil {
 		return nil, err
 	}
-	c := &quicCarrier{Stream: stream, conn: conn, sock: sock, release: sync.OnceFunc(func() { t.release(sock) })}
+	c := &quicCarrier{stream: stream, conn: conn, sock: sock, release: sync.OnceFunc(func() { t.release(sock) })}
 	local, peer := addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr())
 	if local.Addr().IsLinkLocalUnicast() { // quic-go drops its zone
 		local = netip.AddrPortFrom(local.Addr().WithZone(peer.Addr().Zone()), local.Port())
@@ -262,7 +262,7 @@ func (t *Transport) newQUICSession(cfg *config, conn *quic.Conn, stream *quic.St
 
 // A quicCarrier carries a session in the only stream of a QUIC connection.
 type quicCarrier struct {
-	*quic.Stream
+	stream  *quic.Stream
 	conn    *quic.Conn
 	sock    *socket
 	release func() // releases sock; may be called more than once
@@ -270,13 +270,13 @@ type quicCarrier struct {
 }
 
 func (c *quicCarrier) Read(b []byte) (int, error) {
-	n, err := c.Stream.Read(b)
+	n, err := c.stream.Read(b)
 	c.in.Add(uint64(n))
 	return n, err
 }
 
 func (c *quicCarrier) Write(b []byte) (int, error) {
-	n, err := c.Stream.Write(b)
+	n, err := c.stream.Write(b)
 	c.out.Add(uint64(n))
 	return n, err
 }
@@ -286,7 +286,9 @@ func (c *quicCarrier) writeBatch(b []byte) error {
 	return err
 }
 
-func (c *quicCarrier) CloseWrite() error { return c.Stream.Close() }
+func (c *quicCarrier) CloseWrite() error { return c.stream.Close() }
+
+func (c *quicCarrier) SetDeadline(t time.Time) error { return c.stream.SetDeadline(t) }
 
 func (c *quicCarrier) Close() error {
 	err := c.conn.CloseWithError(0, "")

@@ -37,12 +37,15 @@ const (
 
 // config has the Server's fields with the defaults filled in.
 type config struct {
-	*Server
+	*serverFields
 	log *slog.Logger
 }
 
+// serverFields is a Server without its methods, which config must not inherit.
+type serverFields Server
+
 func (s *Server) config() config {
-	c := config{log: s.Logger, Server: &Server{
+	c := config{log: s.Logger, serverFields: &serverFields{
 		Name:             cmp.Or(s.Name, defaultName),
 		Version:          s.Version,
 		PrivateKey:       s.PrivateKey,

@@ -2,7 +2,6 @@ package port
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -28,7 +27,7 @@ func (m *Mux) SetAllow(number uint16, names []string) {
 	m.setUp()
 	m.mu.Lock()
 	m.allowed[number] = slices.Clone(names)
-	links := slices.Collect(maps.Keys(m.allLinks))
+	links := m.linksLocked()
 	m.mu.Unlock()
 	for _, l := range links {
 		l.closeRefused()

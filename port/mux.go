@@ -213,6 +213,8 @@ type Message struct {
 	Mode Mode
 }
 
+func (m *Mux) linksLocked() []*link { return slices.Collect(maps.Keys(m.allLinks)) }
+
 // Unhandle removes a port and reports whether it existed. Running handlers continue; waiting
 // requests are rejected with ErrNoPort. Of a port of mode Stream, it closes the listener.
 func (m *Mux) Unhandle(number uint16) bool {
@@ -228,7 +230,7 @@ func (m *Mux) removeService(s *service) bool {
 		delete(m.services, s.number)
 		m.notifyLocked()
 	}
-	links := slices.Collect(maps.Keys(m.allLinks))
+	links := m.linksLocked()
 	m.mu.Unlock()
 	if !found {
 		return false
@@ -290,7 +292,7 @@ func (m *Mux) Drain(ctx context.Context) error {
 	m.setUp()
 	m.draining.Store(true)
 	m.mu.Lock()
-	links := slices.Collect(maps.Keys(m.allLinks))
+	links := m.linksLocked()
 	m.mu.Unlock()
 	for _, l := range links {
 		l.closeServerStreams(nil, codeDraining)
@@ -314,7 +316,7 @@ func (m *Mux) Drain(ctx context.Context) error {
 
 func (m *Mux) pending() (running, waiting, replies int) {
 	m.mu.Lock()
-	links := slices.Collect(maps.Keys(m.allLinks))
+	links := m.linksLocked()
 	m.mu.Unlock()
 	for _, l := range links {
 		l.mu.Lock()
@@ -341,7 +343,7 @@ func (m *Mux) Close() error {
 	if m.closed = true; first {
 		close(m.done)
 	}
-	links := slices.Collect(maps.Keys(m.allLinks))
+	links := m.linksLocked()
 	clients := slices.Collect(maps.Keys(m.clients))
 	services := slices.Collect(maps.Values(m.services))
 	m.mu.Unlock()
