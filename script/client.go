@@ -63,21 +63,18 @@ func (v *vm) target(a args, op string) (t target, err error) {
 
 // reach calls connect when the member is known, because scripts often connect immediately after
 // starting the node. For names, the functions of cluster.Node wait themselves.
-func (t *target) reach(ctx context.Context, connect func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, t.timeout)
-	defer cancel()
-	n := t.instance.node
-	if ref, err := node.ParseRef(t.peer); err == nil {
-		for range n.Watch(ctx) {
-			if _, known := n.Member(ref.ID); known || n.Joined() {
-				break
+func reach[T any](ctx context.Context, t *target, connect func(context.Context) (T, error)) (T, error) {
+	return within(ctx, t.timeout, func(ctx context.Context) (T, error) {
+		n := t.instance.node
+		if ref, err := node.ParseRef(t.peer); err == nil {
+			for range n.Watch(ctx) {
+				if _, known := n.Member(ref.ID); known || n.Joined() {
+					break
+				}
 			}
 		}
-	}
-	if err := connect(ctx); err != nil {
-		return callError(ctx, t.timeout, err)
-	}
-	return nil
+		return connect(ctx)
+	})
 }
 
 func (v *vm) connect(a args) (js.Value, error) {
@@ -86,14 +83,11 @@ func (v *vm) connect(a args) (js.Value, error) {
 		return js.Value{}, err
 	}
 	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) {
-		c := &client{endpointBase: endpointBase{instance: t.instance, owner: v}}
-		err := t.reach(ctx, func(ctx context.Context) (err error) {
-			c.port, err = t.instance.node.ConnectTo(ctx, t.peer, t.port)
-			return err
-		})
+		p, err := reach(ctx, &t, func(ctx context.Context) (*port.Client, error) { return t.instance.node.ConnectTo(ctx, t.peer, t.port) })
 		if err != nil {
 			return nil, err
 		}
+		c := &client{endpointBase: endpointBase{instance: t.instance, owner: v}, port: p}
 		if err := v.run.keepEndpoint(c); err != nil {
 			c.release()
 			return nil, err
@@ -138,13 +132,8 @@ func (v *vm) request(a args) (js.Value, error) {
 	c.inFlight.Add(1)
 	err = v.async(a.float(0), func(ctx context.Context) (result, error) {
 		defer c.inFlight.Done()
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		reply, err := c.port.RequestIndex(ctx, uint32(index), data)
-		if err != nil {
-			return nil, callError(ctx, limit, err)
-		}
-		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, nil
+		reply, err := within(ctx, limit, func(ctx context.Context) ([]byte, error) { return c.port.RequestIndex(ctx, uint32(index), data) })
+		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, err
 	})
 	if err != nil {
 		c.inFlight.Done()

@@ -131,12 +131,9 @@ func (v *vm) dial(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	return js.Value{}, v.dialled(a, t.instance, func(ctx context.Context) (conn net.Conn, err error) {
-		err = t.reach(ctx, func(ctx context.Context) error {
-			conn, err = t.instance.node.Dial(ctx, net.JoinHostPort(t.peer, strconv.Itoa(int(t.port))))
-			return err
-		})
-		return conn, err
+	return js.Value{}, v.dialled(a, t.instance, func(ctx context.Context) (net.Conn, error) {
+		address := net.JoinHostPort(t.peer, strconv.Itoa(int(t.port)))
+		return reach(ctx, &t, func(ctx context.Context) (net.Conn, error) { return t.instance.node.Dial(ctx, address) })
 	})
 }
 

@@ -24,6 +24,17 @@ func badArgument(format string, args ...any) error {
 	return operr.New(fmt.Sprintf(format, args...), errcode.ErrInvalid)
 }
 
+// within makes a call with a timeout.
+func within[T any](ctx context.Context, timeout time.Duration, call func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	out, err := call(ctx)
+	if err != nil {
+		err = callError(ctx, timeout, err)
+	}
+	return out, err
+}
+
 // callError adds the timeout to the error of a call if that is why it has failed. A dial is not named after the
 // network "kith", because scripts have no other.
 func callError(ctx context.Context, timeout time.Duration, err error) error {

@@ -14,13 +14,8 @@ func (v *vm) requestService(a args) (js.Value, error) {
 		return js.Value{}, err
 	}
 	return v.callService(a, "request", func(ctx context.Context, s *cluster.Service, data []byte) (result, error) {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		reply, err := s.Request(ctx, data)
-		if err != nil {
-			return nil, callError(ctx, limit, err)
-		}
-		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, nil
+		reply, err := within(ctx, limit, func(ctx context.Context) ([]byte, error) { return s.Request(ctx, data) })
+		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, err
 	})
 }
 
@@ -34,15 +29,7 @@ func (v *vm) dialService(a args) (js.Value, error) {
 		return js.Value{}, err
 	}
 	s := in.node.Service(a.at(2).String())
-	return js.Value{}, v.dialled(a, in, func(ctx context.Context) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		conn, err := s.Dial(ctx)
-		if err != nil {
-			return nil, callError(ctx, limit, err)
-		}
-		return conn, nil
-	})
+	return js.Value{}, v.dialled(a, in, func(ctx context.Context) (net.Conn, error) { return within(ctx, limit, s.Dial) })
 }
 
 func (v *vm) sendService(a args) (js.Value, error) {

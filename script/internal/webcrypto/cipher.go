@@ -18,10 +18,6 @@ import (
 // RSA-OAEP, and in[2] the additional data of AES-GCM.
 func encrypt(p *Params, in [][]byte) (any, error) {
 	if p.Cipher == "oaep" {
-		kind, err := hashOf(p.Hash)
-		if err != nil {
-			return nil, err
-		}
 		key, err := public(in[0])
 		k, ok := key.(*rsa.PublicKey)
 		if !ok {
@@ -30,17 +26,13 @@ func encrypt(p *Params, in [][]byte) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return rsa.EncryptOAEP(kind.New(), rand.Reader, k, in[3], in[1])
+		return rsa.EncryptOAEP(p.hash.New(), rand.Reader, k, in[3], in[1])
 	}
 	return useAES(p, in, true)
 }
 
 func decrypt(p *Params, in [][]byte) (any, error) {
 	if p.Cipher == "oaep" {
-		kind, err := hashOf(p.Hash)
-		if err != nil {
-			return nil, err
-		}
 		key, err := private(in[0])
 		if err != nil {
 			return nil, err
@@ -49,7 +41,7 @@ func decrypt(p *Params, in [][]byte) (any, error) {
 		if !ok {
 			return nil, ErrData
 		}
-		out, err := rsa.DecryptOAEP(kind.New(), nil, k, in[3], in[1])
+		out, err := rsa.DecryptOAEP(p.hash.New(), nil, k, in[3], in[1])
 		if err != nil {
 			return nil, ErrData
 		}

@@ -16,31 +16,23 @@ const (
 
 // derivePBKDF2 derives a key from the password in[0] and the salt in[1].
 func derivePBKDF2(p *Params, in [][]byte) (any, error) {
-	kind, err := hashOf(p.Hash)
-	if err != nil {
-		return nil, err
-	}
-	blocks := (p.Length + kind.Size() - 1) / kind.Size()
+	blocks := (p.Length + p.hash.Size() - 1) / p.hash.Size()
 	if p.Iterations < 1 || p.Length < 0 || p.Length > maxDerived || p.Iterations > maxIterations/max(blocks, 1) {
 		return nil, fmt.Errorf("crypto: pbkdf2: %d iterations for %d bytes: want 1 to %d iterations for each %d bytes, and at most %d bytes",
-			p.Iterations, p.Length, maxIterations, kind.Size(), maxDerived)
+			p.Iterations, p.Length, maxIterations, p.hash.Size(), maxDerived)
 	}
 	if p.Length == 0 {
 		return []byte{}, nil
 	}
-	return pbkdf2.Key(kind.New, string(in[0]), in[1], p.Iterations, p.Length)
+	return pbkdf2.Key(p.hash.New, string(in[0]), in[1], p.Iterations, p.Length)
 }
 
 // deriveHKDF derives a key from the secret in[0], the salt in[1] and the info in[2].
 func deriveHKDF(p *Params, in [][]byte) (any, error) {
-	kind, err := hashOf(p.Hash)
-	if err != nil {
-		return nil, err
-	}
 	if p.Length < 0 {
 		return nil, fmt.Errorf("crypto: hkdf: the length %d is negative", p.Length)
 	}
-	return hkdf.Key(kind.New, in[0], in[1], string(in[2]), p.Length)
+	return hkdf.Key(p.hash.New, in[0], in[1], string(in[2]), p.Length)
 }
 
 // deriveECDH returns the secret that the private key in[0] and the public key in[1] share.

@@ -34,25 +34,15 @@ func hashOf(name string) (crypto.Hash, error) {
 // state returns the state of an unfinished hash; resume continues with it.
 func state(h hash.Hash) (any, error) { return h.(encoding.BinaryMarshaler).MarshalBinary() }
 
-func resume(name string, state []byte) (hash.Hash, error) {
-	kind, err := hashOf(name)
-	if err != nil {
-		return nil, err
-	}
-	h := kind.New()
+func (p *Params) resume(state []byte) (hash.Hash, error) {
+	h := p.hash.New()
 	return h, h.(encoding.BinaryUnmarshaler).UnmarshalBinary(state)
 }
 
-func newHash(p *Params, _ [][]byte) (any, error) {
-	kind, err := hashOf(p.Hash)
-	if err != nil {
-		return nil, err
-	}
-	return state(kind.New())
-}
+func newHash(p *Params, _ [][]byte) (any, error) { return state(p.hash.New()) }
 
 func updateHash(p *Params, in [][]byte) (any, error) {
-	h, err := resume(p.Hash, in[0])
+	h, err := p.resume(in[0])
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +51,7 @@ func updateHash(p *Params, in [][]byte) (any, error) {
 }
 
 func digestHash(p *Params, in [][]byte) (any, error) {
-	h, err := resume(p.Hash, in[0])
+	h, err := p.resume(in[0])
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +60,8 @@ func digestHash(p *Params, in [][]byte) (any, error) {
 
 // pad returns a new hash that has begun with the key, as RFC 2104 defines for the inner hash (0x36)
 // and the outer hash (0x5c).
-func pad(name string, key []byte, with byte) (hash.Hash, error) {
-	kind, err := hashOf(name)
-	if err != nil {
-		return nil, err
-	}
-	h := kind.New()
+func (p *Params) pad(key []byte, with byte) hash.Hash {
+	h := p.hash.New()
 	if len(key) > h.BlockSize() {
 		h.Write(key)
 		key = h.Sum(nil)
@@ -87,26 +73,17 @@ func pad(name string, key []byte, with byte) (hash.Hash, error) {
 		block[i] ^= with
 	}
 	h.Write(block)
-	return h, nil
+	return h
 }
 
-func newHMAC(p *Params, in [][]byte) (any, error) {
-	h, err := pad(p.Hash, in[0], 0x36)
-	if err != nil {
-		return nil, err
-	}
-	return state(h)
-}
+func newHMAC(p *Params, in [][]byte) (any, error) { return state(p.pad(in[0], 0x36)) }
 
 func digestHMAC(p *Params, in [][]byte) (any, error) {
-	inner, err := resume(p.Hash, in[0])
+	inner, err := p.resume(in[0])
 	if err != nil {
 		return nil, err
 	}
-	outer, err := pad(p.Hash, in[1], 0x5c)
-	if err != nil {
-		return nil, err
-	}
+	outer := p.pad(in[1], 0x5c)
 	outer.Write(inner.Sum(nil))
 	return outer.Sum(nil), nil
 }

@@ -14,8 +14,10 @@
 package webcrypto
 
 import (
+	"crypto"
 	"errors"
 	"fmt"
+	"slices"
 
 	"kith/internal/pkcs8"
 )
@@ -38,6 +40,8 @@ type Params struct {
 	Tag        int    // bytes of the tag of AES-GCM
 	Length     int    // bytes to derive
 	Iterations int
+
+	hash crypto.Hash // set by Run for the operations that always need Hash
 }
 
 // ErrData is returned for data that does not fit the operation, for example a wrong key or a
@@ -77,6 +81,13 @@ func Run(operation string, p *Params, in [][]byte) (any, error) {
 	}
 	if run == nil || len(in) != want {
 		return nil, fmt.Errorf("crypto: no operation %q with %d inputs", operation, len(in))
+	}
+	hashes := slices.Contains([]string{"hash", "update", "digest", "hmac", "digestHMAC", "pbkdf2", "hkdf"}, operation)
+	if hashes || p.Cipher == "oaep" {
+		var err error
+		if p.hash, err = hashOf(p.Hash); err != nil {
+			return nil, err
+		}
 	}
 	return run(p, in)
 }
