@@ -11,31 +11,24 @@ import (
 	"kith/node"
 )
 
+// membership returns the gossip of the latest run, or before Start one that knows no members.
+func (n *Node) membership() *gossip.Gossip {
+	if r := n.latest(); r != nil {
+		return r.gossip
+	}
+	return new(gossip.Gossip)
+}
+
 // Members returns all members, with this node, sorted by name. Members that have left or died stay
 // listed for a short time. It is nil before Start; after Close it is the last list.
-func (n *Node) Members() []gossip.Member {
-	if r := n.latest(); r != nil {
-		return r.gossip.Members()
-	}
-	return nil
-}
+func (n *Node) Members() []gossip.Member { return n.membership().Members() }
 
 // Past returns the members that have died or left in the last 24 hours and are no longer among
 // Members, most recent first. It is nil before Start.
-func (n *Node) Past() []gossip.Member {
-	if r := n.latest(); r != nil {
-		return r.gossip.Past()
-	}
-	return nil
-}
+func (n *Node) Past() []gossip.Member { return n.membership().Past() }
 
 // Member returns one of Members. For another id the State is gossip.Unknown.
-func (n *Node) Member(id node.ID) (gossip.Member, bool) {
-	if r := n.latest(); r != nil {
-		return r.gossip.Member(id)
-	}
-	return gossip.Member{State: gossip.Unknown}, false
-}
+func (n *Node) Member(id node.ID) (gossip.Member, bool) { return n.membership().Member(id) }
 
 // Observers asks the observers of a member, which may be this node, how they see it, and for a dead
 // member also those that declared it dead. It takes at most two seconds; the list shows which have
@@ -56,27 +49,14 @@ func (n *Node) Observers(ctx context.Context, id node.ID) ([]gossip.Observation,
 // Watch yields Members now and after each change, until ctx or the node ends. A slow reader misses
 // intermediate states but never the latest. It also yields when the cause of JoinErr changes. Before Start it yields
 // nothing.
-func (n *Node) Watch(ctx context.Context) iter.Seq[[]gossip.Member] {
-	if r := n.latest(); r != nil {
-		return r.gossip.Watch(ctx)
-	}
-	return func(func([]gossip.Member) bool) {}
-}
+func (n *Node) Watch(ctx context.Context) iter.Seq[[]gossip.Member] { return n.membership().Watch(ctx) }
 
 // Events yields what happens to members from now on, until ctx or the node ends. A slow reader
 // loses the oldest events and receives their number. Before Start it yields nothing.
-func (n *Node) Events(ctx context.Context) iter.Seq[gossip.Event] {
-	if r := n.latest(); r != nil {
-		return r.gossip.Events(ctx)
-	}
-	return func(func(gossip.Event) bool) {}
-}
+func (n *Node) Events(ctx context.Context) iter.Seq[gossip.Event] { return n.membership().Events(ctx) }
 
 // Joined reports whether a seed has sent its members, or all Seeds are addresses of this node.
-func (n *Node) Joined() bool {
-	r := n.latest()
-	return r != nil && r.gossip.Joined()
-}
+func (n *Node) Joined() bool { return n.membership().Joined() }
 
 // JoinErr returns why this node has not joined its cluster, as a *gossip.JoinError with the address of
 // the seed and the cause. It is nil if the node has joined or needs no seed. Watch yields the members

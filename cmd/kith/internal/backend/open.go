@@ -46,9 +46,6 @@ func (o *openNetwork) locate(ctx context.Context, to admin.Target) (location, er
 	}, nil
 }
 
-// pingPort is the port to which ping connects. The peer answers even if it does not exist.
-const pingPort = 1
-
 func (o *openNetwork) confirm(ctx context.Context, peer node.Ref) error {
 	const noPort = 0 // the answer is that there is no such port
 	c, err := o.node.Connect(ctx, &node.Node{ID: peer.ID}, noPort)
@@ -91,14 +88,10 @@ func (o *openNetwork) ping(ctx context.Context, peer string) (admin.Pong, error)
 		}
 	}
 	start := time.Now()
-	c, err := o.node.Connect(ctx, n, pingPort)
-	if err != nil && !errors.Is(err, port.ErrNoPort) {
+	if err := o.confirm(ctx, node.Ref{ID: n.ID}); err != nil {
 		return pong, pingError(to, err)
 	}
 	pong.RTT = millis(time.Since(start))
-	if err == nil {
-		_ = c.Close() // never fails
-	}
 	return pong, nil
 }
 
