@@ -55,6 +55,6 @@
 //	restarts.go     counts the restarts of scripts
 //	deprecated.go   the methods that Status replaces
 //
-// The build tag nosecp256k1 makes a program 0.8 MB smaller. It removes RLPx and the keys of open
-// networks; see package crypto.
+// The build tag nosecp256k1 makes a program 0.55 MB smaller. It removes the keys of open
+// networks, and with them RLPx; see package crypto.
 package cluster

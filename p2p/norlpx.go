@@ -15,6 +15,5 @@ func (c *config) identify() error {
 	return nil
 }
 
-// setAttributes has nothing to do, because only a node with a PrivateKey has a record. Without the encoder of its
-// entries, a program is 60 KB smaller.
+// setAttributes has nothing to do, because only a node with a PrivateKey has a record.
 func (c *core) setAttributes() error { return nil }

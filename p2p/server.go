@@ -165,7 +165,7 @@ func (s *Server) Start() error { return s.start(startAny) }
 
 // StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and neither
 // StaticNodes nor a NAT; it rejects others. A program that never calls Start does not contain RLPx,
-// signed records and the search for peers, and is 0.3 MB smaller.
+// signed records and the search for peers, and is 0.4 MB smaller.
 func (s *Server) StartOnDemand() error { return s.start(startOnDemand) }
 
 func (s *Server) start(begin func(config) (*core, error)) error {

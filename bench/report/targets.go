@@ -140,7 +140,7 @@ const (
 	inFlight  = "the bulk data in flight, behind which small messages wait"
 	keccak    = "Keccak, see [Open networks](#open-networks)"
 	engine    = "the JavaScript engine, which interprets a VM's calls on one core"
-	codeSize  = "TLS, QUIC and code for open networks, see [Program sizes](#program-sizes)"
+	codeSize  = "TLS, QUIC and the table of secp256k1, see [Program sizes](#program-sizes)"
 )
 
 func requestTargets() []Target {
