@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -11,7 +12,8 @@ import (
 
 // Flush waits until the messages published before the call have been acknowledged: in a cluster by the
 // nodes of all known living subscribers, in an open network by one neighbour. It waits for the node to
-// join its cluster. If ctx ends or the Hub is closed first, the error is a *FlushError.
+// join its cluster. If ctx ends or the Hub is closed first, the error is a *FlushError. After Close it is
+// ErrClosed.
 func (h *Hub) Flush(ctx context.Context) error { return h.flush(ctx, "*") }
 
 // FlushTopic is like Flush for one topic.
@@ -27,25 +29,21 @@ func (h *Hub) flush(ctx context.Context, pattern string) error {
 	goals, closed := h.m.goals(pattern), h.ctx.Err() != nil
 	h.mu.Unlock()
 	if closed {
-		return &FlushError{Err: ErrClosed}
+		return ErrClosed
 	}
 	return h.await(ctx, goals)
 }
 
 // await waits until all goals are confirmed.
 func (h *Hub) await(ctx context.Context, goals []goal) error {
-	for {
-		h.mu.Lock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.ctx.Err() == nil {
 		for len(goals) > 0 && h.m.isConfirmed(goals[0]) {
 			goals = goals[1:]
 		}
-		err := ctx.Err()
-		if h.ctx.Err() != nil {
-			err = ErrClosed
-		}
-		if len(goals) == 0 || err != nil {
-			defer h.mu.Unlock()
-			return h.m.flushError(goals, err)
+		if len(goals) == 0 || ctx.Err() != nil {
+			return h.m.flushError(goals, ctx.Err())
 		}
 		changed := h.m.changed.wait()
 		h.mu.Unlock()
@@ -54,7 +52,13 @@ func (h *Hub) await(ctx context.Context, goals []goal) error {
 		case <-ctx.Done():
 		case <-h.ctx.Done():
 		}
+		h.mu.Lock()
 	}
+	// The streams are gone, but Close has waited for them too.
+	if failed, ok := errors.AsType[*FlushError](h.closeErr); ok {
+		return &FlushError{failed.Subscribers, ErrClosed}
+	}
+	return nil
 }
 
 // A goal is a position of a stream of this node, and when it was reached.

@@ -147,7 +147,7 @@ func (h *Hub) check() error {
 	case h.MaxMessage < 0 || h.MaxMessage > MaxMessage:
 		return fmt.Errorf("MaxMessage is %d, and must be 0 to %d", h.MaxMessage, MaxMessage)
 	case h.Buffer < 0 || h.Budget < 0:
-		return errors.New("Buffer or Budget is negative") //lint:ignore ST1005 the name of a field
+		return errors.New("the Buffer or the Budget is negative")
 	}
 	for pattern, a := range h.Allow {
 		if err := CheckPattern(pattern); err != nil {
@@ -194,6 +194,10 @@ func (h *Hub) updateSelf() {
 // loop runs the timers of the machine.
 func (h *Hub) loop() {
 	dials := map[*peer]context.CancelFunc{}
+	level := slog.LevelWarn
+	if h.Cluster == nil { // where unknown nodes cause the warnings
+		level = slog.LevelDebug
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for checked := h.now(); ; {
@@ -216,7 +220,7 @@ func (h *Hub) loop() {
 		timer.Reset(h.m.due - now)
 		h.mu.Unlock()
 		for _, w := range warnings {
-			h.log.Warn(w.text, "peer", w.peer, "topic", w.topic)
+			h.log.Log(h.ctx, level, w.text, "peer", w.peer, "topic", w.topic)
 		}
 	}
 }

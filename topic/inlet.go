@@ -310,6 +310,7 @@ func (m *machine) maxWindow() int64 { return max(m.share()/4, 1) }
 // grant renews the credit of the sources, unless a reader is far behind. It waits only half as long as a
 // publisher, so that the source does not give up on this node first.
 func (m *machine) grant(s *stream, now time.Duration) {
+	s.blocker = nil
 	for _, in := range s.sources {
 		if in.credit > in.window/2 {
 			continue

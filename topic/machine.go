@@ -75,7 +75,7 @@ type stream struct {
 	route // in an open network
 }
 
-// A warning is about a member that Allow has rejected.
+// A warning explains why messages do not arrive.
 type warning struct{ text, peer, topic string }
 
 const (

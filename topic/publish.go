@@ -182,14 +182,11 @@ func (m *machine) heldUntil(s *stream, limit int64, now time.Duration) time.Dura
 	return s.waitUntil(limit, hold, now)
 }
 
-// awaitsReaders reports whether subscribers are about to follow, so that a first burst does not overrun
-// them while they connect.
+// awaitsReaders reports whether subscribers may be about to follow, so that a first burst does not overrun
+// them while they connect. Without any follower, news of the first one may still be on its way.
 func (m *machine) awaitsReaders(s *stream) bool {
-	if m.open {
-		return len(s.outlets) > 0 && s.followers == 0
-	}
 	for range m.lacking(s, s.last, func(o *outlet) bool { return o.isFollowed() || o.denied || o.declined }) {
 		return true
 	}
-	return !m.joined
+	return s.followers == 0
 }

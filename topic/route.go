@@ -227,6 +227,7 @@ func (m *machine) admit(in *inlet, b *batch, now time.Duration) bool {
 	jumps := b.first != s.next && (s.next != 0 || b.first != in.from && b.first != 1)
 	switch {
 	case m.born.Add(now).Sub(b.signedAt()).Abs() > maxSkew:
+		m.warn("a batch is ignored, because its time is more than 10 minutes from this node's clock", s.publisher, s.name)
 		in.ignoredBefore = now + penalty
 	case !jumps || s.jumpAt != 0 && now >= s.jumpAt:
 		return true

@@ -272,7 +272,8 @@ func (s *stream) subscribedAt() (since time.Duration) {
 // read returns the next delivery, which is empty if there is none, and whether there are more.
 func (m *machine) read(sub *subscriber, now time.Duration) (d delivery, more bool) {
 	if len(sub.unread) > 0 {
-		d, sub.unread = sub.unread[0], slices.Delete(sub.unread, 0, 1)
+		d = sub.unread[0]
+		sub.unread = slices.Delete(sub.unread, 0, 1)
 	} else if sub.ready.len() > 0 {
 		d = m.readCursor(sub.ready.pop(), now)
 	}

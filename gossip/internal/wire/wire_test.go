@@ -56,6 +56,15 @@ func renewing(t testing.TB) *Record {
 	return &r
 }
 
+func subscribing(t testing.TB) *Record {
+	r := *sealed(t, testKey)
+	r.Roots = []string{"orders", "room*"}
+	if _, err := r.Seal(testKey.Public(), signer(testKey)); err != nil {
+		t.Fatal(err)
+	}
+	return &r
+}
+
 func reachable(t testing.TB) *Record {
 	r := *sealed(t, testKey)
 	r.Reach, r.Relays = ReachPortPerPeer|ReachNoUDP, []uint64{77, 78}
@@ -99,6 +108,7 @@ func frames(t testing.TB) map[string][]byte {
 		"record":   r.Raw(),
 		"reach":    reachable(t).Raw(),
 		"renewer":  renewing(t).Raw(),
+		"roots":    subscribing(t).Raw(),
 		"renewal":  r.Renewal().Body,
 		"lost":     (&Lost{short, r.Generation}).Append(nil),
 		"inquiry":  (&Inquiry{short, 0xcafe}).Append(nil),
@@ -186,7 +196,7 @@ func reencode(name string, b []byte) ([]byte, error) {
 	case "datagram":
 		m, err := ParseDatagram(b)
 		return datagram(m), err
-	case "record", "reach", "renewer":
+	case "record", "reach", "renewer", "roots":
 		_, c, err := splitRecord(b)
 		if err != nil {
 			return nil, err
@@ -239,7 +249,7 @@ func TestParse_IgnoresBytesOfLaterVersions(t *testing.T) {
 		switch name {
 		case "join", "delta", "table", "entries": // lists: an entry of an unknown kind
 			b = append(b, 99, 2, 1, 1)
-		case "record", "reach", "renewer":
+		case "record", "reach", "renewer", "roots":
 			b = append(b, 99, 2, 1, 1)
 		default:
 			b = append(b, 1, 2, 3)
@@ -315,7 +325,7 @@ func TestParse_Truncated(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	names := []string{"beat", "probe", "ack", "vote", "deny", "notice", "want", "buckets", "digests", "delta", "join", "table", "entries", "claim", "verdict", "record", "datagram", "chain", "new", "inquiry", "report", "renewal", "reach", "lost", "renewer"}
+	names := []string{"beat", "probe", "ack", "vote", "deny", "notice", "want", "buckets", "digests", "delta", "join", "table", "entries", "claim", "verdict", "record", "datagram", "chain", "new", "inquiry", "report", "renewal", "reach", "lost", "renewer", "roots"}
 	for i, name := range names {
 		f.Add(uint8(i), frames(f)[name])
 	}
