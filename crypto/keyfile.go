@@ -9,11 +9,15 @@ import (
 	"strings"
 
 	"kith/internal/atomicfile"
+	"kith/internal/secret"
 )
 
 // LoadKey reads a file that Save has written: 64 hexadecimal digits, and optionally a newline. Its
-// errors do not contain the file's contents.
+// errors do not contain the file's contents, nor a key that is passed instead of the path.
 func LoadKey(path string) (*PrivateKey, error) {
+	if secret.IsKey(path) {
+		return nil, fmt.Errorf("crypto: load key: the argument %w", secret.ErrKey)
+	}
 	text, err := readKeyFile(path)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = e.Err // the path is added below
