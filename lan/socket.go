@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+
+	"kith/internal/sockerr"
 )
 
 // port is the port of multicast DNS. All programs that listen there receive every message to the
@@ -28,8 +30,7 @@ var ErrPortInUse = errors.New("another program uses UDP port 5353 and does not s
 
 // sharing returns ErrPortInUse in place of the system's error for an address in use.
 func sharing(err error) error {
-	const onWindows = syscall.Errno(10048) // WSAEADDRINUSE, which syscall.EADDRINUSE does not match
-	if errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, onWindows) {
+	if sockerr.Is(err, syscall.EADDRINUSE) {
 		return ErrPortInUse
 	}
 	return err

@@ -10,13 +10,14 @@ import (
 
 	"kith/internal/errcode"
 	"kith/internal/operr"
+	"kith/internal/sockerr"
 	"kith/script/internal/js"
 	"kith/script/internal/load"
 )
 
 // isPeerGone reports whether err means that a peer has ended a connection.
 func isPeerGone(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return sockerr.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // badArgument reports an argument that the author of a script must correct.

@@ -12,6 +12,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/sockerr"
 	"kith/p2p"
 	"kith/port"
 )
@@ -78,7 +79,7 @@ var Table = []Row{
 func Of(err error) Class {
 	class := Class{Socket: "EFAILED", Exit: 1}
 	for _, row := range Table {
-		if (row.cause == nil || errors.Is(err, row.cause)) && (row.match == nil || row.match(err)) {
+		if (row.cause == nil || sockerr.Is(err, row.cause)) && (row.match == nil || row.match(err)) {
 			class = row.Class
 			break
 		}

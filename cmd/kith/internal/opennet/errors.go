@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/sockerr"
 	"kith/p2p"
 	"kith/rlpx"
 )
@@ -43,7 +44,7 @@ func Explain(err error) (exit.Code, string) {
 		return exit.Refused, "the address is not in one of the networks that net_restrict of this node allows"
 	case errors.Is(err, p2p.ErrNoAddress):
 		return exit.NotFound, "use an enode:// with an address; kith peers lists the connected nodes"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case sockerr.Is(err, syscall.ECONNREFUSED):
 		return exit.Failed, "nothing listens at this address: check the port, and that the node is running"
 	case isNoHandshake(err):
 		return exit.Failed, "the enode may have the wrong key, the node may be full, or it may not be a devp2p node"
@@ -58,7 +59,7 @@ func Explain(err error) (exit.Code, string) {
 
 func isNoHandshake(err error) bool {
 	return errors.Is(err, rlpx.ErrHandshake) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET)
+		sockerr.Is(err, syscall.ECONNRESET)
 }
 
 func isTimeout(err error) bool {
