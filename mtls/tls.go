@@ -99,10 +99,27 @@ const otherNode = "looked for another node at this address"
 
 func verifyClient(now *cert.Snapshot, chain []*x509.Certificate) error {
 	if err := now.Check(chain, cert.Client, time.Now()); err != nil {
-		return err
+		return identified(now, chain, err)
 	}
 	_, err := cert.ID(chain[0].PublicKey)
 	return err
+}
+
+// identified adds the node's id to the reason for its rejection if a trusted CA has issued its certificate,
+// which is only revoked or out of date. The handshake has proved that the peer has the key.
+func identified(now *cert.Snapshot, chain []*x509.Certificate, reason error) error {
+	unproved := func(p *cert.CheckError) bool {
+		return p.Reason != cert.Revoked && p.Reason != cert.Expired && p.Reason != cert.NotYetValid
+	}
+	first, ok := errors.AsType[*cert.CheckError](reason)
+	if !ok || unproved(first) || slices.ContainsFunc(now.Trust.Problems(chain, time.Now(), cert.Client), unproved) {
+		return reason
+	}
+	id, err := cert.ID(chain[0].PublicKey)
+	if err != nil {
+		return reason
+	}
+	return &p2p.RejectedError{ID: id, Err: reason}
 }
 
 // closeRejected closes the QUIC connection of a rejected client. The reason phrase has the details.

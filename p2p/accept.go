@@ -41,6 +41,10 @@ func (c *core) accept(h *handshake, p Pending, relayed bool) {
 	session, err := p.Handshake(h.ctx)
 	authenticated := err == nil
 	who, log := c.throttle.key(p.RemoteAddr().Addr()).String(), c.cfg.log.With("addr", p.RemoteAddr())
+	if known, ok := errors.AsType[*RejectedError](err); ok {
+		who = c.short(known.ID)
+		log = log.With("peer", who)
+	}
 	if authenticated {
 		who = c.short(session.Remote())
 		log = log.With("peer", who)
@@ -74,7 +78,8 @@ func (c *core) countRefusedLocked(from netip.Addr, authenticated bool, err error
 		return false
 	}
 	harmless := authenticated && isHarmless(err) || errors.Is(err, DiscSelf) || errors.Is(err, DiscRequested)
-	if !harmless {
+	known, isKnown := errors.AsType[*RejectedError](err)
+	if !harmless && !(isKnown && c.throttle.tolerates(known.ID, time.Now())) {
 		c.throttle.failed(from, time.Now())
 	}
 	_, network := errors.AsType[*net.OpError](err)
@@ -229,7 +234,10 @@ const (
 	// failureSpan.
 	maxFailures = 10
 	failureSpan = 10 * time.Second
-	// maxThrottled limits the remembered addresses. Beyond it, evict.MakeRoom forgets some.
+	// maxRejections is how many handshakes of one rejected node within failureSpan do not count for its
+	// address. A revoked node of an earlier version, which does not back off, tries about 8 times.
+	maxRejections = 100
+	// maxThrottled limits the remembered addresses, and the rejected nodes. Beyond it, evict.MakeRoom forgets some.
 	maxThrottled = 4096
 )
 
@@ -237,6 +245,7 @@ const (
 type throttle struct {
 	byNetwork bool // count an IPv6 /64 as one address: in an open network one host has all of it
 	addrs     map[netip.Addr]visits
+	rejected  map[node.ID]visits
 	log       repeats
 }
 
@@ -300,6 +309,24 @@ func (t *throttle) failed(a netip.Addr, now time.Time) {
 		v.blocked, v.reason = now.Add(failureSpan), errTooManyFailures
 	}
 	t.set(a, v, now)
+}
+
+// tolerates counts a failed handshake of a known node, and reports whether it is within maxRejections.
+func (t *throttle) tolerates(id node.ID, now time.Time) bool {
+	over := func(_ node.ID, v visits) bool { return now.Sub(v.since) > failureSpan }
+	if t.rejected == nil {
+		t.rejected = make(map[node.ID]visits)
+	}
+	v, ok := t.rejected[id]
+	if !ok {
+		evict.MakeRoom(t.rejected, maxThrottled, over)
+	}
+	if over(id, v) {
+		v = visits{since: now}
+	}
+	v.failures++
+	t.rejected[id] = v
+	return v.failures <= maxRejections
 }
 
 func (t *throttle) set(key netip.Addr, v visits, now time.Time) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kith/node"
@@ -142,4 +143,26 @@ func TestLogDialFailure_TooManyOpenFiles(t *testing.T) {
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "raise the limit") {
 		t.Errorf("the log is %q, want one line that says what to do", got)
 	}
+}
+
+// A stolen key must not allow any number of handshakes.
+func TestThrottle_RejectedNodeCountsForItsAddressBeyondALimit(t *testing.T) {
+	c, from := testCore(node.ID{1}, nil), netip.MustParseAddr("203.0.113.1")
+	synctest.Test(t, func(t *testing.T) {
+		fail := func(id byte, times int) error {
+			for range times {
+				c.countRefusedLocked(from, false, &RejectedError{ID: node.ID{id}, Err: errors.New("revoked")})
+			}
+			return c.throttle.check(from, time.Now())
+		}
+		for range 2 {
+			if err := errors.Join(fail(2, maxRejections), fail(3, maxRejections)); err != nil {
+				t.Fatalf("within the limit: %v", err)
+			}
+			time.Sleep(failureSpan + time.Second)
+		}
+		if err := fail(2, maxRejections+maxFailures); !errors.Is(err, ErrThrottled) {
+			t.Errorf("beyond the limit: %v, want %v", err, ErrThrottled)
+		}
+	})
 }

@@ -179,6 +179,9 @@ func (c *core) compare(n, old *conn, epoch uint64) error {
 		if epoch > old.epoch {
 			return nil
 		}
+		if epoch == 0 { // not an earlier run, which would be worth a warning, but a check such as that of kith doctor
+			return DiscAlreadyConnected
+		}
 		return DiscSuperseded
 	}
 	self := c.local.ID()

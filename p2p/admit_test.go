@@ -64,6 +64,7 @@ func TestAdmit_Duplicate(t *testing.T) {
 		{"later run", small, large, in, 1, open, in, 2, nil},
 		{"later run, we had dialled", small, large, out, 1, open, in, 2, nil},
 		{"earlier run", small, large, in, 2, open, in, 1, DiscSuperseded},
+		{"a check without a generation", small, large, in, 2, open, in, 0, DiscAlreadyConnected},
 		{"same side again", small, large, in, 1, open, in, 1, nil},
 		{"both dialled, theirs has the smaller id", large, small, out, 1, open, in, 1, nil},
 		{"both dialled, ours has the smaller id", small, large, out, 1, open, in, 1, DiscAlreadyConnected},

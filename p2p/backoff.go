@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"kith/internal/evict"
@@ -42,6 +43,16 @@ func (p Policy) delay(t target, static bool) delay {
 		return delay{firstBackOff, maxBackOffStatic}
 	}
 	return delay{firstBackOff, maxBackOffOnDemand}
+}
+
+// revokedDelay is for a node that has rejected our certificate as revoked. Unlike other rejections, that
+// rarely ends, and each attempt costs the other node a handshake.
+var revokedDelay = delay{5 * time.Second, time.Minute}
+
+// isRevocation reports whether a peer has rejected this node as revoked. Only its text says so.
+func isRevocation(err error) bool {
+	d, ok := errors.AsType[*DisconnectError](err)
+	return ok && d.Remote && d.Reason == DiscRefused && strings.Contains(d.Text, ") was revoked at ")
 }
 
 // foundDelay is for a node that a Discovery has found. It is long because there are other nodes to
@@ -100,6 +111,9 @@ func (b *backOff) until(t target) time.Time { return b.failures[t].until }
 // failed backs t off for the delay less up to a third at random, so that many nodes that have lost
 // the same one do not dial it at the same moment.
 func (b *backOff) failed(t target, err error, now time.Time, d delay) {
+	if isRevocation(err) {
+		d = revokedDelay
+	}
 	f := b.failures[t]
 	if now.After(f.expiry) {
 		f.times = 0
@@ -123,3 +137,11 @@ func randomBelow(rng *rand.Rand, limit time.Duration) time.Duration {
 }
 
 func (b *backOff) forget(t target) { delete(b.failures, t) }
+
+// retry ends the back-off, unless the node has rejected this one as revoked: callers that wait for a node
+// ask for that several times a second.
+func (b *backOff) retry(t target) {
+	if !isRevocation(b.failures[t].err) {
+		b.forget(t)
+	}
+}

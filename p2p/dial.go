@@ -34,8 +34,9 @@ var _ Retrier = (*Server)(nil)
 //
 // Dial does not retry. After a failure the node is backed off, from a quarter of a second up to
 // half a minute; with Policy OnDemand up to two minutes, or one second if n is an address without
-// an ID. Retry ends that early. Meanwhile Dial returns a BackOffError with the last error. If n has
-// no Hosts, Dial asks the Discovery; if that finds none, the node is not backed off.
+// an ID. Retry ends that early. A node that has rejected our certificate as revoked is backed off
+// for 5 s up to a minute, despite Retry. Meanwhile Dial returns a BackOffError with the last error. If n
+// has no Hosts, Dial asks the Discovery; if that finds none, the node is not backed off.
 //
 // The error is a DiscReason that the peer sent, an error of the transport or of ctx, ErrNoDial if
 // there is no session to share, or ErrClosed. A dial takes at most DialTimeout, whatever ctx says.
@@ -68,7 +69,7 @@ func (s *Server) Retry(id node.ID) {
 	defer c.mu.Unlock()
 	t := target{id: id}
 	for _, t := range []target{t, {id: id, direct: true}} {
-		c.backOff.forget(t)
+		c.backOff.retry(t)
 		if d := c.dials[t]; d != nil && d.attempts == 1 && time.Since(d.began) >= slowDial && !c.closing && !c.usesRelay(t) {
 			c.attemptLocked(d, true)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"kith/internal/disconnect"
 	"kith/internal/operr"
+	"kith/node"
 )
 
 // Errors to compare with errors.Is. ErrClosed wraps net.ErrClosed.
@@ -80,6 +81,19 @@ func (e *DisconnectError) Error() string {
 
 // Unwrap returns the DiscReason.
 func (e *DisconnectError) Unwrap() error { return e.Reason }
+
+// A RejectedError is the result of Pending.Handshake if the peer has proved an identity that was valid once
+// or will be, for example with a revoked certificate. The Server counts such failures for the node, not
+// for its address, which other nodes may share.
+type RejectedError struct {
+	ID  node.ID
+	Err error // the reason
+}
+
+func (e *RejectedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
+func (e *RejectedError) Unwrap() error { return e.Err }
 
 // Disconnection returns what to send to the peer when a session is closed for reason: the code and
 // text of a *DisconnectError, or a wrapped DiscReason or else DiscSubprotocolError with the text of

@@ -37,7 +37,7 @@ type Listener interface {
 type Pending interface {
 	// RemoteAddr returns the peer's address.
 	RemoteAddr() netip.AddrPort
-	// Handshake authenticates the peer. If it fails, it closes the connection.
+	// Handshake authenticates the peer. If it fails, it closes the connection; see RejectedError.
 	Handshake(ctx context.Context) (Session, error)
 	// Close closes the connection without sending anything.
 	Close() error
