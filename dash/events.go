@@ -80,8 +80,10 @@ func departure(e *gossip.Event) string {
 	switch {
 	case e.Restarted:
 		return "has restarted"
+	case e.Revoked:
+		return "left: its certificate was revoked"
 	case e.Lapsed:
-		return "is no longer a member: its certificate has expired or was revoked"
+		return "left: its certificate has expired, or its CA is no longer trusted"
 	}
 	return "left"
 }

@@ -3,6 +3,7 @@ package gossip_test
 import (
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -179,7 +180,7 @@ func TestCertificates_Revocation(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if last := (*events)[len(*events)-1]; last.String() != "n4 left: its certificate has expired or was revoked" {
+		if last := (*events)[len(*events)-1]; last.String() != "n4 left: its certificate was revoked" {
 			r.t.Errorf("the last event is %q", last)
 		}
 	})
@@ -230,6 +231,51 @@ func TestStart_CertificatesTooLong(t *testing.T) {
 		defer r.close()
 		if err = r.make("n0").srv.Start(); err == nil || !strings.Contains(err.Error(), "size of the certificates is ") {
 			t.Errorf("Start = %v, want an error about the size of the certificates", err)
+		}
+	})
+}
+
+// A member whose certificate expires loses its sessions, so its observers reach a verdict. Nine members
+// include some that do not observe it.
+func TestCertificates_ExpiredMemberHasLeft(t *testing.T) {
+	runCertified(t, 8, time.Hour, func(r *rig, o *issuer, ca *cert.CA) {
+		o.issue("short", ca, time.Minute, nil, ca)
+		x := r.start("short")
+		r.within(30*time.Second, "start", r.allSeeAlive(9))
+		var all []*[]gossip.Event
+		for _, y := range r.nodes[:8] {
+			all = append(all, y.watch(r.t))
+		}
+		time.Sleep(time.Until(o.sources["short"].Current().Leaf.NotAfter))
+		r.net.Kill(x.name)
+		time.Sleep(15 * time.Second)
+		for i, events := range all {
+			got := slices.DeleteFunc(kinds(events, "short"), func(k gossip.EventKind) bool { return k == gossip.Suspected })
+			past := r.nodes[i].g.Past()
+			if !slices.Equal(got, []gossip.EventKind{gossip.Departed}) || len(past) != 1 || !past[0].Lapsed || past[0].Revoked {
+				r.t.Errorf("at n%d: events %v and Past %+v, want that it has left, but was not revoked", i, got, past)
+			}
+		}
+	})
+}
+
+// Operators revoke the machines that they have lost.
+func TestCertificates_DeadMemberIsRevoked(t *testing.T) {
+	runCertified(t, 4, time.Hour, func(r *rig, o *issuer, ca *cert.CA) {
+		x, events := r.nodes[0], r.nodes[0].watch(r.t)
+		r.net.Kill("n3")
+		r.within(time.Minute, "n3 is dead", func() bool { return x.states()["n3"] == gossip.Dead })
+		list, err := ca.Revoke(nil, time.Now(), o.sources["n3"].Current().Leaf)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		o.issue(x.name, ca, time.Hour, []*x509.RevocationList{list}, ca)
+		time.Sleep(3 * time.Second)
+		if got := kinds(events, "n3"); len(got) == 0 || got[len(got)-1] != gossip.Departed {
+			r.t.Errorf("events of n3 = %v, want that it has left", got)
+		}
+		if past := x.g.Past(); len(past) != 1 || past[0].State != gossip.Left || !past[0].Revoked {
+			r.t.Errorf("Past = %+v, want that n3 was revoked", past)
 		}
 	})
 }

@@ -47,6 +47,9 @@ type Event struct {
 	Restarted bool
 	// Lapsed is set for Departed if the member's certificate is no longer valid.
 	Lapsed bool
+	// Revoked is set besides Lapsed if the reason is a revocation. Such an event is also sent for a
+	// member that was dead.
+	Revoked bool
 	// Local is set for Died if the member is dead only for this node; see Member.Local.
 	Local bool
 	// Again is set for the second Suspected of one suspicion, which has the other observers' votes,
@@ -168,7 +171,7 @@ func (q *eventQueue) Take() (ev Event, ok bool) {
 func (e *engine) event(m *event.Event) Event {
 	ev := Event{
 		Kind: m.Kind, Time: e.start.Add(m.At), ID: m.Record.ID, Generation: m.Record.Generation, Name: m.Record.Name, Restarted: m.Restarted, Lapsed: m.Lapsed,
-		Other: m.Other, Local: m.Local, Again: m.Again, Evidence: e.evidence(&m.Evidence), Relief: m.Relief,
+		Revoked: m.Revoked, Other: m.Other, Local: m.Local, Again: m.Again, Evidence: e.evidence(&m.Evidence), Relief: m.Relief,
 	}
 	for i := range m.By {
 		ev.By = append(ev.By, cmp.Or(m.By[i].Name, m.By[i].ID.Short()))

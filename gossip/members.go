@@ -53,6 +53,9 @@ type Member struct {
 	// Local reports that the member is dead in the view of this node only: no other observer could
 	// confirm it, and no member has been notified.
 	Local bool
+	// Lapsed reports that the member has left because its certificate is no longer valid, and Revoked that
+	// the reason is a revocation. Only Past lists such members.
+	Lapsed, Revoked bool
 	// Incarnation rises with each record of the member and each verdict that it refutes.
 	Incarnation uint32
 	// Phi is the member's silence divided by its mean heartbeat interval. If Observed is set, this
@@ -195,7 +198,7 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 	m := Member{
 		ID: rec.ID, Generation: rec.Generation, Name: rec.Name, Addresses: rec.Addresses, Version: rec.Version, Heartbeat: rec.Heartbeat,
 		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, Roots: rec.Roots,
-		State: v.State, Self: v.Self, Local: v.Local, Incarnation: v.Incarnation,
+		State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
 		Phi: v.Phi, Observed: v.Observed, Mean: v.Mean, Since: e.start.Add(v.Since), Evidence: e.evidence(&v.Evidence),
 	}
 	if v.Self {

@@ -4,6 +4,7 @@ import (
 	"crypto"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"time"
 
 	"kith/cert"
@@ -76,6 +77,9 @@ func certify(current *cert.Snapshot, id node.ID, der []byte, now time.Time) cert
 	}
 	if problems := current.Trust.Problems(chain, now); err == nil && len(problems) > 0 { // as a client and as a server
 		err = problems[0]
+		if i := slices.IndexFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Revoked }); i >= 0 {
+			err = revokedError{problems[i]}
+		}
 	}
 	if err == nil {
 		expires := cert.Ends(chain)
@@ -89,3 +93,8 @@ func certify(current *cert.Snapshot, id node.ID, der []byte, now time.Time) cert
 	}
 	return c
 }
+
+// A revokedError also wraps wire.ErrRevoked, because the machine does not know package cert.
+type revokedError struct{ error }
+
+func (e revokedError) Unwrap() []error { return []error{e.error, wire.ErrRevoked} }

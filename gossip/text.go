@@ -34,7 +34,7 @@ func (ev Event) String() string {
 	case ev.Kind == Departed && ev.Restarted:
 		return fmt.Sprintf("%s left: generation %d was replaced by the next run", name, ev.Generation)
 	case ev.Kind == Departed && ev.Lapsed:
-		return name + " left: its certificate has expired or was revoked"
+		return name + " left: " + lapse(ev.Revoked)
 	case ev.Kind == Departed:
 		return name + " left"
 	case ev.Kind == Joined:
@@ -54,11 +54,13 @@ func (ev Event) String() string {
 	return name + " " + ev.Kind.String()
 }
 
-// Why describes why the member is suspect or dead, in the words of Event.String:
+// Why describes why the member is suspect or dead, or has left because of its certificate, in the words of
+// Event.String:
 //
 //	3 of 5 observers silent for 4.6 s (limit 6-8)
 //	4 of 5 votes, phi 6.0-6.3, probes 0 of 20; by d, a, f, g
 //	dead here only: this node hears 0 of 2 members and is probably isolated
+//	its certificate was revoked
 //
 // For other members the result is empty.
 func (m *Member) Why(now time.Time) string {
@@ -69,8 +71,17 @@ func (m *Member) Why(now time.Time) string {
 		return "dead here only: " + m.localVerdict()
 	case m.State == Dead:
 		return m.verdict()
+	case m.Lapsed:
+		return lapse(m.Revoked)
 	}
 	return ""
+}
+
+func lapse(revoked bool) string {
+	if revoked {
+		return "its certificate was revoked"
+	}
+	return "its certificate has expired, or its CA is no longer trusted"
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.1f", d.Seconds()) }

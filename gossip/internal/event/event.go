@@ -73,6 +73,7 @@ type Event struct {
 
 	Restarted bool // Departed: its next run has replaced it
 	Lapsed    bool // Departed: it has no valid certificate
+	Revoked   bool // Departed: Lapsed because of a revocation
 	Again     bool // Suspected: the second event for a suspicion, now with votes; Cleared: there was such an event
 	Local     bool // Died: in the view of this node only
 	// Joined: the address of the last run, if it differs. Superseded, Duplicate: that of the other

@@ -3,6 +3,7 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -130,11 +131,16 @@ func (m *Machine) setChain(r *row, chain *wire.Chain) {
 // newer ones. They are requested from one of our observers, in case this node missed the news. The
 // member's observers also ask it directly, because the newer ones may expire earlier than the
 // revoked ones.
+//
+// Such a member loses its sessions, so it looks dead. A revoked one is therefore removed after
+// revokedGrace, before the 4 s after which it would be suspect. Expired certificates are noticed when
+// there is a verdict, which then removes the member instead of declaring it dead.
 const (
-	reviewEvery = time.Hour
-	reviewStep  = 50 * time.Millisecond
-	reviewRows  = 32
-	lapseGrace  = 10 * time.Second
+	reviewEvery  = time.Hour
+	reviewStep   = 50 * time.Millisecond
+	reviewRows   = 32
+	lapseGrace   = 10 * time.Second
+	revokedGrace = 2 * time.Second
 )
 
 // Recertify reports that the certificates of this node, its trusted authorities or its revocation
@@ -165,19 +171,10 @@ func (m *Machine) reviewChains(now time.Duration) {
 		m.startReview()
 	}
 	n := min(reviewRows, len(m.toReview))
-	var doubtful wire.Want
+	var doubtful []uint64
 	for _, key := range m.toReview[:n] {
-		r := m.rows[shortAt(0, key)]
-		if r == nil || r == m.self || r.lapsed || r.chain == nil {
-			continue
-		}
-		if _, err := m.notary.Certify(r.rec.ID, r.chain.DER()); err != nil {
-			r.lapsed = true
-			m.lapsed = append(m.lapsed, lapse{r, now + lapseGrace})
-			doubtful.New = append(doubtful.New, r.short())
-			if r.subject != nil {
-				m.send(r.rec.ID, wire.KindWant, (&wire.Want{New: []uint64{r.short()}}).Append(nil))
-			}
+		if r := m.rows[shortAt(0, key)]; r != nil && m.review(now, r) {
+			doubtful = append(doubtful, r.short())
 		}
 	}
 	m.reviewAt = now + reviewStep
@@ -185,10 +182,49 @@ func (m *Machine) reviewChains(now time.Duration) {
 		m.toReview, m.reviewAt = nil, now+reviewEvery
 	}
 	m.refresh(now)
-	if doubtful.Len() > 0 && len(m.observers) > 0 {
-		o := m.observers[m.rng.IntN(len(m.observers))]
-		m.send(o.rec.ID, wire.KindWant, doubtful.Append(nil))
+	m.requestChains(doubtful...)
+}
+
+// review verifies the certificates of r, and reports whether they have just lapsed.
+func (m *Machine) review(now time.Duration, r *row) bool {
+	if r == m.self || r.lapsed || r.chain == nil {
+		return false
 	}
+	_, err := m.notary.Certify(r.rec.ID, r.chain.DER())
+	if err == nil {
+		return false
+	}
+	r.lapsed = true
+	grace := lapseGrace
+	if errors.Is(err, wire.ErrRevoked) {
+		grace = revokedGrace
+	}
+	m.removeAt(r, now+grace)
+	if r.subject != nil {
+		m.send(r.rec.ID, wire.KindWant, (&wire.Want{New: []uint64{r.short()}}).Append(nil))
+	}
+	return true
+}
+
+// requestChains asks one of our observers for newer certificates of members.
+func (m *Machine) requestChains(members ...uint64) {
+	if len(members) > 0 && len(m.observers) > 0 {
+		o := m.observers[m.rng.IntN(len(m.observers))]
+		m.send(o.rec.ID, wire.KindWant, (&wire.Want{New: members}).Append(nil))
+	}
+}
+
+// removeInstead reports whether r, which would now be declared dead, has no valid certificates. Then
+// finish removes it.
+func (m *Machine) removeInstead(now time.Duration, r *row) bool {
+	if r.status != wire.Alive {
+		return false
+	}
+	if m.review(now, r); r.lapsed {
+		r.trial = nil
+		m.removeAt(r, now)
+	}
+	return r.lapsed
 }
 
 // A lapse is a member whose certificates are no longer valid, and the time at which it is removed.
@@ -197,33 +233,55 @@ type lapse struct {
 	due time.Duration
 }
 
+func (m *Machine) removeAt(r *row, due time.Duration) {
+	m.lapsed = append(m.lapsed, lapse{r, due})
+	m.lapseAt = min(m.lapseAt, due)
+}
+
 func (m *Machine) removeLapsed(now time.Duration) {
-	gone := false
+	rows := len(m.rows)
+	m.lapseAt = unset
 	m.lapsed = slices.DeleteFunc(m.lapsed, func(l lapse) bool {
 		r := l.row
 		if !r.lapsed || m.dropped(r) {
 			return true
 		}
 		if now < l.due {
+			m.lapseAt = min(m.lapseAt, l.due)
 			return false
 		}
-		if _, err := m.notary.Certify(r.rec.ID, r.chain.DER()); err == nil {
-			r.lapsed = false
-			return true
+		_, err := m.notary.Certify(r.rec.ID, r.chain.DER())
+		if r.lapsed = err != nil; r.lapsed {
+			m.expel(now, r, errors.Is(err, wire.ErrRevoked))
 		}
-		if r.status == wire.Alive {
-			e := m.eventAbout(now, event.Departed, r)
-			e.Lapsed = true
-			m.emit(e)
-		}
-		m.set(r, r.rec, r.inc, wire.Left, nil, now)
-		m.clearSuspicion(r)
-		r.pending = 0
-		m.drop(r.short(), r)
-		m.changed, gone = now, true
 		return true
 	})
-	if gone {
+	if len(m.rows) < rows {
 		m.prune()
 	}
+}
+
+// maxExpelled limits the members without a row that Past lists. The oldest is forgotten.
+const maxExpelled = 256
+
+// expel removes the row of a member without valid certificates. A revocation is also reported for a dead
+// member, because operators revoke machines that they have lost, and a verdict can overtake the list.
+func (m *Machine) expel(now time.Duration, r *row, revoked bool) {
+	if r.status == wire.Alive || revoked && r.status == wire.Dead {
+		e := m.eventAbout(now, event.Departed, r)
+		e.Lapsed, e.Revoked = true, revoked
+		m.emit(e)
+	}
+	if r.status == wire.Alive || revoked {
+		m.expelled = slices.DeleteFunc(m.expelled, func(o *Member) bool { return o.Record.ID == r.rec.ID })
+		m.expelled = m.expelled[max(0, len(m.expelled)+1-maxExpelled):]
+		m.expelled = append(m.expelled, &Member{
+			Record: r.rec, State: event.Left, Lapsed: true, Revoked: revoked, Incarnation: r.inc, Phi: math.NaN(), Since: now, Heard: r.heard,
+		})
+	}
+	m.set(r, r.rec, r.inc, wire.Left, nil, now)
+	m.clearSuspicion(r)
+	r.pending = 0
+	m.drop(r.short(), r)
+	m.changed = now
 }

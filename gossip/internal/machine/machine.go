@@ -177,6 +177,7 @@ type Machine struct {
 	wasted   map[uint64]wastedChecks // by the peer that sent the certificates
 	toReview []uint64                // members whose certificates are still to be reviewed, by ring key
 	lapsed   []lapse
+	expelled []*Member // removed because of their certificates, the latest last
 
 	inquiries []*Inquiry // not answered yet
 
@@ -184,7 +185,7 @@ type Machine struct {
 
 	lastTick time.Duration // the last round; a longer gap is a pause, see checkPause
 	// When each is due.
-	tickAt, evalAt, flushAt, joinAt, collectAt, reviewAt time.Duration
+	tickAt, evalAt, flushAt, joinAt, collectAt, reviewAt, lapseAt time.Duration
 
 	out    []wire.Send
 	events []event.Event
@@ -214,7 +215,7 @@ func New(cfg Config, self wire.Record, pub crypto.PublicKey, notary Notary, rng 
 		lastTick: now,
 		// The rounds of different nodes must not coincide.
 		tickAt: now + time.Duration(rng.Int64N(int64(cfg.Heartbeat))),
-		evalAt: unset, flushAt: unset, joinAt: unset, collectAt: now + cfg.Collect, reviewAt: now + reviewEvery,
+		evalAt: unset, flushAt: unset, joinAt: unset, collectAt: now + cfg.Collect, reviewAt: now + reviewEvery, lapseAt: unset,
 	}
 	for _, host := range cfg.Seeds {
 		m.seeds = append(m.seeds, seed{host: host})
@@ -310,7 +311,7 @@ func (m *Machine) Next() time.Duration {
 	if m.stopped {
 		return unset
 	}
-	next := min(m.tickAt, m.evalAt, m.flushAt, m.joinAt, m.collectAt, m.reviewAt)
+	next := min(m.tickAt, m.evalAt, m.flushAt, m.joinAt, m.collectAt, m.reviewAt, m.lapseAt)
 	for _, r := range m.accused {
 		if r.trial != nil {
 			next = min(next, r.trial.notified+r.trial.wait/2)
@@ -354,7 +355,6 @@ func (m *Machine) round(now time.Duration) {
 	if m.tickAt += m.cfg.Heartbeat; m.tickAt <= now {
 		m.tickAt = now + m.cfg.Heartbeat
 	}
-	m.removeLapsed(now)
 	m.refresh(now)
 	b := m.heartbeat()
 	for _, o := range m.observers {
@@ -399,9 +399,12 @@ func (m *Machine) restartSilences(now time.Duration) {
 	}
 }
 
-// finish ends every call that changes something: it sends urgent news, and evicts rows if new
-// verdicts have made the table too large.
+// finish ends every call that changes something: it removes members without valid certificates, evicts
+// rows if new verdicts have made the table too large, and sends urgent news.
 func (m *Machine) finish(now time.Duration) {
+	if now >= m.lapseAt {
+		m.removeLapsed(now)
+	}
 	m.makeRoom(now, 0, 0)
 	if now >= m.flushAt {
 		m.flush(now)

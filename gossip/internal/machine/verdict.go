@@ -145,6 +145,9 @@ func (m *Machine) try(now time.Duration, r *row, v *wire.Verdict, wait time.Dura
 		}
 		r.trial = &trial{verdict: own, from: from, at: now, wait: wait}
 		m.notifyAccused(now, r)
+		if m.review(now, r) { // the answer can arrive during the trial
+			m.requestChains(r.short())
+		}
 	}
 	if w == fromNews && wait == trialFor && !r.trial.forwarded {
 		r.trial.forwarded = true
@@ -180,6 +183,9 @@ func (m *Machine) endTrials(now time.Duration) {
 
 // convict declares r dead by a verdict that was reached at the given time.
 func (m *Machine) convict(now time.Duration, r *row, v *wire.Verdict, at time.Duration, from uint64, w source) {
+	if m.removeInstead(now, r) {
+		return
+	}
 	e := m.eventAbout(now, event.Died, r)
 	m.addObservation(now, r, &e.Evidence)
 	e.Votes, e.Observers = m.voters(v), len(m.observersOf(r))
@@ -199,6 +205,9 @@ func (m *Machine) convict(now time.Duration, r *row, v *wire.Verdict, at time.Du
 // convictLocally considers r dead in the view of this node only, because no other observer can
 // confirm it. Such a verdict is never sent, and any sign of life ends it.
 func (m *Machine) convictLocally(now time.Duration, r *row, c tally) {
+	if m.removeInstead(now, r) {
+		return
+	}
 	e := m.eventAbout(now, event.Died, r)
 	m.addObservation(now, r, &e.Evidence)
 	e.Local, e.Observers = true, c.observers

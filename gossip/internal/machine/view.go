@@ -17,6 +17,8 @@ type Member struct {
 	State       event.State
 	Self        bool
 	Local       bool // dead in the view of this node only
+	Lapsed      bool // left because it has no valid certificate
+	Revoked     bool // Lapsed because of a revocation
 	Incarnation uint32
 	Phi         float64       // our own if Observed, else the highest in recent votes or NaN
 	Observed    bool          // this node observes the member
@@ -62,6 +64,11 @@ func (m *Machine) Past(now time.Duration) []Member {
 	for _, r := range m.rows {
 		if r.unlisted && r.status != wire.Alive && now-r.at <= rememberFor {
 			list = append(list, m.member(now, r))
+		}
+	}
+	for _, v := range m.expelled {
+		if now-v.Since <= rememberFor && m.Lookup(v.Record.ID) == nil {
+			list = append(list, *v)
 		}
 	}
 	return list

@@ -2,12 +2,16 @@ package wire
 
 import (
 	"bytes"
+	"errors"
 
 	"kith/node"
 )
 
 // MaxChain is the largest size of the certificates of one node in bytes.
 const MaxChain = 8 << 10
+
+// ErrRevoked is wrapped by the error of a notary about certificates of which one is revoked.
+var ErrRevoked = errors.New("revoked")
 
 // A Chain has the certificates of a node and of intermediate authorities. It must not be modified.
 // It is nil without a certificate authority.
