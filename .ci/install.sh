@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # install.sh DIR installs the programs that the checks need: those from Debian on this machine, if they are missing,
-# and those from npm into DIR/node_modules/.bin.
+# those from conda-forge into DIR/conda/bin, and those from npm into DIR/node_modules/.bin.
 set -euo pipefail
 
 missing=()
@@ -25,6 +25,7 @@ need chromium chromium
 need promtool prometheus
 need zsh zsh
 need fish fish
+[ -x /usr/share/easy-rsa/easyrsa ] || need easyrsa easy-rsa
 ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || missing+=(postgresql)
 if [ ${#missing[@]} -gt 0 ]; then
 	sudo=""
@@ -33,4 +34,5 @@ if [ ${#missing[@]} -gt 0 ]; then
 	# RUNLEVEL=1 keeps the packages from starting servers
 	$sudo env RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
+command -v vault >/dev/null 2>&1 || micromamba create -q -y -p "$1/conda" -c conda-forge vault
 npm install --prefix "$1" --silent --no-audit --no-fund typescript@7.0.2 pyright@1.1.414

@@ -69,13 +69,13 @@ func TestCheck_Revoked(t *testing.T) {
 	}
 }
 
-func TestNewTrust_UsesNewestList(t *testing.T) {
+func TestNewTrust_UsesAllLists(t *testing.T) {
 	ca := newCA(t, "ours")
 	a, b := made{by: ca}.make(t, "a"), made{by: ca}.make(t, "b")
 	one, two := listOf(t, ca, 1, nil, a.Cert), listOf(t, ca, 2, nil, b.Cert)
 	for _, lists := range [][]*x509.RevocationList{{one, two}, {two, one}} {
 		trust := trustIn(t, lists, ca)
-		verdict{"", []*CA{a}, trust, 0, "", ""}.check(t)
+		verdict{"", []*CA{a}, trust, 0, Revoked, ""}.check(t)
 		verdict{"", []*CA{b}, trust, 0, Revoked, ""}.check(t)
 		if got := trust.Lists(); len(got) != 1 || got[0] != two {
 			t.Errorf("%d current lists, want the one with number 2", len(got))

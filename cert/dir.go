@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -25,6 +23,8 @@ import (
 //	ca.crl              the revocation list; nodes need it too
 //	ca.crl.bak          a copy of it, which is used if ca.crl is lost or replaced by an older one
 //	issued.pem          all certificates that were issued, for Revoke
+//	*.state.crl         written by nodes: the lists that they have received
+//	*.state.issued      written by signers: the certificates that others have issued
 //
 // If several processes write to the directory, they wait for each other, at most 30 seconds. Each
 // call that writes also renews a revocation list that will soon be due.
@@ -135,10 +135,13 @@ func (d Dir) readCA(passphrase string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := DecodeCerts(certPEM); err != nil {
+		return nil, &FileError{File: d.CAPath(), Err: err}
+	}
 	ca, err := parseCA(certPEM, keyPEM, passphrase)
 	if err != nil {
 		file := d.CAPath() + " and " + d.CAKeyPath()
-		if errors.Is(err, ErrEncrypted) || errors.Is(err, ErrPassphrase) {
+		if _, convertible := err.(*formatError); convertible || errors.Is(err, ErrPassphrase) {
 			file = d.CAKeyPath()
 		}
 		return nil, &FileError{File: file, Err: err}
@@ -192,6 +195,20 @@ func (d Dir) maintain(ca *CA) {
 // Renew replaces NAME.crt by a certificate for the same key, subject and hosts. A validity of zero
 // means 90 days. A revoked node needs a new key instead.
 func (d Dir) Renew(name string, validity time.Duration) (*x509.Certificate, error) {
+	return d.renew(name, validity, func(ca *CA) (*x509.Certificate, error) {
+		old, err := d.Cert(name)
+		if err != nil {
+			return nil, err
+		}
+		if !ca.sameAuthority(old) {
+			d.log().Warn("the old certificate is from another CA, whose revocations are not checked", "file", d.CertPath(name))
+		}
+		return old, d.checkNotRevoked(ca, name, old)
+	})
+}
+
+// renew writes NAME.crt for the key of the certificate that read returns while the directory is locked.
+func (d Dir) renew(name string, validity time.Duration, read func(*CA) (*x509.Certificate, error)) (*x509.Certificate, error) {
 	ca, err := d.CA()
 	if err != nil {
 		return nil, err
@@ -202,11 +219,8 @@ func (d Dir) Renew(name string, validity time.Duration) (*x509.Certificate, erro
 	}
 	defer unlock()
 	d.maintain(ca)
-	old, err := d.Cert(name)
+	old, err := read(ca)
 	if err != nil {
-		return nil, err
-	}
-	if err := d.checkNotRevoked(ca, name, old); err != nil {
 		return nil, err
 	}
 	c, err := ca.Renew(old, validity, time.Time{})
@@ -216,7 +230,7 @@ func (d Dir) Renew(name string, validity time.Duration) (*x509.Certificate, erro
 	if err := d.appendIssued(c); err != nil {
 		return nil, err
 	}
-	return c, writeFile(d.CertPath(name), EncodeCerts(c), openMode, true)
+	return c, writeCert(d.CertPath(name), c)
 }
 
 // Cert reads NAME.crt.
@@ -231,9 +245,15 @@ func (d Dir) Cert(name string) (*x509.Certificate, error) {
 	return all[0], nil
 }
 
-// Revoke adds all certificates that these nodes have received to ca.crl. If it fails,
-// nothing changes.
+// Revoke adds all certificates that these nodes have received to ca.crl, and the revocations of which
+// nodes with a state file in the directory know. If it fails, nothing changes.
 func (d Dir) Revoke(names ...string) (*x509.RevocationList, error) {
+	return d.RevokeWith(Ledger{}, names...)
+}
+
+// RevokeWith is like Revoke, but also uses the lists and certificates of this CA in known, such as the
+// result of cluster.LedgerOf.
+func (d Dir) RevokeWith(known Ledger, names ...string) (*x509.RevocationList, error) {
 	for _, name := range names {
 		if err := checkFileName(name); err != nil {
 			return nil, err
@@ -251,18 +271,18 @@ func (d Dir) Revoke(names ...string) (*x509.RevocationList, error) {
 	if err := d.restoreIssued(ca); err != nil {
 		return nil, err
 	}
-	certs, err := d.issuedTo(ca, names)
+	certs, err := d.issuedTo(ca, names, known.Certs)
 	if err != nil {
 		return nil, err
 	}
-	old, err := d.CRL(ca)
+	old, _, err := d.revocations(ca, known)
 	if err != nil {
 		return nil, err
 	}
-	if old == nil {
+	if old.List(ca.Cert) == nil {
 		d.warnNewCRL()
 	}
-	list, err := ca.Revoke(old, time.Time{}, certs...)
+	list, err := ca.Merge(old, time.Time{}, certs...)
 	if err != nil {
 		return nil, err
 	}
@@ -270,11 +290,11 @@ func (d Dir) Revoke(names ...string) (*x509.RevocationList, error) {
 }
 
 func (d Dir) checkNotRevoked(ca *CA, name string, c *x509.Certificate) error {
-	list, err := d.CRL(ca)
-	if err != nil || list == nil {
+	t, _, err := d.revocations(ca, Ledger{})
+	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(list.RevokedCertificateEntries, func(e x509.RevocationListEntry) bool { return e.SerialNumber.Cmp(c.SerialNumber) == 0 }) {
+	if _, revoked := t.revokedAt(ca.Cert, c); revoked {
 		return reject(c, Revoked, "is revoked; %s needs a new key", safetext.Line(name, 64))
 	}
 	return nil
@@ -310,14 +330,14 @@ func (d Dir) prepare(paths ...string) error {
 
 func checkFileName(name string) error {
 	if err := checkLabel(name); err != nil {
-		return fmt.Errorf("cert: %w", err)
+		return errorf("%w", err)
 	}
 	if strings.EqualFold(name, "ca") {
-		return fmt.Errorf("cert: name %q is reserved for the authority", name)
+		return errorf("name %q is reserved for the authority", name)
 	}
 	for i, r := range name {
 		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && (i == 0 || r != '.' && r != '-') {
-			return fmt.Errorf("cert: name %q: letters, digits, \".\", \"-\" and \"_\" only, the first a letter, a digit or \"_\"", name)
+			return errorf("name %q: letters, digits, \".\", \"-\" and \"_\" only, the first a letter, a digit or \"_\"", name)
 		}
 	}
 	return nil
@@ -346,11 +366,17 @@ const (
 )
 
 func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
-	write := atomicfile.Create
 	if replace {
-		write = atomicfile.Write
+		return replaceFile(path, data, mode)
 	}
-	if err := write(path, data, mode); err != nil {
+	if err := atomicfile.Create(path, data, mode); err != nil {
+		return writeError(path, err)
+	}
+	return nil
+}
+
+func replaceFile(path string, data []byte, mode fs.FileMode) error {
+	if err := atomicfile.Write(path, data, mode); err != nil {
 		return writeError(path, err)
 	}
 	return nil
@@ -362,5 +388,5 @@ func writeError(path string, err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = e.Err
 	}
-	return fmt.Errorf("cert: write %s: %w", path, err)
+	return errorf("write %s: %w", path, err)
 }

@@ -1,6 +1,7 @@
 package cert
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"io/fs"
@@ -59,20 +60,46 @@ func readCRL(ca *CA, path string) (*x509.RevocationList, error) {
 
 func (d Dir) writeCRL(list *x509.RevocationList) error {
 	data := EncodeCRL(list)
-	return errors.Join(writeFile(d.CRLPath(), data, openMode, true), writeFile(d.savedCRLPath(), data, openMode, true))
+	return errors.Join(replaceFile(d.CRLPath(), data, openMode), replaceFile(d.savedCRLPath(), data, openMode))
 }
 
-// renewCRL creates a missing list, and renews one that has reached half of its time.
+// revocations returns what the directory and known say about ca: ca.crl, its copy, and the lists that
+// nodes keep in the directory. isCopy is that of newestCRL.
+func (d Dir) revocations(ca *CA, known Ledger) (t *Trust, isCopy bool, err error) {
+	if _, isCopy, err = d.newestCRL(ca); err != nil {
+		return nil, false, err
+	}
+	if t, err = NewTrust([]*x509.Certificate{ca.Cert}, nil); err != nil {
+		return nil, false, err
+	}
+	lists := slices.Clone(known.Lists)
+	for i, path := range append([]string{d.CRLPath(), d.savedCRLPath()}, d.filesEndingIn(".state.crl")...) {
+		data, err := readNamed(path)
+		l, errDecode := DecodeLedger(data)
+		if err = cmp.Or(err, errDecode); err != nil && i >= 2 { // newestCRL has reported the first two
+			d.log().Warn("cannot read all revocation lists of a node", "file", path, "err", err)
+		}
+		lists = append(lists, l.Lists...)
+	}
+	t.addLedger(Ledger{Lists: lists}) // those that it rejects are of other CAs
+	return t, isCopy, nil
+}
+
+// renewCRL creates a missing list, and renews one that has reached half of its time. It leaves the list
+// of another program alone: members of earlier versions would ignore the next one, which has the same
+// number as the renewed one.
 func (d Dir) renewCRL(ca *CA) error {
-	list, isCopy, err := d.newestCRL(ca)
-	switch {
-	case err != nil:
+	t, isCopy, err := d.revocations(ca, Ledger{})
+	if err != nil {
 		return err
+	}
+	list := t.List(ca.Cert)
+	switch {
 	case list == nil:
 		d.warnNewCRL()
 		list, err = ca.emptyList(time.Now())
-	case !list.NextUpdate.IsZero() && time.Until(list.NextUpdate) < crlValidity/2:
-		list, err = ca.Revoke(list, time.Time{})
+	case isOwn(list) && time.Until(list.NextUpdate) < crlValidity/2:
+		list, err = ca.Merge(t, time.Time{})
 	case !isCopy:
 		return nil
 	}

@@ -5,20 +5,24 @@
 // files, as the command kith does.
 //
 // A node uses [Files], which reloads its certificate, its key and the authorities when the files
-// change, and returns the current ones as a [Snapshot]. [Trust.Check] verifies the certificates of
-// a peer. It rejects them with a [CheckError], which has a text for people and a [Reason] for
-// metrics.
+// change, and returns the current ones as a [Snapshot]. [FromPEM] is the alternative for
+// certificates in memory. [Trust.Check] verifies the certificates of a peer. It rejects them with a
+// [CheckError], which has a text for people and a [Reason] for metrics.
 //
 // The files in reading order:
 //
 //	issue.go     authorities and the certificates that they issue
-//	extend.go    automatic renewal
+//	extend.go    extended certificates, and which of them a node accepts
 //	dir.go       a directory with an authority and the certificates of its nodes
+//	dirca.go     extends its CA, and moves nodes to a new one
 //	verify.go    verifies the certificates of a peer
 //	crl.go       revocation lists
 //	reason.go    why a certificate is rejected
 //	snapshot.go  the certificates that a node uses at one time
 //	files.go     loads them from files and reloads them
+//	rewrite.go   writes extended certificates to those files
+//	memory.go    certificates that are not in files
+//	live.go      adds what a running node receives from its peers
 //	expiring.go  reports and logs certificates that expire soon
 //	key.go       keys, node ids and signatures
 //	pem.go       the file formats

@@ -6,8 +6,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 
 	"kith/internal/pkcs8"
+	"kith/internal/safetext"
 )
 
 var (
@@ -15,6 +17,9 @@ var (
 	ErrEncrypted = errors.New("the key is encrypted with a passphrase")
 	// ErrPassphrase means that the passphrase of a private key is wrong.
 	ErrPassphrase = errors.New("wrong passphrase")
+	// ErrEncryption means that a private key is encrypted in a way that this package cannot read, whatever
+	// the passphrase. The error names the method, and a command that converts the key.
+	ErrEncryption = errors.New("unsupported encryption")
 )
 
 // iterations is what OWASP recommends for PBKDF2 with HMAC-SHA256. It takes about 0.2 s.
@@ -28,21 +33,46 @@ func encryptKey(key crypto.Signer, passphrase string) ([]byte, error) {
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("cert: encode key: %w", err)
+		return nil, errorf("encode key: %w", err)
 	}
 	if der, err = pkcs8.Encrypt(der, passphrase, 32, iterations); err != nil {
-		return nil, fmt.Errorf("cert: encrypt key: %w", err)
+		return nil, errorf("encrypt key: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: pkcs8.BlockType, Bytes: der}), nil
 }
 
-func decryptKey(der []byte, passphrase string) (crypto.Signer, error) {
-	der, err := pkcs8.Decrypt(der, passphrase)
+// decryptKey reads an encrypted key, or says how OpenSSL converts it.
+func decryptKey(b *pem.Block, passphrase string) (crypto.Signer, error) {
+	method := unsupportedMethod(b)
+	switch {
+	case passphrase == "":
+		return nil, &formatError{
+			err: ErrEncrypted, purpose: "write a copy of the key without one", suffix: ".plain",
+			command: "openssl pkey -in FILE -out NEW" + method.Options(),
+		}
+	case method != nil:
+		return nil, &formatError{
+			err: fmt.Errorf("%w: %s", ErrEncryption, method.Name), purpose: "write a copy of the key with AES-256 and PBKDF2", suffix: ".aes",
+			command: fmt.Sprintf("openssl pkcs8 -topk8 -v2 aes-256-cbc -iter %d -in FILE -out NEW%s", iterations, method.Options()),
+		}
+	}
+	der, err := pkcs8.Decrypt(b.Bytes, passphrase)
 	if errors.Is(err, pkcs8.ErrPassphrase) {
-		return nil, fmt.Errorf("cert: %w", ErrPassphrase)
+		return nil, errorf("%w", ErrPassphrase)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cert: encrypted key: %w", err)
+		return nil, errorf("encrypted key: %w", err)
 	}
 	return parseKey(&pem.Block{Type: blockKey, Bytes: der}, "")
+}
+
+// unsupportedMethod returns nil unless the encryption of b is valid but not implemented. The traditional
+// format is not, because it derives its key with one round of MD5.
+func unsupportedMethod(b *pem.Block) *pkcs8.UnsupportedError {
+	cipher, _, _ := strings.Cut(b.Headers["DEK-Info"], ",")
+	if cipher == "" {
+		return pkcs8.Unsupported(b.Bytes)
+	}
+	name := "the traditional format of OpenSSL (DEK-Info: " + safetext.Line(cipher, 40) + ")"
+	return &pkcs8.UnsupportedError{Name: name, Legacy: cipher == "DES-CBC"}
 }

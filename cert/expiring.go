@@ -47,10 +47,10 @@ func (t *Trust) Expiring(chain []*x509.Certificate, now time.Time) []Expiring {
 			})
 		}
 	}
-	for _, list := range t.Lists() {
-		if !list.NextUpdate.IsZero() && now.After(list.NextUpdate) {
-			text := fmt.Sprintf("revocation list of %s is past its next update, %s; it remains in use", dn(list.Issuer), date(list.NextUpdate))
-			all = append(all, Expiring{Name: dn(list.Issuer), NotAfter: list.NextUpdate.UTC(), List: true, Text: text, sum: sha256.Sum256(list.Raw)})
+	for _, r := range t.Revocations() {
+		if list, name := r.Lists[0], dn(&r.Path[0].Subject); !list.head.NextUpdate.IsZero() && now.After(list.head.NextUpdate) {
+			text := fmt.Sprintf("revocation list of %s is past its next update, %s; it remains in use", name, date(list.head.NextUpdate))
+			all = append(all, Expiring{Name: name, NotAfter: list.head.NextUpdate.UTC(), List: true, Text: text, sum: list.Sum})
 		}
 	}
 	return all

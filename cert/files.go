@@ -17,6 +17,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"kith/internal/secret"
 )
 
 const pollInterval = 2 * time.Second
@@ -35,8 +37,8 @@ var ErrNotStarted = errors.New("cert: files not started")
 // and Err returns the reason, which is logged once. Because files are written one after the other,
 // those that do not match are checked again after two seconds before they count as invalid.
 //
-// A new revocation list is used immediately, even if the other files are invalid. One with a lower
-// number than the current list is ignored, with a warning. Files logs a warning 30, 7 and 1 days
+// A new revocation list is used immediately, even if the other files are invalid. It adds to the
+// earlier ones (see Revocations); an old one that adds nothing causes a warning. Files logs a warning 30, 7 and 1 days
 // before a certificate expires, but not while a fifth of its lifetime is left.
 type Files struct {
 	// CA is the path of the authorities' certificates. If some of them are valid, the others are
@@ -46,11 +48,12 @@ type Files struct {
 	Cert string
 	// Key is the path of the private key.
 	Key string
-	// CRL is the path of the revocation lists. Empty means the file ca.crl in the directory of CA. That
-	// file may be missing, and is ignored if it is invalid or revokes this node.
+	// CRL is the path of the revocation lists, with any intermediates that have signed them and are in
+	// neither CA nor Cert. Empty means the file ca.crl in the directory of CA. That file may be missing,
+	// and is ignored if it is invalid or revokes this node: see ListErr.
 	CRL string
-	// Extended is the path of a file for a certificate from the method Extend, while Cert cannot be
-	// written. Start and Load use it if it extends the one in Cert. Empty means none.
+	// Extended is the path of a file that keeps extended certificates while Cert or CA cannot be
+	// written. Start and Load use those that extend the ones in Cert and CA. Empty means none.
 	Extended string
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
@@ -58,8 +61,9 @@ type Files struct {
 	mu      sync.Mutex // protects the fields below; never held while waiting
 	current *Snapshot
 	err     error
-	changed chan struct{} // closed at each change; nil until Changed is called
-	calls   chan call     // of Reload and AddLists; nil before Start
+	listErr error
+	changed signal
+	calls   chan call // of Reload and AddLists; nil before Start
 	stop    context.CancelFunc
 	done    <-chan struct{} // closed by Close
 	loops   sync.WaitGroup
@@ -69,8 +73,7 @@ type Files struct {
 // Load reads the files once, without watching them. The error is a *LoadError.
 func (f *Files) Load() (*Snapshot, error) {
 	_, p := f.read()
-	s, _, _, err := f.loadFirst(p)
-	return s, err
+	return f.loadFirst(p, new(extended))
 }
 
 // LoadTrust reads only the authorities and revocation lists, once. The error is a *LoadError.
@@ -118,7 +121,7 @@ func (f *Files) startableLocked() error {
 		return ErrClosed
 	}
 	if f.calls != nil {
-		return errors.New("cert: files already started")
+		return errorf("files already started")
 	}
 	return nil
 }
@@ -153,11 +156,11 @@ func (f *Files) Reload(ctx context.Context) error {
 	})
 }
 
-// AddLists uses revocation lists from another source than the file CRL, as far as they are newer
-// than the current ones. They remain in use until there is a newer one. The error joins the reasons
+// AddLists uses revocation lists from another source than the file CRL, see Snapshot.WithLists.
+// They remain in use when the files change. The error joins the reasons
 // why lists are rejected; or it is that of ctx, ErrClosed or ErrNotStarted.
 func (f *Files) AddLists(ctx context.Context, lists ...*x509.RevocationList) error {
-	return f.call(ctx, func(w *watcher) error { return w.addLists(lists) })
+	return f.call(ctx, func(w *watcher) error { return w.addLists(ledgerOf(lists...)) })
 }
 
 func (f *Files) call(ctx context.Context, do func(w *watcher) error) error {
@@ -201,15 +204,27 @@ func (f *Files) Err() error {
 	return f.err
 }
 
+// ListErr returns why the file of the revocation lists is not in effect. The error is a *FileError. It is
+// nil if CRL is empty and there is no ca.crl.
+func (f *Files) ListErr() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if failed, ok := errors.AsType[*LoadError](f.err); ok {
+		for _, p := range failed.Problems {
+			if p.File == f.CRL {
+				return p
+			}
+		}
+	}
+	return f.listErr
+}
+
 // Changed returns a channel that is closed when Current or Err changes. Call it before Current, to
 // miss no change.
 func (f *Files) Changed() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.changed == nil {
-		f.changed = make(chan struct{})
-	}
-	return f.changed
+	return f.changed.wait()
 }
 
 func (f *Files) publish(s *Snapshot, err error) {
@@ -220,10 +235,7 @@ func (f *Files) publish(s *Snapshot, err error) {
 
 func (f *Files) publishLocked(s *Snapshot, err error) {
 	f.current, f.err = s, err
-	if f.changed != nil {
-		close(f.changed)
-		f.changed = nil
-	}
+	f.changed.notify()
 }
 
 // A watcher is the state of the goroutine of Files.
@@ -242,6 +254,7 @@ type watcher struct {
 	currentSum [sha256.Size]byte // of the files from which current was read
 	failedSum  [sha256.Size]byte // of the files to which err refers
 	crl        []byte            // the last content of the revocation lists' file
+	listSum    [sha256.Size]byte // of the files when withDefaultLists last used the list
 	stamps     stamps
 	recheck    bool // after a change, because a file may change twice without a new modification time
 	settling   bool
@@ -251,12 +264,12 @@ type watcher struct {
 
 func (w *watcher) readFirst() error {
 	stamps, p := w.files.read()
-	s, p, extended, err := w.files.loadFirst(p)
+	s, err := w.files.loadFirst(p, &w.extended)
 	if err != nil {
 		return err
 	}
-	s = w.withDefaultLists(s)
-	w.current, w.currentSum, w.stamps, w.recheck, w.extended = s, p.sum(), stamps, true, extended
+	w.currentSum, w.stamps, w.recheck = p.sum(), stamps, true
+	w.current = w.withDefaultLists(s)
 	if p.crl != nil {
 		w.crl = p.crl.data
 	}
@@ -286,7 +299,7 @@ func (w *watcher) check(requested bool) {
 	changed := !now.same(w.stamps)
 	if requested || changed || w.recheck || w.settling || w.err != nil {
 		stamps, p := w.files.read()
-		p.cert = w.extended.in(p.cert)
+		w.extended.putIn(p, w.current)
 		w.stamps, w.recheck = stamps, changed
 		w.apply(p, requested)
 		w.use(w.withDefaultLists(w.current))
@@ -295,12 +308,12 @@ func (w *watcher) check(requested bool) {
 	if w.err != nil {
 		return
 	}
-	if reason, text := dateProblem(w.current.Leaf, time.Now()); reason != "" {
-		w.setError(reject(w.current.Leaf, reason, "%s", text), w.currentSum) // w.expiry logs it
+	if p := outOfDate(w.current.Leaf, time.Now()); p != nil {
+		w.setError(p, w.currentSum) // w.expiry logs it
 	}
 }
 
-func (w *watcher) apply(p parts, requested bool) {
+func (w *watcher) apply(p *parts, requested bool) {
 	sum := p.sum()
 	newList := p.crl != nil && !bytes.Equal(p.crl.data, w.crl)
 	if p.crl != nil {
@@ -308,11 +321,14 @@ func (w *watcher) apply(p parts, requested bool) {
 	}
 	next, err := load(p, time.Now(), true)
 	if err == nil {
-		kept, older := next.Trust.keepNewer(w.current.Trust)
-		if kept { // a newer list may have revoked the certificate
+		var inFile []*List
+		for _, r := range next.Trust.revoked {
+			inFile = append(inFile, r.Lists[0])
+		}
+		if next.Trust.keepRevocations(w.current.Trust) { // another list may have revoked the certificate
 			err = asLoadError(p.cert.name, next.Verify(time.Now()))
 		}
-		if older != nil && newList {
+		if older := next.Trust.outdated(inFile); older != nil && newList {
 			w.log.Warn("old revocation list ignored; the current one remains in use", "file", w.files.crlPath(), "err", older)
 		}
 	}
@@ -370,17 +386,17 @@ func (w *watcher) setError(err error, sum [sha256.Size]byte) bool {
 
 // takeLists applies new revocation lists although other files are invalid, because a revocation
 // must not wait for their correction.
-func (w *watcher) takeLists(p parts) {
+func (w *watcher) takeLists(p *parts) {
 	if p.crl == nil || p.crl.err != nil {
 		return
 	}
-	if lists, err := DecodeCRLs(p.crl.data); err == nil {
+	if lists, err := decodeListFile(p.crl.data); err == nil {
 		_ = w.addLists(lists) // a list that is rejected here is reported as a problem of the files
 	}
 }
 
-func (w *watcher) addLists(lists []*x509.RevocationList) error {
-	next, err := w.current.WithLists(lists...)
+func (w *watcher) addLists(lists Ledger) error {
+	next, err := w.current.WithLedger(lists)
 	w.use(next)
 	return err
 }
@@ -396,33 +412,48 @@ func (w *watcher) use(next *Snapshot) {
 	w.checkRevoked()
 }
 
-// withDefaultLists adds new lists from the file that is used if CRL is not set. It logs a warning if
-// they are invalid or old.
+// withDefaultLists adds the lists from the file that is used if CRL is not set. It logs a warning if
+// they are invalid or old. It tries again when other files change, which may have the CA of a list.
 func (w *watcher) withDefaultLists(s *Snapshot) *Snapshot {
 	if w.files.CRL != "" {
 		return s
 	}
 	p := readPart("CRL", w.files.crlPath(), maxCRL)
-	if len(p.data) == 0 || bytes.Equal(p.data, w.crl) {
+	sum := (&parts{ca: part{data: w.currentSum[:]}, crl: &p}).sum()
+	if sum == w.listSum {
 		return s
 	}
-	w.crl = p.data
-	lists, err := DecodeCRLs(p.data)
-	if err == nil {
-		var trust *Trust
-		if trust, err = NewTrust(s.Trust.Authorities(), lists); err == nil {
-			_, err = trust.keepNewer(s.Trust)
+	isNew := !bytes.Equal(p.data, w.crl) || p.err != nil
+	w.listSum, w.crl = sum, p.data
+	next, older, err := s.withListFile(&p)
+	if why := cmp.Or(err, older); why != nil && isNew {
+		w.log.Warn("revocation list ignored", "file", p.name, "err", why)
+	}
+	if revoked := next.revoked(); revoked != nil && next != s { // released programs start in this case
+		if next, err = s, revoked; isNew {
+			w.log.Error("this node has been revoked; peers reject it", "err", err)
 		}
 	}
 	if err != nil {
-		w.log.Warn("revocation list ignored", "file", w.files.crlPath(), "err", err)
+		err = &FileError{File: p.name, Err: err}
 	}
-	next, _ := s.WithLists(lists...)
-	if p := next.revoked(); p != nil { // released programs start in this case
-		w.log.Error("this node has been revoked; peers reject it", "err", p)
-		return s
-	}
+	w.files.mu.Lock()
+	defer w.files.mu.Unlock()
+	w.files.listErr = err
 	return next
+}
+
+// withListFile uses the valid lists of a file that may be missing or empty.
+func (s *Snapshot) withListFile(p *part) (next *Snapshot, older, err error) {
+	if errors.Is(p.err, fs.ErrNotExist) {
+		return s, nil, nil
+	}
+	if len(p.data) == 0 {
+		return s, nil, p.err
+	}
+	lists, errDecode := decodeListFile(p.data)
+	next, err = s.WithLedger(lists)
+	return next, next.Trust.outdated(lists.Lists), joinErrors(errDecode, err)
 }
 
 // checkRevoked reports that the node's own certificate has been revoked.
@@ -486,9 +517,9 @@ func (s stamps) keyIsReadable() bool {
 }
 
 // read gets the stamps before the contents, so that the next check notices a change in between.
-func (f *Files) read() (stamps, parts) {
+func (f *Files) read() (stamps, *parts) {
 	s := stat(f)
-	p := parts{ca: readPart("CA", f.CA, maxPEM), cert: readPart("Cert", f.Cert, maxPEM), key: readPart("Key", f.Key, maxPEM)}
+	p := &parts{ca: readPart("CA", f.CA, maxPEM), cert: readPart("Cert", f.Cert, maxPEM), key: readPart("Key", f.Key, maxPEM)}
 	if f.CRL != "" {
 		crl := readPart("CRL", f.CRL, maxCRL)
 		p.crl = &crl
@@ -500,7 +531,10 @@ func (f *Files) crlPath() string { return cmp.Or(f.CRL, filepath.Join(filepath.D
 
 func readPart(field, path string, limit int64) part {
 	if path == "" {
-		return part{name: field, err: errors.New("cert: no file name is set")}
+		return part{name: field, err: errorf("no file name is set")}
+	}
+	if secret.IsKey(path) {
+		return part{name: field, err: errorf("%w", secret.ErrKey)}
 	}
 	data, err := readFile(path, limit)
 	return part{name: path, data: data, err: err}
@@ -510,7 +544,7 @@ func readPart(field, path string, limit int64) part {
 func readFile(path string, limit int64) ([]byte, error) {
 	data, err := readRegular(path, limit)
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		err = fmt.Errorf("cert: cannot be read: %w", pathErr.Err)
+		err = errorf("cannot be read: %w", pathErr.Err)
 	}
 	return data, err
 }
@@ -521,7 +555,7 @@ func readRegular(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() { // opening a pipe can block forever
-		return nil, errors.New("cert: not a regular file")
+		return nil, errorf("not a regular file")
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -531,16 +565,12 @@ func readRegular(path string, limit int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, limit+1)) // decodeBlocks rejects more than the limit
 }
 
-func (p parts) sum() [sha256.Size]byte {
-	all := []part{p.ca, p.cert, p.key}
-	if p.crl != nil {
-		all = append(all, *p.crl)
-	}
+func (p *parts) sum() [sha256.Size]byte {
 	h := sha256.New()
-	for _, one := range all {
-		inner := sha256.Sum256(one.data)
-		h.Write(inner[:])
-		fmt.Fprintf(h, "%v\n", one.err)
+	for _, one := range []*part{&p.ca, &p.cert, &p.key, p.crl} {
+		if one != nil {
+			fmt.Fprintf(h, "%x %v\n", sha256.Sum256(one.data), one.err)
+		}
 	}
 	return [sha256.Size]byte(h.Sum(nil))
 }

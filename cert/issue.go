@@ -67,12 +67,12 @@ func CreateCA(o CAOptions) (*CA, error) {
 	}
 	name := cmp.Or(o.Name, "Kith CA "+hex.EncodeToString(keyID[:3]))
 	if err := checkLabel(name); err != nil {
-		return nil, fmt.Errorf("cert: create authority: %w", err)
+		return nil, errorf("create authority: %w", err)
 	}
 	now := orNow(o.Now)
 	validity, err := checkValidity(cmp.Or(o.Validity, caValidity))
 	if err != nil {
-		return nil, fmt.Errorf("cert: create authority %q: %w", name, err)
+		return nil, errorf("create authority %q: %w", name, err)
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
@@ -106,16 +106,21 @@ func parseCA(certPEM, keyPEM []byte, passphrase string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
+	return caOfKey(certPEM, key)
+}
+
+// caOfKey uses the certificate that expires last, if there are several for the key.
+func caOfKey(certPEM []byte, key crypto.Signer) (*CA, error) {
 	all, err := DecodeCerts(certPEM)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range all {
-		if samePublic(key, c.PublicKey) {
-			return &CA{Cert: c, Key: key}, checkAuthority(c)
-		}
+	all = filter(all, func(c *x509.Certificate) bool { return samePublic(key, c.PublicKey) })
+	if len(all) == 0 {
+		return nil, errorf("the key does not belong to any certificate of the authority")
 	}
-	return nil, errors.New("cert: the key does not belong to any certificate of the authority")
+	c := slices.MaxFunc(all, byExpiry)
+	return &CA{Cert: c, Key: key}, checkAuthority(c)
 }
 
 // NodeOptions are the options of CA.Issue. Only Name is required.
@@ -154,7 +159,7 @@ func (p *Pair) ID() [32]byte {
 // Issue creates a certificate with which a node can dial and accept sessions.
 func (ca *CA) Issue(o NodeOptions) (*Pair, error) {
 	if err := checkLabel(o.Name); err != nil {
-		return nil, fmt.Errorf("cert: issue: %w", err)
+		return nil, errorf("issue: %w", err)
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: o.Name}}
 	names := o.Hosts
@@ -162,7 +167,7 @@ func (ca *CA) Issue(o NodeOptions) (*Pair, error) {
 		names = slices.Concat([]string{o.Name}, o.Hosts)
 	}
 	if err := addHosts(template, names); err != nil {
-		return nil, fmt.Errorf("cert: issue %q: %w", o.Name, err)
+		return nil, errorf("issue %q: %w", o.Name, err)
 	}
 	key := o.Key
 	if key == nil {
@@ -197,12 +202,12 @@ func (ca *CA) Renew(old *x509.Certificate, validity time.Duration, now time.Time
 func (ca *CA) issue(template *x509.Certificate, pub crypto.PublicKey, validity time.Duration, now time.Time) (*x509.Certificate, error) {
 	name := template.Subject.CommonName
 	if _, err := KindOf(pub); err != nil {
-		return nil, fmt.Errorf("cert: issue %q: %w", name, err)
+		return nil, errorf("issue %q: %w", name, err)
 	}
 	now = orNow(now)
 	validity, err := checkValidity(cmp.Or(validity, nodeValidity))
 	if err != nil {
-		return nil, fmt.Errorf("cert: issue %q: %w", name, err)
+		return nil, errorf("issue %q: %w", name, err)
 	}
 	template.NotBefore, template.NotAfter = now.Add(-backDate), now.Add(validity)
 	if template.NotAfter.After(ca.Cert.NotAfter) {
@@ -215,7 +220,7 @@ func (ca *CA) issue(template *x509.Certificate, pub crypto.PublicKey, validity t
 		return nil, err
 	}
 	if reason, text := dateProblem(ca.Cert, now); reason != "" {
-		return nil, fmt.Errorf("cert: issue %q: authority %s %s", name, dn(ca.Cert.Subject), text)
+		return nil, errorf("issue %q: authority %s %s", name, dn(&ca.Cert.Subject), text)
 	}
 	c, err := sign(template, ca.Cert, pub, ca.Key)
 	if err != nil {
@@ -226,7 +231,7 @@ func (ca *CA) issue(template *x509.Certificate, pub crypto.PublicKey, validity t
 		return nil, err
 	}
 	if err := trust.Verify([]*x509.Certificate{c}, now); err != nil {
-		return nil, fmt.Errorf("cert: issue %q: peers would reject it: %w", name, err)
+		return nil, errorf("issue %q: peers would reject it: %w", name, err)
 	}
 	return c, nil
 }
@@ -294,7 +299,7 @@ func checkLabel(name string) error {
 func sign(template, parent *x509.Certificate, pub crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, pub, key)
 	if err != nil {
-		return nil, fmt.Errorf("cert: sign certificate of %q: %w", template.Subject.CommonName, err)
+		return nil, errorf("sign certificate of %q: %w", template.Subject.CommonName, err)
 	}
 	return x509.ParseCertificate(der)
 }
@@ -303,14 +308,14 @@ func sign(template, parent *x509.Certificate, pub crypto.PublicKey, key crypto.S
 func subjectKeyID(pub crypto.PublicKey) ([]byte, error) {
 	der, err := x509.MarshalPKIXPublicKey(pub)
 	if err != nil {
-		return nil, fmt.Errorf("cert: public key: %w", err)
+		return nil, errorf("public key: %w", err)
 	}
 	var info struct {
 		Algorithm pkix.AlgorithmIdentifier
 		Bits      asn1.BitString
 	}
 	if _, err := asn1.Unmarshal(der, &info); err != nil {
-		return nil, fmt.Errorf("cert: public key: %w", err)
+		return nil, errorf("public key: %w", err)
 	}
 	sum := sha256.Sum256(info.Bits.Bytes)
 	return sum[:20], nil

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -49,12 +48,8 @@ func (d Dir) restoreIssued(ca *CA) error {
 	if _, err := os.Stat(d.issuedPath()); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	paths, err := filepath.Glob(filepath.Join(globEscape(d.dir()), "*.crt"))
-	if err != nil {
-		return err
-	}
 	var found []*x509.Certificate
-	for _, path := range paths {
+	for _, path := range d.filesEndingIn(".crt") {
 		if all, err := d.certs(path); err == nil && ca.sameAuthority(all[0]) {
 			found = append(found, all[0])
 		}
@@ -67,13 +62,18 @@ func (d Dir) restoreIssued(ca *CA) error {
 	return d.appendIssued(found...)
 }
 
-// globEscape makes filepath.Glob take a directory literally. On Windows a backslash separates
-// directories, so nothing can be escaped there.
-func globEscape(dir string) string {
-	if filepath.Separator == '\\' {
-		return dir
+// filesEndingIn returns the paths of the files in the directory with a suffix.
+func (d Dir) filesEndingIn(suffix string) (paths []string) {
+	entries, err := os.ReadDir(d.dir())
+	if err != nil {
+		d.log().Warn("cannot list the directory", "err", err)
 	}
-	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(dir)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), suffix) {
+			paths = append(paths, d.file(e.Name()))
+		}
+	}
+	return paths
 }
 
 // A holder is a node whose certificates are to be revoked.
@@ -81,7 +81,7 @@ type holder struct {
 	name    string
 	current *x509.Certificate // NAME.crt, or nil
 	missing error             // why there is no NAME.crt
-	found   bool              // whether issued.pem has a certificate of the node
+	found   bool              // whether there is a certificate of the node besides NAME.crt
 }
 
 // mayHave is a quick check before a certificate is parsed, because there can be 100,000. In DER, the
@@ -92,12 +92,12 @@ func (h *holder) mayHave(der []byte) bool {
 }
 
 func (h *holder) has(c *x509.Certificate) bool {
-	return c.Subject.CommonName == h.name || h.current != nil && bytes.Equal(c.RawSubjectPublicKeyInfo, h.current.RawSubjectPublicKeyInfo)
+	return Name(c) == h.name || h.current != nil && bytes.Equal(c.RawSubjectPublicKeyInfo, h.current.RawSubjectPublicKeyInfo)
 }
 
-// issuedTo returns all certificates that the nodes have received: NAME.crt, and those in issued.pem with
-// the same name or key. Expired ones are needed too, because members may have extended them.
-func (d Dir) issuedTo(ca *CA, names []string) ([]*x509.Certificate, error) {
+// issuedTo returns all certificates that the nodes have received: NAME.crt, and those in issued.pem,
+// the files of signers and known with the same name or key. Expired ones are needed too, because members may have extended them.
+func (d Dir) issuedTo(ca *CA, names []string, known []*x509.Certificate) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	var holders []*holder
 	for _, name := range names {
@@ -110,7 +110,7 @@ func (d Dir) issuedTo(ca *CA, names []string) ([]*x509.Certificate, error) {
 		}
 		holders = append(holders, &holder{name: name, current: current, missing: err})
 	}
-	err := d.eachIssued(func(der []byte) {
+	consider := func(der []byte) {
 		if !slices.ContainsFunc(holders, func(h *holder) bool { return h.mayHave(der) }) {
 			return
 		}
@@ -124,9 +124,14 @@ func (d Dir) issuedTo(ca *CA, names []string) ([]*x509.Certificate, error) {
 				all = append(all, c)
 			}
 		}
-	})
-	if err != nil {
-		return nil, err
+	}
+	for _, c := range known {
+		consider(c.Raw)
+	}
+	for _, path := range append(d.filesEndingIn(".state.issued"), d.issuedPath()) {
+		if err := d.eachIssued(path, consider); err != nil {
+			return nil, err
+		}
 	}
 	return all, d.checkHolders(ca, holders)
 }
@@ -145,15 +150,15 @@ func (d Dir) checkHolders(ca *CA, holders []*holder) error {
 	return nil
 }
 
-// eachIssued calls f with the DER of each certificate in issued.pem. It skips damaged ones, with a
+// eachIssued calls f with the DER of each certificate in a file. It skips damaged ones, with a
 // warning.
-func (d Dir) eachIssued(f func(der []byte)) error {
-	data, err := os.ReadFile(d.issuedPath())
+func (d Dir) eachIssued(path string, f func(der []byte)) error {
+	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return &FileError{File: d.issuedPath(), Err: err}
+		return &FileError{File: path, Err: err}
 	}
 	damaged := 0
 	eachBlock(data, func(b *pem.Block) {
@@ -164,7 +169,7 @@ func (d Dir) eachIssued(f func(der []byte)) error {
 		}
 	})
 	if damaged > 0 {
-		d.log().Warn("damaged certificates in the list of issued certificates are skipped, and cannot be revoked", "file", d.issuedPath(), "damaged", damaged)
+		d.log().Warn("damaged certificates in the list of issued certificates are skipped, and cannot be revoked", "file", path, "damaged", damaged)
 	}
 	return nil
 }

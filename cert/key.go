@@ -52,7 +52,7 @@ func ParseKind(text string) (Kind, error) {
 	case "p384":
 		return P384, nil
 	}
-	return 0, fmt.Errorf("cert: key type %q: %w", text, ErrKey)
+	return 0, errorf("key type %q: %w", text, ErrKey)
 }
 
 // GenerateKey generates a private key.
@@ -66,7 +66,7 @@ func GenerateKey(kind Kind) (crypto.Signer, error) {
 	case P384:
 		return ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	}
-	return nil, fmt.Errorf("cert: generate key: %v: %w", kind, ErrKey)
+	return nil, errorf("generate key: %v: %w", kind, ErrKey)
 }
 
 // KindOf returns the Kind of the public key of a node. The error wraps ErrKey.
@@ -84,7 +84,7 @@ func KindOf(pub crypto.PublicKey) (Kind, error) {
 			return P384, nil
 		}
 	}
-	return 0, fmt.Errorf("cert: %s key: %w", describeKey(pub), ErrKey)
+	return 0, errorf("%s key: %w", describeKey(pub), ErrKey)
 }
 
 // ID returns the id of the node with a public key: an ed25519 key itself, or the SHA-256 of the
@@ -99,7 +99,7 @@ func ID(pub crypto.PublicKey) ([32]byte, error) {
 	}
 	der, err := x509.MarshalPKIXPublicKey(pub)
 	if err != nil {
-		return [32]byte{}, fmt.Errorf("cert: %v key: %w", kind, err)
+		return [32]byte{}, errorf("%v key: %w", kind, err)
 	}
 	return sha256.Sum256(der), nil
 }
@@ -117,18 +117,18 @@ func MarshalPublic(pub crypto.PublicKey) ([]byte, error) {
 // MarshalPublic, so that each key has one id.
 func ParsePublic(spki []byte) (crypto.PublicKey, error) {
 	if len(spki) > 120 {
-		return nil, fmt.Errorf("cert: public key of %d bytes: %w", len(spki), ErrKey)
+		return nil, errorf("public key of %d bytes: %w", len(spki), ErrKey)
 	}
 	pub, err := x509.ParsePKIXPublicKey(spki)
 	if err != nil {
-		return nil, fmt.Errorf("cert: public key: %w: %w", err, ErrKey)
+		return nil, errorf("public key: %w: %w", err, ErrKey)
 	}
 	again, err := MarshalPublic(pub)
 	if err != nil {
 		return nil, err
 	}
 	if !bytes.Equal(again, spki) {
-		return nil, fmt.Errorf("cert: public key is not canonical DER: %w", ErrKey)
+		return nil, errorf("public key is not canonical DER: %w", ErrKey)
 	}
 	return pub, nil
 }
@@ -168,7 +168,7 @@ func Sign(key crypto.Signer, msg []byte) ([]byte, error) {
 	hash, digest := digestFor(kind, msg)
 	sig, err := key.Sign(rand.Reader, digest, hash)
 	if err != nil {
-		return nil, fmt.Errorf("cert: sign: %w", err)
+		return nil, errorf("sign: %w", err)
 	}
 	return sig, nil
 }

@@ -34,7 +34,7 @@ func (d Dir) lock() (unlock func(), err error) {
 		}
 		if time.Since(began) > lockWait {
 			owner, _ := os.ReadFile(path)
-			return nil, fmt.Errorf("cert: %s is in use: %s has been writing to it for more than %v", d.dir(), safetext.Line(strings.TrimSpace(string(owner)), 40), lockWait)
+			return nil, errorf("%s is in use: %s has been writing to it for more than %v", d.dir(), safetext.Line(strings.TrimSpace(string(owner)), 40), lockWait)
 		}
 	}
 }

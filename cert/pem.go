@@ -8,9 +8,8 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
-	"fmt"
 	"strings"
+	"unicode"
 
 	"kith/internal/pkcs8"
 	"kith/internal/safetext"
@@ -34,16 +33,20 @@ const (
 func EncodeCerts(certs ...*x509.Certificate) []byte {
 	var b []byte
 	for _, c := range certs {
-		b = append(b, pem.EncodeToMemory(&pem.Block{Type: blockCert, Bytes: c.Raw})...)
+		b = appendBlock(b, blockCert, c.Raw)
 	}
 	return b
+}
+
+func appendBlock(data []byte, kind string, der []byte) []byte {
+	return append(data, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
 }
 
 // EncodeKey encodes a private key in PEM (PKCS#8).
 func EncodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("cert: encode key: %w", err)
+		return nil, errorf("encode key: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: blockKey, Bytes: der}), nil
 }
@@ -53,19 +56,49 @@ func EncodeCRL(list *x509.RevocationList) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: blockCRL, Bytes: list.Raw})
 }
 
-// DecodeCerts decodes one or more certificates. It ignores text between the PEM blocks, but rejects
-// blocks of another type. Like the other functions here it also reads files in UTF-16.
+// withCerts returns the new contents of a certificate file: chain, and the key and parameters of the
+// old contents.
+func withCerts(old []byte, chain []*x509.Certificate) []byte {
+	data := EncodeCerts(chain...)
+	eachBlock(textfile.Decode(old), func(b *pem.Block) {
+		if b != nil && b.Type != blockCert {
+			data = append(data, pem.EncodeToMemory(b)...)
+		}
+	})
+	return data
+}
+
+// DecodeCerts decodes one or more certificates. It ignores text between the PEM blocks, and a private
+// key in the same file, but rejects other blocks. Like the other functions here it also reads UTF-16,
+// indented text, and files that were joined with their byte order marks.
 func DecodeCerts(data []byte) ([]*x509.Certificate, error) {
-	return decodeAll(data, maxPEM, blockCert, x509.ParseCertificate)
+	blocks, err := decodeBlocks(data, maxPEM)
+	if err != nil {
+		return nil, err
+	}
+	var all []*x509.Certificate
+	for i, b := range blocks {
+		if isKey(b) || isParameters(b) {
+			continue
+		}
+		if b.Type != blockCert {
+			return nil, wrongBlock(b.Type, blockCert)
+		}
+		c, err := x509.ParseCertificate(b.Bytes)
+		if err != nil {
+			return nil, errorf("block %d (%s): %w", i+1, blockCert, err)
+		}
+		all = append(all, c)
+	}
+	if len(all) == 0 {
+		return nil, wrongBlock(blocks[len(blocks)-1].Type, blockCert)
+	}
+	return all, nil
 }
 
-// DecodeCRLs decodes one or more revocation lists.
-func DecodeCRLs(data []byte) ([]*x509.RevocationList, error) {
-	return decodeAll(data, maxCRL, blockCRL, x509.ParseRevocationList)
-}
-
-// DecodeKey decodes one private key in PKCS#8 or the older formats for EC and RSA. It does not
-// check whether a node may have such a key. For an encrypted key, the error wraps ErrEncrypted.
+// DecodeKey decodes one private key in PKCS#8 or the older formats for EC and RSA, and ignores
+// certificates in the same file. It does not check whether a node may have such a key. For an encrypted
+// key, the error wraps ErrEncrypted.
 func DecodeKey(data []byte) (crypto.Signer, error) { return decodeKey(data, "") }
 
 // decodeKey also decodes an encrypted key if the passphrase is not empty.
@@ -74,31 +107,32 @@ func decodeKey(data []byte, passphrase string) (crypto.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	var key crypto.Signer
+	var keys []*pem.Block
 	for _, b := range blocks {
-		if b.Type == "EC PARAMETERS" { // openssl ecparam -genkey puts it first
-			continue
-		}
-		if key != nil {
-			return nil, errors.New("cert: more than one block; a key file has one private key")
-		}
-		if key, err = parseKey(b, passphrase); err != nil {
-			return nil, err
+		if b.Type != blockCert && !isParameters(b) {
+			keys = append(keys, b)
 		}
 	}
-	if key == nil {
-		return nil, errors.New("cert: no private key")
+	switch {
+	case len(keys) > 1:
+		return nil, errorf("more than one block; a key file has one private key")
+	case len(keys) == 1:
+		return parseKey(keys[0], passphrase)
+	case blocks[0].Type == blockCert:
+		return nil, wrongBlock(blockCert, blockKey)
 	}
-	return key, nil
+	return nil, errorf("no private key")
 }
 
+func isKey(b *pem.Block) bool { return strings.HasSuffix(b.Type, blockKey) }
+
+// isParameters reports whether b is what "openssl ecparam -genkey" puts before a key, or what the files
+// of HAProxy have after it.
+func isParameters(b *pem.Block) bool { return b.Type == "EC PARAMETERS" || b.Type == "DH PARAMETERS" }
+
 func parseKey(b *pem.Block, passphrase string) (crypto.Signer, error) {
-	if b.Type == pkcs8.BlockType && passphrase != "" {
-		return decryptKey(b.Bytes, passphrase)
-	}
 	if b.Type == pkcs8.BlockType || b.Headers["DEK-Info"] != "" {
-		// OpenSSL 3.0 truncates the output before it reads the input, so they must be different files.
-		return nil, fmt.Errorf("cert: %w; write it without one (openssl pkey -in FILE -out NEW)", ErrEncrypted)
+		return decryptKey(b, passphrase)
 	}
 	var key any
 	var err error
@@ -113,7 +147,7 @@ func parseKey(b *pem.Block, passphrase string) (crypto.Signer, error) {
 		return nil, wrongBlock(b.Type, blockKey)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cert: private key: %w", err)
+		return nil, errorf("private key: %w", err)
 	}
 	switch key := key.(type) {
 	case ed25519.PrivateKey:
@@ -123,26 +157,7 @@ func parseKey(b *pem.Block, passphrase string) (crypto.Signer, error) {
 	case *rsa.PrivateKey:
 		return key, nil
 	}
-	return nil, fmt.Errorf("cert: private key: %T cannot sign: %w", key, ErrKey)
-}
-
-func decodeAll[T any](data []byte, limit int, want string, parse func([]byte) (T, error)) ([]T, error) {
-	blocks, err := decodeBlocks(data, limit)
-	if err != nil {
-		return nil, err
-	}
-	var all []T
-	for i, b := range blocks {
-		if b.Type != want {
-			return nil, wrongBlock(b.Type, want)
-		}
-		one, err := parse(b.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("cert: block %d (%s): %w", i+1, want, err)
-		}
-		all = append(all, one)
-	}
-	return all, nil
+	return nil, errorf("private key: %T cannot sign: %w", key, ErrKey)
 }
 
 // decodeBlocks returns all PEM blocks. Unlike encoding/pem it rejects a damaged block, because the
@@ -151,47 +166,26 @@ func decodeBlocks(data []byte, limit int) ([]*pem.Block, error) {
 	data = textfile.Decode(data)
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
-		return nil, errors.New("cert: empty")
+		return nil, errorf("empty")
 	case len(data) > limit:
-		return nil, fmt.Errorf("cert: more than %d bytes", limit)
-	}
-	if text := encodingProblem(data); text != "" {
-		return nil, errors.New("cert: " + text)
+		return nil, errorf("more than %d bytes", limit)
 	}
 	var blocks []*pem.Block
-	for rest := data; ; {
-		var b *pem.Block
-		if b, rest = pem.Decode(rest); b == nil {
-			break
+	begun := 0
+	eachBlock(data, func(b *pem.Block) {
+		if begun++; b != nil {
+			blocks = append(blocks, b)
 		}
-		blocks = append(blocks, b)
+	})
+	if len(blocks) == 0 {
+		if err := formatProblem(data); err != nil {
+			return nil, err
+		}
 	}
-	switch begun := bytes.Count(data, begin); {
-	case begun == 0:
-		return nil, errors.New("cert: not PEM: no line begins with -----BEGIN")
-	case begun != len(blocks):
-		return nil, fmt.Errorf("cert: %d PEM blocks begin, %d can be read: the file is truncated or damaged", begun, len(blocks))
+	if begun != len(blocks) {
+		return nil, errorf("%d PEM blocks begin, %d can be read: the file is truncated or damaged", begun, len(blocks))
 	}
 	return blocks, nil
-}
-
-// encodingProblem names the cause if a file is not PEM because a program has changed its encoding.
-func encodingProblem(data []byte) string {
-	switch head := data[:min(len(data), 4096)]; {
-	case bytes.Contains(head, []byte(`-----\n`)):
-		return `it has the characters \n instead of line breaks`
-	case bytes.Contains(data, begin):
-		return ""
-	case data[0] == 0x30:
-		return "not PEM; it looks like DER (openssl x509 -inform der -in FILE converts it)"
-	case bytes.HasPrefix(data, []byte("LS0tLS1CRUdJTi")):
-		return "PEM that is encoded in base64 once more (base64 -d decodes it)"
-	case bytes.HasPrefix(data, []byte("MI")):
-		return "not PEM: the lines -----BEGIN … and -----END … are missing around the base64"
-	case bytes.Contains(head, []byte("BEGIN ")):
-		return "not PEM: BEGIN and END need five hyphens on both sides; a text program may have replaced them"
-	}
-	return ""
 }
 
 var begin = []byte("-----BEGIN ")
@@ -207,8 +201,22 @@ func eachBlock(data []byte, f func(b *pem.Block)) {
 			block = data[:i]
 		}
 		b, _ := pem.Decode(block)
+		if b == nil {
+			b, _ = pem.Decode(trimLines(block))
+		}
 		f(b)
 	}
+}
+
+// trimLines removes what encoding/pem does not accept around lines: the indentation of a block that was
+// copied from YAML or a web page, and the byte order mark of the next file.
+func trimLines(text []byte) []byte {
+	out := make([]byte, 0, len(text)+1)
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		line = bytes.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
+		out = append(append(out, line...), '\n')
+	}
+	return out
 }
 
 // decodeBundle decodes the certificates of authorities. If some of them are valid, it skips the
@@ -216,9 +224,12 @@ func eachBlock(data []byte, f func(b *pem.Block)) {
 func decodeBundle(data []byte) (all []*x509.Certificate, skipped []error, err error) {
 	if len(data) <= maxPEM {
 		eachBlock(textfile.Decode(data), func(b *pem.Block) {
+			if b != nil && isParameters(b) {
+				return
+			}
 			c, err := decodeAuthority(b)
 			if err != nil {
-				err = fmt.Errorf("cert: certificate %d is ignored: %s", len(all)+len(skipped)+1, strings.TrimPrefix(err.Error(), "cert: "))
+				err = errorf("certificate %d is ignored: %s", len(all)+len(skipped)+1, Describe(err))
 				skipped = append(skipped, err)
 				return
 			}
@@ -234,7 +245,10 @@ func decodeBundle(data []byte) (all []*x509.Certificate, skipped []error, err er
 
 func decodeAuthority(b *pem.Block) (*x509.Certificate, error) {
 	if b == nil {
-		return nil, errors.New("cert: truncated or damaged")
+		return nil, errorf("truncated or damaged")
+	}
+	if isKey(b) {
+		return nil, errorf("%s; do not copy this file to nodes that must not have the key", Describe(wrongBlock(b.Type, blockCert)))
 	}
 	if b.Type != blockCert {
 		return nil, wrongBlock(b.Type, blockCert)
@@ -247,5 +261,8 @@ func decodeAuthority(b *pem.Block) (*x509.Certificate, error) {
 }
 
 func wrongBlock(got, want string) error {
-	return fmt.Errorf("cert: %s instead of %s", safetext.Line(got, 40), want)
+	if got == "PKCS7" && want == blockCert {
+		return convertible("PKCS7 instead of CERTIFICATE", "openssl pkcs7 -print_certs -in FILE -out NEW")
+	}
+	return errorf("%s instead of %s", safetext.Line(got, 40), want)
 }

@@ -33,12 +33,15 @@ func TestDecode(t *testing.T) {
 		{"UTF-16", utf16Of(one, true), 1, ""},
 		{"UTF-16 without a byte order mark", utf16Of(one, false), 1, ""},
 		{"no line breaks", bytes.ReplaceAll(one, []byte("\n"), []byte(`\n`)), 0, "instead of line breaks"},
-		{"base64 of PEM", []byte(base64.StdEncoding.EncodeToString(one)), 0, "base64 -d decodes it"},
+		{"base64 of PEM", []byte(base64.StdEncoding.EncodeToString(one)), 0, "base64 -d < FILE > NEW"},
 		{"base64 of DER", []byte(base64.StdEncoding.EncodeToString(ca.Cert.Raw)), 0, "lines -----BEGIN … and -----END … are missing"},
 		{"dashes", bytes.ReplaceAll(one, []byte("--"), []byte("–")), 0, "five hyphens"},
 		{"second truncated", two[:len(two)-30], 0, "2 PEM blocks begin, 1 can be read"},
 		{"first damaged", bytes.Replace(two, []byte("MII"), []byte("M!I"), 1), 0, "2 PEM blocks begin, 1 can be read"},
-		{"key after a certificate", append(slices.Clone(one), keyPEM(t, ca.Key)...), 0, "PRIVATE KEY instead of CERTIFICATE"},
+		{"key after a certificate", append(slices.Clone(one), keyPEM(t, ca.Key)...), 1, ""},
+		{"only a key", keyPEM(t, ca.Key), 0, "PRIVATE KEY instead of CERTIFICATE"},
+		{"damaged key after a certificate", slices.Concat(one, keyPEM(t, ca.Key)[:50]), 0, "2 PEM blocks begin, 1 can be read"},
+		{"spaces instead of line breaks", bytes.ReplaceAll(one, []byte("\n"), []byte(" ")), 0, "line breaks are missing"},
 	} {
 		all, err := DecodeCerts(c.data)
 		if len(all) != c.n || c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -56,6 +59,45 @@ func TestDecode(t *testing.T) {
 	} {
 		if _, err := DecodeKey(data); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("DecodeKey = %v, want %q", err, name)
+		}
+	}
+}
+
+// Each file has a key, parameters and two certificates, and serves as the certificate and as the key.
+func TestDecode_OrdinaryFiles(t *testing.T) {
+	ca, other := newCA(t, "ours"), newCA(t, "other")
+	const parameters = "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n"
+	files := []string{parameters, string(keyPEM(t, ca.Key)), string(EncodeCerts(ca.Cert)), string(EncodeCerts(other.Cert))}
+	indent := func(by string) func(string) string {
+		return func(s string) string { return by + strings.ReplaceAll(s, "\n", "\n"+by) }
+	}
+	for name, save := range map[string]func(string) string{
+		"joined":                func(s string) string { return s },
+		"spaces":                indent("    "),
+		"tabs":                  indent("\t"),
+		"no-break spaces":       indent("\u00a0\u00a0"),
+		"YAML":                  func(s string) string { return "\ntls: |\n" + indent("  ")(s) },
+		"byte order marks":      func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") },
+		"marks, no last break":  func(s string) string { return "\ufeff" + strings.TrimSpace(s) },
+		"no last line break":    strings.TrimSpace,
+		"carriage returns only": func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
+		"UTF-16":                func(s string) string { return string(utf16Of([]byte(s), true)) },
+	} {
+		var data []byte
+		for _, file := range files {
+			data = append(data, save(file)...)
+		}
+		rewritten := withCerts(data, []*x509.Certificate{ca.Cert, other.Cert})
+		for _, data := range [][]byte{data, rewritten} {
+			if all, err := DecodeCerts(data); err != nil || len(all) != 2 || !all[0].Equal(ca.Cert) || !all[1].Equal(other.Cert) {
+				t.Errorf("%s: DecodeCerts = %d, %v, want both certificates", name, len(all), err)
+			}
+			if key, err := DecodeKey(data); err != nil || !samePublic(key, ca.Cert.PublicKey) {
+				t.Errorf("%s: DecodeKey = %v, want the key", name, err)
+			}
+			if all, skipped, err := decodeBundle(data); err != nil || len(all) != 2 || len(skipped) != 1 {
+				t.Errorf("%s: decodeBundle = %d, %v, %v, want both certificates and a warning about the key", name, len(all), skipped, err)
+			}
 		}
 	}
 }

@@ -49,6 +49,32 @@ type CheckError struct {
 
 func (e *CheckError) Error() string { return "cert: " + e.Text }
 
+func (e *CheckError) text() string { return e.Text }
+
+// A failure is an error of this package that has no type of its own.
+type failure struct{ err error }
+
+// errorf is like fmt.Errorf, but the text begins with the name of this package.
+func errorf(format string, args ...any) error { return &failure{fmt.Errorf(format, args...)} }
+
+func (e *failure) Error() string { return "cert: " + e.text() }
+func (e *failure) text() string  { return e.err.Error() }
+func (e *failure) Unwrap() error { return e.err }
+
+// joinErrors saves the 400 bytes of code that each inlined errors.Join takes.
+//
+//go:noinline
+func joinErrors(all ...error) error { return errors.Join(all...) }
+
+// Describe returns the text of an error without the name of this package at its beginning, for a message
+// that is evidently about certificates.
+func Describe(err error) string {
+	if e, ok := err.(interface{ text() string }); ok {
+		return e.text()
+	}
+	return err.Error()
+}
+
 // ReasonOf returns the Reason of an error from this package, or "".
 func ReasonOf(err error) Reason {
 	if e, ok := errors.AsType[*CheckError](err); ok {
@@ -76,7 +102,7 @@ func reject(c *x509.Certificate, reason Reason, format string, args ...any) *Che
 }
 
 func rejectAuthority(leaf, ca *x509.Certificate, reason Reason, format string, args ...any) *CheckError {
-	text := "authority " + dn(ca.Subject) + " above " + nameOf(leaf) + " " + fmt.Sprintf(format, args...)
+	text := "authority " + dn(&ca.Subject) + " above " + nameOf(leaf) + " " + fmt.Sprintf(format, args...)
 	return &CheckError{Reason: reason, Name: Name(leaf), Text: text}
 }
 
@@ -87,7 +113,7 @@ func nameOf(c *x509.Certificate) string {
 	return "serial " + serialText(c.SerialNumber)
 }
 
-func dn(name pkix.Name) string {
+func dn(name *pkix.Name) string {
 	if text := name.String(); text != "" {
 		return safetext.Line(text, 128)
 	}

@@ -2,14 +2,18 @@ package cert
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"strings"
 	"time"
+
+	"kith/internal/secret"
 )
 
-// A Source has the current certificates of a node. *Files reloads them; a *Snapshot never changes.
+// A Source has the current certificates of a node. *Files reloads them, a *Memory has what the
+// program sets, and a *Snapshot never changes.
 type Source interface {
 	// Current returns the current Snapshot. It is nil only for Files that have not started.
 	Current() *Snapshot
@@ -73,6 +77,25 @@ func newSnapshot(chain []*x509.Certificate, key crypto.Signer, trust *Trust) *Sn
 	return s
 }
 
+// complete returns s, or a copy with the unexported fields if a program has filled in s itself, for
+// example with a key in a hardware module.
+func (s *Snapshot) complete() (*Snapshot, error) {
+	if s.chain != nil {
+		return s, nil
+	}
+	chain, _, err := ParseChain(s.Chain())
+	if err != nil {
+		return nil, err
+	}
+	key, ok := s.TLS.PrivateKey.(crypto.Signer)
+	if !ok || s.Trust == nil {
+		return nil, errorf("the Snapshot needs a Trust, and a crypto.Signer in TLS.PrivateKey")
+	}
+	filled := *s
+	filled.Leaf, filled.Name, filled.chain, filled.key = chain[0], Name(chain[0]), chain, key
+	return &filled, nil
+}
+
 // A Material has the contents of the files, in PEM.
 type Material struct {
 	// CA has one or more certificates of authorities. If some of them are valid, the others are
@@ -82,7 +105,7 @@ type Material struct {
 	Cert []byte
 	// Key has the private key of Cert.
 	Key []byte
-	// CRL has the authorities' revocation lists. It may be empty.
+	// CRL has the revocation lists of the authorities and the intermediates. It may be empty.
 	CRL []byte
 }
 
@@ -97,8 +120,8 @@ func (m Material) Parse() (*Snapshot, error) {
 	return load(m.parts(), time.Time{}, false)
 }
 
-func (m Material) parts() parts {
-	p := parts{ca: part{name: "CA", data: m.CA}, cert: part{name: "Cert", data: m.Cert}, key: part{name: "Key", data: m.Key}}
+func (m Material) parts() *parts {
+	p := &parts{ca: part{name: "CA", data: m.CA}, cert: part{name: "Cert", data: m.Cert}, key: part{name: "Key", data: m.Key}}
 	if len(m.CRL) > 0 {
 		p.crl = &part{name: "CRL", data: m.CRL}
 	}
@@ -118,11 +141,13 @@ type parts struct {
 }
 
 // load continues after a problem, to report all of them.
-func load(p parts, now time.Time, verify bool) (*Snapshot, error) {
+func load(p *parts, now time.Time, verify bool) (*Snapshot, error) {
 	failed := new(LoadError)
 	trust := loadTrust(p, failed)
-	chain := loadPart(p.cert, DecodeCerts, failed)
-	key := loadPart(p.key, DecodeKey, failed)
+	chain, err := DecodeCerts(p.cert.data)
+	failed.check(&p.cert, err)
+	key, err := DecodeKey(p.key.data)
+	failed.check(&p.key, err)
 	if key != nil && chain != nil && !samePublic(key, chain[0].PublicKey) {
 		failed.add(p.key.name, reject(chain[0], KeyMismatch, "has another key than the one in %s", p.key.name))
 	}
@@ -140,16 +165,14 @@ func load(p parts, now time.Time, verify bool) (*Snapshot, error) {
 	return newSnapshot(chain, key, trust), nil
 }
 
-func loadTrust(p parts, failed *LoadError) *Trust {
+func loadTrust(p *parts, failed *LoadError) *Trust {
 	before := len(failed.Problems)
-	var skipped []error
-	authorities := loadPart(p.ca, func(data []byte) (all []*x509.Certificate, err error) {
-		all, skipped, err = decodeBundle(data)
-		return all, err
-	}, failed)
-	var lists []*x509.RevocationList
+	authorities, skipped, err := decodeBundle(p.ca.data)
+	failed.check(&p.ca, err)
+	var lists Ledger
 	if p.crl != nil {
-		lists = loadPart(*p.crl, DecodeCRLs, failed)
+		lists, err = decodeListFile(p.crl.data)
+		failed.check(p.crl, err)
 	}
 	if len(failed.Problems) > before {
 		return nil
@@ -162,27 +185,12 @@ func loadTrust(p parts, failed *LoadError) *Trust {
 	for _, err := range skipped {
 		trust.skipped = append(trust.skipped, &FileError{p.ca.name, err})
 	}
-	for _, list := range lists {
-		if err := trust.addList(list); err != nil {
-			failed.add(p.crl.name, err)
-		}
+	if p.crl != nil {
+		chain, _ := DecodeCerts(p.cert.data) // load reports the error
+		lists.Certs = concat(lists.Certs, chain)
+		failed.add(p.crl.name, trust.addLedger(lists)...)
 	}
 	return trust
-}
-
-// loadPart decodes one file. It adds a problem to failed and then returns the zero value.
-func loadPart[T any](p part, decode func([]byte) (T, error), failed *LoadError) T {
-	var zero T
-	if p.err != nil {
-		failed.add(p.name, p.err)
-		return zero
-	}
-	v, err := decode(p.data)
-	if err != nil {
-		failed.add(p.name, err)
-		return zero
-	}
-	return v
 }
 
 // A FileError is a problem with one file.
@@ -196,19 +204,23 @@ type FileError struct {
 
 func (e *FileError) Error() string { return "cert: " + e.text() }
 
-func (e *FileError) text() string { return e.File + ": " + strings.TrimPrefix(e.Err.Error(), "cert: ") }
+func (e *FileError) text() string {
+	return secret.KeyPath(e.File) + ": " + textFor(e.Err, e.File)
+}
 
 func (e *FileError) Unwrap() error { return e.Err }
 
 // A LoadError has all problems of the files, at least one.
 type LoadError struct{ Problems []*FileError }
 
-func (e *LoadError) Error() string {
+func (e *LoadError) Error() string { return "cert: " + e.text() }
+
+func (e *LoadError) text() string {
 	texts := make([]string, len(e.Problems))
 	for i, p := range e.Problems {
 		texts[i] = p.text()
 	}
-	return "cert: load: " + strings.Join(texts, "; ")
+	return "load: " + strings.Join(texts, "; ")
 }
 
 func (e *LoadError) Unwrap() []error {
@@ -219,6 +231,16 @@ func (e *LoadError) Unwrap() []error {
 	return all
 }
 
+// check adds the reason why a file cannot be read, or else why it cannot be decoded, if there is one.
+func (e *LoadError) check(p *part, errDecode error) {
+	if err := cmp.Or(p.err, errDecode); err != nil {
+		e.add(p.name, err)
+	}
+}
+
+// add is not inlined, which saves 3 KB of code.
+//
+//go:noinline
 func (e *LoadError) add(file string, errs ...error) {
 	for _, err := range errs {
 		e.Problems = append(e.Problems, &FileError{File: file, Err: err})

@@ -57,19 +57,19 @@ type Trust struct {
 	anchors       []*x509.Certificate
 	intermediates []*x509.Certificate     // accepted only with a path to an anchor
 	pool          *x509.CertPool          // of anchors
-	revoked       map[string]*revocations // by authorityKey
+	revoked       map[string]*Revocations // by authorityKey
 	skipped       []*FileError
 }
 
 // NewTrust needs at least one authority, and accepts revocation lists that these have signed. An
 // authority signed by another one in the slice is an intermediate; the others are trusted
-// unconditionally. Of several lists from one authority, that with the highest number counts. The
-// error joins all problems.
+// unconditionally. All lists of an authority count: see Revocations. The error joins all
+// problems.
 func NewTrust(authorities []*x509.Certificate, lists []*x509.RevocationList) (*Trust, error) {
-	t := &Trust{pool: x509.NewCertPool(), revoked: make(map[string]*revocations)}
+	t := &Trust{revoked: make(map[string]*Revocations)}
 	var problems []error
 	if len(authorities) == 0 {
-		problems = append(problems, errors.New("cert: no authority"))
+		problems = append(problems, errorf("no authority"))
 	}
 	for _, ca := range authorities {
 		if err := checkAuthority(ca); err != nil {
@@ -80,46 +80,71 @@ func NewTrust(authorities []*x509.Certificate, lists []*x509.RevocationList) (*T
 			continue
 		}
 		t.anchors = append(t.anchors, ca)
-		t.pool.AddCert(ca)
 	}
-	for _, list := range lists {
-		if err := t.addList(list); err != nil {
-			problems = append(problems, err)
-		}
-	}
-	if len(problems) > 0 {
-		return nil, errors.Join(problems...)
+	t.pool = poolOf(t.anchors)
+	if problems = append(problems, t.addLedger(ledgerOf(lists...))...); len(problems) > 0 {
+		return nil, joinErrors(problems...)
 	}
 	return t, nil
 }
 
 func isIntermediate(ca *x509.Certificate, all []*x509.Certificate) bool {
-	return !bytes.Equal(ca.RawSubject, ca.RawIssuer) && slices.ContainsFunc(all, func(above *x509.Certificate) bool {
-		return bytes.Equal(above.RawSubject, ca.RawIssuer) && signed(above, ca) == nil
-	})
+	return !bytes.Equal(ca.RawSubject, ca.RawIssuer) && issuerOf(ca, all) != nil
+}
+
+// issuerOf returns the first of the certificates that has signed c, or nil.
+func issuerOf(c *x509.Certificate, among []*x509.Certificate) *x509.Certificate {
+	for _, ca := range among {
+		if bytes.Equal(ca.RawSubject, c.RawIssuer) && signed(ca, c) == nil {
+			return ca
+		}
+	}
+	return nil
 }
 
 func checkAuthority(ca *x509.Certificate) error {
 	switch {
 	case !ca.BasicConstraintsValid || !ca.IsCA:
-		return fmt.Errorf("cert: %s is not an authority (CA:TRUE is missing); is it a node's certificate?", dn(ca.Subject))
+		return errorf("%s is not an authority (CA:TRUE is missing); is it a node's certificate?", dn(&ca.Subject))
 	case ca.KeyUsage != 0 && ca.KeyUsage&x509.KeyUsageCertSign == 0:
-		return fmt.Errorf("cert: %s may not sign certificates (keyCertSign is missing)", dn(ca.Subject))
+		return errorf("%s may not sign certificates (keyCertSign is missing)", dn(&ca.Subject))
 	}
 	if text := weakAuthorityKey(ca); text != "" {
-		return fmt.Errorf("cert: authority %s %s", dn(ca.Subject), text)
+		return errorf("authority %s %s", dn(&ca.Subject), text)
 	}
 	return nil
 }
 
 // authorityKey identifies an authority by its name and key, because two may have the same name.
+// Inlining it would add 2 KB of code.
+//
+//go:noinline
 func authorityKey(ca *x509.Certificate) string {
 	return string(ca.RawSubject) + string(ca.RawSubjectPublicKeyInfo)
 }
 
+// sameKey reports whether two certificates have the same authorityKey.
+func sameKey(a, b *x509.Certificate) bool { return authorityKey(a) == authorityKey(b) }
+
+// concat and filter return new slices. The generic functions of package slices would be inlined, with 400
+// bytes of code for each of the 30 calls.
+//
+//go:noinline
+func concat(parts ...[]*x509.Certificate) []*x509.Certificate { return slices.Concat(parts...) }
+
+//go:noinline
+func filter(certs []*x509.Certificate, keep func(*x509.Certificate) bool) (kept []*x509.Certificate) {
+	for _, c := range certs {
+		if keep(c) {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}
+
 // Authorities returns the authorities that were given to NewTrust. The certificates must not be
 // modified.
-func (t *Trust) Authorities() []*x509.Certificate { return slices.Concat(t.anchors, t.intermediates) }
+func (t *Trust) Authorities() []*x509.Certificate { return concat(t.anchors, t.intermediates) }
 
 // Skipped returns the certificates in the file of the authorities that are ignored, and why. Nodes
 // with certificates from these authorities are rejected.
@@ -144,7 +169,7 @@ func (t *Trust) Verify(chain []*x509.Certificate, now time.Time) error {
 	for _, p := range t.Problems(chain, now) {
 		all = append(all, p)
 	}
-	return errors.Join(all...)
+	return joinErrors(all...)
 }
 
 // maxChain limits the certificates of a peer, because each costs the verification of a signature.
@@ -207,8 +232,12 @@ func (t *Trust) intermediatePool(chain []*x509.Certificate) *x509.CertPool {
 	if len(chain) == 1 && len(t.intermediates) == 0 {
 		return nil
 	}
+	return poolOf(concat(chain[1:], t.intermediates))
+}
+
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
-	for _, c := range slices.Concat(chain[1:], t.intermediates) {
+	for _, c := range certs {
 		pool.AddCert(c)
 	}
 	return pool
@@ -227,9 +256,9 @@ func (t *Trust) walk(chain []*x509.Certificate) (path []*x509.Certificate, lost 
 		if bytes.Equal(child.RawSubject, child.RawIssuer) {
 			break
 		}
-		others := slices.Concat(chain[1:], t.intermediates)
+		others := concat(chain[1:], t.intermediates)
 		i := parent(child, others)
-		if i < 0 || slices.ContainsFunc(path, others[i].Equal) {
+		if i < 0 || contains(path, others[i]) {
 			break
 		}
 		path = append(path, others[i])
@@ -255,7 +284,7 @@ func signed(by, c *x509.Certificate) error {
 
 // unknown returns the error for a certificate that leads only to top, which no anchor has signed.
 func (t *Trust) unknown(leaf, top *x509.Certificate) *CheckError {
-	issuer := dn(top.Issuer)
+	issuer := dn(&top.Issuer)
 	sameName := slices.ContainsFunc(t.anchors, func(a *x509.Certificate) bool { return bytes.Equal(a.RawSubject, top.RawIssuer) })
 	switch {
 	case sameName:
@@ -365,8 +394,8 @@ func leafProblems(leaf *x509.Certificate, now time.Time, roles []Role) []*CheckE
 	if leaf.IsCA {
 		all = append(all, reject(leaf, CAAsLeaf, "belongs to an authority, not to a node"))
 	}
-	if reason, text := dateProblem(leaf, now); reason != "" {
-		all = append(all, reject(leaf, reason, "%s", text))
+	if p := outOfDate(leaf, now); p != nil {
+		all = append(all, p)
 	}
 	if text := usageProblem(leaf, roles); text != "" {
 		all = append(all, reject(leaf, WrongUsage, "%s", text))
@@ -375,6 +404,14 @@ func leafProblems(leaf *x509.Certificate, now time.Time, roles []Role) []*CheckE
 		all = append(all, reject(leaf, Invalid, "has an unsupported critical extension: %s", oidsText(ids)))
 	}
 	return all
+}
+
+// outOfDate returns nil if the dates of a node's certificate are valid.
+func outOfDate(leaf *x509.Certificate, now time.Time) *CheckError {
+	if reason, text := dateProblem(leaf, now); reason != "" {
+		return reject(leaf, reason, "%s", text)
+	}
+	return nil
 }
 
 // dateProblem returns an empty reason if the dates are valid.

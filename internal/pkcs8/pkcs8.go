@@ -14,7 +14,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
-	"fmt"
 	"hash"
 	"slices"
 )
@@ -193,8 +192,4 @@ func unmarshal(der []byte, to any) error {
 		err = errors.New("trailing data")
 	}
 	return err
-}
-
-func unsupported(a pkix.AlgorithmIdentifier) error {
-	return fmt.Errorf("unsupported algorithm %v (openssl pkcs8 -topk8 -in FILE -out NEW converts it)", a.Algorithm)
 }
