@@ -3,20 +3,144 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
+	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/pki"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
 )
 
+// source returns the credentials that the program has set, or nil.
+func (n *Node) source() cert.Source {
+	if t, ok := n.Transport.(*mtls.Transport); ok {
+		return t.Credentials
+	}
+	return n.Credentials
+}
+
+// checkIdentity checks the fields that give the node its key and its certificate.
+func (n *Node) checkIdentity() error {
+	switch files := n.CA + n.Cert + n.Key + n.CRL; {
+	case n.Transport != nil && (files+n.SeedName != "" || n.Credentials != nil):
+		return errors.New("cluster: start: Transport replaces CA, Cert, Key, CRL, Credentials and SeedName: set one or the other")
+	case n.Credentials != nil && files != "":
+		return errors.New("cluster: start: Credentials replaces CA, Cert, Key and CRL: set one or the other")
+	case n.Transport != nil && n.source() == nil && n.Signer == nil:
+		return errors.New("cluster: start: a Transport without credentials needs a Signer")
+	case n.Transport == nil && (n.Signer != nil || n.Name != ""):
+		return errors.New("cluster: start: Signer and Name need a Transport; without one they come from the certificate")
+	case n.Transport == nil && n.Credentials == nil && (n.CA == "" || n.Cert == "" || n.Key == ""):
+		return errors.New("cluster: start: CA, Cert and Key must be set, or Credentials")
+	case n.CAKey == "" && n.CAPassphrase != "":
+		return errors.New("cluster: start: CAPassphrase needs a CAKey")
+	case n.CAKey != "" && n.Transport != nil && n.source() == nil:
+		return errors.New("cluster: start: CAKey needs certificates, and the Transport has none")
+	}
+	return n.checkSecrets()
+}
+
+// identify returns the transport and the key of this node, and sets r.name.
+func (n *Node) identify(r *run) (p2p.Transport, crypto.Signer, error) {
+	r.name = n.Name
+	if n.Transport != nil && n.source() == nil {
+		return n.Transport, n.Signer, nil
+	}
+	if err := n.openCredentials(r); err != nil {
+		return nil, nil, fmt.Errorf("cluster: start: %w", err)
+	}
+	var err error
+	if r.signer, err = pki.NewSigner(r.certs, n.CAKey, n.CAPassphrase, r.log); err != nil {
+		return nil, nil, err
+	}
+	now, key := r.certs.Current(), n.Signer
+	if key == nil {
+		key = now.TLS.PrivateKey.(crypto.Signer) // Live.Start has checked the type
+	}
+	r.name = cmp.Or(n.Name, now.Name)
+	t := &mtls.Transport{SeedName: n.SeedName, DialTimeout: n.dialTimeout(), Logger: n.Logger}
+	if own, ok := n.Transport.(*mtls.Transport); ok {
+		t = own.Clone()
+	}
+	t.Credentials = r.certs
+	return t, key, nil
+}
+
+// openCredentials sets r.certs and r.files. closeCredentials must follow even if it fails.
+func (n *Node) openCredentials(r *run) error {
+	source := n.source()
+	if source == nil {
+		files := n.CertFiles()
+		if err := files.Start(); err != nil {
+			return err
+		}
+		source, r.opened = files, true
+	}
+	r.files, _ = source.(*cert.Files)
+	r.certs = &cert.Live{Source: source, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
+	if err := r.certs.Start(); err != nil {
+		return err
+	}
+	if n.Credentials == nil { // files are verified, and released programs start with any Transport
+		return nil
+	}
+	if err := r.certs.Current().Verify(time.Now()); err != nil {
+		return &cert.LoadError{Problems: []*cert.FileError{{File: "Credentials", Err: err}}}
+	}
+	return nil
+}
+
+func (r *run) closeCredentials() {
+	if r.certs != nil {
+		r.certs.Close()
+	}
+	if r.opened {
+		r.files.Close()
+	}
+}
+
+// loadCredentials returns the credentials with which the node would start, even if its revocation list is
+// invalid.
+func (n *Node) loadCredentials() (*cert.Snapshot, error) {
+	if n.Credentials != nil {
+		certs := &cert.Live{Source: n.Credentials, Extended: beside(n.statePath(), ".crt"), Logger: slog.New(slog.DiscardHandler)}
+		if err := certs.Start(); err != nil {
+			return nil, err
+		}
+		defer certs.Close()
+		return certs.Current(), nil
+	}
+	files := n.CertFiles()
+	if now, err := files.Load(); err == nil {
+		return now, nil
+	}
+	files.CRL = ""
+	return files.Load()
+}
+
+// beside returns the path of the state file with a suffix, or "" if there is no state file.
+func beside(stateFile, suffix string) string {
+	if stateFile == "" {
+		return ""
+	}
+	return stateFile + suffix
+}
+
+// CertFiles returns the certificate files, as the node loads them.
+func (n *Node) CertFiles() *cert.Files {
+	return &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
+}
+
 // Certificate returns the certificate that the node uses. The error is the reason why changed
-// certificate files are not used. Both are nil before Start and if a Transport is set.
+// credentials are not used, or why peers reject the certificate. Both are nil before Start and if the
+// Transport has no certificates.
 func (n *Node) Certificate() (*x509.Certificate, error) {
 	r := n.latest()
 	if r == nil || r.certs == nil {
@@ -66,67 +190,24 @@ func callerName(transport p2p.Transport) func(*p2p.Peer) string {
 	}
 }
 
-// Reload reads the certificate files now instead of within two seconds. It returns nil if the node
-// uses what they contain, otherwise the reason.
+// Reload reads the certificate files and CAKey now instead of within two seconds. It returns nil if the node
+// uses what they, or its other credentials, contain. Otherwise it returns the reason.
 func (n *Node) Reload(ctx context.Context) error {
 	r, err := n.running()
-	if err != nil || r.files == nil {
+	if err != nil || r.certs == nil {
 		return err
 	}
-	if err := r.files.Reload(ctx); err != nil {
-		return err
+	err = r.certs.Reload(ctx)
+	if r.signer != nil {
+		err = cmp.Or(err, r.signer.Reload())
 	}
-	return r.certs.Err()
+	return err
 }
 
-// ErrOtherKey means that the certificate files now contain a different key. The node keeps the old
-// certificate, because its id cannot change without a restart.
-var ErrOtherKey = errors.New("cluster: the certificate files contain a different key; restart the node to use it")
-
-// A certSource is a cert.Source that ignores certificates with a different key.
-type certSource struct {
-	files *cert.Files
-	log   *slog.Logger
-
-	mu       sync.Mutex     // protects the fields below; never held while waiting
-	last     *cert.Snapshot // the last one with the right key
-	rejected *cert.Snapshot // the newest one, if it has another key
-}
-
-func newCertSource(files *cert.Files, log *slog.Logger) *certSource {
-	return &certSource{files: files, log: log, last: files.Current()}
-}
-
-// Current returns the newest certificates with the right key.
-func (s *certSource) Current() *cert.Snapshot {
-	now := s.files.Current()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if now.ID == s.last.ID {
-		s.last, s.rejected = now, nil
-		return now
-	}
-	if s.rejected != now {
-		s.rejected = now
-		s.log.Error("new certificate files rejected; still using the old ones", "err", ErrOtherKey)
-		s.last, _ = s.last.WithLists(now.Trust.Lists()...) // only authorities that last does not trust are rejected
-	}
-	return s.last
-}
-
-// Changed returns a channel that is closed when the files change.
-func (s *certSource) Changed() <-chan struct{} { return s.files.Changed() }
-
-// Err returns why the newest certificates are not used, or nil if they are.
-func (s *certSource) Err() error {
-	s.Current()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.rejected != nil {
-		return ErrOtherKey
-	}
-	return s.files.Err()
-}
+// ErrOtherKey means that the certificate files, or the other credentials, now have a valid certificate
+// with a different key. The node keeps the old certificate, because its id cannot change without a
+// restart.
+var ErrOtherKey = cert.ErrOtherKey
 
 // announceName sends the members the new name if a renewed certificate has one.
 func (r *run) announceName() {

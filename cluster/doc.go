@@ -43,7 +43,8 @@
 //	Certificates, with internal/pki
 //	certificate.go  loads the certificates, and replaces them while the node runs
 //	renewal.go      renews them through a signer
-//	revocation.go   distributes revocation lists
+//	revocation.go   distributes revocations
+//	secrets.go      rejects keys that are passed as paths
 //
 //	Monitoring
 //	status.go       the snapshot, and the answers of the probes

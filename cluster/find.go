@@ -66,7 +66,10 @@ func (r *run) findName(name string) (node.ID, error) {
 	members := r.gossip.Members()
 	found, claimed := r.named(members, name)
 	if len(found) == 0 {
-		found, _ = r.named(r.gossip.Past(), name)
+		var former *gossip.Member
+		if found, former = r.named(r.gossip.Past(), name); len(found) == 0 && claimed == nil && former != nil && former.Lapsed {
+			return node.ID{}, fmt.Errorf("%w: %q has left: %s", gossip.ErrUnknown, name, former.Why(former.Since))
+		}
 	}
 	smallsort.Stable(found, func(a, b gossip.Member) int {
 		return cmp.Or(cmp.Compare(rank(a.State), rank(b.State)), b.Since.Compare(a.Since))

@@ -50,9 +50,14 @@ type Node struct {
 	// certificate and private key. New certificates are used without a restart, but the key must stay
 	// the same, because the node's id is derived from it.
 	CA, Cert, Key string
+	// Credentials replaces CA, Cert, Key and CRL for certificates that are not in files; see
+	// [cert.FromPEM]. Everything works as with files, but only with a StateFile does the node keep
+	// revocations and renewed certificates for its next start. The node neither starts nor closes the
+	// source.
+	Credentials cert.Source
 	// CRL is the path of a list of revoked certificates. Empty means ca.crl in the directory of CA, as
-	// soon as there is one. It is enough if one member has the newest list: members send it to each
-	// other, and keep it for the next start in a file with the path of the state file and ".crl"
+	// soon as there is one. It is enough if one member has a list: members send their lists to each
+	// other, and keep them for the next start in a file with the path of the state file and ".crl"
 	// appended.
 	CRL string
 	// CAKey is the path of the private key of an authority in CA. With it, this node renews the
@@ -124,18 +129,21 @@ type Node struct {
 	// recently, so that old records cannot bring them back. Each node needs its own file. A damaged
 	// file or one of another node is renamed, with a warning.
 	//
-	// Empty means the path of Key with ".state" appended. While the file cannot be written, for example
-	// because the disk is full, the node works without it, logs a warning and tries again.
+	// Empty means the path of Key with ".state" appended, and without Key no file. While the file cannot
+	// be written, for example because the disk is full, the node works without it, logs a warning and
+	// tries again.
 	StateFile string
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
 
-	// Transport replaces CA, Cert, Key, CRL and SeedName. It can be an in-memory network for tests, or
-	// an mtls.Transport with other certificates. Only with the latter must members prove their
-	// certificates to the whole cluster: see gossip.Gossip.Credentials.
+	// Transport replaces CA, Cert, Key, CRL, Credentials and SeedName. It can be an in-memory network for
+	// tests, or a *mtls.Transport with other settings. The node uses a copy of the latter, and treats its
+	// credentials like Credentials. With any other type, including one that wraps a *mtls.Transport,
+	// members have no certificates for the node, so it neither renews nor revokes them.
 	Transport p2p.Transport
 	// Signer is the private key of the identity that Transport proves, and Name the node's name for
-	// people. Set them only with Transport; otherwise both come from the certificate files.
+	// people. Set them only with Transport. With a *mtls.Transport both are optional, and default to
+	// those of the certificate.
 	Signer crypto.Signer
 	Name   string
 
@@ -189,6 +197,8 @@ var (
 // is that of a method of mtls.Network, in programs that open no connections.
 type nodeFields struct {
 	CA, Cert    string
+	CAKey       string
+	StateFile   string // "" if there is none
 	Advertise   []string
 	NAT         p2p.NAT
 	NoRelay     bool
@@ -199,7 +209,7 @@ type nodeFields struct {
 func (n *Node) fields() nodeFields {
 	return nodeFields{
 		CA: n.CA, Cert: n.Cert, Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay, Protocols: n.Protocols,
-		DialTimeout: n.dialTimeout(),
+		DialTimeout: n.dialTimeout(), CAKey: n.CAKey, StateFile: n.statePath(),
 	}
 }
 
@@ -209,8 +219,9 @@ type run struct {
 	ref    node.Ref
 	name   string
 	log    *slog.Logger
-	files  *cert.Files // nil if the user has set a Transport
-	certs  *certSource // nil if files is
+	files  *cert.Files // nil unless the credentials come from files
+	opened bool        // the node has started files, and closes them
+	certs  *cert.Live  // nil if the user's Transport has no certificates
 	signer *pki.Signer // nil without Node.CAKey
 	server *p2p.Server
 	mux    *port.Mux
@@ -221,12 +232,14 @@ type run struct {
 	circuits *relay.Relay
 	mtls     *mtls.Transport // nil if circuits is
 	self     *selfTransport  // nil if the Transport uses no TCP
-	renewal  *pki.Renewal    // nil without certificate files
+	renewal  *pki.Renewal    // nil if certs is
+	revocation
 	// unmapped is whether the log says that the router does not forward the port.
 	unmapped atomic.Bool
 	// unreachable is whether others can neither dial this node nor use a relay.
 	unreachable atomic.Bool
 	draining    atomic.Bool
+	mustRestart atomic.Bool // whether there is a ProblemNewKey
 	history     recorder
 	problems    problemTracker
 	ctx         context.Context // ends with the run
@@ -295,22 +308,21 @@ func (n *Node) begin() (*run, error) {
 			r.mux.Close()
 		}
 		r.loops.Wait()
-		if r.files != nil {
-			r.files.Close()
-		}
+		r.closeCredentials()
 		return nil, err
 	}
 	events := r.gossip.Events(r.ctx)
 	r.loops.Go(func() { r.followEvents(events) })
 	r.loops.Go(r.watchProblems)
 	r.loops.Go(r.watchRefusals)
+	r.startRevocation()
 	r.advertise()
 	r.mapPorts()
 	if r.circuits != nil {
 		r.loops.Go(r.maintainReach)
 	}
 	r.loops.Go(r.announcePorts)
-	if r.certs != nil {
+	if r.certs != nil && n.Name == "" {
 		r.loops.Go(r.announceName)
 	}
 	if r.renewal != nil {
@@ -329,20 +341,10 @@ func (n *Node) begin() (*run, error) {
 
 // check rejects the invalid fields that other packages do not check.
 func (n *Node) check() error {
-	switch {
-	case n.Transport != nil && n.CA+n.Cert+n.Key+n.CRL+n.SeedName != "":
-		return errors.New("cluster: start: Transport replaces CA, Cert, Key, CRL and SeedName: set one or the other")
-	case n.Transport != nil && n.Signer == nil:
-		return errors.New("cluster: start: Transport needs a Signer")
-	case n.Transport == nil && (n.Signer != nil || n.Name != ""):
-		return errors.New("cluster: start: Signer and Name need a Transport; without one they come from the certificate files")
-	case n.Transport == nil && (n.CA == "" || n.Cert == "" || n.Key == ""):
-		return errors.New("cluster: start: CA, Cert and Key must be set")
-	case n.CAKey == "" && n.CAPassphrase != "":
-		return errors.New("cluster: start: CAPassphrase needs a CAKey")
-	case n.CAKey != "" && n.Transport != nil:
-		return errors.New("cluster: start: CAKey needs certificate files, not a Transport")
-	case n.DialTimeout < 0 || n.IdleTimeout < 0 || n.MaxMessage < 0:
+	if err := n.checkIdentity(); err != nil {
+		return err
+	}
+	if n.DialTimeout < 0 || n.IdleTimeout < 0 || n.MaxMessage < 0 {
 		return errors.New("cluster: start: DialTimeout, IdleTimeout or MaxMessage is negative")
 	}
 	for _, a := range n.Advertise {
@@ -406,35 +408,6 @@ func (n *Node) assemble(r *run) error {
 	return nil
 }
 
-// identify returns the transport and the key of this node, and sets r.name.
-func (n *Node) identify(r *run) (p2p.Transport, crypto.Signer, error) {
-	if n.Transport != nil {
-		r.name = n.Name
-		return n.Transport, n.Signer, nil
-	}
-	files := n.CertFiles()
-	if err := files.Start(); err != nil {
-		return nil, nil, fmt.Errorf("cluster: start: %w", err)
-	}
-	r.files, r.certs = files, newCertSource(files, r.log)
-	var err error
-	if r.signer, err = pki.NewSigner(files, n.CAKey, n.CAPassphrase, r.log); err != nil {
-		return nil, nil, err
-	}
-	now := files.Current()
-	signer, ok := now.TLS.PrivateKey.(crypto.Signer)
-	if !ok {
-		return nil, nil, fmt.Errorf("cluster: start: a key of type %T cannot sign", now.TLS.PrivateKey)
-	}
-	r.name = now.Name
-	return &mtls.Transport{Credentials: r.certs, SeedName: n.SeedName, DialTimeout: n.dialTimeout(), Logger: n.Logger}, signer, nil
-}
-
-// CertFiles returns the certificate files, as the node loads them.
-func (n *Node) CertFiles() *cert.Files {
-	return &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL, Extended: n.statePath() + ".crt", Logger: n.Logger}
-}
-
 func (n *Node) newGossip(r *run, signer crypto.Signer, seeds seeds) *gossip.Gossip {
 	p := withDefaults(n.Profile)
 	return &gossip.Gossip{
@@ -494,9 +467,7 @@ func (r *run) close() {
 	}
 	r.loops.Wait()
 	r.saveState()
-	if r.files != nil {
-		r.files.Close()
-	}
+	r.closeCredentials()
 	r.log.Info("closed", "took", time.Since(began))
 }
 

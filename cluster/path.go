@@ -10,6 +10,7 @@ import (
 
 	"kith/gossip"
 	"kith/internal/dialrace"
+	"kith/internal/sockerr"
 	"kith/node"
 	"kith/p2p"
 )
@@ -100,7 +101,7 @@ func isUnanswered(err error) bool {
 	if inner := errors.Unwrap(err); inner != nil {
 		return isUnanswered(inner)
 	}
-	return err == p2p.ErrBackOff || err == syscall.ECONNREFUSED || err == dialrace.ErrRefused || err == dialrace.ErrNoAnswer
+	return err == p2p.ErrBackOff || sockerr.Is(err, syscall.ECONNREFUSED) || err == dialrace.ErrRefused || err == dialrace.ErrNoAnswer
 }
 
 // cannotPunch returns why no hole can be punched between two members that others cannot dial, if that is

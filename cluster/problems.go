@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -45,6 +46,8 @@ const (
 	ProblemAlone       ProblemKind = problem.Alone       // the other members have all failed
 	ProblemCertificate ProblemKind = problem.Certificate // a certificate is revoked, has expired or expires soon
 	ProblemFiles       ProblemKind = problem.Files       // changed certificate files are not used
+	ProblemNewKey      ProblemKind = problem.NewKey      // the node must restart to use a certificate with a new key
+	ProblemRevocation  ProblemKind = problem.Revocation  // a revocation may not be in effect on all members
 	ProblemSuperseded  ProblemKind = problem.Superseded  // a newer run with the same key has replaced this one
 	ProblemDuplicate   ProblemKind = problem.Duplicate   // two processes have one certificate
 	ProblemUnreachable ProblemKind = problem.Unreachable // others can neither dial this node nor use a relay
@@ -78,7 +81,9 @@ func (n *Node) Problems() []NodeProblem {
 func (r *run) findProblems() []problem.Problem {
 	r.problems.Lock()
 	defer r.problems.Unlock()
-	return r.problems.Update(r.view(time.Now()))
+	all := r.problems.Update(r.view(time.Now()))
+	r.mustRestart.Store(slices.ContainsFunc(all, func(p problem.Problem) bool { return p.Kind == problem.NewKey }))
+	return all
 }
 
 // A problemTracker is used by the node and by callers of Problems.
@@ -112,14 +117,22 @@ func (r *run) view(now time.Time) *problem.View {
 		Now: now, Name: r.name, Cluster: r.gossip.Summary(), JoinErr: r.gossip.JoinErr(), Unreachable: r.unreachable.Load(),
 		Ports: r.history.recentCalls(), CA: r.node.CA, Cert: r.node.Cert, Refusal: r.problems.refusal,
 	}
+	v.Revocations = r.revocationView()
 	if r.certs != nil {
 		current := r.certs.Current()
 		v.Leaf, v.FilesErr, v.Expiring = current.Leaf, r.certs.Err(), current.Expiring(now)
+		v.Unsaved, v.UnsavedErr = r.certs.Unsaved(now)
+		if len(v.Expiring) > 0 { // verifies signatures, and is not needed otherwise
+			v.Issuers = current.Issuers()
+		}
 		if v.FilesErr != nil { // it may be about other files than those in use
 			if err := current.Verify(now); cert.ReasonOf(err) == cert.Revoked {
 				v.Revoked = err
 			}
 		}
+	}
+	if r.signer != nil {
+		v.CAKeyErr = r.signer.Err()
 	}
 	if r.renewal != nil {
 		v.RenewalErr = r.renewal.Err()

@@ -13,12 +13,12 @@ import (
 var ErrNoRenewal = pki.ErrNoRenewal
 
 // renewalProtocol returns the protocol with which members renew certificates. There is none without
-// certificate files, or if the user has a protocol with the same name.
+// certificates, or if the user has a protocol with the same name.
 func (r *run) renewalProtocol() []p2p.Protocol {
-	if r.files == nil {
+	if r.certs == nil {
 		return nil
 	}
-	x := pki.NewRenewal(r.ref.ID, r.files, r.signer, r.log, r.ctx.Done())
+	x := pki.NewRenewal(r.ref.ID, r.certs, r.signer, r.log, r.ctx.Done())
 	x.Members = r.gossip.Members
 	x.Dial = func(ctx context.Context, id node.ID) (release func(), err error) {
 		lease, err := r.server.Dial(ctx, &node.Node{ID: id})
@@ -27,9 +27,14 @@ func (r *run) renewalProtocol() []p2p.Protocol {
 		}
 		return lease.Release, nil
 	}
-	protocols := r.unlessCustom(x.Protocol())
-	if protocols != nil {
-		r.renewal = x
+	if r.signer != nil {
+		r.loops.Go(func() { r.signer.Watch(r.ctx) })
 	}
+	protocols := x.Protocols()
+	if r.unlessCustom(protocols[0]) == nil {
+		return nil
+	}
+	r.renewal = x
+	r.loops.Go(func() { x.Announce(r.ctx) })
 	return protocols
 }

@@ -64,6 +64,23 @@ func TestRevoke_OneMemberHasTheList(t *testing.T) {
 
 const revokedProblem = "certificate: the certificate was revoked, so other members reject this node"
 
+// otherListProtocol keeps a node from exchanging lists.
+var otherListProtocol = []p2p.Protocol{{Name: "kith-crl", Version: 99, Length: 1, Run: func(*p2p.Peer, p2p.MsgReadWriter) error { return nil }}}
+
+// A node spreads the list that revokes it, because it may be the only one that has the file.
+func TestRevoke_Self(t *testing.T) {
+	t.Parallel()
+	dir := testCerts(t)
+	a := start(t, onSockets(dir, "a", "127.0.0.1"))
+	b := start(t, onSockets(onOtherMachine(t, dir, "b"), "b", "127.0.0.1", a.Addr().String()))
+	eventually(t, socketTimeout, "both are members", func() bool { return alive(a) == 2 && alive(b) == 2 })
+	if _, err := dir.Revoke("a"); err != nil {
+		t.Fatal(err)
+	}
+	expectProblems(t, a, socketTimeout, revokedProblem)
+	eventually(t, socketTimeout, "b has the list", func() bool { return b.Status().ListNumber.Sign() > 0 })
+}
+
 // A node that does not receive the list learns the reason from the end of its session.
 func TestRevoke_NodeWithoutTheList(t *testing.T) {
 	slow.Test(t)
@@ -71,7 +88,7 @@ func TestRevoke_NodeWithoutTheList(t *testing.T) {
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
 	b := onSockets(onOtherMachine(t, dir, "b"), "b", "127.0.0.1", a.Addr().String())
-	b.Protocols = []p2p.Protocol{{Name: "kith-crl", Version: 99, Length: 1, Run: func(*p2p.Peer, p2p.MsgReadWriter) error { return nil }}}
+	b.Protocols = otherListProtocol
 	start(t, b)
 	eventually(t, socketTimeout, "both are members", func() bool { return alive(a) == 2 && alive(b) == 2 })
 	if _, err := dir.Revoke("b"); err != nil {

@@ -41,12 +41,7 @@ func (n *Node) CheckSeeds(ctx context.Context) ([]SeedCheck, error) {
 	if n.Transport != nil {
 		return nil, errors.New("cluster: check seeds: a Transport is set")
 	}
-	files := n.CertFiles()
-	now, err := files.Load()
-	if err != nil {
-		files.CRL = "" // an invalid list does not prevent the check
-		now, err = files.Load()
-	}
+	now, err := n.loadCredentials()
 	if err != nil {
 		return nil, fmt.Errorf("cluster: check seeds: %w", err)
 	}

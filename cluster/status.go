@@ -35,6 +35,8 @@ type Status struct {
 	// certificate files are not used.
 	Certificate    *x509.Certificate
 	CertificateErr error
+	// CAs are the certificates of the trusted CAs.
+	CAs []*x509.Certificate
 	// RenewalErr is why the last automatic renewal of Certificate has failed. It is nil while more than a
 	// third of the lifetime is left. The node tries again, at most every 15 minutes.
 	RenewalErr error
@@ -71,9 +73,10 @@ func (n *Node) Status() Status {
 	if r.certs != nil {
 		current := r.certs.Current()
 		s.Certificate, s.CertificateErr, s.Expiring = current.Leaf, r.certs.Err(), current.Expiring(s.Time)
-		for _, list := range current.Trust.Lists() {
-			if list.Number != nil && list.Number.Cmp(s.ListNumber) > 0 {
-				s.ListNumber.Set(list.Number)
+		s.CAs = current.Trust.Authorities()
+		for _, ofCA := range current.Trust.Revocations() {
+			if number := ofCA.Lists[0].Number; number.Cmp(s.ListNumber) > 0 {
+				s.ListNumber.Set(number)
 			}
 		}
 	}
@@ -83,12 +86,12 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Live reports whether this node works, whatever the state of other members: its gossip has run within
-// the last three heartbeats. If not, the process hangs, and a supervisor should restart it. Live never
-// waits for the gossip, and returns false before Start and after Close.
+// Live reports whether this node works, whatever the state of other members. If not, a supervisor should
+// restart it: either its gossip has not run within the last three heartbeats, so the process hangs, or it has a
+// [ProblemNewKey]. Live never waits for the gossip, and returns false before Start and after Close.
 func (n *Node) Live() bool {
 	r := n.latest()
-	return r != nil && r.gossip.Live()
+	return r != nil && r.gossip.Live() && !r.mustRestart.Load()
 }
 
 // Ready returns nil if callers should use this node: it runs, has joined its cluster, has a valid

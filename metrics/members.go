@@ -21,6 +21,7 @@ var (
 	rejected    = describe("gossip_rejected_total", "Messages, records and nodes that were rejected, by reason.", "reason")
 
 	expiry     = describe("certificate_expiry_timestamp_seconds", "When the certificate of this node expires, and when the first one of all living members does.", "whose")
+	revocation = describe("revocation_problems", "Problems of kind revocation: lists that are not in effect, and groups of members that cannot enforce them.")
 	listNumber = describe("crl_number", "Number of the newest revocation list that the node uses, or 0.")
 )
 
@@ -46,16 +47,19 @@ func (s sink) members(now *cluster.Status) {
 // problems exports what the node has concluded from all that it knows: while it is cut off, the members that
 // it does not hear are not missing.
 func (s sink) problems(now *cluster.Status) {
-	gone, cut := 0, false
+	gone, gaps, cut := 0, 0, false
 	for _, p := range now.Problems {
 		switch p.Kind {
 		case cluster.ProblemDead, cluster.ProblemAlone:
 			gone += len(p.Members)
 		case cluster.ProblemCutOff:
 			cut = true
+		case cluster.ProblemRevocation:
+			gaps++
 		}
 	}
 	s.gauge(missing, float64(gone))
+	s.gauge(revocation, float64(gaps))
 	s.gauge(cutOff, flag(cut))
 }
 

@@ -176,6 +176,7 @@ func TestMetrics_PromtoolAcceptsThem(t *testing.T) {
 		`kith_certificate_expiry_timestamp_seconds{whose="first"} `,
 		`kith_certificate_expiry_timestamp_seconds{whose="self"} `,
 		`kith_crl_number 0`,
+		`kith_revocation_problems 0`,
 		`kith_peer_bytes_total{carrier="tcp",direction="in"} `,
 	} {
 		if !strings.Contains(text, "\n"+line) {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/secret"
 	"kith/node"
 	"kith/port"
 )
@@ -124,7 +125,10 @@ func (c *Config) CheckFiles() error {
 			err = pe.Err // the path is in the problem already
 		}
 		f, _ := c.find(key)
-		failed.Problems = append(failed.Problems, Problem{f.origin, f.line, key, excerpt(f.raw), rule + err.Error()})
+		if rule += err.Error(); key == "ca_passphrase_file" && f.isSecret() {
+			rule += "; " + secret.NotPassphrase
+		}
+		failed.Problems = append(failed.Problems, Problem{f.origin, f.line, key, f.shown(), rule})
 	}
 	read := []keyPath{{"ca_cert_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}, {"ca_key_file", c.CAKey}, {"ca_passphrase_file", c.CAPassphrase}, {"crl_file", c.CRL}}
 	// A node moves a state file with other content aside, so a shared file would be lost.

@@ -38,6 +38,10 @@ func (r *reader) parse(l Layer) []field {
 		p.line++
 	}
 	p.line, p.rest = 1, uncomment(data)
+	if line := pastedKey(p.rest); line > 0 {
+		p.reject(line, "", "", "a private key must be in a file of its own; the configuration has only its path")
+		return nil
+	}
 	switch p.next() {
 	case '{':
 	case 0:
@@ -67,10 +71,16 @@ type parser struct {
 	field field // the object or list
 	line  int   // of rest[0]
 	rest  []byte
+	// secretLine is that of the last key for a passphrase or token. With a wrong quote, a part of its
+	// value looks like the next key.
+	secretLine int
 }
 
 // reject reports a problem. key is relative to the object.
 func (p *parser) reject(line int, key, value, rule string) {
+	if line > 0 && line == p.secretLine && !namesSecret(key) {
+		key, value = "", ""
+	}
 	p.r.add(Problem{p.field.origin, line, p.place(key), value, rule})
 }
 
@@ -124,6 +134,9 @@ func (p *parser) fields() (all []field) {
 			f.key = fmt.Sprintf("%s[%d]", p.field.key, len(all))
 		} else {
 			f.key, ok = p.key()
+		}
+		if ok && namesSecret(f.key) {
+			p.secretLine = p.line
 		}
 		if ok {
 			f.raw = p.word("")

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"kith/internal/safetext"
+	"kith/internal/secret"
 )
 
 // A Problem is an error or a warning about a configuration.
@@ -79,7 +80,7 @@ func excerpt(raw []byte) string {
 	const most = 60
 	var b strings.Builder
 	n, indent := 0, false
-	for _, r := range string(raw[:min(len(raw), 4*most)]) {
+	for _, r := range secret.Hide(string(raw[:min(len(raw), 8*most)])) {
 		if indent && unicode.IsSpace(r) {
 			continue
 		}
@@ -100,14 +101,14 @@ func excerpt(raw []byte) string {
 
 // cause returns what is wrong with a value, or the rule that it violates if nothing better is known.
 func cause(raw []byte, err error, rule string) string {
-	why := misquoted(string(raw))
+	why := misquoted(secret.Hide(string(raw)))
 	if why == "" && !errors.Is(err, errRule) {
 		why = err.Error()
 		if _, after, ok := strings.Cut(why, `": `); ok { // the problem already has the value
 			why = after
 		}
 	}
-	return cmp.Or(safetext.Line(why, 200), rule)
+	return cmp.Or(safetext.Line(secret.Hide(why), 200), rule)
 }
 
 // misquoted explains a text that does not mean in JSON what a person meant, or returns "".

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/internal/secret"
 	"kith/node"
 	"kith/port"
 )
@@ -63,7 +64,7 @@ func (r *reader) warn(f field, rule string) {
 }
 
 func (f field) problem(rule string) Problem {
-	return Problem{f.origin, f.line, f.key, excerpt(f.raw), rule}
+	return Problem{f.origin, f.line, f.key, f.shown(), rule}
 }
 
 // merge adds the fields of a layer or of the section "open", which replace those of earlier layers.
@@ -156,10 +157,21 @@ func (r *reader) values() {
 		case k.each != nil:
 			r.entries(k, f)
 		default:
-			if err := k.store(r.config, f.raw); err != nil {
-				r.reject(f, cause(f.raw, err, k.rule))
-			}
+			r.value(k, f)
 		}
+	}
+}
+
+func (r *reader) value(k *Key, f field) {
+	switch err := k.store(r.config, f.raw); {
+	case f.isKey():
+		r.reject(f, secret.ErrKey.Error())
+	case err != nil && f.isSecret():
+		r.reject(f, k.rule) // the cause may quote the value
+	case err != nil:
+		r.reject(f, cause(f.raw, err, k.rule))
+	case k.Name == "dash_token_file" && f.isSecret():
+		r.warn(f, "looks like a token, but is used as the name of the file that has the token")
 	}
 }
 

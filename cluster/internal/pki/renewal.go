@@ -24,13 +24,13 @@ import (
 //	a third of the lifetime is left
 //	renew: its certificate          ──────────>    checks that it belongs to the peer, is valid and not
 //	                                               revoked, and that at most half of its lifetime is left
-//	checks and uses the new one     <──────────    renewed: the same with a later validity
+//	checks and uses the new one     <──────────    renewed: the same with a later validity, and its CAs
 //	asks another member, or later   <──────────    or refused: why
 const (
 	renewalName = "kith-renewal"
 
 	codeRenew   = 0 // the certificate to renew (DER)
-	codeRenewed = 1 // the new certificate (DER)
+	codeRenewed = 1 // the new certificate (DER); from version 2 on, the certificates of its CAs follow
 	codeRefused = 2 // why there is none, a text
 
 	// maxCertificate is the maximum size of a message. Certificates of nodes have about 500 bytes.
@@ -43,12 +43,17 @@ const (
 // the authority.
 var ErrNoRenewal = errors.New("cluster: no member renews certificates")
 
-// Protocol returns the protocol with which members renew certificates.
-func (x *Renewal) Protocol() p2p.Protocol {
-	return p2p.Protocol{
-		Name: renewalName, Version: 1, Length: 3, MaxMessage: maxCertificate,
-		Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), rw) },
+// Protocols returns the versions of the protocol with which members renew certificates.
+func (x *Renewal) Protocols() []p2p.Protocol {
+	v1 := p2p.Protocol{
+		Name: renewalName, Version: 1, Length: codeRefused + 1, MaxMessage: maxCertificate,
+		Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), 1, rw) },
 	}
+	v2 := p2p.Protocol{
+		Name: renewalName, Version: 2, Length: codeCAs + 1, MaxMessage: maxCertificate,
+		Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), 2, rw) },
+	}
+	return []p2p.Protocol{v1, v2}
 }
 
 // A Renewal renews the certificate of this node, and answers the requests of others.
@@ -59,35 +64,42 @@ type Renewal struct {
 	Dial func(ctx context.Context, id node.ID) (release func(), err error)
 
 	self   node.ID
-	files  *cert.Files
+	certs  *cert.Live
 	signer *Signer // nil if this node does not renew certificates
 	log    *slog.Logger
 	stop   <-chan struct{} // closed when the node ends
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
 	err    error      // see cluster.Status.RenewalErr
+	warned time.Time  // about a CA certificate
 	peers  map[node.ID]*renewalPeer
 	joined chan struct{} // closed when a peer is added
 }
 
 // A renewalPeer is a member on a session with the protocol.
 type renewalPeer struct {
+	id      node.ID
+	version int
 	rw      p2p.MsgReadWriter
 	answers chan p2p.Msg // has room for one
 	ended   chan struct{}
+
+	sender        sync.WaitGroup
+	announcements int // changes that the sender has not sent yet; protected by Renewal.mu
 }
 
-// NewRenewal returns the Renewal of a node. The caller sets Members and Dial before it calls Loop.
-func NewRenewal(self node.ID, files *cert.Files, s *Signer, log *slog.Logger, stop <-chan struct{}) *Renewal {
-	return &Renewal{self: self, files: files, signer: s, log: log, stop: stop, peers: make(map[node.ID]*renewalPeer), joined: make(chan struct{})}
+// NewRenewal returns the Renewal of a node. The caller sets Members and Dial before it runs Loop and
+// Announce.
+func NewRenewal(self node.ID, certs *cert.Live, s *Signer, log *slog.Logger, stop <-chan struct{}) *Renewal {
+	return &Renewal{self: self, certs: certs, signer: s, log: log, stop: stop, peers: make(map[node.ID]*renewalPeer), joined: make(chan struct{})}
 }
 
 // Loop renews the certificate of this node whenever that is due.
 func (x *Renewal) Loop(ctx context.Context) {
-	failures := 0
+	failures, began := 0, time.Now()
 	for ctx.Err() == nil {
-		changed := x.files.Changed()
-		leaf := x.files.Current().Leaf
+		changed := x.certs.Changed()
+		leaf := x.certs.Current().Leaf
 		wait := time.Until(dueAt(leaf, x.self))
 		if wait <= 0 {
 			err := x.renew(ctx)
@@ -97,14 +109,18 @@ func (x *Renewal) Loop(ctx context.Context) {
 				continue
 			}
 			wait = retryDelay(failures, time.Until(leaf.NotAfter))
-			failures++
+			if errors.Is(err, ErrNoRenewal) && time.Since(began) < firstRetry {
+				wait = joinRetry
+			} else {
+				failures++
+			}
 		} else {
 			x.note(nil)
 		}
 		next := time.NewTimer(min(wait, lastRetry)) // timers stand still while the machine sleeps
 		select {
 		case <-changed:
-			if !x.files.Current().Leaf.Equal(leaf) {
+			if !x.certs.Current().Leaf.Equal(leaf) {
 				failures = 0
 			}
 		case <-next.C:
@@ -122,6 +138,8 @@ func dueAt(c *x509.Certificate, id node.ID) time.Time {
 }
 
 const (
+	// joinRetry applies while a node that has just started knows no signer yet. It sends nothing then.
+	joinRetry  = time.Second
 	firstRetry = 30 * time.Second
 	lastRetry  = 15 * time.Minute
 )
@@ -157,18 +175,18 @@ func (x *Renewal) Err() error {
 
 // renew asks one member after the other, but first this node itself.
 func (x *Renewal) renew(ctx context.Context) error {
-	old := x.files.Current().Leaf
+	old := x.certs.Current().Leaf
 	if time.Now().After(old.NotAfter) {
 		return errors.New("cluster: the certificate has expired, and members renew only valid ones")
 	}
 	failed := ErrNoRenewal
 	for _, m := range x.signers() {
-		next, err := x.request(ctx, m.ID, old)
+		chain, err := x.request(ctx, m.ID, old)
 		if err == nil {
-			err = x.files.Extend(ctx, next)
+			err = x.certs.Extend(ctx, chain[0], chain[1:]...)
 		}
 		if err == nil {
-			x.log.Info("certificate renewed", "by", m.Name, "until", next.NotAfter)
+			x.log.Info("certificate renewed", "by", m.Name, "until", chain[0].NotAfter)
 			return nil
 		}
 		if err = fmt.Errorf("%s: %w", safetext.Line(m.Name, 64), err); failed == ErrNoRenewal {
@@ -197,7 +215,7 @@ func (x *Renewal) signers() (all []gossip.Member) {
 	return all[:min(len(all), maxSigners)]
 }
 
-func (x *Renewal) request(ctx context.Context, id node.ID, old *x509.Certificate) (*x509.Certificate, error) {
+func (x *Renewal) request(ctx context.Context, id node.ID, old *x509.Certificate) ([]*x509.Certificate, error) {
 	if id == x.self {
 		return x.signer.renew(id, old.Raw, time.Now())
 	}
@@ -208,11 +226,11 @@ func (x *Renewal) request(ctx context.Context, id node.ID, old *x509.Certificate
 	return parseAnswer(answer)
 }
 
-func parseAnswer(m p2p.Msg) (*x509.Certificate, error) {
+func parseAnswer(m p2p.Msg) ([]*x509.Certificate, error) {
 	if m.Code == codeRefused {
 		return nil, errors.New(safetext.Line(string(m.Payload), 300))
 	}
-	return x509.ParseCertificate(m.Payload)
+	return parseCerts(m.Payload)
 }
 
 // ask sends a certificate to a member and returns the answer.
@@ -266,52 +284,69 @@ func (x *Renewal) peer(ctx context.Context, id node.ID) (*renewalPeer, error) {
 const renewRequestInterval = time.Second
 
 // run reads the messages of one peer.
-func (x *Renewal) run(id node.ID, rw p2p.MsgReadWriter) error {
-	p := &renewalPeer{rw: rw, answers: make(chan p2p.Msg, 1), ended: make(chan struct{})}
+func (x *Renewal) run(id node.ID, version int, rw p2p.MsgReadWriter) error {
+	p := &renewalPeer{id: id, version: version, rw: rw, answers: make(chan p2p.Msg, 1), ended: make(chan struct{})}
 	x.mu.Lock()
 	x.peers[id] = p
 	close(x.joined)
 	x.joined = make(chan struct{})
+	x.announceLocked(p)
 	x.mu.Unlock()
-	defer x.forget(id, p)
+	defer p.sender.Wait()
+	defer x.forget(p)
 	for {
 		m, err := rw.ReadMsg()
 		if err != nil {
 			return err
 		}
-		if m.Code != codeRenew {
-			select {
-			case p.answers <- m:
-			default: // not requested
+		if reply := x.receive(p, m); len(reply.Payload) > 0 {
+			if err := rw.WriteMsg(reply); err != nil {
+				return err
 			}
-			continue
 		}
-		if err := rw.WriteMsg(x.answer(id, m.Payload)); err != nil {
-			return err
-		}
-		select {
-		case <-time.After(renewRequestInterval):
-		case <-x.stop:
+		if m.Code == codeRenew || m.Code == codeWant || m.Code == codeCAs { // these cost signatures or their verification
+			select {
+			case <-time.After(renewRequestInterval):
+			case <-x.stop:
+			}
 		}
 	}
 }
 
-func (x *Renewal) forget(id node.ID, p *renewalPeer) {
+// receive returns the reply to a message. One without a payload is not sent.
+func (x *Renewal) receive(p *renewalPeer, m p2p.Msg) (reply p2p.Msg) {
+	switch m.Code {
+	case codeRenew:
+		return x.answer(p, m.Payload)
+	case codeRenewed, codeRefused:
+		select {
+		case p.answers <- m:
+		default: // not requested
+		}
+		return reply
+	}
+	return x.receiveExtension(p, m)
+}
+
+func (x *Renewal) forget(p *renewalPeer) {
 	close(p.ended)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.peers[id] == p { // else there is a newer session
-		delete(x.peers, id)
+	if x.peers[p.id] == p { // else there is a newer session
+		delete(x.peers, p.id)
 	}
 }
 
-func (x *Renewal) answer(id node.ID, der []byte) p2p.Msg {
+func (x *Renewal) answer(p *renewalPeer, der []byte) p2p.Msg {
 	if x.signer == nil {
 		return p2p.Msg{Code: codeRefused, Payload: []byte("this member does not renew certificates")}
 	}
-	next, err := x.signer.renew(id, der, time.Now())
+	chain, err := x.signer.renew(p.id, der, time.Now())
 	if err != nil {
 		return p2p.Msg{Code: codeRefused, Payload: []byte(err.Error())}
 	}
-	return p2p.Msg{Code: codeRenewed, Payload: next.Raw}
+	if p.version < 2 {
+		chain = chain[:1]
+	}
+	return p2p.Msg{Code: codeRenewed, Payload: encodeCerts(chain)}
 }

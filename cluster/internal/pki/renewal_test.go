@@ -17,7 +17,6 @@ import (
 
 	"kith/cert"
 	"kith/gossip"
-	"kith/internal/slow"
 	"kith/node"
 	"kith/p2p"
 )
@@ -27,6 +26,7 @@ type renewalRig struct {
 	t   *testing.T
 	pki cert.Dir
 	ca  *cert.CA
+	age time.Duration // of the certificates of new members
 	ctx context.Context
 	wg  sync.WaitGroup
 
@@ -45,6 +45,9 @@ type rigMember struct {
 }
 
 type runFunc = func(id node.ID, rw p2p.MsgReadWriter) error
+
+// serve runs the protocol in the newest version.
+func (m *rigMember) serve(id node.ID, rw p2p.MsgReadWriter) error { return m.run(id, 2, rw) }
 
 // accept sets what runs if others dial this member. Nil means that they cannot.
 func (m *rigMember) accept(run runFunc) {
@@ -85,7 +88,7 @@ func withRenewalRig(t *testing.T, f func(r *renewalRig)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		r := &renewalRig{t: t, pki: cert.Dir{Path: t.TempDir()}, ctx: ctx, members: make(map[node.ID]*rigMember)}
-		r.ca = must(r.pki.CreateCA(cert.CAOptions{}))
+		r.ca = must(r.pki.CreateCA(cert.CAOptions{Now: time.Now().Add(-lifetime)}))
 		f(r)
 		stop()
 		r.wg.Wait()
@@ -101,7 +104,7 @@ func must[T any](v T, err error) T {
 
 // member adds a member with a machine of its own. With signs it has the key of the authority.
 func (r *renewalRig) member(name string, signs bool) *rigMember {
-	must(r.pki.Issue(cert.NodeOptions{Name: name, Validity: lifetime}))
+	must(r.pki.Issue(cert.NodeOptions{Name: name, Validity: lifetime, Now: time.Now().Add(-r.age)}))
 	dir := cert.Dir{Path: r.t.TempDir()}
 	for from, to := range map[string]string{r.pki.CAPath(): dir.CAPath(), r.pki.CertPath(name): dir.CertPath(name), r.pki.KeyPath(name): dir.KeyPath(name)} {
 		if err := os.WriteFile(to, must(os.ReadFile(from)), 0o600); err != nil {
@@ -118,16 +121,22 @@ func (r *renewalRig) member(name string, signs bool) *rigMember {
 	if signs {
 		keyFile = r.pki.CAKeyPath()
 	}
+	certs := &cert.Live{Source: files, Logger: log}
+	if err := certs.Start(); err != nil {
+		r.t.Fatal(err)
+	}
 	self := node.ID(files.Current().ID)
-	m.Renewal = NewRenewal(self, files, must(NewSigner(files, keyFile, "", log)), log, r.ctx.Done())
+	m.Renewal = NewRenewal(self, certs, must(NewSigner(certs, keyFile, "", log)), log, r.ctx.Done())
 	m.Members = r.list
 	m.Dial = func(_ context.Context, id node.ID) (func(), error) { return r.dial(self, id) }
-	m.accept(m.run)
+	m.accept(m.serve)
 	r.mu.Lock()
 	r.members[self] = m
 	r.mu.Unlock()
+	r.wg.Go(func() { m.Announce(r.ctx) })
 	r.wg.Go(func() {
 		m.Loop(r.ctx)
+		certs.Close()
 		files.Close()
 	})
 	return m
@@ -154,7 +163,7 @@ func (r *renewalRig) dial(from, to node.ID) (func(), error) {
 	}
 	x, y := p2p.MsgPipe()
 	var sides sync.WaitGroup
-	sides.Go(func() { _ = a.run(to, x) })
+	sides.Go(func() { _ = a.serve(to, x) })
 	sides.Go(func() { _ = accepted(from, y) })
 	return func() {
 		x.Close()
@@ -162,12 +171,11 @@ func (r *renewalRig) dial(from, to node.ID) (func(), error) {
 	}, nil
 }
 
-func (m *rigMember) leaf() *x509.Certificate { return m.files.Current().Leaf }
+func (m *rigMember) leaf() *x509.Certificate { return m.certs.Current().Leaf }
 
 // Members renew their certificates again and again, without a warning. The one with the key of the
 // authority renews its own.
 func TestRenewal_ManyInARow(t *testing.T) {
-	slow.Test(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		all := []*rigMember{r.member("signer", true), r.member("a", false), r.member("b", false)}
 		began, first := time.Now(), all[1].leaf()
@@ -196,7 +204,6 @@ func TestRenewal_ManyInARow(t *testing.T) {
 }
 
 func TestRenewal_Revoked(t *testing.T) {
-	slow.Test(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		signer, a := r.member("signer", true), r.member("a", false)
 		time.Sleep(lifetime) // a has renewed its certificate, which the authority does not know
@@ -204,10 +211,10 @@ func TestRenewal_Revoked(t *testing.T) {
 			t.Fatal("a has no valid certificate")
 		}
 		list := must(r.pki.Revoke("a"))
-		if err := signer.files.AddLists(r.ctx, list); err != nil {
+		if err := signer.certs.AddLedger(ledgerOf(list)); err != nil {
 			t.Fatal(err)
 		}
-		if err := signer.files.Current().Trust.Verify([]*x509.Certificate{a.leaf()}, time.Now()); cert.ReasonOf(err) != cert.Revoked {
+		if err := signer.certs.Current().Trust.Verify([]*x509.Certificate{a.leaf()}, time.Now()); cert.ReasonOf(err) != cert.Revoked {
 			t.Errorf("a renewed certificate after the revocation of the node: %v, want the reason %v", err, cert.Revoked)
 		}
 		before := a.leaf()
@@ -219,7 +226,6 @@ func TestRenewal_Revoked(t *testing.T) {
 }
 
 func TestRenewal_Expired(t *testing.T) {
-	slow.Test(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		a := r.member("a", false)
 		before := a.leaf()
@@ -243,6 +249,21 @@ func TestRenewal_Expired(t *testing.T) {
 	})
 }
 
+// A node that starts with a certificate that is due is renewed as soon as it has joined.
+func TestRenewal_DueAtTheStart(t *testing.T) {
+	withRenewalRig(t, func(r *renewalRig) {
+		r.age = lifetime * 3 / 4
+		a := r.member("a", false)
+		before := a.leaf()
+		time.Sleep(3 * time.Second)
+		r.member("signer", true)
+		time.Sleep(2 * joinRetry)
+		if a.leaf().Equal(before) {
+			t.Errorf("not renewed: %v", a.Err())
+		}
+	})
+}
+
 // Members that cannot be reached or do not answer cost time, but no renewal.
 func TestRenewal_SignersFail(t *testing.T) {
 	for name, fail := range map[string]func(m *rigMember){
@@ -259,7 +280,7 @@ func TestRenewal_SignersFail(t *testing.T) {
 				if err := a.Err(); err == nil || !strings.Contains(err.Error(), "first: no answer") || !strings.Contains(err.Error(), "second: no answer") {
 					t.Errorf("error %v while no member answers, want the reason of each", err)
 				}
-				second.accept(second.run)
+				second.accept(second.serve)
 				time.Sleep(lifetime / 10)
 				if a.Err() != nil || time.Until(a.leaf().NotAfter) < lifetime*2/3 {
 					t.Errorf("not renewed after one member has returned: %v", a.Err())
@@ -299,8 +320,10 @@ func TestRenewal_HostileSigner(t *testing.T) {
 		var sent atomic.Int64
 		hostile.accept(func(_ node.ID, rw p2p.MsgReadWriter) error {
 			for {
-				if _, err := rw.ReadMsg(); err != nil {
+				if m, err := rw.ReadMsg(); err != nil {
 					return err
+				} else if m.Code != codeRenew {
+					continue
 				}
 				_ = rw.WriteMsg(p2p.Msg{Code: codeRenewed, Payload: answers[int(sent.Add(1))%len(answers)]()})
 				_ = rw.WriteMsg(p2p.Msg{Code: codeRefused, Payload: []byte("a\nlevel=ERROR")})
@@ -310,7 +333,7 @@ func TestRenewal_HostileSigner(t *testing.T) {
 		if int(sent.Load()) < len(answers) || !a.leaf().Equal(before) || !bytes.Equal(must(os.ReadFile(a.dir.CertPath("a"))), file) {
 			t.Errorf("after %d wrong answers the certificate of a has changed: %v", sent.Load(), !a.leaf().Equal(before))
 		}
-		honest.accept(honest.run)
+		honest.accept(honest.serve)
 		time.Sleep(lifetime / 20)
 		if a.leaf().Equal(before) || a.Err() != nil {
 			t.Errorf("not renewed by an honest member: %v", a.Err())
@@ -357,15 +380,12 @@ func TestSigner_OtherClock(t *testing.T) {
 			signer, a := r.member("signer", true), r.member("a", false)
 			signer.accept(nil)
 			time.Sleep(lifetime * 3 / 4)
-			next, err := signer.signer.renew(a.self, a.leaf().Raw, time.Now().Add(diff))
-			if err == nil {
-				err = a.files.Extend(r.ctx, next)
-			}
-			if err != nil || !a.leaf().Equal(next) {
+			next := must(signer.signer.renew(a.self, a.leaf().Raw, time.Now().Add(diff)))[0]
+			if err := a.certs.Extend(r.ctx, next); err != nil || !a.leaf().Equal(next) {
 				t.Errorf("a clock that differs by %v: %v", diff, err)
 			}
 			for _, other := range []time.Duration{diff - 10*time.Minute, diff, diff + 10*time.Minute} {
-				if err := signer.files.Current().Trust.Verify([]*x509.Certificate{next}, time.Now().Add(other)); err != nil {
+				if err := signer.certs.Current().Trust.Verify([]*x509.Certificate{next}, time.Now().Add(other)); err != nil {
 					t.Errorf("signed at %v, verified at %v: %v", diff, other, err)
 				}
 			}
@@ -375,7 +395,6 @@ func TestSigner_OtherClock(t *testing.T) {
 
 // Repeated requests cost no signatures, and all members together get a limited number.
 func TestSigner_Flood(t *testing.T) {
-	slow.Test(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		m := r.member("signer", true)
 		due := time.Now().Add(lifetime * 2 / 3)
@@ -389,11 +408,11 @@ func TestSigner_Flood(t *testing.T) {
 				} else if err != nil {
 					t.Fatal(err)
 				}
-				if i == 0 && first != nil && next != first {
+				if i == 0 && first != nil && next[0] != first {
 					t.Error("a repeated request has another answer")
 				}
 				if i == 0 {
-					first = next
+					first = next[0]
 				}
 			}
 		}
@@ -411,7 +430,7 @@ func TestRenewal_OneRequestPerSecond(t *testing.T) {
 	withRenewalRig(t, func(r *renewalRig) {
 		m := r.member("a", false)
 		x, y := p2p.MsgPipe()
-		r.wg.Go(func() { _ = m.run(node.ID{1}, y) })
+		r.wg.Go(func() { _ = m.run(node.ID{1}, 1, y) })
 		for range 20 {
 			if err := x.WriteMsg(p2p.Msg{Code: codeRenew, Payload: []byte("flood")}); err != nil {
 				t.Fatal(err)
@@ -431,7 +450,6 @@ func TestRenewal_OneRequestPerSecond(t *testing.T) {
 }
 
 func TestNewSigner_Errors(t *testing.T) {
-	slow.Test(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		m := r.member("a", false)
 		write := func(name, text string) string {
@@ -449,7 +467,9 @@ func TestNewSigner_Errors(t *testing.T) {
 		}
 		for _, c := range []struct{ name, key, passphrase, want string }{
 			{"missing", "no.key", "", "no.key"},
-			{"missing passphrase", r.pki.CAKeyPath(), "no.txt", "no.txt"},
+			{"missing passphrase", r.pki.CAKeyPath(), filepath.Join(r.pki.Path, "no.txt"), "no.txt"},
+			{"passphrase instead of its path", r.pki.CAKeyPath(), "one two", "the passphrase file (hidden): "},
+			{"key instead of its path", string(must(os.ReadFile(plain))), "", "CAKey: must be the path"},
 			{"empty passphrase", r.pki.CAKeyPath(), write("empty", "\nx"), "first line is empty"},
 			{"encrypted", r.pki.CAKeyPath(), "", "encrypted"},
 			{"wrong passphrase", r.pki.CAKeyPath(), write("wrong", "one two "), "passphrase"},
@@ -458,7 +478,7 @@ func TestNewSigner_Errors(t *testing.T) {
 			{"right passphrase", r.pki.CAKeyPath(), write("right", "\ufeffone two\r\nmore"), ""},
 			{"needless passphrase", plain, write("needless", "one"), ""},
 		} {
-			s, err := NewSigner(m.files, c.key, c.passphrase, slog.Default())
+			s, err := NewSigner(m.certs, c.key, c.passphrase, slog.Default())
 			if _, ok := errors.AsType[*cert.LoadError](err); ok != (c.want != "") {
 				t.Errorf("%s: NewSigner returned a %T", c.name, err)
 			}
@@ -485,7 +505,7 @@ func FuzzRenew(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { files.Close() })
-	s := &Signer{ca: ca, files: files, log: slog.New(slog.DiscardHandler), recent: make(map[[32]byte]signature)}
+	s := &Signer{caKey: caKey{last: ca, certs: files, log: slog.New(slog.DiscardHandler)}, recent: make(signatures)}
 	due := cert.ExtendAt(a.Cert)
 	next := must(ca.Extend(a.Cert, due))
 	f.Add(a.Cert.Raw)
@@ -495,7 +515,7 @@ func FuzzRenew(f *testing.F) {
 		if _, err := s.renew(a.ID(), der, due); err == nil && !bytes.Equal(der, a.Cert.Raw) {
 			t.Errorf("the request %x was accepted", der)
 		}
-		if c, err := parseAnswer(p2p.Msg{Code: codeRenewed, Payload: der}); err == nil && files.Extend(t.Context(), c) == nil && !c.Equal(next) {
+		if c, err := parseAnswer(p2p.Msg{Code: codeRenewed, Payload: der}); err == nil && files.Extend(t.Context(), c[0]) == nil && !c[0].Equal(next) {
 			t.Errorf("the answer %x was accepted", der)
 		}
 	})

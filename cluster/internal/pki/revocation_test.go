@@ -3,251 +3,367 @@ package pki
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"errors"
+	"fmt"
 	"log/slog"
 	"math/big"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/node"
 	"kith/p2p"
 )
 
 // A listRig has members that exchange revocation lists over pipes.
 type listRig struct {
-	t   *testing.T
-	dir cert.Dir
-	ca  *cert.CA
-	ctx context.Context
-	wg  sync.WaitGroup
-	log bytes.Buffer
+	t     *testing.T
+	dir   string
+	ca    *cert.CA
+	ctx   context.Context
+	wg    sync.WaitGroup
+	log   *rigLog
+	peers byte // how many references have been used
 }
 
 func withListRig(t *testing.T, f func(r *listRig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		r := &listRig{t: t, dir: cert.Dir{Path: t.TempDir()}, ctx: ctx}
-		var err error
-		if r.ca, err = r.dir.CreateCA(cert.CAOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := r.dir.Issue(cert.NodeOptions{Name: "a"}); err != nil {
-			t.Fatal(err)
-		}
+		r := &listRig{t: t, dir: t.TempDir(), ca: must(cert.CreateCA(cert.CAOptions{})), ctx: ctx, log: new(rigLog)}
+		defer r.wg.Wait()
+		defer stop()
 		f(r)
-		stop()
-		r.wg.Wait()
 	})
 }
 
-func (r *listRig) member(name string) *Exchange {
-	files := &cert.Files{CA: r.dir.CAPath(), Cert: r.dir.CertPath("a"), Key: r.dir.KeyPath("a"), Logger: slog.New(slog.DiscardHandler)}
-	if err := files.Start(); err != nil {
+func (r *listRig) member(name string) *Lists { return r.memberOf(name, r.material(r.ca)) }
+
+// material has a new certificate of the first CA, and trusts all of them.
+func (r *listRig) material(cas ...*cert.CA) cert.Material {
+	pair := must(cas[0].Issue(cert.NodeOptions{Name: "a"}))
+	m := cert.Material{Cert: cert.EncodeCerts(pair.Cert), Key: must(cert.EncodeKey(pair.Key))}
+	for _, ca := range cas {
+		m.CA = append(m.CA, cert.EncodeCerts(ca.Cert)...)
+	}
+	return m
+}
+
+func (r *listRig) memberOf(name string, m cert.Material) *Lists {
+	source := new(cert.Memory)
+	certs := &cert.Live{Source: source, Logger: slog.New(slog.DiscardHandler)}
+	if err := errors.Join(source.Set(m), certs.Start()); err != nil {
 		r.t.Fatal(err)
 	}
-	x := NewExchange(files, filepath.Join(r.dir.Path, name+".kept"), slog.New(slog.NewTextHandler(&r.log, nil)))
-	x.Restore(r.ctx)
+	x := NewLists(certs, filepath.Join(r.dir, name+".kept"), slog.New(slog.NewTextHandler(r.log, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	x.Restore()
 	r.wg.Go(func() {
 		x.Loop(r.ctx)
-		files.Close()
+		certs.Close()
 	})
 	return x
 }
 
-// connect returns a pipe that ends when the test does.
-func (r *listRig) connect(x, y *Exchange) {
-	a := r.dial(x)
-	r.wg.Go(func() { _ = y.run(y.log, a) })
+// connect opens a session that lasts as long as the test.
+func (r *listRig) connect(x, y *exchange) {
+	end, ref, log := r.dial(x), r.newRef(), slog.New(slog.NewTextHandler(r.log, nil))
+	r.wg.Go(func() { _ = y.run(ref, log, end) })
 }
 
-func (r *listRig) dial(x *Exchange) *p2p.PipeEnd {
+func (r *listRig) newRef() node.Ref {
+	r.peers++
+	return node.Ref{ID: node.ID{r.peers}}
+}
+
+func (r *listRig) dial(x *exchange) *p2p.PipeEnd { return r.dialAs(r.newRef(), x) }
+
+func (r *listRig) dialAs(ref node.Ref, x *exchange) *p2p.PipeEnd {
 	a, b := p2p.MsgPipe()
+	log := slog.New(slog.NewTextHandler(r.log, nil))
 	context.AfterFunc(r.ctx, func() { a.Close() })
-	r.wg.Go(func() { _ = x.run(x.log, b) })
+	r.wg.Go(func() { _ = x.run(ref, log, b) })
 	return a
 }
 
-// list returns a list with many entries.
-func (r *listRig) list(number int64, entries int) *x509.RevocationList {
-	return r.listBy(r.ca, number, entries)
-}
-
-func (r *listRig) listBy(ca *cert.CA, number int64, entries int) *x509.RevocationList {
-	old := &x509.RevocationList{Number: big.NewInt(number), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour)}
-	for i := range entries {
-		old.RevokedCertificateEntries = append(old.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: big.NewInt(int64(i + 1)), RevocationTime: time.Now()})
-	}
-	der, err := x509.CreateRevocationList(nil, old, ca.Cert, ca.Key)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	list, err := x509.ParseRevocationList(der)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return list
-}
-
-func (r *listRig) number(x *Exchange) int64 {
-	if list := x.files.Current().Trust.List(r.ca.Cert); list != nil {
-		return list.Number.Int64()
-	}
-	return 0
-}
-
-// One new list reaches all members through others, and survives a restart.
-func TestRevocationLists_AreForwarded(t *testing.T) {
-	slow.Test(t)
-	withListRig(t, func(r *listRig) {
-		var all []*Exchange
-		for i := range 10 {
-			all = append(all, r.member(string(rune('a'+i))))
-			if i > 0 {
-				r.connect(all[i-1], all[i])
-			}
-		}
-		if err := all[0].files.AddLists(r.ctx, r.list(7, 10_000)); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second)
-		for i, x := range all {
-			if n := r.number(x); n != 7 {
-				t.Errorf("member %d has list %d, want 7", i, n)
-			}
-		}
-		late := r.member("late")
-		r.connect(all[5], late)
-		time.Sleep(time.Second)
-		if n := r.number(late); n != 7 {
-			t.Errorf("a later member has list %d, want 7", n)
-		}
-		if again := r.member("late"); r.number(again) != 7 {
-			t.Errorf("after a restart a member has list %d, want 7", r.number(again))
-		}
-		if r.log.Len() > 0 {
-			t.Errorf("unexpected log:\n%s", &r.log)
-		}
-	})
-}
-
-func TestRevocationLists_InvalidAnswer(t *testing.T) {
-	withListRig(t, func(r *listRig) {
-		good := r.list(7, 1)
-		other, err := cert.CreateCA(cert.CAOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		forged := r.listBy(other, 1000, 1)
-		for _, c := range []struct {
-			name  string
-			parts [][]byte
-			want  string // in the log
-		}{
-			{"garbage", [][]byte{[]byte("garbage"), nil}, "malformed"},
-			{"another authority", [][]byte{forged.Raw, nil}, "unknown authority"},
-			{"older than offered", [][]byte{good.Raw, nil}, "number 7, offered as 1000"},
-			{"not requested", [][]byte{nil, good.Raw}, "not requested"},
-			{"too long", [][]byte{make([]byte, maxList+1)}, "more than"},
-			{"no answer", nil, ""},
-		} {
-			r.log.Reset()
-			x := r.member(c.name)
-			id := identify(r.ca.Cert)
-			liar := r.dial(x)
-			r.wg.Go(func() {
-				for {
-					m, err := liar.ReadMsg()
-					if err != nil {
-						return
-					}
-					if m.Code == codeRequest {
-						for _, part := range c.parts {
-							_ = liar.WriteMsg(p2p.Msg{Code: codePart, Payload: part})
-						}
-					}
+// script lets a peer send an offer, and answer each request with the given parts. It counts the requests.
+func (r *listRig) script(peer *p2p.PipeEnd, offer []byte, parts ...[]byte) *atomic.Int32 {
+	requests := new(atomic.Int32)
+	r.wg.Go(func() {
+		for m, err := peer.ReadMsg(); err == nil; m, err = peer.ReadMsg() {
+			if m.Code == codeRequest {
+				requests.Add(1)
+				for _, part := range parts {
+					_ = peer.WriteMsg(p2p.Msg{Code: codePart, Payload: part})
 				}
-			})
-			_ = liar.WriteMsg(p2p.Msg{Code: codeOffer, Payload: append(append(id[:], 2), 1000>>8, 1000&0xff)})
-			time.Sleep(time.Millisecond)
+			}
+		}
+	})
+	_ = peer.WriteMsg(p2p.Msg{Code: codeOffer, Payload: offer})
+	synctest.Wait()
+	return requests
+}
 
-			// Another member can still send the right list.
-			honest := r.member(c.name + " honest")
-			if err := honest.files.AddLists(r.ctx, good); err != nil {
-				t.Fatal(err)
+func ledgerOf(lists ...*x509.RevocationList) (l cert.Ledger) {
+	for _, list := range lists {
+		l.Lists = append(l.Lists, must(cert.ParseList(list.Raw)))
+	}
+	return l
+}
+
+func (r *listRig) add(x *Lists, lists ...*x509.RevocationList) {
+	r.t.Helper()
+	if err := x.certs.AddLedger(ledgerOf(lists...)); err != nil {
+		r.t.Fatal(err)
+	}
+	synctest.Wait()
+}
+
+// list returns a list as another program writes it, which revokes the serial numbers from first to last.
+func (r *listRig) list(number, first, last int64, extensions ...pkix.Extension) *x509.RevocationList {
+	return listBy(r.ca, number, first, last, extensions...)
+}
+
+func listBy(ca *cert.CA, number, first, last int64, extensions ...pkix.Extension) *x509.RevocationList {
+	l := &x509.RevocationList{Number: big.NewInt(number), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour), ExtraExtensions: extensions}
+	for i := first; i <= last; i++ {
+		l.RevokedCertificateEntries = append(l.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: big.NewInt(i), RevocationTime: time.Now()})
+	}
+	return must(x509.ParseRevocationList(must(x509.CreateRevocationList(nil, l, ca.Cert, ca.Key))))
+}
+
+var distributionPoint = pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 0}}
+
+// revoked counts the revoked certificates.
+func revoked(x *Lists) (n int) {
+	for _, r := range x.certs.Current().Trust.Revocations() {
+		n += r.Count
+	}
+	return n
+}
+
+func offerOf(ca *cert.CA, list *x509.RevocationList) []byte {
+	sum, id := sha256.Sum256(list.Raw), identify(ca.Cert)
+	return slices.Concat(sum[:], []byte{1, 1}, id[:])
+}
+
+func oldOfferOf(ca *cert.CA, number int64) []byte {
+	id, n := identify(ca.Cert), big.NewInt(number).Bytes()
+	return slices.Concat(id[:], []byte{byte(len(n))}, n)
+}
+
+// Lists with any numbers reach all members through others, and survive a restart.
+func TestLists_AreForwarded(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		var all []*Lists
+		for i := range 6 {
+			if all = append(all, r.member(fmt.Sprint(i))); i > 0 {
+				r.connect(all[i-1].current, all[i].current)
 			}
-			r.connect(x, honest)
-			time.Sleep(requestInterval + time.Second)
-			if n := r.number(x); n != 7 {
-				t.Errorf("%s: the member has list %d, want 7", c.name, n)
+		}
+		r.add(all[0], r.list(7, 1, 3000)) // has several parts
+		r.add(all[5], r.list(7, 3001, 3001, distributionPoint))
+		r.add(all[3], r.list(2, 3002, 3002))
+		late := r.member("late")
+		r.connect(all[2].current, late.current)
+		synctest.Wait()
+		for i, x := range append(all, late, r.member("late")) {
+			if n, report := revoked(x), x.Report(); n != 3002 || !reflect.DeepEqual(report, Report{}) {
+				t.Errorf("member %d has %d revocations and reports %+v, want 3002 and nothing", i, n, report)
 			}
-			synctest.Wait()
-			if got := r.log.String(); c.want == "" && got != "" || !strings.Contains(got, c.want) || strings.Count(got, "\n") > 1 {
-				t.Errorf("%s: log %q, want one line with %q", c.name, got, c.want)
+		}
+		if log := r.log.String(); log != "" {
+			t.Errorf("unexpected log:\n%s", log)
+		}
+	})
+}
+
+func TestLists_InvalidAnswer(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		good, forged := r.list(7, 1, 1), listBy(must(cert.CreateCA(cert.CAOptions{})), 1000, 2, 2)
+		for _, c := range []struct {
+			name         string
+			parts        [][]byte
+			want1, want2 string // in the log, for each version
+		}{
+			{"garbage", [][]byte{[]byte("garbage"), nil}, "malformed", "malformed"},
+			{"another CA", [][]byte{forged.Raw, nil}, "unknown authority", "unknown authority"},
+			{"another list", [][]byte{good.Raw, nil}, "number 7, offered as 1000", "not the list that was offered"},
+			{"many certificates", [][]byte{forged.Raw, bytes.Repeat(r.ca.Cert.Raw, maxPath+1), nil}, "unknown authority", "not the list"},
+			{"not requested", [][]byte{nil, good.Raw}, "not requested", "not requested"},
+			{"too long", [][]byte{make([]byte, maxItem+1)}, "more than", "more than"},
+			{"no answer", nil, "", ""},
+		} {
+			for i, want := range []string{c.want1, c.want2} {
+				r.log = new(rigLog)
+				name := fmt.Sprint(c.name, " in version ", i+1)
+				version := func(x *Lists) *exchange { return []*exchange{x.earlier, x.current}[i] }
+				x, honest := r.member(name), r.member(name+" honest")
+				r.script(r.dial(version(x)), [][]byte{oldOfferOf(r.ca, 1000), offerOf(r.ca, forged)}[i], c.parts...)
+
+				// Another member can still send the right list.
+				r.add(honest, good)
+				r.connect(version(x), version(honest))
+				time.Sleep(requestInterval)
+				synctest.Wait()
+				if n, rejected := revoked(x), x.Report().Rejected; n != 1 || len(rejected) != min(len(want), 1) {
+					t.Errorf("%s: %d revocations, rejected %v", name, n, rejected)
+				}
+				if got := r.log.String(); want == "" && got != "" || !strings.Contains(got, want) || strings.Count(got, "\n") > 1 {
+					t.Errorf("%s: log %q, want one line with %q", name, got, want)
+				}
 			}
 		}
 	})
 }
 
-func TestRevocationLists_AreSentOnce(t *testing.T) {
+// While a CA is replaced, members trust different ones.
+func TestLists_OfAnUnknownCA(t *testing.T) {
 	withListRig(t, func(r *listRig) {
-		x := r.member("x")
-		if err := x.files.AddLists(r.ctx, r.list(1, 1)); err != nil {
+		next := must(cert.CreateCA(cert.CAOptions{}))
+		m := r.material(r.ca)
+		x, y := r.memberOf("x", m), r.memberOf("y", r.material(r.ca, next))
+		r.connect(x.current, y.current)
+		if r.add(y, listBy(next, 1, 1, 0)); x.Report().Rejected != nil {
+			t.Error("a list without entries is a problem")
+		}
+		r.add(y, listBy(next, 2, 1, 1))
+		if got := x.Report().Rejected; len(got) != 1 || got[0].Err != ErrUnknownCA {
+			t.Errorf("rejected %v, want %v", got, ErrUnknownCA)
+		}
+		m.CA = cert.EncodeCerts(r.ca.Cert, next.Cert)
+		if err := x.certs.Source.(*cert.Memory).Set(m); err != nil {
 			t.Fatal(err)
 		}
-		peer := r.dial(x)
-		id := identify(r.ca.Cert)
-		parts := 0
-		for ends := 0; ends < 3; {
-			m, err := peer.ReadMsg()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if m.Code == codePart && len(m.Payload) > 0 {
-				parts++
-				continue
-			}
-			if m.Code == codePart {
-				ends++
-			}
-			_ = peer.WriteMsg(p2p.Msg{Code: codeRequest, Payload: id[:]})
-		}
-		if parts != 1 {
-			t.Errorf("three requests returned the list %d times, want once", parts)
+		if synctest.Wait(); revoked(x) != 1 || x.Report().Rejected != nil {
+			t.Errorf("with the new CA: %d revocations, rejected %v", revoked(x), x.Report().Rejected)
 		}
 	})
 }
 
-// A list that cannot be written is used all the same.
-func TestRevocationLists_ReadOnlyDirectory(t *testing.T) {
+func TestLists_AreSentOnce(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		x, list := r.member("x"), r.list(1, 1, 1)
+		r.add(x, list)
+		for version, id := range map[*exchange]digest{x.earlier: identify(r.ca.Cert), x.current: sha256.Sum256(list.Raw)} {
+			peer, sent := r.dial(version), 0
+			for ends := 0; ends < 3; {
+				m := must(peer.ReadMsg())
+				if bytes.Equal(m.Payload, list.Raw) {
+					sent++
+				} else if m.Code == codePart && len(m.Payload) == 0 {
+					ends++
+				}
+				if m.Code == codeOffer || len(m.Payload) == 0 {
+					_ = peer.WriteMsg(p2p.Msg{Code: codeRequest, Payload: id[:]})
+				}
+			}
+			if sent != 1 {
+				t.Errorf("three requests returned the list %d times, want once", sent)
+			}
+		}
+	})
+}
+
+// A list that adds nothing is not kept, and yet not requested again in each session.
+func TestLists_AreRequestedOnce(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		x, old, ref := r.member("x"), r.list(1, 1, 1), r.newRef()
+		r.add(x, r.list(2, 1, 2))
+		for version, offer := range map[*exchange][]byte{x.earlier: oldOfferOf(r.ca, 1), x.current: offerOf(r.ca, old)} {
+			first := r.script(r.dialAs(ref, version), offer, old.Raw, nil)
+			second := r.script(r.dialAs(ref, version), offer, old.Raw, nil)
+			if first.Load() != 1 || second.Load() != 0 {
+				t.Errorf("%d and %d requests in two sessions, want 1 and 0", first.Load(), second.Load())
+			}
+		}
+	})
+}
+
+func TestLegacy(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		type lists = []*x509.RevocationList
+		for _, c := range []struct {
+			name     string
+			ours     lists
+			theirs   *x509.RevocationList
+			offered  int64 // -1 for no list
+			revoked  int
+			enforces bool
+		}{
+			{"it has no list", lists{r.list(2, 1, 2)}, nil, 2, 2, true},
+			{"it has an older list", lists{r.list(2, 1, 2)}, r.list(1, 1, 1), 2, 2, true},
+			{"it has a newer list", lists{r.list(1, 1, 1)}, r.list(2, 1, 2), 2, 2, true},
+			{"it has another list with the number", lists{r.list(1, 1, 1)}, r.list(1, 2, 2), 1, 2, false},
+			{"it has another list with a lower number", lists{r.list(5, 1, 1)}, r.list(1, 2, 2), 5, 2, false},
+			{"its list has no number", lists{r.list(0, 1, 2)}, r.list(0, 1, 1), 0, 2, false},
+			{"the CA has dropped an entry", lists{r.list(2, 1, 2), r.list(3, 2, 2)}, r.list(2, 1, 2), 2, 2, true},
+			{"it has dropped an entry", lists{r.list(2, 1, 2)}, r.list(3, 2, 2), 2, 2, false},
+			{"a distribution point", lists{r.list(2, 1, 2, distributionPoint)}, nil, -1, 2, false},
+			{"a distribution point and no entries", lists{r.list(2, 1, 0, distributionPoint)}, nil, -1, 0, true},
+		} {
+			x := r.member(c.name)
+			r.add(x, c.ours...)
+			if c.theirs == nil {
+				r.script(r.dial(x.earlier), nil)
+			} else {
+				r.script(r.dial(x.earlier), oldOfferOf(r.ca, c.theirs.Number.Int64()), c.theirs.Raw, nil)
+			}
+			var want []byte
+			if c.offered >= 0 {
+				want = oldOfferOf(r.ca, c.offered)
+			}
+			if got := x.old.offer(); !bytes.Equal(got, want) {
+				t.Errorf("%s: offer %x, want %x", c.name, got, want)
+			}
+			if gaps := x.Report().Unenforced; revoked(x) != c.revoked || (gaps == nil) != c.enforces {
+				t.Errorf("%s: %d revocations, gaps %v; want %d, and enforced = %v", c.name, revoked(x), gaps, c.revoked, c.enforces)
+			}
+			if x.Meet(nil, func(node.Ref) bool { return false }); x.Report().Unenforced != nil {
+				t.Errorf("%s: a member that has left is still reported", c.name)
+			}
+		}
+	})
+}
+
+// A list that cannot be written is used all the same, and written later.
+func TestLists_ReadOnlyDirectory(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		x := r.member("missing/directory")
-		if err := x.files.AddLists(r.ctx, r.list(1, 1)); err != nil {
+		r.add(x, r.list(1, 1, 1))
+		time.Sleep(3 * saveInterval / 2)
+		if revoked(x) != 1 || r.log.count("cannot keep the revocation list") != 1 || x.Report().Unsaved == nil {
+			t.Errorf("%d revocations, log %q, report %+v; want one, one warning and an error", revoked(x), r.log, x.Report())
+		}
+		if err := os.Mkdir(filepath.Join(r.dir, "missing"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		synctest.Wait()
-		synctest.Wait()
-		if r.number(x) != 1 || strings.Count(r.log.String(), "cannot keep the revocation list") != 1 {
-			t.Errorf("list %d, log %q; want list 1 and one warning", r.number(x), &r.log)
+		time.Sleep(saveInterval)
+		if err := x.Report().Unsaved; err != nil || revoked(r.member("missing/directory")) != 1 {
+			t.Errorf("the list is not kept once that is possible: %v", err)
 		}
 	})
 }
 
-func TestRevocationLists_DamagedFile(t *testing.T) {
+func TestLists_DamagedFile(t *testing.T) {
 	withListRig(t, func(r *listRig) {
-		if err := os.WriteFile(filepath.Join(r.dir.Path, "x.kept"), []byte("garbage"), 0o600); err != nil {
+		data := append(cert.EncodeCRL(r.list(1, 1, 1))[:100], cert.EncodeCRL(r.list(2, 2, 2))...)
+		if err := os.WriteFile(filepath.Join(r.dir, "x.kept"), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		r.member("x")
-		synctest.Wait()
-		if !strings.Contains(r.log.String(), "cannot read the revocation lists of the last run") {
-			t.Errorf("log %q, want a warning", &r.log)
+		if n := revoked(r.member("x")); n != 1 || r.log.count("cannot read the revocation lists of the last run") != 1 {
+			t.Errorf("%d revocations and the log %q, want the intact list and a warning", n, r.log)
 		}
 	})
 }
@@ -255,15 +371,47 @@ func TestRevocationLists_DamagedFile(t *testing.T) {
 func FuzzParseOffers(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(append(make([]byte, 32), 1, 7))
+	f.Add(slices.Concat(make([]byte, 32), []byte{1, 1}, make([]byte, 32)))
+	f.Add(make([]byte, 64))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		offers, err := parseOffers(b)
-		if err == nil && len(offers) > len(b)/33 {
-			t.Errorf("%d offers in %d bytes", len(offers), len(b))
+		numbers, _ := parseNumbers(b)
+		lists, _ := new(Lists).parse(node.Ref{}, b, true)
+		buckets, _ := new(Issued).parse(node.Ref{}, b, true)
+		if n := max(len(numbers), len(lists), len(buckets)); n > len(b)/32 {
+			t.Errorf("%d items in %d bytes", n, len(b))
 		}
-		for _, number := range offers {
-			if number.Sign() < 0 || number.BitLen() > 8*maxNumber {
-				t.Errorf("number %v", number)
+		for _, it := range numbers {
+			if it.number.Sign() < 0 || it.number.BitLen() > 8*maxNumber {
+				t.Errorf("number %v", it.number)
 			}
+		}
+	})
+}
+
+// Only what the CA has signed has an effect.
+func FuzzUseItem(f *testing.F) {
+	r := &listRig{ca: must(cert.CreateCA(cert.CAOptions{}))}
+	s, list := must(r.material(r.ca).Load(time.Now())), r.list(1, 1, 1)
+	f.Add(slices.Concat(list.Raw, r.ca.Cert.Raw))
+	f.Add(s.Leaf.Raw)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		discard := slog.New(slog.DiscardHandler)
+		certs := &cert.Live{Source: s, Logger: discard}
+		if err := certs.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer certs.Close()
+		x, it := NewLists(certs, "", discard), &item{number: new(big.Int), cas: []digest{identify(r.ca.Cert)}}
+		if parsed, err := cert.ParseList(data); err == nil {
+			it.id = sha256.Sum256(parsed.Raw)
+		}
+		issued := &Issued{CA: func() *cert.CA { return r.ca }}
+		issued.Protocol()
+		for _, c := range []catalog{x, x.old, issued} {
+			_ = c.use(node.Ref{}, it, data)
+		}
+		if revoked(x) > 1 || len(issued.offer()) > 2*sha256.Size {
+			t.Errorf("%x was accepted", data)
 		}
 	})
 }

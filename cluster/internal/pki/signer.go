@@ -1,35 +1,89 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"kith/cert"
-	"kith/internal/smallsort"
-	"kith/internal/textfile"
 	"kith/node"
 )
 
-// A Signer renews the certificates of members with the key of the authority.
+// A Signer renews the certificates of members with the key of the CA.
 type Signer struct {
-	ca    *cert.CA
-	files cert.Source
-	log   *slog.Logger
+	caKey
 
-	mu     sync.Mutex // protects recent; never held while waiting
-	recent map[[sha256.Size]byte]signature
+	signing sync.Mutex // protects recent; never held while waiting
+	recent  signatures
 }
 
-// A signature is the answer to a request, which is repeated if the member has not received it.
+// NewSigner reads the key of the CA and the file with its passphrase, if there is one. It returns nil if
+// keyFile is empty. The caller runs Watch.
+func NewSigner(certs cert.Source, keyFile, passphraseFile string, log *slog.Logger) (*Signer, error) {
+	if keyFile == "" {
+		return nil, nil
+	}
+	s := &Signer{caKey: caKey{certs: certs, file: keyFile, passphraseFile: passphraseFile, log: log}, recent: make(signatures)}
+	if err := s.Reload(); err != nil {
+		return nil, fmt.Errorf("cluster: start: %w", err)
+	}
+	return s, nil
+}
+
+// renew returns a new certificate for the member with the given id, followed by the current certificates
+// of its CAs. The error may be sent to the member.
+func (s *Signer) renew(id node.ID, der []byte, now time.Time) ([]*x509.Certificate, error) {
+	old, cas, err := checkRequest(s.certs.Current(), id, der, now)
+	if err != nil {
+		return nil, err
+	}
+	ca := s.CA()
+	s.signing.Lock()
+	next, isNew, err := s.recent.extend(ca, old, now)
+	s.signing.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	if isNew {
+		s.log.Info("certificate of a member renewed", "peer", id.Short(), "name", cert.Name(next), "until", next.NotAfter)
+	}
+	return chainOf(next, cas), nil
+}
+
+func chainOf(leaf *x509.Certificate, cas []*x509.Certificate) []*x509.Certificate {
+	return append([]*x509.Certificate{leaf}, cas...)
+}
+
+// checkRequest returns the certificate of a request if it is the valid one of the member with that id,
+// and the latest certificates of its CAs, from its issuer up to the root.
+func checkRequest(s *cert.Snapshot, id node.ID, der []byte, now time.Time) (old *x509.Certificate, cas []*x509.Certificate, err error) {
+	if old, err = x509.ParseCertificate(der); err != nil {
+		return nil, nil, errors.New("malformed certificate")
+	}
+	if err := cert.CheckID(old, id); err != nil {
+		return nil, nil, err
+	}
+	cas = s.Trust.Issuers(chainOf(old, latestFirst(s, now)))
+	if problems := s.Trust.Problems(chainOf(old, cas[:max(len(cas)-1, 0)]), now); len(problems) > 0 {
+		return nil, nil, problems[0]
+	}
+	_, latest := currentCAs(s, now) // the node may trust a root and its extension
+	for i, c := range cas {
+		cas[i] = cmp.Or(latest[identify(c)], c)
+	}
+	return old, cas, nil
+}
+
+// signatures are the recent answers by the hash of the request. One is repeated if the member has not
+// received it.
+type signatures map[[sha256.Size]byte]signature
+
 type signature struct {
 	next *x509.Certificate
 	at   time.Time
@@ -45,87 +99,19 @@ const (
 // errBusy means that the limit of renewals is reached.
 var errBusy = fmt.Errorf("%d certificates have been renewed in the last minute; try again later", maxRecent)
 
-// NewSigner reads the key of the CA and the file with its passphrase, if there is one. It returns nil if
-// keyFile is empty.
-func NewSigner(files cert.Source, keyFile, passphraseFile string, log *slog.Logger) (*Signer, error) {
-	if keyFile == "" {
-		return nil, nil
+// extend returns the extension of a certificate, and reports whether it has signed it just now.
+func (recent signatures) extend(ca *cert.CA, old *x509.Certificate, now time.Time) (next *x509.Certificate, isNew bool, err error) {
+	maps.DeleteFunc(recent, func(_ [sha256.Size]byte, r signature) bool { return now.Sub(r.at) > recentTime })
+	request := sha256.Sum256(old.Raw)
+	if r, ok := recent[request]; ok {
+		return r.next, false, nil
 	}
-	ca, err := loadCA(files.Current(), keyFile, passphraseFile)
-	if err != nil {
-		return nil, fmt.Errorf("cluster: start: %w", err)
+	if len(recent) >= maxRecent {
+		return nil, false, errBusy
 	}
-	return &Signer{ca: ca, files: files, log: log, recent: make(map[[sha256.Size]byte]signature)}, nil
-}
-
-// loadCA reads a key and, unless its path is empty, the file with the passphrase in the first line. The error
-// is a *cert.LoadError.
-func loadCA(now *cert.Snapshot, keyFile, passphraseFile string) (*cert.CA, error) {
-	key, err := os.ReadFile(keyFile)
-	if err != nil {
-		return nil, loadError(keyFile, err)
+	if next, err = ca.Extend(old, now); err != nil {
+		return nil, false, err
 	}
-	passphrase := ""
-	if passphraseFile != "" {
-		text, err := os.ReadFile(passphraseFile)
-		if err != nil {
-			return nil, loadError(passphraseFile, err)
-		}
-		if passphrase = textfile.FirstLine(text); passphrase == "" {
-			return nil, loadError(passphraseFile, errors.New("the first line is empty"))
-		}
-	}
-	chain, _, err := cert.ParseChain(now.Chain())
-	if err != nil {
-		return nil, err
-	}
-	// Of several certificates for the key, the one that ends last.
-	authorities := slices.Concat(now.Trust.Authorities(), chain[1:])
-	smallsort.Stable(authorities, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) })
-	ca, err := cert.ParseEncryptedCA(cert.EncodeCerts(authorities...), key, passphrase)
-	if errors.Is(err, cert.ErrEncrypted) {
-		err = fmt.Errorf("%w; the key ca_passphrase_file of a configuration, or Node.CAPassphrase, names a file with its passphrase", cert.ErrEncrypted)
-	}
-	if err != nil {
-		return nil, loadError(keyFile, err)
-	}
-	return ca, nil
-}
-
-func loadError(file string, err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = e.Err // the path is in the error already
-	}
-	return &cert.LoadError{Problems: []*cert.FileError{{File: file, Err: err}}}
-}
-
-// renew returns a new certificate for the member with the given id. The error may be sent to it.
-func (s *Signer) renew(id node.ID, der []byte, now time.Time) (*x509.Certificate, error) {
-	old, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, errors.New("malformed certificate")
-	}
-	if err := cert.CheckID(old, id); err != nil {
-		return nil, err
-	}
-	if problems := s.files.Current().Trust.Problems([]*x509.Certificate{old, s.ca.Cert}, now); len(problems) > 0 {
-		return nil, problems[0]
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.recent, func(_ [sha256.Size]byte, r signature) bool { return now.Sub(r.at) > recentTime })
-	request := sha256.Sum256(der)
-	if r, ok := s.recent[request]; ok {
-		return r.next, nil
-	}
-	if len(s.recent) >= maxRecent {
-		return nil, errBusy
-	}
-	next, err := s.ca.Extend(old, now)
-	if err != nil {
-		return nil, err
-	}
-	s.recent[request] = signature{next, now}
-	s.log.Info("certificate of a member renewed", "peer", id.Short(), "name", cert.Name(next), "until", next.NotAfter)
-	return next, nil
+	recent[request] = signature{next, now}
+	return next, true, nil
 }

@@ -1,7 +1,10 @@
 package problem
 
 import (
+	"bytes"
+	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
 
 	"kith/cert"
@@ -20,7 +23,10 @@ func (t *Tracker) certificate(v *View) (p Problem, ok bool) {
 	left, lifetime := v.Leaf.NotAfter.Sub(v.Now), v.Leaf.NotAfter.Sub(v.Leaf.NotBefore)
 	p = Problem{
 		Kind: Certificate, Severity: Failure, NotReady: true,
-		Do: []Action{{"kith certs renew " + safetext.Quote(cert.Name(v.Leaf)), "in the directory of the authority"}},
+		Do: []Action{renew(v.Leaf)},
+	}
+	if root := v.root(); root != nil && !root.NotAfter.After(v.Leaf.NotAfter) { // no certificate outlives its CA
+		p.Do = []Action{extendCA, p.Do[0]}
 	}
 	switch {
 	case v.Now.Before(v.Leaf.NotBefore):
@@ -57,30 +63,100 @@ func (t *Tracker) revoked(v *View, isolated bool) (p Problem, ok bool) {
 		Kind: Certificate, Severity: Failure, NotReady: true, Since: t.since("revoked", v.Now),
 		Title: "the certificate was revoked, so other members reject this node",
 		Why:   sentence(why.Error()) + " To return, the node needs a new key and a restart.",
-		Do:    []Action{{"kith certs node " + safetext.Quote(cert.Name(v.Leaf)) + " --replace", "in the directory of the authority"}},
+		Do:    []Action{replaceKey(v.Leaf)},
 	}, true
 }
 
-// authorities reports the certificates of authorities and the revocation lists that end soon or have ended.
+func renew(leaf *x509.Certificate) Action {
+	return Action{"kith certs renew " + safetext.Quote(cert.Name(leaf)), "in the directory of the authority"}
+}
+
+func replaceKey(leaf *x509.Certificate) Action {
+	return Action{"kith certs node " + safetext.Quote(cert.Name(leaf)) + " --replace", "in the directory of the authority"}
+}
+
+var extendCA = Action{"kith certs renew ca", "in the directory of the authority"}
+
+// root returns the self-signed CA above the node's certificate, or nil if it is not known.
+func (v *View) root() *x509.Certificate {
+	if n := len(v.Issuers); n > 0 && bytes.Equal(v.Issuers[n-1].RawSubject, v.Issuers[n-1].RawIssuer) {
+		return v.Issuers[n-1]
+	}
+	return nil
+}
+
+// authorities reports the certificates of CAs and the revocation lists that expire soon or have expired.
 func (t *Tracker) authorities(v *View) (all []Problem) {
 	for _, e := range v.Expiring {
-		if v.Leaf != nil && !e.List && e.NotAfter.Equal(v.Leaf.NotAfter) && e.Name == cert.Name(v.Leaf) {
+		is := func(c *x509.Certificate) bool {
+			return c != nil && !e.List && e.NotAfter.Equal(c.NotAfter) && (cert.Name(c) == "" || e.Name == cert.Name(c))
+		}
+		if is(v.Leaf) && e.Name == cert.Name(v.Leaf) {
 			continue
 		}
-		p := Problem{
-			Kind: Certificate, Since: t.since(fmt.Sprint(e.Name, e.NotAfter), v.Now), Title: safetext.Line(e.Text, maxText),
-			Why: "All certificates that this authority has issued end with its own. Create a new one before, and let the nodes trust both for a while.",
-			Do:  []Action{{Command: "kith certs inspect " + safetext.Quote(v.CA)}},
-		}
-		if e.List {
-			p.Why = "Newer revocations may be missing. Any member can get the new list."
-			p.Do = []Action{{"kith certs revoke --help", "on the machine of the authority"}}
-		} else if !v.Now.Before(e.NotAfter) {
+		p := Problem{Kind: Certificate, Since: t.since(fmt.Sprint(e.Name, e.NotAfter), v.Now), Title: safetext.Line(e.Text, maxText)}
+		if !e.List && !v.Now.Before(e.NotAfter) {
 			p.Severity = Failure
+		}
+		switch {
+		case e.List:
+			p.Why = "Newer revocations may be missing. Kith's CA renews its list whenever it issues a certificate; another CA has to issue one itself. " +
+				"Copy the new list to any member."
+			if v.Leaf != nil {
+				p.Do = []Action{renew(v.Leaf)}
+			}
+		case len(v.Issuers) == 0 || is(v.root()):
+			p.Why = "All certificates that this CA has issued expire with it. Extend it, and copy ca.pem to one member before it expires, or to all of them afterwards."
+			p.Do = []Action{extendCA}
+		case slices.ContainsFunc(v.Issuers, is):
+			p.Why = "All certificates that this intermediate has issued expire with it. Have its issuer sign it again for the same key, and replace it in the files of one member."
+			p.Do = inspect(v.Cert, v.CA)
+		default:
+			p.Severity, p.Do = Warning, inspect(v.CA)
+			p.Why = "This node's certificate does not depend on this CA. If no member's does, remove it from the trusted CAs."
 		}
 		all = append(all, p)
 	}
 	return all
+}
+
+// inspect returns no action for credentials that are not in files.
+func inspect(files ...string) []Action {
+	command := "kith certs inspect"
+	for _, file := range files {
+		if file == "" {
+			return nil
+		}
+		command += " " + safetext.Quote(file)
+	}
+	return []Action{{Command: command}}
+}
+
+// credentials reports differences between what the node uses and what its next start would use.
+func (t *Tracker) credentials(v *View) (all []Problem) {
+	onlyExpired := v.Leaf != nil && v.Now.After(v.Leaf.NotAfter) && cert.ReasonOf(v.FilesErr) == cert.Expired
+	if v.FilesErr != nil && !onlyExpired {
+		var do []Action
+		if v.Cert != "" {
+			do = []Action{{Command: "kith doctor"}}
+		}
+		all = t.warn(all, v, Files, v.unusedTitle(), sentence(v.FilesErr.Error())+" The node continues with the previous ones until they expire.", do...)
+	}
+	if v.CAKeyErr != nil {
+		all = t.warn(all, v, Files, "the key of the CA cannot be reloaded", sentence(v.CAKeyErr.Error())+" The node signs with the previous key, but would not start again.")
+	}
+	if len(v.Unsaved) > 0 {
+		all = t.warn(all, v, Files, "a renewed certificate would be missing after a restart",
+			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Replace the credentials, or set StateFile to a path that can be written.")
+	}
+	return all
+}
+
+func (v *View) unusedTitle() string {
+	if v.Cert == "" {
+		return "changed credentials are not used"
+	}
+	return "changed certificate files are not used"
 }
 
 func date(at time.Time) string { return at.UTC().Format("2006-01-02 15:04 UTC") }

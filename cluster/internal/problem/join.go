@@ -21,13 +21,19 @@ func (t *Tracker) notJoined(v *View) Problem {
 	p.Title = "cannot " + safetext.Line("join through "+e.Seed+": "+e.Reason(), maxText)
 	at := "on the seed, " + safetext.Line(hostOf(e.Seed), maxText)
 	p.Why = joinCauses[e.Cause]
-	switch e.Cause {
-	case gossip.NoAnswer:
+	switch {
+	case e.Cause == gossip.NoAnswer:
 		p.Do = []Action{{"systemctl status kith", at}, {Command: "kith doctor"}}
-	case gossip.Full, gossip.OtherNode, gossip.OtherVersion, gossip.SameCertificate:
-		p.Do = []Action{{"kith status", at}, {Command: "kith status"}}
+	case e.Cause == gossip.Revoked && e.Remote && v.Leaf != nil:
+		p.Why, p.Do = "The certificate of this node was revoked. To return, the node needs a new key and a restart.", []Action{replaceKey(v.Leaf)}
+	case (e.Cause == gossip.Revoked || e.Cause == gossip.InvalidCertificate) && !e.Remote:
+		p.Do = []Action{{"kith doctor", at}}
+	case e.Cause == gossip.OtherAuthority:
+		p.Do = inspect(v.Cert, v.CA)
+	case e.Cause == gossip.InvalidCertificate:
+		p.Do = []Action{{Command: "kith doctor"}, {"date -u", at}}
 	default:
-		p.Do = []Action{{Command: "kith certs verify " + safetext.Quote(v.Cert)}, {Command: "kith certs inspect " + safetext.Quote(v.CA)}}
+		p.Do = []Action{{"kith status", at}, {Command: "kith status"}}
 	}
 	return p
 }

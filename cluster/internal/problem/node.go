@@ -19,13 +19,7 @@ func (t *Tracker) node(v *View) (all []Problem) {
 		all = append(all, p)
 	}
 	all = append(all, t.authorities(v)...)
-	if v.FilesErr != nil {
-		all = append(all, Problem{
-			Kind: Files, Severity: Warning, Since: t.since("files", v.Now), Title: "changed certificate files are not used",
-			Why: sentence(v.FilesErr.Error()) + " The node continues with the previous ones until they expire.",
-			Do:  []Action{{Command: "kith certs verify " + safetext.Quote(v.Cert)}},
-		})
-	}
+	all = append(all, t.credentials(v)...)
 	if since := t.unreachableSince(v); v.Now.Sub(since) >= relayTime {
 		all = append(all, Problem{
 			Kind: Unreachable, Severity: Warning, Since: since, Title: "other members cannot reach " + ownName(v),

@@ -9,6 +9,8 @@
 //	node.go         this node
 //	join.go         why it has not joined
 //	certificate.go  certificates and revocation lists that end soon or have ended
+//	newkey.go       when a node must restart to use a new key
+//	revocation.go   lists that are not in effect, and members that cannot enforce them
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
 //	action.go       commands for the operator, and names in them
@@ -48,6 +50,8 @@ const (
 	Alone       Kind = "alone"
 	Certificate Kind = "certificate"
 	Files       Kind = "certificate-files"
+	NewKey      Kind = "new-key"
+	Revocation  Kind = "revocation"
 	Superseded  Kind = "superseded"
 	Duplicate   Kind = "duplicate"
 	Unreachable Kind = "unreachable"
@@ -75,7 +79,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, Certificate, Dead, Duplicate, Suspect, Files, Unreachable, Port}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Port}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []Problem) {

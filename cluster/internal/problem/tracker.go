@@ -26,6 +26,15 @@ type View struct {
 	// RenewalErr is why the last automatic renewal of Leaf has failed, or nil.
 	RenewalErr error
 	Expiring   []cert.Expiring
+	// Issuers are the CAs above Leaf, the root last.
+	Issuers []*x509.Certificate
+	// CAKeyErr is why the file with the key of the CA is not used, or nil.
+	CAKeyErr error
+	// Unsaved is the result of cert.Live.Unsaved.
+	Unsaved    []cert.Expiring
+	UnsavedErr error
+	// Revocations says why they may not be in effect everywhere.
+	Revocations Revocations
 	// Unreachable means that others can neither dial the node nor use a relay.
 	Unreachable bool
 	// Ports are those of the node.
@@ -44,8 +53,8 @@ type Tracker struct {
 	newer         *gossip.Event // that a newer run has replaced this one, or nil
 }
 
-// Update returns the problems, the most severe first. Once a newer run has replaced this one, or the node is
-// revoked, there is no other.
+// Update returns the problems, the most severe first. Once a newer generation has replaced this one, there is no
+// other. A revoked node reports only that, and its new key.
 func (t *Tracker) Update(v *View) []Problem {
 	if t.newer != nil {
 		return []Problem{superseded(t.newer)}
@@ -53,16 +62,28 @@ func (t *Tracker) Update(v *View) []Problem {
 	t.before, t.began = t.began, make(map[string]time.Time)
 	all := t.members(v)
 	if p, ok := t.revoked(v, slices.ContainsFunc(all, isIsolation)); ok {
-		return []Problem{p}
+		return t.withNewKey(v, []Problem{p})
 	}
 	all = withoutConsequences(append(all, t.node(v)...))
 	all = append(all, t.duplicates(v)...)
+	all = append(all, t.revocations(v)...)
 	all = append(all, t.ports(v)...)
+	all = t.withNewKey(v, all)
 	sortProblems(all)
 	return all
 }
 
-// since returns when a condition has begun, which is now unless it held in the last View.
+// warn adds a warning to all, whose title also names its condition.
+//
+//go:noinline
+func (t *Tracker) warn(all []Problem, v *View, kind Kind, title, why string, do ...Action) []Problem {
+	return append(all, Problem{Kind: kind, Since: t.since(title, v.Now), Title: title, Why: why, Do: do})
+}
+
+// since returns when a condition has begun, which is now unless it held in the last View. Inlining it
+// and warn would add 7 KB of code.
+//
+//go:noinline
 func (t *Tracker) since(condition string, now time.Time) time.Time {
 	if at, ok := t.before[condition]; ok {
 		now = at

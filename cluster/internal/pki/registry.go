@@ -1,0 +1,133 @@
+package pki
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"crypto/x509"
+	"fmt"
+	"math/big"
+	"slices"
+	"time"
+
+	"kith/cert"
+)
+
+// A registry has the certificates that a CA has issued to nodes, one for each serial number, and decides
+// when a signer must write a new revocation list. It does no I/O and is not safe for concurrent use.
+type registry struct {
+	ca      *x509.Certificate
+	id      digest      // of ca
+	buckets [256]bucket // by the first byte of the serialID
+}
+
+// A bucket is the unit in which signers compare and exchange certificates.
+type bucket struct {
+	sum   digest // the XOR of the keys of certs
+	certs map[digest]*record
+}
+
+// A record is a certificate. A parsed one would need five times the memory.
+type record struct {
+	der    []byte
+	name   string
+	serial *big.Int
+	key    digest
+}
+
+func newRegistry(ca *x509.Certificate) *registry { return &registry{ca: ca, id: identify(ca)} }
+
+func serialID(c *x509.Certificate) digest { return sha256.Sum256([]byte(c.SerialNumber.Text(16))) }
+
+func xor(a, b digest) digest {
+	subtle.XORBytes(a[:], a[:], b[:])
+	return a
+}
+
+// add returns whether a certificate is new. The error means that the CA has not issued it to a node.
+func (g *registry) add(c *x509.Certificate) (isNew bool, err error) {
+	id := serialID(c)
+	b := &g.buckets[id[0]]
+	if r := b.certs[id]; r != nil && slices.Equal(r.der, c.Raw) {
+		return false, nil
+	}
+	if c.IsCA || !slices.Equal(c.RawIssuer, g.ca.RawSubject) || g.ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil {
+		return false, fmt.Errorf("the certificate with serial %x is not that of a node of this CA", c.SerialNumber)
+	}
+	if b.certs[id] != nil { // an extended certificate
+		return false, nil
+	}
+	if b.certs == nil {
+		b.certs = make(map[digest]*record)
+	}
+	b.certs[id] = &record{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, sha256.Sum256(c.RawSubjectPublicKeyInfo)}
+	b.sum = xor(b.sum, id)
+	return true, nil
+}
+
+// bucket returns the bucket with a sum, or nil.
+func (g *registry) bucket(sum digest) *bucket {
+	for i := range g.buckets {
+		if g.buckets[i].sum == sum {
+			return &g.buckets[i]
+		}
+	}
+	return nil
+}
+
+// find returns the certificates that match, and all others for the same keys.
+func (g *registry) find(match func(*record) bool) (all []*record) {
+	keys := make(map[digest]bool)
+	g.each(func(r *record) {
+		if match(r) {
+			keys[r.key] = true
+		}
+	})
+	g.each(func(r *record) {
+		if keys[r.key] {
+			all = append(all, r)
+		}
+	})
+	return all
+}
+
+func (g *registry) each(f func(*record)) {
+	for i := range g.buckets {
+		for _, r := range g.buckets[i].certs {
+			f(r)
+		}
+	}
+}
+
+func parseRecords(records []*record) (all []*x509.Certificate) {
+	for _, r := range records {
+		c, _ := x509.ParseCertificate(r.der) // it has been parsed before
+		all = append(all, c)
+	}
+	return all
+}
+
+// repair returns a new list if one is needed, otherwise nil. There are two reasons:
+//
+//   - Members of earlier versions use only the list with the highest number, so that one must be complete.
+//   - A node that one signer has revoked may have a certificate from another one, which the first did not know.
+//
+// As long as all revocations come from another program, its numbers are left to it: those members would
+// ignore its next list if a signer had used the number.
+func (g *registry) repair(ca *cert.CA, t *cert.Trust, now time.Time) (*x509.RevocationList, error) {
+	r := t.RevocationsOf(ca.Cert)
+	if r == nil || !slices.ContainsFunc(r.Lists, func(l *cert.List) bool { return l.Own && l.Len() > 0 }) {
+		return nil, nil
+	}
+	withdrawn := func(c *record) bool { return r.Withdrawn(c.serial) }
+	var missed []*record
+	for _, c := range g.find(withdrawn) {
+		if !withdrawn(c) {
+			missed = append(missed, c)
+		}
+	}
+	insufficient := func(l *cert.List) bool { return l.Number.Cmp(r.Lists[0].Number) == 0 && !(l.Plain && r.Complete(l)) }
+	if len(missed) == 0 && !slices.ContainsFunc(r.Lists, insufficient) {
+		return nil, nil
+	}
+	return ca.Merge(t, now, parseRecords(missed)...)
+}

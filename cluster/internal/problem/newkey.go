@@ -1,0 +1,47 @@
+package problem
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"slices"
+	"time"
+
+	"kith/cert"
+)
+
+// restartTime is the least time before the expiry at which a restart is due: the ten seconds in which a node
+// stops, and some to notice it.
+const restartTime = 15 * time.Second
+
+// restartAt returns when a node must change to a new key: with a fifth to a tenth of the lifetime left, but at
+// most soon. The time depends on the certificate, so that members that were issued together, and so are rotated
+// together, do not all restart at once.
+func restartAt(leaf *x509.Certificate) time.Time {
+	earliest := min(leaf.NotAfter.Sub(leaf.NotBefore)/5, soon)
+	spread := earliest / 2 / 256 * time.Duration(sha256.Sum256(leaf.Raw)[0])
+	return leaf.NotAfter.Add(-max(earliest-spread, restartTime))
+}
+
+// withNewKey adds to the problems that valid credentials with another key are waiting, if they are. The restart
+// is due at once if members reject the old certificate.
+func (t *Tracker) withNewKey(v *View, all []Problem) []Problem {
+	if !errors.Is(v.FilesErr, cert.ErrOtherKey) {
+		return all
+	}
+	due := restartAt(v.Leaf)
+	p := Problem{
+		Kind: Files, Severity: Warning, Since: t.since(v.unusedTitle(), v.Now), Title: v.unusedTitle(),
+		Why: "They have a different key, so the node needs a restart, which is due at " + date(due) + ". Then kith up restarts it by itself.",
+		Do:  []Action{{Command: "systemctl restart kith"}},
+	}
+	if v.Cert == "" { // a program with credentials in memory
+		p.Do = nil
+		p.Why = "They have a different key, so the program must close the node and start a new one, which is due at " + date(due) + "."
+	}
+	if !v.Now.Before(due) || slices.ContainsFunc(all, func(p Problem) bool { return p.Kind == Certificate && p.NotReady }) {
+		p.Kind, p.Title = NewKey, "the node must restart to use its new key"
+		p.Why = "Its certificate expires soon or is no longer valid. The new one has a different key, and so a different id."
+	}
+	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Title == v.unusedTitle() }), p)
+}
