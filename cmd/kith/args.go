@@ -34,5 +34,5 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 		return err
 	}
 	target.SetString(token.String())
-	return nil
+	return checkPath(ctx.Value, token.String())
 }

@@ -13,6 +13,7 @@ import (
 	"kith/cert"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
+	"kith/cmd/kith/internal/remedy"
 	"kith/internal/safetext"
 	"kith/node"
 )
@@ -20,7 +21,7 @@ import (
 type certsCmd struct {
 	CA      certsCACmd      `cmd:"" name:"ca" help:"Create a certificate authority: ca.pem and ca.key."`
 	Node    certsNodeCmd    `cmd:"" help:"Issue certificates for nodes: NAME.crt and NAME.key."`
-	Renew   certsRenewCmd   `cmd:"" help:"Issue new certificates for the same keys."`
+	Renew   certsRenewCmd   `cmd:"" help:"Issue new certificates for the same keys, or extend the CA."`
 	Revoke  certsRevokeCmd  `cmd:"" help:"Add nodes to the revocation list, ca.crl."`
 	Protect certsProtectCmd `cmd:"" help:"Add, change or remove the passphrase of ca.key."`
 	Inspect certsInspectCmd `cmd:"" help:"Show the contents of certificates."`
@@ -109,8 +110,7 @@ func (c *certsCACmd) Run(a *app) error {
 	dir := cert.Dir{Path: c.Dir, Replace: c.Replace, Logger: a.warnings()}
 	ca, err := dir.CreateCA(cert.CAOptions{Name: c.Name, Kind: c.kind(), Validity: c.validity(), Passphrase: passphrase})
 	if err != nil {
-		return exit.With(err, exit.Config,
-			"kith certs ca --dir "+c.Dir+" --replace replaces it, and its certificates become invalid")
+		return exit.With(err, exit.Config, remedy.CreateCA(err, dir))
 	}
 	doc := newCertificates()
 	doc.add(ca.Cert, dir.CAPath(), dir.CAKeyPath())
@@ -118,7 +118,7 @@ func (c *certsCACmd) Run(a *app) error {
 		return err
 	}
 	if a.IsTable() {
-		a.Note("Next: kith certs node NAME… --dir %s", c.Dir)
+		a.Note("Next: kith certs node NAME… --dir %s", safetext.Quote(c.Dir))
 	}
 	return nil
 }
@@ -154,11 +154,7 @@ func (c *certsNodeCmd) Run(a *app) error {
 		options := cert.NodeOptions{Name: name, Hosts: c.Host, Kind: c.kind(), Validity: c.validity()}
 		pair, err := dir.Issue(options)
 		if err != nil {
-			hint := "kith certs renew " + name + " --dir " + c.Dir + " keeps the key; --replace creates a new one"
-			if errors.Is(err, fs.ErrNotExist) {
-				hint = "kith certs ca --dir " + c.Dir + " creates an authority"
-			}
-			return doc.incomplete(a, exit.With(err, exit.Config, hint))
+			return doc.incomplete(a, exit.With(err, exit.Config, remedy.Issue(err, dir, name)))
 		}
 		c.warnIfShorter(a, name, pair.Cert)
 		doc.add(pair.Cert, dir.CertPath(name), dir.KeyPath(name))
@@ -171,87 +167,10 @@ func (c *certsNodeCmd) Run(a *app) error {
 	case c.Replace:
 		a.Note("Next: copy the .crt and .key files to the machines of the nodes, then restart the nodes")
 	default:
-		a.Note("Next: kith init --dir %s --name %s", c.Dir, c.Names[0])
+		a.Note("Next: kith init --dir %s --name %s --seed HOST:PORT, with the address of any member; the first node of a cluster has no --seed",
+			safetext.Quote(c.Dir), safetext.Quote(c.Names[0]))
 	}
 	return nil
-}
-
-type certsRenewCmd struct {
-	Names []string `arg:"" name:"name" help:"Names of the nodes."`
-	authority
-	lifetime
-}
-
-func (certsRenewCmd) Help() string {
-	return `
-The new certificate has the same key, subject and hosts, so the node keeps its id. A running node
-notices that the file has changed and uses the new certificate.
-
-Example:
-
-    kith certs renew a b c --dir pki
-`
-}
-
-func (c *certsRenewCmd) Run(a *app) error {
-	dir, err := c.open(a)
-	if err != nil {
-		return err
-	}
-	doc := newCertificates()
-	for _, name := range c.Names {
-		renewed, err := dir.Renew(name, c.validity())
-		if err != nil {
-			hint := "kith certs node " + name + " --dir " + c.Dir + " --replace creates a new key, and thus a new id"
-			return doc.incomplete(a, exit.With(err, exit.Config, hint))
-		}
-		c.warnIfShorter(a, name, renewed)
-		doc.add(renewed, dir.CertPath(name), dir.KeyPath(name))
-	}
-	return a.Print(doc, doc.table)
-}
-
-type certsRevokeCmd struct {
-	Names []string `arg:"" name:"name" help:"Names of the nodes."`
-	authority
-}
-
-func (certsRevokeCmd) Help() string {
-	return `
-Revokes all certificates that the nodes have ever received. Either all names are added to the list or
-none. Copy the list to any member, next to its ca.pem: the member notices that it has changed, and sends
-it to all others. On the machine of the authority, a member that uses the same directory needs no copy.
-
-Then back up the directory: with an older ca.crl or issued.pem not every certificate can be revoked.
-
-Example:
-
-    kith certs revoke c --dir pki
-`
-}
-
-func (c *certsRevokeCmd) Run(a *app) error {
-	dir, err := c.open(a)
-	if err != nil {
-		return err
-	}
-	list, err := dir.Revoke(c.Names...)
-	if err != nil {
-		return exit.With(err, exit.Config, "kith certs inspect "+filepath.Join(c.Dir, "*.crt")+" lists the nodes")
-	}
-	doc := struct {
-		Schema  int       `json:"schema"`
-		File    string    `json:"file"`
-		Number  string    `json:"number"`
-		Revoked int       `json:"revoked"`
-		Updated time.Time `json:"updated"`
-	}{schema, dir.CRLPath(), list.Number.String(), len(list.RevokedCertificateEntries), list.ThisUpdate.UTC()}
-	return a.Print(doc, func() *output.Table {
-		t := &output.Table{Columns: output.Columns("FILE", "NUMBER", "REVOKED")}
-		t.Row(doc.File, doc.Number, plural(doc.Revoked, "certificate"))
-		t.Notes = []string{"Next: copy " + doc.File + " to one member, next to its ca.pem; the members send it to each other"}
-		return t
-	})
 }
 
 type certsProtectCmd struct {
@@ -287,12 +206,12 @@ func (c *certsProtectCmd) Run(a *app) error {
 	}
 	passphrase := ""
 	if !c.Remove {
-		if passphrase, err = newPassphrase(a, c.NewPassphraseFile); err != nil {
+		if passphrase, err = newPassphrase(a, "--new-passphrase-file", c.NewPassphraseFile); err != nil {
 			return err
 		}
 	}
 	if err := dir.SetPassphrase(passphrase); err != nil {
-		return exit.With(err, exit.Config, "kith certs ca --dir "+c.Dir+" creates an authority")
+		return exit.With(err, exit.Config, remedy.CA(dir))
 	}
 	doc := struct {
 		Schema    int    `json:"schema"`
@@ -396,12 +315,11 @@ func (c *certsInspectCmd) Run(a *app) error {
 	for _, file := range c.Files {
 		data, err := readInput(a, file, maxFile)
 		if err != nil {
-			return exit.With(err, exit.Config, "kith certs node NAME --dir DIR creates certificates")
+			return exit.With(err, exit.Config, "")
 		}
 		all, err := cert.DecodeCerts(data)
 		if err != nil {
-			return exit.Errorf(exit.Config, "a certificate in PEM format begins with -----BEGIN CERTIFICATE-----",
-				"%s: %w", file, err)
+			return exit.With(&cert.FileError{File: file, Err: err}, exit.Config, "")
 		}
 		for _, one := range all {
 			doc.add(one, file, "")
@@ -440,15 +358,15 @@ func (c *certsVerifyCmd) Run(a *app) error {
 		Schema int           `json:"schema"`
 		Files  []certVerdict `json:"files"`
 	}{Schema: schema}
-	invalid, hint := 0, "kith certs inspect "+c.Files[0]
+	invalid, hint := 0, ""
 	t := &output.Table{Columns: output.Columns("FILE", "VERDICT")}
 	for _, file := range c.Files {
-		warnings, err := c.verify(file)
+		files := c.files(file)
+		warnings, err := verify(files)
 		problems := problemTexts(err)
 		doc.Files = append(doc.Files, certVerdict{file, len(problems) == 0, problems, warnings})
-		if cert.ReasonOf(err) == cert.Revoked {
-			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
-			hint = "with the authority's key, kith certs node " + safetext.Quote(name) + " --replace creates a new key and certificate"
+		if err != nil && hint == "" {
+			hint = verifyHint(err, files)
 		}
 		if len(problems) == 0 {
 			t.Cells(output.Cell{Text: file}, output.Cell{Text: "ok", Tone: output.Good})
@@ -470,7 +388,18 @@ func (c *certsVerifyCmd) Run(a *app) error {
 	return err
 }
 
-func (c *certsVerifyCmd) verify(file string) (warnings []string, err error) {
+func verifyHint(err error, files *cert.Files) string {
+	switch {
+	case !exists(files.CA):
+		return "--ca names the file with the certificates of the CA"
+	case errors.Is(err, fs.ErrNotExist):
+		return ""
+	}
+	return remedy.Load(err, files)
+}
+
+// files returns the files that belong to a certificate.
+func (c *certsVerifyCmd) files(file string) *cert.Files {
 	files := &cert.Files{CA: cmp.Or(c.CA, filepath.Join(filepath.Dir(file), "ca.pem")), Cert: file, CRL: c.CRL}
 	files.Key = strings.TrimSuffix(file, filepath.Ext(file)) + ".key"
 	received := files.Key + ".state.crl" // the node keeps there what members have sent
@@ -479,6 +408,10 @@ func (c *certsVerifyCmd) verify(file string) (warnings []string, err error) {
 			files.CRL = crl
 		}
 	}
+	return files
+}
+
+func verify(files *cert.Files) (warnings []string, err error) {
 	if !exists(files.Key) {
 		return verifyWithoutKey(files)
 	}
@@ -506,7 +439,7 @@ func verifyWithoutKey(files *cert.Files) (warnings []string, err error) {
 func certWarnings(trust *cert.Trust, expiring []cert.Expiring) []string {
 	all := []string{}
 	for _, skipped := range trust.Skipped() {
-		all = append(all, strings.TrimPrefix(skipped.Error(), "cert: "))
+		all = append(all, cert.Describe(skipped))
 	}
 	for _, e := range expiring {
 		all = append(all, e.Text)
@@ -526,5 +459,5 @@ func problemTexts(err error) []string {
 		}
 		return all
 	}
-	return append(all, strings.TrimPrefix(err.Error(), "cert: "))
+	return append(all, cert.Describe(err))
 }

@@ -12,11 +12,13 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
+	"kith/internal/secret"
 )
 
 type configCmd struct {
@@ -56,7 +58,7 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 	for _, k := range cluster.Keys() {
 		name := envName(k.Name)
 		if text, ok := os.LookupEnv(name); ok {
-			if err := checkUTF8("$"+name, text, configIsText); err != nil {
+			if err := checkSetting("$"+name, k.Name, text); err != nil {
 				return nil, exit.With(err, exit.Config, linkHint)
 			}
 			layers = append(layers, newLayer("$"+name, k.Name, text))
@@ -68,7 +70,7 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 			return nil, exit.Errorf(exit.Usage, "kith config explain lists the keys",
 				"--set %s: must be KEY=VALUE", set)
 		}
-		if err := checkUTF8("--set", set, configIsText); err != nil {
+		if err := checkSetting("--set", key, set); err != nil {
 			return nil, exit.With(err, exit.Config, linkHint)
 		}
 		layers = append(layers, newLayer("--set", key, text))
@@ -79,6 +81,15 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 	}
 	printWarnings(a, c)
 	return c, nil
+}
+
+// checkSetting rejects a value that is not UTF-8. It quotes no key, passphrase or token.
+func checkSetting(name, key, text string) error {
+	isSecret := key == "ca_passphrase_file" || key == "dash_token_file" || secret.IsKey(strings.TrimPrefix(text, key+"="))
+	if isSecret && !utf8.ValidString(text) {
+		return fmt.Errorf("%s: the value of %s is not valid UTF-8; %s", name, key, configIsText)
+	}
+	return checkUTF8(name, text, configIsText)
 }
 
 func printWarnings(a *app, c *cluster.Config) {
@@ -250,7 +261,7 @@ func (c *configShowCmd) Run(a *app) error {
 		if k.Open && conf.Open == nil || !k.Open && k.Name != "admin" && !conf.InCluster() {
 			continue // the node is not in that network
 		}
-		value := json.RawMessage(cmp.Or(conf.Text(k.Name), "null"))
+		value := json.RawMessage(cmp.Or(withoutSecrets(k.Name, conf.Text(k.Name)), "null"))
 		doc.Keys = append(doc.Keys, keyValue{k.Name, value, originOf(conf, k.Name)})
 	}
 	return a.Print(doc, func() *output.Table {

@@ -11,8 +11,10 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/output"
+	"kith/cmd/kith/internal/remedy"
 	"kith/crypto"
 	"kith/discover"
+	"kith/internal/safetext"
 	"kith/node"
 )
 
@@ -107,14 +109,14 @@ func (c *devp2pKeyCmd) key() (*crypto.PrivateKey, error) {
 	}
 	err = key.Save(c.Out)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, exit.With(err, exit.Config, "kith devp2p key "+c.Out+" inspects it; keys are never replaced")
+		return nil, exit.With(err, exit.Config, "kith devp2p key "+safetext.Quote(c.Out)+" inspects it; keys are never replaced")
 	}
 	return key, err
 }
 
 func loadKey(file string) (*crypto.PrivateKey, error) {
 	key, err := crypto.LoadKey(file)
-	return key, exit.With(err, exit.Config, "kith devp2p key --out FILE creates a key")
+	return key, exit.With(err, exit.Config, remedy.OpenKey)
 }
 
 // tcpNode is a node with an address for connections.

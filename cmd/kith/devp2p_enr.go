@@ -272,7 +272,7 @@ func (c *enrEditCmd) record(a *app, key *crypto.PrivateKey) (*node.Record, error
 	}
 	if !r.Key().Equal(key.Public()) {
 		return nil, exit.With(errors.New("the record belongs to a node with another key"), exit.Refused,
-			"kith devp2p key "+c.Key+" shows the node of this key; without a record, a new one is created")
+			"kith devp2p key "+safetext.Quote(c.Key)+" shows the node of this key; without a record, a new one is created")
 	}
 	return r.Clone(), nil
 }

@@ -26,7 +26,8 @@ import (
 func TestDocs_Commands(t *testing.T) {
 	slow.Test(t)
 	machines := example(t, "docs/CLUSTERS.md#several-machines") + "cd ../one\n" +
-		example(t, "docs/CLUSTERS.md#renew-certificates:2") + example(t, "docs/CLUSTERS.md#revoke-a-node")
+		example(t, "docs/CERTIFICATES.md#renew-certificates:2") + example(t, "docs/CERTIFICATES.md#extend-the-ca") +
+		example(t, "docs/CLUSTERS.md#revoke-a-node")
 	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "go test") // .ci/run runs the rest
 	scripts := saveProgram("answer.js", exampleFile(t, "answer.js")) + saveProgram("ask.js", exampleFile(t, "ask.js")) +
 		saveProgram("answer_handle.js", exampleFile(t, "answer_handle.js")) +
@@ -80,7 +81,7 @@ func exampleFile(t *testing.T, name string) string {
 // With each configuration in the manual, node a starts and calls b.
 func TestDocs_Configurations(t *testing.T) {
 	slow.Test(t)
-	for id, dir := range map[string]string{"docs/CONFIG.md#configuration": "pki", "docs/CLUSTERS.md#renew-certificates": "."} {
+	for id, dir := range map[string]string{"docs/CONFIG.md#configuration": "pki", "docs/CERTIFICATES.md#renew-certificates": "."} {
 		t.Run(id, func(t *testing.T) {
 			t.Parallel()
 			runExample(t, memberB+"cd "+dir+"\n"+saveProgram("example.json", example(t, id))+

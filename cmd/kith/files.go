@@ -6,6 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"kith/cert"
 )
 
 // maxFile is the largest configuration or certificate file.
@@ -60,7 +62,7 @@ func readPEM[T any](path string, decode func([]byte) ([]T, error)) ([]T, error) 
 	}
 	all, err := decode(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, &cert.FileError{File: path, Err: err}
 	}
 	return all, nil
 }

@@ -15,6 +15,8 @@ import (
 	"kith/cluster"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
+	"kith/cmd/kith/internal/remedy"
+	"kith/internal/safetext"
 )
 
 type initCmd struct {
@@ -64,7 +66,7 @@ func (c *initCmd) Run(a *app) error {
 	name := cmp.Or(c.Name, shortHostname())
 	out := cmp.Or(c.Out, name+".json")
 	if exists(out) && !c.Replace {
-		return exit.Errorf(exit.Config, "kith up -c "+out+" uses it; --replace replaces it",
+		return exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
 	}
 	if _, err := c.configuration(name); err != nil {
@@ -115,13 +117,13 @@ func (c *initCmd) table(files []initFile, out string) *output.Table {
 	}
 	if newCA {
 		t.Notes = append(t.Notes, "The authority is new. It also issues the certificates of the other nodes: "+
-			"kith certs node NAME… --dir "+c.Dir)
+			"kith certs node NAME… --dir "+safetext.Quote(c.Dir))
 		if len(c.Seed) > 0 { // lan
-			t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: remove "+c.Dir+" and copy ca.pem, "+
-				"NAME.crt and NAME.key from the machine that has ca.key")
+			t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: copy ca.pem, NAME.crt and NAME.key "+
+				"from the machine that has ca.key to another directory, and name that with --dir")
 		}
 	}
-	t.Notes = append(t.Notes, "Next: kith up -c "+out)
+	t.Notes = append(t.Notes, "Next: kith up -c "+safetext.Quote(out))
 	return t
 }
 
@@ -169,7 +171,7 @@ func (c *initCmd) createCertificates(a *app, name string) ([]initFile, error) {
 		return nil, err
 	}
 	if hasCA {
-		a.warnUnused("because "+dir.CAPath()+" exists; kith certs protect sets a passphrase", "passphrase")
+		a.warnUnused("because "+dir.CAPath()+" exists; kith certs protect --dir "+safetext.Quote(c.Dir)+" sets a passphrase", "passphrase")
 	}
 	if hasNode {
 		a.warnUnused("because "+dir.CertPath(name)+" exists", "host", "passphrase-file")
@@ -190,7 +192,7 @@ func (c *initCmd) createCertificates(a *app, name string) ([]initFile, error) {
 	hasCRL := hasCA && exists(dir.CRLPath())
 	if !hasNode {
 		if _, err := dir.Issue(cert.NodeOptions{Name: name, Hosts: c.Host}); err != nil {
-			return nil, exit.With(err, exit.Config, "kith certs verify "+dir.CertPath(name))
+			return nil, exit.With(err, exit.Config, c.issueHint(err, dir, name))
 		}
 	}
 	if exists(dir.CRLPath()) {
@@ -202,13 +204,21 @@ func (c *initCmd) createCertificates(a *app, name string) ([]initFile, error) {
 	), nil
 }
 
+// issueHint does not suggest --replace, which here only replaces the configuration.
+func (c *initCmd) issueHint(err error, dir cert.Dir, name string) string {
+	if errors.Is(err, fs.ErrExist) {
+		return "the node needs both " + dir.CertPath(name) + " and " + dir.KeyPath(name) + "; copy the missing one, or choose another --name"
+	}
+	return remedy.CA(dir)
+}
+
 func (c *initCmd) createCA(a *app, dir cert.Dir) (cert.Dir, error) {
 	passphrase, err := c.forNewKey(a)
 	if err != nil {
 		return dir, err
 	}
 	if _, err := dir.CreateCA(cert.CAOptions{Passphrase: passphrase}); err != nil {
-		return dir, exit.With(err, exit.Config, "kith certs ca --dir "+c.Dir)
+		return dir, exit.With(err, exit.Config, remedy.CreateCA(err, dir))
 	}
 	return dir.Unlock(passphrase)
 }
@@ -231,7 +241,7 @@ func (c *initCmd) checkCopied(dir cert.Dir, name string, hasCA, hasNode bool) er
 		return nil
 	}
 	return exit.Errorf(exit.Config, fmt.Sprintf("on the machine that has ca.key, run kith certs node %s --dir %s; then copy ca.pem, %s.crt and %s.key from there to %s",
-		name, c.Dir, name, name, c.Dir), "init: %s", problem)
+		safetext.Quote(name), safetext.Quote(c.Dir), name, name, c.Dir), "init: %s", problem)
 }
 
 func shortHostname() string {

@@ -116,7 +116,7 @@ func execute(ctx context.Context, args []string) error {
 	}
 	parsed, err := parser.Parse(args)
 	if err != nil {
-		return usageError(err)
+		return usageError(hidePassphrase(err, args))
 	}
 	a := &app{
 		ctx: ctx, node: c.Node, flags: givenFlags(parsed), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr,

@@ -205,7 +205,7 @@ func membersNotes(members []admin.Member) []string {
 		}
 		switch {
 		case m.Why == "":
-		case m.State == "alive":
+		case m.State == "alive" || m.State == "left":
 			reasons = append(reasons, fmt.Sprintf("%s: %s", m.Name, m.Why))
 		default:
 			reasons = append(reasons, fmt.Sprintf("%s: %s.  Try: kith members %s", m.Name, m.Why, m.Name))

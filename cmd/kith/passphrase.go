@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 
 	"golang.org/x/term"
 
 	"kith/cert"
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/secret"
 	"kith/internal/textfile"
 )
 
@@ -23,21 +25,23 @@ func openAuthority(a *app, path, passphraseFile string) (cert.Dir, error) {
 		}
 		return dir, nil
 	}
-	passphrase, err := readPassphrase(a, passphraseFile, "Passphrase of "+dir.CAKeyPath()+": ")
+	passphrase, err := readPassphrase(a, "--passphrase-file", passphraseFile, "Passphrase of "+dir.CAKeyPath()+": ")
 	if err != nil {
 		return dir, err
 	}
-	dir, err = dir.Unlock(passphrase)
-	return dir, exit.With(err, exit.Config, "the passphrase is the first line of the file, or what you type; spaces count")
+	if dir, err = dir.Unlock(passphrase); errors.Is(err, cert.ErrPassphrase) {
+		return dir, exit.With(err, exit.Config, "the passphrase is the first line of the file, or what you type; spaces count")
+	}
+	return dir, exit.With(err, exit.Config, "")
 }
 
-// newPassphrase reads the passphrase of a new key from a file, or asks for it twice.
-func newPassphrase(a *app, file string) (string, error) {
-	first, err := readPassphrase(a, file, "New passphrase for ca.key: ")
+// newPassphrase reads the passphrase of a new key from the file that a flag names, or asks for it twice.
+func newPassphrase(a *app, flag, file string) (string, error) {
+	first, err := readPassphrase(a, flag, file, "New passphrase for ca.key: ")
 	if err != nil || file != "" {
 		return first, err
 	}
-	again, err := readPassphrase(a, "", "Repeat the passphrase: ")
+	again, err := readPassphrase(a, flag, "", "Repeat the passphrase: ")
 	if err == nil && again != first {
 		err = exit.Errorf(exit.Usage, "", "the two passphrases differ")
 	}
@@ -55,18 +59,21 @@ func (f *keyProtection) forNewKey(a *app) (string, error) {
 	if !f.Passphrase && f.PassphraseFile == "" {
 		return "", nil
 	}
-	return newPassphrase(a, f.PassphraseFile)
+	return newPassphrase(a, "--passphrase-file", f.PassphraseFile)
 }
 
 // readPassphrase returns the first line of a file, or without one asks on the terminal. It is never
 // empty.
-func readPassphrase(a *app, file, prompt string) (string, error) {
+func readPassphrase(a *app, flag, file, prompt string) (string, error) {
 	var text []byte
 	var err error
 	if file == "" {
-		text, err = ask(a, prompt)
+		text, err = ask(a, flag, prompt)
 	} else if text, err = readInput(a, file, maxFile); err == nil {
 		text = []byte(textfile.FirstLine(text))
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok && secret.Path(file) == secret.Hidden {
+		return "", exit.Errorf(exit.Config, secret.NotPassphrase, "passphrase file: %w", e.Err)
 	}
 	if err != nil {
 		return "", exit.With(err, exit.Config, "")
@@ -81,10 +88,10 @@ func readPassphrase(a *app, file, prompt string) (string, error) {
 }
 
 // ask reads a line from the terminal without showing it. After Ctrl-C it restores the terminal.
-func ask(a *app, prompt string) ([]byte, error) {
+func ask(a *app, flag, prompt string) ([]byte, error) {
 	terminal, ok := a.stdin.(*os.File)
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
-		return nil, exit.Errorf(exit.Config, "--passphrase-file names a file whose first line is the passphrase",
+		return nil, exit.Errorf(exit.Config, flag+" names a file whose first line is the passphrase",
 			"a passphrase is needed, and there is no terminal to ask for it")
 	}
 	fd := int(terminal.Fd())

@@ -20,8 +20,8 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/remedy"
 	"kith/cmd/kith/internal/systemd"
-	"kith/internal/safetext"
 	"kith/script"
 )
 
@@ -55,7 +55,8 @@ ends the script if its terminal was closed.
 
 The exit code is that of the script. It is 1 after an uncaught error, which ends the command even while its
 nodes are running, 3 if no node has started because the configuration or a certificate is invalid, and 9 if
-another node with the same key has started.
+another node with the same key has started. If the certificate files of a node get a new key, the command ends
+the script before the old certificate expires and exits with 1, so that a service manager restarts it.
 
 Example:
 
@@ -203,6 +204,7 @@ type scriptNodes struct {
 	running       []*daemon.Daemon
 	invalidConfig bool // a node has not started because of its configuration or certificates
 	hints         []string
+	failure       error // why the script was ended
 }
 
 // prepare applies a configuration to a node before it starts.
@@ -212,7 +214,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 		n.app.Note("kith: warning: the key open has no effect, because scripts join only clusters; kith up joins open networks")
 	}
 	err := daemon.Prepare(n.lifetime, node, conf)
-	if commands := createFilesCommand(conf); err != nil && commands != "" {
+	if commands := remedy.Create(node.CertFiles()); err != nil && commands != "" {
 		return exit.Errorf(exit.Config, commands, "%w", err)
 	}
 	return err
@@ -232,12 +234,15 @@ func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 	d.Attach(n.app.ctx)
 	time.AfterFunc(time.Second, n.ready) // for scripts that serve no port
 	n.loops.Go(func() {
-		select {
-		case <-node.Done():
-		case <-d.Backend.Leaving():
-			n.end()
-			<-node.Done()
+		if err := d.Wait(n.lifetime); err != nil {
+			n.mu.Lock()
+			n.failure = err
+			n.mu.Unlock()
 		}
+		if node.Err() == nil {
+			n.end()
+		}
+		<-node.Done()
 		d.Close()
 	})
 }
@@ -315,51 +320,12 @@ func (n *scriptNodes) result(code int, err error) error {
 		return exit.With(err, exit.Failed, "the path of the script is relative to the current directory")
 	case err != nil:
 		return exit.With(err, exit.Failed, "")
+	case n.failure != nil:
+		return n.failure
 	case n.invalidConfig && n.count == 0 && code <= 1:
 		return exit.Silent(exit.Config)
 	case code != 0:
 		return exit.Silent(code)
 	}
 	return nil
-}
-
-// createFilesCommand returns a shell command that creates a configuration's missing certificate
-// files, or "" if there are none.
-func createFilesCommand(c *cluster.Config) string {
-	dir := filepath.Dir(c.CA)
-	var steps []string
-	add := func(words ...string) {
-		for i, w := range words {
-			words[i] = safetext.Quote(w)
-		}
-		steps = append(steps, strings.Join(words, " "))
-	}
-	// kith certs chooses the files' names, so they may have to be copied.
-	copyTo := func(created, wanted string) {
-		if created == filepath.Clean(wanted) {
-			return
-		}
-		to := filepath.Dir(wanted)
-		if to != dir && !exists(to) && !slices.Contains(steps, "mkdir -p "+safetext.Quote(to)) {
-			add("mkdir", "-p", to)
-		}
-		add("cp", created, filepath.Clean(wanted))
-	}
-	if !exists(c.CA) {
-		ca := filepath.Join(dir, "ca.pem")
-		if !exists(ca) {
-			add("kith", "certs", "ca", "--dir", dir)
-		}
-		copyTo(ca, c.CA)
-	}
-	if !exists(c.Cert) || !exists(c.Key) {
-		name := strings.TrimSuffix(filepath.Base(c.Cert), filepath.Ext(c.Cert))
-		crt, key := filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")
-		if !exists(crt) || !exists(key) {
-			add("kith", "certs", "node", name, "--dir", dir)
-		}
-		copyTo(crt, c.Cert)
-		copyTo(key, c.Key)
-	}
-	return strings.Join(steps, " && ")
 }

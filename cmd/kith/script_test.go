@@ -45,17 +45,21 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		Cmds:                scriptCommands,
 		Setup: func(env *testscript.Env) error {
-			runtimeDir, err := os.MkdirTemp("", "k") // short enough for the path of a socket
-			if err != nil {
-				return err
-			}
-			env.Defer(func() { _ = os.RemoveAll(runtimeDir) })
-			env.Setenv("XDG_RUNTIME_DIR", runtimeDir)
 			env.Setenv("EXAMPLES", examples)
-			env.Setenv("GORACE", os.Getenv("GORACE"))
-			return nil
+			return setUpScript(env)
 		},
 	})
+}
+
+func setUpScript(env *testscript.Env) error {
+	runtimeDir, err := os.MkdirTemp("", "k") // short enough for the path of a socket
+	if err != nil {
+		return err
+	}
+	env.Defer(func() { _ = os.RemoveAll(runtimeDir) })
+	env.Setenv("XDG_RUNTIME_DIR", runtimeDir)
+	env.Setenv("GORACE", os.Getenv("GORACE"))
+	return nil
 }
 
 // scriptTimeout is long, because the tests must also pass on a busy machine.

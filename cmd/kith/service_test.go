@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/cert"
 	"kith/internal/slow"
 )
 
@@ -37,7 +38,69 @@ func TestServices_NotifySystemd(t *testing.T) {
 	}
 }
 
+// The service says why it waits, starts when its certificate is valid, and can be stopped in both states.
+func TestService_WaitsForTheClock(t *testing.T) {
+	slow.Test(t)
+	dir := cert.Dir{Path: t.TempDir()}
+	if _, err := dir.CreateCA(cert.CAOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := dir.Issue(cert.NodeOptions{Name: "a", Now: time.Now().Add(24 * time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	up := func(flags ...string) *exec.Cmd {
+		cmd := exec.Command("kith", append([]string{"up", "-c", "-"}, flags...)...)
+		cmd.Dir, cmd.Stdin = dir.Path, strings.NewReader(`{"ca_cert_file": "ca.pem", "cert_file": "a.crt", "key_file": "a.key", "local_host": "127.0.0.1:0"}`)
+		return cmd
+	}
+	for _, flag := range []string{"--while-stdin", "--set=key_file=mistyped.key"} {
+		cmd := up(flag)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 3 {
+			t.Errorf("%v: %v, want exit code 3\n%s", cmd.Args, cmd.ProcessState, out)
+		}
+	}
+	for _, becomesValid := range []bool{false, true} {
+		await, stop := startService(t, up())
+		await("STATUS=Waiting for the clock: ")
+		if becomesValid {
+			if _, err := dir.Renew("a", 0); err != nil {
+				t.Fatal(err)
+			}
+			await("READY=1")
+		}
+		stop()
+	}
+}
+
+// Files that are missing at the start may appear later.
+func TestUnit_RestartsAfterInvalidCertificates(t *testing.T) {
+	unit, err := os.ReadFile("../../deploy/systemd/kith.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"Restart=on-failure", "RestartPreventExitStatus=9", "StartLimitIntervalSec=0"} {
+		if !strings.Contains(string(unit), "\n"+line+"\n") {
+			t.Errorf("the unit does not have the line %s", line)
+		}
+	}
+}
+
 func testNotifies(t *testing.T, cmd *exec.Cmd) {
+	await, stop := startService(t, cmd)
+	await("READY=1")
+	await("STATUS=The only member")
+	await("WATCHDOG=1")
+	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	await("RELOADING=1")
+	await("READY=1")
+	stop("STOPPING=1")
+}
+
+// startService starts a command as systemd does. await waits for a message that begins with a text. stop sends
+// SIGTERM, and waits for the messages and exit code 0.
+func startService(t *testing.T, cmd *exec.Cmd) (await func(message string), stop func(messages ...string)) {
 	socket := filepath.Join(t.TempDir(), "s")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
@@ -54,8 +117,9 @@ func testNotifies(t *testing.T, cmd *exec.Cmd) {
 		ended <- cmd.Wait()
 		conn.Close()
 	}()
-	defer time.AfterFunc(scriptTimeout, func() { _ = cmd.Process.Kill() }).Stop()
-	await := func(message string) {
+	kill := time.AfterFunc(scriptTimeout, func() { _ = cmd.Process.Kill() })
+	t.Cleanup(func() { kill.Reset(0) })
+	await = func(message string) {
 		t.Helper()
 		for b := make([]byte, 1000); ; {
 			size, err := conn.Read(b)
@@ -67,21 +131,16 @@ func testNotifies(t *testing.T, cmd *exec.Cmd) {
 			}
 		}
 	}
-	await("READY=1")
-	await("STATUS=The only member")
-	await("WATCHDOG=1")
-	for _, step := range []struct {
-		signal   os.Signal
-		messages []string
-	}{{syscall.SIGHUP, []string{"RELOADING=1", "READY=1"}}, {syscall.SIGTERM, []string{"STOPPING=1"}}} {
-		if err := cmd.Process.Signal(step.signal); err != nil {
+	return await, func(messages ...string) {
+		t.Helper()
+		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range step.messages {
+		for _, m := range messages {
 			await(m)
 		}
-	}
-	if err := <-ended; err != nil {
-		t.Errorf("%v: %v\n%s", cmd.Args, err, &output)
+		if err := <-ended; err != nil {
+			t.Errorf("%v: %v\n%s", cmd.Args, err, &output)
+		}
 	}
 }

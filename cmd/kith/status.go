@@ -48,6 +48,7 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		t.Row("advertised", joinOrNone(s.Advertised))
 		t.Row("seeds", joinOrNone(s.Seeds))
 		t.Row("certificate", fmt.Sprintf("until %s (%s)", expires, optional(s.DaysLeft, formatDaysLeft)))
+		addCAs(t, s)
 		t.Row("members", fmt.Sprintf("%d, %d alive", s.Members, s.Alive))
 	} else {
 		t.Row("running", running)
@@ -92,6 +93,15 @@ func addProblem(t *output.Table, p *admin.Problem, now time.Time) {
 			command += "  (" + a.Where + ")"
 		}
 		t.Row("  do", command)
+	}
+}
+
+func addCAs(t *output.Table, s admin.Status) {
+	if s.Issuer != "" {
+		t.Row("issuer", s.Issuer)
+	}
+	for _, ca := range s.Trusts {
+		t.Row("trusts", ca.Name+", until "+ca.Expires.Local().Format(time.DateOnly))
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/daemon"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/remedy"
 	"kith/cmd/kith/internal/systemd"
 	"kith/gossip"
 	"kith/internal/deadline"
@@ -54,6 +55,9 @@ A program that starts its own node passes --while-stdin, so that the node stops 
 the node also outlasts the signals that a supervisor sends to both, so the program can finish its work.
 
 As a service of systemd it supports Type=notify, ExecReload=kill -HUP $MAINPID and WatchdogSec.
+
+If a certificate is not valid yet, the command waits for the clock. If the files get a new key, it restarts the
+node before the old certificate expires. With --while-stdin it exits in both cases, with 3 and with 1.
 
 The exit code is 3 if the configuration or a certificate is invalid, and 9 if another node with the same
 key has started.
@@ -102,11 +106,40 @@ func (c *upCmd) Run(a *app) error {
 		return err
 	}
 	conf.Admin = cmp.Or(c.Admin, conf.Admin)
-	n.Daemon = &daemon.Daemon{Config: conf, Log: log, Note: a.Note, Version: kithVersion()}
-	if err := n.Start(a.ctx); err != nil {
-		return err
+	if !c.WhileStdin && n.awaitClock(conf) != nil { // a parent program gets the error instead
+		return nil // as if the node had been stopped
 	}
-	return n.run()
+	for {
+		n.Daemon = &daemon.Daemon{Config: conf, Log: log, Note: a.Note, Version: kithVersion()}
+		if err := n.Start(a.ctx); err != nil {
+			return err
+		}
+		if err := n.run(); !n.restarts(err) {
+			return err
+		}
+		if a.ctx.Err() != nil { // a signal has arrived while the node stopped
+			return nil
+		}
+	}
+}
+
+// restarts reports whether the node is started again after this error. A parent program has to do that itself,
+// because it knows the node by its old id.
+func (n *upNode) restarts(err error) bool {
+	return errors.Is(err, daemon.ErrNewKey) && !n.cmd.WhileStdin
+}
+
+// awaitClock waits until the certificates are valid. It fails if the command is stopped before.
+func (n *upNode) awaitClock(conf *cluster.Config) error {
+	ctx, cancel := context.WithCancel(n.app.ctx)
+	defer n.loops.Wait()
+	defer cancel()
+	return daemon.AwaitClock(ctx, conf, func(why error) {
+		n.joined() // other commands need not wait too
+		n.app.Note("kith: warning: waiting for the clock: %v", why)
+		n.systemd.Status("Waiting for the clock: " + why.Error())
+		n.loops.Go(func() { n.hangups.watch(ctx, func() {}, cancel) })
+	})
 }
 
 // loadFirst loads the configuration. If standard input says how long to run, it reads only one JSON value
@@ -180,7 +213,12 @@ func (n *upNode) run() error {
 	n.loops.Go(func() { n.hangups.watch(ctx, n.reload, cancel) })
 	n.checkStaticNodes(ctx)
 	failure := n.awaitEnd(ctx)
-	n.systemd.Stopping()
+	if n.restarts(failure) {
+		n.app.Note("kith: restarting: %v", failure)
+		n.systemd.Reloading()
+	} else {
+		n.systemd.Stopping()
+	}
 	n.Stop()
 	cancel()
 	n.loops.Wait()
@@ -193,22 +231,21 @@ func (n *upNode) run() error {
 // awaitEnd returns when the node should stop. The error is the reason, if that is a failure.
 func (n *upNode) awaitEnd(ctx context.Context) error {
 	var stdinEnd <-chan error
-	var clusterEnd <-chan struct{}
 	if n.cmd.WhileStdin {
 		stdinEnd = endOf(n.app.stdin)
 	}
-	if n.Cluster != nil {
-		clusterEnd = n.Cluster.Done()
-	}
+	stop := make(chan error, 1)
+	n.loops.Go(func() { stop <- n.Wait(ctx) })
 	select {
-	case <-ctx.Done():
-		n.app.Note("kith: leaving")
-	case <-n.Backend.Leaving():
 	case err := <-stdinEnd:
 		return err
-	case <-clusterEnd:
+	case err := <-stop:
+		if ctx.Err() == nil {
+			return err
+		}
+		n.app.Note("kith: leaving")
+		return nil
 	}
-	return nil
 }
 
 // supersededBy says which run has taken over. One on this machine gets the local socket within a
@@ -233,8 +270,7 @@ func (n *upNode) supersededBy(addr string) error {
 }
 
 func supersededError(err error) error {
-	return exit.Errorf(exit.Superseded, "each node needs a certificate and a key of its own, not a copy: kith certs node NAME; "+
-		"kith members on another node shows where the newer run is", "%w", err)
+	return exit.Errorf(exit.Superseded, remedy.Copied+"; kith members on another node shows where the newer run is", "%w", err)
 }
 
 // checkStaticNodes warns about static nodes that cannot be reached at first. The server keeps

@@ -459,4 +459,36 @@ is_renewed() {
 
 has_list() { ls pki/b.key.state.crl && { [ "$(metric b kith_crl_number)" -gt 0 ] || expect 'kith_crl_number 0' 'the number of the list'; }; }
 
-main 'programs wire data cli scripts json clients relay connections cp partial renewal' 'data cli json' "$@"
+# check_revocation lets the new signers a and b revoke one node each while they are apart, so that both lists have
+# the number 1. The old member c, which uses only one list, must reject both nodes. Then the old command revokes.
+check_revocation() {
+	local name signer='"ca_key_file": "pki/ca.key"'
+	mkdir "$work/revocation" && cd "$work/revocation" || return
+	"$old_kith" certs ca --dir a/pki >/dev/null 2>&1 && "$old_kith" certs node a b c d f --dir a/pki >/dev/null 2>&1 &&
+		cp -r a b && cp -r a c && "$old_kith" certs node e --dir a/pki >/dev/null 2>&1 && cp -r a d || return
+	cd a && join new a "$signer" && cd ../b && join new b "$signer" && cd ../c && join old c && cd ../b || return
+	check "revocation: b learns of a certificate that a has issued" eventually has_issued 6
+	stop_nodes "$new_kith" b
+	check "revocation: b revokes that absent node" env XDG_RUNTIME_DIR="$PWD" "$new_kith" certs revoke e --dir pki
+	check "revocation: a revokes another one" "$new_kith" certs revoke d --dir ../a/pki
+	cd ../c && check "revocation: the old member receives the list of a" eventually has_number c 1
+	cd ../b && join new b "$signer" && cd ../c || return
+	check "revocation: the old member receives the merged list" eventually has_number c 2
+	for name in d e; do
+		cd ../d && join old $name '"seeds": ["'"$(host c)"':24080"]' || return
+		check "revocation: the old member rejects $name" eventually is_rejected $name
+		stop_nodes "$old_kith" $name
+	done
+	cd ../c && cp pki/c.key.state.crl pki/ca.crl && check "revocation: the old command revokes" "$old_kith" certs revoke f --dir pki
+	cd ../b && check "revocation: the new signer receives that list" eventually has_number b 3
+	check "revocation: it has no problem with the old member" expect "$(metric b kith_revocation_problems)" 0
+	for name in c b a; do cd "../$name" && stop_nodes "$old_kith" $name; done
+}
+
+has_issued() { expect "$(grep -c BEGIN pki/b.key.state.issued)" "$1"; }
+
+has_number() { expect "$(metric "$1" kith_crl_number)" "$2"; }
+
+is_rejected() { grep "$(host c).*revoked" "$1.log"; }
+
+main 'programs wire data cli scripts json clients relay connections cp partial renewal revocation' 'data cli json' "$@"

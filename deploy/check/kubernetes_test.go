@@ -133,7 +133,7 @@ func TestKubernetes_Configuration(t *testing.T) {
 			t.Errorf("port %s is %d, but the node listens at %q", port.Name, port.ContainerPort, listening[port.Name])
 		}
 	}
-	for path, probe := range map[string]*core.Probe{"/livez": c.LivenessProbe, "/readyz": c.ReadinessProbe} {
+	for probe, path := range map[*core.Probe]string{c.StartupProbe: "/livez", c.LivenessProbe: "/livez", c.ReadinessProbe: "/readyz"} {
 		if get := probe.HTTPGet; get.Path != path || get.Port.String() != "dash" {
 			t.Errorf("probe = %+v, want %s at dash", get, path)
 		}

@@ -80,6 +80,13 @@ spec:
             - {name: kith, containerPort: 24080, protocol: TCP}
             - {name: kith-udp, containerPort: 24080, protocol: UDP}
             - {name: dash, containerPort: 24081, protocol: TCP}
+          # kubectl describe pod then shows why the node has not started.
+          terminationMessagePolicy: FallbackToLogsOnError
+          # The node does not listen while it waits for a certificate to become valid.
+          startupProbe:
+            httpGet: {path: /livez, port: dash}
+            periodSeconds: 2
+            failureThreshold: 300
           livenessProbe:
             httpGet: {path: /livez, port: dash}
           readinessProbe:

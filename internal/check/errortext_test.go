@@ -22,19 +22,9 @@ var textIsAllThereIs = map[string]string{
 	"mtls/tls.go decodeAlert":                  "crypto/tls does not export the type of a received alert",
 	"rlpx/reason.go Error":                     "the exported field Text may or may not contain the reason; nothing is decided",
 	"script/program.go signalOf":               "os/signal names the signal only in a text",
-
-	"cert/pem.go decodeBundle":                     certPrefix,
-	"cert/snapshot.go text":                        certPrefix,
-	"cmd/kith/certs.go certWarnings":               certPrefix,
-	"cmd/kith/certs.go problemTexts":               certPrefix,
-	"cmd/kith/internal/daemon/check.go checkFiles": certPrefix,
-	"cmd/kith/internal/doctor/files.go oneLine":    certPrefix,
 }
 
-const (
-	onTheWire  = "the text is what peers of released versions send or expect"
-	certPrefix = "omits the name of package cert in a list of its errors; nothing is decided"
-)
+const onTheWire = "the text is what peers of released versions send or expect"
 
 // Texts of errors change, so no decision may depend on one, and no layer rewrites that of another. Package operr
 // replaces the operation in a message, and package errcode classifies an error.

@@ -1,5 +1,5 @@
 const assert = require("node:assert/strict");
-const { chmodSync, mkdirSync } = require("node:fs");
+const { chmodSync, mkdirSync, readFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const { Node } = require("kith-p2p");
@@ -71,6 +71,24 @@ test("attach says why it ignores a directory", async (t) => {
   mkdirSync(path, { recursive: true });
   chmodSync(path, 0o777);
   assert.match(await failureOf(t, "Node.attach()", { XDG_RUNTIME_DIR: join(path, "..") }), /^ENONODE .*\n {2}other users can access /);
+});
+
+test("start does not quote a key or passphrase that is given instead of its path", async () => {
+  const key = readFileSync(config("a").key_file);
+  const body = key.toString().split("\n")[1];
+  for (const wrong of [
+    { key_file: key.toString() },
+    { key_file: key },
+    { key_file: key.toString("base64") },
+    { ca_key_file: config("a").key_file, ca_passphrase_file: "hunter2" },
+  ]) {
+    await assert.rejects(Node.start({ ...config("a"), ...wrong }), ({ code, message }) => {
+      assert.equal(code, "ECONFIG");
+      assert.match(message, /_file: \(hidden\): /);
+      assert.ok(!message.includes(body.slice(20, 40)) && !message.includes("hunter2"), message);
+      return true;
+    });
+  }
 });
 
 test("start reports all problems of a configuration", async () => {

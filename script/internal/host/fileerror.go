@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"syscall"
 
+	"kith/internal/secret"
 	"kith/script/internal/js"
 )
 
@@ -46,6 +48,10 @@ func fileError(e *js.VM, err error, operation string, paths ...string) error {
 			code, text = c.code, c.text
 			break
 		}
+	}
+	paths = slices.Clone(paths)
+	for i, path := range paths {
+		paths[i] = secret.Hide(path) // as in readFileSync(process.env.KEY)
 	}
 	message := fmt.Sprintf("%s: %s, %s", code, text, operation)
 	properties := []string{"code", code, "syscall", operation}

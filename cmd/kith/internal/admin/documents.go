@@ -38,12 +38,23 @@ type Status struct {
 	Problems []string        `json:"problems,omitempty"` // in the open network; Health has those of the cluster
 	Expiring []cert.Expiring `json:"expiring,omitempty"` // certificates and revocation lists
 
+	// Issuer is the name of the CA that has issued the node's certificate. It and Trusts are missing if the
+	// node has no certificate or is of an earlier version.
+	Issuer string      `json:"certificate_issuer,omitempty"`
+	Trusts []TrustedCA `json:"trusts,omitempty"`
+
 	// Health has everything that an operator should know, the most severe first, also while the node is
 	// ready. It is missing if the node is in no cluster or of an earlier version.
 	Health []Problem `json:"health,omitzero"`
 	// NotReady has the reasons why callers should not use the node, and is empty if it is ready. It is missing
 	// if the node is of an earlier version.
 	NotReady []string `json:"not_ready,omitzero"`
+}
+
+// A TrustedCA is a CA whose certificates a node accepts.
+type TrustedCA struct {
+	Name    string    `json:"name"`
+	Expires time.Time `json:"expires"`
 }
 
 // A Problem is something that an operator should know. docs/OPERATIONS.md lists the kinds.
@@ -108,8 +119,9 @@ type Member struct {
 	Self       bool       `json:"self"`
 	Seed       bool       `json:"seed,omitempty"`
 	Version    string     `json:"version,omitempty"`
-	Local      bool       `json:"local,omitempty"` // only this node considers the member dead
-	Why        string     `json:"why,omitempty"`   // the reason for the state, or for raised limits
+	Local      bool       `json:"local,omitempty"`   // only this node considers the member dead
+	Revoked    bool       `json:"revoked,omitempty"` // it has left because its certificate was revoked
+	Why        string     `json:"why,omitempty"`     // the reason for the state, or for raised limits
 	Ports      []OwnPort  `json:"ports"`
 	// Meta is the metadata that the member has published, in base64.
 	Meta map[string][]byte `json:"meta"`
@@ -269,7 +281,8 @@ type Event struct {
 	Text       string    `json:"text"`             // the event as a sentence
 	Missed     int       `json:"missed,omitempty"` // events before this one that a slow reader has lost
 	*Evidence            // for the kinds suspect, dead and returned
-	Local      bool      `json:"local,omitempty"` // dead: only this node considers the member dead
+	Local      bool      `json:"local,omitempty"`   // dead: only this node considers the member dead
+	Revoked    bool      `json:"revoked,omitempty"` // left: its certificate was revoked
 
 	// Relief is how a suspicion or verdict ended, for the kinds cleared and returned: heard (the
 	// node has received a message from the member), relayed (the member has answered a ping through
@@ -304,4 +317,11 @@ type Joined struct {
 // Metadata is the result of get.
 type Metadata struct {
 	Value *[]byte `json:"value,omitempty"` // missing if the member has not set the key
+}
+
+// A Ledger is a cert.Ledger in DER.
+type Ledger struct {
+	Schema       int      `json:"schema"`
+	Lists        [][]byte `json:"lists"`
+	Certificates [][]byte `json:"certificates"`
 }

@@ -12,6 +12,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/internal/errcode"
 	"kith/internal/operr"
+	"kith/internal/sockerr"
 )
 
 // A frameError is the body of an Error frame.
@@ -89,18 +90,12 @@ func readError(r *http.Response) error {
 // ErrOldNode means that the node does not have an operation.
 var ErrOldNode = errors.New("the node answered 404 Not Found: it may be of an earlier version")
 
-// Windows has other numbers than package syscall.
-const (
-	windowsRefused = syscall.Errno(10061)
-	windowsReset   = syscall.Errno(10054)
-)
-
 func isRefused(err error) bool {
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, windowsRefused)
+	return sockerr.Is(err, syscall.ECONNREFUSED)
 }
 
 // isDisconnect reports whether the node has ended during a request.
 func isDisconnect(err error) bool {
-	ends := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE, windowsReset}
-	return slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) })
+	ends := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(ends, func(end error) bool { return sockerr.Is(err, end) })
 }

@@ -175,7 +175,7 @@ func (c *clusterNetwork) members(members []gossip.Member) []admin.Member {
 		one := admin.Member{
 			Network: admin.NetCluster, ID: m.ID.String(), Name: m.Name, Generation: m.Generation,
 			Address: c.address(m), Addresses: nonNil(m.Addresses), Version: versionText(m.Version),
-			State: m.State.String(), Since: m.Since, Self: m.Self, Local: m.Local,
+			State: m.State.String(), Since: m.Since, Self: m.Self, Local: m.Local, Revoked: m.Revoked,
 			Why: m.Why(time.Now()), Evidence: evidence(&m.Evidence), Ports: []admin.OwnPort{}, Meta: m.Meta,
 		}
 		if !m.Self && !math.IsNaN(m.Phi) {
@@ -390,7 +390,7 @@ func memberEvent(e *gossip.Event) admin.Event {
 	out := admin.Event{
 		Schema: admin.Schema, Network: admin.NetCluster, Time: e.Time, Kind: e.Kind.String(),
 		ID: e.ID.String(), Name: e.Name, Generation: e.Generation, Address: e.Address, Other: e.Other,
-		Missed: e.Missed, Text: memberSentence(e),
+		Revoked: e.Revoked, Missed: e.Missed, Text: memberSentence(e),
 	}
 	switch e.Kind {
 	case gossip.Cleared, gossip.Returned:

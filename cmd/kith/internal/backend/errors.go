@@ -97,7 +97,7 @@ func hint(to admin.Target, code string, err error) string {
 	case code == "EMSGSIZE":
 		return "split the data into several messages"
 	case code == "ECONNREFUSED":
-		return "if a certificate is the cause, kith certs verify --ca CA CERT shows what is wrong with it"
+		return "if a certificate is the cause, kith doctor says how to correct it"
 	case code == "ENOMEMBER", isService:
 		return list
 	case code == "EHOSTUNREACH" && to.Network != admin.NetOpen:

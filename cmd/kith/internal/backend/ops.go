@@ -24,6 +24,7 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "peers", Method: "GET", Func: admin.Bind(o.peers), Doc: "the document of `kith peers -o json`"},
 		{Name: "ports", Method: "GET", Func: admin.Bind(o.ports), Doc: "the document of `kith ports -o json`"},
 		{Name: "doctor", Method: "GET", Func: admin.Bind(o.doctor), Doc: "the `checks` of `kith doctor`"},
+		{Name: "ledger", Method: "GET", Func: admin.Bind(o.ledger), Doc: "for `kith certs revoke`: the revocation `lists` of a CA, and the `certificates` that it has issued under the names, a JSON array. Like the certificate `ca`, they are DER in base64. Both are empty for a node of another CA"},
 		{Name: "dash", Method: "GET", Func: admin.Bind(o.dash), Doc: "the `url` of the dashboard, which is empty if the node does not listen for it"},
 		{Name: "ping", Method: "POST", Func: admin.Bind(o.ping), Doc: "a document of `kith ping -o json`"},
 		{Name: "ready", Method: "GET", Func: admin.Bind(o.ready), Doc: "`{\"joined\": true}` when the node knows the other members. `{\"joined\": false, \"why\": \"…\"}` after the timeout (default: 3 s), or when the cluster rejects the node"},

@@ -1,12 +1,14 @@
 package backend
 
 import (
+	"cmp"
 	"errors"
 
 	"kith/cert"
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/gossip"
+	"kith/internal/safetext"
 )
 
 // addStatus converts the snapshot of the node.
@@ -25,6 +27,10 @@ func (c *clusterNetwork) addStatus(s *admin.Status) {
 	if now.Certificate != nil {
 		info := cert.Inspect(now.Certificate, now.Time)
 		s.Expires, s.DaysLeft = info.NotAfter, &info.DaysLeft
+		s.Issuer = cmp.Or(safetext.Line(now.Certificate.Issuer.CommonName, 64), info.Issuer)
+	}
+	for _, ca := range now.CAs {
+		s.Trusts = append(s.Trusts, admin.TrustedCA{Name: cmp.Or(cert.Name(ca), cert.Inspect(ca, now.Time).Subject), Expires: ca.NotAfter.UTC()})
 	}
 	if now.CertificateErr != nil {
 		s.Alarm = now.CertificateErr.Error()

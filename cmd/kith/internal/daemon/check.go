@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"kith/cert"
@@ -19,11 +20,13 @@ import (
 	"kith/internal/operr"
 )
 
+var discard = slog.New(slog.DiscardHandler)
+
 // Check returns why Start would fail, unless the cause lies outside the configuration, like an address that
 // another program uses. It leaves no file and opens no socket. The certificates are nil if there is an error
 // or no cluster.
 func Check(conf *cluster.Config) (*cert.Snapshot, error) {
-	d := &Daemon{Config: conf, Log: slog.New(slog.DiscardHandler), dry: true}
+	d := &Daemon{Config: conf, Log: discard, dry: true}
 	defer d.Close()
 	if err := d.prepare(); err != nil {
 		return nil, err
@@ -53,14 +56,15 @@ func checkFiles(c *cluster.Config) error {
 		return exit.With(err, exit.Config, filesHint(c))
 	}
 	_, err := c.Node().CertFiles().Load()
+	hint := certHint(err, c)
 	if failed, ok := errors.AsType[*cert.LoadError](err); ok {
 		lines := []string{"certificates:"}
 		for _, p := range failed.Problems {
-			lines = append(lines, strings.TrimPrefix(p.Error(), "cert: "))
+			lines = append(lines, cert.Describe(p))
 		}
-		err = operr.New(strings.Join(lines, "\n"), err)
+		err = operr.New(strings.Join(slices.Compact(lines), "\n"), err) // certificate and key may be one file
 	}
-	return exit.With(err, exit.Config, verifyHint(c))
+	return exit.With(err, exit.Config, hint)
 }
 
 // checkAddresses rejects two listeners on one port, which would otherwise look like the fault of another program.

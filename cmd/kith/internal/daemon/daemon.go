@@ -7,6 +7,7 @@
 //	daemon.go   starts and stops the nodes, the local socket and the dashboard
 //	prepare.go  applies the keys that cluster.Config.Node leaves out
 //	nat.go      port mapping
+//	wait.go     waits for the clock, and for a reason to stop or restart
 //	check.go    finds out whether a configuration can start
 //	hints.go    exit codes and hints for a failed start
 package daemon

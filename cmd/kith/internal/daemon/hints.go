@@ -14,15 +14,13 @@ import (
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/remedy"
 	"kith/crypto"
-	"kith/internal/safetext"
+	"kith/internal/sockerr"
 )
 
 // A hint must follow from the type of the error. If the cause is unknown, there is no hint, because a
 // wrong one costs more time than none.
-
-// windowsInUse is WSAEADDRINUSE, which syscall.EADDRINUSE does not match on Windows.
-const windowsInUse = syscall.Errno(10048)
 
 // ListenHint says why a node cannot listen, or nothing if err has another cause. key is the key of the
 // configuration that sets the address.
@@ -37,11 +35,11 @@ func ListenHint(ctx context.Context, err error, key string) string {
 	at, _ := netip.ParseAddrPort(fmt.Sprint(op.Addr)) // invalid if unknown
 	other := fmt.Sprintf("; --set %s=HOST:PORT sets another address", key)
 	switch {
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case sockerr.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Sprintf("this machine does not have the address %v", at.Addr()) + other
 	case errors.Is(err, fs.ErrPermission) && at.IsValid() && at.Port() < 1024:
 		return "only root may use ports below 1024" + other
-	case !errors.Is(err, syscall.EADDRINUSE) && !errors.Is(err, windowsInUse) || !at.IsValid():
+	case !sockerr.Is(err, syscall.EADDRINUSE) || !at.IsValid():
 		return ""
 	}
 	for _, s := range admin.Running(ctx) {
@@ -57,7 +55,7 @@ func ListenHint(ctx context.Context, err error, key string) string {
 func StartError(ctx context.Context, err error, conf *cluster.Config) error {
 	_, isConfig := errors.AsType[*cluster.ConfigError](err)
 	if _, isLoad := errors.AsType[*cert.LoadError](err); isConfig || isLoad || cert.ReasonOf(err) != "" {
-		return exit.With(err, exit.Config, verifyHint(conf))
+		return exit.With(err, exit.Config, certHint(err, conf))
 	}
 	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return exit.With(err, exit.Config, "")
@@ -73,22 +71,21 @@ func keyError(key string, err error) error {
 
 // filesHint says how to create a configuration's files if one is missing or has no key.
 func filesHint(c *cluster.Config) string {
-	for _, file := range []string{c.CA, c.Cert, c.Key} {
-		if file != "" && isMissing(file) {
-			return "kith certs ca and kith certs node create them; paths are relative to the current directory"
-		}
+	if hint := remedy.Missing(c.Node().CertFiles()); hint != "" {
+		return hint
 	}
 	if c.Open != nil && c.Open.KeyFile != "" {
 		if _, err := crypto.LoadKey(c.Open.KeyFile); errors.Is(err, crypto.ErrBadKey) {
-			return "kith devp2p key --out FILE creates one"
+			return remedy.OpenKey
 		}
 	}
 	return ""
 }
 
-func verifyHint(c *cluster.Config) string {
+// certHint says how to correct the certificates of a configuration, which may be nil.
+func certHint(err error, c *cluster.Config) string {
 	if c == nil {
-		return "kith certs verify shows what is wrong with a certificate"
+		return ""
 	}
-	return "kith certs verify --ca " + safetext.Quote(c.CA) + " " + safetext.Quote(c.Cert)
+	return remedy.Load(err, c.Node().CertFiles())
 }

@@ -27,7 +27,7 @@ func TestListenHint_FollowsFromTheError(t *testing.T) {
 	}{
 		{"busy TCP port", failed(tcp, syscall.EADDRINUSE), "another program uses TCP port 24080; --set local_host="},
 		{"busy UDP port", failed(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 30303}, syscall.EADDRINUSE), "another program uses UDP port 30303"},
-		{"busy on Windows", failed(tcp, windowsInUse), "another program uses TCP port 24080"},
+		{"busy on Windows", failed(tcp, syscall.Errno(10048)), "another program uses TCP port 24080"},
 		{"address of another machine", failed(tcp, syscall.EADDRNOTAVAIL), "this machine does not have the address 127.0.0.1; "},
 		{"low port", failed(&net.TCPAddr{IP: net.IPv4zero, Port: 80}, syscall.EACCES), "only root may use ports below 1024"},
 		{"forbidden", failed(tcp, syscall.EACCES), ""},
@@ -51,7 +51,7 @@ func TestStartError_HintFollowsFromTheError(t *testing.T) {
 		code exit.Code
 		hint string
 	}{
-		{&cluster.ConfigError{}, exit.Config, verifyHint(conf)},
+		{&cluster.ConfigError{}, exit.Config, ""},
 		{&os.PathError{Op: "open", Path: "x", Err: syscall.EACCES}, exit.Config, ""},
 		{syscall.ENOSPC, exit.Failed, ""},
 	} {

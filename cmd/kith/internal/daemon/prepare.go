@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"strings"
@@ -17,9 +18,11 @@ import (
 	"kith/cmd/kith/internal/command"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
+	"kith/cmd/kith/internal/remedy"
 	"kith/crypto"
 	"kith/dash"
 	"kith/internal/atomicfile"
+	"kith/internal/secret"
 	"kith/internal/textfile"
 	"kith/lan"
 	"kith/metrics"
@@ -144,7 +147,7 @@ func (d *Daemon) prepareOpen(lifetime context.Context) error {
 func OpenKey(path string, note func(string, ...any)) (*crypto.PrivateKey, error) {
 	key, created, err := opennet.LoadKey(path)
 	if errors.Is(err, crypto.ErrBadKey) {
-		return nil, exit.With(err, exit.Config, "kith devp2p key --out FILE creates another key")
+		return nil, exit.With(err, exit.Config, remedy.OpenKey)
 	}
 	if created && err == nil {
 		note("kith: created %s, the key of this node; keep it, because it is the node's identity", path)
@@ -164,14 +167,26 @@ func (d *Daemon) prepareDash() (err error) {
 	default:
 		d.dash.Token = rand.Text()
 		if err := atomicfile.Create(path, []byte(d.dash.Token+"\n"), 0o600); err != nil {
-			return keyError("dash_token_file", fmt.Errorf("create %s: %w", path, err))
+			return tokenError(path, fmt.Errorf("create %s: %w", path, err))
 		}
-		d.Note("kith: created %s, the token of the dashboard; kith dash shows the address with it", path)
+		d.Note("kith: created %s, the token of the dashboard; kith dash shows the address with it", secret.TokenPath(path))
 	}
 	if err != nil {
-		return keyError("dash_token_file", err)
+		return tokenError(conf.DashTokenFile, err)
 	}
 	return nil
+}
+
+// tokenError leaves out a path that may be the token itself.
+func tokenError(path string, err error) error {
+	if secret.IsToken(path) {
+		cause := errors.New("it cannot be created, or has no valid token")
+		if e, ok := errors.AsType[*fs.PathError](err); ok {
+			cause = e.Err
+		}
+		err = fmt.Errorf("%s: %w", secret.Hidden, cause)
+	}
+	return keyError("dash_token_file", err)
 }
 
 // The length of a token in characters. A created one has 26.

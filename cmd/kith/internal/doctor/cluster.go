@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"kith/cert"
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/remedy"
 	"kith/gossip"
 	"kith/internal/safetext"
 )
@@ -29,7 +31,7 @@ func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) 
 	var all []admin.Check
 	var clocks []time.Duration
 	for _, s := range seeds {
-		all = append(all, seed(&s))
+		all = append(all, seed(&s, n.CertFiles()))
 		if s.Clock != nil {
 			clocks = append(clocks, *s.Clock)
 		}
@@ -47,7 +49,7 @@ func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) 
 	return append(all, problems(status)...)
 }
 
-func seed(s *cluster.SeedCheck) admin.Check {
+func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {
 	const name = "seed"
 	switch why, isJoin := errors.AsType[*gossip.JoinError](s.Err); {
 	case s.Self:
@@ -55,20 +57,31 @@ func seed(s *cluster.SeedCheck) admin.Check {
 	case s.Err == nil:
 		return ok(name, s.Seed+" accepts this node")
 	case isJoin:
-		return failed(name, safetext.Line(why.Seed+": "+why.Reason(), maxText), seedHints[why.Cause])
+		return failed(name, safetext.Line(why.Seed+": "+why.Reason(), maxText), seedHint(why, files))
 	}
 	return failed(name, safetext.Line(s.Err.Error(), maxText), "")
 }
 
+// seedHint depends on which side has rejected the other. This node's own files are valid.
+func seedHint(why *gossip.JoinError, files *cert.Files) string {
+	switch invalid := why.Cause == gossip.Revoked || why.Cause == gossip.InvalidCertificate; {
+	case invalid && !why.Remote:
+		return "kith doctor on the seed says how to correct its certificate; until then use another seed"
+	case why.Cause == gossip.Revoked:
+		return remedy.Replace(files)
+	case why.Cause == gossip.OtherAuthority:
+		return "both nodes need certificates of the same authority; kith certs inspect " + safetext.Quote(files.CA) + " shows the one of this node"
+	}
+	return seedHints[why.Cause]
+}
+
 var seedHints = map[gossip.JoinCause]string{
 	gossip.NoAnswer:           "check that the seed runs, and that no firewall blocks its TCP and UDP port",
-	gossip.OtherAuthority:     "both nodes need certificates of the same authority; kith certs inspect shows which one they have",
-	gossip.Revoked:            "kith certs node NAME --replace creates a new key and certificate",
-	gossip.InvalidCertificate: "kith certs verify shows what is wrong with a certificate",
+	gossip.InvalidCertificate: "the certificate is valid here, so compare date -u on both machines, and the CA certificates that they trust",
 	gossip.OtherNode:          "correct the address, or the id or name that is configured for it",
 	gossip.OtherVersion:       "the first numbers of the key version must be equal in all configurations",
 	gossip.Full:               "use another seed",
-	gossip.SameCertificate:    "each node needs a certificate of its own: kith certs node NAME",
+	gossip.SameCertificate:    remedy.Copied,
 }
 
 func clock(ahead time.Duration) admin.Check {
@@ -91,7 +104,7 @@ func problems(status *cluster.Status) []admin.Check {
 	for _, p := range status.Problems {
 		reached = reached && !p.NotReady && p.Kind != cluster.ProblemCutOff && p.Kind != cluster.ProblemAlone
 		switch p.Kind {
-		case cluster.ProblemCertificate, cluster.ProblemNotJoined: // they have checks of their own
+		case cluster.ProblemCertificate, cluster.ProblemNotJoined, cluster.ProblemRevocation: // they have checks of their own
 		case cluster.ProblemUnreachable:
 			all, reached = append(all, failedBy("reachable", &p)), false
 		default:
@@ -106,7 +119,7 @@ func problems(status *cluster.Status) []admin.Check {
 
 func failedBy(name string, p *cluster.NodeProblem) admin.Check {
 	do := ""
-	if len(p.Do) > 0 {
+	if len(p.Do) > 0 && p.Do[0].Command != "kith doctor" { // then another check has the advice
 		do = strings.TrimSpace(p.Do[0].Command + " " + p.Do[0].Where)
 	}
 	return failed(name, strings.TrimSpace(p.Title+". "+p.Why), do)

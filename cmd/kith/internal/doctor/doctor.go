@@ -32,7 +32,7 @@ func Examine(ctx context.Context, n *cluster.Node) []admin.Check {
 	var seeds []admin.Check
 	var dials sync.WaitGroup
 	dials.Go(func() { seeds = checkCluster(ctx, n, &status) })
-	all = append(all, certificate(n, &status), revocationList(n))
+	all = append(all, certificate(n, &status), revocationList(n, &status))
 	dials.Wait()
 	return append(all, seeds...)
 }

@@ -14,6 +14,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/remedy"
 	"kith/gossip"
 	"kith/internal/safetext"
 )
@@ -27,7 +28,7 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	files.CRL = "" // revocationList checks it
 	now, err := files.Load()
 	if err != nil {
-		return failed(name, oneLine(err), fmt.Sprintf("kith certs verify --ca %s %s", safetext.Quote(n.CA), safetext.Quote(n.Cert)))
+		return failed(name, oneLine(err), remedy.Load(err, files))
 	}
 	for _, p := range status.Problems { // only a running node knows that members have revoked it
 		if p.Kind == cluster.ProblemCertificate && p.NotReady {
@@ -42,11 +43,11 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 		if err := status.RenewalErr; err != nil {
 			found += "; it is not renewed: " + safetext.Line(err.Error(), maxText)
 		}
-		return failed(name, found, "kith certs renew "+now.Name+" on the machine with the authority")
+		return failed(name, found, remedy.Renew(files))
 	}
 	for _, e := range now.Expiring(time.Now()) {
 		if e.Name != now.Name {
-			return failed(name, e.Text, "kith certs ca --help describes how to replace an authority")
+			return failed(name, e.Text, remedy.Extend(files, e))
 		}
 	}
 	found := fmt.Sprintf("of %s, valid until %s", now.Name, until)
@@ -70,25 +71,30 @@ func roughly(d time.Duration) string {
 }
 
 // revocationList reads the list that the node uses: by default, ca.crl next to the authorities if it exists.
-func revocationList(n *cluster.Node) admin.Check {
+func revocationList(n *cluster.Node, status *cluster.Status) admin.Check {
 	const name = "revocation list"
+	for _, p := range status.Problems {
+		if p.Kind == cluster.ProblemRevocation {
+			return failedBy(name, &p)
+		}
+	}
 	file := cmp.Or(n.CRL, filepath.Join(filepath.Dir(n.CA), "ca.crl"))
 	const do = "copy ca.crl again from the machine with the authority"
 	if _, err := os.Stat(file); n.CRL == "" && errors.Is(err, fs.ErrNotExist) {
-		return ok(name, "there is no file ca.crl; members send each other the newest list")
+		return ok(name, "there is no file ca.crl; members send each other their lists")
 	}
-	trust, err := (&cert.Files{CA: n.CA, CRL: file}).LoadTrust()
+	trust, err := (&cert.Files{CA: n.CA, Cert: n.Cert, CRL: file}).LoadTrust()
 	if err != nil {
 		return failed(name, oneLine(err), do)
 	}
 	for _, e := range trust.Expiring(nil, time.Now()) {
 		if e.List {
-			return failed(name, e.Text, do)
+			return failed(name, e.Text, remedy.List(n.CertFiles()))
 		}
 	}
 	return ok(name, file)
 }
 
 func oneLine(err error) string {
-	return strings.ReplaceAll(strings.TrimPrefix(err.Error(), "cert: "), "\n", "; ")
+	return strings.ReplaceAll(cert.Describe(err), "\n", "; ")
 }

@@ -13,6 +13,7 @@ import (
 
 	"kith/cmd/kith/internal/output"
 	"kith/internal/errcode"
+	"kith/internal/secret"
 )
 
 // A Code is the process's exit code.
@@ -105,6 +106,7 @@ func CodeOf(err error) Code {
 }
 
 // Report prints an error as "kith: error: …" and its hint as "kith: hint: …", and returns the exit code.
+// A private key that an error quotes from the command line is hidden.
 // The caller handles Ctrl-C, because only it knows whether that has cancelled an operation.
 func Report(w io.Writer, err error) Code {
 	code := CodeOf(err)
@@ -114,10 +116,10 @@ func Report(w io.Writer, err error) Code {
 	if code == Interrupted {
 		code = Failed
 	}
-	text := strings.ReplaceAll(output.Safe(strings.TrimSpace(err.Error())), "\n", "\n  ")
+	text := strings.ReplaceAll(output.Safe(strings.TrimSpace(secret.Hide(err.Error()))), "\n", "\n  ")
 	fmt.Fprintf(w, "kith: error: %s\n", text)
 	if e, ok := errors.AsType[*Error](err); ok && e.Hint != "" {
-		fmt.Fprintf(w, "kith: hint: %s\n", output.Safe(e.Hint))
+		fmt.Fprintf(w, "kith: hint: %s\n", output.Safe(secret.Hide(e.Hint)))
 	}
 	return code
 }

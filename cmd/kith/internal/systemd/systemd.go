@@ -46,10 +46,15 @@ func take(variable string) string {
 func (n *Notifier) Ready() { n.send("READY=1") }
 
 // Reloading reports that the service loads its configuration again. Ready must follow.
-func (n *Notifier) Reloading() { n.send("RELOADING=1") }
+func (n *Notifier) Reloading() { n.send("RELOADING=1" + monotonic()) }
 
 // Stopping reports that the service is ending.
 func (n *Notifier) Stopping() { n.send("STOPPING=1") }
+
+// Status sets the line that systemctl status shows.
+func (n *Notifier) Status(text string) {
+	n.send("STATUS=" + strings.ReplaceAll(text, "\n", " ")) // a second line could be another message
+}
 
 // statusInterval is how often Run looks for a new status.
 const statusInterval = 2 * time.Second
@@ -68,7 +73,7 @@ func (n *Notifier) Run(ctx context.Context, status func() string, live func() bo
 	sent := ""
 	for pause := time.Duration(0); deadline.Sleep(ctx, pause); pause = statusInterval {
 		if now := status(); now != sent {
-			n.send("STATUS=" + strings.ReplaceAll(now, "\n", " ")) // a second line could be another message
+			n.Status(now)
 			sent = now
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -71,7 +72,11 @@ func TestNotifier_SendsState(t *testing.T) {
 		n.Reloading()
 		n.Ready()
 		n.Stopping()
-		if got, want := m.received(), "READY=1 RELOADING=1 READY=1 STOPPING=1"; got != want {
+		want := "^READY=1 RELOADING=1 READY=1 STOPPING=1$"
+		if runtime.GOOS == "linux" {
+			want = `^READY=1 RELOADING=1\nMONOTONIC_USEC=[1-9]\d* READY=1 STOPPING=1$`
+		}
+		if got := m.received(); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("messages at %s = %s, want %s", path, got, want)
 		}
 		if _, ok := os.LookupEnv("NOTIFY_SOCKET"); ok {
