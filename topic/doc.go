@@ -22,7 +22,7 @@
 //     each other.
 //  2. A message that is published after Subscribe has returned is delivered or covered by a gap, if the two
 //     nodes get in contact while the publisher runs. Slightly earlier messages may arrive too. In an open
-//     network this needs a neighbour that has subscribed earlier; otherwise it holds from the first message.
+//     network, a node whose only sources have subscribed after it begins with a gap of unknown size.
 //  3. After a network partition or the crash of a forwarder, a node continues at its position if a log
 //     still has it: for 60 seconds, or Buffer bytes.
 //  4. Loss is reported by a [GapError] at its place in the stream. If a member fails without closing its

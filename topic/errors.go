@@ -33,7 +33,7 @@ type Reason uint8
 const (
 	// Slow means that the subscriber read too slowly, and the messages have left the log.
 	Slow Reason = iota + 1
-	// Unreachable means that the node had no contact with a source while the messages were in its log.
+	// Unreachable means that the node had no contact with a source that had the messages in its log.
 	Unreachable
 	// Ended means that the publisher has failed, restarted or closed before the stream was complete.
 	Ended

@@ -230,9 +230,7 @@ func (m *machine) beginAt(in *inlet, position uint64, now time.Duration) {
 	switch {
 	case in.from == 0 && s.next > 1:
 		s.covered = now
-		if in.reason != 0 {
-			m.addGap(s, 0, in.reason, now)
-		}
+		m.addGap(s, 0, Unreachable, now)
 	case s.next > 1:
 		s.covered = s.subscribedAt()
 	}

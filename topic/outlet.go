@@ -166,18 +166,15 @@ func (s *stream) startFor(follow *record) *record {
 	if follow.next == 0 {
 		since := time.Duration(follow.clock) * time.Millisecond
 		_, r.next = s.search(func(b *batch) bool { return b.last >= since })
-		dropped := s.droppedAt != 0 && s.droppedAt >= since
 		switch {
-		case since < s.covered && !dropped: // this node has subscribed later, and cannot tell what was before
-		case !dropped:
+		case since < s.covered: // this node has subscribed later, and cannot tell what was before
+		case s.droppedAt == 0 || s.droppedAt < since:
 			r.first = r.next
-		case since >= s.covered && since <= s.beganAt:
+		case since <= s.beganAt:
 			r.first = s.began
-		default:
-			r.reason = uint64(Unreachable)
 		}
 	}
-	if r.first != 0 && r.first < r.next {
+	if r.first < r.next {
 		r.reason = uint64(Unreachable)
 	}
 	return r

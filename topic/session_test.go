@@ -195,6 +195,16 @@ func TestOpen_Jump(t *testing.T) {
 	})
 }
 
+func TestOpen_SourceHasSubscribedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openHub(t)
+		sub, n := subscribed(t, h), newNeighbour(t, h)
+		n.offer(43)
+		n.send(record{kind: kindStart, stream: 1, next: 42}, record{kind: kindData, data: batchOf(n.key, "t", time.Now(), 42, "a").rec})
+		expectText(t, sub, "(0 unreachable) a")
+	})
+}
+
 func TestOpen_RejectedBatchMutesItsStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := openHub(t)
