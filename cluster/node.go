@@ -35,7 +35,7 @@ import (
 //     [Node.Ports].
 //   - Calling: [Node.Service] calls any member that offers a service, all of them, or the owner of a key, and
 //     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
-//     and [Node.Ping] call one member.
+//     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.
 //   - Membership: [Node.Members], [Node.Member], [Node.Past], [Node.Find], [Node.Watch], [Node.Events],
 //     [Node.WaitMembers], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate]; [Node.SetMeta], [Node.MetaOf]
 //     and [Node.WatchMeta] share metadata.
