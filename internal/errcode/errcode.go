@@ -15,6 +15,7 @@ import (
 	"kith/internal/sockerr"
 	"kith/p2p"
 	"kith/port"
+	"kith/topic"
 )
 
 // A Class has the codes of one kind of error. Programs rely on them, so they never change.
@@ -33,7 +34,7 @@ var (
 	ErrNotOpen = errors.New("not open")
 )
 
-const timeoutExit = 5
+const timeoutExit, partlyExit = 5, 8
 
 // A Row matches the errors that wrap its cause, if it has one, and that its function accepts, if it has one.
 type Row struct {
@@ -50,6 +51,8 @@ var Table = []Row{
 	{Class{"EHANDLER", "ERR_HANDLER_FAILED", 1, false}, nil, has[*port.RemoteError], "the handler has failed, with this message"},
 	{Class{"EFAILED", "ERR_INVALID_CONFIG", 3, false}, nil, has[*cluster.ConfigError], "the configuration is invalid"},
 	{Class{"EFAILED", "ERR_INVALID_CERTIFICATE", 3, false}, nil, has[*cert.LoadError], "the certificate files are invalid"},
+	{Class{"EGAP", "EGAP", partlyExit, false}, nil, has[*topic.GapError], "a subscription has missed messages; the node sends this as an event"},
+	{Class{"EUNCONFIRMED", "EUNCONFIRMED", partlyExit, false}, nil, has[*topic.FlushError], "the subscribers that the message names have not confirmed what was published"},
 	{Class{"ENOMEMBER", "ERR_UNKNOWN_MEMBER", 6, true}, gossip.ErrUnknown, nil, "there is no such member"},
 	{Class{"ENOPORT", "ERR_NO_PORT", 6, false}, port.ErrNoPort, nil, "there is no such port or service"},
 	{Class{"EMODE", "ERR_WRONG_MODE", 7, false}, port.ErrWrongMode, nil, "the port has another mode"},
@@ -59,6 +62,9 @@ var Table = []Row{
 	{Class{"EBUSY", "ERR_BUSY", 7, false}, port.ErrBusy, nil, "the member, the node or the program has reached a limit"},
 	{Class{"ESHUTDOWN", "ERR_LEAVING", 7, false}, port.ErrDraining, nil, "the member is leaving"},
 	{Class{"ESTALE", "ERR_RESTARTED", 6, false}, port.ErrStale, nil, "the member has restarted, and the peer was given with a generation"},
+	{Class{"ENOTALLOWED", "ENOTALLOWED", 7, true}, topic.ErrNotAllowed, nil, "this node may not publish on the topic"},
+	{Class{"EMSGSIZE", "ERR_TOO_LARGE", 7, true}, topic.ErrTooLarge, nil, "a message for a topic has more than 1 MiB"},
+	{Class{"EBUSY", "ERR_BUSY", 7, true}, topic.ErrBusy, nil, "the node has too many topics or subscriptions"},
 	{Class{"ECONNREFUSED", "ERR_REFUSED", 7, false}, p2p.DiscRefused, has[*p2p.DisconnectError], "the member rejects this node, for example its certificate"},
 	{Class{"ECONNREFUSED", "ERR_REFUSED", timeoutExit, false}, nil, func(err error) bool { return isRejected(err) && has[*port.UnreachableError](err) }, "the handshake with the member has failed on a certificate or a version"},
 	{Class{"ECONNREFUSED", "ERR_REFUSED", 1, false}, nil, isRejected, "a certificate or a version is not acceptable for another operation"},
@@ -67,6 +73,8 @@ var Table = []Row{
 	{Class{"ECLOSED", "ERR_CLOSED", 1, false}, nil, isClosed, "the session with the member has ended"},
 	{Class{"ECLOSED", "ERR_CLOSED", 1, true}, ErrNotOpen, nil, "the `connect` operation has ended"},
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, ErrInvalid, nil, "the operation is invalid"},
+	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, true}, topic.ErrBadTopic, nil, "the topic or pattern is invalid"},
+	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, true}, topic.ErrRejected, nil, "the node's validation rejects the message"},
 	{Class{"EFAILED", "EADDRINUSE", 1, false}, syscall.EADDRINUSE, nil, "another program uses the address"},
 	{Class{"EFAILED", "EADDRNOTAVAIL", 1, false}, syscall.EADDRNOTAVAIL, nil, "this machine does not have the address"},
 	{Class{"EFAILED", "EACCES", 1, false}, fs.ErrPermission, nil, "a permission is missing"},
@@ -84,7 +92,7 @@ func Of(err error) Class {
 			break
 		}
 	}
-	if isTimeout(err) { // the other codes name the cause, but the exit code says that a longer timeout may help
+	if isTimeout(err) && class.Exit != partlyExit { // the other codes name the cause, but the exit code says that a longer timeout may help
 		class.Exit = timeoutExit
 	}
 	class.NotRun = class.NotRun || port.NotRun(err)

@@ -16,6 +16,7 @@ import (
 	"kith/internal/operr"
 	"kith/p2p"
 	"kith/port"
+	"kith/topic"
 )
 
 func TestOf(t *testing.T) {
@@ -54,8 +55,16 @@ func TestOf(t *testing.T) {
 		{fs.ErrNotExist, "{EFAILED ENOENT 1 false}"},
 		{syscall.ECONNRESET, "{EFAILED ECONNRESET 1 false}"},
 		{syscall.EPIPE, "{EFAILED EPIPE 1 false}"},
+		{topic.ErrBadTopic, "{EINVAL ERR_INVALID_ARG_VALUE 2 true}"},
+		{topic.ErrRejected, "{EINVAL ERR_INVALID_ARG_VALUE 2 true}"},
+		{topic.ErrNotAllowed, "{ENOTALLOWED ENOTALLOWED 7 true}"},
+		{topic.ErrTooLarge, "{EMSGSIZE ERR_TOO_LARGE 7 true}"},
+		{topic.ErrBusy, "{EBUSY ERR_BUSY 7 true}"},
+		{topic.ErrClosed, "{ECLOSED ERR_CLOSED 1 false}"},
 
 		// Errors that match several rows.
+		{&topic.GapError{Reason: topic.NotAllowed}, "{EGAP EGAP 8 false}"},
+		{&topic.FlushError{Err: context.DeadlineExceeded}, "{EUNCONFIRMED EUNCONFIRMED 8 false}"},
 		{unreachable(syscall.ECONNREFUSED), "{EHOSTUNREACH ERR_NOT_CONNECTED 5 true}"},
 		{unreachable(context.DeadlineExceeded), "{EHOSTUNREACH ERR_NOT_CONNECTED 5 true}"},
 		{unreachable(net.ErrClosed), "{EHOSTUNREACH ERR_NOT_CONNECTED 5 true}"},
