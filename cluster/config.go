@@ -10,6 +10,7 @@ import (
 	"kith/cluster/internal/config"
 	"kith/cluster/internal/pki"
 	"kith/gossip"
+	"kith/topic"
 )
 
 // A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it, without
@@ -40,6 +41,8 @@ type Config struct {
 	DialTimeout time.Duration
 	// Allow is in the form of Node.Allow.
 	Allow map[uint16][]string
+	// AllowTopics is in the form of Node.AllowTopics.
+	AllowTopics map[string]topic.Access
 	// Admin is the path of the local socket through which the command reaches the node. Empty means the
 	// default.
 	Admin string

@@ -53,6 +53,7 @@
 //	path.go         whether a session is direct, and why not
 //	callers.go      which members call a port
 //	seedcheck.go    examines the seeds without joining
+//	topicstatus.go  topics in the status and the problems
 //	restarts.go     counts the restarts of scripts
 //	deprecated.go   the methods that Status replaces
 //

@@ -149,6 +149,8 @@ type Node struct {
 
 	restarts scriptRestarts
 
+	topicStats, topicLosses atomic.Value // see topicstatus.go
+
 	mu       sync.Mutex // protects the fields below; never held while waiting
 	state    state
 	handlers map[uint16]handler  // by port number
@@ -168,6 +170,7 @@ func (c *Config) Node() *Node {
 		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
+		AllowTopics: c.AllowTopics,
 	}
 }
 
@@ -204,12 +207,14 @@ type nodeFields struct {
 	NoRelay     bool
 	Protocols   []p2p.Protocol
 	DialTimeout time.Duration // never 0
+
+	topicLosses *atomic.Value
 }
 
 func (n *Node) fields() nodeFields {
 	return nodeFields{
 		CA: n.CA, Cert: n.Cert, Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay, Protocols: n.Protocols,
-		DialTimeout: n.dialTimeout(), CAKey: n.CAKey, StateFile: n.statePath(),
+		DialTimeout: n.dialTimeout(), CAKey: n.CAKey, StateFile: n.statePath(), topicLosses: &n.topicLosses,
 	}
 }
 

@@ -52,6 +52,7 @@ const (
 	ProblemDuplicate   ProblemKind = problem.Duplicate   // two processes have one certificate
 	ProblemUnreachable ProblemKind = problem.Unreachable // others can neither dial this node nor use a relay
 	ProblemPort        ProblemKind = problem.Port        // a port of this node rejects or fails many calls
+	ProblemTopic       ProblemKind = problem.Topic       // a subscriber has lost messages of a topic
 )
 
 // A Severity says how urgent a NodeProblem is.
@@ -133,6 +134,9 @@ func (r *run) view(now time.Time) *problem.View {
 	}
 	if r.signer != nil {
 		v.CAKeyErr = r.signer.Err()
+	}
+	if losses, ok := r.node.topicLosses.Load().(topicLossesFunc); ok {
+		v.Losses = losses(now)
 	}
 	if r.renewal != nil {
 		v.RenewalErr = r.renewal.Err()

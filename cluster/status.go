@@ -12,6 +12,7 @@ import (
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
+	"kith/topic"
 )
 
 // A Status is a snapshot of a Node, for monitoring. Fields that are named after a method of Node have its
@@ -27,6 +28,9 @@ type Status struct {
 	Joined, Draining bool
 	Members, Past    []gossip.Member
 	Ports            []port.Port
+	// Topics and TopicTotals are the results of Stats and Totals of Node.Topics.
+	Topics      []topic.Stats
+	TopicTotals []topic.Total
 	// ClockOffset is how far the clocks of other members are ahead of that of this machine: the median of
 	// those with a session, to within a few seconds. It is nil if none is known.
 	ClockOffset *time.Duration
@@ -63,6 +67,9 @@ type Status struct {
 func (n *Node) Status() Status {
 	s := Status{Time: time.Now(), Problems: n.Problems(), Ports: n.Ports(), ListNumber: new(big.Int), ScriptRestarts: n.restarts.counts()}
 	s.NotReady = n.readiness(s.Problems)
+	if stats, ok := n.topicStats.Load().(topicStatsFunc); ok {
+		s.Topics, s.TopicTotals = stats()
+	}
 	r := n.latest()
 	if r == nil {
 		return s

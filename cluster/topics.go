@@ -49,6 +49,7 @@ func (n *Node) Topics() *topic.Hub {
 		}
 		hub = &topic.Hub{Cluster: c, Allow: n.AllowTopics, Logger: n.Logger}
 		n.topics.hub, n.topics.started = hub, c.started
+		n.monitorTopics(hub)
 		close(n.topics.createdLocked())
 	}
 	ended := n.state == ending

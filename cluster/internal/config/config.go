@@ -22,6 +22,7 @@ import (
 	"kith/internal/secret"
 	"kith/node"
 	"kith/port"
+	"kith/topic"
 )
 
 // A Profile can be converted to a cluster.Profile, which describes the fields.
@@ -58,6 +59,8 @@ type Open struct {
 	// Protocols names sub-protocols of the command.
 	Protocols []string
 	Serve     []Serve
+	// AllowTopics is in the form of topic.Hub.Allow.
+	AllowTopics map[string]topic.Access
 }
 
 // A Serve is a port served by a program that reads each message from its standard input and writes

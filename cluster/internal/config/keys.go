@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kith/node"
+	"kith/topic"
 )
 
 // A Config has the fields of cluster.Config, which describes them, and what its methods need.
@@ -22,6 +23,7 @@ type Config struct {
 	Profile                                               Profile
 	DialTimeout                                           time.Duration
 	Allow                                                 map[uint16][]string
+	AllowTopics                                           map[string]topic.Access
 	Serve                                                 []Serve
 	Open                                                  *Open
 	Warnings                                              []Problem
@@ -35,7 +37,8 @@ type Config struct {
 type Key struct {
 	Name string
 	// Type is the JSON type: "text", "number", "whole number", "boolean", "list of texts", "text or
-	// list of texts", "list of 3 whole numbers", "list of objects" or "object of lists of texts".
+	// list of texts", "list of 3 whole numbers", "list of objects", "object of lists of texts" or
+	// "object of objects".
 	Type string
 	// Unit is the unit of a number, such as "ms", or empty.
 	Unit string
@@ -382,6 +385,12 @@ var ownKeys = []Key{
 		each:    func(r *reader, entries []field) { r.config.Allow = r.allow(entries) },
 	},
 	{
+		Name: "allow_topics", Type: "object of objects", Default: "{}", Empty: `"*" of allow applies to all topics`,
+		Meaning: `whose messages this node accepts on a topic, and to which members it sends its own, by the name in their certificate; the longest match applies, and a missing list is that of "*" in allow`,
+		rule:    topicsRule,
+		each:    func(r *reader, entries []field) { r.config.AllowTopics = r.allowTopics("allow_topics", entries) },
+	},
+	{
 		Name: "serve", Type: "list of objects", Default: "[]", Empty: "none",
 		Meaning: "ports that are served by a command, which reads the message from its standard input and writes the reply, by a TCP service or with a folder for kith cp; Go programs ignore it",
 		rule:    serveRule + exposeRule,
@@ -475,10 +484,18 @@ var openKeys = []Key{
 		},
 	},
 	{
-		Name: "open.protocols", Type: "list of texts", Default: "[]", Empty: "only port, which always runs",
+		Name: "open.protocols", Type: "list of texts", Default: "[]", Empty: "only port and kith-pub, which always run",
 		Meaning: "sub-protocols that the command runs with peers; Go programs ignore it",
 		rule:    `must be a list of protocols that the command implements: "foobar"`,
 		at:      func(c *Config) any { return &c.Open.Protocols }, most: 1, clean: protocol,
+	},
+	{
+		Name: "open.allow_topics", Type: "object of objects", Default: "{}", Empty: "every node may publish on every topic",
+		Meaning: "whose messages this node accepts and forwards on a topic, by their id; the longest match applies",
+		rule:    openTopicsRule,
+		each: func(r *reader, entries []field) {
+			r.config.Open.AllowTopics = r.allowTopics("open.allow_topics", entries)
+		},
 	},
 	{
 		Name: "open.serve", Type: "list of objects", Default: "[]", Empty: "none",

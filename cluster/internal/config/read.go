@@ -183,7 +183,9 @@ func (r *reader) entries(k *Key, f field) {
 	entries := r.split(f)
 	if len(entries) > maxEntries {
 		what := "nodes"
-		if strings.Contains(k.Type, "object") {
+		if k.Type == "object of objects" {
+			what = "topics"
+		} else if strings.Contains(k.Type, "object") {
 			what = "ports"
 		}
 		r.add(Problem{f.origin, f.line, f.key, "", fmt.Sprintf("must have at most %d %s, has %d", maxEntries, what, len(entries))})

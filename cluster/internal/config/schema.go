@@ -56,6 +56,12 @@ func (k Key) schema() map[string]any {
 		s["anyOf"] = []any{text, texts, map[string]any{"type": "null"}}
 	case "object of lists of texts":
 		s["type"], s["additionalProperties"] = "object", texts
+	case "object of objects":
+		access := map[string]any{"publish": texts, "subscribe": texts}
+		if k.Open {
+			delete(access, "subscribe")
+		}
+		s["type"], s["additionalProperties"] = "object", map[string]any{"type": "object", "additionalProperties": false, "properties": access}
 	case "list of 3 whole numbers":
 		s["type"], s["items"], s["minItems"], s["maxItems"] = "array", map[string]any{"type": "integer", "minimum": 0, "maximum": 65535}, 3, 3
 	default:

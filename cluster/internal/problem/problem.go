@@ -13,6 +13,7 @@
 //	revocation.go   lists that are not in effect, and members that cannot enforce them
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
+//	topic.go        subscribers that lose messages
 //	action.go       commands for the operator, and names in them
 package problem
 
@@ -56,6 +57,7 @@ const (
 	Duplicate   Kind = "duplicate"
 	Unreachable Kind = "unreachable"
 	Port        Kind = "port"
+	Topic       Kind = "topic"
 )
 
 // A Severity says how urgent a Problem is.
@@ -79,7 +81,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Port}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Port, Topic}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []Problem) {

@@ -39,6 +39,8 @@ type View struct {
 	Unreachable bool
 	// Ports are those of the node.
 	Ports []PortCount
+	// Losses is the result of the function Losses.
+	Losses []Problem
 	// CA and Cert are the paths of certificate files, for commands.
 	CA, Cert string
 }
@@ -68,6 +70,10 @@ func (t *Tracker) Update(v *View) []Problem {
 	all = append(all, t.duplicates(v)...)
 	all = append(all, t.revocations(v)...)
 	all = append(all, t.ports(v)...)
+	for _, p := range v.Losses {
+		p.Since = t.since(p.Title, v.Now)
+		all = append(all, p)
+	}
 	all = t.withNewKey(v, all)
 	sortProblems(all)
 	return all

@@ -25,6 +25,7 @@ var samples = map[string]string{
 	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
 	"allow": `{"7": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
+	"allow_topics": `{"orders.*": {"publish": ["b"]}}`, "open.allow_topics": `{"chat": {"publish": []}}`,
 	"open.key_file": `"other.key"`, "open.listen": `"127.0.0.1:8"`, "open.name": `"x"`, "open.max_peers": `3`,
 	"open.static_nodes": `[ENODE]`, "open.boot_nodes": `[ENODE]`, "open.trusted_nodes": `[ENODE]`,
 	"open.discover": `["v5"]`, "open.nodes_file": `"nodes"`, "open.nat": `"extip:192.0.2.1"`,

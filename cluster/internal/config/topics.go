@@ -1,0 +1,63 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+
+	"kith/topic"
+)
+
+const (
+	topicsRule     = `must be {"topic, or its beginning and *": {"publish": [names], "subscribe": [names]}}, with names in certificates, in which * stands for any characters`
+	openTopicsRule = `must be {"topic, or its beginning and *": {"publish": [ids of nodes, each 64 hex digits]}}`
+)
+
+// allowTopics reads the entries of allow_topics or open.allow_topics.
+func (r *reader) allowTopics(key string, entries []field) map[string]topic.Access {
+	all := make(map[string]topic.Access)
+	for _, e := range entries {
+		pattern := strings.TrimPrefix(e.key, key+".")
+		e.key = key + "." + excerpt([]byte(pattern))
+		switch _, twice := all[pattern]; {
+		case topic.CheckPattern(pattern) != nil:
+			r.reject(e, fmt.Sprintf("must be for a topic of 1 to %d bytes without control characters, with * only at its end", topic.MaxTopic))
+		case twice:
+			r.reject(e, "is set twice")
+		case e.raw[0] != '{':
+			r.reject(e, `must be an object, such as {"publish": […]}`)
+		default:
+			all[pattern] = r.access(e, strings.HasPrefix(key, openPrefix))
+		}
+	}
+	return all
+}
+
+func (r *reader) access(e field, open bool) (a topic.Access) {
+	isName, names := func(s string) bool { return len(s) <= maxCertName }, "names in certificates"
+	if open {
+		isName, names = isOpenID, `ids of 64 hex digits in lower case, as in kith status, or "*"`
+	}
+	for _, f := range r.split(e) {
+		key := strings.TrimPrefix(f.key, e.key+".")
+		f.key = e.key + "." + excerpt([]byte(key))
+		to := map[string]*[]string{"publish": &a.Publish, "subscribe": &a.Subscribe}[key]
+		list, err := value(f.raw).texts(maxEntries, func(s string) (string, error) { return s, rule(isName(s)) })
+		switch {
+		case to == nil:
+			r.reject(f, `is not a key of a topic, which has "publish" and "subscribe"`)
+		case open && to == &a.Subscribe:
+			r.reject(f, "cannot be enforced: every node of an open network can read a topic")
+		case *to != nil:
+			r.reject(f, "is set twice")
+		case err != nil:
+			r.reject(f, fmt.Sprintf("must be a list of at most %d %s; [] accepts no node", maxEntries, names))
+		default:
+			*to = list
+		}
+	}
+	return a
+}
+
+func isOpenID(s string) bool {
+	return s == "*" || len(s) == 64 && strings.Trim(s, "0123456789abcdef") == ""
+}
