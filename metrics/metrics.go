@@ -51,6 +51,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.certificates(&now)
 	s.sessions(&now)
 	s.ports(&now)
+	s.topics(&now)
 	s.scripts(&now)
 }
 

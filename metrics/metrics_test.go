@@ -124,7 +124,7 @@ func TestCollector_BeforeStartAndAfterClose(t *testing.T) {
 	}
 }
 
-// live returns the metrics of a node that has certificates, a port, and a call from another member.
+// live returns the metrics of a node that has certificates, a port, a topic, and a call from another member.
 func live(t *testing.T) string {
 	t.Helper()
 	dir := cert.Dir{Path: t.TempDir()}
@@ -155,6 +155,9 @@ func live(t *testing.T) string {
 		t.Fatal(err)
 	}
 	call(t, nodes[1], nodes[0], 80, "1ms", "fail")
+	if err := nodes[0].Topics().Publish(t.Context(), "t", nil); err != nil {
+		t.Fatal(err)
+	}
 	return scrape(t, nodes[0])
 }
 
