@@ -32,6 +32,10 @@ type Overview struct {
 	Gone    []string `json:"gone,omitempty"`
 	// Ports are those of this node.
 	Ports []Port `json:"ports,omitzero"`
+	// Topics are at most 100 of those of this node, and MoreTopics the number of the others. In a stream,
+	// both are sent together.
+	Topics     []Topic `json:"topics,omitzero"`
+	MoreTopics int     `json:"more_topics,omitempty"`
 	// Events are the last ones, the oldest first. A resumed stream may repeat some.
 	Events []Event `json:"events,omitzero"`
 	// Samples are those of the last five minutes, the oldest first.

@@ -14,6 +14,7 @@ import (
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
+	"kith/topic"
 )
 
 const (
@@ -47,7 +48,7 @@ func (c *snapshots) latest(s *Server) *Overview {
 	status := s.Node.Status()
 	v := &view{
 		now: now, self: status.Ref, kith: s.Version, members: listed(status.Members, status.Past),
-		problems: status.Problems, history: status.History, ports: status.Ports, sessions: sessions(s.Node),
+		problems: status.Problems, history: status.History, ports: status.Ports, topics: status.Topics, sessions: sessions(s.Node),
 	}
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
 	if now.Sub(c.expiresAt) > certificateAge || slices.ContainsFunc(v.members, isNew) {
@@ -120,6 +121,7 @@ type view struct {
 	problems []cluster.NodeProblem
 	history  cluster.History
 	ports    []port.Port
+	topics   []topic.Stats
 	callers  map[uint16][]cluster.Caller
 	sessions map[node.ID]p2p.SessionStats
 	expires  map[node.ID]time.Time
@@ -130,6 +132,8 @@ func (v *view) overview() *Overview {
 		Schema: Schema, Now: millis(v.now), Node: v.node(), Headline: v.headline(), Problems: v.problemList(), Steps: v.steps(),
 		Members: []Member{}, Ports: v.portList(), Events: v.events(), Samples: v.samples(), run: v.self.Generation,
 	}
+	o.Topics = v.topicList()
+	o.MoreTopics = len(v.topics) - len(o.Topics)
 	if n := len(o.Samples); n > 0 {
 		o.sampled = o.Samples[n-1].Time
 	}

@@ -8,6 +8,7 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const {spawn} = require("node:child_process");
 const path = require("node:path");
 const axe = require("axe-core");
 const {Cluster, openBrowser, eventually} = require("./harness.js");
@@ -156,6 +157,19 @@ test("a hostile name stays text", async () => {
   assert.equal(await page.locator("img").count(), 0);
   for (const command of await page.locator("#problems code").allInnerTexts()) assert.doesNotMatch(command, /[<>]/);
   await check("hostile");
+});
+
+test("topics, whose names stay text", async () => {
+  const subscriber = spawn("kith", ["--node", "fra-1.sock", "sub", "<*"], {cwd: cluster.dir, stdio: "ignore"});
+  try {
+    await eventually("the page shows the subscription", async () => assert.equal(await page.locator("#topic-rows .name").innerText(), "<*"));
+    cluster.run("--node", "fra-2.sock", "pub", HOSTILE + "x".repeat(200), "hello");
+    await eventually("the page shows the topic", async () => assert.ok((await page.locator("#topic-rows").innerText()).includes(HOSTILE)));
+    assert.equal(await page.locator("#topics img").count(), 0);
+    await check("topics");
+  } finally {
+    subscriber.kill();
+  }
 });
 
 test("a node that is cut off", async () => {
