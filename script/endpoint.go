@@ -8,7 +8,7 @@ import (
 	"kith/script/internal/js"
 )
 
-// An endpoint is a client or a connection.
+// An endpoint is a client, a connection or a subscription.
 type endpoint interface {
 	base() *endpointBase
 	// release closes the endpoint at once. It may wait for a dial.
@@ -149,13 +149,17 @@ func (v *vm) closeEndpoint(a args) (js.Value, error) {
 // flushTimeout is how long p2p.close waits for messages that were sent before it.
 const flushTimeout = time.Second
 
-// flush waits until the endpoints of a node have sent their queues.
+// flush waits until a node and its endpoints have sent their queues.
 func (r *runner) flush(ctx context.Context, in *instance) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
+	queues := []*outbox{&in.published}
 	for _, e := range r.endpointsWhere(func(e endpoint) bool { return e.base().instance == in }) {
+		queues = append(queues, &e.base().outbox)
+	}
+	for _, q := range queues {
 		select {
-		case <-e.base().outbox.flushed():
+		case <-q.flushed():
 		case <-ctx.Done():
 			return
 		}

@@ -75,7 +75,7 @@ declare module "native/js_p2p.js" {
   export type ErrorCode =
     | "ERR_TIMEOUT" | "ERR_BUSY" | "ERR_UNKNOWN_MEMBER" | "ERR_NOT_CONNECTED" | "ERR_REFUSED" | "ERR_RESTARTED" | "ERR_LEAVING"
     | "ERR_CLOSED" | "ERR_NO_PORT" | "ERR_WRONG_MODE" | "ENOTALLOWED" | "ERR_TOO_LARGE" | "ERR_HANDLER_FAILED" | "ERR_PORT_IN_USE"
-    | "ERR_INVALID_CONFIG" | "ERR_INVALID_CERTIFICATE" | "ERR_INVALID_ARG_VALUE" | "MODULE_NOT_FOUND"
+    | "ERR_INVALID_CONFIG" | "ERR_INVALID_CERTIFICATE" | "ERR_INVALID_ARG_VALUE" | "MODULE_NOT_FOUND" | "EGAP" | "EUNCONFIRMED"
     | "ECONNREFUSED" | "ECONNRESET" | "EPIPE" | "EADDRINUSE" | "EADDRNOTAVAIL" | "EACCES" | "ENOENT";
 
   export interface P2PError extends Error {
@@ -173,6 +173,21 @@ declare module "native/js_p2p.js" {
 
     /** Returns the service that all members with a port of this name offer together. */
     service(name: string): P2PServiceNat;
+
+    /** Publishes up to 1 MiB to all subscribers of a topic. Messages keep the order of the calls. */
+    publish(topic: string, payload: Payload): Promise<void>;
+
+    /**
+     * Resolves when the nodes of all subscribers have confirmed the earlier messages. After the timeout (default
+     * 30000 ms) it rejects with EUNCONFIRMED, and the message names the others.
+     */
+    flush(options?: { timeout?: number; signal?: AbortSignal }): Promise<void>;
+
+    /**
+     * Subscribes to the messages that are published from now on.
+     * @param pattern a topic, or the beginning of topics and `*`
+     */
+    subscribe(pattern: string, options?: SubscribeOptions): Promise<P2PSubscription>;
 
     /** The id of this node, with its generation. */
     id(): NodeID;
@@ -289,6 +304,52 @@ declare module "native/js_p2p.js" {
 
     /** Sends a request to one of the ports of mode 2, with the timeout of P2PClientNat.request. */
     request(payload: Payload, timeout?: number): Promise<Uint8Array>;
+  }
+
+  /** A message of a topic. */
+  export interface TopicMessage {
+    readonly topic: string;
+    readonly from: NodeID;
+    /** The name in the certificate of the publisher. */
+    readonly publisher: string;
+    /** 1, 2, 3 and so on, for each topic and generation of the publisher. */
+    readonly seq: number;
+    readonly data: Uint8Array;
+  }
+
+  /** Messages of one publisher that a subscription has missed. */
+  export interface Gap {
+    readonly topic: string;
+    readonly from: NodeID;
+    readonly publisher: string;
+    /** 0 if the number is unknown; perhaps none was missed. */
+    readonly count: number;
+    readonly reason: "slow" | "unreachable" | "ended" | "rejected" | "not-allowed";
+  }
+
+  export interface SubscribeOptions {
+    /** Ends the subscription. The loop then throws its reason. */
+    signal?: AbortSignal;
+    /**
+     * Is called at the place of each gap, and the loop continues when it has finished. Without it, a gap throws
+     * an error with the code EGAP and the property gap.
+     */
+    onGap?: (gap: Gap) => unknown;
+  }
+
+  /** The messages of the topics that match a pattern. Leaving a loop over it closes it. */
+  export class P2PSubscription {
+    private constructor();
+
+    next(): Promise<IteratorResult<TopicMessage, undefined>>;
+    return(): Promise<IteratorResult<TopicMessage, undefined>>;
+    [Symbol.asyncIterator](): this;
+
+    /** Ends the subscription, and a loop over it. */
+    close(): void;
+
+    /** Closes the subscription at the end of a block with `using`. */
+    [Symbol.dispose](): void;
   }
 
   /** The sender of a message, and the methods that reply to it. */

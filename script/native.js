@@ -102,6 +102,23 @@
       return new P2PServiceNat(key, this.#node, name);
     }
 
+    publish(topic, payload) {
+      return async((call) => host.publish(call, this.#node, topic, payload));
+    }
+
+    async flush(options) {
+      const { timeout, signal } = options ?? {};
+      signal?.throwIfAborted();
+      await until(signal, async((call) => host.flush(call, this.#node, timeout)));
+    }
+
+    async subscribe(pattern, options) {
+      const { signal, onGap } = options ?? {};
+      if (onGap !== undefined && typeof onGap !== "function") throw new TypeError("P2PNat: subscribe: onGap must be a function");
+      signal?.throwIfAborted();
+      return new P2PSubscription(key, host.subscribe(this.#node, pattern), signal, onGap);
+    }
+
     id() {
       return host.nodeID(this.#node);
     }
@@ -168,7 +185,7 @@
     }
   }
 
-  // Closes clients and connections that the script no longer references.
+  // Closes clients, connections and subscriptions that the script no longer references.
   const unreferenced = new FinalizationRegistry((client) => host.closeEndpoint(client));
 
   class P2PClientNat {
@@ -226,13 +243,17 @@
   async function dial(node, options, start) {
     const { timeout, signal } = typeof options === "number" ? { timeout: options } : (options ?? {});
     signal?.throwIfAborted();
-    const dialled = async((call) => start(call, timeout)).then((conn) => new P2PConnection(key, node, conn, signal));
-    if (signal === undefined) return dialled;
+    return until(signal, async((call) => start(call, timeout)).then((conn) => new P2PConnection(key, node, conn, signal)));
+  }
+
+  // until settles like a promise, but rejects when the signal is aborted.
+  async function until(signal, promise) {
+    if (signal === undefined) return promise;
     const aborted = Promise.withResolvers();
     const abort = () => aborted.reject(signal.reason);
     signal.addEventListener("abort", abort);
     try {
-      return await Promise.race([dialled, aborted.promise]);
+      return await Promise.race([promise, aborted.promise]);
     } finally {
       signal.removeEventListener("abort", abort);
     }
@@ -380,6 +401,65 @@
     }
   }
 
+  class P2PSubscription {
+    #number;
+    #signal;
+    #onGap;
+    #abort;
+    #closed = false;
+    #last = Promise.resolve(); // calls of next take turns
+
+    constructor(by, number, signal, onGap) {
+      if (by !== key) throw new TypeError("P2PSubscription: await p2p.subscribe(pattern) makes one");
+      this.#number = number;
+      this.#signal = signal;
+      this.#onGap = onGap;
+      this.#abort = () => host.closeEndpoint(number);
+      signal?.addEventListener("abort", this.#abort);
+      unreferenced.register(this, number, this);
+    }
+
+    next() {
+      const result = this.#last.then(() => this.#next());
+      this.#last = result.then(undefined, () => this.close());
+      return result;
+    }
+
+    async #next() {
+      while (!this.#closed) {
+        const got = await async((call) => host.nextMessage(call, this.#number));
+        this.#signal?.throwIfAborted();
+        if (got === undefined || this.#closed) break;
+        const [topic, from, publisher, number, value, reason] = got; // see nextMessage in topics.go
+        if (reason === undefined) return { done: false, value: { topic, from, publisher, seq: number, data: value } };
+        const gap = { topic, from, publisher, count: number, reason };
+        if (this.#onGap === undefined) throw Object.assign(value, { gap });
+        await this.#onGap.call(undefined, gap);
+      }
+      return this.return();
+    }
+
+    async return() {
+      this.close();
+      return { done: true, value: undefined };
+    }
+
+    close() {
+      this.#closed = true;
+      this.#signal?.removeEventListener("abort", this.#abort);
+      unreferenced.unregister(this);
+      host.closeEndpoint(this.#number);
+    }
+
+    [Symbol.asyncIterator]() {
+      return this;
+    }
+
+    [Symbol.dispose]() {
+      this.close();
+    }
+  }
+
   const routes = []; // the data that all replies of a port share
 
   // The first argument of a handler. reply.go creates one for each message, describes its fields and
@@ -419,6 +499,7 @@
       P2PClientNat,
       P2PConnection,
       P2PServiceNat,
+      P2PSubscription,
       p2pConfigDefault: JSON.parse(defaults),
     };
   }

@@ -21,13 +21,14 @@ import (
 
 // An instance is a node that a script has started, in JavaScript a P2PNat.
 type instance struct {
-	number   int
-	node     *cluster.Node
-	owner    *vm
-	begin    func()        // starts the events of members; called when the script receives the node, so that it can add listeners first
-	ended    chan struct{} // closed after the script has received the close event
-	draining atomic.Bool   // no handler receives a connection any longer
-	hold     *host.Hold    // keeps the program alive; protected by runner.mu
+	number    int
+	node      *cluster.Node
+	owner     *vm
+	begin     func()        // starts the events of members; called when the script receives the node, so that it can add listeners first
+	ended     chan struct{} // closed after the script has received the close event
+	draining  atomic.Bool   // no handler receives a connection any longer
+	published outbox        // messages for topics
+	hold      *host.Hold    // keeps the program alive; protected by runner.mu
 }
 
 func (v *vm) startP2P(a args) (js.Value, error) {

@@ -1,0 +1,133 @@
+package script
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"kith/cluster"
+	"kith/script/internal/js"
+	"kith/topic"
+)
+
+// confirmTimeout is the default timeout of p2p.flush.
+const confirmTimeout = 30 * time.Second
+
+// publish uses the outbox of the node, so that messages keep their order if the script does not wait for each.
+func (v *vm) publish(a args) (js.Value, error) {
+	in, err := v.instance(a, 1)
+	if err != nil {
+		return js.Value{}, err
+	}
+	name, err := a.str(2, "publish: topic")
+	if err != nil {
+		return js.Value{}, err
+	}
+	data, err := a.payload(3, "publish: payload")
+	if err != nil {
+		return js.Value{}, err
+	}
+	done, err := v.beginPromise(a.float(0))
+	if err != nil {
+		return js.Value{}, err
+	}
+	send := func(ctx context.Context) error { return in.node.Topics().Publish(ctx, name, data) }
+	if err := in.published.add(v.run, outgoing{len(data), send, done}); err != nil {
+		done(nil, err)
+	}
+	return js.Value{}, nil
+}
+
+// flushTopics implements p2p.flush. It takes its turn in the outbox, so that it covers all earlier messages, but
+// waits outside of it.
+func (v *vm) flushTopics(a args) (js.Value, error) {
+	in, err := v.instance(a, 1)
+	if err != nil {
+		return js.Value{}, err
+	}
+	limit, err := a.timeout(2, "flush: timeout", confirmTimeout)
+	if err != nil {
+		return js.Value{}, err
+	}
+	turn := make(chan struct{})
+	mark := outgoing{send: func(context.Context) error { return nil }, done: func(result, error) { close(turn) }}
+	if err := in.published.add(v.run, mark); err != nil {
+		return js.Value{}, err
+	}
+	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) {
+		<-turn
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return nil, in.node.Topics().Flush(ctx)
+	})
+}
+
+// A subscription is read only while the script waits for a message, so a slow script causes gaps and uses no
+// memory.
+type subscription struct {
+	endpointBase
+	messages *topic.Subscription
+}
+
+func (s *subscription) release() { _ = s.messages.Close() } // never fails
+
+func (s *subscription) close() {
+	s.owner.run.removeEndpoint(s)
+	s.release()
+}
+
+func (v *vm) subscribe(a args) (js.Value, error) {
+	in, err := v.instance(a, 0)
+	if err != nil {
+		return js.Value{}, err
+	}
+	pattern, err := a.str(1, "subscribe: pattern")
+	if err != nil {
+		return js.Value{}, err
+	}
+	s := &subscription{endpointBase: endpointBase{instance: in, owner: v}}
+	if s.messages, err = in.node.Topics().Subscribe(pattern); err != nil {
+		return js.Value{}, err
+	}
+	if err := v.run.keepEndpoint(s); err != nil {
+		s.release()
+		return js.Value{}, err
+	}
+	return v.engine.Int(s.number), nil
+}
+
+// nextMessage resolves to [topic, from, publisher, seq, data] for a message, to [topic, from, publisher, count,
+// error, reason] for a gap, and to undefined if the script has closed the subscription or its node.
+func (v *vm) nextMessage(a args) (js.Value, error) {
+	s, _ := v.endpoint(a, 1).(*subscription)
+	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) {
+		if s == nil {
+			return nil, nil
+		}
+		for m, err := range s.messages.Messages(ctx) {
+			return s.describe(&m, err)
+		}
+		return nil, nil
+	})
+}
+
+func (s *subscription) describe(m *topic.Message, err error) (result, error) {
+	gap, isGap := errors.AsType[*topic.GapError](err)
+	switch {
+	case err == nil:
+		return func(e *js.VM) js.Value {
+			return e.Array(e.String(m.Topic), e.String(m.From.String()), e.String(m.Publisher), e.Number(float64(m.Seq)), e.Bytes(m.Data))
+		}, nil
+	case isGap:
+		return func(e *js.VM) js.Value {
+			return e.Array(e.String(gap.Topic), e.String(gap.From.String()), e.String(gap.Publisher), e.Number(float64(gap.Count)),
+				errorValue(e, gap), e.String(gap.Reason.String()))
+		}, nil
+	case !errors.Is(err, topic.ErrClosed):
+		return nil, err
+	}
+	if why := s.instance.node.Err(); errors.Is(why, cluster.ErrSuperseded) {
+		return nil, why
+	}
+	return nil, nil
+}
