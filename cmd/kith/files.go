@@ -16,26 +16,19 @@ const maxFile = 1 << 20
 // readInput reads a file, or standard input if the name is "-". More than limit bytes are an error.
 // Ctrl-C and SIGTERM end the wait for a pipe.
 func readInput(a *app, file string, limit int) ([]byte, error) {
-	type result struct {
-		data []byte
-		err  error
-	}
-	done := make(chan result, 1)
-	go func() { // may only end with the process, because nothing interrupts a read from a pipe
-		var r result
+	var data []byte
+	err := interruptible(a.ctx, func() (err error) {
 		if file == "-" {
-			r.data, r.err = readLimited(a.stdin, "standard input", limit)
+			data, err = readLimited(a.stdin, "standard input", limit)
 		} else {
-			r.data, r.err = readFile(file, limit)
+			data, err = readFile(file, limit)
 		}
-		done <- r
-	}()
-	select {
-	case r := <-done:
-		return r.data, r.err
-	case <-a.ctx.Done():
-		return nil, a.ctx.Err()
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
+	return data, nil
 }
 
 func readFile(file string, limit int) ([]byte, error) {

@@ -14,6 +14,7 @@ var commandGroups = kong.Groups{
 	"start":    "Start and stop:",
 	"inspect":  "Inspect a running node:",
 	"services": "Offer and use services:",
+	"topics":   "Publish and subscribe:",
 	"setup":    "Manage certificates and configurations:",
 	"open":     "Work with open networks:",
 	"other":    "Other commands:",

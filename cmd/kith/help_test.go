@@ -11,6 +11,7 @@ import (
 
 // exampleValues replaces abbreviations in examples by valid values.
 var exampleValues = strings.NewReplacer(
+	"'orders.*'", "orders.*", // the shell removes the quotes
 	"enode://…", "enode://79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798"+
 		"483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8",
 	"enr:…", "enr:-IS4QHCYrYZbAKWCBRlAy5zzaDZXJBGkcnh4MHcBFZntXNFrdvJjX04jRzjz"+

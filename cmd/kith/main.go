@@ -57,6 +57,10 @@ type cli struct {
 	Send    sendCmd    `cmd:"" group:"services" ignores:"output" help:"Send a message to a port."`
 	Dgram   dgramCmd   `cmd:"" group:"services" ignores:"output" help:"Send a small message that may be lost to a port."`
 
+	Pub    pubCmd    `cmd:"" group:"topics" ignores:"output" help:"Publish messages to all subscribers of a topic."`
+	Sub    subCmd    `cmd:"" group:"topics" help:"Subscribe to topics and print their messages."`
+	Topics topicsCmd `cmd:"" group:"topics" help:"List the topics of the node, with rates and losses."`
+
 	Certs  certsCmd  `cmd:"" group:"setup" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
 	Config configCmd `cmd:"" group:"setup" ignores:"node" help:"Check and explain configurations."`
 

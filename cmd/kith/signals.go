@@ -34,3 +34,16 @@ func surviveClosedOutput() { discard(syscall.SIGPIPE) }
 
 // discard is like signal.Ignore, but does not affect child processes.
 func discard(signals ...os.Signal) { signal.Notify(make(chan os.Signal, 1), signals...) }
+
+// interruptible returns when f has returned or ctx has ended. Nothing interrupts a read from a pipe or a write
+// to one, so f may only end with the process.
+func interruptible(ctx context.Context, f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -9,6 +9,7 @@
 // from the table of the [Backend], whose rows table.go defines. Requests that carry data have their own paths:
 //
 //	POST /v1/call      the body is the message, as for send and dgram: server.go
+//	POST /v1/publish   the body is a message for a topic, or several lines: topics.go
 //	POST /v1/connect   becomes a connection to a port: connect.go
 //	POST /v1/accept    becomes a connection to a port of a program: accept.go
 //	POST /v1/messages  becomes a connection for frames: messages.go
@@ -48,6 +49,8 @@ type Backend interface {
 	// Open opens a port of a member, or a service, for many messages. It waits for a member that has not
 	// joined yet.
 	Open(ctx context.Context, to Target) (*Remote, error)
+	// OpenTopic opens a topic for publishing. It does not wait.
+	OpenTopic(net Network, topic string) (*Remote, error)
 	// Serve serves a port until stop is called, with a handler for each network.
 	Serve(
 		net Network, number uint16, name string, mode port.Mode, handler func(Network) port.Handler,

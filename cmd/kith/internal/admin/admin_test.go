@@ -129,6 +129,10 @@ func (f *fakeNode) Open(context.Context, admin.Target) (*admin.Remote, error) {
 	return nil, port.ErrNoPort
 }
 
+func (f *fakeNode) OpenTopic(admin.Network, string) (*admin.Remote, error) {
+	return nil, port.ErrNotAllowed
+}
+
 func (f *fakeNode) Listen(uint16, string) (net.Listener, error) { return nil, port.ErrInUse }
 
 func open(t *testing.T, f *fakeNode, path string) *admin.Client {

@@ -308,6 +308,10 @@ func Ask[T any](ctx context.Context, c *Client, method, what string, params url.
 		return doc, err
 	}
 	defer answer.Body.Close()
+	return decodeAnswer[T](answer)
+}
+
+func decodeAnswer[T any](answer *http.Response) (doc T, err error) {
 	if err := json.NewDecoder(answer.Body).Decode(&doc); err != nil {
 		return doc, fmt.Errorf("the node's answer: %w", plainError(err))
 	}

@@ -26,6 +26,7 @@ type operation struct {
 	cancel func()
 	size   int     // of its message
 	remote *remote // of a connect operation that has succeeded
+	window *window // of a paced operation; protected by operations.mu
 }
 
 // operations are those in progress. The zero value is ready to use.

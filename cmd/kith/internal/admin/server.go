@@ -63,6 +63,7 @@ func (s *Server) Start() {
 	mux.Handle("POST /v1/call", s.message(port.Request))
 	mux.Handle("POST /v1/send", s.message(port.Send))
 	mux.Handle("POST /v1/dgram", s.message(port.Unreliable))
+	mux.Handle("POST /v1/publish", handler(s.publish))
 	if s.Dash != nil {
 		mux.Handle("/dash/", http.StripPrefix("/dash", s.Dash.Handler()))
 	}
@@ -151,7 +152,7 @@ func (op Operation) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 	write := startStream(w)
 	for doc := range docs {
-		if doc != nil && write(doc) != nil {
+		if doc != nil && write(document(doc)) != nil {
 			break
 		}
 	}

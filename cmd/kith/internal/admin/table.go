@@ -26,6 +26,9 @@ type Operation struct {
 	Doc    string // describes the result in docs/LOCAL.md
 	// InOrder makes later frames of the program wait for the operation, which therefore must not block.
 	InOrder bool
+	// Paced makes a Stream over frames wait for the acks of the program. Its first item is nil, and the
+	// others are documents or of type *frames.PublicationBody.
+	Paced bool
 	// FrameDefaults is a JSON object with arguments whose defaults differ from those over HTTP.
 	FrameDefaults string
 }

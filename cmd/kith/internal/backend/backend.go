@@ -1,7 +1,7 @@
 // Package backend answers the requests of the local socket for a running node.
 //
 // [New] creates a [Backend] from a started cluster.Node, opennet.Node, or both. ops.go has the table of
-// operations; those that carry data are in data.go. For each kind of node, cluster.go and
+// operations; those that carry data are in data.go and topics.go. For each kind of node, cluster.go and
 // open.go implement the interface network: they find peers by name and convert data to the documents of package
 // admin. errors.go adds hints.
 package backend
@@ -21,6 +21,7 @@ import (
 	"kith/cmd/kith/internal/opennet"
 	"kith/node"
 	"kith/port"
+	"kith/topic"
 )
 
 // A Backend implements admin.Backend, which documents its methods.
@@ -60,6 +61,7 @@ type network interface {
 	confirm(ctx context.Context, peer node.Ref) error
 	handle(number uint16, name string, mode port.Mode, h port.Handler) error
 	unhandle(number uint16)
+	topics() *topic.Hub
 }
 
 // A location is a port of a peer that has been found.

@@ -81,7 +81,7 @@ func TestBackend_OpenNetworkOnly(t *testing.T) {
 	n := openOnly(t)
 	s := n.Status()
 	if s.Network != admin.NetOpen || s.Open == nil || s.ID != s.Open.ID || s.Name != "x" || s.DaysLeft != nil ||
-		s.Open.MaxPeers != 3 || len(s.Open.Protocols) != 2 {
+		s.Open.MaxPeers != 3 || len(s.Open.Protocols) != 3 {
 		t.Errorf("Status = %+v, open %+v", s, s.Open)
 	}
 	ops := operations{Backend: n}

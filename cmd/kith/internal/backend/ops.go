@@ -30,6 +30,9 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "ready", Method: "GET", Func: admin.Bind(o.ready), Doc: "`{\"joined\": true}` when the node knows the other members. `{\"joined\": false, \"why\": \"…\"}` after the timeout (default: 3 s), or when the cluster rejects the node"},
 		{Name: "set", Method: "POST", Func: admin.Bind(o.set), InOrder: true, Doc: "`{}`. Sets metadata of the node to a value in base64; without a value, deletes it. The peer can only be `self`"},
 		{Name: "get", Method: "GET", Func: admin.Bind(o.get), InOrder: true, Doc: "`{\"value\": \"BASE64\"}`, or `{}` if the member has not set the key"},
+		{Name: "topics", Method: "GET", Func: admin.Bind(o.topicList), Doc: "the document of `kith topics -o json`"},
+		{Name: "subscribe", Method: "GET", Func: admin.Bind(o.subscribe), Paced: true, Doc: "the documents of `kith sub TOPIC -o json`. It stays open. In frames, the result is `{}`, and [messages and gaps](#topics) follow"},
+		{Name: "flush", Method: "POST", Func: admin.Bind(o.flush), Doc: "`{}` when the nodes of all subscribers have confirmed what was published on the topic, or without one on all topics. Otherwise `EUNCONFIRMED`, at the latest after the timeout (default: 30 s)"},
 		{Name: "leave", Method: "POST", Func: admin.Bind(o.leave), Doc: "`{}`. The node leaves the cluster and exits"},
 	}
 }

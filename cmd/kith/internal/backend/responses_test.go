@@ -91,7 +91,7 @@ func contains(got, want any) bool {
 }
 
 // volatile are the fields whose values depend on the machine or on the order of goroutines.
-var volatile = strings.Fields("pid time since seen phi mean_s rtt_ms loss limit_s sure_s bytes_in bytes_out inbound address protocols capabilities checks health")
+var volatile = strings.Fields("pid time since seen phi mean_s rtt_ms loss limit_s sure_s bytes_in bytes_out inbound address protocols capabilities checks health rate buffered_bytes")
 
 // masked returns a body with sorted keys, and without the values of volatile fields.
 func masked(body []byte) string {

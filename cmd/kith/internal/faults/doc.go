@@ -20,6 +20,6 @@
 // Even then, the program must not receive a part of it.
 //
 // series_test.go plans the rounds and round_test.go runs one, with the processes of process_test.go.
-// trigger_test.go counts the bytes, and faults_test.go has the faults. copy_test.go, tunnel_test.go and
-// message_test.go have the transfers. The test needs Linux, and root for full disks.
+// trigger_test.go counts the bytes, and faults_test.go has the faults. copy_test.go, tunnel_test.go,
+// message_test.go and topic_test.go have the transfers. The test needs Linux, and root for full disks.
 package faults

@@ -71,7 +71,7 @@ type scenario struct {
 	prepare func(*round) transfer
 }
 
-var scenarios = slices.Concat(copyScenarios(), tunnelScenarios(), messageScenarios())
+var scenarios = slices.Concat(copyScenarios(), tunnelScenarios(), messageScenarios(), topicScenarios())
 
 // plan returns the scenario and the fault of a round. Scenarios take turns, and each goes through all its
 // faults and one round without a fault, in a seeded order, before it repeats one.
@@ -103,6 +103,9 @@ func TestFaults(t *testing.T) {
 		if s.singleFiles && strings.HasPrefix(scenario.name, "cp ") && !strings.Contains(scenario.name, "file ") {
 			continue
 		}
+		if s.noTopics && (scenario.name == "pub" || scenario.name == "sub") {
+			continue
+		}
 		free <- struct{}{}
 		running.Go(func() {
 			defer func() { <-free }()
@@ -127,6 +130,7 @@ type series struct {
 	random []byte // all data is a part of it
 	// singleFiles is true for an earlier version of the command, whose cp copies only one file.
 	singleFiles bool
+	noTopics    bool // likewise
 
 	mu      sync.Mutex // protects results
 	results map[string]*tally
@@ -144,6 +148,7 @@ func newSeries(t *testing.T) *series {
 	help, err := exec.Command(s.kith, "cp", "--help").Output()
 	check(t, err)
 	s.singleFiles = !strings.Contains(string(help), "--resume-timeout")
+	s.noTopics = exec.Command(s.kith, "help", "pub").Run() != nil
 	_, err = s.pki.CreateCA(cert.CAOptions{})
 	check(t, err)
 	for _, name := range []string{"a", "b"} {

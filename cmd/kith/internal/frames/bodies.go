@@ -60,7 +60,12 @@ func (m *MessageBody) AppendHead(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, m.Serve)
 	b = binary.BigEndian.AppendUint32(b, m.Index)
 	b = binary.BigEndian.AppendUint32(b, millis(m.Timeout))
-	for _, text := range []string{m.From, m.Caller} {
+	return appendTexts(b, m.From, m.Caller)
+}
+
+// appendTexts appends each text after its length in one byte.
+func appendTexts(b []byte, texts ...string) []byte {
+	for _, text := range texts {
 		text = text[:min(len(text), 255)]
 		b = append(append(b, byte(len(text))), text...)
 	}

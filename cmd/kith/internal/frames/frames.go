@@ -47,6 +47,9 @@ const (
 	Error   Type = 6 // the answer to an operation that has failed: JSON
 	Cancel  Type = 7 // the sender no longer waits for the answer, or ends an operation that stays open
 	Event   Type = 8 // from the node: a document of an operation that stays open
+
+	Publication Type = 9  // from the node: see PublicationBody
+	Ack         Type = 10 // from the program: see ParseAck
 )
 
 const (

@@ -48,6 +48,7 @@ func checkBodies(t *testing.T, body []byte) {
 		}
 	}
 	_, _, _ = ParseSend(body)
+	_, _ = ParseAck(body)
 }
 
 func TestMessageBody_AppendHead(t *testing.T) {

@@ -1,6 +1,6 @@
 // Package opennet lets the command take part in open networks.
 //
-// A [Node], which kith up runs, is a p2p.Server over RLPx with ports and the configured protocols.
+// A [Node], which kith up runs, is a p2p.Server over RLPx with ports, topics and the configured protocols.
 // [FooBar] is a protocol for experiments, [Pinger] pings a node without running one, and [Explain]
 // finds a hint for a failed connection.
 package opennet
@@ -23,6 +23,7 @@ import (
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
+	"kith/topic"
 )
 
 // portBudget limits the memory for all peers' messages to ports. One peer can use half of it; when
@@ -48,6 +49,7 @@ func LoadKey(path string) (key *crypto.PrivateKey, created bool, err error) {
 type Node struct {
 	Server p2p.Server
 	Ports  port.Mux
+	Topics topic.Hub
 
 	key      *crypto.PrivateKey
 	draining atomic.Bool
@@ -57,11 +59,12 @@ type Node struct {
 func New(conf *cluster.Open, key *crypto.PrivateKey, log *slog.Logger) (*Node, error) {
 	n := &Node{key: key}
 	n.Ports = port.Mux{Self: node.Ref{ID: n.Self().ID}, Budget: portBudget, Logger: log}
+	n.Topics = topic.Hub{PrivateKey: key, Allow: conf.AllowTopics, Logger: log}
 	n.Server = p2p.Server{
 		PrivateKey: key, Name: conf.Name, ListenAddr: conf.ListenAddr, Logger: log,
 		MaxPeers: conf.MaxPeers, NetRestrict: conf.NetRestrict,
 		StaticNodes: conf.StaticNodes, BootstrapNodes: conf.BootNodes,
-		Protocols: []p2p.Protocol{n.Ports.Protocol()}, Discovery: discoveries(conf, log),
+		Protocols: []p2p.Protocol{n.Ports.Protocol(), n.Topics.Protocol()}, Discovery: discoveries(conf, log),
 	}
 	for _, t := range conf.TrustedNodes {
 		n.Server.TrustedNodes = append(n.Server.TrustedNodes, t.ID)
@@ -97,9 +100,9 @@ func (n *Node) Drain(ctx context.Context) error {
 // Draining reports whether Drain was called.
 func (n *Node) Draining() bool { return n.draining.Load() }
 
-// Close disconnects all peers and waits until everything has stopped. It may be called before
-// Start, and more than once.
-func (n *Node) Close() error { return errors.Join(n.Server.Close(), n.Ports.Close()) }
+// Close passes on the last messages of topics, disconnects all peers and waits until everything has stopped.
+// It may be called before Start, and more than once.
+func (n *Node) Close() error { return errors.Join(n.Topics.Close(), n.Server.Close(), n.Ports.Close()) }
 
 // discoveries creates a discovery for each kind of entry in open.discover: v4 and v5, lan, and the
 // URLs of lists in DNS.

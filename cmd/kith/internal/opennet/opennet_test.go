@@ -77,8 +77,8 @@ func TestNode(t *testing.T) {
 	if p == nil || p.Name() != "a" || !p.Static() || !p.Runs("MyProtocol") || !p.Runs("port") {
 		t.Errorf("b has the peer %v, want a as a static peer", p)
 	}
-	if protocols, addr := a.Server.Protocols, a.Server.Addr(); len(protocols) != 2 || addr == nil {
-		t.Errorf("a has %d protocols and listens at %v, want 2 and an address", len(protocols), addr)
+	if protocols, addr := a.Server.Protocols, a.Server.Addr(); len(protocols) != 3 || addr == nil {
+		t.Errorf("a has %d protocols and listens at %v, want 3 and an address", len(protocols), addr)
 	}
 }
 

@@ -154,7 +154,7 @@ func (c *Client) receive(f *frames.Frame) error {
 		op := c.open[m.Serve]
 		c.mu.Unlock()
 		op.handle(&m, func(reply []byte, err error) { c.reply(f.ID, reply, err) })
-	case frames.Event:
+	case frames.Event, frames.Publication:
 		c.mu.Lock()
 		op := c.open[f.ID]
 		c.mu.Unlock()
@@ -245,9 +245,15 @@ func (c *Client) Do(ctx context.Context, do string, result any) (id uint32, err 
 	return c.do(ctx, do, result, new(operation))
 }
 
-// Watch runs an operation that stays open. It calls event for each further document.
+// Watch runs an operation that stays open. It calls event for each further document, and for the body of
+// each publication.
 func (c *Client) Watch(ctx context.Context, do string, result any, event func([]byte)) (id uint32, err error) {
 	return c.do(ctx, do, result, &operation{events: event})
+}
+
+// Ack acknowledges bytes of a subscription.
+func (c *Client) Ack(id uint32, size int) {
+	c.out.Add(frames.Ack, id, binary.BigEndian.AppendUint32(nil, uint32(size)), nil)
 }
 
 // Serve runs a serve operation.
