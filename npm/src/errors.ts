@@ -15,6 +15,8 @@ export type ErrorCode =
   | "EMSGSIZE"
   | "EADDRINUSE"
   | "ECONNRESET"
+  | "EGAP"
+  | "EUNCONFIRMED"
   | "EINVAL"
   | "ECONFIG"
   | "ECERT"

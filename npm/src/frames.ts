@@ -16,6 +16,8 @@ export const Type = {
   error: 6,
   cancel: 7,
   event: 8,
+  publication: 9,
+  ack: 10,
 } as const;
 
 const headSize = 9;

@@ -15,5 +15,7 @@ export { openPid } from "./p2pnat/pid.js";
 export type { NatHandler, Reply as P2PReply } from "./p2pnat/reply.js";
 export type { InlineHandler } from "./p2pnat/serve.js";
 export { P2PServiceNat } from "./p2pnat/service.js";
+export { P2PSubscription } from "./p2pnat/subscription.js";
 export type { Payload } from "./payload.js";
 export type { ConnectionHandler, Handler, Reply, ServedPort, ServeOptions } from "./serve.js";
+export { type Gap, GapError, type SubscribeOptions, Subscription, type TopicMessage } from "./topics.js";

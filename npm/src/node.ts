@@ -11,6 +11,7 @@ import { bytesOf, type Payload, typeName } from "./payload.js";
 import { NodeProcess } from "./process.js";
 import { Calls, type ConnectionHandler, checkHandler, type Handler, ServedPort, type ServeOptions } from "./serve.js";
 import { Session } from "./session.js";
+import { type SubscribeOptions, type Subscription, Topics } from "./topics.js";
 
 /** The keys of a configuration; `kith config explain` describes them. Paths are relative to the working directory, times in milliseconds. */
 export interface Config {
@@ -63,6 +64,7 @@ export class Node extends EventEmitter<NodeEvents> {
   readonly #members = new Members();
   readonly #calls: Calls;
   readonly #clients: Clients;
+  readonly #topics: Topics;
   #closed = false;
 
   private constructor(session: Session, status: Status, process?: NodeProcess) {
@@ -74,6 +76,7 @@ export class Node extends EventEmitter<NodeEvents> {
     this.#process = process;
     this.#calls = new Calls(session);
     this.#clients = new Clients(session);
+    this.#topics = new Topics(session);
     this.ended = session.ended;
     void session.ended.then((why) => this.#end(why));
     (this as EventEmitter).on("newListener", this.#listen);
@@ -190,6 +193,21 @@ export class Node extends EventEmitter<NodeEvents> {
     };
   }
 
+  /** Publishes up to 1 MiB to all subscribers of a topic. The promise resolves when the node has it. Messages keep the order of the calls. */
+  publish(topic: string, data: Payload): Promise<void> {
+    return this.#topics.publish(topic, data);
+  }
+
+  /** Resolves when the nodes of all subscribers have confirmed the earlier messages. Rejects with EUNCONFIRMED after the timeout (30 s). */
+  flush(options: CallOptions = {}): Promise<void> {
+    return this.#topics.flush(options);
+  }
+
+  /** Subscribes to the messages that are published from now on. The pattern is a topic, or the beginning of topics and `*`. */
+  subscribe(pattern: string, options: SubscribeOptions = {}): Promise<Subscription> {
+    return this.#topics.subscribe(pattern, options);
+  }
+
   /** Publishes metadata of this node: up to 1 KiB for each key, 8 KiB in all. Without a value it removes the key. */
   async set(key: string, value?: Payload): Promise<void> {
     if (typeof key !== "string") throw invalid(`set: key: ${typeName(key)}: want a string`);
@@ -204,6 +222,7 @@ export class Node extends EventEmitter<NodeEvents> {
 
   /** Ends the node, also if another program or thread has started it. @internal */
   async leave(): Promise<void> {
+    this.#topics.unsubscribe();
     if (this.#process === undefined && !this.#closed) await this.#session.do({ do: "leave" });
     await this.close();
   }
@@ -211,6 +230,8 @@ export class Node extends EventEmitter<NodeEvents> {
   /** Completes the calls that this program handles. A node that it has started then leaves the cluster; any other continues. */
   async close(): Promise<void> {
     try {
+      this.#topics.unsubscribe();
+      await this.#topics.published();
       await (this.#process?.stop() ?? this.#calls.drain());
     } finally {
       this.#session.close();

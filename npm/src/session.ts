@@ -14,7 +14,7 @@ interface Operation {
   resolve(body: Buffer): void;
   reject(e: Error): void;
   staysOpen: boolean;
-  event?: ((body: Buffer) => void) | undefined;
+  event?: ((body: Buffer, type: number) => void) | undefined;
 }
 
 /** An operation that stays open until it is cancelled. */
@@ -74,10 +74,14 @@ export class Session {
     return JSON.parse((await this.call(Type.do, JSON.stringify(operation), signal)).toString());
   }
 
-  /** Starts an operation that stays open. event receives each document after the result. */
-  open(operation: object, event?: (body: Buffer) => void): OpenOperation {
+  /** Starts an operation that stays open. event receives each frame after the result, and failed an error before or after it. */
+  open(operation: object, event?: (body: Buffer, type: number) => void, failed?: (e: Error) => void): OpenOperation {
     let id = 0;
-    const result = new Promise<Buffer>((resolve, reject) => {
+    const result = new Promise<Buffer>((resolve, rejectResult) => {
+      const reject = (e: Error) => {
+        rejectResult(e);
+        failed?.(e);
+      };
       id = this.#start({ resolve, reject, staysOpen: true, event }, Type.do, JSON.stringify(operation), []);
     });
     return { id, result, cancel: () => this.cancel(id) };
@@ -133,6 +137,11 @@ export class Session {
     if (this.#operations.delete(id)) this.#write(Type.cancel, id, "", []);
   }
 
+  /** Lets the node send this many further bytes of a subscription. */
+  acknowledge(id: number, size: number): void {
+    this.#write(Type.ack, id, "", [size]);
+  }
+
   /** Answers a message. */
   answer(id: number, data: string | Uint8Array): void {
     this.#write(Type.result, id, data, []);
@@ -186,7 +195,8 @@ export class Session {
         this.onCancel(id);
         return;
       case Type.event:
-        this.#operations.get(id)?.event?.(chunk.subarray(begin, end));
+      case Type.publication:
+        this.#operations.get(id)?.event?.(chunk.subarray(begin, end), type);
         return;
       case Type.result:
       case Type.error:

@@ -1,4 +1,5 @@
 import { type ErrorCode, errorsOfCalls, KithError } from "../errors.js";
+import { type Gap, GapError } from "../topics.js";
 
 /** The codes of P2PNat. Others are the same in both APIs, and EFAILED has none. */
 const codes: { [code in ErrorCode]?: string } = {
@@ -25,14 +26,17 @@ export interface P2PError extends Error {
   readonly code?: string;
   /** True if the call has certainly not reached a handler, so that it can be repeated. */
   readonly notRun?: true;
+  /** For the code EGAP. */
+  readonly gap?: Gap;
 }
 
 /** Returns the error of P2PNat for one of this package. Others stay as they are. */
 export function natError(e: unknown): unknown {
   if (!(e instanceof KithError)) return e;
-  const out: { code?: string; notRun?: true } & Error = new Error(e.message);
+  const out: { code?: string; notRun?: true; gap?: Gap } & Error = new Error(e.message);
   if (e.code !== "EFAILED") out.code = codes[e.code] ?? e.code;
   if (e.notRun && e.code !== "EINVAL") out.notRun = true;
+  if (e instanceof GapError) out.gap = e.gap;
   out.stack = String(e.stack).replace(/^KithError/, "Error");
   if (errorsOfCalls.has(e)) errorsOfCalls.add(out);
   return out;

@@ -8,6 +8,7 @@ import type { Member } from "../members.js";
 import { type Config, Node } from "../node.js";
 import { bytesOf, type Payload, typeName } from "../payload.js";
 import { report } from "../serve.js";
+import type { SubscribeOptions } from "../topics.js";
 import { P2PClientNat } from "./client.js";
 import type { P2PConfig } from "./config.js";
 import { P2PConnection } from "./connection.js";
@@ -18,6 +19,7 @@ import { noteOpened, noteStarted } from "./notes.js";
 import { servePid } from "./pid.js";
 import { type ConnectionHandler, checkService, type InlineHandler, type Served, type Service, serveInline } from "./serve.js";
 import { P2PServiceNat } from "./service.js";
+import { P2PSubscription } from "./subscription.js";
 
 /** A number from openPid. */
 export type Pid = number;
@@ -126,6 +128,21 @@ export class P2PNat {
     if (typeof name !== "string") throw new TypeError("P2PNat: service: the name must be a string");
     const service = this.#open().service(name);
     return new P2PServiceNat(name, service, (options) => this.#dial((o) => service.dial(o), options));
+  }
+
+  /** Publishes up to 1 MiB to all subscribers of a topic. Messages keep the order of the calls. */
+  publish(topic: string, payload: Payload): Promise<void> {
+    return translated(() => this.#open().publish(topic, payload));
+  }
+
+  /** Resolves when the nodes of all subscribers have confirmed the earlier messages. The default timeout is 30000 ms. */
+  flush(options: CallOptions = {}): Promise<void> {
+    return translated(() => this.#open().flush(options));
+  }
+
+  /** Subscribes to the messages that are published from now on. The pattern is a topic, or the beginning of topics and `*`. */
+  async subscribe(pattern: string, options: SubscribeOptions = {}): Promise<P2PSubscription> {
+    return new P2PSubscription(await translated(() => this.#open().subscribe(pattern, options)));
   }
 
   /** The id of this node, with its generation. */

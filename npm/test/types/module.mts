@@ -18,6 +18,13 @@ const reply: Buffer = await node.request("b", 8080, "hello", { timeout: 500, sig
 await node.send("b", 8081, new Uint8Array(reply));
 for await (const chunk of await node.dial("b", 7)) console.log(chunk);
 for await (const all of node.watch()) if (all.length > members.length) break;
+await node.publish("orders.new", reply);
+await node.flush({ timeout: 500 });
+for await (const m of await node.subscribe("orders.*", { onGap: (gap) => gap.count > 0 && gap.reason === "slow" })) {
+  console.log(m.topic.length + m.seq, m.data.readUInt8());
+}
+// @ts-expect-error: a number is no message
+await node.publish("orders.new", 5);
 await port.close();
 await node.close();
 await node.serve(1, { name: binaryPath(), share: "app" }, () => "");

@@ -1,0 +1,258 @@
+import { type CallOptions, checkTimeout } from "./client.js";
+import { invalid, KithError } from "./errors.js";
+import { Type } from "./frames.js";
+import { bytesOf, type Payload, typeName } from "./payload.js";
+import type { OpenOperation, Session } from "./session.js";
+
+/** A message of a topic. */
+export interface TopicMessage<Data = Buffer> {
+  readonly topic: string;
+  /** The id of the publisher, with its generation. */
+  readonly from: string;
+  /** The name in its certificate. */
+  readonly publisher: string;
+  /** 1, 2, 3 and so on, for each topic and generation of the publisher. */
+  readonly seq: number;
+  readonly data: Data;
+}
+
+/** Messages of one publisher that a subscription has missed. */
+export interface Gap {
+  readonly topic: string;
+  readonly from: string;
+  readonly publisher: string;
+  /** 0 if the number is unknown; perhaps none was missed. */
+  readonly count: number;
+  readonly reason: "slow" | "unreachable" | "ended" | "rejected" | "not-allowed";
+}
+
+/** The error of a subscription without onGap that has missed messages. */
+export class GapError extends KithError {
+  readonly gap: Gap;
+
+  constructor(message: string, gap: Gap) {
+    super("EGAP", message);
+    this.gap = gap;
+  }
+}
+
+export interface SubscribeOptions {
+  /** Ends the subscription. The loop then throws its reason. */
+  signal?: AbortSignal | undefined;
+  /** Is called at the place of each gap, and the loop continues when it has finished. Without it, a gap throws EGAP. */
+  onGap?: ((gap: Gap) => unknown) | undefined;
+}
+
+/** The node sends 1 MiB ahead. An ack after each quarter keeps it busy with few frames. */
+const ackAfter = 256 << 10;
+
+/** The messages of the topics that match a pattern. Leaving a loop over it closes it. */
+export class Subscription implements AsyncIterableIterator<TopicMessage> {
+  readonly #session: Session;
+  readonly #operation: OpenOperation;
+  readonly #options: SubscribeOptions;
+  readonly #onClose: () => void;
+  readonly #abort = () => this.#end({ error: this.#options.signal?.reason });
+  #arriving: [type: number, body: Buffer][] = [];
+  #reading: [type: number, body: Buffer][] = []; // the last one first
+  #used = 0; // bytes that are not acknowledged
+  #closed = false;
+  #failure: { error: unknown } | undefined; // thrown once, after the messages that have arrived
+  #wake = () => {};
+  #last: Promise<unknown> = Promise.resolve(); // calls of next take turns
+
+  /** @internal */
+  constructor(session: Session, pattern: string, options: SubscribeOptions, onClose: () => void) {
+    this.#session = session;
+    this.#options = options;
+    this.#onClose = onClose;
+    const receive = (body: Buffer, type: number) => {
+      this.#arriving.push([type, body]);
+      this.#wake();
+    };
+    this.#operation = session.open({ do: "subscribe", topic: pattern }, receive, (error) => this.#stop({ error }));
+    options.signal?.addEventListener("abort", this.#abort);
+  }
+
+  /** Resolves when the node has subscribed, or the subscription was closed and gets no answer. @internal */
+  async opened(): Promise<void> {
+    try {
+      await Promise.race([this.#operation.result, this.#change()]);
+    } catch (e) {
+      this.close();
+      throw e;
+    }
+  }
+
+  #change(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  next(): Promise<IteratorResult<TopicMessage, undefined>> {
+    const result = this.#last.then(() => this.#next());
+    this.#last = result.catch(() => this.close());
+    return result;
+  }
+
+  async #next(): Promise<IteratorResult<TopicMessage, undefined>> {
+    for (;;) {
+      if (this.#reading.length === 0) [this.#reading, this.#arriving] = [this.#arriving.reverse(), this.#reading];
+      const [type, body] = this.#reading.pop() ?? [];
+      if (body !== undefined) {
+        this.#acknowledge(body.length);
+        if (type === Type.publication) return { done: false, value: parsePublication(body) };
+        await this.#reportGap(body);
+      } else if (this.#failure !== undefined) {
+        throw this.#failure.error;
+      } else if (this.#closed) {
+        return { done: true, value: undefined };
+      } else {
+        await this.#change();
+      }
+    }
+  }
+
+  #acknowledge(size: number): void {
+    this.#used += size;
+    if (this.#used < ackAfter || this.#closed) return;
+    this.#session.acknowledge(this.#operation.id, this.#used);
+    this.#used = 0;
+  }
+
+  async #reportGap(body: Buffer): Promise<void> {
+    const { topic, from, publisher, gap: found } = JSON.parse(body.toString());
+    if (found === undefined) return; // an event of a later version
+    const gap: Gap = { topic, from, publisher, count: found.count, reason: found.reason };
+    if (this.#options.onGap === undefined) throw new GapError(found.message, gap);
+    await this.#options.onGap(gap);
+  }
+
+  /** Receives no further messages. */
+  #stop(failure?: { error: unknown }): void {
+    this.#failure = failure;
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#operation.cancel();
+    this.#options.signal?.removeEventListener("abort", this.#abort);
+    this.#onClose();
+    this.#wake();
+  }
+
+  /** Also drops the messages that have arrived. */
+  #end(failure?: { error: unknown }): void {
+    this.#arriving = [];
+    this.#reading = [];
+    this.#stop(failure);
+  }
+
+  /** Ends the subscription, and a loop over it. */
+  close(): void {
+    this.#end();
+  }
+
+  async return(): Promise<IteratorResult<TopicMessage, undefined>> {
+    this.close();
+    return { done: true, value: undefined };
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}
+
+/** Parses 8 bytes with the number, three texts after their length in one byte, and the data. */
+function parsePublication(body: Buffer): TopicMessage {
+  let at = 8;
+  const text = () => {
+    const begin = at + 1;
+    at = begin + body.readUInt8(at);
+    return body.toString("utf8", begin, at);
+  };
+  return { topic: text(), from: text(), publisher: text(), seq: Number(body.readBigUInt64BE()), data: body.subarray(at) };
+}
+
+/** A topic that is open while messages for it are on their way to the node, which keeps their order. */
+interface Target {
+  readonly operation: OpenOperation;
+  waiting: number;
+  /** Settles after the latest message, and so after all. */
+  last?: Promise<unknown>;
+}
+
+/** The topics that a program uses. */
+export class Topics {
+  readonly #session: Session;
+  readonly #targets = new Map<string, Target>();
+  readonly #subscriptions = new Set<Subscription>();
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  async publish(topic: string, data: Payload): Promise<void> {
+    checkName(topic, "publish: topic");
+    const bytes = bytesOf(data, "publish: payload");
+    const target = this.#targets.get(topic) ?? { operation: this.#session.open({ do: "publish", topic }), waiting: 0 };
+    this.#targets.set(topic, target);
+    target.waiting++;
+    target.operation.result.catch(() => {}); // call may throw before it is awaited
+    try {
+      const sent = this.#session.call(Type.send, bytes, undefined, target.operation.id);
+      target.last = Promise.allSettled([target.last, sent]).then(() => {});
+      await target.operation.result; // its error explains that of the message
+      await sent;
+    } catch (e) {
+      throw explained(e);
+    } finally {
+      if (--target.waiting === 0) {
+        this.#targets.delete(topic);
+        target.operation.cancel();
+      }
+    }
+  }
+
+  /** Resolves when the node has answered the messages so far. */
+  async published(): Promise<void> {
+    await Promise.all([...this.#targets.values()].map((target) => target.last));
+  }
+
+  async flush({ timeout, signal }: CallOptions): Promise<void> {
+    const operation = { do: "flush", timeout: checkTimeout(timeout, "flush") };
+    await this.published();
+    await this.#session.do(operation, signal).catch((e) => Promise.reject(explained(e)));
+  }
+
+  async subscribe(pattern: string, options: SubscribeOptions): Promise<Subscription> {
+    checkName(pattern, "subscribe: pattern");
+    const { onGap, signal } = options;
+    if (onGap !== undefined && typeof onGap !== "function") throw invalid(`subscribe: onGap: ${typeName(onGap)}: want a function`);
+    signal?.throwIfAborted();
+    const subscription = new Subscription(this.#session, pattern, { onGap, signal }, () => this.#subscriptions.delete(subscription));
+    this.#subscriptions.add(subscription);
+    await subscription.opened().catch((e) => Promise.reject(explained(e)));
+    signal?.throwIfAborted();
+    return subscription;
+  }
+
+  /** Ends the subscriptions without an error. */
+  unsubscribe(): void {
+    for (const subscription of this.#subscriptions) subscription.close();
+  }
+}
+
+/** JSON would replace a lone surrogate, and so name another topic. */
+function checkName(name: unknown, what: string): void {
+  if (typeof name !== "string") throw invalid(`${what}: ${typeName(name)}: want a string`);
+  if (/\p{Surrogate}/u.test(name)) throw invalid(`${what}: ${JSON.stringify(name)}: want valid Unicode`);
+}
+
+function explained(e: unknown): unknown {
+  if (e instanceof KithError) Error.captureStackTrace(e); // it was created when the frame arrived, and now shows who has called
+  return e;
+}
