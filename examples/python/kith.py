@@ -23,9 +23,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
-DO, REQUEST, SEND, MESSAGE, RESULT, ERROR, CANCEL, EVENT = range(1, 9)
+DO, REQUEST, SEND, MESSAGE, RESULT, ERROR, CANCEL, EVENT, PUBLICATION, ACK = range(1, 11)
 MAX_PIECE, RESET = 1 << 20, 1 << 31
 MAX_MESSAGE, MAX_REASON = 16 << 20, 4 << 10
+ACK_AFTER = 256 << 10  # a quarter of what the node sends ahead
 
 log = logging.getLogger("kith")
 
@@ -53,8 +54,31 @@ class Message:
     timeout: float | None  # seconds until the caller gives up
 
 
+@dataclass(frozen=True)
+class Publication:
+    """A message of a topic."""
+
+    topic: str
+    sender: str  # ID/GENERATION of the node
+    publisher: str  # the name in its certificate
+    seq: int
+    data: bytes
+
+
+class GapError(KithError):
+    """A subscription has missed count messages, or an unknown number if that is 0."""
+
+    def __init__(self, event: Document) -> None:
+        super().__init__("EGAP", event["gap"]["message"])
+        self.topic: str = event["topic"]
+        self.publisher: str = event["publisher"]
+        self.count: int = event["gap"]["count"]
+        self.reason: str = event["gap"]["reason"]
+
+
 Document = dict[str, Any]
 Handler = Callable[[Message], Awaitable[bytes | None]]
+Frames = asyncio.Queue[tuple[int, bytes] | KithError | None]  # of an operation that stays open; None after close
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter, dict[str, str]]  # with the headers of the answer
 
 
@@ -116,7 +140,8 @@ class Node:
         self._last_id = 0
         self._closing = False
         self._answers: dict[int, asyncio.Future[bytes]] = {}
-        self._events: dict[int, asyncio.Queue[Document | KithError | None]] = {}  # None after close
+        self._events: dict[int, Frames] = {}
+        self._topics: dict[str, tuple[int, list[object]]] = {}  # the publish operations, with their unanswered messages
         self._handlers: dict[int, tuple[Handler, str, str]] = {}  # with the port for the log, and its mode
         self._running: dict[int, asyncio.Task[None]] = {}  # handlers, by the id of the message
         self._reading = asyncio.create_task(self._read())
@@ -142,7 +167,7 @@ class Node:
         """Returns what happens to members from now on: async for event in await node.events().
 
         The loop ends after close, and raises a KithError if the node stops for another reason."""
-        queue = self._events[number := self.new_id()] = asyncio.Queue[Document | KithError | None]()
+        queue = self._events[number := self.new_id()] = Frames()
         await self.call(DO, b'{"do": "events"}', number)
 
         async def iterate() -> AsyncIterator[Document]:
@@ -150,11 +175,36 @@ class Node:
                 while (event := await queue.get()) is not None:
                     if isinstance(event, KithError):
                         raise event
-                    yield event
+                    yield json.loads(event[1])
             finally:
                 self.cancel(number)
 
         return iterate()
+
+    async def publish(self, topic: str, data: bytes) -> None:
+        """Publishes up to 1 MiB to all subscribers of a topic. Concurrent calls keep their order."""
+        calls: list[Awaitable[bytes]] = []
+        if topic not in self._topics:  # the node opens it before it reads the message
+            self._topics[topic] = self.new_id(), []
+            calls.append(self.call(DO, json.dumps({"do": "publish", "topic": topic}).encode(), self._topics[topic][0]))
+        number, unanswered = self._topics[topic]
+        unanswered.append(this := object())
+        try:
+            await asyncio.gather(*calls, self.call(SEND, struct.pack(">I", number) + data))
+        finally:
+            unanswered.remove(this)
+            if not unanswered:
+                self.cancel(self._topics.pop(topic)[0])
+
+    async def flush(self, timeout: float = 30) -> None:
+        """Waits until the nodes of all subscribers have confirmed the messages whose publish has returned."""
+        await self.do("flush", timeout=timeout * 1000)
+
+    async def subscribe(self, pattern: str) -> Subscription:
+        """Subscribes to a topic, or the beginning of topics and *: async for message in await node.subscribe("a.*")."""
+        queue = self._events[number := self.new_id()] = Frames()
+        await self.call(DO, json.dumps({"do": "subscribe", "topic": pattern}).encode(), number)
+        return Subscription(self, number, queue)
 
     async def set(self, key: str, value: bytes | None) -> None:
         """Sets metadata that all members can read. None deletes it."""
@@ -225,8 +275,12 @@ class Node:
 
     def cancel(self, number: int) -> None:
         self._handlers.pop(number, None)
-        self._events.pop(number, None)
+        if queue := self._events.pop(number, None):
+            queue.put_nowait(None)
         self._send(CANCEL, number)
+
+    def acknowledge(self, number: int, size: int) -> None:
+        self._send(ACK, number, struct.pack(">I", size))
 
     def _send(self, kind: int, number: int, body: bytes = b"") -> None:
         """Collects the frames of one turn of the event loop, which then need one system call."""
@@ -266,8 +320,8 @@ class Node:
             task.add_done_callback(lambda _: self._running.pop(number))
         elif kind == CANCEL and number in self._running:
             self._running[number].cancel()
-        elif kind == EVENT and number in self._events:
-            self._events[number].put_nowait(json.loads(body))
+        elif kind in (EVENT, PUBLICATION) and number in self._events:
+            self._events[number].put_nowait((kind, body))
         elif kind == RESULT and answer and not answer.done():
             answer.set_result(body)
         elif kind == ERROR:
@@ -314,6 +368,50 @@ class Port:
 
     def close(self) -> None:
         self.node.cancel(self.number)
+
+
+class Subscription:
+    """Yields the messages of topics. A gap raises a GapError, after which another loop can continue.
+
+    A loop ends after close, also that of the node, and raises a KithError if the node stops for another reason."""
+
+    def __init__(self, node: Node, number: int, frames: Frames) -> None:
+        self._node, self._number, self._frames = node, number, frames
+        self._used = 0  # bytes that are not acknowledged
+
+    def __enter__(self) -> Subscription:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __aiter__(self) -> Subscription:
+        return self
+
+    async def __anext__(self) -> Publication:
+        while isinstance(frame := await self._frames.get(), tuple):
+            kind, body = frame
+            self._used += len(body)
+            if self._used >= ACK_AFTER:
+                self._node.acknowledge(self._number, self._used)
+                self._used = 0
+            if kind == PUBLICATION:
+                return _parse_publication(body)
+            if "gap" in (event := json.loads(body)):
+                raise GapError(event)
+        self._frames.put_nowait(frame)  # for later loops
+        raise frame or StopAsyncIteration
+
+    def close(self) -> None:
+        """Ends the subscription. Messages that have arrived can still be read."""
+        self._node.cancel(self._number)
+
+
+def _parse_publication(body: bytes) -> Publication:
+    at, texts = 8, list[str]()
+    for _ in range(3):
+        texts.append(body[at + 1 : (at := at + 1 + body[at])].decode(errors="replace"))
+    return Publication(texts[0], texts[1], texts[2], int.from_bytes(body[:8]), body[at:])
 
 
 class Connection:

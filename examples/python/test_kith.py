@@ -50,6 +50,32 @@ class Test(unittest.IsolatedAsyncioTestCase):
         await asyncio.gather(*(notes.send(bytes([i])) for i in range(100)))
         self.assertEqual([await received.get() for _ in range(100)], [bytes([i]) for i in range(100)])
 
+    async def test_topics(self) -> None:
+        messages = await self.a.subscribe("größe.*")
+        sent = [f"{i:1000}".encode() for i in range(2000)]  # more than the node sends without an ack
+        await asyncio.gather(*(self.b.publish("größe.1", data) for data in sent))
+        await self.b.flush(600)
+        received = [await anext(messages) for _ in sent]
+        self.assertEqual([m.data for m in received], sent)
+        self.assertEqual((received[-1].topic, received[-1].publisher, received[-1].seq), ("größe.1", "b", 2000))
+        for topic, data, code in ("a*", b"", "EINVAL"), ("t", bytes((1 << 20) + 1), "EMSGSIZE"):
+            with self.assertRaises(kith.KithError) as raised:
+                await self.b.publish(topic, data)
+            self.assertEqual(raised.exception.code, code)
+
+        with await self.a.subscribe("big") as slow:
+            for _ in range(24):
+                await self.a.publish("big", bytes(1 << 19))
+            seq = 0
+            with self.assertRaises(kith.GapError) as gap:
+                while seq < 24:
+                    seq = (await anext(slow)).seq
+            self.assertEqual((gap.exception.reason, (await anext(slow)).seq), ("slow", seq + gap.exception.count + 1))
+
+        await self.a.do("leave")
+        with self.assertRaises(kith.KithError):
+            await anext(messages)
+
     async def test_members(self) -> None:
         events = await self.a.events()
         await self.b.set("role", b"db")
