@@ -103,7 +103,7 @@ func hashText(text string) uint64 {
 // are. It is a bijection for each key: only equal hashes of names give equal scores. All versions must agree on
 // it; docs/WIRE.md has the test vectors.
 func score(name, key uint64) uint64 {
-	x := name ^ key
+	x := name + key
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31

@@ -88,3 +88,43 @@ func TestShutdown_AtAnyTime(t *testing.T) {
 		}
 	})
 }
+
+// The last message of a handler that is still running arrives too.
+func TestShutdown_FlushesTopics(t *testing.T) {
+	setup := func(n *cluster.Node) {
+		n.Handle(2, "work", port.Send, port.HandlerFunc(func(ctx context.Context, _ *port.Message) ([]byte, error) {
+			time.Sleep(10 * time.Second)
+			return nil, n.Topics().Publish(ctx, "news", []byte("last"))
+		}))
+	}
+	inGroup(t, "a b", setup, func(t *testing.T, c *clustertest.Cluster) {
+		const count = 300
+		sub, err := c.Node("a").Topics().Subscribe("news")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Network.SetDelay(50*time.Millisecond, 0)
+		c.Node("a").Unhandle(2)
+		c.Wait()
+		err = c.Node("a").Service("work").SendAll(t.Context(), nil)
+		time.Sleep(time.Second)
+		for range count {
+			err = errors.Join(err, c.Node("b").Topics().Publish(t.Context(), "news", make([]byte, 1000)))
+		}
+		if err = errors.Join(err, c.Node("b").Shutdown(timeLimit(t, time.Minute))); err != nil {
+			t.Fatal(err)
+		}
+		received := 0
+		for m, err := range sub.Messages(timeLimit(t, time.Minute)) {
+			if err != nil {
+				t.Fatalf("after %d messages: %v", received, err)
+			}
+			if received++; string(m.Data) == "last" {
+				break
+			}
+		}
+		if received != count+1 {
+			t.Errorf("%d messages have arrived, want %d", received, count+1)
+		}
+	})
+}
