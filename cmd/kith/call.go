@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -126,27 +127,62 @@ func (m message) do(a *app, send func(*admin.Client, admin.Target, []byte) error
 	return a.retry(exit.NotFound, func() error { return send(client, to, data) })
 }
 
-type callCmd struct{ message }
+type callCmd struct {
+	message
+	All bool    `help:"Call all members that offer @NAME, and print each reply after the name of its member."`
+	Key *string `help:"Call the member of @NAME that owns this key." placeholder:"KEY"`
+}
 
 func (callCmd) Help() string {
 	return `
 Sends a request to a port of mode request and prints the reply without changes. @NAME instead of a peer
 and a port means any member that offers a port with this name; the calls are distributed over all of them.
-The flag -o has no effect.
+
+With --key, calls with the same key go to the same member, from whichever member they are made. The key is not
+sent. If the owner is absent, the next one gets the call.
+
+With --all, every line of a reply begins with the name of its member. With -o json, which has no effect otherwise,
+each member has one line with "text", "error", or "base64" if the reply is not UTF-8. The exit code is 8 if the
+call has failed at some members, and 1 if at all.
 
 Example:
 
     kith call b 8080 hello
     kith call @orders hello
+    kith call --key user:42 @cache hello
+    kith call --all @stats
     kith call b 8080 @photo.jpg --timeout 1m
     echo hello | kith call b 8080 -
     kith call 3f9a01c2 8080 hello --net open
 `
 }
 
+func (c callCmd) Validate() error {
+	switch {
+	case c.All && c.Key != nil:
+		return errors.New("--all calls every member, and --key only one: choose one of them")
+	case c.All:
+		return cmp.Or(c.needService("--all"), c.message.Validate())
+	case c.Key != nil:
+		return cmp.Or(c.needService("--key"), c.message.Validate())
+	}
+	return c.message.Validate()
+}
+
 func (c *callCmd) Run(a *app) error {
-	return c.do(a, func(client *admin.Client, to admin.Target, data []byte) error {
-		reply, err := client.Call(a.ctx, to, data, c.Timeout)
+	if !c.All {
+		a.warnUnused("on kith call", "output")
+	}
+	return c.do(a, func(client *admin.Client, to admin.Target, data []byte) (err error) {
+		var reply []byte
+		switch service, _ := to.Service(); {
+		case c.All:
+			return callAll(a, client, service, data, c.Timeout)
+		case c.Key != nil:
+			reply, err = client.CallKey(a.ctx, service, *c.Key, data, c.Timeout)
+		default:
+			reply, err = client.Call(a.ctx, to, data, c.Timeout)
+		}
 		if err == nil {
 			_, err = a.stdout.Write(reply)
 		}
@@ -154,23 +190,38 @@ func (c *callCmd) Run(a *app) error {
 	})
 }
 
-type sendCmd struct{ message }
+type sendCmd struct {
+	message
+	All bool `help:"Send the message to all members that offer @NAME."`
+}
 
 func (sendCmd) Help() string {
 	return `
 Sends a message to a port of mode send, or with @NAME to any member that offers a port with this name.
 It prints nothing. The exit code is 0 when the message has arrived at the node of the peer, and with @NAME
 when it is on its way. There is no reply, so use kith call if you need to know that a program has handled it.
+With --all, the exit code is 8 if the message is on its way to only some members.
 
 Example:
 
     kith send b 8081 hello
     kith send @notes hello
+    kith send --all @notes hello
 `
+}
+
+func (c sendCmd) Validate() error {
+	if c.All {
+		return cmp.Or(c.needService("--all"), c.message.Validate())
+	}
+	return c.message.Validate()
 }
 
 func (c *sendCmd) Run(a *app) error {
 	return c.do(a, func(client *admin.Client, to admin.Target, data []byte) error {
+		if service, _ := to.Service(); c.All {
+			return client.SendAll(a.ctx, service, data, c.Timeout)
+		}
 		to.Confirm = true
 		return client.Send(a.ctx, to, data, c.Timeout)
 	})

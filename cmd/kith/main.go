@@ -53,7 +53,7 @@ type cli struct {
 	Connect connectCmd `cmd:"" group:"services" ignores:"output" help:"Connect standard input and output to a port, for example for ssh."`
 	Cp      cpCmd      `cmd:"" group:"services" help:"Copy files to or from a member that has exposed a directory."`
 	Serve   serveCmd   `cmd:"" group:"services" ignores:"output" help:"Serve a port with a program."`
-	Call    callCmd    `cmd:"" group:"services" ignores:"output" help:"Send a request to a port and print the reply."`
+	Call    callCmd    `cmd:"" group:"services" help:"Send a request to a port and print the reply."`
 	Send    sendCmd    `cmd:"" group:"services" ignores:"output" help:"Send a message to a port."`
 	Dgram   dgramCmd   `cmd:"" group:"services" ignores:"output" help:"Send a small message that may be lost to a port."`
 

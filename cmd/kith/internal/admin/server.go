@@ -135,6 +135,9 @@ func writeJSON(w http.ResponseWriter, doc any) {
 
 func (op Operation) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	args := op.Func.newArgs()
+	if err := readData(w, r, args); err != nil { // first, because curl calls every body a form
+		return err
+	}
 	if err := r.ParseForm(); err != nil {
 		return exit.With(err, exit.Usage, "")
 	}

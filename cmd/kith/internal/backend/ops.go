@@ -33,6 +33,11 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "topics", Method: "GET", Func: admin.Bind(o.topicList), Doc: "the document of `kith topics -o json`"},
 		{Name: "subscribe", Method: "GET", Func: admin.Bind(o.subscribe), Paced: true, Doc: "the documents of `kith sub TOPIC -o json`. It stays open. In frames, the result is `{}`, and [messages and gaps](#topics) follow"},
 		{Name: "flush", Method: "POST", Func: admin.Bind(o.flush), Doc: "`{}` when the nodes of all subscribers have confirmed what was published on the topic, or without one on all topics. Otherwise `EUNCONFIRMED`, at the latest after the timeout (default: 30 s)"},
+		{Name: "call_all", Method: "POST", Func: admin.BindCall(o.callAll), Doc: "a document for each member that offers the [service](#calls-to-groups), as its reply arrives: `name`, `id`, `generation`, `port`, and either `data` or `error`. In frames they are events, and the result `{}` follows the last one"},
+		{Name: "send_all", Method: "POST", Func: admin.Bind(o.sendAll), Doc: "`{}` when the message is on its way to all members that offer the service"},
+		{Name: "call_key", Method: "POST", Func: admin.BindCall(o.callKey), Doc: "`{\"data\": \"BASE64\"}`, the reply of the member that owns the key"},
+		{Name: "call_to", Method: "POST", Func: admin.BindCall(o.callTo), Doc: "the same from one member, without waiting for it if it is absent"},
+		{Name: "owners", Method: "GET", Func: admin.Bind(o.owners), Doc: "`owners`, the members in the order in which they own the key, each with `name`, `id`, `generation` and `port`. It is empty until the node has joined"},
 		{Name: "leave", Method: "POST", Func: admin.Bind(o.leave), Doc: "`{}`. The node leaves the cluster and exits"},
 	}
 }
