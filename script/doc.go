@@ -28,6 +28,8 @@
 //	pid.go       openPid: load functions of other files into VMs
 //	node.go      P2PNat: start nodes, open ports, list members, emit events
 //	client.go    P2PClientNat: connect, send and request
+//	service.go   P2PServiceNat: calls to any member of a service
+//	groups.go    its calls to all members, to the owner of a key, and to one by name
 //	topics.go    publish, flush and subscribe
 //	queue.go     the calls that wait for a VM or that it is handling
 //	call.go      execute the handler of a port in its VM

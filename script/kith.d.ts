@@ -304,7 +304,42 @@ declare module "native/js_p2p.js" {
 
     /** Sends a request to one of the ports of mode 2, with the timeout of P2PClientNat.request. */
     request(payload: Payload, timeout?: number): Promise<Uint8Array>;
+
+    /**
+     * Calls all ports of mode 2 at once, and yields each reply as it arrives; those that are missing after the
+     * timeout have an error. Leaving the loop cancels the other calls. The loop throws if no member can be called.
+     * This and the next three methods wait until the node has joined, and never for an absent member.
+     */
+    requestAll(payload: Payload, timeout?: number): AsyncIterableIterator<P2PMemberReply>;
+
+    /**
+     * Sends a message to all ports of mode 1, and rejects if it is not on its way to all of them within 10 s. To
+     * keep the order, await each call before the next.
+     */
+    sendAll(payload: Payload): Promise<void>;
+
+    /** Calls the first of owners, or the next if that is absent. The handler does not receive the key. */
+    requestKey(key: string, payload: Payload, timeout?: number): Promise<Uint8Array>;
+
+    /** Calls one member, by its name or id. */
+    requestTo(peer: string, payload: Payload, timeout?: number): Promise<Uint8Array>;
+
+    /** The members in the order in which they own a key; none until the node has joined. It is not a lock. */
+    owners(key: string): Promise<P2PProvider[]>;
   }
+
+  /** The port of a member that offers a service. */
+  export interface P2PProvider {
+    /** The name of the member. */
+    readonly name: string;
+    /** Its id with its generation. */
+    readonly id: string;
+    readonly port: number;
+  }
+
+  /** The answer of one member to requestAll: either data or an error. */
+  export type P2PMemberReply = P2PProvider &
+    ({ readonly data: Uint8Array; readonly error?: undefined } | { readonly data?: undefined; readonly error: P2PError });
 
   /** A message of a topic. */
   export interface TopicMessage {

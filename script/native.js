@@ -399,6 +399,46 @@
     request(payload, timeout) {
       return async((call) => host.requestService(call, this.#node, this.#name, payload, timeout));
     }
+
+    // The replies are fetched as they arrive, so that the calls end even if the script never asks for them.
+    requestAll(payload, timeout) {
+      const group = ++last;
+      const steps = []; // promises of replies; the last one has none
+      const end = () => host.endReplies(group);
+      const fetch = () => {
+        const step = async((call) => host.nextReply(call, group));
+        steps.push(step);
+        step.then((reply) => (reply === undefined ? end() : fetch()), end);
+      };
+      host.requestAll(group, this.#node, this.#name, payload, timeout);
+      fetch();
+      return (async function* () {
+        try {
+          for (let reply; (reply = await steps.shift()) !== undefined; ) {
+            const [name, id, port, data, error] = reply;
+            yield error === undefined ? { name, id, port, data } : { name, id, port, error };
+          }
+        } finally {
+          end();
+        }
+      })();
+    }
+
+    sendAll(payload) {
+      return async((call) => host.sendAll(call, this.#node, this.#name, payload), true);
+    }
+
+    requestKey(key, payload, timeout) {
+      return async((call) => host.requestKey(call, this.#node, this.#name, payload, timeout, key));
+    }
+
+    requestTo(peer, payload, timeout) {
+      return async((call) => host.requestTo(call, this.#node, this.#name, payload, timeout, peer));
+    }
+
+    async owners(key) {
+      return JSON.parse(host.owners(0, this.#node, this.#name, key));
+    }
   }
 
   class P2PSubscription {

@@ -9,12 +9,17 @@ import (
 )
 
 func (v *vm) requestService(a args) (js.Value, error) {
-	limit, err := a.timeout(4, "request: timeout", requestTimeout)
+	return v.requestOne(a, "request", (*cluster.Service).Request)
+}
+
+// requestOne makes a request to one member of a service. The timeout follows the arguments of callService.
+func (v *vm) requestOne(a args, op string, request func(*cluster.Service, context.Context, []byte) ([]byte, error)) (js.Value, error) {
+	limit, err := a.timeout(4, op+": timeout", requestTimeout)
 	if err != nil {
 		return js.Value{}, err
 	}
-	return v.callService(a, "request", func(ctx context.Context, s *cluster.Service, data []byte) (result, error) {
-		reply, err := within(ctx, limit, func(ctx context.Context) ([]byte, error) { return s.Request(ctx, data) })
+	return v.callService(a, op, func(ctx context.Context, s *cluster.Service, data []byte) (result, error) {
+		reply, err := within(ctx, limit, func(ctx context.Context) ([]byte, error) { return request(s, ctx, data) })
 		return func(engine *js.VM) js.Value { return engine.Bytes(reply) }, err
 	})
 }

@@ -36,6 +36,7 @@ type vm struct {
 	routes            []route              // the ports that have received a message
 	loaded            map[*pid]loaded
 	callers           map[caller]callerTexts
+	groups            groupCalls
 	lastCaller        caller
 	lastTexts         callerTexts // of lastCaller; empty at first
 	running           *call       // the last one that has begun, or nil
@@ -118,6 +119,8 @@ func (v *vm) install(engine *js.VM) error {
 	v.routeNumbers, v.routes = make(map[*portHandler]int), nil
 	v.loaded, v.callers = make(map[*pid]loaded), make(map[caller]callerTexts)
 	v.lastTexts = callerTexts{}
+	v.groups.cancelAll()
+	v.groups = make(groupCalls)
 	setup, err := engine.RunShared("native/js_p2p.js", nativeText)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import { type Member, type MemberEvent, Members } from "./members.js";
 import { bytesOf, type Payload, typeName } from "./payload.js";
 import { NodeProcess } from "./process.js";
 import { Calls, type ConnectionHandler, checkHandler, type Handler, ServedPort, type ServeOptions } from "./serve.js";
+import { openService, type Service } from "./service.js";
 import { Session } from "./session.js";
 import { type SubscribeOptions, type Subscription, Topics } from "./topics.js";
 
@@ -32,13 +33,6 @@ export type NodeEvents = { [event in MemberEvent]: [member: Member] } & {
   /** The node has ended. */
   close: [reason: KithError];
 };
-
-/** The ports with the same name of all members. */
-export interface Service {
-  request(data: Payload, options?: RequestOptions): Promise<Buffer>;
-  send(data: Payload, options?: CallOptions): Promise<void>;
-  dial(options?: CallOptions): Promise<Connection>;
-}
 
 const modes: readonly unknown[] = ["request", "send", "unreliable", "stream"];
 
@@ -183,14 +177,9 @@ export class Node extends EventEmitter<NodeEvents> {
     return dial(this.path, peer, port, options);
   }
 
-  /** Returns all ports of members that have this name together. Each call goes to the one with the fewest calls of this node. */
+  /** Returns all ports of members that have this name together, to call any of them, all, or the owner of a key. */
   service(name: string): Service {
-    const peer = `@${name}`;
-    return {
-      request: (data, options = {}) => this.request(peer, 0, data, options),
-      send: (data, options = {}) => this.send(peer, 0, data, options),
-      dial: (options = {}) => this.dial(peer, 0, options),
-    };
+    return openService(this, this.#session, `${name}`);
   }
 
   /** Publishes up to 1 MiB to all subscribers of a topic. The promise resolves when the node has it. Messages keep the order of the calls. */

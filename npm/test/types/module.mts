@@ -18,6 +18,11 @@ const reply: Buffer = await node.request("b", 8080, "hello", { timeout: 500, sig
 await node.send("b", 8081, new Uint8Array(reply));
 for await (const chunk of await node.dial("b", 7)) console.log(chunk);
 for await (const all of node.watch()) if (all.length > members.length) break;
+const cache = node.service("cache");
+for await (const r of cache.requestAll("stats", { timeout: 500 })) console.log(r.name, r.error ? r.error.code : r.data.length);
+await cache.requestTo((await cache.owners("k"))[1]?.name ?? "self", await cache.requestKey("k", "get"));
+// @ts-expect-error: a key is a string
+await cache.requestKey(7, "get");
 await node.publish("orders.new", reply);
 await node.flush({ timeout: 500 });
 for await (const m of await node.subscribe("orders.*", { onGap: (gap) => gap.count > 0 && gap.reason === "slow" })) {

@@ -1,0 +1,133 @@
+import { type CallOptions, checkTimeout, type RequestOptions } from "./client.js";
+import type { Connection } from "./connection.js";
+import { callError, type ErrorCode, invalid, KithError } from "./errors.js";
+import type { Node } from "./node.js";
+import { bytesOf, type Payload, typeName } from "./payload.js";
+import type { Session } from "./session.js";
+
+/** The port of a member that offers a service. */
+export interface Provider {
+  /** The name of the member. */
+  readonly name: string;
+  /** Its id with its generation. */
+  readonly id: string;
+  readonly port: number;
+}
+
+/** The answer of one member to requestAll: either data or an error. */
+export type MemberReply = Provider &
+  ({ readonly data: Buffer; readonly error?: undefined } | { readonly data?: undefined; readonly error: KithError });
+
+/** The ports with the same name of all members. */
+export interface Service {
+  /** request, send and dial use the member with the fewest calls of this node. */
+  request(data: Payload, options?: RequestOptions): Promise<Buffer>;
+  send(data: Payload, options?: CallOptions): Promise<void>;
+  dial(options?: CallOptions): Promise<Connection>;
+  /**
+   * Calls all members at once, and yields each reply as it arrives; those that are missing after the timeout have an error.
+   * Leaving the loop cancels the other calls. The loop throws if no member can be called.
+   *
+   * This and the next three methods wait until the node has joined, and never for an absent member. Their default timeout is
+   * 10 s, and messages and replies have at most 12 MiB.
+   */
+  requestAll(data: Payload, options?: CallOptions): AsyncIterableIterator<MemberReply>;
+  /** Resolves when the message is on its way to all members. To keep the order, await each call before the next. */
+  sendAll(data: Payload, options?: CallOptions): Promise<void>;
+  /** Calls the first of owners, or the next if that is absent. The handler does not receive the key. */
+  requestKey(key: string, data: Payload, options?: CallOptions): Promise<Buffer>;
+  /** Calls one member, by its name or id. */
+  requestTo(peer: string, data: Payload, options?: CallOptions): Promise<Buffer>;
+  /** The members in the order in which they own a key; none until the node has joined. It is not a lock. */
+  owners(key: string): Promise<Provider[]>;
+}
+
+/** A Provider or MemberReply as the node sends it. */
+interface Document extends Provider {
+  generation: number;
+  data?: string;
+  error?: { code: ErrorCode; message: string; not_run?: boolean };
+}
+
+/** The size of the largest message whose base64 fits into a frame. */
+const maxSize = 12 << 20;
+
+export function openService(node: Node, session: Session, service: string): Service {
+  const peer = `@${service}`;
+  const operation = (name: string, what: string, data: Payload, { timeout }: CallOptions) => ({
+    do: name,
+    service,
+    data: encode(data, what),
+    timeout: checkTimeout(timeout, what),
+  });
+  const reply = async (call: object, { signal }: CallOptions) =>
+    Buffer.from((await session.do<{ data: string }>(call, signal)).data, "base64");
+  return {
+    request: (data, options = {}) => node.request(peer, 0, data, options),
+    send: (data, options = {}) => node.send(peer, 0, data, options),
+    dial: (options = {}) => node.dial(peer, 0, options),
+    requestAll: (data, options = {}) => requestAll(session, operation("call_all", "requestAll", data, options), options.signal),
+    sendAll: async (data, options = {}) => void (await session.do(operation("send_all", "sendAll", data, options), options.signal)),
+    requestKey: async (key, data, options = {}) =>
+      reply({ ...operation("call_key", "requestKey", data, options), key: checkText(key, "requestKey: key") }, options),
+    requestTo: async (to, data, options = {}) =>
+      reply({ ...operation("call_to", "requestTo", data, options), peer: checkText(to, "requestTo: peer") }, options),
+    owners: async (key) =>
+      (await session.do<{ owners: Document[] }>({ do: "owners", service, key: checkText(key, "owners: key") })).owners.map(providerOf),
+  };
+}
+
+function checkText(text: unknown, what: string): string {
+  if (typeof text !== "string") throw invalid(`${what}: ${typeName(text)}: want a string`);
+  return text;
+}
+
+function encode(data: Payload, what: string): string {
+  const bytes = Buffer.from(bytesOf(data, `${what}: payload`) as Uint8Array);
+  if (bytes.length <= maxSize) return bytes.toString("base64");
+  throw new KithError("EMSGSIZE", `${what}: a message of ${bytes.length} bytes; the limit is 12 MiB`, { notRun: true });
+}
+
+function providerOf({ name, id, generation, port }: Document): Provider {
+  return { name, id: `${id}/${generation}`, port };
+}
+
+function replyOf(doc: Document): MemberReply {
+  if (doc.error === undefined) return { ...providerOf(doc), data: Buffer.from(doc.data ?? "", "base64") };
+  return { ...providerOf(doc), error: callError(doc.error.code, doc.error.message, doc.error.not_run === true) };
+}
+
+/** Starts the calls at once, so that they are made even if the program never asks for the replies. */
+function requestAll(session: Session, operation: object, signal: AbortSignal | undefined): AsyncIterableIterator<MemberReply> {
+  signal?.throwIfAborted();
+  const arrived: MemberReply[] = [];
+  let outcome: { failure?: unknown } | undefined;
+  let wake = () => {};
+  const call = session.open(operation, (body) => {
+    arrived.push(replyOf(JSON.parse(body.toString())));
+    wake();
+  });
+  const end = (how: { failure?: unknown } = {}) => {
+    outcome ??= how;
+    call.cancel();
+    signal?.removeEventListener("abort", abort);
+    wake();
+  };
+  const abort = () => end({ failure: signal?.reason });
+  signal?.addEventListener("abort", abort);
+  call.result.then(
+    () => end(),
+    (failure) => end({ failure }),
+  );
+  return (async function* () {
+    try {
+      while (arrived.length > 0 || outcome === undefined) {
+        if (arrived.length > 0) yield arrived.shift() as MemberReply;
+        else await new Promise<void>((resolve) => (wake = resolve));
+      }
+      if ("failure" in outcome) throw outcome.failure;
+    } finally {
+      end();
+    }
+  })();
+}
