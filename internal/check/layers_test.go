@@ -66,6 +66,7 @@ var layers = map[string]int{
 	"kith/examples/cache":          10,
 	"kith/examples/chat":           10,
 	"kith/examples/foobar":         10,
+	"kith/examples/shards":         10,
 	"kith/internal/check":          10,
 	"kith/test/e2e":                10,
 	"kith/internal/manual/example": 10,
