@@ -49,6 +49,7 @@ func TestDocs_Commands(t *testing.T) {
 	}{
 		{"demo", strings.Replace(demo, "go run ./cmd/kith", "kith", 1), `Ctrl-C`, true},
 		{"cluster", example(t, "docs/CLUSTERS.md#first-steps"), `(?s)\balive\b.*\nHELLO`, false},
+		{"groups", example(t, "docs/GROUPS.md#in-the-shell"), `(?s)^.*\n(a: A\nb: B|b: B\na: A)\nA\nA\n`, false},
 		{"authority", machines, `(?s)Next: kith up -c b\.json.*pki/b\.crt +ok.*pki/ca\.crl +1 .*\nb +`, false},
 		{"doctor", "kith init --name a --listen 127.0.0.1:24080\nkith up -c a.json &\nkith status\n" +
 			mayFail(example(t, "docs/OPERATIONS.md#kith-doctor")), `(?s)\ncertificate +ok.*\naddress +ok`, false},
