@@ -253,7 +253,7 @@ type watcher struct {
 	err        error             // why the files are invalid, or that the certificate has expired; see Files.Err
 	currentSum [sha256.Size]byte // of the files from which current was read
 	failedSum  [sha256.Size]byte // of the files to which err refers
-	crl        []byte            // the last content of the revocation lists' file
+	crlSum     [sha256.Size]byte // of the last content of the revocation lists' file
 	listSum    [sha256.Size]byte // of the files when withDefaultLists last used the list
 	stamps     stamps
 	recheck    bool // after a change, because a file may change twice without a new modification time
@@ -270,9 +270,7 @@ func (w *watcher) readFirst() error {
 	}
 	w.currentSum, w.stamps, w.recheck = p.sum(), stamps, true
 	w.current = w.withDefaultLists(s)
-	if p.crl != nil {
-		w.crl = p.crl.data
-	}
+	w.noteList(p.crl)
 	return nil
 }
 
@@ -315,10 +313,11 @@ func (w *watcher) check(requested bool) {
 
 func (w *watcher) apply(p *parts, requested bool) {
 	sum := p.sum()
-	newList := p.crl != nil && !bytes.Equal(p.crl.data, w.crl)
-	if p.crl != nil {
-		w.crl = p.crl.data
+	if sum == w.currentSum && w.err == nil && !requested { // parsing a long list again costs megabytes
+		w.settling = false
+		return
 	}
+	newList := w.noteList(p.crl)
 	next, err := load(p, time.Now(), true)
 	if err == nil {
 		var inFile []*List
@@ -346,6 +345,16 @@ func (w *watcher) apply(p *parts, requested bool) {
 		w.takeLists(p)
 		w.fail(err, sum)
 	}
+}
+
+// noteList reports whether the file of the revocation lists has a new content. p may be nil.
+func (w *watcher) noteList(p *part) (isNew bool) {
+	if p == nil {
+		return false
+	}
+	before := w.crlSum
+	w.crlSum = sha256.Sum256(p.data)
+	return w.crlSum != before
 }
 
 func (w *watcher) replace(next *Snapshot, sum [sha256.Size]byte) {
@@ -423,8 +432,8 @@ func (w *watcher) withDefaultLists(s *Snapshot) *Snapshot {
 	if sum == w.listSum {
 		return s
 	}
-	isNew := !bytes.Equal(p.data, w.crl) || p.err != nil
-	w.listSum, w.crl = sum, p.data
+	isNew := w.noteList(&p) || p.err != nil
+	w.listSum = sum
 	next, older, err := s.withListFile(&p)
 	if why := cmp.Or(err, older); why != nil && isNew {
 		w.log.Warn("revocation list ignored", "file", p.name, "err", why)
@@ -562,7 +571,9 @@ func readRegular(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, limit+1)) // decodeBlocks rejects more than the limit
+	data := bytes.NewBuffer(make([]byte, 0, min(info.Size(), limit)+1+bytes.MinRead))
+	_, err = data.ReadFrom(io.LimitReader(file, limit+1)) // decodeBlocks rejects more than the limit
+	return data.Bytes(), err
 }
 
 func (p *parts) sum() [sha256.Size]byte {

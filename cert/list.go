@@ -63,7 +63,7 @@ func (e entry) strength() int {
 func serialKey(serial *big.Int) string { return serial.Text(16) }
 
 // batchSize is how many bytes of entries ParseList gives crypto/x509 at a time. With 10,000 entries at
-// once, the memory of a node would peak 10 MB higher.
+// once, the memory of a node would peak 3 MB higher.
 const batchSize = 16 << 10
 
 // ParseList parses the revocation list at the beginning of der, without verifying it. Unlike crypto/x509 it

@@ -38,8 +38,12 @@ func EncodeCerts(certs ...*x509.Certificate) []byte {
 	return b
 }
 
+// appendBlock allocates once, because a revocation list may have megabytes.
 func appendBlock(data []byte, kind string, der []byte) []byte {
-	return append(data, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
+	b := bytes.NewBuffer(data)
+	b.Grow(len(der)/48*65 + 200)                          // the lines of base64, and those around them
+	_ = pem.Encode(b, &pem.Block{Type: kind, Bytes: der}) // fails only for headers
+	return b.Bytes()
 }
 
 // EncodeKey encodes a private key in PEM (PKCS#8).
