@@ -36,6 +36,7 @@ import (
 // the source code has such a command that no script has followed.
 func TestAdvice(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("SKIP openssl: no tool")
 	}

@@ -12,6 +12,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/crypto"
+	"kith/internal/slow"
 )
 
 // keyForms returns a private key in the forms in which users keep it in variables.
@@ -119,9 +120,8 @@ func TestSecrets_GoAPI(t *testing.T) {
 }
 
 func TestSecrets_Commands(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	slow.Test(t)
+	t.Parallel()
 	dir, forms := t.TempDir(), keyForms(t)
 	run := func(secret string, args ...string) string {
 		cmd := exec.Command("kith", args...)
