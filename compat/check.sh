@@ -11,6 +11,13 @@ for part; do
 	exit 2
 done
 
+# One check also needs the command of another release.
+if [ -z "${COMPAT_RELEASES:-}" ]; then
+	COMPAT_RELEASES=$(mktemp -d "${TMPDIR:-/tmp}/releases.XXXXXX")
+	export COMPAT_RELEASES
+	trap 'rm -rf "$COMPAT_RELEASES"' EXIT
+fi
+
 rc=0
 for check in "${checks[@]}"; do
 	parts=()

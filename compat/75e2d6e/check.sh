@@ -13,6 +13,10 @@ build() {
 		build_program "$here/programs/connections/main.go" "$new" connections
 	fi
 	if selected relay; then build_member; fi
+	if selected topics; then
+		build_program "$here/programs/topics/main.go" "$new" topics-member
+		release=6f7f62f old=$(dirname "$(oldest_kith)") old_kith=$(oldest_kith) build_release
+	fi
 	if selected clients; then
 		check 'build: esbuild' go -C "$new" build -o "$work/programs/esbuild" github.com/evanw/esbuild/cmd/esbuild
 		# A version manager may need the user's home directory to find these.
@@ -20,6 +24,9 @@ build() {
 		ln -s "$(python3 -c 'import sys; print(sys.executable)')" "$work/bin/python3"
 	fi
 }
+
+# oldest_kith prints the path of the command of the release before this one.
+oldest_kith() { echo "${old%/*}/6f7f62f/kith"; }
 
 # ------------------------------------------------------------------------------------------ nodes
 
@@ -220,6 +227,35 @@ check_relayed() {
 
 relayed_calls_arrive() {
 	member_prints b "${from_c[@]}" && member_prints c "${from_b[@]}" && member_prints a 'b replied' 'c replied' && no_violations
+}
+
+# ------------------------------------------------------------------------------------------ topics
+
+check_topics() {
+	check_topics_through 6f7f62f "$(oldest_kith)"
+	check_topics_through "$release" "$old_kith" ', "relay": false'
+}
+
+# check_topics_through RELEASE KITH [FIELDS] lets the new member b publish to the new member c. Neither listens, so they
+# learn of each other only from the old member a, which does not relay. Then d, of this release, joins and relays.
+check_topics_through() {
+	enter_member_directory "topics-$1" && write_member_config a "$(host a):24080" "\"seed_host\": \"\"${3:-}" && start_node "$2" a || return
+	start_member topics b -seed "$(host a):24080" -publish
+	start_member topics c -seed "$(host a):24080"
+	check "topics: the news of a subscription passes through a member of $1" member_prints b 'c subscribes, session: false'
+	join old d || return
+	check "topics: the messages pass through a relay of $release" member_prints c 'received all from b'
+	check 'topics: so does the acknowledgement' member_prints b 'c subscribes, session: false' flushed
+	check 'topics: the old members have noticed nothing' old_members_work "$2"
+	stop_processes b c
+	stop_nodes "$2" a
+	stop_nodes "$old_kith" d
+}
+
+# old_members_work KITH_OF_A
+old_members_work() {
+	wait_until $patience node_sees "$1" a {a,b,c,d}' alive' && wait_until $patience node_sees "$old_kith" d {a,b,c,d}' alive' &&
+		"$1" --node a.sock ping b -n 1 && on old d ping c -n 1 && no_violations
 }
 
 # ------------------------------------------------------------------------------------------ connections
@@ -491,4 +527,4 @@ has_number() { expect "$(metric "$1" kith_crl_number)" "$2"; }
 
 is_rejected() { grep "$(host c).*revoked" "$1.log"; }
 
-main 'programs wire data cli scripts json clients relay connections cp partial renewal revocation' 'data cli json' "$@"
+main 'programs wire data cli scripts json clients relay topics connections cp partial renewal revocation' 'data cli json' "$@"
