@@ -14,8 +14,8 @@ type inlet struct {
 
 	following, started bool
 	denied, unproven   bool
-	from, to           uint64 // of the last start
-	reason             Reason // the same
+	from, to           uint64 // first of the first start, and next of the last
+	reason             Reason // of the last start
 	window, credit     int64
 	confirm            uint64 // the position of an unanswered probe
 
@@ -202,7 +202,10 @@ func (m *machine) handleInlet(in *inlet, r *record, now time.Duration) {
 
 func (m *machine) onStart(in *inlet, r *record, now time.Duration) {
 	s := in.stream
-	in.started, in.from, in.to, in.reason = true, r.first, r.next, Reason(r.reason)
+	if in.to == 0 { // later starts report further losses, perhaps before any batch has set the position
+		in.from = r.first
+	}
+	in.started, in.to, in.reason = true, r.next, Reason(r.reason)
 	if !m.open && r.next > 0 { // an open network believes only signed batches
 		m.skipTo(in, r.next, now)
 	}

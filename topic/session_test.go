@@ -205,6 +205,17 @@ func TestOpen_SourceHasSubscribedLater(t *testing.T) {
 	})
 }
 
+func TestOpen_TwoLossesBeforeTheFirstBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openHub(t)
+		sub, n := subscribed(t, h), newNeighbour(t, h)
+		n.offer(37)
+		n.send(record{kind: kindStart, stream: 1, first: 1, next: 32}, record{kind: kindStart, stream: 1, first: 32, next: 36, reason: uint64(Slow)},
+			record{kind: kindData, data: batchOf(n.key, "t", time.Now(), 36, "a").rec})
+		expectText(t, sub, "(35 slow) a")
+	})
+}
+
 func TestOpen_RejectedBatchMutesItsStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := openHub(t)
