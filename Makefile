@@ -9,6 +9,7 @@ test:
 	go test ./...
 long:
 	KITH_LONG=1 go test -timeout 150m ./...
+	go test ./cluster -run RequestAll_OneRoundTrip -group 100
 fuzz:
 	bash .ci/fuzz.sh 10m
 bench:
