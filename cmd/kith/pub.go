@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/deadline"
 	"kith/topic"
 )
 
@@ -29,8 +31,9 @@ func (pubCmd) Help() string {
 	return `
 Publishes a message to all subscribers of a topic, or each line of standard input without its LF or CRLF.
 A message has at most 1 MiB. The command prints nothing, and waits until the nodes of all subscribers have
-confirmed the messages. If some have not, it names them, and the exit code is 8. It is no error if the
-topic has no subscribers, or if one is dead or reads so slowly that it gets a gap.
+confirmed the messages. If some have not, it names them, and the exit code is 8. In a cluster it is no
+error if the topic has no subscribers, or if one is dead or reads so slowly that it gets a gap. In an open
+network, one peer that subscribes must confirm.
 
 Example:
 
@@ -50,7 +53,9 @@ func (c *pubCmd) Run(a *app, client *admin.Client) error {
 	if err != nil {
 		return err
 	}
-	admin.AwaitStart(a.ctx, admin.StartService) // again, because kith sub of the same block may have been slower to start
+	if err := c.awaitSubscribers(a, client); err != nil {
+		return err
+	}
 	if err := c.publish(a, client); err != nil {
 		return err
 	}
@@ -60,6 +65,20 @@ func (c *pubCmd) Run(a *app, client *admin.Client) error {
 	after, err := client.Status(a.ctx)
 	if err == nil && !after.Started.Equal(before.Started) { // a node can flush only its own messages
 		return exit.Errorf(exit.Partly, "", "the node has restarted meanwhile, so the messages before that may be lost")
+	}
+	return err
+}
+
+// awaitSubscribers lets kith sub & kith pub work without a sleep. Without it, 7 of 30 such messages were published
+// before the subscriber had announced its start. A topic that is in use causes no delay.
+func (c *pubCmd) awaitSubscribers(a *app, client *admin.Client) error {
+	doc, err := client.Topics(a.ctx, c.Net.network())
+	inUse := func(t admin.Topic) bool {
+		return t.Topic == c.Topic && t.Published > 0 && t.Subscribers+t.Subscriptions > 0
+	}
+	if err == nil && !slices.ContainsFunc(doc.Topics, inUse) {
+		deadline.Sleep(a.ctx, announceTime)
+		admin.AwaitStart(a.ctx, admin.StartService)
 	}
 	return err
 }

@@ -35,7 +35,11 @@ func topicError(err error) error {
 		return nil
 	}
 	class := errcode.Of(err)
-	return exit.With(err, exit.Code(class.Exit), topicHints[class.Socket])
+	hint := topicHints[class.Socket]
+	if e, ok := errors.AsType[*topic.FlushError](err); ok && len(e.Subscribers) == 0 {
+		hint = "kith peers lists the connected nodes; in an open network, one of them must subscribe to the topic"
+	}
+	return exit.With(err, exit.Code(class.Exit), hint)
 }
 
 var topicHints = map[string]string{
