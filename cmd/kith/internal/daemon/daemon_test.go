@@ -50,7 +50,11 @@ func TestDrain_IsNotReadyInEitherNetwork(t *testing.T) {
 			if s, err := client.Status(t.Context()); err != nil || s.NotReady == nil || !slices.Equal(s.NotReady, want) {
 				t.Errorf("NotReady = %q, %v; want %q", s.NotReady, err, want)
 			}
-			must(t, d.drain())
+			if d.Cluster != nil { // shutdown would also close it
+				must(t, d.Cluster.Drain(t.Context()))
+			} else {
+				must(t, d.Open.Drain(t.Context()))
+			}
 		}
 		d.Stop()
 	}
