@@ -100,9 +100,9 @@ type FlushError struct {
 
 func (e *FlushError) Error() string {
 	if len(e.Subscribers) == 0 {
-		return fmt.Sprintf("topic: flush: no other node has acknowledged the messages: %v", e.Err)
+		return fmt.Sprintf("topic: flush: no other node has acknowledged the messages: %s", operr.Text(e.Err))
 	}
-	return fmt.Sprintf("topic: flush: no acknowledgement from %s: %v", strings.Join(e.Subscribers, ", "), e.Err)
+	return fmt.Sprintf("topic: flush: no acknowledgement from %s: %s", strings.Join(e.Subscribers, ", "), operr.Text(e.Err))
 }
 
 // Unwrap returns Err.

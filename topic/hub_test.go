@@ -252,7 +252,7 @@ func TestFlush(t *testing.T) {
 		if err := hub.FlushTopic(ctx, "other"); err != nil {
 			t.Errorf("FlushTopic of a topic without subscribers = %v", err)
 		}
-		const want = "topic: flush: no acknowledgement from sub: context deadline exceeded"
+		const want = "topic: flush: no acknowledgement from sub: no answer in time"
 		if err := hub.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) || err.Error() != want {
 			t.Errorf("Flush = %v, want %s", err, want)
 		}
