@@ -71,6 +71,9 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 	l.wants.remove(pattern)
 	for _, s := range m.streamsOf(pattern) {
 		if o := l.outlet(s); o != nil && !l.isSubscribed(s) {
+			if o.isFollowed() { // it answers no probe any longer, and Flush in an open network would wait forever
+				s.acked = max(s.acked, o.next)
+			}
 			m.removeOutlet(o, now)
 		}
 	}
