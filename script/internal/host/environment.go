@@ -291,7 +291,7 @@ func utf8Decode(e *js.VM, args []js.Value) (js.Value, error) {
 	}
 	text, valid := decodeUTF8(data, arg(args, 2).Bool())
 	if !valid && arg(args, 1).Bool() {
-		return js.Value{}, errors.New("host: decode: the bytes are not valid UTF-8")
+		return js.Value{}, throw(e, errors.New("host: decode: the bytes are not valid UTF-8"), "code", "EILSEQ")
 	}
 	return e.String(text), nil
 }

@@ -21,7 +21,7 @@
 //	part(name)                 the function that Part(name) contains
 //	bufferFrom(prototype, from)  a faster function that does the same as from, which is Buffer.from
 //	utf8Encode(string)         a Uint8Array with its own buffer
-//	utf8Decode(bytes, fatal, ignoreBOM)
+//	utf8Decode(bytes, fatal, ignoreBOM)  with fatal, invalid bytes throw an error with the code EILSEQ
 //	tty(stream) columns(stream)
 //	crypto(operation, parameters, done, ...bytes)  see package webcrypto; the optional function done makes it return at once
 //	os()                       what the module os reports

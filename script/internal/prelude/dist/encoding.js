@@ -18,8 +18,8 @@ name,all])=>all.map(label=>[label,name]))),unfinished={"utf-8"(bytes){for(let ba
 length%2,last=bytes.length-odd-2;return last>=0&&(bytes[last+high]&252)===216?odd+2:odd}var invalid=encoding=>core.
 fail(TypeError,"ERR_ENCODING_INVALID_ENCODED_DATA",`The encoded data was not valid for encoding ${encoding}`);
 function decode8(bytes,fatal,ignoreBOM){try{return host.utf8Decode(bytes,fatal,ignoreBOM)}catch(err){
-throw/not valid/.test(err.message)?invalid("utf-8"):err}}function decode16(bytes,little,fatal){let units=[];
-for(let i=0;i+1<bytes.length;i+=2)units.push(little?bytes[i]|bytes[i+1]<<8:bytes[i]<<8|bytes[i+1]);let text=characters(
+throw err.code==="EILSEQ"?invalid("utf-8"):err}}function decode16(bytes,little,fatal){let units=[];for(let i=0;i+
+1<bytes.length;i+=2)units.push(little?bytes[i]|bytes[i+1]<<8:bytes[i]<<8|bytes[i+1]);let text=characters(
 units)+(bytes.length%2?"�":"");if(fatal&&(bytes.length%2||!text.isWellFormed()))throw invalid(little?
 "utf-16le":"utf-16be");return text.toWellFormed()}function characters(units){let text="";for(let i=0;i<
 units.length;i+=4096)text+=String.fromCharCode.apply(null,units.slice(i,i+4096));return text}var quotes="\

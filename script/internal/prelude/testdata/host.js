@@ -33,7 +33,7 @@
         low = 0x80;
         high = 0xbf;
       }
-      if (left !== 0 && fatal) throw new Error("The encoded data was not valid for encoding utf-8");
+      if (left !== 0 && fatal) throw Object.assign(new Error("The encoded data was not valid for encoding utf-8"), { code: "EILSEQ" });
       text += left === 0 ? String.fromCodePoint(code) : "\ufffd";
     }
     return !ignoreBOM && text[0] === "\ufeff" ? text.slice(1) : text;

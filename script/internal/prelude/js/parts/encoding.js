@@ -65,7 +65,7 @@ function decode8(bytes, fatal, ignoreBOM) {
   try {
     return host.utf8Decode(bytes, fatal, ignoreBOM);
   } catch (err) {
-    throw /not valid/.test(err.message) ? invalid("utf-8") : err;
+    throw err.code === "EILSEQ" ? invalid("utf-8") : err;
   }
 }
 
