@@ -34,5 +34,11 @@ if [ ${#missing[@]} -gt 0 ]; then
 	# RUNLEVEL=1 keeps the packages from starting servers
 	$sudo env RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
-command -v vault >/dev/null 2>&1 || micromamba create -q -y -p "$1/conda" -c conda-forge vault
+if ! command -v vault >/dev/null 2>&1; then # Debian has no package
+	if ! command -v micromamba >/dev/null 2>&1; then
+		echo "$0: the tests of package cert need vault; install it, or micromamba, which gets it from conda-forge" >&2
+		exit 1
+	fi
+	micromamba create -q -y -p "$1/conda" -c conda-forge vault=2.0.1
+fi
 npm install --prefix "$1" --silent --no-audit --no-fund typescript@7.0.2 pyright@1.1.414
