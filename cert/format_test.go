@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"kith/internal/slow"
 )
 
 // shell runs a command line without a terminal, so that OpenSSL reads the passphrase from standard input.
@@ -92,6 +94,7 @@ func TestOpenSSL_SuggestedCommandConvertsList(t *testing.T) {
 }
 
 func TestOpenSSL_UnsupportedEncryptionIsNamed(t *testing.T) {
+	slow.Test(t)
 	const legacy = " -provider default -provider legacy"
 	for _, c := range []struct{ make, want string }{
 		{"ec -aes256", "the traditional format of OpenSSL (DEK-Info: AES-256-CBC)"},

@@ -62,8 +62,8 @@ func (e entry) strength() int {
 
 func serialKey(serial *big.Int) string { return serial.Text(16) }
 
-// batchSize is how many bytes of entries ParseList gives crypto/x509 at a time. With 10,000 entries at
-// once, the memory of a node would peak 3 MB higher.
+// batchSize is how many bytes of entries ParseList gives crypto/x509 at a time. Its result needs 400
+// bytes for each entry, which would be 4 MB for 10,000 at once.
 const batchSize = 16 << 10
 
 // ParseList parses the revocation list at the beginning of der, without verifying it. Unlike crypto/x509 it
