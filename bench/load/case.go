@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,16 +36,21 @@ type Case struct {
 	Script bool `json:"script,omitempty"`
 	// VMs is the number of concurrent VMs for Parallel.
 	VMs int `json:"vms,omitempty"`
-	// Nodes is the size of the cluster for Members, and Loss the percentage of lost packets.
+	// Nodes is the size of the network for Members and Spread, or the number of subscribers for Fanout.
+	// Loss is the percentage of lost packets.
 	Nodes int `json:"nodes,omitempty"`
 	Loss  int `json:"loss,omitempty"`
+	// Burst is the number of messages that are published at once for Fanout.
+	Burst int `json:"burst,omitempty"`
+	// Event is what happens during Spread. Empty means nothing.
+	Event string `json:"event,omitempty"`
 	// Work is the name of the operation for Work.
 	Work string `json:"work,omitempty"`
 }
 
 // Name returns the unique name of the case, such as "echo/64B/64", "2p/echo/1KiB/1",
 // "datagram/64B/blast", "rlpx/oneway/256B", "rlp/header/encode", "script/echo/64B/1",
-// "script/handler/64KiB" or "script/vms/2".
+// "script/handler/64KiB", "script/vms/2", "topic/64Bx256/8" or "topic/spread/loss5".
 func (c Case) Name() string {
 	switch c.Kind {
 	case Work:
@@ -60,6 +66,10 @@ func (c Case) Name() string {
 			return fmt.Sprintf("members/%d/loss%d", c.Nodes, c.Loss)
 		}
 		return fmt.Sprint("members/", c.Nodes)
+	case Fanout:
+		return fmt.Sprintf("topic/%sx%d/%d", Size(c.Size), c.Burst, c.Nodes)
+	case Spread:
+		return "topic/spread/" + cmp.Or(c.Event, fmt.Sprint("loss", c.Loss))
 	}
 	parts := []string{string(c.Kind), Size(c.Size)}
 	switch c.Kind {
@@ -83,6 +93,9 @@ func (c Case) Name() string {
 	}
 	return strings.Join(parts, "/")
 }
+
+// Simulated reports whether the case runs on virtual time, in a [Simulation].
+func (c Case) Simulated() bool { return c.Kind == Members || c.Kind == Spread }
 
 // alone reports whether the case has neither a server nor a client.
 func (c Case) alone() bool {
@@ -152,7 +165,7 @@ func Cases() []Case {
 			cases = append(cases, Case{Kind: Datagram, Size: size, InFlight: flight})
 		}
 	}
-	return slices.Concat(cases, OpenCases(), ScriptCases(), MembersCases())
+	return slices.Concat(cases, OpenCases(), ScriptCases(), MembersCases(), FanoutCases(), SpreadCases())
 }
 
 // MembersCases returns the cases for clusters.

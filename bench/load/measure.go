@@ -13,8 +13,11 @@ import (
 // Measure starts the server and the client of a system, runs the case and closes both. It returns
 // after a limited time, even if the system hangs.
 func Measure(ctx context.Context, sys System, id *Identity, c Case, span Span) (Values, error) {
+	if c.Kind == Fanout {
+		return fanout(ctx, sys, id, c, span)
+	}
 	_, open := sys.(Opener)
-	if _, script := sys.(Scripter); open != c.Open || script != c.Script || c.Kind == Members {
+	if _, script := sys.(Scripter); open != c.Open || script != c.Script || c.Simulated() {
 		return nil, ErrUnsupported
 	}
 	span = span.of(c)

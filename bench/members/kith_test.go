@@ -29,7 +29,7 @@ const (
 )
 
 func newKith(t *testing.T) cluster {
-	return &kith{t, &p2ptest.Network{Seed: *seed, Delay: delay, Jitter: jitter, Loss: float64(*loss) / 100}, map[string]*kithNode{}}
+	return &kith{t, &p2ptest.Network{Seed: *seed, Delay: delay, Jitter: jitter, Loss: float64(which.Loss) / 100}, map[string]*kithNode{}}
 }
 
 func (k *kith) start(name string) {

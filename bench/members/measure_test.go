@@ -1,7 +1,6 @@
 package members
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"slices"
@@ -14,10 +13,11 @@ import (
 
 var (
 	system = flag.String("system", "", "measure only this system")
-	nodes  = flag.Int("nodes", 8, "number of nodes")
-	loss   = flag.Int("loss", 0, "percentage of lost packets")
 	seed   = flag.Uint64("seed", 1, "seed of the simulated network")
+	which  = load.Case{Nodes: 8}
 )
+
+func init() { flag.Func("case", "the load.Case as JSON", which.Set) }
 
 // A cluster has the nodes "n0", which is the seed, "n1" and so on.
 type cluster interface {
@@ -59,11 +59,11 @@ func measure(t *testing.T, c cluster) {
 	}
 	grow(0)
 	begun := time.Now()
-	for i := 1; i < *nodes; i++ {
+	for i := 1; i < which.Nodes; i++ {
 		x := grow(i)
 		wait(time.Millisecond, 10*time.Second, func() bool { return c.count(x) > i })
 	}
-	if all(c, names, len(names), time.Minute) && *nodes == Many {
+	if all(c, names, len(names), time.Minute) && which.Nodes == Many {
 		values[Line] = time.Since(begun).Seconds()
 	}
 	time.Sleep(time.Minute)
@@ -75,7 +75,7 @@ func measure(t *testing.T, c cluster) {
 
 	var halves, alls, deaths []float64
 	for i := range 5 {
-		x := grow(*nodes + i)
+		x := grow(which.Nodes + i)
 		half, last, ok := spread(c, names[:len(names)-1], func(at string) bool { return c.lists(at, x) })
 		if !ok {
 			t.Logf("not all nodes learned of %s within %v", x, maxWait)
@@ -95,11 +95,9 @@ func measure(t *testing.T, c cluster) {
 		time.Sleep(30 * time.Second)
 	}
 	values[JoinHalf], values[JoinAll], values[Death] = mean(halves), mean(alls), mean(deaths)
-	text, err := json.Marshal(values)
-	if err != nil {
+	if err := load.PrintValues(values); err != nil {
 		t.Fatal(err)
 	}
-	fmt.Printf("%s%s\n", mark, text)
 }
 
 func dead(i int) (names []string) {

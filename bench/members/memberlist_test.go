@@ -19,7 +19,7 @@ type hashicorp struct {
 }
 
 func newMemberlist(t *testing.T) cluster {
-	return &hashicorp{t, newNetwork(*seed, float64(*loss)/100), map[string]*listed{}}
+	return &hashicorp{t, newNetwork(*seed, float64(which.Loss)/100), map[string]*listed{}}
 }
 
 // A listed is a node with the members that it has reported as alive.

@@ -5,6 +5,7 @@ import (
 
 	"kith/bench/load"
 	"kith/bench/members"
+	"kith/bench/topics"
 	"kith/bench/weight"
 )
 
@@ -96,6 +97,8 @@ const (
 	table      = "table"
 	kithGossip = "kith gossip"
 	memberlist = "memberlist"
+	libp2p     = "libp2p"
+	gossipsub  = "gossipsub"
 )
 
 // Targets returns all targets, in the order of the page.
@@ -103,7 +106,7 @@ func Targets() []Target {
 	var all []Target
 	for _, group := range [][]Target{
 		requestTargets(), mixedTargets(), connTargets(), oneWayTargets(), datagramTargets(),
-		messageTargets(), workTargets(), memberTargets(), scriptTargets(), sizeTargets(),
+		messageTargets(), workTargets(), memberTargets(), fanoutTargets(), spreadTargets(), scriptTargets(), sizeTargets(),
 	} {
 		all = append(all, group...)
 	}
@@ -274,6 +277,50 @@ func memberTargets() []Target {
 		ratio("members/200", members.JoinAll, kithGossip, memberlist).most(0.5),
 		ratio("members/200", members.Death, kithGossip, memberlist).most(0.7),
 	}
+}
+
+// fanoutTargets compares a cluster with NATS, and an open network with gossipsub. With one
+// subscriber, both open systems spend most of their time on one signature.
+func fanoutTargets() []Target {
+	var all []Target
+	for _, row := range []struct {
+		messages      string
+		cluster, open float64
+		limit         string // of the cluster
+	}{
+		{"64Bx1", 1, 0.5, ""},
+		{"64Bx256", 0.25, 0.01, ""},
+		{"64KiBx8", 1.2, 0.5, "the memory that each subscriber allocates for each message, which is a third of the CPU time"},
+	} {
+		for _, subscribers := range []int{1, 8, 32} {
+			name := fmt.Sprintf("topic/%s/%d", row.messages, subscribers)
+			all = append(all, ratio(name, load.CPU, kith, nats).most(row.cluster).limit(row.limit))
+			if subscribers > 1 {
+				all = append(all, ratio(name, load.CPU, kithRLPx, libp2p).most(row.open))
+			}
+		}
+	}
+	return all
+}
+
+func spreadTargets() []Target {
+	const prefix = "topic/spread/"
+	beside := func(name string, m load.Metric) Target { return ratio(prefix+name, m, topics.Open, gossipsub) }
+	all := []Target{
+		value(topics.Open, prefix+"loss0", load.Copies).most(1.05),
+		value(topics.Open, prefix+"loss20", load.Copies).most(2.3),
+		beside("loss0", load.Sent).most(0.15),
+		beside("loss5", load.Sent).most(0.3),
+		beside("loss20", load.Sent).most(0.3),
+		beside(load.AllPublish, load.Sent).most(0.3),
+		beside("loss0", load.Delay50).most(1.25),
+		beside("loss5", load.Delay99).most(3),
+		beside("loss20", load.Delay99).most(3),
+	}
+	for _, system := range topics.Systems() {
+		all = append(all, value(system, prefix+load.Partition, load.Delivered).least(100))
+	}
+	return all
 }
 
 // scriptTargets is about the engine and its binding. Two VMs are only as much faster than one as

@@ -24,7 +24,7 @@ type natsServer struct {
 	conn   *nats.Conn // the replying client
 }
 
-func (natsSystem) Serve(id *load.Identity) (load.Server, error) {
+func startBroker(id *load.Identity) (*natsServer, error) {
 	conf, err := id.TLS("server")
 	if err != nil {
 		return nil, err
@@ -42,6 +42,14 @@ func (natsSystem) Serve(id *load.Identity) (load.Server, error) {
 	s := &natsServer{broker: broker}
 	if !broker.ReadyForConnections(10 * time.Second) {
 		return nil, errors.Join(errors.New("nats: broker not ready"), s.Close())
+	}
+	return s, nil
+}
+
+func (natsSystem) Serve(id *load.Identity) (load.Server, error) {
+	s, err := startBroker(id)
+	if err != nil {
+		return nil, err
 	}
 	if s.conn, err = natsConn(id, "server", s.Addr()); err == nil {
 		err = s.subscribe()

@@ -148,3 +148,20 @@ func waitUntil(ok func() bool) bool {
 	}
 	return false
 }
+
+// Measure fails unless each subscriber receives each message once.
+func TestSystems_Fanout(t *testing.T) {
+	id, err := load.NewIdentity(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, sys := range []load.System{kithSystem{}, natsSystem{}, openSystem{}} {
+		t.Run(sys.Name(), func(t *testing.T) {
+			t.Parallel()
+			v, err := load.Measure(t.Context(), sys, id, load.Case{Kind: load.Fanout, Size: 64, Burst: 8, Nodes: 3}, load.Span{})
+			if err != nil || v[load.Rate] <= 0 {
+				t.Errorf("Measure = %v, %v, want a rate", v, err)
+			}
+		})
+	}
+}

@@ -31,6 +31,7 @@ func versions(ctx context.Context) []string {
 	if v := required(ctx, "libp2p", "github.com/libp2p/go-libp2p", "github.com/quic-go/quic-go"); len(v) == 2 {
 		all = append(all, fmt.Sprintf("%s (with %s)", v[0], v[1]))
 	}
+	all = append(all, required(ctx, "libp2p", "github.com/libp2p/go-libp2p-pubsub")...)
 	return append(all, required(ctx, "geth", "github.com/ethereum/go-ethereum")...)
 }
 

@@ -3,6 +3,7 @@
 //
 //	go run ./cmd/bench                              everything; takes half an hour
 //	go run ./cmd/bench -rounds 1 -only 'echo/64B'   some cases
+//	go run ./cmd/bench -rounds 3 -only '^topic/'    publish and subscribe
 //	go run ./cmd/bench -check                       exit with 1 if a target is missed
 //	go run ./cmd/bench -write ../docs/BENCHMARKS.md
 //
@@ -176,6 +177,11 @@ func (s *settings) progress(r report.Result) {
 	if all, ok := r.Values[members.JoinAll]; ok {
 		fmt.Fprintf(os.Stderr, "%d/%d  %-24s %-10s join known in %.3f s, failure in %.1f s, %.0f B/s\n",
 			r.Round+1, s.rounds, r.Case, r.System, all, r.Values[members.Death], r.Values[members.Idle])
+		return
+	}
+	if delivered, ok := r.Values[load.Delivered]; ok {
+		fmt.Fprintf(os.Stderr, "%d/%d  %-24s %-10s %.1f %% delivered, half of them in %.0f ms\n",
+			r.Round+1, s.rounds, r.Case, r.System, delivered, r.Values[load.Delay50])
 		return
 	}
 	fmt.Fprintf(os.Stderr, "%d/%d  %-24s %-10s %10.0f/s  %10.2f µs CPU  %.1f cores\n",

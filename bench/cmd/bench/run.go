@@ -13,6 +13,7 @@ import (
 	"kith/bench/members"
 	"kith/bench/report"
 	"kith/bench/systems"
+	"kith/bench/topics"
 	"kith/bench/weight"
 )
 
@@ -56,15 +57,16 @@ func (s *settings) runners(ctx context.Context, id *load.Identity, tmp string) (
 	for _, p := range inner.Packages() {
 		all = append(all, inner.New(p, "..", tmp))
 	}
-	for _, r := range members.Runners(".", tmp) {
-		all = append(all, r)
-	}
-	return all, nil
+	return slices.Concat(all,
+		load.Simulations(load.Members, "members", tmp, members.Systems()...),
+		load.Simulations(load.Spread, "topics", tmp, topics.Systems()...),
+		load.Simulations(load.Spread, "libp2p", tmp, "gossipsub"),
+	), nil
 }
 
 func (s *settings) wants(child child) bool {
 	for _, c := range load.Cases() {
-		if !c.TwoProcesses && c.Kind != load.Members && c.Open == child.open && c.Script == child.script && (s.only == nil || s.only.MatchString(c.Name()+" "+child.name)) {
+		if !c.TwoProcesses && !c.Simulated() && c.Open == child.open && c.Script == child.script && (s.only == nil || s.only.MatchString(c.Name()+" "+child.name)) {
 			return true
 		}
 	}
