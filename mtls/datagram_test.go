@@ -157,7 +157,6 @@ func TestDatagrams_UDPBlocked(t *testing.T) {
 		a, b := w.transport("a"), w.transport("b")
 		u := newUDPNet(t)
 		from, at := u.socket(a), u.socket(b)
-		u.net.Start()
 		l, stop := u.serve(b, at)
 		_, x, y, as, bs := attachedPair(t, u, a, b, from, l)
 		time.Sleep(time.Minute)
@@ -204,7 +203,6 @@ func TestDatagrams_PathShrinks(t *testing.T) {
 				u := newUDPNet(t)
 				u.latency = 20 * time.Millisecond
 				from, at := u.socket(a), u.socket(b)
-				u.net.Start()
 				l, stop := u.serve(b, at)
 				_, x, y, as, bs := attachedPair(t, u, a, b, from, l)
 				sender, receiver := as[0].(p2p.Datagrams), bs[0].(p2p.Datagrams)

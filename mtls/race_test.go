@@ -136,7 +136,6 @@ func TestDial_PrefersTCP(t *testing.T) {
 				u := newUDPNet(t)
 				u.latency = tt.path.rtt/2 + ms/2 // QUIC connects a little later
 				from, at := u.socket(a), u.socket(b)
-				u.net.Start()
 				u.blocked.Store(!tt.udp)
 				_, stop := u.serve(b, at)
 				p := tt.path
