@@ -99,6 +99,10 @@ func TestDocs_Topics(t *testing.T) {
 	sub, pub, _ := strings.Cut(example(t, "docs/TOPICS.md#the-command"), "\n")
 	runExample(t, topicShell+"up b\n"+sub+"\nawait b orders\n"+pub+"wait $!\n"+
 		"kith init --name a >/dev/null\n"+saveProgram("main.js", script)+`sed -i.old "s/seed_host: .[0-9.:]*./seed_host: '$seed'/" main.js
-		kith run --turn 10m main.js`,
+		kith run --turn 10m main.js
+		`+saveProgram("allow.json", `{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/a.crt", "key_file": "pki/a.key", "local_host": "127.0.0.1:0", `+
+		example(t, "docs/TOPICS.md#access:2")+"}")+`kith up -c allow.json >a.log 2>&1 &
+		until kith --node a health >/dev/null 2>&1; do sleep 0.1; done
+		kith --node a pub orders.new pizza & ends $! 7`,
 		regexp.MustCompile(`(?s)orders\.new b pizza\n.*orders\.paid b 3\n.*orders\.new a 1 two pizzas\n`), false)
 }
