@@ -25,6 +25,7 @@ type inlet struct {
 	stop      stopMode
 	sendAck   bool
 	granted   int64
+	final     uint64 // the position of a stream that this node has forgotten
 
 	claim // in an open network
 }
@@ -52,6 +53,9 @@ func (in *inlet) output(out *output) {
 	}
 	if in.sendAck && in.stream != nil {
 		out.put(record{kind: kindAck, stream: in.number, next: in.position(), credit: uint64(in.granted)})
+	}
+	if in.final != 0 {
+		out.put(record{kind: kindAck, stream: in.number, next: in.final})
 	}
 	if in.stop != 0 {
 		out.put(record{kind: kindStop, stream: in.number, reason: uint64(in.stop)})
@@ -137,6 +141,9 @@ func (s *stream) inletOn(l *link) *inlet {
 func (m *machine) removeInlet(in *inlet, stop stopMode) {
 	if s := in.stream; s != nil {
 		s.inlets, s.sources = without(s.inlets, in), without(s.sources, in)
+		if m.open && stop != 0 { // the publisher's Flush may have no other neighbour to ask
+			in.final = s.next
+		}
 	}
 	in.prove()
 	in.stream, in.follow, in.following, in.stop = nil, nil, false, stop

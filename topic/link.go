@@ -130,9 +130,13 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 		}
 		m.onOpen(l, r, now)
 	case kindFollow, kindAck, kindStop:
+		if s := m.numbered[uint32(r.stream)]; s != nil && r.kind == kindAck { // the last one follows the unwant
+			s.acked = max(s.acked, min(r.next, s.next))
+		}
 		if o := l.outlets[r.stream]; o != nil {
 			m.handleOutlet(o, r, now)
 		}
+		m.changed.fire()
 	default:
 		if in := l.inlets[r.stream]; in != nil {
 			m.handleInlet(in, r, now)

@@ -71,9 +71,6 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 	l.wants.remove(pattern)
 	for _, s := range m.streamsOf(pattern) {
 		if o := l.outlet(s); o != nil && !l.isSubscribed(s) {
-			if o.isFollowed() { // it answers no probe any longer, and Flush in an open network would wait forever
-				s.acked = max(s.acked, o.next)
-			}
 			m.removeOutlet(o, now)
 		}
 	}
@@ -145,10 +142,8 @@ func (m *machine) handleOutlet(o *outlet, r *record, now time.Duration) {
 	default:
 		o.credit = min(o.credit+int64(r.credit), maxCredit)
 		o.acked = max(o.acked, min(r.next, s.next))
-		s.acked = max(s.acked, o.acked)
 		o.schedule()
 	}
-	m.changed.fire()
 }
 
 func (m *machine) onFollow(o *outlet, r *record, now time.Duration) {

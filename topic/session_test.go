@@ -320,6 +320,29 @@ func TestOpen_FlushNeedsOneNeighbour(t *testing.T) {
 	})
 }
 
+func TestOpen_FlushAfterTheSubscriberHasClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		publisher, reader := openHub(t), openHub(t)
+		publisher.PrivateKey = testKey(t, 1)
+		a, b := p2p.MsgPipe()
+		defer a.Close()
+		go publisher.Protocol().Run(a.Peer(), a)
+		go reader.Protocol().Run(b.Peer(), b)
+		sub := subscribed(t, reader)
+		if err := publisher.Publish(t.Context(), "t", []byte("a")); err != nil {
+			t.Fatal(err)
+		}
+		expectText(t, sub, "a")
+		sub.Close()
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := publisher.Flush(ctx); err != nil {
+			t.Errorf("Flush = %v", err)
+		}
+	})
+}
+
 // FuzzSession gives a machine of either kind of network the frames of a peer, between timers, local calls and
 // its own output.
 func FuzzSession(f *testing.F) {
