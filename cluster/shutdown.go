@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"kith/topic"
 )
 
 // leaveTimeout limits how long Shutdown waits for its news to be sent, so that an unreachable neighbour does not
@@ -15,12 +18,13 @@ const leaveTimeout = time.Second
 //
 //  1. [Node.Leave], so that the members choose other providers and owners instead of waiting for this one.
 //  2. [Node.Drain], which waits for the calls in progress and for the connections that members have opened.
-//  3. It waits until the subscribers of [Node.Topics] have what this node has published.
+//  3. It waits until the subscribers of [Node.Topics] have what this node has published. It gives up on those
+//     without a session after DialTimeout, with a *topic.FlushError.
 //  4. [Node.Close].
 //
-// If ctx ends during the first three, Shutdown closes the node at once, and the error wraps that of ctx and says
-// what was not finished. Idle connections count too, so give ctx a deadline, and first stop the servers that
-// accept them, for example with http.Server.Shutdown.
+// If ctx ends during the first three, Shutdown continues with Close, which gives subscribers two more seconds. The
+// error then wraps that of ctx and says what was not finished. Idle connections count too, so give ctx a deadline,
+// and first stop the servers that accept them, for example with http.Server.Shutdown.
 //
 // The node is closed when Shutdown returns. Like Close, it may be called at any time and more than once, but not
 // by a handler.
@@ -36,8 +40,36 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	if err := r.gossip.Leave(leaving); err != nil {
 		r.log.Debug("some members have not been told that this node leaves", "err", err)
 	}
-	if err := errors.Join(r.mux.Drain(ctx), n.flushTopics(ctx)); err != nil {
+	if err := errors.Join(r.mux.Drain(ctx), n.flushTopics(ctx, r)); err != nil {
 		return fmt.Errorf("cluster: shutdown: %w", err)
 	}
 	return nil
+}
+
+// flushTopics waits until the subscribers have acknowledged what this node has published, for as long as one of the
+// missing ones has a session. A node that has left never learns that the others have failed, and cannot join.
+func (n *Node) flushTopics(ctx context.Context, r *run) error {
+	hub := n.topicHub()
+	if hub == nil {
+		return nil
+	}
+	for {
+		round, cancel := context.WithTimeout(ctx, r.node.DialTimeout)
+		err := hub.Flush(round)
+		cancel()
+		missing, ok := errors.AsType[*topic.FlushError](err)
+		if !ok || ctx.Err() != nil || n.Err() != nil || !r.hasSessionWith(missing.Subscribers) {
+			return err
+		}
+	}
+}
+
+// hasSessionWith reports whether a member with one of the names has a session with this node.
+func (r *run) hasSessionWith(names []string) bool {
+	for _, m := range r.gossip.Members() {
+		if slices.Contains(names, m.Name) && r.server.Peer(m.ID) != nil {
+			return true
+		}
+	}
+	return false
 }

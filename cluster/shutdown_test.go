@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"kith/cluster/clustertest"
 	"kith/gossip"
 	"kith/port"
+	"kith/topic"
 )
 
 // A call in progress finishes, and meanwhile no other call waits for the member or fails.
@@ -125,6 +127,41 @@ func TestShutdown_FlushesTopics(t *testing.T) {
 		}
 		if received != count+1 {
 			t.Errorf("%d messages have arrived, want %d", received, count+1)
+		}
+	})
+}
+
+// A node that has left notices no failures and cannot join, so nothing else would end the wait for acknowledgements.
+func TestShutdown_SubscriberHasFailed(t *testing.T) {
+	inGroup(t, "a b", nil, func(t *testing.T, c *clustertest.Cluster) {
+		if _, err := c.Node("b").Topics().Subscribe("news"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second) // until a has the record of b
+		c.Network.Crash("b")
+		c.Kill("b")
+		if err := c.Node("a").Topics().Publish(t.Context(), "news", nil); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		err := c.Node("a").Shutdown(timeLimit(t, time.Hour))
+		if e, ok := errors.AsType[*topic.FlushError](err); !ok || !slices.Equal(e.Subscribers, []string{"b"}) || time.Since(began) > 20*time.Second {
+			t.Errorf("Shutdown = %v after %v, want a FlushError for b within 20s", err, time.Since(began))
+		}
+	})
+}
+
+// A subscriber with a session may need longer than DialTimeout.
+func TestShutdown_WaitsForADistantSubscriber(t *testing.T) {
+	setup := func(n *cluster.Node) { n.DialTimeout = 100 * time.Millisecond }
+	inGroup(t, "a b", setup, func(t *testing.T, c *clustertest.Cluster) {
+		if _, err := c.Node("b").Topics().Subscribe("news"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second) // until a has the record of b
+		c.Network.SetDelay(time.Second, 0)
+		if err := errors.Join(c.Node("a").Topics().Publish(t.Context(), "news", nil), c.Node("a").Shutdown(timeLimit(t, time.Hour))); err != nil {
+			t.Errorf("Publish and Shutdown = %v", err)
 		}
 	})
 }

@@ -83,14 +83,6 @@ func (n *Node) topicProtocol() p2p.Protocol {
 	return p2p.Protocol{Name: topic.ProtocolName, Version: topic.ProtocolVersion, Length: 1, MaxMessage: topic.MaxFrame, Run: run}
 }
 
-// flushTopics waits until the subscribers have acknowledged what this node has published.
-func (n *Node) flushTopics(ctx context.Context) error {
-	if hub := n.topicHub(); hub != nil {
-		return hub.Flush(ctx)
-	}
-	return nil
-}
-
 func (n *Node) closeTopics() {
 	if hub := n.topicHub(); hub != nil {
 		if err := hub.Close(); err != nil {
