@@ -176,15 +176,22 @@ func (d *Daemon) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, d.cancelPrograms)() // Shutdown then closes the node
-	var both sync.WaitGroup
+	inCluster := d.Cluster != nil && d.Cluster.Err() == nil
 	var clusterErr, openErr error
-	if d.Cluster != nil && d.Cluster.Err() == nil {
-		both.Go(func() { clusterErr = d.Cluster.Shutdown(ctx) })
+	if d.Open != nil { // its handlers may call members, so the node of the cluster stays open until they have finished
+		var both sync.WaitGroup
+		if inCluster { // Shutdown repeats both steps, and reports what is unfinished
+			both.Go(func() { _ = d.Cluster.Drain(ctx) })
+			leaving, stop := context.WithTimeout(ctx, time.Second)
+			defer stop()
+			both.Go(func() { _ = d.Cluster.Leave(leaving) })
+		}
+		openErr = d.Open.Drain(ctx)
+		both.Wait()
 	}
-	if d.Open != nil {
-		both.Go(func() { openErr = d.Open.Drain(ctx) })
+	if inCluster {
+		clusterErr = d.Cluster.Shutdown(ctx)
 	}
-	both.Wait()
 	return errors.Join(clusterErr, openErr)
 }
 

@@ -1,14 +1,17 @@
 package daemon
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
+	"kith/port"
 )
 
 func TestStart_FailureLeavesNothingRunning(t *testing.T) {
@@ -58,4 +61,28 @@ func TestDrain_IsNotReadyInEitherNetwork(t *testing.T) {
 		}
 		d.Stop()
 	}
+}
+
+// A node in both networks can be a gateway.
+func TestStop_HandlersOfTheOpenNetworkCanUseTheCluster(t *testing.T) {
+	enter(t)
+	gateway, caller := newDaemon(t), newDaemon(t, `"cert_file": "b.crt", "key_file": "b.key"`)
+	must(t, gateway.Start(t.Context()))
+	must(t, caller.Start(t.Context()))
+	stopped := make(chan struct{})
+	must(t, gateway.Open.Ports.Handle(1, "", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+		go func() { gateway.Stop(); close(stopped) }()
+		select {
+		case <-gateway.Cluster.Done():
+		case <-time.After(300 * time.Millisecond): // an idle node closes in less
+		}
+		return nil, gateway.Cluster.Err()
+	})))
+	client, err := caller.Open.Connect(t.Context(), gateway.Open.Self(), 1)
+	must(t, err)
+	defer client.Close()
+	if _, err := client.Request(t.Context(), nil); err != nil {
+		t.Fatalf("the call during Stop = %v", err)
+	}
+	<-stopped
 }
