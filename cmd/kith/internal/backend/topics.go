@@ -35,6 +35,9 @@ func topicError(err error) error {
 		return nil
 	}
 	class := errcode.Of(err)
+	if errors.Is(err, topic.ErrClosed) && class.Socket == "ECLOSED" { // the hub closes some seconds before the local socket
+		return exit.With(err, exit.NoNode, "the node is stopping; kith up -c FILE starts it again")
+	}
 	hint := topicHints[class.Socket]
 	if e, ok := errors.AsType[*topic.FlushError](err); ok && len(e.Subscribers) == 0 {
 		hint = "kith peers lists the connected nodes; in an open network, one of them must subscribe to the topic"

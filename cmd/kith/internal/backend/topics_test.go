@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/backend"
 	"kith/cmd/kith/internal/frames/framestest"
 )
 
@@ -153,6 +154,22 @@ func TestPublish_BothTransports(t *testing.T) {
 		}
 		if got := r.run("POST /v1/flush?topic=other&timeout=1s")[0]; got != "200 {}" {
 			t.Errorf("flush of another topic = %s", got)
+		}
+	})
+}
+
+// The hub of a node that stops is closed before its local socket.
+func TestPublish_WhileTheNodeStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.attach(backend.New(r.b, nil, backend.Info{Admin: "pipe"}))
+		if err := r.b.Topics().Close(); err != nil {
+			t.Fatal(err)
+		}
+		for _, request := range []string{"POST /v1/publish?topic=t", "POST /v1/flush", "GET /v1/subscribe?topic=t"} {
+			if got := r.run(request)[0]; !strings.Contains(got, `"code":4`) {
+				t.Errorf("%s = %s, want the exit code 4", request, got)
+			}
 		}
 	})
 }
