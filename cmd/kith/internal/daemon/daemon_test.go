@@ -69,20 +69,22 @@ func TestStop_HandlersOfTheOpenNetworkCanUseTheCluster(t *testing.T) {
 	gateway, caller := newDaemon(t), newDaemon(t, `"cert_file": "b.crt", "key_file": "b.key"`)
 	must(t, gateway.Start(t.Context()))
 	must(t, caller.Start(t.Context()))
-	stopped := make(chan struct{})
-	must(t, gateway.Open.Ports.Handle(1, "", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+	stopped, clusterErr := make(chan struct{}), make(chan error, 1)
+	must(t, gateway.Open.Ports.Handle(1, "", port.Send, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
 		go func() { gateway.Stop(); close(stopped) }()
 		select {
 		case <-gateway.Cluster.Done():
 		case <-time.After(300 * time.Millisecond): // an idle node closes in less
 		}
-		return nil, gateway.Cluster.Err()
+		clusterErr <- gateway.Cluster.Err()
+		return nil, nil
 	})))
 	client, err := caller.Open.Connect(t.Context(), gateway.Open.Self(), 1)
 	must(t, err)
 	defer client.Close()
-	if _, err := client.Request(t.Context(), nil); err != nil {
-		t.Fatalf("the call during Stop = %v", err)
+	must(t, client.Send(t.Context(), nil))
+	if err := <-clusterErr; err != nil {
+		t.Errorf("while the handler runs, Err() of the cluster = %v", err)
 	}
 	<-stopped
 }
