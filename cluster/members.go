@@ -99,13 +99,17 @@ func (n *Node) Leave(ctx context.Context) error {
 
 // SetMeta sets metadata of this node, which all members receive. A nil value removes the key. For
 // keys and values beyond the limits of Node.Meta, the error is a *gossip.LimitError and nothing
-// changes.
+// changes. While the node drains after it has left, as in Shutdown, SetMeta has no effect and does not fail,
+// so that the handlers can finish.
 func (n *Node) SetMeta(key string, value []byte) error {
 	r, err := n.running()
 	if err != nil {
 		return err
 	}
-	return r.gossip.SetMeta(key, value)
+	if err := r.gossip.SetMeta(key, value); !errors.Is(err, gossip.ErrClosed) || !r.draining.Load() {
+		return err
+	}
+	return nil
 }
 
 // MetaOf returns metadata of a member. Do not modify the value.

@@ -22,6 +22,9 @@ func TestShutdown_DoesNotStallCallers(t *testing.T) {
 	setup := func(n *cluster.Node) {
 		n.Handle(2, "slow", port.Request, port.HandlerFunc(func(ctx context.Context, _ *port.Message) ([]byte, error) {
 			time.Sleep(work)
+			if err := n.SetMeta("jobs", []byte("0")); err != nil {
+				return nil, err
+			}
 			return n.Service("who").RequestTo(ctx, "b", nil) // a node that has left can still call others
 		}))
 	}

@@ -418,7 +418,9 @@ func (r *runner) drain(ctx context.Context, in *instance) {
 	defer cancel()
 	leaving, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
-	_ = in.node.Leave(leaving) // Close tries again
+	var left sync.WaitGroup
+	defer left.Wait()
+	left.Go(func() { _ = in.node.Leave(leaving) }) // Close tries again
 	if err := in.node.Drain(ctx); err != nil && !errors.Is(err, cluster.ErrClosed) {
 		r.log.Warn("some calls have not finished", "err", err)
 	}
