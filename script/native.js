@@ -61,6 +61,11 @@
     return p2p;
   }
 
+  function optionsOf(operation, options) {
+    if (options != null && typeof options !== "object") throw new TypeError(`P2PNat: ${operation}: options must be an object`);
+    return options ?? {};
+  }
+
   class P2PNat {
     #node;
     #listeners = new Map();
@@ -107,13 +112,13 @@
     }
 
     async flush(options) {
-      const { timeout, signal } = options ?? {};
+      const { timeout, signal } = optionsOf("flush", options);
       signal?.throwIfAborted();
       await until(signal, async((call) => host.flush(call, this.#node, timeout)));
     }
 
     async subscribe(pattern, options) {
-      const { signal, onGap } = options ?? {};
+      const { signal, onGap } = optionsOf("subscribe", options);
       if (onGap !== undefined && typeof onGap !== "function") throw new TypeError("P2PNat: subscribe: onGap must be a function");
       signal?.throwIfAborted();
       return new P2PSubscription(key, host.subscribe(this.#node, pattern), signal, onGap);

@@ -222,7 +222,9 @@ export class Topics {
     await Promise.all([...this.#targets.values()].map((target) => target.last));
   }
 
-  async flush({ timeout, signal }: CallOptions): Promise<void> {
+  async flush(options: CallOptions): Promise<void> {
+    if (typeof options !== "object") throw invalid(`flush: options: ${typeName(options)}: want an object`);
+    const { timeout, signal } = options;
     const operation = { do: "flush", timeout: checkTimeout(timeout, "flush") };
     await this.published();
     await this.#session.do(operation, signal).catch((e) => Promise.reject(explained(e)));
@@ -230,6 +232,7 @@ export class Topics {
 
   async subscribe(pattern: string, options: SubscribeOptions): Promise<Subscription> {
     checkName(pattern, "subscribe: pattern");
+    if (typeof options !== "object") throw invalid(`subscribe: options: ${typeName(options)}: want an object`);
     const { onGap, signal } = options;
     if (onGap !== undefined && typeof onGap !== "function") throw invalid(`subscribe: onGap: ${typeName(onGap)}: want a function`);
     signal?.throwIfAborted();
