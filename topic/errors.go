@@ -13,7 +13,7 @@ import (
 // Errors to compare with errors.Is.
 var (
 	// ErrClosed is returned after Close of the Hub or of the Subscription. It wraps net.ErrClosed.
-	ErrClosed = operr.New("topic: closed", net.ErrClosed)
+	ErrClosed = operr.New("the hub or the subscription is closed", net.ErrClosed)
 	// ErrTooLarge means that a message is larger than Hub.MaxMessage.
 	ErrTooLarge = errors.New("message too large")
 	// ErrNotAllowed means that Hub.Allow does not admit this node.
