@@ -446,10 +446,11 @@ func (c *channel) interleaved() error {
 }
 
 // grow makes room for n more bytes, but at most doubles the capacity, except for small messages.
-// These include 64 KiB with a header, a common size, which would otherwise be allocated twice.
+// Five times a full first frame is enough for 64 KiB with a header, a common size, which would
+// otherwise be allocated twice.
 func (p *partialMsg) grow(n int) {
 	if len(p.data)+n > cap(p.data) {
-		size := min(max(2*cap(p.data), len(p.data)+n, 5*maxFrame), p.total)
+		size := min(max(2*cap(p.data), len(p.data)+n, 4*maxFrame, 5*n), p.total)
 		p.data = append(make([]byte, 0, size), p.data...)
 	}
 }

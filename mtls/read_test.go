@@ -64,6 +64,13 @@ func TestReceive_AllocatesOnlyForReceivedData(t *testing.T) {
 	})
 }
 
+func TestReceive_Allocates64KiBWithAHeaderOnce(t *testing.T) {
+	p := partialMsg{total: 64<<10 + 100}
+	if p.grow(maxPayload - 4); cap(p.data) != p.total {
+		t.Errorf("%d bytes were allocated for the first frame, want all %d", cap(p.data), p.total)
+	}
+}
+
 // The session ends, and the peer receives the reason.
 func TestParse_ProtocolErrors(t *testing.T) {
 	claim := func(total uint32, n int) []byte {
