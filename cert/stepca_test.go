@@ -24,7 +24,7 @@ import (
 func startStepCA(t *testing.T, root, sub *CA) string {
 	dir := t.TempDir()
 	install := exec.Command("go", "install", "github.com/smallstep/certificates/cmd/step-ca@v0.31.0")
-	install.Env = append(os.Environ(), "GOBIN="+dir)
+	install.Env = append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0") // with cgo it needs a library for smart cards
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("go install: %v\n%s", err, out)
 	}
