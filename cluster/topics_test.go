@@ -72,7 +72,11 @@ func TestTopics_SessionsCloseAfterUse(t *testing.T) {
 		for i := range 20 {
 			names = append(names, fmt.Sprint("n", i))
 		}
-		c := clustertest.Start(t, func(n *cluster.Node) { n.IdleTimeout = 10 * time.Second }, names...)
+		c := clustertest.Start(t, func(n *cluster.Node) {
+			if n.Name == "n19" { // a subscriber has no lease, so it would close the session and be dialled again
+				n.IdleTimeout = 10 * time.Second
+			}
+		}, names...)
 		time.Sleep(30 * time.Second)
 		publisher := c.Node("n19")
 		stranger := c.Node(names[slices.IndexFunc(names, func(name string) bool { return !hasSessionWith(publisher, c.Node(name)) })])
@@ -81,8 +85,10 @@ func TestTopics_SessionsCloseAfterUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		firstOnTopic(t, sub)
-		if time.Sleep(50 * time.Second); !hasSessionWith(publisher, stranger) {
-			t.Error("the session has ended less than a minute after the last message")
+		for began := time.Now(); time.Since(began) <= 50*time.Second; time.Sleep(50 * time.Millisecond) {
+			if !hasSessionWith(publisher, stranger) {
+				t.Fatalf("the session has ended %v after the last message, want at least a minute", time.Since(began))
+			}
 		}
 		for deadline := time.Now().Add(time.Minute); hasSessionWith(publisher, stranger); time.Sleep(time.Second) {
 			if time.Now().After(deadline) {
