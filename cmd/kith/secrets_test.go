@@ -148,7 +148,7 @@ func TestSecrets_Commands(t *testing.T) {
 		{"certs verify -- %", forms["escaped"], isPath},
 		{"certs node a --dir %", forms["base64"], isPath},
 		{"certs renew --dir pki %", forms["body"], "error"},
-		{"run --allow-files . s.js %", forms["PEM"], isPath},
+		{"run --turn 10m --allow-files . s.js %", forms["PEM"], isPath},
 		{"devp2p key %", testHexKey, isPath},
 		{"devp2p listen --key %", testHexKey, isPath},
 		{"certs ca --dir new --passphrase %", testPassphrase, "--passphrase-file"},
