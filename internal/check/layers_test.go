@@ -42,6 +42,7 @@ var layers = map[string]int{
 	"kith/crypto":                  1,
 	"kith/node":                    2,
 	"kith/cert":                    2,
+	"kith/internal/invite":         3,
 	"kith/discover":                3,
 	"kith/rlpx":                    3,
 	"kith/dnsdisc":                 3,

@@ -1,0 +1,123 @@
+package invite
+
+import (
+	"fmt"
+	"time"
+
+	"kith/internal/safetext"
+	"kith/node"
+)
+
+// A Reason is a stable name for the cause of a refusal. A machine accepts reasons that it does not know.
+type Reason string
+
+// The reasons that members send. Package cluster documents them for users.
+const (
+	Expired    Reason = "expired"
+	Cancelled  Reason = "cancelled"
+	Used       Reason = "used"
+	NameTaken  Reason = "name_taken"
+	BadName    Reason = "bad_name"    // the invitation does not allow the requested name
+	Revoked    Reason = "revoked"     // the certificate of this key
+	NotRenewed Reason = "not_renewed" // an expired certificate
+	Unknown    Reason = "unknown"     // the invitation, or only another signer accepts it
+	Invalid    Reason = "invalid"     // the request or the reply
+	Clock      Reason = "clock"
+	NoSigner   Reason = "no_signer"
+	Busy       Reason = "busy"
+	Failed     Reason = "failed" // for example, the signer cannot write its files
+)
+
+// A Refusal is a reply without a certificate. It is not signed, so any member can invent one.
+//
+//	1 if final, 2 if temporary · length 1 · reason · length 1 · name · text
+type Refusal struct {
+	Reason Reason
+	// Temporary means that another signer, or the same one later, may issue the certificate.
+	Temporary bool
+	// Name is that of the invitation or the certificate, such as "laptop" or "worker-*", or empty.
+	Name string
+	// Text is a sentence for the user of the new machine.
+	Text string
+}
+
+func (r *Refusal) Error() string { return r.Text }
+
+// Refuse returns a refusal, which is temporary if the reason is.
+func Refuse(reason Reason, name, format string, args ...any) *Refusal {
+	temporary := reason == NoSigner || reason == Busy || reason == Failed
+	return &Refusal{reason, temporary, name, fmt.Sprintf(format, args...)}
+}
+
+// RefuseExpired refuses an invitation that has expired.
+func RefuseExpired(name string, at time.Time) *Refusal {
+	return Refuse(Expired, name, "the invitation expired at %s", Date(at))
+}
+
+// RefuseCancelled refuses an invitation that was cancelled.
+func RefuseCancelled(name string) *Refusal {
+	return Refuse(Cancelled, name, "the invitation was cancelled")
+}
+
+// RefuseUsed refuses a single-use invitation that another key has used.
+func RefuseUsed(name string, at time.Time, by node.ID) *Refusal {
+	return Refuse(Used, name, "the invitation was used at %s by %s", Date(at), by.Short())
+}
+
+// RefuseNameTaken refuses a name that another key has.
+func RefuseNameTaken(name string, holder node.ID) *Refusal {
+	return Refuse(NameTaken, name, "the name %s belongs to %s", name, holder.Short())
+}
+
+// RefuseUnknown is the answer of a signer that does not know an invitation, or that has not made a single-use
+// one. The member then asks the other signers.
+func RefuseUnknown() *Refusal {
+	return Refuse(Unknown, "", "no signer knows this invitation")
+}
+
+// Date formats a time for the text of a refusal.
+func Date(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+const (
+	kindGrant     = 0
+	kindFinal     = 1
+	kindTemporary = 2
+
+	maxText = 400
+)
+
+// Encode returns the reply.
+func (r *Refusal) Encode() []byte {
+	b := []byte{kindFinal}
+	if r.Temporary {
+		b[0] = kindTemporary
+	}
+	b = appendText(appendText(b, string(r.Reason)), safetext.Clip(r.Name, 64))
+	return append(b, safetext.Clip(r.Text, maxText)...)
+}
+
+// RefusalOf returns the refusal in a reply, with texts that are safe to print. It is nil for a grant.
+func RefusalOf(reply []byte) *Refusal {
+	c := &cursor{b: reply}
+	kind := c.take(1)[0]
+	if kind == kindGrant && !c.short {
+		return nil
+	}
+	r := &Refusal{Reason: Reason(safetext.Line(c.text(), 32)), Temporary: kind == kindTemporary, Name: c.text()}
+	if c.short || kind > kindTemporary {
+		return Refuse(Invalid, "", "the reply is malformed")
+	}
+	if !isPattern(r.Name) { // commands that the user is told to run contain it
+		r.Name = ""
+	}
+	r.Text = safetext.Line(string(c.b), maxText)
+	return r
+}
+
+// isPattern reports whether name is a valid name, or a prefix of such names followed by a star.
+func isPattern(name string) bool {
+	if last := len(name) - 1; last > 0 && name[last] == '*' {
+		name = name[:last] + "x"
+	}
+	return ValidName(name)
+}

@@ -1,0 +1,133 @@
+package invite
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"kith/cert"
+	"kith/node"
+)
+
+// MaxRequest is the limit of a request in bytes.
+const MaxRequest = 4096
+
+const (
+	kindJoin   = 1
+	kindReturn = 2
+
+	// forRequest and forReply precede what is signed, so that a signature has no other use.
+	forRequest = "kith-join/1 request\x00"
+	forReply   = "kith-join/1 reply\x00"
+)
+
+// A Request asks for a certificate, with an invitation or with an expired certificate:
+//
+//	1 · invitation key 32 · node key 32 · length 1 · name · length 1 · signer · two signatures, 64 each
+//	2 · length 2 · certificates · signature
+type Request struct {
+	// Node is the id of the machine, which has proved that it has the key. With an invitation it is an
+	// ed25519 public key.
+	Node node.ID
+	// Invitation is the key of an invitation whose secret the machine has. It is zero if Expired is set.
+	Invitation Key
+	// Name is the name that the machine requests, for which ValidName is true, or empty.
+	Name string
+	// Signer is Token.Signer. It only decides which signer is asked first.
+	Signer string
+	// Expired is the certificate of a machine that returns, followed by its intermediates, or nil.
+	Expired []*x509.Certificate
+}
+
+// An Issuer decides the requests that reach a signer. It is called concurrently.
+type Issuer interface {
+	// Issue returns a certificate for r.Node that is valid now, after it has stored whatever must survive a
+	// crash. An error that is not a *Refusal is logged, and the machine tries again.
+	Issue(r *Request, now time.Time) (*x509.Certificate, error)
+}
+
+// ValidName reports whether an invited member may have a name: one DNS label in lower case that has no other
+// meaning in commands, in the names of files or in NAME.service.kith.
+func ValidName(name string) bool {
+	return name != "" && len(name) <= 63 && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == "" &&
+		strings.Trim(name, "-") == name && name != "self" && name != "ca" && name != "service"
+}
+
+// Request returns the request of the machine with the given key. The name is empty or valid.
+func (t *Token) Request(key ed25519.PrivateKey, name string) []byte {
+	invitation := t.key()
+	b := append([]byte{kindJoin}, invitation.Public().(ed25519.PublicKey)...)
+	b = appendText(appendText(append(b, key.Public().(ed25519.PublicKey)...), name), t.Signer)
+	signed := append([]byte(forRequest), b...)
+	return append(append(b, ed25519.Sign(invitation, signed)...), ed25519.Sign(key, signed)...)
+}
+
+// ReturnRequest returns the request of a machine whose certificate has expired.
+func ReturnRequest(own *cert.Snapshot) ([]byte, error) {
+	chain := own.Chain()
+	if room := MaxRequest - 3 - cert.MaxSignature; len(chain) > room {
+		return nil, fmt.Errorf("the certificates have %d bytes, and a request has room for %d", len(chain), room)
+	}
+	b := appendBlock([]byte{kindReturn}, chain)
+	signature, err := own.Sign(append([]byte(forRequest), b...))
+	return append(b, signature...), err
+}
+
+var errRequest = errors.New("malformed request")
+
+// OpenRequest parses a request and verifies its signatures. It also verifies that an expired certificate has
+// no other problem for a member with the given Trust. A nil Refusal means success.
+func OpenRequest(b []byte, trust *cert.Trust, now time.Time) (*Request, *Refusal) {
+	r, err := parseRequest(b)
+	if err != nil {
+		return nil, Refuse(Invalid, "", "the request is invalid: %s", cert.Describe(err))
+	}
+	if r.Expired == nil {
+		return r, nil
+	}
+	leaf := r.Expired[0]
+	for _, p := range trust.Problems(r.Expired, now) {
+		switch p.Reason {
+		case cert.Expired:
+		case cert.Revoked:
+			return nil, Refuse(Revoked, p.Name, "%s", p.Text)
+		default:
+			return nil, Refuse(NotRenewed, p.Name, "%s", p.Text)
+		}
+	}
+	if !now.After(leaf.NotAfter) {
+		return nil, Refuse(Clock, cert.Name(leaf), "the certificate is valid until %s, and the clock of the cluster says %s", Date(leaf.NotAfter), Date(now))
+	}
+	return r, nil
+}
+
+func parseRequest(b []byte) (*Request, error) {
+	if len(b) > MaxRequest {
+		return nil, errRequest
+	}
+	c := &cursor{b: b}
+	signed := func() []byte { return append([]byte(forRequest), b[:len(b)-len(c.b)]...) }
+	switch kind := c.take(1)[0]; kind {
+	case kindJoin:
+		r := &Request{Invitation: Key(c.take(32)), Node: node.ID(c.take(32)), Name: c.text(), Signer: c.text()}
+		if c.short || len(c.b) != 2*ed25519.SignatureSize || r.Name != "" && !ValidName(r.Name) || r.Node.IsZero() {
+			return nil, errRequest
+		}
+		if !ed25519.Verify(r.Invitation[:], signed(), c.b[:ed25519.SignatureSize]) || !ed25519.Verify(r.Node[:], signed(), c.b[ed25519.SignatureSize:]) {
+			return nil, cert.ErrSignature
+		}
+		return r, nil
+	case kindReturn:
+		chain, id, err := cert.ParseChain(bytes.Clone(c.block()))
+		if err != nil {
+			return nil, errRequest
+		}
+		return &Request{Node: id, Expired: chain}, cert.VerifySignature(chain[0].PublicKey, signed(), c.b)
+	default:
+		return nil, fmt.Errorf("unknown kind %d", kind)
+	}
+}
