@@ -47,6 +47,9 @@ type Member struct {
 	Reach      Reach    // what the member has published about how to reach it
 	Renewer    bool     // whether the member renews certificates of others
 	Roots      []string // the roots of the topics to which the member subscribes, see package topic
+	// AcceptsJoins reports that a machine with an invitation can join through the member, while some living
+	// member has AnswersJoins. That is a signer that issues certificates to such machines.
+	AcceptsJoins, AnswersJoins bool
 
 	State State
 	Self  bool
@@ -198,6 +201,7 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 	m := Member{
 		ID: rec.ID, Generation: rec.Generation, Name: rec.Name, Addresses: rec.Addresses, Version: rec.Version, Heartbeat: rec.Heartbeat,
 		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, Roots: rec.Roots,
+		AcceptsJoins: rec.Joins&wire.JoinsAccepted != 0, AnswersJoins: rec.Joins&wire.JoinsAnswered != 0,
 		State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
 		Phi: v.Phi, Observed: v.Observed, Mean: v.Mean, Since: e.start.Add(v.Since), Evidence: e.evidence(&v.Evidence),
 	}

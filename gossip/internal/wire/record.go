@@ -92,6 +92,7 @@ type Port struct {
 //	   9 relay      8 bytes: short of a member that relays for the node; one field for each
 //	  10 renewer    empty: the node renews certificates of others; absent if it does not
 //	  11 root       text: the node subscribes to topics with this root; one field for each
+//	  12 joins      1 byte: the Joins flags; absent if 0
 type Record struct {
 	ID          node.ID
 	SPKI        []byte // the public key; nil if ID is an ed25519 key
@@ -106,6 +107,7 @@ type Record struct {
 	Reach       uint8    // a set of the Reach… flags, and those of later versions
 	Relays      []uint64 // shorts
 	Renewer     bool     // whether the node renews certificates of others
+	Joins       uint8    // a set of the Joins… flags, and those of later versions
 	Roots       []string // of the topics to which the node subscribes
 
 	raw []byte           // see Raw
@@ -117,6 +119,12 @@ const (
 	ReachRelay       = 1 << iota // the node relays for others
 	ReachPortPerPeer             // its router uses a different outside port for each peer
 	ReachNoUDP                   // no UDP gets out
+)
+
+// Flags of Record.Joins.
+const (
+	JoinsAccepted = 1 << iota // the node passes requests for certificates on to signers
+	JoinsAnswered             // the node is a signer that answers them
 )
 
 const recordVersion = 1
@@ -133,6 +141,7 @@ const (
 	tagRelay
 	tagRenewer
 	tagRoot
+	tagJoins
 )
 
 // Raw returns the encoded record: 1 byte signature length, signature, body. It must not be
@@ -250,6 +259,9 @@ func (r *Record) body() []byte {
 	for _, root := range r.Roots {
 		b = appendField(b, tagRoot, []byte(root))
 	}
+	if r.Joins != 0 {
+		b = appendField(b, tagJoins, []byte{r.Joins})
+	}
 	return b
 }
 
@@ -355,6 +367,8 @@ func (r *Record) field(tag uint8, v []byte) error {
 			return &LimitError{What: "number of relays", Got: MaxRelays + 1, Max: MaxRelays}
 		}
 		r.Relays = append(r.Relays, c.u64())
+	case tagJoins:
+		r.Joins = c.u8()
 	case tagRenewer:
 		r.Renewer = true
 	case tagRoot:
