@@ -21,6 +21,13 @@ type Config struct {
 	CA, Cert, Key string
 	// CAKey and CAPassphrase are paths. Without CAKey this node renews no certificates of other members.
 	CAKey, CAPassphrase string
+	// RenewExpired is the key renew_expired_days.
+	RenewExpired time.Duration
+	// Invitation is a token, and InvitationFile the path of a file with one; at most one of them is set.
+	// InvitationName is the name to request. [Config.Join] uses them.
+	Invitation, InvitationFile, InvitationName string
+	// NoJoins is the opposite of the key accept_joins.
+	NoJoins bool
 	// CRL and StateFile are paths. Empty means no revocation list, and the default state file.
 	CRL, StateFile string
 	ListenAddr     string
@@ -113,7 +120,7 @@ func Keys() []Key { return config.Keys() }
 func Schema() []byte { return config.Schema() }
 
 // Text returns the JSON text of a key's value or default. It is empty for a missing required key
-// and for an unknown key.
+// and for an unknown key, and "(hidden)" for an invitation.
 func (c *Config) Text(key string) string { return c.internal().Text(key) }
 
 // Origin returns the source of a key's value: "line 4", the name of the layer and the line,
@@ -128,6 +135,11 @@ func (c *Config) InCluster() bool { return c.internal().InCluster() }
 // CheckStart verify the certificates.
 func (c *Config) CheckFiles() error { return c.internal().CheckFiles() }
 
+// CAKeyErr returns why [Config.Node] leaves out CAKey, or nil. A configuration that kith init has written still
+// starts, with a warning, after ca.key or its passphrase file has been moved away, or the key has got a passphrase.
+// In any other configuration these are errors of Start.
+func (c *Config) CAKeyErr() error { return c.internal().CAKeyErr() }
+
 // maxAnnounced is the room in a member's record for ports and addresses, after 1 KiB for the key, the signature and
 // the addresses that the node finds itself.
 const maxAnnounced = gossip.MaxRecord - 1<<10
@@ -139,7 +151,7 @@ func (c *Config) CheckStart() (*cert.Snapshot, error) {
 	n.Logger = slog.New(slog.DiscardHandler)
 	now, err := n.CertFiles().Load()
 	if err == nil {
-		_, err = pki.NewSigner(now, c.CAKey, c.CAPassphrase, n.Logger)
+		_, err = pki.NewSigner(now, n.CAKey, n.CAPassphrase, n.Logger)
 	}
 	if err != nil {
 		return nil, err

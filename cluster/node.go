@@ -148,6 +148,7 @@ type Node struct {
 	Name   string
 
 	restarts scriptRestarts
+	caKeyErr error // see Config.CAKeyErr
 
 	topicStats, topicLosses atomic.Value // see topicstatus.go
 
@@ -166,12 +167,16 @@ type Node struct {
 
 // Node returns a new Node with this configuration.
 func (c *Config) Node() *Node {
-	return &Node{
+	n := &Node{
 		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics,
 	}
+	if n.caKeyErr = c.CAKeyErr(); n.caKeyErr != nil {
+		n.CAKey, n.CAPassphrase = "", ""
+	}
+	return n
 }
 
 type state uint8
@@ -340,6 +345,9 @@ func (n *Node) begin() (*run, error) {
 	known := r.state.last.Peers
 	r.loops.Go(func() { r.rejoin(known) })
 	r.loops.Go(r.keepState)
+	if n.caKeyErr != nil {
+		r.log.Warn("this node neither renews certificates nor accepts invitations; restart it when the key of the CA is available, or remove ca_key_file", "err", n.caKeyErr)
+	}
 	r.log.Info("listening", "node", r.ref, "name", r.name, "addr", addrText(r.server.Addr()))
 	return r, nil
 }

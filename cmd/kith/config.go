@@ -85,7 +85,7 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 
 // checkSetting rejects a value that is not UTF-8. It quotes no key, passphrase or token.
 func checkSetting(name, key, text string) error {
-	isSecret := key == "ca_passphrase_file" || key == "dash_token_file" || secret.IsKey(strings.TrimPrefix(text, key+"="))
+	isSecret := key == "ca_passphrase_file" || key == "dash_token_file" || key == "invitation" || secret.IsKey(strings.TrimPrefix(text, key+"="))
 	if isSecret && !utf8.ValidString(text) {
 		return fmt.Errorf("%s: the value of %s is not valid UTF-8; %s", name, key, configIsText)
 	}
@@ -174,7 +174,10 @@ func checkStart(c *cluster.Config) (warnings []string, err error) {
 	if now == nil {
 		return nil, err
 	}
-	return certWarnings(now.Trust, now.Expiring(time.Now())), nil
+	if err := c.CAKeyErr(); err != nil {
+		warnings = append(warnings, "this node will neither renew certificates nor accept invitations: "+err.Error())
+	}
+	return append(warnings, certWarnings(now.Trust, now.Expiring(time.Now()))...), nil
 }
 
 type configCheckCmd struct {

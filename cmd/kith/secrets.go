@@ -18,6 +18,9 @@ func checkPath(v *kong.Value, text string) error {
 	if isFile && secret.IsKey(text) || isPath && secret.HasKey(text) {
 		return secret.ErrKey
 	}
+	if (isFile || isPath) && secret.HasInvitation(text) {
+		return secret.ErrInvitation
+	}
 	return nil
 }
 

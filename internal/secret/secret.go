@@ -33,7 +33,7 @@ func IsKey(path string) bool {
 
 // HasKey reports whether a text has a private key in PEM or base64. Unlike IsKey it suits the names of
 // files that are to be created, which may be hashes.
-func HasKey(text string) bool { return Hide(text) != text }
+func HasKey(text string) bool { return hideKeys(text) != text }
 
 // KeyPath returns path for a message, or Hidden if it is a key.
 func KeyPath(path string) string {
@@ -85,9 +85,11 @@ func inDirectory(path string) bool {
 	return strings.Trim(dir, `/\`) != "" && exists(dir)
 }
 
-// Hide replaces the private keys in a text, such as an error that quotes an argument. They may be
-// truncated or escaped.
-func Hide(text string) string { return hideBase64(hidePEM(text)) }
+// Hide replaces the private keys and invitations in a text, such as an error that quotes an argument.
+// They may be truncated or escaped.
+func Hide(text string) string { return hideInvitations(hideKeys(text)) }
+
+func hideKeys(text string) string { return hideBase64(hidePEM(text)) }
 
 // hidePEM replaces what is between the first and the last line of a private key.
 func hidePEM(text string) string {

@@ -89,6 +89,9 @@ func (c *Config) find(key string) (field, bool) {
 
 // Text implements cluster.Config.Text.
 func (c *Config) Text(key string) string {
+	if key == "invitation" && c.has(key) {
+		return `"` + secret.Hidden + `"`
+	}
 	if f, ok := c.find(key); ok {
 		return string(f.raw)
 	}
@@ -106,6 +109,8 @@ func (c *Config) Text(key string) string {
 func (c *Config) Origin(key string) string {
 	f, ok := c.find(key)
 	switch k := lookup(key); {
+	case ok && f.origin == invitedOrigin:
+		return f.origin
 	case ok && f.origin == "":
 		return fmt.Sprintf("line %d", f.line)
 	case ok:
@@ -146,8 +151,9 @@ func (c *Config) CheckFiles() error {
 		}
 		taken = append(taken, f)
 	}
+	noSigner := c.CAKeyErr() != nil
 	for _, f := range read {
-		if f.path == "" {
+		if f.path == "" || noSigner && (f.key == "ca_key_file" || f.key == "ca_passphrase_file") {
 			continue
 		}
 		if file, err := os.Open(f.path); err != nil {

@@ -28,6 +28,10 @@ type Config struct {
 	Open                                                  *Open
 	Warnings                                              []Problem
 
+	Invitation, InvitationFile, InvitationName string
+	NoJoins                                    bool
+	RenewExpired                               time.Duration
+
 	fields   []field // what was set, by first appearance
 	profile  string  // "fast" or "seed"
 	seedHost string
@@ -341,6 +345,39 @@ var ownKeys = []Key{
 		Meaning: "the file whose first line is the passphrase of ca_key_file",
 		rule:    "must be the path of a file",
 		at:      func(c *Config) any { return &c.CAPassphrase }, clean: path,
+	},
+	{
+		Name: "renew_expired_days", Type: "whole number", Default: "0", Max: maxExpiredDays, Zero: "expired certificates are not renewed",
+		Meaning: "for how many days after its expiry this node, if it has ca_key_file, still renews a certificate that is not revoked",
+		set:     setRenewExpired,
+	},
+	{
+		Name: "invitation", Type: "text", Default: `""`, Empty: "the certificate files must exist",
+		Meaning: "a token of kith invite, with which this node gets its certificate unless it has a valid one; the three files then default to pki/ca.pem, pki/node.crt and pki/node.key, and local_host to 0.0.0.0:24080",
+		rule:    "must be the token that kith invite has printed",
+		set:     setInvitation,
+	},
+	{
+		Name: "invitation_file", Type: "text", Default: `""`, Empty: "only invitation",
+		Meaning: "the file that contains the token, instead of invitation",
+		rule:    "must be the path of a file",
+		at:      func(c *Config) any { return &c.InvitationFile }, clean: path,
+	},
+	{
+		Name: "invitation_name", Type: "text", Default: `""`, Empty: "the invitation determines the name",
+		Meaning: "the name that this node requests, with an invitation that was created with --choose-names",
+		rule:    "must be a name of at most 63 characters, such as db-0",
+		at:      func(c *Config) any { return &c.InvitationName },
+		clean:   func(s string) (string, error) { return s, rule(len(s) <= 63) },
+	},
+	{
+		Name: "accept_joins", Type: "boolean", Default: "true",
+		Meaning: "whether machines with an invitation or an expired certificate may reach a signer through this node",
+		rule:    "must be true or false, without quotes",
+		set: func(c *Config, v value) error {
+			accept, ok := decode[bool](v)
+			return put(&c.NoJoins, !accept, rule(ok))
+		},
 	},
 	{
 		Name: "crl_file", Type: "text", Default: `""`, Empty: "ca.crl next to ca_cert_file, if there is one",

@@ -186,7 +186,7 @@ func (p *parser) comma(end byte) {
 		}
 	case end, 0:
 	default:
-		p.reject(p.line, "", excerpt(p.rest[:min(len(p.rest), 20)]), "a comma is missing before this")
+		p.reject(p.line, "", excerpt(beginning(p.rest)), "a comma is missing before this")
 		if c == '}' || c == ']' {
 			p.skip(1)
 		}

@@ -26,6 +26,7 @@ func FromLayers(layers ...Layer) (*Config, error) {
 	for _, l := range layers {
 		r.merge(r.parse(l), "")
 	}
+	r.config.applyInvitedDefaults()
 	r.defaults()
 	r.values()
 	switch inCluster := slices.ContainsFunc(r.config.fields, func(f field) bool { return lookup(f.key).Required }); {
@@ -35,6 +36,7 @@ func FromLayers(layers ...Layer) (*Config, error) {
 	default:
 		r.missing()
 		r.crossRules()
+		r.checkInvitation()
 	}
 	if len(r.problems) > 0 {
 		slices.SortStableFunc(r.problems, byLine)
@@ -164,6 +166,8 @@ func (r *reader) values() {
 
 func (r *reader) value(k *Key, f field) {
 	switch err := k.store(r.config, f.raw); {
+	case k.Name != "invitation" && k.Type == "text" && secret.HasInvitation(string(f.raw)):
+		r.reject(f, secret.ErrInvitation.Error())
 	case f.isKey():
 		r.reject(f, secret.ErrKey.Error())
 	case err != nil && f.isSecret():

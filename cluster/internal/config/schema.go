@@ -30,10 +30,11 @@ func Schema() []byte {
 		"required": []string{openSection}, "properties": object{openSection: object{"type": "object"}},
 		"not": object{"anyOf": none},
 	}
+	inCluster := []object{{"required": required}, {"required": []string{"invitation"}}, {"required": []string{"invitation_file"}}}
 	out, err := json.MarshalIndent(object{
 		"$schema": "https://json-schema.org/draft/2020-12/schema", "title": "kith configuration",
 		"type": "object", "additionalProperties": false, "properties": properties,
-		"anyOf": []any{object{"required": required}, onlyOpen},
+		"anyOf": []any{object{"anyOf": inCluster}, onlyOpen},
 	}, "", "  ")
 	if err != nil {
 		panic(err) // impossible: only texts and numbers

@@ -36,7 +36,7 @@ func (f field) isSecret() bool {
 		return secret.Path(text) == secret.Hidden
 	case f.key == "dash_token_file":
 		return !isText || secret.IsToken(text)
-	case namesSecret(f.key), f.isKey():
+	case namesSecret(f.key), f.isKey(), f.key == "invitation", secret.HasInvitation(string(f.raw)):
 		return true
 	}
 	return strings.Contains(strings.ToLower(f.key), "key") && (f.raw[0] == '{' || f.raw[0] == '[' || secret.IsKey(strings.Trim(string(f.raw), `"'`)))

@@ -1,0 +1,67 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// invitedDefaults are the defaults that differ for a node with an invitation, which needs no other key. Its port is
+// that of kith init, because 8080 is often taken by the service that the node is to expose.
+var invitedDefaults = [][2]string{
+	{"ca_cert_file", `"pki/ca.pem"`},
+	{"cert_file", `"pki/node.crt"`},
+	{"key_file", `"pki/node.key"`},
+	{"local_host", `"0.0.0.0:24080"`},
+}
+
+// invitedOrigin is the origin of the values in invitedDefaults.
+const invitedOrigin = "default with an invitation"
+
+// applyInvitedDefaults sets the keys of invitedDefaults that are missing, null or empty, as the paths are in
+// p2pConfigDefault.
+func (c *Config) applyInvitedDefaults() {
+	if !c.has("invitation") && !c.has("invitation_file") {
+		return
+	}
+	for _, d := range invitedDefaults {
+		if key := d[0]; !c.has(key) {
+			c.fields = slices.DeleteFunc(c.fields, func(f field) bool { return f.key == key })
+			c.fields = append(c.fields, field{origin: invitedOrigin, key: key, raw: []byte(d[1])})
+		}
+	}
+}
+
+// has reports whether a key is set to something other than null or an empty text.
+func (c *Config) has(key string) bool {
+	f, ok := c.find(key)
+	return ok && string(f.raw) != `""`
+}
+
+// checkInvitation checks the rules between the keys of an invitation.
+func (r *reader) checkInvitation() {
+	c := r.config
+	if f, _ := c.find("invitation_file"); c.has("invitation") && c.has("invitation_file") {
+		r.reject(f, "must not be set together with invitation")
+	}
+	if f, _ := c.find("invitation_name"); c.has("invitation_name") && !c.has("invitation") && !c.has("invitation_file") {
+		r.warn(f, "has no effect without invitation or invitation_file")
+	}
+	if f, _ := c.find("renew_expired_days"); c.RenewExpired > 0 && !c.has("ca_key_file") {
+		r.warn(f, "has no effect without ca_key_file")
+	}
+}
+
+// setInvitation accepts line breaks, unlike other texts, because terminals add them to a token.
+func setInvitation(c *Config, v value) error {
+	token, ok := decode[string](v)
+	return put(&c.Invitation, strings.TrimSpace(token), rule(ok))
+}
+
+// maxExpiredDays is the lifetime of a CA that Kith creates.
+const maxExpiredDays = 3650
+
+func setRenewExpired(c *Config, v value) error {
+	days, ok := v.whole(0, maxExpiredDays)
+	return put(&c.RenewExpired, time.Duration(days)*24*time.Hour, v.numeric(ok))
+}
