@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"kith/cert"
 	"kith/cluster"
@@ -27,15 +28,23 @@ type initCmd struct {
 	Host    []string `help:"A host name or IP address for the certificate; can be repeated." placeholder:"HOST"`
 	Out     string   `help:"The configuration to write (default: NAME.json)." placeholder:"FILE"`
 	Replace bool     `help:"Replace an existing configuration. Keys are never replaced."`
+
+	OfflineCA bool `name:"offline-ca" help:"Do not let the node use a new ca.key: it then neither invites nor renews certificates."`
 	keyProtection
 }
+
+// renewExpiredDays lets a laptop return after half a year in a drawer. A lost one must be revoked.
+const renewExpiredDays = 180
 
 func (initCmd) Help() string {
 	return `
 Creates a configuration for a node of a cluster, and the certificates and keys that are missing. On the
-first machine this includes an authority, which signs the certificates of all nodes. For every other
-machine, create the node's certificate there with kith certs node, and copy ca.pem, NAME.crt and NAME.key
-to the directory before you run kith init.
+first machine this includes a CA. The node then uses its key, ca.key, to renew the certificates of all members,
+and kith invite adds other machines, which need no kith init.
+
+With --offline-ca or --passphrase the node does not use ca.key, so you can keep it elsewhere. For every other
+machine, create a certificate with kith certs node, and copy ca.pem, NAME.crt and NAME.key to its directory
+before you run kith init there. With --passphrase-file the node reads the passphrase from that file.
 
 The first node of a cluster needs no --seed. With --seed lan, a node finds members on the local network.
 
@@ -69,14 +78,15 @@ func (c *initCmd) Run(a *app) error {
 		return exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
 	}
-	if _, err := c.configuration(name); err != nil {
+	signer := c.signerLines(out)
+	if _, err := c.configuration(name, signer); err != nil {
 		return err // before any file is created
 	}
 	files, err := c.createCertificates(a, name)
 	if err != nil {
 		return err
 	}
-	conf, err := c.configuration(name)
+	conf, err := c.configuration(name, signer)
 	if err != nil {
 		return err
 	}
@@ -90,7 +100,7 @@ func (c *initCmd) Run(a *app) error {
 		Config string     `json:"config"`
 		Files  []initFile `json:"files"`
 	}{schema, name, out, files}
-	return a.Print(doc, func() *output.Table { return c.table(files, out) })
+	return a.Print(doc, func() *output.Table { return c.table(files, out, signer != nil) })
 }
 
 // writeConfiguration removes a new file if the disk is full, because the next kith init would refuse to replace
@@ -104,7 +114,7 @@ func writeConfiguration(path string, text []byte) error {
 	return err
 }
 
-func (c *initCmd) table(files []initFile, out string) *output.Table {
+func (c *initCmd) table(files []initFile, out string, isSigner bool) *output.Table {
 	t := &output.Table{Columns: output.Columns("FILE", "WHAT", "STATE")}
 	newCA := false
 	for _, f := range files {
@@ -115,19 +125,65 @@ func (c *initCmd) table(files []initFile, out string) *output.Table {
 		}
 		t.Row(f.File, f.What, state)
 	}
-	if newCA {
+	switch {
+	case isSigner:
+		t.Notes = append(t.Notes, "The key of the CA is "+cert.Dir{Path: c.Dir}.CAKeyPath()+". This node uses it to admit members and to renew "+
+			"their certificates. Anyone who can read it controls the cluster, so protect this machine, and back the key up.")
+	case newCA:
 		t.Notes = append(t.Notes, "The authority is new. It also issues the certificates of the other nodes: "+
 			"kith certs node NAME… --dir "+safetext.Quote(c.Dir))
-		if len(c.Seed) > 0 { // lan
-			t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: copy ca.pem, NAME.crt and NAME.key "+
-				"from the machine that has ca.key to another directory, and name that with --dir")
-		}
+	}
+	if newCA && len(c.Seed) > 0 { // lan
+		t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: run kith invite NAME on its signer, "+
+			"and the line that it prints in another directory of this machine")
 	}
 	t.Notes = append(t.Notes, "Next: kith up -c "+safetext.Quote(out))
+	if isSigner {
+		t.Notes = append(t.Notes, "Then, for each other machine: kith invite NAME")
+	}
 	return t
 }
 
-func (c *initCmd) configuration(name string) ([]byte, error) {
+// signerLines returns the keys that make the node a signer: for a new CA, or if the configuration that is
+// replaced has them. Otherwise it returns nil, so that existing clusters do not change.
+func (c *initCmd) signerLines(out string) []string {
+	dir := cert.Dir{Path: c.Dir}
+	passphraseFile, days := c.PassphraseFile, renewExpiredDays
+	switch old := readOldConfiguration(out); {
+	case c.OfflineCA, c.Passphrase, isOneTime(passphraseFile):
+		return nil
+	case !exists(dir.CAPath()):
+	case old != nil && old.CAKey == dir.CAKeyPath():
+		passphraseFile, days = old.CAPassphrase, int(old.RenewExpired.Hours()/24)
+	default:
+		return nil
+	}
+	lines := []string{jsonLine("ca_key_file", dir.CAKeyPath())}
+	if passphraseFile != "" {
+		lines = append(lines, jsonLine("ca_passphrase_file", passphraseFile))
+	}
+	return append(lines, jsonLine("renew_expired_days", days))
+}
+
+// readOldConfiguration returns nil if there is no valid one, which is a reason to replace it.
+func readOldConfiguration(path string) *cluster.Config {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	data, _ := readFile(path, maxFile)
+	conf, _ := cluster.FromJSON(data)
+	return conf
+}
+
+// isOneTime reports whether a configuration cannot name this passphrase file, because it is standard input, a pipe,
+// or has a name that is not text.
+func isOneTime(file string) bool {
+	info, err := os.Stat(file)
+	return file != "" && (err != nil || !info.Mode().IsRegular() || !utf8.ValidString(file) ||
+		file == "-" || file == "/dev/stdin" || strings.HasPrefix(file, "/dev/fd/") || strings.HasPrefix(file, "/proc/"))
+}
+
+func (c *initCmd) configuration(name string, signer []string) ([]byte, error) {
 	dir := cert.Dir{Path: c.Dir}
 	lines := []string{
 		jsonLine("ca_cert_file", dir.CAPath()),
@@ -139,7 +195,7 @@ func (c *initCmd) configuration(name string) ([]byte, error) {
 	if exists(dir.CRLPath()) { // otherwise the node uses the file as soon as it exists
 		lines = slices.Insert(lines, 3, jsonLine("crl_file", dir.CRLPath()))
 	}
-	text := []byte("{\n" + strings.Join(lines, ",\n") + "\n}\n")
+	text := jsonObject(slices.Insert(lines, 3, signer...))
 	if _, err := cluster.FromJSON(text); err != nil {
 		return nil, exit.With(err, exit.Config, "kith init --help")
 	}
@@ -156,6 +212,8 @@ func (c *initCmd) seedLine() string {
 	}
 	return jsonLine("seeds", c.Seed)
 }
+
+func jsonObject(lines []string) []byte { return []byte("{\n" + strings.Join(lines, ",\n") + "\n}\n") }
 
 func jsonLine(key string, value any) string {
 	text, _ := json.Marshal(value) // never fails for strings
@@ -240,7 +298,8 @@ func (c *initCmd) checkCopied(dir cert.Dir, name string, hasCA, hasNode bool) er
 	default:
 		return nil
 	}
-	return exit.Errorf(exit.Config, fmt.Sprintf("on the machine that has ca.key, run kith certs node %s --dir %s; then copy ca.pem, %s.crt and %s.key from there to %s",
+	return exit.Errorf(exit.Config, fmt.Sprintf("kith invite NAME on a running signer prints a line to run here instead; or, "+
+		"on the machine that has ca.key, run kith certs node %s --dir %s; then copy ca.pem, %s.crt and %s.key from there to %s",
 		safetext.Quote(name), safetext.Quote(c.Dir), name, name, c.Dir), "init: %s", problem)
 }
 
