@@ -244,6 +244,7 @@ type run struct {
 	self     *selfTransport  // nil if the Transport uses no TCP
 	renewal  *pki.Renewal    // nil if certs is
 	revocation
+	joins joins
 	// unmapped is whether the log says that the router does not forward the port.
 	unmapped atomic.Bool
 	// unreachable is whether others can neither dial this node nor use a relay.

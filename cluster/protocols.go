@@ -28,7 +28,7 @@ const (
 // setProtocols gives the server the custom and the built-in protocols.
 func (r *run) setProtocols(topics p2p.Protocol) {
 	custom := slices.Clone(r.node.Protocols)
-	later := slices.Concat(r.revocationProtocols(), r.renewalProtocol(), r.unlessCustom(topics))
+	later := slices.Concat(r.revocationProtocols(), r.renewalProtocol(), r.joinProtocol(), r.unlessCustom(topics))
 	if r.circuits != nil {
 		names := &protocolNames{custom: custom, relay: r.circuits.Protocol()}
 		later = append(later, names.offers()...)

@@ -28,7 +28,7 @@ func TestProtocols_BuiltinNamesBeginWithKith(t *testing.T) {
 // Programs chose these names before they were reserved.
 func TestProtocols_CustomWithBuiltinNamesStart(t *testing.T) {
 	n := onSockets(testCerts(t), "a", "127.0.0.1")
-	for _, name := range []string{"relay", "kith-custom-relay", "kith-crl", "kith-renewal", "kith-pub"} {
+	for _, name := range []string{"relay", "kith-custom-relay", "kith-crl", "kith-renewal", "kith-join", "kith-pub"} {
 		p := customRelay(1, nil)
 		p.Name = name
 		n.Protocols = append(n.Protocols, p)

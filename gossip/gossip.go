@@ -85,6 +85,8 @@ type Gossip struct {
 	Meta  map[string][]byte
 	// Renewer publishes that this node renews certificates of others. See Member.Renewer.
 	Renewer bool
+	// AcceptsJoins is the first value of Member.AcceptsJoins.
+	AcceptsJoins bool
 	// Marks are the result of Gone in the previous run. Invalid ones are ignored.
 	Marks []Mark
 
@@ -219,6 +221,7 @@ func (g *Gossip) build(self *node.Local) (*engine, error) {
 	rec := wire.Record{
 		ID: id, SPKI: spki, Generation: g.Generation, Name: g.Name, Version: g.Version, Heartbeat: cfg.Heartbeat,
 		Addresses: slices.Clone(g.Addresses), Ports: sortedPorts(g.Ports), Meta: cloneMeta(g.Meta), Renewer: g.Renewer,
+		Joins: flagIf(g.AcceptsJoins, wire.JoinsAccepted),
 	}
 	if g.Addresses == nil {
 		rec.Addresses = self.Node().Hosts

@@ -16,7 +16,7 @@
 // The other files in reading order: transport.go has the configuration; dial.go and listen.go make
 // connections, using tcp.go and quic.go; tls.go verifies the peer's certificate; hello.go exchanges
 // the first frames; session.go starts, supervises and closes a session; end.go ends a single protocol;
-// frame.go defines the wire format.
+// frame.go defines the wire format; join.go answers machines without a certificate, which get no session.
 //
 // # Datagrams
 //

@@ -84,7 +84,9 @@ func (p *tcpPending) OverTCP() netip.Addr { return addrPort(p.conn.LocalAddr()).
 func (p *tcpPending) Handshake(ctx context.Context) (p2p.Session, error) {
 	s, err := p.handshake(ctx)
 	if err != nil {
-		p.conn.Close()
+		if err != errJoin { // which has taken the connection
+			p.conn.Close()
+		}
 		return nil, fmt.Errorf("mtls: accept: %w", err)
 	}
 	return s, nil
@@ -92,8 +94,13 @@ func (p *tcpPending) Handshake(ctx context.Context) (p2p.Session, error) {
 
 func (p *tcpPending) handshake(ctx context.Context) (*session, error) {
 	now := p.cfg.credentials.Current()
-	c := newTCPCarrier(p.conn, false, serverTLS(now))
-	if err := deadline.Call(ctx, p.cfg.handshake, p.conn, c.Handshake); err != nil {
+	var join joinAttempt
+	c := newTCPCarrier(p.conn, false, p.acceptTLS(now, &join))
+	err := deadline.Call(ctx, p.cfg.handshake, p.conn, c.Handshake)
+	if join.offered {
+		return nil, join.end(c, err)
+	}
+	if err != nil {
 		if errors.Is(err, io.EOF) && c.raw.in.Load() == 0 {
 			return nil, errProbed
 		}

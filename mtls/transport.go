@@ -62,6 +62,7 @@ type Transport struct {
 	sockets  []*socket                // UDP ports that are in use
 	dialling map[netip.AddrPort]bool  // local addresses of our TCP handshakes that are in progress
 	logged   map[string]time.Time     // see mayLog
+	joins    joinListener             // nil until ServeJoins
 }
 
 var _ p2p.Transport = (*Transport)(nil)

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"errors"
+
+	"kith/cluster/internal/enroll"
+	"kith/gossip"
+	"kith/internal/invite"
+	"kith/p2p"
+)
+
+// joins is the part of invitations that every run has. It refers to the rest only through a function, so that
+// a program that never calls Node.Invitations does not link it.
+type joins struct {
+	served chan struct{} // closed when run is set; nil if the node cannot take part
+	run    func(*p2p.Peer, p2p.MsgReadWriter) error
+}
+
+// joinProtocol is offered on every session, because Node.Invitations may be called after Start. Until then the
+// node announces nothing, so that no member sends it a request.
+func (r *run) joinProtocol() []p2p.Protocol {
+	offer := r.unlessCustom(enroll.Protocol(func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
+		select {
+		case <-r.joins.served:
+			return r.joins.run(peer, rw)
+		case <-peer.Done():
+			return peer.Err()
+		}
+	}))
+	if r.mtls == nil || offer == nil {
+		return nil
+	}
+	r.joins.served = make(chan struct{})
+	return offer
+}
+
+// serveJoins lets machines without a certificate join through this member, unless noJoins is set. issuer is nil
+// unless it is a signer. Call it once, after assemble. Before the server has started is best, because a machine
+// that arrives earlier is told that this member does not accept invitations.
+func (r *run) serveJoins(issuer invite.Issuer, noJoins bool) {
+	if r.joins.served == nil {
+		return
+	}
+	m := &enroll.Member{Certs: r.certs, Members: r.gossip.Members, Dialer: r.server, Issuer: issuer, Log: r.log}
+	if issuer != nil {
+		m.CA = r.signer.CA
+	}
+	r.joins.run = m.Run
+	close(r.joins.served)
+	if noJoins || r.mtls.NoTCP || r.server.ListenAddr == "" {
+		return
+	}
+	stop := r.mtls.ServeJoins(m)
+	r.loops.Go(func() {
+		<-r.ctx.Done()
+		stop()
+	})
+	switch err := r.gossip.SetAcceptsJoins(true); {
+	case errors.Is(err, gossip.ErrNotStarted):
+		r.gossip.AcceptsJoins = true
+	case err != nil && !errors.Is(err, gossip.ErrClosed):
+		r.log.Warn("cannot announce that this member accepts joins; invitations will not name it", "err", err)
+	}
+}
