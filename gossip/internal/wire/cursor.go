@@ -14,6 +14,7 @@ type Error struct {
 
 func (e *Error) Error() string { return "gossip: parse " + e.What + ": " + e.Reason }
 
+//go:noinline // saves 5 KB in every program
 func bad(what, format string, args ...any) error {
 	return &Error{what, fmt.Sprintf(format, args...)}
 }
@@ -51,6 +52,7 @@ func (c *cursor) u16() uint16 {
 	return 0
 }
 
+//go:noinline // saves 3 KB in every program
 func (c *cursor) u32() uint32 {
 	if b := c.take(4); b != nil {
 		return binary.BigEndian.Uint32(b)
@@ -58,6 +60,7 @@ func (c *cursor) u32() uint32 {
 	return 0
 }
 
+//go:noinline // saves 5 KB in every program
 func (c *cursor) u64() uint64 {
 	if b := c.take(8); b != nil {
 		return binary.BigEndian.Uint64(b)
@@ -88,6 +91,7 @@ func (c *cursor) signature() []byte {
 	return v
 }
 
+//go:noinline // saves 3 KB in every program
 func (c *cursor) done(what string) error {
 	if c.short {
 		return bad(what, "too short")
