@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/atomicfile"
 	"kith/p2p"
 )
 
 func (r *renewalRig) write(path string, data []byte) {
 	r.t.Helper()
-	if err := os.WriteFile(path, data, 0o600); err != nil {
+	if err := atomicfile.Write(path, data, 0o600); err != nil { // a member may read it at the same instant
 		r.t.Fatal(err)
 	}
 }
