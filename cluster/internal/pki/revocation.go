@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -33,6 +34,7 @@ const revocationName = "kith-crl"
 type Lists struct {
 	certs   *cert.Live
 	path    string // of the file that keeps the lists; empty if there is none
+	aside   string // where Restore has moved it, if it was damaged
 	log     *slog.Logger
 	old     *legacy
 	current *exchange // version 2
@@ -42,6 +44,7 @@ type Lists struct {
 	shelf   *shelf
 	seen    memo // received lists, including those that were redundant
 	unsaved error
+	unread  error // why the file of the last run could not be used
 }
 
 // NewLists returns the Lists of a node. It keeps them in the file at path, unless that is empty.
@@ -208,7 +211,8 @@ func (x *Lists) use(_ node.Ref, it *item, data []byte) error {
 	return nil
 }
 
-// Restore uses the lists that the last run has kept, so that an older file cannot readmit a node.
+// Restore uses the lists that the last run has kept, so that an older file cannot readmit a node. It is
+// called before the other methods.
 func (x *Lists) Restore() {
 	data, err := os.ReadFile(x.path)
 	if x.path == "" || errors.Is(err, fs.ErrNotExist) {
@@ -216,14 +220,26 @@ func (x *Lists) Restore() {
 	}
 	var kept cert.Ledger
 	if err == nil {
-		kept, err = cert.DecodeLedger(data)
+		if kept, err = cert.DecodeLedger(data); err != nil {
+			err = x.setAside(err)
+		}
 	}
-	if err != nil {
+	if x.unread = err; err != nil {
 		x.log.Warn("cannot read the revocation lists of the last run", "file", x.path, "err", err)
 	}
 	if err := x.certs.AddLedger(kept); err != nil {
 		x.log.Info("revocation list of the last run ignored", "file", x.path, "err", err)
 	}
+}
+
+// setAside keeps a damaged file, which may have the only copy of a list, and says so in the error.
+func (x *Lists) setAside(damage error) error {
+	aside, err := atomicfile.SetAside(x.path)
+	if err != nil {
+		return fmt.Errorf("%s: %w; %w", x.path, damage, err)
+	}
+	x.aside = aside
+	return fmt.Errorf("%s: %w; the file is now %s", x.path, damage, aside)
 }
 
 // saveInterval is how often a node tries again to write a file.
@@ -268,14 +284,17 @@ func (x *Lists) save(t *cert.Trust) bool {
 		return true
 	}
 	var err error
-	if data := t.EncodeLedger(); len(data) > 0 {
+	data := t.EncodeLedger()
+	if len(data) > 0 {
 		if old, _ := os.ReadFile(x.path); !bytes.Equal(old, data) { // an unreadable file is replaced
 			err = atomicfile.Write(x.path, data, 0o644)
 		}
 	}
 	x.mu.Lock()
 	before := x.unsaved
-	x.unsaved = err
+	if x.unsaved = err; err == nil && len(data) > 0 && x.aside == "" {
+		x.unread = nil
+	}
 	x.mu.Unlock()
 	if err != nil && before == nil {
 		x.log.Warn("cannot keep the revocation list for the next start; set StateFile to a path that can be written", "file", x.path, "err", err)
@@ -298,8 +317,9 @@ type Report struct {
 	// TooLong has the names of the CAs with a list that cannot be sent, and Forgotten those with
 	// cert.Revocations.Forgotten.
 	TooLong, Forgotten []string
-	// Unsaved is why the lists are not kept for the next run.
-	Unsaved error
+	// Unsaved is why the lists are not kept for the next run, and Unread why those of the last run may be
+	// missing. A damaged file is reported until the operator has removed it.
+	Unsaved, Unread error
 }
 
 // Report describes the present state.
@@ -314,8 +334,15 @@ func (x *Lists) Report() Report {
 			r.Forgotten = append(r.Forgotten, cert.Name(is.Path[0]))
 		}
 	}
+	removed := false
+	if x.aside != "" {
+		_, err := os.Lstat(x.aside)
+		removed = errors.Is(err, fs.ErrNotExist)
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	r.Unsaved = x.unsaved
+	if r.Unsaved = x.unsaved; !removed {
+		r.Unread = x.unread
+	}
 	return r
 }

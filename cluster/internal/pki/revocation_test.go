@@ -362,8 +362,34 @@ func TestLists_DamagedFile(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(r.dir, "x.kept"), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if n := revoked(r.member("x")); n != 1 || r.log.count("cannot read the revocation lists of the last run") != 1 {
+		x, aside := r.member("x"), filepath.Join(r.dir, "x.kept.bad1")
+		if n := revoked(x); n != 1 || r.log.count("cannot read the revocation lists of the last run") != 1 {
 			t.Errorf("%d revocations and the log %q, want the intact list and a warning", n, r.log)
+		}
+		time.Sleep(time.Second) // the intact list is saved
+		if err := x.Report().Unread; err == nil || !strings.Contains(err.Error(), aside) || !bytes.Equal(must(os.ReadFile(aside)), data) {
+			t.Errorf("Unread = %v, want the new name of the unchanged file", err)
+		}
+		must(0, os.Remove(aside))
+		if err := x.Report().Unread; err != nil || revoked(r.member("x")) != 1 {
+			t.Errorf("after the damaged file was removed: %v; want no error, and the intact list at the next start", err)
+		}
+	})
+}
+
+func TestLists_UnreadableFile(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		path := filepath.Join(r.dir, "x.kept")
+		must(0, os.Symlink(path, path)) // permissions would not stop root
+		x := r.member("x")
+		time.Sleep(time.Second)
+		if x.Report().Unread == nil {
+			t.Error("the file is not reported")
+		}
+		r.add(x, r.list(1, 1, 1))
+		time.Sleep(time.Second)
+		if err := x.Report().Unread; err != nil {
+			t.Errorf("after the file was replaced: %v", err)
 		}
 	})
 }

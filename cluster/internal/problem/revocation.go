@@ -48,6 +48,10 @@ func (t *Tracker) revocations(v *View) (all []Problem) {
 		all = t.warn(all, v, Revocation, "revocations are not kept for the next start", sentence(r.Unsaved.Error())+
 			" After a restart the node accepts revoked members until it has received the lists again. Set state_file to a path that can be written.")
 	}
+	if r.Unread != nil {
+		all = t.warn(all, v, Revocation, "revocations of the last run may be missing", sentence(r.Unread.Error())+
+			" Other members send the lists that they have. If there are none, copy the CA's list to this node. Then delete the file.")
+	}
 	if r.SignerErr != nil {
 		all = t.warn(all, v, Revocation, "this signer may be unable to revoke some members", sentence(r.SignerErr.Error()))
 	}

@@ -19,7 +19,7 @@ func TestRevocations(t *testing.T) {
 		Report: pki.Report{
 			Unenforced: []pki.Gap{gap('b', pki.ErrOneList), gap('a', pki.ErrOneList), gap('c', pki.ErrNoExchange), gap('x', pki.ErrNoExchange)},
 			Rejected:   []pki.Gap{gap('d', pki.ErrUnknownCA), gap('d', pki.ErrUnknownCA), gap('e', errors.New("bad\n\x1b[31m"))},
-			TooLong:    []string{"long"}, Forgotten: []string{"old"}, Unsaved: errors.New("disk full"),
+			TooLong:    []string{"long"}, Forgotten: []string{"old"}, Unsaved: errors.New("disk full"), Unread: errors.New("damaged"),
 		},
 		FileErr: &cert.FileError{File: "ca.crl", Err: errors.New("damaged")}, SignerErr: errors.New("cannot read"),
 		Living: func(ref node.Ref) *gossip.Member {
@@ -31,7 +31,7 @@ func TestRevocations(t *testing.T) {
 	}}
 	own := []string{
 		"the revocation list ca.crl is not in effect", "a revocation list of long is too long to be sent", "old revocations of old were forgotten",
-		"revocations are not kept for the next start", "this signer may be unable to revoke some members",
+		"revocations are not kept for the next start", "revocations of the last run may be missing", "this signer may be unable to revoke some members",
 	}
 	ofMembers := []string{
 		"c may accept revoked members", "a and b cannot enforce all revocations", "a revocation list of d is not in effect here",
