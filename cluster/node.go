@@ -104,6 +104,7 @@ type Node struct {
 	MaxMessage int
 	// ReuseData lets the node reuse the memory of a port.Message when its handler has returned. It
 	// saves CPU time, most for one-way and for large messages, but handlers must copy what they keep.
+	// [port.ReuseData] does this for one port.
 	ReuseData bool
 	// Allow admits to a port only the members with certain names in their certificates, such as
 	// {5432: {"web-*", "backup"}}: * stands for any characters. The name is the common name, or else the

@@ -95,7 +95,7 @@ func (a *arena) copy(p []byte) []byte {
 	return b
 }
 
-// A buffer holds a message of more than maxSmall bytes. With Mux.ReuseData, it is reused when the
+// A buffer holds a message of more than maxSmall bytes. With ReuseData, it is reused when the
 // handler has returned and the reply has been sent.
 type buffer struct {
 	b     []byte
@@ -109,8 +109,8 @@ const (
 )
 
 // copyLarge copies a received message of more than maxSmall bytes.
-func (l *link) copyLarge(p []byte) *buffer {
-	if !l.mux.ReuseData {
+func copyLarge(p []byte, reuse bool) *buffer {
+	if !reuse {
 		return &buffer{append([]byte(nil), p...), notReused}
 	}
 	b := newBuffer(len(p))

@@ -103,7 +103,7 @@ func (l *link) onSendFirst(f *frame) error {
 	if total <= len(f.body) {
 		return &breach{"the first fragment contains the whole message"}
 	}
-	a := &assembly{total: total, keep: !l.mux.ReuseData}
+	a := &assembly{total: total, keep: !st.svc.reuse}
 	st.partial, st.retained = a, min(total, st.initialWindow/4)
 	most := l.mux.limits.maxMessage
 	switch {
@@ -224,7 +224,7 @@ func (st *serverStream) unblock() {
 // A messageBatch contains one-way messages of a stream that wait or that a worker has taken.
 type messageBatch struct {
 	items []batchItem
-	buf   []byte // with Mux.ReuseData, has the messages that arrived in one frame
+	buf   []byte // with ReuseData, has the messages that arrived in one frame
 	bytes int    // size of all messages
 }
 
@@ -271,7 +271,7 @@ func (st *serverStream) add(data []byte, it batchItem) bool {
 	switch {
 	case it.large != nil:
 		it.data = data
-	case st.svc.mux.ReuseData:
+	case st.svc.reuse:
 		it.data = b.copy(data)
 	default:
 		it.data = st.arena.copy(data)

@@ -215,7 +215,7 @@ func (l *link) onRequest(f *frame) error {
 	if len(f.body) <= maxSmall {
 		c.data = l.arena.copy(f.body)
 	} else {
-		c.buf = l.copyLarge(f.body)
+		c.buf = copyLarge(f.body, c.stream.svc.reuse)
 		c.data = c.buf.b
 	}
 	l.received = append(l.received, work{call: c, svc: c.stream.svc})
@@ -230,8 +230,9 @@ func (l *link) onRequestFirst(f *frame) error {
 	if err != nil {
 		return err
 	}
-	a := &assembly{id: f.id, total: int(f.total), keep: !l.mux.ReuseData, call: c, discard: c == nil}
+	a := &assembly{id: f.id, total: int(f.total), call: c, discard: c == nil}
 	if c != nil {
+		a.keep = !c.stream.svc.reuse
 		c.state.Store(serverArriving)
 	}
 	l.partialRequests[f.id&slotMask] = a
@@ -598,6 +599,7 @@ type service struct {
 	name    string
 	mode    Mode
 	handler Handler
+	reuse   bool        // see ReuseData
 	removed atomic.Bool // by Unhandle
 
 	// Only of mode Stream:

@@ -256,7 +256,7 @@ type job struct {
 	more      bool           // stream has more messages by now
 	lap       lap            // kept by the worker
 	slab      []Message      // unused ones; kept by the worker
-	reused    Message        // the argument of every handler, with Mux.ReuseData
+	reused    Message        // the argument of every handler, with ReuseData
 }
 
 func (j *job) run() {
@@ -330,7 +330,7 @@ const messageSlab = 8 // Messages that are allocated together; one that is kept 
 func (j *job) message(l *link, data []byte) *Message {
 	var m *Message
 	switch {
-	case l.mux.ReuseData:
+	case j.svc.reuse:
 		m = &j.reused
 	case len(data) > maxSmall:
 		m = new(Message)
