@@ -125,7 +125,6 @@ func (s *session) writeOnce() (more, long bool, err error) {
 	defer s.mu.Unlock()
 	s.writer.round = nil
 	s.endFragmentsLocked()
-	s.endTurnsLocked()
 	return s.endRoundLocked(b), len(s.out.ready) > 0, err
 }
 
@@ -245,13 +244,19 @@ func (s *session) endFragmentsLocked() {
 	clear(s.writer.fragments)
 }
 
+// callFills returns the unused credit of the turns before the round is written. That may take seconds on
+// a slow link, and without credit each small message would have to wait for a round of its own.
 func (s *session) callFills() {
 	w := &s.writer
+	if len(w.turns) == 0 {
+		return
+	}
 	for i := range w.turns {
 		w.turn = &w.turns[i]
 		(*w.turn.c.fill.Load())(w.put)
 	}
 	w.turn = nil
+	s.endTurns()
 }
 
 // put is the argument of fill.
@@ -273,7 +278,9 @@ func (s *session) put(code uint64, head, body []byte) bool {
 	return true
 }
 
-func (s *session) endTurnsLocked() {
+func (s *session) endTurns() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for i := range s.writer.turns {
 		t := &s.writer.turns[i]
 		s.out.msgs += t.msgs
@@ -286,6 +293,7 @@ func (s *session) endTurnsLocked() {
 		}
 		*t = turn{}
 	}
+	s.out.wakeWaitersLocked()
 }
 
 // sendControl lets set request a frame of the session itself, and wakes the writer.

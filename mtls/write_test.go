@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"kith/node"
 	"kith/p2p"
@@ -49,6 +50,28 @@ func TestWriter_ChannelsTakeTurns(t *testing.T) {
 	s.fail(io.EOF)
 	wg.Wait()
 	<-s.Done()
+}
+
+// Small messages are accepted while the link is busy with a round that fill has written.
+func TestWriter_PostDuringWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wire := &slowWire{rounds: make(chan []byte), closed: make(chan struct{})}
+		s := newSession(&Transport{}, newWorld(t).transport("a").mustConfig(t), wire, true, nil, node.ID{1}, netip.AddrPort{}, netip.AddrPort{})
+		if _, err := s.Open(twoChannels); err != nil {
+			t.Fatal(err)
+		}
+		c, filled := s.channels[0], false
+		c.Attach(func([]p2p.Msg) {}, func(put func(uint64, []byte, []byte) bool) { filled = put(0, nil, make([]byte, 1000)) })
+		c.Wake()
+		for synctest.Wait(); !filled; synctest.Wait() {
+			<-wire.rounds
+		}
+		if !c.TryPost(1, nil, []byte("key")) {
+			t.Error("TryPost = false while the writer waits for the link")
+		}
+		s.fail(io.EOF)
+		<-s.Done()
+	})
 }
 
 // A slowWire passes on one round of the writer at a time.
