@@ -69,8 +69,28 @@ func NewStream(conn net.Conn, in *bufio.Reader) *Stream {
 }
 
 // Read returns a ResetError if the other side has reset the connection, and io.ErrUnexpectedEOF if it was
-// killed.
+// killed. It joins the pieces that have arrived, so that they need only one turn in a busy session.
 func (s *Stream) Read(b []byte) (int, error) {
+	n, err := s.readPiece(b)
+	for err == nil && n < len(b) && s.left == 0 && s.pieceArrived() {
+		var more int
+		more, err = s.readPiece(b[n:])
+		n += more
+	}
+	return n, err
+}
+
+// pieceArrived reports whether data follows that can be read without waiting.
+func (s *Stream) pieceArrived() bool {
+	head, _ := s.in.Peek(s.in.Buffered()) // cannot fail
+	if len(head) <= 4 {
+		return false
+	}
+	n := binary.BigEndian.Uint32(head)
+	return n > 0 && n <= maxPiece
+}
+
+func (s *Stream) readPiece(b []byte) (int, error) {
 	for s.left == 0 && s.end == nil {
 		s.left, s.end = s.readLength()
 	}
