@@ -4,6 +4,7 @@ package mtls
 
 import (
 	"net"
+	"runtime"
 	"syscall"
 )
 
@@ -18,16 +19,48 @@ func newDialer() net.Dialer {
 	}}
 }
 
-// newTryWrite returns a function that writes as much of b as the system accepts without waiting, or nil
-// if conn is not a plain TCP connection, because its Write may do more. An error counts as nothing
-// written: the next ordinary Write returns it.
-func newTryWrite(conn net.Conn) func(b []byte) int {
+// maxUnsent limits the data that waits in a TCP socket, apart from that in flight. Linux would accept
+// up to 4 MB, and the session could not let small messages overtake them.
+const maxUnsent = 16 << 10
+
+// limitUnsent sets TCP_NOTSENT_LOWAT, which package syscall lacks, if conn is a plain TCP connection and
+// the system has that option.
+func limitUnsent(conn net.Conn) {
+	var option int
+	switch runtime.GOOS {
+	case "linux", "android":
+		option = 0x19
+	case "darwin", "ios":
+		option = 0x201
+	default:
+		return
+	}
+	if raw := rawTCP(conn); raw != nil {
+		raw.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, option, maxUnsent) // the session works without it
+		})
+	}
+}
+
+// rawTCP returns nil if conn is not a plain TCP connection.
+func rawTCP(conn net.Conn) syscall.RawConn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
 		return nil
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
+		return nil
+	}
+	return raw
+}
+
+// newTryWrite returns a function that writes as much of b as the system accepts without waiting, or nil
+// if conn is not a plain TCP connection, because its Write may do more. An error counts as nothing
+// written: the next ordinary Write returns it.
+func newTryWrite(conn net.Conn) func(b []byte) int {
+	raw := rawTCP(conn)
+	if raw == nil {
 		return nil
 	}
 	var data []byte

@@ -154,6 +154,7 @@ type tcpCarrier struct {
 }
 
 func newTCPCarrier(conn net.Conn, dialled bool, cfg *tls.Config) *tcpCarrier {
+	limitUnsent(conn)
 	raw := &corkedConn{Conn: conn, tryWrite: newTryWrite(conn)}
 	if dialled {
 		return &tcpCarrier{tls.Client(raw, cfg), raw}
