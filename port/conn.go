@@ -161,7 +161,7 @@ func newConn(l *link, id uint32, number uint16, opener bool) *Conn {
 	if opener {
 		grant = kindReplyCredit
 	}
-	c.window.initShared(&l.quota.windows, minConnWindow, firstWindow, maxWindow, grant)
+	l.initConnWindow(&c.window, grant)
 	if l.newLease != nil {
 		c.lease = l.newLease()
 	}

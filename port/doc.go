@@ -18,7 +18,7 @@
 // session without switching goroutines.
 //
 // Messages that are large or have to wait also pass flow.go, which shares the session among the
-// streams and limits each, and assembly.go, which joins fragments. A slow handler or a large
+// streams and limits each, pace.go, which keeps queues short for small messages, and assembly.go, which joins fragments. A slow handler or a large
 // message therefore delays only its own callers, on every transport. One-way and unreliable
 // messages use oneway.go and unreliable.go instead of request.go and serve.go. Connections use dial.go,
 // listen.go, conn.go and receipt.go. failure.go counts and logs failed calls. access.go has the lists of admitted callers, and mode.go the modes. direct.go has the

@@ -366,6 +366,9 @@ type window struct {
 	lastOther  time.Time     // when data for another window was last noticed
 	remaining  atomic.Int64  // what the peer may still send
 	grant      kind          // kind of the frame that returns credit
+	conn       bool          // it belongs to a connection
+	bulk       uint8         // 0 if the last two frames were small; only the reader uses it
+	pace       *pace         // nil until credit is returned on a long link
 	budget     *atomic.Int64 // what the size is taken from; nil if there is no common limit
 	free       int           // the part of the size that is not taken from budget
 }
@@ -400,6 +403,12 @@ const (
 	exclusiveWindow = 1 << 20
 	exclusiveTime   = 5 * time.Millisecond
 	exclusiveAfter  = 100 * time.Millisecond
+
+	// A link is long if its round trip exceeds longTrip. On shorter ones, the CPUs are the limit and
+	// cause most of the delay, so windows are neither learned nor tightened.
+	longTrip = 2 * time.Millisecond
+	// maxLearnedWindow limits the first window of a connection, because the link may have become slower.
+	maxLearnedWindow = 1 << 20
 )
 
 func (w *window) init(size, largest int, grant kind) {
@@ -417,6 +426,18 @@ func (w *window) initShared(budget *atomic.Int64, least, size, largest int, gran
 	w.init(size, largest, grant)
 }
 
+// initConnWindow begins the window of a connection with the size that the session has last found suitable.
+// 1 MiB on a new connection then takes 3 or 4 round trips instead of 8. Most connections never use that
+// size, so it may take only an eighth of the budget.
+func (l *link) initConnWindow(w *window, grant kind) {
+	budget, size := &l.quota.windows, firstWindow
+	if budget.Load() > connBudget-connBudget/8 {
+		size = max(size, int(l.learnedWindow.Load()))
+	}
+	w.initShared(budget, minConnWindow, size, maxWindow, grant)
+	w.min, w.conn = min(w.min, firstWindow), true
+}
+
 // releaseBudget returns the size to the budget. Credit that is returned later does not make the window
 // grow.
 func (w *window) releaseBudget() {
@@ -427,19 +448,36 @@ func (w *window) releaseBudget() {
 }
 
 // charge counts data that has arrived. It returns false if the peer had no credit for it.
-func (w *window) charge(cost int) bool { return w.remaining.Add(-int64(cost)) >= 0 }
+func (w *window) charge(cost int) bool {
+	if w.bulk /= 2; cost > smallSize {
+		w.bulk = 2
+	}
+	return w.remaining.Add(-int64(cost)) >= 0
+}
+
+// step returns how much has to be consumed before credit is returned.
+func (w *window) step() int {
+	if w.pace != nil && w.pace.tight {
+		return w.size / 4
+	}
+	return w.size / 2
+}
 
 // returnCredit records that n bytes are consumed. The peer gets the credit when enough has
 // accumulated.
 func (l *link) returnCredit(w *window, stream uint32, n int) {
 	l.mu.Lock()
-	if w.owed+n < w.size/2 || l.err != nil { // without reading the clock
+	if w.owed+n < w.step() || l.err != nil { // without reading the clock
 		w.owed += n
 		l.mu.Unlock()
 		return
 	}
 	now := time.Now()
+	size := w.size
 	n = w.consume(n, now, l.conditionsLocked(w, now))
+	if w.conn && w.pace != nil && w.size != size {
+		l.learnedWindow.Store(int32(min(w.size, maxLearnedWindow)))
+	}
 	l.lastWindow, l.lastReturn = w, now
 	l.mu.Unlock()
 	if n > 0 {
@@ -456,28 +494,39 @@ func (l *link) returnCredit(w *window, stream uint32, n int) {
 //     doubled. If no other data arrives, it may also grow after a longer time, see exclusiveWindow.
 //   - More than four round trips, while other streams are active: the window is only a queue in
 //     which others wait, so it is halved.
+//
+// While small messages wait in a queue on a long link, the rule in pace.go applies instead.
 func (w *window) consume(n int, now time.Time, cond conditions) int {
-	if w.owed += n; w.owed < w.size/2 {
+	if w.owed += n; w.owed < w.step() {
 		return 0
 	}
 	n, w.owed = w.owed, 0
 	took, first := now.Sub(w.lastReturn), w.lastReturn.IsZero()
 	w.lastReturn = now
+	if w.pace == nil && cond.rtt > longTrip {
+		w.pace = new(pace)
+	}
 	switch {
 	case cond.rtt == 0 || first:
-	case w.shouldGrow(took, cond) && w.reserve(w.size):
-		n += w.size
-		w.size *= 2
+	case w.pace != nil && w.pace.record(n, took, now, cond):
+		n += w.resize(w.tightSize(n, cond))
+	case w.shouldGrow(took, cond):
+		n += w.resize(min(2*w.size, w.max))
 	case took > 4*cond.rtt && w.size > w.min && cond.contended:
-		size := max(w.size/2, w.min)
-		n -= w.size - size // at most what was owed
-		if w.budget != nil {
-			w.budget.Add(int64(w.size - size))
-		}
-		w.size = size
+		n += w.resize(max(w.size/2, w.min, w.size-n))
 	}
 	w.remaining.Add(int64(n))
 	return n
+}
+
+// resize changes the size if the budget allows it, and returns the difference.
+func (w *window) resize(size int) int {
+	more := size - w.size
+	if !w.reserve(more) {
+		return 0
+	}
+	w.size = size
+	return more
 }
 
 // conditions describe the connection when a window returns credit.
@@ -486,22 +535,24 @@ type conditions struct {
 	congested bool          // much data is queued on the connection
 	contended bool          // other streams are active
 	exclusive bool          // no other data has arrived for a while
+	delay     time.Duration // the round trip with queueing
+	small     bool          // small messages of other streams have arrived within smallWithin
 }
 
 // shouldGrow reports whether to double the window after half of it was consumed within took.
 func (w *window) shouldGrow(took time.Duration, cond conditions) bool {
 	needed := took < 2*cond.rtt && !cond.congested
 	harmless := cond.exclusive && took < exclusiveTime && w.size < exclusiveWindow
-	return w.size < w.max && (needed || harmless)
+	return w.size < w.max && (needed || harmless || w.size < w.min)
 }
 
 // reserve takes n bytes from the common limit, if there is one, and reports whether that was
-// possible.
+// possible. A negative n is given back.
 func (w *window) reserve(n int) bool {
 	if w.budget == nil {
 		return true
 	}
-	if w.budget.Add(-int64(n)) >= 0 {
+	if w.budget.Add(-int64(n)) >= 0 || n <= 0 {
 		return true
 	}
 	w.budget.Add(int64(n))
@@ -514,6 +565,10 @@ func (l *link) conditionsLocked(w *window, now time.Time) conditions {
 		w.lastOther = now
 	}
 	w.switches = switches
+	if l.smallArrived.Load() {
+		l.smallArrived.Store(false)
+		l.lastSmall = now
+	}
 	since := now.Sub(w.lastOther)
 	contended := l.lastWindow != w && now.Sub(l.lastReturn) < contendedWithin ||
 		w.size > firstWindow && since < exclusiveAfter
@@ -522,6 +577,8 @@ func (l *link) conditionsLocked(w *window, now time.Time) conditions {
 		congested: l.rtt.congested(),
 		contended: contended,
 		exclusive: since >= exclusiveAfter,
+		delay:     l.rtt.delay(now),
+		small:     now.Sub(l.lastSmall) < smallWithin,
 	}
 }
 
@@ -531,6 +588,9 @@ func (l *link) noteArrival(w *window) {
 	if w != l.lastArrival {
 		l.lastArrival = w
 		l.switches.Add(1)
+		if w == nil || w.bulk == 0 {
+			l.smallArrived.Store(true)
+		}
 	}
 }
 
@@ -585,6 +645,14 @@ func (r *roundTrip) minRTT() time.Duration {
 		return r.minima[0]
 	}
 	return r.minima[1]
+}
+
+// delay returns the latest round-trip time, or the age of the current ping if that is longer.
+func (r *roundTrip) delay(now time.Time) time.Duration {
+	if r.sent.IsZero() {
+		return r.latest
+	}
+	return max(r.latest, now.Sub(r.sent))
 }
 
 func (r *roundTrip) congested() bool { return r.latest > 2*r.minRTT() }

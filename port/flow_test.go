@@ -150,8 +150,9 @@ func TestWindow_KeepsCredit(t *testing.T) {
 			}
 			n := min(unread, rapid.IntRange(0, 4*maxFragment).Draw(rt, "consumed"))
 			now = now.Add(time.Duration(rapid.IntRange(0, 30).Draw(rt, "took")) * time.Millisecond)
+			delay := time.Duration(rapid.IntRange(0, 100).Draw(rt, "delay")) * time.Millisecond
 			flag := func(name string) bool { return rapid.Bool().Draw(rt, name) }
-			w.consume(n, now, conditions{rtt, flag("congested"), flag("contended"), flag("exclusive")})
+			w.consume(n, now, conditions{rtt, flag("congested"), flag("contended"), flag("exclusive"), delay, flag("small")})
 			unread -= n
 			if got := int(w.remaining.Load()) + unread + w.owed; got != w.size {
 				rt.Fatalf("remaining %d + unread %d + owed %d = %d, want the size %d", w.remaining.Load(), unread, w.owed, got, w.size)
@@ -188,7 +189,7 @@ func TestWindow_Size(t *testing.T) {
 		}
 		now := time.Unix(0, 0)
 		for range 100 {
-			w.consume(w.size/2, now, conditions{rtt, test.congested, test.contended, test.exclusive})
+			w.consume(w.size/2, now, conditions{rtt: rtt, congested: test.congested, contended: test.contended, exclusive: test.exclusive})
 			now = now.Add(test.took)
 		}
 		if w.size != test.want {

@@ -45,6 +45,7 @@ type link struct {
 	accepted        map[uint32]linkedConn
 	lastWindow      *window // the window that last returned credit, and when
 	lastReturn      time.Time
+	lastSmall       time.Time // when smallArrived was last found set
 	rtt             roundTrip
 	sendWindowsLeft atomic.Int64 // how much the windows for one-way messages may still grow together
 	nextStream      uint32
@@ -54,6 +55,8 @@ type link struct {
 	done     chan struct{}
 
 	switches         atomic.Uint64 // how often data arrived for another window than the data before it
+	smallArrived     atomic.Bool   // a small message has arrived between the data of other windows
+	learnedWindow    atomic.Int32  // see initConnWindow
 	queuedReplyBytes atomic.Int64  // size of the replies in send queues; changed with mu held
 	heldBytes        atomic.Int64  // the part of the budget that this peer's messages use
 	carrier          carrier
