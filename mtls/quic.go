@@ -116,7 +116,7 @@ func (t *Transport) dialConn(ctx context.Context, sock *socket, addr net.Addr, t
 }
 
 func (t *Transport) openQUIC(ctx context.Context, cfg *config, sock *socket, addr net.Addr, peer expectedPeer, onlyDatagrams bool) (*quic.Conn, *quic.Stream, error) {
-	conn, err := t.dialConn(ctx, sock, addr, clientTLS(cfg.credentials.Current()), quicConfig(cfg, -1, onlyDatagrams))
+	conn, err := t.dialConn(ctx, sock, addr, clientTLS(cfg.credentials.Current()), t.quicConfig(cfg, -1, onlyDatagrams))
 	if err != nil {
 		return nil, nil, describeError(err)
 	}
@@ -252,6 +252,8 @@ func (t *Transport) newQUICSession(cfg *config, conn *quic.Conn, stream *quic.St
 	if err != nil {
 		return nil, err
 	}
+	t.windows.add(conn)
+	context.AfterFunc(conn.Context(), func() { t.windows.remove(conn) })
 	c := &quicCarrier{stream: stream, conn: conn, sock: sock, release: sync.OnceFunc(func() { t.release(sock) })}
 	local, peer := addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr())
 	if local.Addr().IsLinkLocalUnicast() { // quic-go drops its zone
@@ -305,19 +307,16 @@ const (
 	retryAbove = 32
 	// maxPending limits the handshakes in progress on a socket. Further ones fail.
 	maxPending = 1024
-
-	streamWindow     = 256 << 10 // flow-control window of the stream
-	connectionWindow = 1 << 20   // flow-control window of the connection
 )
 
 // quicConfig configures a connection on which the peer may open the given number of streams (-1:
-// none). There is no early data, and the windows do not grow.
+// none). There is no early data.
 //
 // The packets of a session always have 1200 bytes, which pass on every path with the MTU that IPv6
 // guarantees, because quic-go finds out when larger ones pass, but not when they no longer do. Those
 // of a datagram connection grow, which saves a fifth of the CPU time for small datagrams; see
 // lossWatch.
-func quicConfig(cfg *config, streams int64, onlyDatagrams bool) *quic.Config {
+func (t *Transport) quicConfig(cfg *config, streams int64, onlyDatagrams bool) *quic.Config {
 	idle := sessionIdle(cfg)
 	if onlyDatagrams {
 		idle = datagramIdle(cfg)
@@ -328,10 +327,11 @@ func quicConfig(cfg *config, streams int64, onlyDatagrams bool) *quic.Config {
 		HandshakeIdleTimeout:           cfg.handshake,
 		KeepAlivePeriod:                cfg.deadAfter / 3,
 		MaxIdleTimeout:                 idle,
-		InitialStreamReceiveWindow:     streamWindow,
-		MaxStreamReceiveWindow:         streamWindow,
-		InitialConnectionReceiveWindow: connectionWindow,
-		MaxConnectionReceiveWindow:     connectionWindow,
+		InitialStreamReceiveWindow:     firstQUICWindow,
+		MaxStreamReceiveWindow:         maxQUICWindow,
+		InitialConnectionReceiveWindow: firstQUICWindow,
+		MaxConnectionReceiveWindow:     maxQUICWindow,
+		AllowConnectionWindowIncrease:  t.windows.grow,
 		MaxIncomingStreams:             streams,
 		MaxIncomingUniStreams:          -1,
 		EnableDatagrams:                true,
@@ -420,7 +420,7 @@ func (t *Transport) listenQUIC(cfg *config, sock *socket) (*quic.Listener, error
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return serverTLS(cfg.credentials.Current()), nil
 	}
-	conf := quicConfig(cfg, 1, false)
+	conf := t.quicConfig(cfg, 1, false)
 	larger := *conf
 	larger.DisablePathMTUDiscovery = false
 	conf.GetConfigForClient = func(info *quic.ClientInfo) (*quic.Config, error) {

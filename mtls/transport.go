@@ -57,6 +57,8 @@ type Transport struct {
 	// limit the throughput.
 	MaxWindow int
 
+	windows quicWindows
+
 	mu       sync.Mutex               // protects the fields below; never held while waiting
 	sessions map[sessionName]*session // accepted on TCP; a datagram connection finds its session here
 	sockets  []*socket                // UDP ports that are in use

@@ -1,0 +1,83 @@
+package mtls
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"kith/p2p"
+)
+
+func (w *quicWindows) used() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.total
+}
+
+// With the first window, 4 MiB need at least 16 round trips, and so they do if the budget is used up.
+func TestQUIC_WindowGrowsWithinBudget(t *testing.T) {
+	const size, rtt = 4 << 20, 100 * time.Millisecond
+	for _, taken := range []uint64{0, quicWindowBudget} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			a, b := w.transport("a"), w.transport("b")
+			b.windows.total = taken
+			u := newUDPNet(t)
+			u.latency = rtt / 2
+			from, at := u.socket(a), u.socket(b)
+			l, stop := u.serve(b, at)
+			x, y := u.pair(a, b, from, l)
+			as, bs := openPair(t, x, y)
+			x.receiveCredit(x.channels[0], unlimited)
+			y.channels[0].mu.Lock()
+			y.channels[0].allowed = 2 * size // only QUIC limits the sender
+			y.channels[0].mu.Unlock()
+			began := time.Now()
+			var sender sync.WaitGroup
+			sender.Go(func() {
+				if err := as[0].WriteMsg(p2p.Msg{Payload: make([]byte, size)}); err != nil {
+					t.Error(err)
+				}
+			})
+			if _, err := bs[0].ReadMsg(); err != nil {
+				t.Error(err)
+			}
+			sender.Wait()
+			trips, grown := time.Since(began)/rtt, b.windows.used()-taken
+			if free := taken == 0; (trips < size/firstQUICWindow) != free || (grown > 0) != free {
+				t.Errorf("with %d bytes of the budget taken: %d round trips, and the window has grown by %d bytes", taken, trips, grown)
+			}
+			closeBoth(x, y)
+			stop()
+			a.release(from)
+			b.release(at)
+			u.net.Close()
+			synctest.Wait()
+			if got := b.windows.used(); got != taken {
+				t.Errorf("after the session, %d bytes of the budget are taken, want %d", got, taken)
+			}
+		})
+	}
+}
+
+func TestQUICWindows_Share(t *testing.T) {
+	var w quicWindows
+	if w.grow(new(quic.Conn), 1) {
+		t.Error("the window of a peer that has not been verified may grow")
+	}
+	sizes := make([]uint64, 1000)
+	for i := range sizes {
+		conn := new(quic.Conn)
+		w.add(conn)
+		for sizes[i] = firstQUICWindow; sizes[i] < maxQUICWindow && w.grow(conn, sizes[i]); {
+			sizes[i] *= 2
+		}
+	}
+	if sizes[4] != maxQUICWindow || sizes[15] < 1<<20 || w.used() > quicWindowBudget {
+		t.Errorf("the first windows are %d, and all have grown by %d; want 5 of the largest size, 16 of 1 MiB or more, and at most %d",
+			sizes[:16], w.used(), quicWindowBudget)
+	}
+}
