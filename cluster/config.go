@@ -14,8 +14,8 @@ import (
 )
 
 // A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it, without
-// Admin, the fields of the dashboard, LAN, NAT, Serve, Open and Warnings, which are for programs such as the
-// command kith. A zero field stands for a default only where its comment says so.
+// Admin, the fields of the dashboard, LAN, NAT, Serve, Forward, Open and Warnings, which are for programs such as
+// the command kith. A zero field stands for a default only where its comment says so.
 type Config struct {
 	// CA, Cert and Key are paths, as written. All are empty if the node is in an open network only.
 	CA, Cert, Key string
@@ -57,6 +57,7 @@ type Config struct {
 	Dash, DashTokenFile string
 	DashHosts           []string
 	Serve               []Serve
+	Forward             []Forward
 	// Open is the section about an open network, or nil.
 	Open *Open
 	// Warnings are about settings that are probably not meant.
@@ -71,6 +72,8 @@ type (
 	Open = config.Open
 	// A Serve is a port served by another program: its Port, Name, Mode and Command.
 	Serve = config.Serve
+	// A Forward is a local address that leads to a port of a member: its Listen, To and ResumeTimeout.
+	Forward = config.Forward
 	// A Layer is one source of a configuration: a file, the environment, flags. Data is a JSON object
 	// with optional comments; Name appears in problems and may be empty.
 	Layer = config.Layer

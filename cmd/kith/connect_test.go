@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"net"
 	"testing"
 )
 
@@ -54,13 +52,12 @@ func TestForwardCmd_Arguments(t *testing.T) {
 		{"localhost:https", "b:80", "localhost:443", "port 80 of b"},
 		{"5432", "db1:5432", "localhost:5432", "port 5432 of db1"},
 		{"0.0.0.0:80", "@web", "0.0.0.0:80", "@web"},
+		{"unix:db", "b:80", "unix:db", "port 80 of b"},
 		{"[::1]:80", "a/7:80", "[::1]:80", "port 80 of a/7"},
 	} {
 		c := forwardCmd{Local: tc[0], To: tc[1], Timeout: 1}
-		host, number, _ := c.local()
-		local := net.JoinHostPort(host, fmt.Sprint(number))
-		to, _ := c.target()
-		if err := c.Validate(); err != nil || local != tc[2] || to.String() != tc[3] {
+		local, to, _ := c.parse()
+		if err := c.Validate(); err != nil || local.String() != tc[2] || to.String() != tc[3] {
 			t.Errorf("%v: %q, %v, %v", tc, local, to, err)
 		}
 	}

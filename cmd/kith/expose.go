@@ -15,6 +15,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/internal/deadline"
+	"kith/internal/endpoint"
 )
 
 // filesPort is the port of kith expose --files and kith cp, unless they are given another one.
@@ -22,7 +23,7 @@ const filesPort = 21
 
 type exposeCmd struct {
 	Port    portNumber `arg:"" optional:"" help:"Number of the port for members (with --files, the default is 21)."`
-	Address string     `arg:"" optional:"" help:"The service: a local port, or HOST:PORT (default: the same port of localhost)."`
+	Address string     `arg:"" optional:"" help:"The service: a local port, HOST:PORT or unix:PATH (default: the same port of localhost)."`
 	To      []string   `help:"Names in the certificates of the members that may connect; * stands for any characters (default: as the configuration says, otherwise all)." placeholder:"NAME,…"`
 	Name    string     `help:"Name of the port, for @NAME." placeholder:"NAME"`
 	Files   string     `help:"Offer the files in this directory for kith cp, instead of a service." placeholder:"DIR"`
@@ -31,9 +32,9 @@ type exposeCmd struct {
 
 func (exposeCmd) Help() string {
 	return `
-Offers a TCP service of this machine to members of the cluster until Ctrl-C, on a port of the running node.
-They use it with kith connect, kith forward or a program in Go. No TCP port is opened. If the node stops,
-the command waits for it and offers the port again.
+Offers a TCP service or a Unix socket of this machine to members of the cluster until Ctrl-C, on a port of
+the running node. They use it with kith connect, kith forward or a program in Go. No TCP port is opened. If
+the node stops, the command waits for it and offers the port again.
 
 While the service is down, connections to @NAME go to other members, and the node counts and logs the failures.
 
@@ -46,6 +47,7 @@ Example:
 
     kith expose 5432 --to app1,app2
     kith expose 80 localhost:8000 --name web
+    kith expose 5432 unix:/run/postgresql/.s.PGSQL.5432
     kith expose --files /srv/share
     kith expose --files inbox --write --to 'backup-*'
 `
@@ -66,10 +68,15 @@ func (c exposeCmd) Validate() error {
 	return err
 }
 
-// serviceAddress completes the address of a service with localhost and the number of the port.
+// serviceAddress completes the address of a service with localhost and the number of the port. It makes a path
+// absolute, because the node has another working directory.
 func serviceAddress(text string, number portNumber) (string, error) {
-	if err := rejectPath(text); err != nil {
-		return "", err
+	if path, ok := endpoint.Unix(text); ok {
+		path, err := filepath.Abs(path)
+		return endpoint.UnixPrefix + path, err
+	}
+	if err := endpoint.RejectPath(text); err != nil {
+		return "", fmt.Errorf("%s: %w", text, err)
 	}
 	full := text
 	switch {
@@ -80,17 +87,9 @@ func serviceAddress(text string, number portNumber) (string, error) {
 	}
 	host, service, err := net.SplitHostPort(full)
 	if n, err2 := strconv.ParseUint(service, 10, 16); err != nil || err2 != nil || n == 0 || host == "*" {
-		return "", fmt.Errorf("%s: must be a port, or HOST:PORT", text)
+		return "", fmt.Errorf("%s: must be a port, HOST:PORT or unix:PATH", text)
 	}
 	return net.JoinHostPort(cmp.Or(host, "localhost"), service), nil
-}
-
-// rejectPath keeps the path of a Unix socket from being taken for a host name.
-func rejectPath(address string) error {
-	if strings.ContainsAny(address, `/\`) || strings.HasSuffix(address, ".sock") {
-		return fmt.Errorf("%s: must be a TCP port, or HOST:PORT; Unix sockets and URLs are not supported", address)
-	}
-	return nil
 }
 
 func (c *exposeCmd) exposed() (e admin.Exposed, what string, err error) {
@@ -123,8 +122,8 @@ func (c *exposeCmd) Run(a *app) error {
 	})
 }
 
-// exposeRetry is the interval at which kith expose looks for a node that has stopped.
-const exposeRetry = 200 * time.Millisecond
+// nodeRetry is the interval at which kith expose and kith forward look for a node that has stopped.
+const nodeRetry = 200 * time.Millisecond
 
 // keepExposed exposes a port, and again whenever the node has restarted. It calls ready each time, and returns
 // when ctx ends or a running node rejects the port.
@@ -141,7 +140,7 @@ func keepExposed(ctx context.Context, a *app, client *admin.Client, e admin.Expo
 		if exposed {
 			a.Note("kith: warning: the node has stopped; port %d is offered again when it is back", e.Port)
 		}
-		if !deadline.Sleep(ctx, exposeRetry) {
+		if !deadline.Sleep(ctx, nodeRetry) {
 			return ctx.Err()
 		}
 	}

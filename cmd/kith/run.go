@@ -213,7 +213,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 	if conf.Open != nil {
 		n.app.Note("kith: warning: the key open has no effect, because scripts join only clusters; kith up joins open networks")
 	}
-	err := daemon.Prepare(n.lifetime, node, conf)
+	err := daemon.Prepare(n.lifetime, node, conf, n.admin)
 	if commands := remedy.Create(node.CertFiles()); err != nil && commands != "" {
 		return exit.Errorf(exit.Config, commands, "%w", err)
 	}

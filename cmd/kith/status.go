@@ -54,6 +54,9 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		t.Row("running", running)
 	}
 	addPorts(t, s, admin.NetCluster, "port")
+	for _, f := range s.Forwards {
+		t.Row("forward", f.Listen+" to "+f.To)
+	}
 	if o := s.Open; o != nil {
 		t.Row("open id", o.ID)
 		t.Row("open enode", o.Enode)

@@ -26,6 +26,7 @@ var layers = map[string]int{
 	"kith/internal/deadline":       0,
 	"kith/internal/dialrace":       0,
 	"kith/internal/disconnect":     0,
+	"kith/internal/endpoint":       0,
 	"kith/internal/evict":          0,
 	"kith/internal/feed":           0,
 	"kith/internal/manual":         0,

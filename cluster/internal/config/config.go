@@ -71,8 +71,8 @@ type Serve struct {
 	Name    string
 	Mode    port.Mode
 	Command []string
-	// Address is that of a TCP service. Files is a folder, whose files members may also change if Write
-	// is set. Only one of Command, Address and Files is set.
+	// Address is that of a TCP service, or unix:PATH. Files is a folder, whose files members may also change
+	// if Write is set. Only one of Command, Address and Files is set.
 	Address, Files string
 	Write          bool
 }

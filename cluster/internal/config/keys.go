@@ -25,6 +25,7 @@ type Config struct {
 	Allow                                                 map[uint16][]string
 	AllowTopics                                           map[string]topic.Access
 	Serve                                                 []Serve
+	Forward                                               []Forward
 	Open                                                  *Open
 	Warnings                                              []Problem
 
@@ -429,16 +430,22 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "serve", Type: "list of objects", Default: "[]", Empty: "none",
-		Meaning: "ports that are served by a command, which reads the message from its standard input and writes the reply, by a TCP service or with a folder for kith cp; Go programs ignore it",
+		Meaning: "ports that are served by a command, which reads the message from its standard input and writes the reply, by a TCP service or a Unix socket, or with a folder for kith cp; Go programs ignore it",
 		rule:    serveRule + exposeRule,
 		each:    func(r *reader, entries []field) { r.config.Serve = r.serve(entries, serveRule+exposeRule) },
+	},
+	{
+		Name: "forward", Type: "list of objects", Default: "[]", Empty: "none",
+		Meaning: "local addresses whose connections lead to a port of a member, as with kith forward; Go programs ignore it",
+		rule:    forwardRule,
+		each:    func(r *reader, entries []field) { r.config.Forward = r.forward(entries) },
 	},
 }
 
 const (
 	allowRule  = `must be {"port number, or * for all ports that are not listed": [names in certificates, in which * stands for any characters]}`
 	serveRule  = `must be a list of {"port": 1 to 65535, "name": text, "mode": "send", "request" or "unreliable", "command": [program, argument, …]}`
-	exposeRule = `; instead of mode and command, "address": host:port of a TCP service, or "files": a folder, with "write": true if members may change it`
+	exposeRule = `; instead of mode and command, "address": host:port of a TCP service or unix:PATH, or "files": a folder, with "write": true if members may change it`
 	natMeaning = "how to make the port reachable from outside the router: ask the router to forward it, or give the external address of a port that is forwarded already"
 	natRule    = `must be "none", "any", "upnp", "pmp" or "pcp", the last two optionally with the router's address, such as "pmp:192.168.1.1", or "extip:" and the external address`
 	nodesRule  = "must be a list of at most 256 nodes, each enode://<128 hex digits>@host:port or enr:<text>"

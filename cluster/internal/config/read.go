@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/internal/endpoint"
 	"kith/internal/secret"
 	"kith/node"
 	"kith/port"
@@ -369,8 +370,9 @@ func (r *reader) serve(entries []field, rule string) (all []Serve) {
 	return all
 }
 
-func (r *reader) serveEntry(e field) (one Serve) {
-	seen := make(map[string]bool)
+// object calls store for each key of an entry, which returns the rule that the value violates. It returns the keys.
+func (r *reader) object(e field, store func(key string, v value) (rule string)) (seen map[string]bool) {
+	seen = make(map[string]bool)
 	for _, f := range r.split(e) {
 		key := strings.TrimPrefix(f.key, e.key+".")
 		f.key = e.key + "." + excerpt([]byte(key))
@@ -379,10 +381,24 @@ func (r *reader) serveEntry(e field) (one Serve) {
 			continue
 		}
 		seen[key] = true
-		if rule := one.store(key, f.raw); rule != "" {
+		if rule := store(key, f.raw); rule != "" {
 			r.reject(f, rule)
 		}
 	}
+	return seen
+}
+
+// require reports the keys that an entry lacks.
+func (r *reader) require(e field, seen map[string]bool, keys ...string) {
+	for _, key := range keys {
+		if !seen[key] {
+			r.add(Problem{e.origin, e.line, e.key + "." + key, "", "is missing"})
+		}
+	}
+}
+
+func (r *reader) serveEntry(e field) (one Serve) {
+	seen := r.object(e, one.store)
 	required := []string{"port", "mode", "command"}
 	if seen["address"] || seen["files"] {
 		required = required[:1]
@@ -394,11 +410,7 @@ func (r *reader) serveEntry(e field) (one Serve) {
 	if seen["write"] && !seen["files"] {
 		r.reject(e, "must have files if it has write")
 	}
-	for _, key := range required {
-		if !seen[key] {
-			r.add(Problem{e.origin, e.line, e.key + "." + key, "", "is missing"})
-		}
-	}
+	r.require(e, seen, required...)
 	return one
 }
 
@@ -422,9 +434,12 @@ func (s *Serve) store(key string, v value) (rule string) {
 		rule = fmt.Sprintf("must be a list of at most %d texts: the program, then its arguments", maxCommand)
 		s.Command, ok = v.command(maxCommand)
 	case "address":
-		rule = "must be host:port of a TCP service, such as localhost:5432"
+		rule = "must be host:port of a TCP service, such as localhost:5432, or unix:PATH"
 		text, isText := v.text()
 		address, err := node.CleanHost(text)
+		if _, isUnix := endpoint.Unix(text); isUnix {
+			address, err = path(text)
+		}
 		s.Address, ok = address, isText && err == nil
 	case "files":
 		rule = "must be the path of a folder"

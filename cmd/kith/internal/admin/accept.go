@@ -89,7 +89,7 @@ var errNoConnection = operr.New(fmt.Sprintf("no connection with this token waits
 
 // accept answers the request with which a program takes over a connection to its port.
 func (s *Server) accept(w http.ResponseWriter, r *http.Request) error {
-	if err := checkUpgrade(r); err != nil {
+	if err := checkUpgrade(r, streamProtocol); err != nil {
 		return err
 	}
 	found, ok := s.unaccepted.LoadAndDelete(r.URL.Query().Get("connection"))

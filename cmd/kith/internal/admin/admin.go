@@ -14,6 +14,7 @@
 //	POST /v1/accept    becomes a connection to a port of a program: accept.go
 //	POST /v1/messages  becomes a connection for frames: messages.go
 //	POST /v1/expose    open for as long as a port is exposed: expose.go
+//	POST /v1/forward   receives listening sockets, and is open for as long as the node uses them: forward.go
 //	POST /v1/serve     open for as long as a port is served, with long polling: serve.go
 //	GET  /dash/…       the dashboard, for kith dash: dash.go
 //
@@ -44,6 +45,9 @@ type Backend interface {
 	Call(ctx context.Context, to Target, mode port.Mode, data []byte) (reply []byte, err error)
 	// Connect opens a connection to a port of mode stream.
 	Connect(ctx context.Context, to Target) (tunnel.Conn, error)
+	// Forward joins each connection of ln with the target in the background, until ctx ends or ln is closed.
+	// wait returns when it has then reset the open ones.
+	Forward(ctx context.Context, ln *tunnel.Listener, to Target, log *tunnel.Log) (wait func())
 	// Expose connects a port with what e names, until stop is called.
 	Expose(e Exposed) (stop func(), err error)
 	// Open opens a port of a member, or a service, for many messages. It waits for a member that has not

@@ -91,6 +91,13 @@ func (f *fakeNode) Connect(_ context.Context, to admin.Target) (tunnel.Conn, err
 	return conn.(*net.TCPConn), nil
 }
 
+func (f *fakeNode) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Target, _ *tunnel.Log) (wait func()) {
+	var loop sync.WaitGroup
+	dial := func(ctx context.Context) (tunnel.Conn, error) { return f.Connect(ctx, to) }
+	loop.Go(func() { tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(dial)) })
+	return loop.Wait
+}
+
 func (f *fakeNode) Expose(e admin.Exposed) (stop func(), err error) {
 	if e.Port != 80 || e.Name != "web" || e.Address != "localhost:8000" || e.Folder != "" || e.Write || !slices.Equal(e.Allow, []string{"a", "b,c"}) {
 		return nil, exit.Errorf(exit.Usage, "", "%+v", e)

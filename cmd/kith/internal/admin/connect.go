@@ -19,19 +19,33 @@ import (
 // Connect opens a connection to a port of mode stream. It needs no Client afterwards. When the request
 // /v1/connect has succeeded, its connection is a tunnel.Stream.
 func (c *Client) Connect(ctx context.Context, to Target, timeout time.Duration) (*tunnel.Stream, error) {
-	r, err := c.newRequest(ctx, "POST", "connect", to.query(timeout), nil)
+	conn, in, header, err := c.upgrade(ctx, "connect", to.query(timeout), streamProtocol, timeout+answerTimeout)
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set("Connection", "Upgrade")
-	r.Header.Set("Upgrade", "kith-stream")
-	conn, err := dial(ctx, c.path)
+	stream := tunnel.NewStream(conn, in)
+	stream.Confirms = header.Get("Kith-Confirm") == "1"
+	return stream, nil
+}
+
+const streamProtocol = "kith-stream"
+
+// upgrade sends a request on a connection of its own, which then carries another protocol. in reads from it.
+func (c *Client) upgrade(
+	ctx context.Context, what string, params url.Values, protocol string, timeout time.Duration,
+) (conn net.Conn, in *bufio.Reader, header http.Header, err error) {
+	r, err := c.newRequest(ctx, "POST", what, params, nil)
 	if err != nil {
-		return nil, plainError(err)
+		return nil, nil, nil, err
 	}
-	in := bufio.NewReader(conn)
+	r.Header.Set("Connection", "Upgrade")
+	r.Header.Set("Upgrade", protocol)
+	if conn, err = dial(ctx, c.path); err != nil {
+		return nil, nil, nil, plainError(err)
+	}
+	in = bufio.NewReader(conn)
 	var answer *http.Response
-	err = deadline.Call(ctx, timeout+answerTimeout, conn, func() error {
+	err = deadline.Call(ctx, timeout, conn, func() error {
 		if err := r.Write(conn); err != nil {
 			return err
 		}
@@ -43,11 +57,9 @@ func (c *Client) Connect(ctx context.Context, to Target, timeout time.Duration) 
 	})
 	if err != nil {
 		conn.Close()
-		return nil, plainError(err)
+		return nil, nil, nil, plainError(err)
 	}
-	stream := tunnel.NewStream(conn, in)
-	stream.Confirms = answer.Header.Get("Kith-Confirm") == "1"
-	return stream, nil
+	return conn, in, answer.Header, nil
 }
 
 func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
@@ -55,7 +67,7 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := checkUpgrade(r); err != nil {
+	if err := checkUpgrade(r, streamProtocol); err != nil {
 		return err
 	}
 	ctx, cancel := to.Timeout.Context(r.Context(), DefaultTimeout)
@@ -67,9 +79,9 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
 	return s.join(w, r, peer)
 }
 
-func checkUpgrade(r *http.Request) error {
-	if r.Header.Get("Upgrade") != "kith-stream" {
-		return exit.Errorf(exit.Usage, "", "the request needs the header Upgrade: kith-stream")
+func checkUpgrade(r *http.Request, protocol string) error {
+	if r.Header.Get("Upgrade") != protocol {
+		return exit.Errorf(exit.Usage, "", "the request needs the header Upgrade: %s", protocol)
 	}
 	return nil
 }
@@ -87,7 +99,7 @@ func peerHeaders(peer tunnel.Conn) string {
 
 // join turns the connection of a request into one with peer. It returns when that has ended.
 func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn) error {
-	conn, in, err := s.takeOver(w, "kith-stream", "Kith-Confirm: 1\r\n"+peerHeaders(peer))
+	conn, in, err := s.takeOver(w, streamProtocol, "Kith-Confirm: 1\r\n"+peerHeaders(peer))
 	if err != nil {
 		tunnel.Reset(peer, err)
 		return err

@@ -49,6 +49,15 @@ type Status struct {
 	// NotReady has the reasons why callers should not use the node, and is empty if it is ready. It is missing
 	// if the node is of an earlier version.
 	NotReady []string `json:"not_ready,omitzero"`
+
+	// Forwards are those of the configuration, and those that kith forward has passed to the node.
+	Forwards []Forward `json:"forwards,omitempty"`
+}
+
+// A Forward is a local address whose connections the node joins with a port of a member.
+type Forward struct {
+	Listen string `json:"listen"` // HOST:PORT or unix:PATH
+	To     string `json:"to"`     // PEER:PORT or @NAME
 }
 
 // A TrustedCA is a CA whose certificates a node accepts.

@@ -4,17 +4,19 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strconv"
 
 	"kith/cmd/kith/internal/exit"
+	"kith/internal/endpoint"
 )
 
 // An Exposed is a port of mode stream that the node connects with something on its machine.
 type Exposed struct {
 	Port uint16
 	Name string
-	// Address is that of a TCP service. If it is empty, the port offers the files in Folder, an absolute
-	// path.
+	// Address is that of a TCP service, or unix:PATH. If it is empty, the port offers the files in Folder.
+	// A Client must send absolute paths.
 	Address string
 	Folder  string
 	Write   bool // callers may create and replace files in Folder
@@ -30,11 +32,20 @@ func (c *Client) Expose(ctx context.Context, e Exposed, ready func()) error {
 		"port": {strconv.Itoa(int(e.Port))}, "name": {e.Name}, "address": {e.Address},
 		"folder": {e.Folder}, "write": {strconv.FormatBool(e.Write)}, "allow": e.Allow,
 	}
+	path, isUnix := endpoint.Unix(e.Address)
+	if isUnix { // an older node would take the address for a host name, and report success
+		params.Del("address")
+		params.Set("socket", path)
+	}
 	var err error
 	for _, err = range Follow[struct{}](ctx, c, "POST", "expose", params) {
 		if err == nil { // there is only one document
 			ready()
 		}
+	}
+	if isUnix && exit.CodeOf(err) == exit.Usage && !c.has(ctx, "forward") {
+		return exit.Errorf(exit.Failed, "restart the node with this version of kith",
+			"%s: the running node is of an earlier version, which cannot expose Unix sockets", e.Address)
 	}
 	return err
 }
@@ -48,6 +59,12 @@ func (s *Server) expose(w http.ResponseWriter, r *http.Request) error {
 	e := Exposed{
 		Port: to.Port, Name: q.Get("name"), Address: q.Get("address"), Folder: q.Get("folder"),
 		Write: q.Get("write") == "true", Allow: q["allow"],
+	}
+	if path := q.Get("socket"); path != "" {
+		if e.Address != "" || !filepath.IsAbs(path) {
+			return exit.Errorf(exit.Usage, "", "socket %q: must be an absolute path, instead of an address", path)
+		}
+		e.Address = endpoint.UnixPrefix + path
 	}
 	if (e.Address == "") == (e.Folder == "") {
 		return exit.Errorf(exit.Usage, "", "the request needs an address or a folder")

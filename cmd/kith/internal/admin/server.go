@@ -70,6 +70,7 @@ func (s *Server) Start() {
 	mux.Handle("POST /v1/connect", handler(s.connect))
 	mux.Handle("POST /v1/messages", handler(s.messages))
 	mux.Handle("POST /v1/accept", handler(s.accept))
+	mux.Handle("POST /v1/forward", handler(s.forward))
 	mux.Handle("POST /v1/expose", handler(s.expose))
 	mux.Handle("POST /v1/serve", handler(s.serve))
 	mux.Handle("GET /v1/serve/{attachment}/next", handler(s.nextJob))

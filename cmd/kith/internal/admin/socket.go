@@ -155,3 +155,35 @@ func removeStale() {
 		}
 	}
 }
+
+// IsNodeSocket reports whether path leads to the local socket of a node, or will once that runs: to one of these
+// sockets, or into a directory in which nodes of this user create theirs.
+func IsNodeSocket(path string, sockets ...string) bool {
+	path = resolve(path)
+	for _, socket := range slices.Concat(sockets, []string{serviceSocket}) {
+		if socket != "" && (resolve(socket) == path || sameFile(socket, path)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(dirs(), func(dir string) bool { return resolve(dir) == filepath.Dir(path) })
+}
+
+// resolve returns an absolute path without symbolic links, as far as its directories exist.
+func resolve(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && !filepath.IsAbs(path) {
+		path = abs
+	}
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	if dir := filepath.Dir(path); dir != path {
+		return filepath.Join(resolve(dir), filepath.Base(path))
+	}
+	return path
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}

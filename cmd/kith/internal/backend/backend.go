@@ -1,7 +1,7 @@
 // Package backend answers the requests of the local socket for a running node.
 //
 // [New] creates a [Backend] from a started cluster.Node, opennet.Node, or both. ops.go has the table of
-// operations; those that carry data are in data.go and topics.go. For each kind of node, cluster.go and
+// operations; those that carry data are in data.go, forward.go and topics.go. For each kind of node, cluster.go and
 // open.go implement the interface network: they find peers by name and convert data to the documents of package
 // admin. errors.go adds hints.
 package backend
@@ -30,6 +30,8 @@ type Backend struct {
 	open    *openNetwork    // nil if the node is not in an open network
 	info    Info
 	clients clients
+
+	forwards forwards
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -123,6 +125,7 @@ func (b *Backend) Status() admin.Status {
 	s := admin.Status{
 		Schema: admin.Schema, Kith: b.info.Kith, PID: os.Getpid(), Started: b.info.Started,
 		Seeds: nonNil(b.info.Seeds), Admin: b.info.Admin, Advertised: []string{}, Ports: []admin.Port{},
+		Forwards: b.forwards.list(),
 	}
 	if b.open != nil {
 		o := b.open.status()

@@ -118,7 +118,7 @@ func (b *Backend) Expose(e admin.Exposed) (stop func(), err error) {
 	if b.cluster == nil { // anyone could use the port in an open network
 		return nil, notIn(admin.NetCluster)
 	}
-	return Expose(b.cluster.node, e)
+	return Expose(b.cluster.node, e, b.info.Admin)
 }
 
 func (b *Backend) Serve(

@@ -6,26 +6,29 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"path/filepath"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
 	"kith/cmd/kith/internal/tunnel"
+	"kith/internal/endpoint"
 )
 
-const (
-	// maxExposed limits the connections of an exposed service. Each needs a file descriptor and up to
-	// 128 KiB.
-	maxExposed = 1024
-	// maxCopies limits the copies at a time. That of one file needs 200 KiB.
-	maxCopies = 64
-)
+// maxCopies limits the copies at a time. That of one file needs 200 KiB.
+const maxCopies = 64
 
 // Expose connects a port of a node with a service or a directory, until stop is called or the node ends. It
-// can be called before the node starts.
-func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
-	limit, handle := maxExposed, tunnel.To(e.Address)
+// can be called before the node starts. sockets are the paths that the node's local socket may have, besides the
+// default.
+func Expose(n *cluster.Node, e admin.Exposed, sockets ...string) (stop func(), err error) {
+	limit, handle := tunnel.MaxConns, tunnel.To(e.Address)
+	if path, ok := endpoint.Unix(e.Address); ok {
+		if handle, err = serveSocket(path, sockets); err != nil {
+			return nil, err
+		}
+	}
 	if e.Folder != "" {
 		server := &files.Server{Dir: e.Folder, Write: e.Write, Warn: func(p *files.Problem) {
 			cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
@@ -55,6 +58,30 @@ func Expose(n *cluster.Node, e admin.Exposed) (stop func(), err error) {
 		<-ended
 		if len(e.Allow) > 0 {
 			n.SetAllow(e.Port, configured(n, e.Port))
+		}
+	}, nil
+}
+
+// serveSocket refuses the local socket of a node, through which members could do all that its user can. It checks
+// each connection too, because the path may become a link later.
+func serveSocket(path string, sockets []string) (func(context.Context, tunnel.Conn), error) {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		err = tunnel.CheckLength(path)
+	}
+	if err != nil {
+		return nil, exit.With(err, exit.Usage, "")
+	}
+	refusal := exit.Errorf(exit.Refused, "", "%s is the local socket of a node, with which members could control it", path)
+	if admin.IsNodeSocket(path, sockets...) {
+		return nil, refusal
+	}
+	connect := tunnel.To(endpoint.UnixPrefix + path)
+	return func(ctx context.Context, c tunnel.Conn) {
+		if admin.IsNodeSocket(path, sockets...) {
+			tunnel.Fail(c, refusal)
+		} else {
+			connect(ctx, c)
 		}
 	}, nil
 }

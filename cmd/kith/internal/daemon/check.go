@@ -17,6 +17,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
+	"kith/internal/endpoint"
 	"kith/internal/operr"
 )
 
@@ -72,6 +73,11 @@ func checkAddresses(c *cluster.Config) error {
 	var listeners [][2]string // key and address
 	if c.InCluster() {
 		listeners = append(listeners, [2]string{"local_host", c.ListenAddr}, [2]string{"dash", c.Dash})
+		for i, f := range c.Forward {
+			if at, err := endpoint.ParseLocal(f.Listen); err == nil && at.Path == "" {
+				listeners = append(listeners, [2]string{forwardKey(i), at.String()})
+			}
+		}
 	}
 	if c.Open != nil {
 		listeners = append(listeners, [2]string{"open.listen", c.Open.ListenAddr})

@@ -6,6 +6,7 @@
 //
 //	daemon.go   starts and stops the nodes, the local socket and the dashboard
 //	prepare.go  applies the keys that cluster.Config.Node leaves out
+//	forward.go  the key forward
 //	nat.go      port mapping
 //	wait.go     waits for the clock, and for a reason to stop or restart
 //	check.go    finds out whether a configuration can start
@@ -46,9 +47,11 @@ type Daemon struct {
 	cancel context.CancelFunc // cancels the programs that handle messages without a reply; nil after Attach
 	dash   *dash.Server       // nil if the node is not in a cluster
 	server *admin.Server      // nil if there is no local socket
+
+	forwards []forward
 }
 
-// Start creates and starts the nodes, the dashboard and the local socket. If it fails, nothing is running.
+// Start creates and starts the nodes, the dashboard, the forwards and the local socket. If it fails, nothing is running.
 func (d *Daemon) Start(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
@@ -61,6 +64,11 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 	started := time.Now()
 	if err := d.startDash(ctx); err != nil { // first, so that a node that cannot run does not join
 		return err
+	}
+	for i := range d.forwardEntries() {
+		if err := d.openForward(ctx, i); err != nil {
+			return err
+		}
 	}
 	if d.Open != nil {
 		if err := d.Open.Server.Start(); err != nil {
@@ -75,7 +83,7 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 	return exit.With(d.listen(started), exit.Failed, "kith up --admin PATH sets another path")
 }
 
-// Attach opens the dashboard and the local socket for d.Cluster, which a script has started. The script works
+// Attach opens the dashboard, the forwards and the local socket for d.Cluster, which a script has started. The script works
 // without them, so failures are warnings.
 func (d *Daemon) Attach(ctx context.Context) {
 	err := d.prepareDash()
@@ -84,6 +92,11 @@ func (d *Daemon) Attach(ctx context.Context) {
 	}
 	if err != nil {
 		d.Note("kith: warning: this node has no dashboard: %v", err)
+	}
+	for i := range d.forwardEntries() {
+		if err := d.openForward(ctx, i); err != nil {
+			d.Note("kith: warning: this node runs without %v", err)
+		}
 	}
 	if err := d.listen(time.Now()); err != nil {
 		d.Note("kith: warning: commands cannot reach this node: %v; kith run --admin PATH sets another path", err)
@@ -102,8 +115,8 @@ func (d *Daemon) startDash(ctx context.Context) error {
 	return exit.With(err, exit.Config, `"dash_token_file": "dash.token" creates one`)
 }
 
-// listen opens the local socket, under the id in the cluster if there is one. It sets d.Backend even if it
-// fails.
+// listen opens the local socket, under the id in the cluster if there is one. It sets d.Backend and starts the
+// forwards even if it fails.
 func (d *Daemon) listen(started time.Time) error {
 	var id, short string
 	if d.Cluster != nil {
@@ -117,6 +130,7 @@ func (d *Daemon) listen(started time.Time) error {
 	}
 	info := backend.Info{Version: d.Config.Version, Kith: d.Version, Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
 	d.Backend = backend.New(d.Cluster, d.Open, info)
+	d.startForwards()
 	if err == nil {
 		d.server = &admin.Server{Backend: d.Backend, Listener: l, Dash: d.dash, Logger: d.Log}
 		d.server.Start()
@@ -208,6 +222,7 @@ func (d *Daemon) cancelPrograms() {
 // Close closes everything without waiting for calls.
 func (d *Daemon) Close() {
 	d.cancelPrograms()
+	d.closeForwards()
 	if d.dash != nil {
 		_ = d.dash.Close() // always returns nil
 	}

@@ -43,6 +43,9 @@ func (d *Daemon) prepare() error {
 		}
 		return d.prepareOpen(lifetime)
 	}
+	if err := checkForwards(d.Config); err != nil {
+		return err
+	}
 	d.Cluster = d.Config.Node()
 	d.Cluster.Logger = d.Log
 	if err := Prepare(lifetime, d.Cluster, d.Config); err != nil {
@@ -55,8 +58,9 @@ func (d *Daemon) prepare() error {
 }
 
 // Prepare checks the files of a configuration, and adds to conf.Node() the search on the LAN, the port mapping
-// and the served ports. Programs that handle messages without a reply are cancelled when lifetime ends.
-func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config) error {
+// and the served ports. Programs that handle messages without a reply are cancelled when lifetime ends. sockets
+// are further paths that the local socket may get.
+func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, sockets ...string) error {
 	if err := checkFiles(conf); err != nil {
 		return err
 	}
@@ -73,7 +77,7 @@ func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config) er
 	for i, s := range conf.Serve {
 		if s.Command == nil {
 			e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-			_, err = backend.Expose(n, e) // it stops with the node
+			_, err = backend.Expose(n, e, append(sockets, conf.Admin)...) // it stops with the node
 		} else {
 			err = serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
 		}

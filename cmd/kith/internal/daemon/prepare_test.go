@@ -25,6 +25,7 @@ var samples = map[string]string{
 	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
 	"allow": `{"7": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
+	"forward":      `[{"listen": "127.0.0.1:0", "to": "b:7"}]`,
 	"allow_topics": `{"orders.*": {"publish": ["b"]}}`, "open.allow_topics": `{"chat": {"publish": []}}`,
 	"open.key_file": `"other.key"`, "open.listen": `"127.0.0.1:8"`, "open.name": `"x"`, "open.max_peers": `3`,
 	"open.static_nodes": `[ENODE]`, "open.boot_nodes": `[ENODE]`, "open.trusted_nodes": `[ENODE]`,
@@ -63,6 +64,12 @@ func TestEveryKeyIsApplied(t *testing.T) {
 			must(t, d.Start(t.Context()))
 			_, err := os.Stat("a.sock")
 			must(t, err)
+		case k.Name == "forward": // so are its sockets
+			d := newDaemon(t, set)
+			must(t, d.Start(t.Context()))
+			if got := d.Backend.Status().Forwards; len(got) != 1 || got[0].To != "b:7" {
+				t.Errorf("%s starts the forwards %v", set, got)
+			}
 		case prepared(t, set) == without:
 			t.Errorf("%s is applied neither by cluster.Config.Node nor by the daemon", set)
 		}

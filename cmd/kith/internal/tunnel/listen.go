@@ -6,25 +6,49 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/endpoint"
 )
 
-// A Listener accepts TCP connections on all addresses of a host name. It survives errors such as a lack of
-// file descriptors, so Accept fails only after Close.
+// A Listener accepts connections on all addresses of a host name, or on a Unix socket. It survives errors such as
+// a lack of file descriptors, so Accept fails only after Close.
 type Listener struct {
 	// Skipped has the errors of addresses that could not be used, although this machine has them.
 	Skipped []error
 
-	sockets []*net.TCPListener
+	sockets []listeningSocket
+	path    string      // of a Unix socket that this process has created
+	file    os.FileInfo // at path, when it was created
 	report  func(error)
-	conns   chan *socket
-	ctx     context.Context // ends with Close
-	stop    context.CancelFunc
-	loops   sync.WaitGroup
+
+	conns  chan *socket
+	passed atomic.Pointer[chan struct{}] // of the latest call of Pass, which closes it when it returns
+	ctx    context.Context               // ends with Close
+	stop   context.CancelFunc
+	loops  sync.WaitGroup
+	close  func() error
+}
+
+// A listeningSocket is a *net.TCPListener or a *net.UnixListener.
+type listeningSocket interface {
+	net.Listener
+	syscall.Conn
+	SetDeadline(time.Time) error
+}
+
+// ListenAt is like [Listen], but also creates Unix sockets, with mode 0600. Close removes their file.
+func ListenAt(ctx context.Context, at endpoint.Local, report func(error)) (*Listener, error) {
+	if at.Path != "" {
+		return listenUnix(at.Path, report)
+	}
+	return Listen(ctx, at.Host, at.Port, report)
 }
 
 // Listen listens as ssh -L does: on all interfaces if the host is empty, on both loopback addresses if it is
@@ -35,7 +59,7 @@ func Listen(ctx context.Context, host string, port uint16, report func(error)) (
 	if err != nil {
 		return nil, err
 	}
-	l := &Listener{report: report, conns: make(chan *socket)}
+	l := &Listener{report: report}
 	for _, addr := range addrs {
 		var s *net.TCPListener
 		switch s, err = listenTCP(addr, port); {
@@ -52,11 +76,16 @@ func Listen(ctx context.Context, host string, port uint16, report func(error)) (
 	if len(l.sockets) == 0 {
 		return nil, err
 	}
+	l.start()
+	return l, nil
+}
+
+func (l *Listener) start() {
+	l.conns, l.close = make(chan *socket), sync.OnceValue(l.closeSockets)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	for _, s := range l.sockets {
 		l.loops.Go(func() { l.acceptLoop(s) })
 	}
-	return l, nil
 }
 
 // localAddrs returns at least one address, those of IPv4 first. The zero address means all interfaces.
@@ -102,13 +131,16 @@ const (
 	maxAcceptDelay   = 500 * time.Millisecond
 )
 
-func (l *Listener) acceptLoop(s *net.TCPListener) {
+func (l *Listener) acceptLoop(s listeningSocket) {
 	for delay := firstAcceptDelay; l.ctx.Err() == nil; {
-		c, err := s.AcceptTCP()
+		passed := l.passed.Load()
+		awaitReturn(l.ctx, passed)
+		c, err := s.Accept()
 		switch {
 		case err == nil:
 			delay = firstAcceptDelay
-			l.offer(newSocket(c, l.report))
+			l.offer(newSocket(c.(systemConn), l.report))
+		case l.passed.Load() != passed: // Pass has interrupted it
 		case l.ctx.Err() == nil:
 			if delay == firstAcceptDelay { // further attempts are for the same connection
 				l.report(fmt.Errorf("it cannot be accepted yet: %w", err))
@@ -137,10 +169,12 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close closes the sockets. Accepted connections continue.
-func (l *Listener) Close() error {
+// Close closes the sockets. Accepted connections continue. It may be called more than once.
+func (l *Listener) Close() error { return l.close() }
+
+func (l *Listener) closeSockets() error {
 	l.stop()
-	var errs []error
+	errs := []error{l.removeFile()} // first, because an open socket keeps others from replacing it
 	for _, s := range l.sockets {
 		errs = append(errs, s.Close())
 	}
@@ -151,11 +185,31 @@ func (l *Listener) Close() error {
 // Addr returns the first address.
 func (l *Listener) Addr() net.Addr { return l.sockets[0].Addr() }
 
-// Addrs returns all addresses.
+// String returns the first address, in the form of [endpoint.Local].
+func (l *Listener) String() string {
+	if at, ok := l.Addr().(*net.UnixAddr); ok {
+		return endpoint.UnixPrefix + at.Name
+	}
+	return l.Addr().String()
+}
+
+// Addrs returns all TCP addresses.
 func (l *Listener) Addrs() []netip.AddrPort {
 	var all []netip.AddrPort
 	for _, s := range l.sockets {
-		all = append(all, s.Addr().(*net.TCPAddr).AddrPort())
+		if at, ok := s.Addr().(*net.TCPAddr); ok {
+			all = append(all, at.AddrPort())
+		}
 	}
 	return all
+}
+
+// Public returns an address to which other machines can connect, if there is one.
+func (l *Listener) Public() (netip.AddrPort, bool) {
+	for _, at := range l.Addrs() {
+		if !at.Addr().IsLoopback() {
+			return at, true
+		}
+	}
+	return netip.AddrPort{}, false
 }

@@ -93,10 +93,10 @@ func TestServe_SurvivesErrorsAndReportsRefusals(t *testing.T) {
 	<-ended
 }
 
-func TestFailureLog(t *testing.T) {
+func TestLog_Failures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lines []string
-		log := &FailureLog{Print: func(text string) { lines = append(lines, text) }}
+		log := &Log{Print: func(l Line) { lines = append(lines, l.Text) }}
 		for i := range 100 {
 			log.Add(fmt.Errorf("error %d", i))
 			time.Sleep(70 * time.Millisecond)

@@ -2,19 +2,30 @@ package tunnel
 
 import (
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 )
 
-// logEvery is the shortest time between two lines of a FailureLog.
+// logEvery is the shortest time between two lines about failures.
 const logEvery = 5 * time.Second
 
-// A FailureLog prints the failures of connections with a rate limit. The first one is printed at once. Those
-// of the next 5 seconds are counted and become one line, so each failure appears in the log. It is safe for
+// A Line is what a Log prints.
+type Line struct {
+	Text    string `json:"text"`
+	Warning bool   `json:"warning,omitempty"`
+}
+
+// LogTo returns a Log that prints to the log of a node. All lines have level Warn, because the default level
+// would otherwise show that a connection waits, but not that it continues.
+func LogTo(log *slog.Logger) *Log { return &Log{Print: func(l Line) { log.Warn(l.Text) }} }
+
+// A Log prints what happens to connections. Failures have a rate limit: the first one is printed at once, and
+// those of the next 5 seconds are counted and become one line, so each failure appears in the log. It is safe for
 // concurrent use.
-type FailureLog struct {
-	// Print receives each line. A Print that blocks does not delay Add.
-	Print func(text string)
+type Log struct {
+	// Print receives each line, from several goroutines. A Print that blocks delays only Close.
+	Print func(Line)
 
 	printer sync.WaitGroup
 
@@ -23,10 +34,11 @@ type FailureLog struct {
 	total   int
 	last    error
 	closing chan struct{} // nil while no printer is running
+	closed  bool
 }
 
 // Add records a failure. It must not be called after Close.
-func (l *FailureLog) Add(err error) {
+func (l *Log) Add(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pending++
@@ -39,9 +51,9 @@ func (l *FailureLog) Add(err error) {
 	}
 }
 
-func (l *FailureLog) run(closing <-chan struct{}) {
+func (l *Log) run(closing <-chan struct{}) {
 	for text := l.take(); text != ""; text = l.take() {
-		l.Print(text)
+		l.Print(Line{Text: text, Warning: true})
 		select {
 		case <-time.After(logEvery):
 		case <-closing:
@@ -50,7 +62,7 @@ func (l *FailureLog) run(closing <-chan struct{}) {
 }
 
 // take returns the next line. If there is none, the printer has to end.
-func (l *FailureLog) take() (text string) {
+func (l *Log) take() (text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch l.pending {
@@ -65,12 +77,13 @@ func (l *FailureLog) take() (text string) {
 	return text
 }
 
-// Close prints the failures that are left.
-func (l *FailureLog) Close() {
+// Close prints the failures that are left. It may be called more than once.
+func (l *Log) Close() {
 	l.mu.Lock()
-	if l.closing != nil {
+	if l.closing != nil && !l.closed {
 		close(l.closing)
 	}
+	l.closed = true
 	l.mu.Unlock()
 	l.printer.Wait()
 }

@@ -2,13 +2,20 @@ package tunnel
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"time"
 
+	"kith/internal/endpoint"
 	"kith/port"
 )
+
+// MaxConns limits the connections of a forward or an exposed service. Each needs a file descriptor or two, and up
+// to 128 KiB.
+const MaxConns = 1024
 
 // Serve calls handle for each connection of ln, in its own goroutine, until ctx ends or ln is closed. ln is
 // a port of a node or the result of Listen, whose Accept has no other errors. Serve returns when all handlers
@@ -50,21 +57,46 @@ func Fail(c Conn, err error) {
 	}
 }
 
+// Forward returns a handler for Serve that joins each connection with one from dial. The listener reports the
+// failures.
+func Forward(dial func(context.Context) (Conn, error)) func(context.Context, Conn) {
+	return func(ctx context.Context, c Conn) {
+		remote, err := dial(ctx)
+		if err == nil {
+			err = Join(ctx, c, remote)
+		}
+		_, viaNode := remote.(*Stream)
+		switch {
+		case err == nil:
+		case ctx.Err() != nil:
+			Reset(c, ctx.Err())
+		case errors.Is(err, io.ErrUnexpectedEOF) && viaNode:
+			Fail(c, errors.New("the node has stopped"))
+		default:
+			Fail(c, err)
+		}
+	}
+}
+
 // dialTimeout limits the wait for a service that does not answer. It allows two retransmissions of a SYN, and
 // the caller, which waits 5 seconds by default, still receives the reason.
 const dialTimeout = 4 * time.Second
 
-// To returns a handler for Serve that connects to a TCP address of this machine or its network. It does not
-// use the connection before the service has accepted it, so that a caller of a deferred port can try another
-// member.
+// To returns a handler for Serve that connects to a TCP address of this machine or its network, or to unix:PATH.
+// It does not use the connection before the service has accepted it, so that a caller of a deferred port can try
+// another member.
 func To(address string) func(context.Context, Conn) {
+	network := "tcp"
+	if path, ok := endpoint.Unix(address); ok {
+		network, address = "unix", path
+	}
 	return func(ctx context.Context, c Conn) {
-		target, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+		target, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
 		switch {
 		case err == nil:
 			// Both programs have received the error. It is not counted for the port, because healthy
 			// clients and servers reset connections too.
-			_ = Join(ctx, c, target.(*net.TCPConn))
+			_ = Join(ctx, c, target.(Conn))
 		case ctx.Err() != nil:
 			Reset(c, errStopped)
 		default:

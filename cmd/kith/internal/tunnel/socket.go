@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"kith/internal/deadline"
@@ -16,33 +17,48 @@ import (
 
 // A socket is a TCP connection at an end of a tunnel. Unlike a net.TCPConn, it never turns a failure into a
 // normal end: not when a Write has consumed the error, and not when this process is killed.
+//
+// It can also be the connection of a Unix socket. That has no reset, so its program sees a failure as the end of
+// the data. Failures of the program are noticed as with TCP.
 type socket struct {
-	*net.TCPConn
-	report func(error) // receives the argument of Fail; may be nil
+	systemConn
+	tcp    *net.TCPConn // nil for a Unix socket
+	report func(error)  // receives the argument of Fail; may be nil
 
 	mu       sync.Mutex // protects the fields below; held while writing, which Read can interrupt
 	writeErr error
 	endErr   error // of CloseWrite
 }
 
-// adopt returns a socket for a TCP connection, and other connections unchanged.
+// A systemConn is a *net.TCPConn or a *net.UnixConn.
+type systemConn interface {
+	net.Conn
+	syscall.Conn
+	CloseWrite() error
+}
+
+// adopt returns a socket for a connection of the system, and other connections unchanged.
 func adopt(c Conn) Conn {
-	if tcp, ok := c.(*net.TCPConn); ok {
-		return newSocket(tcp, nil)
+	switch c.(type) {
+	case *net.TCPConn, *net.UnixConn:
+		return newSocket(c.(systemConn), nil)
 	}
 	return c
 }
 
-func newSocket(c *net.TCPConn, report func(error)) *socket {
-	// From now on the system resets the connection when it is closed, also when this process is killed.
-	_ = c.SetLinger(0) // fails only if the connection is broken, which Read reports
-	return &socket{TCPConn: c, report: report}
+func newSocket(c systemConn, report func(error)) *socket {
+	s := &socket{systemConn: c, report: report}
+	if s.tcp, _ = c.(*net.TCPConn); s.tcp != nil {
+		// From now on the system resets the connection when it is closed, also when this process is killed.
+		_ = s.tcp.SetLinger(0) // fails only if the connection is broken, which Read reports
+	}
+	return s
 }
 
 // Read returns io.EOF only if no Write has failed. The system reports a reset once: if a Write receives it,
 // reads see a normal end.
 func (s *socket) Read(b []byte) (int, error) {
-	n, err := s.TCPConn.Read(b)
+	n, err := s.systemConn.Read(b)
 	if err != io.EOF {
 		return n, err
 	}
@@ -74,7 +90,7 @@ func (s *socket) Write(b []byte) (n int, err error) {
 func (s *socket) writeOnce(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n, err := s.TCPConn.Write(b)
+	n, err := s.systemConn.Write(b)
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		s.writeErr = err
 	}
@@ -84,22 +100,26 @@ func (s *socket) writeOnce(b []byte) (int, error) {
 func (s *socket) CloseWrite() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.endErr = s.TCPConn.CloseWrite()
+	s.endErr = s.systemConn.CloseWrite()
 	return s.endErr
 }
 
 // Wait returns when the peer's system has acknowledged all data and the end, or has reset the connection, as
-// it does if data arrives for a program that has closed it.
+// it does if data arrives for a program that has closed it. On a Unix socket, the program must have read the data.
 func (s *socket) Wait(ctx context.Context) error {
 	var err error
 	if !s.poll(ctx, func(fd uintptr) (closed bool) {
-		closed, err = closedState(fd)
+		if s.tcp != nil {
+			closed, err = closedState(fd)
+		} else if closed = unacknowledged(fd) == 0; closed {
+			err = pendingError(fd)
+		}
 		return closed
 	}) {
 		return errStopped
 	}
 	if err != nil {
-		return &net.OpError{Op: "write", Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
+		return &net.OpError{Op: "write", Net: s.LocalAddr().Network(), Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,6 +128,9 @@ func (s *socket) Wait(ctx context.Context) error {
 
 // drain waits until the written data has reached the peer's system, because a reset discards the rest.
 func (s *socket) drain(ctx context.Context, _ string, progress *atomic.Uint64) {
+	if s.tcp == nil {
+		return // the peer can still read it after Close
+	}
 	last := 0
 	s.poll(ctx, func(fd uintptr) bool {
 		left := unacknowledged(fd)
@@ -140,14 +163,19 @@ func (s *socket) poll(ctx context.Context, done func(fd uintptr) bool) bool {
 }
 
 // Close ends the connection normally.
-func (s *socket) Close() error { return errors.Join(s.SetLinger(-1), s.TCPConn.Close()) }
+func (s *socket) Close() error {
+	if s.tcp == nil {
+		return s.systemConn.Close()
+	}
+	return errors.Join(s.tcp.SetLinger(-1), s.tcp.Close())
+}
 
 // ResetFor resets the connection. TCP cannot carry the reason.
-func (s *socket) ResetFor(string) error { return s.TCPConn.Close() }
+func (s *socket) ResetFor(string) error { return s.systemConn.Close() }
 
 // Fail resets a connection that cannot be served, and reports that to the owner of the listener.
 func (s *socket) Fail(err error) {
-	_ = s.TCPConn.Close() // fails if it is closed already
+	_ = s.systemConn.Close() // fails if it is closed already
 	if s.report != nil {
 		s.report(err)
 	}

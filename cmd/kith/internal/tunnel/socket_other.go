@@ -7,3 +7,5 @@ package tunnel
 func closedState(uintptr) (closed bool, err error) { return true, nil }
 
 func unacknowledged(uintptr) int { return 0 }
+
+func pendingError(uintptr) error { return nil }

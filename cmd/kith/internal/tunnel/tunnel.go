@@ -2,14 +2,16 @@
 //
 // A tunnel is a chain of connections, with a [Join] between each two:
 //
-//	client ─TCP─ kith forward ─Stream─ node ─port.Conn─ node ─TCP─ service
+//	client ─TCP─ node ─port.Conn─ node ─TCP─ service                        a forward in the node
+//	client ─TCP─ kith forward ─Stream─ node ─port.Conn─ node ─TCP─ service  if the node cannot take the socket
 //
 // Data, the end of each direction and failures pass along the chain in order. When both directions have
 // ended, a confirmation returns from the service to the client, because data may still have been on the way
 // when the service failed.
 //
-// stream.go has the connection between the command and its node, and socket.go the TCP connections at both
-// ends. listen.go opens local TCP ports, and serve.go accepts connections.
+// stream.go has the connection between the command and its node, and socket.go the connections at both ends.
+// listen.go opens local TCP ports, unix.go Unix sockets, and pass.go hands them to another process. serve.go
+// accepts connections, and log.go prints what happens to them.
 package tunnel
 
 import (

@@ -1,0 +1,88 @@
+package backend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/tunnel"
+	"kith/internal/deadline"
+)
+
+const (
+	// forwardTimeout limits the opening of a connection if the target has no timeout, as kith forward does.
+	forwardTimeout = 10 * time.Second
+	// unknownAfter gives members that are started together with this node time to join and to announce their
+	// ports.
+	unknownAfter = 3 * time.Second
+)
+
+func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Target, log *tunnel.Log) (wait func()) {
+	entry := &admin.Forward{Listen: ln.String(), To: to.Peer}
+	if to.Port != 0 {
+		entry.To = fmt.Sprint(to.Peer, ":", to.Port)
+	}
+	b.forwards.add(entry)
+	ctx, cancel := context.WithCancel(ctx)
+	var loops sync.WaitGroup
+	loops.Go(func() { b.warnIfUnknown(ctx, to, log) })
+	loops.Go(func() {
+		defer cancel()
+		defer b.forwards.remove(entry)
+		tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(func(ctx context.Context) (tunnel.Conn, error) {
+			ctx, cancel := to.Timeout.Context(ctx, forwardTimeout)
+			defer cancel()
+			return b.Connect(ctx, to)
+		}))
+	})
+	return loops.Wait
+}
+
+// warnIfUnknown reports a target that the cluster does not have, because a misspelt name would otherwise show
+// only when a program connects.
+func (b *Backend) warnIfUnknown(ctx context.Context, to admin.Target, log *tunnel.Log) {
+	if b.cluster == nil || b.cluster.node.AwaitJoin(ctx) != nil || !deadline.Sleep(ctx, unknownAfter) {
+		return
+	}
+	text := ""
+	if s := b.service(to); s == nil {
+		if _, err := b.cluster.find(to.Peer); err != nil {
+			text = fmt.Sprintf("connections to %s will fail for now: %v; kith members lists the members", to.Peer, tunnel.Reason(err))
+		}
+	} else if len(s.Providers()) == 0 {
+		text = fmt.Sprintf("connections to %s will fail for now: no member offers it; kith ports lists the services", to.Peer)
+	}
+	if text != "" {
+		log.Print(tunnel.Line{Text: text, Warning: true})
+	}
+}
+
+// forwards are those that are running, for the status. The zero value is ready to use.
+type forwards struct {
+	mu  sync.Mutex // protects all
+	all []*admin.Forward
+}
+
+func (f *forwards) add(entry *admin.Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.all = append(f.all, entry)
+}
+
+func (f *forwards) remove(entry *admin.Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.all = slices.DeleteFunc(f.all, func(e *admin.Forward) bool { return e == entry })
+}
+
+func (f *forwards) list() (all []admin.Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, entry := range f.all {
+		all = append(all, *entry)
+	}
+	return all
+}

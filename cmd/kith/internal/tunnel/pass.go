@@ -1,0 +1,59 @@
+package tunnel
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+)
+
+// Pass sends the sockets to a process that calls [Receive], and accepts no connections until during has returned.
+// The sockets stay open here, so connections wait in their backlog while neither process accepts them. Calls must
+// not overlap.
+func (l *Listener) Pass(to *net.UnixConn, during func() error) error {
+	returned := make(chan struct{})
+	defer close(returned)
+	l.passed.Store(&returned)
+	l.setDeadline(time.Unix(1, 0)) // interrupts acceptLoop
+	defer l.setDeadline(time.Time{})
+	for i, s := range l.sockets {
+		if err := sendSocket(to, s, byte(min(1, len(l.sockets)-1-i))); err != nil {
+			return fmt.Errorf("pass the listening socket: %w", err)
+		}
+	}
+	return during()
+}
+
+func (l *Listener) setDeadline(t time.Time) {
+	for _, s := range l.sockets {
+		_ = s.SetDeadline(t) // fails only after Close
+	}
+}
+
+// awaitReturn waits for the end of a call of Pass, if there was one.
+func awaitReturn(ctx context.Context, returned *chan struct{}) {
+	if returned != nil {
+		select {
+		case <-*returned:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Receive returns a Listener for the sockets that another process sends with [Listener.Pass]. report is that of
+// [Listen]. The file of a Unix socket remains the other process's.
+func Receive(from *net.UnixConn, report func(error)) (*Listener, error) {
+	l := &Listener{report: report}
+	for more := true; more; {
+		s, another, err := receiveSocket(from)
+		if err != nil {
+			for _, s := range l.sockets {
+				s.Close()
+			}
+			return nil, fmt.Errorf("receive the listening socket: %w", err)
+		}
+		l.sockets, more = append(l.sockets, s), another
+	}
+	l.start()
+	return l, nil
+}

@@ -1,0 +1,82 @@
+// Package endpoint parses the two ends of a forward, for the command line and the configuration.
+package endpoint
+
+import (
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+)
+
+// UnixPrefix begins the address of a Unix socket.
+const UnixPrefix = "unix:"
+
+// Unix returns the path of an address unix:PATH. A number after the colon is the port of a host named unix.
+func Unix(address string) (path string, ok bool) {
+	path, ok = strings.CutPrefix(address, UnixPrefix)
+	if !ok || strings.Trim(path, "0123456789") == "" {
+		return "", false
+	}
+	return path, true
+}
+
+// RejectPath keeps a path or a URL from being taken for a host name.
+func RejectPath(address string) error {
+	if strings.ContainsAny(address, `/\`) || strings.HasSuffix(address, ".sock") || address == UnixPrefix {
+		return errors.New("must be a TCP port, or HOST:PORT; Unix sockets are written unix:PATH")
+	}
+	return nil
+}
+
+// A Local is the address at which a forward listens.
+type Local struct {
+	Host string // empty for all interfaces
+	Port uint16 // 0 for any free port
+	Path string // of a Unix socket, instead of Host and Port
+}
+
+// ParseLocal accepts the forms of ssh -L, in which a port without a host means localhost, and unix:PATH.
+func ParseLocal(text string) (Local, error) {
+	if path, ok := Unix(text); ok {
+		return Local{Path: path}, nil
+	}
+	if err := RejectPath(text); err != nil {
+		return Local{}, err
+	}
+	host, service, err := net.SplitHostPort(text)
+	if err != nil {
+		host, service = "localhost", text
+	}
+	n, err := net.LookupPort("tcp", service) // ssh accepts names such as https too
+	if err != nil || strings.TrimSpace(service) == "" {
+		return Local{}, errors.New("must be PORT, :PORT, HOST:PORT, [IPV6]:PORT or unix:PATH")
+	}
+	if host == "*" {
+		host = ""
+	}
+	return Local{Host: host, Port: uint16(n)}, nil
+}
+
+// String returns HOST:PORT or unix:PATH.
+func (l Local) String() string {
+	if l.Path != "" {
+		return UnixPrefix + l.Path
+	}
+	return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+}
+
+// ParseRemote accepts PEER:PORT and @NAME. For the latter, peer is the whole text and port is 0.
+func ParseRemote(text string) (peer string, port uint16, err error) {
+	i := strings.LastIndex(text, ":")
+	switch {
+	case len(text) > 1 && text[0] == '@':
+		return text, 0, nil
+	case i <= 0:
+		return "", 0, errors.New("must be PEER:PORT or @NAME")
+	}
+	n, err := strconv.ParseUint(text[i+1:], 10, 16)
+	if err != nil || n == 0 {
+		return "", 0, errors.New("must be PEER:PORT or @NAME, with a port from 1 to 65535")
+	}
+	return text[:i], uint16(n), nil
+}
