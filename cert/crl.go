@@ -29,17 +29,30 @@ func (ca *CA) Merge(t *Trust, now time.Time, certs ...*x509.Certificate) (*x509.
 	return ca.revoke(t.RevocationsOf(ca.Cert), reasonWithdrawn, now, certs)
 }
 
+// MergeSerials is like Merge for serial numbers, which need not be those of certificates.
+func (ca *CA) MergeSerials(t *Trust, now time.Time, serials ...*big.Int) (*x509.RevocationList, error) {
+	return ca.revokeSerials(t.RevocationsOf(ca.Cert), reasonWithdrawn, now, serials)
+}
+
 func (ca *CA) revoke(old *Revocations, reason int, now time.Time, certs []*x509.Certificate) (*x509.RevocationList, error) {
+	serials := make([]*big.Int, len(certs))
+	for i, c := range certs {
+		if !ca.sameAuthority(c) {
+			return nil, errorf("revoke: certificate of %s was issued by authority %s, not by %s", nameOf(c), dn(&c.Issuer), dn(&ca.Cert.Subject))
+		}
+		serials[i] = c.SerialNumber
+	}
+	return ca.revokeSerials(old, reason, now, serials)
+}
+
+func (ca *CA) revokeSerials(old *Revocations, reason int, now time.Time, serials []*big.Int) (*x509.RevocationList, error) {
 	now = orNow(now)
 	entries, number := old.entries(), big.NewInt(1)
 	if old != nil {
 		number.Add(number, old.Lists[0].Number)
 	}
-	for _, c := range certs {
-		if !ca.sameAuthority(c) {
-			return nil, errorf("revoke: certificate of %s was issued by authority %s, not by %s", nameOf(c), dn(&c.Issuer), dn(&ca.Cert.Subject))
-		}
-		addEntry(entries, serialKey(c.SerialNumber), entry{now.Unix(), reason})
+	for _, serial := range serials {
+		addEntry(entries, serialKey(serial), entry{now.Unix(), reason})
 	}
 	all := make([]x509.RevocationListEntry, 0, len(entries))
 	for key, e := range entries {

@@ -22,7 +22,7 @@ import (
 //	NAME.crt, NAME.key  a node
 //	ca.crl              the revocation list; nodes need it too
 //	ca.crl.bak          a copy of it, which is used if ca.crl is lost or replaced by an older one
-//	issued.pem          all certificates that were issued, for Revoke
+//	issued.pem          all certificates that were issued, for Revoke; signers add their invitations
 //	*.state.crl         written by nodes: the lists that they have received
 //	*.state.issued      written by signers: the certificates that others have issued
 //
@@ -61,6 +61,16 @@ func (d Dir) CertPath(name string) string { return d.file(name + ".crt") }
 func (d Dir) KeyPath(name string) string { return d.file(name + ".key") }
 
 func (d Dir) file(name string) string { return filepath.Join(d.dir(), name) }
+
+// lockWait is how long a call waits for another one that writes to the same directory.
+const lockWait = 30 * time.Second
+
+func (d Dir) lock() (unlock func(), err error) {
+	if unlock, err = atomicfile.LockDir(d.dir(), lockWait); err != nil {
+		return nil, errorf("%w", err)
+	}
+	return unlock, nil
+}
 
 // CreateCA creates an authority and writes ca.pem, ca.key and an empty ca.crl.
 func (d Dir) CreateCA(o CAOptions) (*CA, error) {

@@ -13,6 +13,7 @@
 //
 //	issue.go     authorities and the certificates that they issue
 //	extend.go    extended certificates, and which of them a node accepts
+//	revive.go    extends a certificate that has expired
 //	dir.go       a directory with an authority and the certificates of its nodes
 //	dirca.go     extends its CA, and moves nodes to a new one
 //	verify.go    verifies the certificates of a peer

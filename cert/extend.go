@@ -28,8 +28,8 @@ func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBe
 // old must be a certificate of this authority that is valid now, and of whose lifetime at most half is
 // left. The caller checks that it is not revoked.
 func (ca *CA) Extend(old *x509.Certificate, now time.Time) (*x509.Certificate, error) {
-	if !ca.sameAuthority(old) {
-		return nil, reject(old, UnknownAuthority, "was issued by authority %s, not by %s", dn(&old.Issuer), dn(&ca.Cert.Subject))
+	if err := ca.checkIssued(old); err != nil {
+		return nil, err
 	}
 	if p := outOfDate(old, now); p != nil {
 		return nil, p
@@ -37,6 +37,17 @@ func (ca *CA) Extend(old *x509.Certificate, now time.Time) (*x509.Certificate, e
 	if left := old.NotAfter.Sub(now); left > lifetime(old)/2 {
 		return nil, reject(old, Invalid, "is valid for another %s, more than half of its lifetime", roughDuration(left))
 	}
+	return ca.extend(old, now)
+}
+
+func (ca *CA) checkIssued(c *x509.Certificate) error {
+	if !ca.sameAuthority(c) {
+		return reject(c, UnknownAuthority, "was issued by authority %s, not by %s", dn(&c.Issuer), dn(&ca.Cert.Subject))
+	}
+	return nil
+}
+
+func (ca *CA) extend(old *x509.Certificate, now time.Time) (*x509.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: old.SerialNumber, RawSubject: old.RawSubject, SignatureAlgorithm: old.SignatureAlgorithm, ExtraExtensions: old.Extensions,
 		NotBefore: now.Add(-min(maxHeadStart, lifetime(old)/10)),

@@ -12,6 +12,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/big"
 	"net"
 	"net/netip"
 	"slices"
@@ -162,11 +163,7 @@ func (ca *CA) Issue(o NodeOptions) (*Pair, error) {
 		return nil, errorf("issue: %w", err)
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: o.Name}}
-	names := o.Hosts
-	if isHostName(o.Name) && !constrainsNames(ca.Cert) {
-		names = slices.Concat([]string{o.Name}, o.Hosts)
-	}
-	if err := addHosts(template, names); err != nil {
+	if err := addHosts(template, append(ca.hostsFor(o.Name), o.Hosts...)); err != nil {
 		return nil, errorf("issue %q: %w", o.Name, err)
 	}
 	key := o.Key
@@ -181,6 +178,23 @@ func (ca *CA) Issue(o NodeOptions) (*Pair, error) {
 		return nil, err
 	}
 	return &Pair{Cert: c, Key: key}, nil
+}
+
+// Certify is like Issue for a node that keeps its private key. The subject needs a CommonName. A nil serial
+// number means a random one, and other zero values mean the same as in NodeOptions.
+func (ca *CA) Certify(key crypto.PublicKey, subject pkix.Name, serial *big.Int, validity time.Duration, now time.Time) (*x509.Certificate, error) {
+	if err := checkLabel(subject.CommonName); err != nil {
+		return nil, errorf("issue: %w", err)
+	}
+	return ca.issue(&x509.Certificate{Subject: subject, SerialNumber: serial, DNSNames: ca.hostsFor(subject.CommonName)}, key, validity, now)
+}
+
+// hostsFor returns the name of a node if its certificate can have it as a host name.
+func (ca *CA) hostsFor(name string) []string {
+	if isHostName(name) && !constrainsNames(ca.Cert) {
+		return []string{name}
+	}
+	return nil
 }
 
 // Renew creates a new certificate for the same subject, hosts and key, and so for the same node id.
@@ -295,7 +309,7 @@ func checkLabel(name string) error {
 	return nil
 }
 
-// sign creates a certificate. crypto/x509 chooses a random serial number.
+// sign creates a certificate. crypto/x509 chooses a random serial number if the template has none.
 func sign(template, parent *x509.Certificate, pub crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, pub, key)
 	if err != nil {

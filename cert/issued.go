@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"kith/internal/atomicfile"
 )
 
 func (d Dir) issuedPath() string { return d.file("issued.pem") }
@@ -16,27 +18,7 @@ func (d Dir) issuedPath() string { return d.file("issued.pem") }
 // appendIssued adds certificates to issued.pem. It is called before a certificate is written, so
 // that every certificate in use can be revoked. If the disk is full, the file stays as it was.
 func (d Dir) appendIssued(certs ...*x509.Certificate) error {
-	file, err := os.OpenFile(d.issuedPath(), os.O_CREATE|os.O_RDWR, openMode)
-	if err != nil {
-		return writeError(d.issuedPath(), err)
-	}
-	data := EncodeCerts(certs...)
-	info, err := file.Stat()
-	if err == nil {
-		size, last := info.Size(), []byte{'\n'}
-		if size > 0 {
-			_, err = file.ReadAt(last, size-1)
-		}
-		if last[0] != '\n' { // the end of a damaged block
-			data = append([]byte{'\n'}, data...)
-		}
-		if err == nil {
-			if _, err = file.WriteAt(data, size); err != nil {
-				err = errors.Join(err, file.Truncate(size))
-			}
-		}
-	}
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+	if err := atomicfile.Append(d.issuedPath(), EncodeCerts(certs...), openMode); err != nil {
 		return writeError(d.issuedPath(), err)
 	}
 	return nil

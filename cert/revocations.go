@@ -67,6 +67,12 @@ func (r *Revocations) find(serial string) (best entry, found bool) {
 	return best, found
 }
 
+// Revoked reports whether the certificate with this serial number is revoked or on hold. r may be nil.
+func (r *Revocations) Revoked(serial *big.Int) bool {
+	_, found := r.find(serialKey(serial))
+	return found
+}
+
 // Withdrawn reports whether Dir.Revoke has revoked the certificate with this serial number, and so the
 // node: all other certificates for its key should be revoked too.
 func (r *Revocations) Withdrawn(serial *big.Int) bool {

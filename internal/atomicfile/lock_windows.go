@@ -1,4 +1,4 @@
-package cert
+package atomicfile
 
 import (
 	"errors"

@@ -1,0 +1,46 @@
+package atomicfile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+// errLocked means that another process, or another call in this one, has the lock.
+var errLocked = errors.New("locked")
+
+const lockMode fs.FileMode = 0o600
+
+// LockDir waits until no other process writes to a directory, but not longer than wait. The lock ends with
+// unlock or with the process; its file .lock stays.
+func LockDir(dir string, wait time.Duration) (unlock func(), err error) {
+	path := filepath.Join(dir, ".lock")
+	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		file, err := openLocked(path)
+		if err == nil {
+			// Only for the message of another process.
+			_ = file.Truncate(0)
+			_, _ = fmt.Fprintf(file, "process %d", os.Getpid())
+			return func() { file.Close() }, nil
+		}
+		if !errors.Is(err, errLocked) {
+			return nil, fmt.Errorf("write %s: %w", path, cause(err))
+		}
+		if time.Since(began) > wait {
+			return nil, fmt.Errorf("%s is in use: %s has been writing to it for more than %v", dir, owner(path), wait)
+		}
+	}
+}
+
+func owner(lock string) string {
+	var pid int
+	text, _ := os.ReadFile(lock)
+	if _, err := fmt.Sscanf(string(text), "process %d", &pid); err != nil {
+		return "another process"
+	}
+	return "process " + strconv.Itoa(pid)
+}
