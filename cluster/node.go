@@ -38,7 +38,7 @@ import (
 //     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.
 //   - Membership: [Node.Members], [Node.Member], [Node.Past], [Node.Find], [Node.Watch], [Node.Events],
 //     [Node.WaitMembers], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate]; [Node.SetMeta], [Node.MetaOf]
-//     and [Node.WatchMeta] share metadata.
+//     and [Node.WatchMeta] share metadata. [Node.Invitations] admits new machines.
 //   - Monitoring: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats] and [Node.Certificate]
 //     return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes. [Node.Observers],
 //     [Node.Path], [Node.Callers] and [Node.CheckSeeds] examine one member, port or seed.
@@ -153,17 +153,18 @@ type Node struct {
 
 	topicStats, topicLosses atomic.Value // see topicstatus.go
 
-	mu       sync.Mutex // protects the fields below; never held while waiting
-	state    state
-	handlers map[uint16]handler  // by port number
-	allowed  map[uint16][]string // by SetAllow
-	services map[string]*Service
-	topics   topics
-	mux      *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed
-	run      *run          // stays set after Close, for methods that only read
-	ready    chan struct{} // closed when Start returns
-	done     chan struct{} // see doneLocked
-	err      error         // why the node has ended or is ending
+	mu          sync.Mutex // protects the fields below; never held while waiting
+	state       state
+	handlers    map[uint16]handler  // by port number
+	allowed     map[uint16][]string // by SetAllow
+	services    map[string]*Service
+	topics      topics
+	invitations invitationHooks
+	mux         *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed
+	run         *run          // stays set after Close, for methods that only read
+	ready       chan struct{} // closed when Start returns
+	done        chan struct{} // see doneLocked
+	err         error         // why the node has ended or is ending
 }
 
 // Node returns a new Node with this configuration.
@@ -176,7 +177,10 @@ func (c *Config) Node() *Node {
 	}
 	if n.caKeyErr = c.CAKeyErr(); n.caKeyErr != nil {
 		n.CAKey, n.CAPassphrase = "", ""
+	} else {
+		n.Invitations().RenewExpired = c.RenewExpired
 	}
+	n.Invitations().NoJoins = c.NoJoins
 	return n
 }
 
@@ -254,9 +258,11 @@ type run struct {
 	mustRestart atomic.Bool // whether there is a ProblemNewKey
 	history     recorder
 	problems    problemTracker
-	ctx         context.Context // ends with the run
-	stop        context.CancelFunc
-	loops       sync.WaitGroup
+	// invitationProblems has a problemsFunc at a signer whose program has called Node.Invitations.
+	invitationProblems atomic.Value
+	ctx                context.Context // ends with the run
+	stop               context.CancelFunc
+	loops              sync.WaitGroup
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	observed  observedAddrs
@@ -299,6 +305,9 @@ func (n *Node) Start() error {
 	}
 	if n.state == starting {
 		n.state = running
+		if n.invitations.handle != nil {
+			n.invitations.attach(r, true)
+		}
 	}
 	return nil
 }
@@ -310,7 +319,7 @@ func (n *Node) begin() (*run, error) {
 	}
 	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default())}
 	r.ctx, r.stop = context.WithCancel(context.Background())
-	err := n.assemble(r)
+	err := n.assembleWithInvitations(r)
 	if err == nil {
 		err = r.server.StartOnDemand()
 	}

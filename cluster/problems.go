@@ -53,6 +53,7 @@ const (
 	ProblemUnreachable ProblemKind = problem.Unreachable // others can neither dial this node nor use a relay
 	ProblemPort        ProblemKind = problem.Port        // a port of this node rejects or fails many calls
 	ProblemTopic       ProblemKind = problem.Topic       // a subscriber has lost messages of a topic
+	ProblemInvitation  ProblemKind = problem.Invitation  // a reusable invitation expires soon; only at signers
 )
 
 // A Severity says how urgent a NodeProblem is.
@@ -135,8 +136,11 @@ func (r *run) view(now time.Time) *problem.View {
 	if r.signer != nil {
 		v.CAKeyErr = r.signer.Err()
 	}
-	if losses, ok := r.node.topicLosses.Load().(topicLossesFunc); ok {
+	if losses, ok := r.node.topicLosses.Load().(problemsFunc); ok {
 		v.Losses = losses(now)
+	}
+	if ending, ok := r.invitationProblems.Load().(problemsFunc); ok {
+		v.Invitations = ending(now)
 	}
 	if r.renewal != nil {
 		v.RenewalErr = r.renewal.Err()

@@ -44,6 +44,7 @@ func (r *run) revocationProtocols() (all []p2p.Protocol) {
 		CA: r.signer.CA, Lists: lists, Members: r.changedCertificates(), Log: r.log,
 		Source: filepath.Join(filepath.Dir(r.node.CAKey), "issued.pem"), Path: beside(r.node.StateFile, ".issued"),
 	}
+	r.signer.Renewed = r.issued.Add
 	return append(all, r.unlessCustom(r.issued.Protocol())...)
 }
 

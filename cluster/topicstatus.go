@@ -10,8 +10,8 @@ import (
 // Status and Problems reach the hub through functions in an atomic.Value, which are missing until Topics is
 // called. So a program without topics links neither their code nor, through the fields of Node, their types (7 KB).
 type (
-	topicStatsFunc  = func() ([]topic.Stats, []topic.Total)
-	topicLossesFunc = func(now time.Time) []problem.Problem
+	topicStatsFunc = func() ([]topic.Stats, []topic.Total)
+	problemsFunc   = func(now time.Time) []problem.Problem
 )
 
 func (n *Node) monitorTopics(hub *topic.Hub) {

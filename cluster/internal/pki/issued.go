@@ -1,7 +1,6 @@
 package pki
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/atomicfile"
 	"kith/node"
 	"kith/p2p"
 )
@@ -41,6 +41,10 @@ type Issued struct {
 	Log     *slog.Logger
 
 	exchange *exchange
+
+	// turn has a value while Loop or a Desk uses the files, Members and the next three fields.
+	turn     chan struct{}
+	restored bool        // Path has been read
 	stamp    fs.FileInfo // of Source when it was last read
 	repaired *cert.Trust // needs no repair, unless there are new certificates
 
@@ -49,7 +53,7 @@ type Issued struct {
 	seen     memo   // sums of received buckets
 	added    bool   // there are new certificates since the last step
 	unsaved  []byte // PEM; only appended to, until save drops its beginning
-	errs     [3]error
+	errs     [4]error
 }
 
 // What Issued does, as indexes of errs.
@@ -57,12 +61,13 @@ const (
 	reading = iota
 	saving
 	signing
+	recalling // see Desk.step
 )
 
 // Protocol prepares s and returns its protocol. Signers stay connected to each other, because other
 // members do not forward the certificates.
 func (s *Issued) Protocol() p2p.Protocol {
-	s.exchange = newExchange(s)
+	s.exchange, s.turn = newExchange(s), make(chan struct{}, 1)
 	s.registry, s.seen = newRegistry(s.CA().Cert), make(memo)
 	p := s.exchange.protocol(issuedName, 1)
 	p.Everyone = true
@@ -76,7 +81,9 @@ const pollIssued = 2 * time.Second
 func (s *Issued) Loop(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	s.restore()
+	release := s.takeTurn()
+	s.restore() // before the first request, because the file may have all certificates
+	release()
 	loops.Go(func() { s.exchange.loop(ctx) })
 	tick := time.NewTicker(pollIssued)
 	defer tick.Stop()
@@ -91,25 +98,40 @@ func (s *Issued) Loop(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+	defer s.takeTurn()()
 	s.note(saving, s.save())
 }
 
-// step reports whether it has signed a list.
-func (s *Issued) step() (signed bool) {
-	ca := s.CA()
+func (s *Issued) takeTurn() (release func()) {
+	s.turn <- struct{}{}
+	return func() { <-s.turn }
+}
+
+// collect adds the certificates in the files and those of the members. The caller has the turn.
+func (s *Issued) collect(ca *cert.CA) error {
 	s.mu.Lock()
-	replaced := s.registry.id != identify(ca.Cert)
-	if replaced {
-		s.registry, s.seen, s.stamp, s.added = newRegistry(ca.Cert), make(memo), nil, true
+	if s.registry.id != identify(ca.Cert) {
+		s.registry, s.seen, s.stamp, s.added, s.restored = newRegistry(ca.Cert), make(memo), nil, true, false
 	}
 	s.mu.Unlock()
-	if replaced {
+	if !s.restored {
 		s.restore()
 	}
-	s.note(reading, s.readSource())
+	err := s.readSource()
 	for _, c := range s.Members() {
-		_ = s.add(c, true) // a member may have a certificate of another CA
+		s.Add(c)
 	}
+	return err
+}
+
+// Add adds a certificate, unless it is of another CA.
+func (s *Issued) Add(c *x509.Certificate) { _ = s.add(c, true) }
+
+// step reports whether it has signed a list.
+func (s *Issued) step() (signed bool) {
+	defer s.takeTurn()()
+	ca := s.CA()
+	s.note(reading, s.collect(ca))
 	trust := s.Lists.certs.Current().Trust
 	s.mu.Lock()
 	added := s.added
@@ -136,14 +158,13 @@ func (s *Issued) repair(ca *cert.CA, trust *cert.Trust) (signed bool, err error)
 		return false, err
 	}
 	s.Log.Info("revocation lists merged", "number", list.Number, "revoked", len(list.RevokedCertificateEntries))
-	merged, err := cert.DecodeLedger(list.Raw)
-	return true, cmp.Or(err, s.Lists.certs.AddLedger(merged))
+	return true, s.Lists.add(list)
 }
 
 func (s *Issued) add(c *x509.Certificate, save bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isNew, err := s.registry.add(c)
+	isNew, err := s.registry.add(c, time.Now())
 	if s.added = s.added || isNew; isNew && save && s.Path != "" {
 		s.unsaved = append(s.unsaved, cert.EncodeCerts(c)...)
 	}
@@ -165,7 +186,7 @@ func (s *Issued) addFile(path string, save bool) error {
 }
 
 func (s *Issued) restore() {
-	if s.Path == "" {
+	if s.restored = true; s.Path == "" {
 		return
 	}
 	if err := s.addFile(s.Path, false); err != nil {
@@ -189,7 +210,7 @@ func (s *Issued) readSource() error {
 	return err
 }
 
-// save appends the new certificates to Path. It begins a new line, in case the last write was cut off.
+// save appends the new certificates to Path.
 func (s *Issued) save() error {
 	s.mu.Lock()
 	data := s.unsaved
@@ -197,17 +218,19 @@ func (s *Issued) save() error {
 	if len(data) == 0 {
 		return nil
 	}
-	file, err := os.OpenFile(s.Path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(append([]byte{'\n'}, data...))
-	if err = cmp.Or(err, file.Sync(), file.Close()); err != nil {
+	if err := appendTo(s.Path, data); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsaved = slices.Clone(s.unsaved[len(data):])
+	return nil
+}
+
+func appendTo(path string, data []byte) error {
+	if err := atomicfile.Append(path, data, 0o644); err != nil {
+		return &fs.PathError{Op: "write", Path: path, Err: err}
+	}
 	return nil
 }
 

@@ -18,6 +18,7 @@ type registry struct {
 	ca      *x509.Certificate
 	id      digest      // of ca
 	buckets [256]bucket // by the first byte of the serialID
+	version int         // rises with each change
 }
 
 // A bucket is the unit in which signers compare and exchange certificates.
@@ -31,7 +32,11 @@ type record struct {
 	der    []byte
 	name   string
 	serial *big.Int
-	key    digest
+	key    digest // the id of the node
+
+	invitation string // the serialNumber of the subject
+	from       int64  // the beginning of the validity, in seconds since 1970
+	forget     int64  // see forgetAt
 }
 
 func newRegistry(ca *x509.Certificate) *registry { return &registry{ca: ca, id: identify(ca)} }
@@ -43,24 +48,36 @@ func xor(a, b digest) digest {
 	return a
 }
 
-// add returns whether a certificate is new. The error means that the CA has not issued it to a node.
-func (g *registry) add(c *x509.Certificate) (isNew bool, err error) {
+func keyOf(c *x509.Certificate) digest {
+	if id, err := cert.ID(c.PublicKey); err == nil {
+		return id
+	}
+	return sha256.Sum256(c.RawSubjectPublicKeyInfo)
+}
+
+// add returns whether a certificate is new. An extended one is new only in a fleet, where it postpones
+// forgetAt. The error means that the CA has not issued it to a node.
+func (g *registry) add(c *x509.Certificate, now time.Time) (isNew bool, err error) {
 	id := serialID(c)
 	b := &g.buckets[id[0]]
-	if r := b.certs[id]; r != nil && slices.Equal(r.der, c.Raw) {
+	old := b.certs[id]
+	if old != nil && slices.Equal(old.der, c.Raw) {
 		return false, nil
 	}
 	if c.IsCA || !slices.Equal(c.RawIssuer, g.ca.RawSubject) || g.ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil {
 		return false, fmt.Errorf("the certificate with serial %x is not that of a node of this CA", c.SerialNumber)
 	}
-	if b.certs[id] != nil { // an extended certificate
+	forget := forgetAt(c)
+	if old != nil && forget <= old.forget || forget != 0 && forget < now.Unix() {
 		return false, nil
 	}
 	if b.certs == nil {
 		b.certs = make(map[digest]*record)
 	}
-	b.certs[id] = &record{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, sha256.Sum256(c.RawSubjectPublicKeyInfo)}
-	b.sum = xor(b.sum, id)
+	b.certs[id] = &record{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, keyOf(c), c.Subject.SerialNumber, c.NotBefore.Unix(), forget}
+	if g.version++; old == nil {
+		b.sum = xor(b.sum, id)
+	}
 	return true, nil
 }
 
@@ -100,10 +117,14 @@ func (g *registry) each(f func(*record)) {
 
 func parseRecords(records []*record) (all []*x509.Certificate) {
 	for _, r := range records {
-		c, _ := x509.ParseCertificate(r.der) // it has been parsed before
-		all = append(all, c)
+		all = append(all, r.parse())
 	}
 	return all
+}
+
+func (r *record) parse() *x509.Certificate {
+	c, _ := x509.ParseCertificate(r.der) // it has been parsed before
+	return c
 }
 
 // repair returns a new list if one is needed, otherwise nil. There are two reasons:

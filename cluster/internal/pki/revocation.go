@@ -39,6 +39,8 @@ type Lists struct {
 	old     *legacy
 	current *exchange // version 2
 	earlier *exchange // version 1
+	// saving has a value while the file is written, so that older lists cannot replace newer ones.
+	saving chan struct{}
 
 	mu      sync.Mutex // protects the fields below; never held while waiting
 	shelf   *shelf
@@ -49,7 +51,7 @@ type Lists struct {
 
 // NewLists returns the Lists of a node. It keeps them in the file at path, unless that is empty.
 func NewLists(certs *cert.Live, path string, log *slog.Logger) *Lists {
-	x := &Lists{certs: certs, path: path, log: log, seen: make(memo)}
+	x := &Lists{certs: certs, path: path, log: log, seen: make(memo), saving: make(chan struct{}, 1)}
 	x.old = &legacy{lists: x, members: make(map[node.Ref]*oldMember)}
 	x.current, x.earlier = newExchange(x), newExchange(x.old)
 	return x
@@ -211,6 +213,15 @@ func (x *Lists) use(_ node.Ref, it *item, data []byte) error {
 	return nil
 }
 
+// add uses a list that this node has signed.
+func (x *Lists) add(list *x509.RevocationList) error {
+	signed, err := cert.DecodeLedger(list.Raw)
+	if err != nil {
+		return err
+	}
+	return x.certs.AddLedger(signed)
+}
+
 // Restore uses the lists that the last run has kept, so that an older file cannot readmit a node. It is
 // called before the other methods.
 func (x *Lists) Restore() {
@@ -261,7 +272,7 @@ func (x *Lists) Loop(ctx context.Context) {
 			x.earlier.changed()
 		}
 		if last = now; !sameLists || !saved {
-			saved = x.save(now.from.Trust)
+			saved = x.save() == nil
 		}
 		if ending {
 			return
@@ -278,13 +289,15 @@ func (x *Lists) Loop(ctx context.Context) {
 	}
 }
 
-// save writes the lists for the next run, and reports whether that is done.
-func (x *Lists) save(t *cert.Trust) bool {
+// save writes the current lists for the next run.
+func (x *Lists) save() error {
 	if x.path == "" {
-		return true
+		return nil
 	}
+	x.saving <- struct{}{}
+	defer func() { <-x.saving }()
 	var err error
-	data := t.EncodeLedger()
+	data := x.certs.Current().Trust.EncodeLedger()
 	if len(data) > 0 {
 		if old, _ := os.ReadFile(x.path); !bytes.Equal(old, data) { // an unreadable file is replaced
 			err = atomicfile.Write(x.path, data, 0o644)
@@ -299,7 +312,7 @@ func (x *Lists) save(t *cert.Trust) bool {
 	if err != nil && before == nil {
 		x.log.Warn("cannot keep the revocation list for the next start; set StateFile to a path that can be written", "file", x.path, "err", err)
 	}
-	return err == nil
+	return err
 }
 
 // A Gap is a member, and why a revocation is not in effect there or does not arrive from there.

@@ -18,6 +18,8 @@ import (
 // A Signer renews the certificates of members with the key of the CA.
 type Signer struct {
 	caKey
+	// Renewed receives each new certificate. It may be nil, and is set before the first request.
+	Renewed func(*x509.Certificate)
 
 	signing sync.Mutex // protects recent; never held while waiting
 	recent  signatures
@@ -45,13 +47,16 @@ func (s *Signer) renew(id node.ID, der []byte, now time.Time) ([]*x509.Certifica
 	}
 	ca := s.CA()
 	s.signing.Lock()
-	next, isNew, err := s.recent.extend(ca, old, now)
+	next, isNew, err := s.recent.extend(ca.Extend, old, now)
 	s.signing.Unlock()
 	if err != nil {
 		return nil, err
 	}
 	if isNew {
 		s.log.Info("certificate of a member renewed", "peer", id.Short(), "name", cert.Name(next), "until", next.NotAfter)
+		if s.Renewed != nil {
+			s.Renewed(next)
+		}
 	}
 	return chainOf(next, cas), nil
 }
@@ -99,8 +104,11 @@ const (
 // errBusy means that the limit of renewals is reached.
 var errBusy = fmt.Errorf("%d certificates have been renewed in the last minute; try again later", maxRecent)
 
+// An extender is cert.CA.Extend or Revive.
+type extender = func(old *x509.Certificate, now time.Time) (*x509.Certificate, error)
+
 // extend returns the extension of a certificate, and reports whether it has signed it just now.
-func (recent signatures) extend(ca *cert.CA, old *x509.Certificate, now time.Time) (next *x509.Certificate, isNew bool, err error) {
+func (recent signatures) extend(sign extender, old *x509.Certificate, now time.Time) (next *x509.Certificate, isNew bool, err error) {
 	maps.DeleteFunc(recent, func(_ [sha256.Size]byte, r signature) bool { return now.Sub(r.at) > recentTime })
 	request := sha256.Sum256(old.Raw)
 	if r, ok := recent[request]; ok {
@@ -109,7 +117,7 @@ func (recent signatures) extend(ca *cert.CA, old *x509.Certificate, now time.Tim
 	if len(recent) >= maxRecent {
 		return nil, false, errBusy
 	}
-	if next, err = ca.Extend(old, now); err != nil {
+	if next, err = sign(old, now); err != nil {
 		return nil, false, err
 	}
 	recent[request] = signature{next, now}

@@ -14,6 +14,7 @@
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
 //	topic.go        subscribers that lose messages
+//	invitation.go   reusable invitations that expire
 //	action.go       commands for the operator, and names in them
 package problem
 
@@ -58,6 +59,7 @@ const (
 	Unreachable Kind = "unreachable"
 	Port        Kind = "port"
 	Topic       Kind = "topic"
+	Invitation  Kind = "invitation"
 )
 
 // A Severity says how urgent a Problem is.
@@ -81,7 +83,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Port, Topic}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Port, Topic, Invitation}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []Problem) {

@@ -39,8 +39,8 @@ type View struct {
 	Unreachable bool
 	// Ports are those of the node.
 	Ports []PortCount
-	// Losses is the result of the function Losses.
-	Losses []Problem
+	// Losses and Invitations are the results of the functions with these names.
+	Losses, Invitations []Problem
 	// CA and Cert are the paths of certificate files, for commands.
 	CA, Cert string
 }
@@ -70,7 +70,7 @@ func (t *Tracker) Update(v *View) []Problem {
 	all = append(all, t.duplicates(v)...)
 	all = append(all, t.revocations(v)...)
 	all = append(all, t.ports(v)...)
-	for _, p := range v.Losses {
+	for _, p := range append(v.Losses, v.Invitations...) {
 		p.Since = t.since(p.Title, v.Now)
 		all = append(all, p)
 	}

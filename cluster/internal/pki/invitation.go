@@ -1,0 +1,182 @@
+package pki
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"kith/cert"
+	"kith/internal/invite"
+	"kith/internal/operr"
+	"kith/node"
+)
+
+// The errors of invitations. Package cluster documents them.
+var (
+	ErrUnknownInvitation = errors.New("cluster: unknown invitation")
+	ErrInvalidInvitation = errors.New("cluster: invalid invitation")
+	ErrNameTaken         = errors.New("cluster: the name is taken")
+)
+
+// failure returns an error that matches a sentinel without repeating its text.
+func failure(sentinel error, format string, args ...any) error {
+	return operr.New(fmt.Sprintf(format, args...), sentinel)
+}
+
+// Never is the time until an invitation expires that does not.
+const Never time.Duration = math.MaxInt64
+
+// endOfTime is the expiry of such an invitation, as in RFC 5280, 4.1.2.5.
+func endOfTime() time.Time { return time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC) }
+
+// expiry rounds up, because certificates have whole seconds.
+func expiry(now time.Time, d time.Duration) time.Time {
+	if d == Never {
+		return endOfTime()
+	}
+	return now.Add(d).Add(time.Second - 1).Truncate(time.Second)
+}
+
+// Options are those of cluster.InvitationOptions.
+type Options struct {
+	Name                 string
+	Expires, Lifetime    time.Duration
+	Replace, ChooseNames bool
+}
+
+// Reusable reports whether the name is a pattern.
+func (o Options) Reusable() bool { return strings.HasSuffix(o.Name, "*") }
+
+// Check returns an ErrInvalidInvitation if the options are invalid.
+func (o Options) Check() error {
+	prefix, isPattern := strings.CutSuffix(o.Name, "-*")
+	why := ""
+	switch {
+	case isPattern && !invite.ValidName(prefix+"-"+strings.Repeat("x", suffixSize)):
+		why = "the text before -* must have 1 to 54 lower-case letters, digits and hyphens, and must not begin with a hyphen"
+	case !isPattern && strings.Contains(o.Name, "*"):
+		why = "the name of a reusable invitation has the form PREFIX-*"
+	case !isPattern && !invite.ValidName(o.Name):
+		why = "a name has 1 to 63 lower-case letters, digits and inner hyphens, and is not self, ca or service"
+	case o.Expires < 0:
+		why = "the time until it expires is negative"
+	case o.Lifetime != 0 && o.Lifetime < time.Minute:
+		why = "certificates need a lifetime of at least a minute"
+	case o.Replace && isPattern:
+		why = "only an invitation for one name can replace a member"
+	case o.ChooseNames && !isPattern:
+		why = "names can be chosen only with a reusable invitation, PREFIX-*"
+	default:
+		return nil
+	}
+	return failure(ErrInvalidInvitation, "%s", why)
+}
+
+// Terms are what the creator of an invitation has decided.
+type Terms struct {
+	Name                 string
+	Created, Expires     time.Time
+	Lifetime             time.Duration
+	Replace, ChooseNames bool
+	Creator              string
+	CreatorID            node.ID
+
+	hash digest // of the public key of the invitation
+}
+
+func newTerms(o Options, key invite.Key, creator *cert.Snapshot, now time.Time) Terms {
+	const day = 24 * time.Hour
+	expires, lifetime := time.Hour, 90*day
+	if o.Reusable() {
+		expires, lifetime = 90*day, day
+	}
+	return Terms{
+		Name: o.Name, Created: now, Expires: expiry(now, cmp.Or(o.Expires, expires)), Lifetime: cmp.Or(o.Lifetime, lifetime),
+		Replace: o.Replace, ChooseNames: o.ChooseNames, Creator: creator.Name, CreatorID: creator.ID, hash: sha256.Sum256(key[:]),
+	}
+}
+
+// ID returns the id of the invitation.
+func (t *Terms) ID() invite.ID { return invite.ID(t.hash[:]) }
+
+// Reusable reports whether the name is a pattern.
+func (t *Terms) Reusable() bool { return Options{Name: t.Name}.Reusable() }
+
+// Endless reports whether the invitation never expires.
+func (t *Terms) Endless() bool { return t.Expires.Equal(endOfTime()) }
+
+// cancellation is the serial number whose revocation cancels the invitation.
+func (t *Terms) cancellation() *big.Int { return new(big.Int).SetBytes(t.hash[:len(invite.ID{})]) }
+
+// recall is the serial number whose revocation tells all signers to revoke the certificates of the
+// invitation, including those that the cancelling one did not know.
+func (t *Terms) recall() *big.Int {
+	serial := t.cancellation()
+	return serial.SetBit(serial, 8*len(invite.ID{}), 1)
+}
+
+// An invitation is recorded as a certificate of the CA, an edition, so that signers store, verify and exchange
+// it like those of nodes. Of several editions, the one that expires last counts.
+//
+//	subject   CN "invitation " and 8 digits of the id, which is no valid name of a node; serialNumber the id
+//	key       the SHA-256 of the invitation key in place of an ed25519 key, so there is no private key
+//	validity  until the invitation expires
+//	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, and the flags choose and replace
+const (
+	editionName   = "invitation "
+	editionScheme = "kith-invitation"
+)
+
+// sign returns a new edition.
+func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
+	fields := url.Values{
+		"by": {t.Creator}, "id": {t.CreatorID.String()},
+		"created": {strconv.FormatInt(t.Created.UnixMilli(), 10)}, "lifetime": {strconv.FormatInt(int64(t.Lifetime/time.Second), 10)},
+	}
+	if t.Replace {
+		fields.Set("replace", "1")
+	}
+	if t.ChooseNames {
+		fields.Set("choose", "1")
+	}
+	id := t.ID().String()
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		Subject: pkix.Name{CommonName: editionName + id[:8], SerialNumber: id}, NotBefore: t.Created, NotAfter: t.Expires,
+		URIs: []*url.URL{{Scheme: editionScheme, Opaque: t.Name, RawQuery: fields.Encode()}},
+	}, ca.Cert, ed25519.PublicKey(t.hash[:]), ca.Key)
+	if err != nil {
+		return nil, fmt.Errorf("sign the invitation: %w", err)
+	}
+	return x509.ParseCertificate(der)
+}
+
+// parseTerms returns nil unless a certificate is an edition.
+func parseTerms(c *x509.Certificate) *Terms {
+	if len(c.URIs) != 1 || c.URIs[0].Scheme != editionScheme {
+		return nil
+	}
+	fields := c.URIs[0].Query()
+	creator, errID := node.ParseID(fields.Get("id"))
+	created, errCreated := strconv.ParseInt(fields.Get("created"), 10, 64)
+	lifetime, errLifetime := time.ParseDuration(fields.Get("lifetime") + "s")
+	o := Options{Name: c.URIs[0].Opaque, Lifetime: lifetime, Replace: fields.Has("replace"), ChooseNames: fields.Has("choose")}
+	t := &Terms{
+		Name: o.Name, Created: time.UnixMilli(created), Expires: c.NotAfter, Lifetime: lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames,
+		Creator: fields.Get("by"), CreatorID: creator, hash: keyOf(c),
+	}
+	if cmp.Or(errID, errCreated, errLifetime, o.Check()) != nil || t.ID().String() != c.Subject.SerialNumber {
+		return nil
+	}
+	return t
+}

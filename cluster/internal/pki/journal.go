@@ -1,0 +1,171 @@
+package pki
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"kith/cert"
+	"kith/internal/atomicfile"
+)
+
+// A Desk appends editions and certificates to a journal before it answers: to issued.pem, or to a spare file
+// beside the state file if the directory of the CA is read-only, as in a package or a container.
+//
+// The use of a single-use invitation goes to the journal that has its edition. So one write records it, and if
+// the file is lost, the invitation is lost with its use.
+
+// lockWait is how long a signer waits for a command that writes to the directory of the CA. Such a command
+// takes milliseconds, and Close waits too.
+const lockWait = 3 * time.Second
+
+func isReadOnly(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+}
+
+// lock excludes other processes from issued.pem. The caller has the turn, and calls unlock.
+func (d *Desk) lock() (unlock func(), err error) {
+	unlock, d.readOnly = atomicfile.LockDir(filepath.Dir(d.Issued.Source), lockWait)
+	switch {
+	case d.readOnly == nil:
+		return unlock, nil
+	case isReadOnly(d.readOnly):
+		return func() {}, nil
+	}
+	return nil, d.readOnly
+}
+
+// collect reads what others have issued. The caller has the turn.
+func (d *Desk) collect(ca *cert.CA) error {
+	if err := d.Issued.collect(ca); err != nil {
+		return err
+	}
+	if id := identify(ca.Cert); id != d.spareRead && d.Spare != "" {
+		if err := d.Issued.addFile(d.Spare, true); err != nil {
+			return err
+		}
+		d.spareRead = id
+	}
+	return nil
+}
+
+// record appends a certificate to the given journal, or if that is empty to the first that can be written.
+// The caller has the lock.
+func (d *Desk) record(c *x509.Certificate, journal string) (err error) {
+	s, data := d.Issued, cert.EncodeCerts(c)
+	if journal == "" || journal == s.Source {
+		if err = d.readOnly; err == nil {
+			err = appendTo(s.Source, data)
+		}
+		if err == nil && s.stamp != nil { // saves parsing the whole file after each certificate
+			s.stamp, _ = os.Stat(s.Source) // without a stamp, it is read again
+		}
+	}
+	if d.Spare != "" && (journal == d.Spare || journal == "" && isReadOnly(err)) {
+		err = appendTo(d.Spare, data)
+	}
+	if err != nil {
+		return err
+	}
+	s.Add(c)
+	s.exchange.changed()
+	return nil
+}
+
+// journalsOf returns the journal of each invitation that has an edition in one.
+func (d *Desk) journalsOf() (map[string]string, error) {
+	journals := make(map[string]string)
+	for _, path := range []string{d.Issued.Source, d.Spare} {
+		data, err := os.ReadFile(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for b, rest := pem.Decode(data); b != nil; b, rest = pem.Decode(rest) {
+			if !bytes.Contains(b.Bytes, []byte(editionScheme)) { // there can be 100,000 others
+				continue
+			}
+			if c, err := x509.ParseCertificate(b.Bytes); err == nil && parseTerms(c) != nil && journals[c.Subject.SerialNumber] == "" {
+				journals[c.Subject.SerialNumber] = path
+			}
+		}
+	}
+	return journals, nil
+}
+
+// prune removes from the files what the registry has forgotten. The caller has the lock.
+func (d *Desk) prune(now time.Time) error {
+	paths := []string{d.Issued.Path, d.Spare}
+	if d.readOnly == nil {
+		paths = append(paths, d.Issued.Source)
+	}
+	var errs []error
+	for _, path := range paths {
+		if err := d.pruneFile(path, now); err != nil && !errors.Is(err, fs.ErrNotExist) && !isReadOnly(err) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (d *Desk) pruneFile(path string, now time.Time) error {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() { // "" is the working directory
+		return err
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	kept := pruned(data, now, func(c *x509.Certificate) *record {
+		d.Issued.mu.Lock()
+		defer d.Issued.mu.Unlock()
+		return d.Issued.registry.known(c)
+	})
+	if bytes.Equal(kept, data) {
+		return nil
+	}
+	if err := atomicfile.Write(path, kept, info.Mode().Perm()); err != nil {
+		return &fs.PathError{Op: "write", Path: path, Err: err}
+	}
+	return nil
+}
+
+// pruned returns a file without the certificates that are due to be forgotten. Those of members that have
+// been extended since are replaced by the latest one. Everything else stays, even if it is damaged.
+func pruned(data []byte, now time.Time, latest func(*x509.Certificate) *record) (kept []byte) {
+	written := make(map[*record]bool)
+	for piece := range bytes.SplitAfterSeq(data, []byte("-----END CERTIFICATE-----\n")) {
+		start := max(bytes.LastIndex(piece, []byte("-----BEGIN ")), 0)
+		c := parseBlock(piece[start:])
+		if c == nil || forgetAt(c) == 0 || forgetAt(c) >= now.Unix() {
+			kept = append(kept, piece...)
+			continue
+		}
+		kept = append(kept, piece[:start]...)
+		if r := latest(c); r != nil && !written[r] {
+			written[r] = true
+			kept = append(kept, cert.EncodeCerts(r.parse())...)
+		}
+	}
+	return kept
+}
+
+// parseBlock returns the certificate in a PEM block, or nil.
+func parseBlock(text []byte) *x509.Certificate {
+	b, _ := pem.Decode(text)
+	if b == nil {
+		return nil
+	}
+	c, _ := x509.ParseCertificate(b.Bytes)
+	return c
+}

@@ -1,0 +1,363 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"kith/cluster/internal/pki"
+	"kith/cluster/internal/problem"
+	"kith/gossip"
+	"kith/internal/invite"
+	"kith/internal/operr"
+	"kith/node"
+)
+
+// Invitations lets machines join without a copied file. A signer, which is a member with [Node.CAKey], creates
+// a token, and the new machine passes it to [Join]. At other members the methods return ErrNotSigner.
+//
+// Signers share their invitations, so each lists, extends and cancels all of them. They keep them in the file
+// issued.pem beside CAKey, or if that is read-only, in the state file's path with ".invited" appended.
+//
+// Set the fields before [Node.Start]. The methods need a running node, and are safe for concurrent use.
+type Invitations struct {
+	// RenewExpired is for how long after its expiry a signer still extends a certificate, so that a machine that
+	// was switched off returns by itself. This includes its own. 0 means that only valid ones are extended.
+	RenewExpired time.Duration
+	// NoJoins means that new machines cannot connect to this member. A signer still answers the requests that
+	// other members pass on.
+	NoJoins bool
+
+	node *Node
+
+	// These are protected by node.mu.
+	run     *run // to which the handle is attached
+	desk    *pki.Desk
+	looping bool
+}
+
+// InvitationOptions are the options of [Invitations.Create]. Only Name is required.
+type InvitationOptions struct {
+	// Name is that of the new member: 1 to 63 lower-case letters, digits and inner hyphens, except self, ca and
+	// service. Such an invitation works once, and only while the signer that has created it is running.
+	//
+	// A pattern such as "worker-*" makes the invitation reusable: it works any number of times, at any signer,
+	// and each machine gets a name such as worker-mgbo3x5z.
+	Name string
+	// Expires is for how long the invitation works, or NeverExpires. 0 means an hour, or 90 days if it is
+	// reusable.
+	Expires time.Duration
+	// Lifetime is that of the certificates, which members renew as usual. It is at least a minute. 0 means 90
+	// days, or 24 hours if the invitation is reusable.
+	Lifetime time.Duration
+	// At has up to three addresses ("host:port") at which the new machine reaches members. Empty means those of
+	// members that accept joins and can be dialled, or else those of this machine.
+	At []string
+	// Replace revokes the earlier holder of Name when the invitation is used. That member must not be running.
+	Replace bool
+	// ChooseNames lets machines choose any name that matches the pattern, and replace a member with that name
+	// that has joined with the same invitation and has stopped. They may choose a name that Node.Allow privileges.
+	ChooseNames bool
+}
+
+// NeverExpires is the time until an invitation expires that works until it is cancelled.
+const NeverExpires time.Duration = pki.Never
+
+// An Invitation is what a signer knows about one. It has no secret.
+type Invitation struct {
+	// ID has 32 hexadecimal digits. The first eight are enough for people.
+	ID    string
+	Name  string
+	State InvitationState
+	// Reusable reports whether Name is a pattern.
+	Reusable, Replace, ChooseNames bool
+	// Expires is zero if the invitation never expires.
+	Created, Expires time.Time
+	Lifetime         time.Duration
+	// Creator and CreatorID are the name and the id of the signer that has created it.
+	Creator   string
+	CreatorID node.ID
+	// UsedBy and UsedAt are zero unless a single-use invitation has been used.
+	UsedBy node.ID
+	UsedAt time.Time
+	// Certificates is the number of its certificates, and Revoked how many of them are revoked. Those of a
+	// reusable invitation are forgotten seven lifetimes after their expiry.
+	Certificates, Revoked int
+}
+
+// An InvitationState says whether an invitation works, or why not.
+type InvitationState string
+
+// The states. If several apply, an Invitation has the last.
+const (
+	InvitationOpen      InvitationState = "open"
+	InvitationExpired   InvitationState = "expired"
+	InvitationUsed      InvitationState = "used" // only if it is not reusable
+	InvitationCancelled InvitationState = "cancelled"
+)
+
+// A Token is a new invitation with its secret, which no signer stores.
+type Token struct {
+	Invitation
+	// Text is the argument of Join. It begins with "kith1_". Anyone who reads it can join.
+	Text string
+	// Addresses are those in Text. Private reports that the signer has chosen them, and that none can be
+	// reached from the internet.
+	Addresses []string
+	Private   bool
+}
+
+// String returns the name and the id, so that a log does not reveal the secret.
+func (t Token) String() string { return fmt.Sprintf("invitation %.8s for %s", t.ID, t.Name) }
+
+// LogValue returns the same as String.
+func (t Token) LogValue() slog.Value { return slog.StringValue(t.String()) }
+
+var (
+	// ErrNotSigner means that the node has no CAKey, or no state file in which to keep a cancellation.
+	ErrNotSigner error = &operr.Error{Op: "cluster", Err: errors.New("this member does not have the key of the CA")}
+	// ErrUnknownInvitation means that no invitation has the given id.
+	ErrUnknownInvitation = pki.ErrUnknownInvitation
+	// ErrInvalidInvitation means that a name, an option or an id is invalid, or that an invitation cannot be
+	// extended.
+	ErrInvalidInvitation = pki.ErrInvalidInvitation
+	// ErrNameTaken means that another key has the name in any letter case, as a member or in a certificate that
+	// is not revoked.
+	ErrNameTaken = pki.ErrNameTaken
+	// ErrNoJoinAddress means that InvitationOptions.At is empty, and that no member can be dialled by a new machine.
+	ErrNoJoinAddress error = &operr.Error{Op: "cluster", Err: errors.New("no member that accepts joins has an address")}
+)
+
+// invitationHooks is the part of invitations that every node has. It refers to the rest only through
+// functions, which are nil until Node.Invitations is called, so that other programs do not link it.
+type invitationHooks struct {
+	handle   any
+	renewOwn func() error
+	attach   func(r *run, started bool) // needs Node.mu
+}
+
+// Invitations returns the handle for invitations, before Start or later. Only members whose programs have called
+// it accept new machines, and only such signers issue certificates to them. [Join] and [Config.Node] call it.
+// It opens nothing until a signer has created an invitation or has set RenewExpired.
+func (n *Node) Invitations() *Invitations {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	v, exists := n.invitations.handle.(*Invitations)
+	if !exists {
+		v = &Invitations{node: n}
+		n.invitations = invitationHooks{v, v.RenewOwn, v.attachLocked}
+		if n.state == running {
+			v.attachLocked(n.run, true)
+		}
+	}
+	return v
+}
+
+// assembleWithInvitations is assemble, with the two steps that invitations add before the server starts.
+func (n *Node) assembleWithInvitations(r *run) error {
+	n.mu.Lock()
+	hooks := n.invitations
+	n.mu.Unlock()
+	if hooks.handle == nil {
+		return n.assemble(r)
+	}
+	err := hooks.renewOwn()
+	if err == nil {
+		err = n.assemble(r)
+	}
+	if err == nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		hooks.attach(r, false)
+	}
+	return err
+}
+
+// attachLocked prepares a run, unless that is done already, and starts the Desk once the run has started.
+func (v *Invitations) attachLocked(r *run, started bool) {
+	if v.run != r {
+		v.run, v.desk, v.looping = r, nil, false
+		var issuer invite.Issuer
+		if r.issued != nil {
+			v.desk = r.newDesk(v.RenewExpired)
+			issuer = v.desk
+		} else if v.RenewExpired > 0 {
+			r.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
+		}
+		r.serveJoins(issuer, v.NoJoins)
+	}
+	if desk := v.desk; started && desk != nil && !v.looping {
+		v.looping = true
+		r.loops.Go(func() { desk.Loop(r.ctx) })
+	}
+}
+
+func (r *run) newDesk(renewExpired time.Duration) *pki.Desk {
+	d := &pki.Desk{Issued: r.issued, Spare: beside(r.node.StateFile, ".invited"), RenewExpired: renewExpired, Members: r.gossip.Members}
+	d.Announce = func() {
+		if r.gossip.Self().AnswersJoins {
+			return
+		}
+		if err := r.gossip.SetAnswersJoins(true); err != nil && !errors.Is(err, gossip.ErrClosed) {
+			r.log.Warn("cannot announce that this signer answers joins", "err", err)
+		}
+	}
+	d.Init()
+	r.invitationProblems.Store(func(now time.Time) []problem.Problem { return problem.Invitations(d.Ending(now), now) })
+	return d
+}
+
+// RenewOwn extends the certificate of a signer that has not started, if it has expired within RenewExpired and
+// is not revoked. Start calls it; a program that loads [Node.CertFiles] itself calls it before. It does nothing
+// without RenewExpired, CAKey and certificate files, and leaves other problems of the files to Start. If the
+// certificate has expired and stays so, the error also wraps the *cert.LoadError of Start.
+func (v *Invitations) RenewOwn() error {
+	n := v.node
+	if v.RenewExpired < 0 {
+		return errors.New("cluster: start: RenewExpired is negative")
+	}
+	if v.RenewExpired == 0 || n.CAKey == "" || n.Cert == "" {
+		return nil
+	}
+	own := pki.Own{Certs: n.CertFiles(), CAKey: n.CAKey, Passphrase: n.CAPassphrase, Lists: beside(n.statePath(), ".crl"), Log: cmp.Or(n.Logger, slog.Default())}
+	err := own.Revive(v.RenewExpired)
+	if err == nil {
+		return nil
+	}
+	_, errLoad := own.Certs.Load()
+	return operr.New(err.Error(), errors.Join(errLoad, err))
+}
+
+// signer returns the run and its Desk. A change needs a state file, so that a cancellation outlasts a restart.
+func (v *Invitations) signer(change bool) (*run, *pki.Desk, error) {
+	r, err := v.node.running()
+	if err != nil {
+		return nil, nil, err
+	}
+	v.node.mu.Lock()
+	defer v.node.mu.Unlock()
+	switch {
+	case v.desk == nil:
+		return nil, nil, ErrNotSigner
+	case change && r.node.StateFile == "":
+		return nil, nil, operr.New("a signer needs a StateFile, or it would forget a cancellation", ErrNotSigner)
+	}
+	return r, v.desk, nil
+}
+
+// Create makes an invitation, and returns when it is on the disk. A node that is still joining its cluster
+// first waits for the members, at most for Node.DialTimeout. The error may wrap ErrInvalidInvitation,
+// ErrNameTaken or ErrNoJoinAddress.
+func (v *Invitations) Create(ctx context.Context, o InvitationOptions) (*Token, error) {
+	terms := pki.Options{Name: o.Name, Expires: o.Expires, Lifetime: o.Lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames}
+	if err := terms.Check(); err != nil {
+		return nil, operr.Rename("cluster: create an invitation", err) // without the name, which may be a token
+	}
+	t, err := v.create(ctx, terms, o.At)
+	return t, operr.Rename("cluster: invite "+o.Name, err)
+}
+
+func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*Token, error) {
+	r, desk, err := v.signer(true)
+	if err != nil {
+		return nil, err
+	}
+	joining, cancel := context.WithTimeout(ctx, r.node.DialTimeout)
+	defer cancel()
+	_ = v.node.AwaitJoin(joining) // a signer can invite while its seeds are down
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	t := new(Token)
+	if len(at) == 0 {
+		if at, t.Private = r.tokenAddresses(); len(at) == 0 {
+			return nil, ErrNoJoinAddress
+		}
+	}
+	secret, err := newSecret(r, o.Reusable(), at)
+	if err != nil {
+		return nil, operr.New(operr.Text(err), errors.Join(ErrInvalidInvitation, err))
+	}
+	made, err := desk.Create(o, secret.Key())
+	if err != nil {
+		return nil, err
+	}
+	t.Invitation, t.Text, t.Addresses = describeInvitation(&made), secret.Encode(), secret.Addresses
+	return t, nil
+}
+
+func newSecret(r *run, reusable bool, at []string) (*invite.Token, error) {
+	t, err := invite.NewToken(r.certs.Current(), reusable, at)
+	if err != nil {
+		return nil, err
+	}
+	for _, host := range t.Addresses {
+		if why := node.Undialable(host); why != "" {
+			return nil, fmt.Errorf("no machine can dial %s: %s", host, why)
+		}
+	}
+	return t, nil
+}
+
+// List returns the invitations of all signers, oldest first, including those that no longer work.
+func (v *Invitations) List() ([]Invitation, error) {
+	_, desk, err := v.signer(false)
+	var found []pki.Invitation
+	if err == nil {
+		found, err = desk.List()
+	}
+	var all []Invitation
+	for i := range found {
+		all = append(all, describeInvitation(&found[i]))
+	}
+	return all, operr.Rename("cluster: list the invitations", err)
+}
+
+// Extend lets an invitation work for the given time from now, or for NeverExpires, with the same token. It may
+// have expired, but must not be used up or cancelled, and cannot be shortened. id is the beginning of
+// Invitation.ID, at least four digits. The error may wrap ErrUnknownInvitation or ErrInvalidInvitation.
+func (v *Invitations) Extend(id string, expires time.Duration) (Invitation, error) {
+	return v.edit("cluster: extend the invitation", func(d *pki.Desk) (pki.Invitation, error) { return d.Extend(id, expires) })
+}
+
+// Cancel ends an invitation at all signers. Its members stay, unless revoke is set: then their certificates are
+// revoked, including those that other signers issue before they know. Cancel may be repeated, for example to
+// revoke later. id and the errors are those of Extend.
+func (v *Invitations) Cancel(id string, revoke bool) (Invitation, error) {
+	return v.edit("cluster: cancel the invitation", func(d *pki.Desk) (pki.Invitation, error) { return d.Cancel(id, revoke) })
+}
+
+func (v *Invitations) edit(operation string, f func(*pki.Desk) (pki.Invitation, error)) (Invitation, error) {
+	_, desk, err := v.signer(true)
+	var result pki.Invitation
+	if err == nil {
+		result, err = f(desk)
+	}
+	if err != nil {
+		return Invitation{}, operr.Rename(operation, err)
+	}
+	return describeInvitation(&result), nil
+}
+
+func describeInvitation(v *pki.Invitation) Invitation {
+	d := Invitation{
+		ID: v.ID().String(), Name: v.Name, State: InvitationOpen, Reusable: v.Reusable(), Replace: v.Replace, ChooseNames: v.ChooseNames,
+		Created: v.Created, Lifetime: v.Lifetime, Creator: v.Creator, CreatorID: v.CreatorID, UsedBy: v.UsedBy, UsedAt: v.UsedAt,
+		Certificates: v.Certificates, Revoked: v.Revoked,
+	}
+	if !v.Endless() {
+		d.Expires = v.Expires
+	}
+	switch {
+	case v.Cancelled:
+		d.State = InvitationCancelled
+	case !v.UsedBy.IsZero():
+		d.State = InvitationUsed
+	case time.Now().After(v.Expires):
+		d.State = InvitationExpired
+	}
+	return d
+}

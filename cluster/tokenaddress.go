@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"cmp"
+	"net"
+	"net/netip"
+	"slices"
+
+	"kith/gossip"
+	"kith/internal/invite"
+	"kith/node"
+)
+
+// tokenAddresses returns where a new machine may reach this cluster, and whether all these addresses are private.
+func (r *run) tokenAddresses() (addresses []string, private bool) {
+	var own []string
+	if listening, ok := listenerAddr(r.server.Addr()); ok {
+		own = machineAddresses(listening)
+	}
+	return chooseAddresses(r.gossip.Members(), own)
+}
+
+// machineAddresses returns the addresses of a listener. A node without sessions has not announced any.
+func machineAddresses(listening netip.AddrPort) (all []string) {
+	if !listening.Addr().IsUnspecified() {
+		return []string{listening.String()}
+	}
+	interfaces, _ := net.Interfaces() // without them, the caller asks for an address
+	for _, i := range interfaces {
+		if i.Flags&net.FlagRunning == 0 { // such as the bridge of Docker without containers
+			continue
+		}
+		addrs, _ := i.Addrs()
+		for _, a := range addrs {
+			prefix, err := netip.ParsePrefix(a.String())
+			if ip := prefix.Addr(); err == nil && !ip.IsLinkLocalUnicast() && (ip.Is4() || listening.Addr().Is6()) {
+				all = append(all, netip.AddrPortFrom(ip, listening.Port()).String())
+			}
+		}
+	}
+	return all
+}
+
+// How likely a new machine is to reach an address, the best first.
+const (
+	rankDialled  = iota // public, and nodes elsewhere have dialled the member
+	rankPublic          // or a host name
+	rankPrivate         // of a member that needs no relay
+	rankMachine         // private, and only this machine knows it
+	rankLoopback        // used only if there is no other
+)
+
+// A candidate is an address for a token. turn counts the better addresses of the same member.
+type candidate struct {
+	address    string
+	rank, turn int
+	self       bool
+}
+
+// chooseAddresses prefers different members to several addresses of one, and this member, which must be running
+// for a single-use invitation anyway, to others. own has the addresses of this machine.
+func chooseAddresses(members []gossip.Member, own []string) (chosen []string, private bool) {
+	var all []candidate
+	for i := range members {
+		if m := &members[i]; m.AcceptsJoins && m.State == gossip.Alive {
+			all = append(all, candidatesOf(m, own)...)
+		}
+	}
+	others := func(c candidate) int {
+		if c.self {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Or(a.rank-b.rank, a.turn-b.turn, others(a)-others(b)) })
+	for _, c := range all {
+		if len(chosen) == invite.MaxAddresses || c.rank == rankLoopback && all[0].rank != rankLoopback {
+			break
+		}
+		if !slices.Contains(chosen, c.address) {
+			chosen = append(chosen, c.address)
+		}
+	}
+	return chosen, len(all) > 0 && all[0].rank > rankPublic
+}
+
+func candidatesOf(m *gossip.Member, own []string) (all []candidate) {
+	var turns [rankLoopback + 1]int
+	add := func(address string, public, private int) {
+		if _, err := node.CleanHost(address); err != nil || node.Undialable(address) != "" { // members announce any text
+			return
+		}
+		rank := public
+		host, _, _ := net.SplitHostPort(address)
+		if ip, err := netip.ParseAddr(host); host == "localhost" || ip.IsLoopback() {
+			rank = rankLoopback
+		} else if err == nil && !node.Public(ip) {
+			rank = private
+		}
+		all = append(all, candidate{address, rank, turns[rank], m.Self})
+		turns[rank]++
+	}
+	for _, address := range m.Addresses {
+		switch {
+		case m.Reach.Relay:
+			add(address, rankDialled, rankPrivate)
+		case len(m.Reach.Relays) == 0: // else its router lets no connection in
+			add(address, rankPublic, rankPrivate)
+		}
+	}
+	if m.Self {
+		for _, address := range own {
+			add(address, rankPublic, rankMachine)
+		}
+	}
+	return all
+}
