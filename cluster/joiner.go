@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -156,8 +155,8 @@ func (j *joinJob) join(ctx context.Context, replace bool) (*Admission, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: join: %w", err)
 	}
-	c := j.client(node.ID(key.Public().(ed25519.PublicKey)), j.token.Request(key, j.Name), j.token.Trust)
-	c.Signer = j.token.Signer
+	c := &enroll.Client{Request: j.token.Request(key, j.Name), Self: node.ID(key.Public().(ed25519.PublicKey)), Anchor: j.token.Trust, Signer: j.token.Signer}
+	j.complete(c)
 	grant, refusal := c.Ask(ctx)
 	if refusal != nil {
 		return nil, invitationError(refusal, j.token, interruption(ctx, refusal))
@@ -167,9 +166,8 @@ func (j *joinJob) join(ctx context.Context, replace bool) (*Admission, error) {
 
 // extend asks for a later end of an expired certificate.
 func (j *joinJob) extend(ctx context.Context, own *enroll.Identity) (*Admission, error) {
-	request, err := invite.ReturnRequest(own.Snapshot)
-	c := j.client(own.ID, request, trusting(own.Trust))
-	if err != nil || len(c.Hosts) == 0 {
+	c, err := enroll.ReturnClient(own.Snapshot)
+	if j.complete(c); err != nil || len(c.Hosts) == 0 {
 		return nil, errors.Join(own.Expired, err)
 	}
 	if _, invited := invite.IDOf(own.Leaf); !invited && j.token == nil {
@@ -185,11 +183,6 @@ func (j *joinJob) extend(ctx context.Context, own *enroll.Identity) (*Admission,
 	return j.result(grant, j.files.Extend(grant))
 }
 
-// trusting returns the anchor of a machine that has the certificates of the CAs.
-func trusting(trust *cert.Trust) invite.Anchor {
-	return func([]*x509.Certificate) (*cert.Trust, error) { return trust, nil }
-}
-
 func interruption(ctx context.Context, r *invite.Refusal) error {
 	if r.Temporary {
 		return ctx.Err()
@@ -197,31 +190,32 @@ func interruption(ctx context.Context, r *invite.Refusal) error {
 	return nil
 }
 
-func (j *joinJob) client(self node.ID, request []byte, anchor invite.Anchor) *enroll.Client {
-	report := func(r *invite.Refusal) {
+// complete sets the fields of a client that do not depend on the kind of request.
+func (j *joinJob) complete(c *enroll.Client) {
+	if j.token != nil {
+		c.Hosts = slices.Clone(j.token.Addresses)
+	}
+	seeds, _ := parseSeeds(j.node.Seeds) // Start reports an invalid one
+	c.Network, c.Hosts = j.Network, slices.Concat(c.Hosts, seeds.hosts, knownHosts(j.files.State))
+	c.Retry = func(*invite.Refusal) bool { return true }
+	c.Report = func(r *invite.Refusal) {
 		if j.Retrying != nil {
 			j.Retrying(invitationError(r, j.token, nil))
 			return
 		}
 		cmp.Or(j.node.Logger, slog.Default()).Warn("no certificate yet; trying again", "err", r)
 	}
-	always := func(*invite.Refusal) bool { return true }
-	return &enroll.Client{Network: j.Network, Hosts: j.hosts(), Request: request, Self: self, Anchor: anchor, Retry: always, Report: report}
 }
 
-// hosts returns the addresses in the token, the seeds, and the members of the last run.
-func (j *joinJob) hosts() (all []string) {
-	if j.token != nil {
-		all = slices.Clone(j.token.Addresses)
+// knownHosts returns the addresses of the members in a state file. Start reports a damaged one.
+func knownHosts(stateFile string) (all []string) {
+	if info, err := os.Stat(stateFile); err != nil || !info.Mode().IsRegular() {
+		return nil
 	}
-	seeds, _ := parseSeeds(j.node.Seeds) // Start reports an invalid one
-	all = append(all, seeds.hosts...)
-	if info, err := os.Stat(j.files.State); err == nil && info.Mode().IsRegular() {
-		data, _ := os.ReadFile(j.files.State) // Start also reports a damaged state file
-		state, _ := statefile.Parse(data)
-		for _, peer := range state.Peers {
-			all = append(all, peer.Hosts...)
-		}
+	data, _ := os.ReadFile(stateFile)
+	state, _ := statefile.Parse(data)
+	for _, peer := range state.Peers {
+		all = append(all, peer.Hosts...)
 	}
 	return all
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 
 	"kith/cluster/internal/enroll"
 	"kith/gossip"
@@ -47,6 +48,8 @@ func (r *run) serveJoins(issuer invite.Issuer, noJoins bool) {
 	}
 	r.joins.run = m.Run
 	close(r.joins.served)
+	hosts := func() []string { return slices.Concat(r.gossip.Seeds, knownHosts(r.node.StateFile)) }
+	r.loops.Go(func() { m.Return(r.ctx, r.certs, r.mtls.Network, hosts) })
 	if noJoins || r.mtls.NoTCP || r.server.ListenAddr == "" {
 		return
 	}

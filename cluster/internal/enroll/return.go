@@ -1,0 +1,87 @@
+package enroll
+
+import (
+	"context"
+	"crypto/x509"
+	"slices"
+	"time"
+
+	"kith/cert"
+	"kith/gossip"
+	"kith/internal/deadline"
+	"kith/internal/invite"
+	"kith/mtls"
+)
+
+const (
+	// lookInterval is how often a running member compares its certificate with the clock. A timer for the expiry
+	// would stand still while the machine sleeps.
+	lookInterval = 5 * time.Second
+	// refusedInterval is the pause after a final refusal, which an operator may still resolve.
+	refusedInterval = 15 * time.Minute
+)
+
+// ReturnClient returns the client of a machine whose certificate has expired. The caller sets the other fields.
+func ReturnClient(own *cert.Snapshot) (*Client, error) {
+	request, err := invite.ReturnRequest(own)
+	trusted := func([]*x509.Certificate) (*cert.Trust, error) { return own.Trust, nil }
+	return &Client{Request: request, Self: own.ID, Anchor: trusted}, err
+}
+
+// Return has the certificate of this running member extended whenever it has expired, as that of a laptop that
+// was suspended. It does nothing in a cluster that has shown no sign of invitations. hosts returns the members
+// to ask.
+func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Network, hosts func() []string) {
+	offered, failure := false, ""
+	for wait := lookInterval; deadline.Sleep(ctx, wait); {
+		own := certs.Current()
+		if wait = lookInterval; !time.Now().After(own.Leaf.NotAfter) {
+			failure = ""
+			continue
+		}
+		if offered = offered || m.mayReturn(own); !offered { // remembered, because this node soon forgets the members
+			continue
+		}
+		chain, refusal := m.extension(ctx, own, network, hosts())
+		if refusal == nil {
+			err := certs.Extend(ctx, chain[0], chain[1:]...)
+			if err == nil {
+				m.Log.Info("expired certificate renewed", "until", chain[0].NotAfter)
+				continue
+			}
+			refusal = invite.Refuse(invite.Invalid, "", "%v", err)
+		}
+		if refusal.Text != failure && ctx.Err() == nil {
+			m.Log.Warn("the expired certificate was not renewed; trying again", "err", refusal)
+		}
+		if failure = refusal.Text; !refusal.Temporary {
+			wait = refusedInterval
+		}
+	}
+}
+
+func (m *Member) mayReturn(own *cert.Snapshot) bool {
+	_, invited := invite.IDOf(own.Leaf)
+	return invited || slices.ContainsFunc(m.Members(), func(s gossip.Member) bool { return s.AnswersJoins })
+}
+
+// extension returns the extended certificate, followed by those of its CAs. A signer asks itself first.
+func (m *Member) extension(ctx context.Context, own *cert.Snapshot, network mtls.Network, hosts []string) ([]*x509.Certificate, *invite.Refusal) {
+	c, err := ReturnClient(own)
+	if err != nil {
+		return nil, invite.Refuse(invite.Invalid, "", "%v", err)
+	}
+	var g *invite.Grant
+	refusal := notRunning("")
+	if m.Issuer != nil {
+		g, refusal = invite.OpenReply(c.Request, m.decide(c.Request), c.Self, c.Anchor)
+	}
+	if refusal != nil && len(hosts) > 0 {
+		c.Network, c.Hosts = network, hosts
+		g, refusal = c.Ask(ctx)
+	}
+	if refusal != nil {
+		return nil, refusal
+	}
+	return slices.Concat(g.Chain, g.CAs), nil
+}
