@@ -30,6 +30,7 @@ var layers = map[string]int{
 	"kith/internal/evict":          0,
 	"kith/internal/feed":           0,
 	"kith/internal/manual":         0,
+	"kith/internal/netlab":         0,
 	"kith/internal/operr":          0,
 	"kith/internal/pkcs8":          0,
 	"kith/internal/safetext":       0,

@@ -144,7 +144,7 @@ func (l *lab) relayedMembers() (n int) {
 func (l *lab) sent() (sent []int) {
 	var s script
 	for _, m := range l.members {
-		s.add("ip netns exec %s cat /sys/class/net/eth0/statistics/tx_bytes", m.name)
+		s.Add("ip netns exec %s cat /sys/class/net/eth0/statistics/tx_bytes", m.name)
 	}
 	for _, field := range strings.Fields(shell(s.String())) {
 		n, err := strconv.Atoi(field)

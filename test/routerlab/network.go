@@ -3,39 +3,20 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
+
+	"kith/internal/netlab"
 )
-
-// The Internet is a bridge in the network of this process. Site n has the address 198.18.0.n there, from
-// a range that is reserved for tests (RFC 2544), because Kith treats private addresses differently.
-// Packets to other networks vanish, as on the Internet.
-const internet = `
-ip link set lo up
-ip link add internet type bridge
-ip link set internet up
-ip addr add 198.18.0.254/16 dev internet
-ip addr add 2001:db8::fe/64 dev internet nodad
-ip route add blackhole default
-ip -6 route add blackhole default
-` + forwarding
-
-// Without the last lines, bridges would pass packets between machines of one network to nftables.
-const forwarding = `
-echo 1 >/proc/sys/net/ipv4/ip_forward
-for f in /proc/sys/net/bridge/bridge-nf-call-*; do
-	[ ! -e "$f" ] || echo 0 >"$f"
-done
-`
 
 // buildNetwork creates all machines and routers. network.sh in the directory of the topology has the
 // commands.
 func (l *lab) buildNetwork() {
 	var s script
-	s.add(internet)
+	s.Add(netlab.Internet)
 	if slices.ContainsFunc(l.sites, func(at site) bool { return at.carrier }) {
 		s.router("carrier", "", home, "198.18.0.200", "100.64.0", "")
 	}
@@ -53,8 +34,8 @@ func (l *lab) buildSite(s *script, at *site, number int) {
 		s.machine(m.name, "", at, public+"/16", "198.18.0.254")
 		if at.only != 4 {
 			m.addr6 = fmt.Sprintf("2001:db8::%x", number)
-			s.add("ip -n %s addr add %s/64 dev eth0 nodad", m.name, m.addr6)
-			s.add("ip -n %s route add default via 2001:db8::fe", m.name)
+			s.Add("ip -n %s addr add %s/64 dev eth0 nodad", m.name, m.addr6)
+			s.Add("ip -n %s route add default via 2001:db8::fe", m.name)
 		}
 		return
 	}
@@ -63,7 +44,7 @@ func (l *lab) buildSite(s *script, at *site, number int) {
 		lan = fmt.Sprintf("192.168.%d", number)
 	} else if lan == "" {
 		lan = fmt.Sprintf("198.19.%d", number)
-		s.add("ip route add %s.0/24 via %s", lan, public)
+		s.Add("ip route add %s.0/24 via %s", lan, public)
 	}
 	name, uplink := fmt.Sprintf("router%d", number), ""
 	if at.carrier {
@@ -84,88 +65,33 @@ func (l *lab) buildSite(s *script, at *site, number int) {
 	}
 }
 
-// A script collects shell commands.
-type script struct{ strings.Builder }
+// A script builds the network of a topology. Site n has the address 198.18.0.n on the Internet.
+type script struct{ netlab.Script }
 
-func (s *script) add(format string, args ...any) { fmt.Fprintf(s, format+"\n", args...) }
-
-// rules adds nftables rules to a network.
-func (s *script) rules(ns, text string, args ...any) {
-	s.add("ip netns exec %s nft -f - <<'END'\n%s\nEND", ns, fmt.Sprintf(text, args...))
-}
-
-// cable connects the interface dev of a network to the bridge of a router, or to the Internet if router
-// is empty.
-func (s *script) cable(router, name, dev string) {
-	in, bridge := "", "internet"
-	if router != "" {
-		in, bridge = "-n "+router, "lan"
+// router adds a router with the address public, behind another one if uplink is not empty.
+func (s *script) router(name, uplink string, r *router, public, lan, nat string) {
+	if r.nat != "" {
+		nat += "oifname wan " + r.nat
 	}
-	s.add("ip %s link add to-%s type veth peer name %s netns %[2]s", in, name, dev)
-	s.add("ip %s link set to-%s master %s up", in, name, bridge)
+	s.Router(netlab.Router{Name: name, Uplink: uplink, Public: public, LAN: lan, NAT: nat, Output: r.output, Stray: r.stray, MTU: r.mtu})
 }
 
 // machine adds the network of a member behind a router, or on the Internet if router is empty.
 func (s *script) machine(name, router string, at *site, addr, gateway string) {
-	s.add("ip netns add %s\nip -n %[1]s link set lo up", name)
+	var link *netlab.Link
 	if at.delay > 0 {
-		slowLine("to-"+name, "of-"+name, at.delay, at.loss)
-		s.add("ip link set of-%s netns %[1]s name eth0\nip link set to-%[1]s master internet up", name)
-	} else {
-		s.cable(router, name, "eth0")
+		var err error
+		link, err = netlab.NewLink(name, rand.Uint64(), netlab.Conditions{Delay: at.delay, Loss: float64(at.loss)})
+		must(err)
 	}
-	s.add("ip -n %s link set eth0 mtu %d up", name, cmp.Or(at.mtu, 1500))
+	s.Cable(router, name, "eth0", at.mtu, link)
 	if at.only != 6 {
-		s.add("ip -n %s addr add %s dev eth0\nip -n %[1]s route add default via %[3]s", name, addr, gateway)
+		s.Address(name, "eth0", addr, gateway)
 	}
 	if at.input != "" {
-		s.rules(name, `table inet own { chain input { type filter hook input priority 0
+		s.Rules(name, `table inet own { chain input { type filter hook input priority 0
 iifname eth0 %s
 }
 }`, at.input)
 	}
-}
-
-// router adds a router with the address public, behind another one if uplink is not empty, and a bridge
-// for its members. Like most home routers, it lets packets in only if they belong to a connection that a
-// member has opened.
-func (s *script) router(name, uplink string, r *router, public, lan, nat string) {
-	s.add("ip netns add %s\nip -n %[1]s link set lo up", name)
-	s.cable(uplink, name, "wan")
-	s.add("ip -n %s link set wan mtu %d up", name, cmp.Or(r.mtu, 1500))
-	if uplink == "" {
-		s.add("ip -n %s addr add %s/16 dev wan\nip -n %[1]s route add default via 198.18.0.254", name, public)
-	} else {
-		s.add("ip -n %s addr add %s/24 dev wan\nip -n %[1]s route add default via 100.64.0.1", name, public)
-	}
-	s.add("ip -n %s link add lan type bridge\nip -n %[1]s link set lan up\nip -n %[1]s addr add %s.1/24 dev lan", name, lan)
-	s.add("ip netns exec %s sh -e <<'END'%sEND", name, forwarding)
-	if r.nat != "" {
-		nat += "oifname wan " + r.nat
-	}
-	icmp := ""
-	if r.mtu > 0 {
-		icmp = "meta l4proto icmp drop"
-	}
-	s.rules(name, `table ip nat { chain out { type nat hook postrouting priority 100
-%s
-}
-}
-table inet filter {
-chain forward { type filter hook forward priority 0
-%s
-ct state established,related accept
-iifname lan accept
-%s
-}
-chain input { type filter hook input priority 0
-ct state established,related accept
-iifname { lo, lan } accept
-icmp type echo-request accept
-%[3]s
-}
-chain output { type filter hook output priority 0
-%[4]s
-}
-}`, nat, r.output, r.stray, icmp)
 }

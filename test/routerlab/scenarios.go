@@ -98,7 +98,7 @@ func testPathChanges(l *lab) {
 	l.testModes(a, b)
 	l.awaitPath(a, b, direct)
 	var block script
-	block.rules("router2", `table inet blocked { chain forward { type filter hook forward priority -1
+	block.Rules("router2", `table inet blocked { chain forward { type filter hook forward priority -1
 ip saddr 198.18.0.3 jump refuse
 ip daddr 198.18.0.3 jump refuse
 }
