@@ -99,6 +99,14 @@ type Node struct {
 	DialTimeout time.Duration
 	// IdleTimeout is how long an unused session stays open. 0 means p2p.DefaultIdleTimeout.
 	IdleTimeout time.Duration
+	// ResumeTimeout is how long the connections that this node dials wait when their session has ended, as in
+	// an outage or after a change of address. They then continue without losing a byte. They are reset sooner
+	// if the member has restarted, left, been revoked or lost access. 0 means that they are reset with their
+	// session. [port.WithResumeTimeout] sets it for one connection.
+	ResumeTimeout time.Duration
+	// MaxResumeTimeout limits that time for the connections that this node accepts, because their services
+	// hold resources meanwhile. 0 means port.DefaultMaxResumeTimeout, and a negative value refuses resumption.
+	MaxResumeTimeout time.Duration
 	// MaxMessage is the largest size in bytes of a message or reply of a port. 0 means 16 MiB; the
 	// maximum is 1 GiB.
 	MaxMessage int
@@ -371,6 +379,9 @@ func (n *Node) check() error {
 	if n.DialTimeout < 0 || n.IdleTimeout < 0 || n.MaxMessage < 0 {
 		return errors.New("cluster: start: DialTimeout, IdleTimeout or MaxMessage is negative")
 	}
+	if n.ResumeTimeout < 0 {
+		return errors.New("cluster: start: ResumeTimeout is negative")
+	}
 	for _, a := range n.Advertise {
 		if _, err := node.CleanHost(a); err != nil {
 			return fmt.Errorf("cluster: start: advertise: %w", err)
@@ -407,7 +418,7 @@ func (n *Node) assemble(r *run) error {
 			r.log.Warn("this seed cannot be another machine", "addr", h, "err", why)
 		}
 	}
-	r.mux = n.startMux(r.ref, callerName(transport))
+	r.mux = n.startMux(r, callerName(transport))
 	t, certified := transport.(*mtls.Transport)
 	if certified {
 		transport = &punchingTransport{t, r}

@@ -91,11 +91,12 @@ func (n *Node) removeHandler(number uint16, ln *listener) bool {
 }
 
 // startMux creates the Mux of a run. From then on Handle adds to it.
-func (n *Node) startMux(self node.Ref, callerName func(*p2p.Peer) string) *port.Mux {
+func (n *Node) startMux(r *run, callerName func(*p2p.Peer) string) *port.Mux {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mux = &port.Mux{
-		Self: self, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
+		Self: r.ref, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
+		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(r),
 	}
 	n.addHandlersLocked(n.mux)
 	for _, allow := range []map[uint16][]string{n.Allow, n.allowed} {

@@ -32,6 +32,9 @@ func (m *Mux) SetAllow(number uint16, names []string) {
 	for _, l := range links {
 		l.closeRefused()
 	}
+	if r := m.resuming.Load(); r != nil {
+		(*r).checkAccess()
+	}
 }
 
 func (m *Mux) allows(number uint16, caller string) bool {

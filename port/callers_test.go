@@ -19,7 +19,7 @@ func TestCallers_CountsEveryMode(t *testing.T) {
 		const calls = 3
 		for range calls {
 			if mode == Stream {
-				if _, err := p.a.dial(withTimeout(t), 1, 0); err != nil {
+				if _, err := p.a.dial(withTimeout(t), 1, 0, nil); err != nil {
 					t.Fatal(err)
 				}
 				continue

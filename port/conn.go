@@ -15,7 +15,6 @@ import (
 	"kith/internal/operr"
 	"kith/internal/safetext"
 	"kith/node"
-	"kith/p2p"
 )
 
 // A Conn is a connection to or from a port of mode [Stream]: a net.Conn that carries bytes in both
@@ -24,49 +23,74 @@ import (
 //
 // If the peer closes it, Read returns what has arrived and then io.EOF, and Write fails with EPIPE. If
 // the session ends, or the peer resets the connection, Read returns what has arrived, and both then
-// fail with ECONNRESET and the reason. As in package net, the errors of Read and Write are of type
-// *net.OpError, except for io.EOF. A connection that is not used keeps its session open.
+// fail with ECONNRESET and the reason. With [Mux.ResumeTimeout], they wait for a new session first. As in
+// package net, the errors of Read and Write are of type *net.OpError, except for io.EOF. A connection that
+// is not used keeps its session open.
 type Conn struct {
-	link   *link
-	id     uint32
-	opener bool     // this node has dialled
-	number uint16   // of the port
-	svc    *service // the port, if the peer has dialled
-	quota  *quota
-	lease  *p2p.Lease   // keeps this session open, also when another one has replaced it
-	users  atomic.Int32 // the application and, on the acceptor's side, the peer; see release
+	mux    *Mux
+	opener bool                // this node has dialled
+	number uint16              // of the port
+	users  atomic.Int32        // the application and the peer; see release
+	svc    *service            // the port, if the peer has dialled
+	leg    atomic.Pointer[leg] // changed with mu held
 
 	opened  *frame    // accepts a connection of ListenDeferred; nil for others
 	decided sync.Once // sends opened, or the refusal
 
-	queue  sendQueue // bytes to send, and the end; in this order
-	window window    // for received bytes
-
-	mu       sync.Mutex // protects the fields below; taken after link.mu
-	readable sync.Cond  // signalled when a Read may continue
-	writable sync.Cond  // signalled when a Write or CloseWrite may continue
-	opening  chan error // receives the result of the dial, then nil
-	received []*buffer  // data for Read, from begin on
-	begin    int
-	want     []byte // of a waiting Read, which gets the first data directly; nil if there is none
-	got      int    // bytes in want
-	unowed   int    // bytes read, but not yet reported to the window
+	mu       sync.Mutex  // protects the fields below; taken after link.mu
+	readable sync.Cond   // signalled when a Read may continue
+	writable sync.Cond   // signalled when a Write or CloseWrite may continue
+	opening  *opening    // until the dial has a result
+	resume   *resumption // nil unless both sides have agreed to resume the connection
+	received byteQueue   // data for Read
+	want     []byte      // of a waiting Read, which gets the first data directly; nil if there is none
+	got      int         // bytes in want
+	unowed   int         // bytes read, but not yet reported to the window
+	state    connState
 	writing  bool   // a Write is running
-	sent     bool   // the session has accepted all of its queued data
 	closed   bool   // by this side
 	ended    bool   // this side sends nothing more
+	promised bool   // see promisesClose
+	arrived  uint64 // bytes that the peer has delivered
 	read     uint64 // bytes that Read has returned
 	written  uint64 // bytes that Write has accepted
-	promised bool   // see promisesClose
 	receipt  uint64 // of the acceptor, set with writeErr
 	readErr  error  // after the data in received
 	writeErr error
-	readBy   deadline
-	writeBy  deadline
+	readBy   connDeadline
+	writeBy  connDeadline
 }
 
-// The life of a connection; each half is open until its end, or broken by leave, close or the end of
-// the session. The number of the stream is free when leave has been sent and received.
+// A connState says whether a connection can reach the peer:
+//
+//	             opened           session lost or replaced
+//	connOpening ───────▶ connOpen ────────────────────────▶ connWaiting
+//	     │                │    ▲                              │   ▲  │
+//	     │                │    │ the unconfirmed bytes        │   │  │
+//	     │                │    │ and the end are sent         │   │  │ timeout; the peer has
+//	     │                │    │         resume, resumed      │   │  │ restarted, left, stopped,
+//	     │                │  connResending ◀──────────────────┘   │  │ been revoked, lost access
+//	     │                │    │  └───────────────────────────────┘  │ or forgotten the connection
+//	     │                │    │     session lost or replaced        │
+//	     ▼                ▼    ▼                                     │
+//	     └─────────▶ connFinished ◀──────────────────────────────────┘
+//	  the peer's last frame (leave or close), or a lost session without resumption
+//
+// An acceptor that receives resume before it has noticed the loss goes from connOpen to connResending. Write
+// proceeds only in connOpen. The state is independent of the application: a connection with resumption that
+// is closed on this side passes through the same states until the peer has answered its last frame.
+type connState uint8
+
+const (
+	connOpening connState = iota
+	connOpen
+	connWaiting
+	connResending
+	connFinished
+)
+
+// The frames of a connection; each half is open until its end, or broken by leave or close. The number of
+// the stream is free when leave has been sent and received.
 //
 //	          opener                                acceptor
 //	Dial      open, with a largest reply of 0 ───▶
@@ -153,26 +177,25 @@ func (a Addr) Network() string { return network }
 // String returns ID:PORT, which net.SplitHostPort can parse.
 func (a Addr) String() string { return fmt.Sprintf("%s:%d", a.Node.ID, a.Port) }
 
-func newConn(l *link, id uint32, number uint16, opener bool) *Conn {
-	c := &Conn{link: l, id: id, number: number, opener: opener, quota: l.quota}
+func newConn(l *link, number uint16, opener bool) *Conn {
+	c := &Conn{mux: l.mux, number: number, opener: opener}
 	c.readable.L, c.writable.L = &c.mu, &c.mu
-	c.queue.ordered = true
-	grant := kindCredit
-	if opener {
-		grant = kindReplyCredit
-	}
-	l.initConnWindow(&c.window, grant)
-	if l.newLease != nil {
-		c.lease = l.newLease()
-	}
+	c.users.Store(2)
+	c.leg.Store(newLeg(c, l))
 	return c
 }
 
+// link returns the link that the connection uses, or has used last.
+func (c *Conn) link() *link { return c.leg.Load().link }
+
 // LocalAddr returns an [Addr].
-func (c *Conn) LocalAddr() net.Addr { return c.addr(c.link.mux.Self, "", !c.opener) }
+func (c *Conn) LocalAddr() net.Addr { return c.addr(c.mux.Self, "", !c.opener) }
 
 // RemoteAddr returns an [Addr] with the peer's id and the name in its certificate.
-func (c *Conn) RemoteAddr() net.Addr { return c.addr(c.link.peer, c.link.callerName(), c.opener) }
+func (c *Conn) RemoteAddr() net.Addr {
+	l := c.link()
+	return c.addr(l.peer, l.callerName(), c.opener)
+}
 
 func (c *Conn) addr(n node.Ref, name string, acceptor bool) Addr {
 	if !acceptor {
@@ -187,16 +210,21 @@ func (c *Conn) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	n, err := c.readLocked(b)
 	c.read += uint64(n)
-	c.unowed += n
-	owed := 0
-	if c.unowed >= reportRead && c.readErr == nil {
+	g, owed := c.consumeLocked(n)
+	c.mu.Unlock()
+	g.returnCredit(owed)
+	return n, c.opError("read", err)
+}
+
+// consumeLocked records that n bytes have been read, and returns how many to report to the window of g. A
+// connection that waits reports none, because the peer may not know its leg yet.
+func (c *Conn) consumeLocked(n int) (g *leg, owed int) {
+	g = c.leg.Load()
+	c.unowed += n - g.takeExcessLocked(n)
+	if c.unowed >= reportRead && c.readErr == nil && c.state != connWaiting {
 		owed, c.unowed = c.unowed, 0
 	}
-	c.mu.Unlock()
-	if owed > 0 {
-		c.link.returnCredit(&c.window, c.id, owed)
-	}
-	return n, c.opError("read", err)
+	return g, owed
 }
 
 func (c *Conn) readLocked(b []byte) (int, error) {
@@ -206,8 +234,8 @@ func (c *Conn) readLocked(b []byte) (int, error) {
 			return 0, ErrClosed
 		case c.readBy.passed:
 			return 0, os.ErrDeadlineExceeded
-		case len(c.received) > 0:
-			return c.takeLocked(b), nil
+		case c.received.size > 0:
+			return c.received.read(b), nil
 		case c.readErr != nil:
 			return 0, c.readErr
 		case len(b) == 0:
@@ -217,9 +245,9 @@ func (c *Conn) readLocked(b []byte) (int, error) {
 			continue
 		}
 		c.want = b
-		if c.link.lead != nil {
+		if lead := c.link().lead; lead != nil {
 			c.mu.Unlock()
-			c.link.lead.Lead((*connRead)(c))
+			lead.Lead((*connRead)(c))
 			c.mu.Lock()
 		}
 		for c.mustWaitLocked() {
@@ -239,58 +267,23 @@ func (c *Conn) mustWaitLocked() bool {
 	return c.got == 0 && c.readErr == nil && !c.closed && !c.readBy.passed
 }
 
-func (c *Conn) takeLocked(b []byte) (n int) {
-	for n < len(b) && len(c.received) > 0 {
-		first := c.received[0]
-		k := copy(b[n:], first.b[c.begin:])
-		n += k
-		if c.begin += k; c.begin == len(first.b) {
-			first.recycle()
-			c.received[0] = nil
-			c.received, c.begin = c.received[1:], 0
-		}
-	}
-	if len(c.received) == 0 {
-		c.received = nil // idle connections use little memory
-	}
-	return n
-}
-
-// deliver receives bytes of the peer. The session's reader calls it.
-func (c *Conn) deliver(p []byte) error {
-	if !c.window.charge(len(p)) {
-		return &breach{"a connection exceeds the credit"}
-	}
-	if c.svc != nil {
-		c.svc.bytesIn.Add(uint64(len(p)))
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// deliverLocked receives bytes of the peer. It reports whether it has woken a Read.
+func (c *Conn) deliverLocked(p []byte) (woken bool) {
+	c.arrived += uint64(len(p))
 	if c.closed || c.readErr != nil {
-		return nil
+		return false
 	}
-	wake := c.want != nil && c.got == 0
-	if c.want != nil && len(c.received) == 0 {
+	woken = c.want != nil && c.got == 0
+	if c.want != nil && c.received.size == 0 {
 		n := copy(c.want[c.got:], p)
 		c.got += n
 		p = p[n:]
 	}
-	for len(p) > 0 {
-		last := len(c.received) - 1
-		if last < 0 || len(c.received[last].b) == cap(c.received[last].b) {
-			c.received = append(c.received, newBuffer(max(len(p), 2<<10)))
-			last++
-		}
-		to := c.received[last]
-		n := min(len(p), cap(to.b)-len(to.b))
-		to.b = append(to.b, p[:n]...)
-		p = p[n:]
-	}
-	if wake {
-		c.link.readWoken = true
+	c.received.write(p)
+	if woken {
 		c.readable.Broadcast()
 	}
-	return nil
+	return woken
 }
 
 // Write sends b. It returns when the session has accepted all of it. After a deadline, n is the number
@@ -299,27 +292,22 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 	c.confirm()
 	c.mu.Lock()
 	err = c.beginWriteLocked()
+	resumable := c.resume != nil
 	c.mu.Unlock()
 	if err != nil {
 		return 0, c.opError("write", err)
 	}
-	for len(b) <= maxPost && n < len(b) {
-		k := min(len(b)-n, c.link.maxBody)
-		if !c.post(c.kind(kindBytes), b[n:n+k]) {
-			break
-		}
-		n += k
+	if resumable {
+		n, err = c.writeAndKeep(b)
+		c.endWrite(0)
+	} else {
+		n, err = c.leg.Load().write(b, (*Conn).writeErrLocked)
+		c.endWrite(n)
 	}
-	if n < len(b) {
-		var k int
-		k, err = c.writeQueued(b[n:])
-		n += k
-	}
-	c.endWrite(n)
 	if c.svc != nil {
 		c.svc.bytesOut.Add(uint64(n))
 	} else {
-		c.link.mux.sent.bytes.Add(uint64(n))
+		c.mux.sent.bytes.Add(uint64(n))
 	}
 	return n, c.opError("write", err)
 }
@@ -368,46 +356,6 @@ func (c *Conn) kind(k kind) kind {
 	return k + kindReplyBytes - kindBytes
 }
 
-// post writes a frame past the queue. It returns false if others wait, or if there is no credit or
-// room.
-func (c *Conn) post(k kind, body []byte) bool {
-	l := c.link
-	return l.reserveCredit(&c.queue, len(body)) &&
-		l.settleCredit(&c.queue, len(body), l.tryPost(&frame{kind: k, id: c.id}, body))
-}
-
-// writeQueued lets the session's writer copy b as credit and room permit.
-func (c *Conn) writeQueued(b []byte) (n int, err error) {
-	o := &outMessage{kind: c.kind(kindBytes), id: c.id, data: b, conn: c}
-	c.mu.Lock()
-	c.sent = false
-	c.mu.Unlock()
-	c.link.enqueue(&c.queue, o)
-	c.mu.Lock()
-	for !c.sent && err == nil {
-		if err = c.writeErrLocked(); err == nil {
-			c.writable.Wait()
-		}
-	}
-	sent := c.sent
-	c.mu.Unlock()
-	if sent {
-		return len(b), nil
-	}
-	if _, all := c.link.withdraw(o); all {
-		return len(b), nil
-	}
-	return o.sent, err
-}
-
-// setSent is called with link.mu held when all of a queued Write is sent.
-func (c *Conn) setSent() {
-	c.mu.Lock()
-	c.sent = true
-	c.writable.Broadcast()
-	c.mu.Unlock()
-}
-
 // CloseWrite sends the end of the data: when the peer has read everything, its Read returns io.EOF.
 // Reading remains possible. It fails if the end cannot be sent, because the session has ended or the peer has
 // reset the connection for a reason.
@@ -445,20 +393,29 @@ func (c *Conn) endWriting(complete, closing bool) (left, ok bool) {
 	left = c.writeErr != nil
 	c.mu.Unlock()
 	if complete && !left {
-		c.finish(c.kind(kindEnd), 0, "")
+		c.sendEnding(ending{kind: c.kind(kindEnd)})
 	}
 	return left, true
 }
 
-// finish sends a frame after the bytes. If none wait, it is in the session when finish returns, so that
-// it arrives even if the node is closed then.
-func (c *Conn) finish(k kind, receipt uint64, reason string) {
-	f := frame{kind: k, id: c.id, code: codeClosed, detail: receipt, body: []byte(reason)}
-	l := c.link
-	if l.reserveCredit(&c.queue, 0) && l.settleCredit(&c.queue, 0, l.tryPost(&f, f.body)) {
-		return
+// An ending is a frame that follows the bytes: end, leave or close.
+type ending struct {
+	kind    kind
+	receipt uint64
+	reason  string
+}
+
+// sendEnding leaves the frame to resend if the connection has lost its session.
+func (c *Conn) sendEnding(e ending) {
+	c.mu.Lock()
+	g, later := c.leg.Load(), c.state == connWaiting || c.state == connResending
+	if c.resume != nil {
+		c.resume.endings = append(c.resume.endings, e)
 	}
-	l.enqueue(&c.queue, &outMessage{kind: k, id: c.id, stream: c.id, code: codeClosed, detail: receipt, data: f.body})
+	c.mu.Unlock()
+	if !later {
+		g.sendEnding(e)
+	}
 }
 
 // Close closes the connection in both directions. What has been written still arrives; unread data is
@@ -483,34 +440,28 @@ func (c *Conn) close(complete bool, reason string) error {
 	if !ok {
 		return ErrClosed
 	}
+	c.mu.Lock()
+	receipt, lingers := c.read+1, c.resume != nil
+	c.mu.Unlock()
 	switch {
 	case left:
 	case c.opener:
-		c.finish(kindLeave, 0, "")
+		c.sendEnding(ending{kind: kindLeave})
 	case complete:
-		c.finish(kindClose, c.bytesRead()+1, "")
+		c.sendEnding(ending{kindClose, receipt, ""})
 	default:
-		c.finish(kindClose, resetReceipt, safetext.Clip(reason, maxErrorText))
+		c.sendEnding(ending{kindClose, resetReceipt, safetext.Clip(reason, maxErrorText)})
 	}
-	if c.opener {
-		c.link.forget(c)
+	if c.opener && !lingers {
+		c.finish(ErrClosed, ErrClosed)
 	}
 	c.release()
 	return nil
 }
 
-func (c *Conn) bytesRead() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.read
-}
-
 func (c *Conn) closeLocked() {
 	c.closed = true
-	for _, b := range c.received {
-		b.recycle()
-	}
-	c.received = nil
+	c.received.discard(c.received.size)
 	c.readBy.stop()
 	c.writeBy.stop()
 	c.wakeLocked(&c.readable)
@@ -519,74 +470,60 @@ func (c *Conn) closeLocked() {
 // wakeLocked wakes the goroutines that wait for the condition, and a Read that receives messages itself.
 func (c *Conn) wakeLocked(waiting *sync.Cond) {
 	waiting.Broadcast()
-	if c.link.lead != nil && c.want != nil && waiting == &c.readable {
-		c.link.lead.Interrupt()
+	if lead := c.link().lead; lead != nil && c.want != nil && waiting == &c.readable {
+		lead.Interrupt()
 	}
 }
 
-// release is called when the application has closed the connection, and on the acceptor's side also
-// when the peer has left. Until both have happened, the connection counts for the limits of the peer.
+// release is called when the application has closed the connection, and when that is finished. Until both
+// have happened, the connection counts for the limits of the peer.
 func (c *Conn) release() {
 	if c.users.Add(-1) > 0 {
 		return
 	}
-	c.link.mu.Lock()
-	c.window.releaseBudget()
-	c.link.mu.Unlock()
-	c.lease.Release()
+	g := c.leg.Load()
+	g.release()
 	if !c.opener {
 		c.svc.conns.Add(-1)
-		c.link.mux.connEnded(c.link)
+		c.mux.connEnded(g.link)
 	}
 }
 
-// answer ends the wait of a dial. It returns false if there is none.
-func (c *Conn) answer(err error) bool {
+// finish ends the exchange with the peer, and makes Read and Write fail. Later calls do nothing.
+func (c *Conn) finish(readErr, writeErr error) {
 	c.mu.Lock()
-	opening := c.opening
-	c.opening = nil
-	c.mu.Unlock()
-	if opening == nil {
-		return false
+	if c.state == connFinished {
+		c.mu.Unlock()
+		return
 	}
-	opening <- err
-	return true
-}
-
-// end records that the peer or the session has ended the connection.
-func (c *Conn) end(readErr, writeErr error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.readErr == nil {
-		c.readErr = readErr
-	}
-	if c.writeErr == nil {
-		c.writeErr = writeErr
+	c.state = connFinished
+	c.readErr, c.writeErr = cmp.Or(c.readErr, readErr), writeErr
+	if c.resume != nil {
+		c.endResumptionLocked()
 	}
 	c.readable.Broadcast()
 	c.writable.Broadcast()
+	c.mu.Unlock()
+	c.leg.Load().forget()
+	c.release()
 }
 
-// endRead records that the peer sends nothing more.
-func (c *Conn) endRead() {
+// reset finishes the connection with ECONNRESET, or with ErrClosed if that is the cause: the Mux is closed.
+func (c *Conn) reset(cause error) {
+	err := cause
+	if s, ok := cause.(*sessionError); ok {
+		err = &connError{syscall.ECONNRESET, s.cause}
+	} else if cause != ErrClosed {
+		err = &connError{syscall.ECONNRESET, cause}
+	}
+	c.finish(err, err)
+}
+
+// finished reports whether the peer has left, or cannot be reached any more.
+func (c *Conn) finished() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.readErr == nil {
-		c.readErr = io.EOF
-	}
-	c.readable.Broadcast()
-}
-
-// sessionEnded is called when the link has ended with err.
-func (c *Conn) sessionEnded(err error) {
-	c.answer(err)
-	if s, ok := err.(*sessionError); ok {
-		err = &connError{syscall.ECONNRESET, s.cause}
-	}
-	c.end(err, err)
-	if !c.opener {
-		c.link.leaveAccepted(c)
-	}
+	return c.state == connFinished
 }
 
 // SetDeadline implements net.Conn.
@@ -600,20 +537,20 @@ func (c *Conn) SetReadDeadline(t time.Time) error { return c.setDeadline(&c.read
 // SetWriteDeadline implements net.Conn.
 func (c *Conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(&c.writeBy, &c.writable, t) }
 
-// A deadline is protected by Conn.mu.
-type deadline struct {
+// A connDeadline is protected by Conn.mu.
+type connDeadline struct {
 	timer  *time.Timer
 	passed bool
 }
 
-func (d *deadline) stop() {
+func (d *connDeadline) stop() {
 	if d.timer != nil {
 		d.timer.Stop()
 		d.timer = nil
 	}
 }
 
-func (c *Conn) setDeadline(d *deadline, waiting *sync.Cond, t time.Time) error {
+func (c *Conn) setDeadline(d *connDeadline, waiting *sync.Cond, t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {

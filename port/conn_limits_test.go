@@ -61,11 +61,11 @@ func TestListen_Backlog(t *testing.T) {
 	conns := make([]*Conn, maxBacklog)
 	for i := range conns {
 		var err error
-		if conns[i], err = p.a.dial(withTimeout(t), 80, 0); err != nil {
+		if conns[i], err = p.a.dial(withTimeout(t), 80, 0, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := p.a.dial(withTimeout(t), 80, 0); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), backlogFull) {
+	if _, err := p.a.dial(withTimeout(t), 80, 0, nil); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), backlogFull) {
 		t.Errorf("Dial with a full backlog = %v, want ErrBusy", err)
 	}
 	if st := far.Ports()[0].Stats; st.Waiting != maxBacklog || st.Conns != maxBacklog || st.Busy != 1 || st.Calls != maxBacklog {
@@ -96,14 +96,14 @@ func TestConn_LimitsOfAPeer(t *testing.T) {
 	}
 	first := newPair(t, new(Mux), far, 0, 0)
 	for range maxConns {
-		c, err := first.a.dial(withTimeout(t), 80, 0)
+		c, err := first.a.dial(withTimeout(t), 80, 0, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Close()
 		accept()
 	}
-	if _, err := first.a.dial(withTimeout(t), 80, 0); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), tooManyConns) {
+	if _, err := first.a.dial(withTimeout(t), 80, 0, nil); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), tooManyConns) {
 		t.Errorf("Dial beyond the limit = %v, want ErrBusy", err)
 	}
 	far.mu.Lock()
@@ -115,13 +115,13 @@ func TestConn_LimitsOfAPeer(t *testing.T) {
 	first.session.end(errors.New("the peer reconnects"))
 	first.serving.Wait()
 	second := newPair(t, new(Mux), far, 0, 0)
-	if _, err := second.a.dial(withTimeout(t), 80, 0); !errors.Is(err, ErrBusy) {
+	if _, err := second.a.dial(withTimeout(t), 80, 0, nil); !errors.Is(err, ErrBusy) {
 		t.Errorf("Dial of a peer that has reconnected = %v, want ErrBusy", err)
 	}
 	for _, c := range accepted {
 		c.Close()
 	}
-	c, err := second.a.dial(withTimeout(t), 80, 0)
+	c, err := second.a.dial(withTimeout(t), 80, 0, nil)
 	if err != nil {
 		t.Fatalf("Dial after the connections were closed = %v", err)
 	}
@@ -142,7 +142,7 @@ func TestConn_SmallWindow(t *testing.T) {
 	p := newPair(t, new(Mux), far, 0, 0)
 	p.a.quota.windows.Store(0)
 	p.b.quota.windows.Store(0)
-	near, err := p.a.dial(withTimeout(t), 80, 0)
+	near, err := p.a.dial(withTimeout(t), 80, 0, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestConn_SmallWindow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := c.(*Conn).window.size; w != minConnWindow {
+	if w := c.(*Conn).leg.Load().window.size; w != minConnWindow {
 		t.Errorf("the window has %d bytes, want %d", w, minConnWindow)
 	}
 	for _, chunk := range []int{1, 700, 5000, 100_000} { // how much Read is asked for
@@ -204,7 +204,7 @@ func FuzzConn_Frames(f *testing.F) {
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		users.Go(func() { // far dials too, so that frames of an acceptor meet a connection
-			if c, err := p.b.dial(ctx, 80, 0); err == nil {
+			if c, err := p.b.dial(ctx, 80, 0, nil); err == nil {
 				io.Copy(io.Discard, c)
 				c.Close()
 			}
@@ -232,7 +232,7 @@ func TestConn_RandomSessions(t *testing.T) {
 		p := newPair(t, new(Mux), far, seed, []float64{0.1, 0.5, 0.9}[seed%3])
 		var ends sync.WaitGroup
 		for i := range 4 {
-			near, err := p.a.dial(withTimeout(t), 80, 0)
+			near, err := p.a.dial(withTimeout(t), 80, 0, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -277,7 +277,7 @@ func TestConn_Ends(t *testing.T) {
 		"Close":      {func(c *Conn) { c.Close() }, io.EOF, syscall.EPIPE},
 		"Reset":      {func(c *Conn) { c.Reset() }, syscall.ECONNRESET, syscall.EPIPE},
 	} {
-		for _, session := range []string{"direct", "plain", "self"} {
+		for _, session := range []string{"direct", "plain", "self", "resumable direct"} {
 			for _, accepting := range []bool{false, true} {
 				synctest.Test(t, func(t *testing.T) {
 					c, other, stop := connPair(t, session)
@@ -397,7 +397,7 @@ func TestConn_WindowFollowsTheLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			exchange(t, near, pacedConn{far}, 32<<20, 32<<10)
-			if size := far.(*Conn).window.size; size < want[0] || size > want[1] {
+			if size := far.(*Conn).leg.Load().window.size; size < want[0] || size > want[1] {
 				t.Errorf("delay %v: the window has %d bytes, want %d to %d", delay, size, want[0], want[1])
 			}
 			near.Close()

@@ -3,7 +3,9 @@ package port
 import (
 	"context"
 	"net"
+	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/net/nettest"
 
@@ -16,7 +18,7 @@ import (
 
 func TestConn_Nettest(t *testing.T) {
 	slow.Test(t)
-	for _, session := range []string{"direct", "plain", "self", "tls"} {
+	for _, session := range []string{"direct", "plain", "self", "tls", "resumable direct", "resumable tls"} {
 		for _, dialler := range []bool{true, false} {
 			t.Run(session+map[bool]string{true: " from the dialling side", false: " from the accepting side"}[dialler], func(t *testing.T) {
 				nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
@@ -32,10 +34,14 @@ func TestConn_Nettest(t *testing.T) {
 }
 
 // connPair returns both ends of a connection over a session with direct delivery, over one without, over
-// that of a node with itself, or over TLS.
+// that of a node with itself, or over TLS. With "resumable " before the name, the connection has resumption.
 func connPair(t testing.TB, session string) (dialled, accepted *Conn, stop func()) {
 	t.Helper()
 	a, b := new(Mux), new(Mux)
+	session, resumable := strings.CutPrefix(session, "resumable ")
+	if resumable {
+		a.ResumeTimeout = time.Minute
+	}
 	var dialer p2p.Dialer
 	var to *node.Node
 	switch session {

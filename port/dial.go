@@ -14,7 +14,7 @@ import (
 	"kith/p2p"
 )
 
-// A linkedConn is a *Conn as its link uses it. Only Mux.Dial and the listener of Mux.Listen create
+// A linkedConn is a *leg as its link uses it. Only Mux.Dial and the listener of Mux.Listen create
 // one, so the linker omits the code of connections from programs that call neither.
 type linkedConn interface {
 	// These methods handle the frames of the peer. onOpened and onClose are called if this side has
@@ -28,12 +28,13 @@ type linkedConn interface {
 	setSent()
 	checkAccess()
 	sessionEnded(err error)
+	sessionReplaced()
 }
 
 // Dial opens a connection to a port of mode [Stream] of node n, with the arguments and errors of
 // Connect, in a *net.OpError. If the node is absent, the first call fails at once and later ones wait for
 // it, see Patience. If a port of [Mux.ListenDeferred] refuses the connection, the error is ECONNREFUSED and
-// has a *RemoteError with the reason.
+// has a *RemoteError with the reason. [WithResumeTimeout] and [WithResumeEvents] add options to ctx.
 func (m *Mux) Dial(ctx context.Context, d p2p.Dialer, n *node.Node, generation uint64, number uint16) (*Conn, error) {
 	m.setUp()
 	ctx, cancel := context.WithTimeout(ctx, connectWait+max(m.Patience, 0))
@@ -62,7 +63,7 @@ func (c *Client) dialConn(ctx context.Context) (*Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		conn, err := l.dial(ctx, c.number, c.generation)
+		conn, err := l.dial(ctx, c.number, c.generation, c.offerResumption(ctx, l))
 		release() // conn has a lease that stays on its session
 		if err == nil || try > 0 || !errors.Is(err, ErrClosed) || ctx.Err() != nil {
 			return conn, err
@@ -72,19 +73,24 @@ func (c *Client) dialConn(ctx context.Context) (*Conn, error) {
 
 var tooManyDialled = fmt.Sprintf("%d connections are open on the session", maxConns)
 
-func (l *link) dial(ctx context.Context, number uint16, generation uint64) (*Conn, error) {
-	c := newConn(l, 0, number, true)
-	c.users.Store(1)
-	opened := make(chan error, 1)
-	c.opening = opened
-	if err := l.addDialled(c); err != nil {
-		c.release()
+// An opening is a dial that waits for the acceptor.
+type opening struct {
+	result chan error
+	offer  *offer // nil if the connection is not to be resumed
+}
+
+func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer *offer) (*Conn, error) {
+	c := newConn(l, number, true)
+	g, o := c.leg.Load(), &opening{make(chan error, 1), offer}
+	c.opening = o
+	if err := l.addDialled(g); err != nil {
+		g.release()
 		return nil, err
 	}
-	l.sendControl(&frame{kind: kindOpen, id: c.id, port: number, window: uint32(c.window.size), detail: generation})
+	l.sendControl(&frame{kind: kindOpen, id: g.id, port: number, window: uint32(g.window.size), detail: generation, body: offer.encode()})
 	var err error
 	select {
-	case err = <-opened:
+	case err = <-o.result:
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
@@ -95,7 +101,24 @@ func (l *link) dial(ctx context.Context, number uint16, generation uint64) (*Con
 	return c, nil
 }
 
-func (l *link) addDialled(c *Conn) error {
+// answer ends the wait of a dial. It returns false if there is none.
+func (c *Conn) answer(err error) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.answerLocked(err)
+}
+
+func (c *Conn) answerLocked(err error) bool {
+	o := c.opening
+	if o == nil {
+		return false
+	}
+	c.opening = nil
+	o.result <- err // has room
+	return true
+}
+
+func (l *link) addDialled(g *leg) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
@@ -104,8 +127,8 @@ func (l *link) addDialled(c *Conn) error {
 	if len(l.dialled) >= maxConns {
 		return wireError(codeBusy, 0, tooManyDialled)
 	}
-	c.id = l.newStreamLocked()
-	l.dialled[c.id] = c
+	g.id = l.newStreamLocked()
+	l.dialled[g.id] = g
 	return nil
 }
 
@@ -119,12 +142,6 @@ func (l *link) newStreamLocked() uint32 {
 	return id
 }
 
-func (l *link) forget(c *Conn) {
-	l.mu.Lock()
-	delete(l.dialled, c.id)
-	l.mu.Unlock()
-}
-
 // findConn returns a connection that the peer or this side has opened, or nil.
 func (l *link) findConn(id uint32, opener bool) linkedConn {
 	l.mu.Lock()
@@ -135,54 +152,51 @@ func (l *link) findConn(id uint32, opener bool) linkedConn {
 	return l.accepted[id]
 }
 
-// onBytes receives the data of a connection, or its end.
-func (c *Conn) onBytes(f *frame) error {
-	if f.kind == kindEnd || f.kind == kindReplyEnd {
-		c.endRead()
-		return nil
-	}
-	c.link.noteArrival(&c.window)
-	return c.deliver(f.body)
-}
-
-func (c *Conn) onCredit(f *frame) { c.link.addCredit(&c.queue, f.window) }
-
-func (c *Conn) onOpened(f *frame) {
+func (g *leg) onOpened(f *frame) {
+	c := g.conn
 	if f.mode != Stream { // a peer of an earlier version
 		c.answer(&ModeError{f.mode})
 		return
 	}
+	g.onCredit(f)
 	c.mu.Lock()
-	c.promised = f.max&promisesClose != 0
-	c.mu.Unlock()
-	c.onCredit(f)
-	c.answer(nil)
+	defer c.mu.Unlock()
+	if c.opening == nil || c.closed || c.state != connOpening {
+		return
+	}
+	c.state, c.promised = connOpen, f.max&promisesClose != 0
+	if offer, timeout := c.opening.offer, f.max>>timeoutShift; offer != nil && timeout > 0 {
+		offer.timeout = min(offer.timeout, timeout)
+		c.mux.resumer().add(c, offer)
+	}
+	c.answerLocked(nil)
 }
 
-func (c *Conn) onClose(f *frame) {
+func (g *leg) onClose(f *frame) {
+	c := g.conn
 	text := safetext.Line(string(f.body), maxErrorText)
 	err := wireError(f.code, f.detail, text)
 	refusal := err
 	if f.code == codeHandler {
 		refusal = &connError{syscall.ECONNREFUSED, err}
 	}
-	if c.answer(refusal) {
+	if c.answer(refusal) || c.leg.Load() != g {
 		return
 	}
-	c.link.forget(c)
-	c.link.sendControl(&frame{kind: kindLeave, id: c.id})
-	if f.code == codeClosed {
-		if len(f.body) == 0 {
-			c.mu.Lock()
-			c.receipt = f.detail
-			c.mu.Unlock()
-			c.end(errPeerReset, errPeerClosed)
-			return
-		}
-		err = errors.New(text)
+	if !g.lastSent.Load() {
+		g.link.sendControl(&frame{kind: kindLeave, id: g.id})
 	}
-	err = &connError{syscall.ECONNRESET, err}
-	c.end(err, err)
+	switch {
+	case f.code != codeClosed:
+		c.reset(err)
+	case len(f.body) > 0:
+		c.reset(errors.New(text))
+	default:
+		c.mu.Lock()
+		c.receipt = f.detail
+		c.mu.Unlock()
+		c.finish(errPeerReset, errPeerClosed)
+	}
 }
 
 // conns returns all connections of the link.

@@ -48,10 +48,10 @@ func (c *Conn) Fail(err error) {
 	case errors.Is(err, ErrBusy):
 		why = codeBusy
 		c.svc.busy.Add(1)
-		c.svc.logConn(c.link, true, "connection refused", text)
+		c.svc.logConn(c.link(), true, "connection refused", text)
 	default:
 		c.svc.countFailure(err)
-		c.svc.logConn(c.link, true, "connection failed", text)
+		c.svc.logConn(c.link(), true, "connection failed", text)
 	}
 	c.refuse(why, text)
 	_ = c.ResetFor(text) // fails if the connection is closed already

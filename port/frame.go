@@ -13,11 +13,12 @@ type kind uint8
 
 const (
 	// kindOpen, opener: stream 4, port 2, reply window 4, largest reply 4, generation 8 (0: any).
-	// It asks for a port. A largest reply of 0 asks for a connection.
+	// It asks for a port. A largest reply of 0 asks for a connection, and a body then offers to resume it,
+	// see offer.
 	kindOpen kind = 0
 	// kindOpened, acceptor: stream 4, mode 1, window 4, largest message 4,
 	// generation 8, length of name 1. Body: the name of the port. For a connection, the largest message
-	// is a set of flags, see promisesClose.
+	// has promisesClose and the timeout for resuming, see timeoutShift.
 	kindOpened kind = 1
 	// kindClose, acceptor: stream 4, error code 1, detail 8. Body: text. The stream is rejected or
 	// closed. When a connection is closed, the detail is a receipt, see receipt.go.
@@ -69,10 +70,15 @@ const (
 	// kindReplyBytes and kindReplyEnd, acceptor: the same.
 	kindReplyBytes kind = 24
 	kindReplyEnd   kind = 25
+	// kindResume, opener: stream 4, step 1. Body: see resumeFrame. It confirms the bytes of a connection, or
+	// continues it on another session.
+	kindResume kind = 26
+	// kindReplyResume, acceptor: the same.
+	kindReplyResume kind = 27
 
 	// kinds is the number of kinds. Later versions may use the other codes below codes, which are
 	// skipped.
-	kinds = 26
+	kinds = 28
 	codes = 32
 )
 
@@ -84,6 +90,7 @@ var headSize = [kinds]int{
 	kindSend: 4, kindSendFirst: 8, kindSendMore: 4, kindAbort: 4,
 	kindCredit: 8, kindReplyCredit: 8, kindDatagram: 4, kindPing: 4, kindPong: 4,
 	kindLeft: 4, kindBytes: 4, kindEnd: 4, kindReplyBytes: 4, kindReplyEnd: 4,
+	kindResume: 5, kindReplyResume: 5,
 }
 
 const maxHead = 22
@@ -92,7 +99,7 @@ const maxHead = 22
 type frame struct {
 	kind    kind
 	mode    Mode
-	code    code
+	code    code // or a step
 	port    uint16
 	id      uint32 // the first field of every head: a stream, a request or a token
 	stream  uint32
@@ -137,6 +144,8 @@ func (f *frame) appendHead(b []byte) []byte {
 		b = be.AppendUint32(b, f.stream)
 	case kindSendFirst:
 		b = be.AppendUint32(b, f.total)
+	case kindResume, kindReplyResume:
+		b = append(b, byte(f.code))
 	case kindCredit, kindReplyCredit:
 		b = be.AppendUint32(b, f.window)
 	}
@@ -171,8 +180,11 @@ func (f *frame) parse(k kind, p []byte) error {
 		f.port = be.Uint16(p[4:])
 		f.window = be.Uint32(p[6:])
 		f.max = be.Uint32(p[10:])
-		f.detail = be.Uint64(p[14:])
-		f.body = nil
+		if f.detail = be.Uint64(p[14:]); f.max != 0 {
+			f.body = nil
+		}
+	case kindResume, kindReplyResume:
+		f.code = code(p[4])
 	case kindOpened:
 		f.mode = Mode(p[4])
 		f.window = be.Uint32(p[5:])

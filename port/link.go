@@ -20,7 +20,8 @@ import (
 type link struct {
 	mux       *Mux
 	peer      node.Ref
-	peerName  string // for log messages
+	peerName  string    // for log messages
+	remote    *p2p.Peer // nil for this node itself
 	direct    p2p.Direct
 	datagrams p2p.Datagrams // nil if the session has none
 	lead      leadSession   // nil if only the session's reader reads
@@ -133,7 +134,7 @@ func (m *Mux) serve(peer *p2p.Peer, ref node.Ref, s session, rw p2p.MsgReadWrite
 	g, _ := rw.(p2p.Datagrams)
 	l := newLink(m, ref, d, g)
 	if peer != nil {
-		l.newLease, l.peerName = peer.Lease, peer.Node().Short()
+		l.remote, l.newLease, l.peerName = peer, peer.Lease, peer.Node().Short()
 		l.relayed = peer.Replaced() != nil
 		l.findCaller(peer)
 	}
@@ -329,6 +330,11 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 		if c := l.findConn(f.id, k >= kindReplyBytes); c != nil {
 			return c.onBytes(f)
 		}
+	case kindResume, kindReplyResume:
+		if r := l.mux.resuming.Load(); r != nil {
+			return (*r).receive(l, f)
+		}
+		l.sendUnknown(f)
 	case kindPing: // measures the round trip in flow.go
 		l.sendControl(&frame{kind: kindPong, id: f.id})
 	case kindPong:

@@ -32,6 +32,7 @@ func (m *Mux) listen(number uint16, name string, deferred bool) (net.Listener, e
 	if err := checkPort(number, name); err != nil {
 		return nil, fmt.Errorf("port: listen %d: %w", number, err)
 	}
+	m.resumer() // from now on, it answers for connections that this node does not have
 	ln := &listener{svc: &service{mux: m, number: number, name: name, mode: Stream}, deferred: deferred}
 	ln.arrived.L = &ln.mu
 	ln.svc.listener = ln
@@ -76,8 +77,7 @@ func (ln *listener) add(c *Conn, opened *frame) (why code, text string) {
 		return codeBusy, backlogFull
 	}
 	if !ln.deferred {
-		c.link.sendControl(opened) // before Accept returns c, which may write at once
-		ln.svc.countSuccess()
+		c.sendOpened(opened) // before Accept returns c, which may write at once
 	}
 	ln.queue.push(c)
 	ln.svc.calls.Add(1)
@@ -201,53 +201,64 @@ func (ln *listener) onOpen(l *link, f *frame) {
 		return
 	}
 	svc.callers.count(l)
-	c := newConn(l, f.id, svc.number, false)
+	c := newConn(l, svc.number, false)
 	c.svc = svc
 	svc.conns.Add(1)
-	c.users.Store(2)
-	c.queue.credit = credit(f.window)
+	g := c.leg.Load()
+	g.id, g.queue.credit = f.id, credit(f.window)
 	opened := &frame{
-		kind: kindOpened, id: f.id, mode: Stream, window: uint32(c.window.size), detail: l.mux.Self.Generation, body: []byte(svc.name),
+		kind: kindOpened, id: f.id, mode: Stream, window: uint32(g.window.size), max: c.acceptResumption(f.body) << timeoutShift,
+		detail: l.mux.Self.Generation, body: []byte(svc.name),
 	}
 	if ln.deferred {
-		opened.max, c.opened = promisesClose, opened
+		opened.max |= promisesClose
+		c.opened = opened
 	}
-	l.mu.Lock()
-	ended := l.err
-	if ended == nil {
-		l.accepted[f.id] = c
-	}
-	l.mu.Unlock()
-	if ended != nil {
-		c.release()
+	if err := l.addAccepted(g); err != nil {
+		c.reset(err)
 		c.release()
 		return
 	}
 	why, text := ln.add(c, opened)
-	switch {
-	case why != 0:
-		if why == codeBusy {
-			svc.logRefusal(l, text)
-		}
-		l.leaveAccepted(c)
-		c.release()
-		l.sendClose(f.id, why, 0, text)
-	default:
-		c.checkAccess() // SetAllow may have missed the new connection
+	if why == 0 {
+		g.checkAccess() // SetAllow may have missed the new connection
+		return
+	}
+	if why == codeBusy {
+		svc.logRefusal(l, text)
+	}
+	c.reject(why, text)
+	c.release()
+}
+
+func (l *link) addAccepted(g *leg) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err == nil {
+		l.accepted[g.id] = g
+	}
+	return l.err
+}
+
+// sendOpened lets the peer's Dial succeed, unless the peer has left.
+func (c *Conn) sendOpened(opened *frame) {
+	c.mu.Lock()
+	l, awaited := c.link(), c.state == connOpening
+	if awaited {
+		c.state = connOpen
+	}
+	c.mu.Unlock()
+	if awaited {
+		c.svc.countSuccess()
+		l.sendControl(opened)
 	}
 }
 
 // confirm lets the Dial of a deferred connection succeed, unless it has been refused.
 func (c *Conn) confirm() {
-	if c.opened == nil {
-		return
+	if c.opened != nil {
+		c.decided.Do(func() { c.sendOpened(c.opened) })
 	}
-	c.decided.Do(func() {
-		if c.link.findConn(c.id, false) == c { // the peer has not left
-			c.svc.countSuccess()
-			c.link.sendControl(c.opened)
-		}
-	})
 }
 
 // refuse makes the Dial of a deferred connection fail, unless it has been confirmed.
@@ -259,35 +270,40 @@ func (c *Conn) refuse(why code, text string) {
 		if why == codeBusy { // the peer's error begins with the word
 			text = strings.TrimPrefix(text, ErrBusy.Error()+": ")
 		}
-		if c.link.findConn(c.id, false) == c {
-			c.link.sendClose(c.id, why, 0, safetext.Clip(text, maxErrorText))
-			c.link.leaveAccepted(c)
+		if !c.finished() {
+			c.reject(why, safetext.Clip(text, maxErrorText))
 		}
 	})
 }
 
-// leaveAccepted is called when the peer has left a connection.
-func (l *link) leaveAccepted(c *Conn) {
-	l.mu.Lock()
-	known := l.accepted[c.id] == c
-	delete(l.accepted, c.id)
-	l.mu.Unlock()
-	if known {
-		c.end(errPeerReset, errPeerClosed)
-		c.release()
+// reject finishes an accepted connection without waiting for its bytes or for the peer's answer.
+func (c *Conn) reject(why code, text string) {
+	g := c.leg.Load()
+	g.link.sendClose(g.id, why, 0, text)
+	c.finish(errPeerReset, errPeerClosed)
+}
+
+// onLeave answers the opener of a connection with resumption, which keeps its bytes until then.
+func (g *leg) onLeave() {
+	c := g.conn
+	c.mu.Lock()
+	current, awaited := c.leg.Load() == g, c.resume != nil && !g.lastSent.Load()
+	c.mu.Unlock()
+	switch {
+	case current && awaited:
+		c.reject(codeClosed, "")
+	case current:
+		c.finish(errPeerReset, errPeerClosed)
 	}
 }
 
-func (c *Conn) onLeave() { c.link.leaveAccepted(c) }
-
 // checkAccess resets an accepted connection if the peer is no longer admitted.
-func (c *Conn) checkAccess() {
-	l := c.link
-	if c.opener || !l.refuses(c.svc) {
+func (g *leg) checkAccess() {
+	c, l := g.conn, g.link
+	if c.opener || !l.refuses(c.svc) || c.finished() {
 		return
 	}
 	l.mux.countRefused(c.svc)
 	c.svc.logRefusal(l, l.refusal())
-	l.sendClose(c.id, codeNotAllowed, 0, l.refusal())
-	l.leaveAccepted(c)
+	c.reject(codeNotAllowed, l.refusal())
 }

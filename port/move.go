@@ -26,8 +26,8 @@ const (
 	finishPoll = 10 * time.Millisecond
 )
 
-// moveClients moves the Clients from l when its session has been replaced, and keeps that open
-// until they have left.
+// moveClients moves the Clients and the connections with resumption from l when its session has been
+// replaced, and keeps that open until they have left.
 func (m *Mux) moveClients(l *link, replaced <-chan struct{}) {
 	select {
 	case <-replaced:
@@ -51,6 +51,9 @@ func (m *Mux) moveClients(l *link, replaced <-chan struct{}) {
 		m.mu.Unlock()
 		for _, c := range clients {
 			c.move(l)
+		}
+		for _, c := range l.conns() {
+			c.sessionReplaced()
 		}
 		select {
 		case <-tick.C:

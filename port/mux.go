@@ -48,6 +48,17 @@ type Mux struct {
 	// CPU time, most for one-way and for large messages. Handlers must then copy what they keep. If it
 	// is false, they may keep the Message and its data. The function [ReuseData] does this for one port.
 	ReuseData bool
+	// ResumeTimeout is how long a connection of Dial waits for a new session with the same generation of the
+	// peer when its session has ended. It then continues without losing a byte. Such connections also move
+	// from a relay to a direct session. 0 means that they are reset with their session, as they are if the
+	// peer refuses or is of an earlier version. [WithResumeTimeout] sets it for one connection.
+	ResumeTimeout time.Duration
+	// MaxResumeTimeout limits that time for the connections that this node accepts. 0 means
+	// DefaultMaxResumeTimeout, and a negative value refuses resumption.
+	MaxResumeTimeout time.Duration
+	// Membership helps connections that wait. If it is nil, only the side that has dialled a connection
+	// dials again, and only a new session shows that the peer has restarted.
+	Membership Membership
 	// CallerName returns the name that a peer has proved, or that of this node if the peer is nil. It
 	// becomes Message.Caller and is compared with the names of SetAllow. It must not return what a node
 	// says about itself. If it is nil, callers have no names.
@@ -63,6 +74,9 @@ type Mux struct {
 	strays   atomic.Uint64 // unreliable messages received for streams that are not open
 	refused  atomic.Uint64 // calls rejected with ErrNotAllowed
 	draining atomic.Bool
+	resuming atomic.Pointer[resuming] // nil until the first Listen, or Dial with a timeout for resuming
+	waiting  atomic.Int64             // connections that wait for a session
+	resumed  atomic.Uint64
 	loops    sync.WaitGroup // all goroutines except the workers; Go is called only with mu held and closed false
 
 	mu        sync.Mutex // protects the fields below; never held while waiting

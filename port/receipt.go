@@ -27,7 +27,8 @@ const closePatience = 10 * time.Second
 // Wait reports whether the peer has taken everything that was written. A successful Write does not show
 // that, because its data may still be on the way when the peer fails. Call Wait after CloseWrite, when Read
 // has returned io.EOF. It returns nil if the peer has read all data and closed the connection, and an error if
-// it has dropped data or reset the connection, or if the session or ctx ends.
+// it has dropped data or reset the connection, or if the session or ctx ends. With
+// Mux.ResumeTimeout, it waits for a new session.
 //
 // A peer that uses [Mux.Listen] and keeps the connection open for 10 seconds counts as successful. Only the
 // side that has accepted a connection sends a receipt, so on that side Wait returns nil at once.
@@ -37,19 +38,8 @@ func (c *Conn) Wait(ctx context.Context) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	limited := ctx
-	if !c.promised {
-		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, closePatience)
-		defer cancel()
-	}
-	defer context.AfterFunc(limited, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.writable.Broadcast()
-	})()
-	for c.writeErr == nil && !c.closed && limited.Err() == nil {
-		c.writable.Wait()
+	for interrupted := true; interrupted && ctx.Err() == nil; {
+		interrupted = c.awaitCloseLocked(ctx)
 	}
 	switch {
 	case c.closed:
@@ -58,6 +48,29 @@ func (c *Conn) Wait(ctx context.Context) error {
 		return c.opError("write", ctx.Err())
 	}
 	return c.opError("write", c.checkReceiptLocked())
+}
+
+// awaitCloseLocked waits until either side has closed the connection, or for closePatience. It reports whether
+// that time proves nothing, because the connection has lost its session meanwhile.
+func (c *Conn) awaitCloseLocked(ctx context.Context) (interrupted bool) {
+	if !c.promised {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, closePatience)
+		defer cancel()
+	}
+	defer context.AfterFunc(ctx, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.writable.Broadcast()
+	})()
+	g, wasOpen := c.leg.Load(), c.state == connOpen
+	for c.writeErr == nil && !c.closed {
+		if ctx.Err() != nil {
+			return !wasOpen || c.state != connOpen || c.leg.Load() != g
+		}
+		c.writable.Wait()
+	}
+	return false
 }
 
 func (c *Conn) checkReceiptLocked() error {

@@ -56,6 +56,11 @@ type Stats struct {
 	Held       int64  `json:"held"`       // used bytes of Mux.Budget
 	Datagrams  int    `json:"datagrams"`  // sessions that send unreliable messages as datagrams
 	NoDatagram int    `json:"noDatagram"` // sessions on which that has failed
+
+	// WaitingConns is the number of connections, dialled and accepted, that wait for a new session now.
+	// ResumedConns counts how often one has continued. See Mux.ResumeTimeout.
+	WaitingConns int    `json:"waitingConns"`
+	ResumedConns uint64 `json:"resumedConns"`
 }
 
 // Latency is a histogram of durations. Latency[i] counts those below 1 µs << i that are not in
@@ -228,6 +233,7 @@ func (m *Mux) Stats() Stats {
 	st := Stats{
 		Requests: m.sent.requests.Load(), Sends: m.sent.sends.Load(), Conns: m.sent.conns.Load(), Errors: m.sent.errors.Load(),
 		Dropped: m.sent.drops.Load(), Strays: m.strays.Load(), Refused: m.refused.Load(), Bytes: m.sent.bytes.Load(),
+		WaitingConns: int(m.waiting.Load()), ResumedConns: m.resumed.Load(),
 	}
 	m.pool.mu.Lock()
 	st.Workers = m.pool.workers

@@ -1,0 +1,466 @@
+package port
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"kith/p2p"
+)
+
+// This file continues a connection on another session; connState has the states. The opener leads:
+//
+//	opener                                       acceptor
+//	resume: token, bytes arrived, credit  ───▶   checks the peer, its generation and its access
+//	                                      ◀───   resumed: bytes arrived, credit
+//	the bytes after those, and the end    ◀──▶   the same
+
+// DefaultMaxResumeTimeout is used if Mux.MaxResumeTimeout is 0.
+const DefaultMaxResumeTimeout = 10 * time.Minute
+
+// ErrResumeTimeout is wrapped by the ECONNRESET of a connection that has waited in vain for a new session.
+var ErrResumeTimeout = errors.New("not resumed in time")
+
+var errForgotten = errors.New("the peer no longer has the connection")
+
+// A ResumeEvent reports that a connection waits for a new session, or that it continues. If it is reset
+// instead, Read and Write report the reason.
+type ResumeEvent struct {
+	Conn    *Conn
+	Waiting bool
+	// Cause is why the session has ended, and Timeout how long the connection waits at most. They are set if
+	// Waiting is.
+	Cause   error
+	Timeout time.Duration
+	// Waited is set if the connection continues.
+	Waited time.Duration
+}
+
+type (
+	resumeTimeoutKey struct{}
+	resumeEventsKey  struct{}
+)
+
+// WithResumeTimeout returns a context for [Mux.Dial] that replaces Mux.ResumeTimeout for the connection. 0 turns
+// resumption off.
+func WithResumeTimeout(ctx context.Context, timeout time.Duration) context.Context {
+	return context.WithValue(ctx, resumeTimeoutKey{}, timeout)
+}
+
+// WithResumeEvents returns a context for [Mux.Dial] that makes the connection call f when it begins to wait and
+// when it continues, until it is closed. A move from a relay to a direct session is no event. The calls for
+// one connection are made in order, and it does not proceed until f returns.
+func WithResumeEvents(ctx context.Context, f func(ResumeEvent)) context.Context {
+	return context.WithValue(ctx, resumeEventsKey{}, f)
+}
+
+// ResumeTimeout returns how long the connection waits for a new session, as both sides have agreed. It is 0 if
+// the connection is reset with its session, and for one of a node with itself.
+func (c *Conn) ResumeTimeout() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.resume == nil {
+		return 0
+	}
+	return c.resume.timeout
+}
+
+// A resumption is what a connection needs to continue on another session. Conn.mu protects it, except for the
+// first four fields, which never change.
+type resumption struct {
+	peer    *resumePeer
+	token   uint64
+	timeout time.Duration
+	events  func(ResumeEvent) // may be nil
+
+	unconfirmed byteQueue // the last bytes of Conn.written
+	endings     []ending  // at most two
+	asked       uint64    // Conn.written at the last question
+	askTimer    *time.Timer
+	sending     bool   // Write has sent bytes that it has not copied yet
+	attempt     uint32 // of the latest resume frame
+	peerHas     uint64 // bytes that had arrived at the peer when the current leg began
+
+	continued bool          // it has been resumed since the last loss
+	cause     error         // why the session was lost; nil unless the connection counts in Mux.waiting
+	wake      chan struct{} // wakes the goroutine of recover; nil if it does not run
+}
+
+// offerResumption returns nil if the connection is not to be resumed.
+func (c *Client) offerResumption(ctx context.Context, l *link) *offer {
+	timeout, ok := ctx.Value(resumeTimeoutKey{}).(time.Duration)
+	if !ok {
+		timeout = c.mux.ResumeTimeout
+	}
+	if timeout <= 0 || l.peer.ID == c.mux.Self.ID {
+		return nil
+	}
+	events, _ := ctx.Value(resumeEventsKey{}).(func(ResumeEvent))
+	return &offer{token: rand.Uint64(), timeout: wireTimeout(timeout), dialer: c.dialer, node: c.node, events: events}
+}
+
+// acceptResumption answers the body of an open frame with the timeout in ms, or 0.
+func (c *Conn) acceptResumption(body []byte) uint32 {
+	o := parseOffer(body)
+	o.timeout = min(o.timeout, wireTimeout(cmp.Or(c.mux.MaxResumeTimeout, DefaultMaxResumeTimeout)))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if o.timeout == 0 || !c.mux.resumer().add(c, &o) {
+		return 0
+	}
+	return o.timeout
+}
+
+// isFinal reports whether a link has ended in a way that connections do not survive: either node is closing,
+// has restarted or rejects the other's certificate, or the peer has violated this protocol. It does not look
+// into wrapped errors, which may be about the session with a relay.
+func isFinal(err error) bool {
+	s, ok := err.(*sessionError)
+	if !ok {
+		return err != nil
+	}
+	switch cause := s.cause.(type) {
+	case *breach:
+		return true
+	case *p2p.DisconnectError:
+		return cause.Reason == p2p.DiscQuitting || cause.Reason == p2p.DiscSuperseded || cause.Reason == p2p.DiscRefused
+	}
+	return false
+}
+
+// interrupt makes the connection wait for another session, because that of g has ended for the cause, or has
+// been replaced if the cause is nil. It returns false if the connection cannot be resumed.
+func (g *leg) interrupt(cause error) bool {
+	c := g.conn
+	c.mu.Lock()
+	r := c.resume
+	if r == nil || c.state == connOpening || c.state == connFinished || c.leg.Load() != g {
+		defer c.mu.Unlock()
+		return c.leg.Load() != g
+	}
+	c.state, g.lost, r.continued = connWaiting, true, false
+	c.countWaitingLocked(cause)
+	c.wakeRecoverAndUnlock()
+	return true
+}
+
+func (c *Conn) countWaitingLocked(cause error) {
+	if r := c.resume; r.cause == nil && cause != nil {
+		r.cause = cause
+		c.mux.waiting.Add(1)
+	}
+}
+
+// endWaitingLocked reports whether the connection was counted as waiting.
+func (c *Conn) endWaitingLocked() bool {
+	if c.resume.cause == nil {
+		return false
+	}
+	c.resume.cause = nil
+	c.mux.waiting.Add(-1)
+	return true
+}
+
+// endResumptionLocked is called when the connection is finished.
+func (c *Conn) endResumptionLocked() {
+	r := c.resume
+	c.endWaitingLocked()
+	r.peer.resumer.remove(c)
+	if r.askTimer != nil {
+		r.askTimer.Stop()
+	}
+	if r.wake == nil {
+		c.dropCopyLocked(c.written)
+	}
+	signal(r.wake)
+}
+
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// wakeRecoverAndUnlock tells recover and the writers about a new state, and starts recover if it does not run.
+func (c *Conn) wakeRecoverAndUnlock() {
+	r := c.resume
+	start := r.wake == nil
+	if start {
+		r.wake = make(chan struct{}, 1)
+	}
+	signal(r.wake)
+	c.writable.Broadcast()
+	c.mu.Unlock()
+	if start && !c.mux.spawn(c.recover) {
+		c.reset(ErrClosed)
+		c.recover() // only cleans up
+	}
+}
+
+// recover runs from the loss of a session until the connection is open again or finished.
+func (c *Conn) recover() {
+	for r := c.resume; ; {
+		c.mu.Lock()
+		state := c.state
+		if state == connOpen || state == connFinished {
+			r.wake = nil
+		}
+		if state == connFinished {
+			c.dropCopyLocked(c.written)
+		}
+		c.mu.Unlock()
+		var err error
+		switch state {
+		case connWaiting:
+			err = c.awaitSession()
+		case connResending:
+			err = c.resend()
+		default:
+			c.ask()
+			return
+		}
+		if err != nil {
+			c.giveUp(err)
+		}
+	}
+}
+
+// slowMove is the time after which a connection that moves to a direct session counts as waiting. The move takes
+// one round trip.
+const slowMove = 2 * time.Second
+
+var errSlowMove = errors.New("the session that has replaced the relayed one does not answer")
+
+// awaitSession returns nil when the connection no longer waits, or the reason to give up.
+func (c *Conn) awaitSession() error {
+	r, began := c.resume, time.Now()
+	s, err := r.peer.joinSearch(c.link())
+	if err != nil {
+		return err
+	}
+	defer s.leave()
+	timeout, slow := time.NewTimer(r.timeout), time.NewTimer(slowMove)
+	defer timeout.Stop()
+	defer slow.Stop()
+	var tried *link
+	var reported, late error
+	for {
+		waiting, cause := c.waitingFor(late)
+		if !waiting {
+			if reported != nil {
+				c.report(ResumeEvent{Waited: time.Since(began)})
+			}
+			return nil
+		}
+		if reported == nil && cause != nil {
+			reported = cause
+			c.report(ResumeEvent{Waiting: true, Cause: cause, Timeout: r.timeout})
+		}
+		l, changed, err := s.result()
+		if err == nil && l != nil && l != tried {
+			tried, err = l, c.resumeOn(l)
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-r.wake:
+		case <-slow.C:
+			late = errSlowMove
+		case <-timeout.C:
+			return fmt.Errorf("%w: no session for %v after: %v", ErrResumeTimeout, r.timeout, cmp.Or(reported, errSlowMove))
+		case <-c.mux.done:
+			return ErrClosed
+		}
+	}
+}
+
+// waitingFor reports whether the connection waits, and why. If it has no cause yet, late becomes the cause.
+func (c *Conn) waitingFor(late error) (waiting bool, cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.state != connWaiting {
+		return false, nil
+	}
+	c.countWaitingLocked(late)
+	return true, c.resume.cause
+}
+
+func (c *Conn) report(e ResumeEvent) {
+	c.mu.Lock()
+	wanted := c.resume.events != nil && !c.closed && (e.Waiting || c.resume.continued)
+	c.mu.Unlock()
+	if e.Conn = c; wanted {
+		c.resume.events(e)
+	}
+}
+
+// giveUp resets the connection. The peer may still have it on a session with this node, and would never notice.
+func (c *Conn) giveUp(cause error) {
+	c.reset(cause)
+	if l, _ := c.mux.linkWith(c.resume.peer.ref.ID); l != nil {
+		l.sendControl(resumeFrame{step: stepUnknown, token: c.resume.token}.encode(c.opener))
+	}
+}
+
+// resumeOn asks the peer to continue the connection on l. If l has ended, the search finds another link.
+func (c *Conn) resumeOn(l *link) error {
+	r := c.resume
+	if !c.opener {
+		l.sendControl(resumeFrame{step: stepRecall, token: r.token}.encode(false))
+		return nil
+	}
+	g := newLeg(c, l)
+	if err := l.addDialled(g); err != nil {
+		g.release()
+		if errors.Is(err, ErrBusy) {
+			return err
+		}
+		return nil
+	}
+	c.mu.Lock()
+	if c.state != connWaiting {
+		c.mu.Unlock()
+		g.release()
+		return nil
+	}
+	old := c.switchLegLocked(g)
+	r.attempt++
+	f := resumeFrame{g.id, stepResume, r.token, c.arrived, g.firstCredit, r.attempt, c.number}
+	c.mu.Unlock()
+	old.release()
+	l.sendControl(f.encode(true))
+	return nil
+}
+
+// switchLegLocked makes g the leg of the connection. The caller must release the old one.
+//
+// The peer keeps the credit that it had, so whatever it has to send again fits, even if this side does not read.
+// It gets more only as far as unread bytes leave room in the new window, or it could fill the memory by resuming.
+func (c *Conn) switchLegLocked(g *leg) (old *leg) {
+	old = c.leg.Swap(g)
+	old.lost = true
+	unread := c.received.size + c.got
+	credit := max(int(old.window.remaining.Load()), g.window.size-unread, 0)
+	g.window.remaining.Store(int64(credit))
+	g.firstCredit, g.excess = uint32(credit), unread+credit-g.window.size
+	g.link.quota.windows.Add(-int64(g.excess))
+	c.unowed = 0
+	return old
+}
+
+// onResume continues an accepted connection on l.
+func (c *Conn) onResume(l *link, f *resumeFrame) {
+	if l.refuses(c.svc) { // by the name in its new certificate
+		l.sendClose(f.stream, codeNotAllowed, 0, l.refusal())
+		c.finish(errPeerReset, errPeerClosed)
+		return
+	}
+	g := newLeg(c, l)
+	g.id, g.queue.credit = f.stream, credit(f.credit)
+	if l.addAccepted(g) != nil {
+		g.release()
+		return
+	}
+	c.mu.Lock()
+	r, state := c.resume, c.state
+	if state == connFinished || state == connOpening || f.attempt <= r.attempt {
+		c.mu.Unlock()
+		g.release()
+		if state == connFinished {
+			l.sendUnknown(f.encode(true))
+		}
+		return
+	}
+	old := c.switchLegLocked(g)
+	if r.attempt = f.attempt; state != connWaiting && !old.link.relayed {
+		c.mux.resumed.Add(1) // this side had not noticed the loss
+	}
+	c.continueAndUnlock(f.arrived)
+	old.release()
+	if err := l.endErr(); err != nil { // before g was the leg
+		g.sessionEnded(err)
+	}
+}
+
+// onResumed continues a dialled connection.
+func (g *leg) onResumed(f *resumeFrame) {
+	c := g.conn
+	g.link.addCredit(&g.queue, f.credit)
+	c.mu.Lock()
+	if c.leg.Load() != g || c.state != connWaiting || g.lost {
+		c.mu.Unlock()
+		return
+	}
+	c.continueAndUnlock(f.arrived)
+	if err := g.link.endErr(); err != nil { // before g was the leg
+		g.sessionEnded(err)
+	}
+}
+
+func (c *Conn) continueAndUnlock(peerHas uint64) {
+	if c.endWaitingLocked() {
+		c.mux.resumed.Add(1)
+	}
+	c.state, c.resume.peerHas, c.resume.continued = connResending, peerHas, true
+	c.wakeRecoverAndUnlock()
+}
+
+// resend sends what the peer lacks on the new leg, and opens the connection. It returns nil also if the leg is
+// lost meanwhile.
+func (c *Conn) resend() error {
+	c.mu.Lock()
+	g, r := c.leg.Load(), c.resume
+	for r.sending && g.resendingLocked() {
+		c.writable.Wait()
+	}
+	if !g.resendingLocked() {
+		c.mu.Unlock()
+		return nil
+	}
+	if from := c.confirmedLocked(); r.peerHas < from || r.peerHas > c.written {
+		defer c.mu.Unlock()
+		return &breach{fmt.Sprintf("the peer resumes at byte %d, want %d to %d", r.peerHas, from, c.written)}
+	}
+	c.dropCopyLocked(r.peerHas)
+	r.asked = r.peerHas
+	arrived := c.arrived
+	_, owed := c.consumeLocked(0)
+	c.mu.Unlock()
+	if !c.opener {
+		g.sendInOrder(resumeFrame{step: stepResumed, stream: g.id, arrived: arrived, credit: g.firstCredit}.encode(false))
+	}
+	g.returnCredit(owed)
+	for i := range r.unconfirmed.buffers { // no other goroutine changes them in this state
+		if _, err := g.write(r.unconfirmed.piece(i), func(c *Conn) error { return c.writeErr }); err != nil {
+			return nil
+		}
+	}
+	g.resendEndings()
+	return nil
+}
+
+func (g *leg) resendingLocked() bool { return g.conn.state == connResending && !g.lost }
+
+// resendEndings also sends those that are added meanwhile.
+func (g *leg) resendEndings() {
+	c := g.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := 0; g.resendingLocked(); i++ {
+		if i == len(c.resume.endings) {
+			c.state = connOpen
+			c.writable.Broadcast()
+			return
+		}
+		e := c.resume.endings[i]
+		c.mu.Unlock()
+		g.sendEnding(e)
+		c.mu.Lock()
+	}
+}

@@ -1,0 +1,344 @@
+package port
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"kith/internal/deadline"
+	"kith/internal/sockerr"
+	"kith/node"
+	"kith/p2p"
+)
+
+// A Membership knows more about the peers whose connections wait for a session than a Mux does. Package cluster
+// has one.
+type Membership interface {
+	// Dial gets a node that has only an id.
+	p2p.Dialer
+	// AwaitEnd returns when it is certain that the generation of the peer will not return, with the reason, or
+	// when ctx ends. The session of the peer has ended or has been replaced.
+	AwaitEnd(ctx context.Context, lost *p2p.Peer) error
+}
+
+// resuming is a *resumer as its Mux uses it, for the same reason as linkedConn.
+type resuming interface {
+	receive(l *link, f *frame) error
+	checkAccess()
+}
+
+// A resumer finds the connections with resumption by peer and token, and new sessions for those that wait.
+type resumer struct {
+	mux         *Mux
+	unconfirmed atomic.Int64 // see nodeUnconfirmed
+
+	mu      sync.Mutex // protects the fields below, and those of the peers and searches; taken last
+	peers   map[node.Ref]*resumePeer
+	waiting int
+}
+
+// A resumePeer is a generation of a node with which this one has connections with resumption.
+type resumePeer struct {
+	resumer     *resumer
+	ref         node.Ref
+	unconfirmed atomic.Int64 // see peerUnconfirmed
+
+	conns  map[connKey]*Conn
+	dialer p2p.Dialer // of the latest dial; nil if there was none
+	node   *node.Node
+	search *search // nil unless connections wait
+}
+
+type connKey struct {
+	token  uint64
+	opener bool // this node has dialled
+}
+
+// peerWaiting and nodeWaiting limit the connections that wait, each with a goroutine. Further ones are reset.
+const (
+	peerWaiting = maxConns
+	nodeWaiting = 50_000
+)
+
+func (m *Mux) resumer() *resumer {
+	if m.resuming.Load() == nil {
+		r := resuming(&resumer{mux: m, peers: make(map[node.Ref]*resumePeer)})
+		m.resuming.CompareAndSwap(nil, &r)
+	}
+	return (*m.resuming.Load()).(*resumer)
+}
+
+// add sets c.resume, unless the token is in use. The caller holds c.mu.
+func (r *resumer) add(c *Conn, o *offer) bool {
+	ref, key := c.link().peer, connKey{o.token, c.opener}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := r.peers[ref]
+	if p == nil {
+		p = &resumePeer{resumer: r, ref: ref, conns: make(map[connKey]*Conn)}
+		r.peers[ref] = p
+	}
+	if p.conns[key] != nil {
+		return false
+	}
+	if p.conns[key] = c; c.opener {
+		p.dialer, p.node = o.dialer, o.node
+	}
+	c.resume = &resumption{peer: p, token: o.token, timeout: time.Duration(o.timeout) * time.Millisecond, events: o.events}
+	return true
+}
+
+func (r *resumer) remove(c *Conn) {
+	p := c.resume.peer
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if delete(p.conns, connKey{c.resume.token, c.opener}); len(p.conns) == 0 {
+		delete(r.peers, p.ref)
+	}
+}
+
+// find returns nil if the connection is finished, or belongs to another node or generation.
+func (r *resumer) find(peer node.Ref, key connKey) *Conn {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.peers[peer]; p != nil {
+		return p.conns[key]
+	}
+	return nil
+}
+
+// checkAccess covers the connections that wait, which no link has.
+func (r *resumer) checkAccess() {
+	var conns []*Conn
+	r.mu.Lock()
+	for _, p := range r.peers {
+		conns = slices.AppendSeq(conns, maps.Values(p.conns))
+	}
+	r.mu.Unlock()
+	for _, c := range conns {
+		c.leg.Load().checkAccess()
+	}
+}
+
+func (r *resumer) receive(l *link, raw *frame) error {
+	f, err := parseResume(raw)
+	if err != nil {
+		return err
+	}
+	opener := raw.kind == kindReplyResume
+	if f.step >= stepResumed {
+		switch g, ok := l.findConn(f.stream, opener).(*leg); {
+		case !ok:
+		case f.step == stepResumed && opener:
+			g.onResumed(&f)
+		case f.step == stepAsk:
+			g.onAsk()
+		case f.step == stepConfirm:
+			g.onConfirm(f.arrived)
+		}
+		return nil
+	}
+	c, resume := r.find(l.peer, connKey{f.token, opener}), f.step == stepResume && !opener
+	switch {
+	case resume && (l.serverStreams[f.stream] != nil || l.findConn(f.stream, false) != nil):
+		return &breach{"a stream with this id is already open"}
+	case resume && c != nil:
+		c.onResume(l, &f)
+	case resume && !r.mux.allows(f.port, l.callerName()): // which is why this node has reset it
+		l.sendClose(f.stream, codeNotAllowed, 0, l.refusal())
+	case c == nil:
+		l.sendUnknown(raw)
+	case f.step == stepUnknown:
+		c.reset(errForgotten)
+	}
+	return nil
+}
+
+// A search finds a session for all connections of a peer that wait. resumer.mu protects it.
+type search struct {
+	peer    *resumePeer
+	stop    context.CancelFunc
+	conns   int
+	link    *link         // nil while there is none
+	err     error         // why the connections have to be reset
+	changed chan struct{} // closed and replaced when link or err is set
+}
+
+var errTooManyWaiting = fmt.Errorf("too many connections wait for a session; the limit is %d for a peer and %d in all", peerWaiting, nodeWaiting)
+
+// joinSearch returns the running search or starts one. The caller must leave it.
+func (p *resumePeer) joinSearch(lost *link) (*search, error) {
+	r := p.resumer
+	r.mu.Lock()
+	s := p.search
+	if r.waiting >= nodeWaiting || s != nil && s.conns >= peerWaiting {
+		r.mu.Unlock()
+		return nil, errTooManyWaiting
+	}
+	var ctx context.Context
+	if s == nil {
+		s = &search{peer: p, changed: make(chan struct{})}
+		ctx, s.stop = context.WithCancel(context.Background())
+		p.search = s
+	}
+	s.conns++
+	r.waiting++
+	r.mu.Unlock()
+	if ctx != nil && !r.mux.spawn(func() { s.run(ctx, lost) }) {
+		s.publish(nil, ErrClosed)
+	}
+	return s, nil
+}
+
+func (s *search) leave() {
+	r := s.peer.resumer
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waiting--
+	if s.conns--; s.conns == 0 {
+		s.peer.search = nil
+		s.stop()
+	}
+}
+
+func (s *search) result() (l *link, changed <-chan struct{}, err error) {
+	s.peer.resumer.mu.Lock()
+	defer s.peer.resumer.mu.Unlock()
+	return s.link, s.changed, s.err
+}
+
+func (s *search) publish(l *link, err error) {
+	s.peer.resumer.mu.Lock()
+	defer s.peer.resumer.mu.Unlock()
+	s.link, s.err = l, err
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// Dials of a peer begin at intervals that double from firstRedial to lastRedial, so a connection continues within
+// about a second of the end of an outage.
+const (
+	firstRedial = 100 * time.Millisecond
+	lastRedial  = time.Second
+)
+
+// run publishes one link after the other, until no connection waits.
+func (s *search) run(ctx context.Context, lost *link) {
+	for {
+		l, err := s.awaitLink(ctx, lost)
+		if err == nil && l.peer != s.peer.ref {
+			l, err = nil, &StaleError{l.peer.Generation}
+		}
+		if s.publish(l, err); err != nil {
+			return
+		}
+		select {
+		case <-l.done:
+		case <-l.remote.Replaced():
+		case <-ctx.Done():
+			return
+		}
+		if err := l.endErr(); isFinal(err) {
+			s.publish(nil, err)
+			return
+		}
+		s.publish(nil, nil)
+		lost = l
+		deadline.Sleep(ctx, firstRedial)
+	}
+}
+
+// awaitLink waits for a link with any generation of the peer, whichever side opens it.
+func (s *search) awaitLink(ctx context.Context, lost *link) (*link, error) {
+	m, id := s.peer.resumer.mux, s.peer.ref.ID
+	l, added := m.linkWith(id)
+	if l != nil {
+		return l, nil
+	}
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	if d, n := s.peer.route(); d != nil {
+		helpers.Go(func() { end(m.redial(ctx, d, n, lost)) })
+	}
+	if m.Membership != nil {
+		helpers.Go(func() { end(m.Membership.AwaitEnd(ctx, lost.remote)) })
+	}
+	for l == nil {
+		select {
+		case <-added:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		l, added = m.linkWith(id)
+	}
+	return l, nil
+}
+
+// route returns a nil Dialer if this side cannot dial the peer.
+func (p *resumePeer) route() (p2p.Dialer, *node.Node) {
+	r := p.resumer
+	if r.mux.Membership != nil {
+		return r.mux.Membership, &node.Node{ID: p.ref.ID}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p.dialer == nil {
+		return nil, nil
+	}
+	n := *p.node
+	n.ID = p.ref.ID
+	return p.dialer, &n
+}
+
+// linkWith returns the current link with a node, or nil and a channel that is closed when a link is added.
+func (m *Mux) linkWith(id node.ID) (*link, <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for l := range m.allLinks {
+		if l.peer.ID != id {
+			continue
+		}
+		select {
+		case <-l.done:
+		case <-l.remote.Replaced():
+		default:
+			return l, nil
+		}
+	}
+	return nil, m.linkAdded
+}
+
+// redial dials a node until ctx ends, or until an error shows that waiting is pointless.
+func (m *Mux) redial(ctx context.Context, d p2p.Dialer, n *node.Node, lost *link) error {
+	// A reset alone proves nothing, because routers send them too. A refusal does if the address has just
+	// accepted this node; later, it may belong to another machine. A Membership knows the addresses better.
+	reset := m.Membership == nil && !lost.remote.Inbound() && len(n.Hosts) == 1 && errors.Is(lost.endErr(), p2p.DiscNetworkError)
+	for pause, began := firstRedial, time.Now(); ; pause = min(2*pause, lastRedial) {
+		if r, ok := d.(p2p.Retrier); ok {
+			r.Retry(n.ID)
+		}
+		attempt := time.Now()
+		lease, err := d.Dial(ctx, n)
+		lease.Release() // the connections take their own
+		refusal, _ := errors.AsType[*p2p.DisconnectError](err)
+		switch {
+		case errors.Is(err, p2p.ErrClosed):
+			return ErrClosed
+		case refusal != nil && refusal.Remote && refusal.Reason == p2p.DiscRefused,
+			reset && attempt.Sub(began) < lastRedial && sockerr.Is(err, syscall.ECONNREFUSED):
+			return &UnreachableError{err}
+		case !deadline.Sleep(ctx, pause-time.Since(attempt)):
+			return ctx.Err()
+		case err != nil:
+			m.log().Debug("no session for waiting connections", "peer", lost.peerName, "err", err)
+		}
+	}
+}
