@@ -35,6 +35,7 @@ func Join(ctx context.Context, token, dir string) (*Node, error) {
 		return nil, err
 	}
 	n.Seeds = admission.Seeds
+	n.Invitations()
 	return n, nil
 }
 
