@@ -56,6 +56,15 @@ func renewing(t testing.TB) *Record {
 	return &r
 }
 
+func inviting(t testing.TB) *Record {
+	r := *sealed(t, testKey)
+	r.Joins = JoinsAccepted | JoinsAnswered
+	if _, err := r.Seal(testKey.Public(), signer(testKey)); err != nil {
+		t.Fatal(err)
+	}
+	return &r
+}
+
 func subscribing(t testing.TB) *Record {
 	r := *sealed(t, testKey)
 	r.Roots = []string{"orders", "room*"}
@@ -109,6 +118,7 @@ func frames(t testing.TB) map[string][]byte {
 		"reach":    reachable(t).Raw(),
 		"renewer":  renewing(t).Raw(),
 		"roots":    subscribing(t).Raw(),
+		"joins":    inviting(t).Raw(),
 		"renewal":  r.Renewal().Body,
 		"lost":     (&Lost{short, r.Generation}).Append(nil),
 		"inquiry":  (&Inquiry{short, 0xcafe}).Append(nil),
@@ -196,7 +206,7 @@ func reencode(name string, b []byte) ([]byte, error) {
 	case "datagram":
 		m, err := ParseDatagram(b)
 		return datagram(m), err
-	case "record", "reach", "renewer", "roots":
+	case "record", "reach", "renewer", "roots", "joins":
 		_, c, err := splitRecord(b)
 		if err != nil {
 			return nil, err
@@ -249,7 +259,7 @@ func TestParse_IgnoresBytesOfLaterVersions(t *testing.T) {
 		switch name {
 		case "join", "delta", "table", "entries": // lists: an entry of an unknown kind
 			b = append(b, 99, 2, 1, 1)
-		case "record", "reach", "renewer", "roots":
+		case "record", "reach", "renewer", "roots", "joins":
 			b = append(b, 99, 2, 1, 1)
 		default:
 			b = append(b, 1, 2, 3)
@@ -325,7 +335,7 @@ func TestParse_Truncated(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	names := []string{"beat", "probe", "ack", "vote", "deny", "notice", "want", "buckets", "digests", "delta", "join", "table", "entries", "claim", "verdict", "record", "datagram", "chain", "new", "inquiry", "report", "renewal", "reach", "lost", "renewer", "roots"}
+	names := []string{"beat", "probe", "ack", "vote", "deny", "notice", "want", "buckets", "digests", "delta", "join", "table", "entries", "claim", "verdict", "record", "datagram", "chain", "new", "inquiry", "report", "renewal", "reach", "lost", "renewer", "roots", "joins"}
 	for i, name := range names {
 		f.Add(uint8(i), frames(f)[name])
 	}
