@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import contextlib
 import json
 import logging
 import math
@@ -19,7 +20,7 @@ import struct
 import tempfile
 import urllib.parse
 from asyncio.subprocess import DEVNULL, PIPE
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -74,6 +75,25 @@ class GapError(KithError):
         self.publisher: str = event["publisher"]
         self.count: int = event["gap"]["count"]
         self.reason: str = event["gap"]["reason"]
+
+
+@dataclass(frozen=True)
+class Provider:
+    """A port of a member that offers a service."""
+
+    name: str  # of the member
+    id: str
+    generation: int
+    port: int
+
+
+@dataclass(frozen=True)
+class Reply:
+    """The answer of one member to Service.request_all."""
+
+    provider: Provider
+    data: bytes  # empty if there is an error
+    error: KithError | None
 
 
 Document = dict[str, Any]
@@ -220,6 +240,10 @@ class Node:
         number = self.new_id()
         return Port(self, number, json.loads(await self.call(DO, json.dumps(body).encode(), number)))
 
+    def service(self, name: str) -> Service:
+        """Returns the members that offer a port with this name, for calls to all of them or to the owner of a key."""
+        return Service(self, name)
+
     async def serve(self, port: int, name: str, handler: Handler, mode: str = "request", share: str = "") -> int:
         """Serves a port until cancel() is called with the returned number, together with programs that pass the same share."""
         body = {"do": "serve", "port": port, "name": name, "mode": mode, "share": share}
@@ -253,6 +277,20 @@ class Node:
     async def do(self, operation: str, **arguments: object) -> Document:
         """Runs an operation that ends with its result, such as status or members."""
         return json.loads(await self.call(DO, json.dumps({"do": operation, **arguments}).encode()))
+
+    async def follow(self, operation: str, **arguments: object) -> AsyncGenerator[Document, None]:
+        """Runs an operation whose events precede its result, and yields them. Closing the generator cancels it."""
+        queue = self._events[number := self.new_id()] = Frames()
+        result = asyncio.create_task(self.call(DO, json.dumps({"do": operation, **arguments}).encode(), number))
+        result.add_done_callback(lambda _: queue.put_nowait(None))
+        try:
+            while isinstance(event := await queue.get(), tuple):
+                yield json.loads(event[1])
+            await result  # raises the error of the operation
+        finally:
+            self._events.pop(number, None)
+            result.cancel()
+            await asyncio.gather(result, return_exceptions=True)
 
     def new_id(self) -> int:
         self._last_id += 1
@@ -325,8 +363,7 @@ class Node:
         elif kind == RESULT and answer and not answer.done():
             answer.set_result(body)
         elif kind == ERROR:
-            error = json.loads(body)
-            self._fail(number, _CallError(error["code"], error["message"], error.get("not_run", False)))
+            self._fail(number, _parse_error(json.loads(body)))
 
     def _fail(self, number: int, error: KithError) -> None:
         if (answer := self._answers.get(number)) and not answer.done():
@@ -368,6 +405,49 @@ class Port:
 
     def close(self) -> None:
         self.node.cancel(self.number)
+
+
+@dataclass(frozen=True)
+class Service:
+    """Makes the calls of docs/GROUPS.md, with up to 12 MiB. Node.connect("@NAME") calls any one of the members."""
+
+    node: Node
+    name: str
+
+    async def request_all(self, data: bytes, timeout: float = 10) -> AsyncGenerator[Reply, None]:
+        """Yields the reply or the error of each member as it arrives. It raises only if no member can be called, or
+        if the node stops."""
+        async with contextlib.aclosing(self.node.follow("call_all", **self._arguments(data, timeout))) as replies:
+            async for reply in replies:
+                error = _parse_error(reply["error"]) if "error" in reply else None
+                yield Reply(_parse_provider(reply), base64.b64decode(reply.get("data", "")), error)
+
+    async def send_all(self, data: bytes, timeout: float = 10) -> None:
+        """Returns when the message is on its way to all members. Only consecutive calls keep their order."""
+        await self.node.do("send_all", **self._arguments(data, timeout))
+
+    async def request_key(self, key: str, data: bytes, timeout: float = 10) -> bytes:
+        """Calls the member that owns the key."""
+        return base64.b64decode((await self.node.do("call_key", key=key, **self._arguments(data, timeout)))["data"])
+
+    async def request_to(self, peer: str, data: bytes, timeout: float = 10) -> bytes:
+        """Calls one member, and does not wait for it if it is absent."""
+        return base64.b64decode((await self.node.do("call_to", peer=peer, **self._arguments(data, timeout)))["data"])
+
+    async def owners(self, key: str) -> list[Provider]:
+        """Returns the members in the order in which they own the key. This is not a lock: nodes can disagree."""
+        return [_parse_provider(owner) for owner in (await self.node.do("owners", service=self.name, key=key))["owners"]]
+
+    def _arguments(self, data: bytes, timeout: float) -> Document:
+        return {"service": self.name, "data": base64.b64encode(data).decode(), "timeout": timeout * 1000}
+
+
+def _parse_provider(document: Document) -> Provider:
+    return Provider(document["name"], document["id"], document["generation"], document["port"])
+
+
+def _parse_error(document: Document) -> KithError:
+    return _CallError(document["code"], document["message"], document.get("not_run", False))
 
 
 class Subscription:

@@ -50,6 +50,60 @@ class Test(unittest.IsolatedAsyncioTestCase):
         await asyncio.gather(*(notes.send(bytes([i])) for i in range(100)))
         self.assertEqual([await received.get() for _ in range(100)], [bytes([i]) for i in range(100)])
 
+    async def offer(self, name: str, handler: kith.Handler, mode: str = "request") -> kith.Service:
+        """Serves a port at both members, and returns its service at b when that knows both."""
+        for node in self.a, self.b:
+            await node.serve(1, name, handler, mode)
+        service = self.b.service(name)
+        while len(await service.owners("")) < 2:
+            await asyncio.sleep(0.01)
+        return service
+
+    async def test_groups(self) -> None:
+        for node, name in (self.a, b"a"), (self.b, b"b"):
+            await node.serve(2, "who", lambda message, name=name: asyncio.sleep(0, name + message.data))
+        received = asyncio.Queue[bytes]()
+        notes = await self.offer("notes", lambda message: received.put(message.data), mode="send")
+        who = self.b.service("who")  # it was announced before notes
+        replies = {r.provider.name: (r.provider.port, r.data, r.error) async for r in who.request_all(b"\xff", 600)}
+        self.assertEqual(replies, {"a": (2, b"a\xff", None), "b": (2, b"b\xff", None)})
+        self.assertEqual(await who.request_to("a", b"!", 600), b"a!")
+        owners = {key: (await who.owners(key))[0].name.encode() for key in ["", "größe", *"0123456789"]}
+        self.assertEqual({key: await who.request_key(key, b"", 600) for key in owners}, owners)
+        self.assertEqual(set(owners.values()), {b"a", b"b"})
+        await notes.send_all(b"note", 600)
+        self.assertEqual([await received.get(), await received.get()], [b"note", b"note"])
+        with self.assertRaises(kith.KithError) as raised:
+            await anext(self.b.service("missing").request_all(b""))
+        self.assertEqual((raised.exception.code, raised.exception.not_run), ("ENOPORT", True))
+
+    async def test_request_all_with_a_stuck_member(self) -> None:
+        started, cancelled = asyncio.Event(), asyncio.Event()
+
+        async def answer(_: kith.Message) -> bytes:
+            if started.is_set():
+                raise ValueError("second")
+            started.set()
+            try:
+                return await asyncio.Future[bytes]()
+            finally:
+                cancelled.set()
+
+        service = await self.offer("stuck", answer)
+        replies = service.request_all(b"", 600)
+        error = (await anext(replies)).error
+        self.assertEqual(error and error.code, "EHANDLER")
+        await replies.aclose()
+        await cancelled.wait()
+
+        started.clear()
+        async with await kith.connect(self.b.path) as program:
+            replies = program.service("stuck").request_all(b"", 600)
+            await anext(replies)
+        with self.assertRaises(kith.KithError) as raised:  # a reply is missing, so the loop must not end normally
+            await anext(replies)
+        self.assertEqual(raised.exception.code, "ECLOSED")
+
     async def test_topics(self) -> None:
         messages = await self.a.subscribe("größe.*")
         sent = [f"{i:1000}".encode() for i in range(2000)]  # more than the node sends without an ack
