@@ -19,7 +19,7 @@ func (v *vm) publish(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	name, err := a.str(2, "publish: topic")
+	name, err := a.topic(2, "publish: topic")
 	if err != nil {
 		return js.Value{}, err
 	}
@@ -36,6 +36,17 @@ func (v *vm) publish(a args) (js.Value, error) {
 		done(nil, err)
 	}
 	return js.Value{}, nil
+}
+
+// topic is str for a topic or a pattern. Replacing an unpaired surrogate would name another topic.
+func (a args) topic(i int, what string) (string, error) {
+	if name, ok := a.at(i).Unicode(); ok {
+		return name, nil
+	}
+	if _, err := a.str(i, what); err != nil {
+		return "", err
+	}
+	return "", badArgument("%s: %s: want valid Unicode", what, excerpt(a.at(i)))
 }
 
 // flushTopics implements p2p.flush. It takes its turn in the outbox, so that it covers all earlier messages, but
@@ -81,7 +92,7 @@ func (v *vm) subscribe(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	pattern, err := a.str(1, "subscribe: pattern")
+	pattern, err := a.topic(1, "subscribe: pattern")
 	if err != nil {
 		return js.Value{}, err
 	}

@@ -20,6 +20,8 @@ module.exports = async (p2p) => {
 
   lines.push(await failure(p2p.publish("a*", "")), await failure(p2p.publish("t", new Uint8Array((1 << 20) + 1))));
   lines.push(await failure(p2p.publish("t", 7)), await failure(p2p.subscribe("")), await failure(p2p.subscribe(7)));
+  for (const name of ["a\ud800", "\udc00b"]) lines.push(await failure(p2p.publish(name, "")), await failure(p2p.subscribe(name)));
+  lines.push(await failure(p2p.publish("\ud83d\ude00\ufffd", "")));
   for (const call of [p2p.flush(5), p2p.subscribe("t", () => {})].map((c) => c.catch((e) => /options/.test(e.message)))) lines.push(await call);
 
   // Readers that are too slow.
@@ -52,6 +54,7 @@ module.exports = async (p2p) => {
 module.exports.want = [
   "orders.new true 1 1", "orders.new true 2 2", true, 501, true,
   "ERR_INVALID_ARG_VALUE", "ERR_TOO_LARGE", "ERR_INVALID_ARG_VALUE", "ERR_INVALID_ARG_VALUE", "ERR_INVALID_ARG_VALUE",
+  "ERR_INVALID_ARG_VALUE", "ERR_INVALID_ARG_VALUE", "ERR_INVALID_ARG_VALUE", "ERR_INVALID_ARG_VALUE", "no error",
   true, true,
   "slow", 24, "EGAP", "big", true,
   "stopped", "no error", "stopped", "no error", "ERR_CLOSED",

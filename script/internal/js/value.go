@@ -235,6 +235,17 @@ func (v Value) bigInt(w lib.TJSValue) (int64, bool) {
 	return n, same
 }
 
+// Unicode returns the text of a string. It returns false if String would replace an unpaired surrogate, if memory
+// is exhausted, and for other kinds of values.
+func (v Value) Unicode() (string, bool) {
+	if v.Kind() != String {
+		return "", false
+	}
+	w, vm := v.engineValue()
+	s, ok := vm.encodedString(w)
+	return s, ok && utf8.ValidString(s)
+}
+
 // String returns String(v), or "[object]" if that throws. Unpaired surrogates become U+FFFD.
 func (v Value) String() string {
 	w, vm := v.engineValue()
@@ -413,6 +424,15 @@ func (vm *VM) newString(s string) (v lib.TJSValue) {
 // goString returns String(v), or false if that throws or memory is exhausted. Unpaired surrogates
 // become U+FFFD.
 func (vm *VM) goString(v lib.TJSValue) (string, bool) {
+	s, ok := vm.encodedString(v)
+	if !utf8.ValidString(s) {
+		s = replaceSurrogates(s)
+	}
+	return s, ok
+}
+
+// encodedString is goString, but encodes unpaired surrogates like characters, which is not valid UTF-8.
+func (vm *VM) encodedString(v lib.TJSValue) (string, bool) {
 	n := vm.tls.Alloc(16)
 	defer vm.tls.Free(16)
 	p := lib.XJS_ToCStringLen2(vm.tls, vm.ctx, n, v, 0)
@@ -422,9 +442,6 @@ func (vm *VM) goString(v lib.TJSValue) (string, bool) {
 	}
 	s := string(memory(p, int(*ptr[lib.Tsize_t](n))))
 	lib.XJS_FreeCString(vm.tls, vm.ctx, p)
-	if !utf8.ValidString(s) {
-		s = replaceSurrogates(s)
-	}
 	return s, true
 }
 
