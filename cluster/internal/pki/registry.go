@@ -60,15 +60,14 @@ func keyOf(c *x509.Certificate) digest {
 func (g *registry) add(c *x509.Certificate, now time.Time) (isNew bool, err error) {
 	id := serialID(c)
 	b := &g.buckets[id[0]]
-	old := b.certs[id]
-	if old != nil && slices.Equal(old.der, c.Raw) {
+	old, forget := b.certs[id], forgetAt(c)
+	if old != nil && slices.Equal(old.der, c.Raw) || forget != 0 && forget < now.Unix() {
 		return false, nil
 	}
 	if c.IsCA || !slices.Equal(c.RawIssuer, g.ca.RawSubject) || g.ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil {
 		return false, fmt.Errorf("the certificate with serial %x is not that of a node of this CA", c.SerialNumber)
 	}
-	forget := forgetAt(c)
-	if old != nil && forget <= old.forget || forget != 0 && forget < now.Unix() {
+	if old != nil && forget <= old.forget {
 		return false, nil
 	}
 	if b.certs == nil {
