@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"kith/gossip"
+	"kith/node"
+)
+
+func TestChooseAddresses(t *testing.T) {
+	type members = []gossip.Member
+	at := func(reach gossip.Reach, addresses ...string) gossip.Member {
+		return gossip.Member{State: gossip.Alive, AcceptsJoins: true, Reach: reach, Addresses: addresses}
+	}
+	self := func(m gossip.Member) gossip.Member { m.Self = true; return m }
+	var unknown gossip.Reach
+	dialled, hidden := gossip.Reach{Relay: true}, gossip.Reach{Relays: []node.ID{{1}}}
+	old, dead := at(dialled, "203.0.113.8:1"), at(dialled, "203.0.113.9:1")
+	old.AcceptsJoins, dead.State = false, gossip.Dead
+	own := []string{"127.0.0.1:1", "192.168.1.2:1"}
+	for _, c := range []struct {
+		name    string
+		members members
+		own     []string
+		want    string
+		private bool
+	}{
+		{"alone", members{self(at(unknown))}, own, "192.168.1.2:1", true},
+		{"only loopback", members{self(at(unknown, "127.0.0.1:1"))}, own[:1], "127.0.0.1:1", true},
+		{"advertised name", members{self(at(unknown, "pub.example:1"))}, own, "pub.example:1 192.168.1.2:1", false},
+		{"behind a router", members{self(at(hidden, "198.51.100.1:1")), at(dialled, "203.0.113.7:1")}, own, "203.0.113.7:1 192.168.1.2:1", false},
+		{"no member helps", members{self(at(hidden, "198.51.100.1:1")), old, dead, at(dialled, "0.0.0.0:1", "\x1b:1")}, own, "192.168.1.2:1", true},
+		{"none accepts joins", members{self(old)}, own, "", false},
+		{
+			"different members first",
+			members{at(dialled, "10.0.0.1:1", "203.0.113.1:1", "203.0.113.2:1"), at(unknown, "203.0.113.3:1"), self(at(dialled, "203.0.113.4:1"))},
+			own, "203.0.113.4:1 203.0.113.1:1 203.0.113.2:1", false,
+		},
+	} {
+		if got, private := chooseAddresses(c.members, c.own); strings.Join(got, " ") != c.want || private != c.private {
+			t.Errorf("%s: %v, private: %v; want [%s], %v", c.name, got, private, c.want, c.private)
+		}
+	}
+}
