@@ -38,6 +38,7 @@ func (c *cursor) take(n int) []byte {
 	return out
 }
 
+//go:noinline // saves 2 KB in every program
 func (c *cursor) u8() uint8 {
 	if b := c.take(1); b != nil {
 		return b[0]
@@ -45,6 +46,7 @@ func (c *cursor) u8() uint8 {
 	return 0
 }
 
+//go:noinline // saves 2 KB in every program
 func (c *cursor) u16() uint16 {
 	if b := c.take(2); b != nil {
 		return binary.BigEndian.Uint16(b)
