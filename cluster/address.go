@@ -86,13 +86,7 @@ func (r *run) observeAddrs(inner p2p.Protocol) p2p.Protocol {
 			return inner.Run(peer, rw)
 		}
 		datagrams, _ := rw.(p2p.Datagrams)
-		r.mu.Lock()
-		session := r.observed.add(observation{
-			by: peer.ID(), dialled: !peer.Inbound(), tcp: peer.Stats().Carrier != "quic",
-			seen: peer.Hello().You, local: peer.LocalAddr().Addr(), remote: peer.RemoteAddr().Addr(), datagrams: datagrams,
-		})
-		r.advertiseObservedLocked()
-		r.mu.Unlock()
+		session := r.observe(peer, datagrams)
 		err := inner.Run(peer, rw)
 		r.mu.Lock()
 		r.observed.end(session, time.Now())
@@ -100,6 +94,27 @@ func (r *run) observeAddrs(inner p2p.Protocol) p2p.Protocol {
 		return err
 	}
 	return outer
+}
+
+// observe records what a new direct session shows.
+func (r *run) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessionID {
+	remote := plain(peer.RemoteAddr().Addr())
+	member := r.member(peer.ID())
+	ob := observation{
+		by: peer.ID(), dialled: !peer.Inbound(), tcp: peer.Stats().Carrier != "quic",
+		seen: peer.Hello().You, local: plain(peer.LocalAddr().Addr()), remote: remote,
+		source: r.source(remote), listed: hasAddr(member.Addresses, remote), peer: peer, datagrams: datagrams,
+	}
+	r.mu.Lock()
+	left, moved := r.observed.contradict(&ob)
+	session := r.observed.add(ob)
+	r.advertiseObservedLocked()
+	r.mu.Unlock()
+	if moved {
+		r.log.Info("the address of the router has changed", "addr", ob.seen.Addr().String())
+		r.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
+	}
+	return session
 }
 
 // recordDialled records that a node has connected to an address of this machine over TCP, even if it
@@ -150,7 +165,7 @@ type observedAddrs struct {
 	mapped    []netip.AddrPort // external addresses that a router forwards to the listener
 	trusted   map[node.ID]bool // see run.trust
 	dialled   []dialledAddr    // addresses of this machine to which others have connected over TCP
-	all       []observation
+	all       []*observation
 	last      sessionID
 }
 
@@ -174,7 +189,60 @@ type observation struct {
 	tcp     bool
 	ended   time.Time // zero during the session
 
+	source  netip.Addr // from which the system sends to remote, when it was last asked; zero: no route
+	listed  bool       // the member's record has remote
+	doubted bool       // this node may have moved since, so the addresses do not count
+
+	peer      *p2p.Peer
 	datagrams p2p.Datagrams // of the session; nil if it has none
+}
+
+// contradict compares a new session with the last one between the same addresses. If the member now sees
+// this node at another address, the router has changed its own, and all observations of the old one are
+// doubted. Otherwise they would outvote the new one until observationTTL.
+func (o *observedAddrs) contradict(now *observation) (left netip.Addr, moved bool) {
+	i := slices.IndexFunc(o.all, func(ob *observation) bool {
+		return ob.by == now.by && ob.local == now.local && ob.remote == now.remote && !ob.doubted
+	})
+	if i < 0 {
+		return left, false
+	}
+	left, seen := o.all[i].seen.Addr(), plain(now.seen.Addr())
+	if !left.IsValid() || !dialable(seen) || seen == left {
+		return left, false
+	}
+	for _, ob := range o.all {
+		ob.doubted = ob.doubted || ob.seen.Addr() == left
+	}
+	return left, true
+}
+
+// setSource records a new route for the sessions with a local address. They are doubted if it begins at
+// another one.
+func (o *observedAddrs) setSource(local, source netip.Addr) {
+	for _, ob := range o.all {
+		if ob.local == local {
+			ob.source, ob.doubted = source, ob.doubted || source.IsValid() && source != local
+		}
+	}
+}
+
+// confirm lets an observation count again, because its session still works.
+func (o *observedAddrs) confirm(session sessionID) {
+	for _, ob := range o.all {
+		ob.doubted = ob.doubted && ob.session != session
+	}
+}
+
+// routes returns an observation for each local address that is not doubted: the oldest, so that it is the
+// same each time.
+func (o *observedAddrs) routes() (list []*observation) {
+	for _, ob := range o.all {
+		if !ob.doubted && !slices.ContainsFunc(list, func(l *observation) bool { return l.local == ob.local }) {
+			list = append(list, ob)
+		}
+	}
+	return list
 }
 
 // add records a new session with a member. If this node has dialled over TCP, the port that the
@@ -190,11 +258,11 @@ func (o *observedAddrs) add(ob observation) sessionID {
 	if !dialable(ob.seen.Addr()) {
 		ob.seen = netip.AddrPort{}
 	}
-	o.all = slices.DeleteFunc(o.all, func(old observation) bool { return old.by == ob.by })
+	o.all = slices.DeleteFunc(o.all, func(old *observation) bool { return old.by == ob.by })
 	if len(o.all) >= maxObservations {
 		o.all = slices.Delete(o.all, 0, 1)
 	}
-	o.all = append(o.all, ob)
+	o.all = append(o.all, &ob)
 	return ob.session
 }
 
@@ -220,18 +288,18 @@ func (o *observedAddrs) addDialled(at, by netip.Addr) {
 
 // end records the end of a session. It has no effect if the member has a newer one.
 func (o *observedAddrs) end(session sessionID, now time.Time) {
-	for i := range o.all {
-		if o.all[i].session == session {
-			o.all[i].ended = now
+	for _, ob := range o.all {
+		if ob.session == session {
+			ob.ended = now
 		}
 	}
 }
 
 // setUDP records at which address a member sees this node's UDP port.
 func (o *observedAddrs) setUDP(by node.ID, at netip.AddrPort) {
-	for i := range o.all {
-		if o.all[i].by == by && o.all[i].ended.IsZero() && dialable(at.Addr()) {
-			o.all[i].udp = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+	for _, ob := range o.all {
+		if ob.by == by && ob.ended.IsZero() && dialable(at.Addr()) {
+			ob.udp = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 		}
 	}
 }
@@ -249,7 +317,7 @@ func (o *observedAddrs) setMapped(old, at netip.AddrPort) {
 func dialable(a netip.Addr) bool { return a.IsValid() && !a.IsUnspecified() && !a.IsMulticast() }
 
 func (o *observedAddrs) expire(now time.Time) {
-	o.all = slices.DeleteFunc(o.all, func(ob observation) bool { return !ob.ended.IsZero() && now.Sub(ob.ended) > observationTTL })
+	o.all = slices.DeleteFunc(o.all, func(ob *observation) bool { return !ob.ended.IsZero() && now.Sub(ob.ended) > observationTTL })
 }
 
 // hosts returns the addresses to advertise: those that a router forwards, those that members outside
@@ -283,14 +351,14 @@ func (o *observedAddrs) own() []netip.AddrPort {
 	if at := o.listening; !at.Addr().IsUnspecified() {
 		return []netip.AddrPort{at}
 	}
-	own := o.ranked(func(ob observation) netip.AddrPort { return netip.AddrPortFrom(ob.local, 0) }, 1)
+	own := o.ranked(func(ob *observation) netip.AddrPort { return netip.AddrPortFrom(ob.local, 0) }, 1)
 	return own[:min(len(own), maxOwn)]
 }
 
 // outside returns the addresses at which enough members see this node, or else the one that a
 // trusted member sees. A router that uses a different port for each peer has no useful one.
 func (o *observedAddrs) outside() []netip.AddrPort {
-	all := o.confirmed(func(ob observation) netip.AddrPort {
+	all := o.confirmed(func(ob *observation) netip.AddrPort {
 		if ob.udp.IsValid() {
 			return ob.udp
 		}
@@ -301,7 +369,7 @@ func (o *observedAddrs) outside() []netip.AddrPort {
 
 // confirmed returns the addresses with enough observers, or else, if one may do, the one that a
 // trusted member sees.
-func (o *observedAddrs) confirmed(addr func(observation) netip.AddrPort, oneMayDo bool) []netip.AddrPort {
+func (o *observedAddrs) confirmed(addr func(*observation) netip.AddrPort, oneMayDo bool) []netip.AddrPort {
 	if o.listening.Addr().IsLoopback() {
 		return nil
 	}
@@ -309,7 +377,7 @@ func (o *observedAddrs) confirmed(addr func(observation) netip.AddrPort, oneMayD
 	if len(all) > 0 || !oneMayDo {
 		return all
 	}
-	all = o.ranked(func(ob observation) netip.AddrPort {
+	all = o.ranked(func(ob *observation) netip.AddrPort {
 		if !o.trusted[ob.by] {
 			return netip.AddrPort{}
 		}
@@ -323,7 +391,7 @@ func (o *observedAddrs) confirmed(addr func(observation) netip.AddrPort, oneMayD
 func (o *observedAddrs) portPerPeer() bool {
 	ports := make(map[netip.Addr]uint16)
 	for _, ob := range o.all {
-		if !ob.udp.IsValid() || !ob.ended.IsZero() {
+		if !ob.udp.IsValid() || !ob.ended.IsZero() || ob.doubted {
 			continue
 		}
 		if port, ok := ports[ob.udp.Addr()]; ok && port != ob.udp.Port() {
@@ -343,7 +411,7 @@ func (o *observedAddrs) reachable(now time.Time) bool {
 	if len(routers) == 0 {
 		return slices.ContainsFunc(o.dialled, o.provesReachable)
 	}
-	return slices.ContainsFunc(o.all, func(ob observation) bool {
+	return slices.ContainsFunc(o.all, func(ob *observation) bool {
 		return !ob.dialled && ob.tcp && slices.Contains(routers, ob.seen.Addr())
 	})
 }
@@ -364,13 +432,13 @@ func (o *observedAddrs) provesReachable(d dialledAddr) bool {
 
 // onOneMachine reports whether all members with a session are on this machine.
 func (o *observedAddrs) onOneMachine() bool {
-	return !slices.ContainsFunc(o.all, func(ob observation) bool { return !ob.local.IsLoopback() })
+	return !slices.ContainsFunc(o.all, func(ob *observation) bool { return !ob.local.IsLoopback() })
 }
 
 // routers returns the outside addresses that are not of this machine.
 func (o *observedAddrs) routers() (all []netip.Addr) {
-	for _, a := range o.confirmed(func(ob observation) netip.AddrPort { return netip.AddrPortFrom(ob.seen.Addr(), 0) }, true) {
-		if !slices.ContainsFunc(o.all, func(ob observation) bool { return ob.local == a.Addr() }) {
+	for _, a := range o.confirmed(func(ob *observation) netip.AddrPort { return netip.AddrPortFrom(ob.seen.Addr(), 0) }, true) {
+		if !slices.ContainsFunc(o.all, func(ob *observation) bool { return ob.local == a.Addr() }) {
 			all = append(all, a.Addr())
 		}
 	}
@@ -378,14 +446,14 @@ func (o *observedAddrs) routers() (all []netip.Addr) {
 }
 
 // ranked returns the addresses with enough observers, the most observed first.
-func (o *observedAddrs) ranked(addr func(observation) netip.AddrPort, least int) []netip.AddrPort {
+func (o *observedAddrs) ranked(addr func(*observation) netip.AddrPort, least int) []netip.AddrPort {
 	observers := make(map[netip.AddrPort]int)
 	for _, ob := range o.all {
 		a := addr(ob)
 		if a.Port() == 0 {
 			a = netip.AddrPortFrom(a.Addr(), o.listening.Port())
 		}
-		if dialable(a.Addr()) {
+		if dialable(a.Addr()) && !ob.doubted {
 			observers[a]++
 		}
 	}

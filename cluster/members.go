@@ -150,8 +150,12 @@ func (r *run) followEvents(events iter.Seq[gossip.Event]) {
 	for e := range events {
 		r.history.addEvent(e)
 		r.problems.note(&e)
+		if e.Kind == gossip.Joined {
+			r.addNewcomer(e.ID)
+		}
 		switch e.Kind {
 		case gossip.Joined, gossip.Returned, gossip.Changed:
+			r.recordChanged(e.ID)
 			r.server.Retry(e.ID)
 		}
 	}

@@ -263,7 +263,9 @@ type run struct {
 	// unreachable is whether others can neither dial this node nor use a relay.
 	unreachable atomic.Bool
 	draining    atomic.Bool
-	mustRestart atomic.Bool // whether there is a ProblemNewKey
+	mustRestart atomic.Bool   // whether there is a ProblemNewKey
+	moves       atomic.Uint64 // calls of moved
+	review      chan struct{} // see reviewReach
 	history     recorder
 	problems    problemTracker
 	// invitationProblems has a problemsFunc at a signer whose program has called Node.Invitations.
@@ -274,7 +276,8 @@ type run struct {
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	observed  observedAddrs
-	observing bool // whether to advertise the observed addresses
+	observing bool                  // whether to advertise the observed addresses
+	newcomers map[node.ID]time.Time // see addNewcomer
 }
 
 // Start reads the certificates, opens the listener and returns. The node then joins in the
@@ -325,7 +328,7 @@ func (n *Node) begin() (*run, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default())}
+	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default()), review: make(chan struct{}, 1), newcomers: make(map[node.ID]time.Time)}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	err := n.assembleWithInvitations(r)
 	if err == nil {
@@ -349,6 +352,8 @@ func (n *Node) begin() (*run, error) {
 	r.mapPorts()
 	if r.circuits != nil {
 		r.loops.Go(r.maintainReach)
+		heartbeat := withDefaults(n.Profile).Heartbeat
+		r.loops.Go(func() { r.watchNetwork(heartbeat) })
 	}
 	r.loops.Go(r.announcePorts)
 	if r.certs != nil && n.Name == "" {

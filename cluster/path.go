@@ -39,8 +39,8 @@ func (n *Node) Path(id node.ID) (p Path, ok bool) {
 	}
 	p = Path{Carrier: peer.Stats().Carrier, Relay: peer.Relay()}
 	if !p.Relay.IsZero() {
-		member, _ := r.gossip.Member(id)
-		p.NoDirect = noDirectPath(r.vantage(), &member, peer.DirectErr())
+		member := r.member(id)
+		p.NoDirect = noDirectPath(r.vantage(), member, peer.DirectErr())
 	}
 	return p, true
 }
@@ -53,7 +53,7 @@ type vantage struct {
 }
 
 func (r *run) vantage() *vantage {
-	self, _ := r.gossip.Member(r.ref.ID)
+	self := r.member(r.ref.ID)
 	v := &vantage{Reach: self.Reach, hosts: self.Addresses}
 	r.mu.Lock()
 	defer r.mu.Unlock()

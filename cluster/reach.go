@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"kith/gossip"
-	"kith/internal/deadline"
 	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
@@ -83,7 +82,10 @@ func (r *run) maintainReach() {
 			}
 		}
 		if first.Err() != nil || c.published.Relay || len(c.published.Relays) == maxRelays {
-			deadline.Sleep(r.ctx, reachInterval)
+			select {
+			case <-r.review:
+			case <-r.ctx.Done():
+			}
 			continue
 		}
 		select {
@@ -91,6 +93,14 @@ func (r *run) maintainReach() {
 		case <-time.After(firstInterval):
 		case <-first.Done():
 		}
+	}
+}
+
+// reviewReach wakes maintainReach. watchNetwork calls it every reachInterval.
+func (r *run) reviewReach() {
+	select {
+	case r.review <- struct{}{}:
+	default:
 	}
 }
 
@@ -177,7 +187,10 @@ func (r *run) readOutsidePorts() {
 
 // chooseRelays keeps the relays that still work, and adds the nearest others.
 func (c *reacher) chooseRelays() {
-	maps.DeleteFunc(c.failed, func(_ node.ID, at time.Time) bool { return time.Since(at) >= relayRetry })
+	maps.DeleteFunc(c.failed, func(id node.ID, at time.Time) bool {
+		p := c.run.server.Peer(id)
+		return time.Since(at) >= relayRetry || p != nil && !isRelayed(p)
+	})
 	members := c.run.gossip.Members()
 	c.release(func(l *relayLease) bool {
 		m := slices.IndexFunc(members, func(m gossip.Member) bool { return m.ID == l.id })
@@ -241,7 +254,7 @@ func mix(a, b node.ID) uint64 {
 const (
 	// maxCandidates limits the relays that are dialled in one round.
 	maxCandidates = 4
-	// relayRetry is how long a relay that could not be dialled is left out.
+	// relayRetry is how long a relay that could not be dialled is left out, unless it gets a direct session.
 	relayRetry = 30 * time.Second
 	// nearby is a difference between round-trip times that does not matter.
 	nearby = 10 * time.Millisecond
@@ -300,7 +313,7 @@ func (c *reacher) learnPort(now time.Time) {
 func (r *run) openDatagrams(l *relayLease) {
 	defer l.tried.Store(true)
 	r.mu.Lock()
-	i := slices.IndexFunc(r.observed.all, func(ob observation) bool { return ob.by == l.id && ob.ended.IsZero() })
+	i := slices.IndexFunc(r.observed.all, func(ob *observation) bool { return ob.by == l.id && ob.ended.IsZero() })
 	var datagrams p2p.Datagrams
 	if i >= 0 {
 		datagrams = r.observed.all[i].datagrams

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/deadline"
 	"kith/internal/dialrace"
 	"kith/mtls"
 	"kith/node"
@@ -27,13 +28,52 @@ type punchingTransport struct {
 // round trips or not at all, and each second costs 4 kB.
 const punchTime = 2 * time.Second
 
+// Dial starts again when there is a better way to the member. All callers share a dial, so one that waits
+// at an old address would keep them from the new one.
 func (t *punchingTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
-	m, ok := t.run.gossip.Member(n.ID)
-	if !ok || len(m.Reach.Relays) == 0 {
+	for {
+		m := t.run.member(n.ID)
+		if m.State == gossip.Unknown {
+			return t.Transport.Dial(ctx, n)
+		}
+		attempt, cancel := context.WithCancelCause(ctx)
+		moves := t.run.moves.Load()
+		t.run.loops.Go(func() { cancel(t.run.awaitOutdated(attempt, m, moves)) })
+		s, err := t.dial(attempt, n, m)
+		cancel(nil)
+		if err == nil || context.Cause(attempt) != errOutdated {
+			return s, err
+		}
+		if now := t.run.member(n.ID); !slices.Equal(now.Addresses, m.Addresses) {
+			n = &node.Node{ID: n.ID, Scheme: n.Scheme, Hosts: now.Addresses}
+		}
+	}
+}
+
+var errOutdated = errors.New("an address has changed")
+
+// outdatedEvery is how often a dial is reviewed. Those within a data centre end before the first time.
+const outdatedEvery = 100 * time.Millisecond
+
+// awaitOutdated returns errOutdated when this node has moved, or the member has a new address or its first
+// relay. It returns nil when ctx ends.
+func (r *run) awaitOutdated(ctx context.Context, was *gossip.Member, moves uint64) error {
+	for deadline.Sleep(ctx, outdatedEvery) {
+		m := r.member(was.ID)
+		added := slices.ContainsFunc(m.Addresses, func(a string) bool { return !slices.Contains(was.Addresses, a) })
+		if added || len(was.Reach.Relays) == 0 && len(m.Reach.Relays) > 0 || r.moves.Load() != moves {
+			return errOutdated
+		}
+	}
+	return nil
+}
+
+func (t *punchingTransport) dial(ctx context.Context, n *node.Node, m *gossip.Member) (p2p.Session, error) {
+	if len(m.Reach.Relays) == 0 {
 		return t.Transport.Dial(ctx, n)
 	}
 	if p := t.run.server.Peer(n.ID); p != nil && !p.Relay().IsZero() {
-		if why := cannotPunch(t.run.vantage(), &m); why != "" {
+		if why := cannotPunch(t.run.vantage(), m); why != "" {
 			return nil, errors.New(why)
 		}
 		var cancel context.CancelFunc
@@ -44,19 +84,35 @@ func (t *punchingTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session
 	return t.Punch(ctx, n)
 }
 
-// dialBack dials a member that has requested it. If there is a direct session already, the member only
-// wants to know whether others can dial it.
+// dialBack dials a member that has requested it. If there is a direct session that works, the member only
+// wants to know whether others can dial it. A new session is not verified, because the request may have
+// been slower than the dial.
 func (r *run) dialBack(ctx context.Context, n *node.Node) {
-	if p := r.server.Peer(n.ID); p != nil && p.Relay().IsZero() {
-		r.mtls.Probe(ctx, n)
-		return
+	if p := r.server.Peer(n.ID); p != nil && !isRelayed(p) {
+		if time.Since(p.Since()) < punchTime || verify(ctx, p) == nil {
+			r.mtls.Probe(ctx, n)
+			return
+		}
+		n = &node.Node{ID: n.ID} // its record may have changed meanwhile
 	}
+	r.dialDirect(ctx, n)
+}
+
+func (r *run) dialDirect(ctx context.Context, n *node.Node) {
 	lease, err := r.server.DialDirect(ctx, n)
 	if err != nil {
-		r.log.Debug("cannot dial back", "peer", n.Short(), "err", err)
+		r.log.Debug("direct dial failed", "peer", n.Short(), "err", err)
 		return
 	}
 	lease.Release()
+}
+
+// member returns a member whose State is Unknown if there is none.
+//
+//go:noinline // saves 3 KB in every program
+func (r *run) member(id node.ID) *gossip.Member {
+	m, _ := r.gossip.Member(id)
+	return &m
 }
 
 // A relayTransport opens sessions through members that relay. The two ends authenticate each other
@@ -81,6 +137,9 @@ func (t *relayTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, e
 	if len(relays) == 0 {
 		return nil, fmt.Errorf("cluster: dial %s: %w", n.Short(), errNoRelay)
 	}
+	if err := t.awaitPunch(ctx, n.ID); err != nil {
+		return nil, err
+	}
 	return dialrace.Dial(ctx, relays, func(ctx context.Context, through node.ID) (p2p.Session, error) {
 		return t.dialThrough(ctx, through, n.ID)
 	}, func(s p2p.Session) { s.Close(p2p.DiscRequested) })
@@ -95,12 +154,28 @@ func (t *relayTransport) awaitRelays(ctx context.Context, id node.ID) {
 	ctx, cancel := context.WithTimeout(ctx, joining)
 	defer cancel()
 	for range t.run.gossip.Watch(ctx) {
-		m, ok := t.run.gossip.Member(id)
-		joins := ok && m.State == gossip.Alive && time.Since(m.Since) < joining
+		m := t.run.member(id)
+		joins := m.State == gossip.Alive && time.Since(m.Since) < joining
 		if !joins || m.Reach.Relay || len(m.Reach.Relays) > 0 {
 			return
 		}
 	}
+}
+
+// awaitPunch dials a newcomer directly first, unless that is hopeless. No hole opens before each side has
+// the other's addresses and relays, so the relayed dial would win; and the first direct dial may have failed
+// because the member had no address yet.
+func (t *relayTransport) awaitPunch(ctx context.Context, id node.ID) error {
+	m := t.run.member(id)
+	t.run.mu.Lock()
+	wait := joining - time.Since(t.run.newcomers[id])
+	t.run.mu.Unlock()
+	if wait > 0 && cannotPunch(t.run.vantage(), m) == "" {
+		punch, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		t.run.dialDirect(punch, &node.Node{ID: id})
+	}
+	return ctx.Err()
 }
 
 // relaysFor returns the relays that the node has named, and then others: a node that has just joined has
@@ -109,7 +184,7 @@ func (t *relayTransport) relaysFor(id node.ID) (relays []node.ID) {
 	if id.IsZero() {
 		return nil
 	}
-	m, _ := t.run.gossip.Member(id)
+	m := t.run.member(id)
 	for _, r := range m.Reach.Relays {
 		if r != t.ID() { // this node relays for it, and has lost the session
 			relays = append(relays, r)
@@ -123,8 +198,7 @@ func (t *relayTransport) relaysFor(id node.ID) (relays []node.ID) {
 func (t *relayTransport) otherRelays(id node.ID, named []node.ID) (ids []node.ID) {
 	rtt := make(map[node.ID]time.Duration)
 	for _, p := range t.run.server.Peers() {
-		m, ok := t.run.gossip.Member(p.ID())
-		if ok && m.Reach.Relay && p.Relay().IsZero() && p.ID() != id && !slices.Contains(named, p.ID()) {
+		if t.run.member(p.ID()).Reach.Relay && p.Relay().IsZero() && p.ID() != id && !slices.Contains(named, p.ID()) {
 			ids = append(ids, p.ID())
 			rtt[p.ID()] = p.Stats().RTT
 		}

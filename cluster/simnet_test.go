@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -98,10 +99,12 @@ func (f *simNet) at(addr netip.Addr) *machine {
 // A machine is the network of one process and ends with it. It implements mtls.Network.
 type machine struct {
 	*simNet
-	addr netip.Addr
+	addr     netip.Addr
+	wildcard bool // listeners do not show addr, so that the node has to find it out
 
 	// Protected by simNet.mu.
 	router          *simRouter // nil: on the internet
+	roamed          netip.Addr // see roam
 	killed, crashed bool
 	port            uint16 // the last one that was assigned
 	listeners       map[uint16]*listener
@@ -216,6 +219,7 @@ func (m *machine) tryConnect(from, to netip.AddrPort, rng *rand.Rand) (c net.Con
 		return nil, there + back, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
 	near, far := connect(m, peer, from, to)
+	near.local = netip.AddrPortFrom(m.Source(context.Background(), to), from.Port())
 	far.remote, far.local = m.outsideAddr(from, peer), netip.AddrPortFrom(peer.addr, port)
 	select {
 	case l.queue <- far:
@@ -279,7 +283,12 @@ func (l *listener) Close() error {
 	return nil
 }
 
-func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.addr) }
+func (l *listener) Addr() net.Addr {
+	if l.m.wildcard {
+		return &net.TCPAddr{IP: net.IPv4zero, Port: int(l.addr.Port())}
+	}
+	return net.TCPAddrFromAddrPort(l.addr)
+}
 
 // A conn is one end of a TCP connection.
 type conn struct {
@@ -287,11 +296,12 @@ type conn struct {
 	in, out *stream
 	local   netip.AddrPort
 	remote  netip.AddrPort
+	resets  atomic.Bool // see renumber
 }
 
 func connect(m, peer *machine, from, to netip.AddrPort) (near, far *conn) {
 	there, back := newStream(m, peer, m.rng(from, to)), newStream(peer, m, m.rng(to, from))
-	near, far = &conn{m, peer, back, there, from, to}, &conn{peer, m, there, back, to, from}
+	near, far = &conn{m: m, peer: peer, in: back, out: there, local: from, remote: to}, &conn{m: peer, peer: m, in: there, out: back, local: to, remote: from}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range []*conn{near, far} {
@@ -307,6 +317,10 @@ func (c *conn) Read(b []byte) (int, error) { return c.in.read(b) }
 func (c *conn) Write(b []byte) (int, error) {
 	if now := c.m.at(c.peer.addr); now != c.peer && c.m.passes(c.m, now) {
 		c.abort(syscall.ECONNRESET) // the restarted machine does not know the connection
+	}
+	if c.resets.Swap(false) {
+		took, _ := c.m.transit(c.m.rng(c.local, c.remote))
+		time.AfterFunc(2*took, func() { c.abort(syscall.ECONNRESET) })
 	}
 	return c.out.write(b)
 }
@@ -358,6 +372,7 @@ const (
 type stream struct {
 	from, to *machine
 	rng      *rand.Rand
+	cut      atomic.Bool // nothing arrives any more
 
 	mu       sync.Mutex    // protects the fields below
 	change   chan struct{} // closed and replaced when anything below changes
@@ -414,7 +429,7 @@ func (h *stream) arrivedLocked() (s *segment, wait time.Duration) {
 	if wait = time.Until(s.at); wait > 0 {
 		return nil, wait
 	}
-	if !h.from.passes(h.from, h.to) {
+	if h.cut.Load() || !h.from.passes(h.from, h.to) {
 		wait = retransmit << min(s.tries, 9)
 		s.at, s.tries = time.Now().Add(wait), s.tries+1
 		return nil, wait

@@ -1,6 +1,10 @@
 package cluster_test
 
-import "net/netip"
+import (
+	"cmp"
+	"context"
+	"net/netip"
+)
 
 // A simRouter is a home router in a simNet. Machines behind it reach the outside with its address, and
 // each other directly. Terms of RFC 4787: a router has endpoint-independent mapping if it uses one
@@ -95,7 +99,7 @@ func (f *simNet) enter(from *machine, seenAs, to netip.AddrPort, udp bool) (m *m
 		if m := r.forward[to.Port()]; m != nil {
 			return m, to.Port(), false
 		}
-		if p := r.in[to.Port()]; udp && p != nil && (r.kind == fullCone || p.contacted[seenAs]) {
+		if p := r.in[to.Port()]; udp && p != nil && f.machines[p.inside.Addr()].router == r && (r.kind == fullCone || p.contacted[seenAs]) {
 			return f.machines[p.inside.Addr()], p.inside.Port(), false
 		}
 		return nil, 0, r.refuses
@@ -116,6 +120,45 @@ func (m *machine) outsideAddr(from netip.AddrPort, peer *machine) netip.AddrPort
 	}
 	m.router.last++
 	return netip.AddrPortFrom(m.router.addr, m.router.last)
+}
+
+// renumber gives a router another outside address. Peers reset the TCP connections through it when they
+// receive the next packet.
+func (f *simNet) renumber(r *simRouter, addr string) {
+	f.forget(r)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.routers, r.addr)
+	r.addr = netip.MustParseAddr(addr)
+	f.routers[r.addr] = r
+	for _, m := range f.machines {
+		for c := range m.open {
+			if m.router == r && c.peer.router != r {
+				c.in.cut.Store(true)
+				c.out.cut.Store(true)
+				c.resets.Store(true)
+			}
+		}
+	}
+}
+
+// roam connects a machine to another router. No packet of its TCP connections passes any more. It keeps
+// the address that identifies it in the simNet, but Source returns the new one.
+func (m *machine) roam(r *simRouter, addr string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.router, m.roamed = r, netip.MustParseAddr(addr)
+	for c := range m.open {
+		c.in.cut.Store(true)
+		c.out.cut.Store(true)
+	}
+}
+
+// Source is the optional method of mtls.Network.
+func (m *machine) Source(context.Context, netip.AddrPort) netip.Addr {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return cmp.Or(m.roamed, m.addr)
 }
 
 // forget removes the mappings of a router, as a restart does.

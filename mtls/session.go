@@ -174,6 +174,7 @@ func (s *session) Open(channels []p2p.Channel) ([]p2p.MsgReadWriter, error) {
 	s.opened, s.channels = true, list
 	s.datagrams.channels.Store(&list)
 	s.running.Store(2)
+	s.t.addRunning(s)
 	s.loops.Add(1)
 	go s.readLoop()
 	s.loops.Go(s.writeLoop)
@@ -299,6 +300,7 @@ func drain(conn io.Reader) {
 type keepalive struct {
 	received atomic.Int64 // when data was last received
 	pinged   atomic.Int64 // when the last ping was sent
+	ponged   atomic.Int64 // when the last ping that has an answer was sent
 	rtt      atomic.Int64 // the last round-trip time; 0 if none was measured
 	timer    *time.Timer  // protected by session.mu; nil before Open
 }
@@ -360,6 +362,7 @@ func (k *keepalive) ping(now time.Duration) uint64 {
 
 // pong measures the round-trip time if the payload is that of the last ping.
 func (k *keepalive) pong(payload uint64, now time.Duration) {
+	k.ponged.Store(int64(payload))
 	if pinged := k.pinged.Load(); pinged > 0 && uint64(pinged) == payload {
 		k.rtt.Store(max(int64(now)-pinged, 1))
 	}

@@ -61,6 +61,7 @@ type Transport struct {
 
 	mu       sync.Mutex               // protects the fields below; never held while waiting
 	sessions map[sessionName]*session // accepted on TCP; a datagram connection finds its session here
+	running  map[*session]bool        // from Open until they have ended
 	sockets  []*socket                // UDP ports that are in use
 	dialling map[netip.AddrPort]bool  // local addresses of our TCP handshakes that are in progress
 	logged   map[string]time.Time     // see mayLog
@@ -102,7 +103,8 @@ func (t *Transport) mayLog(problem string) bool {
 
 // A Network makes connections and sockets like net.Dialer and net.ListenConfig. The network is
 // "tcp" or "udp", the address "host:port" with an IP address. The results must have addresses of
-// type *net.TCPAddr or *net.UDPAddr. The methods are called concurrently.
+// type *net.TCPAddr or *net.UDPAddr. The methods are called concurrently. For an optional method,
+// see [Transport.Source].
 type Network interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 	Listen(ctx context.Context, network, address string) (net.Listener, error)

@@ -82,7 +82,8 @@ type Session interface {
 	// Hello exchanges hellos and calls decide with the peer's. If decide returns an error, Hello
 	// sends it to the peer and returns it. If the transport supports it, the accepting side sends
 	// its hello only after decide, so that Hello of the dialling side returns the rejection. After
-	// an error the session is closed.
+	// an error the session is closed. If decide returns DiscAlreadyConnected and the other session
+	// then turns out to have failed, Hello may call decide again.
 	Hello(ctx context.Context, ours Hello, decide func(theirs Hello) error) (Hello, error)
 	// Open starts reading and returns a MsgReadWriter for each channel. Both sides pass the
 	// channels in the same order.

@@ -1,0 +1,267 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"kith/mtls"
+	"kith/node"
+	"kith/p2p"
+)
+
+// This file notices that the path of a session has changed. Without it, the session would block new ones
+// until its timeout.
+//
+//	evidence                                              sessions that are verified
+//	the system sends from another address                 those with the old local address
+//	a member sees this node at another address            those that have seen the old one
+//	the machine has slept                                 all
+//	a member's record no longer has an address            that with the member at this address
+//	a member with a session asks to be dialled (relay.go)
+//	or dials (package mtls)                               that with the member
+//
+// A session that answers a ping stays. Another one ends with a timeout, which does not count against the
+// member in failure detection, and the member is dialled again.
+
+const (
+	// minSleep is the shortest sleep that is noticed. After a shorter one, sessions recover by themselves.
+	minSleep = 5 * time.Second
+	// overdue is more than heartbeats are usually late.
+	overdue = 100 * time.Millisecond
+	// listEvery is how often the addresses of the machine are listed while a session is relayed. Unlike
+	// asking for a route, that takes longer with each interface.
+	listEvery = 5 * time.Second
+)
+
+// A networkWatch looks for changes of this machine. It shares its timer with maintainReach, and sends
+// nothing while sessions work. One goroutine uses it.
+type networkWatch struct {
+	run    *run
+	looked time.Time
+	listed time.Time
+	addrs  []netip.Addr // of the machine; nil while no session is relayed
+}
+
+// watchNetwork runs until the node ends.
+func (r *run) watchNetwork(heartbeat time.Duration) {
+	w := &networkWatch{run: r, looked: time.Now()}
+	tick := time.NewTicker(reachInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-r.ctx.Done():
+			return
+		}
+		now := time.Now()
+		w.checkSleep(now.Round(0).Sub(w.looked.Round(0)), now.Sub(w.looked))
+		w.looked = now
+		w.checkRoutes()
+		w.checkSilence(now, heartbeat)
+		w.checkAddrs(now)
+		r.expireNewcomers(now)
+		r.reviewReach()
+	}
+}
+
+// checkSleep compares how far the wall clock and the monotonic clock have advanced. On some systems the
+// latter stops during sleep, so sessions would not know how long they have been silent. Elsewhere, and
+// in a suspended process, their timers expire at once.
+func (w *networkWatch) checkSleep(wall, monotonic time.Duration) {
+	if slept := wall - monotonic; slept >= minSleep {
+		w.run.log.Info("the machine has slept, or its clock was set", "took", slept.Round(time.Second))
+		w.run.moved(func(*observation) bool { return true })
+	}
+}
+
+// checkRoutes asks for one route for each local address that sessions have used. While there is none, the
+// sessions are left alone: they could not be replaced, and the address may return.
+func (w *networkWatch) checkRoutes() {
+	r := w.run
+	r.mu.Lock()
+	routes := r.observed.routes()
+	r.mu.Unlock()
+	for _, old := range routes {
+		source := r.source(old.remote)
+		if source == old.source { // only this goroutine changes it
+			continue
+		}
+		uses := func(ob *observation) bool { return ob.local == old.local }
+		r.mu.Lock()
+		r.observed.setSource(old.local, source)
+		r.mu.Unlock()
+		if source.IsValid() {
+			r.log.Info("the address of this machine has changed", "addr", source.String())
+			r.moved(uses)
+			r.seekDirect()
+		}
+	}
+}
+
+// source returns the local address for packets to a member, or zero.
+func (r *run) source(to netip.Addr) netip.Addr {
+	if r.mtls == nil || !to.IsValid() || to.IsLoopback() {
+		return netip.Addr{}
+	}
+	const anyPort = 9
+	return plain(r.mtls.Source(r.ctx, netip.AddrPortFrom(to, anyPort)))
+}
+
+// checkSilence pings the relays if a heartbeat is overdue on all sessions over QUIC. When the router has a
+// new address, other routers drop these packets silently, but a relay resets its TCP connection, and the
+// next one shows the address. An idle connection would send its own ping only after 3 seconds.
+func (w *networkWatch) checkSilence(now time.Time, heartbeat time.Duration) {
+	r := w.run
+	self := r.member(r.ref.ID)
+	if len(self.Reach.Relays) == 0 {
+		return
+	}
+	silence := time.Duration(math.MaxInt64)
+	for _, p := range r.server.Peers() {
+		if p.Stats().Carrier == "quic" {
+			m := r.member(p.ID())
+			silence = min(silence, now.Sub(m.LastSeen))
+		}
+	}
+	if late := silence - heartbeat; late < overdue || late >= overdue+reachInterval { // once for each silence
+		return
+	}
+	for _, id := range self.Reach.Relays {
+		if s, ok := r.server.Peer(id).Session().(mtls.Verifier); ok {
+			s.Ping()
+		}
+	}
+}
+
+// checkAddrs looks for direct paths when the machine has an additional address.
+func (w *networkWatch) checkAddrs(now time.Time) {
+	if now.Sub(w.listed) < listEvery || w.run.mtls.Network != nil {
+		return
+	}
+	before := w.addrs
+	w.listed, w.addrs = now, nil
+	if !slices.ContainsFunc(w.run.server.Peers(), isRelayed) {
+		return
+	}
+	all, _ := net.InterfaceAddrs() // none if the system does not list them
+	for _, a := range all {
+		if p, err := netip.ParsePrefix(a.String()); err == nil && !p.Addr().IsLinkLocalUnicast() {
+			w.addrs = append(w.addrs, p.Addr())
+		}
+	}
+	if before != nil && slices.ContainsFunc(w.addrs, func(a netip.Addr) bool { return !slices.Contains(before, a) }) {
+		w.run.seekDirect()
+	}
+}
+
+func isRelayed(p *p2p.Peer) bool { return !p.Relay().IsZero() }
+
+// seekDirect dials all relayed peers directly.
+func (r *run) seekDirect() {
+	for _, p := range r.server.Peers() {
+		if isRelayed(p) {
+			r.loops.Go(func() { r.dialDirect(r.ctx, &node.Node{ID: p.ID()}) })
+		}
+	}
+}
+
+// moved is called when this node may be on another network. It verifies the affected sessions, and
+// forgets that dials have failed.
+func (r *run) moved(affected func(*observation) bool) {
+	r.moves.Add(1)
+	for _, m := range r.gossip.Members() {
+		r.server.Retry(m.ID)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, ob := range r.observed.all {
+		if affected(ob) {
+			r.startVerify(ob)
+		}
+	}
+}
+
+// recordChanged verifies the session with a member that has withdrawn the address of this session.
+func (r *run) recordChanged(id node.ID) {
+	m := r.member(id)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, ob := range r.observed.all {
+		if ob.by == id {
+			was := ob.listed
+			if ob.listed = hasAddr(m.Addresses, ob.remote); was && !ob.listed && ob.ended.IsZero() {
+				r.startVerify(ob)
+			}
+		}
+	}
+}
+
+func hasAddr(hosts []string, a netip.Addr) bool {
+	return slices.ContainsFunc(hosts, func(h string) bool {
+		at, err := netip.ParseAddrPort(h)
+		return err == nil && at.Addr() == a
+	})
+}
+
+// startVerify verifies the session of an observation in the background, and replaces it if the network
+// has ended it, now or earlier.
+func (r *run) startVerify(ob *observation) {
+	peer, session := ob.peer, ob.session
+	r.loops.Go(func() {
+		err := verify(r.ctx, peer)
+		switch {
+		case err == nil:
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.observed.confirm(session)
+		case errors.Is(err, p2p.DiscReadTimeout), errors.Is(err, p2p.DiscNetworkError):
+			r.redial(peer.ID())
+		}
+	})
+}
+
+// verify returns nil if the session with the peer works, and otherwise ends it.
+func verify(ctx context.Context, p *p2p.Peer) error {
+	if s, ok := p.Session().(mtls.Verifier); ok {
+		return s.Verify(ctx)
+	}
+	return p.Err()
+}
+
+// redial does not wait for the next heartbeat, because others reach this node through its sessions.
+func (r *run) redial(id node.ID) {
+	r.server.Retry(id)
+	lease, err := r.server.Dial(r.ctx, &node.Node{ID: id})
+	if err != nil {
+		r.log.Debug("cannot connect again", "peer", id.Short(), "err", err)
+		return
+	}
+	lease.Release()
+	r.reviewReach()
+}
+
+// addNewcomer records when this node has learned of a member, see awaitPunch. When this node joins, all
+// others are new to it.
+func (r *run) addNewcomer(id node.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.circuits != nil { // else nothing reads or expires them
+		r.newcomers[id] = time.Now()
+	}
+}
+
+// expireNewcomers keeps only those that have joined within the last joining.
+func (r *run) expireNewcomers(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, since := range r.newcomers {
+		if now.Sub(since) >= joining {
+			delete(r.newcomers, id)
+		}
+	}
+}

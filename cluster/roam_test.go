@@ -1,0 +1,192 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"kith/cluster"
+	"kith/gossip"
+	"kith/internal/slow"
+	"kith/mtls"
+)
+
+// routedCarriers are the routers of n1 and n2 that lead to each carrier between them.
+var routedCarriers = []struct {
+	name   string
+	a      natKind
+	public bool // n2 has no router
+}{{"tcp", portRestricted, true}, {"quic", portRestricted, false}, {"relay", symmetric, false}}
+
+func onAllAddresses(n *cluster.Node, _ int) {
+	n.Transport.(*mtls.Transport).Network.(*machine).wildcard = true
+}
+
+// onEachCarrier runs f with a node a behind a router of this kind, which has a session with b.
+func onEachCarrier(t *testing.T, f func(t *testing.T, c *simCluster, a, b *simNode, kind natKind)) {
+	for _, carrier := range routedCarriers {
+		t.Run(carrier.name, func(t *testing.T) {
+			t.Parallel()
+			routers := func(net *simNet) []*simRouter {
+				all := []*simRouter{net.route("203.0.113.1", carrier.a), nil}
+				if !carrier.public {
+					all[1] = net.route("203.0.113.2", portRestricted)
+				}
+				return all
+			}
+			behindRouters(t, routers, func(t *testing.T, c *simCluster) {
+				a, b := c.all[1], c.all[2]
+				hasCarrier := func() bool { return a.Server().Peer(b.ID().ID).Stats().Carrier == carrier.name }
+				eventually(t, time.Second, "the carrier is "+carrier.name, hasCarrier)
+				f(t, c, a, b, carrier.a)
+				eventually(t, 3*time.Second, "the carrier is "+carrier.name+" again", hasCarrier)
+			}, onAllAddresses)
+		})
+	}
+}
+
+// wantReplyWithin calls every 100 ms, because calls on a session that has lost its path wait.
+func (s *simNode) wantReplyWithin(limit time.Duration, to *simNode) {
+	t := s.cluster.t
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	began := time.Now()
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		go func() {
+			if client, err := s.Connect(ctx, to.ID(), 8080); err == nil {
+				defer client.Close()
+				if _, err := client.Request(ctx, nil); err == nil {
+					cancel()
+				}
+			}
+		}()
+	}
+	if took := time.Since(began); took > limit {
+		t.Errorf("the first reply from %s to %s came after %v, want at most %v", to.name, s.name, took, limit)
+	}
+}
+
+func TestRoam_NewAddress(t *testing.T) {
+	slow.Test(t)
+	changes := map[string]func(c *simCluster, a *simNode, kind natKind){
+		"router": func(c *simCluster, _ *simNode, _ natKind) { c.net.renumber(c.routers[1], "203.0.113.9") },
+		"laptop": func(c *simCluster, a *simNode, kind natKind) {
+			a.m.roam(c.net.route("203.0.113.9", kind), "192.168.9.2")
+		},
+	}
+	for name, change := range changes {
+		t.Run(name, func(t *testing.T) {
+			onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, kind natKind) {
+				time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1001 * time.Millisecond))) // just after a look at the routes
+				change(c, a, kind)
+				back := make(chan struct{})
+				go func() {
+					defer close(back)
+					b.wantReplyWithin(3*time.Second, a)
+				}()
+				a.wantReplyWithin(3*time.Second, b)
+				<-back
+				time.Sleep(10 * time.Second)
+				c.wantNoFalseDeaths()
+				if m, _ := b.Member(a.ID().ID); slices.Contains(m.Addresses, "203.0.113.1:38080") {
+					t.Errorf("%s still publishes its old address: %v", a.name, m.Addresses)
+				}
+			})
+		})
+	}
+}
+
+// A new default route, as with a cable in addition to Wi-Fi, does not end sessions that still work.
+func TestRoam_KeepsWorkingSessions(t *testing.T) {
+	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {
+		before := a.Server().Peers()
+		a.m.mu.Lock()
+		a.m.roamed = simAddr(99).Addr()
+		a.m.mu.Unlock()
+		time.Sleep(4 * time.Second)
+		for _, p := range before {
+			if p.Err() != nil && p.Relay().IsZero() {
+				t.Errorf("the session with %s has ended: %v", p.Name(), p.Err())
+			}
+		}
+	})
+}
+
+// A pair that began on a relay has left a datagram connection to it, which carries the heartbeats and
+// follows a new address silently. So the TCP connection is idle.
+func TestRoam_NewAddressWithIdleRelay(t *testing.T) {
+	routers := func(net *simNet) []*simRouter {
+		return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
+	}
+	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
+		a, b := c.all[1], c.all[2]
+		c.net.block(a.m, b.m)
+		relay := a.Server().Peer(c.all[0].ID().ID)
+		eventually(t, 30*time.Second, "datagrams to the relay", func() bool { return relay.Stats().DatagramCarrier != "" })
+		c.net.heal()
+		time.Sleep(time.Minute)
+		received := relay.Stats().BytesIn
+		eventually(t, 4*time.Second, "something arrives", func() bool { return relay.Stats().BytesIn > received })
+		c.net.renumber(c.routers[1], "203.0.113.9")
+		a.wantReplyWithin(3*time.Second, b)
+	})
+}
+
+// While a machine sleeps, its router forgets the connections.
+func TestRoam_Wake(t *testing.T) {
+	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {
+		a.m.roam(c.routers[1], a.m.addr.String())
+		c.net.forget(c.routers[1])
+		cluster.CheckSleep(a.Node, 5*time.Minute, time.Second)
+		a.wantReplyWithin(2*time.Second, b)
+	})
+}
+
+// Without evidence of a new address, a silent session has its usual time.
+func TestRoam_OutageKeepsItsTiming(t *testing.T) {
+	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {
+		p := a.Server().Peer(b.ID().ID)
+		c.net.partition([]*machine{a.m})
+		cluster.CheckSleep(a.Node, 3*time.Second, time.Second) // a small step of the clock
+		time.Sleep(3 * time.Second)
+		c.net.heal()
+		time.Sleep(10 * time.Second)
+		if p.Err() != nil {
+			t.Errorf("the session has ended: %v", p.Err())
+		}
+	})
+}
+
+func TestRoam_NewMemberIsDirectFromTheStart(t *testing.T) {
+	slow.Test(t)
+	for _, delay := range []time.Duration{time.Millisecond, 25 * time.Millisecond} {
+		t.Run(fmt.Sprint(delay), func(t *testing.T) {
+			routers := func(net *simNet) []*simRouter {
+				return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
+			}
+			behindRouters(t, routers, func(t *testing.T, c *simCluster) {
+				c.net.setConditions(delay, delay/4, 0)
+				c.routers = append(c.routers, c.net.route("203.0.113.3", portRestricted))
+				joined := c.add()
+				time.Sleep(500*time.Millisecond + 20*delay)
+				for _, s := range c.all[1:3] {
+					if got := joined.Server().Peer(s.ID().ID).Stats().Carrier; got != "quic" {
+						t.Errorf("the session with %s has the carrier %q, want quic", s.name, got)
+					}
+				}
+				time.Sleep(3 * time.Second)
+				if n := joined.Stats().Server.Connected; n != 3 {
+					t.Errorf("the new member has had %d sessions, want one with each member", n)
+				}
+				for _, e := range joined.events.all() {
+					if e.Kind == gossip.Suspected {
+						t.Error(e)
+					}
+				}
+			}, onAllAddresses)
+		})
+	}
+}
