@@ -32,6 +32,7 @@ type runner struct {
 // A result is what a topology reports.
 type result struct {
 	Failures []string
+	Notes    []string      // further measurements
 	Direct   int           // number of pairs that are connected directly
 	Relayed  int           // number of pairs that are connected through a relay
 	First    time.Duration // until the first reply from a member without a session; 0 if not measured
@@ -39,16 +40,14 @@ type result struct {
 }
 
 func (r *runner) run(ctx context.Context, names []string) error {
-	parallel := len(names)
+	parallel := len(topologies)
 	if slices.Equal(names, []string{"all"}) {
 		names, parallel = short(), 3 // more would be too slow with two processors
 	}
-	for _, name := range names {
-		if find(name) == nil {
-			return fmt.Errorf("unknown topology %q", name)
-		}
+	names, err := expand(names)
+	if err != nil {
+		return err
 	}
-	var err error
 	if r.dir, err = os.MkdirTemp("", "routerlab-"); err != nil {
 		return err
 	}
@@ -63,6 +62,22 @@ func (r *runner) run(ctx context.Context, names []string) error {
 		return fmt.Errorf("%d of %d topologies failed; their files are in %s", r.failed, len(names), r.dir)
 	}
 	return os.RemoveAll(r.dir)
+}
+
+// expand replaces a name such as "move" by the topologies "move-tcp", "move-quic" and "move-relay".
+func expand(names []string) (all []string, err error) {
+	for _, name := range names {
+		before := len(all)
+		for _, t := range topologies {
+			if t.name == name || strings.HasPrefix(t.name, name+"-") {
+				all = append(all, t.name)
+			}
+		}
+		if len(all) == before {
+			return nil, fmt.Errorf("unknown topology %q", name)
+		}
+	}
+	return all, nil
 }
 
 // build compiles the command, and that of the release if old is true.
@@ -124,8 +139,11 @@ func (r *runner) runOne(ctx context.Context, name string) (res result) {
 		r.failed++
 		verdict = fmt.Sprintf("%d FAILURES", n)
 	}
-	fmt.Printf("%-10s %-12s %4.0f s   %3d pairs direct, %2d relayed, first reply %s, idle %s\n",
+	fmt.Printf("%-13s %-12s %4.0f s   %3d pairs direct, %2d relayed, first reply %s, idle %s\n",
 		name, verdict, time.Since(start).Seconds(), res.Direct, res.Relayed, res.first(), res.idle())
+	for _, note := range res.Notes {
+		fmt.Println("    " + note)
+	}
 	r.explain(name, res.Failures)
 	return res
 }

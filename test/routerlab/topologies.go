@@ -68,7 +68,7 @@ var (
 
 const noUDP = "meta l4proto udp drop"
 
-var topologies = []topology{
+var topologies = append([]topology{
 	{name: "a", about: "two homes", sites: homes(2, home)},
 	{name: "homes", about: "six homes", sites: homes(6, home)},
 	{name: "homes14", about: "14 homes", sites: homes(14, home)},
@@ -102,7 +102,7 @@ var topologies = []topology{
 	{name: "relaydies", about: "two mobile networks; one of two relays fails during calls", sites: append(homes(2, mobile), site{members: "C"}), test: testRelayFails},
 	{name: "switch", about: "two homes; the direct path is blocked for a while", sites: homes(2, home), test: testPathChanges},
 	{name: "hour", about: "14 homes for an hour", sites: homes(14, home), test: testHour, long: true},
-}
+}, survivalTopologies()...)
 
 // homes returns a public seed and n sites with a member and a router each.
 func homes(n int, r *router) []site {
