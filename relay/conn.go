@@ -140,7 +140,7 @@ func (c *conn) deliver(data []byte) {
 // ended is called when the circuit has ended at the other side.
 func (c *conn) ended(reason Reason, text string) {
 	if reason == Closed && c.accepted {
-		c.fail(io.EOF, syscall.EPIPE)
+		c.fail(io.EOF, &net.OpError{Op: "write", Net: "relay", Err: syscall.EPIPE}) // as over TCP
 	} else {
 		err := &Error{Relay: c.Relay(), Node: c.node, Reason: reason, Text: text}
 		c.fail(err, err)
