@@ -3,6 +3,7 @@ package port
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"kith/p2p"
 )
@@ -254,6 +255,9 @@ type adapter struct {
 	wantsFill bool // fill has more to send
 	ended     bool
 	wake      chan struct{}
+	pushed    uint64 // messages that have entered queue
+
+	written atomic.Uint64 // of those, by WriteMsg
 }
 
 const (
@@ -294,6 +298,7 @@ func (p *adapter) pushLocked(code uint64, head, body []byte) {
 	b := make([]byte, 0, len(head)+len(body))
 	p.queue.push(p2p.Msg{Code: code, Payload: append(append(b, head...), body...)})
 	p.bytes += cap(b)
+	p.pushed++
 }
 
 func (p *adapter) Wake() {
@@ -318,6 +323,22 @@ func (p *adapter) stop() {
 	p.signal()
 }
 
+// unwritten returns a function that counts the messages that are queued now and have not reached the
+// session yet. Later ones do not count, because a node that drains may go on calling others.
+func (p *adapter) unwritten() func() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := p.pushed
+	return func() int {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.ended {
+			return 0
+		}
+		return int(last - min(last, p.written.Load()))
+	}
+}
+
 func (p *adapter) write() {
 	for range p.wake {
 		for {
@@ -329,6 +350,8 @@ func (p *adapter) write() {
 				break
 			} else if p.rw.WriteMsg(m) != nil {
 				p.stop()
+			} else {
+				p.written.Add(1)
 			}
 		}
 		p.mu.Lock()

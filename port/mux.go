@@ -334,7 +334,7 @@ func (m *Mux) Drain(ctx context.Context) error {
 		running, waiting, replies := m.pending()
 		conns := m.openConns()
 		if running+waiting+replies+conns == 0 && m.budget.idle() {
-			return nil
+			return m.flushAdapters(ctx, poll.C)
 		}
 		select {
 		case <-poll.C:
@@ -345,7 +345,31 @@ func (m *Mux) Drain(ctx context.Context) error {
 	}
 }
 
+// flushAdapters waits until the sessions without p2p.Direct have what was sent on them. Closing a session
+// writes what it has, but not what waits in its adapter.
+func (m *Mux) flushAdapters(ctx context.Context, poll <-chan time.Time) error {
+	m.mu.Lock()
+	links := m.linksLocked()
+	m.mu.Unlock()
+	for _, l := range links {
+		a, ok := l.direct.(*adapter)
+		if !ok {
+			continue
+		}
+		for left := a.unwritten(); left() > 0; {
+			select {
+			case <-poll:
+			case <-ctx.Done():
+				return fmt.Errorf("port: drain: %d messages to %s not sent: %w", left(), l.peerName, context.Cause(ctx))
+			}
+		}
+	}
+	return nil
+}
+
+// pending counts the replies last, or it would miss that of a handler that returns meanwhile.
 func (m *Mux) pending() (running, waiting, replies int) {
+	running, waiting = m.pool.load()
 	m.mu.Lock()
 	links := m.linksLocked()
 	m.mu.Unlock()
@@ -356,7 +380,6 @@ func (m *Mux) pending() (running, waiting, replies int) {
 		}
 		l.mu.Unlock()
 	}
-	running, waiting = m.pool.load()
 	return running, waiting, replies
 }
 
