@@ -10,6 +10,7 @@ test:
 long:
 	KITH_LONG=1 go test -timeout 150m ./...
 	go test ./cluster -run RequestAll_OneRoundTrip -group 100
+	go test -tags stepca -timeout 30m ./cert -run StepCA
 fuzz:
 	bash .ci/fuzz.sh 10m
 bench:
