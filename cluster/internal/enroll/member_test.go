@@ -55,9 +55,9 @@ func TestAnswer_PassesOnTwentyRequestsASecond(t *testing.T) {
 			want(request[1:], invite.Invalid) // does not count
 			want(request, invite.Cancelled)
 		}
-		time.Sleep(time.Second - 1)
+		time.Sleep(time.Second - time.Nanosecond)
 		want(request, invite.Busy)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		want(request, invite.Cancelled)
 	})
 }
