@@ -51,6 +51,13 @@ var Table = []Row{
 	{Class{"EHANDLER", "ERR_HANDLER_FAILED", 1, false}, nil, has[*port.RemoteError], "the handler has failed, with this message"},
 	{Class{"EFAILED", "ERR_INVALID_CONFIG", 3, false}, nil, has[*cluster.ConfigError], "the configuration is invalid"},
 	{Class{"EFAILED", "ERR_INVALID_CERTIFICATE", 3, false}, nil, has[*cert.LoadError], "the certificate files are invalid"},
+	{Class{"EFAILED", "EINVITATION", 2, false}, nil, isMistyped, "the invitation is incomplete or mistyped"},
+	{Class{"EFAILED", "EINVITATION", 3, false}, nil, isWrongMachine, "the clock or the files of this machine prevent a join"},
+	{Class{"EFAILED", "ERR_NOT_CONNECTED", timeoutExit, false}, nil, mayJoinLater, "no signer has answered a join"},
+	{Class{"EFAILED", "EINVITATION", 7, false}, nil, has[*cluster.InvitationError], "the invitation is rejected"},
+	{Class{"EFAILED", "", 7, false}, cluster.ErrNotSigner, nil, "the node is not a signer"},
+	{Class{"EFAILED", "", 7, false}, cluster.ErrNameTaken, nil, "another member has the name"},
+	{Class{"EFAILED", "", 6, false}, cluster.ErrUnknownInvitation, nil, "there is no such invitation"},
 	{Class{"EGAP", "EGAP", partlyExit, false}, nil, has[*topic.GapError], "a subscription has missed messages; the node sends this as an event"},
 	{Class{"EUNCONFIRMED", "EUNCONFIRMED", partlyExit, false}, nil, has[*topic.FlushError], "the subscribers that the message names have not confirmed what was published"},
 	{Class{"ENOMEMBER", "ERR_UNKNOWN_MEMBER", 6, true}, gossip.ErrUnknown, nil, "there is no such member"},
@@ -75,6 +82,7 @@ var Table = []Row{
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, ErrInvalid, nil, "the operation is invalid"},
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, true}, topic.ErrBadTopic, nil, "the topic or pattern is invalid"},
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, true}, topic.ErrRejected, nil, "the node's validation rejects the message"},
+	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, cluster.ErrInvalidInvitation, nil, "the name or an option of an invitation is invalid"},
 	{Class{"EFAILED", "EADDRINUSE", 1, false}, syscall.EADDRINUSE, nil, "another program uses the address"},
 	{Class{"EFAILED", "EADDRNOTAVAIL", 1, false}, syscall.EADDRNOTAVAIL, nil, "this machine does not have the address"},
 	{Class{"EFAILED", "EACCES", 1, false}, fs.ErrPermission, nil, "a permission is missing"},
@@ -123,6 +131,22 @@ func isRefusedConnection(err error) bool {
 // the old address of a member can cause that, so the member counts as unreachable.
 func isRejected(err error) bool {
 	return cert.ReasonOf(err) != "" || errors.Is(err, p2p.DiscIncompatibleVersion) || errors.Is(err, p2p.DiscRefused)
+}
+
+func isMistyped(err error) bool { return isRefusal(err, cluster.RefusedMalformed) }
+
+func isWrongMachine(err error) bool {
+	return isRefusal(err, cluster.RefusedClock) || isRefusal(err, cluster.RefusedOtherCA)
+}
+
+func isRefusal(err error, reason cluster.InvitationReason) bool {
+	e, ok := errors.AsType[*cluster.InvitationError](err)
+	return ok && e.Reason == reason
+}
+
+func mayJoinLater(err error) bool {
+	e, ok := errors.AsType[*cluster.InvitationError](err)
+	return ok && e.Temporary
 }
 
 func isTimeout(err error) bool { return errors.Is(err, context.DeadlineExceeded) }

@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+
+	"kith/internal/invite"
+	"kith/internal/textfile"
+)
+
+// Join gets a valid certificate for the node of the configuration, as [Joiner.Prepare] does: with its invitation,
+// or by the renewal of an expired one. It adds the members that the invitation names to Seeds, so call it before
+// [Config.Node]. retrying is [Joiner.Retrying]. The result is nil if there is nothing to do.
+func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*InvitationError)) (*Admission, error) {
+	if !c.InCluster() {
+		return nil, nil
+	}
+	token, err := c.token()
+	if err != nil {
+		return nil, err
+	}
+	n := c.Node()
+	n.Logger = log
+	if err := n.Invitations().RenewOwn(); err != nil { // another signer may still do it
+		cmp.Or(log, slog.Default()).Warn("this signer cannot renew its expired certificate", "err", err)
+	}
+	admission, err := (&Joiner{Invitation: token, Name: c.InvitationName, Retrying: retrying}).Prepare(ctx, n)
+	if admission == nil {
+		return nil, err
+	}
+	for _, seed := range admission.Seeds {
+		if !slices.Contains(c.Seeds, seed) {
+			c.Seeds = append(c.Seeds, seed)
+		}
+	}
+	return admission, err
+}
+
+// CheckInvitation reports whether the node still has to join with its invitation, and why that cannot work. It
+// opens no socket.
+func (c *Config) CheckInvitation() (pending bool, err error) {
+	token, err := c.token()
+	if token == "" {
+		return false, err
+	}
+	if _, err := invite.ParseToken(token); err != nil {
+		return false, &InvitationError{Reason: RefusedMalformed, Err: err}
+	}
+	return !c.hasCertificate(), nil
+}
+
+// maxInvitationFile leaves room for a whole file of environment variables.
+const maxInvitationFile = 64 << 10
+
+// token returns the invitation, or "". Its file may be deleted after the node has joined.
+func (c *Config) token() (string, error) {
+	if c.InvitationFile == "" {
+		return c.Invitation, nil
+	}
+	var text []byte
+	f, err := os.Open(c.InvitationFile)
+	if err == nil {
+		defer f.Close()
+		text, err = io.ReadAll(io.LimitReader(f, maxInvitationFile))
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && c.hasCertificate():
+		return "", nil
+	case err != nil:
+		return "", &ConfigError{Problems: []Problem{{Key: "invitation_file", Rule: err.Error()}}}
+	case len(text) == 0:
+		return "", &InvitationError{Reason: RefusedMalformed, Err: fmt.Errorf("%w: %s is empty", invite.ErrToken, c.InvitationFile)}
+	}
+	return string(textfile.Decode(text)), nil
+}
+
+func (c *Config) hasCertificate() bool {
+	_, err := os.Stat(c.Cert)
+	return err == nil
+}
