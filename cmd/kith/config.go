@@ -57,7 +57,11 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 	layers := []cluster.Layer{{Name: file, Data: data}}
 	for _, k := range cluster.Keys() {
 		name := envName(k.Name)
-		if text, ok := os.LookupEnv(name); ok {
+		text, ok := os.LookupEnv(name)
+		if name == invitationVariable {
+			text, ok = quoteJSON(a.invitation), a.invitation != "" // a token may begin with a quote
+		}
+		if ok {
 			if err := checkSetting("$"+name, k.Name, text); err != nil {
 				return nil, exit.With(err, exit.Config, linkHint)
 			}
@@ -171,6 +175,9 @@ func configHint(err error) string {
 // soon.
 func checkStart(c *cluster.Config) (warnings []string, err error) {
 	now, err := daemon.Check(c)
+	if pending, _ := c.CheckInvitation(); pending && err == nil { // daemon.Check has reported the error
+		return []string{"the node has no certificate yet; only a signer can tell whether its invitation is valid"}, nil
+	}
 	if now == nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ import (
 // replaced by free ones, and the command is not built again.
 func TestDocs_Commands(t *testing.T) {
 	slow.Test(t)
-	machines := example(t, "docs/CLUSTERS.md#several-machines") + "cd ../one\n" +
+	machines := example(t, "docs/CLUSTERS.md#without-invitations") + "cd ../one\n" +
 		example(t, "docs/CERTIFICATES.md#renew-certificates:2") + example(t, "docs/CERTIFICATES.md#extend-the-ca") +
 		example(t, "docs/CLUSTERS.md#revoke-a-node")
 	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "go test") // .ci/run runs the rest
@@ -211,7 +211,7 @@ func TestDocs_ReadmeProgram(t *testing.T) {
 	program := `package main
 		import ("context"; "fmt"; "kith/cluster"; "kith/port")
 		func main() { fmt.Println(run(context.Background())) }
-		func run(ctx context.Context) error {` + example(t, "README.md#kith:2") + "return nil }"
+		func run(ctx context.Context) error {` + example(t, "README.md#kith:3") + "return nil }"
 	here, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)

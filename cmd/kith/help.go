@@ -15,7 +15,7 @@ var commandGroups = kong.Groups{
 	"inspect":  "Inspect a running node:",
 	"services": "Offer and use services:",
 	"topics":   "Publish and subscribe:",
-	"setup":    "Manage certificates and configurations:",
+	"setup":    "Manage invitations, certificates and configurations:",
 	"open":     "Work with open networks:",
 	"other":    "Other commands:",
 }

@@ -34,6 +34,7 @@ type cli struct {
 
 	Demo  demoCmd  `cmd:"" group:"start" ignores:"node,output" help:"Show both kinds of network on this machine."`
 	Init  initCmd  `cmd:"" group:"start" ignores:"node" help:"Create a configuration, with keys and certificates."`
+	Join  joinCmd  `cmd:"" group:"start" ignores:"node" help:"Join a cluster with an invitation, and run the node."`
 	Up    upCmd    `cmd:"" group:"start" ignores:"node" help:"Run a node."`
 	Run   runCmd   `cmd:"" group:"start" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
 	Leave leaveCmd `cmd:"" group:"start" help:"Leave the networks and stop the node."`
@@ -61,8 +62,10 @@ type cli struct {
 	Sub    subCmd    `cmd:"" group:"topics" help:"Subscribe to topics and print their messages."`
 	Topics topicsCmd `cmd:"" group:"topics" help:"List the topics of the node, with rates and losses."`
 
-	Certs  certsCmd  `cmd:"" group:"setup" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
-	Config configCmd `cmd:"" group:"setup" ignores:"node" help:"Check and explain configurations."`
+	Invite      inviteCmd      `cmd:"" group:"setup" help:"Print a line with which another machine joins the cluster."`
+	Invitations invitationsCmd `cmd:"" group:"setup" help:"List, extend and cancel invitations."`
+	Certs       certsCmd       `cmd:"" group:"setup" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
+	Config      configCmd      `cmd:"" group:"setup" ignores:"node" help:"Check and explain configurations."`
 
 	Devp2p devp2pCmd `cmd:"" group:"open" name:"devp2p" ignores:"node" help:"Tools for open networks, such as keys, records and pings."`
 
@@ -87,6 +90,8 @@ type app struct {
 	stdout io.Writer
 	stderr io.Writer
 	*output.Printer
+
+	invitation string // the value of invitationVariable, or the token of kith join
 }
 
 func main() { os.Exit(int(run(os.Args[1:]))) }
@@ -126,6 +131,8 @@ func execute(ctx context.Context, args []string) error {
 		ctx: ctx, node: c.Node, flags: givenFlags(parsed), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr,
 		Printer: &output.Printer{Out: os.Stdout, Notes: os.Stderr, Format: c.Output, Color: isTerminal(os.Stdout), Size: terminalSize(os.Stdout)},
 	}
+	a.invitation = os.Getenv(invitationVariable)
+	_ = os.Unsetenv(invitationVariable) // fails only for an invalid name
 	// Kong calls connect for Run methods with a parameter of type *admin.Client.
 	if err := parsed.BindToProvider(a.connect); err != nil {
 		return err

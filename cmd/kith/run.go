@@ -109,7 +109,7 @@ func (c *runCmd) Run(a *app) error {
 	go n.systemd.Run(ctx, n.serviceStatus, n.live)
 	defer n.systemd.Stopping()
 	p := &script.Program{
-		File: c.File, Args: c.Args, Env: os.Environ(), Stdout: a.stdout, Stderr: a.stderr,
+		File: c.File, Args: c.Args, Env: scriptEnvironment(a), Stdout: a.stdout, Stderr: a.stderr,
 		Cache: scriptCache(), Watch: c.Watch, Logger: log,
 		Files: c.AllowFiles, Fetch: c.AllowFetch,
 		Limits:  script.Limits{Memory: int64(c.Memory), Stack: int(c.Stack), Turn: c.Turn, Queue: c.Queue},
@@ -130,6 +130,14 @@ func (c *runCmd) Run(a *app) error {
 		return exit.Errorf(exit.Failed, "check that a process reads the output",
 			"the script has not ended within %v", exitTimeout)
 	}
+}
+
+// scriptEnvironment includes the invitation, which the script passes to startP2P. Scripts start no programs.
+func scriptEnvironment(a *app) []string {
+	if a.invitation == "" {
+		return os.Environ()
+	}
+	return append(os.Environ(), invitationVariable+"="+a.invitation)
 }
 
 // warnMisplacedFlags warns about flags of kith after the name of the script.
@@ -297,6 +305,9 @@ func (n *scriptNodes) opened(_ *cluster.Node, p script.Port) {
 func (n *scriptNodes) failed(err error) {
 	if _, isConfig := errors.AsType[*cluster.ConfigError](err); isConfig {
 		err = exit.With(err, exit.Config, configHint(err))
+	}
+	if _, isJoin := errors.AsType[*cluster.InvitationError](err); isJoin {
+		err = daemon.JoinError(err, nil)
 	}
 	known, _ := errors.AsType[*exit.Error](daemon.StartError(n.app.ctx, err, nil))
 	code, hint := known.Code, known.Hint

@@ -25,7 +25,7 @@ import (
 )
 
 type upCmd struct {
-	Config string `short:"c" required:"" help:"The configuration, or - for standard input." placeholder:"FILE"`
+	Config string `short:"c" help:"The configuration, or - for standard input (default: kith.json; with an invitation none is needed)." placeholder:"FILE"`
 	settings
 	adminFlag
 	logFlags
@@ -51,6 +51,10 @@ SIGHUP makes it load changed certificates, authorities and revocation lists now 
 seconds, and say which other changes of the configuration need a restart. It also ends the node if its
 terminal was closed, unless it was started with nohup.
 
+With the key invitation or the variable KITH_INVITATION, a node without a valid certificate first gets one, like
+kith join. An expired certificate is renewed if a signer has renew_expired_days. While the cluster does not answer,
+the command keeps trying, with --while-stdin for a minute.
+
 A program that starts its own node passes --while-stdin, so that the node stops with it. With --ignore-signals
 the node also outlasts the signals that a supervisor sends to both, so the program can finish its work.
 
@@ -59,8 +63,8 @@ As a service of systemd it supports Type=notify, ExecReload=kill -HUP $MAINPID a
 If a certificate is not valid yet, the command waits for the clock. If the files get a new key, it restarts the
 node before the old certificate expires. With --while-stdin it exits in both cases, with 3 and with 1.
 
-The exit code is 3 if the configuration or a certificate is invalid, and 9 if another node with the same
-key has started.
+The exit code is 3 if the configuration or a certificate is invalid, 7 if the invitation is rejected, and 9 if
+another node with the same key has started.
 
 Example:
 
@@ -92,25 +96,41 @@ func (f logFlags) logger(a *app) *slog.Logger {
 }
 
 func (c *upCmd) Run(a *app) error {
-	surviveClosedOutput()
 	if c.IgnoreSignals {
 		a.ctx = ignoreInterrupts(a.ctx)
 		_ = os.Unsetenv("KITH_IGNORE_SIGNALS") // not for the programs that serve ports; fails only for an invalid name
 	}
-	ready := admin.AnnounceStart(admin.StartNode)
-	defer ready()
-	log := c.logger(a)
-	n := &upNode{app: a, cmd: c, joined: ready, hangups: catchHangups(), systemd: systemd.FromEnvironment(log)}
+	n := c.newNode(a)
+	defer n.joined()
 	conf, err := c.loadFirst(a)
 	if err != nil {
 		return err
+	}
+	return n.serve(conf)
+}
+
+// newNode announces the start to other commands, until the caller calls joined.
+func (c *upCmd) newNode(a *app) *upNode {
+	surviveClosedOutput()
+	log := c.logger(a)
+	return &upNode{app: a, cmd: c, log: log, joined: admin.AnnounceStart(admin.StartNode), hangups: catchHangups(), systemd: systemd.FromEnvironment(log)}
+}
+
+// serve runs the node of a configuration until it is stopped.
+func (n *upNode) serve(conf *cluster.Config) error {
+	a, c := n.app, n.cmd
+	if c.WhileStdin {
+		n.stdinEnd = endOf(a.stdin)
 	}
 	conf.Admin = cmp.Or(c.Admin, conf.Admin)
 	if !c.WhileStdin && n.awaitClock(conf) != nil { // a parent program gets the error instead
 		return nil // as if the node had been stopped
 	}
+	if stopped, err := n.awaitCertificate(conf); stopped || err != nil {
+		return err
+	}
 	for {
-		n.Daemon = &daemon.Daemon{Config: conf, Log: log, Note: a.Note, Version: kithVersion()}
+		n.Daemon = &daemon.Daemon{Config: conf, Log: n.log, Note: a.Note, Version: kithVersion()}
 		if err := n.Start(a.ctx); err != nil {
 			return err
 		}
@@ -126,7 +146,7 @@ func (c *upCmd) Run(a *app) error {
 // restarts reports whether the node is started again after this error. A parent program has to do that itself,
 // because it knows the node by its old id.
 func (n *upNode) restarts(err error) bool {
-	return errors.Is(err, daemon.ErrNewKey) && !n.cmd.WhileStdin
+	return (errors.Is(err, daemon.ErrNewKey) || errors.Is(err, daemon.ErrReturned)) && !n.cmd.WhileStdin
 }
 
 // awaitClock waits until the certificates are valid. It fails if the command is stopped before.
@@ -142,17 +162,70 @@ func (n *upNode) awaitClock(conf *cluster.Config) error {
 	})
 }
 
+// awaitCertificate uses the invitation, or has an expired certificate renewed. It reports whether the command was
+// stopped meanwhile.
+func (n *upNode) awaitCertificate(conf *cluster.Config) (stopped bool, err error) {
+	running, stop := context.WithCancel(n.app.ctx)
+	defer n.loops.Wait()
+	defer stop()
+	ctx := running
+	if n.cmd.WhileStdin {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(running, daemon.JoinTimeout)
+		defer cancel()
+	}
+	watch := sync.OnceFunc(func() {
+		n.joined() // other commands need not wait too
+		n.loops.Go(func() { n.hangups.watch(running, func() {}, stop) })
+		n.loops.Go(func() {
+			select {
+			case <-n.stdinEnd:
+				stop()
+			case <-running.Done():
+			}
+		})
+	})
+	_, err = daemon.Join(ctx, conf, n.log, func(why error) {
+		watch()
+		n.app.Note("kith: warning: waiting for a certificate: %v", why)
+		n.systemd.Status("Waiting for a certificate: " + why.Error())
+	})
+	if err != nil && running.Err() != nil {
+		return true, nil
+	}
+	return false, err
+}
+
+// defaultConfig is the file that kith join writes.
+const defaultConfig = "kith.json"
+
 // loadFirst loads the configuration. If standard input says how long to run, it reads only one JSON value
 // there.
 func (c *upCmd) loadFirst(a *app) (*cluster.Config, error) {
+	if c.Config == "" && exists(defaultConfig) {
+		c.Config = defaultConfig
+	}
 	if c.Config != "-" || !c.WhileStdin {
-		return c.load(a, c.Config)
+		return c.loadFile(a)
 	}
 	var value json.RawMessage
 	if err := json.NewDecoder(io.LimitReader(a.stdin, maxFile)).Decode(&value); err != nil {
 		return nil, exit.Errorf(exit.Config, "", "config: standard input: %w", err)
 	}
 	return c.parse(a, c.Config, value)
+}
+
+// loadFile loads the configuration. Without a file, variables or flags must have an invitation.
+func (c *upCmd) loadFile(a *app) (*cluster.Config, error) {
+	if c.Config != "" {
+		return c.load(a, c.Config)
+	}
+	invites := func(set string) bool { return strings.HasPrefix(set, "invitation") }
+	if a.invitation == "" && os.Getenv(envName("invitation_file")) == "" && !slices.ContainsFunc(c.Set, invites) {
+		return nil, exit.Errorf(exit.Usage, "kith init begins a cluster, and kith join joins one; kith up --help",
+			"missing flags: --config=FILE, because there is neither %s nor %s", defaultConfig, invitationVariable)
+	}
+	return c.parse(a, "", []byte("{}"))
 }
 
 // An upNode is the node of kith up, with what connects it to the terminal and the service manager.
@@ -164,6 +237,10 @@ type upNode struct {
 	hangups hangups
 	systemd *systemd.Notifier
 	loops   sync.WaitGroup
+
+	log      *slog.Logger
+	stdinEnd <-chan error      // nil without --while-stdin
+	welcome  func(members int) // called when the node has joined its cluster; may be nil
 }
 
 // reload loads what can change while the node runs, and says what else has changed.
@@ -174,7 +251,7 @@ func (n *upNode) reload() {
 	if n.cmd.Config == "-" {
 		return
 	}
-	now, err := n.cmd.load(n.app, n.cmd.Config)
+	now, err := n.cmd.loadFile(n.app)
 	if err != nil {
 		n.app.Note("kith: warning: the node keeps its configuration, and would not start again: %v", err)
 		return
@@ -205,7 +282,10 @@ func (n *upNode) run() error {
 		}
 	})
 	n.loops.Go(func() {
-		_ = n.Backend.AwaitJoin(ctx) // the node logs why it has not joined
+		if err := n.Backend.AwaitJoin(ctx); err == nil && n.welcome != nil { // the node logs why it has not joined
+			n.welcome(len(n.Cluster.Members()))
+			n.welcome = nil
+		}
 		n.joined()
 	})
 	n.systemd.Ready() // members may be started one after the other, so it does not wait for others
@@ -230,14 +310,10 @@ func (n *upNode) run() error {
 
 // awaitEnd returns when the node should stop. The error is the reason, if that is a failure.
 func (n *upNode) awaitEnd(ctx context.Context) error {
-	var stdinEnd <-chan error
-	if n.cmd.WhileStdin {
-		stdinEnd = endOf(n.app.stdin)
-	}
 	stop := make(chan error, 1)
 	n.loops.Go(func() { stop <- n.Wait(ctx) })
 	select {
-	case err := <-stdinEnd:
+	case err := <-n.stdinEnd:
 		return err
 	case err := <-stop:
 		if ctx.Err() == nil {
@@ -288,15 +364,14 @@ func (n *upNode) checkStaticNodes(ctx context.Context) {
 	}
 }
 
-// endOf returns a channel that receives nil at the end of standard input, or the error of reading it.
+// endOf returns a channel that is closed at the end of standard input. It first receives the error of reading it, if any.
 func endOf(stdin io.Reader) <-chan error {
 	done := make(chan error, 1)
 	go func() { // may only end with the process
-		_, err := io.Copy(io.Discard, stdin)
-		if err != nil {
-			err = fmt.Errorf("--while-stdin: %w", err)
+		defer close(done)
+		if _, err := io.Copy(io.Discard, stdin); err != nil {
+			done <- fmt.Errorf("--while-stdin: %w", err)
 		}
-		done <- err
 	}()
 	return done
 }

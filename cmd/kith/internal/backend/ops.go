@@ -38,6 +38,10 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "call_key", Method: "POST", Func: admin.BindCall(o.callKey), Doc: "`{\"data\": \"BASE64\"}`, the reply of the member that owns the key"},
 		{Name: "call_to", Method: "POST", Func: admin.BindCall(o.callTo), Doc: "the same from one member, without waiting for it if it is absent"},
 		{Name: "owners", Method: "GET", Func: admin.Bind(o.owners), Doc: "`owners`, the members in the order in which they own the key, each with `name`, `id`, `generation` and `port`. It is empty until the node has joined"},
+		{Name: "invite", Method: "POST", Func: admin.Bind(o.invite), Doc: "the document of `kith invite -o json`. `expires` and `lifetime` are texts such as `12h`, `90d` or `never`, and `at` is a JSON array"},
+		{Name: "invitations", Method: "GET", Func: admin.Bind(o.invitations), Doc: "the document of `kith invitations -o json`"},
+		{Name: "extend_invitation", Method: "POST", Func: admin.Bind(o.extendInvitation), Doc: "the same with only this invitation, which now expires after `expires`"},
+		{Name: "cancel_invitation", Method: "POST", Func: admin.Bind(o.cancelInvitation), Doc: "the same with only this invitation, which is cancelled; with `revoke`, its certificates are revoked"},
 		{Name: "leave", Method: "POST", Func: admin.Bind(o.leave), Doc: "`{}`. The node leaves the cluster and exits"},
 	}
 }

@@ -24,10 +24,14 @@ import (
 var discard = slog.New(slog.DiscardHandler)
 
 // Check returns why Start would fail, unless the cause lies outside the configuration, like an address that
-// another program uses. It leaves no file and opens no socket. The certificates are nil if there is an error
-// or no cluster.
+// another program uses. It leaves no file and opens no socket. The certificates are nil if there is an error,
+// no cluster, or an invitation that has yet to be used.
 func Check(conf *cluster.Config) (*cert.Snapshot, error) {
-	d := &Daemon{Config: conf, Log: discard, dry: true}
+	uncertified, err := conf.CheckInvitation()
+	if err != nil {
+		return nil, exit.With(err, exit.Config, "kith config explain invitation")
+	}
+	d := &Daemon{Config: conf, Log: discard, dry: true, uncertified: uncertified}
 	defer d.Close()
 	if err := d.prepare(); err != nil {
 		return nil, err
@@ -41,7 +45,7 @@ func Check(conf *cluster.Config) (*cert.Snapshot, error) {
 			return nil, keyError("open.nodes_file", err)
 		}
 	}
-	if !conf.InCluster() {
+	if !conf.InCluster() || uncertified {
 		return nil, nil
 	}
 	now, err := conf.CheckStart()

@@ -7,6 +7,7 @@
 //	daemon.go   starts and stops the nodes, the local socket and the dashboard
 //	prepare.go  applies the keys that cluster.Config.Node leaves out
 //	forward.go  the key forward
+//	join.go     gets a certificate with an invitation, or for an expired one
 //	nat.go      port mapping
 //	wait.go     waits for the clock, and for a reason to stop or restart
 //	check.go    finds out whether a configuration can start
@@ -42,6 +43,8 @@ type Daemon struct {
 	Open    *opennet.Node // nil if the node is not in an open network
 	Backend *backend.Backend
 	Socket  string // the path of the local socket
+
+	uncertified bool // Check is running for a node that has yet to use its invitation
 
 	dry    bool               // Check is running, so no file is created
 	cancel context.CancelFunc // cancels the programs that handle messages without a reply; nil after Attach

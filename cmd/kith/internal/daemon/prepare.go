@@ -48,7 +48,11 @@ func (d *Daemon) prepare() error {
 	}
 	d.Cluster = d.Config.Node()
 	d.Cluster.Logger = d.Log
-	if err := Prepare(lifetime, d.Cluster, d.Config); err != nil {
+	prepare := Prepare
+	if d.uncertified {
+		prepare = servePorts
+	}
+	if err := prepare(lifetime, d.Cluster, d.Config); err != nil {
 		return err
 	}
 	if err := d.prepareDash(); err != nil || d.Config.Open == nil {
@@ -61,6 +65,14 @@ func (d *Daemon) prepare() error {
 // and the served ports. Programs that handle messages without a reply are cancelled when lifetime ends. sockets
 // are further paths that the local socket may get.
 func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, sockets ...string) error {
+	if err := prepareWithFiles(n, conf); err != nil {
+		return err
+	}
+	return servePorts(lifetime, n, conf, sockets...)
+}
+
+// prepareWithFiles does the part of Prepare that needs the certificates and the key.
+func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
 	if err := checkFiles(conf); err != nil {
 		return err
 	}
@@ -74,6 +86,10 @@ func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, so
 	if err != nil {
 		return keyError("nat", err)
 	}
+	return nil
+}
+
+func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, sockets ...string) (err error) {
 	for i, s := range conf.Serve {
 		if s.Command == nil {
 			e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kith/cluster"
+	"kith/cmd/kith/internal/exit"
 	"kith/crypto"
 	"kith/lan"
 	"kith/node"
@@ -23,6 +24,8 @@ var samples = map[string]string{
 	"not_seed_amount": `2`, "sync_timeout": `700`, "heartbeat_interval": `700`, "collect_interval": `700`,
 	"profile": `"seed"`, "nat": `"extip:192.0.2.1"`, "relay": `false`,
 	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`,
+	"renew_expired_days": `7`, "accept_joins": `false`,
+	"invitation": `"kith1_"`, "invitation_file": `"secret"`, "invitation_name": `"db-0", "invitation": "kith1_"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
 	"allow": `{"7": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
 	"forward":      `[{"listen": "127.0.0.1:0", "to": "b:7"}]`,
@@ -70,6 +73,10 @@ func TestEveryKeyIsApplied(t *testing.T) {
 			if got := d.Backend.Status().Forwards; len(got) != 1 || got[0].To != "b:7" {
 				t.Errorf("%s starts the forwards %v", set, got)
 			}
+		case strings.HasPrefix(k.Name, "invitation"): // they are applied before the start; invite.txtar has valid ones
+			if _, err := Join(t.Context(), newDaemon(t, set).Config, discard, nil); exit.CodeOf(err) != exit.Usage {
+				t.Errorf("%s: Join = %v, want that the token is rejected", set, err)
+			}
 		case prepared(t, set) == without:
 			t.Errorf("%s is applied neither by cluster.Config.Node nor by the daemon", set)
 		}
@@ -81,7 +88,7 @@ func prepared(t *testing.T, keys ...string) string {
 	t.Helper()
 	d := newDaemon(t, append([]string{others}, keys...)...)
 	must(t, d.prepare())
-	return describe(reflect.ValueOf([]any{d.Cluster, d.Cluster.Ports(), d.dash, d.Open, d.Open.Ports.Ports(), d.Open.Self().IDText()}))
+	return describe(reflect.ValueOf([]any{d.Cluster, d.Cluster.Ports(), d.Cluster.Invitations(), d.dash, d.Open, d.Open.Ports.Ports(), d.Open.Self().IDText()}))
 }
 
 // describe returns the exported fields of a value, at any depth, without addresses.
