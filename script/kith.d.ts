@@ -31,11 +31,11 @@ declare module "native/js_p2p.js" {
 
   /** `kith config explain` describes the keys. All times are in milliseconds. */
   export interface P2PConfig {
-    /** PEM file with the certificate authority of the cluster. Required. Paths are relative to the working directory. */
+    /** PEM file with the certificate authority of the cluster. Required without an invitation, like the next two. Paths are relative to the working directory. */
     ca_cert_file: string;
-    /** PEM file with the certificate of this node. Required. */
+    /** PEM file with the certificate of this node. */
     cert_file: string;
-    /** PEM file with the private key of this node. Required. */
+    /** PEM file with the private key of this node. */
     key_file: string;
     /** The address to listen on. */
     local_host: string;
@@ -60,6 +60,12 @@ declare module "native/js_p2p.js" {
     collect_interval: number;
     /** The names in certificates that may call each port; `"*"` is for all ports that are not listed. Without it, every member may call every port. */
     allow?: { [port: string]: string[] };
+    /** A token of `kith invite`. The node gets a certificate with it unless it has a valid one, and needs no other key: the files default to `pki/`. */
+    invitation?: string;
+    /** The file that contains the token, instead of `invitation`. */
+    invitation_file?: string;
+    /** The name to request, if the invitation was created with `--choose-names`. */
+    invitation_name?: string;
     /** Further keys of the configuration of `kith up`. */
     [key: string]: unknown;
   }
@@ -75,7 +81,7 @@ declare module "native/js_p2p.js" {
   export type ErrorCode =
     | "ERR_TIMEOUT" | "ERR_BUSY" | "ERR_UNKNOWN_MEMBER" | "ERR_NOT_CONNECTED" | "ERR_REFUSED" | "ERR_RESTARTED" | "ERR_LEAVING"
     | "ERR_CLOSED" | "ERR_NO_PORT" | "ERR_WRONG_MODE" | "ENOTALLOWED" | "ERR_TOO_LARGE" | "ERR_HANDLER_FAILED" | "ERR_PORT_IN_USE"
-    | "ERR_INVALID_CONFIG" | "ERR_INVALID_CERTIFICATE" | "ERR_INVALID_ARG_VALUE" | "MODULE_NOT_FOUND" | "EGAP" | "EUNCONFIRMED"
+    | "ERR_INVALID_CONFIG" | "ERR_INVALID_CERTIFICATE" | "ERR_INVALID_ARG_VALUE" | "MODULE_NOT_FOUND" | "EGAP" | "EUNCONFIRMED" | "EINVITATION"
     | "ECONNREFUSED" | "ECONNRESET" | "EPIPE" | "EADDRINUSE" | "EADDRNOTAVAIL" | "EACCES" | "ENOENT";
 
   export interface P2PError extends Error {

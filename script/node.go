@@ -60,6 +60,9 @@ func (r *runner) startNode(owner *vm, text []byte) (*instance, error) {
 		return nil, badArgument("script: start: the configuration is of an open network alone, and P2PNat is for clusters")
 	}
 	conf.Warnings = chosenWarnings(conf)
+	if err := r.join(conf); err != nil {
+		return nil, err
+	}
 	n := conf.Node()
 	n.Logger = r.log
 	if r.p.Prepare != nil {
@@ -87,6 +90,20 @@ func (r *runner) startNode(owner *vm, text []byte) (*instance, error) {
 	_ = n.AwaitJoin(ctx) // the node logs why it has not joined, and keeps trying
 	in.begin = func() { r.spawn(func() { r.forwardEvents(in, events) }) }
 	return in, nil
+}
+
+// invitationTimeout is how long startP2P tries to get a certificate, as kith join does.
+const invitationTimeout = time.Minute
+
+// join uses the invitation of a configuration, or has an expired certificate renewed.
+func (r *runner) join(conf *cluster.Config) error {
+	ctx, cancel := context.WithTimeout(r.ctx, invitationTimeout)
+	defer cancel()
+	_, err := conf.Join(ctx, r.log, nil)
+	if r.ctx.Err() != nil {
+		return errEnded
+	}
+	return err
 }
 
 // chosenWarnings returns the warnings of a configuration. If the timing is that of p2pConfigDefault,

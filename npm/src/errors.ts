@@ -20,6 +20,7 @@ export type ErrorCode =
   | "EINVAL"
   | "ECONFIG"
   | "ECERT"
+  | "EINVITATION"
   | "ENONODE"
   | "EFAILED";
 

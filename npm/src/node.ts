@@ -28,6 +28,12 @@ export interface Config {
   [key: string]: unknown;
 }
 
+/** The configuration of a node that gets its certificate with an invitation, unless it has a valid one. The files default to `pki/`. */
+export type InvitedConfig = Partial<Config> & {
+  /** The name to request, if the invitation was created with `--choose-names`. */
+  invitation_name?: string;
+} & ({ /** A token of `kith invite`. */ invitation: string } | { /** The file that contains the token. */ invitation_file: string });
+
 /** The events of a node. */
 export type NodeEvents = { [event in MemberEvent]: [member: Member] } & {
   /** The node has ended. */
@@ -92,8 +98,9 @@ export class Node extends EventEmitter<NodeEvents> {
   /**
    * Starts a node in a process of its own, which ends with this program. The promise resolves when the node knows the other
    * members or, if no seed answers, after 3 s. It rejects with all problems of the configuration and the certificates.
+   * With an invitation, it first waits for a certificate, at most for a minute.
    */
-  static async start(config: Config | string): Promise<Node> {
+  static async start(config: Config | InvitedConfig | string): Promise<Node> {
     if (typeof config !== "string" && (config === null || typeof config !== "object")) {
       throw invalid(`start: config: ${typeName(config)}: want an object or JSON`);
     }

@@ -139,7 +139,12 @@ function withoutFile(text: string): string {
 }
 
 /** The causes of a failed start that the exit code does not tell apart. */
-const startCodes: Record<string, ErrorCode> = { EADDRINUSE: "EADDRINUSE", ERR_INVALID_CERTIFICATE: "ECERT" };
+const startCodes: Record<string, ErrorCode> = {
+  EADDRINUSE: "EADDRINUSE",
+  ERR_INVALID_CERTIFICATE: "ECERT",
+  EINVITATION: "EINVITATION",
+  ERR_NOT_CONNECTED: "EHOSTUNREACH",
+};
 
 /** KITH_BINARY may name a released command, which prints no code. Its messages no longer change. */
 function codeOfRelease(message: string): string {

@@ -18,6 +18,10 @@ export interface P2PConfig {
   sync_timeout: number;
   heartbeat_interval: number;
   collect_interval: number;
+  /** A token of `kith invite`, with which the node needs no other key. */
+  invitation?: string;
+  invitation_file?: string;
+  invitation_name?: string;
   [key: string]: unknown;
 }
 

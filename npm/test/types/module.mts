@@ -2,6 +2,10 @@
 import { binaryPath, type Connection, type KithError, type Member, Node } from "kith-p2p";
 
 const node: Node = await Node.start({ ca_cert_file: "ca.pem", cert_file: "a.crt", key_file: "a.key", seeds: ["10.0.0.1:24080"] });
+await Node.start({ invitation: "kith1_…", invitation_name: "db-0" });
+await Node.start({ invitation_file: "token", local_host: "0.0.0.0:0" });
+// @ts-expect-error: a node needs its files or an invitation
+await Node.start({ local_host: "0.0.0.0:0" });
 const members: readonly Member[] = node.members();
 node.on("member", (member) => member.name.toUpperCase());
 node.on("close", (reason: KithError) => reason.code);

@@ -1,0 +1,27 @@
+const assert = require("node:assert/strict");
+const { mkdtempSync } = require("node:fs");
+const { join } = require("node:path");
+const { test } = require("node:test");
+const { Node } = require("kith-p2p");
+const { config, directory, kith } = require("./cluster.js");
+
+test("a node joins with an invitation, which works once", async (t) => {
+  const signer = await Node.start({ ...config("a"), ca_key_file: join(directory, "pki/ca.key") });
+  t.after(() => signer.close());
+  await signer.serve(1, { name: "caller" }, (message) => message.caller);
+  const invitation = kith("invite", "laptop");
+  const enterNewMachine = () => process.chdir(mkdtempSync(join(directory, "machine")));
+
+  enterNewMachine();
+  for (let start = 0; start < 2; start++) {
+    const node = await Node.start({ invitation, local_host: "127.0.0.1:0" });
+    try {
+      assert.equal(String(await node.request("a", 1, "", { timeout: 600_000 })), "laptop");
+    } finally {
+      await node.close();
+    }
+  }
+  enterNewMachine();
+  await assert.rejects(Node.start({ invitation }), { code: "EINVITATION", message: /was used/ });
+  await assert.rejects(Node.start({ invitation: invitation.slice(0, 60) }), { code: "EINVITATION", message: /incomplete/ });
+});
