@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"kith/cluster"
+	"kith/gossip"
+	"kith/internal/invite"
 	"kith/internal/safetext"
 )
 
@@ -128,6 +130,9 @@ func (v *view) steps() []Step {
 		return []Step{}
 	}
 	next := nextName(v.node().Name)
+	if slices.ContainsFunc(v.members, func(m gossip.Member) bool { return m.Self && m.Renewer }) {
+		return []Step{{"Run this here, and the line that it prints on the next machine:", []string{"kith invite " + invitedName(next)}}}
+	}
 	return []Step{
 		{
 			"Create a certificate for the next node where ca.key is, and copy ca.pem, " + next + ".crt and " + next + ".key into the folder pki of its machine:",
@@ -135,6 +140,14 @@ func (v *view) steps() []Step {
 		},
 		{"Then start it there:", []string{"kith init --name " + next + " --seed " + v.address(), "kith up -c " + next + ".json"}},
 	}
+}
+
+// invitedName returns name if an invitation may have it.
+func invitedName(name string) string {
+	if !invite.ValidName(name) {
+		return "node-2"
+	}
+	return name
 }
 
 // nextName returns "fra-2" for "fra-1", "b" for "a", and "node-2" for other names, also for those that a shell

@@ -87,6 +87,11 @@ func TestSteps(t *testing.T) {
 			t.Errorf("steps of %s = %q, want those for %s", name, steps, want)
 		}
 	}
+	signer := viewOf(gossip.Alive)
+	signer.members[0].Renewer = true
+	if steps := signer.steps(); len(steps) != 1 || steps[0].Commands[0] != "kith invite b" {
+		t.Errorf("steps of a signer = %q, want an invitation", steps)
+	}
 	if steps := viewOf(gossip.Alive, gossip.Dead).steps(); len(steps) > 0 {
 		t.Errorf("steps with a dead member = %q, want none", steps)
 	}
