@@ -13,4 +13,5 @@ WORKDIR /run
 WORKDIR /etc/kith
 HEALTHCHECK --interval=10s --start-period=10s CMD ["/usr/bin/kith", "health"]
 ENTRYPOINT ["/usr/bin/kith"]
-CMD ["up", "-c", "kith.json"]
+# kith up reads kith.json if it exists. With KITH_INVITATION it needs no file.
+CMD ["up"]

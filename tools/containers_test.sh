@@ -29,6 +29,24 @@ test_docker() {
 	echo "Docker: a member outside reaches the healthy container"
 }
 
+# start_signer ADDRESS starts a new cluster on this system, with a node that containers can dial at the address.
+start_signer() {
+	local dir
+	dir=$(mktemp -d)
+	(cd "$dir" && kith init --name signer --listen "$1:24080" && exec kith up -c signer.json) >/dev/null 2>&1 &
+	eventually kith health
+}
+
+test_docker_fleet() {
+	start_signer "$(ip -4 -brief address show docker0 | grep -Eo '[0-9]+(\.[0-9]+){3}')"
+	example deploy/README.md#docker:2
+	eventually prints '^worker-.* alive' kith members
+	docker stop "$(docker ps --quiet)" >/dev/null
+	kith leave >/dev/null
+	wait
+	echo "Docker: a container joins with an invitation"
+}
+
 # daemon COMMAND… runs a program until the system ends.
 daemon() { systemd-run --quiet --unit "$1" --property Restart=on-failure --working-directory "$PWD" "$(command -v "$1")" "${@:2}"; }
 
@@ -112,15 +130,18 @@ test_kubernetes() {
 	start_control_plane >/dev/null
 	start_kubelet >/dev/null
 	for n in 0 1 2; do add_volume $n >/dev/null; done
+	start_signer $host
 	example deploy/README.md#kubernetes
-	eventually prints 'members +3, 3 alive' kubectl exec kith-0 -- kith status
+	eventually prints 'members +4, 4 alive' kubectl exec kith-0 -- kith status
 	kubectl rollout restart statefulset kith >/dev/null
 	kubectl rollout status statefulset kith --timeout 5m >/dev/null
-	eventually prints 'members +3, 3 alive' kubectl exec kith-0 -- kith status
+	eventually prints 'members +4, 4 alive' kubectl exec kith-0 -- kith status
 	kubectl delete --filename deploy/kubernetes/kith.yaml --cascade=foreground >/dev/null
-	echo "Kubernetes: three members find each other, also after a restart of all"
+	kith leave >/dev/null
+	echo "Kubernetes: three invited members find each other, also after a restart of all"
 }
 
 test_docker
+test_docker_fleet
 test_kubernetes
 rmdir /sys/fs/cgroup/*/{docker,k8s.io} 2>/dev/null || true # they would outlive this system; few hierarchies have both

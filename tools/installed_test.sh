@@ -16,8 +16,11 @@ systemd-analyze security --no-pager --threshold=20 kith.service | tail -n 1
 dpkg -P kith
 
 example deploy/README.md#debian
-example deploy/README.md#debian:2
-[ "$(stat -c %U /etc/kith/pki/ams-2.key)" = kith ] || fail "the second node has no key"
+# The second machine is another directory, whose node does not run.
+install -d -o kith -g kith /etc/kith-2
+invitation=$(bash -ec "$(text deploy/README.md#debian:2)")
+bash -ec "$(text deploy/README.md#debian:3 | sed 's,/etc/kith,&-2,')" <<<"$invitation" >/dev/null
+as_kith env -C /etc/kith-2 kith config check kith.json >/dev/null || fail "the second node has not joined"
 until_state StatusText "The only member"
 [ "$(ps -o user= -p "$(state MainPID)")" = kith ] || fail "the node does not run as the user kith"
 kith status | grep -q '^node  *ams-1$' || fail "root does not find the node"

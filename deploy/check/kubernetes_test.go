@@ -105,7 +105,12 @@ func TestKubernetes_Configuration(t *testing.T) {
 	layers := []cluster.Layer{{Name: "kith.json", Data: []byte(m.config.Data["kith.json"])}}
 	for _, env := range c.Env {
 		if key, ok := strings.CutPrefix(env.Name, "KITH_"); ok {
-			value := strings.ReplaceAll(env.Value, "$(POD_NAME)", m.set.Name+"-0")
+			value := env.Value
+			if from := env.ValueFrom; from != nil && from.FieldRef != nil {
+				value = m.set.Name + "-0"
+			} else if from != nil {
+				value = "a secret"
+			}
 			data, err := json.Marshal(map[string]string{strings.ToLower(key): value})
 			if err != nil {
 				t.Fatal(err)
@@ -119,6 +124,9 @@ func TestKubernetes_Configuration(t *testing.T) {
 	}
 	if len(conf.Warnings) > 0 {
 		t.Errorf("warnings: %v", conf.Warnings)
+	}
+	if conf.Invitation == "" || conf.InvitationName != m.set.Name+"-0" {
+		t.Errorf("the pod has the invitation %q for the name %q", conf.Invitation, conf.InvitationName)
 	}
 	var seeds []string
 	for i := range int(*m.set.Spec.Replicas) {

@@ -1,5 +1,5 @@
 # Three members of a cluster, kith-0 to kith-2. deploy/README.md has the commands that create the image and
-# the secrets kith-pki and kith-dash.
+# the secrets kith-invitation and kith-dash.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -8,7 +8,9 @@ metadata:
 data:
   kith.json: |
     {
-      "ca_cert_file": "ca.pem",
+      "ca_cert_file": "/var/lib/kith/ca.pem",
+      "cert_file": "/var/lib/kith/node.crt",
+      "key_file": "/var/lib/kith/node.key",
       "local_host": "0.0.0.0:24080",
       "seeds": ["kith-0.kith:24080", "kith-1.kith:24080", "kith-2.kith:24080"],
       "state_file": "/var/lib/kith/state",
@@ -64,6 +66,8 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        # Otherwise each start would make the key readable for the group.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kith
@@ -71,18 +75,19 @@ spec:
           args: [up, -c, kith.json]
           workingDir: /etc/kith
           env:
-            - name: POD_NAME
+            - name: KITH_INVITATION
+              valueFrom:
+                secretKeyRef: {name: kith-invitation, key: KITH_INVITATION}
+            - name: KITH_INVITATION_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            - {name: KITH_CERT_FILE, value: $(POD_NAME).crt}
-            - {name: KITH_KEY_FILE, value: $(POD_NAME).key}
           ports:
             - {name: kith, containerPort: 24080, protocol: TCP}
             - {name: kith-udp, containerPort: 24080, protocol: UDP}
             - {name: dash, containerPort: 24081, protocol: TCP}
           # kubectl describe pod then shows why the node has not started.
           terminationMessagePolicy: FallbackToLogsOnError
-          # The node does not listen while it waits for a certificate to become valid.
+          # The node does not listen while it waits for a certificate.
           startupProbe:
             httpGet: {path: /livez, port: dash}
             periodSeconds: 2
@@ -109,11 +114,10 @@ spec:
             defaultMode: 0440
             sources:
               - configMap: {name: kith}
-              - secret: {name: kith-pki}
               - secret: {name: kith-dash}
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 16Mi}
-  # for renewed certificates, because secrets cannot be written
+  # for the key, the certificates and the state file
   volumeClaimTemplates:
     - metadata:
         name: state
