@@ -13,8 +13,8 @@ build() {
 		build_program "$here/programs/connections/main.go" "$new" connections
 	fi
 	if selected relay; then build_member; fi
-	if selected topics; then
-		build_program "$here/programs/topics/main.go" "$new" topics-member
+	if selected topics; then build_program "$here/programs/topics/main.go" "$new" topics-member; fi
+	if selected topics invitations; then
 		release=6f7f62f old=$(dirname "$(oldest_kith)") old_kith=$(oldest_kith) build_release
 	fi
 	if selected clients; then
@@ -527,4 +527,37 @@ has_number() { expect "$(metric "$1" kith_crl_number)" "$2"; }
 
 is_rejected() { grep "$(host c).*revoked" "$1.log"; }
 
-main 'programs wire data cli scripts json clients relay topics connections cp partial renewal revocation' 'data cli json' "$@"
+# ------------------------------------------------------------------------------------------ invitations
+
+# check_invitations adds an invited member to a, of the first release, b, of this one, and the new signer c. They
+# have a CA of their own, which the old command has created.
+check_invitations() {
+	local name line
+	mkdir "$work/invitations" && cd "$work/invitations" || return
+	"$old_kith" certs ca --dir pki >/dev/null 2>&1 && "$old_kith" certs node a b c --dir pki >/dev/null 2>&1 || return
+	write_member_config a "$(host a):24080" '"seed_host": ""' && start_node "$(oldest_kith)" a || return
+	join old b && join new c '"ca_key_file": "pki/ca.key"' && await_members a b c || return
+	for name in a b; do
+		check "invitations: the old seed $name is reported as too old" is_too_old $name
+	done
+	line=$(on new c invite d 2>/dev/null)
+	check 'invitations: the token names a member that accepts joins' \
+		"$new_kith" join "$line" --dir d --out d.json --listen "$(host d):24080" --no-up || return
+	start_node "$new_kith" d && await_members a b c d || return
+	check 'invitations: the first release reaches the invited member' "$(oldest_kith)" --node a.sock ping d -n 1
+	check 'invitations: so does the second' on old b ping d -n 1
+	check 'invitations: the invited member reaches the first release' on new d ping a -n 1
+	check 'invitations: no member has violated a protocol' no_violations
+	stop_nodes "$new_kith" d c
+	stop_nodes "$old_kith" b a
+}
+
+# is_too_old NAME succeeds if a join through the member fails, and says why.
+is_too_old() {
+	on new c invite "through-$1" --at "$(host "$1"):24080" 2>/dev/null | "$new_kith" join --dir "through-$1" --no-up 2>refused
+	expect $? 7 && grep 'too old' refused && return
+	cat refused >&2
+	return 1
+}
+
+main 'programs wire data cli scripts json clients relay topics connections cp partial renewal revocation invitations' 'data cli json' "$@"
