@@ -101,6 +101,8 @@ var topologies = append([]topology{
 	{name: "life", about: "four homes; one of them and then the seed fail and return", sites: homes(4, home), test: testFailures},
 	{name: "relaydies", about: "two mobile networks; one of two relays fails during calls", sites: append(homes(2, mobile), site{members: "C"}), test: testRelayFails},
 	{name: "switch", about: "two homes; the direct path is blocked for a while", sites: homes(2, home), test: testPathChanges},
+	{name: "invite", about: "two homes join with invitations of the public member", sites: homes(2, home), test: testInvitations},
+	{name: "signer", about: "the same with the signer in a third home", sites: homes(3, home), test: testHiddenSigner},
 	{name: "hour", about: "14 homes for an hour", sites: homes(14, home), test: testHour, long: true},
 }, survivalTopologies()...)
 
