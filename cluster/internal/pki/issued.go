@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/atomicfile"
 	"kith/node"
 	"kith/p2p"
 )
@@ -210,7 +210,8 @@ func (s *Issued) readSource() error {
 	return err
 }
 
-// save appends the new certificates to Path.
+// save appends the new certificates to Path. It begins a new line, in case the last write was cut off.
+// atomicfile.Append would add 5 KB of code to every cluster program.
 func (s *Issued) save() error {
 	s.mu.Lock()
 	data := s.unsaved
@@ -218,19 +219,17 @@ func (s *Issued) save() error {
 	if len(data) == 0 {
 		return nil
 	}
-	if err := appendTo(s.Path, data); err != nil {
+	file, err := os.OpenFile(s.Path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(append([]byte{'\n'}, data...))
+	if err = cmp.Or(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsaved = slices.Clone(s.unsaved[len(data):])
-	return nil
-}
-
-func appendTo(path string, data []byte) error {
-	if err := atomicfile.Append(path, data, 0o644); err != nil {
-		return &fs.PathError{Op: "write", Path: path, Err: err}
-	}
 	return nil
 }
 

@@ -78,6 +78,13 @@ func (d *Desk) record(c *x509.Certificate, journal string) (err error) {
 	return nil
 }
 
+func appendTo(path string, data []byte) error {
+	if err := atomicfile.Append(path, data, 0o644); err != nil {
+		return &fs.PathError{Op: "write", Path: path, Err: err}
+	}
+	return nil
+}
+
 // journalsOf returns the journal of each invitation that has an edition in one.
 func (d *Desk) journalsOf() (map[string]string, error) {
 	journals := make(map[string]string)

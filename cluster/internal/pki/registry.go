@@ -139,15 +139,15 @@ func (g *registry) repair(ca *cert.CA, t *cert.Trust, now time.Time) (*x509.Revo
 		return nil, nil
 	}
 	withdrawn := func(c *record) bool { return r.Withdrawn(c.serial) }
-	var missed []*record
+	var missed []*big.Int
 	for _, c := range g.find(withdrawn) {
 		if !withdrawn(c) {
-			missed = append(missed, c)
+			missed = append(missed, c.serial)
 		}
 	}
 	insufficient := func(l *cert.List) bool { return l.Number.Cmp(r.Lists[0].Number) == 0 && !(l.Plain && r.Complete(l)) }
 	if len(missed) == 0 && !slices.ContainsFunc(r.Lists, insufficient) {
 		return nil, nil
 	}
-	return ca.Merge(t, now, parseRecords(missed)...)
+	return ca.MergeSerials(t, now, missed...)
 }
