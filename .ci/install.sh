@@ -21,6 +21,8 @@ need mmdebstrap mmdebstrap
 need systemd-nspawn systemd-container
 need sshd openssh-server
 need ssh openssh-client
+need curl curl
+need nc.openbsd netcat-openbsd
 need chromium chromium
 need promtool prometheus
 need zsh zsh

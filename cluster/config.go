@@ -14,8 +14,8 @@ import (
 )
 
 // A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it, without
-// Admin, the fields of the dashboard, LAN, NAT, Serve, Forward, Open and Warnings, which are for programs such as
-// the command kith. A zero field stands for a default only where its comment says so.
+// Admin, the fields of the dashboard and the proxy, LAN, NAT, Serve, Forward, Open and Warnings, which are for
+// programs such as the command kith. A zero field stands for a default only where its comment says so.
 type Config struct {
 	// CA, Cert and Key are paths, as written. All are empty if the node is in an open network only.
 	CA, Cert, Key string
@@ -56,8 +56,11 @@ type Config struct {
 	// Dash, DashTokenFile and DashHosts are for a dash.Server. Dash is empty if there is to be none.
 	Dash, DashTokenFile string
 	DashHosts           []string
-	Serve               []Serve
-	Forward             []Forward
+	// Proxy is the address of the command's proxy, or empty, and ProxyUsers are the local users who may use it.
+	Proxy      string
+	ProxyUsers []string
+	Serve      []Serve
+	Forward    []Forward
 	// Open is the section about an open network, or nil.
 	Open *Open
 	// Warnings are about settings that are probably not meant.

@@ -32,6 +32,8 @@ type Overview struct {
 	Gone    []string `json:"gone,omitempty"`
 	// Ports are those of this node.
 	Ports []Port `json:"ports,omitzero"`
+	// Links are at most 100 HTTP services of members. They are empty unless the node runs a proxy.
+	Links []Link `json:"links,omitzero"`
 	// Topics are at most 100 of those of this node, and MoreTopics the number of the others. In a stream,
 	// both are sent together.
 	Topics     []Topic `json:"topics,omitzero"`

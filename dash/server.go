@@ -76,6 +76,8 @@ type Server struct {
 	stop   context.CancelFunc
 	loop   *sync.WaitGroup
 	closed bool
+
+	proxies []uint16 // their ports, see LinkProxy
 }
 
 // Start listens and answers requests in the background. If it fails, it leaves nothing open and may be

@@ -50,6 +50,7 @@ func (c *snapshots) latest(s *Server) *Overview {
 		now: now, self: status.Ref, kith: s.Version, members: listed(status.Members, status.Past),
 		problems: status.Problems, history: status.History, ports: status.Ports, topics: status.Topics, sessions: sessions(s.Node),
 	}
+	v.proxy = s.proxyPort()
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
 	if now.Sub(c.expiresAt) > certificateAge || slices.ContainsFunc(v.members, isNew) {
 		c.expires, c.expiresAt = expiries(s.Node, status.Certificate, v.members), now
@@ -125,6 +126,7 @@ type view struct {
 	callers  map[uint16][]cluster.Caller
 	sessions map[node.ID]p2p.SessionStats
 	expires  map[node.ID]time.Time
+	proxy    uint16 // its port, or 0
 }
 
 func (v *view) overview() *Overview {
@@ -132,6 +134,7 @@ func (v *view) overview() *Overview {
 		Schema: Schema, Now: millis(v.now), Node: v.node(), Headline: v.headline(), Problems: v.problemList(), Steps: v.steps(),
 		Members: []Member{}, Ports: v.portList(), Events: v.events(), Samples: v.samples(), run: v.self.Generation,
 	}
+	o.Links = v.links()
 	o.Topics = v.topicList()
 	o.MoreTopics = len(v.topics) - len(o.Topics)
 	if n := len(o.Samples); n > 0 {

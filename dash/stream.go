@@ -123,6 +123,9 @@ func (o *Overview) since(old *Overview) *Overview {
 	if sampled || len(o.Ports) != len(old.Ports) {
 		out.Ports = o.Ports
 	}
+	if !slices.Equal(o.Links, old.Links) {
+		out.Links = o.Links
+	}
 	if !slices.Equal(o.Topics, old.Topics) || o.MoreTopics != old.MoreTopics {
 		out.Topics, out.MoreTopics = o.Topics, o.MoreTopics
 	}

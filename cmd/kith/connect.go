@@ -11,6 +11,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/tunnel"
+	"kith/internal/hostname"
 	"kith/internal/operr"
 )
 
@@ -20,6 +21,7 @@ func (connectCmd) Help() string {
 	return `
 Opens a connection to a port of mode stream, such as those of kith expose. It sends its standard input, and
 prints what arrives. @NAME instead of a peer and a port means any member that offers a port with this name.
+The names of kith proxy work as well: NAME.kith for a member, and NAME.service.kith for @NAME.
 
 At the end of standard input it continues until the other side has ended too. On a terminal, it ends with
 the other side.
@@ -31,6 +33,14 @@ Example:
     kith connect db1 5432
     ssh -o ProxyCommand='kith connect %h 22' user@b
 `
+}
+
+// parse lets NAME.service.kith have a port, which ssh always passes, or none. The node ignores it.
+func (c connectCmd) parse() (to admin.Target, rest string, err error) {
+	if host, _ := hostname.Parse(c.Peer); host.Service && c.Port == "" {
+		c.Port = "80"
+	}
+	return c.portArg.parse()
 }
 
 func (c connectCmd) Validate() error {

@@ -51,6 +51,7 @@ type cli struct {
 
 	Expose  exposeCmd  `cmd:"" group:"services" ignores:"output" help:"Offer a TCP service or a directory of this machine to members."`
 	Forward forwardCmd `cmd:"" group:"services" ignores:"output" help:"Forward a local TCP port to a port of a member."`
+	Proxy   proxyCmd   `cmd:"" group:"services" help:"Let browsers and other programs reach members by name."`
 	Connect connectCmd `cmd:"" group:"services" ignores:"output" help:"Connect standard input and output to a port, for example for ssh."`
 	Cp      cpCmd      `cmd:"" group:"services" help:"Copy files to or from a member that has exposed a directory."`
 	Serve   serveCmd   `cmd:"" group:"services" ignores:"output" help:"Serve a port with a program."`

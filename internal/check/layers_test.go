@@ -29,6 +29,7 @@ var layers = map[string]int{
 	"kith/internal/endpoint":       0,
 	"kith/internal/evict":          0,
 	"kith/internal/feed":           0,
+	"kith/internal/hostname":       0,
 	"kith/internal/manual":         0,
 	"kith/internal/netlab":         0,
 	"kith/internal/operr":          0,

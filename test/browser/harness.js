@@ -1,4 +1,4 @@
-// Starts clusters of real nodes and a browser, for page.js and picture.js.
+// Starts clusters of real nodes and a browser, for page.js, proxy.js and picture.js.
 //
 // The command kith is taken from the PATH, and playwright-core from NODE_PATH.
 "use strict";
@@ -68,8 +68,13 @@ class Cluster {
   }
 
   // forward starts kith dash for a node without a page, and returns the address.
-  async forward(name, ...flags) {
-    const command = this.nodes["dash " + name] = {process: spawn("kith", ["--node", name + ".sock", "dash", ...flags], {cwd: this.dir})};
+  forward(name, ...flags) {
+    return this.background(name, "dash", ...flags);
+  }
+
+  // background starts a command for a node, under the name "COMMAND NODE", and returns its first output.
+  async background(name, ...args) {
+    const command = this.nodes[`${args[0]} ${name}`] = {process: spawn("kith", ["--node", name + ".sock", ...args], {cwd: this.dir})};
     return new Promise(resolve => command.process.stdout.once("data", data => resolve(String(data).trim())));
   }
 

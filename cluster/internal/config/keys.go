@@ -18,6 +18,8 @@ type Config struct {
 	CA, Cert, Key, CAKey, CAPassphrase, CRL, StateFile    string
 	ListenAddr, SeedName, NAT, Admin, Dash, DashTokenFile string
 	Seeds, Advertise, DashHosts                           []string
+	Proxy                                                 string
+	ProxyUsers                                            []string
 	LAN, NoRelay                                          bool
 	Version                                               [3]uint16
 	Profile                                               Profile
@@ -415,6 +417,18 @@ var ownKeys = []Key{
 		Meaning: "host names at which dash may be used, such as that of a proxy; others are rejected, because a foreign page could use them to read it",
 		rule:    "must be a list of at most 16 host names or IP addresses, such as kith.example.com",
 		at:      func(c *Config) any { return &c.DashHosts }, most: 16, clean: hostOnly,
+	},
+	{
+		Name: "proxy", Type: "text", Default: `""`, Empty: "no proxy, unless kith proxy runs",
+		Meaning: "the address of a proxy through which browsers and other programs on this machine reach members by name; Go programs ignore it",
+		rule:    "must be a loopback address with a port, such as 127.0.0.1:24082",
+		at:      func(c *Config) any { return &c.Proxy }, clean: loopbackOnly,
+	},
+	{
+		Name: "proxy_users", Type: "list of texts", Default: "[]", Empty: "only the user of the node",
+		Meaning: "the local users who may use proxy, and with it the identity of this node",
+		rule:    `must be a list of at most 256 names or numbers of users, each in quotes, or ["all"], which systems other than Linux require`,
+		at:      func(c *Config) any { return &c.ProxyUsers }, most: maxEntries, clean: userName,
 	},
 	{
 		Name: "allow", Type: "object of lists of texts", Default: "{}", Empty: "every member may call every port",

@@ -253,6 +253,9 @@ func (r *reader) crossRules() {
 	if c.Dash != "" && !isLocal(c.Dash) && c.DashTokenFile == "" && good("dash", "dash_token_file") {
 		conflict("dash", "needs a dash_token_file, because others can reach this address; a missing file is created", "", "")
 	}
+	if len(c.ProxyUsers) > 0 && c.Proxy == "" && good("proxy", "proxy_users") {
+		conflict("proxy_users", "needs the key proxy; the command kith proxy has --users instead", "", "")
+	}
 	if detection := time.Duration(p.Phi * float64(p.Heartbeat)); p.Grace < detection {
 		f, _ := c.find("unlive_node_grace_period")
 		r.warn(field{f.origin, f.line, "unlive_node_grace_period", fmt.Append(nil, ms(p.Grace))},

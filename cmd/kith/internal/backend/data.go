@@ -64,6 +64,15 @@ func (b *Backend) Call(ctx context.Context, to admin.Target, mode port.Mode, dat
 }
 
 func (b *Backend) Connect(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	to, err := b.expandHost(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	return b.connectPeer(ctx, to)
+}
+
+// connectPeer is Connect without host names.
+func (b *Backend) connectPeer(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
 	var at location
 	var err error
 	if s := b.service(to); s != nil {

@@ -76,7 +76,7 @@ func checkFiles(c *cluster.Config) error {
 func checkAddresses(c *cluster.Config) error {
 	var listeners [][2]string // key and address
 	if c.InCluster() {
-		listeners = append(listeners, [2]string{"local_host", c.ListenAddr}, [2]string{"dash", c.Dash})
+		listeners = append(listeners, [2]string{"local_host", c.ListenAddr}, [2]string{"dash", c.Dash}, [2]string{"proxy", c.Proxy})
 		for i, f := range c.Forward {
 			if at, err := endpoint.ParseLocal(f.Listen); err == nil && at.Path == "" {
 				listeners = append(listeners, [2]string{forwardKey(i), at.String()})

@@ -8,6 +8,7 @@
 //	prepare.go  applies the keys that cluster.Config.Node leaves out
 //	forward.go  the key forward
 //	join.go     gets a certificate with an invitation, or for an expired one
+//	proxy.go    the proxy of the configuration
 //	nat.go      port mapping
 //	wait.go     waits for the clock, and for a reason to stop or restart
 //	check.go    finds out whether a configuration can start
@@ -52,6 +53,7 @@ type Daemon struct {
 	server *admin.Server      // nil if there is no local socket
 
 	forwards []forward
+	proxy    configuredProxy
 }
 
 // Start creates and starts the nodes, the dashboard, the forwards and the local socket. If it fails, nothing is running.
@@ -72,6 +74,9 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 		if err := d.openForward(ctx, i); err != nil {
 			return err
 		}
+	}
+	if err := d.listenProxy(ctx); err != nil {
+		return err
 	}
 	if d.Open != nil {
 		if err := d.Open.Server.Start(); err != nil {
@@ -100,6 +105,12 @@ func (d *Daemon) Attach(ctx context.Context) {
 		if err := d.openForward(ctx, i); err != nil {
 			d.Note("kith: warning: this node runs without %v", err)
 		}
+	}
+	if err = d.prepareProxy(); err == nil {
+		err = d.listenProxy(ctx)
+	}
+	if err != nil {
+		d.Note("kith: warning: this node has no proxy: %v", err)
 	}
 	if err := d.listen(time.Now()); err != nil {
 		d.Note("kith: warning: commands cannot reach this node: %v; kith run --admin PATH sets another path", err)
@@ -134,6 +145,7 @@ func (d *Daemon) listen(started time.Time) error {
 	info := backend.Info{Version: d.Config.Version, Kith: d.Version, Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
 	d.Backend = backend.New(d.Cluster, d.Open, info)
 	d.startForwards()
+	d.serveProxy()
 	if err == nil {
 		d.server = &admin.Server{Backend: d.Backend, Listener: l, Dash: d.dash, Logger: d.Log}
 		d.server.Start()
@@ -226,6 +238,7 @@ func (d *Daemon) cancelPrograms() {
 func (d *Daemon) Close() {
 	d.cancelPrograms()
 	d.closeForwards()
+	d.closeProxy()
 	if d.dash != nil {
 		_ = d.dash.Close() // always returns nil
 	}

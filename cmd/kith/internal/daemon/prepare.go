@@ -55,6 +55,9 @@ func (d *Daemon) prepare() error {
 	if err := prepare(lifetime, d.Cluster, d.Config); err != nil {
 		return err
 	}
+	if err := d.prepareProxy(); err != nil {
+		return err
+	}
 	if err := d.prepareDash(); err != nil || d.Config.Open == nil {
 		return err
 	}

@@ -27,6 +27,7 @@ var samples = map[string]string{
 	"renew_expired_days": `7`, "accept_joins": `false`,
 	"invitation": `"kith1_"`, "invitation_file": `"secret"`, "invitation_name": `"db-0", "invitation": "kith1_"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
+	"proxy": `"127.0.0.1:10"`, "proxy_users": `["4711"]`,
 	"allow": `{"7": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
 	"forward":      `[{"listen": "127.0.0.1:0", "to": "b:7"}]`,
 	"allow_topics": `{"orders.*": {"publish": ["b"]}}`, "open.allow_topics": `{"chat": {"publish": []}}`,
@@ -39,6 +40,7 @@ var samples = map[string]string{
 
 // others are the keys on which some samples depend. Nothing is started with them.
 const others = `"profile": "fast", "seed_host": "127.0.0.1:1", "ca_key_file": "ca.key", "dash": "127.0.0.1:0",
+	"proxy": "127.0.0.1:0", "proxy_users": ["all"],
 	"open": {"key_file": "open.key", "discover": ["v4"]}`
 
 func TestEveryKeyIsApplied(t *testing.T) {
@@ -88,7 +90,7 @@ func prepared(t *testing.T, keys ...string) string {
 	t.Helper()
 	d := newDaemon(t, append([]string{others}, keys...)...)
 	must(t, d.prepare())
-	return describe(reflect.ValueOf([]any{d.Cluster, d.Cluster.Ports(), d.Cluster.Invitations(), d.dash, d.Open, d.Open.Ports.Ports(), d.Open.Self().IDText()}))
+	return describe(reflect.ValueOf([]any{d.Cluster, d.Cluster.Ports(), d.Cluster.Invitations(), d.dash, d.proxy.Addr, fmt.Sprint(d.proxy.Users), d.Open, d.Open.Ports.Ports(), d.Open.Self().IDText()}))
 }
 
 // describe returns the exported fields of a value, at any depth, without addresses.
