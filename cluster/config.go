@@ -46,6 +46,9 @@ type Config struct {
 	Version     [3]uint16
 	Profile     Profile
 	DialTimeout time.Duration
+	// ResumeTimeout and MaxResumeTimeout are in the form of the fields of Node, so the latter is negative if the
+	// key max_resume_timeout is 0.
+	ResumeTimeout, MaxResumeTimeout time.Duration
 	// Allow is in the form of Node.Allow.
 	Allow map[uint16][]string
 	// AllowTopics is in the form of Node.AllowTopics.

@@ -181,7 +181,7 @@ func (c *Config) Node() *Node {
 		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
-		AllowTopics: c.AllowTopics,
+		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
 	}
 	if n.caKeyErr = c.CAKeyErr(); n.caKeyErr != nil {
 		n.CAKey, n.CAPassphrase = "", ""

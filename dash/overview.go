@@ -34,6 +34,8 @@ type Overview struct {
 	Ports []Port `json:"ports,omitzero"`
 	// Links are at most 100 HTTP services of members. They are empty unless the node runs a proxy.
 	Links []Link `json:"links,omitzero"`
+	// Connections are those of this node.
+	Connections *Connections `json:"connections,omitempty"`
 	// Topics are at most 100 of those of this node, and MoreTopics the number of the others. In a stream,
 	// both are sent together.
 	Topics     []Topic `json:"topics,omitzero"`
@@ -53,6 +55,12 @@ type Self struct {
 	Name    string    `json:"name"`
 	Kith    string    `json:"kith,omitempty"` // the version of Kith
 	Started time.Time `json:"started"`
+}
+
+// Connections counts the resumption of the node's connections, dialled and accepted ones.
+type Connections struct {
+	Waiting int    `json:"waiting"` // for a new session, now
+	Resumed uint64 `json:"resumed"` // how often one has continued since the start
 }
 
 // A Headline answers whether the cluster is healthy.

@@ -49,6 +49,7 @@ func (c *snapshots) latest(s *Server) *Overview {
 	v := &view{
 		now: now, self: status.Ref, kith: s.Version, members: listed(status.Members, status.Past),
 		problems: status.Problems, history: status.History, ports: status.Ports, topics: status.Topics, sessions: sessions(s.Node),
+		conns: Connections{status.Stats.Ports.WaitingConns, status.Stats.Ports.ResumedConns},
 	}
 	v.proxy = s.proxyPort()
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
@@ -122,6 +123,7 @@ type view struct {
 	problems []cluster.NodeProblem
 	history  cluster.History
 	ports    []port.Port
+	conns    Connections
 	topics   []topic.Stats
 	callers  map[uint16][]cluster.Caller
 	sessions map[node.ID]p2p.SessionStats
@@ -135,6 +137,7 @@ func (v *view) overview() *Overview {
 		Members: []Member{}, Ports: v.portList(), Events: v.events(), Samples: v.samples(), run: v.self.Generation,
 	}
 	o.Links = v.links()
+	o.Connections = new(v.conns)
 	o.Topics = v.topicList()
 	o.MoreTopics = len(v.topics) - len(o.Topics)
 	if n := len(o.Samples); n > 0 {

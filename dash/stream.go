@@ -126,6 +126,9 @@ func (o *Overview) since(old *Overview) *Overview {
 	if !slices.Equal(o.Links, old.Links) {
 		out.Links = o.Links
 	}
+	if !reflect.DeepEqual(o.Connections, old.Connections) {
+		out.Connections = o.Connections
+	}
 	if !slices.Equal(o.Topics, old.Topics) || o.MoreTopics != old.MoreTopics {
 		out.Topics, out.MoreTopics = o.Topics, o.MoreTopics
 	}

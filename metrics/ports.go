@@ -16,6 +16,9 @@ var (
 	connections = describe("connections_total", "Connections, by what became of them.", "result")
 	peerBytes   = describe("peer_bytes_total", "Bytes on the wire of all sessions, by direction and carrier.", "direction", "carrier")
 
+	waitingConns = describe("connections_waiting", "Connections to and from ports that wait for a new session.")
+	resumedConns = describe("connections_resumed_total", "How often a connection has continued on a new session after waiting.")
+
 	calls       = describe("port_calls_total", "Calls that handlers have begun, and accepted connections.", "port")
 	failed      = describe("port_errors_total", "Calls whose handler has failed.", "port")
 	refused     = describe("port_refused_total", "Calls that did not reach the handler, by reason.", "port", "reason")
@@ -59,6 +62,8 @@ func (s sink) ports(now *cluster.Status) {
 	s.counter(clientCalls, st.Requests+st.Sends+st.Conns, "ok")
 	s.counter(clientCalls, st.Errors, "error")
 	s.counter(clientCalls, st.Dropped, "dropped")
+	s.gauge(waitingConns, float64(st.WaitingConns))
+	s.counter(resumedConns, st.ResumedConns)
 }
 
 // firstBucket is the index of the shortest duration that a port.Latency measures accurately: 64 µs.

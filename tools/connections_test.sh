@@ -34,6 +34,11 @@ at db1 'kith expose 5432' >>log 2>&1 &
 at app1 'kith forward 5432 db1:5432' >>log 2>&1 &
 eventually prints 42 at app1 'psql -h 127.0.0.1' '-c "select 6 * 7"'
 
+at db1 'kith expose 5433 unix:/run/postgresql/.s.PGSQL.5432' >>log 2>&1 &
+at app1 'kith forward unix:/tmp/.s.PGSQL.5433 db1:5433' >>log 2>&1 &
+runuser -u postgres -- createuser root # peer authentication sees the user of the node
+eventually prints 42 at app1 'psql -h /tmp -p 5433' '-U root -d postgres -c "select 6 * 7"'
+
 mkdir -p DIR/photos /srv/share
 echo cat | tee DIR/photos/cat.jpg >/srv/share/dog.jpg
 busybox httpd -p 127.0.0.1:8000 -h DIR
@@ -73,5 +78,12 @@ printf '{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/db1.crt", "key_file": "
 	"$(text docs/CONNECTIONS.md#with-the-command:2)" >db1.json
 db1 kith up -c db1.json >>log 2>&1 &
 eventually prints dog.jpg at app1 'kith cp db1:'
+eventually prints 42 at app1 'psql -h 127.0.0.1' '-c "select 6 * 7"'
+app1 kith leave >/dev/null
+pkill -INT -f '^kith forward 5432'
+eventually app1 sh -c '! ss -Hltn "sport = :5432" | grep -q .'
+printf '{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/app1.crt", "key_file": "pki/app1.key", "seed_host": "198.18.1.1:24080", %s}' \
+	"$(text docs/CONNECTIONS.md#with-the-command:3)" >app1.json
+app1 kith up -c app1.json >>log 2>&1 &
 eventually prints 42 at app1 'psql -h 127.0.0.1' '-c "select 6 * 7"'
 echo "connections: PostgreSQL, HTTP, ssh and files"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -10,12 +11,16 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/output"
 	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/hostname"
 	"kith/internal/operr"
 )
 
-type connectCmd struct{ portArg }
+type connectCmd struct {
+	portArg
+	resumeFlag
+}
 
 func (connectCmd) Help() string {
 	return `
@@ -25,6 +30,8 @@ The names of kith proxy work as well: NAME.kith for a member, and NAME.service.k
 
 At the end of standard input it continues until the other side has ended too. On a terminal, it ends with
 the other side.
+
+The connection survives outages and changes of address: it waits, and then continues without losing data.
 
 The exit code is 0 only if both directions have ended normally and the other side has taken all data.
 
@@ -53,6 +60,8 @@ func (c connectCmd) Validate() error {
 
 func (c *connectCmd) Run(a *app, client *admin.Client) error {
 	to, _, _ := c.parse() // Validate has checked it
+	to.Resume = c.resumption(a.printNotice)
+	c.warnIfOld(a, client)
 	var stream *tunnel.Stream
 	err := a.retry(exit.NotFound, func() (err error) {
 		stream, err = client.Connect(a.ctx, to, c.Timeout)
@@ -63,6 +72,15 @@ func (c *connectCmd) Run(a *app, client *admin.Client) error {
 	}
 	defer stream.Close()
 	return c.exchange(a, to, stream)
+}
+
+// printNotice ends its line with a carriage return on a terminal, which ssh has switched to raw mode.
+func (a *app) printNotice(n tunnel.Notice) {
+	end := "\n"
+	if isTerminal(os.Stderr) {
+		end = "\r\n"
+	}
+	fmt.Fprint(a.stderr, "kith: ", output.Safe(n.Text), end)
 }
 
 // exchange copies in both directions. If one ends, the other continues: ssh needs the data that arrives

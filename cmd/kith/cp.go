@@ -14,6 +14,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
+	"kith/cmd/kith/internal/tunnel"
 )
 
 type cpCmd struct {
@@ -21,10 +22,10 @@ type cpCmd struct {
 	Source string   `arg:"" complete:"folder" help:"A local path, or PEER:PATH in the directory that the peer has exposed."`
 	Rest   []string `arg:"" optional:"" name:"path" complete:"folder" help:"Further sources on the same machine, and then the target on the other one. Without a target, cp lists what is at PEER:PATH."`
 
-	Recursive     bool          `short:"r" help:"Copy directories with everything in them."`
-	Port          portNumber    `default:"21" help:"Port of kith expose --files." placeholder:"PORT"`
-	Timeout       time.Duration `default:"10s" help:"Time limit for opening a connection." placeholder:"DURATION"`
-	ResumeTimeout time.Duration `default:"10m" help:"How long an interrupted copy waits for the member or the node; 0 does not wait." placeholder:"DURATION"`
+	Recursive bool          `short:"r" help:"Copy directories with everything in them."`
+	Port      portNumber    `default:"21" help:"Port of kith expose --files." placeholder:"PORT"`
+	Timeout   time.Duration `default:"10s" help:"Time limit for opening a connection." placeholder:"DURATION"`
+	resumeFlag
 }
 
 func (cpCmd) Help() string {
@@ -35,8 +36,8 @@ The path - means standard input or output; ./- is the file with this name.
 
 The exit code is 0 only if every file is complete, verified and on the disk. A new file gets the permissions
 of its source, less the umask, and a replaced one keeps its own. Times of modification are copied, and -r
-copies symbolic links as links. If a copy is interrupted, the same command continues it. The flag -o only
-changes lists.
+copies symbolic links as links. A copy waits during an outage or a restart of either node, and after Ctrl-C
+the same command continues it. The flag -o only changes lists.
 
 Example:
 
@@ -82,10 +83,7 @@ func isOnDrive(text string) bool {
 }
 
 func (c cpCmd) Validate() error {
-	switch {
-	case c.ResumeTimeout < 0:
-		return errors.New("--resume-timeout must not be negative")
-	case c.Source == "":
+	if c.Source == "" {
 		return errors.New("the source is missing")
 	}
 	_, err := c.plan()
@@ -154,17 +152,15 @@ func checkSourceNames(c *files.Copy) error {
 }
 
 func (c *cpCmd) Run(a *app, client *admin.Client) error {
-	plan, _ := c.plan() // Validate has checked it
+	plan, _ := c.plan()                                   // Validate has checked it
+	if plan == nil || fromInput(plan) || toOutput(plan) { // other copies can continue with a new connection
+		c.warnIfOld(a, client)
+	}
 	if plan == nil {
 		at := parsePlace(c.Source)
-		a.warnUnused("on a list", "resume-timeout")
-		return listFiles(a, c.dialer(a, client, at.peer), at)
+		return listFiles(a, c.dialer(a, client, at.peer, a.printNotice), at)
 	}
-	plan.Dial = c.dialer(a, client, plan.Peer)
 	a.warnUnused("on a copy", "output")
-	if fromInput(plan) || toOutput(plan) {
-		a.warnUnused("with standard input or output, which cannot be resumed", "resume-timeout")
-	}
 	if fromInput(plan) {
 		plan.Input = a.stdin
 	} else if toOutput(plan) {
@@ -172,16 +168,19 @@ func (c *cpCmd) Run(a *app, client *admin.Client) error {
 		surviveClosedOutput()
 	}
 	m := startMeter(a, plan)
-	return m.finish(copyPatiently(a.ctx, plan, c.ResumeTimeout, m.note))
+	p := &patience{timeout: time.Duration(c.ResumeTimeout), note: m.note}
+	plan.Dial = c.dialer(a, client, plan.Peer, p.notify)
+	return m.finish(p.copy(a.ctx, plan))
 }
 
 // A dialFiles connects to the directory of a member.
 type dialFiles func(context.Context) (io.ReadWriteCloser, error)
 
-func (c *cpCmd) dialer(a *app, client *admin.Client, peer string) dialFiles {
+func (c *cpCmd) dialer(a *app, client *admin.Client, peer string, notify func(tunnel.Notice)) dialFiles {
+	to := admin.Target{Peer: peer, Port: uint16(c.Port), Resume: c.resumption(notify)}
 	return func(ctx context.Context) (conn io.ReadWriteCloser, err error) {
 		err = a.retry(exit.NotFound, func() (err error) {
-			conn, err = client.Connect(ctx, admin.Target{Peer: peer, Port: uint16(c.Port)}, c.Timeout)
+			conn, err = client.Connect(ctx, to, c.Timeout)
 			return err
 		})
 		if e, ok := errors.AsType[*exit.Error](err); ok && e.Code == exit.NotFound {

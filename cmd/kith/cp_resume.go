@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"sync/atomic"
 	"time"
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
+	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/deadline"
 	"kith/port"
 )
@@ -19,27 +22,65 @@ const (
 	beginTimeout = 5 * time.Second
 )
 
-// copyPatiently makes attempts until the copy is done, or has not advanced for the time of patience.
-func copyPatiently(ctx context.Context, c *files.Copy, patience time.Duration, note func(string, ...any)) error {
+// A patience lets a copy wait. During an outage its connection waits in the node. If that is reset, as by a
+// restart, a new attempt continues with the partial files. One timeout covers both.
+type patience struct {
+	timeout time.Duration
+	note    func(format string, args ...any)
+
+	waitingSince atomic.Pointer[time.Time] // nil unless the connection of this attempt waits
+}
+
+func (p *patience) notify(n tunnel.Notice) {
+	if p.waitingSince.Store(nil); n.Waiting {
+		p.waitingSince.Store(new(time.Now()))
+	}
+	p.note("kith: %s", n.Text)
+}
+
+// interruptedAt returns when the attempt that has just failed has stopped working.
+func (p *patience) interruptedAt() time.Time {
+	if since := p.waitingSince.Swap(nil); since != nil {
+		return *since
+	}
+	return time.Now()
+}
+
+// copy makes attempts until the copy is done, or has not advanced for the timeout.
+func (p *patience) copy(ctx context.Context, c *files.Copy) error {
 	var since time.Time // of the first interruption since the copy last advanced
 	var most int64
+	dial, announced := c.Dial, false
+	c.Dial = func(ctx context.Context) (io.ReadWriteCloser, error) {
+		conn, err := dial(ctx)
+		if err == nil && announced {
+			p.note("kith: %s: the copy continues", c.Peer)
+			announced = false
+		}
+		return conn, err
+	}
 	for {
 		err := c.Attempt(ctx)
-		limit := patience
+		interrupted, limit := p.interruptedAt(), p.timeout
 		if !c.Began() {
-			limit = min(patience, beginTimeout)
+			limit = min(p.timeout, beginTimeout)
 		}
 		if err == nil || ctx.Err() != nil || limit == 0 || !mayPass(c, err, !since.IsZero()) {
 			return err
 		}
-		if done := c.Progress.Bytes.Load() + c.Progress.Files.Load(); since.IsZero() || done > most {
-			since, most = time.Now(), done
-			if c.Began() {
-				note("kith: %s: %v; waiting up to %s to continue", c.Peer, err, formatDuration(limit))
-			}
+		done := c.Progress.Bytes.Load() + c.Progress.Files.Load()
+		advanced := since.IsZero() || done > most
+		if advanced {
+			since, most = interrupted, done
 		}
-		if time.Since(since) >= limit {
+		left := limit - time.Since(since)
+		// The node's timer starts a moment before its notice arrives.
+		if left <= 0 || left < retryPause && time.Since(interrupted) > left {
 			return fmt.Errorf("gave up after %s: %w", formatDuration(limit), err)
+		}
+		if advanced && c.Began() {
+			p.note("kith: %s: %v; waiting up to %s to continue", c.Peer, err, formatDuration(left.Round(time.Second)))
+			announced = true
 		}
 		if !deadline.Sleep(ctx, min(retryPause, limit)) {
 			return ctx.Err()

@@ -15,6 +15,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/files"
+	"kith/cmd/kith/internal/tunnel"
 	"kith/port"
 )
 
@@ -77,14 +78,58 @@ func TestCopyPatiently(t *testing.T) {
 					go func() { _ = server.Handle(ctx, &dyingConn{there, test.dies}) }()
 					return here, nil
 				}
-				err := copyPatiently(t.Context(), c, test.patience, func(format string, args ...any) { notes += fmt.Sprintf(format, args...) })
+				p := &patience{timeout: test.patience, note: func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }}
+				err := p.copy(t.Context(), c)
 				if took := time.Since(began); took != test.took || (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
-					t.Errorf("copyPatiently = %v after %v, want %q after %v", err, took, test.want, test.took)
+					t.Errorf("copy = %v after %v, want %q after %v", err, took, test.want, test.took)
 				}
 				if waited := test.took > 0 && c.Began(); strings.Contains(notes, "waiting") != waited {
 					t.Errorf("the notes are %q", notes)
 				}
+				if test.want == "" && strings.Count(notes, "continues") != strings.Count(notes, "waiting") {
+					t.Errorf("the notes are %q, want that the copy continues after each wait", notes)
+				}
 			})
 		})
 	}
+}
+
+// The time for which the connection has waited counts, so that --resume-timeout does not apply twice.
+func TestCopyPatiently_AfterTheConnectionHasWaited(t *testing.T) {
+	for _, waits := range []time.Duration{4 * time.Minute, 10*time.Minute - time.Millisecond} {
+		server := &files.Server{Dir: t.TempDir()}
+		if err := os.WriteFile(filepath.Join(server.Dir, "f"), make([]byte, 1<<20), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c := &files.Copy{Peer: "b", Sources: []string{"f"}, Target: t.TempDir()}
+		synctest.Test(t, func(t *testing.T) {
+			began, p := time.Now(), &patience{timeout: 10 * time.Minute, note: t.Logf}
+			c.Dial = func(ctx context.Context) (io.ReadWriteCloser, error) {
+				if c.Began() {
+					return nil, exit.Errorf(exit.Timeout, "", "unreachable")
+				}
+				here, there := net.Pipe()
+				go func() { _ = server.Handle(ctx, &dyingConn{waitingConn{there, p, waits}, 1 << 19}) }()
+				return here, nil
+			}
+			if err := p.copy(t.Context(), c); err == nil || time.Since(began).Round(time.Second) != p.timeout {
+				t.Errorf("after a wait of %v, copy = %v after %v, want an error after %v", waits, err, time.Since(began), p.timeout)
+			}
+		})
+	}
+}
+
+// A waitingConn waits for a new session before it ends.
+type waitingConn struct {
+	net.Conn
+	p     *patience
+	waits time.Duration
+}
+
+func (c waitingConn) Close() error {
+	if c.SetDeadline(time.Time{}) == nil { // it is still open
+		c.p.notify(tunnel.Notice{Waiting: true})
+		time.Sleep(c.waits)
+	}
+	return c.Conn.Close()
 }

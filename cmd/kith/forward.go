@@ -18,6 +18,7 @@ type forwardCmd struct {
 	Local   string        `arg:"" help:"PORT for programs on this machine, :PORT for all interfaces, HOST:PORT, or unix:PATH."`
 	To      string        `arg:"" name:"peer:port" complete:"member:port" help:"The port of a member, or @NAME for any member that offers a port with this name."`
 	Timeout time.Duration `default:"10s" help:"Time limit for opening a connection." placeholder:"DURATION"`
+	resumeFlag
 }
 
 func (forwardCmd) Help() string {
@@ -25,6 +26,8 @@ func (forwardCmd) Help() string {
 Listens on a local TCP port or a Unix socket until Ctrl-C, and connects each program that connects to it with
 a port of mode stream of a member, such as those of kith expose. It works across restarts of the member and
 of the node. The key forward of the configuration does the same permanently.
+
+Open connections survive outages and changes of address: they wait, and then continue without losing data.
 
 The local address has the forms of ssh -L, or is a path:
 
@@ -64,6 +67,7 @@ func (c *forwardCmd) Run(a *app, client *admin.Client) error {
 	surviveClosedOutput()     // a warning that cannot be printed must not end the connections
 	log := a.connectionLog()
 	defer log.Close()
+	to.Resume = c.resumption(log.Notice)
 	ln, err := tunnel.ListenAt(a.ctx, local, log.Add)
 	if err != nil && local.Path != "" {
 		return exit.With(err, exit.Failed, "")
@@ -98,7 +102,10 @@ const passRetry = 5 * time.Second
 
 // keepPassed passes the socket to the node, and again whenever that has restarted, until Ctrl-C.
 func (c *forwardCmd) keepPassed(a *app, client *admin.Client, ln *tunnel.Listener, to admin.Target, log *tunnel.Log) {
-	announce := sync.OnceFunc(func() { c.announce(a, ln) })
+	announce := sync.OnceFunc(func() {
+		c.announce(a, ln)
+		c.warnIfOld(a, client)
+	})
 	for warned := false; ; {
 		passed := false
 		err := client.Forward(a.ctx, ln, to, c.Timeout, log.Print, func() {

@@ -79,6 +79,7 @@ var scriptCommands = map[string]scriptCommand{
 	"steady":    newScriptCommand("steady FILE…", 1, scriptSteady),
 	"late-seed": newScriptCommand("late-seed VAR DELAY CERT KEY", 4, scriptLateSeed),
 	"upper":     newScriptCommand("upper VAR", 1, scriptUpper),
+	"mirror":    newScriptCommand("mirror VAR", 1, scriptMirror),
 }
 
 // newScriptCommand checks the number of arguments: n, or more if the usage ends with "…".
@@ -228,19 +229,28 @@ func scriptLoad(ts *testscript.TestScript, args []string) {
 // scriptUpper starts a TCP service on loopback and sets a variable to its address. At the end of the data
 // of a connection, it returns them in upper case.
 func scriptUpper(ts *testscript.TestScript, args []string) {
+	startTCPService(ts, args[0], func(conn net.Conn) {
+		data, _ := io.ReadAll(conn) // the script compares what returns
+		_, _ = conn.Write(bytes.ToUpper(data))
+	})
+}
+
+// scriptMirror is like scriptUpper, but the service returns the data unchanged and at once.
+func scriptMirror(ts *testscript.TestScript, args []string) {
+	startTCPService(ts, args[0], func(conn net.Conn) { _, _ = io.Copy(conn, conn) })
+}
+
+func startTCPService(ts *testscript.TestScript, variable string, handle func(net.Conn)) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	ts.Check(err)
 	ts.Defer(func() { ln.Close() })
-	ts.Setenv(args[0], ln.Addr().String())
+	ts.Setenv(variable, ln.Addr().String())
 	go func() {
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			data, _ := io.ReadAll(conn) // the script compares what returns
-			_, _ = conn.Write(bytes.ToUpper(data))
-			conn.Close()
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			go func() {
+				defer conn.Close()
+				handle(conn)
+			}()
 		}
 	}()
 }

@@ -50,6 +50,7 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		t.Row("certificate", fmt.Sprintf("until %s (%s)", expires, optional(s.DaysLeft, formatDaysLeft)))
 		addCAs(t, s)
 		t.Row("members", fmt.Sprintf("%d, %d alive", s.Members, s.Alive))
+		addConnections(t, s.Connections)
 	} else {
 		t.Row("running", running)
 	}
@@ -97,6 +98,18 @@ func addProblem(t *output.Table, p *admin.Problem, now time.Time) {
 		}
 		t.Row("  do", command)
 	}
+}
+
+// addConnections adds a row only if a connection has been interrupted.
+func addConnections(t *output.Table, c *admin.Connections) {
+	if c == nil || *c == (admin.Connections{}) {
+		return
+	}
+	counts := output.Cell{Text: fmt.Sprintf("%d waiting, %d resumed", c.Waiting, c.Resumed)}
+	if c.Waiting > 0 {
+		counts.Tone = output.Warn
+	}
+	t.Cells(output.Cell{Text: "connections"}, counts)
 }
 
 func addCAs(t *output.Table, s admin.Status) {

@@ -25,6 +25,10 @@ export interface Config {
   local_host?: string;
   /** Address of a member through which the node joins. Without it, the node is the first one. */
   seed_host?: string;
+  /** How long the connections that this node dials wait during an outage or a change of address. With 0, the default, they fail. */
+  resume_timeout?: number;
+  /** How long accepted connections wait at most. The default is 600000, and 0 refuses resumption. */
+  max_resume_timeout?: number;
   [key: string]: unknown;
 }
 

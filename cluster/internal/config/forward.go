@@ -1,6 +1,8 @@
 package config
 
 import (
+	"time"
+
 	"kith/internal/endpoint"
 )
 
@@ -10,9 +12,11 @@ type Forward struct {
 	Listen string
 	// To is MEMBER:PORT, or @NAME for any member that offers a port with this name.
 	To string
+	// ResumeTimeout is how long its connections wait for a new session. It is nil if the entry does not say.
+	ResumeTimeout *time.Duration
 }
 
-const forwardRule = `must be a list of {"listen": "host:port" or "unix:PATH", "to": "member:port" or "@service"}`
+const forwardRule = `must be a list of {"listen": "host:port" or "unix:PATH", "to": "member:port" or "@service"}, optionally with "resume_timeout"`
 
 func (r *reader) forward(entries []field) (all []Forward) {
 	for _, e := range entries {
@@ -42,8 +46,14 @@ func (f *Forward) store(key string, v value) (rule string) {
 			return `must be a text, such as "db1:5432" or "@db"`
 		}
 		_, _, err = endpoint.ParseRemote(text)
+	case "resume_timeout":
+		if timeout, ok := v.resumeTimeout(); ok {
+			f.ResumeTimeout = &timeout
+		} else if !v.null() {
+			return resumeRule
+		}
 	default:
-		return "is not a key of a forward; the keys are listen and to"
+		return "is not a key of a forward; the keys are listen, to and resume_timeout"
 	}
 	if err != nil {
 		return err.Error()

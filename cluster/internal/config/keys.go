@@ -27,6 +27,7 @@ type Config struct {
 	Allow                                                 map[uint16][]string
 	AllowTopics                                           map[string]topic.Access
 	Serve                                                 []Serve
+	ResumeTimeout, MaxResumeTimeout                       time.Duration
 	Forward                                               []Forward
 	Open                                                  *Open
 	Warnings                                              []Problem
@@ -180,6 +181,8 @@ func complete(keys []Key) []Key {
 		k.Open = strings.HasPrefix(k.Name, openPrefix)
 		k.Null = cmp.Or(k.Null, "as if missing")
 		switch {
+		case k.rule == resumeRule:
+			k.Type, k.Unit, k.Min, k.Max, k.Zero = "whole number", "ms", minResume, maxResume, "no resumption"
 		case k.Unit == "ms":
 			k.Type, k.Min, k.Max, k.Zero = "whole number", 100, 3_600_000, cmp.Or(k.Zero, refused)
 			k.rule = "must be a whole number of milliseconds from 100 to 3600000 (1 h)"
@@ -453,6 +456,16 @@ var ownKeys = []Key{
 		Meaning: "local addresses whose connections lead to a port of a member, as with kith forward; Go programs ignore it",
 		rule:    forwardRule,
 		each:    func(r *reader, entries []field) { r.config.Forward = r.forward(entries) },
+	},
+	{
+		Name: "resume_timeout", Default: "0",
+		Meaning: "how long the connections that programs open through this node wait during an outage or a change of address; if it is missing, entries of forward wait for 10 minutes",
+		rule:    resumeRule, set: setResumeTimeout,
+	},
+	{
+		Name: "max_resume_timeout", Default: "600000",
+		Meaning: "how long the connections that this node has accepted wait at most, while their services hold resources; 0 refuses resumption",
+		rule:    resumeRule, set: setMaxResumeTimeout,
 	},
 }
 

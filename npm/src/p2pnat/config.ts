@@ -22,6 +22,10 @@ export interface P2PConfig {
   invitation?: string;
   invitation_file?: string;
   invitation_name?: string;
+  /** How long the connections that this node dials wait during an outage or a change of address. With 0, the default, they fail. */
+  resume_timeout?: number;
+  /** How long accepted connections wait at most. The default is 600000, and 0 refuses resumption. */
+  max_resume_timeout?: number;
   [key: string]: unknown;
 }
 

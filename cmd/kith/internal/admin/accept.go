@@ -98,5 +98,5 @@ func (s *Server) accept(w http.ResponseWriter, r *http.Request) error {
 	}
 	one := found.(*unaccepted)
 	close(one.taken)
-	return s.join(w, r, one.conn)
+	return s.join(w, r, one.conn, new(tunnel.NoticeQueue))
 }

@@ -46,7 +46,7 @@ type Backend interface {
 	// Connect opens a connection to a port of mode stream.
 	Connect(ctx context.Context, to Target) (tunnel.Conn, error)
 	// Forward joins each connection of ln with the target in the background, until ctx ends or ln is closed.
-	// wait returns when it has then reset the open ones.
+	// wait returns when it has then reset the open ones. log also receives the notices of to.Resume.
 	Forward(ctx context.Context, ln *tunnel.Listener, to Target, log *tunnel.Log) (wait func())
 	// Expose connects a port with what e names, until stop is called.
 	Expose(e Exposed) (stop func(), err error)
@@ -89,6 +89,8 @@ type Target struct {
 	Wait    bool    `json:"wait"`    // for a member that has not joined yet
 	Confirm bool    `json:"confirm"` // in mode send, wait until the message has arrived at the peer's node
 	Timeout Timeout `json:"timeout"` // set only in the Server; methods of Client have a parameter
+	// Resume is only for connections. Nil means the key resume_timeout of the node.
+	Resume *Resumption `json:"-"`
 }
 
 // String returns the target as people write it.

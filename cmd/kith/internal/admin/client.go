@@ -291,6 +291,7 @@ func (to Target) query(timeout time.Duration) url.Values {
 	if to.Confirm {
 		q.Set("confirm", "1")
 	}
+	to.Resume.addTo(q)
 	return q
 }
 

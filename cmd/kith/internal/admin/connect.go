@@ -25,6 +25,9 @@ func (c *Client) Connect(ctx context.Context, to Target, timeout time.Duration) 
 	}
 	stream := tunnel.NewStream(conn, in)
 	stream.Confirms = header.Get("Kith-Confirm") == "1"
+	if to.Resume != nil {
+		stream.Notify = to.Resume.Notify
+	}
 	return stream, nil
 }
 
@@ -63,12 +66,13 @@ func (c *Client) upgrade(
 }
 
 func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
-	to, err := targetParams(r)
+	to, err := connectionParams(r, streamProtocol)
 	if err != nil {
 		return err
 	}
-	if err := checkUpgrade(r, streamProtocol); err != nil {
-		return err
+	notices := new(tunnel.NoticeQueue)
+	if wantsNotices(r.URL.Query()) {
+		to.Resume.Notify = notices.Add
 	}
 	ctx, cancel := to.Timeout.Context(r.Context(), DefaultTimeout)
 	defer cancel()
@@ -76,7 +80,18 @@ func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.join(w, r, peer)
+	return s.join(w, r, peer, notices)
+}
+
+// connectionParams reads the target of a request that opens connections.
+func connectionParams(r *http.Request, protocol string) (to Target, err error) {
+	if to, err = targetParams(r); err != nil {
+		return to, err
+	}
+	if to.Resume, err = resumeParams(r.URL.Query()); err != nil {
+		return to, err
+	}
+	return to, checkUpgrade(r, protocol)
 }
 
 func checkUpgrade(r *http.Request, protocol string) error {
@@ -98,14 +113,17 @@ func peerHeaders(peer tunnel.Conn) string {
 }
 
 // join turns the connection of a request into one with peer. It returns when that has ended.
-func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn) error {
+func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn, notices *tunnel.NoticeQueue) error {
 	conn, in, err := s.takeOver(w, streamProtocol, "Kith-Confirm: 1\r\n"+peerHeaders(peer))
 	if err != nil {
 		tunnel.Reset(peer, err)
 		return err
 	}
 	defer s.loop.Done()
-	_ = tunnel.Join(r.Context(), tunnel.NewStream(conn, in), peer) // both sides have seen the error
+	stream := tunnel.NewStream(conn, in)
+	stream.SendNotices(notices)
+	defer notices.Close()
+	_ = tunnel.Join(r.Context(), stream, peer) // both sides have seen the error
 	return nil
 }
 

@@ -52,6 +52,14 @@ type Status struct {
 
 	// Forwards are those of the configuration, and those that kith forward has passed to the node.
 	Forwards []Forward `json:"forwards,omitempty"`
+	// Connections is missing if the node is in no cluster or of an earlier version.
+	Connections *Connections `json:"connections,omitempty"`
+}
+
+// Connections counts the resumption of connections in a cluster, dialled and accepted ones.
+type Connections struct {
+	Waiting int    `json:"waiting"` // for a new session, now
+	Resumed uint64 `json:"resumed"` // how often one has continued since the start
 }
 
 // A Forward is a local address whose connections the node joins with a port of a member.

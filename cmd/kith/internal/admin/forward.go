@@ -69,11 +69,8 @@ func (c *Client) has(ctx context.Context, what string) bool {
 }
 
 func (s *Server) forward(w http.ResponseWriter, r *http.Request) error {
-	to, err := targetParams(r)
+	to, err := connectionParams(r, forwardProtocol)
 	if err != nil {
-		return err
-	}
-	if err := checkUpgrade(r, forwardProtocol); err != nil {
 		return err
 	}
 	if _, ok := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr); !ok {

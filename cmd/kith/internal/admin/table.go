@@ -55,7 +55,7 @@ type Stream iter.Seq[any]
 func decodeQuery(query url.Values, args any) error {
 	for field, value := range reflect.ValueOf(args).Elem().Fields() {
 		name := field.Tag.Get("json")
-		if name == "" || !query.Has(name) {
+		if name == "" || name == "-" || !query.Has(name) {
 			continue
 		}
 		if err := decodeText(query.Get(name), value.Addr().Interface()); err != nil {

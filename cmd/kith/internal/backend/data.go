@@ -73,6 +73,7 @@ func (b *Backend) Connect(ctx context.Context, to admin.Target) (tunnel.Conn, er
 
 // connectPeer is Connect without host names.
 func (b *Backend) connectPeer(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	ctx = withResumption(ctx, to)
 	var at location
 	var err error
 	if s := b.service(to); s != nil {
@@ -85,6 +86,18 @@ func (b *Backend) connectPeer(ctx context.Context, to admin.Target) (tunnel.Conn
 		return nil, b.callError(to, err)
 	}
 	return c.(*port.Conn), nil
+}
+
+// withResumption returns the context for a dial of the target.
+func withResumption(ctx context.Context, to admin.Target) context.Context {
+	if to.Resume == nil {
+		return ctx
+	}
+	ctx = port.WithResumeTimeout(ctx, to.Resume.Timeout)
+	if notify := to.Resume.Notify; notify != nil {
+		ctx = port.WithResumeEvents(ctx, func(e port.ResumeEvent) { notify(tunnel.NoticeOf(to.String(), e)) })
+	}
+	return ctx
 }
 
 func (b *Backend) Open(ctx context.Context, to admin.Target) (*admin.Remote, error) {

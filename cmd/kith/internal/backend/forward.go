@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -25,6 +26,9 @@ func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Tar
 	if to.Port != 0 {
 		entry.To = fmt.Sprint(to.Peer, ":", to.Port)
 	}
+	if to.Resume != nil {
+		to.Resume = &admin.Resumption{Timeout: to.Resume.Timeout, Notify: log.Notice}
+	}
 	b.forwards.add(entry)
 	ctx, cancel := context.WithCancel(ctx)
 	var loops sync.WaitGroup
@@ -47,17 +51,22 @@ func (b *Backend) warnIfUnknown(ctx context.Context, to admin.Target, log *tunne
 	if b.cluster == nil || b.cluster.node.AwaitJoin(ctx) != nil || !deadline.Sleep(ctx, unknownAfter) {
 		return
 	}
-	text := ""
-	if s := b.service(to); s == nil {
-		if _, err := b.cluster.find(to.Peer); err != nil {
-			text = fmt.Sprintf("connections to %s will fail for now: %v; kith members lists the members", to.Peer, tunnel.Reason(err))
-		}
-	} else if len(s.Providers()) == 0 {
-		text = fmt.Sprintf("connections to %s will fail for now: no member offers it; kith ports lists the services", to.Peer)
+	if err := b.checkKnown(ctx, to); err != nil {
+		log.Print(tunnel.Line{Text: fmt.Sprintf("connections to %s will fail for now: %v", to.Peer, err), Warning: true})
 	}
-	if text != "" {
-		log.Print(tunnel.Line{Text: text, Warning: true})
+}
+
+func (b *Backend) checkKnown(ctx context.Context, to admin.Target) error {
+	to, err := b.expandHost(ctx, to)
+	if s := b.service(to); err == nil && s == nil {
+		_, err = b.cluster.find(to.Peer)
+	} else if err == nil && len(s.Providers()) == 0 {
+		return errors.New("no member offers it; kith ports lists the services")
 	}
+	if err != nil {
+		return fmt.Errorf("%s; kith members lists the members", tunnel.Reason(err))
+	}
+	return nil
 }
 
 // forwards are those that are running, for the status. The zero value is ready to use.

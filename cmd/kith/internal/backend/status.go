@@ -16,6 +16,7 @@ func (c *clusterNetwork) addStatus(s *admin.Status) {
 	now := c.node.Status()
 	s.Network, s.ID, s.Generation, s.Listening = admin.NetCluster, now.Ref.ID.String(), now.Ref.Generation, addrText(now.Addr)
 	s.Members, s.Expiring, s.Health, s.NotReady = len(now.Members), now.Expiring, health(now.Problems), []string{}
+	s.Connections = &admin.Connections{Waiting: now.Stats.Ports.WaitingConns, Resumed: now.Stats.Ports.ResumedConns}
 	for _, m := range now.Members {
 		if m.State == gossip.Alive {
 			s.Alive++

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
@@ -68,7 +69,11 @@ func (d *Daemon) openForward(ctx context.Context, i int) error {
 		return keyError(fmt.Sprintf("forward[%d]", i), err)
 	}
 	log := d.Log.With("forward", entry.Listen)
-	f.to, f.log = admin.Target{Peer: peer, Port: number}, tunnel.LogTo(log)
+	resume := &admin.Resumption{Timeout: resumeTimeout(d.Config)}
+	if entry.ResumeTimeout != nil {
+		resume.Timeout = *entry.ResumeTimeout
+	}
+	f.to, f.log = admin.Target{Peer: peer, Port: number, Resume: resume}, tunnel.LogTo(log)
 	var err error
 	if f.ln, err = tunnel.ListenAt(ctx, local, f.log.Add); err != nil {
 		return exit.Errorf(exit.Failed, "kith config explain forward", "%s: %w", forwardKey(i), err)
@@ -81,6 +86,15 @@ func (d *Daemon) openForward(ctx context.Context, i int) error {
 	}
 	d.forwards = append(d.forwards, f)
 	return nil
+}
+
+// resumeTimeout returns that of the connections that the daemon opens for people. Unlike those of programs, they
+// wait unless the configuration says otherwise.
+func resumeTimeout(c *cluster.Config) time.Duration {
+	if c.Origin("resume_timeout") == "default" {
+		return admin.DefaultResumeTimeout
+	}
+	return c.ResumeTimeout
 }
 
 func (d *Daemon) startForwards() {

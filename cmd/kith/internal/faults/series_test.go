@@ -130,7 +130,9 @@ type series struct {
 	random []byte // all data is a part of it
 	// singleFiles is true for an earlier version of the command, whose cp copies only one file.
 	singleFiles bool
-	noTopics    bool // likewise
+	// resumes is false for an earlier version, whose connections end with their session.
+	resumes  bool
+	noTopics bool // likewise
 
 	mu      sync.Mutex // protects results
 	results map[string]*tally
@@ -148,6 +150,9 @@ func newSeries(t *testing.T) *series {
 	help, err := exec.Command(s.kith, "cp", "--help").Output()
 	check(t, err)
 	s.singleFiles = !strings.Contains(string(help), "--resume-timeout")
+	help, err = exec.Command(s.kith, "connect", "--help").Output()
+	check(t, err)
+	s.resumes = strings.Contains(string(help), "--resume-timeout")
 	s.noTopics = exec.Command(s.kith, "help", "pub").Run() != nil
 	_, err = s.pki.CreateCA(cert.CAOptions{})
 	check(t, err)

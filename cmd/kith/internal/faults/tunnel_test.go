@@ -118,9 +118,20 @@ func (t *tunnel) serve(first *end) (all []*end) {
 	}
 }
 
+// args turns resumption on in half of the rounds. Its timeout is shorter than maxWait, because a connection waits
+// for all of it if a node was killed after its session had timed out, as on a very busy machine.
+func (t *tunnel) args(command ...string) []string {
+	command = append(command, "--timeout", openTimeout)
+	if !t.series.resumes {
+		return command
+	}
+	wait := time.Duration((len(t.upload)+len(t.download))%2) * maxWait / 6
+	return append(command, "--resume-timeout", wait.String())
+}
+
 func (t *tunnel) connect() ([]byte, error) {
 	in, out := t.newInput(t.upload, t.early && t.countsUpload), t.newOutput(!t.early && !t.countsUpload)
-	failure := t.runCommand(t.socket("a"), in, out, "connect", "b", strconv.Itoa(servicePort), "--timeout", openTimeout)
+	failure := t.runCommand(t.socket("a"), in, out, t.args("connect", "b", strconv.Itoa(servicePort))...)
 	return out.data(), failure
 }
 
@@ -129,7 +140,7 @@ var forwardAddress = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 // forward uses the process of the previous transfer, which must have survived unless it was the victim.
 func (t *tunnel) forward() ([]byte, error) {
 	if t.command == nil || t.command.signalled {
-		p := t.newProcess(t.socket("a"), "forward", "127.0.0.1:0", fmt.Sprint("b:", servicePort), "--timeout", openTimeout)
+		p := t.newProcess(t.socket("a"), t.args("forward", "127.0.0.1:0", fmt.Sprint("b:", servicePort))...)
 		check(t.t, p.start())
 		check(t.t, eventually("kith forward listens", func() error {
 			if t.local = forwardAddress.FindString(p.stderr.String()); t.local == "" {

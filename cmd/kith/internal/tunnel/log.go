@@ -28,6 +28,7 @@ type Log struct {
 	Print func(Line)
 
 	printer sync.WaitGroup
+	notices NoticeQueue
 
 	mu      sync.Mutex // protects the fields below
 	pending int        // failures that have not been printed
@@ -77,8 +78,15 @@ func (l *Log) take() (text string) {
 	return text
 }
 
-// Close prints the failures that are left. It may be called more than once.
+// Notice prints that a connection waits or continues. It does not block.
+func (l *Log) Notice(n Notice) {
+	l.notices.SendTo(func(n Notice) { l.Print(Line{Text: n.Text}) })
+	l.notices.Add(n)
+}
+
+// Close prints the lines that are left. It may be called more than once.
 func (l *Log) Close() {
+	l.notices.Close()
 	l.mu.Lock()
 	if l.closing != nil && !l.closed {
 		close(l.closing)

@@ -18,20 +18,25 @@ import (
 //	4 bytes  length, big endian
 //	         0: the end of the data; the other direction continues
 //	         2^31 + n: the connection was reset; n bytes of text say why
+//	         2^30 + n: a notice, only if the program has asked for them: 1 if the connection waits or 0 if it
+//	         continues, and n-1 bytes of text
 //
-// If the socket ends without one of these, the process at the other end was killed. After the end of the data,
-// a reset can still follow, or a second 0, which confirms that both directions have arrived completely.
+// If the socket ends without an end or a reset, the process at the other end was killed. After the end of the data,
+// notices and a reset can still follow, or a second 0, which confirms that both directions have arrived completely.
 type Stream struct {
 	// Confirms means that the other side confirms or resets each connection, as nodes do whose answer has the
 	// header Kith-Confirm. It must be set before Wait is called.
 	Confirms bool
+	// Notify receives the notices, during Read and Wait. If it is nil, a notice is an error.
+	Notify func(Notice)
 
 	conn net.Conn
 	in   *bufio.Reader
 	left int   // of the current piece; only used by Read, as the next field
 	end  error // of the data
 
-	failed atomic.Bool // a write has failed
+	failed  atomic.Bool  // a write has failed
+	notices *NoticeQueue // may be nil
 
 	turn  chan struct{} // has an element during a write, which may then use the fields below
 	out   *bufio.Writer
@@ -39,7 +44,8 @@ type Stream struct {
 }
 
 const (
-	resetBit = 1 << 31
+	resetBit  = 1 << 31
+	noticeBit = 1 << 30
 	// maxPiece and maxReason are limits that both sides keep.
 	maxPiece  = 1 << 20
 	maxReason = 4 << 10
@@ -109,29 +115,52 @@ func unexpected(err error) error {
 	return err
 }
 
+// readLength returns the length of the next piece of data, or why there is none.
 func (s *Stream) readLength() (int, error) {
-	var head [4]byte
-	if _, err := io.ReadFull(s.in, head[:]); err != nil {
-		return 0, unexpected(err)
+	for {
+		var head [4]byte
+		if _, err := io.ReadFull(s.in, head[:]); err != nil {
+			return 0, unexpected(err)
+		}
+		n := binary.BigEndian.Uint32(head[:])
+		isNotice := s.Notify != nil && n > noticeBit && n <= noticeBit+maxReason
+		switch {
+		case n == 0:
+			return 0, io.EOF
+		case n <= maxPiece:
+			return int(n), nil
+		case !isNotice && (n > resetBit+maxReason || n < resetBit):
+			return 0, fmt.Errorf("tunnel: a piece of %d bytes", n)
+		}
+		text := make([]byte, n&^(resetBit|noticeBit))
+		if _, err := io.ReadFull(s.in, text); err != nil {
+			return 0, unexpected(err)
+		}
+		if !isNotice {
+			return 0, ResetError(text)
+		}
+		s.Notify(Notice{Waiting: text[0] == 1, Text: string(text[1:])})
 	}
-	n := binary.BigEndian.Uint32(head[:])
-	switch {
-	case n == 0:
-		return 0, io.EOF
-	case n <= maxPiece:
-		return int(n), nil
-	case n > resetBit+maxReason || n < resetBit:
-		return 0, fmt.Errorf("tunnel: a piece of %d bytes", n)
+}
+
+// SendNotices sends the notices of q between the pieces of data. Later data does not overtake them, because the
+// program may exit when it has that. It must be called before Write.
+func (s *Stream) SendNotices(q *NoticeQueue) {
+	s.notices = q
+	q.SendTo(s.sendNotice)
+}
+
+func (s *Stream) sendNotice(n Notice) {
+	data := append([]byte{0}, n.Text[:min(len(n.Text), maxReason-1)]...)
+	if n.Waiting {
+		data[0] = 1
 	}
-	text := make([]byte, n-resetBit)
-	if _, err := io.ReadFull(s.in, text); err != nil {
-		return 0, unexpected(err)
-	}
-	return 0, ResetError(text)
+	_ = s.write(noticeBit+uint32(len(data)), data, ended, sending) // the next piece or Read reports a broken socket
 }
 
 // Write sends data.
 func (s *Stream) Write(b []byte) (n int, err error) {
+	s.notices.flush()
 	for n < len(b) && err == nil {
 		piece := b[n:min(len(b), n+maxPiece)]
 		if err = s.write(uint32(len(piece)), piece, sending, sending); err == nil {
@@ -149,7 +178,7 @@ func (s *Stream) write(length uint32, data []byte, latest, next stage) error {
 	if s.stage > latest {
 		return errWriteAfterEnd
 	}
-	s.stage = next
+	s.stage = max(s.stage, next)
 	var head [4]byte
 	binary.BigEndian.PutUint32(head[:], length)
 	_, _ = s.out.Write(head[:]) // Flush returns the error of each write
@@ -181,7 +210,10 @@ func (s *Stream) Wait(context.Context) error {
 	}
 }
 
-func (s *Stream) confirm() error { return s.write(0, nil, ended, finished) }
+func (s *Stream) confirm() error {
+	s.notices.flush()
+	return s.write(0, nil, ended, finished)
+}
 
 // drain sends the reason for a reset, however long the data before it has to wait. ResetFor ends the wait.
 func (s *Stream) drain(_ context.Context, reason string, _ *atomic.Uint64) {
