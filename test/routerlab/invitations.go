@@ -15,7 +15,7 @@ import (
 func testInvitations(l *lab) {
 	pub := l.members[0]
 	pub.sh("kith init --name s")
-	pub.background("kith up -c s.json")
+	pub.launch("kith up -c s.json")
 	l.inviteAll(pub, l.members[1:])
 }
 
@@ -25,8 +25,8 @@ func testHiddenSigner(l *lab) {
 	pub, signer := l.members[0], l.members[1]
 	signer.sh("kith init --name a && kith certs node s --dir pki")
 	pub.sh("mkdir pki && cp ../A/pki/ca.pem ../A/pki/s.* pki && kith init --name s")
-	pub.background("kith up -c s.json")
-	signer.background("kith up -c a.json --set seed_host=" + pub.addr + ":24080")
+	pub.launch("kith up -c s.json")
+	signer.launch("kith up -c a.json --set seed_host=" + pub.addr + ":24080")
 	if l.until(signer, "kith ping s -n 1") {
 		l.inviteAll(signer, l.members[2:])
 	}
@@ -38,7 +38,7 @@ func (l *lab) inviteAll(signer *member, guests []*member) {
 		return
 	}
 	for _, m := range guests {
-		m.background(signer.sh("kith invite " + strings.ToLower(m.name)))
+		m.launch(signer.sh("kith invite " + strings.ToLower(m.name)))
 		if !l.until(m, "grep '^Joined as "+strings.ToLower(m.name)+"; ' out") {
 			return
 		}
@@ -49,7 +49,7 @@ func (l *lab) inviteAll(signer *member, guests []*member) {
 // until repeats a command on a machine until it succeeds, and reports whether it has within a minute.
 func (l *lab) until(m *member, line string) bool {
 	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		out, err := m.command(line).CombinedOutput()
+		out, err := m.terminal(line).CombinedOutput()
 		if err == nil {
 			return true
 		}
@@ -62,7 +62,7 @@ func (l *lab) until(m *member, line string) bool {
 
 // sh runs a command on the machine, and returns its standard output.
 func (m *member) sh(line string) string {
-	cmd := m.command(line)
+	cmd := m.terminal(line)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -72,11 +72,11 @@ func (m *member) sh(line string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// background starts a command that ends with the topology. Its output is in the file out of the machine.
-func (m *member) background(line string) { must(m.command(line + " >out 2>&1").Start()) }
+// launch starts a command that ends with the topology. Its output is in the file out of the machine.
+func (m *member) launch(line string) { must(m.terminal(line + " >out 2>&1").Start()) }
 
-// command returns a shell in the network and the directory of the machine, which finds only that machine's nodes.
-func (m *member) command(line string) *exec.Cmd {
+// terminal returns a shell in the network and the directory of the machine, which finds only that machine's nodes.
+func (m *member) terminal(line string) *exec.Cmd {
 	bin, err := filepath.Abs("../bin")
 	must(err)
 	sockets := "/run/" + m.name
