@@ -298,7 +298,7 @@ func (c *initCmd) checkCopied(dir cert.Dir, name string, hasCA, hasNode bool) er
 	default:
 		return nil
 	}
-	return exit.Errorf(exit.Config, fmt.Sprintf("kith invite NAME on a running signer prints a line to run here instead; or, "+
+	return exit.Errorf(exit.Config, fmt.Sprintf("kith invite NAME on a running signer prints a line that replaces kith init; or, "+
 		"on the machine that has ca.key, run kith certs node %s --dir %s; then copy ca.pem, %s.crt and %s.key from there to %s",
 		safetext.Quote(name), safetext.Quote(c.Dir), name, name, c.Dir), "init: %s", problem)
 }
