@@ -87,9 +87,11 @@ func TestRefusalOf(t *testing.T) {
 func FuzzOpenReply(f *testing.F) {
 	w := newWorld(newCA(cert.Ed25519))
 	valid := must(w.grant(w.key).Seal(w.request, w.ca.Key))
-	f.Add(valid)
-	f.Add(RefuseUsed("laptop", time.Now(), w.id).Encode())
-	f.Fuzz(func(t *testing.T, b []byte) {
+	f.Add(uint16(0), uint16(0), []byte{})
+	f.Add(uint16(200), uint16(1), []byte{0})
+	f.Add(uint16(0), uint16(MaxReply), RefuseCancelled("laptop").Encode())
+	f.Fuzz(func(t *testing.T, at, n uint16, data []byte) {
+		b := splice(valid, at, n, data)
 		g, refusal := OpenReply(w.request, b, w.id, w.token.Trust)
 		if (g == nil) == (refusal == nil) || g != nil && !bytes.Equal(b, valid) {
 			t.Fatalf("OpenReply = %v, %v", g, refusal)

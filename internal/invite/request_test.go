@@ -70,15 +70,18 @@ func TestValidName(t *testing.T) {
 
 func FuzzOpenRequest(f *testing.F) {
 	w := newWorld(newCA(cert.Ed25519))
-	f.Add(w.request)
-	f.Add(must(ReturnRequest(w.expired(cert.P256))))
-	f.Fuzz(func(t *testing.T, b []byte) {
+	valid := map[bool][]byte{false: w.request, true: must(ReturnRequest(w.expired(cert.Ed25519)))}
+	f.Add(false, uint16(0), uint16(0), []byte{})
+	f.Add(true, uint16(100), uint16(1), []byte{0})
+	f.Add(true, uint16(0), uint16(MaxRequest), []byte{kindReturn, 0, 1, 0x30})
+	f.Fuzz(func(t *testing.T, returns bool, at, n uint16, data []byte) {
+		b := splice(valid[returns], at, n, data)
 		r, refusal := OpenRequest(b, w.signer.Trust, time.Now())
 		if (r == nil) == (refusal == nil) {
 			t.Fatalf("OpenRequest = %v, %v", r, refusal)
 		}
-		if r != nil && r.Invitation == w.token.Key() && !bytes.Equal(b, w.request) {
-			t.Errorf("accepted a request that the invitation has not signed: %+v", r)
+		if r != nil && !bytes.Equal(b, valid[returns]) {
+			t.Errorf("accepted a changed request: %+v", r)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"crypto"
 	"crypto/ed25519"
 	"crypto/x509"
+	"slices"
 	"testing"
 	"time"
 
@@ -56,7 +57,14 @@ func (w *world) grant(key crypto.Signer) *Grant {
 	return &Grant{Chain: []*x509.Certificate{leaf}, CAs: []*x509.Certificate{w.ca.Cert}, Seeds: []string{"203.0.113.8:24080"}}
 }
 
-// eachChange calls f with b after a change of each byte, after each truncation, and with a byte more.
+// splice replaces n bytes of a valid message, or all. The fuzzer supplies such edits instead of messages,
+// because each of its processes has another CA.
+func splice(valid []byte, at, n uint16, data []byte) []byte {
+	from := min(int(at), len(valid))
+	return slices.Concat(valid[:from], data, valid[min(from+int(n), len(valid)):])
+}
+
+// eachChange fails if b is accepted with a changed byte, truncated, or with a byte more.
 func eachChange(t *testing.T, b []byte, step int, accepted func([]byte) bool) {
 	t.Helper()
 	for i := 0; i < len(b); i += step {
