@@ -1,0 +1,259 @@
+package cluster_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/gossip"
+	"kith/internal/slow"
+	"kith/mtls"
+	"kith/port"
+)
+
+// A tunnel is a connection from n1 to n2 that waits for up to 10 minutes.
+type tunnel struct {
+	*simCluster
+	a, b      *simNode
+	near, far net.Conn
+}
+
+// withTunnel runs f when the session of n1 and n2 uses the carrier. n0 and n3 are public.
+func withTunnel(t *testing.T, carrier string, f func(t *testing.T, u *tunnel), configure ...func(n *cluster.Node, i int)) {
+	t.Helper()
+	routers := func(net *simNet) []*simRouter {
+		kind := map[string]natKind{"tcp": portRestricted, "quic": portRestricted, "relay": symmetric}[carrier]
+		ra, rb := net.route("203.0.113.1", kind), net.route("203.0.113.2", kind)
+		ra.refuses, rb.refuses = true, true
+		if carrier == "tcp" {
+			rb = nil
+		}
+		return []*simRouter{ra, rb, nil}
+	}
+	resume := func(n *cluster.Node, _ int) { n.ResumeTimeout = 10 * time.Minute }
+	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
+		u := &tunnel{simCluster: c, a: c.all[1], b: c.all[2]}
+		ln := must(u.b.Listen(80, "web"))
+		u.near = must(u.a.Dial(t.Context(), "n2:80"))
+		u.far = must(ln.Accept())
+		defer u.near.Close()
+		defer u.far.Close()
+		eventually(t, time.Minute, "the session uses "+carrier, func() bool { return u.carrier() == carrier })
+		u.exchange(func() {}, time.Second)
+		f(t, u)
+	}, append(configure, resume)...)
+}
+
+func (u *tunnel) carrier() string { return u.a.Server().Peer(u.b.ID().ID).Stats().Carrier }
+
+// exchange sends data in both directions, which must arrive within limit after disturb has returned.
+func (u *tunnel) exchange(disturb func(), limit time.Duration) {
+	u.t.Helper()
+	done := make(chan error, 4)
+	for _, ends := range [][2]net.Conn{{u.near, u.far}, {u.far, u.near}} {
+		data := make([]byte, 100_000)
+		rand.NewChaCha8([32]byte{byte(time.Now().Unix())}).Read(data)
+		go func() {
+			_, err := ends[0].Write(data)
+			done <- err
+		}()
+		go func() {
+			got := make([]byte, len(data))
+			_, err := io.ReadFull(ends[1], got)
+			if err == nil && !bytes.Equal(got, data) {
+				err = errors.New("other data has arrived")
+			}
+			done <- err
+		}()
+	}
+	disturb()
+	began := time.Now()
+	for range cap(done) {
+		if err := <-done; err != nil {
+			u.t.Fatalf("after %v: %v", time.Since(began), err)
+		}
+	}
+	if took := time.Since(began); took > limit {
+		u.t.Errorf("the data has arrived after %v, want at most %v", took, limit)
+	}
+}
+
+// isolate cuts off a member for long enough that its sessions end.
+func (u *tunnel) isolate(s *simNode, d time.Duration) {
+	u.t.Helper()
+	u.net.partition([]*machine{s.m})
+	time.Sleep(d)
+	if a, b := u.a.Stats().Ports.WaitingConns, u.b.Stats().Ports.WaitingConns; d >= 30*time.Second && (a != 1 || b != 1) {
+		u.t.Errorf("%d and %d connections wait after %v, want 1 on each side", a, b, d)
+	}
+}
+
+// wantReset fails unless Read returns ECONNRESET with one of the texts within the limit.
+func (u *tunnel) wantReset(c net.Conn, limit time.Duration, texts ...string) {
+	u.t.Helper()
+	c.SetReadDeadline(time.Now().Add(limit))
+	_, err := c.Read(make([]byte, 1))
+	if !errors.Is(err, syscall.ECONNRESET) || !slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(err.Error(), s) }) {
+		u.t.Errorf("Read = %v, want ECONNRESET with one of %q within %v", err, texts, limit)
+	}
+}
+
+func TestResume_Outages(t *testing.T) {
+	slow.Test(t)
+	for _, carrier := range []string{"tcp", "quic", "relay"} {
+		t.Run(carrier, func(t *testing.T) {
+			withTunnel(t, carrier, func(t *testing.T, u *tunnel) {
+				for _, outage := range []time.Duration{5 * time.Second, 10 * time.Second, time.Minute, 5 * time.Minute} {
+					u.exchange(func() {
+						u.isolate(u.a, outage)
+						u.net.heal()
+					}, 12*time.Second)
+					time.Sleep(5 * time.Second)
+				}
+				if !slices.Contains(lifecycle(u.b.events.all(), u.a.ID().ID), gossip.Died) {
+					t.Error("the outages have caused no verdict")
+				}
+				for _, s := range []*simNode{u.a, u.b} {
+					if st := s.Status().Stats.Ports; st.WaitingConns != 0 || st.ResumedConns < 2 {
+						t.Errorf("%s: %d connections wait and %d have continued", s.name, st.WaitingConns, st.ResumedConns)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestResume_LostRelay(t *testing.T) {
+	slow.Test(t)
+	for name, test := range map[string]struct {
+		stop  func(relay *simNode)
+		limit time.Duration
+	}{
+		"closed":  {func(s *simNode) { s.Close() }, 2 * time.Second},
+		"killed":  {func(s *simNode) { s.m.kill() }, 2 * time.Second},
+		"crashed": {func(s *simNode) { s.m.crash() }, 10 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTunnel(t, "relay", func(t *testing.T, u *tunnel) {
+				through := u.a.Server().Peer(u.b.ID().ID).Relay()
+				relay := u.all[slices.IndexFunc(u.all, func(s *simNode) bool { return s.ID().ID == through })]
+				u.exchange(func() { test.stop(relay) }, test.limit)
+				u.exchange(func() {}, test.limit)
+				if n := u.a.Stats().Ports.ResumedConns; n == 0 {
+					t.Error("the connection was not resumed")
+				}
+			})
+		})
+	}
+}
+
+// A router that sends a reset, and refuses connections to the member behind it, proves nothing.
+func TestResume_ResetByRouter(t *testing.T) {
+	withTunnel(t, "tcp", func(t *testing.T, u *tunnel) {
+		u.exchange(func() {
+			u.net.partition([]*machine{u.a.m})
+			u.net.mu.Lock()
+			conns := slices.Concat(slices.Collect(maps.Keys(u.a.m.open)), slices.Collect(maps.Keys(u.b.m.open)))
+			u.net.mu.Unlock()
+			for _, c := range conns {
+				c.abort(syscall.ECONNRESET)
+			}
+			time.Sleep(3 * time.Second)
+			u.net.heal()
+		}, 5*time.Second)
+	})
+}
+
+func TestResume_Killed(t *testing.T) {
+	for _, killed := range []int{0, 1} { // n1 has dialled the session
+		for _, opener := range []int{0, 1} {
+			resume := func(n *cluster.Node, _ int) { n.ResumeTimeout = time.Minute }
+			withSimCluster(t, 1, 2, resume, func(t *testing.T, c *simCluster) {
+				c.net.setConditions(50*time.Millisecond, 0, 0)
+				acceptor := c.all[1-opener]
+				ln := must(acceptor.Listen(80, "web"))
+				var ends [2]net.Conn
+				ends[opener] = must(c.all[opener].Dial(t.Context(), acceptor.name+":80"))
+				ends[1-opener] = must(ln.Accept())
+				c.all[killed].m.kill()
+				(&tunnel{simCluster: c}).wantReset(ends[1-killed], time.Second, "the member has stopped")
+			})
+		}
+	}
+}
+
+// Each reason ends a connection that waits, long before its timeout.
+func TestResume_GivesUp(t *testing.T) {
+	slow.Test(t)
+	var sources [4]*cert.Memory
+	revocable := func(n *cluster.Node, i int) {
+		transport := n.Transport.(*mtls.Transport)
+		now := transport.Credentials.Current()
+		sources[i] = new(cert.Memory)
+		key := must(cert.EncodeKey(n.Signer))
+		if err := sources[i].Set(cert.Material{CA: cert.EncodeCerts(now.CAs()...), Cert: cert.EncodeCerts(now.Leaf), Key: key}); err != nil {
+			t.Error(err)
+		}
+		transport.Credentials = sources[i]
+	}
+	revoke := func(outage time.Duration) func(u *tunnel) {
+		return func(u *tunnel) {
+			u.isolate(u.a, outage)
+			material := cert.Material{CA: cert.EncodeCerts(u.ca.Cert), Cert: cert.EncodeCerts(u.b.pair.Cert), Key: must(cert.EncodeKey(u.b.pair.Key))}
+			material.CRL = cert.EncodeCRL(must(u.ca.Revoke(nil, time.Now(), u.a.pair.Cert)))
+			if err := sources[2].Set(material); err != nil {
+				t.Error(err)
+			}
+			u.wantReset(u.far, 2*time.Second, "revoked")
+			u.net.heal()
+			u.wantReset(u.near, 10*time.Second, "revoked")
+		}
+	}
+	apart := func(u *tunnel) { // both still reach the others, which refuse to relay
+		u.net.block(u.a.m, u.b.m)
+		time.Sleep(10 * time.Second)
+	}
+	for name, test := range map[string]func(u *tunnel){
+		"revoked":                revoke(30 * time.Second),
+		"revoked when forgotten": revoke(3 * time.Minute),
+		"closed with a session":  func(u *tunnel) { u.b.Close(); u.wantReset(u.near, 100*time.Millisecond, "shutting down") },
+		"the acceptor has left":  func(u *tunnel) { apart(u); u.b.Leave(u.t.Context()); u.wantReset(u.near, time.Second, "has left") },
+		"the opener has left":    func(u *tunnel) { apart(u); u.a.Leave(u.t.Context()); u.wantReset(u.far, time.Second, "has left") },
+		"the opener has restarted": func(u *tunnel) {
+			u.a.m.crash()
+			time.Sleep(time.Minute)
+			u.a.Close()
+			u.a.restart()
+			u.wantReset(u.far, 2*time.Second, "restarted")
+		},
+		"the acceptor has restarted": func(u *tunnel) {
+			u.b.m.crash()
+			u.b.Close()
+			time.Sleep(time.Minute)
+			u.b.restart()
+			u.wantReset(u.near, 2*time.Second, "restarted")
+		},
+		"lost access": func(u *tunnel) {
+			u.isolate(u.a, 30*time.Second)
+			u.b.SetAllow(80, []string{"n3"})
+			u.wantReset(u.far, time.Millisecond, "reset")
+			u.net.heal()
+			u.wantReset(u.near, 10*time.Second, fmt.Sprint(port.ErrNotAllowed))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTunnel(t, "tcp", func(_ *testing.T, u *tunnel) { test(u) }, revocable, func(n *cluster.Node, _ int) { n.NoRelay = true })
+		})
+	}
+}
