@@ -24,7 +24,10 @@ type system struct {
 	start func(id *load.Identity, delay time.Duration) (*pair, error)
 }
 
-var systems = []system{{"tls", startTLS}, {"kith", startKith}, {"yamux", startYamux}, {"quic", startQUIC}, {"grpc", startGRPC}}
+var systems = []system{
+	{"tls", startTLS}, {"kith", resuming(0).start}, {"kith resume", resuming(time.Minute).start},
+	{"yamux", startYamux}, {"quic", startQUIC}, {"grpc", startGRPC},
+}
 
 const loopback = "127.0.0.1:0"
 
@@ -114,8 +117,11 @@ func (c *quicConn) Close() error {
 	return c.Stream.Close()
 }
 
-func startKith(id *load.Identity, delay time.Duration) (*pair, error) {
-	near, far := new(port.Mux), new(port.Mux)
+// resuming is Kith with this port.Mux.ResumeTimeout.
+type resuming time.Duration
+
+func (timeout resuming) start(id *load.Identity, delay time.Duration) (*pair, error) {
+	near, far := &port.Mux{ResumeTimeout: time.Duration(timeout)}, new(port.Mux)
 	client, err1 := kithServer(id, "client", near)
 	server, err2 := kithServer(id, "server", far)
 	if err := errors.Join(err1, err2); err != nil {

@@ -200,6 +200,8 @@ func connTargets() []Target {
 		ratio("conn/echo/1KiB", load.P50, kith, tls).most(1.25).limit(tlsAndTCP),
 		ratio("conn/mixed/64B", load.P99, kith, "yamux").most(1).limit(inFlight),
 		value(kith, "conn/idle", load.Memory).most(2000),
+		ratio("conn/bulk/1", load.Bulk, "kith resume", tls).least(0.85).limit(tlsAndTCP),
+		value("kith resume", "conn/idle", load.Memory).most(2000),
 		value(kith, "conn/bulk/50ms", load.Bulk).least(100),
 	}
 }
