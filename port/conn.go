@@ -145,6 +145,9 @@ func (e *connError) Error() string {
 
 func (e *connError) Is(target error) bool { return target == e.errno }
 
+// NotRun keeps a cause such as ErrStale from suggesting that the peer has received nothing.
+func (e *connError) NotRun() bool { return false }
+
 func (e *connError) Unwrap() error {
 	if errors.Is(e.cause, net.ErrClosed) {
 		return nil

@@ -20,8 +20,17 @@
 // Messages that are large or have to wait also pass flow.go, which shares the session among the
 // streams and limits each, pace.go, which keeps queues short for small messages, and assembly.go, which joins fragments. A slow handler or a large
 // message therefore delays only its own callers, on every transport. One-way and unreliable
-// messages use oneway.go and unreliable.go instead of request.go and serve.go. Connections use dial.go,
-// listen.go, conn.go and receipt.go. failure.go counts and logs failed calls. access.go has the lists of admitted callers, and mode.go the modes. direct.go has the
+// messages use oneway.go and unreliable.go instead of request.go and serve.go. failure.go counts
+// and logs failed calls. access.go has the lists of admitted callers, and mode.go the modes. direct.go has the
 // session for calls to the node itself, and an adapter for sessions without p2p.Direct. move.go moves
 // Clients from a session through a relay to a direct one.
+//
+// Connections have these files:
+//
+//	dial.go, listen.go  open and accept them
+//	conn.go             the application's side and the states; receipt.go has Wait
+//	leg.go              the part that belongs to one session
+//	confirm.go          keeps sent bytes until the peer confirms them, with [Mux.ResumeTimeout]
+//	resume.go           continues a connection on another session; resumeframe.go has the formats
+//	resumer.go          finds connections by their tokens, and sessions for those that wait
 package port

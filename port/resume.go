@@ -24,7 +24,11 @@ const DefaultMaxResumeTimeout = 10 * time.Minute
 // ErrResumeTimeout is wrapped by the ECONNRESET of a connection that has waited in vain for a new session.
 var ErrResumeTimeout = errors.New("not resumed in time")
 
-var errForgotten = errors.New("the peer no longer has the connection")
+// These do not wrap ErrStale, which means that a call was not run.
+var (
+	errRestarted = errors.New("the peer has restarted")
+	errForgotten = errors.New("the peer no longer has the connection")
+)
 
 // A ResumeEvent reports that a connection waits for a new session, or that it continues. If it is reset
 // instead, Read and Write report the reason.
@@ -233,7 +237,7 @@ func (c *Conn) recover() {
 // one round trip.
 const slowMove = 2 * time.Second
 
-var errSlowMove = errors.New("the session that has replaced the relayed one does not answer")
+var errSlowMove = errors.New("a move from a relay to a session that does not answer")
 
 // awaitSession returns nil when the connection no longer waits, or the reason to give up.
 func (c *Conn) awaitSession() error {
@@ -273,7 +277,7 @@ func (c *Conn) awaitSession() error {
 		case <-slow.C:
 			late = errSlowMove
 		case <-timeout.C:
-			return fmt.Errorf("%w: no session for %v after: %v", ErrResumeTimeout, r.timeout, cmp.Or(reported, errSlowMove))
+			return fmt.Errorf("%w (%v) after %v", ErrResumeTimeout, r.timeout, cmp.Or(reported, errSlowMove))
 		case <-c.mux.done:
 			return ErrClosed
 		}
@@ -432,8 +436,8 @@ func (c *Conn) resend() error {
 	arrived := c.arrived
 	_, owed := c.consumeLocked(0)
 	c.mu.Unlock()
-	if !c.opener {
-		g.sendInOrder(resumeFrame{step: stepResumed, stream: g.id, arrived: arrived, credit: g.firstCredit}.encode(false))
+	if !c.opener { // not in the queue, which has no limit; bytes may overtake it
+		g.link.sendControl(resumeFrame{step: stepResumed, stream: g.id, arrived: arrived, credit: g.firstCredit}.encode(false))
 	}
 	g.returnCredit(owed)
 	for i := range r.unconfirmed.buffers { // no other goroutine changes them in this state

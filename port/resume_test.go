@@ -66,7 +66,7 @@ func wantReadErr(t *testing.T, c *Conn, targets ...error) {
 	t.Helper()
 	_, err := c.Read(make([]byte, 1))
 	for _, target := range targets {
-		if !errors.Is(err, target) || errors.Is(err, net.ErrClosed) {
+		if !errors.Is(err, target) || errors.Is(err, net.ErrClosed) || NotRun(err) {
 			t.Errorf("Read = %v, want %v", err, target)
 		}
 	}
@@ -198,7 +198,7 @@ func TestResume_PeerStops(t *testing.T) {
 		"closed":          {func(r *outageRig) { r.srvB.Close() }, p2p.DiscQuitting, time.Second},
 		"lost access":     {func(r *outageRig) { r.cut(); r.b.SetAllow(80, nil); r.net.Heal() }, ErrNotAllowed, 8 * time.Second},
 		"same generation": {func(r *outageRig) { r.restartB(0) }, errForgotten, 8 * time.Second},
-		"next generation": {func(r *outageRig) { r.restartB(1) }, ErrStale, 8 * time.Second},
+		"next generation": {func(r *outageRig) { r.restartB(1) }, errRestarted, 8 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withOutageRig(t, func(t *testing.T, r *outageRig) {

@@ -233,7 +233,7 @@ func (s *search) run(ctx context.Context, lost *link) {
 	for {
 		l, err := s.awaitLink(ctx, lost)
 		if err == nil && l.peer != s.peer.ref {
-			l, err = nil, &StaleError{l.peer.Generation}
+			l, err = nil, errRestarted
 		}
 		if s.publish(l, err); err != nil {
 			return
@@ -334,7 +334,7 @@ func (m *Mux) redial(ctx context.Context, d p2p.Dialer, n *node.Node, lost *link
 			return ErrClosed
 		case refusal != nil && refusal.Remote && refusal.Reason == p2p.DiscRefused,
 			reset && attempt.Sub(began) < lastRedial && sockerr.Is(err, syscall.ECONNREFUSED):
-			return &UnreachableError{err}
+			return fmt.Errorf("the peer refuses a new session: %w", err)
 		case !deadline.Sleep(ctx, pause-time.Since(attempt)):
 			return ctx.Err()
 		case err != nil:
