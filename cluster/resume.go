@@ -30,9 +30,10 @@ var (
 )
 
 var (
-	errMemberLeft    = errors.New("the member has left")
-	errMemberRevoked = errors.New("the member's certificate has been revoked")
-	errMemberLapsed  = errors.New("the member's certificate is no longer valid")
+	errMemberRestarted = errors.New("the member has restarted")
+	errMemberLeft      = errors.New("the member has left")
+	errMemberRevoked   = errors.New("the member's certificate has been revoked")
+	errMemberLapsed    = errors.New("the member's certificate is no longer valid")
 )
 
 // endPoll is how often AwaitEnd looks at the member. Before the first look at its address, a process that was
@@ -78,7 +79,7 @@ func (h *resumeHelper) departure(ref node.Ref) error {
 	}
 	switch {
 	case m.Generation > ref.Generation:
-		return &port.StaleError{Generation: m.Generation}
+		return errMemberRestarted
 	case m.Generation < ref.Generation || m.State != gossip.Left:
 		return nil
 	case m.Revoked:

@@ -114,11 +114,19 @@ func TestResume_Outages(t *testing.T) {
 	for _, carrier := range []string{"tcp", "quic", "relay"} {
 		t.Run(carrier, func(t *testing.T) {
 			withTunnel(t, carrier, func(t *testing.T, u *tunnel) {
-				for _, outage := range []time.Duration{5 * time.Second, 10 * time.Second, time.Minute, 5 * time.Minute} {
+				outages := []time.Duration{5 * time.Second, 10 * time.Second, time.Minute}
+				if carrier == "quic" || long() { // after two minutes, the members have forgotten each other
+					outages[2] = 5 * time.Minute
+				}
+				limit := 3 * time.Second
+				if carrier == "relay" { // a dial that has found no relay yet waits for the direct attempt
+					limit += cluster.DefaultDialTimeout
+				}
+				for _, outage := range outages {
 					u.exchange(func() {
 						u.isolate(u.a, outage)
 						u.net.heal()
-					}, 12*time.Second)
+					}, limit)
 					time.Sleep(5 * time.Second)
 				}
 				if !slices.Contains(lifecycle(u.b.events.all(), u.a.ID().ID), gossip.Died) {
@@ -226,7 +234,7 @@ func TestResume_GivesUp(t *testing.T) {
 	}
 	for name, test := range map[string]func(u *tunnel){
 		"revoked":                revoke(30 * time.Second),
-		"revoked when forgotten": revoke(3 * time.Minute),
+		"revoked when forgotten": revoke(100 * time.Second),
 		"closed with a session":  func(u *tunnel) { u.b.Close(); u.wantReset(u.near, 100*time.Millisecond, "shutting down") },
 		"the acceptor has left":  func(u *tunnel) { apart(u); u.b.Leave(u.t.Context()); u.wantReset(u.near, time.Second, "has left") },
 		"the opener has left":    func(u *tunnel) { apart(u); u.a.Leave(u.t.Context()); u.wantReset(u.far, time.Second, "has left") },
