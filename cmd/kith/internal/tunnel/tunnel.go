@@ -101,6 +101,7 @@ const (
 
 // forward copies until from has ended, or a connection has failed.
 func (j *joint) forward(to, from Conn) *failure {
+	growStack(0)
 	for b := make([]byte, firstBuffer); ; {
 		n, err := from.Read(b)
 		if n > 0 {
