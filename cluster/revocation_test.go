@@ -50,9 +50,7 @@ func TestRevoke_OneMemberHasTheList(t *testing.T) {
 	})
 	eventually(t, socketTimeout, "c logs the reason", func() bool { return logC.has("revoked") })
 	expectProblems(t, c, socketTimeout, revokedProblem)
-	if !log.has("revoked") {
-		t.Errorf("the log of b does not say that c was revoked:\n%s", log)
-	}
+	eventually(t, socketTimeout, "b has the list, and logs that c was revoked", func() bool { return b.Status().ListNumber.Sign() > 0 && log.has("revoked") })
 
 	b.Close()
 	a.Close()
@@ -121,7 +119,10 @@ func TestStart_ProtocolWithTheNameOfTheRevocationProtocol(t *testing.T) {
 	nodes := []*cluster.Node{onSockets(dir, "a", "127.0.0.1"), onSockets(dir, "b", "127.0.0.1")}
 	for i, n := range nodes {
 		n.Protocols = []p2p.Protocol{{Name: "kith-crl", Version: 1, Length: 1, Run: func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
-			ran <- struct{}{}
+			select {
+			case ran <- struct{}{}:
+			default: // the nodes may replace their session
+			}
 			_, err := rw.ReadMsg()
 			return err
 		}}}
