@@ -58,9 +58,16 @@ func readCRL(ca *CA, path string) (*x509.RevocationList, error) {
 	return nil, &FileError{File: path, Err: err}
 }
 
+// writeCRL changes nothing if it fails. The list is in effect without its copy.
 func (d Dir) writeCRL(list *x509.RevocationList) error {
 	data := EncodeCRL(list)
-	return errors.Join(replaceFile(d.CRLPath(), data, openMode), replaceFile(d.savedCRLPath(), data, openMode))
+	if err := replaceFile(d.CRLPath(), data, openMode); err != nil {
+		return err
+	}
+	if err := replaceFile(d.savedCRLPath(), data, openMode); err != nil {
+		d.log().Warn("the revocation list is written, but its copy is not", "err", err)
+	}
+	return nil
 }
 
 // revocations returns what the directory and known say about ca: ca.crl, its copy, and the lists that

@@ -62,6 +62,8 @@ type Files struct {
 	current *Snapshot
 	err     error
 	listErr error
+	inFiles *Snapshot // and lost are those of the type extended
+	lost    error
 	changed signal
 	calls   chan call // of Reload and AddLists; nil before Start
 	stop    context.CancelFunc
@@ -303,6 +305,9 @@ func (w *watcher) check(requested bool) {
 		w.use(w.withDefaultLists(w.current))
 	}
 	w.extended.save(w.files, w.log, time.Now())
+	w.files.mu.Lock()
+	w.files.inFiles, w.files.lost = w.extended.inFiles, w.extended.lost
+	w.files.mu.Unlock()
 	if w.err != nil {
 		return
 	}

@@ -3,6 +3,7 @@ package cert
 import (
 	"bytes"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -158,5 +159,26 @@ func TestDir_ManyCertificates(t *testing.T) {
 	edited(t, d.issuedPath(), func(data []byte) []byte { return append(data, bytes.Repeat(one, 5000)...) })
 	if n := len(must[*x509.RevocationList](t)(d.Revoke("a")).RevokedCertificateEntries); n != 1 || log.take() != "" {
 		t.Errorf("%d certificates revoked, want 1 without a warning", n)
+	}
+}
+
+// On a disk that is almost full, only one of the two files may fit.
+func TestDir_RevokeWritesOneFile(t *testing.T) {
+	for _, listFails := range []bool{true, false} {
+		d, log := newDir(t)
+		ca := must[*CA](t)(d.CA())
+		list := must[*x509.RevocationList](t)(ca.Revoke(nil, time.Time{}, must[*x509.Certificate](t)(d.Cert("a"))))
+		blocked, other := d.savedCRLPath(), d.CRLPath()
+		if listFails {
+			blocked, other = other, blocked
+		}
+		if err := errors.Join(os.Remove(blocked), os.Mkdir(blocked, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		err := d.writeCRL(list)
+		written := len(must[*x509.RevocationList](t)(readCRL(ca, other)).RevokedCertificateEntries) > 0
+		if (err != nil) != listFails || written == listFails || !listFails && log.count("its copy is not") != 1 {
+			t.Errorf("ca.crl fails: %v; error %v, other file written: %v; want the result of ca.crl", listFails, err, written)
+		}
 	}
 }

@@ -99,6 +99,7 @@ func (l *Live) run(ctx context.Context, changed <-chan struct{}) {
 			l.refresh(true)
 		case <-tick:
 			l.refresh(false)
+			l.saveAgain()
 		}
 	}
 }
@@ -290,14 +291,30 @@ func (l *Live) save(ctx context.Context, received []*x509.Certificate) error {
 	if l.files != nil {
 		return l.files.call(ctx, func(w *watcher) error { w.keep(received); return nil })
 	}
-	err := writeExtended(l.Extended, received)
-	if err != nil {
+	if err := l.write(received); err != nil {
 		l.log.Warn(notKept, "err", err)
 	}
+	return nil
+}
+
+func (l *Live) write(received []*x509.Certificate) error {
+	err := writeExtended(l.Extended, received)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unsaved = err
-	return nil
+	return err
+}
+
+// saveAgain repeats a write that has failed, for example because the disk was full.
+func (l *Live) saveAgain() {
+	l.saves <- struct{}{}
+	l.mu.Lock()
+	received, failed := l.received, l.unsaved != nil
+	l.mu.Unlock()
+	if failed {
+		_ = l.write(received) // logged before, and kept for Unsaved
+	}
+	<-l.saves
 }
 
 // Unsaved returns the certificates of the Source that expire soon or have expired, and for which the
@@ -307,12 +324,18 @@ func (l *Live) Unsaved(now time.Time) ([]Expiring, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.followLocked(false)
-	if l.unsaved == nil || l.rejected != nil {
+	original, why := l.seen, l.unsaved
+	if l.files != nil {
+		l.files.mu.Lock()
+		original, why = l.files.inFiles, l.files.lost
+		l.files.mu.Unlock()
+	}
+	if why == nil || l.rejected != nil {
 		return nil, nil
 	}
 	inUse := l.current.Expiring(now)
 	var lost []Expiring
-	for _, e := range l.seen.Expiring(now) {
+	for _, e := range original.Expiring(now) {
 		if !e.List && !slices.ContainsFunc(inUse, func(other Expiring) bool { return other.sum == e.sum }) {
 			lost = append(lost, e)
 		}
@@ -320,5 +343,5 @@ func (l *Live) Unsaved(now time.Time) ([]Expiring, error) {
 	if len(lost) == 0 {
 		return nil, nil
 	}
-	return lost, l.unsaved
+	return lost, why
 }

@@ -327,3 +327,37 @@ func TestLive_CAFileCannotBeWritten(t *testing.T) {
 		}
 	})
 }
+
+// While no file can be written, as on a full disk, a renewed certificate is reported. Later it is written.
+func TestLive_RenewalIsWrittenLater(t *testing.T) {
+	for _, inFiles := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			ca := must[*CA](t)(CreateCA(CAOptions{Now: time.Now().Add(-day)}))
+			m := material(t, ca, NodeOptions{Name: "a", Validity: time.Hour, Now: time.Now().Add(-50 * time.Minute)})
+			p := newPlace(t, m)
+			source, kept := Source(inMemory(t, m)), p.path("later/kept.crt")
+			if inFiles {
+				files := p.files()
+				files.Cert, files.Extended = p.path(strings.Repeat("a", 250)), kept // no room for the name of a temporary file
+				p.write(filepath.Base(files.Cert), m.Cert)
+				start(t, files)
+				source = files
+			}
+			l, _ := startLive(t, source, kept)
+			next := must[*x509.Certificate](t)(ca.Extend(l.Current().Leaf, time.Now()))
+			if err := l.Extend(t.Context(), next); err != nil {
+				t.Fatal(err)
+			}
+			if lost, why := l.Unsaved(time.Now()); len(lost) != 1 || why == nil {
+				t.Errorf("in files %v: Unsaved = %v, %v, want the original certificate", inFiles, lost, why)
+			}
+			if err := os.Mkdir(filepath.Dir(kept), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(saveInterval + time.Second)
+			if _, why := l.Unsaved(time.Now()); why != nil || !contains(readExtended(kept), next) {
+				t.Errorf("in files %v: the certificate is not written once that is possible: %v", inFiles, why)
+			}
+		})
+	}
+}

@@ -52,7 +52,10 @@ type extended struct {
 	certs  []*x509.Certificate
 	edits  []*fileEdit // of the files that lack some of them
 	next   time.Time   // when to try the edits
-	failed bool
+	failed bool        // an edit has failed, and that is logged
+	// inFiles is what the files have without certs, and lost why certs are not in the file Extended either.
+	inFiles *Snapshot
+	lost    error
 }
 
 // A fileEdit replaces the contents of a file.
@@ -76,6 +79,7 @@ func (x *extended) putIn(p *parts, current *Snapshot) {
 		old = old.withRevocationsOf(current)
 	}
 	next := old.withReceived(x.certs, time.Now())
+	x.inFiles = old
 	if before, after := old.Trust.Authorities(), next.Trust.Authorities(); !sameCerts(before, after) {
 		x.edit(&p.ca, replaceCerts(p.ca.data, before, after))
 	}
@@ -112,6 +116,9 @@ func replaceCerts(data []byte, before, after []*x509.Certificate) (out []byte) {
 
 // save writes the certificates to the files Cert and CA, or until that succeeds to Extended.
 func (x *extended) save(f *Files, log *slog.Logger, now time.Time) {
+	if len(x.edits) == 0 {
+		x.lost = nil
+	}
 	if len(x.edits) == 0 || now.Before(x.next) {
 		return
 	}
@@ -124,19 +131,19 @@ func (x *extended) save(f *Files, log *slog.Logger, now time.Time) {
 		}
 	}
 	if x.edits = left; err == nil {
-		x.next, x.failed = time.Time{}, false
+		x.next, x.failed, x.lost = time.Time{}, false, nil
 		return
 	}
 	x.next = now.Add(saveInterval)
-	if x.failed {
+	if x.failed && x.lost == nil { // they are in Extended
 		return
+	}
+	if x.lost = writeExtended(f.Extended, x.certs); x.lost == nil {
+		log.Info("cannot write the renewed certificate to its file; it is kept in another one", "file", file, "err", err, "kept", f.Extended)
+	} else if !x.failed {
+		log.Warn(notKept, "file", file, "err", joinErrors(err, x.lost))
 	}
 	x.failed = true
-	if errKeep := writeExtended(f.Extended, x.certs); errKeep != nil {
-		log.Warn(notKept, "file", file, "err", joinErrors(err, errKeep))
-		return
-	}
-	log.Info("cannot write the renewed certificate to its file; it is kept in another one", "file", file, "err", err, "kept", f.Extended)
 }
 
 const notKept = "cannot write the renewed certificate; it is in use, but would be missing after a restart"

@@ -223,7 +223,12 @@ func (s *Issued) save() error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(append([]byte{'\n'}, data...))
+	before, err := file.Stat()
+	if err == nil {
+		if _, err = file.Write(append([]byte{'\n'}, data...)); err != nil {
+			_ = os.Truncate(s.Path, before.Size()) // or kith certs revoke would always warn of a damaged certificate
+		}
+	}
 	if err = cmp.Or(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}

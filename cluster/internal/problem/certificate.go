@@ -147,7 +147,7 @@ func (t *Tracker) credentials(v *View) (all []Problem) {
 	}
 	if len(v.Unsaved) > 0 {
 		all = t.warn(all, v, Files, "a renewed certificate would be missing after a restart",
-			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Replace the credentials, or set StateFile to a path that can be written.")
+			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Free space on the disk, replace the credentials, or set StateFile to a path that can be written.")
 	}
 	return all
 }
