@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
@@ -21,13 +22,15 @@ import (
 type proxyCmd struct {
 	Listen string   `default:"127.0.0.1:24082" help:"A port, or a loopback address with a port." placeholder:"ADDRESS"`
 	Users  []string `help:"Names or numbers of the local users who may connect, or all, which systems other than Linux require (default: only you)." placeholder:"USER,…"`
+	resumeFlag
 }
 
 func (proxyCmd) Help() string {
 	return `
 Lets browsers and other programs on this machine reach the TCP services of members by name, until Ctrl-C. The
 proxy implements SOCKS5, CONNECT and plain HTTP on one port, and connects to nothing outside the cluster. If the
-node stops, the command waits for it and opens the port again.
+node stops, the command waits for it and opens the port again. Open connections survive outages and changes of
+address, as those of kith forward do.
 
     http://NAME.localhost:24082         in a browser, without settings: port 80 of a member
     http://PORT.NAME.localhost:24082    another port
@@ -79,7 +82,7 @@ func (c *proxyCmd) Run(a *app) error {
 
 // follow lets the node run the proxy, and prints its notes until ctx or the node ends.
 func (c *proxyCmd) follow(ctx context.Context, a *app, client *admin.Client, ready func()) (opened bool, err error) {
-	params := url.Values{"listen": {c.Listen}, "users": {strings.Join(c.Users, ",")}}
+	params := url.Values{"listen": {c.Listen}, "users": {strings.Join(c.Users, ",")}, "resume_timeout": {time.Duration(c.ResumeTimeout).String()}}
 	var doc admin.Proxy
 	for doc, err = range admin.Follow[admin.Proxy](ctx, client, "POST", "proxy", params) {
 		switch at, invalid := netip.ParseAddrPort(doc.Address); {

@@ -459,7 +459,7 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "resume_timeout", Default: "0",
-		Meaning: "how long the connections that programs open through this node wait during an outage or a change of address; if it is missing, entries of forward wait for 10 minutes",
+		Meaning: "how long the connections that programs open through this node wait during an outage or a change of address; if it is missing, those of forward and proxy wait for 10 minutes",
 		rule:    resumeRule, set: setResumeTimeout,
 	},
 	{

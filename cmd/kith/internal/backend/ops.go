@@ -42,7 +42,7 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "invitations", Method: "GET", Func: admin.Bind(o.invitations), Doc: "the document of `kith invitations -o json`"},
 		{Name: "extend_invitation", Method: "POST", Func: admin.Bind(o.extendInvitation), Doc: "the same with only this invitation, which now expires after `expires`"},
 		{Name: "cancel_invitation", Method: "POST", Func: admin.Bind(o.cancelInvitation), Doc: "the same with only this invitation, which is cancelled; with `revoke`, its certificates are revoked"},
-		{Name: "proxy", Method: "POST", Func: admin.Bind(o.proxy), Doc: "the `address` of a [proxy](PROXY.md) that runs in the node while the operation stays open. `users` is a list with commas (default: the user of the node). Further documents have a `note` about connections, with `warning` if they have failed"},
+		{Name: "proxy", Method: "POST", Func: admin.Bind(o.proxy), Doc: "the `address` of a [proxy](PROXY.md) that runs in the node while the operation stays open. `users` is a list with commas (default: the user of the node), and `resume_timeout` a text such as `10m`, the default. Further documents have a `note` about connections, with `warning` if they have failed"},
 		{Name: "leave", Method: "POST", Func: admin.Bind(o.leave), Doc: "`{}`. The node leaves the cluster and exits"},
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/hostname"
 )
 
@@ -199,7 +200,7 @@ func FuzzServe(f *testing.F) {
 		unused, _ := net.Pipe()
 		var wrong atomic.Pointer[hostname.Host]
 		c := &client{conn: script{unused, strings.NewReader(input)}, report: func(error) {}}
-		c.dialer = func(_ context.Context, to hostname.Host) (Conn, error) {
+		c.dialer = func(_ context.Context, to hostname.Host, _ func(tunnel.Notice)) (Conn, error) {
 			if denied || !insideName.MatchString(fmt.Sprintf("%s:%d", to.Kith(), to.Port)) || !strings.Contains(input, to.Name) && !strings.Contains(input, "%") {
 				wrong.Store(&to)
 			}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kith/cmd/kith/internal/tunnel"
@@ -33,6 +34,7 @@ type httpClient struct {
 	*client
 	ctx       context.Context // ends with the connection
 	transport *http.Transport
+	busy      atomic.Bool   // a request is being forwarded
 	hijacked  bool          // only used by the goroutine of the handler
 	done      chan struct{} // closed when net/http and the handler have finished
 }
@@ -71,11 +73,22 @@ func (h *httpClient) dialAddress(_ context.Context, _, address string) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	member, err := h.dial(h.ctx, host, port)
+	member, err := h.dial(h.ctx, host, port, h.notifyHTTP)
 	if err != nil {
 		return nil, dialError{err}
 	}
 	return member, nil
+}
+
+// notifyHTTP closes a connection that is interrupted between two requests. The next request would wait with it for
+// minutes, although a new connection may reach another member of the service, or fail with the cause.
+func (h *httpClient) notifyHTTP(n tunnel.Notice) {
+	if n.Waiting {
+		h.transport.CloseIdleConnections()
+	}
+	if h.busy.Load() {
+		h.notify(n)
+	}
 }
 
 // A dialError distinguishes the errors of the Dialer from those of the exchange that follows.
@@ -116,7 +129,7 @@ func (h *httpClient) reject(ctx context.Context, w http.ResponseWriter, r *http.
 
 // connect does not use the context of the request, which also ends if the client only closes its direction.
 func (h *httpClient) connect(w http.ResponseWriter, r *http.Request, to hostname.Host) {
-	member, err := h.dial(h.ctx, to.Kith(), to.Port)
+	member, err := h.dial(h.ctx, to.Kith(), to.Port, h.notify)
 	if err != nil {
 		h.reject(h.ctx, w, r, err)
 		return
@@ -153,6 +166,8 @@ func (h *httpClient) forward(w http.ResponseWriter, r *http.Request, to hostname
 			h.reject(r.Context(), w, r, explainHTTP(to, err))
 		},
 	}
+	h.busy.Store(true)
+	defer h.busy.Store(false)
 	p.ServeHTTP(w, r)
 }
 

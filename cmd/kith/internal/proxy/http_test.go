@@ -65,6 +65,32 @@ func TestHTTP_KeepAlive(t *testing.T) {
 	}
 }
 
+func TestHTTP_OnlyARunningRequestWaitsForAnOutage(t *testing.T) {
+	for _, running := range []bool{true, false} {
+		r, accept := newRawRig(t)
+		c := r.send(request("GET", "/", "db1.localhost"))
+		service := accept()
+		readRequest(t, service)
+		write(t, service, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n1")
+		response, err := http.ReadResponse(bufio.NewReader(c), nil)
+		must(t, err)
+		if running {
+			r.interrupt()
+			if got := <-r.warnings; got != "interrupted" {
+				t.Errorf("the log has %q", got)
+			}
+		}
+		write(t, service, "2")
+		expect(t, response.Body, "12")
+		if !running {
+			r.interrupt()
+			if got, err := io.ReadAll(service); len(got) > 0 || err != nil {
+				t.Errorf("the service reads %q, %v, want the end of the idle connection", got, err)
+			}
+		}
+	}
+}
+
 // Neither side sends its next part before the other has received the last one.
 func TestHTTP_StreamsBothWays(t *testing.T) {
 	r, accept := newRawRig(t)

@@ -49,8 +49,9 @@ type Conn interface {
 	CloseWrite() error
 }
 
-// A Dialer opens a connection to a service, or to a port of a member. The Port is never 0.
-type Dialer func(context.Context, hostname.Host) (Conn, error)
+// A Dialer opens a connection to a service, or to a port of a member. The Port is never 0. notify is called when
+// the connection begins to wait for a new session, and when it continues.
+type Dialer func(ctx context.Context, to hostname.Host, notify func(tunnel.Notice)) (Conn, error)
 
 // A Server is a proxy on a loopback port.
 type Server struct {
@@ -140,7 +141,7 @@ func Usage(at netip.AddrPort) string {
 func (s *Server) Start(dial Dialer) {
 	s.loop.Go(func() {
 		tunnel.Serve(s.ctx, s.listener, tunnel.MaxConns, func(ctx context.Context, conn tunnel.Conn) {
-			c := &client{conn: conn.(Conn), dialer: dial, ownPort: s.Addr().Port(), report: s.log.Add}
+			c := &client{conn: conn.(Conn), dialer: dial, ownPort: s.Addr().Port(), report: s.log.Add, notify: s.log.Notice}
 			if c.denied = s.users.admit(c.conn); c.denied != nil {
 				defer s.denied.Add(-1)
 				if s.denied.Add(1) > maxDenied {
@@ -168,6 +169,7 @@ type client struct {
 	dialer  Dialer
 	ownPort uint16 // of the proxy
 	report  func(error)
+	notify  func(tunnel.Notice)
 }
 
 // serve returns when the connection is closed.
@@ -208,14 +210,14 @@ func (c *client) target(host string, port uint16) (hostname.Host, error) {
 }
 
 // dial is the only way out of the proxy.
-func (c *client) dial(ctx context.Context, host string, port uint16) (Conn, error) {
+func (c *client) dial(ctx context.Context, host string, port uint16, notify func(tunnel.Notice)) (Conn, error) {
 	to, err := c.target(host, port)
 	if err := cmp.Or(c.denied, err); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return c.dialer(ctx, to)
+	return c.dialer(ctx, to, notify)
 }
 
 // join answers a request for a tunnel, passes on the data that has arrived with the request, and then carries

@@ -153,7 +153,7 @@ func TestTimeouts(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			near, far := net.Pipe()
-			c := &client{conn: pipe{far}, report: func(error) {}, dialer: func(ctx context.Context, _ hostname.Host) (Conn, error) {
+			c := &client{conn: pipe{far}, report: func(error) {}, dialer: func(ctx context.Context, _ hostname.Host, _ func(tunnel.Notice)) (Conn, error) {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}}

@@ -38,6 +38,7 @@ type rig struct {
 	mu      sync.Mutex // protects the fields below
 	dialled []hostname.Host
 	dialErr error
+	notify  func(tunnel.Notice) // of the last dial
 }
 
 var everyUser = Users{all: true}
@@ -54,8 +55,8 @@ func newRig(t testing.TB, users Users, service net.Addr) *rig {
 	}})
 	must(t, err)
 	t.Cleanup(r.Close)
-	r.Start(func(ctx context.Context, to hostname.Host) (Conn, error) {
-		if err := r.record(to); err != nil {
+	r.Start(func(ctx context.Context, to hostname.Host, notify func(tunnel.Notice)) (Conn, error) {
+		if err := r.record(to, notify); err != nil {
 			return nil, err
 		}
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", service.String())
@@ -67,11 +68,19 @@ func newRig(t testing.TB, users Users, service net.Addr) *rig {
 	return r
 }
 
-func (r *rig) record(to hostname.Host) error {
+func (r *rig) record(to hostname.Host, notify func(tunnel.Notice)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.dialled = append(r.dialled, to)
+	r.dialled, r.notify = append(r.dialled, to), notify
 	return r.dialErr
+}
+
+// interrupt announces that the last connection waits for a new session.
+func (r *rig) interrupt() {
+	r.mu.Lock()
+	notify := r.notify
+	r.mu.Unlock()
+	notify(tunnel.Notice{Waiting: true, Text: "interrupted"})
 }
 
 func (r *rig) failWith(err error) {

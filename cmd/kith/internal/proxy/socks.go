@@ -45,7 +45,7 @@ func (c *client) serveSOCKS(ctx context.Context) {
 	var member Conn
 	host, port, err := readSOCKSRequest(c.conn)
 	if err == nil {
-		member, err = c.dial(ctx, host, port)
+		member, err = c.dial(ctx, host, port, c.notify)
 	}
 	if err != nil {
 		c.fail(ctx, err)
