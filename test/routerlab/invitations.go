@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 )
 
 // testInvitations runs the first steps of the manual. Each machine has a directory, and no file is copied.
@@ -46,18 +45,14 @@ func (l *lab) inviteAll(signer *member, guests []*member) {
 	l.eachPair(func(a, b *member) { l.until(a, "kith ping "+strings.ToLower(b.name)+" -n 1") })
 }
 
-// until repeats a command on a machine until it succeeds, and reports whether it has within a minute.
+// until repeats a command on a machine until it succeeds, and reports whether it has.
 func (l *lab) until(m *member, line string) bool {
-	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		out, err := m.terminal(line).CombinedOutput()
-		if err == nil {
-			return true
-		}
-		if time.Now().After(end) {
-			l.fail("%s: %s: %v: %s; see %[1]s/out", m.name, line, err, out)
-			return false
-		}
+	var out []byte
+	var err error
+	if !eventually(func() bool { out, err = m.terminal(line).CombinedOutput(); return err == nil }) {
+		l.fail("%s: %s: %v: %s; see %[1]s/out", m.name, line, err, out)
 	}
+	return err == nil
 }
 
 // sh runs a command on the machine, and returns its standard output.
