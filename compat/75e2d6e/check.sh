@@ -14,7 +14,7 @@ build() {
 	fi
 	if selected relay; then build_member; fi
 	if selected topics; then build_program "$here/programs/topics/main.go" "$new" topics-member; fi
-	if selected topics invitations; then
+	if selected topics invitations resumption; then
 		release=6f7f62f old=$(dirname "$(oldest_kith)") old_kith=$(oldest_kith) build_release
 	fi
 	if selected clients; then
@@ -332,6 +332,49 @@ exits() {
 	expect "${*:2}: exit code $?" "${*:2}: exit code $1" || ! cat stderr >&2
 }
 
+# check_resumption suspends the nodes a and b until their sessions have ended. The new nodes offer resumption for
+# every connection. e is of the first release, which has no connections.
+check_resumption() {
+	local service=127.75.2.1:7000 resume='"resume_timeout": 600000' serve name
+	local -A input
+	serve="\"serve\": [{\"port\": 70, \"name\": \"echo\", \"address\": \"$service\"}]"
+	enter_member_directory resumption && join old a "$serve" && join new b "$serve" && join old c && join new d "$resume" || return
+	write_member_config e "$(host e):24080" "\"seed_host\": \"$(host a):24080\"" && start_node "$(oldest_kith)" e || return
+	probe copy $service 2>service.log &
+	pid[service]=$!
+	wait_until $patience probe send $service </dev/null && await_members a b c d || return
+	wait_until $patience node_sees "$new_kith" d 'e alive'
+	check 'resumption: a node of 6f7f62f answers an offer like any connection' exits 6 on new d connect e 70
+	for name in d-a c-b d-b; do
+		await_port "${name%-*}" "${name#*-}" 70 && open_connection $name || return
+	done
+	kill -STOP "${pid[a]}" "${pid[b]}"
+	check 'resumption: a connection from a new to an old node is reset with its session' is_reset d-a
+	check 'resumption: so is one from an old to a new node' is_reset c-b
+	check 'resumption: one between new nodes waits' wait_until $patience grep -i wait d-b.log
+	kill -CONT "${pid[a]}" "${pid[b]}"
+	check 'resumption: and continues' echoes d-b again
+	check 'resumption: no node has noticed a violation' no_violations
+	kill "${pid[d-b]}" && wait "${pid[d-a]}" "${pid[c-b]}" "${pid[d-b]}"
+	stop_processes service
+	stop_nodes "$old_kith" a b c d
+	stop_nodes "$(oldest_kith)" e
+}
+
+# open_connection CLIENT-SERVER starts the new kith connect, which reads what is written to input[CLIENT-SERVER].
+open_connection() {
+	local descriptor
+	mkfifo "$1.in" && exec {descriptor}<>"$1.in" || return
+	input[$1]=$descriptor
+	"$new_kith" --node "${1%-*}.sock" connect --timeout ${patience}s "${1#*-}" 70 <"$1.in" >"$1.out" 2>"$1.log" &
+	pid[$1]=$!
+	check "resumption: connection $1" echoes "$1" hello
+}
+
+echoes() { echo "$2" >&"${input[$1]}" && wait_until $patience grep -x "$2" "$1.out"; }
+
+is_reset() { wait_until $patience grep -i 'error.*reset' "$1.log" || ! cat "$1.log" >&2; }
+
 # ------------------------------------------------------------------------------------------ copies
 
 # check_cp copies one file with every combination of command, node and server. Each server's directory is exposed
@@ -560,4 +603,4 @@ is_too_old() {
 	return 1
 }
 
-main 'programs wire data cli scripts json clients relay topics connections cp partial renewal revocation invitations' 'data cli json' "$@"
+main 'programs wire data cli scripts json clients relay topics connections resumption cp partial renewal revocation invitations' 'data cli json' "$@"

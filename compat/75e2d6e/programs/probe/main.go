@@ -3,6 +3,7 @@
 //	probe fields         prints the path and the type of each field of the JSON values in its input
 //	probe get URL TOKEN  prints the body of a successful HTTP response
 //	probe echo ADDRESS   serves TCP connections, and returns what each one has sent when it has ended
+//	probe copy ADDRESS   the same, but returns the data at once
 //	probe send ADDRESS   sends its input over TCP, and prints the reply
 //	probe due DIR NAME   creates a CA, and a certificate that is due for renewal
 package main
@@ -30,7 +31,9 @@ func main() {
 	case "get":
 		get(args[0], args[1])
 	case "echo":
-		echo(args[0])
+		serve(args[0], echo)
+	case "copy":
+		serve(args[0], func(c net.Conn) { _, _ = io.Copy(c, c) }) // the client notices a failure
 	case "send":
 		send(args[0])
 	case "due":
@@ -97,7 +100,13 @@ func get(url, token string) {
 }
 
 // echo replies only after the end of the request, so a tunnel must pass on the end of one direction.
-func echo(address string) {
+func echo(c net.Conn) {
+	if data, err := io.ReadAll(c); err == nil {
+		_, _ = c.Write(data) // the client notices a failure
+	}
+}
+
+func serve(address string, handle func(net.Conn)) {
 	ln, err := net.Listen("tcp", address)
 	must(err)
 	go func() {
@@ -106,9 +115,7 @@ func echo(address string) {
 			must(err)
 			go func() {
 				defer c.Close()
-				if data, err := io.ReadAll(c); err == nil {
-					_, _ = c.Write(data) // the client notices a failure
-				}
+				handle(c)
 			}()
 		}
 	}()
