@@ -126,10 +126,10 @@ func (n *upNode) serve(conf *cluster.Config) error {
 	if !c.WhileStdin && n.awaitClock(conf) != nil { // a parent program gets the error instead
 		return nil // as if the node had been stopped
 	}
-	if stopped, err := n.awaitCertificate(conf); stopped || err != nil {
-		return err
-	}
 	for {
+		if stopped, err := n.awaitCertificate(conf); stopped || err != nil {
+			return err
+		}
 		n.Daemon = &daemon.Daemon{Config: conf, Log: n.log, Note: a.Note, Version: kithVersion()}
 		if err := n.Start(a.ctx); err != nil {
 			return err
@@ -146,7 +146,7 @@ func (n *upNode) serve(conf *cluster.Config) error {
 // restarts reports whether the node is started again after this error. A parent program has to do that itself,
 // because it knows the node by its old id.
 func (n *upNode) restarts(err error) bool {
-	return (errors.Is(err, daemon.ErrNewKey) || errors.Is(err, daemon.ErrReturned)) && !n.cmd.WhileStdin
+	return (errors.Is(err, daemon.ErrNewKey) || errors.Is(err, daemon.ErrExpired)) && !n.cmd.WhileStdin
 }
 
 // awaitClock waits until the certificates are valid. It fails if the command is stopped before.

@@ -7,13 +7,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"kith/cert"
 	"kith/cluster"
 	"kith/cmd/kith/internal/exit"
-	"kith/internal/deadline"
 	"kith/internal/invite"
 	"kith/internal/safetext"
 )
@@ -94,45 +92,29 @@ func wasInvited(conf *cluster.Config) bool {
 	return invited
 }
 
-// ErrReturned means that the node must be started again, to use the certificate that has replaced its expired one.
-var ErrReturned error = exit.Errorf(exit.Failed, "start the node again, or let a service manager do that",
-	"the certificate had expired, and the node has received a new one")
+// ErrExpired means that the node must be started again, to use its invitation for a new identity.
+var ErrExpired error = exit.Errorf(exit.Failed, "start the node again, or let a service manager do that",
+	"the certificate has expired and was not renewed, so the node needs its invitation again")
 
-// awaitReturn lets a node return whose certificate has expired while it ran, such as a suspended laptop. It asks
-// once a minute, and reports whether the files have a new certificate before ctx has ended.
-func (d *Daemon) awaitReturn(ctx context.Context) bool {
-	logged := ""
-	for pause := lookInterval; deadline.Sleep(ctx, pause); {
-		if pause = lookInterval; !d.isExpired() {
-			continue
-		}
-		attempt, cancel := context.WithTimeout(ctx, JoinTimeout)
-		conf := *d.Config
-		conf.Seeds = slices.Clone(conf.Seeds)
-		_, err := conf.Join(attempt, d.Log, nil)
-		if err == nil {
-			_, err = conf.Node().CertFiles().Load()
-		}
-		if err == nil {
-			_ = d.Cluster.Reload(attempt) // an operator may have renewed the files, which needs no restart
-		}
-		end, _ := attempt.Deadline()
-		cancel()
-		switch {
-		case ctx.Err() != nil:
-			return false
-		case err == nil && d.isExpired():
-			return true
-		case err != nil && err.Error() != logged:
-			logged = err.Error()
-			d.Log.Warn("the expired certificate was not renewed; asking again every minute", "err", err)
-		}
-		pause = time.Until(end)
+// renewalPatience lets a running node ask several times for the renewal of its expired certificate, which would keep
+// its id. It counts from when the expiry is noticed, because the machine may have been suspended.
+const renewalPatience = 30 * time.Second
+
+// An expiry decides when a node gives up its expired certificate.
+type expiry struct{ noticed time.Time }
+
+// isFinal reports whether a certificate that ends at notAfter has been seen as expired for renewalPatience.
+func (e *expiry) isFinal(now, notAfter time.Time) bool {
+	if !now.After(notAfter) {
+		e.noticed = time.Time{}
+		return false
 	}
-	return false
+	e.noticed = cmp.Or(e.noticed, now)
+	return now.Sub(e.noticed) >= renewalPatience
 }
 
-func (d *Daemon) isExpired() bool {
+// needsInvitation reports whether the node has an invitation, and has to use it again.
+func (d *Daemon) needsInvitation(e *expiry) bool {
 	leaf, _ := d.Cluster.Certificate()
-	return leaf != nil && time.Now().After(leaf.NotAfter)
+	return d.Config.Invitation+d.Config.InvitationFile != "" && leaf != nil && e.isFinal(time.Now(), leaf.NotAfter)
 }

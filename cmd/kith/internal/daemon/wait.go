@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"kith/cert"
@@ -55,21 +54,12 @@ var ErrNewKey error = exit.Errorf(exit.Failed, "start the node again, or let a s
 	"the certificate files have a new key, and the old certificate expires soon or is no longer valid")
 
 // Wait returns when the node should stop, because ctx has ended, a command has asked it to leave or it was
-// closed. The only errors are ErrNewKey and ErrReturned.
+// closed. The only errors are ErrNewKey and ErrExpired.
 func (d *Daemon) Wait(ctx context.Context) error {
 	var closed <-chan struct{}
 	var look <-chan time.Time
-	returned := make(chan struct{})
+	var expired expiry
 	if d.Cluster != nil {
-		asking, stop := context.WithCancel(ctx)
-		var loop sync.WaitGroup
-		defer loop.Wait()
-		defer stop()
-		loop.Go(func() {
-			if d.awaitReturn(asking) {
-				close(returned)
-			}
-		})
 		closed, look = d.Cluster.Done(), time.Tick(lookInterval)
 	}
 	for {
@@ -80,12 +70,13 @@ func (d *Daemon) Wait(ctx context.Context) error {
 			return nil
 		case <-closed:
 			return nil
-		case <-returned:
-			return ErrReturned
 		case <-look:
 			// Live is much cheaper than Problems.
 			if !d.Cluster.Live() && slices.ContainsFunc(d.Cluster.Problems(), func(p cluster.NodeProblem) bool { return p.Kind == cluster.ProblemNewKey }) {
 				return ErrNewKey
+			}
+			if d.needsInvitation(&expired) {
+				return ErrExpired
 			}
 		}
 	}
