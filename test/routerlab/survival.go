@@ -40,7 +40,11 @@ func survivalTopologies() (all []topology) {
 			all = append(all, t)
 		}
 	}
-	return all
+	return append(all, topology{
+		name: "move-cable", about: "ssh moves from a relay to a cable that is plugged in",
+		sites: []site{{members: "S"}, {members: "A", router: mobile}, {members: "B", router: home}},
+		test:  func(l *lab) { testSurvival(l, "relay", testCable) },
+	})
 }
 
 // A survival is a lab in which A has connections to B that must stay open. It reports how long they wait, but
@@ -185,6 +189,21 @@ func joinHotspot() {
 		ip -n hotspot link set to-A master lan up
 		ip -n A addr add 192.168.99.2/24 dev eth0
 		ip -n A route replace default via 192.168.99.1`)
+}
+
+// testCable connects A to the network of B as well, when the pair has stopped looking for a direct path.
+func testCable(s *survival) {
+	time.Sleep(startTime + retryTime)
+	s.survive("a second address", func() {
+		shell(`ip -n router3 link add cable type veth peer name eth1 netns A
+			ip -n router3 link set cable master lan up
+			ip -n A link set eth1 up
+			ip -n A addr add 192.168.3.9/24 dev eth1`)
+		if !eventually(func() bool { return s.a.sessions()[s.b.name].path() == direct }) {
+			s.fail("A-B: not connected %s", direct)
+		}
+		s.members[0].kill()
+	})
 }
 
 func testAway(s *survival) {
