@@ -276,8 +276,9 @@ type run struct {
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	observed  observedAddrs
-	observing bool                  // whether to advertise the observed addresses
-	newcomers map[node.ID]time.Time // see addNewcomer
+	observing bool                      // whether to advertise the observed addresses
+	newcomers map[node.ID]time.Time     // see addNewcomer
+	dialling  map[node.ID]chan struct{} // see markDialling
 }
 
 // Start reads the certificates, opens the listener and returns. The node then joins in the
@@ -328,7 +329,8 @@ func (n *Node) begin() (*run, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default()), review: make(chan struct{}, 1), newcomers: make(map[node.ID]time.Time)}
+	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default()), review: make(chan struct{}, 1)}
+	r.newcomers, r.dialling = make(map[node.ID]time.Time), make(map[node.ID]chan struct{})
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	err := n.assembleWithInvitations(r)
 	if err == nil {

@@ -31,6 +31,7 @@ const punchTime = 2 * time.Second
 // Dial starts again when there is a better way to the member. All callers share a dial, so one that waits
 // at an old address would keep them from the new one.
 func (t *punchingTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	defer t.run.markDialling(n.ID)()
 	for {
 		m := t.run.member(n.ID)
 		if m.State == gossip.Unknown {
@@ -130,8 +131,65 @@ func (t *relayTransport) ID() node.ID { return t.mtls.ID() }
 // errNoRelay is an ErrNoAddress, so that callers get only the error of the direct dial.
 var errNoRelay = fmt.Errorf("no member relays to it: %w", p2p.ErrNoAddress)
 
-// Dial tries the relays of the node, and then members with which this node has a session.
+// Dial tries again if a relay may work now, for as long as the direct dial keeps the callers waiting. After
+// an outage, both sides dial just before the session with the relay is back.
 func (t *relayTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	for try := 1; ; try++ {
+		was, _ := t.run.progress(n.ID)
+		s, err := t.dial(ctx, n)
+		if err == nil || try == maxRelayedTries || !t.run.awaitProgress(ctx, n.ID, was) {
+			return s, err
+		}
+	}
+}
+
+// maxRelayedTries allows for a new session on each side, and for one with a second relay.
+const maxRelayedTries = 4
+
+// progress returns a number that changes when this node has a new direct session, or the member a new
+// record. direct is closed when the direct dial of the member ends, and nil if there is none.
+func (r *run) progress(id node.ID) (count uint64, direct <-chan struct{}) {
+	m := r.member(id)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return uint64(r.observed.last) + uint64(m.Incarnation), r.dialling[id]
+}
+
+// awaitProgress returns false if the direct dial or ctx ends first.
+func (r *run) awaitProgress(ctx context.Context, id node.ID, was uint64) bool {
+	for {
+		now, direct := r.progress(id)
+		if direct == nil || now != was {
+			return direct != nil && ctx.Err() == nil
+		}
+		select {
+		case <-time.After(outdatedEvery):
+		case <-direct:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// markDialling records a direct dial until done is called.
+func (r *run) markDialling(id node.ID) (done func()) {
+	ended := make(chan struct{})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.dialling[id] = ended
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		close(ended)
+		if r.dialling[id] == ended {
+			delete(r.dialling, id)
+		}
+	}
+}
+
+// dial tries the relays of the node, and then members with which this node has a session.
+func (t *relayTransport) dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
 	t.awaitRelays(ctx, n.ID)
 	relays := t.relaysFor(n.ID)
 	if len(relays) == 0 {

@@ -118,10 +118,7 @@ func TestResume_Outages(t *testing.T) {
 				if carrier == "quic" || long() { // after two minutes, the members have forgotten each other
 					outages[2] = 5 * time.Minute
 				}
-				limit := 3 * time.Second
-				if carrier == "relay" { // a dial that has found no relay yet waits for the direct attempt
-					limit += cluster.DefaultDialTimeout
-				}
+				const limit = 3 * time.Second
 				for _, outage := range outages {
 					u.exchange(func() {
 						u.isolate(u.a, outage)

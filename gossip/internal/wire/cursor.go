@@ -127,6 +127,7 @@ func (c *cursor) digests() []Digest {
 
 var be = binary.BigEndian
 
+//go:noinline // saves 1 KB in every program
 func appendSized(b, v []byte) []byte { return append(append(b, byte(len(v))), v...) }
 
 func appendShorts(b []byte, list []uint64) []byte {
