@@ -18,9 +18,10 @@ import (
 // patience is how long the lab waits for what must happen. It is no target, so that a busy machine passes.
 const patience = 2 * time.Minute
 
-// eventually reports whether a condition becomes true within patience.
+// eventually reports whether a condition becomes true within patience. The pauses grow, because some
+// conditions start processes, which would slow down what they wait for.
 func eventually(condition func() bool) bool {
-	for start := time.Now(); !condition(); time.Sleep(50 * time.Millisecond) {
+	for start := time.Now(); !condition(); time.Sleep(50*time.Millisecond + time.Since(start)/10) {
 		if time.Since(start) > patience {
 			return false
 		}
@@ -95,13 +96,13 @@ const (
 func startSSHD(on *member) {
 	shell(`ssh-keygen -q -t ed25519 -N '' -f key`)
 	on.background("sshd", fmt.Sprintf(`exec %s "$(command -v sshd)" -De -f /dev/null -h "$PWD/key" -o ListenAddress=127.0.0.1:%d \
-		-o "AuthorizedKeysFile=$PWD/key.pub" -o StrictModes=no -o PidFile=none`, asUser, sshPort))
+		-o "AuthorizedKeysFile=$PWD/key.pub" -o StrictModes=no -o PidFile=none -o LoginGraceTime=0`, asUser, sshPort))
 }
 
 // ssh starts a session in which cat returns each line. ssh itself fails if a byte is lost or repeated.
 func ssh(from *member, name, options string) *dialogue {
 	return startDialogue(from, name, "%d\n", fmt.Sprintf(`exec ssh -F /dev/null -i key -o IdentityAgent=none -o BatchMode=yes -o LogLevel=error \
-		-o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no %s -p %d lab@127.0.0.1 cat`, options, sshPort))
+		-o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no -o KexAlgorithms=curve25519-sha256 %s -p %d lab@127.0.0.1 cat`, options, sshPort))
 }
 
 func startPostgres(on *member) {
@@ -125,7 +126,7 @@ func psql(from *member) *dialogue {
 	return startDialogue(from, "psql", "select %d;\n", fmt.Sprintf("exec psql -XAtq -h 127.0.0.1 -p %d -U lab postgres", postgresPort))
 }
 
-// A dialogue is a client that gets a numbered line ten times a second, whatever the network does, and must
+// A dialogue is a client that gets a numbered line four times a second, whatever the network does, and must
 // print each number once and in order.
 type dialogue struct {
 	name           string
@@ -142,7 +143,7 @@ func startDialogue(from *member, name, line, script string) *dialogue {
 	must(cmd.Start())
 	d := &dialogue{name: name}
 	go func() { // ends with the client, like the next one
-		for range time.Tick(100 * time.Millisecond) {
+		for range time.Tick(250 * time.Millisecond) {
 			if _, err := fmt.Fprintf(in, line, d.sent.Add(1)); err != nil {
 				return
 			}

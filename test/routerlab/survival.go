@@ -34,6 +34,9 @@ func survivalTopologies() (all []topology) {
 				sites: []site{{members: "S"}, {members: "A", router: c.a}, {members: "B", router: c.b}},
 				test:  func(l *lab) { testSurvival(l, c.name, d.test) },
 			}
+			if c.name == "tcp" {
+				t.sites[2].input = noUDP // a dial during an outage could otherwise end with QUIC
+			}
 			if d.name == "lost" {
 				t.sites = append(t.sites, site{members: "C"})
 			}
