@@ -294,6 +294,7 @@ check_connections() {
 		done
 	done
 	for command in old new; do check "connections: exit codes of the $command kith connect" connect_fails $command; done
+	check 'connections: the new command says what an old node cannot do' old_node_is_named
 	stop_processes {a,b}-{71,72} service
 	stop_nodes "$old_kith" a b c d
 }
@@ -319,6 +320,14 @@ forwards() {
 		rc=$?
 		kill "${pid[forward]}" && wait "${pid[forward]}" && rm forward.log && [ $rc = 0 ] || return
 	done
+}
+
+# The command warns only about a flag that was given, and only with the old node c.
+old_node_is_named() {
+	exits 0 on new c connect b 70 </dev/null && [ ! -s stderr ] &&
+		exits 0 on new d connect a 70 --resume-timeout 1m </dev/null && [ ! -s stderr ] &&
+		exits 0 on new c connect b 70 --resume-timeout 1m </dev/null && grep 'resume-timeout has no effect' stderr &&
+		exits 1 on new c expose 73 unix:service && grep 'earlier version, which cannot expose Unix sockets' stderr
 }
 
 # connect_fails COMMAND calls a port that does not admit the caller and one that does not exist, across versions.
