@@ -28,12 +28,13 @@ type Listener struct {
 	file    os.FileInfo // at path, when it was created
 	report  func(error)
 
-	conns  chan *socket
-	passed atomic.Pointer[chan struct{}] // of the latest call of Pass, which closes it when it returns
-	ctx    context.Context               // ends with Close
-	stop   context.CancelFunc
-	loops  sync.WaitGroup
-	close  func() error
+	conns   chan *socket
+	turns   chan struct{}   // has an element for each socket that is in Accept or paused
+	pausing atomic.Bool     // the deadline of the sockets has been set to interrupt Accept
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+	loops   sync.WaitGroup
+	close   func() error
 }
 
 // A listeningSocket is a *net.TCPListener or a *net.UnixListener.
@@ -81,6 +82,7 @@ func Listen(ctx context.Context, host string, port uint16, report func(error)) (
 }
 
 func (l *Listener) start() {
+	l.turns = make(chan struct{}, len(l.sockets))
 	l.conns, l.close = make(chan *socket), sync.OnceValue(l.closeSockets)
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	for _, s := range l.sockets {
@@ -133,14 +135,19 @@ const (
 
 func (l *Listener) acceptLoop(s listeningSocket) {
 	for delay := firstAcceptDelay; l.ctx.Err() == nil; {
-		passed := l.passed.Load()
-		awaitReturn(l.ctx, passed)
+		select {
+		case l.turns <- struct{}{}:
+		case <-l.ctx.Done():
+			return
+		}
 		c, err := s.Accept()
+		interrupted := l.pausing.Load()
+		<-l.turns
 		switch {
 		case err == nil:
 			delay = firstAcceptDelay
 			l.offer(newSocket(c.(systemConn), l.report))
-		case l.passed.Load() != passed: // Pass has interrupted it
+		case interrupted:
 		case l.ctx.Err() == nil:
 			if delay == firstAcceptDelay { // further attempts are for the same connection
 				l.report(fmt.Errorf("it cannot be accepted yet: %w", err))

@@ -1,7 +1,6 @@
 package tunnel
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"time"
@@ -11,11 +10,7 @@ import (
 // The sockets stay open here, so connections wait in their backlog while neither process accepts them. Calls must
 // not overlap.
 func (l *Listener) Pass(to *net.UnixConn, during func() error) error {
-	returned := make(chan struct{})
-	defer close(returned)
-	l.passed.Store(&returned)
-	l.setDeadline(time.Unix(1, 0)) // interrupts acceptLoop
-	defer l.setDeadline(time.Time{})
+	defer l.pause()()
 	for i, s := range l.sockets {
 		if err := sendSocket(to, s, byte(min(1, len(l.sockets)-1-i))); err != nil {
 			return fmt.Errorf("pass the listening socket: %w", err)
@@ -30,12 +25,18 @@ func (l *Listener) setDeadline(t time.Time) {
 	}
 }
 
-// awaitReturn waits for the end of a call of Pass, if there was one.
-func awaitReturn(ctx context.Context, returned *chan struct{}) {
-	if returned != nil {
-		select {
-		case <-*returned:
-		case <-ctx.Done():
+// pause returns when no acceptLoop is in Accept, and keeps them out of it until resume is called.
+func (l *Listener) pause() (resume func()) {
+	l.pausing.Store(true)
+	l.setDeadline(time.Unix(1, 0))
+	for range l.sockets {
+		l.turns <- struct{}{}
+	}
+	l.setDeadline(time.Time{})
+	l.pausing.Store(false)
+	return func() {
+		for range l.sockets {
+			<-l.turns
 		}
 	}
 }
