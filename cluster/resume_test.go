@@ -99,6 +99,12 @@ func (u *tunnel) isolate(s *simNode, d time.Duration) {
 	}
 }
 
+// separate ends the session of the two members, which still reach the others.
+func (u *tunnel) separate() {
+	u.net.block(u.a.m, u.b.m)
+	time.Sleep(10 * time.Second)
+}
+
 // wantReset fails unless Read returns ECONNRESET with one of the texts within the limit.
 func (u *tunnel) wantReset(c net.Conn, limit time.Duration, texts ...string) {
 	u.t.Helper()
@@ -225,16 +231,12 @@ func TestResume_GivesUp(t *testing.T) {
 			u.wantReset(u.near, 10*time.Second, "revoked")
 		}
 	}
-	apart := func(u *tunnel) { // both still reach the others, which refuse to relay
-		u.net.block(u.a.m, u.b.m)
-		time.Sleep(10 * time.Second)
-	}
 	for name, test := range map[string]func(u *tunnel){
 		"revoked":                revoke(30 * time.Second),
 		"revoked when forgotten": revoke(100 * time.Second),
 		"closed with a session":  func(u *tunnel) { u.b.Close(); u.wantReset(u.near, 100*time.Millisecond, "shutting down") },
-		"the acceptor has left":  func(u *tunnel) { apart(u); u.b.Leave(u.t.Context()); u.wantReset(u.near, time.Second, "has left") },
-		"the opener has left":    func(u *tunnel) { apart(u); u.a.Leave(u.t.Context()); u.wantReset(u.far, time.Second, "has left") },
+		"the acceptor has left":  func(u *tunnel) { u.separate(); u.b.Leave(u.t.Context()); u.wantReset(u.near, time.Second, "has left") },
+		"the opener has left":    func(u *tunnel) { u.separate(); u.a.Leave(u.t.Context()); u.wantReset(u.far, time.Second, "has left") },
 		"the opener has restarted": func(u *tunnel) {
 			u.a.m.crash()
 			time.Sleep(time.Minute)
