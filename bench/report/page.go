@@ -91,7 +91,7 @@ func (f Finding) measured() string {
 	case f.State == NotMeasured:
 		return "-"
 	case f.Value >= 1000:
-		return short(f.Value)
+		return Short(f.Value)
 	}
 	return fmt.Sprintf("%.3g", f.Value)
 }

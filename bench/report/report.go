@@ -37,7 +37,7 @@ func (r *Report) Median(t Term) (float64, bool) {
 	for _, v := range r.perRound(t) {
 		values = append(values, v)
 	}
-	return median(values)
+	return Median(values)
 }
 
 // Ratio returns the median of a/b over the rounds that have both.
@@ -49,7 +49,7 @@ func (r *Report) Ratio(a, b Term) (float64, bool) {
 			values = append(values, v/d)
 		}
 	}
-	return median(values)
+	return Median(values)
 }
 
 func (r *Report) perRound(t Term) map[int]float64 {
@@ -65,8 +65,9 @@ func (r *Report) perRound(t Term) map[int]float64 {
 	return values
 }
 
-// median returns the mean of the two middle values if their number is even.
-func median(values []float64) (float64, bool) {
+// Median sorts values. It returns the mean of the two middle ones if their number is even, and false if
+// there are none.
+func Median(values []float64) (float64, bool) {
 	n := len(values)
 	if n == 0 {
 		return 0, false

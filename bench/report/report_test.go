@@ -26,8 +26,8 @@ func TestMedian(t *testing.T) {
 		{[]float64{9, 1, 5}, 5, true},
 		{[]float64{8, 2, 4, 100}, 6, true},
 	} {
-		if got, ok := median(test.values); got != test.want || ok != test.ok {
-			t.Errorf("median(%v) = %v, %v, want %v, %v", test.values, got, ok, test.want, test.ok)
+		if got, ok := Median(test.values); got != test.want || ok != test.ok {
+			t.Errorf("Median(%v) = %v, %v, want %v, %v", test.values, got, ok, test.want, test.ok)
 		}
 	}
 }
@@ -265,8 +265,8 @@ func TestReport_JSON(t *testing.T) {
 
 func TestShort(t *testing.T) {
 	for v, want := range map[float64]string{0: "0.00", 0.0054: "0.0054", 0.54: "0.54", 3.14159: "3.14", 31.4: "31.4", 314.2: "314", 5000: "5000", 56789: "56.8k", 1.5e6: "1.50M"} {
-		if got := short(v); got != want {
-			t.Errorf("short(%v) = %s, want %s", v, got, want)
+		if got := Short(v); got != want {
+			t.Errorf("Short(%v) = %s, want %s", v, got, want)
 		}
 	}
 }

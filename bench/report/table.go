@@ -58,8 +58,8 @@ func (t Table) Markdown(w io.Writer) error {
 	return err
 }
 
-// short formats a number with three digits, thousands as k and millions as M.
-func short(v float64) string {
+// Short formats a number with three digits, thousands as k and millions as M.
+func Short(v float64) string {
 	switch {
 	case v >= 1e6:
 		return digits(v/1e6) + "M"

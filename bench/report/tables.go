@@ -213,7 +213,7 @@ func (r *Report) cell(t Term, m load.Metric) string {
 	case slices.Contains(exact, m):
 		return fmt.Sprintf("%.0f", v)
 	}
-	return short(v)
+	return Short(v)
 }
 
 func (r *Report) costAndRate(t Term) string {

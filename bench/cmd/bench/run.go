@@ -121,7 +121,7 @@ func (s *settings) show(r *report.Report) error {
 		}
 	}
 	if s.write != "" {
-		if err := s.page(r, targets); err != nil {
+		if err := r.WritePage(s.write, targets); err != nil {
 			return err
 		}
 	}
@@ -141,12 +141,4 @@ func (s *settings) show(r *report.Report) error {
 		return fmt.Errorf("%d of %d targets missed or not measured", missed, len(findings))
 	}
 	return nil
-}
-
-func (s *settings) page(r *report.Report, targets []report.Target) error {
-	f, err := os.Create(s.write)
-	if err != nil {
-		return err
-	}
-	return errors.Join(r.Page(f, targets), f.Close())
 }

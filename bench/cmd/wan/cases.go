@@ -1,0 +1,63 @@
+//go:build linux
+
+package main
+
+import (
+	"time"
+
+	"kith/internal/netlab"
+)
+
+// A benchCase is a link, and what is measured on it.
+type benchCase struct {
+	name  string
+	link  netlab.Conditions // zero means a plain cable
+	alone bool              // it needs the CPUs, so the systems run one after the other
+	run   func(*lab)
+}
+
+// The figures, which are also the titles of their tables.
+const (
+	figRate    = "Mbit/s of the uploads"
+	figKey     = "Echo of a key beside the uploads: median in ms"
+	figSlowKey = "Echo of a key beside the uploads: 95th percentile in ms"
+	figTrips   = "Round trips for a request on a new connection"
+	figOpen    = "Seconds until an open connection continues"
+	figCPU     = "CPU seconds of the tunnel for each GB"
+)
+
+var figures = []string{figRate, figKey, figSlowKey, figTrips, figOpen, figCPU}
+
+const ms = time.Millisecond
+
+func link(mbit float64, roundTrip, queue time.Duration, loss float64) netlab.Conditions {
+	return netlab.Conditions{Mbit: mbit, Delay: roundTrip / 2, Queue: queue, Loss: loss}
+}
+
+var (
+	home = link(20, 40*ms, 50*ms, 0)
+	far  = link(100, 100*ms, 100*ms, 0)
+)
+
+// report/notes.md describes the cases.
+var cases = []benchCase{
+	{name: "home", link: home, run: upload(8 * time.Second)},
+	{name: "loss", link: link(20, 40*ms, 50*ms, 2), run: upload(12 * time.Second)},
+	{name: "long", link: link(200, 100*ms, 100*ms, 0), alone: true, run: upload(3 * time.Second)},
+	{name: "bloat", link: link(20, 40*ms, 300*ms, 0), run: typing(1, 10*time.Second)},
+	{name: "lossy", link: link(20, 40*ms, 300*ms, 1), run: typing(1, 10*time.Second)},
+	{name: "drop", link: link(30, 40*ms, 100*ms, 0), run: func(l *lab) {
+		time.AfterFunc(warmUp, func() { l.link.Set(link(2, 40*ms, 100*ms, 0)) })
+		typing(1, 10*time.Second)(l)
+	}},
+	{name: "slow", link: link(1, 40*ms, 2000*ms, 0), run: typing(4, 20*time.Second)},
+	{name: "64B", link: far, run: requests(64, 2*far.Delay)},
+	{name: "1MiB", link: far, run: requests(1<<20, 2*far.Delay)},
+	{name: "outage", link: home, run: survive(func(l *lab) {
+		l.link.Set(netlab.Conditions{Loss: 100})
+		time.Sleep(15 * time.Second)
+		l.link.Set(home)
+	})},
+	{name: "move", link: home, run: survive((*lab).move)},
+	{name: "cable", alone: true, run: cost},
+}

@@ -1,0 +1,201 @@
+//go:build linux
+
+// Command wan compares kith forward with plain TCP, ssh -L and nebula on emulated home links. Run it as root,
+// in the directory of its module:
+//
+//	go run ./cmd/wan
+//	go run ./cmd/wan -only '^(bloat|drop) (tcp|kith)'
+//	go run ./cmd/wan -rounds 3 -write ../docs/BENCHMARKS.md
+//
+// It needs ip, nft, ssh, sshd and nebula. Each case of each system runs in namespaces of its own, which reach
+// no other network. cases.go lists the cases, systems.go the systems, and lab.go builds the network.
+// probes.go has the service and its clients.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"kith/bench/report"
+	"kith/internal/netlab"
+)
+
+// sandboxed is the first argument of a process that measures one case of one system.
+const sandboxed = "sandboxed"
+
+type settings struct {
+	rounds int
+	only   *regexp.Regexp
+	kith   string
+	write  string
+}
+
+func main() {
+	measureIfSandboxed()
+	s := settings{only: regexp.MustCompile("")}
+	flag.IntVar(&s.rounds, "rounds", 1, "number of runs of each case and system; each loses other packets")
+	flag.Func("only", "run only what matches the `regexp` as \"CASE SYSTEM\"", func(text string) (err error) {
+		s.only, err = regexp.Compile(text)
+		return err
+	})
+	flag.StringVar(&s.kith, "kith", "", "the `command` to measure (default: build it)")
+	flag.StringVar(&s.write, "write", "", "replace the section of these results in the `file` docs/BENCHMARKS.md")
+	flag.Parse()
+	if flag.NArg() > 0 || s.rounds < 1 {
+		fmt.Fprintln(os.Stderr, "wan: no arguments are allowed, and -rounds must be positive")
+		os.Exit(2)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if err := s.run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "wan: error:", err)
+		os.Exit(1)
+	}
+}
+
+// measureIfSandboxed does not return in a process that measure has started.
+func measureIfSandboxed() {
+	if len(os.Args) != 6 || os.Args[1] != sandboxed {
+		return
+	}
+	c := cases[slices.IndexFunc(cases, func(c benchCase) bool { return c.name == os.Args[2] })]
+	sys := systems[slices.IndexFunc(systems, func(s system) bool { return s.name == os.Args[3] })]
+	seed, err := strconv.ParseUint(os.Args[4], 10, 64)
+	must(errors.Join(err, netlab.Enter(os.Args[5])))
+	l := newLab(c, sys, seed)
+	c.run(l)
+	must(json.NewEncoder(os.Stdout).Encode(l.figures))
+	os.Exit(0)
+}
+
+func (s *settings) run(ctx context.Context) error {
+	dir, err := os.MkdirTemp("", "wan")
+	if err != nil {
+		return err
+	}
+	build := exec.CommandContext(ctx, "go", "-C", "..", "build", "-o", dir+"/kith", "./cmd/kith")
+	if s.kith != "" {
+		build = exec.CommandContext(ctx, "cp", "--", s.kith, dir+"/kith")
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		return errors.Join(fmt.Errorf("%v: %w\n%s", build, err, out), os.RemoveAll(dir))
+	}
+	results := make(map[string][]float64)
+	for round := range s.rounds {
+		for _, c := range cases {
+			if err := s.measure(ctx, c, round, dir, results); ctx.Err() != nil {
+				return errors.Join(errors.New("interrupted"), os.RemoveAll(dir))
+			} else if err != nil {
+				return fmt.Errorf("%w\nthe logs are in %s", err, dir)
+			}
+		}
+	}
+	return errors.Join(s.show(ctx, results), os.RemoveAll(dir))
+}
+
+// measure runs a case for the chosen systems, and appends each figure to results["CASE/FIGURE/SYSTEM"].
+func (s *settings) measure(ctx context.Context, c benchCase, round int, dir string, results map[string][]float64) error {
+	measured, errs := make([]map[string]float64, len(systems)), make([]error, len(systems))
+	var all sync.WaitGroup
+	for i, sys := range systems {
+		name := c.name + " " + sys.name
+		if !s.only.MatchString(name) {
+			continue
+		}
+		all.Go(func() {
+			own := filepath.Join(dir, fmt.Sprintf("%s-%d-%d", c.name, i, round))
+			err := os.Mkdir(own, 0o700)
+			if err == nil {
+				err = netlab.Sandbox(ctx, &measured[i], sandboxed, c.name, sys.name, strconv.Itoa(round), own)
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("%s: %w", name, err)
+				return
+			}
+			fmt.Fprintf(os.Stderr, "%d/%d  %s\n", round+1, s.rounds, name)
+		})
+		if c.alone {
+			all.Wait()
+		}
+	}
+	all.Wait()
+	for i, sys := range systems {
+		for figure, v := range measured[i] {
+			key := c.name + "/" + figure + "/" + sys.name
+			results[key] = append(results[key], v)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (s *settings) show(ctx context.Context, results map[string][]float64) error {
+	all := tables(results)
+	if len(all) == 0 {
+		return fmt.Errorf("-only %q matches no case and system", s.only)
+	}
+	for _, t := range all {
+		if err := t.Text(os.Stdout); err != nil {
+			return err
+		}
+	}
+	if s.write == "" {
+		return nil
+	}
+	versions, err := exec.CommandContext(ctx, "bash", "-ec", printVersions).Output()
+	if err != nil {
+		return fmt.Errorf("find the versions of ssh and nebula: %w", err)
+	}
+	return report.WriteLinks(s.write, all, fmt.Sprintf("Rounds: %d. Measured on %d cores, %s, with %s.",
+		s.rounds, runtime.NumCPU(), time.Now().UTC().Format(time.DateOnly), versions))
+}
+
+const printVersions = `ssh=$(ssh -V 2>&1); nebula=$(nebula -version); linux=$(uname -r)
+printf '%s, nebula %s and Linux %s' "${ssh%% *}" "${nebula##* }" "${linux%%-*}"`
+
+// tables has a table for each figure, with the cases that have measured it.
+func tables(results map[string][]float64) (all []report.Table) {
+	for _, f := range figures {
+		t := report.Table{Section: report.Links, Title: f, Head: []string{"case"}}
+		for _, sys := range systems {
+			t.Head = append(t.Head, sys.name)
+		}
+		for _, c := range cases {
+			row, measured := []string{c.name}, false
+			for _, sys := range systems {
+				v := results[c.name+"/"+f+"/"+sys.name]
+				row, measured = append(row, cell(v)), measured || len(v) > 0
+			}
+			if measured {
+				t.Rows = append(t.Rows, row)
+			}
+		}
+		if len(t.Rows) > 0 {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+func cell(values []float64) string {
+	m, ok := report.Median(values)
+	switch {
+	case !ok:
+		return "-"
+	case m >= never:
+		return "never"
+	}
+	return report.Short(m)
+}
