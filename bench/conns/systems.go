@@ -25,8 +25,12 @@ type system struct {
 }
 
 var systems = []system{
-	{"tls", startTLS}, {"kith", resuming(0).start}, {"kith resume", resuming(time.Minute).start},
-	{"yamux", startYamux}, {"quic", startQUIC}, {"grpc", startGRPC},
+	{"tls", startTLS},
+	{"kith", resuming(0).start},
+	{"kith resume", resuming(time.Minute).start},
+	{"yamux", startYamux},
+	{"quic", startQUIC},
+	{"grpc", startGRPC},
 }
 
 const loopback = "127.0.0.1:0"
