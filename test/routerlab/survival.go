@@ -21,7 +21,7 @@ func survivalTopologies() (all []topology) {
 	}{
 		{"outage", "ssh survives outages of 5, 10, 30 and 60 s", testOutages, false},
 		{"move", "ssh and psql survive a new address of the router, then of the laptop", testMoves, false},
-		{"away", "ssh and psql survive an outage of 5 minutes that ends in another network", testAway, true},
+		{"away", "ssh and psql survive 5 minutes of outage, then a minute without an address", testAway, true},
 		{"suspend", "ssh survives while each of the two members is suspended for 2 minutes", testSuspend, true},
 		{"lost", "ssh survives the loss of one relay, then of the other", testLostRelays, true},
 	} {
