@@ -130,6 +130,8 @@ type core struct {
 	stop  context.CancelFunc
 	loops sync.WaitGroup
 
+	reportMsgs func(*Peer, Cap, MsgReadWriter) MsgReadWriter // nil without EnableMsgEvents
+
 	scheme     node.Scheme
 	mappedPort atomic.Uint32 // the port that the NAT forwards to ln; 0: none
 	sources    []source      // of nodes to fill free slots with
@@ -163,9 +165,9 @@ type core struct {
 // and may be called again. It returns ErrClosed after Close, or if Close is called in the meantime.
 func (s *Server) Start() error { return s.start(startAny) }
 
-// StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and neither
-// StaticNodes nor a NAT; it rejects others. A program that never calls Start does not contain RLPx,
-// signed records and the search for peers, and is 0.4 MB smaller.
+// StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and no
+// StaticNodes, NAT or EnableMsgEvents; it rejects others. A program that never calls Start does not
+// contain RLPx, signed records and the search for peers, and is 0.4 MB smaller.
 func (s *Server) StartOnDemand() error { return s.start(startOnDemand) }
 
 func (s *Server) start(begin func(config) (*core, error)) error {
@@ -209,6 +211,9 @@ func startAny(cfg config) (*core, error) {
 		return nil, err
 	}
 	c := newCore(cfg, cfg.local())
+	if cfg.EnableMsgEvents {
+		c.reportMsgs = c.withMsgEvents
+	}
 	if err := c.setAttributes(); err != nil {
 		c.stop()
 		return nil, err
@@ -224,8 +229,8 @@ func startOnDemand(cfg config) (*core, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	if cfg.Transport == nil || cfg.Policy != OnDemand || len(cfg.StaticNodes) > 0 || cfg.NAT != nil {
-		return nil, errors.New("p2p: start: StartOnDemand needs a Transport and Policy OnDemand, without StaticNodes and NAT; call Start")
+	if cfg.Transport == nil || cfg.Policy != OnDemand || len(cfg.StaticNodes) > 0 || cfg.NAT != nil || cfg.EnableMsgEvents {
+		return nil, errors.New("p2p: start: StartOnDemand needs a Transport and Policy OnDemand, without StaticNodes, NAT and EnableMsgEvents; call Start")
 	}
 	c := newCore(cfg, node.NewLocal(cfg.Transport.ID(), node.Cert))
 	if err := c.start(); err != nil {

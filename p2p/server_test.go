@@ -279,6 +279,7 @@ func TestStartOnDemand_RejectsWhatItLeavesOut(t *testing.T) {
 			"PrivateKey":  func(s *p2p.Server) { s.Transport, s.PrivateKey = nil, new(crypto.PrivateKey) },
 			"StaticNodes": func(s *p2p.Server) { s.StaticNodes = []*node.Node{at(nw, "b")} },
 			"NAT":         func(s *p2p.Server) { s.NAT = struct{ p2p.NAT }{} },
+			"MsgEvents":   func(s *p2p.Server) { s.EnableMsgEvents = true },
 		} {
 			s := &p2p.Server{Transport: nw.Transport("a"), Policy: p2p.OnDemand, Logger: quiet()}
 			edit(s)
