@@ -567,3 +567,17 @@ func TestJoiner_AMemberReturnsWhoseCertificateExpiresWhileItRuns(t *testing.T) {
 		laptop.knows(2)
 	})
 }
+
+// Its certificate is not from an invitation, and it has never seen a signer.
+func TestJoiner_AMemberReturnsThatWasOfflineUntilItExpired(t *testing.T) {
+	slow.Test(t)
+	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		laptop := w.member("laptop", 2*time.Minute).start()
+		time.Sleep(time.Until(laptop.certs.Current().Leaf.NotAfter) + time.Minute)
+		if laptop.log.has("was not renewed; trying again") {
+			t.Errorf("in a cluster that may have no signer, the log is\n%s", &laptop.log)
+		}
+		w.pub.signs(time.Hour).start()
+		eventually(t, 5*time.Minute, "the laptop is a member", func() bool { return alive(w.pub.Node) == 2 })
+	})
+}

@@ -3,6 +3,7 @@ package enroll
 import (
 	"context"
 	"crypto/x509"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -17,6 +18,9 @@ const (
 	// lookInterval is how often a running member compares its certificate with the clock. A timer for the expiry
 	// would stand still while the machine sleeps.
 	lookInterval = 5 * time.Second
+	// doubtInterval is the pause in a cluster that shows no sign of invitations. It may still extend certificates:
+	// a member that has been offline for long knows no signer.
+	doubtInterval = time.Minute
 	// refusedInterval is the pause after a final refusal, which an operator may still resolve.
 	refusedInterval = 15 * time.Minute
 )
@@ -29,8 +33,8 @@ func ReturnClient(own *cert.Snapshot) (*Client, error) {
 }
 
 // Return has the certificate of this running member extended whenever it has expired, as that of a laptop that
-// was suspended. It does nothing in a cluster that has shown no sign of invitations. hosts returns the members
-// to ask.
+// was suspended. In a cluster that has shown no sign of invitations, it asks rarely and does not warn of failures.
+// hosts returns the members to ask.
 func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Network, hosts func() []string) {
 	offered, failure := false, ""
 	for wait := lookInterval; deadline.Sleep(ctx, wait); {
@@ -39,8 +43,9 @@ func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Netw
 			failure = ""
 			continue
 		}
+		level := slog.LevelWarn
 		if offered = offered || m.mayReturn(own); !offered { // remembered, because this node soon forgets the members
-			continue
+			level, wait = slog.LevelDebug, doubtInterval
 		}
 		chain, refusal := m.extension(ctx, own, network, hosts())
 		if refusal == nil {
@@ -52,7 +57,7 @@ func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Netw
 			refusal = invite.Refuse(invite.Invalid, "", "%v", err)
 		}
 		if refusal.Text != failure && ctx.Err() == nil {
-			m.Log.Warn("the expired certificate was not renewed; trying again", "err", refusal)
+			m.Log.Log(ctx, level, "the expired certificate was not renewed; trying again", "err", refusal)
 		}
 		if failure = refusal.Text; !refusal.Temporary {
 			wait = refusedInterval
