@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/invite"
 	"kith/internal/safetext"
 )
 
@@ -67,7 +68,11 @@ func (t *Tracker) revoked(v *View, isolated bool) (p Problem, ok bool) {
 	}, true
 }
 
+// renew sends an invited member to its signer, because the directory of the CA has no file for kith certs renew.
 func renew(leaf *x509.Certificate) Action {
+	if _, invited := invite.IDOf(leaf); invited {
+		return Action{"kith status", "on a signer, which renews it and must be running"}
+	}
 	return Action{"kith certs renew " + safetext.Quote(cert.Name(leaf)), "in the directory of the authority"}
 }
 

@@ -53,3 +53,13 @@ func TestCredentials_OtherKeyInMemory(t *testing.T) {
 		t.Errorf("problems = %+v, want one that asks the program for a new node", all)
 	}
 }
+
+func TestCertificate_OfAnInvitedMember(t *testing.T) {
+	all := new(Tracker).Update(view(func(v *View) {
+		v.Leaf = leaf(day, time.Hour)
+		v.Leaf.Subject.SerialNumber = strings.Repeat("0f", 16)
+	}))
+	if len(all) != 1 || len(all[0].Do) != 1 || all[0].Do[0].Command != "kith status" {
+		t.Errorf("problems = %+v, want one that leads to the signer", all)
+	}
+}
