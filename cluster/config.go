@@ -145,8 +145,8 @@ func (c *Config) InCluster() bool { return c.internal().InCluster() }
 func (c *Config) CheckFiles() error { return c.internal().CheckFiles() }
 
 // CAKeyErr returns why [Config.Node] leaves out CAKey, or nil. A configuration that kith init has written still
-// starts, with a warning, after ca.key or its passphrase file has been moved away, or the key has got a passphrase.
-// In any other configuration these are errors of Start.
+// starts, with a warning, after ca.key or its passphrase file has been moved away, the key has got a passphrase, or
+// it is no longer that of the CA. In any other configuration these are errors of Start.
 func (c *Config) CAKeyErr() error { return c.internal().CAKeyErr() }
 
 // maxAnnounced is the room in a member's record for ports and addresses, after 1 KiB for the key, the signature and
