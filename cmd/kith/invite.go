@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -65,9 +67,17 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 	}
 	a.Note("%s", note)
 	if t.Private {
-		a.Note("Only machines on the same network can dial that. For others, add --at HOST:PORT with a public address of a member.")
+		a.Note("Only %s can dial that. For others, add --at HOST:PORT with a public address of a member.", reachOf(t.Addresses))
 	}
 	return nil
+}
+
+// reachOf says who can dial the private addresses of a token. A signer chooses loopback only if it has nothing else.
+func reachOf(addresses []string) string {
+	if slices.ContainsFunc(addresses, func(text string) bool { at, _ := netip.ParseAddrPort(text); return at.Addr().IsLoopback() }) {
+		return "this machine"
+	}
+	return "machines on the same network"
 }
 
 // describeToken returns the line to give to the new machine, and what to do with it.

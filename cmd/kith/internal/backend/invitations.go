@@ -32,7 +32,7 @@ func (o operations) invite(ctx context.Context, a inviteArgs) (admin.Token, erro
 	case errors.Is(err, cluster.ErrNameTaken) && a.Replace:
 		return admin.Token{}, exit.With(err, exit.Refused, "stop that member first, or choose another name")
 	case errors.Is(err, cluster.ErrNameTaken):
-		return admin.Token{}, exit.With(err, exit.Refused, "kith invite "+safetext.Quote(a.Name)+" --replace revokes that member when the new one joins")
+		return admin.Token{}, exit.With(err, exit.Refused, "kith invite "+safetext.Quote(a.Name)+" --replace revokes that member when the new one joins; it must have stopped")
 	case err != nil:
 		return admin.Token{}, invitationError(err)
 	}
