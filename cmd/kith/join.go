@@ -176,6 +176,9 @@ func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
 	if !admission.Issued {
 		a.Note("kith: the invitation was not used, because %s is a valid certificate of this cluster", conf.Cert)
 	}
+	if admission.Issued && admission.Reusable {
+		a.Note("kith: keep the token: if this machine is off until its certificate expires, it needs kith join or %s again", invitationVariable)
+	}
 	return &joinResult{schema, admission.Name, admission.ID.String(), c.Out, admission.Issued}, nil
 }
 

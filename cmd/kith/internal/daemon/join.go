@@ -45,10 +45,14 @@ func JoinError(err error, conf *cluster.Config) error {
 // returnHint is for an invited node whose expired certificate was not renewed. The CA's directory has no file for it,
 // so it needs a new invitation.
 func returnHint(e *cluster.InvitationError, conf *cluster.Config) string {
-	if conf == nil || e.Temporary || !wasInvited(conf) {
+	switch {
+	case conf == nil || !wasInvited(conf):
 		return ""
+	case e.Temporary || e.Reason == cluster.RefusedClock:
+		return joinHint(e)
 	}
-	return "to join again, move " + filepath.Dir(conf.Key) + " away, and run the line that kith invite NAME --replace prints on a signer"
+	return "if it has joined with a reusable invitation, run kith join with that token again; otherwise move " + filepath.Dir(conf.Key) +
+		" away, and run the line that kith invite NAME --replace prints on a signer"
 }
 
 func joinHint(e *cluster.InvitationError) string {
