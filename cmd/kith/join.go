@@ -3,8 +3,10 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -202,10 +204,25 @@ func (c *joinCmd) configuration(a *app, up *upCmd, isNew bool) (*cluster.Config,
 		return conf, err
 	}
 	if err := tryListen(a.ctx, conf.ListenAddr); sockerr.Is(err, syscall.EADDRINUSE) {
-		a.Note("kith: %s is in use, so the node listens on a free port; --listen sets one", conf.ListenAddr)
-		conf.ListenAddr = "0.0.0.0:0"
+		takeFreePort(a, conf)
 	}
 	return conf, nil
+}
+
+// isDefaultPortTaken reports whether a node with an invitation has failed to start because of an address that the
+// user has not chosen. Asking beforehand would not help workers that start on one machine at the same time.
+func isDefaultPortTaken(conf *cluster.Config, err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Addr == nil || !sockerr.Is(err, syscall.EADDRINUSE) || conf.Origin("local_host") != "default with an invitation" {
+		return false
+	}
+	_, taken, _ := net.SplitHostPort(op.Addr.String())
+	return strings.HasSuffix(conf.ListenAddr, ":"+taken)
+}
+
+func takeFreePort(a *app, conf *cluster.Config) {
+	a.Note("kith: %s is in use, so the node listens on a free port; the key local_host sets one", conf.ListenAddr)
+	conf.ListenAddr = "0.0.0.0:0"
 }
 
 func fileLines(conf *cluster.Config) []string {

@@ -131,7 +131,10 @@ func (n *upNode) serve(conf *cluster.Config) error {
 			return err
 		}
 		n.Daemon = &daemon.Daemon{Config: conf, Log: n.log, Note: a.Note, Version: kithVersion()}
-		if err := n.Start(a.ctx); err != nil {
+		if err := n.Start(a.ctx); isDefaultPortTaken(conf, err) {
+			takeFreePort(a, conf)
+			continue
+		} else if err != nil {
 			return err
 		}
 		if err := n.run(); !n.restarts(err) {
