@@ -76,7 +76,7 @@ func (c *forwardCmd) Run(a *app, client *admin.Client) error {
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() {
-		tunnel.Serve(a.ctx, ln, tunnel.MaxConns, tunnel.Forward(func(ctx context.Context) (tunnel.Conn, error) {
+		tunnel.Serve(a.ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), func(ctx context.Context) (tunnel.Conn, error) {
 			return client.Connect(ctx, to, c.Timeout)
 		}))
 	})

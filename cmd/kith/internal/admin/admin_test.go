@@ -94,7 +94,7 @@ func (f *fakeNode) Connect(_ context.Context, to admin.Target) (tunnel.Conn, err
 func (f *fakeNode) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Target, _ *tunnel.Log) (wait func()) {
 	var loop sync.WaitGroup
 	dial := func(ctx context.Context) (tunnel.Conn, error) { return f.Connect(ctx, to) }
-	loop.Go(func() { tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(dial)) })
+	loop.Go(func() { tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), dial)) })
 	return loop.Wait
 }
 

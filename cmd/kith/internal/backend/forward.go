@@ -36,7 +36,7 @@ func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Tar
 	loops.Go(func() {
 		defer cancel()
 		defer b.forwards.remove(entry)
-		tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(func(ctx context.Context) (tunnel.Conn, error) {
+		tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), func(ctx context.Context) (tunnel.Conn, error) {
 			ctx, cancel := to.Timeout.Context(ctx, forwardTimeout)
 			defer cancel()
 			return b.Connect(ctx, to)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kith/internal/endpoint"
+	"kith/internal/operr"
 	"kith/port"
 )
 
@@ -70,12 +71,12 @@ func Fail(c Conn, err error) {
 }
 
 // Forward returns a handler for Serve that joins each connection with one from dial. The listener reports the
-// failures.
-func Forward(dial func(context.Context) (Conn, error)) func(context.Context, Conn) {
+// failures, with the target as the user has typed it.
+func Forward(target string, dial func(context.Context) (Conn, error)) func(context.Context, Conn) {
 	return func(ctx context.Context, c Conn) {
 		remote, err := dial(ctx)
 		if err == nil {
-			err = Join(ctx, c, remote)
+			err = operr.Rename(target, Join(ctx, c, remote))
 		}
 		_, viaNode := remote.(*Stream)
 		switch {
