@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 
 	"kith/cluster"
@@ -75,6 +76,10 @@ func serveSocket(path string, sockets []string) (func(context.Context, tunnel.Co
 	refusal := exit.Errorf(exit.Refused, "", "%s is the local socket of a node, with which members could control it", path)
 	if admin.IsNodeSocket(path, sockets...) {
 		return nil, refusal
+	}
+	// A missing socket is a service that is down. Postgres, for one, is configured with the directory of its socket.
+	if info, err := os.Stat(path); err == nil && (info.IsDir() || info.Mode().IsRegular()) {
+		return nil, exit.Errorf(exit.Failed, "", "%s: the file exists and is not a socket", path)
 	}
 	connect := tunnel.To(endpoint.UnixPrefix + path)
 	return func(ctx context.Context, c tunnel.Conn) {
