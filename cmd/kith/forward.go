@@ -58,7 +58,10 @@ func (c forwardCmd) parse() (local endpoint.Local, to admin.Target, err error) {
 	if to.Peer, to.Port, err = endpoint.ParseRemote(c.To); err != nil {
 		return local, to, fmt.Errorf("%s: %w", c.To, err)
 	}
-	return local, to, nil
+	if local.Path != "" {
+		err = admin.CheckUnreserved(local.Path)
+	}
+	return local, to, err
 }
 
 // Run accepts the connections itself whenever the node does not have the socket.

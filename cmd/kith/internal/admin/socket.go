@@ -168,6 +168,15 @@ func IsNodeSocket(path string, sockets ...string) bool {
 	return slices.ContainsFunc(dirs(), func(dir string) bool { return resolve(dir) == filepath.Dir(path) })
 }
 
+// CheckUnreserved returns an error if a forward must not listen at path, because commands would take the member
+// behind it for their node. sockets are those of [IsNodeSocket].
+func CheckUnreserved(path string, sockets ...string) error {
+	if IsNodeSocket(path, sockets...) {
+		return fmt.Errorf("%s: the path is reserved for the local socket of a node", path)
+	}
+	return nil
+}
+
 // resolve returns an absolute path without symbolic links, as far as its directories exist.
 func resolve(path string) string {
 	if abs, err := filepath.Abs(path); err == nil && !filepath.IsAbs(path) {

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,10 +39,8 @@ func checkForwards(c *cluster.Config) error {
 		case err != nil:
 		case slices.Contains(taken, abs):
 			err = fmt.Errorf("%s: an earlier entry uses this path already", path)
-		case admin.IsNodeSocket(path, c.Admin):
-			err = fmt.Errorf("%s: the path is reserved for the local socket of a node", path)
 		default:
-			err = tunnel.CheckPath(path)
+			err = cmp.Or(admin.CheckUnreserved(path, c.Admin), tunnel.CheckPath(path))
 		}
 		if err != nil {
 			return keyError(forwardKey(i), err)
