@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/deadline"
 )
@@ -39,10 +40,24 @@ func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Tar
 		tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), func(ctx context.Context) (tunnel.Conn, error) {
 			ctx, cancel := to.Timeout.Context(ctx, forwardTimeout)
 			defer cancel()
-			return b.Connect(ctx, to)
+			return b.connectOnceJoined(ctx, to)
 		}))
 	})
 	return loops.Wait
+}
+
+// connectOnceJoined is Connect, but waits for the join if the target is unknown. A forward accepts connections
+// from the start of the node, and programs that were waiting for its address connect at once.
+func (b *Backend) connectOnceJoined(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	joined := b.cluster == nil || b.cluster.node.Joined()
+	c, err := b.Connect(ctx, to)
+	if joined || exit.CodeOf(err) != exit.NotFound {
+		return c, err
+	}
+	if why := b.AwaitJoin(ctx); why != nil {
+		return nil, fmt.Errorf("%v is unknown, and this node has not joined: %w", to, why)
+	}
+	return b.Connect(ctx, to)
 }
 
 // warnIfUnknown reports a target that the cluster does not have, because a misspelt name would otherwise show
