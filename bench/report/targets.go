@@ -292,7 +292,7 @@ func fanoutTargets() []Target {
 	}{
 		{"64Bx1", 1, 0.5, ""},
 		{"64Bx256", 0.25, 0.01, ""},
-		{"64KiBx8", 1.2, 0.5, "the memory that each subscriber allocates for each message, which is a third of the CPU time"},
+		{"64KiBx8", 1.2, 0.5, "the garbage collector, which takes a quarter of the CPU time, because it scans the goroutines of all 33 nodes in this process"},
 	} {
 		for _, subscribers := range []int{1, 8, 32} {
 			name := fmt.Sprintf("topic/%s/%d", row.messages, subscribers)
@@ -315,7 +315,7 @@ func spreadTargets() []Target {
 		beside("loss5", load.Sent).most(0.3),
 		beside("loss20", load.Sent).most(0.3),
 		beside(load.AllPublish, load.Sent).most(0.3),
-		beside("loss0", load.Delay50).most(1.25),
+		beside("loss0", load.Delay50).most(1.25).limit("the tree that the nodes have chosen at random, which changes the ratio by a fifth between runs"),
 		beside("loss5", load.Delay99).most(3),
 		beside("loss20", load.Delay99).most(3),
 	}
