@@ -273,20 +273,26 @@ func (n *upNode) run() error {
 	status.Problems, status.NotReady = nil, nil // it has had no time to join
 	status.Health = slices.DeleteFunc(status.Health, func(p admin.Problem) bool { return p.Kind == "not-joined" })
 	n.app.Announce(status, func() string { return statusTable(status, time.Now()).String() + "ready" })
-	newer := "" // address of the run that has superseded this one
+	newer := ""             // address of the run that has superseded this one
+	var printing sync.Mutex // of the printer, which two loops use
 	n.loops.Go(func() {
 		for e := range events {
 			if e.Kind == gossip.Superseded.String() {
 				newer = e.Other
 			}
 			if e.Kind != gossip.Changed.String() { // which is only interesting for kith events
+				printing.Lock()
 				n.app.Announce(e, func() string { return eventLine(e) })
+				printing.Unlock()
 			}
 		}
 	})
 	n.loops.Go(func() {
 		if err := n.Backend.AwaitJoin(ctx); err == nil && n.welcome != nil { // the node logs why it has not joined
-			n.welcome(len(n.Cluster.Members()))
+			members := len(n.Cluster.Members())
+			printing.Lock()
+			n.welcome(members)
+			printing.Unlock()
 			n.welcome = nil
 		}
 		n.joined()
