@@ -219,6 +219,7 @@ func TestFiles_ExtendRejects(t *testing.T) {
 
 // A certificate whose file cannot be written is kept in another one, also for the next start.
 func TestFiles_ExtendWithoutWriting(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		ca := caNow(t, "ours")
 		p := newPlace(t, material(t, ca, NodeOptions{Name: "a", Validity: hours}))

@@ -49,6 +49,7 @@ func (o openssl) follow(err error, file, want string) (copied string) {
 
 // The file "it's $x" shows that the commands quote their paths.
 func TestOpenSSL_SuggestedCommandsConvertFiles(t *testing.T) {
+	slow.Test(t)
 	const pass, legacy = " -passout pass:secret", " -provider default -provider legacy"
 	for _, c := range []struct{ field, make, want string }{
 		{"Cert", "openssl x509 -in a.crt -outform der", "DER, a certificate"},

@@ -57,6 +57,7 @@ func (o openssl) files(name string) *Files {
 }
 
 func TestOpenSSL_VerifiesCertificates(t *testing.T) {
+	slow.Test(t)
 	for _, ca := range []Kind{Ed25519, P256, P384} {
 		for _, node := range []Kind{Ed25519, P256, P384} {
 			t.Run(ca.String()+" "+node.String(), func(t *testing.T) {
@@ -141,6 +142,7 @@ func (o openssl) makeNode(name, newkey, extensions string) {
 }
 
 func TestLoad_OpenSSLCertificates(t *testing.T) {
+	slow.Test(t)
 	o := newOpenSSL(t)
 	for kind, newkey := range newkeys {
 		o.run("req -x509 " + newkey + " -nodes -keyout ca" + kind + ".key -out ca" + kind + ".pem -subj /CN=ours -days 30")

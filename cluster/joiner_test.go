@@ -555,6 +555,7 @@ func TestJoiner_AnExpiredNodeOfAClusterWithoutInvitationsFailsAtOnce(t *testing.
 }
 
 func TestJoiner_AMemberReturnsWhoseCertificateExpiresWhileItRuns(t *testing.T) {
+	slow.Test(t)
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
 		w.pub.signs(time.Hour).start()
 		laptop := w.host()

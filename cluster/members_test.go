@@ -85,6 +85,7 @@ func (c *simCluster) join(lossy bool, most time.Duration) time.Duration {
 }
 
 func TestMembership_Join(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.add()
 		t.Log(c.join(lossy, time.Second))
@@ -136,6 +137,7 @@ func TestMembership_NoFalseDeaths(t *testing.T) {
 }
 
 func TestMembership_KilledProcess(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.m.kill()
@@ -146,6 +148,7 @@ func TestMembership_KilledProcess(t *testing.T) {
 }
 
 func TestMembership_CrashedMachine(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.m.crash()
@@ -189,6 +192,7 @@ func TestMembership_FastRestart(t *testing.T) {
 }
 
 func TestMembership_Superseded(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		old := s.Node
@@ -208,6 +212,7 @@ func TestMembership_Superseded(t *testing.T) {
 }
 
 func TestMembership_LeaveAndReturn(t *testing.T) {
+	slow.Test(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.Close()

@@ -227,6 +227,7 @@ func TestDrain(t *testing.T) {
 // A returning member can be called at once although earlier calls have failed, even if it is not a
 // neighbour.
 func TestConnect_AfterReturnOfMember(t *testing.T) {
+	slow.Test(t)
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		all := make([]*cluster.Node, 16)
 		for i := range all {
@@ -265,6 +266,7 @@ func TestConnect_AfterReturnOfMember(t *testing.T) {
 }
 
 func TestRequest_DuringPartition(t *testing.T) {
+	slow.Test(t)
 	serve := func(n *cluster.Node, _ int) {
 		if err := n.Handle(8080, "echo", port.Request, echo); err != nil {
 			t.Error(err)

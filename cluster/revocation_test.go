@@ -67,6 +67,7 @@ var otherListProtocol = []p2p.Protocol{{Name: "kith-crl", Version: 99, Length: 1
 
 // A node spreads the list that revokes it, because it may be the only one that has the file.
 func TestRevoke_Self(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))

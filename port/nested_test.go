@@ -195,6 +195,7 @@ func TestNested_FixedWorkers(t *testing.T) {
 
 // A job may take much longer than nestedWait. Calls of this node that are answered do not matter.
 func TestNested_SlowHandlersRejectNothing(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := &Mux{Workers: 2}
 		var clients []*Client
