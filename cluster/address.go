@@ -110,9 +110,11 @@ func (r *run) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessionID {
 	session := r.observed.add(ob)
 	r.advertiseObservedLocked()
 	r.mu.Unlock()
+	if s, ok := peer.Session().(interface{ WatchOutside(func()) }); ok {
+		s.WatchOutside(r.reviewReach)
+	}
 	if moved {
-		r.log.Info("the address of the router has changed", "addr", ob.seen.Addr().String())
-		r.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
+		r.routerMoved(left, ob.seen.Addr())
 	}
 	return session
 }
@@ -211,10 +213,14 @@ func (o *observedAddrs) contradict(now *observation) (left netip.Addr, moved boo
 	if !left.IsValid() || !dialable(seen) || seen == left {
 		return left, false
 	}
-	for _, ob := range o.all {
-		ob.doubted = ob.doubted || ob.seen.Addr() == left
-	}
+	o.doubt(left)
 	return left, true
+}
+
+func (o *observedAddrs) doubt(seen netip.Addr) {
+	for _, ob := range o.all {
+		ob.doubted = ob.doubted || ob.seen.Addr() == seen
+	}
 }
 
 // setSource records a new route for the sessions with a local address. They are doubted if it begins at
@@ -295,13 +301,21 @@ func (o *observedAddrs) end(session sessionID, now time.Time) {
 	}
 }
 
-// setUDP records at which address a member sees this node's UDP port.
-func (o *observedAddrs) setUDP(by node.ID, at netip.AddrPort) {
+// setUDP records at which address a member sees this node's UDP port. If the session runs over QUIC and
+// began at another address, that one is doubted as in contradict, and returned.
+func (o *observedAddrs) setUDP(by node.ID, at netip.AddrPort) (left netip.Addr) {
 	for _, ob := range o.all {
-		if ob.by == by && ob.ended.IsZero() && dialable(at.Addr()) {
-			ob.udp = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+		if ob.by != by || !ob.ended.IsZero() || !dialable(at.Addr()) {
+			continue
+		}
+		ob.udp = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+		if !ob.tcp && ob.seen.IsValid() && ob.seen.Addr() != plain(at.Addr()) {
+			left = ob.seen.Addr()
+			o.doubt(left)
+			ob.seen, ob.doubted = netip.AddrPortFrom(plain(at.Addr()), at.Port()), false
 		}
 	}
+	return left
 }
 
 // setMapped replaces an external address that a router forwards; either may be invalid.

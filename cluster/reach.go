@@ -177,12 +177,18 @@ func (r *run) readOutsidePorts() {
 			seen[p.ID()] = s.Outside()
 		}
 	}
+	var left, now netip.Addr
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	for id, at := range seen {
-		r.observed.setUDP(id, at)
+		if old := r.observed.setUDP(id, at); old.IsValid() {
+			left, now = old, at.Addr()
+		}
 	}
 	r.advertiseObservedLocked()
+	r.mu.Unlock()
+	if left.IsValid() {
+		r.routerMoved(left, now)
+	}
 }
 
 // chooseRelays keeps the relays that still work, and adds the nearest others.

@@ -112,9 +112,10 @@ func (r *run) source(to netip.Addr) netip.Addr {
 	return plain(r.mtls.Source(r.ctx, netip.AddrPortFrom(to, anyPort)))
 }
 
-// checkSilence pings the relays if a heartbeat is overdue on all sessions over QUIC. When the router has a
-// new address, other routers drop these packets silently, but a relay resets its TCP connection, and the
-// next one shows the address. An idle connection would send its own ping only after 3 seconds.
+// checkSilence pings the relays if a heartbeat is overdue on all other sessions over QUIC. When the router
+// has a new address, other routers drop these packets silently, but a relay resets its TCP connection, and
+// the next one shows the address. Over QUIC, the first ping moves the connection, and the relay reports the
+// address after the second. An idle connection would send its own ping only after 3 seconds.
 func (w *networkWatch) checkSilence(now time.Time, heartbeat time.Duration) {
 	r := w.run
 	self := r.member(r.ref.ID)
@@ -123,12 +124,12 @@ func (w *networkWatch) checkSilence(now time.Time, heartbeat time.Duration) {
 	}
 	silence := time.Duration(math.MaxInt64)
 	for _, p := range r.server.Peers() {
-		if p.Stats().Carrier == "quic" {
+		if p.Stats().Carrier == "quic" && !slices.Contains(self.Reach.Relays, p.ID()) {
 			m := r.member(p.ID())
 			silence = min(silence, now.Sub(m.LastSeen))
 		}
 	}
-	if late := silence - heartbeat; late < overdue || late >= overdue+reachInterval { // once for each silence
+	if late := silence - heartbeat; late < overdue || late >= overdue+2*reachInterval { // twice for each silence
 		return
 	}
 	for _, id := range self.Reach.Relays {
@@ -184,6 +185,12 @@ func (r *run) moved(affected func(*observation) bool) {
 			r.startVerify(ob)
 		}
 	}
+}
+
+// routerMoved verifies the sessions of the members that have seen this node at the address that it has left.
+func (r *run) routerMoved(left, now netip.Addr) {
+	r.log.Info("the address of the router has changed", "addr", now.String())
+	r.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
 }
 
 // recordChanged verifies the session with a member that has withdrawn the address of this session.

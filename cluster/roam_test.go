@@ -135,6 +135,33 @@ func TestRoam_NewAddressWithIdleRelay(t *testing.T) {
 	})
 }
 
+// A session over QUIC follows a new address, so no new session shows it.
+func TestRoam_NewAddressWithRelayOverQUIC(t *testing.T) {
+	slow.Test(t)
+	routers := func(net *simNet) []*simRouter {
+		return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
+	}
+	withoutTCP := func(n *cluster.Node, i int) { n.Transport.(*mtls.Transport).NoTCP = i == 1 }
+	for phase := time.Duration(0); phase < time.Second; phase += 250 * time.Millisecond {
+		behindRouters(t, routers, func(t *testing.T, c *simCluster) {
+			a, b := c.all[1], c.all[2]
+			relay := a.Server().Peer(c.all[0].ID().ID)
+			isDirect := func() bool { return a.Server().Peer(b.ID().ID).Stats().Carrier == "quic" }
+			eventually(t, time.Second, "the session is direct", isDirect)
+			time.Sleep(phase)
+			c.net.renumber(c.routers[1], "203.0.113.9")
+			a.wantReplyWithin(3*time.Second, b)
+			eventually(t, 5*time.Second, "the session is direct again", isDirect)
+			if m, _ := b.Member(a.ID().ID); slices.Contains(m.Addresses, "203.0.113.1:38080") {
+				t.Errorf("%s still publishes its old address: %v", a.name, m.Addresses)
+			}
+			if relay.Err() != nil {
+				t.Errorf("the session with the relay has ended: %v", relay.Err())
+			}
+		}, withoutTCP)
+	}
+}
+
 // While a machine sleeps, its router forgets the connections.
 func TestRoam_Wake(t *testing.T) {
 	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {

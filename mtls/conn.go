@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
 
 	"kith/node"
 	"kith/p2p"
@@ -61,27 +60,3 @@ func (t *Transport) configFor(conn net.Conn) (*config, error) {
 
 // A relayed connection runs through another node.
 type relayed interface{ Relay() node.ID }
-
-// Outside returns the address of this node's UDP listening port as the peer sees it, or zero if
-// that is unknown. Behind a router it is the address to which others have to send. It is known
-// while the session or its datagram connection uses QUIC from that port.
-//
-// Use a type assertion on p2p.Session.
-func (s *session) Outside() netip.AddrPort {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.outside
-}
-
-// setOutside is called with the address of sock that the peer has reported.
-func (s *session) setOutside(sock *socket, addr netip.AddrPort) {
-	s.t.mu.Lock()
-	listening := sock.listening
-	s.t.mu.Unlock()
-	if !listening || !addr.IsValid() {
-		return
-	}
-	s.mu.Lock()
-	s.outside = addr
-	s.mu.Unlock()
-}

@@ -364,6 +364,7 @@ func (d *datagrams) read(c *datagramConn) {
 			return
 		}
 		d.bytesIn.Add(uint64(len(b)))
+		d.s.reportMove()
 		if len(b) < packHeader {
 			d.dropped.Add(1)
 			continue

@@ -52,7 +52,8 @@ const (
 
 	// Kinds from 128 on are skipped by nodes that do not know them.
 
-	kindEnd kind = 128 // text: why the sender has ended the protocol of the channel; empty without an error
+	kindEnd  kind = 128 // text: why the sender has ended the protocol of the channel; empty without an error
+	kindSeen kind = 129 // the new address from which the receiver's packets come, on a session over QUIC
 )
 
 // unlimited credit removes the flow control of a channel.
@@ -94,7 +95,7 @@ func (h header) check() error {
 		low = 1
 	case kindAttach:
 		low, high = attachSize, attachSize
-	case kindHello, kindRefused, kindNone, kindEnd:
+	case kindHello, kindRefused, kindNone, kindEnd, kindSeen:
 	default:
 		if h.kind < kindEnd {
 			return breach("frame of unknown kind %d", h.kind)

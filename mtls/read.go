@@ -61,6 +61,7 @@ func (s *session) fill() error {
 	n, err := s.conn.Read(in.buf[in.w:])
 	if n > 0 {
 		s.alive.received.Store(int64(time.Since(s.began)))
+		s.reportMove()
 		in.w += n
 	} else if err != nil {
 		return s.connError(err)
@@ -116,6 +117,8 @@ func (s *session) parse() (err error) {
 			s.datagrams.handleNone(payload)
 		case kindRenewed:
 			s.receiveRenewal(payload)
+		case kindSeen:
+			s.receiveSeen(payload)
 		case kindHello, kindRefused, kindAttach, kindAttached:
 			err = breach("frame of kind %d after hello", h.kind)
 		}

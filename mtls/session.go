@@ -53,11 +53,13 @@ type session struct {
 	loops          sync.WaitGroup
 	running        atomic.Int32 // loops that have not ended
 	done           chan struct{}
+	outsideChanged atomic.Pointer[func()] // see WatchOutside
 
 	mu      sync.Mutex // protects the fields below and the sending part of each channel; never held while waiting
 	out     output
 	opened  bool
 	outside netip.AddrPort // see Outside
+	peerNow netip.AddrPort // see reportMove
 	clock   peerClock      // see ClockOffset
 	err     error          // why the session has ended or is closing
 	last    []byte         // the disconnect frame, while the session is closing
@@ -92,7 +94,7 @@ const (
 
 func newSession(t *Transport, cfg *config, conn carrier, dialled bool, chain []*x509.Certificate, remote node.ID, local, peer netip.AddrPort) *session {
 	s := &session{
-		t: t, cfg: cfg, conn: conn, dialled: dialled, chain: chain, remote: remote, local: local, peer: peer,
+		t: t, cfg: cfg, conn: conn, dialled: dialled, chain: chain, remote: remote, local: local, peer: peer, peerNow: peer,
 		began: time.Now(), done: make(chan struct{}),
 		log: cfg.log.With("peer", remote.Short()),
 	}

@@ -37,6 +37,7 @@ type output struct {
 	ask     bool   // ask the peer to open a datagram connection
 	none    []byte // tell the peer why we do not open one
 	chain   []byte // our new certificate chain
+	seen    bool   // tell the peer its new address
 }
 
 // writer is the state of the goroutine that writes: the session's writer, or a sender in writeNow.
@@ -308,7 +309,7 @@ func (s *session) sendControl(set func(o *output)) {
 
 func (s *session) controlDueLocked() bool {
 	o := &s.out
-	return o.ping || o.pong != nil || len(o.credits) > 0 || o.ask || o.none != nil || o.chain != nil
+	return o.ping || o.pong != nil || len(o.credits) > 0 || o.ask || o.none != nil || o.chain != nil || o.seen
 }
 
 func (s *session) appendControlLocked(b []byte) []byte {
@@ -338,6 +339,10 @@ func (s *session) appendControlLocked(b []byte) []byte {
 	if o.chain != nil {
 		b = appendFrame(b, kindRenewed, o.chain)
 		o.chain = nil
+	}
+	if o.seen {
+		b = appendFrame(b, kindSeen, appendAddr(nil, s.peerNow))
+		o.seen = false
 	}
 	return b
 }
