@@ -211,6 +211,52 @@ func TestAccept_StuckReader(t *testing.T) {
 	})
 }
 
+// The near host follows the stream long before the far one has heard of it.
+func TestAccept_FirstBurstWaitsForDistantNeighbour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newOpenTestbed(t, 1, [][]int{{}, {0}, {0}}, floodHub, nil)
+		net.network().SetDelay(50*time.Millisecond, 0, hostName(1))
+		far, near := mustSubscribe(t, net.hub(1), "t"), mustSubscribe(t, net.hub(2), "t")
+		time.Sleep(time.Second)
+		burst(t, net, 32, far, near)
+	})
+}
+
+// Host 1 takes the stream through host 2, which falls silent with messages that it has not forwarded.
+func TestAccept_ForwarderFallsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newTestbed(t, true, 3, floodHub)
+		healthy := mustSubscribe(t, net.hub(1), "t")
+		mustSubscribe(t, net.hub(2), "t")
+		time.Sleep(time.Second)
+		net.network().Cut(hostName(0), hostName(1))
+		mustPublish(t, net.hub(0), "t", nil)
+		time.Sleep(time.Second)
+		net.network().Heal()
+		time.Sleep(5 * time.Second)
+		if n := net.hub(0).Stats()[0].Subscribers; n != 1 {
+			t.Fatalf("%d hosts follow the publisher, want only host 2", n)
+		}
+		time.AfterFunc(1500*time.Microsecond, func() { net.network().Partition([]string{hostName(2)}) })
+		var reader sync.WaitGroup
+		defer reader.Wait()
+		reader.Go(func() { expectAll(t, "the healthy reader", healthy, 1+32) })
+		burst(t, net, 32)
+	})
+}
+
+// burst lets host 0 publish count large messages, all of which each subscription must receive.
+func burst(t *testing.T, net testbed, count int, subs ...*topic.Subscription) {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	for i, sub := range subs {
+		readers.Go(func() { expectAll(t, fmt.Sprint("reader ", i), sub, count) })
+	}
+	for range count {
+		mustPublish(t, net.hub(0), "t", make([]byte, floodSize))
+	}
+}
+
 // Full logs of all these streams would be eight times the budget.
 func TestAccept_BudgetOfManyStreams(t *testing.T) {
 	slow.Test(t)

@@ -38,6 +38,9 @@ func (o *outlet) schedule() {
 
 func (o *outlet) isFollowed() bool { return o.stream != nil }
 
+// hasAnswered reports whether the peer follows the stream, does not get it, or has it from another source.
+func (o *outlet) hasAnswered() bool { return o.isFollowed() || o.hasConfirmed(1) }
+
 // hasConfirmed reports whether no acknowledgement of the position is outstanding.
 func (o *outlet) hasConfirmed(position uint64) bool {
 	return o.denied || o.declined || o.acked >= position

@@ -164,6 +164,9 @@ func (b *batch) put(data []byte) {
 // roomAt returns 0 if a log may grow by size, and otherwise until when to wait.
 func (m *machine) roomAt(s *stream, size int64, now time.Duration) time.Duration {
 	until := m.heldUntil(s, m.share()-size, now)
+	if until == 0 && m.open { // the other half is for nodes whose forwarder fails with messages on their way
+		until = s.waitUntil(m.share()/2-size, hold, now)
+	}
 	if until == 0 && m.bytes+size > m.budget {
 		if until = m.shrink(s, true, now); m.bytes+size <= m.budget {
 			return 0
@@ -176,6 +179,7 @@ func (m *machine) roomAt(s *stream, size int64, now time.Duration) time.Duration
 func (m *machine) heldUntil(s *stream, limit int64, now time.Duration) time.Duration {
 	if now < s.expected && s.bytes > max(limit, 0) && m.awaitsReaders(s) {
 		if until := min(s.expected, s.entries[0].born+hold); until > now {
+			m.probe(s) // which a neighbour answers if it has another source
 			return until
 		}
 	}
@@ -185,7 +189,10 @@ func (m *machine) heldUntil(s *stream, limit int64, now time.Duration) time.Dura
 // awaitsReaders reports whether subscribers may be about to follow, so that a first burst does not overrun
 // them while they connect. Without any follower, news of the first one may still be on its way.
 func (m *machine) awaitsReaders(s *stream) bool {
-	for range m.lacking(s, s.last, func(o *outlet) bool { return o.isFollowed() || o.denied || o.declined }) {
+	if m.open {
+		return s.followers == 0 || slices.ContainsFunc(s.outlets, func(o *outlet) bool { return !o.hasAnswered() })
+	}
+	for range m.lacking(s, s.last, (*outlet).hasAnswered) {
 		return true
 	}
 	return s.followers == 0
