@@ -43,12 +43,22 @@ const (
 	NotAllowed
 )
 
+var reasons = [...]struct{ name, cause string }{
+	Slow:        {"slow", "the subscriber reads too slowly"},
+	Unreachable: {"unreachable", "the publisher was unreachable for too long"},
+	Ended:       {"ended", "the publisher has stopped before the stream was complete"},
+	Rejected:    {"rejected", "this node rejects their content, or they exceed its limits"},
+	NotAllowed:  {"not-allowed", "the publisher does not allow this node to subscribe"},
+}
+
+func (r Reason) isKnown() bool { return r >= Slow && r <= NotAllowed }
+
 // String returns "slow", "unreachable", "ended", "rejected" or "not-allowed".
 func (r Reason) String() string {
-	if r < Slow || r > NotAllowed {
+	if !r.isKnown() {
 		return fmt.Sprintf("reason-%d", r)
 	}
-	return [...]string{"slow", "unreachable", "ended", "rejected", "not-allowed"}[r-Slow]
+	return reasons[r].name
 }
 
 // A GapError reports that a Subscription has missed messages, at their place in the stream. The
@@ -71,17 +81,8 @@ func (e *GapError) Error() string {
 		what = "missed 1 message"
 	}
 	why := e.Reason.String()
-	switch e.Reason {
-	case Slow:
-		why = "the subscriber reads too slowly"
-	case Unreachable:
-		why = "the publisher was unreachable for too long"
-	case Ended:
-		why = "the publisher has stopped before the stream was complete"
-	case Rejected:
-		why = "this node rejects their content, or they exceed its limits"
-	case NotAllowed:
-		why = "the publisher does not allow this node to subscribe"
+	if e.Reason.isKnown() {
+		why = reasons[e.Reason].cause
 	}
 	return fmt.Sprintf("topic: %s of %s from %s: %s", what, e.Topic, e.Publisher, why)
 }

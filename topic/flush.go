@@ -45,14 +45,7 @@ func (h *Hub) await(ctx context.Context, goals []goal) error {
 		if len(goals) == 0 || ctx.Err() != nil {
 			return h.m.flushError(goals, ctx.Err())
 		}
-		changed := h.m.changed.wait()
-		h.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		case <-h.ctx.Done():
-		}
-		h.mu.Lock()
+		h.waitLocked(ctx, nil)
 	}
 	// The streams are gone, but Close has waited for them too.
 	if failed, ok := errors.AsType[*FlushError](h.closeErr); ok {
@@ -68,13 +61,15 @@ type goal struct {
 	at       time.Duration
 }
 
+func (s *stream) goal() goal { return goal{s, s.next, s.last} }
+
 // goals asks for the acknowledgement of the streams that match a pattern. In an open network it omits
 // those whose messages have expired, because no neighbour can get them any more.
 func (m *machine) goals(pattern string) (goals []goal) {
 	for _, s := range m.streamsOf(pattern) {
 		if s.own && (!m.open || len(s.entries) > 0) {
-			m.probe(s)
-			goals = append(goals, goal{s, s.next, s.last})
+			s.probe()
+			goals = append(goals, s.goal())
 		}
 	}
 	return goals
@@ -85,7 +80,7 @@ func (m *machine) finalGoal(s *stream) goal {
 	if m.ended != 0 {
 		return goal{s, s.next + 1, m.ended}
 	}
-	return goal{s, s.next, s.last}
+	return s.goal()
 }
 
 // end ends the streams of this node in a cluster.
@@ -93,21 +88,17 @@ func (m *machine) end(now time.Duration) (goals []goal) {
 	m.ended = now
 	m.planAgain(now)
 	for _, s := range m.own {
-		for _, o := range s.outlets {
-			o.schedule()
-		}
+		s.scheduleOutlets()
 		goals = append(goals, m.finalGoal(s))
 	}
 	return goals
 }
 
 // probe asks for acknowledgements. They are not sent for each batch, which would double the frames.
-func (m *machine) probe(s *stream) {
+func (s *stream) probe() {
 	if s.flushTo < s.next {
 		s.flushTo = s.next
-		for _, o := range s.outlets {
-			o.schedule()
-		}
+		s.scheduleOutlets()
 	}
 }
 
@@ -115,10 +106,7 @@ func (m *machine) isConfirmed(g goal) bool {
 	if m.open {
 		return g.stream.acked >= g.position
 	}
-	for range m.unconfirmed(g) {
-		return false
-	}
-	return m.joined
+	return m.joined && isEmpty(m.unconfirmed(g))
 }
 
 func (m *machine) unconfirmed(g goal) iter.Seq[*peer] {
@@ -145,6 +133,13 @@ func (m *machine) lacking(s *stream, since time.Duration, ok func(*outlet) bool)
 			}
 		}
 	}
+}
+
+func isEmpty[T any](seq iter.Seq[T]) bool {
+	for range seq {
+		return false
+	}
+	return true
 }
 
 // flushError returns nil if all goals are confirmed.

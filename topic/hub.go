@@ -106,7 +106,8 @@ const (
 
 func (h *Hub) init() {
 	h.initOnce.Do(func() {
-		h.m, h.sessions, h.started = newMachine(h.Cluster == nil, time.Now().Add(-time.Millisecond)), map[*link]*p2p.Peer{}, make(chan struct{})
+		h.m = newMachine(h.Cluster == nil, time.Now().Add(-time.Millisecond))
+		h.sessions, h.started = map[*link]*p2p.Peer{}, make(chan struct{})
 		h.ctx, h.stop = context.WithCancel(context.Background())
 	})
 }
@@ -117,6 +118,19 @@ func (h *Hub) lock() {
 }
 
 func (h *Hub) now() time.Duration { return time.Since(h.m.born) }
+
+// waitLocked releases the lock until Publish, Flush or Close may be able to continue, or must give up.
+func (h *Hub) waitLocked(ctx context.Context, timeout <-chan time.Time) {
+	changed := h.m.changed.wait()
+	h.mu.Unlock()
+	defer h.mu.Lock()
+	select {
+	case <-changed:
+	case <-timeout:
+	case <-ctx.Done():
+	case <-h.ctx.Done():
+	}
+}
 
 // start reads the fields and starts the goroutines, the first time that it is called.
 func (h *Hub) start() error {

@@ -91,9 +91,7 @@ func (m *machine) onOpen(l *link, r *record, now time.Duration) {
 		m.addGap(s, 0, NotAllowed, now)
 	}
 	s.denied, s.finished = in.denied, false
-	for len(s.sources) > 0 { // the newer session replaces the older one
-		m.release(s.sources[0])
-	}
+	s.releaseAll() // the newer session replaces the older one
 	m.choose(s, now)
 }
 
@@ -105,9 +103,8 @@ func (m *machine) streamFor(l *link, r *record, now time.Duration) (*stream, sto
 		publisher = &peer{ref: r.origin, name: id.name}
 	}
 	s := m.streams[key]
-	_, wanted := m.subs.longest(r.name)
 	switch {
-	case !wanted:
+	case !m.subs.covers(r.name):
 		return nil, stopForget
 	case !id.isIn(m.access(r.name).Publish) || key.origin.ID == m.self.ref.ID:
 		if !m.open {
@@ -182,10 +179,16 @@ func (m *machine) follow(in *inlet) {
 	in.schedule()
 }
 
-func (m *machine) release(in *inlet) {
+func (in *inlet) release() {
 	in.following, in.follow, in.stop = false, nil, stopPause
 	in.stream.sources = without(in.stream.sources, in)
 	in.schedule()
+}
+
+func (s *stream) releaseAll() {
+	for len(s.sources) > 0 {
+		s.sources[0].release()
+	}
 }
 
 func (m *machine) handleInlet(in *inlet, r *record, now time.Duration) {
@@ -296,10 +299,10 @@ func (m *machine) accept(in *inlet, b *batch, parts []*batch, now time.Duration)
 		return
 	}
 	m.skipTo(in, b.first, now)
-	if parts == nil {
+	valid := parts == nil
+	if valid {
 		b.renumber(s.number)
-		m.add(s, b, now)
-		s.topic.Received.add(b.count, b.data)
+		parts = []*batch{b}
 	}
 	for _, p := range parts {
 		if m.add(s, p, now); p.reason == 0 {
@@ -308,7 +311,7 @@ func (m *machine) accept(in *inlet, b *batch, parts []*batch, now time.Duration)
 	}
 	s.confirm()
 	if m.open {
-		m.afterBatch(in, parts == nil, now)
+		m.afterBatch(in, valid, now)
 	}
 	m.grant(s, now)
 }

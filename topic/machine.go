@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -156,17 +157,13 @@ func (m *machine) abandon(s *stream, now time.Duration) {
 
 // streamsOf returns the streams whose topics match a pattern.
 func (m *machine) streamsOf(pattern string) (list []*stream) {
-	collect := func(t *topicState) {
-		for s := range t.streams {
-			list = append(list, s)
-		}
-	}
 	if t := m.topics[pattern]; t != nil {
-		collect(t)
-	} else if isWildcard(pattern) {
+		return slices.Collect(maps.Keys(t.streams))
+	}
+	if isWildcard(pattern) {
 		for name, t := range m.topics {
 			if matches(pattern, name) {
-				collect(t)
+				list = slices.AppendSeq(list, maps.Keys(t.streams))
 			}
 		}
 	}
@@ -227,11 +224,10 @@ func (m *machine) sweep(now time.Duration) {
 	crowded := len(m.numbered) > MaxStreams-MaxStreams/8
 	for _, s := range m.numbered {
 		m.expire(s, now)
-		if m.open && now-s.last > restAfter {
-			m.withdraw(s, now)
-		}
 		if !m.open {
 			m.checkPublisher(s, now)
+		} else if now-s.last > restAfter {
+			m.withdraw(s, now)
 		}
 		if s.isRead() && m.isObsolete(s, crowded, now) {
 			m.forget(s, now)
@@ -250,7 +246,7 @@ func (m *machine) isObsolete(s *stream, crowded bool, now time.Duration) bool {
 	idle := now - s.last
 	switch {
 	case s.own:
-		return crowded && len(s.entries) == 0 && (m.open || m.isConfirmed(goal{s, s.next, s.last}))
+		return crowded && len(s.entries) == 0 && (m.open || m.isConfirmed(s.goal()))
 	case m.open && s.next == 0:
 		return idle > penalty
 	case m.open:

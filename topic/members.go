@@ -61,7 +61,7 @@ type membership struct {
 	joined bool
 	peers  map[node.ID]*peer // the latest run of each
 	roots  map[string]*root
-	replan bool // the result of needed may have changed
+	replan bool // the result of needs may have changed
 }
 
 // leaseFor is how long a publisher keeps the sessions with its subscribers after its last message.
@@ -196,7 +196,7 @@ func (m *machine) noteProgress(l *link, now time.Duration) {
 
 func (m *machine) sweepPeers(now time.Duration) {
 	for _, s := range m.own {
-		m.probe(s)
+		s.probe()
 	}
 	for _, l := range m.links {
 		m.noteProgress(l, now)

@@ -106,6 +106,12 @@ func (p *patternMap[T]) longest(topic string) (v T, ok bool) {
 	return v, false
 }
 
+// covers reports whether a pattern matches topic.
+func (p *patternMap[T]) covers(topic string) bool {
+	_, ok := p.longest(topic)
+	return ok
+}
+
 // An identity is what access control knows about a node.
 type identity struct {
 	name     string // from its certificate, or its ID in an open network

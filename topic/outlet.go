@@ -36,6 +36,12 @@ func (o *outlet) schedule() {
 	}
 }
 
+func (s *stream) scheduleOutlets() {
+	for _, o := range s.outlets {
+		o.schedule()
+	}
+}
+
 func (o *outlet) isFollowed() bool { return o.stream != nil }
 
 // hasAnswered reports whether the peer follows the stream, does not get it, or has it from another source.
@@ -48,10 +54,7 @@ func (o *outlet) hasConfirmed(position uint64) bool {
 
 func (l *link) outlet(s *stream) *outlet { return l.outlets[uint64(s.number)] }
 
-func (l *link) isSubscribed(s *stream) bool {
-	_, ok := l.wants.longest(s.name)
-	return ok
-}
+func (l *link) isSubscribed(s *stream) bool { return l.wants.covers(s.name) }
 
 func (m *machine) onWant(l *link, pattern string, now time.Duration) error {
 	if l.wants.has(pattern) {
@@ -139,7 +142,6 @@ func (m *machine) handleOutlet(o *outlet, r *record, now time.Duration) {
 		o.declined = stopMode(r.reason) == stopDecline
 		m.spread(s, now)
 	case o.denied:
-		return
 	case r.kind == kindFollow:
 		m.onFollow(o, r, now)
 	default:

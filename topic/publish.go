@@ -16,67 +16,48 @@ func (h *Hub) Publish(ctx context.Context, topic string, data []byte) error {
 		return err
 	}
 	err := h.checkOwn(topic, data)
-	for err == nil {
-		if err = ctx.Err(); err != nil {
-			break
-		}
-		var done bool
-		if done, err = h.tryPublish(ctx, topic, data); done {
-			return nil
-		}
+	if err == nil {
+		err = h.publish(ctx, topic, data)
 	}
-	return fmt.Errorf("topic: publish on %.255q: %w", topic, err)
-}
-
-func (h *Hub) checkOwn(topic string, data []byte) error {
-	if len(data) > h.maxMessage {
-		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), h.maxMessage)
-	}
-	if h.validate == nil {
-		return nil
-	}
-	if err := CheckTopic(topic); err != nil {
-		return err
-	}
-	h.mu.Lock()
-	msg := Message{Topic: topic, From: h.m.self.ref, Publisher: h.m.self.name, Data: data}
-	h.mu.Unlock()
-	if err := h.validate(msg); err != nil {
-		return fmt.Errorf("%w: %w", ErrRejected, err)
+	if err != nil {
+		return fmt.Errorf("topic: publish on %.255q: %w", topic, err)
 	}
 	return nil
 }
 
-// tryPublish publishes, or waits until that is worth another try.
-func (h *Hub) tryPublish(ctx context.Context, topic string, data []byte) (done bool, err error) {
-	h.mu.Lock()
-	now := h.now()
-	var s *stream
-	if err = ErrClosed; !h.closing {
-		s, err = h.m.ownStream(topic, now)
-	}
-	if err != nil {
+func (h *Hub) checkOwn(topic string, data []byte) error {
+	msg := Message{Topic: topic, Data: data}
+	if h.validate != nil { // otherwise ownStream checks the name, once for each stream
+		if err := CheckTopic(topic); err != nil {
+			return err
+		}
+		h.mu.Lock()
+		msg.From, msg.Publisher = h.m.self.ref, h.m.self.name
 		h.mu.Unlock()
-		return false, err
 	}
-	until := h.m.publish(s, data, now)
-	if until == 0 {
-		h.mu.Unlock()
-		return true, nil
-	}
-	changed := h.m.changed.wait()
-	h.mu.Unlock()
-	timer := time.NewTimer(until - now)
-	defer timer.Stop()
-	select {
-	case <-changed:
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	return h.checkMessage(msg)
+}
+
+func (h *Hub) publish(ctx context.Context, topic string, data []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.topic.Waited += h.now() - now
-	return false, nil
+	for ctx.Err() == nil {
+		if h.closing {
+			return ErrClosed
+		}
+		now := h.now()
+		s, err := h.m.ownStream(topic, now)
+		if err != nil {
+			return err
+		}
+		until := h.m.publish(s, data, now)
+		if until == 0 {
+			return nil
+		}
+		h.waitLocked(ctx, time.After(until-now))
+		s.topic.Waited += h.now() - now
+	}
+	return ctx.Err()
 }
 
 // ownStream returns the stream of this node on a topic, if it may publish there.
@@ -179,7 +160,7 @@ func (m *machine) roomAt(s *stream, size int64, now time.Duration) time.Duration
 func (m *machine) heldUntil(s *stream, limit int64, now time.Duration) time.Duration {
 	if now < s.expected && s.bytes > max(limit, 0) && m.awaitsReaders(s) {
 		if until := min(s.expected, s.entries[0].born+hold); until > now {
-			m.probe(s) // which a neighbour answers if it has another source
+			s.probe() // which a neighbour answers if it has another source
 			return until
 		}
 	}
@@ -192,8 +173,5 @@ func (m *machine) awaitsReaders(s *stream) bool {
 	if m.open {
 		return s.followers == 0 || slices.ContainsFunc(s.outlets, func(o *outlet) bool { return !o.hasAnswered() })
 	}
-	for range m.lacking(s, s.last, (*outlet).hasAnswered) {
-		return true
-	}
-	return s.followers == 0
+	return s.followers == 0 || !isEmpty(m.lacking(s, s.last, (*outlet).hasAnswered))
 }

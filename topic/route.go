@@ -215,7 +215,7 @@ func (m *machine) dismiss(in *inlet, now time.Duration) {
 	if in.promised > in.position() {
 		in.ignoredBefore = now + penalty
 	}
-	m.release(in)
+	in.release()
 	m.spread(in.stream, now)
 }
 
@@ -242,7 +242,7 @@ func (m *machine) admit(in *inlet, b *batch, now time.Duration) bool {
 		}
 		in.ignoredBefore = s.jumpAt
 	}
-	m.release(in)
+	in.release()
 	m.choose(s, now)
 	return false
 }
@@ -255,9 +255,7 @@ func (m *machine) afterBatch(in *inlet, valid bool, now time.Duration) {
 		m.introduce(s, now)
 	} else {
 		s.mutedUntil = now + muteFor
-		for len(s.sources) > 0 {
-			m.release(s.sources[0])
-		}
+		s.releaseAll()
 	}
 	if len(s.sources) == 0 {
 		m.choose(s, now)

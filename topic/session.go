@@ -3,6 +3,7 @@ package topic
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"sync"
 
 	"kith/p2p"
@@ -152,7 +153,7 @@ func (h *Hub) receiveBatch(l *link, r *record) error {
 	h.mu.Lock()
 	now := h.now()
 	in := h.m.screen(l, r.stream, b, now)
-	if in == nil || !signed && h.validate == nil && b.data <= h.maxMessage {
+	if in == nil || !signed && !h.mustSift(b) {
 		if in != nil {
 			h.m.accept(in, b, nil, now)
 		}
@@ -160,7 +161,7 @@ func (h *Hub) receiveBatch(l *link, r *record) error {
 		return nil
 	}
 	s := in.stream
-	msg := Message{Topic: s.name, From: s.publisher.ref, Publisher: s.publisher.name}
+	msg := s.message(b.first)
 	h.mu.Unlock()
 	if signed {
 		if err := b.verify(&s.streamKey); err != nil {
@@ -176,10 +177,12 @@ func (h *Hub) receiveBatch(l *link, r *record) error {
 	return nil
 }
 
+func (h *Hub) mustSift(b *batch) bool { return h.validate != nil || b.data > h.maxMessage }
+
 // sift returns nil if all messages of a batch are valid. Otherwise it splits the batch into runs of valid
 // messages and gaps, which have no signature and cannot be forwarded.
 func (h *Hub) sift(b *batch, msg Message) (parts []*batch) {
-	if h.validate == nil && b.data <= h.maxMessage {
+	if !h.mustSift(b) {
 		return nil
 	}
 	var last *batch
@@ -187,7 +190,9 @@ func (h *Hub) sift(b *batch, msg Message) (parts []*batch) {
 	body := b.body
 	for msg.Seq = b.first; len(body) > 0; msg.Seq++ {
 		from, why := body, Reason(0)
-		if msg.Data, body = cutMessage(body); !h.accepts(msg) {
+		msg.Data, body = cutMessage(body)
+		if err := h.checkMessage(msg); err != nil {
+			h.log.Debug("cannot accept a message", "peer", msg.Publisher, "topic", msg.Topic, "err", err)
 			why = Rejected
 		}
 		if last == nil || last.reason != why {
@@ -207,15 +212,15 @@ func (h *Hub) sift(b *batch, msg Message) (parts []*batch) {
 	return parts
 }
 
-func (h *Hub) accepts(msg Message) bool {
-	var err error
+// checkMessage applies MaxMessage and Validate.
+func (h *Hub) checkMessage(msg Message) error {
 	if len(msg.Data) > h.maxMessage {
-		err = ErrTooLarge
-	} else if h.validate != nil {
-		err = h.validate(msg)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(msg.Data), h.maxMessage)
 	}
-	if err != nil {
-		h.log.Debug("message rejected", "peer", msg.Publisher, "topic", msg.Topic, "err", err)
+	if h.validate != nil {
+		if err := h.validate(msg); err != nil {
+			return fmt.Errorf("%w: %w", ErrRejected, err)
+		}
 	}
-	return err == nil
+	return nil
 }

@@ -252,7 +252,7 @@ func (m *machine) unsubscribe(sub *subscriber, now time.Duration) {
 	for c := range sub.cursors {
 		s := c.stream
 		m.detach(c, now)
-		if _, wanted := m.subs.longest(s.name); !wanted && !s.own {
+		if !s.own && !m.subs.covers(s.name) {
 			m.forget(s, now)
 		}
 	}
@@ -287,7 +287,7 @@ func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
 	} else if b := m.take(c, now); b.reason != 0 {
 		d = m.gap(s, b.count, b.reason, now)
 	} else {
-		d = delivery{next: Message{Topic: s.name, From: s.publisher.ref, Publisher: s.publisher.name, Seq: b.first}, body: b.body}
+		d = delivery{next: s.message(b.first), body: b.body}
 	}
 	if c.queued = c.index < s.endIndex(); c.queued {
 		c.sub.ready.push(c)
@@ -296,6 +296,11 @@ func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
 		m.expire(s, now)
 	}
 	return d
+}
+
+// message returns a message of the stream without its data.
+func (s *stream) message(seq uint64) Message {
+	return Message{Topic: s.name, From: s.publisher.ref, Publisher: s.publisher.name, Seq: seq}
 }
 
 func (m *machine) gap(s *stream, count uint64, why Reason, now time.Duration) delivery {
