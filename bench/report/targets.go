@@ -289,16 +289,17 @@ func fanoutTargets() []Target {
 		messages      string
 		cluster, open float64
 		limit         string // of the cluster
+		openLimit     string
 	}{
-		{"64Bx1", 1, 0.5, ""},
-		{"64Bx256", 0.25, 0.01, ""},
-		{"64KiBx8", 1.2, 0.5, "the garbage collector, which takes a quarter of the CPU time, because it scans the goroutines of all 33 nodes in this process"},
+		{"64Bx1", 1, 0.5, "", "the check of one secp256k1 signature for each delivery, which takes two thirds of the CPU time"},
+		{"64Bx256", 0.25, 0.01, "", ""},
+		{"64KiBx8", 1.2, 0.5, "the garbage collector, which takes a quarter of the CPU time, because it scans the goroutines of all 33 nodes in this process", ""},
 	} {
 		for _, subscribers := range []int{1, 8, 32} {
 			name := fmt.Sprintf("topic/%s/%d", row.messages, subscribers)
 			all = append(all, ratio(name, load.CPU, kith, nats).most(row.cluster).limit(row.limit))
 			if subscribers > 1 {
-				all = append(all, ratio(name, load.CPU, kithRLPx, libp2p).most(row.open))
+				all = append(all, ratio(name, load.CPU, kithRLPx, libp2p).most(row.open).limit(row.openLimit))
 			}
 		}
 	}
