@@ -1,6 +1,9 @@
 package mtls
 
-import "net/netip"
+import (
+	"net/netip"
+	"time"
+)
 
 // Outside returns the address of this node's UDP listening port as the peer sees it, or zero if
 // that is unknown. Behind a router it is the address to which others have to send. It is known
@@ -13,8 +16,8 @@ func (s *session) Outside() netip.AddrPort {
 	return s.outside
 }
 
-// WatchOutside makes the session call changed when the peer has reported another result for Outside. The
-// reader of the session calls it, so it must not block.
+// WatchOutside makes the session call changed when the peer has reported another result for Outside, but at
+// most once a second. The reader of the session calls it, so it must not block.
 //
 // Use a type assertion on p2p.Session.
 func (s *session) WatchOutside(changed func()) { s.outsideChanged.Store(&changed) }
@@ -48,12 +51,15 @@ func (s *session) reportMove() {
 	}
 }
 
-// receiveSeen handles the frame that reportMove sends.
+// receiveSeen handles the frame that reportMove sends. A peer that repeats it cannot keep the node busy.
 func (s *session) receiveSeen(payload []byte) {
-	if q, ok := s.conn.(*quicCarrier); ok {
-		s.setOutside(q.sock, parseAddr(payload))
-		if changed := s.outsideChanged.Load(); changed != nil {
-			(*changed)()
-		}
+	q, ok := s.conn.(*quicCarrier)
+	if !ok {
+		return
+	}
+	s.setOutside(q.sock, parseAddr(payload))
+	if changed := s.outsideChanged.Load(); changed != nil && time.Since(s.reader.seenAt) >= time.Second {
+		s.reader.seenAt = time.Now()
+		(*changed)()
 	}
 }

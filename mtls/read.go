@@ -14,6 +14,7 @@ import (
 type reader struct {
 	in      readBuffer
 	batched []*channel  // channels whose batch is not empty
+	seenAt  time.Time   // see receiveSeen
 	discard atomic.Bool // the session is closing: received data is discarded
 }
 
