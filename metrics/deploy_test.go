@@ -49,7 +49,8 @@ func TestDeploy_MetricsExist(t *testing.T) {
 func TestDeploy_PromtoolAcceptsRules(t *testing.T) {
 	slow.Test(t)
 	promtool(t, "", "check", "rules", rulesFile)
-	promtool(t, "", "test", "rules", "../deploy/prometheus/kith.test.yml")
+	t.Chdir("../deploy/prometheus")
+	promtool(t, "", strings.Fields("promtool test rules kith.test.yml")[1:]...) // as in docs/OPERATIONS.md
 }
 
 // Prometheus can evaluate every expression of the dashboard: promtool accepts them as rules.

@@ -6,7 +6,7 @@ set -euo pipefail
 # shellcheck source=tools/machine.sh
 . /test/tools/machine.sh
 mkdir connections && cd connections
-trap '[ $? = 0 ] || cat log; pkill -x kith; wait' EXIT
+trap '[ $? = 0 ] || cat log; pkill -x "kith|busybox"; systemctl stop postgresql; wait' EXIT
 
 ip netns add app1
 ip link add db1 type veth peer name app1 netns app1
@@ -14,12 +14,6 @@ ip address add 198.18.1.1/24 dev db1 && ip link set db1 up
 app1() { KITH_NODE=app1 nsenter --net=/run/netns/app1 "$@"; }
 db1() { KITH_NODE=db1 "$@"; }
 app1 sh -c 'ip link set lo up && ip address add 198.18.1.2/24 dev app1 && ip link set app1 up'
-
-# at MEMBER COMMAND [MORE] runs a command that the page quotes.
-at() {
-	grep -qF "\`$2\`" /test/docs/{CONNECTIONS,FILES}.md || fail "the pages do not have the command $2"
-	"$1" bash -c "$2 ${3:-}"
-}
 
 kith init --name db1 >/dev/null 2>&1
 kith init --name app1 --seed 198.18.1.1:24080 >/dev/null 2>&1
@@ -43,8 +37,8 @@ mkdir -p DIR/photos /srv/share
 echo cat | tee DIR/photos/cat.jpg >/srv/share/dog.jpg
 busybox httpd -p 127.0.0.1:8000 -h DIR
 at db1 'kith expose 80 8000 --name web' >>log 2>&1 &
-for to in db1:80 @web; do
-	at app1 "kith forward 8080 $to" >>log 2>&1 &
+for command in 'kith forward 8080 db1:80' 'kith forward 8080 @web'; do
+	at app1 "$command" >>log 2>&1 &
 	eventually prints cat app1 busybox wget -qO - http://127.0.0.1:8080/photos/cat.jpg
 	pkill -INT -f '^kith forward 8080'
 	wait $! || true # as after Ctrl-C
@@ -58,6 +52,8 @@ at db1 'kith expose 22' >>log 2>&1 &
 eventually prints '^user' at app1 "ssh -o ProxyCommand='kith connect %h 22' user@db1" whoami
 text docs/CONNECTIONS.md#with-the-command >>~/.ssh/config
 prints '^user' at app1 'ssh db1' whoami
+text docs/PROXY.md#other-programs:2 >>~/.ssh/config
+prints '^user' at app1 'ssh db1.kith' whoami
 
 at db1 'kith expose --files DIR --write' >>log 2>&1 &
 eventually prints photos at app1 'kith cp db1:'

@@ -19,7 +19,8 @@ test_docker() {
 	example deploy/README.md#docker &
 	eventually prints healthy docker ps --filter health=healthy
 	container=$(docker ps --quiet)
-	prints 'members +1, 1 alive' docker exec "$container" kith status
+	values[CONTAINER]=$container
+	prints 'members +1, 1 alive' at env 'docker exec CONTAINER kith status'
 	(cd /etc/kith && exec kith up -c b.json) >/dev/null &
 	eventually kith ping a -n 1
 	kith leave >/dev/null

@@ -31,6 +31,7 @@ if out=$(runuser -u nobody -- kith status 2>&1); then fail "another user can con
 echo "started as $(state User): $(state StatusText)"
 
 as_kith kith certs renew ams-1 --dir /etc/kith/pki >/dev/null
+prints 'Status: "The only member"' at env 'systemctl status kith'
 systemctl reload kith
 until_state ActiveState active
 journalctl -u kith | grep -q 'reloaded the certificates' || fail "reload does nothing"
@@ -67,12 +68,12 @@ kith status | grep -q 'kith v1.3.0-rc.1' || fail "the new version does not run"
 [ -s /var/lib/kith/state ] || fail "there is no state file"
 echo "upgraded"
 
-dpkg -r kith
+at env 'apt remove kith' --yes >/dev/null 2>&1
 [ "$(systemctl is-active kith || true)" != active ] || fail "the node runs after the removal"
 [ -s /var/lib/kith/state ] || fail "the removal deletes the state"
 enabled=/etc/systemd/system/multi-user.target.wants/kith.service
 [ -L $enabled ] || fail "the removal forgets that the service is enabled"
-dpkg -P kith
+at env 'apt purge kith' --yes >/dev/null 2>&1
 [ ! -e /var/lib/kith ] || fail "purge leaves the state"
 [ -s /etc/kith/pki/ca.key ] || fail "purge deletes the key of the authority"
 [ ! -L $enabled ] || fail "purge leaves the service enabled"

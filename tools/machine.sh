@@ -20,6 +20,16 @@ example() {
 	out=$(timeout 300 bash -ec "$commands" 2>&1) || fail "the example $1 fails: $out"
 }
 
+# at RUNNER COMMAND [MORE] runs a command that the manual quotes in a sentence or a table. RUNNER runs its arguments,
+# as env does. The entries of values replace the placeholders of the command.
+declare -A values=()
+at() {
+	local command=$2 word
+	grep -qF "\`$2\`" /test/{,deploy/,docs/}*.md || fail "the manual does not have the command $2"
+	for word in "${!values[@]}"; do command=${command//$word/${values[$word]}}; done
+	"$1" bash -c "$command ${3:-}"
+}
+
 # prints PATTERN COMMAND… succeeds if the command does, and a line of its output matches.
 prints() {
 	local out

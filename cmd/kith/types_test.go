@@ -74,11 +74,13 @@ func TestTypes_Exist(t *testing.T) {
 // The TypeScript compiler must accept the examples.
 func TestTypes_Examples(t *testing.T) {
 	slow.Test(t)
-	tsc, err := exec.LookPath("tsc")
-	if err != nil {
+	if _, err := exec.LookPath("tsc"); err != nil {
 		t.Skip("SKIP types: no tsc")
 	}
-	if out, err := exec.Command(tsc, "-p", examplesDir).CombinedOutput(); err != nil {
+	command := strings.Fields("tsc --noEmit") // as in docs/JAVASCRIPT.md
+	tsc := exec.Command(command[0], command[1:]...)
+	tsc.Dir = examplesDir
+	if out, err := tsc.CombinedOutput(); err != nil {
 		t.Errorf("tsc: %v\n%s", err, out)
 	}
 }

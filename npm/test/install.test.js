@@ -73,13 +73,17 @@ const pnpm = tool("pnpm/pnpm");
 const yarn1 = [process.execPath, tool("yarn-classic/bin/yarn.js"), "--silent"];
 const yarn4 = [process.execPath, tool("@yarnpkg/cli-dist/bin/yarn.js")];
 
+/** Returns the arguments of a command of the README, after the path of its program. */
+const quoted = (command, program) => [...program, ...command.split(" ").slice(1)];
+
 /** For each package manager: its files, and the commands that install, run kith and run Node.js. */
 const managers = {
-  pnpm: () => [{ ".npmrc": `registry=${registry.url}` }, [pnpm, "install"], ["node_modules/.bin/kith"], ["node"]],
-  "Yarn 1": () => [{ ".yarnrc": `registry "${registry.url}"` }, [...yarn1, "install"], [...yarn1, "run", "kith"], ["node"]],
+  pnpm: () => [{ ".npmrc": `registry=${registry.url}` }, [pnpm, "install"], quoted("pnpm exec kith", [pnpm]), ["node"]],
+  "Yarn 1": () => [{ ".yarnrc": `registry "${registry.url}"` }, [...yarn1, "install"], quoted("yarn kith", yarn1), ["node"]],
   "Yarn 4 with Plug'n'Play": () => {
     const settings = { npmRegistryServer: registry.url, unsafeHttpWhitelist: ["127.0.0.1"], enableTelemetry: false, nodeLinker: "pnp" };
-    return [{ ".yarnrc.yml": JSON.stringify(settings), "yarn.lock": "" }, [...yarn4, "install"], [...yarn4, "kith"], [...yarn4, "node"]];
+    const files = { ".yarnrc.yml": JSON.stringify(settings), "yarn.lock": "" };
+    return [files, [...yarn4, "install"], quoted("yarn kith", yarn4), [...yarn4, "node"]];
   },
 };
 
@@ -94,13 +98,18 @@ for (const [name, describe] of Object.entries(managers)) {
   });
 }
 
-for (const [name, packages] of Object.entries({ "a registry": ["kith-p2p"], files: tarballs })) {
+const globalInstallations = { "a registry": quoted("npm install -g kith-p2p", ["npm"]), files: ["npm", "install", "-g", ...tarballs] };
+for (const [name, install] of Object.entries(globalInstallations)) {
   test(`npm install -g installs the command from ${name}`, async () => {
     const prefix = project(`global from ${name}`, {});
-    await run(prefix, ["npm", "install", "--global", "--prefix", prefix, ...packages]);
+    await run(prefix, [...install, "--prefix", prefix]);
     assert.match(await run(prefix, ["bin/kith", "version"]), /^kith /);
   });
 }
+
+test("npx runs the command outside of a project", async () => {
+  assert.match(await run(project("npx", {}), [...quoted("npx kith-p2p", ["npx"]), "version"]), /^kith /);
+});
 
 /** Each function writes one file for Node.js. It needs no settings for this package. */
 const bundlers = {
