@@ -25,11 +25,18 @@ check_programs() {
 check_data() {
 	local directory
 	for directory in cluster certs config open dns cache; do
+		[ $directory != config ] || check "data: the release continues its revocation list" renew_list
 		cd "$work/data/$directory" && compare_commands "$here/data/$directory/expect.txt"
 	done
 	[ -z "$record" ] || return 0
 	check_state_files
 	check_node_files
+}
+
+# renew_list lets the release sign the stored list again. It cannot write one that lasts longer than a year, and
+# a configuration with an older list causes a warning.
+renew_list() {
+	"$old_kith" certs node spare --dir "$work/data/cluster/pki" && "$old_kith" certs revoke spare --dir "$work/data/cluster/pki"
 }
 
 # check_state_files starts members with the state files of the release. Each must continue with a higher

@@ -54,6 +54,8 @@ make_cluster_configurations() {
 	"$kith" init --name d --listen 127.61.0.4:38080 --seed 127.61.0.1:38080
 	"$kith" init --name e --listen 127.61.0.5:38080 --seed 127.61.0.1:38080
 	"$kith" init --name f --listen 127.61.0.6:38080
+	"$kith" certs ca --dir ../certs/lan --days 36500
+	"$kith" certs node lan --dir ../certs/lan --days 36500
 	"$kith" init --name lan --listen 127.61.0.7:38080 --seed lan --dir ../certs/lan
 }
 
