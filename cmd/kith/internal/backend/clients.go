@@ -27,8 +27,9 @@ type target struct {
 type entry struct {
 	client    *port.Client
 	users     int
-	idleSince time.Time // if there are no users
-	stale     bool      // no longer in the map; the last user closes the client
+	idleSince time.Time   // if there are no users
+	expiry    *time.Timer // nil until the first user has finished
+	stale     bool        // no longer in the map; the last user closes the client
 }
 
 // clients keeps other nodes' ports open between calls, because each command makes only one. The
@@ -124,11 +125,20 @@ func (c *clients) release(t target, e *entry, stale bool) {
 	}
 	closeNow := e.stale && e.users == 0
 	if !e.stale && e.users == 0 {
-		time.AfterFunc(idleTimeout, func() { c.expire(t, e) })
+		c.expireLaterLocked(t, e)
 	}
 	c.mu.Unlock()
 	if closeNow {
 		e.client.Close()
+	}
+}
+
+// expireLaterLocked restarts the entry's timer. A new one for each call would hold memory for a minute of calls.
+func (c *clients) expireLaterLocked(t target, e *entry) {
+	if e.expiry == nil {
+		e.expiry = time.AfterFunc(idleTimeout, func() { c.expire(t, e) })
+	} else {
+		e.expiry.Reset(idleTimeout)
 	}
 }
 

@@ -133,3 +133,18 @@ func TestClients_IdleTimeout(t *testing.T) {
 		mux.Close()
 	})
 }
+
+// Whatever a call allocates for the idle timeout stays in memory for that long, so it would grow with the rate of calls.
+func TestClients_CallsShareOneTimer(t *testing.T) {
+	mux, c := newTestClients(t)
+	if err := mux.Handle(1, "echo", port.Request, port.HandlerFunc(echo)); err != nil {
+		t.Fatal(err)
+	}
+	if err := request(t.Context(), c, 1); err != nil {
+		t.Fatal(err)
+	}
+	to := target{self, 1}
+	if n := testing.AllocsPerRun(1000, func() { c.release(to, c.existing(to), false) }); n != 0 {
+		t.Errorf("a call allocates %v times to keep its client, want 0", n)
+	}
+}
