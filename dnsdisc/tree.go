@@ -219,7 +219,7 @@ func parseEntry(text string) (e entry, err error) {
 	case strings.HasPrefix(text, urlPrefix):
 		e.link, err = ParseURL(text)
 	case strings.HasPrefix(text, recordPrefix):
-		e.node, err = node.Parse(text)
+		e.node, err = parseNode(text)
 	default:
 		err = errors.New("neither a branch, a link nor a node")
 	}
@@ -227,6 +227,16 @@ func parseEntry(text string) (e entry, err error) {
 		return entry{}, fmt.Errorf("entry %.80q: %v: %w", text, err, ErrBadEntry)
 	}
 	return e, nil
+}
+
+// parseNode accepts only the canonical text of a record, as EIP-1459 demands. node.Parse also accepts
+// quotes, padding and line breaks, but other clients could not read such a list.
+func parseNode(text string) (*node.Node, error) {
+	n, err := node.Parse(text)
+	if err == nil && n.Record.String() != text {
+		return nil, errors.New("the record must be URL-safe base64, without padding or other characters")
+	}
+	return n, err
 }
 
 // parseChildren parses hashes separated by commas. An empty text has none.

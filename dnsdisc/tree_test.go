@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -60,6 +61,28 @@ func TestParseEntry_Invalid(t *testing.T) {
 	} {
 		if _, err := parseEntry(text); !errors.Is(err, ErrBadEntry) || !strings.Contains(err.Error(), want) {
 			t.Errorf("parseEntry(%q) = %v, want %q", text, err, want)
+		}
+	}
+}
+
+// node.Parse repairs records that were copied by hand. Other clients cannot read them in a list, where
+// EIP-1459 demands the canonical text.
+func TestParseEntry_RecordMustBeCanonical(t *testing.T) {
+	texts := specTexts(t)
+	slices.Sort(texts)
+	record := texts[0]
+	if _, err := parseEntry(record); err != nil || !strings.HasPrefix(record, recordPrefix) {
+		t.Fatalf("parseEntry(%q) = %v, want a record", record, err)
+	}
+	for _, text := range []string{
+		record + "=",
+		record + ",",
+		record[:20] + "'" + record[20:],
+		record[:20] + "\n" + record[20:],
+		strings.ReplaceAll(record, "-", "+"),
+	} {
+		if _, err := parseEntry(text); !errors.Is(err, ErrBadEntry) || !strings.Contains(err.Error(), "URL-safe base64") {
+			t.Errorf("parseEntry(%q) = %v, want an error about the encoding", text, err)
 		}
 	}
 }
