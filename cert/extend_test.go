@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestExtend_ChangesOnlyTheValidity(t *testing.T) {
@@ -105,7 +105,7 @@ func TestExtend_UntilTheAuthorityEnds(t *testing.T) {
 const hours = 5 * time.Hour
 
 func TestFiles_Extend(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		ca := caNow(t, "ours")
 		p := newPlace(t, material(t, ca, NodeOptions{Name: "a", Validity: hours}))
@@ -219,7 +219,7 @@ func TestFiles_ExtendRejects(t *testing.T) {
 
 // A certificate whose file cannot be written is kept in another one, also for the next start.
 func TestFiles_ExtendWithoutWriting(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		ca := caNow(t, "ours")
 		p := newPlace(t, material(t, ca, NodeOptions{Name: "a", Validity: hours}))

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // shell runs a command line without a terminal, so that OpenSSL reads the passphrase from standard input.
@@ -49,7 +49,7 @@ func (o openssl) follow(err error, file, want string) (copied string) {
 
 // The file "it's $x" shows that the commands quote their paths.
 func TestOpenSSL_SuggestedCommandsConvertFiles(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const pass, legacy = " -passout pass:secret", " -provider default -provider legacy"
 	for _, c := range []struct{ field, make, want string }{
 		{"Cert", "openssl x509 -in a.crt -outform der", "DER, a certificate"},
@@ -95,7 +95,7 @@ func TestOpenSSL_SuggestedCommandConvertsList(t *testing.T) {
 }
 
 func TestOpenSSL_UnsupportedEncryptionIsNamed(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const legacy = " -provider default -provider legacy"
 	for _, c := range []struct{ make, want string }{
 		{"ec -aes256", "the traditional format of OpenSSL (DEK-Info: AES-256-CBC)"},

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // An openssl runs the command openssl in a directory.
@@ -57,7 +57,7 @@ func (o openssl) files(name string) *Files {
 }
 
 func TestOpenSSL_VerifiesCertificates(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, ca := range []Kind{Ed25519, P256, P384} {
 		for _, node := range []Kind{Ed25519, P256, P384} {
 			t.Run(ca.String()+" "+node.String(), func(t *testing.T) {
@@ -142,7 +142,7 @@ func (o openssl) makeNode(name, newkey, extensions string) {
 }
 
 func TestLoad_OpenSSLCertificates(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	o := newOpenSSL(t)
 	for kind, newkey := range newkeys {
 		o.run("req -x509 " + newkey + " -nodes -keyout ca" + kind + ".key -out ca" + kind + ".pem -subj /CN=ours -days 30")
@@ -176,7 +176,7 @@ func TestLoad_OpenSSLCertificates(t *testing.T) {
 }
 
 func TestLoad_OpenSSLExtensions(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, c := range []struct {
 		name, extensions string
 		want             Reason
@@ -234,7 +234,7 @@ func TestLoad_OpenSSLFormats(t *testing.T) {
 }
 
 func TestLoad_OpenSSLRevocationList(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	o := newOpenSSL(t)
 	o.makeCA(newkeys["RSA-2048"])
 	o.write("index.txt", "")

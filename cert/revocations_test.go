@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // A draft describes a list. Its entries are small serial numbers; a negative one is on hold.
@@ -228,7 +228,7 @@ func TestDir_ListOfAnotherProgram(t *testing.T) {
 
 // A node uses about twice as much memory as it keeps, because of the garbage collector.
 func TestRevocations_Memory(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	ca := newCA(t, "ours")
 	for _, n := range []int{10_000, 20_000} {
 		if perEntry := keptBytes(t, ca, n) / n; perEntry > 200 {

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
 
 func TestAdvertise_ObservedAddresses(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, test := range []struct{ name, all, loopback string }{{"IPv4", "0.0.0.0", "127.0.0.1"}, {"IPv6", "::", "::1"}} {
 		t.Run(test.name, func(t *testing.T) {
 			l, err := net.Listen("tcp", net.JoinHostPort(test.loopback, "0"))
@@ -46,7 +46,7 @@ func TestAdvertise_ObservedAddresses(t *testing.T) {
 }
 
 func TestAdvertise_ConfiguredAddresses(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	dir := testCerts(t)
 	n := onSockets(dir, "a", "0.0.0.0")
 	n.Advertise = []string{"a.example:38080", "192.0.2.7:38080"}

@@ -13,7 +13,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/p2p"
 )
@@ -101,7 +101,7 @@ func TestReload(t *testing.T) {
 
 // A node that cannot use its new certificate must still reject revoked members.
 func TestReload_RevocationWithAnotherKey(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
 	b := start(t, onSockets(onOtherMachine(t, dir, "b"), "b", "127.0.0.1", a.Addr().String()))

@@ -9,13 +9,13 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 )
 
 // A connection behaves like one over TCP, whatever carries the session.
 func TestConn_Carriers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, carrier := range []string{"tcp", "quic", "relay"} {
 		t.Run(carrier, func(t *testing.T) {
 			a, b := withCarrier(t, carrier)

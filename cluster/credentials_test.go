@@ -15,7 +15,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/port"
 )
@@ -149,7 +149,7 @@ func TestCredentials_StartRejects(t *testing.T) {
 // Members that mostly have no session with each other move to a new CA one after the other, and then remove
 // the old one while it is still valid.
 func TestReplaceCA_NoCallFails(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	var sources []*cert.Memory
 	configure := func(n *cluster.Node, _ int) {
 		transport := n.Transport.(*mtls.Transport)

@@ -13,7 +13,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p/p2ptest"
@@ -95,7 +95,7 @@ func renew(t *testing.T, dir cert.Dir, name string) {
 
 // While b restarts, also with a new key, callers that retry once lose no call.
 func TestConnectTo_FollowsRestarts(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
 	startB := func() *cluster.Node {

@@ -16,7 +16,7 @@ import (
 	"kith/cluster"
 	"kith/cluster/clustertest"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
@@ -95,7 +95,7 @@ func TestRequestAll_FollowsMembers(t *testing.T) {
 var groupSize = flag.Int("group", 30, "the number of members in TestRequestAll_OneRoundTrip")
 
 func TestRequestAll_OneRoundTrip(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const roundTrip = 20 * time.Millisecond
 	var names string
 	for i := range *groupSize {
@@ -297,7 +297,7 @@ func placement(t *testing.T, n *cluster.Node) (members []string) {
 
 // Only the keys of the killed member move, and only calls that were sent to it fail.
 func TestRequestKey_OneOfFiveIsKilled(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	inGroup(t, "a b c d e", nil, func(t *testing.T, c *clustertest.Cluster) {
 		before, s := placement(t, c.Node("b")), c.Node("a").Service("who")
 		var heirs []string

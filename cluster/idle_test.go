@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
@@ -61,7 +61,7 @@ const settleTime = 45*time.Second + time.Second/7
 
 // The steps share a cluster, because its handshakes take most of the time.
 func TestNode_IdleCost(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withSimCluster(t, 1, 14, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(settleTime)
 		wantOnlyHeartbeats(t, c)
@@ -140,7 +140,7 @@ func TestNode_CustomProtocolPreventsRest(t *testing.T) {
 
 // A node that is cut off must not wait for the long silence of its sessions with observers.
 func TestNode_SuspicionEndsTheRest(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withSimCluster(t, 1, 9, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(settleTime)
 		a, observer := c.pair(false, true)

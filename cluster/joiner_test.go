@@ -20,7 +20,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/internal/invite"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/internal/timetext"
 )
 
@@ -91,7 +91,7 @@ func fleetSize() int {
 }
 
 func TestJoiner_FiftyWorkersAtOnce(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		w.net.setConditions(time.Millisecond, time.Millisecond, 0)
 		token, began := w.pub.invite(named("worker-*")), time.Now()
@@ -119,7 +119,7 @@ func TestJoiner_FiftyWorkersAtOnce(t *testing.T) {
 }
 
 func TestJoiner_FiftyWorkersBehindOneRouter(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		token, router := w.pub.invite(named("worker-*")), w.net.route("198.18.0.1", portRestricted)
 		var joining sync.WaitGroup
@@ -556,7 +556,7 @@ func TestJoiner_AnExpiredNodeOfAClusterWithoutInvitationsFailsAtOnce(t *testing.
 }
 
 func TestJoiner_AMemberReturnsWhoseCertificateExpiresWhileItRuns(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
 		w.pub.signs(time.Hour).start()
 		laptop := w.host()
@@ -572,7 +572,7 @@ func TestJoiner_AMemberReturnsWhoseCertificateExpiresWhileItRuns(t *testing.T) {
 
 // Its certificate is not from an invitation, and it has never seen a signer.
 func TestJoiner_AMemberReturnsThatWasOfflineUntilItExpired(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
 		laptop := w.member("laptop", 2*time.Minute).start()
 		time.Sleep(time.Until(laptop.certs.Current().Leaf.NotAfter) + time.Minute)

@@ -11,7 +11,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p/p2ptest"
@@ -85,7 +85,7 @@ func (c *simCluster) join(lossy bool, most time.Duration) time.Duration {
 }
 
 func TestMembership_Join(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.add()
 		t.Log(c.join(lossy, time.Second))
@@ -104,7 +104,7 @@ func TestMembership_JoinOnLAN(t *testing.T) {
 }
 
 func TestMembership_Meta(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.all[0].m.crash() // it works without the seed
 		time.Sleep(20 * time.Second)
@@ -122,7 +122,7 @@ func TestMembership_Meta(t *testing.T) {
 }
 
 func TestMembership_NoFalseDeaths(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	duration := 2 * time.Minute
 	if long() {
 		duration = time.Hour
@@ -137,7 +137,7 @@ func TestMembership_NoFalseDeaths(t *testing.T) {
 }
 
 func TestMembership_KilledProcess(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.m.kill()
@@ -148,7 +148,7 @@ func TestMembership_KilledProcess(t *testing.T) {
 }
 
 func TestMembership_CrashedMachine(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.m.crash()
@@ -163,7 +163,7 @@ func TestMembership_CrashedMachine(t *testing.T) {
 
 // Other members see a process that is killed and restarted within 100 ms as one leave and one join.
 func TestMembership_FastRestart(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		old := s.Node
@@ -192,7 +192,7 @@ func TestMembership_FastRestart(t *testing.T) {
 }
 
 func TestMembership_Superseded(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		old := s.Node
@@ -212,7 +212,7 @@ func TestMembership_Superseded(t *testing.T) {
 }
 
 func TestMembership_LeaveAndReturn(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.Close()
@@ -225,7 +225,7 @@ func TestMembership_LeaveAndReturn(t *testing.T) {
 }
 
 func TestMembership_Partition(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		split := func(away, _ []*machine) { c.net.partition(away) }
 		half := c.all[:len(c.all)/2]
@@ -240,7 +240,7 @@ func TestMembership_Partition(t *testing.T) {
 }
 
 func TestMembership_OneWayPartition(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.isolate(t, lossy, c.all[:len(c.all)/2], time.Minute, func(away, rest []*machine) {
 			for _, from := range away {
@@ -280,7 +280,7 @@ func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration
 
 // A node with a longer heartbeat interval does not count as dead.
 func TestMembership_MixedProfiles(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	mixed := func(n *cluster.Node, i int) {
 		if i%2 == 1 {
 			n.Profile = cluster.Seed()

@@ -12,7 +12,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -227,7 +227,7 @@ func TestDrain(t *testing.T) {
 // A returning member can be called at once although earlier calls have failed, even if it is not a
 // neighbour.
 func TestConnect_AfterReturnOfMember(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		all := make([]*cluster.Node, 16)
 		for i := range all {
@@ -266,7 +266,7 @@ func TestConnect_AfterReturnOfMember(t *testing.T) {
 }
 
 func TestRequest_DuringPartition(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	serve := func(n *cluster.Node, _ int) {
 		if err := n.Handle(8080, "echo", port.Request, echo); err != nil {
 			t.Error(err)
@@ -321,7 +321,7 @@ func TestRequest_DuringPartition(t *testing.T) {
 // that retry once, at the same node or the next, lose no request. The e2e tests do the same with
 // processes.
 func TestRequest_DuringRollingRestart(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	serve := func(n *cluster.Node, i int) {
 		if i == 0 {
 			return // the caller

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
@@ -66,7 +66,7 @@ func others(c *simCluster, gone ...int) (nodes []*simNode) {
 }
 
 func TestProblems_OneMember(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withSimCluster(t, 1, 6, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
 		for _, s := range c.all {
@@ -96,7 +96,7 @@ func TestProblems_OneMember(t *testing.T) {
 }
 
 func TestProblems_SeveralMembers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, c := range []struct {
 		name string
 		gone []int
@@ -128,7 +128,7 @@ func TestProblems_SeveralMembers(t *testing.T) {
 }
 
 func TestProblems_CutOff(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, size := range []int{3, 6, 12} {
 		withSimCluster(t, 1, size, nil, func(t *testing.T, c *simCluster) {
 			time.Sleep(20 * time.Second)
@@ -153,7 +153,7 @@ func TestProblems_CutOff(t *testing.T) {
 
 // In a smaller part of two members, both observers can declare the others dead.
 func TestProblems_SmallPart(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withSimCluster(t, 1, 6, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
 		c.net.partition([]*machine{c.all[4].m, c.all[5].m})
@@ -197,7 +197,7 @@ func TestProblems_NotJoined(t *testing.T) {
 
 // Lost packets cause no problem, except that members are suspect for a moment.
 func TestProblems_PacketLoss(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		for range 10 * 60 {
 			time.Sleep(time.Second)
@@ -211,7 +211,7 @@ func TestProblems_PacketLoss(t *testing.T) {
 }
 
 func TestProblems_Log(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	var log logBuffer
 	withSimCluster(t, 1, 6, func(n *cluster.Node, i int) {
 		if i == 0 {
@@ -237,7 +237,7 @@ func TestProblems_Log(t *testing.T) {
 }
 
 func TestHistory(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		a, b, _ := startThree(t, net, nil)
 		if h := new(cluster.Node).Status().History; len(h.Events)+len(h.Samples) != 0 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p"
 )
 
@@ -39,7 +39,7 @@ func TestProtocols_CustomWithBuiltinNamesStart(t *testing.T) {
 // The members a and b do not listen, so c has to relay between them. compat/ has the same test with
 // nodes of each release.
 func TestProtocols_CustomRelay(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for name, test := range map[string]struct {
 		a, b, c []uint   // the versions of each member's custom protocol
 		want    []string // what a receives

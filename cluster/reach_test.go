@@ -9,7 +9,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -47,7 +47,7 @@ func behindRouters(t *testing.T, routers func(net *simNet) []*simRouter, f func(
 }
 
 func TestReach_Routers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	kinds := []struct {
 		name string
 		kind natKind
@@ -160,7 +160,7 @@ func TestReach_LastMessage(t *testing.T) {
 
 // The first call to a member without a session must not wait for a timeout, whatever the routers do.
 func TestReach_FirstReply(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const roundTrip = 60 * time.Millisecond // at most, see behindRouters
 	for _, test := range []struct {
 		name    string

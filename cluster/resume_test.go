@@ -17,7 +17,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/port"
 )
@@ -116,7 +116,7 @@ func (u *tunnel) wantReset(c net.Conn, limit time.Duration, texts ...string) {
 }
 
 func TestResume_Outages(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, carrier := range []string{"tcp", "quic", "relay"} {
 		t.Run(carrier, func(t *testing.T) {
 			withTunnel(t, carrier, func(t *testing.T, u *tunnel) {
@@ -146,7 +146,7 @@ func TestResume_Outages(t *testing.T) {
 }
 
 func TestResume_LostRelay(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for name, test := range map[string]struct {
 		stop  func(relay *simNode)
 		limit time.Duration
@@ -206,7 +206,7 @@ func TestResume_Killed(t *testing.T) {
 
 // Each reason closes a connection that waits, long before its timeout.
 func TestResume_GivesUp(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	var sources [4]*cert.Memory
 	revocable := func(n *cluster.Node, i int) {
 		transport := n.Transport.(*mtls.Transport)

@@ -9,7 +9,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/mtls"
 )
 
@@ -70,7 +70,7 @@ func (s *simNode) wantReplyWithin(limit time.Duration, to *simNode) {
 }
 
 func TestRoam_NewAddress(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	changes := map[string]func(c *simCluster, a *simNode, kind natKind){
 		"router": func(c *simCluster, _ *simNode, _ natKind) { c.net.renumber(c.routers[1], "203.0.113.9") },
 		"laptop": func(c *simCluster, a *simNode, kind natKind) {
@@ -137,7 +137,7 @@ func TestRoam_NewAddressWithIdleRelay(t *testing.T) {
 
 // A session over QUIC follows a new address, so no new session shows it.
 func TestRoam_NewAddressWithRelayOverQUIC(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	routers := func(net *simNet) []*simRouter {
 		return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
 	}
@@ -188,7 +188,7 @@ func TestRoam_OutageKeepsItsTiming(t *testing.T) {
 }
 
 func TestRoam_NewMemberIsDirectFromTheStart(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, delay := range []time.Duration{time.Millisecond, 25 * time.Millisecond} {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) {
 			routers := func(net *simNet) []*simRouter {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
@@ -187,7 +187,7 @@ func TestService_Dial(t *testing.T) {
 
 // The handler of c fails at once, so it never has a call in progress.
 func TestService_FailingHandler(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, callers := range []int{1, 4, 100} {
 		onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 			a, b, c := startThree(t, net, nil)

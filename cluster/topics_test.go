@@ -11,7 +11,7 @@ import (
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p"
 	"kith/topic"
 )
@@ -68,7 +68,7 @@ func TestTopics_InvalidAllowTopics(t *testing.T) {
 
 // Of 20 members, most pairs have no session for gossip.
 func TestTopics_SessionsCloseAfterUse(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var names []string
 		for i := range 20 {

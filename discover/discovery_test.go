@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"kith/discover/internal/v4"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -171,7 +171,7 @@ func TestStart_ListenAddress(t *testing.T) {
 }
 
 func TestDiscovery_Store(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	path := filepath.Join(t.TempDir(), "nodes")
 	synctest.Test(t, func(t *testing.T) {
 		a := newMemNet()

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -44,7 +44,7 @@ func TestDiscovery_TwoNodes(t *testing.T) {
 // All nodes know only the first one, and a tenth of all packets is lost. With KITH_LONG=1 there are
 // 50 nodes instead of 12, which takes longer because the signatures are real.
 func TestDiscovery_ManyNodesWithLoss(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	number := 12
 	if os.Getenv("KITH_LONG") != "" {
 		number = 50
@@ -103,7 +103,7 @@ func TestNodes_PausesWithoutNewNodes(t *testing.T) {
 }
 
 func TestDiscovery_BootNodeWithName(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	quiet := slog.New(slog.DiscardHandler)
 	x, y := &Discovery{ListenAddr: "127.0.0.1:0", Logger: quiet}, &Discovery{ListenAddr: "127.0.0.1:0", Logger: quiet}
 	if err := x.Start(node.NewLocalV4(key(t, 1))); err != nil {
@@ -125,7 +125,7 @@ func TestDiscovery_BootNodeWithName(t *testing.T) {
 }
 
 func TestDiscovery_FiftyNodesDiscv5(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const size = 50
 	synctest.Test(t, func(t *testing.T) {
 		a := newMemNet()
@@ -191,7 +191,7 @@ func TestDiscovery_MixedVersions(t *testing.T) {
 
 // Other nodes report its address to a node that does not know it, and can then find the node.
 func TestDiscovery_LearnsOwnAddress(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, v := range []Versions{V4, V5} {
 		synctest.Test(t, func(t *testing.T) {
 			a := newMemNet()

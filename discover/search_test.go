@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -72,7 +72,7 @@ func packetRate(all []*finder, d time.Duration) float64 {
 
 // Without KITH_LONG=1 the nodes use only discv5, because discv4 signs each packet.
 func TestSearch_NetworkOfTwentySettles(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	versions := V5
 	if os.Getenv("KITH_LONG") != "" {
 		versions = Both

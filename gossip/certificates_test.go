@@ -12,7 +12,7 @@ import (
 
 	"kith/cert"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
 
@@ -136,7 +136,7 @@ func TestCertificates_UnknownAuthority(t *testing.T) {
 // A renewed certificate reaches all members before the old one expires. A node without a valid one
 // is no longer a member.
 func TestCertificates_Renewal(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	runCertified(t, 5, 3*time.Hour, func(r *rig, o *issuer, ca *cert.CA) {
 		events := r.nodes[0].watch(r.t)
 		for range 3 {

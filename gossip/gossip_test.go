@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p/p2ptest"
 )
@@ -172,7 +172,7 @@ func TestLongPartition(t *testing.T) {
 }
 
 func TestLoss(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	net := wan()
 	net.Loss = 0.2
 	runCluster(t, 10, net, func(t *testing.T, r *rig) {

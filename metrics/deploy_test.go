@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 const (
@@ -47,7 +47,7 @@ func TestDeploy_MetricsExist(t *testing.T) {
 }
 
 func TestDeploy_PromtoolAcceptsRules(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	promtool(t, "", "check", "rules", rulesFile)
 	t.Chdir("../deploy/prometheus")
 	promtool(t, "", strings.Fields("promtool test rules kith.test.yml")[1:]...) // as in docs/OPERATIONS.md

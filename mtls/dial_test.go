@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
@@ -51,7 +51,7 @@ func TestDial_IPv6(t *testing.T) {
 }
 
 func TestDial_Errors(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	w, other := newWorld(t), newWorld(t)
 	a, b, foreign := w.transport("a"), w.transport("b"), other.transport("x")
 	n, _ := listen(t, b)

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p"
 )
 
@@ -101,7 +101,7 @@ func TestEndChannel_ReleasesCallersOnBothSides(t *testing.T) {
 // A peer of an earlier version skips the end frame. What it sends is neither kept nor counted, and
 // it never has to wait.
 func TestEndChannel_PeerThatDoesNotKnowIt(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, old := pipe(t, w.transport("a"), w.transport("old"))

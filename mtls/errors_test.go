@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // noFiles is a Network whose listeners fail a few times for lack of file descriptors.
@@ -55,7 +55,7 @@ func TestListen_TooManyOpenFiles(t *testing.T) {
 
 // Our port and the order in which addresses fail differ each time, but the text does not.
 func TestDial_SameTextEachTime(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	w := newWorld(t)
 	a, b := w.transport("a"), w.transport("b")
 	n, _ := listen(t, b)

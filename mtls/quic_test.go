@@ -18,14 +18,14 @@ import (
 	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
 
 // This also works if TCP is blocked or switched off.
 func TestQUIC_CarriesEverything(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	w := newWorld(t)
 	t.Run("TCP is blocked", func(t *testing.T) {
 		b := w.transport("b")
@@ -533,7 +533,7 @@ func TestQUIC_CancelledDialEnds(t *testing.T) {
 
 // The socket of a listener outlives many dials, so it must not keep those that were cancelled.
 func TestQUIC_CancelledDialIsReleased(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	a := newWorld(t).transport("a")
 	listen(t, a)
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")

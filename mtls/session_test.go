@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p"
 )
 
@@ -267,7 +267,7 @@ func TestKeepalive_EndsSessionAfterSevenSeconds(t *testing.T) {
 
 // This is the case even after it was busy.
 func TestSession_TwoGoroutinesWhenIdle(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	w := newWorld(t)
 	a, b := w.transport("a"), w.transport("b")
 	a.NoQUIC, b.NoQUIC = true, true

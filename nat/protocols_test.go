@@ -17,7 +17,7 @@ import (
 	"time"
 	"unicode"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // mapOnce adds, renews and removes a mapping. It returns the external address and the router's
@@ -57,7 +57,7 @@ func retryTimeouts(call func() (lease, error)) (l lease, err error) {
 }
 
 func TestProtocols(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const mapped = "TCP 30303:127.0.0.1:30303"
 	const mappedNext = "TCP 30303:127.0.0.9:30303 TCP 30304:127.0.0.1:1 TCP 30305:127.0.0.1:30303"
 	inUse := func(f *fakeRouter) { f.mapped["TCP 30303"], f.mapped["TCP 30304"] = "127.0.0.9:30303", "127.0.0.1:1" }
@@ -200,7 +200,7 @@ func TestMap_OneProtocol(t *testing.T) {
 // A router that supports only NAT-PMP responds to PCP with an error, and the reverse. It does not
 // count as found.
 func TestSearch_WrongVersion(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for version, s := range map[byte]func(*fakeRouter) search{1: pcpOf, 2: pmpOf} {
 		f := newFakeRouter(t, quirks{version: version}, external)
 		ctx, stop := context.WithCancel(t.Context())
@@ -218,7 +218,7 @@ func TestSearch_WrongVersion(t *testing.T) {
 
 // A router that responds slowly is asked for a mapping only once.
 func TestAdd_SlowRouter(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, of := range []func(netip.AddrPort) router{
 		func(at netip.AddrPort) router { return pcpRouter{at} },
 		func(at netip.AddrPort) router { return pmpRouter{at} },

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -369,7 +369,7 @@ func TestAutodial_ResolvesNamesEveryTime(t *testing.T) {
 
 // The delay between dials doubles, and is longer if the node has given a reason.
 func TestAutodial_BackOffOfFoundNodes(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	full := func(s *p2p.Server) { s.MaxPeers = 1 }
 	other := wait()
 	other.Name = "other"

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/rlpx"
 )
@@ -21,7 +21,7 @@ import (
 // Two nodes dial each other at random times. Exactly one session must begin, and it must stay,
 // whichever node has the smaller id.
 func TestCrossingDials_OneSessionStays(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, tt := range []struct {
 		name     string
 		start    func(*testing.T, *crossingNode)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"kith/crypto"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -285,7 +285,7 @@ func TestNetwork_FillsAllSlots(t *testing.T) {
 }
 
 func TestNetwork_RecoversFromAnOutage(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const n = 12
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 		servers := startNetwork(t, nw, n)

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -255,7 +255,7 @@ func tokens(mu *sync.Mutex, all map[*p2p.Peer]string) p2p.Protocol {
 // and restarts. Afterwards both must use the same session, and it must be a direct one if there is
 // a direct way.
 func TestRelay_BothSidesUseTheSameSession(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for seed := range uint64(500) {
 		synctest.Test(t, func(t *testing.T) { crossPaths(t, seed) })
 		if t.Failed() {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"kith/crypto"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -485,7 +485,7 @@ func TestRLPx_DisconnectInAllForms(t *testing.T) {
 
 // Unknown nodes must not be able to fill the log, whatever the Policy.
 func TestRLPx_UnknownPeersAreNotLoggedOnDemand(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	var log logBuffer
 	s := startRLPx(t, 1, func(s *p2p.Server) { s.Policy, s.Logger = p2p.OnDemand, log.logger(slog.LevelInfo) })
 	conn, err := net.Dial("tcp", s.Addr().String())

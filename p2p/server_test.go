@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"kith/crypto"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -508,7 +508,7 @@ func TestClose_LogsStuckRuns(t *testing.T) {
 }
 
 func TestServer_ReleasesEverythingAfterSessions(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 		const times = 10_000
 		b := server(t, nw, "b", nil)

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/net/nettest"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
 )
 
 func TestConn_Nettest(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, session := range []string{"direct", "plain", "self", "tls", "resumable direct", "resumable tls"} {
 		for _, dialler := range []bool{true, false} {
 			t.Run(session+map[bool]string{true: " from the dialling side", false: " from the accepting side"}[dialler], func(t *testing.T) {

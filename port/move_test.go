@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -116,7 +116,7 @@ func (g *gate) set(closed bool) {
 // Calls run in both directions while the sessions change between a relay and a direct way. Only
 // while a direct session closes there are no calls on it.
 func TestClient_MovesWithoutLosingACall(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for seed := range uint64(2) {
 		synctest.Test(t, func(t *testing.T) { moveBackAndForth(t, seed) })
 		if t.Failed() {

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -83,7 +83,7 @@ func innermost(err error) error {
 
 // The handler does not pass its context on.
 func TestNested_AllCallsEnd(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, test := range []struct{ members, calls, depth int }{
 		{2, 300, 3},
 		{2, 300, 50},
@@ -195,7 +195,7 @@ func TestNested_FixedWorkers(t *testing.T) {
 
 // A job may take much longer than nestedWait. Calls of this node that are answered do not matter.
 func TestNested_SlowHandlersRejectNothing(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := &Mux{Workers: 2}
 		var clients []*Client

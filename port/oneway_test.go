@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
 
 func TestSend_Order(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onAllSessions(t, func(t *testing.T, connect func(*Mux, uint16) *Client) {
 		m := new(Mux)
 		sizes := []int{0, 1, 100, 20_000, 5, 300_000, 1, 2 << 20, 7, firstSendWindow, 9}

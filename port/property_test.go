@@ -12,14 +12,14 @@ import (
 
 	"pgregory.net/rapid"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // Sessions reject messages and callers cancel at random. Still, each reply must belong to its
 // request, no request may run twice, one-way messages must arrive in order and without gaps, and
 // all memory must be released.
 func TestPort_RandomWorkload(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		w := workload{
 			callers:  rapid.IntRange(1, 8).Draw(rt, "callers"),

@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
 
 func TestRequest_AllSizes(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	onAllSessions(t, func(t *testing.T, connect func(*Mux, uint16) *Client) {
 		m := new(Mux)
 		handle(t, m, 8080, Request, echo)

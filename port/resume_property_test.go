@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
@@ -121,7 +121,7 @@ func (x *cutter) dial(t *testing.T, number uint16) *Conn {
 // Sessions are cut at random bytes in both directions, also while connections are resumed. Each byte and each
 // kind of end must arrive once and in order, and nothing may remain afterwards.
 func TestResume_RandomCuts(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	lost := make(map[kind]int)
 	for seed := range *resumeSeeds {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -266,7 +266,7 @@ func TestServe_LongCallKeepsSession(t *testing.T) {
 
 // Callers change what they have sent, as soon as the call returns.
 func TestHandler_MayKeepMessages(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	sizes := []int{64, MaxUnreliable, 10_000, 100_000, 1_000_000}
 	for mode := Send; mode <= Unreliable; mode++ {
 		t.Run(mode.String(), func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
@@ -49,7 +49,7 @@ func callOften(t *testing.T, c *Client) {
 
 // Whatever a handler does on the goroutine of the session's reader, other calls are answered.
 func TestSingle_Handlers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	stuck := make(chan struct{})
 	var back atomic.Pointer[Client]
 	c, near, far, server := singleCaller(t, func(ctx context.Context, m *Message) ([]byte, error) {
@@ -135,7 +135,7 @@ func TestSingle_End(t *testing.T) {
 
 // More callers at once turn off the mode for single calls, and each gets its own reply.
 func TestSingle_ThenSeveral(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	c, _, _, _ := singleCaller(t, echo)
 	for callers := range 5 {
 		var all sync.WaitGroup

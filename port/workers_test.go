@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
 
@@ -76,7 +76,7 @@ func liveMemory() int {
 
 // At most 2 MiB are used in all modes without a reply, even if the peer continues to send.
 func TestPool_StuckHandlerUsesLittleMemory(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const most = 2 << 20
 	for _, test := range []struct {
 		mode    Mode

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestPing_IdleSession(t *testing.T) {
@@ -132,7 +132,7 @@ func TestPong_PeerDoesNotRead(t *testing.T) {
 // Over TCP, the system's buffers take some pongs before we are blocked. The pings must need no
 // memory, and messages after them must still arrive.
 func TestPong_PeerDoesNotReadTCP(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const pings = 100_000
 	ca, cb := tcpPair(t)
 	a, b := NewSession(ca), NewSession(cb)

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // Messages arrive complete, and those of each sender in order.
@@ -163,7 +163,7 @@ func TestAppendMessage_TooLarge(t *testing.T) {
 }
 
 func TestWriteMsg_TooLargeDoesNotBlockOthers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, b, as, bs := sessionPair(t)
 		got := make(chan int)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 	"kith/script"
@@ -80,7 +80,7 @@ func startHostile(t *testing.T, shape func(p *script.Program), names ...string) 
 }
 
 func TestCall_HostileHandlers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const stopped = "handler failed: the handler was stopped: it ran for too long without a break|" + // on a slow machine the caller may time out first:
 		"no answer in time"
 	const memory = "out of memory|exceeded its memory limit|too large|invalid array|invalid string length|invalid repeat count|string too long"
@@ -160,7 +160,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 // A loop is interrupted shortly before its caller gives up, so that the caller receives the reason.
 // On a slow machine this may need several attempts.
 func TestCall_LoopEndsBeforeCallerGivesUp(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits.Turn = time.Hour }, "loop")
 	for limit := time.Now().Add(timeout); ; {
 		_, err := request(t, peer, r.node, uint16(first), "", time.Second)
@@ -225,7 +225,7 @@ func TestCall_OutOfMemoryAffectsOneVM(t *testing.T) {
 
 // A built-in function that cannot be interrupted makes the calls of its VM fail, with the reason.
 func TestCall_EndlessBuiltinAffectsOneVM(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits.Turn = 2 * time.Second }, "never", "builtin")
 	failed := make(chan error, 1)
 	go func() {
@@ -312,7 +312,7 @@ start().then(async (p2p) => {
 
 // With KITH_LONG set, the test uses a million calls.
 func TestCall_NoMemoryLeak(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	calls := 30_000
 	switch {
 	case os.Getenv("KITH_LONG") != "":

@@ -3,7 +3,7 @@ package script_test
 import (
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
 
@@ -61,7 +61,7 @@ start().then(async (p2p) => {
 
 // A script that creates a client for every call does not reach a session's limit of open ports.
 func TestClient_ForgottenClientsMakeRoom(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	r, _ := withPeer(t, `exports.handle = (reply, msg) => msg`, `
 for (let i = 0; i < 2000; i++) {
   const c = await p2p.connect(p2p.id(), 1, 60000);

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 	"kith/script"
@@ -288,7 +288,7 @@ func TestListen_InterruptedUpload(t *testing.T) {
 
 // The time of a loop is real, so this test uses no virtual time.
 func TestListen_EndlessLoop(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	r, dial := dialScript(t, `exports.handle = async (c) => { await c.read(); for (;;); }`, func(p *script.Program) { p.Limits.Turn = 3 * time.Second })
 	c := dial()
 	defer c.Close()

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/port"
 	"kith/script"
 )
@@ -23,7 +23,7 @@ func newHandler(t *testing.T, text, export string) *script.Handler {
 }
 
 func TestHandler_Handle(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	h := newHandler(t, `
 let calls = 0;
 exports.handle = async (reply, msg) => {

@@ -12,14 +12,14 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/script"
 )
 
 // Each script exits by itself and prints want.
 func TestP2PNat_OneNode(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const handler = `
 exports.echo = async (reply, msg) => { reply.reply(msg) };
 exports.returns = (reply, msg) => msg;

@@ -15,13 +15,13 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/script"
 )
 
 // The programs in testdata/node, some with packages from npm, print the same in Node.js.
 func TestNodeJS(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("SKIP node: no tool")
@@ -80,7 +80,7 @@ func TestNodeJS(t *testing.T) {
 // TestNodeJS_Options runs the programs in testdata/options, which try each option of crypto, fs and
 // fetch, and compares their lines with those of Node.js.
 func TestNodeJS_Options(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("SKIP node: no tool")

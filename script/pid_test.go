@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/script"
 )
 
@@ -40,7 +40,7 @@ start().then(async (p2p) => {
 }
 
 func TestOpenPid(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, c := range []struct{ name, body, out, err string }{
 		{"nested openPid", `console.log(openPid(1, "./nest.js", "f"))`, "8589934593\n4294967297\n", ""},
 		{"circular openPid", `try { openPid(1, "./circle1.js", "f") } catch (e) { console.log(e.message.includes("VM 1 is loading a file that waits for VM 2") || e.message) }`, "true\n", ""},

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/script"
 )
 
 func TestProgram_ExitStatus(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const node = preamble + `start().then((p2p) => { `
 	for _, c := range []struct {
 		name, script string

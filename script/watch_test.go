@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/script"
 )
 
@@ -38,7 +38,7 @@ func waitReply(t *testing.T, r *testProgram, b *cluster.Node, want string) {
 }
 
 func TestWatch(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	r, b := withPeer(t, `exports.handle = async (reply, msg) => { if (msg.length) { console.log("begun"); await new Promise((r) => setTimeout(r, 2000)) } return require("./words").word }`,
 		`console.log("ready")`, func(p *script.Program) {
 			p.Watch = true
@@ -91,7 +91,7 @@ func TestWatch_Off(t *testing.T) {
 
 // An open connection keeps the old code, and the next one gets the new code.
 func TestWatch_Connections(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const handler = `exports.handle = async (c) => { await c.write("one"); await c.read(); await c.write("old") }`
 	r, dial := dialScript(t, handler, func(p *script.Program) { p.Watch = true })
 	read := func(c net.Conn) string {

@@ -15,7 +15,7 @@ import (
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/topic"
@@ -188,7 +188,7 @@ func stuckOn(host int, cutOff bool) func(*testing.T, testbed) func() {
 }
 
 func TestAccept_StuckReader(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	inBothNetworks(t, func(t *testing.T, open bool) {
 		alone := floodTime(t, open, func(*testing.T, testbed) func() {
 			time.Sleep(time.Second)
@@ -259,7 +259,7 @@ func burst(t *testing.T, net testbed, count int, subs ...*topic.Subscription) {
 
 // Full logs of all these streams would be eight times the budget.
 func TestAccept_BudgetOfManyStreams(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	inBothNetworks(t, func(t *testing.T, open bool) {
 		synctest.Test(t, func(t *testing.T) {
 			net := newTestbed(t, open, 3, floodHub)

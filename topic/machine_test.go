@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
 func TestMachine_LimitOfStreams(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	m, now := newMachine(false, time.Now()), time.Second
 	m.setMembers(nil, now)
 	publish := func(name string) error {

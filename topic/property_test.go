@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/topic"
 )
@@ -27,7 +27,7 @@ var propertySeeds = flag.Int("seeds", 3, "number of seeds of TestProperty; KITH_
 //
 //	go test ./topic -seeds 300 -run 'TestProperty/open/seed=17$' -count 10
 func TestProperty(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	seeds := *propertySeeds
 	if os.Getenv("KITH_LONG") != "" {
 		seeds = 300

@@ -28,14 +28,14 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // TestAdvice runs the scripts in testdata/advice. Each provokes problems with certificates, keys or lists,
 // runs the commands that Kith suggests with "follow", and checks that they have helped. The test fails if
 // the source code has such a command that no script has followed.
 func TestAdvice(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("SKIP openssl: no tool")

@@ -18,13 +18,13 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/internal/manual"
 	"kith/internal/safetext"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // The commands in the manual work as they are written there, one example after the other. Addresses are
 // replaced by free ones, and the command is not built again.
 func TestDocs_Commands(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	machines := example(t, "docs/CLUSTERS.md#without-invitations") + "cd ../one\n" +
 		example(t, "docs/CERTIFICATES.md#renew-certificates:2") + example(t, "docs/CERTIFICATES.md#extend-the-ca") +
 		example(t, "docs/CLUSTERS.md#revoke-a-node")
@@ -81,7 +81,7 @@ func exampleFile(t *testing.T, name string) string {
 
 // With each configuration in the manual, node a starts and calls b.
 func TestDocs_Configurations(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for id, dir := range map[string]string{"docs/CONFIG.md#configuration": "pki", "docs/CERTIFICATES.md#renew-certificates": "."} {
 		t.Run(id, func(t *testing.T) {
 			t.Parallel()
@@ -94,7 +94,7 @@ func TestDocs_Configurations(t *testing.T) {
 
 // Commands print what the manual shows, except for numbers and the parts that it omits.
 func TestDocs_Output(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const invalid = `{"ca_cert_file": "ca.pem",
 		"cert_file": "a.crt",
 		"key_file": "a.key",
@@ -131,7 +131,7 @@ func TestDocs_Output(t *testing.T) {
 
 // The list that the commands create is served by DNS, and read again.
 func TestDocs_DNS(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	address, stop, err := serveZone(filepath.Join(dir, "nodes.zone"))
@@ -148,7 +148,7 @@ func TestDocs_DNS(t *testing.T) {
 
 // Prometheus scrapes two members with the configuration of the manual, and loads the rules.
 func TestDocs_Prometheus(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("SKIP prometheus: no tool")
 	}
@@ -174,7 +174,7 @@ func TestDocs_Prometheus(t *testing.T) {
 
 // The request of the manual opens a connection for messages.
 func TestDocs_LocalSocket(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("SKIP python3: no tool")
 	}
@@ -210,7 +210,7 @@ const firstMember = "pub$ kith init --name pub && kith up -c pub.json &\n"
 
 // The program joins with an invitation and calls its service, and then the command calls it from another member.
 func TestDocs_ReadmeProgram(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	here, err := os.Getwd()
 	if err != nil {
@@ -226,7 +226,7 @@ pub$ until kith ports | grep -q upper; do sleep 0.1; done`, 1)
 
 // A worker of a fleet receives a job by its key, and publishes the result.
 func TestDocs_Workers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	config := "mkdir worker\n" + saveProgram("worker/worker.json", example(t, "docs/GROUPS.md#a-fleet-of-workers"))
 	transcript := strings.Replace(example(t, "docs/GROUPS.md#a-fleet-of-workers:2"), "pub$ kith call",
@@ -238,7 +238,7 @@ func TestDocs_Workers(t *testing.T) {
 
 // The examples of the page, one after the other, are one script.
 func TestDocs_Scripts(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	serve, handler, _ := strings.Cut(example(t, "docs/JAVASCRIPT.md#handlers"), "// echo.js")
 	script := example(t, "docs/JAVASCRIPT.md#start-a-node") + serve + example(t, "docs/JAVASCRIPT.md#connections") +

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // The transcripts of the manual work on machines that share no file.
 func TestDocs_Invitations(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	for name, test := range map[string]struct{ transcript, want string }{
 		"readme": {example(t, "README.md#add-a-second-machine"), `(?s)Joined as laptop; 2 members.*pub`},

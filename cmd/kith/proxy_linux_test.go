@@ -16,12 +16,12 @@ import (
 	"testing"
 
 	"kith/internal/safetext"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // The examples of the manual work with curl, git and ssh. Member app1 runs the proxy, and db1 the services.
 func TestDocs_Proxy(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, tool := range []string{"curl", "git", "ssh", "/usr/sbin/sshd", "nc.openbsd"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("SKIP " + tool + ": no tool")

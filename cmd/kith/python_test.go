@@ -5,14 +5,14 @@ import (
 	"os/exec"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 const pythonDir = "../../examples/python"
 
 // The client in Python shows that the protocol of docs/LOCAL.md is complete.
 func TestPython(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip("SKIP python: no python3")
@@ -21,7 +21,7 @@ func TestPython(t *testing.T) {
 }
 
 func TestPython_Types(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	pyright, err := exec.LookPath("pyright")
 	if err != nil {
 		t.Skip("SKIP types: no pyright")

@@ -25,7 +25,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/dnsdisc"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // programs are the commands of the scripts that this test binary runs.
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) { testscript.Main(m, programs) }
 
 // Each file in testdata/script is a session in a shell.
 func TestScripts(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	examples, err := filepath.Abs(examplesDir)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/crypto"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // keyForms returns a private key in the forms in which users keep it in variables.
@@ -120,7 +120,7 @@ func TestSecrets_GoAPI(t *testing.T) {
 }
 
 func TestSecrets_Commands(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	dir, forms := t.TempDir(), keyForms(t)
 	run := func(secret string, args ...string) string {

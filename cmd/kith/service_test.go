@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // Both commands that run nodes can be services of systemd with Type=notify.
 func TestServices_NotifySystemd(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	dir := t.TempDir()
 	kith := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("kith", args...)
@@ -40,7 +40,7 @@ func TestServices_NotifySystemd(t *testing.T) {
 
 // The service says why it waits, starts when its certificate is valid, and can be stopped in both states.
 func TestService_WaitsForTheClock(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	dir := cert.Dir{Path: t.TempDir()}
 	if _, err := dir.CreateCA(cert.CAOptions{}); err != nil {
 		t.Fatal(err)

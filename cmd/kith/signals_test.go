@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/exit"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func (n *localNode) signal(t *testing.T, signals ...os.Signal) {
@@ -32,7 +32,7 @@ func TestSignals_StopNode(t *testing.T) {
 }
 
 func TestSignals_Ignored(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	n := newLocalCluster(t, "a").start(t, "a", "--ignore-signals")
 	c := n.connect(t)
 	for range 2 { // the second ones would terminate any other command at once

@@ -12,7 +12,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/output"
 	"kith/gossip/sim"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func simulate(t *testing.T, ctx context.Context, seed uint64) (doc simDoc, err error) {
@@ -28,7 +28,7 @@ func simulate(t *testing.T, ctx context.Context, seed uint64) (doc simDoc, err e
 }
 
 func TestSim_Hash(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	a, err := simulate(t, t.Context(), 7)
 	b, err2 := simulate(t, t.Context(), 7)
 	c, err3 := simulate(t, t.Context(), 8)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // topicShell has functions for the scripts below.
@@ -27,7 +27,7 @@ ends() { code=0; wait $1 || code=$?; [ $code = $2 ] || { echo "exit code $code, 
 `
 
 func TestTopics_SuspendedSubscriber(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	runExample(t, topicShell+`up a; up b; up c
 		kith --node b sub t --count 20000 >b.out & subB=$!
@@ -46,7 +46,7 @@ func TestTopics_SuspendedSubscriber(t *testing.T) {
 }
 
 func TestTopics_Failures(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	runExample(t, topicShell+`up a
 		# A reader that is stuck gets a gap, and one that has ended stops the command.
@@ -92,7 +92,7 @@ func TestTopics_Failures(t *testing.T) {
 }
 
 func TestDocs_Topics(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	t.Parallel()
 	start, _, _ := strings.Cut(example(t, "docs/JAVASCRIPT.md#start-a-node"), "await p2p.start_port")
 	script := start + example(t, "docs/TOPICS.md#javascript") + "await p2p.close();"

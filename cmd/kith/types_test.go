@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/script"
 )
 
@@ -26,7 +26,7 @@ var (
 // Everything that the type declarations contain must exist: global variables, modules, their
 // exports and the methods of classes.
 func TestTypes_Exist(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	var text strings.Builder
 	want := 0
 	check := func(what, expression string) {
@@ -73,7 +73,7 @@ func TestTypes_Exist(t *testing.T) {
 
 // The TypeScript compiler must accept the examples.
 func TestTypes_Examples(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	if _, err := exec.LookPath("tsc"); err != nil {
 		t.Skip("SKIP types: no tsc")
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func mustJoin(t *testing.T, peers ...string) *chat {
@@ -23,7 +23,7 @@ func mustJoin(t *testing.T, peers ...string) *chat {
 
 // Alice and Carol are connected only through Bob. Alice writes before the connections exist.
 func TestChat_LinesAreForwarded(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	bob := mustJoin(t).server.Self().String()

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func fine(*Report) error { return nil }
@@ -40,7 +40,7 @@ func TestCrash_MixedProfiles(t *testing.T) {
 func first(n int) (who []int) { return Every(n, 0, 1) }
 
 func TestPartition_Heals(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, n := range shortOrLong([]int{50}, []int{50, 200, 1000}) {
 		for _, loss := range []float64{0, 0.2} {
 			for _, last := range shortOrLong([]time.Duration{5 * time.Second, 30 * time.Second}, []time.Duration{5 * time.Second, 30 * time.Second, 200 * time.Second, time.Hour}) {
@@ -98,7 +98,7 @@ func TestGhosts_ManyDeaths(t *testing.T) {
 // A node that sleeps while others die and the cluster doubles knows other observers than those that
 // have voted. It must still accept the verdicts.
 func TestPause_WhileClusterDoubles(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for seed := range uint64(40) {
 		young := Every(120, 60, 1)
 		s := &Scenario{Nodes: 120, Seed: seed + 1, Length: 6 * time.Minute, Steps: []Step{
@@ -149,7 +149,7 @@ func TestFlapping(t *testing.T) {
 }
 
 func TestHostile_Liars(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, k := range []int{1, 2, 3} {
 		s, err := Named("liars", shortOrLong(50, 200), Fast, 120)
 		if err != nil {
@@ -163,7 +163,7 @@ func TestHostile_Liars(t *testing.T) {
 // A member that notifies all others of their own death can neither hide real deaths nor keep the
 // others busy with refutations.
 func TestHostile_AccuserHidesNoDeath(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	n := shortOrLong(30, 100)
 	liar, dead := pick(0, n), []int{pick(1, n), pick(2, n), pick(3, n)}
 	s := &Scenario{Nodes: n, Seed: 1, Length: 2 * time.Minute, Steps: []Step{{At: 10 * time.Second, Do: Accuse, Who: []int{liar}, With: Every(n, 0, 1)}}}
@@ -179,7 +179,7 @@ func TestHostile_AccuserHidesNoDeath(t *testing.T) {
 }
 
 func TestHostile_InventedMembers(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	n := shortOrLong(50, 200)
 	for k, seed := range []uint64{1, 2, 3} {
 		victims := []int{0, pick(1, n), pick(2, n)}
@@ -223,7 +223,7 @@ func TestAsymmetricFaults(t *testing.T) {
 
 // The sides of a partition still find each other, even if their seed has died.
 func TestPartition_ForDays(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, n := range shortOrLong([]int{3}, []int{3, 10, 50}) {
 		last := 50 * time.Hour
 		s := &Scenario{Nodes: n, Seed: 1, Length: last + 5*time.Minute, Steps: []Step{
@@ -237,7 +237,7 @@ func TestPartition_ForDays(t *testing.T) {
 // The partition heals just when the observers on each side reach their verdicts, which then spread
 // with the signs of life. In some runs a node dies when the partition begins, unknown to one side.
 func TestPartition_EndsAtVerdict(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, n := range shortOrLong([]int{50}, []int{50, 200}) {
 		for _, last := range []float64{5, 5.5, 6, 7, 8, 9, 12} {
 			for _, dies := range []bool{false, true} {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // In these tests the first nodes are public, and all others are behind routers: some pairs connect
@@ -21,7 +21,7 @@ func relayFails(length time.Duration) (steps []Step) {
 }
 
 func TestRouters_RelayFails(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, n := range []int{15, 40} {
 		for _, direct := range []float64{0, 0.5} {
 			for _, loss := range []float64{0, 0.05} {
@@ -40,7 +40,7 @@ func TestRouters_RelayFails(t *testing.T) {
 // Without any relay, nodes with direct connections stay alive for each other. They also reach the
 // others, through common neighbours.
 func TestRouters_OnlyRelayFails(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, n := range []int{15, 40} {
 		s := &Scenario{Nodes: n, Seed: 1, Relays: 1, Direct: 0.6, Length: time.Hour, Steps: relayFails(time.Hour)}
 		run(t, "one relay", s, func(r *Report) error {

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // The monitor's counts must match the nodes' tables.
 func TestNamed(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, k := range Kinds() {
 		s, err := Named(k.Name, 30, Fast, 60)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // The limits in these tests are the project's targets. The one-way latency is up to 100 ms unless a
@@ -98,7 +98,7 @@ func TestSilentCrash(t *testing.T) {
 // After 20 rounds nodes have few heartbeats, and one observer may expect much longer intervals than
 // the others.
 func TestSilentCrash_NewCluster(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for p, limits := range silentLimits {
 		for _, n := range shortOrLong([]int{50}, []int{50, 200}) {
 			for _, loss := range shortOrLong([]float64{0.2}, []float64{0, 0.05, 0.2, 0.4}) {
@@ -113,7 +113,7 @@ func TestSilentCrash_NewCluster(t *testing.T) {
 
 // A new node may observe one that has just died, and the other observers wait for its vote.
 func TestSilentCrash_BetweenJoins(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for seed := range shortOrLong[uint64](3, 12) {
 		s, err := Named("churn", 100, Fast, 120)
 		if err != nil {
@@ -233,7 +233,7 @@ func checkBytes(r *Report, limit float64) error {
 // 1 % of the nodes restart each minute, half after a kill and half after a silent crash. The cost
 // is highest if they stay away until all know, 20 s with the fast profile.
 func TestBytes_Churn(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, c := range []struct {
 		p     Profile
 		away  time.Duration
@@ -299,7 +299,7 @@ func TestLeave_AfterChange(t *testing.T) {
 }
 
 func TestTenThousandNodes(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(14 << 30)) // they need 13 GB; this limits the garbage
 	for _, c := range []struct {
 		loss  float64

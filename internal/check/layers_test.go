@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // layers has the layer of each package. A package imports packages of lower layers and
@@ -37,7 +37,7 @@ var layers = map[string]int{
 	"kith/internal/pkcs8":          0,
 	"kith/internal/safetext":       0,
 	"kith/internal/secret":         0,
-	"kith/internal/slow":           0,
+	"kith/internal/tier":           0,
 	"kith/internal/smallsort":      0,
 	"kith/internal/sockerr":        0,
 	"kith/internal/textfile":       0,
@@ -170,7 +170,7 @@ func TestModules_AreFew(t *testing.T) {
 
 // A program that uses only p2p links neither QUIC nor a command line parser.
 func TestProgramSize_OpenNetwork(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const maxPackages, maxBytes = 10, 5 << 20
 	const program = "kith/examples/foobar"
 	var external []string
@@ -190,7 +190,7 @@ func TestProgramSize_OpenNetwork(t *testing.T) {
 // A node of a private cluster does not use the elliptic curve of open networks, and the
 // build tag nosecp256k1 leaves its tables out.
 func TestProgramSize_Cluster(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const program = "../../bench/weight/programs/cluster/main.go"
 	for tags, limit := range map[string]int64{"": 10.5e6, "nosecp256k1": 9.7e6} {
 		if size := binarySize(t, program, tags); size > limit {

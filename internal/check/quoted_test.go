@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"kith/internal/manual"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 var (
@@ -60,7 +60,7 @@ func TestManual_QuotedCommandsAreTested(t *testing.T) {
 var goDoc = map[string]string{"go doc kith/cluster.Node": "type Node struct", "go doc kith/p2p/p2ptest": "func Test"}
 
 func TestManual_GoDoc(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for command, want := range goDoc {
 		out, err := exec.Command("go", strings.Fields(command)[1:]...).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), want) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 
 // The lower limits hold however slow the machine is, as long as each member sends one probe.
 func TestMeasure(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	c, err := measure(t.Context(), plan{Members: 2, Time: 3 * time.Second}, hashicorp, t.TempDir())
 	if err != nil {
 		t.Fatal(err)

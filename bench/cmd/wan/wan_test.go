@@ -11,7 +11,7 @@ import (
 
 	"kith/bench/load"
 	"kith/bench/report"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 
 // A request on a new connection needs at least two round trips, so it has passed the link.
 func TestMeasure(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	s, results := settings{rounds: 1, only: regexp.MustCompile("^test tcp$")}, make(map[string][]float64)
 	if err := s.measure(t.Context(), cases[len(cases)-1], 0, t.TempDir(), results); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ import (
 	"kith/cert"
 	"kith/gossip"
 	"kith/internal/invite"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
@@ -536,7 +536,7 @@ func TestDesk_Extend(t *testing.T) {
 
 // A worker with an empty disk has a new key at each start.
 func TestDesk_ForgetsFleets(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withListRig(t, func(r *listRig) {
 		const restarts = 1000
 		a, b := r.office("a"), r.office("b")

@@ -17,7 +17,7 @@ import (
 
 	"kith/cert"
 	"kith/gossip"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 )
@@ -177,7 +177,7 @@ func (m *rigMember) leaf() *x509.Certificate { return m.certs.Current().Leaf }
 // Members renew their certificates again and again, without a warning. The one with the key of the
 // CA renews its own.
 func TestRenewal_ManyInARow(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		all := []*rigMember{r.member("signer", true), r.member("a", false), r.member("b", false)}
 		began, first := time.Now(), all[1].leaf()
@@ -206,7 +206,7 @@ func TestRenewal_ManyInARow(t *testing.T) {
 }
 
 func TestRenewal_Revoked(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		signer, a := r.member("signer", true), r.member("a", false)
 		time.Sleep(lifetime) // a has renewed its certificate, which the CA does not know
@@ -229,7 +229,7 @@ func TestRenewal_Revoked(t *testing.T) {
 }
 
 func TestRenewal_Expired(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		a := r.member("a", false)
 		before := a.leaf()
@@ -399,7 +399,7 @@ func TestSigner_OtherClock(t *testing.T) {
 
 // Repeated requests cost no signatures, and all members together get a limited number.
 func TestSigner_Flood(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		m := r.member("signer", true)
 		due := time.Now().Add(lifetime * 2 / 3)
@@ -455,7 +455,7 @@ func TestRenewal_OneRequestPerSecond(t *testing.T) {
 }
 
 func TestNewSigner_Errors(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		m := r.member("a", false)
 		write := func(name, text string) string {

@@ -11,7 +11,7 @@ import (
 	"kith/discover/internal/overlay"
 	"kith/discover/internal/table"
 	"kith/discover/internal/v4"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/rlp"
 )
@@ -19,7 +19,7 @@ import (
 // A node sends at most as many bytes to forged addresses as it receives from them, plus 64 KiB and
 // 256 bytes a second.
 func TestRequests_NoAmplification(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for name, m := range map[string]message{
 		"ping": &v4.Ping{}, "findnode": &v4.FindNode{}, "enrrequest": &v4.RecordRequest{},
 	} {

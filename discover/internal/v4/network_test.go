@@ -12,7 +12,7 @@ import (
 	"kith/discover/internal/overlay"
 	"kith/discover/internal/table"
 	"kith/discover/internal/v4"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -119,7 +119,7 @@ func (w *world) lookups(n int) (near, solved float64) {
 }
 
 func TestNetwork_LossAndChurn(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, c := range []struct {
 		name string
 		loss float64
@@ -238,7 +238,7 @@ func (g *attackers) share(h *host) (walked, shared float64) {
 // With any number of keys in a single network, an attacker gets only a small share of the table,
 // and with many networks hardly more than his share of all nodes.
 func TestNetwork_EclipseAttack(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	n := size()
 	for _, c := range []struct {
 		name           string

@@ -9,7 +9,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -231,7 +231,7 @@ func (s *starvedSim) allCount(living int) bool {
 
 // A hundred nodes start at once on a fifth of a core.
 func TestLag_OverloadDoesNotFeedItself(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const nodes, slowness, end = 100, 5, 90 * time.Second
 	for seed := range uint64(shortOrLong(1, 10)) {
 		staggered := newStarvedSim(t, seed, nodes, slowness).start(800*time.Millisecond, end)

@@ -9,7 +9,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -147,7 +147,7 @@ func TestOnLost(t *testing.T) {
 // One public member, which does not relay, is all that connects 39 behind routers. Random members can
 // rarely ping for others, so each node asks its peers.
 func TestProbe_OnlyOnePublicMember(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	s := newSim(t, 1, 40, fastConfig())
 	begin := s.Make
 	s.Make = func(x *simNode, self wire.Record, seeds []string, rng *rand.Rand) (*Machine, error) {

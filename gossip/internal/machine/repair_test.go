@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kith/gossip/internal/wire"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // A node compares its table when it differs from a peer's, but not while news is arriving, and at
@@ -156,7 +156,7 @@ func TestRepair_UnrequestedDataIsIgnored(t *testing.T) {
 
 // A bucket may hold more rows than a message, if a member has chosen its ids accordingly.
 func TestRepair_DigestsFitIntoMessage(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	s := newCluster(t, 3)
 	m := s.Nodes[1].Machine
 	m.notary = trustingNotary{}

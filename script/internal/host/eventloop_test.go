@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/script/internal/js"
 )
 
@@ -228,7 +228,7 @@ func TestFifo(t *testing.T) {
 }
 
 func TestTurn_TimeLimit(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	v, r := start(t, Config{Limits: Limits{Turn: time.Second}})
 	begun := time.Now()
 	_, err := eval(v, "function spin() { for (;;) ; } spin()")
@@ -265,7 +265,7 @@ func TestTurn_Deadline(t *testing.T) {
 
 // Each script fails with one error that contains the reason and the place. The VM still works.
 func TestTurn_HostileScripts(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	const inMain, inTurn = true, false
 	for _, test := range []struct {
 		name, script string
@@ -375,7 +375,7 @@ func TestTurn_HostileErrorListeners(t *testing.T) {
 
 // The watchdog stops the engine, which is then replaced.
 func TestTurn_EndlessBuiltin(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	v, r := start(t, Config{Limits: Limits{Turn: 10 * time.Millisecond}, Logger: quiet()})
 	_, err := eval(v, "[].indexOf.call({ length: 2 ** 53 }, 1)")
 	if !errors.Is(err, js.ErrInterrupted) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-	"kith/internal/slow"
+	"kith/internal/tier"
 	"kith/script/internal/js"
 )
 
@@ -264,7 +264,7 @@ func TestClose_InterruptsScript(t *testing.T) {
 }
 
 func TestVM_NoMemoryLeak(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	v, r := start(t, Config{Limits: Limits{Queue: 16}})
 	dir := write(t, map[string]string{"a.js": "exports.n = 1"})
 	if _, err := eval(v, `globalThis.n = 0; globalThis.handle = async (msg) => {

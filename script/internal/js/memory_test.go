@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // Only the garbage collector finds garbage in cycles.
@@ -45,7 +45,7 @@ func heap() int {
 }
 
 func TestVM_NoMemoryLeak(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	calls := 200_000
 	switch {
 	case os.Getenv("KITH_LONG") != "":

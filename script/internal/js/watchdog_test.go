@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestInterrupt(t *testing.T) {
@@ -31,7 +31,7 @@ func TestInterrupt(t *testing.T) {
 
 // An interruption passes through Go functions, and scripts cannot catch it there.
 func TestInterrupt_InGoFunction(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	vm := newVM(t, Limits{})
 	vm.Do(func() error {
 		return vm.Global().Set("call", vm.Func("call", 1, func(_ Value, args []Value) (Value, error) {
@@ -132,7 +132,7 @@ var hostileScripts = []struct {
 
 // Every script stops with the expected error, if any, and the VM can be used or replaced.
 func TestWatchdog_HostileScripts(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	limits := Limits{Memory: 16 << 20, Stack: 256 << 10}
 	if raced {
 		limits.Memory = 4 << 20 // filling more takes too long
@@ -184,7 +184,7 @@ func runHostile(vm *VM, src string, jobs bool, limit time.Duration) error {
 // The Go function takes longer than the deadline and gracePeriod. The watchdog must still stop the
 // engine afterwards.
 func TestWatchdog_AfterSlowGoFunction(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	vm := newVM(t, Limits{})
 	slow := vm.Func("slow", 0, func(Value, []Value) (Value, error) {
 		for !vm.watchdogHasFired() {

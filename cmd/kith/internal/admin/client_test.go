@@ -10,12 +10,12 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 // Otherwise kith leave would stop the only node that happens to answer.
 func TestFind_CountsNodeThatDoesNotAnswer(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	shortDir(t)
 	open(t, newFake("a"), "")
 	stopped, err := net.Listen("unix", filepath.Join(admin.Dir(), "b.sock"))

@@ -18,7 +18,7 @@ import (
 	"text/tabwriter"
 
 	"kith/cert"
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 var (
@@ -94,7 +94,7 @@ func countRounds() int {
 }
 
 func TestFaults(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	s := newSeries(t)
 	var running sync.WaitGroup
 	free := make(chan struct{}, lanes)

@@ -14,7 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestCopy_Sizes(t *testing.T) {
@@ -73,7 +73,7 @@ func TestCopy_DirectoryNeedsRecursive(t *testing.T) {
 
 // The tree has more entries than a window, and several batches.
 func TestCopy_Tree(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		files := tree{"d/empty": "/", "d/link": "->../outside", "d/absolute": "->/etc/passwd", "d/.x.part": "no partial file"}
 		for i := range window + 100 {
@@ -136,7 +136,7 @@ func TestCopy_Resumes(t *testing.T) {
 // Wherever the connection breaks, no file under its name is wrong, and both another attempt and the same
 // command complete the copy in the same place.
 func TestCopy_InterruptedAnywhere(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		files := tree{"a": random(1, 70_000), "b/c": random(2, 9000), "b/d/e": "", "b/l": "->c", "z": random(3, 5000)}
 		create(t, filepath.Join(r.from, "d"), files)
@@ -226,7 +226,7 @@ func TestCopy_DirectoryChanges(t *testing.T) {
 }
 
 func TestCopy_TargetChanges(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for name, change := range map[string]func(to string) error{
 		"moved":             func(to string) error { return os.Rename(to, to+".moved") },
 		"directory moved":   func(to string) error { return os.Rename(to+"/d/sub", to+"/d/moved") },
@@ -254,7 +254,7 @@ func TestCopy_TargetChanges(t *testing.T) {
 }
 
 func TestCopy_TwoToOneName(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	for _, source := range []string{"d/a", "d"} {
 		t.Run(source, func(t *testing.T) {
 			t.Parallel()

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func (r *rig) list(path string) ([]Entry, error) {
@@ -92,7 +92,7 @@ func TestList(t *testing.T) {
 }
 
 func TestList_Limit(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	r := newRig(t, false)
 	create(t, r.from, tree{"0": ""})
 	add := func(first, last int) {

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"kith/internal/slow"
+	"kith/internal/tier"
 )
 
 func TestBuild_DistIsUpToDate(t *testing.T) {
-	slow.Test(t)
+	tier.Slow(t)
 	if _, err := exec.LookPath("npm"); err != nil {
 		t.Skip("SKIP build: no npm")
 	}
