@@ -1,0 +1,34 @@
+#!/bin/sh
+# integration.sh [FLAG…] runs the tests that are marked with tier.Integration, and passes the flags to go test.
+# integration.sh -list prints the package, the name and the tier of every test in the main module instead.
+set -eu
+cd "$(dirname "$0")/.."
+
+# The files are read as text, so that the list also has the tests that a build constraint excludes.
+# shellcheck disable=SC2016 # the program of awk
+list() {
+	find . -type d ! -name . \( -name '.*' -o -name node_modules -o -name testdata -o -exec test -f '{}/go.mod' ';' \) -prune \
+		-o -name '*_test.go' -exec awk '
+			function flush() { if (name != "") print dir, name, tier; name = "" }
+			/^func / { flush() }
+			/^func (Test|Fuzz)[A-Za-z0-9_]*\([a-z_]+ \*testing\.[TF]\)/ {
+				dir = FILENAME; sub(/\/[^\/]*$/, "", dir)
+				name = $2; sub(/\(.*/, "", name)
+				tier = "default"
+			}
+			/^\ttier\.Integration\(/ { tier = "integration" }
+			END { flush() }' '{}' + | sort
+}
+
+if [ "${1:-}" = -list ]; then
+	list
+	exit
+fi
+
+marked=$(list | grep ' integration$')
+packages=$(echo "$marked" | cut -d ' ' -f 1 | uniq)
+names=$(echo "$marked" | cut -d ' ' -f 2 | sort -u | paste -s -d '|' -)
+
+# The test cache does not notice a change in another program, hence -count=1. These tests mostly wait, hence -p 4.
+# shellcheck disable=SC2086 # one argument for each package
+KITH_INTEGRATION=1 exec go test -count=1 -p 4 -timeout 30m -run "^($names)\$" "$@" $packages
