@@ -11,7 +11,7 @@ import (
 )
 
 func TestDir_Passphrase(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	d := Dir{Path: t.TempDir()}
 	ca := must[*CA](t)(d.CreateCA(CAOptions{Passphrase: "Grüße 1"}))
 	if _, err := d.Issue(NodeOptions{Name: "a"}); !errors.Is(err, ErrEncrypted) {
@@ -40,7 +40,7 @@ func TestDir_Passphrase(t *testing.T) {
 }
 
 func TestOpenSSL_EncryptedKeys(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	o := newOpenSSL(t)
 	key := newKey(t, P256)
 	if err := os.WriteFile(filepath.Join(o.dir, "ours"), must[[]byte](t)(encryptKey(key, "secret")), 0o600); err != nil {

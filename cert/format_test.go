@@ -49,7 +49,7 @@ func (o openssl) follow(err error, file, want string) (copied string) {
 
 // The file "it's $x" shows that the commands quote their paths.
 func TestOpenSSL_SuggestedCommandsConvertFiles(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const pass, legacy = " -passout pass:secret", " -provider default -provider legacy"
 	for _, c := range []struct{ field, make, want string }{
 		{"Cert", "openssl x509 -in a.crt -outform der", "DER, a certificate"},
@@ -85,6 +85,7 @@ func TestOpenSSL_SuggestedCommandsConvertFiles(t *testing.T) {
 }
 
 func TestOpenSSL_SuggestedCommandConvertsList(t *testing.T) {
+	tier.Integration(t)
 	o := newOpenSSL(t)
 	must[*CA](t)(Dir{Path: o.dir}.CreateCA(CAOptions{}))
 	o.run("crl -in ca.crl -outform der -out list")
@@ -95,7 +96,7 @@ func TestOpenSSL_SuggestedCommandConvertsList(t *testing.T) {
 }
 
 func TestOpenSSL_UnsupportedEncryptionIsNamed(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const legacy = " -provider default -provider legacy"
 	for _, c := range []struct{ make, want string }{
 		{"ec -aes256", "the traditional format of OpenSSL (DEK-Info: AES-256-CBC)"},

@@ -57,7 +57,7 @@ func (o openssl) files(name string) *Files {
 }
 
 func TestOpenSSL_VerifiesCertificates(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, ca := range []Kind{Ed25519, P256, P384} {
 		for _, node := range []Kind{Ed25519, P256, P384} {
 			t.Run(ca.String()+" "+node.String(), func(t *testing.T) {
@@ -94,6 +94,7 @@ func TestOpenSSL_VerifiesCertificates(t *testing.T) {
 }
 
 func TestOpenSSL_VerifiesSignatures(t *testing.T) {
+	tier.Integration(t)
 	for kind, command := range map[Kind]string{
 		Ed25519: "pkeyutl -verify -rawin -certin -inkey a.crt -in msg -sigfile sig",
 		P256:    "dgst -sha256 -verify a.pub -signature sig msg",
@@ -142,7 +143,7 @@ func (o openssl) makeNode(name, newkey, extensions string) {
 }
 
 func TestLoad_OpenSSLCertificates(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	o := newOpenSSL(t)
 	for kind, newkey := range newkeys {
 		o.run("req -x509 " + newkey + " -nodes -keyout ca" + kind + ".key -out ca" + kind + ".pem -subj /CN=ours -days 30")
@@ -176,7 +177,7 @@ func TestLoad_OpenSSLCertificates(t *testing.T) {
 }
 
 func TestLoad_OpenSSLExtensions(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, c := range []struct {
 		name, extensions string
 		want             Reason
@@ -201,6 +202,7 @@ func TestLoad_OpenSSLExtensions(t *testing.T) {
 
 // Other openssl commands write other formats of keys and certificates.
 func TestLoad_OpenSSLFormats(t *testing.T) {
+	tier.Integration(t)
 	o := newOpenSSL(t)
 	o.run("ecparam -name prime256v1 -genkey -out ca.key") // EC PARAMETERS, then EC PRIVATE KEY
 	o.run("req -x509 -new -key ca.key -out ca.pem -subj /CN=ours -days 30")
@@ -234,7 +236,7 @@ func TestLoad_OpenSSLFormats(t *testing.T) {
 }
 
 func TestLoad_OpenSSLRevocationList(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	o := newOpenSSL(t)
 	o.makeCA(newkeys["RSA-2048"])
 	o.write("index.txt", "")
@@ -278,6 +280,7 @@ func TestLoad_OpenSSLRevocationList(t *testing.T) {
 }
 
 func TestLoad_OpenSSLIntermediate(t *testing.T) {
+	tier.Integration(t)
 	o := newOpenSSL(t)
 	o.makeCA(newkeys["P-384"])
 	o.makeNode("sub", newkeys["P-256"], "basicConstraints=critical,CA:TRUE,pathlen:0\nkeyUsage=keyCertSign,cRLSign\nsubjectKeyIdentifier=hash\n")

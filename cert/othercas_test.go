@@ -54,7 +54,7 @@ func (o *otherCA) next(list []byte, plain bool, revoked ...string) {
 }
 
 func TestOtherCAs_OpenSSL(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for name, config := range map[string]string{"version 1": "", "distribution point": "crlnumber=number\ncrl_extensions=scoped\n"} {
 		t.Run(name, func(t *testing.T) {
 			o := newOpenSSL(t)
@@ -90,7 +90,7 @@ func TestOtherCAs_OpenSSL(t *testing.T) {
 }
 
 func TestOtherCAs_EasyRSA(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	program, err := exec.LookPath("easyrsa")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/share/easy-rsa/easyrsa"); err != nil { // Debian
@@ -155,7 +155,7 @@ func startVault(t *testing.T) func(method, path string, args map[string]any) []b
 
 // Vault's usual layout: an intermediate issues the certificates, and serves its list in DER.
 func TestOtherCAs_Vault(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	request := startVault(t)
 	type args = map[string]any
 	post := func(path string, a args) func(field string) string {

@@ -13,7 +13,8 @@ import (
 )
 
 func TestAdvertise_ObservedAddresses(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	for _, test := range []struct{ name, all, loopback string }{{"IPv4", "0.0.0.0", "127.0.0.1"}, {"IPv6", "::", "::1"}} {
 		t.Run(test.name, func(t *testing.T) {
 			l, err := net.Listen("tcp", net.JoinHostPort(test.loopback, "0"))
@@ -46,7 +47,8 @@ func TestAdvertise_ObservedAddresses(t *testing.T) {
 }
 
 func TestAdvertise_ConfiguredAddresses(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	dir := testCerts(t)
 	n := onSockets(dir, "a", "0.0.0.0")
 	n.Advertise = []string{"a.example:38080", "192.0.2.7:38080"}

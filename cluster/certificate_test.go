@@ -101,7 +101,8 @@ func TestReload(t *testing.T) {
 
 // A node that cannot use its new certificate must still reject revoked members.
 func TestReload_RevocationWithAnotherKey(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
 	b := start(t, onSockets(onOtherMachine(t, dir, "b"), "b", "127.0.0.1", a.Addr().String()))

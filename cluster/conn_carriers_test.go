@@ -15,7 +15,7 @@ import (
 
 // A connection behaves like one over TCP, whatever carries the session.
 func TestConn_Carriers(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, carrier := range []string{"tcp", "quic", "relay"} {
 		t.Run(carrier, func(t *testing.T) {
 			a, b := withCarrier(t, carrier)

@@ -61,7 +61,7 @@ const settleTime = 45*time.Second + time.Second/7
 
 // The steps share a cluster, because its handshakes take most of the time.
 func TestNode_IdleCost(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	withSimCluster(t, 1, 14, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(settleTime)
 		wantOnlyHeartbeats(t, c)

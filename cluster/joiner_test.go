@@ -91,7 +91,7 @@ func fleetSize() int {
 }
 
 func TestJoiner_FiftyWorkersAtOnce(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		w.net.setConditions(time.Millisecond, time.Millisecond, 0)
 		token, began := w.pub.invite(named("worker-*")), time.Now()

@@ -240,7 +240,7 @@ func TestMembership_Partition(t *testing.T) {
 }
 
 func TestMembership_OneWayPartition(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		c.isolate(t, lossy, c.all[:len(c.all)/2], time.Minute, func(away, rest []*machine) {
 			for _, from := range away {
@@ -280,7 +280,7 @@ func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration
 
 // A node with a longer heartbeat interval does not count as dead.
 func TestMembership_MixedProfiles(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	mixed := func(n *cluster.Node, i int) {
 		if i%2 == 1 {
 			n.Profile = cluster.Seed()

@@ -321,7 +321,7 @@ func TestRequest_DuringPartition(t *testing.T) {
 // that retry once, at the same node or the next, lose no request. The e2e tests do the same with
 // processes.
 func TestRequest_DuringRollingRestart(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	serve := func(n *cluster.Node, i int) {
 		if i == 0 {
 			return // the caller

@@ -96,7 +96,7 @@ func TestProblems_OneMember(t *testing.T) {
 }
 
 func TestProblems_SeveralMembers(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, c := range []struct {
 		name string
 		gone []int
@@ -128,7 +128,7 @@ func TestProblems_SeveralMembers(t *testing.T) {
 }
 
 func TestProblems_CutOff(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, size := range []int{3, 6, 12} {
 		withSimCluster(t, 1, size, nil, func(t *testing.T, c *simCluster) {
 			time.Sleep(20 * time.Second)
@@ -197,7 +197,7 @@ func TestProblems_NotJoined(t *testing.T) {
 
 // Lost packets cause no problem, except that members are suspect for a moment.
 func TestProblems_PacketLoss(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		for range 10 * 60 {
 			time.Sleep(time.Second)

@@ -39,7 +39,8 @@ func TestProtocols_CustomWithBuiltinNamesStart(t *testing.T) {
 // The members a and b do not listen, so c has to relay between them. compat/ has the same test with
 // nodes of each release.
 func TestProtocols_CustomRelay(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	for name, test := range map[string]struct {
 		a, b, c []uint   // the versions of each member's custom protocol
 		want    []string // what a receives

@@ -160,7 +160,7 @@ func TestReach_LastMessage(t *testing.T) {
 
 // The first call to a member without a session must not wait for a timeout, whatever the routers do.
 func TestReach_FirstReply(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const roundTrip = 60 * time.Millisecond // at most, see behindRouters
 	for _, test := range []struct {
 		name    string

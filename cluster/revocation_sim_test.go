@@ -166,7 +166,7 @@ func (s *revocationSim) wrong() error {
 
 // Once the network has healed, no member accepts a revoked node, and all accept the others.
 func TestRevoke_Property(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	seeds := uint64(2)
 	if long() {
 		seeds = 100
@@ -218,7 +218,7 @@ func (s *revocationSim) checkSessions() {
 
 // The time includes the two seconds until the first member notices the file.
 func TestRevoke_Reaches50Members(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	withSimCluster(t, 1, 0, nil, func(t *testing.T, c *simCluster) {
 		dir, victim := cert.Dir{Path: t.TempDir()}, must(c.ca.Issue(cert.NodeOptions{Name: "x"}))
 		c.configure = func(n *cluster.Node, i int) {

@@ -16,7 +16,8 @@ import (
 // One list on one member is enough: all members reject the revoked node, also after a restart with
 // the old files.
 func TestRevoke_OneMemberHasTheList(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	dir := testCerts(t)
 	log, logC := new(logBuffer), new(logBuffer)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
@@ -67,7 +68,7 @@ var otherListProtocol = []p2p.Protocol{{Name: "kith-crl", Version: 99, Length: 1
 
 // A node spreads the list that revokes it, because it may be the only one that has the file.
 func TestRevoke_Self(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))
@@ -82,7 +83,7 @@ func TestRevoke_Self(t *testing.T) {
 
 // A node that does not receive the list learns the reason from the end of its session.
 func TestRevoke_NodeWithoutTheList(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	dir := testCerts(t)
 	a := start(t, onSockets(dir, "a", "127.0.0.1"))

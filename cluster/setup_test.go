@@ -17,6 +17,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
@@ -24,7 +25,10 @@ import (
 // Most tests use onLAN, which is fast and has no certificates. Those about certificates and
 // addresses use real sockets (onSockets), and those about speed and reliability a simCluster.
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	tier.RaiseParallelism()
+	goleak.VerifyTestMain(m)
+}
 
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 

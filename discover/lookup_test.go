@@ -125,7 +125,7 @@ func TestDiscovery_BootNodeWithName(t *testing.T) {
 }
 
 func TestDiscovery_FiftyNodesDiscv5(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const size = 50
 	synctest.Test(t, func(t *testing.T) {
 		a := newMemNet()

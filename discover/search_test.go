@@ -72,7 +72,7 @@ func packetRate(all []*finder, d time.Duration) float64 {
 
 // Without KITH_LONG=1 the nodes use only discv5, because discv4 signs each packet.
 func TestSearch_NetworkOfTwentySettles(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	versions := V5
 	if os.Getenv("KITH_LONG") != "" {
 		versions = Both

@@ -13,6 +13,7 @@ import (
 
 	"kith/crypto"
 	"kith/dnsdisc"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -80,6 +81,7 @@ func TestHostile_LinkLoop(t *testing.T) {
 // A list links to many lists, and each of these to many more. Together they get no more lookups
 // than the list that links to them.
 func TestHostile_LinkFlood(t *testing.T) {
+	tier.Slow(t)
 	virtual(t, func(t *testing.T, d *dns) {
 		var links []dnsdisc.URL
 		for i := range 16 {

@@ -101,7 +101,7 @@ func TestNodes(t *testing.T) {
 
 // A server with Policy Fill connects to all members, one with OnDemand only to its neighbours.
 func TestNodes_FillSlots(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const members = 30
 	for _, policy := range []p2p.Policy{p2p.Fill, p2p.OnDemand} {
 		synctest.Test(t, func(t *testing.T) {

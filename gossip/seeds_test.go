@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/tier"
 )
 
 func TestSeeds_SeedStartsLast(t *testing.T) {
@@ -139,6 +140,7 @@ func TestJoin_FullTable(t *testing.T) {
 
 // A lasting problem is logged at its start and then once an hour.
 func TestSeeds_LogsAbsenceEveryHour(t *testing.T) {
+	tier.Slow(t)
 	var log bytes.Buffer
 	logger := logTo(&log)
 	synctest.Test(t, func(t *testing.T) {

@@ -47,7 +47,7 @@ func TestDeploy_MetricsExist(t *testing.T) {
 }
 
 func TestDeploy_PromtoolAcceptsRules(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	promtool(t, "", "check", "rules", rulesFile)
 	t.Chdir("../deploy/prometheus")
 	promtool(t, "", strings.Fields("promtool test rules kith.test.yml")[1:]...) // as in docs/OPERATIONS.md
@@ -55,6 +55,7 @@ func TestDeploy_PromtoolAcceptsRules(t *testing.T) {
 
 // Prometheus can evaluate every expression of the dashboard: promtool accepts them as rules.
 func TestDeploy_DashboardExpressions(t *testing.T) {
+	tier.Integration(t)
 	var dashboard struct {
 		Panels []struct {
 			ID      int

@@ -16,6 +16,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/tier"
 	"kith/metrics"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -174,6 +175,7 @@ func promtool(t *testing.T, input string, args ...string) {
 }
 
 func TestMetrics_PromtoolAcceptsThem(t *testing.T) {
+	tier.Integration(t)
 	text := live(t)
 	for _, line := range []string{
 		`kith_certificate_expiry_timestamp_seconds{whose="first"} `,

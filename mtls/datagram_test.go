@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/tier"
 	"kith/p2p"
 )
 
@@ -194,6 +195,7 @@ func TestDatagrams_UDPBlocked(t *testing.T) {
 // quic-go never reduces the size of its packets, so the connection is replaced when the path, for
 // example through a tunnel, no longer carries them.
 func TestDatagrams_PathShrinks(t *testing.T) {
+	tier.Slow(t)
 	for side, name := range []string{"dialling side", "accepting side"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

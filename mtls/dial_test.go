@@ -51,7 +51,8 @@ func TestDial_IPv6(t *testing.T) {
 }
 
 func TestDial_Errors(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	w, other := newWorld(t), newWorld(t)
 	a, b, foreign := w.transport("a"), w.transport("b"), other.transport("x")
 	n, _ := listen(t, b)

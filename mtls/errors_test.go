@@ -55,7 +55,8 @@ func TestListen_TooManyOpenFiles(t *testing.T) {
 
 // Our port and the order in which addresses fail differ each time, but the text does not.
 func TestDial_SameTextEachTime(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	w := newWorld(t)
 	a, b := w.transport("a"), w.transport("b")
 	n, _ := listen(t, b)

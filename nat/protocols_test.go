@@ -218,7 +218,7 @@ func TestSearch_WrongVersion(t *testing.T) {
 
 // A router that responds slowly is asked for a mapping only once.
 func TestAdd_SlowRouter(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, of := range []func(netip.AddrPort) router{
 		func(at netip.AddrPort) router { return pcpRouter{at} },
 		func(at netip.AddrPort) router { return pmpRouter{at} },

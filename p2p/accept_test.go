@@ -113,7 +113,7 @@ func TestAccept_SlowLoris(t *testing.T) {
 // The server keeps to MaxPendingPeers and MaxPeers, throttles each address, and lets a trusted node
 // connect, at once if it knows the node's address.
 func TestAccept_Flood(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const pending, peers = 20, 10
 	for name, source := range map[string]func(n int) string{
 		"one address": func(int) string { return "203.0.113.7" },

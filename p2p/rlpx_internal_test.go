@@ -194,7 +194,7 @@ func TestClose_WithMisbehavingPeers(t *testing.T) {
 
 // Connections that are rejected but stay open must not use up the pending handshakes.
 func TestAccept_RejectedFloodDoesNotKeepOutTrustedNodes(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for name, source := range map[string]func(i int) string{
 		"one private address": func(int) string { return "10.9.9.9" },
 		"many":                func(i int) string { return fmt.Sprintf("203.0.%d.%d", i>>8, i&255) },

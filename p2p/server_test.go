@@ -508,7 +508,7 @@ func TestClose_LogsStuckRuns(t *testing.T) {
 }
 
 func TestServer_ReleasesEverythingAfterSessions(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 		const times = 10_000
 		b := server(t, nw, "b", nil)

@@ -17,7 +17,7 @@ import (
 )
 
 func TestConn_Nettest(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, session := range []string{"direct", "plain", "self", "tls", "resumable direct", "resumable tls"} {
 		for _, dialler := range []bool{true, false} {
 			t.Run(session+map[bool]string{true: " from the dialling side", false: " from the accepting side"}[dialler], func(t *testing.T) {

@@ -116,7 +116,7 @@ func (g *gate) set(closed bool) {
 // Calls run in both directions while the sessions change between a relay and a direct way. Only
 // while a direct session closes there are no calls on it.
 func TestClient_MovesWithoutLosingACall(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for seed := range uint64(2) {
 		synctest.Test(t, func(t *testing.T) { moveBackAndForth(t, seed) })
 		if t.Failed() {

@@ -83,7 +83,7 @@ func innermost(err error) error {
 
 // The handler does not pass its context on.
 func TestNested_AllCallsEnd(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, test := range []struct{ members, calls, depth int }{
 		{2, 300, 3},
 		{2, 300, 50},

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"kith/internal/tier"
 )
 
 // A line is a simulated session on which a peer sends to several windows. It delivers messages in
@@ -192,6 +194,7 @@ func TestWindow_SharesTheBudget(t *testing.T) {
 
 // The rules hold whatever the application does. line checks them after each step.
 func TestWindow_Property(t *testing.T) {
+	tier.Slow(t)
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		l := newLine(t, 1<<(17+rng.IntN(14)), time.Duration(1+rng.IntN(200))*time.Millisecond, 1+rng.IntN(30))

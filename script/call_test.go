@@ -80,7 +80,8 @@ func startHostile(t *testing.T, shape func(p *script.Program), names ...string) 
 }
 
 func TestCall_HostileHandlers(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	const stopped = "handler failed: the handler was stopped: it ran for too long without a break|" + // on a slow machine the caller may time out first:
 		"no answer in time"
 	const memory = "out of memory|exceeded its memory limit|too large|invalid array|invalid string length|invalid repeat count|string too long"
@@ -225,7 +226,8 @@ func TestCall_OutOfMemoryAffectsOneVM(t *testing.T) {
 
 // A built-in function that cannot be interrupted makes the calls of its VM fail, with the reason.
 func TestCall_EndlessBuiltinAffectsOneVM(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits.Turn = 2 * time.Second }, "never", "builtin")
 	failed := make(chan error, 1)
 	go func() {
@@ -312,7 +314,7 @@ start().then(async (p2p) => {
 
 // With KITH_LONG set, the test uses a million calls.
 func TestCall_NoMemoryLeak(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	calls := 30_000
 	switch {
 	case os.Getenv("KITH_LONG") != "":

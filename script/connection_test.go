@@ -288,7 +288,8 @@ func TestListen_InterruptedUpload(t *testing.T) {
 
 // The time of a loop is real, so this test uses no virtual time.
 func TestListen_EndlessLoop(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	r, dial := dialScript(t, `exports.handle = async (c) => { await c.read(); for (;;); }`, func(p *script.Program) { p.Limits.Turn = 3 * time.Second })
 	c := dial()
 	defer c.Close()

@@ -23,7 +23,8 @@ func newHandler(t *testing.T, text, export string) *script.Handler {
 }
 
 func TestHandler_Handle(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	h := newHandler(t, `
 let calls = 0;
 exports.handle = async (reply, msg) => {

@@ -21,7 +21,8 @@ import (
 
 // The programs in testdata/node, some with packages from npm, print the same in Node.js.
 func TestNodeJS(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("SKIP node: no tool")
@@ -80,7 +81,8 @@ func TestNodeJS(t *testing.T) {
 // TestNodeJS_Options runs the programs in testdata/options, which try each option of crypto, fs and
 // fetch, and compares their lines with those of Node.js.
 func TestNodeJS_Options(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("SKIP node: no tool")

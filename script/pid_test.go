@@ -40,7 +40,17 @@ start().then(async (p2p) => {
 }
 
 func TestOpenPid(t *testing.T) {
-	tier.Slow(t)
+	testOpenPid(t, false)
+}
+
+func TestOpenPid_Limits(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	testOpenPid(t, true)
+}
+
+// testOpenPid runs either the cases that take seconds to reach a limit, or the others.
+func testOpenPid(t *testing.T, slow bool) {
 	for _, c := range []struct{ name, body, out, err string }{
 		{"nested openPid", `console.log(openPid(1, "./nest.js", "f"))`, "8589934593\n4294967297\n", ""},
 		{"circular openPid", `try { openPid(1, "./circle1.js", "f") } catch (e) { console.log(e.message.includes("VM 1 is loading a file that waits for VM 2") || e.message) }`, "true\n", ""},
@@ -55,6 +65,9 @@ func TestOpenPid(t *testing.T) {
 		{"a loop", `openPid(1, "./esm.mjs", "default"); setTimeout(() => { try { openPid(1, "./loop.js", "f") } catch (e) { console.log(e.message.includes("interrupted") || e.message.includes("deadline") || e.message) } }); setTimeout(() => console.log(openPid(1, "./esm.mjs", "named")))`, "true\n4294967298\n", ""},
 		{"too much memory", `try { openPid(1, "./hog.js", "f") } catch (e) { console.log(e.message.startsWith("openPid: ")) } console.log(openPid(1, "./esm.mjs", "named"))`, "true\n4294967297\n", ""},
 	} {
+		if (c.name == "a loop" || c.name == "too many functions") != slow {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) {
 			dir := files(t,
 				"nest.js", `console.log(require("p2p_pid.js").openPid(2, "./esm.mjs", "named")); exports.f = () => {}`,

@@ -19,6 +19,17 @@ import (
 
 func TestProgram_ExitStatus(t *testing.T) {
 	tier.Slow(t)
+	testExitStatus(t, false)
+}
+
+func TestProgram_ExitStatusAfterLoop(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	testExitStatus(t, true)
+}
+
+// testExitStatus runs either the cases with an endless loop, which wait for the time limit, or the others.
+func testExitStatus(t *testing.T, loops bool) {
 	const node = preamble + `start().then((p2p) => { `
 	for _, c := range []struct {
 		name, script string
@@ -67,10 +78,13 @@ func TestProgram_ExitStatus(t *testing.T) {
 		{"a throw without process", `process = null; throw new Error("boom")`, 1, "", "Uncaught Error: boom"},
 		{"a node in an ES module", `import { P2PNat, p2pConfigDefault } from "native/js_p2p.js"; const p2p = await P2PNat.startP2P(` + goodConfig + `); console.log(p2p.members().length); await p2p.close()`, 0, "1\n", ""},
 	} {
+		if strings.Contains(c.name, "a loop") != loops {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) {
 			r := runProgram(t, nil, "a", files(t, "main.js", c.script)+"/main.js", func(p *script.Program) {
 				p.Args, p.Env, p.Limits = []string{"x", "--y"}, []string{"A=b"}, script.Limits{Turn: time.Hour, Memory: 16 << 20}
-				if strings.Contains(c.name, "a loop") {
+				if loops {
 					p.Limits.Turn = 2 * time.Second
 				}
 			})

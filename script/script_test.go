@@ -16,11 +16,15 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/script"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	tier.RaiseParallelism()
+	goleak.VerifyTestMain(m)
+}
 
 func discardLog() *slog.Logger { return slog.New(slog.DiscardHandler) }
 

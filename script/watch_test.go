@@ -38,7 +38,8 @@ func waitReply(t *testing.T, r *testProgram, b *cluster.Node, want string) {
 }
 
 func TestWatch(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	r, b := withPeer(t, `exports.handle = async (reply, msg) => { if (msg.length) { console.log("begun"); await new Promise((r) => setTimeout(r, 2000)) } return require("./words").word }`,
 		`console.log("ready")`, func(p *script.Program) {
 			p.Watch = true

@@ -98,7 +98,7 @@ func TestGhosts_ManyDeaths(t *testing.T) {
 // A node that sleeps while others die and the cluster doubles knows other observers than those that
 // have voted. It must still accept the verdicts.
 func TestPause_WhileClusterDoubles(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for seed := range uint64(40) {
 		young := Every(120, 60, 1)
 		s := &Scenario{Nodes: 120, Seed: seed + 1, Length: 6 * time.Minute, Steps: []Step{
@@ -149,7 +149,7 @@ func TestFlapping(t *testing.T) {
 }
 
 func TestHostile_Liars(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, k := range []int{1, 2, 3} {
 		s, err := Named("liars", shortOrLong(50, 200), Fast, 120)
 		if err != nil {
@@ -237,7 +237,7 @@ func TestPartition_ForDays(t *testing.T) {
 // The partition heals just when the observers on each side reach their verdicts, which then spread
 // with the signs of life. In some runs a node dies when the partition begins, unknown to one side.
 func TestPartition_EndsAtVerdict(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, n := range shortOrLong([]int{50}, []int{50, 200}) {
 		for _, last := range []float64{5, 5.5, 6, 7, 8, 9, 12} {
 			for _, dies := range []bool{false, true} {

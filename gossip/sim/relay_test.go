@@ -21,7 +21,7 @@ func relayFails(length time.Duration) (steps []Step) {
 }
 
 func TestRouters_RelayFails(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, n := range []int{15, 40} {
 		for _, direct := range []float64{0, 0.5} {
 			for _, loss := range []float64{0, 0.05} {

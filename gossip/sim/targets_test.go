@@ -98,7 +98,7 @@ func TestSilentCrash(t *testing.T) {
 // After 20 rounds nodes have few heartbeats, and one observer may expect much longer intervals than
 // the others.
 func TestSilentCrash_NewCluster(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for p, limits := range silentLimits {
 		for _, n := range shortOrLong([]int{50}, []int{50, 200}) {
 			for _, loss := range shortOrLong([]float64{0.2}, []float64{0, 0.05, 0.2, 0.4}) {
@@ -233,7 +233,7 @@ func checkBytes(r *Report, limit float64) error {
 // 1 % of the nodes restart each minute, half after a kill and half after a silent crash. The cost
 // is highest if they stay away until all know, 20 s with the fast profile.
 func TestBytes_Churn(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, c := range []struct {
 		p     Profile
 		away  time.Duration

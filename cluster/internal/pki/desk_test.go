@@ -536,7 +536,7 @@ func TestDesk_Extend(t *testing.T) {
 
 // A worker with an empty disk has a new key at each start.
 func TestDesk_ForgetsFleets(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	withListRig(t, func(r *listRig) {
 		const restarts = 1000
 		a, b := r.office("a"), r.office("b")

@@ -177,7 +177,7 @@ func (m *rigMember) leaf() *x509.Certificate { return m.certs.Current().Leaf }
 // Members renew their certificates again and again, without a warning. The one with the key of the
 // CA renews its own.
 func TestRenewal_ManyInARow(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		all := []*rigMember{r.member("signer", true), r.member("a", false), r.member("b", false)}
 		began, first := time.Now(), all[1].leaf()
@@ -229,7 +229,7 @@ func TestRenewal_Revoked(t *testing.T) {
 }
 
 func TestRenewal_Expired(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	withRenewalRig(t, func(r *renewalRig) {
 		a := r.member("a", false)
 		before := a.leaf()

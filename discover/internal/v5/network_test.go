@@ -76,7 +76,7 @@ func (c *network) lookup(from *member, target node.ID) (found []table.Contact) {
 // All nodes know only one at the start. Then each looks up another. Requests are sent only once, so
 // with losses many lookups fail.
 func TestNetwork(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const size, lookups = 30, 15
 	for name, c := range map[string]struct {
 		loss  float64
@@ -120,7 +120,7 @@ func TestNetwork(t *testing.T) {
 // Other nodes join and leave for 12 hours. The state of the remaining nodes does not grow, and they
 // still know each other.
 func TestNetwork_HalfADay(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	const size = 8
 	w := &network{Network: sim.New(1), t: t, keys: sim.NewKeys()}
 	boot := w.join()

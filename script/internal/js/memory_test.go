@@ -45,7 +45,7 @@ func heap() int {
 }
 
 func TestVM_NoMemoryLeak(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	calls := 200_000
 	switch {
 	case os.Getenv("KITH_LONG") != "":

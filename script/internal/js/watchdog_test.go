@@ -184,7 +184,7 @@ func runHostile(vm *VM, src string, jobs bool, limit time.Duration) error {
 // The Go function takes longer than the deadline and gracePeriod. The watchdog must still stop the
 // engine afterwards.
 func TestWatchdog_AfterSlowGoFunction(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	vm := newVM(t, Limits{})
 	slow := vm.Func("slow", 0, func(Value, []Value) (Value, error) {
 		for !vm.watchdogHasFired() {

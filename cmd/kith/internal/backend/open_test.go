@@ -15,6 +15,7 @@ import (
 	"kith/cmd/kith/internal/exit"
 	"kith/cmd/kith/internal/opennet"
 	"kith/crypto"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -105,6 +106,7 @@ func TestBackend_OpenNetworkOnly(t *testing.T) {
 
 // The session sends its first ping after a second.
 func TestPing_PeerWithoutPorts(t *testing.T) {
+	tier.Slow(t)
 	key, err := crypto.GenerateKey()
 	if err != nil {
 		t.Fatal(err)

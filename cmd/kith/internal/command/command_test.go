@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"kith/cmd/kith/internal/command"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/port"
 )
@@ -21,6 +22,7 @@ import (
 func sh(script string) command.Handler { return command.Handler{Args: []string{"sh", "-c", script}} }
 
 func TestHandle(t *testing.T) {
+	tier.Integration(t)
 	from := node.Ref{ID: node.ID{1}, Generation: 5}
 	for _, c := range []struct {
 		name, script, data, want, err string
@@ -52,6 +54,7 @@ func TestHandle(t *testing.T) {
 }
 
 func TestHandle_KillsChildren(t *testing.T) {
+	tier.Integration(t)
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -82,6 +85,7 @@ func TestHandle_KillsChildren(t *testing.T) {
 }
 
 func TestHandle_OpenNetwork(t *testing.T) {
+	tier.Integration(t)
 	c := sh(`echo "$KITH_NETWORK $KITH_FROM"`)
 	c.Network = "open"
 	got, err := c.Handle(t.Context(), &port.Message{From: node.Ref{ID: node.ID{0xab}}})
@@ -128,6 +132,7 @@ func TestSlots(t *testing.T) {
 }
 
 func TestHandle_LogsLostMessages(t *testing.T) {
+	tier.Integration(t)
 	var log strings.Builder
 	h := sh("echo disk full >&2; exit 1")
 	h.Losses = &command.Losses{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}

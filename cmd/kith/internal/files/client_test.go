@@ -136,7 +136,7 @@ func TestCopy_Resumes(t *testing.T) {
 // Wherever the connection breaks, no file under its name is wrong, and both another attempt and the same
 // command complete the copy in the same place.
 func TestCopy_InterruptedAnywhere(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		files := tree{"a": random(1, 70_000), "b/c": random(2, 9000), "b/d/e": "", "b/l": "->c", "z": random(3, 5000)}
 		create(t, filepath.Join(r.from, "d"), files)

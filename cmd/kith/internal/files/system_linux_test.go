@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"kith/internal/tier"
 )
 
 func checkModes(t *testing.T, dir string, want map[string]fs.FileMode) {
@@ -77,6 +79,7 @@ func TestPermissions_Partial(t *testing.T) {
 }
 
 func TestPermissions_Owner(t *testing.T) {
+	tier.Integration(t)
 	needRoot(t)
 	r := newRig(t, false)
 	create(t, r.from, tree{"a": "new"})
@@ -129,6 +132,7 @@ func mountTmpfs(t *testing.T, size string) string {
 }
 
 func TestPermissions_ACL(t *testing.T) {
+	tier.Integration(t)
 	r := newRig(t, true)
 	r.from, r.to = mountTmpfs(t, "1m"), mountTmpfs(t, "1m")
 	r.server.Dir = r.to
@@ -147,6 +151,7 @@ func TestPermissions_ACL(t *testing.T) {
 }
 
 func TestCopy_FullDisk(t *testing.T) {
+	tier.Integration(t)
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		if r.to = mountTmpfs(t, "1m"); r.upload {
 			r.server.Dir = r.to

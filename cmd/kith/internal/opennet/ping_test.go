@@ -9,6 +9,7 @@ import (
 
 	"kith/cmd/kith/internal/opennet"
 	"kith/crypto"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/rlpx"
@@ -193,6 +194,7 @@ func TestPing_WrongKey(t *testing.T) {
 }
 
 func TestPing_Timeout(t *testing.T) {
+	tier.Integration(t)
 	for _, test := range []struct {
 		name    string
 		hello   bool

@@ -12,7 +12,7 @@ import (
 )
 
 func TestBuild_DistIsUpToDate(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	if _, err := exec.LookPath("npm"); err != nil {
 		t.Skip("SKIP build: no npm")
 	}
