@@ -75,11 +75,22 @@ func (l *link) closeRefused() {
 	for _, st := range l.openStreams() {
 		if l.refuses(st.svc) {
 			l.closeStream(st, codeNotAllowed, 0, l.refusal())
+			st.closed.Store(uint32(codeNotAllowed)) // a stream that was closed for another reason still takes messages
 		}
 	}
 	for _, c := range l.conns() {
 		c.checkAccess()
 	}
+}
+
+// refuseAssembled answers a request whose caller has lost its access since the first fragment.
+func (l *link) refuseAssembled(c *serverCall) {
+	c.state.Store(serverAnswered)
+	c.recycleRequest()
+	c.releaseBudget()
+	c.freeSlot()
+	l.mux.countRefused(c.stream.svc)
+	l.refuseRequest(c.id, codeNotAllowed, 0, l.refusal())
 }
 
 func (m *Mux) countRefused(s *service) {

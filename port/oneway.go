@@ -156,6 +156,11 @@ func (l *link) addSendFragment(st *serverStream, p []byte) error {
 
 func (l *link) finishSend(st *serverStream) {
 	a, cost := st.partial, st.retained+overhead
+	if !a.discard && code(st.closed.Load()) == codeNotAllowed { // since the first fragment
+		l.mux.countRefused(st.svc)
+		l.abortSend(st)
+		return
+	}
 	st.partial = nil
 	if a.discard {
 		l.returnCredit(&st.window, st.id, cost)

@@ -257,11 +257,17 @@ func (l *link) onRequestMore(f *frame) error {
 		return nil
 	}
 	delete(l.partialRequests, slot)
-	if c := a.call; c != nil {
-		c.buf, c.data = a.buf, a.buf.b
-		c.state.Store(serverQueued)
-		l.received = append(l.received, work{call: c, svc: c.stream.svc})
+	c := a.call
+	if c == nil {
+		return nil
 	}
+	c.buf, c.data = a.buf, a.buf.b
+	if l.refuses(c.stream.svc) { // the stream cannot tell, because the peer may have left it
+		l.refuseAssembled(c)
+		return nil
+	}
+	c.state.Store(serverQueued)
+	l.received = append(l.received, work{call: c, svc: c.stream.svc})
 	return nil
 }
 
