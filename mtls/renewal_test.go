@@ -93,7 +93,10 @@ func TestStillValid_EndsSession(t *testing.T) {
 				}
 				tt.change(f, a)
 				start := time.Now()
-				<-y.Done()
+				select {
+				case <-y.Done():
+				case <-time.After(time.Minute):
+				}
 				if took := time.Since(start); took > defaultPingEvery {
 					t.Errorf("the session ended after %v", took)
 				}

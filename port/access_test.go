@@ -94,7 +94,7 @@ func TestSetAllow_OtherPorts(t *testing.T) {
 
 func TestSetAllow_RenewedWithAnotherName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		running, release := make(chan bool), make(chan struct{})
+		running, release := make(chan bool, 1), make(chan struct{})
 		var renewed atomic.Bool
 		b := &Mux{CallerName: func(*p2p.Peer) string {
 			if renewed.Load() {
@@ -118,7 +118,7 @@ func TestSetAllow_RenewedWithAnotherName(t *testing.T) {
 		<-running
 		renewed.Store(true)
 		time.Sleep(callerEvery + time.Second)
-		if _, err := c.Request(t.Context(), nil); !errors.Is(err, ErrNotAllowed) {
+		if _, err := c.Request(withTimeout(t), nil); !errors.Is(err, ErrNotAllowed) {
 			t.Errorf("Request with a renewed certificate = %v, want ErrNotAllowed", err)
 		}
 		close(release)

@@ -27,19 +27,23 @@ func listen(t testing.TB, m *Mux, number uint16) net.Listener {
 
 // A peer that sends more than it may is disconnected.
 func TestConn_CreditExceeded(t *testing.T) {
-	far := new(Mux)
-	listen(t, far, 80)
-	p := newPair(t, new(Mux), far, 0, 0)
-	p.raw(t, frame{kind: kindOpen, id: 7, port: 80, window: firstWindow})
-	for range firstWindow / 1024 {
-		p.raw(t, frame{kind: kindBytes, id: 7, body: make([]byte, 1024)})
-	}
-	p.settle(t)
-	p.raw(t, frame{kind: kindBytes, id: 7, body: []byte{1}})
-	p.serving.Wait()
-	if p.errB == nil || !strings.Contains(p.errB.Error(), "a connection exceeds the credit") {
-		t.Errorf("the session ended with %v, want a breach", p.errB)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		far := new(Mux)
+		listen(t, far, 80)
+		p := newPair(t, new(Mux), far, 0, 0)
+		p.raw(t, frame{kind: kindOpen, id: 7, port: 80, window: firstWindow})
+		for range firstWindow / 1024 {
+			p.raw(t, frame{kind: kindBytes, id: 7, body: make([]byte, 1024)})
+		}
+		p.settle(t)
+		p.raw(t, frame{kind: kindBytes, id: 7, body: []byte{1}})
+		synctest.Wait()
+		p.session.end(nil)
+		p.serving.Wait()
+		if p.errB == nil || !strings.Contains(p.errB.Error(), "a connection exceeds the credit") {
+			t.Errorf("the session ended with %v, want a breach", p.errB)
+		}
+	})
 }
 
 func TestConn_OpenedTwice(t *testing.T) {

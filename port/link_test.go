@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -55,32 +56,34 @@ func TestLink_BreachEndsSession(t *testing.T) {
 		}, "has not begun"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := new(Mux)
-			release := make(chan struct{})
-			handle(t, m, 1, Request, blockUntil(release))
-			handle(t, m, 2, Send, blockUntil(release))
-			p := newPair(t, new(Mux), m, 0, 0)
-			requests := p.connect(t, 1).current.Load().id
-			sends := p.connect(t, 2).current.Load().id
-			frames := test.frames(requests, sends)
-			if test.want == "" { // a frame of an unknown kind is skipped, an incomplete head is an error
-				p.pipeA.TryPost(uint64(kinds), nil, []byte("a later version"))
-				p.pipeA.TryPost(uint64(kindCredit), nil, []byte("xyz"))
-				test.want = "want at least 8"
-			} else {
-				p.raw(t, frames...)
-			}
-			select {
-			case <-p.b.done:
-			case <-withTimeout(t).Done():
-				t.Fatal("the session is still open")
-			}
-			close(release)
-			p.session.end(nil)
-			p.serving.Wait()
-			if p.errB == nil || !strings.Contains(p.errB.Error(), test.want) || !strings.HasPrefix(p.errB.Error(), "port: ") {
-				t.Errorf("serve = %v, want %q", p.errB, test.want)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				m := new(Mux)
+				release := make(chan struct{})
+				handle(t, m, 1, Request, blockUntil(release))
+				handle(t, m, 2, Send, blockUntil(release))
+				p := newPair(t, new(Mux), m, 0, 0)
+				requests := p.connect(t, 1).current.Load().id
+				sends := p.connect(t, 2).current.Load().id
+				frames := test.frames(requests, sends)
+				if test.want == "" { // a frame of an unknown kind is skipped, an incomplete head is an error
+					p.pipeA.TryPost(uint64(kinds), nil, []byte("a later version"))
+					p.pipeA.TryPost(uint64(kindCredit), nil, []byte("xyz"))
+					test.want = "want at least 8"
+				} else {
+					p.raw(t, frames...)
+				}
+				select {
+				case <-p.b.done:
+				case <-withTimeout(t).Done():
+					t.Error("the session is still open")
+				}
+				close(release)
+				p.session.end(nil)
+				p.serving.Wait()
+				if p.errB == nil || !strings.Contains(p.errB.Error(), test.want) || !strings.HasPrefix(p.errB.Error(), "port: ") {
+					t.Errorf("serve = %v, want %q", p.errB, test.want)
+				}
+			})
 		})
 	}
 }

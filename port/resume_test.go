@@ -204,6 +204,7 @@ func TestResume_PeerStops(t *testing.T) {
 			withOutageRig(t, func(t *testing.T, r *outageRig) {
 				test.stop(r)
 				began := time.Now()
+				r.near.SetReadDeadline(began.Add(2 * test.limit))
 				if wantReadErr(t, r.near, syscall.ECONNRESET, test.want); time.Since(began) > test.limit {
 					t.Errorf("reset after %v, want at most %v", time.Since(began), test.limit)
 				}

@@ -130,6 +130,7 @@ func TestOpen_ViolationsDisconnect(t *testing.T) {
 				sub, n := subscribed(t, h), newNeighbour(t, h)
 				n.offer(2)
 				n.send(records...)
+				n.pipe.Close() // ends Run also if it has accepted the records
 				if err := <-n.done; !errors.Is(err, errViolation) {
 					t.Errorf("Run = %v, want a violation", err)
 				}
