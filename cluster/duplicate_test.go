@@ -14,6 +14,10 @@ import (
 	"kith/gossip"
 )
 
+// errorLevel marks the report of a duplicate in a log. A test that required the absence of its words would go on
+// passing after they have changed.
+const errorLevel = "level=ERROR"
+
 // A copy of a node whose only seed is the original has not joined, and says why.
 func TestDuplicate_FindsItselfAtSeed(t *testing.T) {
 	dir := testCerts(t)
@@ -32,7 +36,7 @@ func TestDuplicate_FindsItselfAtSeed(t *testing.T) {
 	if err.Cause != gossip.SameCertificate || err.Seed != seed || twin.Joined() {
 		t.Errorf("JoinErr = %v, Joined = %v; want another process at %s", err, twin.Joined(), seed)
 	}
-	eventually(t, socketTimeout, "the log names the address and what to do", func() bool { return log.has("level=ERROR", "runs twice", seed, "needs a certificate") })
+	eventually(t, socketTimeout, "the log names the address and what to do", func() bool { return log.has(errorLevel, "runs twice", seed, "needs a certificate") })
 	if a.Err() != nil || !a.Joined() {
 		t.Errorf("the original: Err = %v, Joined = %v", a.Err(), a.Joined())
 	}
@@ -54,7 +58,7 @@ func TestDuplicate_NotReportedForOwnForwardedAddress(t *testing.T) {
 	defer router.Close()
 	loops.Go(func() { forward(&loops, router, n.Addr().String()) })
 	eventually(t, socketTimeout, "the node has joined", n.Joined)
-	if err := n.JoinErr(); err != nil || log.has("runs twice") {
+	if err := n.JoinErr(); err != nil || log.has(errorLevel) {
 		t.Errorf("JoinErr = %v, log:\n%s", err, log)
 	}
 }
@@ -96,7 +100,7 @@ func TestDuplicate_NotReportedForOwnAddressOverQUIC(t *testing.T) {
 	defer router.Close()
 	loops.Go(func() { forwardPackets(router, to) })
 	eventually(t, socketTimeout, "the node has joined", n.Joined)
-	if log.has("runs twice") {
+	if log.has(errorLevel) {
 		t.Errorf("log:\n%s", log)
 	}
 }

@@ -115,8 +115,8 @@ func TestJoin_AcceptsAnotherMinorVersion(t *testing.T) {
 				t.Errorf("the seed has %d members, joined = %v; want 2, true", n, late.Joined())
 			}
 		})
-	if strings.Contains(log, "rejected by the cluster") {
-		t.Errorf("the joining node logged\n%s", log)
+	if strings.Contains(log, "level="+slog.LevelWarn.String()) {
+		t.Errorf("the joining node has logged a warning:\n%s", log)
 	}
 }
 

@@ -82,8 +82,12 @@ func startHostile(t *testing.T, shape func(p *script.Program), names ...string) 
 func TestCall_HostileHandlers(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
+
+	// This text also gives a case its short limit. The case "never" fails if it changes.
+	const unanswered = "no answer in time"
+
 	const stopped = "handler failed: the handler was stopped: it ran for too long without a break|" + // on a slow machine the caller may time out first:
-		"no answer in time"
+		unanswered
 	const memory = "out of memory|exceeded its memory limit|too large|invalid array|invalid string length|invalid repeat count|string too long"
 	cases := []struct{ name, reply, failure string }{ // failure lists possible parts of the error
 		{"throws", "", "handler failed: thrown"},
@@ -107,7 +111,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 		{"throwsOdd", "", "handler failed: "},
 		{"throwsNull", "", "handler failed: "},
 		{"throwsLong", "", "handler failed: yyy"},
-		{"never", "", "no answer in time"},
+		{"never", "", unanswered},
 		{"thenThrows", "", "of then"},
 		{"mangled", "", "not one that a handler was given"},
 		{"mangledMore", "", "not one that a handler was given"},
@@ -129,7 +133,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			limit := timeout
-			if strings.Contains(c.failure, "no answer in time") {
+			if strings.Contains(c.failure, unanswered) {
 				limit = 500 * time.Millisecond
 			}
 			reply, err := request(t, peer, r.node, uint16(first+i), "x", limit)
