@@ -150,7 +150,6 @@ const (
 	inFlight  = "the bulk data in flight, behind which small messages wait"
 	keccak    = "Keccak, which RLPx uses for its MACs"
 	engine    = "the JavaScript engine, which interprets the calls of a VM on one core"
-	codeSize  = "the code of TLS and QUIC, and the table of secp256k1 unless it is omitted"
 )
 
 func requestTargets() []Target {
@@ -324,8 +323,6 @@ func sizeTargets() []Target {
 	return []Target{
 		value("kith/p2p", weight.Case, weight.MB).most(5),
 		value("kith/p2p", weight.Case, weight.Others).most(10),
-		value("kith/cluster", weight.Case, weight.MB).most(9).limit(codeSize),
-		value("kith/cluster nosecp256k1", weight.Case, weight.MB).most(9).limit(codeSize),
 		value("cmd/kith", weight.Case, weight.MB).most(30),
 		value("cmd/kith", weight.Case, weight.Modules).most(18).limit("the Prometheus client and its dependencies"),
 	}

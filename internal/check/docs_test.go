@@ -77,16 +77,6 @@ func testCode(t *testing.T) string {
 	return code.String()
 }
 
-// The README shows the commands that run the demo and the tests on its first screen.
-func TestReadme_StartsWithCommands(t *testing.T) {
-	screen := strings.Join(strings.SplitN(read(t, filepath.Join(root, "README.md")), "\n", 41)[:40], "\n")
-	for _, command := range []string{"go run ./cmd/kith demo", "go test ./..."} {
-		if !strings.Contains(screen, "\n"+command) {
-			t.Errorf("the first 40 lines of the README do not have the command %q", command)
-		}
-	}
-}
-
 func read(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)

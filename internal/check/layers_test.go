@@ -1,22 +1,21 @@
-// Package check tests the repository as a whole: which package may import which, the
-// exported API, the size of programs, and the programs in the documentation.
+// Package check tests the repository as a whole: which package may import which, the exported API, the handling
+// of errors, and the links and commands in the documentation.
+//
+// The command go test repeats a cached result unless a file that the test itself has opened has changed. So these
+// tests read the sources, also where the command go list does the work.
 package check
 
 import (
-	"bytes"
-	"encoding/json"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"kith/internal/tier"
 )
 
 // layers has the layer of each package. A package imports packages of lower layers and
@@ -96,29 +95,6 @@ var exclusive = map[string]string{
 	"github.com/prometheus":        "kith/metrics",
 }
 
-type listed struct {
-	ImportPath string
-	Imports    []string
-	Standard   bool
-}
-
-func goList(t *testing.T, args ...string) []listed {
-	t.Helper()
-	out, err := exec.Command("go", append([]string{"list", "-json=ImportPath,Imports,Standard"}, args...)...).Output()
-	if err != nil {
-		t.Fatalf("go list %v: %v", args, err)
-	}
-	var all []listed
-	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
-		var p listed
-		if err := dec.Decode(&p); err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, p)
-	}
-	return all
-}
-
 // public returns the package to which a package below an internal directory belongs.
 // Packages in the internal directory of the repository belong to none.
 func public(path string) string {
@@ -128,89 +104,39 @@ func public(path string) string {
 	return path
 }
 
+// The test covers the files of all platforms and build tags.
 func TestImports_OnlyLowerLayers(t *testing.T) {
-	for _, p := range goList(t, "kith/...") {
-		home := public(p.ImportPath)
+	eachGoFile(t, func(file string) {
+		name := filepath.ToSlash(file)[len(root)+1:]
+		home := public(path.Join("kith", path.Dir(name)))
 		layer, ok := layers[home]
 		if !ok {
-			t.Errorf("%s has no layer: add it to the map layers", p.ImportPath)
-			continue
+			t.Errorf("%s has no layer: add %s to the map layers", name, home)
+			return
 		}
-		for _, imp := range p.Imports {
+		for _, imp := range importsOf(t, file) {
 			for module, only := range exclusive {
 				if strings.HasPrefix(imp, module) && !slices.Contains(strings.Fields(only), home) {
-					t.Errorf("%s imports %s, which only %s may import", p.ImportPath, imp, only)
+					t.Errorf("%s imports %s, which only %s may import", name, imp, only)
 				}
 			}
-			other := public(imp)
-			if !strings.HasPrefix(imp, "kith/") || other == home {
-				continue
-			}
-			if layers[other] >= layer {
-				t.Errorf("%s (layer %d) imports %s (layer %d)", p.ImportPath, layer, imp, layers[other])
+			if other := public(imp); strings.HasPrefix(imp, "kith/") && other != home && layers[other] >= layer {
+				t.Errorf("%s (layer %d) imports %s (layer %d)", name, layer, imp, layers[other])
 			}
 		}
-	}
-}
-
-func TestModules_AreFew(t *testing.T) {
-	const limit = 18
-	testsOnly := []string{"github.com/rogpeppe/go-internal", "go.uber.org/goleak", "pgregory.net/rapid"}
-	out, err := exec.Command("go", "list", "-m", "-f", "{{if not .Indirect}}{{.Path}}{{end}}", "all").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	direct := slices.DeleteFunc(strings.Fields(string(out)), func(m string) bool {
-		return m == "kith" || slices.Contains(testsOnly, m)
 	})
-	if len(direct) > limit {
-		t.Errorf("%d modules are required directly, want at most %d: %v", len(direct), limit, direct)
-	}
 }
 
-// A program that uses only p2p links neither QUIC nor a command line parser.
-func TestProgramSize_OpenNetwork(t *testing.T) {
-	tier.Slow(t)
-	const maxPackages, maxBytes = 10, 5 << 20
-	const program = "kith/examples/foobar"
-	var external []string
-	for _, p := range goList(t, "-deps", program) {
-		if !p.Standard && !strings.HasPrefix(p.ImportPath, "kith/") {
-			external = append(external, p.ImportPath)
-		}
-	}
-	if len(external) > maxPackages {
-		t.Errorf("%s links %d external packages, want at most %d: %v", program, len(external), maxPackages, external)
-	}
-	if size := binarySize(t, program, ""); size > maxBytes {
-		t.Errorf("%s has %d bytes, want at most %d", program, size, maxBytes)
-	}
-}
-
-// A node of a private cluster does not use the elliptic curve of open networks, and the
-// build tag nosecp256k1 leaves its tables out.
-func TestProgramSize_Cluster(t *testing.T) {
-	tier.Slow(t)
-	const program = "../../bench/weight/programs/cluster/main.go"
-	for tags, limit := range map[string]int64{"": 10.5e6, "nosecp256k1": 9.7e6} {
-		if size := binarySize(t, program, tags); size > limit {
-			t.Errorf("%s with the tags %q has %d bytes, want at most %d", program, tags, size, limit)
-		}
-	}
-}
-
-// binarySize builds a program and returns the size of the stripped binary.
-func binarySize(t *testing.T, program, tags string) int64 {
+func importsOf(t *testing.T, file string) (paths []string) {
 	t.Helper()
-	bin := filepath.Join(t.TempDir(), "program")
-	if out, err := exec.Command("go", "build", "-tags", tags, "-ldflags=-s -w", "-o", bin, program).CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	info, err := os.Stat(bin)
+	f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return info.Size()
+	for _, imp := range f.Imports {
+		paths = append(paths, strings.Trim(imp.Path.Value, `"`))
+	}
+	return paths
 }
 
 func TestFunctions_AreShort(t *testing.T) {
@@ -244,7 +170,8 @@ func eachGoFile(t *testing.T, visit func(path string)) {
 			return err
 		}
 		if d.IsDir() && path != root {
-			if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil || strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" {
+			_, err := os.Stat(filepath.Join(path, "go.mod"))
+			if err == nil || strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules" {
 				return filepath.SkipDir
 			}
 		}
