@@ -19,48 +19,106 @@ var (
 	quotedCommand = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )?(?:kith|go|git|make|sh|sudo|ssh|scp|curl|psql|openssl|base64|apt|" +
 		"systemctl|systemd-creds|journalctl|sysctl|docker|kubectl|promtool|nats-server|avahi-browse|" +
 		"node|npm|npx|pnpm|yarn|tsc|python3|tools/\\w+) [^`]+)`")
-	notTested       = regexp.MustCompile(`[Nn]o test runs`)
-	pageIsNotTested = regexp.MustCompile(`No test runs the commands on this page`)
 
 	// These name a program that Kith works with or is compared with. They are not commands to type.
 	programNames = []string{"ssh -L", "openssl ca"}
 
+	// An exemption has VERSION in place of a version, so that a release need not change it.
+	version = regexp.MustCompile(`\bv\d+\.\d+\.\d+\b`)
+
 	succeedsInScript = regexp.MustCompile(`(?m)^(?:exec|until) .*`)
+	placeholder      = regexp.MustCompile(`\$([A-Z]+)\b`) // $NAME in a script stands for NAME in the manual
 	comment          = regexp.MustCompile(`(?m)^\s*(#|//).*`)
 	nodeFlag         = regexp.MustCompile(` --node \S+`)
 )
 
-// A test runs each command that a sentence or a table quotes. For other programs than kith, it is enough that
-// the section or the page says that no test does.
+// An exemption names commands of other programs than kith that the manual quotes and no test runs.
+type exemption struct {
+	page     string
+	commands []string // nil for all on the page
+	reason   string
+}
+
+const (
+	measures   = "it measures, which needs an idle machine"
+	otherFlags = "CI runs these tests, but with other flags"
+	takesLong  = "it takes too long for CI, which runs a part of it"
+	oneSystem  = "CI builds only the packages for its own system"
+)
+
+var exemptions = []exemption{
+	{"ARCHITECTURE.md", []string{"go build -ldflags=-dumpdep"}, "it is a function of Go, not of Kith"},
+	{"CONTRIBUTING.md", nil, "these commands run the tests"},
+	{"deploy/README.md", []string{"systemctl edit kith"}, "it starts an editor"},
+	{"deploy/README.md", []string{"tools/package VERSION", "tools/package --maintainer 'Operations <ops@example.com>' VERSION"}, oneSystem},
+	{"docs/BENCHMARKS.md", nil, measures},
+	{"docs/FILES.md", []string{"go run ./cmd/cp -rounds 4"}, measures},
+	{"docs/GROUPS.md", []string{"go test ./cluster -run '^$' -bench Owners"}, measures},
+	{"docs/GROUPS.md", []string{
+		"go -C examples/raft test -v -run LeaderIsKilled -count 100",
+		"go test -v ./cluster -run OneOfFiveIsKilled",
+		"go test -v ./cluster -run RequestAll_OneRoundTrip -group 100",
+	}, otherFlags},
+	{"docs/LIMITS.md", []string{"KITH_LONG=1 go test ./gossip/sim"}, takesLong},
+	{"docs/MEMBERSHIP.md", []string{"go test -v ./cluster", "go test -v ./gossip/sim"}, otherFlags},
+	{"docs/OPEN-NETWORKS.md", []string{"avahi-browse -r _kith._tcp"}, "it needs the daemon of Avahi"},
+	{"docs/OPERATIONS.md", []string{"apt install --allow-downgrades"}, "it needs the package of an earlier version"},
+	{"docs/OPERATIONS.md", []string{"ssh -L 24081:127.0.0.1:24081 HOST kith dash --listen 127.0.0.1:24081"}, "it needs a second machine"},
+	{"docs/REVOCATION.md", []string{"go test ./cert -run '^$' -bench Revocations_Memory"}, measures},
+	{"docs/REVOCATION.md", []string{"go test ./cluster -v -run Reaches50"}, otherFlags},
+	{"docs/ROUTERS.md", []string{"go run ./test/routerlab all", "go run ./test/routerlab outage move"}, takesLong},
+	{"npm/README.md", []string{"sh npm/build VERSION all"}, oneSystem},
+	{"npm/README.md", []string{"sh npm/check"}, "it runs the tests of the package"},
+}
+
+// A test runs each command that a sentence or a table quotes, unless it has an exemption.
 func TestManual_QuotedCommandsAreTested(t *testing.T) {
-	pages, found := manualPages(t), 0
+	pages := manualPages(t)
 	tested := testedCommands(t, pages)
+	untested := make(map[string][]string) // by page
 	for _, page := range pages {
 		if page.Path == "docs/WIRE.md" { // it has no commands, but labels that begin with kith
 			continue
 		}
-		for section := range strings.SplitSeq(codeBlock.ReplaceAllString(page.Text, ""), "\n#") {
-			saysSo := notTested.MatchString(section) || pageIsNotTested.MatchString(page.Text)
-			for _, m := range quotedCommand.FindAllStringSubmatch(section, -1) {
-				found++
-				command := strings.ReplaceAll(m[1], "\n", " ")
-				isExcused := saysSo && !strings.HasPrefix(command, "kith ")
-				if !isExcused && !slices.Contains(programNames, command) && !containsCommand(tested, command) {
-					t.Errorf("%s: no test runs %q; add it to tools/quoted_test.sh", page.Path, command)
-				}
+		for _, m := range quotedCommand.FindAllStringSubmatch(codeBlock.ReplaceAllString(page.Text, ""), -1) {
+			command := strings.ReplaceAll(m[1], "\n", " ")
+			if !slices.Contains(programNames, command) && !containsCommand(tested, command) {
+				untested[page.Path] = append(untested[page.Path], version.ReplaceAllString(command, "VERSION"))
 			}
 		}
 	}
-	if found < 300 {
-		t.Errorf("found only %d commands", found)
+	for _, e := range exemptions {
+		untested[e.page] = e.apply(t, untested[e.page])
 	}
+	for page, commands := range untested {
+		for _, command := range commands {
+			t.Errorf("%s: no test runs %q; add it to a script in cmd/kith/testdata, or to exemptions", page, command)
+		}
+	}
+}
+
+// apply returns the untested commands of the page that e does not cover. It fails if a part of e is not needed.
+func (e exemption) apply(t *testing.T, untested []string) []string {
+	t.Helper()
+	for _, command := range e.commands {
+		if !slices.Contains(untested, command) {
+			t.Errorf("%s no longer needs the exemption for %q (%s)", e.page, command, e.reason)
+		}
+	}
+	rest := slices.DeleteFunc(slices.Clone(untested), func(command string) bool {
+		return !strings.HasPrefix(command, "kith ") && (e.commands == nil || slices.Contains(e.commands, command))
+	})
+	if e.commands == nil && len(rest) == len(untested) {
+		t.Errorf("%s no longer needs its exemption (%s)", e.page, e.reason)
+	}
+	return rest
 }
 
 // goDoc has the commands of the manual that print documentation, and a part of their output.
 var goDoc = map[string]string{"go doc kith/cluster.Node": "type Node struct", "go doc kith/p2p/p2ptest": "func Test"}
 
 func TestManual_GoDoc(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t) // go doc lists all modules, also those that no package needs and Go has not downloaded
 	for command, want := range goDoc {
 		out, err := exec.Command("go", strings.Fields(command)[1:]...).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), want) {
@@ -89,18 +147,21 @@ func testedCommands(t *testing.T, pages []manual.Page) string {
 		files, _ := filepath.Glob(filepath.Join(root, pattern)) // the patterns are valid
 		for _, file := range files {
 			if filepath.Ext(file) == ".txtar" {
-				text = append(text, succeedsInScript.FindAllString(read(t, file), -1)...)
+				text = append(text, succeedsInScript.FindAllString(placeholder.ReplaceAllString(read(t, file), "$1"), -1)...)
 			} else {
 				text = append(text, read(t, file))
 			}
 		}
 	}
-	return nodeFlag.ReplaceAllString(comment.ReplaceAllString(strings.Join(text, "\n"), ""), "") + "\n"
+	all := nodeFlag.ReplaceAllString(comment.ReplaceAllString(strings.Join(text, "\n"), ""), "")
+	return strings.ReplaceAll(all, "'", "") + "\n"
 }
 
-// containsCommand reports whether a command line in the text begins with the words of command.
+// containsCommand reports whether a command line in the text begins with the words of command. Single quotes do not
+// count, because a script does not expand a variable inside them.
 func containsCommand(text, command string) bool {
-	for _, end := range " '\"\n)" {
+	command = strings.ReplaceAll(command, "'", "")
+	for _, end := range " \"\n);" {
 		if strings.Contains(text, command+string(end)) {
 			return true
 		}
