@@ -34,6 +34,7 @@ var layers = map[string]int{
 	"kith/internal/netlab":         0,
 	"kith/internal/operr":          0,
 	"kith/internal/pkcs8":          0,
+	"kith/internal/proctest":       0,
 	"kith/internal/safetext":       0,
 	"kith/internal/secret":         0,
 	"kith/internal/tier":           0,
