@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -34,6 +35,7 @@ const (
 // the same node can have it. So keep creates it again, each time with a new socket.
 type listener struct {
 	paths []string // the first possible one is used
+	abs   string   // the absolute form of the path that the user has chosen, or empty
 	id    string   // of the node
 	token string   // that clients of a token file must send
 
@@ -69,17 +71,26 @@ func Listen(path, id, short string) (net.Listener, error) {
 			l.paths = append(l.paths, PathIn(dir, short))
 		}
 	} else {
-		path, err := filepath.Abs(path)
+		abs, err := filepath.Abs(path)
 		if err != nil {
 			return nil, fmt.Errorf("admin: listen at %s: %w", path, err)
 		}
-		l.paths = []string{path}
+		l.paths, l.abs = []string{bindPath(path, abs)}, abs
 	}
 	err := l.open(context.Background())
 	if _, busy := errors.AsType[*busyError](err); err != nil && !busy {
 		return nil, fmt.Errorf("admin: listen at %w", err)
 	}
 	return l, nil
+}
+
+// bindPath returns the absolute form of a path, unless that is too long for a socket. A relative path is then
+// kept, so that the depth of the working directory does not matter.
+func bindPath(path, abs string) string {
+	if socketLength(abs) > maxSocketPath && filepath.Ext(abs) != tokenExt {
+		return filepath.Clean(path)
+	}
+	return abs
 }
 
 // open creates the socket at the first possible path. The error is that of the first path.
@@ -186,7 +197,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr returns the path.
+// Addr returns the absolute path.
 func (l *listener) Addr() net.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -194,7 +205,7 @@ func (l *listener) Addr() net.Addr {
 	if l.socket != nil {
 		path = l.socket.path
 	}
-	return &net.UnixAddr{Name: path, Net: "unix"}
+	return &net.UnixAddr{Name: cmp.Or(l.abs, path), Net: "unix"}
 }
 
 // Close also removes the file, unless another generation of the node has replaced it.
@@ -302,10 +313,11 @@ func CheckPath(path string) error {
 	if path == "" {
 		return nil
 	}
-	path, err := filepath.Abs(path)
+	abs, err := filepath.Abs(path)
 	if err != nil {
 		return err
 	}
+	path = bindPath(path, abs)
 	if n := socketLength(path); n > maxSocketPath && filepath.Ext(path) != tokenExt {
 		return fmt.Errorf("%s: the path needs %d bytes, but that of a socket can have at most %d", path, n, maxSocketPath)
 	}

@@ -105,3 +105,27 @@ func TestListen_KeepsFilesOfOtherPrograms(t *testing.T) {
 		}
 	}
 }
+
+func TestListen_RelativePathInDeepDirectory(t *testing.T) {
+	dir := filepath.Join(shortDir(t), strings.Repeat("x", 110))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(dir)
+	abs := filepath.Join(dir, "a.sock")
+	if err := admin.CheckPath("a.sock"); err != nil {
+		t.Errorf("CheckPath(a.sock) = %v", err)
+	}
+	if err := admin.CheckPath(abs); err == nil {
+		t.Errorf("CheckPath(%s) = nil, want that it is too long", abs)
+	}
+	if got := open(t, newFake("a"), "a.sock").Path(); got != abs {
+		t.Errorf("the listener has the address %s, want %s", got, abs)
+	}
+	c := admin.Open("a.sock")
+	defer c.Close()
+	awaitName(t, c, "a")
+	if _, err := admin.Listen("a.sock", "id-of-b", "b"); err == nil || !strings.Contains(err.Error(), "node a (id-of-a) listens there") {
+		t.Errorf("Listen of another node = %v, want that a listens there", err)
+	}
+}
