@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -112,6 +113,7 @@ func visit(t *testing.T, dir, name string, r *remote) error {
 
 // Rule: an invalid file is ignored, and no request fails.
 func TestCertificate_RenewedWithoutRestart(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b", "c")
 	d := cert.Dir{Path: dir}
@@ -153,6 +155,7 @@ func TestCertificate_RenewedWithoutRestart(t *testing.T) {
 // Rule: a cluster can change its CA without a failed request: trust both CAs, renew all
 // certificates, then remove the old CA, whose certificates are rejected from then on.
 func TestCA_ReplacedWithoutRestart(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b", "c", "old")
 	d := cert.Dir{Path: dir}
@@ -220,6 +223,7 @@ func TestCA_ReplacedWithoutRestart(t *testing.T) {
 
 // The peer's log contains the reason, which it knows from the TLS alert.
 func TestCertificate_RejectedByDialer(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir, other := newCA(t, "b"), newCA(t, "x")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -233,6 +237,7 @@ func TestCertificate_RejectedByDialer(t *testing.T) {
 
 // The error of Dial contains the reason, and no handler runs.
 func TestCertificate_RejectedByListener(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir, other := newCA(t, "b"), newCA(t, "y")
 	writeFile(t, cert.Dir{Path: other}.CAPath(), cert.EncodeCerts(readCA(t, other), readCA(t, dir)))
@@ -266,6 +271,7 @@ func readCA(t *testing.T, dir string) *x509.Certificate {
 
 // Rule: a session is closed when the peer's certificate expires.
 func TestCertificate_ExpiresWhileConnected(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "b", "c")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -298,6 +304,7 @@ func TestCertificate_ExpiresWhileConnected(t *testing.T) {
 
 // Rule: revoking a certificate closes the sessions of the node, and it cannot connect again.
 func TestCertificate_RevokedWhileConnected(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b", "revoked")
 	d := cert.Dir{Path: dir}
@@ -321,6 +328,7 @@ func TestCertificate_RevokedWhileConnected(t *testing.T) {
 
 // Rule: Dial accepts only the requested node, and handlers see the ID that the caller has proved.
 func TestCertificate_ProvesIdentity(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b", "c")
 	b, c := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"}), startRemote(t, nil, peerConfig{Dir: dir, Name: "c"})

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -23,6 +24,48 @@ type child struct {
 	replies *json.Decoder // standard output of a role: JSON values
 	exited  chan struct{} // closed when the process has exited
 	mu      sync.Mutex    // one question at a time
+}
+
+// children has the processes that must not exit.
+var children = watchList{all: make(map[*child]bool)}
+
+type watchList struct {
+	mu  sync.Mutex // protects all
+	all map[*child]bool
+}
+
+func (w *watchList) add(c *child) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.all[c] = true
+}
+
+// check returns an error if a process of t, or of a test that contains t, has exited.
+func (w *watchList) check(t testing.TB) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for c := range w.all {
+		if strings.HasPrefix(t.Name()+"/", c.t.Name()+"/") && c.hasExited() {
+			return fmt.Errorf("%.200q has exited with %d:\n%s", c.cmd.Args, c.cmd.ProcessState.ExitCode(), c.log.tail())
+		}
+	}
+	return nil
+}
+
+// mayExit lets the test go on waiting after the process has exited. kill and exit call it.
+func (c *child) mayExit() {
+	children.mu.Lock()
+	defer children.mu.Unlock()
+	delete(children.all, c)
+}
+
+func (c *child) hasExited() bool {
+	select {
+	case <-c.exited:
+		return true
+	default:
+		return false
+	}
 }
 
 type logBuffer struct {
@@ -121,6 +164,7 @@ func (c *child) start(attr *syscall.SysProcAttr) {
 	if err := c.cmd.Start(); err != nil {
 		c.t.Fatal(err)
 	}
+	children.add(c)
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
 		c.cmd.Wait()
@@ -143,16 +187,19 @@ func (c *child) signal(s syscall.Signal) {
 }
 
 func (c *child) kill() {
+	c.mayExit()
 	c.cmd.Process.Kill()
 	<-c.exited
 }
 
-func (c *child) exit(limit time.Duration) int {
+// exit waits until the process has exited, and returns its exit code.
+func (c *child) exit() int {
 	c.t.Helper()
+	c.mayExit()
 	select {
 	case <-c.exited:
-	case <-time.After(limit):
-		c.t.Fatalf("%v still runs after %v", c.cmd.Args, limit)
+	case <-time.After(maxWait):
+		c.t.Fatalf("%v still runs after %v", c.cmd.Args, maxWait)
 	}
 	return c.cmd.ProcessState.ExitCode()
 }
@@ -166,7 +213,7 @@ func (c *child) read(into any) {
 		if err != nil {
 			c.t.Fatalf("reading from the child: %v\n%s", err, c.log.tail())
 		}
-	case <-time.After(2 * time.Minute):
+	case <-time.After(maxWait):
 		c.t.Fatalf("no output from the child\n%s", c.log.tail())
 	}
 }

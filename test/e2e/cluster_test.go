@@ -10,13 +10,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"kith/internal/tier"
 )
 
 const interval = time.Second // between heartbeats of the fast profile
-
-// slack is added to the protocol's time limits, because the machine may be busy. The tests of the
-// gossip packages check the exact times in virtual time.
-const slack = maxWait
 
 // newOpensslCA creates the CA and node certificates with openssl only. The map contains the options
 // for each key.
@@ -39,6 +37,7 @@ func newOpensslCA(t *testing.T, nodes map[string][]string) string {
 
 // Three machines listen on all their addresses and have one seed.
 func TestCluster_OpensslCertificates(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	l := newLab(t)
 	p256 := []string{"ec", "-pkeyopt", "ec_paramgen_curve:P-256"}
@@ -47,7 +46,7 @@ func TestCluster_OpensslCertificates(t *testing.T) {
 	b := w.startMember("b", nil, a)
 	c := w.startMember("c", map[string]any{"serve": []any{map[string]any{"port": 8081, "name": "cat", "mode": "request", "command": []string{"cat"}}}}, a)
 	for _, m := range []*member{a, b, c} {
-		m.waitState(time.Until(c.up)+2*interval+slack, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 		for _, of := range []*member{a, b, c} {
 			if v := m.members()[of.name]; v.ID != of.id || v.Generation != of.gen || v.Address != of.addr || v.Self != (m == of) {
 				t.Errorf("%s reports %+v, want %s/%d at %s", m.name, v, of.id, of.gen, of.addr)
@@ -59,7 +58,7 @@ func TestCluster_OpensslCertificates(t *testing.T) {
 	t.Run("leave", func(t *testing.T) { testLeave(t, a, b, c) })
 	for _, m := range []*member{a, b} {
 		m.signal(syscall.SIGTERM)
-		if code := m.exit(10*time.Second + slack); code != 0 {
+		if code := m.exit(); code != 0 {
 			t.Errorf("%s exited with %d, want 0\n%s", m.name, code, m.log.tail())
 		}
 	}
@@ -84,7 +83,7 @@ func testCalls(t *testing.T, a, b, c *member) {
 	}
 	file := filepath.Join(t.TempDir(), "big")
 	writeFile(t, file, big)
-	if r := b.run("call", "c", "8081", "@"+file, "--timeout", "1m"); r.code != 0 || r.out != string(big) {
+	if r := b.run("call", "c", "8081", "@"+file, "--timeout", maxWait.String()); r.code != 0 || r.out != string(big) {
 		t.Errorf("10 MiB came back as %d bytes, exit %d: %s", len(r.out), r.code, r.err)
 	}
 	testExitCodes(t, a, serving)
@@ -97,14 +96,14 @@ func testExitCodes(t *testing.T, a *member, serving *child) {
 	a.run("send", "b", "8080", "x").want(t, "send to a port for requests", 7, "wrong mode")
 	a.run("frobnicate").want(t, "an unknown command", 2)
 	a.cluster.run("", "--node", filepath.Join(a.cluster.dir, "nothing.sock"), "members").want(t, "members without a running node", 4, "no running node")
-	slow := launch(t, nil, a.cluster.kith, "--node", a.sock, "serve", "8090", "--", "sleep", "60")
+	slow := launch(t, nil, a.cluster.kith, "--node", a.sock, "serve", "8090", "--", "sleep", "600")
 	eventually(t, maxWait, "the slow port is served", func() bool { return slow.log.line("port 8090") != "" })
 	a.run("call", "self", "8090", "x", "--timeout", "300ms").want(t, "call of a slow port", 5)
 	bad := launch(t, nil, a.cluster.kith, "--node", a.sock, "serve", "8091", "--", "sh", "-c", "echo it broke >&2; exit 3")
 	eventually(t, maxWait, "the bad port is served", func() bool { return bad.log.line("port 8091") != "" })
 	a.run("call", "self", "8091", "x").want(t, "call of a failing port", 1, "it broke")
 	serving.signal(syscall.SIGINT)
-	if code := serving.exit(maxWait); code != 0 {
+	if code := serving.exit(); code != 0 {
 		t.Errorf("kith serve exited with %d after Ctrl-C, want 0", code)
 	}
 	eventually(t, maxWait, "the port is closed", func() bool { return a.run("call", "b", "8080", "x").code == 6 })
@@ -116,7 +115,7 @@ func testCrash(t *testing.T, a, b, c *member) {
 	killed := time.Now()
 	c.kill()
 	for _, m := range []*member{a, b} {
-		if e := m.waitEvent(1500*time.Millisecond+slack, "c", "dead", killed); e.Generation != old {
+		if e := m.waitEvent("c", "dead", killed); e.Generation != old {
 			t.Errorf("%s reported generation %d dead, want %d", m.name, e.Generation, old)
 		}
 	}
@@ -125,7 +124,7 @@ func testCrash(t *testing.T, a, b, c *member) {
 		t.Errorf("generation %d after %d", c.gen, old)
 	}
 	for _, m := range []*member{a, b} {
-		m.waitState(2*interval+slack, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 		joins := m.events("c", "joined")
 		if len(joins) != 2 || joins[1].Generation != c.gen {
 			t.Errorf("%s reported the joins of c as %+v, want generations %d and %d", m.name, joins, old, c.gen)
@@ -143,15 +142,12 @@ func testCrash(t *testing.T, a, b, c *member) {
 func testLeave(t *testing.T, a, b, c *member) {
 	asked := time.Now()
 	c.run("leave").want(t, "leave", 0)
-	if took := time.Since(asked); took > 2*time.Second+slack {
-		t.Errorf("kith leave took %v, want at most 2s", took)
-	}
-	if code := c.exit(10*time.Second + slack); code != 0 {
+	if code := c.exit(); code != 0 {
 		t.Errorf("kith up exited with %d after a leave, want 0", code)
 	}
 	for _, m := range []*member{a, b} {
-		m.waitEvent(interval+slack, "c", "left", asked)
-		m.waitState(slack, "left", "c")
+		m.waitEvent("c", "left", asked)
+		m.waitState("left", "c")
 	}
 	time.Sleep(2 * interval) // detecting a silent member takes longer, but a closed session is noticed immediately
 	for _, m := range []*member{a, b} {
@@ -170,6 +166,7 @@ func testLeave(t *testing.T, a, b, c *member) {
 
 // Both logs contain the reason.
 func TestCluster_RejectsOtherCA(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir, other := newCA(t, "a"), newCA(t, "x")
 	a := newTestCluster(t, nil, dir).startMember("a", nil)
@@ -203,6 +200,7 @@ func readFile(t *testing.T, path ...string) []byte {
 
 // Rule: without valid certificates, a node never listens.
 func TestUp_RejectsInvalidCertificateFiles(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	good := newCA(t, "a")
 	for _, file := range []string{"ca.pem", "a.crt", "a.key"} {

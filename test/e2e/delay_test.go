@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"kith/internal/tier"
 )
 
 // A delayLine forwards TCP and UDP to another address. Each packet has a random delay, so datagrams
@@ -173,6 +175,7 @@ func (d *delayLine) later(data []byte, send func([]byte)) {
 // With delays of 20 to 120 ms, members join, learn of a new port, and detect a failed member and
 // its restart.
 func TestMembership_LongDelays(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	names := []string{"a", "b", "c", "d"}
 	w := newTestCluster(t, nil, newCA(t, names...))
@@ -186,13 +189,13 @@ func TestMembership_LongDelays(t *testing.T) {
 		all = append(all, m)
 	}
 	for _, m := range all {
-		m.waitState(maxWait, "alive", names...)
+		m.waitState("alive", names...)
 	}
 	b, c := all[1], all[2]
 
 	t.Log("a new port")
 	heard := filepath.Join(t.TempDir(), "heard")
-	serving := launch(t, nil, w.kith, "--node", c.sock, "serve", "8082", "--mode", "unreliable", "--", "sh", "-c", "cat >"+heard)
+	serving := launch(t, nil, w.kith, "--node", c.sock, "serve", "8082", "--mode", "unreliable", "--", "sh", "-c", `cat >"$0"`, heard)
 	eventually(t, maxWait, "the port is known to b", func() bool { return strings.Contains(b.run("ports", "c").out, "8082") })
 	eventually(t, maxWait, "a datagram arrives", func() bool {
 		b.run("dgram", "c", "8082", "hello")
@@ -205,12 +208,12 @@ func TestMembership_LongDelays(t *testing.T) {
 	killed := time.Now()
 	c.kill()
 	for _, m := range without(all, c) {
-		t.Logf("%s reports the failure after %v", m.name, m.waitEvent(maxWait, "c", "dead", killed).Time.Sub(killed))
+		t.Logf("%s reports the failure after %v", m.name, m.waitEvent("c", "dead", killed).Time.Sub(killed))
 	}
 	c.start()
 	lines[c].setTarget(c.addr)
 	for _, m := range all {
-		m.waitState(maxWait, "alive", names...)
+		m.waitState("alive", names...)
 	}
 	for _, m := range all {
 		noEvents(t, m, []string{"dead"}, "a", "b", "d")

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/proctest"
+	"kith/internal/tier"
 	"kith/p2p"
 	"kith/port"
 )
@@ -65,6 +67,7 @@ func wantSystemError(t *testing.T, s p2p.Session) {
 // The operating system closes the TCP connections of a killed process, so requests fail
 // immediately.
 func TestKilledPeer_TCP(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -79,6 +82,7 @@ func TestKilledPeer_TCP(t *testing.T) {
 
 // Nothing announces the end of a killed process, so requests fail after a timeout of the session.
 func TestKilledPeer_QUIC(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := newLab(t).host()
 	dir := newCA(t, "a", "b")
@@ -95,6 +99,7 @@ func TestKilledPeer_QUIC(t *testing.T) {
 }
 
 func TestDisconnectedPeer_RequestTimeout(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := newLab(t).host()
 	dir := newCA(t, "a", "b")
@@ -111,9 +116,10 @@ func TestDisconnectedPeer_RequestTimeout(t *testing.T) {
 
 // Requests in flight fail when the process is killed, and the next request reaches its successor.
 func TestRestartedPeer_TCP(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
-	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
+	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b", Listen: proctest.Address(t)})
 	a, _ := startPeer(t, peerConfig{Dir: dir, Name: "a"})
 	gate, one := a.connect(t, b.node, portGate), a.connect(t, b.node, portEcho)
 	echo(t, one, "before")
@@ -131,6 +137,7 @@ func TestRestartedPeer_TCP(t *testing.T) {
 
 // The new process closes the old session with a stateless reset.
 func TestRestartedPeer_QUIC(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := newLab(t).host()
 	dir := newCA(t, "a", "b")
@@ -156,6 +163,7 @@ func TestRestartedPeer_QUIC(t *testing.T) {
 // Pings detect a disconnected peer on both transports and on both sides. The next request after the
 // interruption reconnects.
 func TestDisconnectedPeer_Reconnects(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, carrier := range []string{"tcp", "quic"} {
 		t.Run(carrier, func(t *testing.T) {
@@ -187,27 +195,27 @@ func TestDisconnectedPeer_Reconnects(t *testing.T) {
 	}
 }
 
-// Many concurrent callers cause one dial, and all get an error in time.
+// Many concurrent callers cause one dial, and all get an error.
 func TestUnreachablePeer_OneDial(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := newLab(t).host()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, h, peerConfig{Dir: dir, Name: "b"})
 	h.disconnect()
 	a, _ := startPeer(t, peerConfig{Dir: dir, Name: "a", DefaultTimeouts: true})
-	began := time.Now()
-	outcomes := make([]outcome, 1000)
-	var all sync.WaitGroup
-	for i := range outcomes {
-		all.Go(func() {
-			_, err := a.mux.Connect(context.Background(), a.srv, b.node, 0, portEcho)
-			outcomes[i] = outcome{err, time.Now()}
-		})
+	const callers = 1000
+	errs := make(chan error, callers)
+	for range callers {
+		go func() {
+			_, err := a.mux.Connect(t.Context(), a.srv, b.node, 0, portEcho)
+			errs <- err
+		}()
 	}
-	all.Wait()
-	for i, e := range outcomes {
-		if e.err == nil || e.at.Sub(began) > p2p.DefaultDialTimeout+slack {
-			t.Fatalf("caller %d: %v after %v", i, e.err, e.at.Sub(began))
+	eventually(t, maxWait, "all calls return", func() bool { return len(errs) == callers })
+	for range callers {
+		if <-errs == nil {
+			t.Fatal("Connect = nil, want an error")
 		}
 	}
 	if n := a.srv.Stats().Dials; n != 1 {

@@ -3,17 +3,20 @@ package e2e
 import (
 	"regexp"
 	"testing"
+
+	"kith/internal/tier"
 )
 
 // A firewall keeps other members from dialling c, and none of them relays.
 func TestDoctor_FindsUnreachableMember(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, newLab(t), newCA(t, "a", "b", "c"))
 	noRelay := map[string]any{"relay": false}
 	a := w.startMember("a", noRelay)
 	w.startMember("b", noRelay, a)
 	c := w.startMember("c", nil, a)
-	c.waitState(maxWait, "alive", "a", "b")
+	c.waitState("alive", "a", "b")
 	if r := c.run("doctor"); r.code != 0 {
 		t.Errorf("doctor found a problem before there was one:\n%s%s", r.out, r.err)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"kith/internal/tier"
 )
 
 // A sendOnlyConn discards all received packets, so the server never gets an answer to its part of
@@ -56,6 +58,7 @@ func udp(t *testing.T) net.PacketConn {
 // Rule: if there are many unfinished QUIC handshakes, new clients must first prove their address
 // with a Retry. They can still connect.
 func TestQUICFlood_RequiresAddressValidation(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})

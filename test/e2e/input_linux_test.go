@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kith/internal/tier"
 )
 
 // memoryCap is the data limit of the commands in KiB. An idle one has mapped about 100 MiB of it, and reading
@@ -155,6 +157,7 @@ func writeEmptyScript(t *testing.T, w *testCluster) {
 }
 
 func TestInputLimits_WithoutNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, nil, newCA(t, "a"))
 	pem, err := os.ReadFile(filepath.Join(w.dir, "a.crt"))
@@ -206,6 +209,7 @@ func TestInputLimits_WithoutNode(t *testing.T) {
 const noNode = 4
 
 func TestInputLimits_WithNode(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, nil, newCA(t, "a"))
 	a := w.startMember("a", map[string]any{"ca_key_file": filepath.Join(w.dir, "ca.key"), "serve": []map[string]any{
@@ -235,6 +239,7 @@ func TestInputLimits_WithNode(t *testing.T) {
 }
 
 func TestInputLimits_Port257(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	var ports []map[string]any
 	for i := range 255 {
@@ -258,6 +263,7 @@ func TestInputLimits_Port257(t *testing.T) {
 
 // These values work, but not completely.
 func TestInputLimits_Warnings(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, nil, t.TempDir())
 	w.runCapped(nil, "devp2p", "key", "--out", "list.key").want(t, "devp2p key", 0)
@@ -274,6 +280,7 @@ func TestInputLimits_Warnings(t *testing.T) {
 }
 
 func TestInputLimits_MemoryOfSim(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, nil, t.TempDir())
 	w.runCapped(nil, "sim", "--nodes", "2000").want(t, "sim", 1, "2000 nodes need about 604 MB of memory", "under ulimit -d", "fits")

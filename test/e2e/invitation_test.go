@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"kith/internal/tier"
 )
 
 const invitedScript = `const { P2PNat } = require("native/js_p2p.js");
@@ -15,6 +17,7 @@ P2PNat.startP2P({ invitation: process.env.KITH_INVITATION }).then((p2p) => {
 
 // The signer has the default port of invited nodes, so those on its machine need another one.
 func TestInvitation_DefaultPortIsTaken(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, newLab(t), t.TempDir())
 	h := w.lab.host()
@@ -27,14 +30,14 @@ func TestInvitation_DefaultPortIsTaken(t *testing.T) {
 	}
 	in("pub", `"$kith" init --name pub && exec "$kith" up -c pub.json`)
 	eventually(t, maxWait, "pub makes an invitation", func() bool {
-		return in("pub", `"$kith" --node ./kith.sock invite 'app-*' >../token`).exit(maxWait) == 0
+		return in("pub", `"$kith" --node ./kith.sock invite 'app-*' >../token`).exit() == 0
 	})
 	for _, test := range []struct{ command, want string }{
 		{`run --turn 10m ../main.js`, `(?m)^2 members$`},
 		{`up --while-stdin </dev/null`, `(?m)^node +app-`},
 	} {
 		c := in(test.command[:2], `export "$(cat ../token)" && exec "$kith" `+test.command)
-		code := c.exit(maxWait)
+		code := c.exit()
 		if code != 0 || !regexp.MustCompile(test.want).MatchString(c.stdout.String()) || c.log.line("24080", "free port") == "" {
 			t.Errorf("kith %s exited with %d, want 0, %s and a note about the port:\n%s%s", test.command, code, test.want, c.stdout, c.log)
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"kith/crypto"
+	"kith/internal/tier"
 	"kith/lan"
 	"kith/node"
 	"kith/p2p"
@@ -98,6 +99,7 @@ func printDatagrams(share bool) error {
 // Three nodes on one switch, two of them on the same machine, connect over IPv4, and over IPv6
 // without any IPv4 address.
 func TestLAN_NodesFindEachOther(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, c := range []struct{ name, listen string }{{"IPv4", "0.0.0.0:0"}, {"IPv6", "[::]:0"}} {
 		t.Run(c.name, func(t *testing.T) {
@@ -159,6 +161,7 @@ func (c *child) mustMeet(want node.ID) {
 // A program that does not share the port of multicast DNS delays discovery, but does not prevent
 // it.
 func TestLAN_PortInUse(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	l := newLab(t)
 	a, b, c := l.host(), l.host(), l.host()
@@ -177,6 +180,7 @@ func TestLAN_PortInUse(t *testing.T) {
 
 // Other programs on the port of multicast DNS continue to receive what is sent only to them.
 func TestLAN_LeavesUnicastToOthers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	l := newLab(t)
 	a := l.host()
@@ -204,6 +208,7 @@ func TestLAN_LeavesUnicastToOthers(t *testing.T) {
 // same names and indices, as containers do. Linux allows a socket 20 memberships in multicast
 // groups.
 func TestLAN_InterfacesComeAndGo(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	l := newLab(t)
 	a, b, c := l.host(), l.host(), l.host()
@@ -240,17 +245,19 @@ func addLinks(h *host) {
 
 // The only seed is "lan".
 func TestLAN_MembersFindEachOther(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	l := newLab(t)
 	w := newTestCluster(t, l, newCA(t, "a", "b", "c"))
 	nearby := map[string]any{"seeds": []string{"lan"}}
 	all := []*member{w.startMember("a", nearby), w.startMember("b", nearby), w.startMember("c", nearby)}
 	for _, m := range all {
-		m.waitState(maxWait, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 	}
 }
 
 func TestLAN_ScriptFindsMembers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	l := newLab(t)
 	w := newTestCluster(t, l, newCA(t, "a", "b"))
@@ -264,12 +271,13 @@ func TestLAN_ScriptFindsMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.host().launch(w.kith, "run", "--turn", "10m", "--admin", filepath.Join(w.dir, "b.sock"), script)
-	a.waitState(maxWait, "alive", "a", "b")
+	a.waitState("alive", "a", "b")
 }
 
 // Machines on a cable or a switch without DHCP have only link-local addresses. The zone of an IPv6
 // address is valid on only one of them.
 func TestLAN_LinkLocalMembers(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, c := range []struct{ name, addr, advertised string }{
 		{"IPv4", "169.254.7.%d/16", "169.254.7.%d:38080"},
@@ -292,7 +300,7 @@ func TestLAN_LinkLocalMembers(t *testing.T) {
 				all = append(all, m)
 			}
 			for _, m := range all {
-				m.waitState(maxWait, "alive", names...)
+				m.waitState("alive", names...)
 				for i, name := range names {
 					want := fmt.Sprintf(c.advertised, i+1)
 					eventually(t, maxWait, m.name+" knows that "+name+" is at "+want, func() bool { return m.members()[name].Address == want })

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/tier"
 	"kith/mtls"
 	"kith/p2p"
 	"kith/port"
@@ -20,6 +21,7 @@ import (
 
 // The error contains the limit, and the session remains usable.
 func TestRequest_TooLarge(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -39,6 +41,7 @@ func TestRequest_TooLarge(t *testing.T) {
 // A message whose header claims 4 GiB allocates nothing and is answered with the limit. The session
 // remains usable. The frames follow docs/WIRE.md.
 func TestRequest_FalseLength(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -122,6 +125,7 @@ func snapshot(t testing.TB, dir, name string) *cert.Snapshot {
 // Invalid frames of a node with a valid certificate close its connection, allocate little, and do not
 // affect other nodes.
 func TestSession_InvalidFrames(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b", "liar")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -182,6 +186,7 @@ func sendFrames(t *testing.T, dir string, r *remote, frames []byte) error {
 
 // The node needs little memory, and senders block until their deadline.
 func TestSend_StalledHandler(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	const senders = 4
 	dir := newCA(t, "a0", "a1", "a2", "a3", "b")
@@ -217,14 +222,18 @@ func TestSend_StalledHandler(t *testing.T) {
 }
 
 func watchHeap(r *remote, before uint64, stop func() bool) (most int64) {
-	for !stop() {
+	for ; ; time.Sleep(50 * time.Millisecond) { // each question costs a garbage collection
+		done := stop()
 		most = max(most, int64(r.ask(question{Do: "state"}).Heap)-int64(before))
+		if done {
+			return most
+		}
 	}
-	return most
 }
 
 // The same holds for a protocol that does not read its messages.
 func TestProtocol_Stalled(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -260,6 +269,7 @@ func TestProtocol_Stalled(t *testing.T) {
 // message is either handled or counted as dropped. Only those that the network loses are not counted,
 // which also happens when a very busy machine takes a connection for broken.
 func TestUnreliable_AllMessagesCounted(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for _, quic := range []bool{true, false} {
 		t.Run(map[bool]string{true: "quic", false: "session"}[quic], func(t *testing.T) {

@@ -11,11 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/tier"
 	"kith/port"
 )
 
 // Each request is handled once, and both processes stay below the memory limit.
 func TestRequest_TenThousandInFlight(t *testing.T) {
+	tier.Integration(t)
 	const n, memory = 10_000, 300 << 20
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -48,6 +50,7 @@ func TestRequest_TenThousandInFlight(t *testing.T) {
 // The port accepts a limited number of requests. Further ones fail immediately with ErrBusy, and
 // other ports still work.
 func TestRequest_StalledHandler(t *testing.T) {
+	tier.Integration(t)
 	const n, bound = 17_000, 16_384 + 192 // in the queue and with the workers
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -83,6 +86,7 @@ func TestRequest_StalledHandler(t *testing.T) {
 
 // The caller gets the text of the panic, and other requests are not affected.
 func TestRequest_PanickingHandler(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -100,6 +104,7 @@ func TestRequest_PanickingHandler(t *testing.T) {
 
 // After SIGTERM, running requests finish, new ones are rejected, and the process exits with 0.
 func TestDrain_FinishesRequests(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b"})
@@ -120,13 +125,14 @@ func TestDrain_FinishesRequests(t *testing.T) {
 	}
 	b.send(question{Do: "release"})
 	wantErrors(t, wait(), nil)
-	if code := b.exit(maxWait); code != 0 {
+	if code := b.exit(); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
 }
 
 // Requests that do not finish delay the exit only for DrainTimeout.
 func TestDrain_Timeout(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	dir := newCA(t, "a", "b")
 	b := startRemote(t, nil, peerConfig{Dir: dir, Name: "b", DrainTimeout: 2 * time.Second})
@@ -135,7 +141,7 @@ func TestDrain_Timeout(t *testing.T) {
 	wait := inFlight(t, b, c, 10)
 	asked := time.Now()
 	b.signal(syscall.SIGTERM)
-	b.exit(maxWait)
+	b.exit()
 	for _, e := range wait() {
 		if took := e.at.Sub(asked); !errors.Is(e.err, port.ErrClosed) || took < 2*time.Second {
 			t.Errorf("Request = %v after %v, want %v after 2s", e.err, took, port.ErrClosed)
@@ -146,6 +152,7 @@ func TestDrain_Timeout(t *testing.T) {
 // Rule: connections leave no goroutines, files or memory behind in either process, whether the
 // handshake was completed or not.
 func TestConnections_LeaveNothingBehind(t *testing.T) {
+	tier.Integration(t)
 	n := 300
 	if long() {
 		n = 10_000
@@ -170,13 +177,9 @@ func TestConnections_LeaveNothingBehind(t *testing.T) {
 			now = settled(r)
 			return now.Goroutines <= was.Goroutines+2 && now.FDs <= was.FDs+2 && now.Heap < was.Heap+2<<20
 		}
-		deadline := time.Now().Add(maxWait)
-		for !back() && time.Now().Before(deadline) {
-			time.Sleep(100 * time.Millisecond) // the other process is still cleaning up
-		}
-		if !back() {
-			t.Errorf("after %d visits: %d goroutines, %d descriptors, %d KiB; before: %d, %d, %d",
-				n, now.Goroutines, now.FDs, now.Heap>>10, was.Goroutines, was.FDs, was.Heap>>10)
+		if err := await(t, maxWait, back); err != nil {
+			t.Errorf("after %d visits: %d goroutines, %d descriptors, %d KiB; before: %d, %d, %d: %v",
+				n, now.Goroutines, now.FDs, now.Heap>>10, was.Goroutines, was.FDs, was.Heap>>10, err)
 		}
 	}
 }

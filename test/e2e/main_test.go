@@ -1,15 +1,19 @@
 package e2e
 
 import (
-	"flag"
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"kith/internal/proctest"
+	"kith/internal/tier"
 )
 
 // roles are the functions that this binary runs with the arguments "role NAME JSON". They return
@@ -32,19 +36,13 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	}
 	slog.SetDefault(slog.New(slog.DiscardHandler))
-	flag.Parse()
-	if testing.Short() { // all tests here start processes
-		return
-	}
-	// The parallel tests mostly wait.
-	if err := flag.Set("test.parallel", "32"); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		os.RemoveAll(programDir)
-		os.Exit(code)
-	}))
+	tier.RaiseParallelism()
+	goleak.VerifyTestMain(isolated{m})
 }
+
+type isolated struct{ m *testing.M }
+
+func (i isolated) Run() int { return proctest.Run(i.m) }
 
 func holdNamespace(string) error {
 	fmt.Println("{}")
@@ -54,18 +52,41 @@ func holdNamespace(string) error {
 
 func long() bool { return os.Getenv("KITH_LONG") != "" }
 
-// eventually waits until ok returns true, and returns how long that took.
-func eventually(t testing.TB, limit time.Duration, what string, ok func() bool) time.Duration {
+// maxWait is the timeout for operations that even a very busy machine completes. No test here checks how long
+// a protocol takes: the tests of the gossip packages do that in virtual time.
+const maxWait = 3 * time.Minute
+
+// eventually waits until ok returns true.
+func eventually(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	began := time.Now()
-	for !ok() {
-		if time.Since(began) > limit {
-			t.Fatalf("%s: not within %v", what, limit)
-		}
-		time.Sleep(20 * time.Millisecond) // other processes cannot notify us
+	if err := await(t, limit, ok); err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
-	return time.Since(began)
 }
 
-// maxWait is the timeout for operations that even a very busy machine completes.
-const maxWait = 3 * time.Minute
+// await fails at once if a process of the test has exited unexpectedly.
+func await(t testing.TB, limit time.Duration, ok func() bool) error {
+	var exited error
+	done := false
+	proctest.Poll(limit, func() bool {
+		exited = children.check(t) // first, because its last output may be what the test waits for
+		done = ok()
+		return done || exited != nil
+	})
+	if done {
+		return nil
+	}
+	return cmp.Or(exited, fmt.Errorf("not within %v", limit))
+}
+
+func TestAwait_ReportsExitedProcess(t *testing.T) {
+	t.Parallel()
+	launchRole(t, nil, nil, "namespace", nil).kill() // this exit is expected
+	launchRole(t, nil, nil, "peer", peerConfig{Dir: t.TempDir(), Name: "missing"})
+	t.Run("subtest", func(t *testing.T) {
+		err := await(t, maxWait, func() bool { return false })
+		if text := fmt.Sprint(err); !strings.Contains(text, "has exited with 1") || !strings.Contains(text, "no such file") {
+			t.Errorf("await = %v, want the exit code and the output of the process", err)
+		}
+	})
+}

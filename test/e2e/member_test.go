@@ -10,23 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
+
+	"kith/internal/proctest"
 )
-
-var program = sync.OnceValues(func() (path string, err error) {
-	if programDir, err = os.MkdirTemp("", "kith-e2e"); err != nil {
-		return "", err
-	}
-	path = filepath.Join(programDir, "kith")
-	if out, err := exec.Command("go", "build", "-o", path, "kith/cmd/kith").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
-	}
-	return path, nil
-})
-
-var programDir string // of the command; empty if no test needed it. TestMain removes it
 
 // A testCluster is a directory with the certificates and configurations of a cluster, whose members
 // run in a lab or on loopback.
@@ -39,11 +27,7 @@ type testCluster struct {
 
 func newTestCluster(t testing.TB, l *lab, dir string) *testCluster {
 	t.Helper()
-	kith, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &testCluster{t: t, kith: kith, dir: dir, lab: l}
+	return &testCluster{t: t, kith: proctest.Kith(t), dir: dir, lab: l}
 }
 
 // A member is a process that runs "kith up".
@@ -132,11 +116,6 @@ func (m *member) ready() {
 		Listening  string
 	}
 	eventually(m.cluster.t, maxWait, m.name+" is ready", func() bool {
-		select {
-		case <-m.exited:
-			m.cluster.t.Fatalf("%s exited with %d:\n%s", m.name, m.cmd.ProcessState.ExitCode(), m.log.tail())
-		default:
-		}
 		line, _, whole := strings.Cut(m.stdout.String(), "\n")
 		return whole && json.Unmarshal([]byte(line), &status) == nil
 	})
@@ -173,7 +152,7 @@ func (m *member) run(args ...string) result {
 
 func (w *testCluster) run(input string, args ...string) result {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, w.kith, args...)
 	var out, errs bytes.Buffer
@@ -215,27 +194,22 @@ func (m *member) members() map[string]memberView {
 	return all
 }
 
-func (m *member) waitState(limit time.Duration, state string, names ...string) {
+func (m *member) waitState(state string, names ...string) {
 	m.cluster.t.Helper()
 	var all map[string]memberView
-	deadline := time.Now().Add(limit)
-	for {
+	err := await(m.cluster.t, maxWait, func() bool {
 		all = m.members()
-		wrong := slices.ContainsFunc(names, func(n string) bool { return all[n].State != state })
-		switch {
-		case !wrong:
-			return
-		case time.Now().After(deadline):
-			m.cluster.t.Fatalf("%s does not report %v as %s within %v: %+v", m.name, names, state, limit, all)
-		}
-		time.Sleep(50 * time.Millisecond) // other processes cannot notify us
+		return !slices.ContainsFunc(names, func(n string) bool { return all[n].State != state })
+	})
+	if err != nil {
+		m.cluster.t.Fatalf("%s reports %+v, want %v as %s: %v", m.name, all, names, state, err)
 	}
 }
 
-func (m *member) waitEvent(limit time.Duration, of, kind string, after time.Time) event {
+func (m *member) waitEvent(of, kind string, after time.Time) event {
 	m.cluster.t.Helper()
 	var found event
-	eventually(m.cluster.t, limit, fmt.Sprintf("%s reports about %s: %s", m.name, of, kind), func() bool {
+	eventually(m.cluster.t, maxWait, fmt.Sprintf("%s reports about %s: %s", m.name, of, kind), func() bool {
 		for _, e := range m.events(of, kind) {
 			if e.Time.After(after) {
 				found = e

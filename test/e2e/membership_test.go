@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kith/internal/tier"
 )
 
 // startThree starts the members a, b and c, and waits until all of them report all alive.
@@ -17,7 +19,7 @@ func startThree(t *testing.T, l *lab) (a, b, c *member) {
 	a = w.startMember("a", nil)
 	b, c = w.startMember("b", nil, a), w.startMember("c", nil, a)
 	for _, m := range []*member{a, b, c} {
-		m.waitState(maxWait, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 	}
 	return a, b, c
 }
@@ -39,31 +41,33 @@ func noEventsSince(t *testing.T, since time.Time, observer *member, kinds []stri
 	}
 }
 
-// Rule: a disconnected machine is reported dead after at most seven seconds, and alive soon after
+// Rule: a disconnected machine is reported dead, and alive again when
 // it is reconnected. No other member is reported dead.
 func TestMembership_DisconnectedMachine(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	a, b, c := startThree(t, newLab(t))
 	cut := time.Now()
 	c.host.disconnect()
 	for _, m := range []*member{a, b} {
-		m.waitEvent(7*time.Second+slack, "c", "dead", cut)
+		m.waitEvent("c", "dead", cut)
 	}
 	healed := time.Now()
 	c.host.reconnect()
 	for _, m := range []*member{a, b} {
-		m.waitEvent(4*interval+slack, "c", "returned", healed)
+		m.waitEvent("c", "returned", healed)
 	}
 	for _, m := range []*member{a, b, c} {
-		m.waitState(4*interval+slack, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 	}
 	noEvents(t, a, []string{"dead"}, "b")
 	noEvents(t, b, []string{"dead"}, "a")
 }
 
-// Rule: a paused process reports no other member dead when it continues, and is reported alive at
-// once.
+// Rule: a paused process reports no other member dead when it continues, and is reported alive
+// again.
 func TestMembership_PausedProcess(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	pause := 9 * time.Second
 	if long() {
@@ -73,16 +77,16 @@ func TestMembership_PausedProcess(t *testing.T) {
 	stopped := time.Now()
 	c.pause()
 	for _, m := range []*member{a, b} {
-		m.waitEvent(7*time.Second+slack, "c", "dead", stopped)
+		m.waitEvent("c", "dead", stopped)
 	}
 	time.Sleep(time.Until(stopped.Add(pause))) // the length of the pause matters
 	awake := time.Now()
 	c.resume()
 	for _, m := range []*member{a, b} {
-		m.waitEvent(time.Second+slack, "c", "returned", awake)
+		m.waitEvent("c", "returned", awake)
 	}
 	for _, m := range []*member{a, b, c} {
-		m.waitState(slack, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 	}
 	noEvents(t, c, []string{"dead"}, "a", "b")
 	noEvents(t, a, []string{"dead"}, "b")
@@ -92,6 +96,7 @@ func TestMembership_PausedProcess(t *testing.T) {
 // Rule: killing a process and starting it again immediately appears as one leave and one join, not
 // as a failure.
 func TestRestart_Immediately(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	a, b, c := startThree(t, nil)
 	old := c.gen
@@ -100,7 +105,7 @@ func TestRestart_Immediately(t *testing.T) {
 	c.start()
 	atOnce := true // if the machine is too slow, reporting a failure is correct
 	for _, m := range []*member{a, b} {
-		m.waitState(2*interval+slack, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 		joined := m.events("c", "joined")
 		atOnce = atOnce && joined[len(joined)-1].Time.Sub(killed) <= 400*time.Millisecond
 	}
@@ -118,13 +123,15 @@ func TestRestart_Immediately(t *testing.T) {
 // Rule: if two processes use the same key, the newer one stays, and the older one exits with 9 and
 // logs the reason.
 func TestRestart_WhileOldProcessRuns(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	a, b, c := startThree(t, nil)
 	older := c.child
+	older.mayExit()
 	c.sock = filepath.Join(c.cluster.dir, "c2.sock")
 	old := c.gen
 	c.start()
-	if code := older.exit(10*time.Second + slack); code != 9 {
+	if code := older.exit(); code != 9 {
 		t.Errorf("the older process exited with %d, want 9\n%s", code, older.log.tail())
 	}
 	if older.log.line("superseded") == "" {
@@ -134,7 +141,7 @@ func TestRestart_WhileOldProcessRuns(t *testing.T) {
 		t.Errorf("generation %d after %d", c.gen, old)
 	}
 	for _, m := range []*member{a, b} {
-		m.waitState(2*interval+slack, "alive", "a", "b", "c")
+		m.waitState("alive", "a", "b", "c")
 		if v := m.members()["c"]; v.Generation != c.gen {
 			t.Errorf("%s reports generation %d, want %d", m.name, v.Generation, c.gen)
 		}
@@ -144,19 +151,20 @@ func TestRestart_WhileOldProcessRuns(t *testing.T) {
 
 // Rule: a member that leaves immediately after joining is reported as left, not as dead.
 func TestMembership_RepeatedJoinAndLeave(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	a, b, c := startThree(t, nil)
 	for range 3 {
 		c.run("leave").want(t, "leave", 0)
-		if code := c.exit(maxWait); code != 0 {
+		if code := c.exit(); code != 0 {
 			t.Errorf("kith up exited with %d after a leave, want 0", code)
 		}
 		for _, m := range []*member{a, b} {
-			m.waitState(interval+slack, "left", "c")
+			m.waitState("left", "c")
 		}
 		c.start()
 		for _, m := range []*member{a, b} {
-			m.waitState(interval+slack, "alive", "c") // possibly only its first record
+			m.waitState("alive", "c") // possibly only its first record
 		}
 	}
 	for _, m := range []*member{a, b} {
@@ -187,7 +195,7 @@ func startFive(t *testing.T) []*member {
 		all = append(all, w.startMember(name, nil, all[:min(1, len(all))]...))
 	}
 	for _, m := range all {
-		m.waitState(maxWait, "alive", names...)
+		m.waitState("alive", names...)
 	}
 	return all
 }
@@ -213,7 +221,7 @@ func partition(t *testing.T, left, right []*member) {
 	for _, s := range sides {
 		for _, m := range s[0] {
 			for _, other := range s[1] {
-				m.waitEvent(maxWait, other.name, "dead", cut)
+				m.waitEvent(other.name, "dead", cut)
 			}
 		}
 	}
@@ -226,8 +234,8 @@ func partition(t *testing.T, left, right []*member) {
 	}
 	for _, s := range sides {
 		for _, m := range s[0] {
-			m.waitState(maxWait, "alive", names(left)...)
-			m.waitState(maxWait, "alive", names(right)...)
+			m.waitState("alive", names(left)...)
+			m.waitState("alive", names(right)...)
 			noEventsSince(t, cut, m, []string{"dead"}, names(s[0])...)
 		}
 	}
@@ -236,6 +244,7 @@ func partition(t *testing.T, left, right []*member) {
 
 // Rule: a cluster reunites by itself after a network partition, even if the seed has failed.
 func TestPartition_Halves(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	all := startFive(t)
 	partition(t, all[:2], all[2:])
@@ -245,31 +254,33 @@ func TestPartition_Halves(t *testing.T) {
 	killed := time.Now()
 	all[0].kill()
 	for _, m := range all[1:] {
-		m.waitEvent(maxWait, "a", "dead", killed)
+		m.waitEvent("a", "dead", killed)
 	}
 	partition(t, all[1:3], all[3:])
 }
 
 // Rule: if only one member cannot receive from another one, no failure is reported.
 func TestPartition_OneDirection(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	all := startFive(t)
 	a, b := all[0], all[1]
 	since := time.Now()
 	a.host.dropFrom(b)
-	doubt := a.waitEvent(maxWait, "b", "suspect", since)
-	cleared := a.waitEvent(maxWait, "b", "cleared", doubt.Time)
+	doubt := a.waitEvent("b", "suspect", since)
+	cleared := a.waitEvent("b", "cleared", doubt.Time)
 	t.Logf("b is suspected after %v, and cleared %v later", doubt.Time.Sub(since), cleared.Time.Sub(doubt.Time))
 	sleepReal(t, 3*7*time.Second) // three times the limit for a silent machine
 	for _, m := range all {
 		noEvents(t, m, []string{"dead"}, names(all)...)
-		m.waitState(maxWait, "alive", "c", "d", "e")
+		m.waitState("alive", "c", "d", "e")
 	}
 }
 
 // With 20 % packet loss, members still learn of a leave, a join and a failure, and report no false
 // failure.
 func TestMembership_PacketLoss(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	all := startFive(t)
 	for _, m := range all {
@@ -278,19 +289,19 @@ func TestMembership_PacketLoss(t *testing.T) {
 	b, c := all[1], all[2]
 	asked := time.Now()
 	b.run("leave").want(t, "leave", 0)
+	b.exit()
 	for _, m := range without(all, b) {
-		left := m.waitEvent(maxWait, "b", "left", asked)
+		left := m.waitEvent("b", "left", asked)
 		t.Logf("%s reports the leave after %v", m.name, left.Time.Sub(asked))
 	}
-	b.exit(maxWait)
 	b.start()
 	for _, m := range all {
-		m.waitState(maxWait, "alive", names(all)...)
+		m.waitState("alive", names(all)...)
 	}
 	killed := time.Now()
 	c.kill()
 	for _, m := range without(all, c) {
-		dead := m.waitEvent(maxWait, "c", "dead", killed)
+		dead := m.waitEvent("c", "dead", killed)
 		t.Logf("%s reports the failure after %v", m.name, dead.Time.Sub(killed))
 	}
 	for _, m := range without(all, c) {
@@ -320,10 +331,11 @@ func sleepReal(t *testing.T, d time.Duration) {
 // Rule: if the clock is set back by ten years, a restarted node continues with the next generation,
 // and the others accept it.
 func TestRestart_ClockSetBack(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	a, b, c := startThree(t, nil)
 	c.run("leave").want(t, "leave", 0)
-	c.exit(maxWait)
+	c.exit()
 	ahead := uint64(time.Now().AddDate(10, 0, 0).UnixMilli())
 	if err := os.WriteFile(filepath.Join(c.cluster.dir, "c.key.state"), fmt.Appendln(nil, ahead), 0o600); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,8 @@ import (
 
 	"kith/crypto"
 	"kith/discover"
+	"kith/internal/proctest"
+	"kith/internal/tier"
 	"kith/nat"
 	"kith/node"
 	"kith/p2p"
@@ -85,7 +87,7 @@ func (h *natLab) startRouter(t *testing.T) {
 func (h *natLab) forwards(t *testing.T) bool {
 	t.Helper()
 	c := h.router.launch("nft", "list", "table", "inet", "filter")
-	c.exit(maxWait)
+	c.exit()
 	return strings.Contains(c.stdout.String(), "dnat")
 }
 
@@ -177,6 +179,7 @@ func runNATClient(arg string) error {
 // A node behind a router can be reached from outside with each protocol for port forwarding, and
 // removes its mapping when it stops.
 func TestNAT_NodeIsReachable(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := newNATLab(t)
 	for _, way := range []string{"pcp", "pmp", "upnp", "any"} {
@@ -186,11 +189,11 @@ func TestNAT_NodeIsReachable(t *testing.T) {
 			t.Errorf("%s: the router does not forward the port", way)
 		}
 		caller := launchRole(t, h.world, nil, "nat client", r)
-		if code := caller.exit(2 * maxWait); code != 0 {
+		if code := caller.exit(); code != 0 {
 			t.Errorf("%s: the node is not reachable from outside:\n%s", way, caller.log.tail())
 		}
 		resident.stdin.Close()
-		if code := resident.exit(maxWait); code != 0 {
+		if code := resident.exit(); code != 0 {
 			t.Errorf("%s: the node exited with %d", way, code)
 		}
 		if resident.log.line(routerTimeout) != "" { // the machine is slow: the mapping remains until its lease expires
@@ -207,28 +210,23 @@ func TestNAT_NodeIsReachable(t *testing.T) {
 
 func (h *natLab) testCommand(t *testing.T) {
 	t.Helper()
-	kith, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kith := proctest.Kith(t)
 	c := h.home.launch(kith, "devp2p", "nat", "status")
-	code := c.exit(maxWait)
+	code := c.exit()
 	for _, way := range []string{"pcp", "pmp", "upnp"} {
 		if !strings.Contains(fmt.Sprint(strings.Fields(c.stdout.String())), way+" external address "+outsideIP) {
 			t.Errorf("nat status exited with %d and does not report that %s works:\n%s", code, way, c.stdout.String())
 		}
 	}
-	c = h.home.launch(kith, "devp2p", "nat", "map", "30303")
 	eventually(t, maxWait, "the command maps a port", func() bool {
-		select {
-		case <-c.exited: // on a busy machine, the router may answer too late
+		if c.hasExited() { // at first, and if the router of a busy machine has answered too late
 			c = h.home.launch(kith, "devp2p", "nat", "map", "30303")
-		default:
+			c.mayExit()
 		}
 		return c.stdout.line(outsideAddr) != ""
 	})
 	c.cmd.Process.Signal(os.Interrupt)
-	if code := c.exit(maxWait); code != 0 && code != 130 {
+	if code := c.exit(); code != 0 && code != 130 {
 		t.Errorf("nat map exited with %d", code)
 	}
 }

@@ -5,17 +5,18 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"kith/internal/proctest"
+	"kith/internal/tier"
 )
 
 // Members outside can dial a member behind a router, also after it was killed and restarted, while
 // the router still has the old mapping.
 func TestNAT_MemberIsReachable(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	h := newNATLab(t)
-	kith, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kith := proctest.Kith(t)
 	dir := newCA(t, "a", "b")
 	up := func(on *host, name, extra string) *child {
 		conf := filepath.Join(dir, name+".json")
@@ -32,7 +33,7 @@ func TestNAT_MemberIsReachable(t *testing.T) {
 			b := up(h.world, "b", fmt.Sprintf(`"seed_host": %q`, outsideAddr))
 			eventually(t, maxWait, way+": a member outside joins through the member at home", func() bool {
 				c := launch(t, nil, kith, "--node", filepath.Join(dir, "b.sock"), "members", "a")
-				return c.exit(maxWait) == 0 && strings.Contains(c.stdout.String(), "alive")
+				return c.exit() == 0 && strings.Contains(c.stdout.String(), "alive")
 			})
 			b.kill()
 			a.kill()

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/tier"
 )
 
 // A member renews its certificate while it runs. With KITH_LONG the test continues until the first
 // certificate has expired.
 func TestRenewal(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	w := newTestCluster(t, nil, t.TempDir())
 	w.run("", "certs", "ca", "--dir", w.dir).want(t, "certs ca", 0)
@@ -59,8 +61,8 @@ func TestRenewal(t *testing.T) {
 	if time.Now().Before(first.Cert.NotAfter) {
 		t.Error("the first certificate is still valid")
 	}
-	signer.waitState(time.Second, "alive", "a")
-	if events := signer.events("a", "suspect", "died", "left"); len(events) > 0 {
+	signer.waitState("alive", "a")
+	if events := signer.events("a", "suspect", "dead", "left"); len(events) > 0 {
 		t.Errorf("events about a: %v", events)
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/proctest"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/port"
 )
@@ -37,8 +39,10 @@ func newRestartCluster(t *testing.T) *restartCluster {
 	f := new(restartCluster)
 	more := map[string]any{"serve": []any{map[string]any{"port": portEchoCommand, "name": "cat", "mode": "request", "command": []string{"cat"}}}}
 	for _, name := range names {
+		more["local_host"] = proctest.Address(t)
 		f.members = append(f.members, w.startMember(name, more, f.members...))
 	}
+	delete(more, "local_host")
 	var addrs []string
 	for _, m := range f.members {
 		addrs = append(addrs, m.addr)
@@ -55,7 +59,7 @@ func newRestartCluster(t *testing.T) *restartCluster {
 	}
 	t.Cleanup(func() { f.local.Close() })
 	eventually(t, maxWait, "all members are alive", func() bool { return len(f.serving()) == len(names) })
-	f.commandNode.waitState(maxWait, "alive", names...)
+	f.commandNode.waitState("alive", names...)
 	return f
 }
 
@@ -138,11 +142,12 @@ func (f *restartCluster) sendRequests(ctx context.Context, name string, step int
 // Rule: if five processes under load are restarted one after another, callers that retry once lose
 // no request, whether they retry with the same process or with another one.
 func TestRestart_Rolling(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	for how, stop := range map[string]func(m *member){
 		"terminated": func(m *member) {
 			m.signal(syscall.SIGTERM)
-			if code := m.exit(maxWait); code != 0 {
+			if code := m.exit(); code != 0 {
 				t.Errorf("%s exited with %d, want 0\n%s", m.name, code, m.log.tail())
 			}
 		},

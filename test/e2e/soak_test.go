@@ -22,6 +22,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/tier"
 	"kith/port"
 )
 
@@ -131,6 +132,7 @@ func runSoakNode(arg string) error {
 // Rule: with 5 % packet loss, and while members and a relay are killed and restarted, no reply or byte of
 // a connection is wrong, no process handles a request twice, and memory does not grow.
 func TestSoak(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	rounds, pause := 4, time.Second
 	if long() {
