@@ -15,7 +15,7 @@ import (
 
 // Otherwise kith leave would stop the only node that happens to answer.
 func TestFind_CountsNodeThatDoesNotAnswer(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	shortDir(t)
 	open(t, newFake("a"), "")
 	stopped, err := net.Listen("unix", filepath.Join(admin.Dir(), "b.sock"))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/cmd/kith/internal/admin"
+	"kith/internal/tier"
 	"kith/port"
 )
 
@@ -28,6 +29,7 @@ func TestServe_ReplyTooLarge(t *testing.T) {
 
 // Serve does not keep a port for which it cannot receive messages.
 func TestServe_WorkerFails(t *testing.T) {
+	tier.Slow(t)
 	dir := shortDir(t)
 	direct, broken := filepath.Join(dir, "direct"), filepath.Join(dir, "broken")
 	open(t, newFake("a"), direct)

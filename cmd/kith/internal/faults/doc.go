@@ -12,6 +12,7 @@
 // The test runs a short series, and 1,000 rounds if KITH_LONG is set. With -v it prints how many faults have
 // hit. Flags select another series, one of its rounds, or another build of the command:
 //
+//	export KITH_INTEGRATION=1
 //	go test -v ./cmd/kith/internal/faults -timeout 1h -rounds 1000 -seed 7
 //	go test -v ./cmd/kith/internal/faults -rounds 1000 -seed 7 -run 'Faults/^412,'
 //	go test -v ./cmd/kith/internal/faults -kith /usr/bin/kith

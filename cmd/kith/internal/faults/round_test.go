@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kith/cmd/kith/internal/admin"
+	"kith/internal/proctest"
 )
 
 const (
@@ -221,7 +223,7 @@ func (r *round) startServers() (err error) {
 		}
 	}
 	if !r.offer.running() {
-		if err := eventually("b closes the port", func() error { return r.hasPorts(0) }); err != nil {
+		if err := eventually("b closes the port", func() error { return r.hasPorts(0) }, r.b); err != nil {
 			return err
 		}
 		r.offer = r.newProcess(r.socket("b"), r.offerArgs...)
@@ -229,7 +231,10 @@ func (r *round) startServers() (err error) {
 			return err
 		}
 	}
-	return errors.Join(eventually("b opens the port", func() error { return r.hasPorts(1) }), eventually("a reaches b", r.reachesB))
+	if err := eventually("b opens the port", func() error { return r.hasPorts(1) }, r.b, r.offer); err != nil {
+		return err
+	}
+	return eventually("a reaches b", r.reachesB, r.a, r.b)
 }
 
 // startNode starts a node that joins through the other one if that is running.
@@ -253,7 +258,7 @@ func (r *round) startNode(name, other string) (*process, error) {
 	return p, eventually(name+" starts", func() error {
 		_, err := r.status(name)
 		return err
-	})
+	}, p)
 }
 
 func (r *round) status(node string) (admin.Status, error) {
@@ -287,14 +292,33 @@ func (r *round) reachesB() error {
 	return err
 }
 
-func eventually(what string, try func() error) error {
-	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) { // other processes cannot notify us
-		err := try()
-		if err == nil {
-			return nil
-		}
-		if time.Since(began) > maxWait {
-			return fmt.Errorf("%s: not within %v: %w", what, maxWait, err)
-		}
+// eventually repeats try until it succeeds. It fails at once if one of the processes that it needs has exited.
+func eventually(what string, try func() error, needed ...*process) error {
+	var err error
+	exited := -1
+	proctest.Poll(maxWait, func() bool {
+		exited = slices.IndexFunc(needed, func(p *process) bool { return !p.running() })
+		err = try()
+		return err == nil || exited >= 0
+	})
+	switch {
+	case err == nil:
+		return nil
+	case exited >= 0:
+		return fmt.Errorf("%s: %v has exited:\n%s", what, needed[exited], needed[exited].stderr)
+	}
+	return fmt.Errorf("%s: not within %v: %w", what, maxWait, err)
+}
+
+// The process is this binary as the program of kith serve, which fails without its socket.
+func TestEventually_ReportsExitedProcess(t *testing.T) {
+	self, err := os.Executable()
+	check(t, err)
+	r := newRound(t, &series{kith: self}, noFault, rand.New(rand.NewPCG(1, 1)))
+	p := r.newProcess("", programRole, r.socket("missing"))
+	check(t, p.start())
+	err = eventually("it starts", func() error { return errors.New("not yet") }, p)
+	if text := fmt.Sprint(err); !strings.Contains(text, "(exit status 1) has exited") || !strings.Contains(text, "no such file") {
+		t.Errorf("eventually = %v, want the exit code and the output of the process", err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"text/tabwriter"
 
 	"kith/cert"
+	"kith/internal/proctest"
 	"kith/internal/tier"
 )
 
@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 	if !canMount() {
 		exitInNamespace()
 	}
-	m.Run()
+	os.Exit(proctest.Run(m))
 }
 
 // exitInNamespace runs the test again in a mount namespace, so that no disk remains after an interrupted run.
@@ -94,7 +94,7 @@ func countRounds() int {
 }
 
 func TestFaults(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	s := newSeries(t)
 	var running sync.WaitGroup
 	free := make(chan struct{}, lanes)
@@ -142,10 +142,7 @@ func newSeries(t *testing.T) *series {
 	dir := t.TempDir()
 	s := &series{kith: *kithFlag, pki: cert.Dir{Path: dir}, random: make([]byte, 2*hugeSize), results: make(map[string]*tally)}
 	if s.kith == "" {
-		s.kith = filepath.Join(dir, "kith")
-		if out, err := exec.Command("go", "build", "-o", s.kith, "kith/cmd/kith").CombinedOutput(); err != nil {
-			t.Fatalf("go build: %v\n%s", err, out)
-		}
+		s.kith = proctest.Kith(t)
 	}
 	help, err := exec.Command(s.kith, "cp", "--help").Output()
 	check(t, err)

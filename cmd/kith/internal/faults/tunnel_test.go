@@ -147,7 +147,7 @@ func (t *tunnel) forward() ([]byte, error) {
 				return fmt.Errorf("%v: %s", p, p.stderr)
 			}
 			return nil
-		}))
+		}, p))
 		t.trigger.hold(func() { t.command = p })
 	}
 	client := &end{accepted: make(chan struct{})}
@@ -178,7 +178,7 @@ func (t *tunnel) checkWarning() {
 			return fmt.Errorf("%v has printed no warning", t.command)
 		}
 		return nil
-	}))
+	}, t.command))
 }
 
 // An end is the program at one end of a tunnel.
