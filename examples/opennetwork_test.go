@@ -19,6 +19,7 @@ import (
 	"kith/crypto"
 	"kith/discover"
 	"kith/dnsdisc"
+	"kith/internal/tier"
 	"kith/lan"
 	"kith/nat"
 	"kith/node"
@@ -145,6 +146,7 @@ func findNodes(key *crypto.PrivateKey, boot *node.Node, protocols ...p2p.Protoco
 
 // The server would ask the router and DNS, so the test runs again in a network namespace without them.
 func TestFindNodes(t *testing.T) {
+	tier.Integration(t)
 	if os.Getenv("KITH_TEST_NAMESPACE") == "" {
 		if exec.Command("unshare", "-rn", "ip", "link").Run() != nil {
 			t.Skip("SKIP network namespace: no tool")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,45 +13,32 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kith/internal/proctest"
 )
 
-// freeAddr returns a loopback address at which nothing listens.
-func freeAddr(t *testing.T) *net.TCPAddr {
+// reserveAddr returns a loopback address for a server that cannot listen on port 0.
+func reserveAddr(t *testing.T) *net.TCPAddr {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr)
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(proctest.Address(t)))
 }
 
-// start starts a server and returns when it accepts connections. It ends with the test.
-func start(t *testing.T, server *exec.Cmd, address net.Addr) {
-	t.Helper()
-	var output strings.Builder
-	server.Stdout, server.Stderr = &output, &output
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Process.Signal(os.Interrupt) // it may have ended
-		_ = server.Wait()
-		if t.Failed() {
-			t.Logf("%s:\n%s", server.Path, output.String())
-		}
+// startServer starts a server and returns when it accepts connections. It ends with the test.
+func (l *lab) startServer(server *exec.Cmd, address net.Addr) {
+	l.t.Helper()
+	l.start(server)
+	err := l.await(func() bool {
+		conn, err := net.Dial("tcp", address.String())
+		return err == nil && conn.Close() == nil
 	})
-	for end := time.Now().Add(timeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if conn, err := net.Dial("tcp", address.String()); err == nil {
-			conn.Close()
-			return
-		}
+	if err != nil {
+		l.t.Fatalf("wait for %s: %v", server.Path, err)
 	}
-	t.Fatalf("%s does not listen within %v", server.Path, timeout)
 }
 
 // A real sshd that listens on loopback only can be used from another member.
 func TestSSH(t *testing.T) {
+	t.Parallel()
 	sshd := "/usr/sbin/sshd" // it must be started with its whole path
 	if _, err := os.Stat(sshd); err != nil {
 		t.Skip("SKIP ssh: no tool")
@@ -64,8 +52,8 @@ func TestSSH(t *testing.T) {
 	if err := os.MkdirAll("/run/sshd", 0o755); err != nil && os.Getuid() == 0 { // sshd needs it as root
 		t.Fatal(err)
 	}
-	address := freeAddr(t)
-	start(t, exec.Command(sshd, "-D", "-e", "-f", os.DevNull, "-h", l.path("host"), "-p", strconv.Itoa(address.Port),
+	address := reserveAddr(t)
+	l.startServer(exec.Command(sshd, "-D", "-e", "-f", os.DevNull, "-h", l.path("host"), "-p", strconv.Itoa(address.Port),
 		"-o", "ListenAddress=127.0.0.1", "-o", "PidFile=none", "-o", "UsePAM=no", "-o", "StrictModes=no",
 		"-o", "AuthorizedKeysFile="+l.path("user.pub")), address)
 	l.up("a")
@@ -73,8 +61,8 @@ func TestSSH(t *testing.T) {
 	l.expose("b", 22, address)
 	// The remote command answers after the end of its input, and more than fits into the buffers.
 	const size = 3_000_000
-	ssh := exec.Command("ssh", "-F", "none", "-i", l.path("user"), "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null",
-		"-o", fmt.Sprintf("ProxyCommand=%s --node %s connect %%h 22", kith, l.socket("a")), "b", "wc -c; head -c "+strconv.Itoa(size)+" /dev/zero")
+	ssh := exec.CommandContext(l.context(), "ssh", "-F", "none", "-i", l.path("user"), "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null",
+		"-o", fmt.Sprintf("ProxyCommand=%s --node %s connect %%h 22", proctest.Kith(t), l.socket("a")), "b", "wc -c; head -c "+strconv.Itoa(size)+" /dev/zero")
 	ssh.Stdin = io.LimitReader(zeros{}, size)
 	var problems strings.Builder
 	ssh.Stderr = &problems
@@ -90,6 +78,7 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
 // A file of 2 GB needs less than 60 MB of memory at both members and in the command.
 func TestCopy_LargeFile(t *testing.T) {
+	t.Parallel()
 	const (
 		size = 2_000_000_000
 		most = 60_000 // kB
@@ -108,7 +97,7 @@ func TestCopy_LargeFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.run("Ctrl-C stops it", "--node", l.socket("b"), "expose", "--files", folder)
-	cp := exec.Command(kith, "--node", l.socket("a"), "cp", "b:large", to)
+	cp := exec.CommandContext(l.ctx, proctest.Kith(t), "--node", l.socket("a"), "cp", "b:large", to)
 	cp.Stderr = os.Stderr
 	if err := cp.Start(); err != nil {
 		t.Fatal(err)

@@ -47,8 +47,9 @@ func newRedis(n *cluster.Node, address string) *redis.Client {
 
 // The database is a real server.
 func TestPostgres(t *testing.T) {
-	address := startPostgres(t)
+	t.Parallel()
 	l := newLab(t)
+	address := startPostgres(t, l)
 	app := l.node("app")
 	l.up("db1")
 	l.expose("db1", 5432, address)
@@ -65,7 +66,7 @@ func TestPostgres(t *testing.T) {
 
 // startPostgres starts a new database on loopback, which trusts all local callers. Postgres does not run as
 // root, so then it runs as nobody.
-func startPostgres(t *testing.T) net.Addr {
+func startPostgres(t *testing.T, l *lab) net.Addr {
 	t.Helper()
 	bin, err := exec.LookPath("postgres")
 	if all, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres"); err != nil && len(all) > 0 {
@@ -92,10 +93,10 @@ func startPostgres(t *testing.T) net.Addr {
 	if out, err := initdb.CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
-	address := freeAddr(t)
+	address := reserveAddr(t)
 	server := exec.Command(bin, "-D", data, "-h", "127.0.0.1", "-p", strconv.Itoa(address.Port), "-k", "", "-F")
 	server.Dir, server.SysProcAttr = dir, as
-	start(t, server, address)
+	l.startServer(server, address)
 	return address
 }
 
@@ -116,6 +117,7 @@ func nobody(t *testing.T, dir string) *syscall.SysProcAttr {
 }
 
 func TestRedis(t *testing.T) {
+	t.Parallel()
 	server := miniredis.RunT(t)
 	address, err := net.ResolveTCPAddr("tcp", server.Addr())
 	if err != nil {
@@ -137,6 +139,7 @@ func TestRedis(t *testing.T) {
 
 // The server only implements what Ping needs.
 func TestMySQL(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	app, db1 := l.node("app"), l.node("db1")
 	ln, err := db1.Listen(3306, "mysql")

@@ -29,6 +29,7 @@ func dialGRPC(n *cluster.Node, member string) (*grpc.ClientConn, error) {
 
 // Two members call each other. The service is the health check that gRPC brings along.
 func TestGRPC_BothDirections(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	members := map[string]*cluster.Node{"a": l.node("a"), "b": l.node("b")}
 	for name, n := range members {

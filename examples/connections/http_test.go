@@ -23,6 +23,7 @@ func newHTTPClient(n *cluster.Node) *http.Client {
 }
 
 func TestHTTP(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	web, app := l.node("web"), l.node("app")
 	ended := make(chan struct{})

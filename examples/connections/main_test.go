@@ -5,11 +5,9 @@
 package connections
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
-	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -21,24 +19,10 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/proctest"
 )
 
-// kith is the path of the command, which TestMain builds.
-var kith string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "kith")
-	if err != nil {
-		log.Fatal(err)
-	}
-	kith = filepath.Join(dir, "kith")
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", kith, "./cmd/kith").CombinedOutput(); err != nil {
-		log.Fatalf("go build: %v\n%s", err, out)
-	}
-	code := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { os.Exit(proctest.Run(m)) }
 
 // timeout is long, because the examples must also run on a busy machine.
 const timeout = 5 * time.Minute
@@ -48,10 +32,14 @@ type lab struct {
 	t    *testing.T
 	pki  cert.Dir
 	seed string // address of the first member
+
+	ctx    context.Context // cancelled when a process of the lab exits
+	cancel context.CancelCauseFunc
 }
 
 func newLab(t *testing.T) *lab {
 	l := &lab{t: t, pki: cert.Dir{Path: t.TempDir()}}
+	l.ctx, l.cancel = context.WithCancelCause(t.Context())
 	if _, err := l.pki.CreateCA(cert.CAOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +92,7 @@ func (l *lab) up(name string) *exec.Cmd {
 	}
 	cmd := l.run("ready", "up", "-c", l.path(name+".json"), "--admin", l.socket(name))
 	if l.seed == "" {
-		out, err := exec.Command(kith, "--node", l.socket(name), "status", "-o", "json").Output()
+		out, err := exec.Command(proctest.Kith(l.t), "--node", l.socket(name), "status", "-o", "json").Output()
 		if err != nil {
 			l.t.Fatal(err)
 		}
@@ -123,46 +111,63 @@ func (l *lab) socket(name string) string { return l.path(name + ".sock") }
 // this text.
 func (l *lab) run(text string, args ...string) *exec.Cmd {
 	l.t.Helper()
-	cmd := exec.Command(kith, args...)
-	read, write, err := os.Pipe()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	cmd.Stdout, cmd.Stderr = write, write
-	err = cmd.Start()
-	write.Close()
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	found, ended := make(chan struct{}), make(chan struct{})
-	var output strings.Builder
-	go func() {
-		defer close(ended)
-		defer read.Close()
-		once := sync.OnceFunc(func() { close(found) })
-		for lines := bufio.NewScanner(read); lines.Scan(); {
-			fmt.Fprintln(&output, lines.Text())
-			if strings.Contains(lines.Text(), text) {
-				once()
-			}
-		}
-	}()
-	l.t.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt) // it may have ended
-		_ = cmd.Wait()
-		<-ended
-		if l.t.Failed() {
-			l.t.Logf("kith %s:\n%s", args[0], output.String())
-		}
-	})
-	select {
-	case <-found:
-	case <-ended:
-		l.t.Fatalf("%v has ended", cmd.Args)
-	case <-time.After(timeout):
-		l.t.Fatalf("%v is not ready within %v", cmd.Args, timeout)
+	cmd := exec.Command(proctest.Kith(l.t), args...)
+	output := l.start(cmd)
+	if err := l.await(func() bool { return strings.Contains(output(), text) }); err != nil {
+		l.t.Fatalf("wait for %v: %v", cmd.Args, err)
 	}
 	return cmd
+}
+
+// start starts a process that must run until the end of the test. It returns a function that reads its output.
+func (l *lab) start(cmd *exec.Cmd) (output func() string) {
+	l.t.Helper()
+	file, err := os.CreateTemp(l.pki.Path, "output")
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	defer file.Close()
+	output = func() string {
+		text, err := os.ReadFile(file.Name())
+		if err != nil {
+			l.t.Error(err)
+		}
+		return string(text)
+	}
+	cmd.Stdout, cmd.Stderr = file, file
+	if err := cmd.Start(); err != nil {
+		l.t.Fatal(err)
+	}
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		_ = cmd.Wait() // ProcessState has the result
+		l.cancel(fmt.Errorf("%v has exited (%v):\n%s", cmd.Args, cmd.ProcessState, output()))
+	})
+	l.t.Cleanup(func() {
+		_ = cmd.Process.Signal(os.Interrupt) // it may have exited
+		waiting.Wait()
+		if l.t.Failed() {
+			l.t.Logf("%v (%v):\n%s", cmd.Args, cmd.ProcessState, output())
+		}
+	})
+	return output
+}
+
+// await waits until ready returns true. It fails at once if a process of the lab has exited.
+func (l *lab) await(ready func() bool) error {
+	if !proctest.Poll(timeout, func() bool { return l.ctx.Err() != nil || ready() }) {
+		return fmt.Errorf("not ready within %v", timeout)
+	}
+	return context.Cause(l.ctx)
+}
+
+func TestLab_ReportsExitedProcess(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.start(exec.Command(proctest.Kith(t), "up", "-c", "missing.json"))
+	if err := l.await(func() bool { return false }); !strings.Contains(fmt.Sprint(err), "open missing.json") {
+		t.Errorf("await = %v, want the output of the process", err)
+	}
 }
 
 // expose offers a TCP service of this machine on a port of a member that up has started.
@@ -172,7 +177,7 @@ func (l *lab) expose(name string, number int, address net.Addr) {
 }
 
 func (l *lab) context() context.Context {
-	ctx, cancel := context.WithTimeout(l.t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	l.t.Cleanup(cancel)
 	return ctx
 }

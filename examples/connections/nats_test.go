@@ -25,6 +25,7 @@ func (d natsDialer) Dial(network, address string) (net.Conn, error) {
 
 // JetStream stores a message for a consumer that does not exist yet. The server is a real one.
 func TestJetStream(t *testing.T) {
+	t.Parallel()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
