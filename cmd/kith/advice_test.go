@@ -35,7 +35,7 @@ import (
 // runs the commands that Kith suggests with "follow", and checks that they have helped. The test fails if
 // the source code has such a command that no script has followed.
 func TestAdvice(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("SKIP openssl: no tool")

@@ -22,6 +22,7 @@ import (
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/frames"
 	"kith/cmd/kith/internal/frames/framestest"
+	"kith/internal/tier"
 )
 
 // Two processes call each other without a pause while their CA is extended, passes its first expiry, is
@@ -30,9 +31,7 @@ import (
 // The CA expires in real time. On a machine that does not get through a phase before that, the attempt says
 // nothing about Kith and is repeated with twice the time.
 func TestCA_ExtendReplaceAndExpire(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes and waits for certificates to expire")
-	}
+	tier.Integration(t)
 	t.Parallel()
 	for phase, late := 8*time.Second, true; late; phase *= 2 {
 		if phase > scriptTimeout/2 {
@@ -161,19 +160,23 @@ func (r *rotation) startNode(dir cert.Dir, name, seed string) (*localNode, *fram
 		return nil, nil, err
 	}
 	defer log.Close()
-	n := &localNode{socket: admin.PathIn(filepath.Dir(dir.Path), name)}
+	n := &localNode{socket: admin.PathIn(filepath.Dir(dir.Path), name), ended: make(chan error, 1)}
 	n.cmd = exec.CommandContext(r.t.Context(), "kith", "up", "-c", path+".json", "--admin", n.socket, "--log-level", "info")
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	if err := n.cmd.Start(); err != nil {
 		return nil, nil, err
 	}
+	go func() { n.ended <- n.cmd.Wait() }()
 	r.t.Cleanup(func() {
-		_ = n.cmd.Wait() // the context has killed it
+		<-n.ended // the context has killed it
 		if text, err := os.ReadFile(log.Name()); r.t.Failed() {
 			r.t.Logf("log of %s (%v):\n%s", name, err, text)
 		}
 	})
 	for ; time.Now().Before(r.ca.Cert.NotAfter); time.Sleep(20 * time.Millisecond) {
+		if len(n.ended) > 0 && time.Now().Before(r.ca.Cert.NotAfter) {
+			return nil, nil, fmt.Errorf("start %s: %v", name, n.cmd.ProcessState)
+		}
 		if c, err := framestest.Dial(n.socket); err == nil {
 			r.t.Cleanup(c.Close)
 			return n, c, nil

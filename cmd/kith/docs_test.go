@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -17,14 +18,18 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/internal/manual"
+	"kith/internal/proctest"
 	"kith/internal/safetext"
 	"kith/internal/tier"
 )
 
 // The commands in the manual work as they are written there, one example after the other. Addresses are
 // replaced by free ones, and the command is not built again.
+//
+// The test does not run beside the others, because a command waits only half a second for a node that the previous
+// line starts.
 func TestDocs_Commands(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	machines := example(t, "docs/CLUSTERS.md#without-invitations") + "cd ../one\n" +
 		example(t, "docs/CERTIFICATES.md#renew-certificates:2") + example(t, "docs/CERTIFICATES.md#extend-the-ca") +
 		example(t, "docs/CLUSTERS.md#revoke-a-node")
@@ -81,7 +86,8 @@ func exampleFile(t *testing.T, name string) string {
 
 // With each configuration in the manual, node a starts and calls b.
 func TestDocs_Configurations(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	for id, dir := range map[string]string{"docs/CONFIG.md#configuration": "pki", "docs/CERTIFICATES.md#renew-certificates": "."} {
 		t.Run(id, func(t *testing.T) {
 			t.Parallel()
@@ -94,7 +100,8 @@ func TestDocs_Configurations(t *testing.T) {
 
 // Commands print what the manual shows, except for numbers and the parts that it omits.
 func TestDocs_Output(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	const invalid = `{"ca_cert_file": "ca.pem",
 		"cert_file": "a.crt",
 		"key_file": "a.key",
@@ -112,6 +119,7 @@ func TestDocs_Output(t *testing.T) {
 		kith up -c ams-2.json &
 		until kith ping ams-2 -n 1 && kith ping ams-3 -n 1 && kith --node ams-3 ping ams-2 -n 1; do sleep 0.1; done
 		kill -9 $!
+		wait $! || true
 		until kith status | grep -q 'is dead'; do sleep 0.1; done
 	`
 	for id, prepare := range map[string]string{
@@ -131,7 +139,7 @@ func TestDocs_Output(t *testing.T) {
 
 // The list that the commands create is served by DNS, and read again.
 func TestDocs_DNS(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	address, stop, err := serveZone(filepath.Join(dir, "nodes.zone"))
@@ -148,7 +156,7 @@ func TestDocs_DNS(t *testing.T) {
 
 // Prometheus scrapes two members with the configuration of the manual, and loads the rules.
 func TestDocs_Prometheus(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("SKIP prometheus: no tool")
 	}
@@ -174,7 +182,7 @@ func TestDocs_Prometheus(t *testing.T) {
 
 // The request of the manual opens a connection for messages.
 func TestDocs_LocalSocket(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("SKIP python3: no tool")
 	}
@@ -210,23 +218,24 @@ const firstMember = "pub$ kith init --name pub && kith up -c pub.json &\n"
 
 // The program joins with an invitation and calls its service, and then the command calls it from another member.
 func TestDocs_ReadmeProgram(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
-	here, err := os.Getwd()
-	if err != nil {
+	program := filepath.Join(t.TempDir(), "main")
+	if err := os.WriteFile(program+".go", []byte(example(t, "README.md#a-service-in-go")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	build := saveProgram("main.go", example(t, "README.md#a-service-in-go")) +
-		"go -C " + safetext.Quote(here) + ` build -o "$PWD/main" "$PWD/main.go"` + "\n"
-	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", `../main >out & program=$!
-app$ until grep HELLO out; do kill -0 $program; sleep 0.1; done
+	if err := proctest.Build(program, program+".go"); err != nil {
+		t.Fatal(err)
+	}
+	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", safetext.Quote(program)+` >out &
+app$ until grep HELLO out; do sleep 0.1; done
 pub$ until kith ports | grep -q upper; do sleep 0.1; done`, 1)
-	runExample(t, build+onMachines(firstMember+transcript), regexp.MustCompile("(?s)\nHELLO\n.*HELLO"), false)
+	runExample(t, onMachines(firstMember+transcript), regexp.MustCompile("(?s)\nHELLO\n.*HELLO"), false)
 }
 
 // A worker of a fleet receives a job by its key, and publishes the result.
 func TestDocs_Workers(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	config := "mkdir worker\n" + saveProgram("worker/worker.json", example(t, "docs/GROUPS.md#a-fleet-of-workers"))
 	transcript := strings.Replace(example(t, "docs/GROUPS.md#a-fleet-of-workers:2"), "pub$ kith call",
@@ -238,7 +247,7 @@ func TestDocs_Workers(t *testing.T) {
 
 // The examples of the page, one after the other, are one script.
 func TestDocs_Scripts(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	serve, handler, _ := strings.Cut(example(t, "docs/JAVASCRIPT.md#handlers"), "// echo.js")
 	script := example(t, "docs/JAVASCRIPT.md#start-a-node") + serve + example(t, "docs/JAVASCRIPT.md#connections") +
@@ -332,63 +341,86 @@ var (
 	exampleAddrs = regexp.MustCompile(`\b127\.0\.0\.1:[1-9]\d*`)
 )
 
+// watchJobs makes sleep, which every loop that waits calls, end the script if a process in the background has exited.
+// A script that expects an exit must first run wait for that process. The trap collects the process ids.
+const watchJobs = `set -T
+watched=' ' newest=
+trap '[ "$!" = "$newest" ] || { newest=$!; watched="$watched$! "; }' DEBUG
+wait() { watched=${watched/ $1 / }; builtin wait "$1"; }
+sleep() {
+	local pid code=0
+	[ $BASH_SUBSHELL != 0 ] || for pid in $watched; do
+		kill -0 $pid 2>/dev/null && continue
+		builtin wait $pid || code=$?
+		echo "a process has exited in the background with code $code"
+		exit 1
+	done
+	command sleep "$@"
+}
+`
+
 // runExample runs commands until they have exited or, if they are endless, until the output has what is
 // wanted.
 func runExample(t *testing.T, script string, want *regexp.Regexp, endless bool) {
 	t.Helper()
-	free := map[string]string{}
+	reserved := map[string]string{}
 	script = exampleAddrs.ReplaceAllStringFunc(buildLine.ReplaceAllString(script, ""), func(addr string) string {
-		if free[addr] == "" {
-			free[addr] = freeAddress(t)
+		if reserved[addr] == "" {
+			reserved[addr] = proctest.Address(t)
 		}
-		return free[addr]
+		return reserved[addr]
 	})
-	runtimeDir, err := os.MkdirTemp("", "k") // short enough for the path of a socket
-	if err != nil {
-		t.Fatal(err)
+	out, err := runShell(t, script, func(out []byte) bool { return endless && want.Match(out) })
+	if err != nil || !want.Match(out) {
+		t.Fatalf("%v, want output like %v:\n%s\n%s", err, want, script, out)
 	}
-	defer os.RemoveAll(runtimeDir)
+}
+
+// runShell returns the output of a script when it has exited, or has printed enough.
+func runShell(t *testing.T, script string, isEnough func(out []byte) bool) ([]byte, error) {
+	t.Helper()
+	runtimeDir, err := os.MkdirTemp("", "k") // proctest.Run removes it
+	if err != nil {
+		return nil, err
+	}
 	output, err := os.Create(runtimeDir + "/output")
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	defer output.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // enough to compile a program
+	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
+	cmd := exec.CommandContext(ctx, "bash", "-ec", watchJobs+script)
 	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "XDG_RUNTIME_DIR="+runtimeDir)
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	defer func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }() // also what runs in the background
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	for done := false; !done; {
+	for {
 		select {
-		case err = <-ended:
-			done = true
+		case err := <-ended:
+			out, readErr := os.ReadFile(output.Name())
+			return out, errors.Join(err, readErr)
 		case <-time.After(100 * time.Millisecond):
 		}
-		out, readErr := os.ReadFile(output.Name())
-		switch {
-		case readErr != nil:
-			t.Fatal(readErr)
-		case endless && want.Match(out):
-			return
-		case done && (err != nil || !want.Match(out)):
-			t.Fatalf("%v, want output like %v:\n%s\n%s", err, want, script, out)
+		if out, err := os.ReadFile(output.Name()); err != nil || isEnough(out) {
+			return out, err
 		}
 	}
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+func TestDocs_ReportExitedProcess(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	const script = `kith version & wait $!
+		kith up -c missing.json &
+		until kith health; do sleep 0.1; done`
+	out, err := runShell(t, script, func([]byte) bool { return false })
+	if want := regexp.MustCompile(`(?s)open missing.json.*has exited in the background with code 3`); err == nil || !want.Match(out) {
+		t.Errorf("the script has ended with %v, want a failure and output like %v:\n%s", err, want, out)
 	}
-	defer l.Close()
-	return l.Addr().String()
 }

@@ -15,6 +15,7 @@ import (
 )
 
 func TestHealth_AgreesWithProbe(t *testing.T) {
+	t.Parallel()
 	dir := cert.Dir{Path: t.TempDir()}
 	if _, err := dir.CreateCA(cert.CAOptions{}); err != nil {
 		t.Fatal(err)

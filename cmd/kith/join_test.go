@@ -14,7 +14,7 @@ import (
 
 // The transcripts of the manual work on machines that share no file.
 func TestDocs_Invitations(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	for name, test := range map[string]struct{ transcript, want string }{
 		"readme": {example(t, "README.md#add-a-second-machine"), `(?s)Joined as laptop; 2 members.*pub`},
@@ -39,7 +39,7 @@ func onMachines(transcript string) string {
 		if strings.HasPrefix(command, "kith invite ") {
 			command += ` >"$top/token"`
 		} else if strings.HasSuffix(command, "&") {
-			command += "\nuntil kith health; do jobs -rp | grep -qx $!; sleep 0.1; done"
+			command += "\nuntil kith health; do sleep 0.1; done"
 		}
 		script += fmt.Sprintf("export XDG_RUNTIME_DIR=$sockets/%s\nmkdir -p \"$top/%[1]s\" \"$XDG_RUNTIME_DIR\"\ncd \"$top/%[1]s\"\n%s\n", m[1], command)
 	}

@@ -133,6 +133,7 @@ func startEcho(t testing.TB) (c *framestest.Client, connect uint32) {
 }
 
 func TestLocal_Programs(t *testing.T) {
+	t.Parallel()
 	c, connect := startEcho(t)
 	reply, err := c.Request(t.Context(), frames.RequestBody{Connect: connect, Data: []byte("hello")})
 	if string(reply) != "hello" || err != nil {
@@ -142,6 +143,7 @@ func TestLocal_Programs(t *testing.T) {
 
 // The node sends the answer before it exits.
 func TestLocal_Leave(t *testing.T) {
+	t.Parallel()
 	l := newLocalCluster(t, "a")
 	n := l.start(t, "a")
 	c := n.connect(t)
@@ -158,6 +160,7 @@ func TestLocal_Leave(t *testing.T) {
 
 // The parent of a node learns from the exit code and standard error what is wrong with the configuration.
 func TestLocal_InvalidConfiguration(t *testing.T) {
+	t.Parallel()
 	for config, want := range map[string]string{
 		`{"seed_host": 5`:    "config: standard input: unexpected EOF",
 		`{"nonsense": true}`: "nonsense",
@@ -172,6 +175,7 @@ func TestLocal_InvalidConfiguration(t *testing.T) {
 }
 
 func TestLocal_UnreadableInput(t *testing.T) {
+	t.Parallel()
 	l := newLocalCluster(t, "a")
 	config := filepath.Join(l.certs.Path, "a.json")
 	if err := os.WriteFile(config, []byte(l.config("a")), 0o600); err != nil {

@@ -21,7 +21,7 @@ import (
 
 // The examples of the manual work with curl, git and ssh. Member app1 runs the proxy, and db1 the services.
 func TestDocs_Proxy(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, tool := range []string{"curl", "git", "ssh", "/usr/sbin/sshd", "nc.openbsd"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("SKIP " + tool + ": no tool")

@@ -12,7 +12,8 @@ const pythonDir = "../../examples/python"
 
 // The client in Python shows that the protocol of docs/LOCAL.md is complete.
 func TestPython(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip("SKIP python: no python3")
@@ -21,7 +22,8 @@ func TestPython(t *testing.T) {
 }
 
 func TestPython_Types(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	pyright, err := exec.LookPath("pyright")
 	if err != nil {
 		t.Skip("SKIP types: no pyright")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -18,30 +19,75 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/net/dns/dnsmessage"
 
 	"kith/cmd/kith/internal/admin"
+	"kith/cmd/kith/internal/exit"
 	"kith/dnsdisc"
+	"kith/internal/proctest"
 	"kith/internal/tier"
 )
 
-// programs are the commands of the scripts that this test binary runs.
-var programs = map[string]func(){"kith": main}
+// programs are the commands that this test binary runs. With them, scripts need no shell and no other program.
+var programs = map[string]func(){"kith": main, "kith-into": kithInto, "uppercase": uppercase}
 
-func TestMain(m *testing.M) { testscript.Main(m, programs) }
+// kithInto runs the command with its output in two files: kith-into STDOUT STDERR ARGS…
+func kithInto() {
+	stdout, errOut := os.Create(os.Args[1])
+	stderr, errErr := os.Create(os.Args[2])
+	if err := errors.Join(errOut, errErr); err != nil {
+		log.Fatal(err)
+	}
+	os.Stdout, os.Stderr = stdout, stderr
+	os.Exit(int(run(os.Args[3:])))
+}
 
-// Each file in testdata/script is a session in a shell.
+// uppercase prints its input in upper case.
+func uppercase() {
+	data, err := io.ReadAll(os.Stdin)
+	if err == nil {
+		_, err = os.Stdout.Write(bytes.ToUpper(data))
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func TestMain(m *testing.M) { testscript.Main(isolated{m}, programs) }
+
+// isolated changes the environment only for the tests, not when the binary runs one of the programs.
+type isolated struct{ m *testing.M }
+
+func (i isolated) Run() int {
+	tier.RaiseParallelism()
+	return proctest.Run(i.m)
+}
+
+// Each file in testdata/script is a session in a shell. These scripts are cheap, and run only the programs above.
 func TestScripts(t *testing.T) {
 	tier.Slow(t)
+	t.Parallel()
+	runScripts(t, "testdata/script")
+}
+
+// The scripts in testdata/integration need other programs, many processes or seconds of waiting.
+func TestIntegrationScripts(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	runScripts(t, "testdata/integration")
+}
+
+func runScripts(t *testing.T, dir string) {
 	examples, err := filepath.Abs(examplesDir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
+		Dir:                 dir,
 		RequireExplicitExec: true,
 		Cmds:                scriptCommands,
 		Setup: func(env *testscript.Env) error {
@@ -51,15 +97,39 @@ func TestScripts(t *testing.T) {
 	})
 }
 
+// setUpScript separates the nodes of a script from those of the others.
 func setUpScript(env *testscript.Env) error {
-	runtimeDir, err := os.MkdirTemp("", "k") // short enough for the path of a socket
-	if err != nil {
-		return err
+	dir, err := os.MkdirTemp("", "k") // proctest.Run removes it
+	env.Setenv("XDG_RUNTIME_DIR", dir)
+	env.Setenv("HOME", dir)
+	return err
+}
+
+// A script that waits notices that a process in the background has exited, even with 0, and prints its output.
+func TestScripts_ReportExitedProcess(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	const failed = "exec kith up -c missing.json --admin a.sock &\n"
+	scripts := map[string]struct{ text, output string }{
+		"field":     {failed + "field PID pid a.sock", "open missing.json"},
+		"terminate": {failed + "terminate a.sock", "open missing.json"},
+		"until":     {"exec kith help exit-codes &\nuntil ready cat log.txt", exit.Meanings[2].Meaning},
 	}
-	env.Defer(func() { _ = os.RemoveAll(runtimeDir) })
-	env.Setenv("XDG_RUNTIME_DIR", runtimeDir)
-	env.Setenv("GORACE", os.Getenv("GORACE"))
-	return nil
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, script := range scripts {
+		cmd := exec.Command(self, "-test.run=^TestScripts$")
+		cmd.Dir = t.TempDir()
+		if err := os.CopyFS(cmd.Dir, fstest.MapFS{"testdata/script/a.txtar": {Data: []byte(script.text)}}); err != nil {
+			t.Fatal(err)
+		}
+		out, err := cmd.CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "has exited in the background") || !strings.Contains(string(out), script.output) {
+			t.Errorf("%s: %v, want a failure that names the process and prints %q:\n%s", name, err, script.output, out)
+		}
+	}
 }
 
 // scriptTimeout is long, because the tests must also pass on a busy machine.
@@ -69,11 +139,12 @@ type scriptCommand = func(ts *testscript.TestScript, neg bool, args []string)
 
 var scriptCommands = map[string]scriptCommand{
 	"exit":      newScriptCommand("exit CODE PROGRAM ARGS…", 2, scriptExit),
-	"until":     newScriptCommand("until PATTERN PROGRAM ARGS…", 2, scriptUntil),
+	"until":     newScriptCommand("until [-exit=CODE] PATTERN PROGRAM ARGS…", 2, scriptUntil),
 	"field":     newScriptCommand("field VAR FIELD SOCKET", 3, scriptField),
 	"terminate": newScriptCommand("terminate SOCKET", 1, scriptTerminate),
 	"gone":      newScriptCommand("gone FILE…", 1, scriptGone),
 	"large":     newScriptCommand("large FILE BYTES", 2, scriptLarge),
+	"replace":   newScriptCommand("replace FILE OLD NEW", 3, scriptReplace),
 	"load":      newScriptCommand("load VAR FILE", 2, scriptLoad),
 	"dns":       newScriptCommand("dns VAR FILE", 2, scriptDNS),
 	"steady":    newScriptCommand("steady FILE…", 1, scriptSteady),
@@ -92,15 +163,18 @@ func newScriptCommand(usage string, n int, run func(*testscript.TestScript, []st
 	}
 }
 
-// runProgram runs a program with the environment of the script.
+// runProgram runs a program in the directories of the script. Of its other variables, it gets only KITH_NODE.
 func runProgram(ts *testscript.TestScript, args []string) (stdout, stderr string, code int) {
+	if args[0] == "cat" { // scripts often wait for a file, which needs no process
+		return readFiles(ts, args[1:])
+	}
 	path, err := exec.LookPath(args[0])
 	ts.Check(err)
 	var out, errOut bytes.Buffer
 	cmd := exec.Command(path, args[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = ts.MkAbs("."), &out, &errOut
 	cmd.Env = os.Environ()
-	for _, name := range []string{"XDG_RUNTIME_DIR", "TMPDIR", "KITH_NODE"} {
+	for _, name := range []string{"HOME", "XDG_RUNTIME_DIR", "TMPDIR", "KITH_NODE"} {
 		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
 	}
 	err = cmd.Run()
@@ -108,6 +182,17 @@ func runProgram(ts *testscript.TestScript, args []string) (stdout, stderr string
 		ts.Fatalf("%v: %v", args, err)
 	}
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
+}
+
+func readFiles(ts *testscript.TestScript, files []string) (stdout, stderr string, code int) {
+	for _, file := range files {
+		data, err := os.ReadFile(ts.MkAbs(file))
+		if err != nil {
+			return stdout, err.Error(), 1
+		}
+		stdout += string(data)
+	}
+	return stdout, "", 0
 }
 
 // scriptExit runs a program, which must exit with the given code. Its output is in stdout.txt and
@@ -124,36 +209,71 @@ func scriptExit(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// scriptUntil repeats a program until it succeeds and its output, in stdout.txt, matches the
-// pattern.
-func scriptUntil(ts *testscript.TestScript, args []string) {
-	pattern, err := regexp.Compile("(?m)" + args[0])
-	ts.Check(err)
-	var stdout, stderr string
-	for end := time.Now().Add(scriptTimeout); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		var code int
-		stdout, stderr, code = runProgram(ts, args[1:])
-		if code == 0 && pattern.MatchString(stdout) {
-			ts.Check(os.WriteFile(ts.MkAbs("stdout.txt"), []byte(stdout), 0o666))
-			return
-		}
+// awaitInScript repeats try until it succeeds. It fails at once if a process in the background has exited, so a script
+// that expects an exit must first run wait for that process. testscript then prints the output of all processes.
+func awaitInScript(ts *testscript.TestScript, try func() error) {
+	var err error
+	var exited *exec.Cmd
+	proctest.Poll(scriptTimeout, func() bool {
+		exited = exitedProcess(ts) // first, because its last output may be what the script waits for
+		err = try()
+		return err == nil || exited != nil
+	})
+	if err == nil {
+		return
 	}
-	ts.Fatalf("no output of %v matches %q within %v; the last one is:\n%s%s",
-		args[1:], args[0], scriptTimeout, stdout, stderr)
+	for _, cmd := range ts.BackgroundCmds() { // testscript would wait forever for one that is suspended
+		_ = cmd.Process.Kill() // fails if it has exited
+	}
+	if exited != nil {
+		ts.Fatalf("%q has exited in the background: %v", exited.Args, err)
+	}
+	ts.Fatalf("after %v: %v", scriptTimeout, err)
 }
 
-func awaitStatus(ts *testscript.TestScript, socket string) admin.Status {
-	c := admin.Open(ts.MkAbs(socket))
-	defer c.Close()
-	var err error
-	for end := time.Now().Add(scriptTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		var s admin.Status
-		if s, err = c.Status(context.Background()); err == nil {
-			return s
+func exitedProcess(ts *testscript.TestScript) *exec.Cmd {
+	for _, cmd := range ts.BackgroundCmds() {
+		if errors.Is(cmd.Process.Signal(syscall.Signal(0)), os.ErrProcessDone) {
+			return cmd
 		}
 	}
-	ts.Fatalf("no node at %s within %v: %v", socket, scriptTimeout, err)
-	return admin.Status{}
+	return nil
+}
+
+// scriptUntil repeats a program until it succeeds and its output, in stdout.txt, matches the pattern. With -exit, it
+// must exit with that code instead, and the output is that on standard error.
+func scriptUntil(ts *testscript.TestScript, args []string) {
+	want, fails := strings.CutPrefix(args[0], "-exit=")
+	if fails {
+		args = args[1:]
+	} else {
+		want = "0"
+	}
+	pattern, err := regexp.Compile("(?m)" + args[0])
+	ts.Check(err)
+	awaitInScript(ts, func() error {
+		stdout, stderr, code := runProgram(ts, args[1:])
+		output := stdout
+		if fails {
+			output = stderr
+		}
+		if strconv.Itoa(code) != want || !pattern.MatchString(output) {
+			return fmt.Errorf("%q has exited with %d, want %s and output like %q:\n%s%s", args[1:], code, want, args[0], stdout, stderr)
+		}
+		return os.WriteFile(ts.MkAbs("stdout.txt"), []byte(output), 0o666)
+	})
+}
+
+func awaitStatus(ts *testscript.TestScript, socket string) (status admin.Status) {
+	c := admin.Open(ts.MkAbs(socket))
+	defer c.Close()
+	awaitInScript(ts, func() (err error) {
+		if status, err = c.Status(context.Background()); err != nil {
+			return fmt.Errorf("no node at %s: %w", socket, err)
+		}
+		return nil
+	})
+	return status
 }
 
 // scriptField waits for a node and sets a variable to a field of its status.
@@ -194,12 +314,12 @@ func scriptGone(ts *testscript.TestScript, args []string) {
 		p, err := os.FindProcess(pid)
 		return err == nil && p.Signal(syscall.Signal(0)) == nil && !isZombie(pid)
 	}
-	for end := time.Now().Add(scriptTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if !slices.ContainsFunc(args, isRunning) {
-			return
+	awaitInScript(ts, func() error {
+		if i := slices.IndexFunc(args, isRunning); i >= 0 {
+			return fmt.Errorf("the process in %s is still running", args[i])
 		}
-	}
-	ts.Fatalf("some of the processes %v are still running after %v", args, scriptTimeout)
+		return nil
+	})
 }
 
 // isZombie reports whether a process has exited, but its parent has not waited for it, as with
@@ -219,6 +339,14 @@ func scriptLarge(ts *testscript.TestScript, args []string) {
 	data := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(data) // never fails
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), data, 0o666))
+}
+
+func scriptReplace(ts *testscript.TestScript, args []string) {
+	text := ts.ReadFile(args[0])
+	if !strings.Contains(text, args[1]) {
+		ts.Fatalf("%s does not contain %q", args[0], args[1])
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(strings.ReplaceAll(text, args[1], args[2])), 0o666))
 }
 
 func scriptLoad(ts *testscript.TestScript, args []string) {

@@ -20,6 +20,7 @@ import (
 // Both commands that run nodes can be services of systemd with Type=notify.
 func TestServices_NotifySystemd(t *testing.T) {
 	tier.Slow(t)
+	t.Parallel()
 	dir := t.TempDir()
 	kith := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("kith", args...)
@@ -41,6 +42,7 @@ func TestServices_NotifySystemd(t *testing.T) {
 // The service says why it waits, starts when its certificate is valid, and can be stopped in both states.
 func TestService_WaitsForTheClock(t *testing.T) {
 	tier.Slow(t)
+	t.Parallel()
 	dir := cert.Dir{Path: t.TempDir()}
 	if _, err := dir.CreateCA(cert.CAOptions{}); err != nil {
 		t.Fatal(err)

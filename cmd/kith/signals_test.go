@@ -33,6 +33,7 @@ func TestSignals_StopNode(t *testing.T) {
 
 func TestSignals_Ignored(t *testing.T) {
 	tier.Slow(t)
+	t.Parallel()
 	n := newLocalCluster(t, "a").start(t, "a", "--ignore-signals")
 	c := n.connect(t)
 	for range 2 { // the second ones would terminate any other command at once

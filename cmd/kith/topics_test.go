@@ -27,7 +27,7 @@ ends() { code=0; wait $1 || code=$?; [ $code = $2 ] || { echo "exit code $code, 
 `
 
 func TestTopics_SuspendedSubscriber(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	runExample(t, topicShell+`up a; up b; up c
 		kith --node b sub t --count 20000 >b.out & subB=$!
@@ -37,7 +37,7 @@ func TestTopics_SuspendedSubscriber(t *testing.T) {
 		{ seq 10000; until [ -s c.out ]; do sleep 0.01; done; kill -STOP $c; touch stopped; seq 10001 20000; } |
 			kith --node a pub t --timeout 10m & pub=$!
 		until [ -e stopped ]; do sleep 0.1; done
-		sleep 10
+		command sleep 10 # the others may finish
 		kill -CONT $c
 		ends $pub 0; ends $subB 0; ends $subC 0
 		seq 20000 | sed 's/^/t a /' >want
@@ -46,7 +46,7 @@ func TestTopics_SuspendedSubscriber(t *testing.T) {
 }
 
 func TestTopics_Failures(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	runExample(t, topicShell+`up a
 		# A reader that is stuck gets a gap, and one that has ended stops the command.
@@ -62,6 +62,7 @@ func TestTopics_Failures(t *testing.T) {
 
 		{ code=0; kith sub pipe || code=$?; echo $code >code; } | true &
 		until [ -s code ]; do kith pub pipe x; done
+		wait $!
 		[ $(cat code) = 141 ]
 
 		# A signal ends commands that wait for a pipe.
@@ -92,7 +93,7 @@ func TestTopics_Failures(t *testing.T) {
 }
 
 func TestDocs_Topics(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	start, _, _ := strings.Cut(example(t, "docs/JAVASCRIPT.md#start-a-node"), "await p2p.start_port")
 	script := start + example(t, "docs/TOPICS.md#javascript") + "await p2p.close();"

@@ -27,6 +27,7 @@ var (
 // exports and the methods of classes.
 func TestTypes_Exist(t *testing.T) {
 	tier.Slow(t)
+	t.Parallel()
 	var text strings.Builder
 	want := 0
 	check := func(what, expression string) {
@@ -73,7 +74,8 @@ func TestTypes_Exist(t *testing.T) {
 
 // The TypeScript compiler must accept the examples.
 func TestTypes_Examples(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
+	t.Parallel()
 	if _, err := exec.LookPath("tsc"); err != nil {
 		t.Skip("SKIP types: no tsc")
 	}
