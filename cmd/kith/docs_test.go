@@ -26,8 +26,7 @@ import (
 // The commands in the manual work as they are written there, one example after the other. Addresses are
 // replaced by free ones, and the command is not built again.
 //
-// The test does not run beside the others, because a command waits only half a second for a node that the previous
-// line starts.
+// The test does not run beside the others, for the reason that withHeadStarts gives.
 func TestDocs_Commands(t *testing.T) {
 	tier.Integration(t)
 	machines := example(t, "docs/CLUSTERS.md#without-invitations") + "cd ../one\n" +
@@ -67,9 +66,17 @@ func TestDocs_Commands(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			runExample(t, test.script, regexp.MustCompile(test.want), test.endless)
+			runExample(t, withHeadStarts(test.script), regexp.MustCompile(test.want), test.endless)
 		})
 	}
+}
+
+// withHeadStarts delays the line after each background command by the time that this machine needs to start the
+// command twice. That line waits only half a second for the process to announce itself, and a busy machine
+// needs longer to start one.
+func withHeadStarts(script string) string {
+	background := regexp.MustCompile(`(?m)^kith .*&( +#.*)?$`)
+	return background.ReplaceAllString(script, "$0\nkith version >/dev/null; kith version >/dev/null")
 }
 
 // mayFail lets commands fail whose result depends on the settings of the machine.
@@ -227,7 +234,7 @@ func TestDocs_ReadmeProgram(t *testing.T) {
 	if err := proctest.Build(program, program+".go"); err != nil {
 		t.Fatal(err)
 	}
-	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", safetext.Quote(program)+` >out &
+	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", safetext.Quote(program)+` >out & # it has no local socket
 app$ until grep HELLO out; do sleep 0.1; done
 pub$ until kith ports | grep -q upper; do sleep 0.1; done`, 1)
 	runExample(t, onMachines(firstMember+transcript), regexp.MustCompile("(?s)\nHELLO\n.*HELLO"), false)
@@ -342,7 +349,8 @@ var (
 )
 
 // watchJobs makes sleep, which every loop that waits calls, end the script if a process in the background has exited.
-// A script that expects an exit must first run wait for that process. The trap collects the process ids.
+// A script that expects an exit must first run wait for that process. The trap collects the process ids, in a
+// pipeline those of all its commands.
 const watchJobs = `set -T
 watched=' ' newest=
 trap '[ "$!" = "$newest" ] || { newest=$!; watched="$watched$! "; }' DEBUG

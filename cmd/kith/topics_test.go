@@ -60,7 +60,7 @@ func TestTopics_Failures(t *testing.T) {
 		kith status
 		kith topics
 
-		{ code=0; kith sub pipe || code=$?; echo $code >code; } | true &
+		({ code=0; kith sub pipe || code=$?; echo $code >code; } | true) &
 		until [ -s code ]; do kith pub pipe x; done
 		wait $!
 		[ $(cat code) = 141 ]
