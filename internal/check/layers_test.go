@@ -37,6 +37,7 @@ var layers = map[string]int{
 	"kith/internal/proctest":       0,
 	"kith/internal/safetext":       0,
 	"kith/internal/secret":         0,
+	"kith/internal/seeded":         0,
 	"kith/internal/tier":           0,
 	"kith/internal/smallsort":      0,
 	"kith/internal/sockerr":        0,
