@@ -14,6 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -140,7 +141,7 @@ func TestCopy_InterruptedAnywhere(t *testing.T) {
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		files := tree{"a": random(1, 70_000), "b/c": random(2, 9000), "b/d/e": "", "b/l": "->c", "z": random(3, 5000)}
 		create(t, filepath.Join(r.from, "d"), files)
-		rapid.Check(t, func(rt *rapid.T) {
+		seeded.Check(t, func(rt *rapid.T) {
 			to := filepath.Join(r.to, "new")
 			must(t, os.RemoveAll(to))
 			c := r.newCopy("d", "new")
