@@ -18,6 +18,7 @@ import (
 
 	"kith/cert"
 	"kith/internal/proctest"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -99,7 +100,7 @@ func TestFaults(t *testing.T) {
 	var running sync.WaitGroup
 	free := make(chan struct{}, lanes)
 	for number := range countRounds() {
-		scenario, fault := plan(*seedFlag, number)
+		scenario, fault := plan(seeded.Seed(t, *seedFlag), number)
 		if s.singleFiles && strings.HasPrefix(scenario.name, "cp ") && !strings.Contains(scenario.name, "file ") {
 			continue
 		}
@@ -110,7 +111,7 @@ func TestFaults(t *testing.T) {
 		running.Go(func() {
 			defer func() { <-free }()
 			t.Run(fmt.Sprintf("%d,%s,%s", number, scenario.name, fault.name), func(t *testing.T) {
-				r := newRound(t, s, fault, rand.New(rand.NewPCG(*seedFlag, 1<<32+uint64(number))))
+				r := newRound(t, s, fault, rand.New(rand.NewPCG(seeded.Seed(t, *seedFlag), 1<<32+uint64(number))))
 				s.count(scenario.name, r.play(scenario))
 			})
 		})
