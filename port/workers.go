@@ -59,15 +59,31 @@ type work struct {
 	stream *serverStream
 }
 
+// drop releases the memory of work that no worker will take, because the pool is closed.
+func (w work) drop() {
+	if w.call != nil {
+		w.call.releaseBudget()
+		return
+	}
+	l := w.stream.link
+	for more := true; more; more = w.stream.more() {
+		for _, it := range w.stream.take().items {
+			l.mux.budget.release(l, it.held)
+		}
+	}
+}
+
 // push queues what a link has received. Requests are rejected if the queue of their port is full.
 func (p *pool) push(works []work) {
 	var over []*serverCall
+	var dropped []work
 	calls, streams := 0, 0
 	p.mu.Lock()
 	for i := range works {
 		w := &works[i]
 		switch {
 		case p.closed:
+			dropped = append(dropped, *w)
 		case w.stream != nil:
 			p.waiting++
 			streams++
@@ -86,6 +102,9 @@ func (p *pool) push(works []work) {
 	p.wakeLocked(streams + (calls+perWake-1)/perWake)
 	p.mu.Unlock()
 	p.reject(over, "the port's queue is full")
+	for _, w := range dropped {
+		w.drop()
+	}
 }
 
 func (p *pool) pushDatagram(s *service, d inDatagram) {
@@ -176,6 +195,10 @@ func (p *pool) continueJob(j *job) {
 // next finishes the last job and waits for another. It returns false if the worker has to stop.
 func (p *pool) next(j *job, park chan struct{}) bool {
 	p.mu.Lock()
+	if j.more && p.closed {
+		j.more = false
+		defer work{stream: j.stream}.drop() // without the lock
+	}
 	p.doneLocked(j)
 	for p.ready.len() == 0 {
 		if p.closed || p.links == 0 || len(p.idle) >= maxIdle {
@@ -424,7 +447,7 @@ func (p *pool) addLinks(n int) {
 func (p *pool) close() {
 	p.mu.Lock()
 	p.closed = true
-	p.ready = ring[*service]{}
+	dropped := p.takeAllLocked()
 	idle := p.idle
 	p.idle = nil
 	p.workers -= len(idle)
@@ -437,6 +460,26 @@ func (p *pool) close() {
 	for _, park := range idle {
 		close(park)
 	}
+	for _, w := range dropped {
+		w.drop()
+	}
+}
+
+// takeAllLocked empties the queues of all ports.
+func (p *pool) takeAllLocked() (works []work) {
+	services := p.full
+	p.full = nil
+	for p.ready.len() > 0 {
+		services = append(services, p.ready.pop())
+	}
+	for _, s := range services {
+		p.waiting -= s.queue.len()
+		s.waiting = 0
+		for s.queue.len() > 0 {
+			works = append(works, s.queue.pop())
+		}
+	}
+	return works
 }
 
 func (p *pool) load() (running, waiting int) {
