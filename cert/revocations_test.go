@@ -6,7 +6,6 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"math/big"
-	mrand "math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -87,7 +87,7 @@ func TestRevocations_Merge(t *testing.T) {
 		{"release below a high number", []draft{{900, 2, true, "", s{-1, 2}}, {2, 3, false, "", nil}}, s{2}, 2},
 		{"a list from before the hold", []draft{{900, 2, true, "", s{-1}}, {1, 0, false, "", nil}}, s{1}, 2},
 	} {
-		random := mrand.New(mrand.NewPCG(1, 2))
+		random := seeded.Rand(t, 1)
 		for range 8 {
 			now := snapshotOf(t, ca)
 			for _, i := range random.Perm(len(c.drafts)) {

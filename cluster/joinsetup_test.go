@@ -15,6 +15,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/seeded"
 	"kith/mtls"
 )
 
@@ -45,7 +46,7 @@ type joinHost struct {
 func withJoinWorld(t *testing.T, f func(t *testing.T, w *joinWorld)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &joinWorld{t: t, net: newSimNet(1), pki: cert.Dir{Path: t.TempDir()}}
+		w := &joinWorld{t: t, net: newSimNet(seeded.Seed(t, 1)), pki: cert.Dir{Path: t.TempDir()}}
 		if _, err := w.pki.CreateCA(cert.CAOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +84,7 @@ func (w *joinWorld) host() *joinHost {
 // member returns a machine with a certificate that no invitation has made.
 func (w *joinWorld) member(name string, validity time.Duration) *joinHost {
 	w.t.Helper()
-	if _, err := w.pki.Issue(cert.NodeOptions{Name: name, Validity: validity}); err != nil {
+	if _, err := w.pki.Issue(cert.NodeOptions{Name: name, Key: seeded.Key(w.t, name), Validity: validity}); err != nil {
 		w.t.Fatal(err)
 	}
 	h := w.host()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"hash/crc32"
 	"slices"
 	"sync"
 	"testing"
@@ -12,6 +12,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p/p2ptest"
@@ -327,7 +328,7 @@ func TestRequest_DuringRollingRestart(t *testing.T) {
 			return // the caller
 		}
 		slow := func(_ context.Context, m *port.Message) ([]byte, error) {
-			time.Sleep(time.Duration(rand.N(20)) * time.Millisecond)
+			time.Sleep(time.Duration(seeded.Rand(t, uint64(crc32.ChecksumIEEE(m.Data))).IntN(20)) * time.Millisecond)
 			return m.Data, nil
 		}
 		if err := n.Handle(8080, "slow", port.Request, port.HandlerFunc(slow)); err != nil {
@@ -354,6 +355,7 @@ func TestRequest_DuringRollingRestart(t *testing.T) {
 			for i := range 8 {
 				callers.Go(func() { l.run(ctx, i, i%2) })
 			}
+			random := seeded.Rand(t, i)
 			for _, s := range l.servers {
 				time.Sleep(pause)
 				if kill {
@@ -362,7 +364,7 @@ func TestRequest_DuringRollingRestart(t *testing.T) {
 					t.Error(err)
 				}
 				s.Close()
-				time.Sleep(time.Duration(rand.N(2000)) * time.Millisecond)
+				time.Sleep(time.Duration(random.IntN(2000)) * time.Millisecond)
 				s.restart()
 			}
 			time.Sleep(time.Second)
@@ -389,6 +391,7 @@ type loadTest struct {
 // run sends requests to one server after another until ctx is cancelled. A failed one is retried once, step
 // servers further.
 func (l *loadTest) run(ctx context.Context, caller, step int) {
+	random := seeded.Rand(l.t, uint64(caller))
 	for i := caller; ctx.Err() == nil; i++ {
 		first, second := l.request(i, i), error(nil)
 		if first != nil {
@@ -403,7 +406,7 @@ func (l *loadTest) run(ctx context.Context, caller, step int) {
 		if second != nil {
 			l.t.Errorf("request %d of caller %d failed twice: %v; %v", i, caller, first, second)
 		}
-		time.Sleep(time.Duration(rand.N(20)) * time.Millisecond)
+		time.Sleep(time.Duration(random.IntN(20)) * time.Millisecond)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -23,7 +24,7 @@ func behindRouters(t *testing.T, routers func(net *simNet) []*simRouter, f func(
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &simCluster{t: t, net: newSimNet(1), ca: ca, configure: func(n *cluster.Node, i int) {
+		c := &simCluster{t: t, net: newSimNet(seeded.Seed(t, 1)), ca: ca, configure: func(n *cluster.Node, i int) {
 			n.ListenAddr, n.IdleTimeout = "0.0.0.0:38080", 5*time.Second
 			n.Handle(8080, "echo", port.Request, echo)
 			for _, change := range configure {

@@ -12,6 +12,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mtls"
 )
@@ -174,7 +175,7 @@ func TestRevoke_Property(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withSimCluster(t, seed, 0, nil, func(t *testing.T, c *simCluster) {
-				s := &revocationSim{simCluster: c, random: rand.New(rand.NewPCG(seed, 0)), revoked: make(map[int]bool)}
+				s := &revocationSim{simCluster: c, random: seeded.Rand(t, seed), revoked: make(map[int]bool)}
 				c.configure = s.configureNode
 				for range simMembers {
 					c.add()

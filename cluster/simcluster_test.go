@@ -13,6 +13,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/seeded"
 	"kith/mtls"
 	"kith/node"
 )
@@ -47,7 +48,7 @@ func withSimCluster(t *testing.T, rngSeed uint64, n int, configure func(n *clust
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &simCluster{t: t, net: newSimNet(rngSeed), ca: ca, configure: configure}
+		c := &simCluster{t: t, net: newSimNet(seeded.Seed(t, rngSeed)), ca: ca, configure: configure}
 		defer func() {
 			for _, s := range c.all {
 				s.Close()
@@ -97,7 +98,7 @@ func limit(lossy bool, without, with time.Duration) time.Duration {
 func (c *simCluster) add() *simNode {
 	c.t.Helper()
 	s := &simNode{cluster: c, i: len(c.all), name: fmt.Sprintf("n%d", len(c.all))}
-	pair, err := c.ca.Issue(cert.NodeOptions{Name: s.name})
+	pair, err := c.ca.Issue(cert.NodeOptions{Name: s.name, Key: seeded.Key(c.t, s.name)})
 	if err != nil {
 		c.t.Fatal(err)
 	}

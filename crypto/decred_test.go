@@ -7,6 +7,8 @@ import (
 
 	"github.com/decred/dcrd/dcrec/secp256k1/v4"
 	"github.com/decred/dcrd/dcrec/secp256k1/v4/ecdsa"
+
+	"kith/internal/seeded"
 )
 
 func random32(rng *rand.Rand) (b [32]byte) {
@@ -20,7 +22,7 @@ func random32(rng *rand.Rand) (b [32]byte) {
 func compact(sig [65]byte) []byte { return append([]byte{27 + sig[64]}, sig[:64]...) }
 
 func TestAgainstDecred(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 4))
+	rng := seeded.Rand(t, 3)
 	b := random32(rng)
 	last, err := ParseKey(b[:])
 	if err != nil {

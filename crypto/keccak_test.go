@@ -3,10 +3,11 @@ package crypto
 import (
 	"bytes"
 	"encoding/hex"
-	"math/rand/v2"
 	"testing"
 
 	"golang.org/x/crypto/sha3"
+
+	"kith/internal/seeded"
 )
 
 func TestKeccak_KnownHashes(t *testing.T) {
@@ -24,7 +25,7 @@ func TestKeccak_KnownHashes(t *testing.T) {
 // All lengths around the rate must have the same hash as with x/crypto. Calls of Sum256 in between
 // must change nothing.
 func TestKeccak_InPieces(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := seeded.Rand(t, 1)
 	text := make([]byte, 3*rate+20)
 	for i := range text {
 		text[i] = byte(rng.Uint32())

@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"testing"
+
+	"kith/internal/seeded"
 )
 
 // These are the first and the last lane after one and two permutations of zero, from the designers
@@ -26,7 +27,7 @@ func TestPermute_Zero(t *testing.T) {
 // All implementations must agree on random states, in sequences, and with blocks to absorb, which
 // must not change.
 func TestPermute_AgreesWithReference(t *testing.T) {
-	rng := rand.New(rand.NewPCG(5, 6))
+	rng := seeded.Rand(t, 5)
 	for name, f := range permutations() {
 		for n := range 2000 {
 			var a [25]uint64

@@ -66,7 +66,7 @@ type call struct {
 }
 
 func (c *call) test(t *testing.T) {
-	d, a := &Discovery{Logger: slog.New(slog.DiscardHandler)}, newMemNet()
+	d, a := &Discovery{Logger: slog.New(slog.DiscardHandler)}, newMemNet(t)
 	want := func(when string, want error) {
 		t.Helper()
 		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
@@ -174,7 +174,7 @@ func TestDiscovery_Store(t *testing.T) {
 	tier.Slow(t)
 	path := filepath.Join(t.TempDir(), "nodes")
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		_, self := start(t, a, 1, "10.0.0.1:30303")
 		run := func(d *Discovery) {
 			d.Versions, d.Store, d.Conn, d.Logger = V4, path, a.listen("10.0.0.2:30303"), slog.New(slog.DiscardHandler)
@@ -200,7 +200,7 @@ func TestDiscovery_Store(t *testing.T) {
 
 // Some implementations drop a PING whose sender has no address, even if it accepts no connections.
 func TestPing_HasAddressOfDialOnlyNode(t *testing.T) {
-	a := newMemNet()
+	a := newMemNet(t)
 	boot := a.listen("10.0.0.1:30303")
 	defer boot.Close()
 	d := New(node.NewV4(key(t, 1).Public(), "10.0.0.1:30303"))
@@ -238,7 +238,7 @@ func TestStart_RecordIsNewerThanInTheLastRun(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) { // the clock now shows the year 2000
 		self := node.NewLocalV4(key(t, 2))
-		d := &Discovery{Conn: newMemNet().listen("10.0.0.2:30303"), Store: path, Logger: slog.New(slog.DiscardHandler)}
+		d := &Discovery{Conn: newMemNet(t).listen("10.0.0.2:30303"), Store: path, Logger: slog.New(slog.DiscardHandler)}
 		if err := d.Start(self); err != nil {
 			t.Fatal(err)
 		}
@@ -286,7 +286,7 @@ func TestPing_ContextLimitsNameLookup(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}}
-		d, _ := start(t, newMemNet(), 1, "10.0.0.1:30303")
+		d, _ := start(t, newMemNet(t), 1, "10.0.0.1:30303")
 		ctx, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
 		began := time.Now()
@@ -301,7 +301,7 @@ func TestPing_ContextLimitsNameLookup(t *testing.T) {
 // With a wrong clock all responses seem to have expired.
 func TestDiscovery_WarnsOfWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		other := a.listen("10.0.0.2:30303")
 		defer other.Close()
 		go func() {

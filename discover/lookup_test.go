@@ -16,7 +16,7 @@ import (
 
 func TestDiscovery_TwoNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		x, selfX := start(t, a, 1, "10.0.0.1:30303")
 		y, selfY := start(t, a, 2, "10.0.0.2:30303", selfX.Node())
 		for n := range y.Nodes(t.Context()) {
@@ -50,7 +50,7 @@ func TestDiscovery_ManyNodesWithLoss(t *testing.T) {
 		number = 50
 	}
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		a.loss = 0.1
 		d, first := start(t, a, 0, "10.0.0.1:30303")
 		all := map[node.ID]*Discovery{first.ID(): d}
@@ -84,7 +84,7 @@ func TestDiscovery_ManyNodesWithLoss(t *testing.T) {
 
 func TestNodes_PausesWithoutNewNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		_, first := start(t, a, 1, "10.0.0.1:30303")
 		d, _ := start(t, a, 2, "10.0.0.2:30303", first.Node())
 		ctx, stop := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -128,7 +128,7 @@ func TestDiscovery_FiftyNodesDiscv5(t *testing.T) {
 	tier.Integration(t)
 	const size = 50
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		_, boot := startWith(t, a, V5, 1)
 		all := map[node.ID]*Discovery{}
 		for i := range size - 1 {
@@ -159,7 +159,7 @@ func TestDiscovery_FiftyNodesDiscv5(t *testing.T) {
 
 func TestDiscovery_MixedVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		_, boot := startWith(t, a, V4, 1)
 		_, both := startWith(t, a, Both, 2, boot.Node()) // learns about discv5 nodes only if they contact it
 		x, selfX := startWith(t, a, V5, 3, both.Node())
@@ -194,7 +194,7 @@ func TestDiscovery_LearnsOwnAddress(t *testing.T) {
 	tier.Slow(t)
 	for _, v := range []Versions{V4, V5} {
 		synctest.Test(t, func(t *testing.T) {
-			a := newMemNet()
+			a := newMemNet(t)
 			at := func(n byte) netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{20, n, n, 1}), 30303) }
 			join := func(n byte, self *node.Local, boot ...*node.Node) *Discovery {
 				d := &Discovery{Boot: boot, Versions: v, Conn: a.listen(at(n).String()), Logger: slog.New(slog.DiscardHandler)}

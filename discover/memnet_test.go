@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -22,8 +23,8 @@ type memNet struct {
 	conns map[netip.AddrPort]*memConn
 }
 
-func newMemNet() *memNet {
-	return &memNet{rand: rand.New(rand.NewPCG(1, 2)), delay: 10 * time.Millisecond, conns: make(map[netip.AddrPort]*memConn)}
+func newMemNet(t testing.TB) *memNet {
+	return &memNet{rand: seeded.Rand(t, 1), delay: 10 * time.Millisecond, conns: make(map[netip.AddrPort]*memConn)}
 }
 
 func (a *memNet) listen(addr string) *memConn {

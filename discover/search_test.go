@@ -79,7 +79,7 @@ func TestSearch_NetworkOfTwentySettles(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		all, _ := startFinders(t, newMemNet(), versions, 20)
+		all, _ := startFinders(t, newMemNet(t), versions, 20)
 		time.Sleep(2 * time.Minute)
 		for _, f := range all {
 			if n := f.since(began); n < 16 {
@@ -95,7 +95,7 @@ func TestSearch_NetworkOfTwentySettles(t *testing.T) {
 
 func TestSearch_SpeedsUpAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		all, boot := startFinders(t, a, V5, 3)
 		time.Sleep(10 * time.Minute)
 		if rate := packetRate(all, 10*time.Minute); rate > 0.5 {
@@ -129,7 +129,7 @@ func TestSearch_SpeedsUpAgain(t *testing.T) {
 func TestSearch_FrequentCallsCauseTwoWalksASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		new(Discovery).Search()
-		all, _ := startFinders(t, newMemNet(), V5, 2)
+		all, _ := startFinders(t, newMemNet(t), V5, 2)
 		time.Sleep(10 * time.Minute)
 		before := all[1].Stats().Sent
 		for range 1000 {

@@ -14,7 +14,7 @@ import (
 
 func TestTalk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		x, selfX := startWith(t, a, Both, 1)
 		y, selfY := startWith(t, a, Both, 2)
 		y.HandleTalk("greet", func(ctx context.Context, from *node.Node, request []byte) []byte {
@@ -48,7 +48,7 @@ func TestTalk(t *testing.T) {
 // Close waits for them.
 func TestHandleTalk_Limits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		x, _ := startWith(t, a, V5, 1)
 		y, selfY := startWith(t, a, V5, 2)
 		var running atomic.Int32
@@ -88,7 +88,7 @@ func TestHandleTalk_Limits(t *testing.T) {
 
 func TestTalk_WithoutDiscv5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newMemNet()
+		a := newMemNet(t)
 		x, _ := startWith(t, a, V4, 1)
 		_, selfY := startWith(t, a, V5, 2)
 		if _, err := x.Talk(t.Context(), selfY.Node(), "p", nil); !errors.Is(err, ErrNoV5) {

@@ -93,7 +93,7 @@ func runCertified(t *testing.T, n int, validity time.Duration, f func(r *rig, o 
 	synctest.Test(t, func(t *testing.T) {
 		ca := newCA(t, "ours")
 		o := &issuer{t, map[string]*testSource{}}
-		r := &rig{t: t, net: lan()}
+		r := &rig{t: t, net: lan(t)}
 		r.configure = func(g *gossip.Gossip) {
 			if o.sources[g.Name] == nil {
 				o.issue(g.Name, ca, validity, nil, ca)
@@ -227,7 +227,7 @@ func TestStart_CertificatesTooLong(t *testing.T) {
 		}
 		long := *o.sources["n0"].now
 		long.TLS.Certificate = append(long.TLS.Certificate, pair.Cert.Raw)
-		r := &rig{t: t, net: lan(), configure: func(g *gossip.Gossip) { g.Credentials = &long }}
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) { g.Credentials = &long }}
 		defer r.close()
 		if err = r.make("n0").srv.Start(); err == nil || !strings.Contains(err.Error(), "size of the certificates is ") {
 			t.Errorf("Start = %v, want an error about the size of the certificates", err)

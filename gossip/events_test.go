@@ -29,7 +29,7 @@ func TestEvents_Explanations(t *testing.T) {
 		}
 	}
 	t.Run("messages are blocked in one direction", func(t *testing.T) {
-		runCluster(t, 4, wan(), func(t *testing.T, r *rig) {
+		runCluster(t, 4, wan(t), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			events := r.nodes[0].watch(t)
 			r.net.Block("n1", "n0")
@@ -38,7 +38,7 @@ func TestEvents_Explanations(t *testing.T) {
 		})
 	})
 	t.Run("a partition, and later a death", func(t *testing.T) {
-		runCluster(t, 4, wan(), func(t *testing.T, r *rig) {
+		runCluster(t, 4, wan(t), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			events := r.nodes[0].watch(t)
 			r.net.Partition([]string{"n0", "n2"}, []string{"n1", "n3"})

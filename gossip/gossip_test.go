@@ -18,7 +18,7 @@ import (
 
 func TestJoin_ReachesAllMembers(t *testing.T) {
 	for _, n := range []int{1, 4, 15} {
-		runCluster(t, n, lan(), func(t *testing.T, r *rig) {
+		runCluster(t, n, lan(t), func(t *testing.T, r *rig) {
 			time.Sleep(5 * time.Second)
 			r.start("late")
 			took := r.within(time.Second, "join", r.allSeeAlive(n+1))
@@ -32,7 +32,7 @@ func TestJoin_ReachesAllMembers(t *testing.T) {
 
 func TestKilledProcess(t *testing.T) {
 	for _, n := range []int{2, 3, 12} {
-		runCluster(t, n, wan(), func(t *testing.T, r *rig) {
+		runCluster(t, n, wan(t), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			events := r.nodes[0].watch(t)
 			r.net.Kill("n1")
@@ -52,7 +52,7 @@ func TestKilledProcess(t *testing.T) {
 
 func TestCrashedMachine(t *testing.T) {
 	for _, n := range []int{2, 3, 12} {
-		runCluster(t, n, wan(), func(t *testing.T, r *rig) {
+		runCluster(t, n, wan(t), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			r.net.Crash("n1")
 			took := r.within(8500*time.Millisecond, "crash", r.allSee("n1", gossip.Dead))
@@ -65,7 +65,7 @@ func TestCrashedMachine(t *testing.T) {
 }
 
 func TestRestart_IsOneLeaveAndOneJoin(t *testing.T) {
-	runCluster(t, 5, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 5, lan(t), func(t *testing.T, r *rig) {
 		time.Sleep(20 * time.Second)
 		events := r.nodes[3].watch(t)
 		old := r.node("n1").g.Self()
@@ -89,7 +89,7 @@ func TestRestart_IsOneLeaveAndOneJoin(t *testing.T) {
 }
 
 func TestLeave(t *testing.T) {
-	runCluster(t, 6, wan(), func(t *testing.T, r *rig) {
+	runCluster(t, 6, wan(t), func(t *testing.T, r *rig) {
 		time.Sleep(20 * time.Second)
 		events := r.nodes[0].watch(t)
 		if err := r.node("n2").g.Leave(t.Context()); err != nil {
@@ -107,7 +107,7 @@ func TestLeave(t *testing.T) {
 }
 
 func TestClose_Leaves(t *testing.T) {
-	runCluster(t, 3, wan(), func(t *testing.T, r *rig) {
+	runCluster(t, 3, wan(t), func(t *testing.T, r *rig) {
 		time.Sleep(10 * time.Second)
 		start := time.Now()
 		r.node("n2").srv.Close()
@@ -121,7 +121,7 @@ func TestClose_Leaves(t *testing.T) {
 // No other node knows one whose only seed does not answer.
 func TestLeave_AloneReturnsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan()}
+		r := &rig{t: t, net: lan(t)}
 		defer r.close()
 		r.start("n0")
 		r.net.Cut("n0", "n1")
@@ -140,7 +140,7 @@ func TestLeave_AloneReturnsImmediately(t *testing.T) {
 
 func TestPartition(t *testing.T) {
 	for _, n := range []int{3, 10} {
-		runCluster(t, n, wan(), func(t *testing.T, r *rig) {
+		runCluster(t, n, wan(t), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			var half []string
 			for i := range n / 2 {
@@ -162,7 +162,7 @@ func TestPartition(t *testing.T) {
 }
 
 func TestLongPartition(t *testing.T) {
-	runCluster(t, 5, wan(), func(t *testing.T, r *rig) {
+	runCluster(t, 5, wan(t), func(t *testing.T, r *rig) {
 		time.Sleep(20 * time.Second)
 		r.net.Partition([]string{"n0", "n1"})
 		time.Sleep(20 * time.Minute)
@@ -173,7 +173,7 @@ func TestLongPartition(t *testing.T) {
 
 func TestLoss(t *testing.T) {
 	tier.Slow(t)
-	net := wan()
+	net := wan(t)
 	net.Loss = 0.2
 	runCluster(t, 10, net, func(t *testing.T, r *rig) {
 		for _, x := range r.nodes {
@@ -195,7 +195,7 @@ func TestLoss(t *testing.T) {
 
 func TestSuperseded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan()}
+		r := &rig{t: t, net: lan(t)}
 		defer r.close()
 		r.start("n0")
 		old := r.start("n1")
@@ -222,7 +222,7 @@ func TestSuperseded(t *testing.T) {
 }
 
 func TestIdleCost(t *testing.T) {
-	runCluster(t, 8, wan(), func(t *testing.T, r *rig) {
+	runCluster(t, 8, wan(t), func(t *testing.T, r *rig) {
 		time.Sleep(20 * time.Second)
 		sum := func() (n, b uint64) {
 			for _, x := range r.nodes {
@@ -241,7 +241,7 @@ func TestIdleCost(t *testing.T) {
 }
 
 func TestSetters_ReachAllMembers(t *testing.T) {
-	runCluster(t, 8, wan(), func(t *testing.T, r *rig) {
+	runCluster(t, 8, wan(t), func(t *testing.T, r *rig) {
 		ports := []gossip.Port{{Number: 9, Mode: 1, Name: "b"}, {Number: 8, Mode: 2, Name: "a"}}
 		x := r.nodes[5]
 		if err := errors.Join(x.g.SetMeta("role", []byte("db")), x.g.SetPorts(ports), x.g.SetAddresses([]string{"n5:30303", "n5.example:1"})); err != nil {
@@ -272,7 +272,7 @@ func TestSetters_ReachAllMembers(t *testing.T) {
 }
 
 func TestSetters_Errors(t *testing.T) {
-	runCluster(t, 1, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
 		g := r.nodes[0].g
 		for _, c := range []struct {
 			err  error
@@ -299,7 +299,7 @@ func TestSetters_Errors(t *testing.T) {
 
 // Other members would reject the record with such a name.
 func TestSetName_NotUTF8(t *testing.T) {
-	runCluster(t, 2, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
 		g := r.nodes[1].g
 		if err := g.SetName("\xff"); err == nil {
 			t.Error("SetName accepted a name that is not UTF-8")
@@ -312,7 +312,7 @@ func TestSetName_NotUTF8(t *testing.T) {
 }
 
 func TestAddresses_FollowLocalNode(t *testing.T) {
-	runCluster(t, 2, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
 		r.nodes[1].srv.Local().SetHosts([]string{"n1:30303", "n1.example:30303"})
 		r.within(time.Second, "moved", func() bool {
 			n, err := r.nodes[0].g.Resolve(t.Context(), p2ptest.ID("n1"))
@@ -325,7 +325,7 @@ func TestAddresses_FollowLocalNode(t *testing.T) {
 }
 
 func TestAddresses_ChangeRightAfterStart(t *testing.T) {
-	runCluster(t, 1, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
 		x := r.start("n1")
 		x.srv.Local().SetHosts([]string{"n1.example:1"}) // before the engine has run
 		r.within(time.Second, "moved", func() bool {
@@ -350,7 +350,7 @@ func TestCallOrder(t *testing.T) {
 		{{"bad seed", "seed: node: address"}, {"start", ""}, {"close", ""}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			net := lan()
+			net := lan(t)
 			defer net.Close()
 			srv := net.Server("a")
 			defer srv.Close()

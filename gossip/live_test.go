@@ -25,7 +25,7 @@ func (l blockedLog) Handle(_ context.Context, r slog.Record) error {
 }
 
 func TestLive(t *testing.T) {
-	runCluster(t, 1, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
 		log := blockedLog{slog.DiscardHandler, make(chan struct{})}
 		r.configure = func(g *gossip.Gossip) { g.Logger = slog.New(log) }
 		if r.make("n1").g.Live() {

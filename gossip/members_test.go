@@ -18,7 +18,7 @@ import (
 )
 
 func TestWatch_SlowReaderGetsLatest(t *testing.T) {
-	runCluster(t, 2, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var last []gossip.Member
 		calls := 0
@@ -50,7 +50,7 @@ func TestWatch_SlowReaderGetsLatest(t *testing.T) {
 }
 
 func TestNodes(t *testing.T) {
-	runCluster(t, 4, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 4, lan(t), func(t *testing.T, r *rig) {
 		hidden := r.make("hidden") // has no address, so others cannot dial it
 		hidden.g.Addresses = []string{}
 		if err := hidden.srv.Start(); err != nil {
@@ -105,7 +105,7 @@ func TestNodes_FillSlots(t *testing.T) {
 	const members = 30
 	for _, policy := range []p2p.Policy{p2p.Fill, p2p.OnDemand} {
 		synctest.Test(t, func(t *testing.T) {
-			r := &rig{t: t, net: lan()}
+			r := &rig{t: t, net: lan(t)}
 			defer r.close()
 			join := func(name string) {
 				x := r.make(name)
@@ -176,7 +176,7 @@ func ExampleGossip_Nodes() {
 // With the marks of its previous generation, a node does not list dead members, but still knows their
 // addresses. Modified or old marks are ignored.
 func TestMarks_NextRun(t *testing.T) {
-	runCluster(t, 5, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 5, lan(t), func(t *testing.T, r *rig) {
 		time.Sleep(20 * time.Second)
 		left, dead := r.node("n3").g.Self().ID, r.node("n4").g.Self().ID
 		r.node("n3").srv.Close()

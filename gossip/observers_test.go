@@ -12,7 +12,7 @@ import (
 
 // An observer that cannot be reached is included after two seconds, without an answer.
 func TestObservers(t *testing.T) {
-	runCluster(t, 5, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 5, lan(t), func(t *testing.T, r *rig) {
 		time.Sleep(30 * time.Second)
 		about := r.node("n3").g.Self().ID
 		ask := func() map[string]gossip.Observation {

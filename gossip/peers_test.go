@@ -54,7 +54,7 @@ func TestRun_InvalidMessages(t *testing.T) {
 		"a verdict with too many votes":  {entry(3, append(make([]byte, 24), 17)), "gossip: number of votes is 17, the limit is 16"},
 		"a claim with an invalid status": {entry(2, append(make([]byte, 24), 9, 0)), "gossip: parse claim: status 9 is neither alive nor left"},
 	} {
-		runCluster(t, 2, lan(), func(t *testing.T, r *rig) {
+		runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
 			ended := make(chan error, 1)
 			srv := r.stranger("evil", func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
 				err := rw.WriteMsg(c.msg)
@@ -82,7 +82,7 @@ func TestRun_InvalidMessages(t *testing.T) {
 
 // A later version may have added kinds of messages.
 func TestRun_IgnoresUnknownKinds(t *testing.T) {
-	runCluster(t, 2, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
 		var sent, ended error
 		srv := r.stranger("later", func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
 			for _, code := range []uint64{30, 31} {
@@ -104,7 +104,7 @@ func TestRun_IgnoresUnknownKinds(t *testing.T) {
 
 // Such a peer takes a limited amount of memory and does not disturb others.
 func TestOutbox_PeerDoesNotRead(t *testing.T) {
-	runCluster(t, 3, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 3, lan(t), func(t *testing.T, r *rig) {
 		srv := r.stranger("slow", func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
 			want := make([]byte, 2+8*8000)
 			want[0], want[1] = 8000>>8, 8000&0xff
@@ -139,7 +139,7 @@ func TestOutbox_PeerDoesNotRead(t *testing.T) {
 // Heartbeats travel as datagrams once a protocol has opened them.
 func TestHeartbeats_AsDatagrams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan()}
+		r := &rig{t: t, net: lan(t)}
 		defer r.close()
 		opener := p2p.Protocol{Name: "opener", Version: 1, Length: 1, Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
 			if !p.Inbound() {
@@ -172,7 +172,7 @@ func TestHeartbeats_AsDatagrams(t *testing.T) {
 func TestHeartbeat_EmptyOnlyOnRequest(t *testing.T) {
 	const heartbeat, brief = 0, 19
 	for _, asks := range []bool{false, true} {
-		runCluster(t, 1, lan(), func(t *testing.T, r *rig) {
+		runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
 			x := r.make("n1")
 			sizes := make(chan int, 64)
 			run := x.srv.Protocols[0].Run

@@ -15,7 +15,7 @@ import (
 )
 
 func TestSetReach(t *testing.T) {
-	runCluster(t, 3, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 3, lan(t), func(t *testing.T, r *rig) {
 		relay := p2ptest.ID("n0")
 		want := gossip.Reach{Relays: []node.ID{relay}, PortPerPeer: true, NoUDP: true}
 		if err := r.node("n1").g.SetReach(want); err != nil {
@@ -74,7 +74,7 @@ func TestRequestDial_ThroughAnotherMember(t *testing.T) {
 func runDialers(t *testing.T, f func(t *testing.T, r *rig, dialled chan node.ID)) {
 	synctest.Test(t, func(t *testing.T) {
 		dialled := make(chan node.ID, 10)
-		r := &rig{t: t, net: lan(), configure: func(g *gossip.Gossip) {
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) {
 			g.DialBack = func(_ context.Context, n *node.Node) { dialled <- n.ID }
 		}}
 		defer r.close()
@@ -92,7 +92,7 @@ func TestRelayedSession_EndIsNoEvidence(t *testing.T) {
 	took := map[bool]time.Duration{}
 	for _, relayed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			r := &rig{t: t, net: lan(), relayed: relayed}
+			r := &rig{t: t, net: lan(t), relayed: relayed}
 			defer r.close()
 			for _, name := range []string{"n0", "n1", "n2", "n3"} {
 				r.start(name)

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"kith/gossip"
+	"kith/internal/seeded"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
 )
@@ -165,10 +166,10 @@ func kinds(list *[]gossip.Event, name string) (out []gossip.EventKind) {
 	return out
 }
 
-func lan() *p2ptest.Network {
-	return &p2ptest.Network{Seed: 1, Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
+func lan(t *testing.T) *p2ptest.Network {
+	return &p2ptest.Network{Seed: seeded.Seed(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
 }
 
-func wan() *p2ptest.Network {
-	return &p2ptest.Network{Seed: 1, Delay: time.Millisecond, Jitter: 99 * time.Millisecond}
+func wan(t *testing.T) *p2ptest.Network {
+	return &p2ptest.Network{Seed: seeded.Seed(t, 1), Delay: time.Millisecond, Jitter: 99 * time.Millisecond}
 }

@@ -11,7 +11,7 @@ import (
 
 // Whatever CheckRoom accepts can be published, together with the longest name.
 func TestMember_CheckRoom(t *testing.T) {
-	runCluster(t, 1, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
 		g := r.node("n0").g
 		err := errors.Join(g.SetName(strings.Repeat("n", 64)), g.SetMeta("k", make([]byte, 1024)), g.SetRoots([]string{"orders"}))
 		if err != nil {

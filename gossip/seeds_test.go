@@ -16,7 +16,7 @@ import (
 
 func TestSeeds_SeedStartsLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan()}
+		r := &rig{t: t, net: lan(t)}
 		defer r.close()
 		r.start("n1")
 		r.start("n2")
@@ -28,7 +28,7 @@ func TestSeeds_SeedStartsLast(t *testing.T) {
 
 func TestSeeds_OwnAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan(), configure: func(g *gossip.Gossip) { g.Seeds = []string{"n0:30303", "n1:30303"} }}
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) { g.Seeds = []string{"n0:30303", "n1:30303"} }}
 		defer r.close()
 		a := r.start("n0")
 		time.Sleep(10 * time.Second)
@@ -39,7 +39,7 @@ func TestSeeds_OwnAddress(t *testing.T) {
 }
 
 func TestJoin_MergesClusters(t *testing.T) {
-	runCluster(t, 2, lan(), func(t *testing.T, r *rig) {
+	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
 		r.configure = func(g *gossip.Gossip) { g.Seeds = nil }
 		x := r.start("x")
 		r.configure = func(g *gossip.Gossip) { g.Seeds = []string{"x:30303"} }
@@ -72,7 +72,7 @@ func logTo(to *bytes.Buffer) *slog.Logger {
 func joinLog(t *testing.T, seed, late func(g *gossip.Gossip), check func(seed, late *gossip.Gossip)) string {
 	var log bytes.Buffer
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan(), configure: func(g *gossip.Gossip) {
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) {
 			if g.Name == "n0" {
 				seed(g)
 				return
@@ -144,7 +144,7 @@ func TestSeeds_LogsAbsenceEveryHour(t *testing.T) {
 	var log bytes.Buffer
 	logger := logTo(&log)
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan(), configure: func(g *gossip.Gossip) { g.Logger = logger }}
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) { g.Logger = logger }}
 		defer r.close()
 		r.start("late")
 		time.Sleep(3*time.Hour + time.Minute)
@@ -166,7 +166,7 @@ func TestSeeds_ShortAbsenceIsNotLogged(t *testing.T) {
 	var log bytes.Buffer
 	logger := logTo(&log)
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: lan(), configure: func(g *gossip.Gossip) { g.Logger = logger }}
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) { g.Logger = logger }}
 		defer r.close()
 		r.start("late")
 		time.Sleep(2 * time.Second)

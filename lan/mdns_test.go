@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -34,7 +35,7 @@ type host struct {
 
 func newNetwork(t testing.TB, hosts int, loss float64) *network {
 	t.Helper()
-	w := &network{t: t, now: time.Unix(1_700_000_000, 0), loss: loss, rng: rand.New(rand.NewPCG(1, uint64(hosts)))}
+	w := &network{t: t, now: time.Unix(1_700_000_000, 0), loss: loss, rng: seeded.Rand(t, uint64(hosts))}
 	for range hosts {
 		w.join()
 	}

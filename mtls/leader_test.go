@@ -3,13 +3,13 @@ package mtls
 import (
 	"bytes"
 	"encoding/binary"
-	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/p2p"
 )
 
@@ -120,7 +120,7 @@ func all(n int) int { return n }
 // The system may accept any part of a direct write. The writer sends the rest.
 func TestLead_PartialWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := rand.New(rand.NewPCG(1, 1))
+		r := seeded.Rand(t, 1)
 		c := newSingleCalls(t, func(n int) int {
 			return []int{0, 1, n - 1, n, r.IntN(n + 1)}[r.IntN(5)]
 		})

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/p2p"
 )
@@ -61,7 +62,7 @@ func testTraffic(t *testing.T, as, bs []p2p.MsgReadWriter) {
 	var wg sync.WaitGroup
 	for i := range as {
 		for dir, pair := range [][2]p2p.MsgReadWriter{{as[i], bs[i]}, {bs[i], as[i]}} {
-			seed := uint64(i*2 + dir)
+			seed := seeded.Seed(t, uint64(i*2+dir))
 			wg.Go(func() { sendAll(t, pair[0], seed) })
 			wg.Go(func() { receiveAll(t, pair[1], seed) })
 		}

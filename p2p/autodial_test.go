@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -186,7 +187,7 @@ func TestStaticNodes_DeadOnesDoNotDelayOthers(t *testing.T) {
 func TestAddPeer_OnBothSides(t *testing.T) {
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
-			nw := &p2ptest.Network{Seed: seed, Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond}
+			nw := &p2ptest.Network{Seed: seeded.Seed(t, seed), Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond}
 			defer nw.Close()
 			a, b := server(t, nw, "a", fill), server(t, nw, "b", fill)
 			defer a.Close()

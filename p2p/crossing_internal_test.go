@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/rlpx"
@@ -46,7 +47,7 @@ func TestCrossingDials_OneSessionStays(t *testing.T) {
 const rejectedLate = 500 * time.Millisecond
 
 func crossDials(t *testing.T, seed int, maxDelay time.Duration, start func(*testing.T, *crossingNode)) {
-	rng := rand.New(rand.NewPCG(uint64(seed), 1))
+	rng := rand.New(rand.NewPCG(seeded.Seed(t, uint64(seed)), 1))
 	delay := 1 + randomBelow(rng, maxDelay)
 	a, b := newCrossingNode(seed, delay), newCrossingNode(1000-seed, delay)
 	a.other, b.other = b, a

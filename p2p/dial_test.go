@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -190,7 +191,7 @@ func TestDial_ByIDAndByAddressOnASlowNetwork(t *testing.T) {
 func TestDial_BothSidesAtOnce(t *testing.T) {
 	for seed := range uint64(50) {
 		synctest.Test(t, func(t *testing.T) {
-			nw := &p2ptest.Network{Seed: seed, Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond}
+			nw := &p2ptest.Network{Seed: seeded.Seed(t, seed), Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond}
 			defer nw.Close()
 			a, b := server(t, nw, "a", nil), server(t, nw, "b", nil)
 			defer a.Close()

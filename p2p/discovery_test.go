@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
-	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"kith/crypto"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -317,7 +317,7 @@ func startNetwork(t *testing.T, nw *p2ptest.Network, n int) []*p2p.Server {
 	}
 	servers := make([]*p2p.Server, n)
 	for i := range servers {
-		rng := rand.New(rand.NewPCG(uint64(i), 1))
+		rng := seeded.Rand(t, uint64(i))
 		given := 0
 		f := discoveryFunc(func(ctx context.Context) *node.Node {
 			if given++; given%16 == 0 {

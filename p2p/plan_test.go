@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -183,7 +184,7 @@ func TestPlan_LogsTheSearch(t *testing.T) {
 // No slot is used twice, back-offs are kept, no source starves, and static nodes are dialled in
 // time.
 func TestPlan_Invariants(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	seeded.Check(t, func(rt *rapid.T) {
 		seed := rapid.Uint64().Draw(rt, "seed")
 		w := &world{
 			t: rt, rng: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1e9, 0), slots: rapid.IntRange(1, 20).Draw(rt, "slots"),

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -257,7 +258,7 @@ func tokens(mu *sync.Mutex, all map[*p2p.Peer]string) p2p.Protocol {
 func TestRelay_BothSidesUseTheSameSession(t *testing.T) {
 	tier.Slow(t)
 	for seed := range uint64(500) {
-		synctest.Test(t, func(t *testing.T) { crossPaths(t, seed) })
+		synctest.Test(t, func(t *testing.T) { crossPaths(t, seeded.Seed(t, seed)) })
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}

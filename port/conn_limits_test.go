@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/p2p/p2ptest"
 )
 
@@ -247,7 +248,7 @@ func TestConn_RandomSessions(t *testing.T) {
 			for _, end := range [][2]net.Conn{{near, c}, {c, near}} {
 				data := pattern(400_000, i)
 				ends.Go(func() {
-					r := rand.New(rand.NewPCG(seed, uint64(i)))
+					r := rand.New(rand.NewPCG(seeded.Seed(t, seed), uint64(i)))
 					for b := data; len(b) > 0; {
 						n := min(len(b), r.IntN([]int{10, 20_000, 90_000}[r.IntN(3)]))
 						if _, err := end[0].Write(b[:n]); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"kith/internal/seeded"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
 )
@@ -135,7 +136,7 @@ func TestFill_OrderDuringPost(t *testing.T) {
 // The size of a window is always what the peer may send, what is not consumed and what is owed. The
 // peer never waits forever.
 func TestWindow_KeepsCredit(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	seeded.Check(t, func(rt *rapid.T) {
 		var w window
 		w.init(firstWindow, 1<<20, kindCredit)
 		now := time.Unix(0, 0)

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -43,7 +44,7 @@ func (n *movingNode) start(name string, direct *p2ptest.Network, relay p2p.Trans
 		return m.Data, nil
 	})
 	handle(n.t, &n.mux, 2, Send, func(ctx context.Context, m *Message) ([]byte, error) {
-		time.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond)
+		time.Sleep(time.Duration(seeded.Rand(n.t, binary.BigEndian.Uint64(m.Data[4:])).IntN(3)) * time.Millisecond)
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		sender, number := binary.BigEndian.Uint32(m.Data), binary.BigEndian.Uint64(m.Data[4:])
@@ -118,7 +119,7 @@ func (g *gate) set(closed bool) {
 func TestClient_MovesWithoutLosingACall(t *testing.T) {
 	tier.Integration(t)
 	for seed := range uint64(2) {
-		synctest.Test(t, func(t *testing.T) { moveBackAndForth(t, seed) })
+		synctest.Test(t, func(t *testing.T) { moveBackAndForth(t, seeded.Seed(t, seed)) })
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}

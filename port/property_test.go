@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -20,7 +21,7 @@ import (
 // all memory must be released.
 func TestPort_RandomWorkload(t *testing.T) {
 	tier.Slow(t)
-	rapid.Check(t, func(rt *rapid.T) {
+	seeded.Check(t, func(rt *rapid.T) {
 		w := workload{
 			callers:  rapid.IntRange(1, 8).Draw(rt, "callers"),
 			calls:    rapid.IntRange(1, 12).Draw(rt, "calls"),

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -123,7 +124,8 @@ func (x *cutter) dial(t *testing.T, number uint16) *Conn {
 func TestResume_RandomCuts(t *testing.T) {
 	tier.Slow(t)
 	lost := make(map[kind]int)
-	for seed := range *resumeSeeds {
+	for n := range *resumeSeeds {
+		seed := seeded.Seed(t, n)
 		synctest.Test(t, func(t *testing.T) {
 			x := &cutter{near: new(Mux), far: new(Mux), rand: rand.New(rand.NewPCG(seed, 0)), stop: make(chan struct{}), lost: lost}
 			x.near.setUp()

@@ -3,10 +3,11 @@ package port
 import (
 	"context"
 	"encoding/binary"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"kith/internal/seeded"
 )
 
 // Every call counts, whether it is measured alone or with others, and the sum of the durations is
@@ -31,7 +32,7 @@ func testLatency(t *testing.T, mode Mode, slow float64) {
 		return nil, nil
 	})
 	c := connectSelf(t, &m, 1)
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seeded.Rand(t, 1)
 	var want Latency
 	var sum time.Duration
 	for range calls {

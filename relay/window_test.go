@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -196,7 +197,7 @@ func TestWindow_SharesTheBudget(t *testing.T) {
 func TestWindow_Property(t *testing.T) {
 	tier.Slow(t)
 	for seed := range uint64(12) {
-		rng := rand.New(rand.NewPCG(seed, 1))
+		rng := rand.New(rand.NewPCG(seeded.Seed(t, seed), 1))
 		l := newLine(t, 1<<(17+rng.IntN(14)), time.Duration(1+rng.IntN(200))*time.Millisecond, 1+rng.IntN(30))
 		for range 100 {
 			l.run(time.Duration(rng.IntN(100)) * time.Millisecond)

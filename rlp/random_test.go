@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+
+	"kith/internal/seeded"
 )
 
 // reference encodes v by reflection, as the package comment describes it, to check the plans.
@@ -144,7 +146,7 @@ func randomize(r *rand.Rand, v reflect.Value) {
 }
 
 func TestRandom_Types(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seeded.Rand(t, 1)
 	for range 300 {
 		typ := randomType(r, 4)
 		for range 3 {
@@ -169,7 +171,7 @@ func TestRandom_Types(t *testing.T) {
 }
 
 func TestRandom_CorruptedBytes(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 4))
+	r := seeded.Rand(t, 3)
 	failed := 0
 	for range 300 {
 		typ := randomType(r, 3)

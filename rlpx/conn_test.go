@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
+
+	"kith/internal/seeded"
 )
 
 func TestConn_MessagesArriveUnchanged(t *testing.T) {
@@ -108,7 +110,7 @@ func TestConn_TruncatedAndReplayedStreams(t *testing.T) {
 }
 
 func TestConn_FramesSplitIntoPieces(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seeded.Rand(t, 1)
 	var messages [][]byte
 	for range 40 {
 		m := noise(r.IntN(3000))

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/topic"
@@ -105,7 +106,7 @@ type yield struct {
 }
 
 func newHistory(t *testing.T, open bool, seed uint64) *history {
-	h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 0)), open: open, smallLogs: seed%3 == 1, hurry: make(chan struct{})}
+	h := &history{t: t, rng: seeded.Rand(t, seed), open: open, smallLogs: seed%3 == 1, hurry: make(chan struct{})}
 	configure := func(hub *topic.Hub) {
 		if h.smallLogs {
 			hub.MaxMessage, hub.Buffer, hub.Budget = 512, 4<<10, 24<<10

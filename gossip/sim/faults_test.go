@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -244,7 +245,7 @@ func TestPartition_EndsAtVerdict(t *testing.T) {
 				slowest, seeds := time.Duration(0), shortOrLong(3, 40)
 				for k := range seeds {
 					at := 20*time.Second + time.Duration(k)*137*time.Millisecond
-					s := &Scenario{Nodes: n, Seed: uint64(k + 1), Steps: []Step{{At: at, Do: Cut, Who: first(n / 2), For: sec(last)}}}
+					s := &Scenario{Nodes: n, Seed: seeded.Seed(t, uint64(k+1)), Steps: []Step{{At: at, Do: Cut, Who: first(n / 2), For: sec(last)}}}
 					if dies {
 						s.Steps = append(s.Steps, Step{At: at, Do: Kill, Who: []int{pick(k, n)}})
 					}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kith/internal/seeded"
 )
 
 // long selects the full tests: 1,000 nodes, hours of virtual time, and every loss at every size.
@@ -27,6 +29,7 @@ func sizes() []int { return shortOrLong([]int{2, 5, 50}, []int{2, 3, 5, 50, 200,
 func run(t *testing.T, name string, s *Scenario, check func(r *Report) error) {
 	t.Helper()
 	t.Run(fmt.Sprintf("%s n=%d loss=%v seed=%d", name, s.Nodes, s.Loss, s.Seed), func(t *testing.T) {
+		s := reseeded(t, s)
 		r, err := s.Run(t.Context(), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -40,6 +43,14 @@ func run(t *testing.T, name string, s *Scenario, check func(r *Report) error) {
 			explain(t, s, func(r *Report) bool { return check(r) != nil })
 		}
 	})
+}
+
+// reseeded returns a copy of s with the seed that KITH_SEED selects.
+func reseeded(t *testing.T, s *Scenario) *Scenario {
+	t.Helper()
+	other := *s
+	other.Seed = seeded.Seed(t, s.Seed)
+	return &other
 }
 
 func summary(r *Report) string {

@@ -70,7 +70,7 @@ func TestRouters_KilledProcess(t *testing.T) {
 func TestRouters_IdleBytes(t *testing.T) {
 	for _, n := range []int{15, 40} {
 		s := &Scenario{Nodes: n, Seed: 1, Length: 10 * time.Minute}
-		public, err := s.Run(t.Context(), nil)
+		public, err := reseeded(t, s).Run(t.Context(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -316,7 +316,7 @@ func TestTenThousandNodes(t *testing.T) {
 		})
 		s.Seed, s.Loss = 1, c.loss
 		t.Run(fmt.Sprintf("n=%d loss=%v", s.Nodes, s.Loss), func(t *testing.T) {
-			p := begin(t.Context(), s)
+			p := begin(t.Context(), reseeded(t, s))
 			p.net.Run(s.Steps[0].At)
 			idle := &Report{BytesPerNode: float64(p.bytesSent()) / p.net.Now.Seconds() / float64(s.Nodes)}
 			p.net.Run(s.length() - p.net.Now)

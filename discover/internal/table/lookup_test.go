@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -78,7 +79,7 @@ func same(got []Contact, want []node.ID) bool {
 }
 
 func TestLookup_FindsNearest(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 0))
+	r := seeded.Rand(t, 1)
 	c := newTestNetwork(r, 400)
 	for i, n := range c.all {
 		c.removed[n.ID] = i%5 == 4
@@ -98,7 +99,7 @@ func TestLookup_FindsNearest(t *testing.T) {
 
 // Attackers in a single network cannot hide honest nodes or prolong the lookup.
 func TestLookup_WithAttackers(t *testing.T) {
-	r := rand.New(rand.NewPCG(2, 0))
+	r := seeded.Rand(t, 2)
 	c := newTestNetwork(r, 200)
 	target := randomID(r)
 	attackers := make(map[node.ID]bool)
@@ -139,7 +140,7 @@ func TestLookup_WithAttackers(t *testing.T) {
 
 // A false address in one response does not hide a node.
 func TestLookup_TriesAlternativeAddress(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 0))
+	r := seeded.Rand(t, 3)
 	honest, attacker := Contact{ID: randomID(r), Addr: netip.MustParseAddrPort("8.8.8.8:2000")}, Contact{ID: randomID(r), Addr: netip.MustParseAddrPort("8.8.4.4:2000")}
 	wanted := Contact{ID: randomID(r), Addr: netip.MustParseAddrPort("1.1.1.1:2000")}
 	wrong := wanted

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -21,8 +22,8 @@ type testTable struct {
 	rand *rand.Rand
 }
 
-func newTestTable(seed uint64) *testTable {
-	r := rand.New(rand.NewPCG(seed, 0))
+func newTestTable(t testing.TB, seed uint64) *testTable {
+	r := seeded.Rand(t, seed)
 	return &testTable{New(randomID(r), r), begin, r}
 }
 
@@ -60,7 +61,7 @@ func from(id node.ID, addr string) Contact {
 func always(*Contact) bool { return true }
 
 func TestDistance(t *testing.T) {
-	r := newTestTable(1)
+	r := newTestTable(t, 1)
 	for d := range 257 {
 		if got := Distance(r.self, r.at(d)); d > 0 && got != d {
 			t.Errorf("Distance = %d, want %d", got, d)
@@ -73,7 +74,7 @@ func TestDistance(t *testing.T) {
 
 // Closest searches the buckets in a special order. The result must equal that of sorting all nodes.
 func TestClosest_EqualsSorting(t *testing.T) {
-	r := newTestTable(2)
+	r := newTestTable(t, 2)
 	for i := range 600 {
 		c := r.newContactAt(r.at(256 - i%20))
 		r.AddFound(r.now, c)
@@ -120,7 +121,7 @@ func compareNearest(t *testing.T, target node.ID, n int, got []Contact, of []nod
 }
 
 func TestAt(t *testing.T) {
-	r := newTestTable(3)
+	r := newTestTable(t, 3)
 	count := make(map[int]int)
 	for i := range 200 {
 		d := 256 - i%30
@@ -148,7 +149,7 @@ func TestAt(t *testing.T) {
 }
 
 func TestClosest_OnlyLiveNodes(t *testing.T) {
-	r := newTestTable(4)
+	r := newTestTable(t, 4)
 	c := r.newContact()
 	r.AddFound(r.now, c)
 	if got := r.Closest(nil, c.ID, 1, always); len(got) != 0 {
@@ -198,7 +199,7 @@ func (r *testTable) checks(d time.Duration, alive func(Contact) bool) (asked int
 }
 
 func TestTable_RemovesFailedNodes(t *testing.T) {
-	r := newTestTable(5)
+	r := newTestTable(t, 5)
 	failed := make(map[node.ID]bool)
 	for i := range 100 {
 		c := r.newContact()
@@ -224,7 +225,7 @@ func TestTable_RemovesFailedNodes(t *testing.T) {
 
 func TestMarkFailed_MissesForgiven(t *testing.T) {
 	for answers, want := range []int{1, 2, 3, 4, 5, 5, 5} {
-		r := newTestTable(6)
+		r := newTestTable(t, 6)
 		c := r.newContact()
 		r.AddFound(r.now, c)
 		for range answers {
@@ -244,7 +245,7 @@ func TestMarkFailed_MissesForgiven(t *testing.T) {
 }
 
 func TestTable_Spares(t *testing.T) {
-	r := newTestTable(7)
+	r := newTestTable(t, 7)
 	var all []Contact
 	for range BucketSize + spares {
 		all = append(all, r.newContactAt(r.at(256)))
@@ -283,7 +284,7 @@ func TestTable_OneNetworkIsLimited(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newTestTable(8)
+			r := newTestTable(t, 8)
 			attackers := make(map[node.ID]bool)
 			flood := func(n int) {
 				for i := range n {
@@ -338,7 +339,7 @@ func (r *testTable) checkShare(t *testing.T, attackers map[node.ID]bool) {
 }
 
 func TestTable_LocalNetworksAreNotLimited(t *testing.T) {
-	r := newTestTable(9)
+	r := newTestTable(t, 9)
 	for i := range 12 {
 		r.MarkLive(r.now, from(r.at(256), netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(2000+i)).String()))
 	}
@@ -349,7 +350,7 @@ func TestTable_LocalNetworksAreNotLimited(t *testing.T) {
 
 // A new address is accepted only from the node itself, and its old network is no longer counted.
 func TestMarkLive_NewAddress(t *testing.T) {
-	r := newTestTable(10)
+	r := newTestTable(t, 10)
 	id := r.at(256)
 	r.MarkLive(r.now, from(id, "93.184.216.1:2000"))
 	r.AddFound(r.now, from(id, "1.1.1.1:2000"))
@@ -377,7 +378,7 @@ func (r *testTable) removed(id node.ID) bool {
 }
 
 func TestTable_InboundNodesMakeRoom(t *testing.T) {
-	r := newTestTable(13)
+	r := newTestTable(t, 13)
 	var inbound, found []Contact
 	for range 40 {
 		inbound, found = append(inbound, r.newContactAt(r.at(256))), append(found, r.newContactAt(r.at(256)))
@@ -413,7 +414,7 @@ func TestTable_InboundNodesMakeRoom(t *testing.T) {
 }
 
 func TestCheckSoon(t *testing.T) {
-	r := newTestTable(11)
+	r := newTestTable(t, 11)
 	c := r.newContact()
 	r.MarkLive(r.now, c)
 	if _, ok := r.Due(r.now); ok {
@@ -426,7 +427,7 @@ func TestCheckSoon(t *testing.T) {
 }
 
 func BenchmarkTable(b *testing.B) {
-	r := newTestTable(12)
+	r := newTestTable(b, 12)
 	for range 2000 {
 		r.MarkLive(r.now, r.newContact())
 	}

@@ -12,6 +12,7 @@ import (
 	"kith/discover/internal/sim"
 	"kith/discover/internal/table"
 	"kith/discover/internal/v4"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -30,7 +31,7 @@ type host struct {
 }
 
 func newWorld(t testing.TB, seed uint64) *world {
-	return &world{Network: sim.New(seed), t: t, keys: sim.NewKeys()}
+	return &world{Network: sim.New(seeded.Seed(t, seed)), t: t, keys: sim.NewKeys()}
 }
 
 // contact creates a key and a signed record with the address at.

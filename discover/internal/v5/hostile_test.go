@@ -2,7 +2,6 @@ package v5
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"net/netip"
@@ -306,7 +305,9 @@ func TestReceive_PacketSizes(t *testing.T) {
 	w := newWorld(t)
 	a := w.add(1)
 	junk := make([]byte, 2000)
-	_, _ = rand.Read(junk)
+	for i := range junk {
+		junk[i] = byte(w.Rand.Uint32())
+	}
 	for _, size := range []int{0, 1, MinPacket - 1, MinPacket, MaxPacket, MaxPacket + 1, len(junk)} {
 		if a.Machine.Receive(w.Now, fakeEndpoint(1).Addr, junk[:size]) {
 			t.Errorf("Receive accepted %d random bytes", size)

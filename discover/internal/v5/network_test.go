@@ -1,7 +1,6 @@
 package v5_test
 
 import (
-	"math/rand/v2"
 	"net/netip"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"kith/discover/internal/sim"
 	"kith/discover/internal/table"
 	"kith/discover/internal/v5"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -52,7 +52,7 @@ func (c *network) join(boot ...*member) *member {
 		c.t.Fatal(err)
 	}
 	loop := &overlay.Loop{Self: self}
-	m := &member{Machine: v5.New(overlay.New(loop, rand.New(rand.NewPCG(uint64(n), 0))), key)}
+	m := &member{Machine: v5.New(overlay.New(loop, seeded.Rand(c.t, uint64(n))), key)}
 	m.Decode, m.key = c.keys.Decode, key
 	m.contact, _ = table.FromRecord(r, func(netip.AddrPort) bool { return true })
 	var known []table.Contact
@@ -83,7 +83,7 @@ func TestNetwork(t *testing.T) {
 		least int // lookups that find their target
 	}{"no loss": {0, lookups}, "a fifth lost": {0.2, lookups / 4}} {
 		t.Run(name, func(t *testing.T) {
-			w := &network{Network: sim.New(1), t: t, keys: sim.NewKeys()}
+			w := &network{Network: sim.New(seeded.Seed(t, 1)), t: t, keys: sim.NewKeys()}
 			w.Loss = c.loss
 			boot := w.join()
 			for range size - 1 {
@@ -122,7 +122,7 @@ func TestNetwork(t *testing.T) {
 func TestNetwork_HalfADay(t *testing.T) {
 	tier.Integration(t)
 	const size = 8
-	w := &network{Network: sim.New(1), t: t, keys: sim.NewKeys()}
+	w := &network{Network: sim.New(seeded.Seed(t, 1)), t: t, keys: sim.NewKeys()}
 	boot := w.join()
 	for range size - 1 {
 		w.join(boot)
@@ -146,7 +146,7 @@ func TestNetwork_HalfADay(t *testing.T) {
 
 // The others request the new record and return it to third nodes.
 func TestNetwork_NewRecordSpreads(t *testing.T) {
-	w := &network{Network: sim.New(1), t: t, keys: sim.NewKeys()}
+	w := &network{Network: sim.New(seeded.Seed(t, 1)), t: t, keys: sim.NewKeys()}
 	boot := w.join()
 	for range 4 {
 		w.join(boot)

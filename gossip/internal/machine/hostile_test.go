@@ -12,7 +12,7 @@ import (
 )
 
 func FuzzReceive(f *testing.F) {
-	s := newSim(nil, 1, 8, fastConfig())
+	s := newSim(f, 1, 8, fastConfig())
 	s.BootAll()
 	s.Run(3 * time.Second)
 	j := s.Nodes[2].Machine.self

@@ -9,6 +9,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -102,7 +103,7 @@ type starvedNode struct {
 }
 
 func newStarvedSim(t *testing.T, seed uint64, n int, slowness time.Duration) *starvedSim {
-	s := &starvedSim{Net: simnet.New[*starvedNode](seed, n), slowness: slowness, sessions: map[[2]int]bool{}}
+	s := &starvedSim{Net: simnet.New[*starvedNode](seeded.Seed(t, seed), n), slowness: slowness, sessions: map[[2]int]bool{}}
 	s.Min, s.Max = time.Millisecond, time.Millisecond
 	s.Fail = func(err error) { t.Error(err) }
 	s.OnEvent = func(_ *simnet.Node[*starvedNode], e *event.Event) {

@@ -12,6 +12,7 @@ import (
 
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -78,7 +79,7 @@ func TestDiagram(t *testing.T) {
 	const n = 12
 	seen := map[[2]state]int{}
 	for seed := range uint64(4) {
-		s := simnet.New[*observedMachine](seed+1, n)
+		s := simnet.New[*observedMachine](seeded.Seed(t, seed+1), n)
 		s.Loss = 0.1
 		s.Make = func(x *simnet.Node[*observedMachine], self wire.Record, seeds []string, rng *rand.Rand) (*observedMachine, error) {
 			cfg := fastConfig()

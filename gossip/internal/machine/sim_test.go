@@ -13,6 +13,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -22,15 +23,15 @@ import (
 // A sim is a simulated network whose machines the tests can inspect.
 type sim struct {
 	*simnet.Net[*Machine]
-	t           *testing.T
+	t           testing.TB
 	cfg         Config
 	wrongDeaths []string // one line for each living, reachable node that was considered dead
 }
 
 type simNode = simnet.Node[*Machine]
 
-func newSim(t *testing.T, seed uint64, n int, cfg Config) *sim {
-	s := &sim{Net: simnet.New[*Machine](seed, n), t: t, cfg: cfg}
+func newSim(t testing.TB, seed uint64, n int, cfg Config) *sim {
+	s := &sim{Net: simnet.New[*Machine](seeded.Seed(t, seed), n), t: t, cfg: cfg}
 	s.OnEvent = func(x *simNode, e *event.Event) {
 		if y := s.ByID[e.Record.ID]; e.Kind == event.Died && y != nil && y.Up && y.Generation == e.Record.Generation && s.Cut == nil {
 			s.wrongDeaths = append(s.wrongDeaths, fmt.Sprintf("%v: n%d considers n%d dead by %d votes", s.Now, x.Index, y.Index, len(e.Votes)))

@@ -1,13 +1,14 @@
 package simnet
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"kith/internal/seeded"
 )
 
 func TestQueue_Order(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
+	rng := seeded.Rand(t, 1)
 	var q queue
 	var last item
 	pushed, popped := 0, 0

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/script/internal/js"
 )
@@ -202,7 +202,7 @@ func TestWait_Holds(t *testing.T) {
 }
 
 func TestFifo(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seeded.Rand(t, 1)
 	var q fifo
 	var model []*Hold
 	for i := range 50000 {

@@ -1,12 +1,12 @@
 package host
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/script/internal/js"
 	"kith/script/internal/load"
 )
@@ -98,7 +98,7 @@ func TestTimers_AlternateWithTasks(t *testing.T) {
 
 // The test compares the timers with a sorted slice.
 func TestTimers_Model(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seeded.Rand(t, 1)
 	type entry struct {
 		at, seq int
 		ref     bool

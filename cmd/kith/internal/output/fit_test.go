@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"kith/cmd/kith/internal/output"
+	"kith/internal/seeded"
 )
 
 func sized(columns, lines int) func() (int, int) { return func() (int, int) { return columns, lines } }
@@ -44,7 +45,7 @@ b                             1700000000001  10.0.0.2:24080  no heartbeat for 7 
 
 // Whatever a table contains, it fits, unless a single word in the last column is too long.
 func TestPrint_Fits(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		columns := rapid.IntRange(60, 120).Draw(t, "columns")
 		cell := rapid.StringMatching(`([a-zé世]{0,9} ){0,9}[a-z]{0,9}`)
 		table := &output.Table{Columns: output.Columns("A", "B", "C", "D")}

@@ -17,6 +17,7 @@ import (
 
 	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/hostname"
+	"kith/internal/seeded"
 )
 
 func TestRoute(t *testing.T) {
@@ -163,7 +164,7 @@ func TestProperty_NoDialOutside(t *testing.T) {
 	hosts := rapid.SampledFrom([]string{"127.0.0.1", "localhost", "localhost.", "[::ffff:127.0.0.1]", "2130706433", "0x7f.1", "other.invalid"})
 	before := rapid.SampledFrom([]string{"", "", "db1.kith@", "db1.kith:80@", "db1.localhost@", " "})
 	after := rapid.SampledFrom([]string{"", "", ".kith", ".localhost", "#.kith", "?.kith", "/.kith", "\x00.kith", "%00.kith", `\.kith`})
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		suffix := after.Draw(t, "after")
 		host := before.Draw(t, "before") + hosts.Draw(t, "host") + suffix
 		c := p.send(rapid.SampledFrom(requestsFor(host, at.Port())).Draw(t, "request"))
