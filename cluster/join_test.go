@@ -14,6 +14,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/loopback"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -218,8 +219,6 @@ func TestJoinErr_NamesTheCause(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(t, strict)
-	closed := start(t, onSockets(dir, "c", "127.0.0.1"))
-	closed.Close()
 	bothCAs := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(bothCAs, slices.Concat(readFile(t, dir.CAPath()), readFile(t, other.CAPath())), 0o600); err != nil {
 		t.Fatal(err)
@@ -233,7 +232,7 @@ func TestJoinErr_NamesTheCause(t *testing.T) {
 		remote bool
 		text   string
 	}{
-		{"no answer", onSockets(dir, "b", "127.0.0.1"), nil, closed.Addr().String(), gossip.NoAnswer, false, "no answer: "},
+		{"no answer", onSockets(dir, "b", "127.0.0.1"), nil, loopback.Refusing(t), gossip.NoAnswer, false, "no answer: "},
 		{"other authority", onSockets(other, "b", "127.0.0.1"), nil, seed, gossip.OtherAuthority, false, "certificate of a signed by unknown authority"},
 		{"other authority, found by the seed", onSockets(other, "c", "127.0.0.1"), func(n *cluster.Node) { n.CA = bothCAs }, seed, gossip.OtherAuthority, true, "the seed rejects this node: "},
 		{"revoked", onSockets(dir, "b", "127.0.0.1"), nil, strict.Addr().String(), gossip.Revoked, true, "revoked"},

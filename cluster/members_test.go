@@ -152,7 +152,8 @@ func TestMembership_CrashedMachine(t *testing.T) {
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.m.crash()
-		most := limit(lossy, 7*time.Second, 9*time.Second)
+		// Usually 6 to 7 s, depending on the keys. docs/MEMBERSHIP.md allows 8 s.
+		most := limit(lossy, 8*time.Second, 9*time.Second)
 		if len(c.all) == 2 {
 			most += 3 * time.Second
 		}

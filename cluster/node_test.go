@@ -362,12 +362,12 @@ func TestNode_ThreeOnSockets(t *testing.T) {
 	}
 	addr := b.Addr().String()
 	b.Close()
-	eventually(t, socketTimeout, "b has left", func() bool { return state(a, b) == gossip.Left })
-	l, err := net.Listen("tcp", addr)
+	l, err := net.Listen("tcp", addr) // at once, before the system gives the port to another test
 	if err != nil {
 		t.Fatalf("the port is still in use after Close: %v", err)
 	}
 	l.Close()
+	eventually(t, socketTimeout, "b has left", func() bool { return state(a, b) == gossip.Left })
 }
 
 // A process can be in a cluster and in an open network, with the same handler and the same protocol.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"kith/discover/internal/v4"
+	"kith/internal/loopback"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -139,18 +140,19 @@ func TestStart_ListenAddress(t *testing.T) {
 	}{
 		{"127.0.0.1:0", "", "127.0.0.1"},
 		{"127.0.0.1:30303", "127.0.0.2:0", "127.0.0.2"},
+		{"127.0.0.2:30303", "127.0.0.1:0", "127.0.0.1"},
 		{"", "127.0.0.1:0", "127.0.0.1"},
 		{"", "[::1]:0", "::1"},
 	} {
+		if !loopback.Has(c.ip) {
+			continue
+		}
 		self := node.NewLocalV4(key(t, 1))
 		if c.server != "" {
 			self.SetListen(netip.MustParseAddrPort(c.server))
 		}
 		d := &Discovery{ListenAddr: c.set, Logger: slog.New(slog.DiscardHandler)}
 		if err := d.Start(self); err != nil {
-			if c.ip == "::1" {
-				continue // this machine has no IPv6
-			}
 			t.Fatal(err)
 		}
 		at := portOf(d.engine.Load().conn)

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,7 +55,8 @@ func TestDatagrams_OpenAndExchange(t *testing.T) {
 	}
 }
 
-func exchange(t *testing.T, from, to p2p.MsgReadWriter, text string) {
+// exchange repeats a datagram until it arrives. Repetitions of the earlier texts may still be on their way.
+func exchange(t *testing.T, from, to p2p.MsgReadWriter, text string, earlier ...string) {
 	t.Helper()
 	got := make(chan string, 64)
 	to.(p2p.Datagrams).OnDatagram(func(b []byte) {
@@ -68,6 +70,9 @@ func exchange(t *testing.T, from, to p2p.MsgReadWriter, text string) {
 		from.(p2p.Datagrams).SendDatagram([]byte(text[:1]), []byte(text[1:]))
 		select {
 		case s := <-got:
+			if slices.Contains(earlier, s) {
+				continue
+			}
 			if s != text {
 				t.Errorf("datagram %q, want %q", s, text)
 			}
@@ -142,7 +147,7 @@ func TestDatagrams_ConnectionFails(t *testing.T) {
 	if err := g.OpenDatagrams(t.Context()); err != nil {
 		t.Errorf("OpenDatagrams() again = %v", err)
 	}
-	exchange(t, as[0], bs[0], "after")
+	exchange(t, as[0], bs[0], "after", "before")
 	accepted.Close(nil)
 	waitFor(t, func() bool { return !g.HaveDatagrams() || !g.SendDatagram(nil, nil) })
 	if err := g.OpenDatagrams(t.Context()); !errors.Is(err, net.ErrClosed) {

@@ -39,7 +39,11 @@ func TestListen_OpensBothPortsOrNone(t *testing.T) {
 	w := newWorld(t)
 	var udp net.PacketConn
 	for udp == nil { // outside the range from which the system takes ports for outgoing connections
-		udp, _ = net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", 20000+rand.N(12000)))
+		addr := fmt.Sprintf("127.0.0.1:%d", 20000+rand.N(12000)) // not seeded, so that two runs do not collide
+		if free, err := net.Listen("tcp", addr); err == nil {
+			free.Close()
+			udp, _ = net.ListenPacket("udp", addr)
+		}
 	}
 	defer udp.Close()
 	tr := w.transport("a")

@@ -206,16 +206,14 @@ func TestSocket_ClosedByLastUser(t *testing.T) {
 	}
 	exchange(t, as[0], bs[0], "x")
 	ln.Close()
-	exchange(t, as[0], bs[0], "after Close")
+	exchange(t, as[0], bs[0], "after Close", "x")
 	if ln, err = b.Listen(context.Background(), ln.Addr().String()); err != nil {
 		t.Errorf("Listen() on the same port again = %v", err)
 	} else {
 		ln.Close()
 	}
 	closeBoth(dialled, accepted)
-	if len(a.sockets) != 0 || len(b.sockets) != 0 {
-		t.Errorf("%d and %d sockets remain", len(a.sockets), len(b.sockets))
-	}
+	waitFor(t, func() bool { return socketCount(a) == 0 && socketCount(b) == 0 })
 }
 
 func TestQUIC_KeepaliveEndsSession(t *testing.T) {

@@ -55,7 +55,8 @@ func TestTransport_ReleasesEverything(t *testing.T) {
 		connect(i%5 == 0)
 	}
 	waitFor(t, func() bool { return files() <= descriptors && runtime.NumGoroutine() <= goroutines+2 })
-	if len(a.sockets) != 0 || len(b.sockets) != 1 || len(b.sessions) != 0 {
-		t.Errorf("%d and %d sockets and %d sessions remain, want 0, 1 and 0", len(a.sockets), len(b.sockets), len(b.sessions))
+	waitFor(t, func() bool { return socketCount(a) == 0 && socketCount(b) == 1 })
+	if len(b.sessions) != 0 {
+		t.Errorf("%d sessions remain, want 0", len(b.sessions))
 	}
 }

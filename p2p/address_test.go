@@ -9,22 +9,22 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/internal/loopback"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
 )
 
 func TestSelf_HasTheListenAddress(t *testing.T) {
-	for listen, want := range map[string]string{"127.0.0.2:0": "127.0.0.2", "[::1]:0": "::1", "": ""} {
-		if runtime.GOOS != "linux" && listen == "127.0.0.2:0" {
-			continue // other systems have only 127.0.0.1
+	for listen, want := range map[string]string{"127.0.0.1:0": "127.0.0.1", "127.0.0.2:0": "127.0.0.2", "[::1]:0": "::1", "": ""} {
+		if want != "" && !loopback.Has(want) {
+			continue
 		}
 		s := startRLPx(t, 1, func(s *p2p.Server) { s.ListenAddr = listen })
 		self := s.Self()

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/loopback"
 	"kith/internal/seeded"
 	"kith/node"
 	"kith/p2p"
@@ -454,15 +455,13 @@ func TestDial_ErrorNamesTheNodeInHex(t *testing.T) {
 
 // Some addresses of a node may not work, for example of IPv4 or IPv6.
 func TestDial_TriesAllHosts(t *testing.T) {
-	dead, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed := dead.Addr().String()
-	dead.Close()
+	closed := loopback.Refusing(t)
 	dialler := byte(100)
-	for _, listen := range []string{"127.0.0.1:0", "[::1]:0"} {
-		b := startRLPx(t, 2, func(s *p2p.Server) { s.ListenAddr = listen })
+	for _, ip := range []string{"127.0.0.1", "::1"} {
+		if !loopback.Has(ip) {
+			continue
+		}
+		b := startRLPx(t, 2, func(s *p2p.Server) { s.ListenAddr = net.JoinHostPort(ip, "0") })
 		n := b.Self()
 		for _, hosts := range [][]string{{closed, n.Hosts[0]}, {n.Hosts[0], closed}, {"nobody..invalid:1", closed, n.Hosts[0]}} {
 			dialler++
@@ -476,8 +475,8 @@ func TestDial_TriesAllHosts(t *testing.T) {
 
 // Some addresses may not answer, and others may be those of other nodes.
 func TestDial_TriesAllAddressesOfAName(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		return // other systems have only one loopback address
+	if !loopback.Has("127.0.0.2") {
+		t.Skip("SKIP addresses: no 127.0.0.2")
 	}
 	b := startRLPx(t, 2, func(s *p2p.Server) { s.ListenAddr = "127.0.0.3:0" })
 	n := b.Self()

@@ -38,24 +38,18 @@ func TestConn_CreditExceeded(t *testing.T) {
 		}
 		p.settle(t)
 		p.raw(t, frame{kind: kindBytes, id: 7, body: []byte{1}})
-		synctest.Wait()
-		p.session.end(nil)
-		p.serving.Wait()
-		if p.errB == nil || !strings.Contains(p.errB.Error(), "a connection exceeds the credit") {
-			t.Errorf("the session ended with %v, want a breach", p.errB)
-		}
+		p.wantBreach(t, "a connection exceeds the credit")
 	})
 }
 
 func TestConn_OpenedTwice(t *testing.T) {
-	far := new(Mux)
-	listen(t, far, 80)
-	p := newPair(t, new(Mux), far, 0, 0)
-	p.raw(t, frame{kind: kindOpen, id: 7, port: 80}, frame{kind: kindOpen, id: 7, port: 80})
-	p.serving.Wait()
-	if p.errB == nil || !strings.Contains(p.errB.Error(), "already open") {
-		t.Errorf("the session ended with %v, want a breach", p.errB)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		far := new(Mux)
+		listen(t, far, 80)
+		p := newPair(t, new(Mux), far, 0, 0)
+		p.raw(t, frame{kind: kindOpen, id: 7, port: 80}, frame{kind: kindOpen, id: 7, port: 80})
+		p.wantBreach(t, "already open")
+	})
 }
 
 // The port does not call Accept.

@@ -58,9 +58,8 @@ func TestLink_BreachEndsSession(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := new(Mux)
-				release := make(chan struct{})
-				handle(t, m, 1, Request, blockUntil(release))
-				handle(t, m, 2, Send, blockUntil(release))
+				handle(t, m, 1, Request, blockUntil(t.Context().Done()))
+				handle(t, m, 2, Send, blockUntil(t.Context().Done()))
 				p := newPair(t, new(Mux), m, 0, 0)
 				requests := p.connect(t, 1).current.Load().id
 				sends := p.connect(t, 2).current.Load().id
@@ -72,17 +71,7 @@ func TestLink_BreachEndsSession(t *testing.T) {
 				} else {
 					p.raw(t, frames...)
 				}
-				select {
-				case <-p.b.done:
-				case <-withTimeout(t).Done():
-					t.Error("the session is still open")
-				}
-				close(release)
-				p.session.end(nil)
-				p.serving.Wait()
-				if p.errB == nil || !strings.Contains(p.errB.Error(), test.want) || !strings.HasPrefix(p.errB.Error(), "port: ") {
-					t.Errorf("serve = %v, want %q", p.errB, test.want)
-				}
+				p.wantBreach(t, test.want)
 			})
 		})
 	}

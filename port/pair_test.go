@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 
@@ -168,6 +169,22 @@ func (p *pair) settle(t testing.TB) {
 	t.Helper()
 	if _, err := p.a.openStream(withTimeout(t), 1<<16-1, 0); !errors.Is(err, ErrNoPort) {
 		t.Fatalf("openStream of an unused port = %v, want ErrNoPort", err)
+	}
+}
+
+// wantBreach waits until far has closed the session because of a protocol violation. On virtual time, it fails at
+// once if far does not.
+func (p *pair) wantBreach(t testing.TB, text string) {
+	t.Helper()
+	select {
+	case <-p.b.done:
+	case <-withTimeout(t).Done():
+		t.Fatal("the session is still open")
+	}
+	p.session.end(nil)
+	p.serving.Wait()
+	if p.errB == nil || !strings.Contains(p.errB.Error(), text) || !strings.HasPrefix(p.errB.Error(), "port: ") {
+		t.Errorf("the session ended with %v, want %q", p.errB, text)
 	}
 }
 

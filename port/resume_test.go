@@ -64,6 +64,8 @@ func (r *outageRig) cut() {
 
 func wantReadErr(t *testing.T, c *Conn, targets ...error) {
 	t.Helper()
+	limit := time.AfterFunc(time.Hour, func() { c.SetReadDeadline(time.Now()) }) // otherwise pings let time pass forever
+	defer limit.Stop()
 	_, err := c.Read(make([]byte, 1))
 	for _, target := range targets {
 		if !errors.Is(err, target) || errors.Is(err, net.ErrClosed) || NotRun(err) {

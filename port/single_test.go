@@ -121,13 +121,19 @@ func TestSingle_Cancel(t *testing.T) {
 
 // A session closes although its handler runs and its caller reads.
 func TestSingle_End(t *testing.T) {
+	running := make(chan struct{})
 	c, _, _, server := singleCaller(t, func(ctx context.Context, m *Message) ([]byte, error) {
 		if string(m.Data) == "stuck" {
+			close(running)
 			<-ctx.Done()
 		}
 		return m.Data, nil
 	})
-	time.AfterFunc(3*time.Millisecond, func() { server.Close() })
+	go func() {
+		<-running
+		time.Sleep(3 * time.Millisecond) // the caller usually reads by then
+		server.Close()
+	}()
 	if _, err := c.Request(t.Context(), []byte("stuck")); !errors.Is(err, ErrClosed) {
 		t.Errorf("Request = %v, want %v", err, ErrClosed)
 	}

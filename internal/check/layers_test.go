@@ -30,6 +30,7 @@ var layers = map[string]int{
 	"kith/internal/feed":           0,
 	"kith/internal/hostname":       0,
 	"kith/internal/lograte":        0,
+	"kith/internal/loopback":       0,
 	"kith/internal/manual":         0,
 	"kith/internal/netlab":         0,
 	"kith/internal/operr":          0,

@@ -70,17 +70,25 @@ for (const mode of ["send", "unreliable"]) {
 }
 
 test("errors have a code", async (t) => {
+  const hanging = new Set();
   await serve(t, 1, { name: "fails" }, async (m) => {
     if (m.index === 1) throw Object.assign(new Error("come back later"), { code: "EBUSY" });
     if (m.index === 2) return { not: "bytes" };
-    if (m.index === 3) return new Promise(() => {});
+    if (m.index >= 100) return new Promise(() => hanging.add(m.index));
     throw new Error("no such order");
   });
   const request = (index, options) => b.request("a", 1, "", { index, ...options });
   await assert.rejects(request(0), { name: "KithError", code: "EHANDLER", notRun: false, message: /no such order/ });
   await assert.rejects(request(1), { code: "EBUSY", notRun: true });
   await assert.rejects(request(2), { code: "EHANDLER", message: /an object: want an ArrayBuffer/ });
-  await assert.rejects(request(3, { timeout: 1000 }), { code: "ETIMEDOUT", notRun: false });
+  for (let timeout = 100; ; timeout *= 2) {
+    // On a busy machine, the time may be up before the request has reached the handler.
+    const error = await request(timeout, { timeout }).catch((e) => e);
+    assert.equal(error.code, "ETIMEDOUT");
+    if (!hanging.has(timeout)) continue;
+    assert.equal(error.notRun, false);
+    break;
+  }
   await assert.rejects(b.request("nobody", 1, "", { timeout: 50 }), { code: "ENOMEMBER" });
   await assert.rejects(
     a.serve(1, { name: "again" }, () => ""),

@@ -377,11 +377,13 @@ func TestTurn_HostileErrorListeners(t *testing.T) {
 func TestTurn_EndlessBuiltin(t *testing.T) {
 	tier.Slow(t)
 	v, r := start(t, Config{Limits: Limits{Turn: 10 * time.Millisecond}, Logger: quiet()})
-	_, err := eval(v, "[].indexOf.call({ length: 2 ** 53 }, 1)")
-	if !errors.Is(err, js.ErrInterrupted) {
-		t.Errorf("indexOf = %v, want ErrInterrupted", err)
+	for i := 0; i < 100 && restarts(v) == 0; i++ { // on a busy machine, the turn may be over before indexOf begins
+		_, err := eval(v, "[].indexOf.call({ length: 2 ** 53 }, 1)")
+		if !errors.Is(err, js.ErrInterrupted) {
+			t.Fatalf("indexOf = %v, want ErrInterrupted", err)
+		}
+		wait(t, v)
 	}
-	wait(t, v)
 	if restarts(v) != 1 || v.RestartReason() != js.ErrInterrupted || r.errors() != "" {
 		t.Errorf("the engine was replaced %d times because of %v, uncaught %q", restarts(v), v.RestartReason(), r.errors())
 	}

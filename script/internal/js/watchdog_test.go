@@ -3,6 +3,7 @@ package js
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,10 +43,9 @@ func TestInterrupt_InGoFunction(t *testing.T) {
 			return v, nil
 		}))
 	})
-	for _, src := range []string{
-		"try { call(() => { for (;;); }) } catch { caught = 1 }",
-		"try { call(() => [].indexOf.call({length: 2**53 - 1}, 1)) } catch { caught = 1 }",
-	} {
+	// Only the watchdog stops indexOf. On a busy machine, the deadline may pass before that function begins.
+	builtin := []string{"try { call(() => [].indexOf.call({length: 2**53 - 1}, 1)) } catch { caught = 1 }"}
+	for _, src := range append([]string{"try { call(() => { for (;;); }) } catch { caught = 1 }"}, slices.Repeat(builtin, 100)...) {
 		vm.SetDeadline(time.Now().Add(50 * time.Millisecond))
 		err := vm.Do(func() error { _, err := vm.Script("h.js", src); return err })
 		if !errors.Is(err, ErrInterrupted) {

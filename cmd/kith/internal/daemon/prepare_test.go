@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"kith/cluster"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/proxy"
 	"kith/crypto"
 	"kith/lan"
 	"kith/node"
@@ -55,6 +57,7 @@ func TestEveryKeyIsApplied(t *testing.T) {
 	if again := prepared(t); again != without {
 		t.Fatalf("the same configuration has two results:\n%s\n%s", without, again)
 	}
+	_, noOwner := proxy.ParseUsers(nil)
 	for _, k := range cluster.Keys() {
 		sample, ok := samples[k.Name]
 		set := fmt.Sprintf("%q: %s", strings.TrimPrefix(k.Name, "open."), fill.Replace(sample))
@@ -78,6 +81,10 @@ func TestEveryKeyIsApplied(t *testing.T) {
 		case strings.HasPrefix(k.Name, "invitation"): // they are applied before the start; invite.txtar has valid ones
 			if _, err := Join(t.Context(), newDaemon(t, set).Config, discard, nil); exit.CodeOf(err) != exit.Usage {
 				t.Errorf("%s: Join = %v, want that the token is rejected", set, err)
+			}
+		case k.Name == "proxy_users" && noOwner != nil: // a system other than Linux accepts only "all"
+			if err := newDaemon(t, others, set).prepare(); !errors.Is(err, noOwner) {
+				t.Errorf("%s: prepare = %v, want %v", set, err, noOwner)
 			}
 		case prepared(t, set) == without:
 			t.Errorf("%s is applied neither by cluster.Config.Node nor by the daemon", set)

@@ -127,6 +127,9 @@ func TestReceiver_Twins(t *testing.T) {
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		files := tree{"d/README": "1", "d/readme": "22"}
 		create(t, r.from, files)
+		if os.SameFile(stat(t, r.from, "d/README"), stat(t, r.from, "d/readme")) {
+			t.Skip("SKIP twins: the file system ignores case, so the source cannot have both files")
+		}
 		r.copy("d", "")
 		check(t, r.to, files)
 		must(t, os.Remove(r.to+"/d/readme"), os.Link(r.to+"/d/README", r.to+"/d/readme"))

@@ -26,6 +26,17 @@ type manager struct {
 	conn *net.UnixConn
 }
 
+// socketPath is shorter than a path in t.TempDir, because macOS allows only 103 bytes.
+func socketPath(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "k")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return filepath.Join(dir, "s")
+}
+
 func listen(t *testing.T, path string) manager {
 	t.Helper()
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -60,7 +71,7 @@ func (m manager) received() string {
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
 func TestNotifier_SendsState(t *testing.T) {
-	paths := []string{filepath.Join(t.TempDir(), "notify")}
+	paths := []string{socketPath(t)}
 	if runtime.GOOS == "linux" {
 		paths = append(paths, "@kith-test-"+strconv.Itoa(os.Getpid()))
 	}
@@ -107,7 +118,7 @@ func TestFromEnvironment_Watchdog(t *testing.T) {
 }
 
 func TestRun(t *testing.T) {
-	m := listen(t, filepath.Join(t.TempDir(), "notify"))
+	m := listen(t, socketPath(t))
 	synctest.Test(t, func(t *testing.T) {
 		n := &Notifier{socket: m.conn.LocalAddr().String(), watchdog: 20 * time.Second, log: discard()}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -27,21 +28,40 @@ func TestListen_Hosts(t *testing.T) {
 		if want == [2]bool{} {
 			continue
 		}
-		ln, err := Listen(t.Context(), host, 0, nil)
-		if err != nil {
-			t.Fatalf("Listen(%q): %v", host, err)
+		got := usedLoopbacks(t, host, want)
+		for i := 0; i < 10 && got != want; i++ { // another program may have the same port at the other address
+			got = usedLoopbacks(t, host, want)
 		}
-		for i, addr := range []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()} {
-			other, err := listenTCP(addr, ln.Addrs()[0].Port())
-			if err == nil {
-				other.Close()
-			}
-			if taken := err != nil && isLocal(addr); taken != want[i] {
-				t.Errorf("Listen(%q) uses %v: %v, want %v", host, addr, taken, want[i])
-			}
+		if got != want {
+			t.Errorf("Listen(%q) uses 127.0.0.1 and ::1: %v, want %v", host, got, want)
 		}
-		ln.Close()
 	}
+}
+
+// usedLoopbacks listens at host and reports whether that uses 127.0.0.1 and ::1. It connects to the expected
+// addresses, because macOS lets a socket bind one of them while another listens at all addresses.
+func usedLoopbacks(t *testing.T, host string, expected [2]bool) (used [2]bool) {
+	t.Helper()
+	ln, err := Listen(t.Context(), host, 0, nil)
+	if err != nil {
+		t.Fatalf("Listen(%q): %v", host, err)
+	}
+	defer ln.Close()
+	number := ln.Addrs()[0].Port()
+	for i, addr := range []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()} {
+		var probe io.Closer
+		if expected[i] {
+			probe, err = net.Dial("tcp", netip.AddrPortFrom(addr, number).String())
+			used[i] = err == nil
+		} else {
+			probe, err = listenTCP(addr, number)
+			used[i] = err != nil && isLocal(addr)
+		}
+		if err == nil {
+			probe.Close()
+		}
+	}
+	return used
 }
 
 func TestListen_InUse(t *testing.T) {
