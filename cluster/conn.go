@@ -23,22 +23,36 @@ import (
 // The session of the two members encrypts and authenticates, so the protocol on it needs no TLS.
 // [Node.Allow] says which members may open connections.
 func (n *Node) Listen(number uint16, name string) (net.Listener, error) {
-	return n.listen(number, name, (*port.Mux).Listen)
+	return n.listen(number, name, (*port.Mux).Listen, nil)
 }
 
 // ListenDeferred is Listen for a proxy: the caller's Dial succeeds only when the accepted connection is first
 // used. After [port.Conn.Fail], [Service.Dial] tries another member. See [port.Mux.ListenDeferred].
 func (n *Node) ListenDeferred(number uint16, name string) (net.Listener, error) {
-	return n.listen(number, name, (*port.Mux).ListenDeferred)
+	return n.listen(number, name, (*port.Mux).ListenDeferred, nil)
+}
+
+// ListenDeferredFor is ListenDeferred for a port that admits only the members with one of the names, which have
+// the form of those of [Node.Allow]. They apply from the first connection on, instead of the node's lists, and until
+// [Node.SetAllow] is called for this number. They belong to the listener and its connections: the node's lists
+// stay unchanged, and apply to a later port with the same number.
+func (n *Node) ListenDeferredFor(number uint16, name string, names []string) (net.Listener, error) {
+	names = slices.Clone(names)
+	restricted := func(m *port.Mux, number uint16, name string) (net.Listener, error) {
+		return m.ListenDeferredFor(number, name, names)
+	}
+	return n.listen(number, name, (*port.Mux).ListenDeferred, restricted)
 }
 
 type listenFunc func(m *port.Mux, number uint16, name string) (net.Listener, error)
 
-func (n *Node) listen(number uint16, name string, listen listenFunc) (net.Listener, error) {
+func (n *Node) listen(number uint16, name string, listen, restricted listenFunc) (net.Listener, error) {
 	if len(name) > config.MaxPortName {
 		return nil, fmt.Errorf("cluster: listen %d: the name has %d bytes, at most %d are allowed", number, len(name), config.MaxPortName)
 	}
-	ln := &listener{node: n, number: number, listen: listen, attached: make(chan struct{}), closed: make(chan struct{})}
+	ln := &listener{node: n, number: number, listen: listen, restricted: restricted}
+	ln.attached = make(chan struct{})
+	ln.closed = make(chan struct{})
 	if err := n.addHandler(number, handler{name: name, mode: port.Stream, listener: ln}); err != nil {
 		return nil, err
 	}
@@ -52,6 +66,8 @@ type listener struct {
 	number uint16
 	listen listenFunc
 	closed chan struct{} // closed with the listener
+	// restricted replaces listen while the listener has names of its own. It is protected by Node.mu.
+	restricted listenFunc
 
 	mu       sync.Mutex // protects the fields below; never held while waiting
 	current  net.Listener

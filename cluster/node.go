@@ -31,8 +31,8 @@ import (
 //   - Lifecycle: [Node.Start], [Node.AwaitJoin], [Node.Reload], [Node.Shutdown], [Node.Leave], [Node.Drain],
 //     [Node.Close], [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles]
 //     return its parts.
-//   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.SetAllow],
-//     [Node.Ports].
+//   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.ListenDeferredFor],
+//     [Node.SetAllow], [Node.Ports].
 //   - Calling: [Node.Service] calls any member that offers a service, all of them, or the owner of a key, and
 //     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
 //     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.

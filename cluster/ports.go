@@ -65,7 +65,11 @@ func (h handler) addTo(mux *port.Mux, number uint16) error {
 	if h.listener == nil {
 		return mux.Handle(number, h.name, h.mode, h.handler)
 	}
-	ln, err := h.listener.listen(mux, number, h.name)
+	listen := h.listener.listen
+	if h.listener.restricted != nil {
+		listen = h.listener.restricted
+	}
+	ln, err := listen(mux, number, h.name)
 	if err == nil && !mux.Self.ID.IsZero() { // not a Mux that only checks or lists
 		h.listener.attach(ln)
 	}
@@ -101,12 +105,12 @@ func (n *Node) startMux(r *run, callerName func(*p2p.Peer) string) *port.Mux {
 		Self: r.ref, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
 		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(r),
 	}
-	n.addHandlersLocked(n.mux)
 	for _, allow := range []map[uint16][]string{n.Allow, n.allowed} {
 		for number, names := range allow {
 			n.mux.SetAllow(number, names)
 		}
 	}
+	n.addHandlersLocked(n.mux) // last, because SetAllow would replace the names of a listener
 	return n.mux
 }
 
@@ -120,6 +124,9 @@ func (n *Node) SetAllow(number uint16, names []string) {
 		n.allowed = make(map[uint16][]string)
 	}
 	n.allowed[number] = slices.Clone(names)
+	if ln := n.handlers[number].listener; ln != nil {
+		ln.restricted = nil // for the Mux of a later Start
+	}
 	if n.mux != nil {
 		n.mux.SetAllow(number, names)
 	}

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,7 +18,7 @@ const callerEvery = 10 * time.Second
 // stands for any characters, and upper and lower case are the same. Without names the port accepts
 // no caller, with "*" every one. The names for number 0 apply to all ports that have none of their
 // own; before the first call for a port or for 0, a port accepts every caller. This node itself is
-// always admitted.
+// always admitted. A call for the number of a listener of [Mux.ListenDeferredFor] replaces its names.
 //
 // SetAllow takes effect at once, also for callers that have the port open: their next calls fail
 // with ErrNotAllowed, and their connections are reset. Handlers that are running finish, and the
@@ -26,7 +27,7 @@ const callerEvery = 10 * time.Second
 func (m *Mux) SetAllow(number uint16, names []string) {
 	m.setUp()
 	m.mu.Lock()
-	m.allowed[number] = slices.Clone(names)
+	m.allowed[number] = newRule(names)
 	links := m.linksLocked()
 	m.mu.Unlock()
 	for _, l := range links {
@@ -37,18 +38,32 @@ func (m *Mux) SetAllow(number uint16, names []string) {
 	}
 }
 
-func (m *Mux) allows(number uint16, caller string) bool {
+// A rule has the names that a port admits. It is never modified, and nil admits every caller.
+type rule struct{ names []string }
+
+func newRule(names []string) *rule { return &rule{slices.Clone(names)} }
+
+func (r *rule) admits(caller string) bool {
+	return r == nil || slices.ContainsFunc(r.names, func(pattern string) bool { return wildcard.Match(pattern, caller) })
+}
+
+// ruleOf returns the rule of a port, also after it was removed, because its connections may continue.
+func (m *Mux) ruleOf(s *service) *rule {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	names, ok := m.allowed[number]
-	if !ok {
-		names, ok = m.allowed[0]
+	if s.rule != nil && s.overridden == m.allowed[s.number] {
+		return s.rule
 	}
-	return !ok || slices.ContainsFunc(names, func(pattern string) bool { return wildcard.Match(pattern, caller) })
+	return cmp.Or(m.allowed[s.number], m.allowed[0])
 }
 
 // refuses reports whether the peer may not call s.
-func (l *link) refuses(s *service) bool { return !l.own && !l.mux.allows(s.number, l.callerName()) }
+func (l *link) refuses(s *service) bool { return !l.own && !l.mux.ruleOf(s).admits(l.callerName()) }
+
+// refusesNumber is refuses for a port that need not exist.
+func (l *link) refusesNumber(number uint16) bool {
+	return l.refuses(cmp.Or(l.mux.service(number), &service{number: number}))
+}
 
 func (l *link) callerName() string {
 	if name := l.caller.Load(); name != nil {

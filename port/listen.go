@@ -14,7 +14,7 @@ import (
 // of Handle. What Accept returns is a [*Conn]. When the listener is closed, open connections continue,
 // and those that were not accepted yet are reset.
 func (m *Mux) Listen(number uint16, name string) (net.Listener, error) {
-	return m.listen(number, name, false)
+	return m.listen(number, name, false, nil)
 }
 
 // ListenDeferred is Listen for a proxy, which first has to reach the service behind it. The peer's Dial
@@ -24,16 +24,24 @@ func (m *Mux) Listen(number uint16, name string) (net.Listener, error) {
 // The proxy must close each connection when the service has taken all data, and reset it otherwise, because
 // the peer may wait for that in [Conn.Wait].
 func (m *Mux) ListenDeferred(number uint16, name string) (net.Listener, error) {
-	return m.listen(number, name, true)
+	return m.listen(number, name, true, nil)
 }
 
-func (m *Mux) listen(number uint16, name string, deferred bool) (net.Listener, error) {
+// ListenDeferredFor is ListenDeferred for a port that admits only the callers with one of the names, which have
+// the form of those of [Mux.SetAllow]. They apply from the first connection on, instead of what SetAllow has set
+// so far, and until it is called for this number again. They belong to the listener and its connections, so they
+// have no effect on a later port with the same number.
+func (m *Mux) ListenDeferredFor(number uint16, name string, names []string) (net.Listener, error) {
+	return m.listen(number, name, true, newRule(names))
+}
+
+func (m *Mux) listen(number uint16, name string, deferred bool, own *rule) (net.Listener, error) {
 	m.setUp()
 	if err := checkPort(number, name); err != nil {
 		return nil, fmt.Errorf("port: listen %d: %w", number, err)
 	}
 	m.resumer() // from now on, it answers for connections that this node does not have
-	ln := &listener{svc: &service{mux: m, number: number, name: name, mode: Stream}, deferred: deferred}
+	ln := &listener{svc: &service{mux: m, number: number, name: name, mode: Stream, rule: own}, deferred: deferred}
 	ln.arrived.L = &ln.mu
 	ln.svc.listener = ln
 	if err := m.addService(ln.svc); err != nil {

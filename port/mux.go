@@ -83,9 +83,9 @@ type Mux struct {
 	closed    bool
 	done      chan struct{} // closed by Close
 	services  map[uint16]*service
-	allowed   map[uint16][]string // see SetAllow
-	quotas    map[node.ID]*quota  // of the peers with sessions or connections
-	changed   chan struct{}       // closed and replaced when a port is added or removed
+	allowed   map[uint16]*rule   // see SetAllow
+	quotas    map[node.ID]*quota // of the peers with sessions or connections
+	changed   chan struct{}      // closed and replaced when a port is added or removed
 	links     map[*p2p.Peer]*link
 	allLinks  map[*link]struct{}
 	linkAdded chan struct{} // closed and replaced when a link is added
@@ -124,7 +124,7 @@ func (m *Mux) setUp() {
 		m.pool.maxQueue = cmp.Or(max(m.Queue, 0), defaultQueue)
 		m.done = make(chan struct{})
 		m.services = make(map[uint16]*service)
-		m.allowed = make(map[uint16][]string)
+		m.allowed = make(map[uint16]*rule)
 		m.quotas = make(map[node.ID]*quota)
 		m.changed = make(chan struct{})
 		m.links = make(map[*p2p.Peer]*link)
@@ -163,6 +163,7 @@ func (m *Mux) addService(s *service) error {
 	if other := m.services[s.number]; other != nil {
 		return fmt.Errorf("%w by %q", ErrInUse, other.name)
 	}
+	s.overridden = m.allowed[s.number]
 	m.services[s.number] = s
 	m.notifyLocked()
 	return nil

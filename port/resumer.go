@@ -177,7 +177,7 @@ func (r *resumer) receive(l *link, raw *frame) error {
 		return &breach{"a stream with this id is already open"}
 	case resume && c != nil:
 		c.onResume(l, &f)
-	case resume && !r.mux.allows(f.port, l.callerName()): // which is why this node has reset it
+	case resume && l.refusesNumber(f.port): // which is why this node has reset it
 		l.sendClose(f.stream, codeNotAllowed, 0, l.refusal())
 	case c == nil:
 		l.sendUnknown(raw)

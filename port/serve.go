@@ -611,6 +611,8 @@ type service struct {
 	// Only of mode Stream:
 	listener acceptor
 	conns    atomic.Int64 // accepted and not released
+	// rule is that of ListenDeferredFor, or nil. It applies while Mux.allowed has overridden for the number.
+	rule, overridden *rule
 
 	// Protected by pool.mu.
 	queue          ring[work] // requests, and streams that have one-way messages

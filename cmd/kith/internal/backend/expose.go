@@ -39,14 +39,11 @@ func Expose(n *cluster.Node, e admin.Exposed, sockets ...string) (stop func(), e
 		}
 		limit, handle = maxCopies, serveFiles(server)
 	}
-	ln, err := n.ListenDeferred(e.Port, e.Name)
+	ln, err := listen(n, e)
 	if errors.Is(err, net.ErrClosed) {
 		return nil, exit.Errorf(exit.NoNode, "kith up -c FILE starts it again", "the node is stopping")
 	} else if err != nil {
 		return nil, serveError(err, "kith expose --help")
-	}
-	if len(e.Allow) > 0 {
-		n.SetAllow(e.Port, e.Allow) // resets connections that others have opened in the meantime
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -57,10 +54,14 @@ func Expose(n *cluster.Node, e admin.Exposed, sockets ...string) (stop func(), e
 	return func() {
 		cancel()
 		<-ended
-		if len(e.Allow) > 0 {
-			n.SetAllow(e.Port, configured(n, e.Port))
-		}
 	}, nil
+}
+
+func listen(n *cluster.Node, e admin.Exposed) (net.Listener, error) {
+	if len(e.Allow) == 0 {
+		return n.ListenDeferred(e.Port, e.Name)
+	}
+	return n.ListenDeferredFor(e.Port, e.Name, e.Allow)
 }
 
 // serveSocket rejects the local socket of a node, through which members could do all that its user can. It checks
@@ -102,14 +103,4 @@ func serveFiles(server *files.Server) func(context.Context, tunnel.Conn) {
 			tunnel.Fail(c, err)
 		}
 	}
-}
-
-// configured returns the names that a port admits according to the node's configuration.
-func configured(n *cluster.Node, number uint16) []string {
-	for _, key := range []uint16{number, 0} {
-		if names, ok := n.Allow[key]; ok {
-			return names
-		}
-	}
-	return []string{"*"}
 }
