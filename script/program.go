@@ -55,6 +55,8 @@ type Program struct {
 	Opened func(n *cluster.Node, p Port)
 	// Failed is called with the error of each failed startP2P.
 	Failed func(err error)
+	// Loading is called with the path of each script or module before it is read, from any goroutine.
+	Loading func(path string)
 
 	ran atomic.Bool
 }

@@ -85,7 +85,7 @@ func (r *route) call(reply, msg js.Value) (js.Value, error) {
 
 // newVM creates the VM of a slot, or the main script's if slot is nil.
 func (r *runner) newVM(slot *vmSlot) (*vm, error) {
-	v := &vm{run: r, slot: slot, loader: &load.Loader{Cache: r.p.Cache}}
+	v := &vm{run: r, slot: slot, loader: &load.Loader{Cache: r.p.Cache, Loading: r.p.Loading}}
 	limits := r.p.Limits.withDefaults()
 	v.calls.vm, v.calls.max, v.maxTurn = v, limits.Queue, limits.Turn
 	name := "main"

@@ -41,13 +41,15 @@ func (k Kind) String() string {
 }
 
 // A Loader finds and reads source files. The zero Loader is ready to use, also concurrently; do not
-// change Cache after the first call.
+// change its fields after the first call.
 type Loader struct {
 	// Cache is a directory for compiled files, which is created if necessary. Only the owner may
 	// have write access, because the content is executed. Beyond 512 files or 64 MiB, the least
 	// recently used files are deleted. Files that cannot be read or written are compiled again. If
 	// Cache is empty, compiled files are kept only in memory.
 	Cache string
+	// Loading, unless it is nil, is called before Load reads a file.
+	Loading func(path string)
 
 	mu      sync.Mutex         // protects sources; never held while reading or compiling
 	sources map[string]*Source // by path; nil for files that could not be loaded
@@ -100,6 +102,9 @@ const maxFile = 32 << 20
 func (l *Loader) Load(path string) (*Source, error) {
 	if path == emptyModule {
 		return &Source{Path: path, Kind: CommonJS}, nil
+	}
+	if l.Loading != nil {
+		l.Loading(path)
 	}
 	before := l.loaded(path)
 	text, err := readSource(path)
