@@ -14,6 +14,7 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/files"
 	"kith/internal/deadline"
 	"kith/internal/endpoint"
 )
@@ -41,7 +42,8 @@ While the service is down, connections to @NAME go to other members, and the nod
 The service sees all connections as coming from this machine, and many services trust those. --to admits
 only some members.
 
-With --files it offers a directory, whose files members can read with kith cp.
+With --files it offers a directory, whose files members can read with kith cp. The keys, tokens,
+certificates, state and configuration of the node are withheld, and the command lists those in the directory.
 
 Example:
 
@@ -115,11 +117,31 @@ func (c *exposeCmd) Run(a *app) error {
 	}
 	who := cmp.Or(strings.Join(c.To, ", "), "the members that the key allow admits (default: all)")
 	return a.offer("kith: nothing to reload", func(ctx context.Context, client *admin.Client, ready func()) error {
-		return keepExposed(ctx, a, client, e, func() {
+		return keepExposed(ctx, a, client, e, func(p admin.Protection) {
 			ready()
+			noteProtection(a, e, p)
 			a.Note("port %d: %s, for %s; Ctrl-C stops it", e.Port, what, who)
 		})
 	})
+}
+
+// noteProtection prints what the node protects, and warns if it is too old for that.
+func noteProtection(a *app, e admin.Exposed, p admin.Protection) {
+	const old = "kith: warning: the running node is of an earlier version, which %s; restart it with this version of kith"
+	if len(e.Allow) > 0 && len(p.Allow) == 0 {
+		a.Note(old, "can lose the names of --to if this command is restarted while the port is in use")
+	}
+	switch {
+	case e.Folder != "" && p.Withheld == nil:
+		a.Note(old, "withholds nothing: members get its keys and configuration if they are in "+e.Folder)
+	case slices.Equal(p.Withheld, []string{"."}):
+		a.Note("kith: warning: everything in %s is withheld, because it belongs to the node or its CA", e.Folder)
+	case len(p.Withheld) > 0:
+		a.Note("kith: withheld from members, as files of the node: %s", files.Summary(p.Withheld))
+	}
+	if len(p.ReadOnly) > 0 {
+		a.Note("kith: members cannot replace what the node runs: %s", files.Summary(p.ReadOnly))
+	}
 }
 
 // nodeRetry is the interval at which kith expose and kith forward look for a node that has stopped.
@@ -127,12 +149,12 @@ const nodeRetry = 200 * time.Millisecond
 
 // keepExposed exposes a port, and again whenever the node has restarted. It calls ready each time, and returns
 // when ctx is cancelled or a running node rejects the port.
-func keepExposed(ctx context.Context, a *app, client *admin.Client, e admin.Exposed, ready func()) error {
+func keepExposed(ctx context.Context, a *app, client *admin.Client, e admin.Exposed, ready func(admin.Protection)) error {
 	for began := false; ; {
 		exposed := false
-		err := client.Expose(ctx, e, func() {
+		err := client.Expose(ctx, e, func(p admin.Protection) {
 			began, exposed = true, true
-			ready()
+			ready(p)
 		})
 		if !began || exit.CodeOf(err) != exit.NoNode {
 			return err

@@ -120,7 +120,10 @@ func (c *runCmd) Run(a *app) error {
 		Files: c.AllowFiles, Fetch: c.AllowFetch,
 		Limits:  script.Limits{Memory: int64(c.Memory), Stack: int(c.Stack), Turn: c.Turn, Queue: c.Queue},
 		Prepare: n.prepare, Started: n.started, Opened: n.opened, Failed: n.failed,
+		Loading: func(path string) { n.own.Withhold(path) }, // any module may have the configuration, with its token
 	}
+	n.own.AddConfigFile(p.File) // the path may have links, unlike those of Loading
+	n.own.Withhold(p.Cache)
 	done := make(chan error, 1)
 	go func() { // may run until the process exits
 		code, err := p.Run(ctx)
@@ -209,7 +212,8 @@ type scriptNodes struct {
 	end     context.CancelFunc // stops the script
 	ready   func()             // releases the commands that wait; may be called more than once
 	systemd *systemd.Notifier
-	loops   sync.WaitGroup // one for each node
+	loops   sync.WaitGroup  // one for each node
+	own     daemon.OwnFiles // of all nodes, so that none gives away the files of another
 
 	lifetime context.Context // cancelled when the script and its nodes have stopped
 
@@ -227,7 +231,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 	if conf.Open != nil {
 		n.app.Note("kith: warning: the key open has no effect, because scripts join only clusters; kith up joins open networks")
 	}
-	err := daemon.Prepare(n.lifetime, node, conf, n.admin)
+	err := daemon.Prepare(n.lifetime, node, conf, &n.own, n.admin)
 	if commands := remedy.Create(node.CertFiles()); err != nil && commands != "" {
 		return exit.Errorf(exit.Config, commands, "%w", err)
 	}
@@ -238,7 +242,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 	n.systemd.Ready()
 	n.app.Note("node %s %s", node.ID(), listeningText(node, conf))
-	d := &daemon.Daemon{Config: conf, Cluster: node, Log: n.log, Note: n.app.Note, Version: kithVersion()}
+	d := &daemon.Daemon{Config: conf, Cluster: node, Log: n.log, Note: n.app.Note, Version: kithVersion(), Own: &n.own}
 	n.mu.Lock()
 	n.running = append(n.running, d)
 	if n.count++; n.count == 1 {

@@ -130,7 +130,7 @@ func (n *upNode) serve(conf *cluster.Config) error {
 		if stopped, err := n.awaitCertificate(conf); stopped || err != nil {
 			return err
 		}
-		n.Daemon = &daemon.Daemon{Config: conf, Log: n.log, Note: a.Note, Version: kithVersion()}
+		n.Daemon = &daemon.Daemon{Config: conf, Log: n.log, Note: a.Note, Version: kithVersion(), Own: c.ownFiles()}
 		if err := n.Start(a.ctx); conf.IsDefaultPortTaken(err) {
 			takeFreePort(a, conf)
 			continue
@@ -144,6 +144,17 @@ func (n *upNode) serve(conf *cluster.Config) error {
 			return nil
 		}
 	}
+}
+
+// ownFiles has the file of the configuration. Without one, the next start would read the default.
+func (c *upCmd) ownFiles() *daemon.OwnFiles {
+	own := new(daemon.OwnFiles)
+	if c.Config == "-" {
+		own.Withhold("/dev/stdin") // on Linux, it leads to the file that the shell has opened
+	} else {
+		own.AddConfigFile(cmp.Or(c.Config, defaultConfig))
+	}
+	return own
 }
 
 // restarts reports whether the node is started again after this error. A parent program has to do that itself,

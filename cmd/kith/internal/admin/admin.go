@@ -66,7 +66,7 @@ type Backend interface {
 	// wait returns when it has then reset the open ones. log also receives the notices of to.Resume.
 	Forward(ctx context.Context, ln *tunnel.Listener, to Target, log *tunnel.Log) (wait func())
 	// Expose connects a port with what e names, until stop is called.
-	Expose(e Exposed) (stop func(), err error)
+	Expose(e Exposed) (p Protection, stop func(), err error)
 	// Open opens a port of a member, or a service, for many messages. It waits for a member that has not
 	// joined yet.
 	Open(ctx context.Context, to Target) (*Remote, error)

@@ -100,12 +100,12 @@ func (f *fakeNode) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Ta
 
 func (f *fakeNode) CheckRoom(admin.Network, uint16, string) error { return nil }
 
-func (f *fakeNode) Expose(e admin.Exposed) (stop func(), err error) {
+func (f *fakeNode) Expose(e admin.Exposed) (p admin.Protection, stop func(), err error) {
 	if e.Port != 80 || e.Name != "web" || e.Address != "localhost:8000" || e.Folder != "" || e.Write || !slices.Equal(e.Allow, []string{"a", "b,c"}) {
-		return nil, exit.Errorf(exit.Usage, "", "%+v", e)
+		return p, nil, exit.Errorf(exit.Usage, "", "%+v", e)
 	}
 	f.exposed <- true
-	return func() { f.exposed <- false }, nil
+	return p, func() { f.exposed <- false }, nil
 }
 
 func (f *fakeNode) Call(ctx context.Context, to admin.Target, _ port.Mode, data []byte) ([]byte, error) {

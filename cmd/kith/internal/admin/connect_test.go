@@ -83,7 +83,7 @@ func TestExpose(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	e := admin.Exposed{Port: 80, Name: "web", Address: "localhost:8000", Allow: []string{"a", "b,c"}}
-	if err := c.Expose(ctx, e, cancel); !errors.Is(err, context.Canceled) {
+	if err := c.Expose(ctx, e, func(admin.Protection) { cancel() }); !errors.Is(err, context.Canceled) {
 		t.Errorf("Expose = %v, want %v", err, context.Canceled)
 	}
 	if !<-f.exposed || <-f.exposed {

@@ -25,9 +25,19 @@ type Exposed struct {
 	Allow []string
 }
 
+// A Protection says how a node protects an Exposed. Nodes up to version 0.2.0 send none of its fields.
+type Protection struct {
+	// Allow are the names of the Exposed. They belong to its listener.
+	Allow []string `json:"allow,omitempty"`
+	// Withheld are the node's files in the folder that members can neither read nor write, and ReadOnly those that they
+	// cannot write. The paths are relative to the folder. Withheld is nil only if the node withholds nothing.
+	Withheld []string `json:"withheld,omitzero"`
+	ReadOnly []string `json:"read_only,omitempty"`
+}
+
 // Expose exposes a port until ctx is cancelled or the node stops. The error says which. It calls ready when
 // members can use the port.
-func (c *Client) Expose(ctx context.Context, e Exposed, ready func()) error {
+func (c *Client) Expose(ctx context.Context, e Exposed, ready func(Protection)) error {
 	params := url.Values{
 		"port": {strconv.Itoa(int(e.Port))}, "name": {e.Name}, "address": {e.Address},
 		"folder": {e.Folder}, "write": {strconv.FormatBool(e.Write)}, "allow": e.Allow,
@@ -38,9 +48,10 @@ func (c *Client) Expose(ctx context.Context, e Exposed, ready func()) error {
 		params.Set("socket", path)
 	}
 	var err error
-	for _, err = range Follow[struct{}](ctx, c, "POST", "expose", params) {
+	var p Protection
+	for p, err = range Follow[Protection](ctx, c, "POST", "expose", params) {
 		if err == nil { // there is only one document
-			ready()
+			ready(p)
 		}
 	}
 	if isUnix && exit.CodeOf(err) == exit.Usage && !c.has(ctx, "forward") {
@@ -69,12 +80,16 @@ func (s *Server) expose(w http.ResponseWriter, r *http.Request) error {
 	if (e.Address == "") == (e.Folder == "") {
 		return exit.Errorf(exit.Usage, "", "the request needs an address or a folder")
 	}
-	stop, err := s.room.open(s.Backend, NetCluster, e.Port, e.Name, func() (func(), error) { return s.Backend.Expose(e) })
+	var p Protection
+	stop, err := s.room.open(s.Backend, NetCluster, e.Port, e.Name, func() (stop func(), err error) {
+		p, stop, err = s.Backend.Expose(e)
+		return stop, err
+	})
 	if err != nil {
 		return err
 	}
 	defer stop()
-	if startStream(w)(struct{}{}) == nil {
+	if startStream(w)(p) == nil {
 		<-r.Context().Done() // the program has exited or disconnected
 	}
 	return nil

@@ -227,7 +227,7 @@ func (l *listener) Close() error {
 // listenAt creates a Unix socket or a token file in a private directory and then moves it, so that no other user
 // can connect before it has its mode.
 func listenAt(path, token string) (*socket, error) {
-	dir, err := os.MkdirTemp(filepath.Dir(path), ".")
+	dir, err := os.MkdirTemp(filepath.Dir(path), tempPrefix(path))
 	if err != nil {
 		return nil, err
 	}
@@ -253,6 +253,15 @@ func listenAt(path, token string) (*socket, error) {
 		s.Listener.Close()
 	}
 	return s, err
+}
+
+// tempPrefix begins the temporary names of a file. Exposed directories withhold those of a token file by its name.
+// Those of a socket must be short.
+func tempPrefix(path string) string {
+	if filepath.Ext(path) == tokenExt {
+		return "." + filepath.Base(path) + "."
+	}
+	return "."
 }
 
 // listenUnix also returns the listener if only its mode is wrong.
@@ -293,7 +302,7 @@ func (s *socket) close() error {
 // removeFile renames the file before checking it again, because another generation may replace it at any
 // moment. In that case the file is moved back.
 func (s *socket) removeFile() {
-	temp := filepath.Join(filepath.Dir(s.path), "."+rand.Text())
+	temp := filepath.Join(filepath.Dir(s.path), tempPrefix(s.path)+rand.Text())
 	if atomicfile.Rename(s.path, temp) != nil { // a command may be reading the token file
 		return
 	}

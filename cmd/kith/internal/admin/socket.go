@@ -52,6 +52,9 @@ func dirs() []string {
 	return all
 }
 
+// SocketDirs returns the directories in which nodes of this user create sockets and token files by default.
+func SocketDirs() []string { return dirs() }
+
 func loginDir() string { return filepath.Join("/run/user", strconv.Itoa(os.Getuid())) }
 
 // isSeparate reports whether to look for nodes only in Dir.

@@ -21,6 +21,7 @@ import (
 	"kith/cluster"
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/files"
 	"kith/cmd/kith/internal/opennet"
 	"kith/node"
 	"kith/port"
@@ -50,6 +51,8 @@ type Info struct {
 	Seeds   []string
 	Admin   string // path of the local socket
 	Started time.Time
+	// Private returns the files that exposed directories protect. Nil means none.
+	Private func() files.Private
 }
 
 // A network is the node's part in one network.

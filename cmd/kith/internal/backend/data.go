@@ -155,11 +155,11 @@ func (b *Backend) Listen(number uint16, name string) (net.Listener, error) {
 	return ln, serveError(err, "kith serve --help")
 }
 
-func (b *Backend) Expose(e admin.Exposed) (stop func(), err error) {
+func (b *Backend) Expose(e admin.Exposed) (p admin.Protection, stop func(), err error) {
 	if b.cluster == nil { // anyone could use the port in an open network
-		return nil, notIn(admin.NetCluster)
+		return p, nil, notIn(admin.NetCluster)
 	}
-	return Expose(b.cluster.node, e, b.info.Admin)
+	return Expose(b.cluster.node, e, b.info.Private, b.info.Admin)
 }
 
 func (b *Backend) Serve(

@@ -21,29 +21,35 @@ import (
 const maxCopies = 64
 
 // Expose connects a port of a node with a service or a directory, until stop is called or the node stops. It
-// can be called before the node starts. sockets are the paths that the node's local socket may have, besides the
-// default.
-func Expose(n *cluster.Node, e admin.Exposed, sockets ...string) (stop func(), err error) {
+// can be called before the node starts. private returns the files that a directory protects. sockets are the paths
+// that the node's local socket may have, besides the default.
+func Expose(
+	n *cluster.Node, e admin.Exposed, private func() files.Private, sockets ...string,
+) (p admin.Protection, stop func(), err error) {
+	p.Allow = e.Allow
 	limit, handle := tunnel.MaxConns, tunnel.To(e.Address)
 	if path, ok := endpoint.Unix(e.Address); ok {
 		if handle, err = serveSocket(path, sockets); err != nil {
-			return nil, err
+			return p, nil, err
 		}
 	}
 	if e.Folder != "" {
-		server := &files.Server{Dir: e.Folder, Write: e.Write, Warn: func(p *files.Problem) {
+		server := &files.Server{Dir: e.Folder, Write: e.Write, Private: private, Warn: func(p *files.Problem) {
 			cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
 		}}
 		if err := server.Check(); err != nil {
-			return nil, exit.With(err, exit.Failed, "")
+			return p, nil, exit.With(err, exit.Failed, "")
+		}
+		if p.Withheld, p.ReadOnly, err = server.Protected(); err != nil {
+			return p, nil, exit.With(err, exit.Failed, "")
 		}
 		limit, handle = maxCopies, serveFiles(server)
 	}
 	ln, err := listen(n, e)
 	if errors.Is(err, net.ErrClosed) {
-		return nil, exit.Errorf(exit.NoNode, "kith up -c FILE starts it again", "the node is stopping")
+		return p, nil, exit.Errorf(exit.NoNode, "kith up -c FILE starts it again", "the node is stopping")
 	} else if err != nil {
-		return nil, serveError(err, "kith expose --help")
+		return p, nil, serveError(err, "kith expose --help")
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -51,7 +57,7 @@ func Expose(n *cluster.Node, e admin.Exposed, sockets ...string) (stop func(), e
 		defer close(ended)
 		tunnel.Serve(ctx, ln, limit, handle)
 	}()
-	return func() {
+	return p, func() {
 		cancel()
 		<-ended
 	}, nil

@@ -17,7 +17,7 @@ func exposeTo(t *testing.T, c *clustertest.Cluster, names ...string) (stop func(
 	t.Helper()
 	b := New(c.Node("host"), nil, Info{})
 	t.Cleanup(b.Close)
-	stop, err := b.Expose(admin.Exposed{Port: 21, Folder: t.TempDir(), Allow: names})
+	_, stop, err := b.Expose(admin.Exposed{Port: 21, Folder: t.TempDir(), Allow: names})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@
 //
 //	daemon.go   starts and stops the nodes, the local socket and the dashboard
 //	prepare.go  applies the keys that cluster.Config.Node leaves out
+//	private.go  the files that exposed directories protect
 //	forward.go  the key forward
 //	join.go     gets a certificate with an invitation, or for an expired one
 //	proxy.go    the proxy of the configuration
@@ -33,12 +34,13 @@ import (
 )
 
 // A Daemon is a node of a cluster, of an open network or of both, with its local socket and its dashboard.
-// Set the first four fields, and call Start or Attach once.
+// Set the first five fields, and call Start or Attach once.
 type Daemon struct {
 	Config  *cluster.Config
 	Log     *slog.Logger
 	Note    func(format string, args ...any) // prints a line for the user
 	Version string                           // of the program
+	Own     *OwnFiles                        // has the files that Config does not name; may be nil
 
 	Cluster *cluster.Node // nil if the node is not in a cluster
 	Open    *opennet.Node // nil if the node is not in an open network
@@ -94,6 +96,7 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 // Attach opens the dashboard, the forwards and the local socket for d.Cluster, which a script has started. The script works
 // without them, so failures are warnings.
 func (d *Daemon) Attach(ctx context.Context) {
+	d.addOwnFiles()
 	err := d.prepareDash()
 	if err == nil {
 		err = d.startDash(ctx)
@@ -143,6 +146,7 @@ func (d *Daemon) listen(started time.Time) error {
 		d.Socket = l.Addr().String()
 	}
 	info := backend.Info{Version: d.Config.Version, Kith: d.Version, Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
+	info.Private = d.Own.private
 	d.Backend = backend.New(d.Cluster, d.Open, info)
 	d.startForwards()
 	d.serveProxy()

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -17,6 +18,7 @@ import (
 	"kith/cmd/kith/internal/backend"
 	"kith/cmd/kith/internal/command"
 	"kith/cmd/kith/internal/exit"
+	"kith/cmd/kith/internal/files"
 	"kith/cmd/kith/internal/opennet"
 	"kith/cmd/kith/internal/remedy"
 	"kith/crypto"
@@ -34,6 +36,7 @@ import (
 func (d *Daemon) prepare() error {
 	lifetime, cancel := context.WithCancel(context.Background())
 	d.cancel = cancel
+	d.addOwnFiles()
 	if err := checkAddresses(d.Config); err != nil {
 		return err
 	}
@@ -52,7 +55,7 @@ func (d *Daemon) prepare() error {
 	if d.uncertified {
 		prepare = servePorts
 	}
-	if err := prepare(lifetime, d.Cluster, d.Config); err != nil {
+	if err := prepare(lifetime, d.Cluster, d.Config, d.Own); err != nil {
 		return err
 	}
 	if err := d.prepareProxy(); err != nil {
@@ -64,14 +67,23 @@ func (d *Daemon) prepare() error {
 	return d.prepareOpen(lifetime)
 }
 
+func (d *Daemon) addOwnFiles() {
+	if d.Own == nil {
+		d.Own = new(OwnFiles)
+	}
+	d.Own.addNode(d.Config)
+}
+
 // Prepare checks the files of a configuration, and adds to conf.Node() the search on the LAN, the port mapping
-// and the served ports. Programs that handle messages without a reply are cancelled when lifetime is done. sockets
-// are further paths that the local socket may get.
-func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, sockets ...string) error {
+// and the served ports. Programs that handle messages without a reply are cancelled when lifetime is done. It adds
+// the node's files to own. sockets are further paths that the local socket may get.
+func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *OwnFiles, sockets ...string) error {
+	own.addNode(conf)
+	own.Withhold(sockets...)
 	if err := prepareWithFiles(n, conf); err != nil {
 		return err
 	}
-	return servePorts(lifetime, n, conf, sockets...)
+	return servePorts(lifetime, n, conf, own, sockets...)
 }
 
 // prepareWithFiles does the part of Prepare that needs the certificates and the key.
@@ -92,11 +104,10 @@ func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
 	return nil
 }
 
-func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, sockets ...string) (err error) {
+func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *OwnFiles, sockets ...string) (err error) {
 	for i, s := range conf.Serve {
 		if s.Command == nil {
-			e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-			_, err = backend.Expose(n, e, append(sockets, conf.Admin)...) // it stops with the node
+			err = expose(n, s, own, append(sockets, conf.Admin))
 		} else {
 			err = serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
 		}
@@ -105,6 +116,17 @@ func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config,
 		}
 	}
 	return nil
+}
+
+// expose connects a port with a service or a directory until the node stops.
+func expose(n *cluster.Node, s cluster.Serve, own *OwnFiles, sockets []string) error {
+	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
+	p, _, err := backend.Expose(n, e, own.private, sockets...)
+	if err == nil && len(p.Withheld)+len(p.ReadOnly) > 0 {
+		cmp.Or(n.Logger, slog.Default()).Warn("the served directory has files of the node, which are protected from members",
+			"port", s.Port, "dir", s.Files, "withheld", files.Summary(p.Withheld), "read_only", files.Summary(p.ReadOnly))
+	}
+	return err
 }
 
 // searchLAN lets a node find members on the local network, if the configuration asks for that. They announce

@@ -36,7 +36,7 @@ func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
 	} else if _, missing := at.dir.Lstat(at.name); missing != nil {
 		return err
 	}
-	d.root, err = openDir(at.dir, at.name)
+	d.root, err = r.guard.openDir(at.dir, at.name)
 	return err
 }
 

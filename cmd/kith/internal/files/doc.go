@@ -11,6 +11,8 @@
 //	stream.go       standard input and output
 //	report.go       progress and problems
 //	names.go        valid names, and how they are opened
+//	private.go      finds the files that a Server protects,
+//	guard.go        and decides about each entry that a caller reads or writes
 //	system_*.go     what depends on the operating system
 //
 //	walk.go         the sender finds the files,

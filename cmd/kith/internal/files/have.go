@@ -37,7 +37,7 @@ func (r *receiver) answer(ctx context.Context, m message) error {
 	}
 	have := message{Op: opHave}
 	if dir != nil {
-		have = findCopy(ctx, dir, name, m, r.chunk)
+		have = r.findCopy(ctx, dir, name, m)
 	}
 	if have.Have > chunkSize { // the sender can hash its file while this side hashes the next
 		return r.send(have)
@@ -51,7 +51,7 @@ func (r *receiver) askDir(parent *os.Root, name string) error {
 	}
 	var dir *os.Root
 	if parent != nil {
-		dir, _ = openDir(parent, name) // see answer
+		dir, _ = r.guard.openDir(parent, name) // see answer
 	}
 	r.asked = append(r.asked, dir)
 	return nil
@@ -59,14 +59,14 @@ func (r *receiver) askDir(parent *os.Root, name string) error {
 
 // findCopy describes what an earlier copy has left of a file: a partial file, or one with the size and the
 // time of the source. Only the hash decides whether it is used.
-func findCopy(ctx context.Context, dir *os.Root, name string, source message, buffer []byte) message {
+func (r *receiver) findCopy(ctx context.Context, dir *os.Root, name string, source message) message {
 	have := message{Op: opHave}
-	f, info, err := openEntry(dir, partialName(name), os.O_RDONLY)
+	f, info, err := r.guard.openEntry(dir, partialName(name))
 	if err == nil && !isOurs(info) {
 		f.Close()
 		return have
 	} else if err != nil {
-		if f, info, err = openEntry(dir, name, os.O_RDONLY); err != nil {
+		if f, info, err = r.guard.openEntry(dir, name); err != nil {
 			return have
 		}
 		have.Whole = true
@@ -76,7 +76,7 @@ func findCopy(ctx context.Context, dir *os.Root, name string, source message, bu
 		return message{Op: opHave}
 	}
 	sum := sha256.New()
-	if err := hashFile(ctx, sum, f, info.Size(), buffer); err != nil {
+	if err := hashFile(ctx, sum, f, info.Size(), r.chunk); err != nil {
 		return message{Op: opHave}
 	}
 	have.Have, have.Sum = info.Size(), sum.Sum(nil)

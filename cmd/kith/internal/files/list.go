@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"unicode/utf8"
 )
@@ -48,7 +47,7 @@ func List(conn io.ReadWriteCloser, path string) (all []Entry, err error) {
 	return nil, errAnswer
 }
 
-func serveList(w *wire, root *os.Root, path string) error {
+func serveList(w *wire, root exposedDir, path string) error {
 	local, err := localPath(path)
 	if err != nil {
 		return err
@@ -68,8 +67,13 @@ func serveList(w *wire, root *os.Root, path string) error {
 	return w.send(message{})
 }
 
-func listDir(w *wire, root *os.Root, local string) error {
-	dir, err := root.Open(local)
+func listDir(w *wire, root exposedDir, local string) error {
+	opened, err := root.OpenRoot(local)
+	if err != nil {
+		return err
+	}
+	defer opened.Close()
+	dir, err := opened.Open(".")
 	if err != nil {
 		return err
 	}
@@ -82,7 +86,10 @@ func listDir(w *wire, root *os.Root, local string) error {
 		return fmt.Errorf("the directory has more than %d files, which is too many for a list, but not for kith cp -r", maxEntries)
 	}
 	for _, name := range names {
-		info, err := root.Stat(filepath.Join(local, name)) // of what a link refers to
+		info, err := root.guard.lstat(opened, name)
+		if err == nil && !info.IsDir() && !info.Mode().IsRegular() {
+			info, err = root.Stat(filepath.Join(local, name)) // of what a link refers to
+		}
 		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 			continue // it cannot be copied
 		}

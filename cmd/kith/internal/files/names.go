@@ -27,7 +27,7 @@ var (
 	errDeep      = fmt.Errorf("the tree has more than %d levels", maxDepth)
 )
 
-// A fileSystem resolves the paths of a command line: an *os.Root at the server, localFiles at the client.
+// A fileSystem resolves the paths of a command line: an exposedDir at the server, localFiles at the client.
 type fileSystem interface {
 	OpenRoot(name string) (*os.Root, error)
 	OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error)

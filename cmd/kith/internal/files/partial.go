@@ -176,9 +176,11 @@ func (p *partial) statOrClose() (fs.FileInfo, error) {
 	return info, err
 }
 
-func (p *partial) hasName() bool {
-	named, err := p.dir.Lstat(p.temp)
-	return err == nil && os.SameFile(p.info, named)
+func (p *partial) hasName() bool { return hasName(p.dir, p.temp, p.info) }
+
+func hasName(dir *os.Root, name string, info fs.FileInfo) bool {
+	named, err := dir.Lstat(name)
+	return err == nil && os.SameFile(info, named)
 }
 
 // resume keeps the first size bytes, and adds them to sum.
@@ -250,7 +252,7 @@ func setTime(dir *os.Root, name string, modified time.Time) error {
 	if year := modified.Year(); year <= 1677 || year >= 2262 { // package os counts nanoseconds in 64 bits
 		return warning(fmt.Sprintf("the time of modification, in the year %d, cannot be set", year))
 	}
-	if err := dir.Chtimes(name, time.Time{}, modified); err != nil {
+	if err := setEntryTime(dir, name, modified); err != nil {
 		return warning("the time of modification cannot be set: " + plain(err).Error())
 	}
 	return nil

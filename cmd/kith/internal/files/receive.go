@@ -156,7 +156,7 @@ func (r *receiver) arrived(at slot) {
 	}
 }
 
-// checkSlot checks that the name is valid here, and is not another name of an earlier entry.
+// checkSlot checks that the name is valid here, may be written, and is not another name of an earlier entry.
 func (r *receiver) checkSlot(at slot, m message) error {
 	if at.name == Contents && at.source != "" {
 		if m.Op != opDir {
@@ -164,8 +164,14 @@ func (r *receiver) checkSlot(at slot, m message) error {
 		}
 		return nil
 	}
-	twin := string(m.Twin)
-	if err := checkName(at.name); err != nil || checkName(twin) != nil {
+	if err := checkName(at.name); err != nil {
+		return err
+	}
+	a, twin := writing, string(m.Twin)
+	if m.Op == opDir {
+		a = entering
+	}
+	if err := r.guard.checkWrite(at.dir, at.name, a); err != nil || checkName(twin) != nil {
 		return err
 	}
 	if err := r.commits.finish(); err != nil { // the twin may not have its name yet
@@ -263,14 +269,14 @@ func (r *receiver) discardFile(m message) error {
 
 // keepFile handles a file that has the data of its source already.
 func (r *receiver) keepFile(at slot, m message) error {
-	f, info, err := openEntry(at.dir, at.name, os.O_RDONLY)
+	f, info, err := r.guard.openEntry(at.dir, at.name)
 	if err != nil {
 		return err
 	}
 	r.progress.Files.Add(1)
 	r.progress.Bytes.Add(info.Size())
 	return r.commits.add(commit{path: at.path, file: f, info: info, close: func() { f.Close() }, finish: func() error {
-		if info.Size() != m.Size {
+		if !hasName(at.dir, at.name, info) || info.Size() != m.Size {
 			return errMoved
 		} else if info.ModTime().Equal(m.Time.time()) {
 			return nil

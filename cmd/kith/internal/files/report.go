@@ -29,6 +29,19 @@ func Printable(name string) string {
 	return strconv.Quote(name)
 }
 
+// Summary returns the first of these paths as one line.
+func Summary(paths []string) string {
+	const most = 20
+	var shown []string
+	for _, path := range paths[:min(len(paths), most)] {
+		shown = append(shown, Printable(path))
+	}
+	if len(paths) > most {
+		shown = append(shown, "and "+strconv.Itoa(len(paths)-most)+" more")
+	}
+	return strings.Join(shown, ", ")
+}
+
 // plain removes the name of the file from an error of package os. It is relative to a directory that the
 // user does not know, or it is that of a partial file.
 func plain(err error) error {
@@ -72,10 +85,11 @@ type side struct {
 	progress *Progress
 	report   func(*Problem)
 	chunk    []byte
+	guard    *guard // nil at the client
 }
 
 func newSide(w *wire, progress *Progress, report func(*Problem)) *side {
-	return &side{w, progress, report, make([]byte, chunkSize)}
+	return &side{wire: w, progress: progress, report: report, chunk: make([]byte, chunkSize)}
 }
 
 // note records a problem of either side.

@@ -49,7 +49,7 @@ func sendTree(ctx context.Context, on *side, fsys fileSystem, sources []entry, r
 	var counting sync.WaitGroup
 	defer counting.Wait()
 	return s.run(ctx, func(ctx context.Context) error {
-		entries := walk(fsys, sources, recursive)
+		entries := walk(fsys, s.guard, sources, recursive)
 		counted := make(chan message, 1)
 		counting.Go(func() { counted <- count(ctx, entries) })
 		s.counted = counted
@@ -243,7 +243,7 @@ func (s *sender) enter(e entry) (err error) {
 	if e.local != "" {
 		dir, err = s.fsys.OpenRoot(e.local)
 	} else {
-		dir, err = openDir(s.dirs.top(), e.name)
+		dir, err = s.guard.openDir(s.dirs.top(), e.name)
 	}
 	s.dirs = append(s.dirs, nil)
 	if err != nil {
@@ -288,7 +288,7 @@ func (s *sender) openAndSend(ctx context.Context, e entry, theirs message) (err 
 		if e.local != "" {
 			f, _, err = openRegular(s.fsys, e.local, os.O_RDONLY)
 		} else {
-			f, _, err = openEntry(s.dirs.top(), e.name, os.O_RDONLY)
+			f, _, err = s.guard.openEntry(s.dirs.top(), e.name)
 		}
 		if err != nil {
 			return err

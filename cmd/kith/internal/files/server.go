@@ -24,6 +24,8 @@ type Server struct {
 	Dir string
 	// Write lets callers create and replace files.
 	Write bool
+	// Private, unless it is nil, returns the files that callers must not read or write. It is called often.
+	Private func() Private
 	// Warn, unless it is nil, receives the warnings that a caller is too old to show.
 	Warn func(*Problem)
 }
@@ -35,6 +37,28 @@ func (s *Server) Check() error {
 		return err
 	}
 	return root.Close()
+}
+
+// Protected returns the private files that are in the directory now, relative to it. If the directory is itself
+// withheld, that is ".". It does not search for hard links.
+func (s *Server) Protected() (withheld, readOnly []string, err error) {
+	dir, err := os.Stat(s.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	now := new(survey)
+	if s.Private != nil {
+		if now, err = takeSurvey(s.Private()); err != nil {
+			return nil, nil, err
+		}
+	}
+	if has(now.withheld, dir) {
+		return []string{"."}, nil, nil
+	}
+	if s.Write {
+		readOnly = below(dir, now.readOnly)
+	}
+	return below(dir, now.withheld), readOnly, nil
 }
 
 // Handle serves and closes one connection. It returns an error only for a failure that the operator of this
@@ -71,12 +95,14 @@ func (s *Server) answer(ctx context.Context, w *wire, request message) error {
 	if !s.Write && (request.Op == opUpload || request.Op == opPut) {
 		return errReadOnly
 	}
-	root, err := os.OpenRoot(s.Dir)
+	dir, err := os.OpenRoot(s.Dir)
 	if err != nil {
 		return &DiskError{fmt.Errorf("the exposed directory cannot be opened: %w", plain(err))}
 	}
-	defer root.Close()
+	defer dir.Close()
 	on := newSide(w, new(Progress), func(*Problem) {}) // the caller shows them
+	on.guard = newGuard(s.Private)
+	root := exposedDir{dir, on.guard}
 	switch request.Op {
 	case opUpload:
 		return s.serveUpload(ctx, on, root, request)
@@ -95,19 +121,19 @@ func (s *Server) answer(ctx context.Context, w *wire, request message) error {
 }
 
 // openTarget opens a target whose checkUnmoved also notices if the exposed directory is moved.
-func (s *Server) openTarget(root *os.Root, path string, place placement, source string) (*target, error) {
+func (s *Server) openTarget(root exposedDir, path string, place placement, source string) (*target, error) {
 	local, err := localPath(path)
 	if err != nil {
 		return nil, &Problem{Path: path, Err: err}
 	}
 	t, err := openTarget(root, local, path, place, source)
 	if err == nil {
-		t.within = &target{Root: root, fsys: localFiles{}, dir: s.Dir, path: path}
+		t.within = &target{Root: root.root, fsys: localFiles{}, dir: s.Dir, path: path}
 	}
 	return t, err
 }
 
-func (s *Server) serveUpload(ctx context.Context, on *side, root *os.Root, request message) error {
+func (s *Server) serveUpload(ctx context.Context, on *side, root exposedDir, request message) error {
 	t, err := s.openTarget(root, string(request.RawPath), request.Place, string(request.RawName))
 	if err != nil {
 		return err
@@ -119,7 +145,7 @@ func (s *Server) serveUpload(ctx context.Context, on *side, root *os.Root, reque
 	return (&receiver{side: on, target: t, recursive: true}).run(ctx)
 }
 
-func serveDownload(ctx context.Context, on *side, root *os.Root, request message) error {
+func serveDownload(ctx context.Context, on *side, root exposedDir, request message) error {
 	var sources []entry
 	for size := 0; int64(len(sources)) < request.Count; {
 		m, err := on.read()

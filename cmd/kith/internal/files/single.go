@@ -156,7 +156,7 @@ func (c *Copy) get(ctx context.Context, on *side, source string) error {
 	return c.blame(err, source, path)
 }
 
-func serveGet(ctx context.Context, on *side, root *os.Root, request message) error {
+func serveGet(ctx context.Context, on *side, root exposedDir, request message) error {
 	local, err := localPath(request.Path)
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func serveGet(ctx context.Context, on *side, root *os.Root, request message) err
 }
 
 // servePut creates a file with the permissions that such a caller expects, although its source may have fewer.
-func (s *Server) servePut(ctx context.Context, on *side, root *os.Root, request message) error {
+func (s *Server) servePut(ctx context.Context, on *side, root exposedDir, request message) error {
 	t, err := s.openTarget(root, request.Path, "", request.Name)
 	if err != nil {
 		return err
@@ -222,7 +222,7 @@ func (s *side) sendSingle(ctx context.Context, f *os.File) error {
 
 // storeSingle receives a file into the target.
 func (s *side) storeSingle(ctx context.Context, t *target, name, path string, mode fs.FileMode) error {
-	if err := cmp.Or(checkName(name), checkReplaceable(t.Root, name)); err != nil {
+	if err := cmp.Or(checkName(name), s.guard.checkWrite(t.Root, name, writing), checkReplaceable(t.Root, name)); err != nil {
 		return err
 	}
 	p, err := openPartial(ctx, t.Root, name)

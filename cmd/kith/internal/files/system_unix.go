@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -49,6 +50,23 @@ func lockFile(f *os.File) error {
 func isOurs(info fs.FileInfo) bool {
 	stat := info.Sys().(*syscall.Stat_t)
 	return int(stat.Uid) == os.Geteuid() && stat.Nlink == 1
+}
+
+func hasOtherNames(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Nlink > 1 }
+
+// setEntryTime does not follow a link, which another copy may just have put in the place of the entry.
+func setEntryTime(dir *os.Root, name string, modified time.Time) error {
+	f, err := dir.OpenFile(".", os.O_RDONLY|noBlock, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	times := []unix.Timespec{unix.NsecToTimespec(time.Now().UnixNano()), unix.NsecToTimespec(modified.UnixNano())}
+	for {
+		if err := unix.UtimesNanoAt(int(f.Fd()), name, times, unix.AT_SYMLINK_NOFOLLOW); err != unix.EINTR {
+			return err
+		}
+	}
 }
 
 func isSparse(info fs.FileInfo) bool {

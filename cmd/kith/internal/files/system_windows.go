@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"time"
 
 	"golang.org/x/sys/windows"
 )
@@ -31,6 +32,13 @@ func lockFile(f *os.File) error {
 }
 
 func isOurs(fs.FileInfo) bool { return true }
+
+// hasOtherNames is always true, because of short names such as PUBKEY~1.STA.
+func hasOtherNames(fs.FileInfo) bool { return true }
+
+func setEntryTime(dir *os.Root, name string, modified time.Time) error {
+	return dir.Chtimes(name, time.Time{}, modified)
+}
 
 func isSparse(fs.FileInfo) bool { return false }
 

@@ -31,7 +31,7 @@ type entry struct {
 
 // walk returns the sources and, if recursive is set, everything below them. It follows symbolic links only
 // in the paths of the sources.
-func walk(fsys fileSystem, sources []entry, recursive bool) iter.Seq[entry] {
+func walk(fsys fileSystem, g *guard, sources []entry, recursive bool) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
 		var names []string
 		for _, e := range sources {
@@ -50,7 +50,7 @@ func walk(fsys fileSystem, sources []entry, recursive bool) iter.Seq[entry] {
 			case !e.info.IsDir():
 				e.err = checkRegular(e.info)
 			}
-			if !visit(e, func() (*os.Root, error) { return fsys.OpenRoot(e.local) }, 0, yield) {
+			if !visit(g, e, func() (*os.Root, error) { return fsys.OpenRoot(e.local) }, 0, yield) {
 				return
 			}
 		}
@@ -58,7 +58,7 @@ func walk(fsys fileSystem, sources []entry, recursive bool) iter.Seq[entry] {
 }
 
 // visit yields an entry, and what is in it. It reports whether the walk continues.
-func visit(e entry, open func() (*os.Root, error), depth int, yield func(entry) bool) bool {
+func visit(g *guard, e entry, open func() (*os.Root, error), depth int, yield func(entry) bool) bool {
 	switch {
 	case e.err != nil:
 		e.op = opProblem
@@ -74,14 +74,14 @@ func visit(e entry, open func() (*os.Root, error), depth int, yield func(entry) 
 		dir, err := open()
 		if err == nil {
 			defer dir.Close()
-			return visitDir(e, dir, depth, yield)
+			return visitDir(g, e, dir, depth, yield)
 		}
 		e.op, e.err = opProblem, err
 	}
 	return yield(e)
 }
 
-func visitDir(e entry, dir *os.Root, depth int, yield func(entry) bool) bool {
+func visitDir(g *guard, e entry, dir *os.Root, depth int, yield func(entry) bool) bool {
 	names, err := readNames(dir)
 	if err != nil {
 		e.op, e.err = opProblem, err
@@ -94,9 +94,9 @@ func visitDir(e entry, dir *os.Root, depth int, yield func(entry) bool) bool {
 	for _, name := range names {
 		child := entry{name: name, path: joinPath(e.path, name), twin: twins.add(name), err: reserved[name]}
 		if child.err == nil {
-			child.info, child.err = dir.Lstat(name)
+			child.info, child.err = g.lstat(dir, name)
 		}
-		if !visit(child, func() (*os.Root, error) { return openDir(dir, name) }, depth+1, yield) {
+		if !visit(g, child, func() (*os.Root, error) { return g.openDir(dir, name) }, depth+1, yield) {
 			return false
 		}
 	}

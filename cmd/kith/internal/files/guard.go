@@ -1,0 +1,261 @@
+package files
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+)
+
+var (
+	errWithheld = errors.New("withheld, because it belongs to the keys, state or configuration of the node")
+	errFixed    = errors.New("it cannot be written, because the node depends on it")
+)
+
+// A guard keeps one connection away from the private files. A nil guard, that of a client, allows everything.
+//
+// A survey for each file would be too slow, so the guard repeats it only where an old one could be wrong: for a
+// directory or a hard link that may have become private, and for a match, whose inode may have been reused.
+type guard struct {
+	private func() Private
+
+	mu     sync.Mutex // protects the fields below, because the sender counts its files in a second goroutine
+	latest *survey
+	views  []*view // of the directories that were used last
+}
+
+// A view is what a survey says about one open directory.
+type view struct {
+	*survey
+	dir        *os.Root
+	names      watched
+	isWithheld bool
+}
+
+// maxViews leaves room for the sender's two walks and for its data.
+const maxViews = 8
+
+// surveyLife is how long a survey is used in other cases, such as a file that is moved to a private path.
+const surveyLife = time.Second
+
+func newGuard(private func() Private) *guard {
+	if private == nil {
+		return nil
+	}
+	return &guard{private: private}
+}
+
+// view uses the latest survey, unless that is too old or renew is set.
+func (g *guard) view(dir *os.Root, renew bool) (*view, error) {
+	g.mu.Lock()
+	s, views := g.latest, g.views
+	g.mu.Unlock()
+	if renew || s == nil || time.Since(s.taken) > surveyLife {
+		var err error
+		if s, err = takeSurvey(g.private()); err != nil {
+			return nil, err
+		}
+		views = nil
+	}
+	for _, v := range views {
+		if v.dir == dir {
+			return v, nil
+		}
+	}
+	info, err := dir.Stat(".")
+	if err != nil {
+		return nil, err
+	}
+	v := &view{survey: s, dir: dir, names: s.namesOf(info), isWithheld: has(s.withheld, info)}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.latest == nil || !g.latest.taken.After(s.taken) {
+		g.latest = s
+		g.views = append([]*view{v}, views[:min(len(views), maxViews-1)]...)
+	}
+	return v, nil
+}
+
+// An access is what a caller wants to do with an entry of a directory.
+type access uint8
+
+const (
+	reading  access = iota
+	writing         // creates or replaces it, or sets its time
+	entering        // writes into it if it is a directory, and otherwise creates one
+)
+
+// check decides about an entry of a directory. info is nil if the entry does not exist.
+func (g *guard) check(dir *os.Root, name string, info fs.FileInfo, a access) error {
+	if g == nil {
+		return nil
+	}
+	if a == entering && info != nil && info.IsDir() {
+		a = reading
+	}
+	v, err := g.view(dir, false)
+	if err != nil {
+		return err
+	}
+	if err := v.byName(name, a); err != nil {
+		return err
+	}
+	if v.byIdentity(info, a) == nil && !v.mayMiss(name, info) {
+		return nil
+	}
+	if v, err = g.view(dir, true); err != nil {
+		return err
+	}
+	return cmp.Or(v.byName(name, a), v.byIdentity(info, a))
+}
+
+func (v *view) byName(name string, a access) error {
+	switch {
+	case v.names.withholds(name):
+		return errWithheld
+	case a != reading && v.names.fixes(name):
+		return errFixed
+	}
+	return nil
+}
+
+func (v *view) byIdentity(info fs.FileInfo, a access) error {
+	switch {
+	case v.isWithheld, has(v.withheld, info):
+		return errWithheld
+	case a != reading && (has(v.readOnly, info) || has(v.steps, info)):
+		return errFixed
+	}
+	return nil
+}
+
+// mayMiss reports whether an entry may have become private since the survey.
+func (v *view) mayMiss(name string, info fs.FileInfo) bool {
+	switch {
+	case info == nil:
+		return false
+	case info.IsDir(): // it has replaced one on the way to a private file
+		return v.names.fixes(name) && !has(v.steps, info)
+	}
+	return hasOtherNames(info) && changeTime(info).After(v.taken.Add(-timeGrain))
+}
+
+// checkDir decides about a directory that was opened by a path, without a check of each step.
+func (g *guard) checkDir(dir *os.Root) error {
+	if g == nil {
+		return nil
+	}
+	v, err := g.view(dir, true)
+	if err != nil {
+		return err
+	}
+	return v.byIdentity(nil, reading)
+}
+
+// checkWrite decides about an entry that is to be stored, and about its partial file.
+func (g *guard) checkWrite(dir *os.Root, name string, a access) error {
+	if g == nil {
+		return nil
+	}
+	if _, err := g.lstatFor(dir, name, a); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	// Another name of the partial file does no harm, because a copy never uses a file with several links.
+	return g.check(dir, partialName(name), nil, writing)
+}
+
+func (g *guard) lstat(dir *os.Root, name string) (fs.FileInfo, error) {
+	return g.lstatFor(dir, name, reading)
+}
+
+// lstatFor does not reveal whether a private file exists.
+func (g *guard) lstatFor(dir *os.Root, name string, a access) (fs.FileInfo, error) {
+	info, err := dir.Lstat(name)
+	if refused := g.check(dir, name, info, a); refused != nil {
+		return nil, refused
+	}
+	return info, err
+}
+
+// openEntry opens a file for reading, and decides about the one that it has opened.
+func (g *guard) openEntry(dir *os.Root, name string) (*os.File, fs.FileInfo, error) {
+	f, info, err := openEntry(dir, name, os.O_RDONLY)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := g.check(dir, name, info, reading); err != nil {
+		f.Close()
+		return nil, nil, err
+	}
+	return f, info, nil
+}
+
+// openDir does the same for a directory.
+func (g *guard) openDir(parent *os.Root, name string) (*os.Root, error) {
+	dir, err := openDir(parent, name)
+	if err != nil || g == nil {
+		return dir, err
+	}
+	info, err := dir.Stat(".")
+	if err == nil {
+		err = g.check(parent, name, info, reading)
+	}
+	if err != nil {
+		dir.Close()
+		return nil, err
+	}
+	return dir, nil
+}
+
+// An exposedDir is the fileSystem of a Server. It follows the last links of a path itself, so that the guard sees
+// the directory and the name of the file that is really opened.
+type exposedDir struct {
+	root  *os.Root
+	guard *guard
+}
+
+func (d exposedDir) Readlink(path string) (string, error) { return d.root.Readlink(path) }
+
+func (d exposedDir) OpenRoot(path string) (*os.Root, error) {
+	dir, err := d.root.OpenRoot(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.guard.checkDir(dir); err != nil {
+		dir.Close()
+		return nil, err
+	}
+	return dir, nil
+}
+
+func (d exposedDir) Stat(path string) (fs.FileInfo, error) {
+	info, missing := d.root.Stat(path)
+	dirPath, name := filepath.Split(followLinks(d, path))
+	dir, err := d.root.OpenRoot(dirPath + ".") // the dot keeps it from waiting for a pipe
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	if err := d.guard.check(dir, name, info, reading); err != nil {
+		return nil, err
+	}
+	return info, missing
+}
+
+// OpenFile opens only regular files, and only for reading.
+func (d exposedDir) OpenFile(path string, _ int, _ fs.FileMode) (*os.File, error) {
+	dir := d.root
+	dirPath, name := filepath.Split(followLinks(d, path))
+	if dirPath != "" {
+		var err error
+		if dir, err = d.OpenRoot(dirPath + "."); err != nil {
+			return nil, err
+		}
+		defer dir.Close()
+	}
+	f, _, err := d.guard.openEntry(dir, name)
+	return f, err
+}

@@ -1,0 +1,344 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Private has the paths of the files that a Server protects. They need not exist. Callers cannot replace any
+// directory or symbolic link that leads to one of them.
+type Private struct {
+	// Withheld can be neither read nor written, and a directory includes everything in it. NAME also stands for
+	// NAME.* and .NAME.*, which are the names of temporary files and backups. *.EXT stands for any NAME.EXT.
+	Withheld []string
+	// ReadOnly are files that can be read, but not written.
+	ReadOnly []string
+}
+
+// A survey is what the paths of a Private lead to at one moment. It has the identity of each file, which
+// recognizes it under any name, and the names in their directories, which recognize the files that appear later.
+type survey struct {
+	taken    time.Time
+	withheld []found
+	readOnly []found
+	steps    []found             // the directories and links on the way to both
+	watched  map[string]*watched // the directories that have any of these, by path
+}
+
+// A found is a file with a path in which no directory is a symbolic link.
+type found struct {
+	path string
+	info fs.FileInfo
+}
+
+// A watched is a directory in which names are protected. They are results of foldName.
+type watched struct {
+	info     fs.FileInfo
+	withheld []string // see Private.Withheld
+	fixed    []string // of read-only files and of steps
+}
+
+// maxLinks is the number of symbolic links that Linux follows in one path.
+const maxLinks = 40
+
+// A surveyor creates a survey.
+type surveyor struct {
+	survey
+	dirs map[string]string // the results of resolveDir
+	// links counts those of the current path.
+	links int
+}
+
+func takeSurvey(p Private) (*survey, error) {
+	s := &surveyor{survey: survey{watched: map[string]*watched{}}, dirs: map[string]string{}}
+	for i, path := range slices.Concat(p.Withheld, p.ReadOnly) {
+		path, err := absolute(path)
+		if err != nil {
+			return nil, err
+		}
+		s.links = 0
+		s.addPath(path, i < len(p.Withheld))
+	}
+	if err := s.addMatches(); err != nil {
+		return nil, err
+	}
+	s.taken = time.Now()
+	return &s.survey, nil
+}
+
+// absolute does not clean a path on Unix, where .. after a link is not the lexical parent.
+func absolute(path string) (string, error) {
+	if runtime.GOOS == "windows" {
+		return filepath.Abs(path)
+	}
+	if filepath.IsAbs(path) {
+		return path, nil
+	}
+	dir, err := os.Getwd()
+	return dir + "/" + path, err
+}
+
+// addPath protects the last name of an absolute path and, if that is a link, each name that it leads to.
+func (s *surveyor) addPath(path string, withheld bool) {
+	dir, name := splitPath(path)
+	if name == "" || name == "." || name == ".." {
+		dir, name = splitPath(s.resolveDir(path))
+	}
+	dir = s.resolveDir(dir)
+	w := s.watch(dir)
+	if w == nil || name == "" {
+		return
+	}
+	f, exists := find(filepath.Join(dir, name))
+	if folded := foldName(name); withheld {
+		w.withheld = append(w.withheld, folded)
+	} else {
+		w.fixed = append(w.fixed, folded)
+	}
+	if !exists {
+		return
+	}
+	if withheld {
+		s.withheld = append(s.withheld, f)
+	} else {
+		s.readOnly = append(s.readOnly, f)
+	}
+	if to, isLink := s.follow(f); isLink {
+		s.addPath(to, withheld)
+	}
+}
+
+// resolveDir returns the path of a directory without links, or "" if it is missing. It records each step.
+func (s *surveyor) resolveDir(path string) string {
+	if resolved, known := s.dirs[path]; known {
+		return resolved
+	}
+	parent, name := splitPath(path)
+	if name == "" {
+		return parent
+	}
+	parent = s.resolveDir(parent)
+	w := s.watch(parent)
+	if w == nil {
+		return ""
+	}
+	w.fixed = append(w.fixed, foldName(name))
+	f, exists := find(filepath.Join(parent, name))
+	if !exists {
+		return ""
+	}
+	s.steps = append(s.steps, f)
+	resolved := f.path
+	if to, isLink := s.follow(f); isLink {
+		resolved = s.resolveDir(to)
+	}
+	s.dirs[path] = resolved
+	return resolved
+}
+
+// splitPath is filepath.Split for a path that may end with separators. The name of the root is empty.
+func splitPath(path string) (dir, name string) {
+	for len(path) > len(filepath.VolumeName(path))+1 && os.IsPathSeparator(path[len(path)-1]) {
+		path = path[:len(path)-1]
+	}
+	return filepath.Split(path)
+}
+
+// watch returns nil unless the path is that of a directory.
+func (s *surveyor) watch(dir string) *watched {
+	if w := s.watched[dir]; w != nil {
+		return w
+	}
+	f, exists := find(dir)
+	if !exists || !f.info.IsDir() {
+		return nil
+	}
+	s.watched[dir] = &watched{info: f.info}
+	return s.watched[dir]
+}
+
+// follow returns the absolute path to which a symbolic link, or a junction of Windows, refers.
+func (s *surveyor) follow(link found) (to string, isLink bool) {
+	if link.info.Mode()&(fs.ModeSymlink|fs.ModeIrregular) == 0 || s.links == maxLinks {
+		return "", false
+	}
+	s.links++
+	to, err := os.Readlink(link.path)
+	if !filepath.IsAbs(to) {
+		to = filepath.Dir(link.path) + string(filepath.Separator) + to
+	}
+	return to, err == nil
+}
+
+// find takes a file that this process cannot reach for a missing one.
+func find(path string) (f found, exists bool) {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return f, false
+	}
+	os.SameFile(info, info) // Windows reads the identity at the first comparison, by the path
+	return found{path, info}, true
+}
+
+// addMatches adds the files that have withheld names, and everything in withheld directories.
+func (s *surveyor) addMatches() error {
+	var pending []string
+	for dir, w := range s.watched {
+		if len(w.withheld) == 0 {
+			continue
+		}
+		names, err := namesIn(dir)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if w.withholds(name) {
+				pending = append(pending, filepath.Join(dir, name))
+			}
+		}
+	}
+	for len(pending) > 0 {
+		more, err := s.addMatch(pending[0])
+		if err != nil {
+			return err
+		}
+		pending = append(pending[1:], more...)
+	}
+	return nil
+}
+
+// addMatch withholds a file, or the one that it links to, and returns the paths of a directory's entries. It does
+// not follow links to directories, because one to the parent would withhold everything.
+func (s *surveyor) addMatch(path string) (entries []string, err error) {
+	f, exists := find(path)
+	if !exists {
+		return nil, nil
+	}
+	s.withheld = append(s.withheld, f)
+	s.links = 0
+	if to, isLink := s.follow(f); isLink {
+		if info, err := os.Stat(path); err != nil || !info.IsDir() {
+			s.addPath(to, true)
+		}
+	}
+	if !f.info.IsDir() {
+		return nil, nil
+	}
+	names, err := namesIn(path)
+	for _, name := range names {
+		entries = append(entries, filepath.Join(path, name))
+	}
+	return entries, err
+}
+
+// namesIn returns no names for a directory that callers could not list either.
+func namesIn(path string) (names []string, err error) {
+	dir, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	} else if err == nil {
+		defer dir.Close()
+		names, err = dir.Readdirnames(0)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look for the files of the node: %w", err)
+	}
+	return names, nil
+}
+
+func (w *watched) fixes(name string) bool {
+	return len(w.fixed) > 0 && slices.Contains(w.fixed, foldName(name))
+}
+
+func (w *watched) withholds(name string) bool {
+	if len(w.withheld) == 0 {
+		return false
+	}
+	name = foldName(name) + "."
+	return slices.ContainsFunc(w.withheld, func(withheld string) bool {
+		if extension, isPattern := strings.CutPrefix(withheld, "*"); isPattern {
+			return strings.Contains(name, extension+".")
+		}
+		return isDerived(name, withheld) || name[0] == '.' && isDerived(name[1:], withheld)
+	})
+}
+
+// isDerived reports whether name begins with base and a dot.
+func isDerived(name, base string) bool {
+	rest, ok := strings.CutPrefix(name, base)
+	return ok && strings.HasPrefix(rest, ".")
+}
+
+// asciiForms are the characters that become ASCII by full case folding or canonical decomposition (CaseFolding.txt
+// and UnicodeData.txt), and not by strings.ToLower.
+var asciiForms = strings.NewReplacer(
+	"ß", "ss", "ſ", "s", "ı", "i", "ﬀ", "ff", "ﬁ", "fi", "ﬂ", "fl", "ﬃ", "ffi", "ﬄ", "ffl", "ﬅ", "st", "ﬆ", "st", "\u037e", ";", "\u1fef", "`",
+)
+
+// foldName returns the same text for names that some file system treats as one, and for a few more: without tables
+// for Unicode normalization, each run of characters outside ASCII, or with combining marks, becomes one slash.
+func foldName(name string) string {
+	if !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return strings.ToLower(name)
+	}
+	name = strings.ReplaceAll(name, "İ", "I\u0307") // ToLower would drop the dot
+	var folded []byte
+	for _, r := range asciiForms.Replace(strings.ToLower(name)) {
+		switch {
+		case r < utf8.RuneSelf:
+			folded = append(folded, byte(r))
+			continue
+		case unicode.Is(unicode.Cf, r): // HFS+ ignores these
+			continue
+		case unicode.IsMark(r) && len(folded) > 0:
+			folded = folded[:len(folded)-1]
+		}
+		if len(folded) == 0 || folded[len(folded)-1] != '/' {
+			folded = append(folded, '/')
+		}
+	}
+	return string(folded)
+}
+
+func has(files []found, info fs.FileInfo) bool {
+	return info != nil && slices.ContainsFunc(files, func(f found) bool { return os.SameFile(f.info, info) })
+}
+
+// namesOf returns the protected names of a directory, which mounts can give several paths.
+func (s *survey) namesOf(dir fs.FileInfo) (all watched) {
+	for _, w := range s.watched {
+		if os.SameFile(w.info, dir) {
+			all.withheld = append(all.withheld, w.withheld...)
+			all.fixed = append(all.fixed, w.fixed...)
+		}
+	}
+	return all
+}
+
+// below returns the sorted paths, relative to dir, of the files that are in it and not in another of them.
+func below(dir fs.FileInfo, files []found) []string {
+	listed := map[string]bool{}
+	for _, f := range files {
+		listed[f.path] = true
+	}
+	paths := []string{}
+	for path := range listed {
+		for child, parent := path, filepath.Dir(path); parent != child && !listed[parent]; child, parent = parent, filepath.Dir(parent) {
+			if f, exists := find(parent); exists && os.SameFile(f.info, dir) {
+				paths = append(paths, filepath.ToSlash(strings.TrimLeft(path[len(parent):], string(filepath.Separator))))
+				break
+			}
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
