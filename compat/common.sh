@@ -7,10 +7,19 @@ release=$(basename "$here")
 new=$(cd "$here/../.." && pwd)
 export LC_ALL=C TZ=UTC NO_COLOR=1
 
-ok() { echo "ok $*"; }
+# check.sh sets these: the directory of this run, the binary whose results are to be recorded, and the command that
+# gives a part a network of its own.
+shared=${shared:-} record=${record:-} isolation=${isolation:-}
+old=$(realpath -m "${COMPAT_RELEASES:-$shared}/$release")
+old_kith=$old/kith new_kith=$shared/bin/kith programs=$shared/programs/$release
+
+# Nothing waits this long unless it has failed.
+readonly patience=120
+
+ok() { echo "ok $*" >>"$work/report"; }
 
 fail() {
-	echo "FAIL $*"
+	echo "FAIL $*" >>"$work/report"
 	touch "$work/failed"
 }
 
@@ -39,6 +48,18 @@ expect() {
 	return 1
 }
 
+# exits CODE COMMAND… keeps the command's error output in the file stderr.
+exits() {
+	"${@:2}" 2>stderr
+	expect "${*:2}: exit code $?" "${*:2}: exit code $1" || ! cat stderr >&2
+}
+
+# says PATTERN looks for a line in the error output that exits has kept.
+says() { grep -q "$1" stderr || expect "$(cat stderr)" "$1"; }
+
+# timeout leaves its command in the process group of the part, which is killed at the end.
+timeout() { command timeout --foreground "$@"; }
+
 # selected PART… succeeds if one of the parts is to be checked.
 selected() {
 	local part
@@ -48,33 +69,89 @@ selected() {
 
 # ------------------------------------------------------------------------------------------ building
 
-# build_release extracts the release from the history of the repository into $old, and builds its command.
-build_release() {
-	[ ! -x "$old_kith" ] || return 0
-	if ! git -C "$new" cat-file -e "$release^{commit}" 2>/dev/null; then
-		fail "$release is not in the history of this clone, which may be shallow: run git fetch --unshallow"
+# go_build DIRECTORY OUTPUT ARGUMENT… compiles with the flags of a plain go build, and so shares its cache. Without
+# debug information, the linker is faster, and so is the compiler if it collects garbage less often.
+go_build() { GOGC=${GOGC:-400} go -C "$1" build -buildvcs=false -ldflags='-s -w' -o "${@:2}"; }
+
+# source_of RELEASE prints the directory with the source code and the command of a release.
+source_of() { echo "${old%/*}/$1"; }
+
+# extract_release RELEASE takes its source code from the history of the repository.
+extract_release() {
+	local source
+	source=$(source_of "$1")
+	[ ! -d "$source" ] || return 0
+	if ! git -C "$new" cat-file -e "$1^{commit}" 2>/dev/null; then
+		fail "$1 is not in the history of this clone, which may be shallow: run git fetch --unshallow"
 		return 1
 	fi
-	mkdir -p "$old" && git -C "$new" archive "$release" | tar -x -C "$old" &&
-		check "build: the command of $release" go -C "$old" build -buildvcs=false -o "$old_kith" ./cmd/kith
+	mkdir -p "$source.part" && git -C "$new" archive "$1" | tar -x -C "$source.part" &&
+		share_system_calls "$source.part" && mv "$source.part" "$source"
 }
 
-# build_program SOURCE CHECKOUT OUTPUT [FLAG…] compiles a program of one file with the packages of a checkout, as
-# programs/OUTPUT. The program is a module of its own, which finds the checkout through a go.work file.
+# share_system_calls DIRECTORY gives a release the current version of golang.org/x/sys, which only wraps system calls. The
+# script engine imports it, and would otherwise be compiled again for each release, which takes more than a minute.
+share_system_calls() {
+	local module=golang.org/x/sys version
+	version=$(go -C "$new" list -m -f '{{.Version}}' $module) && go -C "$1" mod edit -replace "$module=$module@$version" &&
+		grep "^$module " "$new/go.sum" >>"$1/go.sum"
+}
+
+# build_release RELEASE builds its command.
+build_release() {
+	local source
+	source=$(source_of "$1")
+	[ ! -x "$source/kith" ] || return 0
+	extract_release "$1" && check "build: the command of $1" go_build "$source" kith ./cmd/kith
+}
+
+build_new() {
+	[ ! -x "$new_kith" ] || return 0
+	if [ -n "$record" ]; then
+		ln -s "$record" "$new_kith"
+	else
+		check 'build: the new command' go_build "$new" "$new_kith" ./cmd/kith
+	fi
+}
+
+# build_program SOURCE CHECKOUT OUTPUT [FLAG…] compiles a program of one file with the packages of a checkout, unless
+# that has been done. The program is a module of its own, which finds the checkout through a go.work file.
 build_program() {
-	local source=$1 checkout=$2 output=$3 module=$work/modules/$3
+	local source=$1 checkout=$2 output=$3 module=$work/modules/${3##*/}
 	shift 3
+	[ ! -x "$output" ] || return 0
 	mkdir -p "$module"
 	cp "$source" "$module/main.go"
 	printf 'module released\n\ngo %s\n' "$(sed -n 's/^go //p' "$checkout/go.mod")" >"$module/go.mod"
-	(cd "$module" && go work init . "$checkout" && go build -buildvcs=false -o "$work/programs/$output" -gcflags=-e "$@" .) 2>"$work/err" ||
-		fail "programs/$output does not compile: $(first_errors)"
+	{ go -C "$module" work init . "$checkout" && go_build "$module" "$output" -gcflags=-e "$@" .; } 2>"$work/err" ||
+		fail "programs/${output##*/} does not compile: $(first_errors)"
+}
+
+# build_programs NAME… compiles the program that names the whole API of the release, and these, with the new packages.
+build_programs() {
+	local name
+	build_program "$here/programs/compile_all.go.txt" "$new" "$programs/compile_all"
+	for name; do build_program "$here/programs/$name/main.go" "$new" "$programs/$name"; done
 }
 
 # build_member compiles programs/member of the first release as old-member and new-member.
 build_member() {
-	build_program "$here/../6f7f62f/programs/member/main.go" "$old" old-member
-	build_program "$here/../6f7f62f/programs/member/main.go" "$new" new-member
+	build_program "$here/../6f7f62f/programs/member/main.go" "$old" "$programs/old-member"
+	build_program "$here/../6f7f62f/programs/member/main.go" "$new" "$shared/bin/new-member"
+	ln -s "$shared/bin/new-member" "$programs/"
+}
+
+build_probe() {
+	extract_release 75e2d6e && build_program "$here/../75e2d6e/programs/probe/main.go" "$(source_of 75e2d6e)" "$shared/bin/probe"
+}
+
+# build_clients prepares the programs that the npm package and the Python client need.
+build_clients() {
+	[ ! -x "$shared/bin/esbuild" ] || return 0
+	check 'build: esbuild' go_build "$new" "$shared/bin/esbuild" github.com/evanw/esbuild/cmd/esbuild
+	# A version manager may need the user's home directory to find these.
+	ln -s "$(node -p process.execPath)" "$shared/bin/node"
+	ln -s "$(python3 -c 'import sys; print(sys.executable)')" "$shared/bin/python3"
 }
 
 # ------------------------------------------------------------------------------------------ comparing
@@ -132,7 +209,7 @@ compare_exit_codes() {
 	local want line rc count=0 failed=''
 	: >"$work/record"
 	while IFS=$'\t' read -r want line; do
-		timeout 60 bash -c "$line" >/dev/null 2>"$work/err" </dev/null
+		timeout $patience bash -c "$line" >/dev/null 2>"$work/err" </dev/null
 		rc=$?
 		count=$((count + 1))
 		printf '%s\t%s\n' $rc "$line" >>"$work/record"
@@ -164,17 +241,95 @@ compare_messages() {
 run_program() {
 	local name=$1
 	shift
-	[ -x "$work/programs/$name" ] || return
-	if timeout 300 "$work/programs/$name" "$@" >"$work/out" 2>"$work/err" && grep -q '^ok' "$work/out"; then
+	[ -x "$programs/$name" ] || return
+	if timeout 300 "$programs/$name" "$@" >"$work/out" 2>"$work/err" && grep -q '^ok' "$work/out"; then
 		ok "programs/$name"
 	else
 		fail "programs/$name: $(grep -v '^ok' "$work/out" | tail -3 | tr '\n' ';') $(first_errors)"
 	fi
 }
 
-# ------------------------------------------------------------------------------------------ nodes
+# same_output FILE runs a script of the release's tests with both commands. Its argument is a copy of the
+# directory template.
+same_output() {
+	local version
+	for version in old new; do
+		rm -rf files && cp -a template files || return
+		timeout $patience "$(binary $version)" run --turn ${patience}s --allow-files files "$old/script/testdata/$1" "$PWD/files" >$version.txt || return
+	done
+	[ -s old.txt ] && diff old.txt new.txt >&2
+}
 
-declare -A pid # of the running nodes, by name
+# ------------------------------------------------------------------------------------------ processes
+
+declare -A pid # of the processes in the background, by name
+
+# track NAME notes the process that has just been started in the background, with its error output in NAME.log. If it
+# exits before untrack, the part fails at once.
+track() {
+	pid[$1]=$!
+	echo "$PWD/$1.log" >"$work/running.new" && mv "$work/running.new" "$work/running/$!"
+}
+
+# untrack NAME… announces that the processes will exit.
+untrack() {
+	local name
+	all_running || exit
+	for name; do rm -f "$work/running/${pid[$name]}"; done
+}
+
+# all_running fails, with its log, if a tracked process has exited.
+all_running() {
+	local file log
+	for file in "$work"/running/*; do
+		kill -0 "${file##*/}" 2>/dev/null && continue
+		read -r log 2>/dev/null <"$file" || continue # it is no longer tracked
+		fail "$(basename "$log" .log) has exited, with this output:"
+		tail -q -n 20 "${log%.log}.out" "$log" 2>/dev/null | cut -c1-300 | sed 's/^/    /' >>"$work/report"
+		rm -f "$file"
+		return 1
+	done
+}
+
+# await_exit NAME… fails unless the processes exit with 0.
+await_exit() {
+	local name
+	for name; do wait "${pid[$name]}" || fail "$name exited with $?: $(tail -2 "$name.log" | tr '\n' ';')"; done
+}
+
+# stop_processes NAME… stops members and commands with SIGTERM, and waits until they have exited.
+stop_processes() {
+	local name
+	untrack "$@"
+	for name; do kill "${pid[$name]}"; done
+	await_exit "$@"
+}
+
+# kill_processes SIGNAL NAME… waits until the signal has stopped the processes, whatever their exit codes.
+kill_processes() {
+	local name
+	untrack "${@:2}"
+	for name in "${@:2}"; do kill "-$1" "${pid[$name]}"; done
+	for name in "${@:2}"; do wait "${pid[$name]}"; done
+	return 0
+} 2>/dev/null
+
+# wait_until SECONDS COMMAND… repeats the command until it succeeds. Its pauses grow, because each attempt takes
+# processor time from the nodes.
+wait_until() {
+	local end=$((SECONDS + $1)) tenths=0
+	shift
+	until "$@" >/dev/null 2>&1; do
+		[ $SECONDS -lt $end ] || return 1
+		[ $tenths = 5 ] || tenths=$((tenths + 1))
+		sleep .$tenths
+	done
+}
+
+# eventually COMMAND… is wait_until with the error output of the last attempt.
+eventually() { wait_until $patience "$@" || "$@"; }
+
+# ------------------------------------------------------------------------------------------ nodes
 
 # start_node KITH NAME [FLAG…] starts a node with the configuration NAME.json in the current directory. Its
 # local socket is NAME.sock.
@@ -182,34 +337,31 @@ start_node() {
 	local kith=$1 name=$2
 	shift 2
 	"$kith" up -c "$name.json" --admin "$name.sock" "$@" >>"$name.out" 2>>"$name.log" &
-	pid[$name]=$!
-	wait_until 60 answers_or_exited "$kith" "$name" && kill -0 "${pid[$name]}" 2>/dev/null && return
+	track "$name"
+	wait_until $patience "$kith" --node "$name.sock" status && return
 	fail "node $name does not start: $(tail -2 "$name.log" | tr '\n' ';')"
 	return 1
 }
 
-answers_or_exited() { "$1" --node "$2.sock" status || ! kill -0 "${pid[$2]}"; }
-
 # stop_nodes KITH NAME… makes the nodes leave their network and waits until they have stopped.
 stop_nodes() {
-	local kith=$1 name rc
+	local kith=$1 name commands=()
 	shift
-	for name; do "$kith" --node "$name.sock" leave >/dev/null 2>&1; done
+	untrack "$@"
 	for name; do
-		wait "${pid[$name]}"
-		rc=$?
-		[ $rc = 0 ] || fail "node $name exited with $rc"
+		leave "$kith" "$name" &
+		commands+=($!)
 	done
+	wait "${commands[@]}"
+	await_exit "$@"
 }
 
-# wait_until SECONDS COMMAND… repeats the command until it succeeds.
-wait_until() {
-	local end=$((SECONDS + $1))
-	shift
-	until "$@" >/dev/null 2>&1; do
-		[ $SECONDS -lt $end ] || return 1
-		sleep .1
-	done
+# leave KITH NAME tolerates exit code 8, which means that the node has left and is slow to exit.
+leave() {
+	local output
+	output=$("$1" --node "$2.sock" leave 2>&1) || [ $? = 8 ] && return
+	fail "node $2 does not leave: $output"
+	kill "${pid[$2]}"
 }
 
 # json_value KEY prints the first value of the key in indented JSON.
@@ -252,8 +404,8 @@ END
 start_member() {
 	local version=$1 name=$2
 	shift 2
-	"$work/programs/$version-member" -name "$name" "$@" >"$name.out" 2>"$name.log" &
-	pid[$name]=$!
+	"$programs/$version-member" -name "$name" "$@" >"$name.out" 2>"$name.log" &
+	track "$name"
 }
 
 # member_prints NAME LINE… waits until the member has printed these lines, in any order, and fails if it has
@@ -261,94 +413,181 @@ start_member() {
 member_prints() {
 	local name=$1 line
 	shift
-	for line; do wait_until 60 grep -qxF "$line" "$name.out" || break; done
+	for line; do wait_until $patience grep -qxF "$line" "$name.out" || break; done
 	expect "$(sort -u "$name.out" | tr '\n' ';')" "$(printf '%s\n' "$@" | sort | tr '\n' ';')"
 }
 
 # no_violations fails if a node in the current directory has logged that a peer violated a protocol.
 no_violations() { ! grep -hiE 'breach|violation' ./*.log >&2; }
 
-# stop_processes NAME… stops members and commands with SIGTERM, and waits until they have exited.
-stop_processes() {
+no_rejected_files() { expect "$(find . -name '*.bad*')" ''; }
+
+# ------------------------------------------------------------------------------------------ old and new members
+
+# binary VERSION prints the path of the old or the new command.
+binary() { if [ "$1" = old ]; then echo "$old_kith"; else echo "$new_kith"; fi; }
+
+# on VERSION NODE ARGUMENT… runs the old or the new command with a node.
+on() { timeout $((2 * patience)) "$(binary "$1")" --node "$2.sock" "${@:3}"; }
+
+# in_background NAME VERSION NODE ARGUMENT… starts a command that runs until stop_processes.
+in_background() {
+	"$(binary "$2")" --node "$3.sock" "${@:4}" >"$1.out" 2>"$1.log" &
+	track "$1"
+}
+
+# host NAME prints the IP address of one of the members a to f.
+host() { echo "127.75.1.$((16#$1))"; }
+
+# join VERSION NAME [FIELDS] starts a member, which joins through a and has a dashboard.
+join() {
+	local name=$2 seed
+	[ "$name" = a ] || seed=$(host a):24080
+	write_member_config "$name" "$(host "$name"):24080" \
+		"\"seed_host\": \"${seed:-}\", \"dash\": \"$(host "$name"):24081\"${3:+, $3}"
+	start_node "$(binary "$1")" "$name"
+}
+
+# await_members NAME… waits until each of the members considers all of them alive.
+await_members() {
 	local name
-	for name; do kill "${pid[$name]}"; done
-	for name; do wait "${pid[$name]}" || fail "$name exited with $?: $(tail -2 "$name.log" | tr '\n' ';')"; done
+	for name; do
+		wait_until $patience node_sees "$old_kith" "$name" "${@/%/ alive}" && continue
+		fail "$name does not find the members $*: $(seen_states "$name")"
+		return 1
+	done
+}
+
+# metric NODE NAME prints the sum of the series of a metric.
+metric() {
+	probe get "http://$(host "$1"):24081/metrics" none | awk -v name="$2" '$1 ~ "^" name "({|$)" {sum += $2} END {printf "%.0f", sum}'
+}
+
+# start_four NAME [FIELDS] starts the old members a and c and the new members b and d in a new directory. The fields
+# are for a and b, which have the services.
+start_four() {
+	enter_member_directory "$1" && join old a "${2:-}" && join new b "${2:-}" && join old c && join new d && await_members a b c d
+}
+
+# shellcheck disable=SC2034 # the checks use it
+declare -A node_version=([a]=old [b]=new [c]=old [d]=new)
+
+# await_port NODE PEER PORT waits until the node lists a port of the peer.
+await_port() { wait_until $patience has_port "$@" || fail "$1 does not list port $3 of $2"; }
+
+has_port() { on old "$1" ports "$2" -o json | grep "\"port\": $3,"; }
+
+# open_connection CLIENT-SERVER [VERSION] starts kith connect, by default the new one, with port 70 of the server. It
+# reads what is written to input[CLIENT-SERVER].
+open_connection() {
+	local descriptor
+	mkfifo "$1.in" && exec {descriptor}<>"$1.in" || return
+	input[$1]=$descriptor
+	"$(binary "${2:-new}")" --node "${1%-*}.sock" connect --timeout ${patience}s "${1#*-}" 70 <"$1.in" >"$1.out" 2>"$1.log" &
+	track "$1"
+	check "resumption: connection $1" echoes "$1" hello
+}
+
+declare -A input
+
+echoes() { echo "$2" >&"${input[$1]}" && wait_until $patience grep -x "$2" "$1.out"; }
+
+# start_service echo|copy|web starts a TCP service of probe at the address $service.
+start_service() {
+	probe "$1" $service 2>service.log &
+	track service
+	wait_until $patience probe send $service </dev/null
+}
+
+readonly service=127.75.2.1:7000
+
+# ------------------------------------------------------------------------------------------ clients
+
+# checkout VERSION prints the directory with the old or the new source code.
+checkout() { if [ "$1" = old ]; then echo "$old"; else echo "$new"; fi; }
+
+# install_npm VERSION compiles the npm package into node_modules with esbuild, which needs nothing from the npm registry.
+install_npm() {
+	local source sources package=node_modules/kith-p2p
+	source=$(checkout "$1")/npm
+	mkdir -p $package && cp "$source/package.json" $package || return
+	mapfile -t sources < <(find "$source/src" -name '*.ts')
+	esbuild --log-level=error --platform=node --target=node20 --format=cjs --outdir=$package/lib "${sources[@]}"
+}
+
+# test_python CLIENT NODES runs the release's tests of its client.
+test_python() {
+	mkdir -p "$work/python-$1/bin" && cd "$work/python-$1" || return
+	cp "$(checkout "$1")/examples/python/kith.py" "$old/examples/python/test_kith.py" . && ln -s "$(binary "$2")" bin/kith || return
+	PATH=$PWD/bin:$PATH timeout $((2 * patience)) python3 -m unittest test_kith >log 2>&1 && return
+	grep -E '^(FAIL|ERROR|[A-Za-z.]+Error)' log >&2
+	return 1
 }
 
 # ------------------------------------------------------------------------------------------ main program
 
-# main "PARTS" "RECORDED_PARTS" ARGUMENT… runs the script with the arguments that README.md describes.
+# main "PARTS" "RECORDED_PARTS" ARGUMENT… passes the arguments that README.md describes on to ../check.sh, which calls the
+# script again for each step. Parts start in their order, so the longest should come first.
 main() {
-	local all=$1 recorded=$2 part
+	local all=$1 recorded=$2
 	shift 2
 	case ${1:-} in
-	--list) echo "$all" && return ;;
-	--inside)
-		run_parts "$all"
-		return
-		;;
-	--record) record=$(realpath -e "${2:?--record needs a binary}") && all=$recorded && shift 2 || return 2 ;;
-	*) record='' ;;
+	--list) if [ -n "$record" ]; then echo "$recorded"; else echo "$all"; fi ;;
+	--build) parts=${*:2} && build_step ;;
+	--part) part_step "$2" ;;
+	--inside) run_part "$2" ;;
+	*) exec bash "$here/../check.sh" --release "$release" "$@" ;;
 	esac
-	parts=${*:-$all}
-	for part in $parts; do
-		[[ " $all " = *" $part "* ]] && continue
-		echo "$0: $part is not one of: $all" >&2
-		return 2
-	done
-	work=$(mktemp -d "${TMPDIR:-/tmp}/released.XXXXXX") || return
-	trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
-	mkdir "$work/bin" "$work/programs" "$work/home"
-	old=$(realpath -m "${COMPAT_RELEASES:-$work}/$release")
-	export work record parts old old_kith=$old/kith new_kith=$work/bin/kith
-	build_release || return
-	if [ -n "$record" ]; then
-		ln -s "$record" "$new_kith"
-	else
-		check "build: the new command" go -C "$new" build -o "$new_kith" ./cmd/kith || return
-	fi
-	build
-	run_isolated
-	[ -e "$work/done" ] || fail "the checks were interrupted"
-	[ ! -e "$work/failed" ]
 }
 
-# run_isolated runs the script again with the argument --inside, without the settings of the user, and if possible
-# in a network namespace of its own, because the addresses of the nodes are fixed.
-run_isolated() {
+# build_step fails if there is no command to check. A program that does not compile lets the other checks run.
+build_step() {
+	local rc=1
+	work=$shared/$release-build
+	mkdir -p "$work" "$programs" && : >"$work/report" || return
+	if build_new && build_release "$release"; then
+		build
+		rc=0
+	fi
+	print_report build
+	return $rc
+}
+
+# print_report STEP prints the results of a step in one piece.
+print_report() {
+	echo "== $release $1, $SECONDS s" | cat - "$work/report" >"$work/printed"
+	flock "$shared" cat "$work/printed"
+}
+
+# part_step PART runs a part in a process group, a directory and if possible a network of its own, without the settings
+# of the user. It stops the part as soon as one of its nodes has exited.
+part_step() {
 	local variable
 	for variable in $(compgen -e | grep ^KITH_); do unset "$variable"; done
-	export HOME=$work/home XDG_RUNTIME_DIR=$work/home XDG_CACHE_HOME=$work/home/cache PATH=$work/bin:$PATH
-	if unshare -n true 2>/dev/null; then
-		own_network=yes unshare -n bash "$0" --inside
-	elif unshare -rn true 2>/dev/null; then
-		own_network=yes unshare -rn bash "$0" --inside
-	else
-		bash "$0" --inside
-	fi
+	export work=$shared/$release-$1
+	export HOME=$work/home XDG_RUNTIME_DIR=$work/home XDG_CACHE_HOME=$work/home/cache PATH=$shared/bin:$PATH
+	mkdir -p "$HOME" "$work/running" || return
+	set -m
+	$isolation bash "$here/check.sh" --inside "$1" >>"$work/report" 2>&1 </dev/null &
+	group=$!
+	set +m
+	disown
+	trap 'kill -KILL -- -$group 2>/dev/null' EXIT
+	while all_running && kill -0 $group 2>/dev/null && [ $SECONDS -lt $((5 * patience)) ]; do sleep .3; done
+	[ -e "$work/done" ] || [ -e "$work/failed" ] || fail "$1: the checks have not finished"
+	print_report "$1"
+}
+
+run_part() {
+	[ -z "$isolation" ] || ip link set lo up
+	copy_data data
+	cp -r "$work/data/cluster/pki" "$work/pki"
+	"check_$1" || [ -e "$work/failed" ] || fail "$1: a step has failed"
+	all_running && touch "$work/done"
 }
 
 # copy_data NAME copies the stored data of the release, so that the checks can change it.
 copy_data() {
 	cp -r "$here/data" "$work/$1"
 	find "$work/$1" \( -name '*.key' -o -name '*.token' -o -name 'passphrase*' \) -exec chmod 600 {} + # git does not store this
-}
-
-# run_parts "PARTS" runs each part in a subshell, which kills the processes that a failed check has left.
-run_parts() {
-	local part
-	[ -z "${own_network:-}" ] || ip link set lo up
-	copy_data data
-	cp -r "$work/data/cluster/pki" "$work/pki"
-	for part in $1; do
-		selected "$part" || continue
-		rm -f "$work/ended"
-		(
-			trap 'jobs -pr | xargs -r kill -KILL; wait' EXIT
-			"check_$part" || [ -e "$work/failed" ] || fail "$part: a step has failed"
-			touch "$work/ended"
-		)
-		[ -e "$work/ended" ] || return
-	done
-	touch "$work/done"
 }

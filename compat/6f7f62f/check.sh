@@ -4,13 +4,11 @@
 source "$(dirname "$0")/../common.sh"
 
 build() {
-	local name
 	if selected programs; then
-		build_program "$here/programs/compile_all.go.txt" "$new" compile_all
-		for name in cluster open memory records script; do build_program "$here/programs/$name/main.go" "$new" $name; done
-		build_program "$here/programs/cluster/main.go" "$new" small -tags nosecp256k1
+		build_programs cluster open memory records script
+		build_program "$here/programs/cluster/main.go" "$new" "$programs/small" -tags nosecp256k1
 	fi
-	if selected wire; then build_program "$here/programs/gossip/main.go" "$new" gossip; fi
+	if selected wire; then build_program "$here/programs/gossip/main.go" "$new" "$programs/gossip"; fi
 	if selected relay; then build_member; fi
 }
 
@@ -55,7 +53,7 @@ check_state_files() {
 				"$(compgen -G 'pki/*.bad*') $(tail -1 $name.log)"
 		fi
 	done
-	if wait_until 30 node_sees "$new_kith" c 'a alive' 'b alive'; then
+	if wait_until $patience node_sees "$new_kith" c 'a alive' 'b alive'; then
 		ok "state: members find each other through their state files"
 	else
 		fail "state: c does not find the members in its state file: $(seen_states c)"
@@ -93,7 +91,7 @@ check_scripts() {
 	for file in [01][0-9]-*.[jt]s; do
 		[[ $file != *-handle.js ]] || continue # other scripts load these
 		name=${file%.?s}
-		KITH_TEST=yes timeout 60 kith run "$file" one --two 2>"$work/err" </dev/null |
+		KITH_TEST=yes timeout $((2 * patience)) kith run --turn ${patience}s "$file" one --two 2>"$work/err" </dev/null |
 			sed -E 's/[0-9.]+ms/N ms/' >"$work/got"
 		echo "exit ${PIPESTATUS[0]}" >>"$work/got"
 		if [ -n "$record" ]; then
@@ -117,9 +115,9 @@ check_scripts() {
 check_scripts_together() {
 	local first=$1 second=$2 description=$3 first_pid
 	cd "$work/scripts/lib" && ln -sfn ../pki pki || return
-	"$first" run mixed.js a 127.61.5.1:38080 b >a.out 2>&1 &
+	"$first" run --turn ${patience}s mixed.js a 127.61.5.1:38080 b >a.out 2>&1 &
 	first_pid=$!
-	if "$second" run mixed.js b 127.61.5.2:38080 a 127.61.5.1:38080 >b.out 2>&1 && wait $first_pid; then
+	if "$second" run --turn ${patience}s mixed.js b 127.61.5.2:38080 a 127.61.5.1:38080 >b.out 2>&1 && wait $first_pid; then
 		ok "scripts: $description"
 	else
 		fail "scripts: $description: $(without_status a.out b.out | head -3 | tr '\n' ';')"
@@ -147,8 +145,8 @@ check_gossip_program() {
 	write_member_config a "${network}1:38080" '"seed_host": ""'
 	write_member_config b "${network}2:38080" "\"seed_host\": \"${network}1:38080\""
 	start_node "$kith" a && start_node "$kith" b || return
-	wait_until 10 node_sees "$kith" a 'b alive'
-	if timeout 60 "$work/programs/gossip" pki "${network}1:38080" >out 2>&1; then
+	wait_until $patience node_sees "$kith" a 'b alive'
+	if timeout $((3 * patience)) "$programs/gossip" pki "${network}1:38080" >out 2>&1; then
 		ok "wire: gossip/1 messages to $version nodes"
 	else
 		fail "wire: gossip/1 messages to $version nodes: $(tail -1 out | cut -c1-300)"
@@ -191,7 +189,7 @@ start_mixed_cluster() {
 			{\"port\": 2, \"name\": \"take\", \"mode\": \"send\", \"command\": [\"sh\", \"-c\", \"cat >>$name.sent\"]},
 			{\"port\": 3, \"name\": \"maybe\", \"mode\": \"unreliable\", \"command\": [\"sh\", \"-c\", \"cat >>$name.maybe\"]}]"
 		start_node "${binary[$name]}" $name || return
-		[ -z "$seed" ] || wait_until 10 node_sees "${binary[$name]}" $name "$previous alive" ||
+		[ -z "$seed" ] || wait_until $patience node_sees "${binary[$name]}" $name "$previous alive" ||
 			fail "cluster: $name ($(version $name)) does not join through $previous ($(version "$previous"))"
 		seed=127.61.3.$number:38080 previous=$name
 	done
@@ -202,7 +200,7 @@ version() { if [ "${binary[$1]}" = "$old_kith" ]; then echo old; else echo new; 
 
 # check_states DESCRIPTION "NAMES" STATE… waits until each of the nodes reports all these states.
 check_states() {
-	local description=$1 names=$2 name failed='' end=$((SECONDS + 45))
+	local description=$1 names=$2 name failed='' end=$((SECONDS + patience))
 	shift 2
 	for name in $names; do
 		wait_until $((end - SECONDS)) node_sees "${binary[$name]}" "$name" "$@" && continue
@@ -216,19 +214,19 @@ check_states() {
 check_port_modes() {
 	local from=$1 to=$2 kith=${binary[$1]} direction output
 	direction="from $(version "$1") to $(version "$2")"
-	output=$("$kith" --node "$from.sock" call "$to" 1 "hello $from" 2>&1)
+	output=$("$kith" --node "$from.sock" call --timeout ${patience}s "$to" 1 "hello $from" 2>&1)
 	if [ "$output" = "$(echo "hello $from" | tr '[:lower:]' '[:upper:]')" ]; then
 		ok "cluster: request $direction"
 	else
 		fail "cluster: request $direction: $output"
 	fi
-	if output=$("$kith" --node "$from.sock" send "$to" 2 "sent by $from;" 2>&1) &&
-		wait_until 5 grep -q "sent by $from;" "$to.sent"; then
+	if output=$("$kith" --node "$from.sock" send --timeout ${patience}s "$to" 2 "sent by $from;" 2>&1) &&
+		wait_until $patience grep -q "sent by $from;" "$to.sent"; then
 		ok "cluster: send $direction"
 	else
 		fail "cluster: send $direction: $output"
 	fi
-	if wait_until 5 send_datagram "$kith" "$from" "$to"; then
+	if wait_until $patience send_datagram "$kith" "$from" "$to"; then
 		ok "cluster: unreliable $direction"
 	else
 		fail "cluster: unreliable $direction"
@@ -244,7 +242,7 @@ send_datagram() {
 check_large_request() {
 	local description
 	description="a request of 3 MB from $(version "$1") to $(version "$2")"
-	if [ "$("${binary[$1]}" --node "$1.sock" call "$2" 1 @large | wc -c)" = 3000000 ]; then
+	if [ "$("${binary[$1]}" --node "$1.sock" call --timeout ${patience}s "$2" 1 @large | wc -c)" = 3000000 ]; then
 		ok "cluster: $description"
 	else
 		fail "cluster: $description"
@@ -258,9 +256,7 @@ check_commands_on_other_version() {
 	for name in a d; do
 		for command in status members 'members b' 'members --past' peers ports 'ports b' 'ping b -n 1'; do
 			read -ra words <<<"$command"
-			"$old_kith" --node $name.sock "${words[@]}" -o json 2>err | json_fields >fields.old
-			"$new_kith" --node $name.sock "${words[@]}" -o json 2>err | json_fields >fields.new
-			[ ! -s fields.old ] || [ -n "$(comm -23 fields.old fields.new)" ] || continue
+			wait_until $patience same_fields --node $name.sock "${words[@]}" && continue
 			failed=yes
 			fail "cluster: $command on the $(version $name) node: the old and the new command differ:" \
 				"$(comm -3 fields.old fields.new | tr -s '\n\t' ' ') $(head -1 err)"
@@ -269,20 +265,32 @@ check_commands_on_other_version() {
 	[ -n "$failed" ] || ok "cluster: the new command on an old node, the old command on a new one, with the same fields"
 }
 
+# same_fields ARGUMENT… can fail because a field has appeared or disappeared between the two commands.
+same_fields() {
+	"$old_kith" "$@" -o json 2>err | json_fields >fields.old
+	"$new_kith" "$@" -o json 2>err | json_fields >fields.new
+	[ -s fields.old ] && [ -z "$(comm -23 fields.old fields.new)" ]
+}
+
 json_fields() { grep -o '"[A-Za-z_]*":' | sort -u; }
 
 # check_observers NAME checks that old and new members answer the questions of the node about b.
 check_observers() {
-	"${binary[$1]}" --node "$1.sock" members b -o json >got 2>err
-	if grep -q '"answered": true' got && ! grep -q '"answered": false' got; then
+	if wait_until $patience observers_answer "$1"; then
 		ok "cluster: observers answer the $(version "$1") node"
 	else
 		fail "cluster: observers do not answer the $(version "$1") node: $(head -2 err)"
 	fi
 }
 
+observers_answer() {
+	"${binary[$1]}" --node "$1.sock" members b -o json >got 2>err && grep -q '"answered": true' got && ! grep -q '"answered": false' got
+}
+
+# check_logs ignores the documented warning that members of this release receive no revocation lists, which appears
+# after five seconds.
 check_logs() {
-	if grep -h 'level=\(WARN\|ERROR\)' ./*.log >warnings; then
+	if grep -h 'level=\(WARN\|ERROR\)' ./*.log | grep -v 'may accept revoked members' >warnings; then
 		fail "cluster: warnings in the logs: $(first_lines 2 300 <warnings)"
 	else
 		ok "cluster: no warnings in the logs"
@@ -308,9 +316,8 @@ check_pause() {
 check_kill_and_restart() {
 	local old_generation new_generation
 	old_generation=$(generation "${binary[c]}" c)
-	wait_until 40 grep -q '^peer' pki/c.key.state || fail "cluster: the state file of c has no peers"
-	kill -KILL "${pid[c]}" "${pid[f]}"
-	wait "${pid[c]}" "${pid[f]}" 2>/dev/null
+	wait_until $patience grep -q '^peer' pki/c.key.state || fail "cluster: the state file of c has no peers"
+	kill_processes KILL c f
 	check_states 'kill: all others consider a killed old and a killed new node dead' 'a b d e' \
 		'a alive' 'b alive' 'c dead' 'd alive' 'e alive' 'f dead'
 
@@ -381,18 +388,18 @@ END
 	enode=$("$boot_kith" --node n1.sock status -o json | json_value enode)
 	start_node "$other_kith" n2 --set "open.boot_nodes=[\"$enode\"]" &&
 		start_node "$boot_kith" n3 --set "open.boot_nodes=[\"$enode\"]" || return
-	if wait_until 30 is_connected "$other_kith" n2 n3; then
+	if wait_until $patience is_connected "$other_kith" n2 n3; then
 		ok "open: $other finds $boot by disc$discovery"
 	else
 		fail "open: $other does not find $boot by disc$discovery"
 	fi
-	if [ "$("$other_kith" --node n2.sock call n1 1 hello 2>err)" = HELLO ] &&
-		[ "$("$boot_kith" --node n1.sock call n2 1 hello 2>err)" = HELLO ]; then
+	if [ "$("$other_kith" --node n2.sock call --timeout ${patience}s n1 1 hello 2>err)" = HELLO ] &&
+		[ "$("$boot_kith" --node n1.sock call --timeout ${patience}s n2 1 hello 2>err)" = HELLO ]; then
 		ok "open: requests between $other and $boot"
 	else
 		fail "open: requests between $other and $boot: $(head -1 err)"
 	fi
-	if "$other_kith" devp2p ping "$enode" -n 1 >/dev/null 2>err; then
+	if "$other_kith" devp2p ping "$enode" -n 1 --timeout ${patience}s >/dev/null 2>err; then
 		ok "open: $other pings $boot over RLPx"
 	else
 		fail "open: $other pings $boot: $(head -1 err)"
@@ -410,7 +417,7 @@ check_lan() {
 	write_member_config a 127.0.0.1:0 '"seeds": ["lan"]'
 	write_member_config b 127.0.0.1:0 '"seeds": ["lan"]'
 	start_node "$old_kith" a && start_node "$new_kith" b || return
-	if wait_until 20 node_sees "$new_kith" b 'a alive' && wait_until 5 node_sees "$old_kith" a 'b alive'; then
+	if wait_until $patience node_sees "$new_kith" b 'a alive' && wait_until $patience node_sees "$old_kith" a 'b alive'; then
 		ok "lan: old and new find each other"
 	else
 		fail "lan: old and new do not find each other"
@@ -419,4 +426,4 @@ check_lan() {
 	stop_nodes "$new_kith" b
 }
 
-main 'programs wire data cli scripts cluster relay open lan' 'data cli scripts' "$@"
+main 'cluster programs scripts open wire data cli relay lan' 'data cli scripts' "$@"

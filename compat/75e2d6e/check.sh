@@ -3,71 +3,17 @@
 # shellcheck source-path=SCRIPTDIR
 source "$(dirname "$0")/../common.sh"
 
-# Nothing waits this long unless it has failed.
-readonly patience=60
-
 build() {
-	build_program "$here/programs/probe/main.go" "$old" probe && ln -s ../programs/probe "$work/bin/"
-	if selected programs; then
-		build_program "$here/programs/compile_all.go.txt" "$new" compile_all
-		build_program "$here/programs/connections/main.go" "$new" connections
-	fi
+	build_probe
+	if selected programs; then build_programs connections; fi
 	if selected relay; then build_member; fi
-	if selected topics; then build_program "$here/programs/topics/main.go" "$new" topics-member; fi
-	if selected topics invitations resumption; then
-		release=6f7f62f old=$(dirname "$(oldest_kith)") old_kith=$(oldest_kith) build_release
-	fi
-	if selected clients; then
-		check 'build: esbuild' go -C "$new" build -o "$work/programs/esbuild" github.com/evanw/esbuild/cmd/esbuild
-		# A version manager may need the user's home directory to find these.
-		ln -s "$(node -p process.execPath)" "$work/bin/node"
-		ln -s "$(python3 -c 'import sys; print(sys.executable)')" "$work/bin/python3"
-	fi
+	if selected topics; then build_program "$here/programs/topics/main.go" "$new" "$programs/topics-member"; fi
+	if selected topics invitations resumption; then build_release 6f7f62f; fi
+	if selected clients; then build_clients; fi
 }
 
 # oldest_kith prints the path of the command of the release before this one.
-oldest_kith() { echo "${old%/*}/6f7f62f/kith"; }
-
-# ------------------------------------------------------------------------------------------ nodes
-
-# binary VERSION prints the path of the old or the new command.
-binary() { if [ "$1" = old ]; then echo "$old_kith"; else echo "$new_kith"; fi; }
-
-# on VERSION NODE ARGUMENT… runs the old or the new command with a node.
-on() { timeout $((2 * patience)) "$(binary "$1")" --node "$2.sock" "${@:3}"; }
-
-# in_background NAME VERSION NODE ARGUMENT… starts a command that runs until stop_processes.
-in_background() {
-	"$(binary "$2")" --node "$3.sock" "${@:4}" >"$1.out" 2>"$1.log" &
-	pid[$1]=$!
-}
-
-# host NAME prints the IP address of one of the members a to e.
-host() { echo "127.75.1.$((16#$1))"; }
-
-# join VERSION NAME [FIELDS] starts a member, which joins through a and has a dashboard.
-join() {
-	local name=$2 seed
-	[ "$name" = a ] || seed=$(host a):24080
-	write_member_config "$name" "$(host "$name"):24080" \
-		"\"seed_host\": \"${seed:-}\", \"dash\": \"$(host "$name"):24081\"${3:+, $3}"
-	start_node "$(binary "$1")" "$name"
-}
-
-# await_members NAME… waits until each of the members considers all of them alive.
-await_members() {
-	local name
-	for name; do
-		wait_until $patience node_sees "$old_kith" "$name" "${@/%/ alive}" && continue
-		fail "$name does not find the members $*: $(seen_states "$name")"
-		return 1
-	done
-}
-
-# metric NODE NAME prints the sum of the series of a metric.
-metric() {
-	probe get "http://$(host "$1"):24081/metrics" none | awk -v name="$2" '$1 ~ "^" name "({|$)" {sum += $2} END {printf "%.0f", sum}'
-}
+oldest_kith() { echo "$(source_of 6f7f62f)/kith"; }
 
 # ------------------------------------------------------------------------------------------ programs, data, cli
 
@@ -98,8 +44,6 @@ check_data() {
 	check 'data: it accepts the state file' no_rejected_files
 }
 
-no_rejected_files() { expect "$(find . -name '*.bad*')" ''; }
-
 check_cli() {
 	copy_data cli
 	cd "$work/cli/cluster" && compare_exit_codes "$here/data/cli.txt"
@@ -108,17 +52,8 @@ check_cli() {
 # check_scripts runs the release's tests of the modules for scripts that need neither packages nor a server.
 check_scripts() {
 	local file
-	mkdir "$work/scripts" && cd "$work/scripts" || return
-	for file in crypto.js subtle.mjs modules.js fs.js; do check "scripts: $file prints the same" same_output $file; done
-}
-
-same_output() {
-	local version
-	for version in old new; do
-		rm -rf files && mkdir files || return
-		timeout $patience "$(binary $version)" run --allow-files files "$old/script/testdata/node/$1" "$PWD/files" >$version.txt || return
-	done
-	[ -s old.txt ] && diff old.txt new.txt >&2
+	mkdir -p "$work/scripts/template" && cd "$work/scripts" || return
+	for file in crypto.js subtle.mjs modules.js fs.js; do check "scripts: $file prints the same" same_output node/$file; done
 }
 
 # ------------------------------------------------------------------------------------------ JSON and metrics
@@ -142,14 +77,12 @@ compare_json() {
 	ln -s events.out events.json
 	wait_until $patience on old b call a 1 hello
 	wait_until $patience has_events || fail "json: kith events prints nothing"
-	kill -KILL "${pid[c]}"
-	wait "${pid[c]}" 2>/dev/null
+	kill_processes KILL c
 	wait_until $patience node_sees "$old_kith" a 'c dead' || fail "json: a does not consider c dead"
 	ln -s "$(binary "$command")" kith
 	PATH=$PWD:$PATH KITH_NODE=a.sock dash=http://$(host a):24081 token=$(cat dash.token) b=$(on old b status -o json | json_value id) \
 		compare_commands "$here/data/json/expect.txt" $patience "$command command, $nodes nodes"
-	kill "${pid[events]}"
-	wait "${pid[events]}"
+	kill_processes TERM events
 	stop_nodes "$old_kith" a b
 }
 
@@ -169,32 +102,16 @@ check_clients() {
 	check 'clients: the new Python client with old nodes' test_python new old
 }
 
-# checkout VERSION prints the directory with the old or the new source code.
-checkout() { if [ "$1" = old ]; then echo "$old"; else echo "$new"; fi; }
-
-# test_npm PACKAGE ATTACHED STARTED runs programs/client.js, which attaches to one node and starts another. It compiles the
-# package with esbuild, which needs nothing from the npm registry.
+# test_npm PACKAGE ATTACHED STARTED runs programs/client.js, which attaches to one node and starts another.
 test_npm() {
-	local source sources package=node_modules/kith-p2p rc
-	source=$(checkout "$1")/npm
-	enter_member_directory "npm-$1" && mkdir -p $package && cp "$source/package.json" $package && cp "$here/programs/client.js" . || return
-	mapfile -t sources < <(find "$source/src" -name '*.ts')
-	"$work/programs/esbuild" --log-level=error --platform=node --target=node20 --format=cjs --outdir=$package/lib "${sources[@]}" || return
-	join "$2" a >&2 || return
-	KITH_BINARY=$(binary "$3") timeout $((5 * patience)) node client.js >client.out 2>client.log && expect "$(cat client.out)" ok
+	local rc
+	enter_member_directory "npm-$1" && install_npm "$1" && cp "$here/programs/client.js" . || return
+	join "$2" a || return
+	KITH_BINARY=$(binary "$3") timeout $((2 * patience)) node client.js >client.out 2>client.log && expect "$(cat client.out)" ok
 	rc=$?
-	stop_nodes "$old_kith" a >&2
+	stop_nodes "$old_kith" a
 	[ $rc = 0 ] || grep -E 'Error|client.js:|^[-+] ' client.log >&2
 	return $rc
-}
-
-# test_python CLIENT NODES runs the release's tests of its client.
-test_python() {
-	mkdir -p "$work/python-$1/bin" && cd "$work/python-$1" || return
-	cp "$(checkout "$1")/examples/python/kith.py" "$old/examples/python/test_kith.py" . && ln -s "$(binary "$2")" bin/kith || return
-	PATH=$PWD/bin:$PATH timeout $((5 * patience)) python3 -m unittest test_kith >log 2>&1 && return
-	grep -E '^(FAIL|ERROR|[A-Za-z.]+Error)' log >&2
-	return 1
 }
 
 # ------------------------------------------------------------------------------------------ relays
@@ -255,33 +172,18 @@ check_topics_through() {
 # old_members_work KITH_OF_A
 old_members_work() {
 	wait_until $patience node_sees "$1" a {a,b,c,d}' alive' && wait_until $patience node_sees "$old_kith" d {a,b,c,d}' alive' &&
-		"$1" --node a.sock ping b -n 1 && on old d ping c -n 1 && no_violations
+		"$1" --node a.sock ping b -n 1 --timeout ${patience}s && on old d ping c -n 1 --timeout ${patience}s && no_violations
 }
 
 # ------------------------------------------------------------------------------------------ connections
 
-# start_four NAME [FIELDS] starts the old members a and c and the new members b and d in a new directory. The fields
-# are for a and b, which have the services.
-start_four() {
-	enter_member_directory "$1" && join old a "${2:-}" && join new b "${2:-}" && join old c && join new d && await_members a b c d
-}
-
-declare -A node_version=([a]=old [b]=new [c]=old [d]=new)
-
-# await_port NODE PEER PORT waits until the node lists a port of the peer.
-await_port() { wait_until $patience has_port "$@" || fail "$1 does not list port $3 of $2"; }
-
-has_port() { on old "$1" ports "$2" -o json | grep "\"port\": $3,"; }
-
 # check_connections offers one TCP service on an old and on a new node: on port 70 through the configuration, on 71 with
 # the old kith expose, and on 72 with the new one.
 check_connections() {
-	local service=127.75.2.1:7000 server client command
+	local server client command
 	start_four connections "\"serve\": [{\"port\": 70, \"name\": \"echo\", \"address\": \"$service\"}]" || return
 	seq 200000 >request
-	probe echo $service 2>service.log &
-	pid[service]=$!
-	wait_until $patience probe send $service </dev/null
+	start_service echo || return
 	for server in a b; do
 		in_background $server-71 old $server expose 71 $service --to c,d
 		in_background $server-72 new $server expose 72 $service --to c,d
@@ -318,7 +220,7 @@ forwards() {
 		wait_until $patience grep -F $local_address forward.log
 		probe send $local_address <request >"reply-$target" && cmp request "reply-$target" >&2
 		rc=$?
-		kill "${pid[forward]}" && wait "${pid[forward]}" && rm forward.log && [ $rc = 0 ] || return
+		stop_processes forward && rm forward.log && [ $rc = 0 ] || return
 	done
 }
 
@@ -335,28 +237,20 @@ connect_fails() {
 	exits 7 on "$1" a connect b 71 && exits 7 on "$1" b connect a 72 && exits 6 on "$1" a connect b 9 && exits 6 on "$1" b connect a 9
 }
 
-# exits CODE COMMAND… keeps the command's error output in the file stderr.
-exits() {
-	"${@:2}" 2>stderr
-	expect "${*:2}: exit code $?" "${*:2}: exit code $1" || ! cat stderr >&2
-}
-
 # check_resumption suspends the nodes a and b until their sessions have ended. The new nodes offer resumption for
 # every connection. e is of the first release, which has no connections.
 check_resumption() {
-	local service=127.75.2.1:7000 resume='"resume_timeout": 600000' serve name
-	local -A input
+	local resume='"resume_timeout": 600000' serve name
 	serve="\"serve\": [{\"port\": 70, \"name\": \"echo\", \"address\": \"$service\"}]"
 	enter_member_directory resumption && join old a "$serve" && join new b "$serve" && join old c && join new d "$resume" || return
 	write_member_config e "$(host e):24080" "\"seed_host\": \"$(host a):24080\"" && start_node "$(oldest_kith)" e || return
-	probe copy $service 2>service.log &
-	pid[service]=$!
-	wait_until $patience probe send $service </dev/null && await_members a b c d || return
+	start_service copy && await_members a b c d || return
 	wait_until $patience node_sees "$new_kith" d 'e alive'
 	check 'resumption: a node of 6f7f62f answers an offer like any connection' exits 6 on new d connect e 70
 	for name in d-a c-b d-b; do
 		await_port "${name%-*}" "${name#*-}" 70 && open_connection $name || return
 	done
+	untrack d-a c-b
 	kill -STOP "${pid[a]}" "${pid[b]}"
 	check 'resumption: a connection from a new to an old node is reset with its session' is_reset d-a
 	check 'resumption: so is one from an old to a new node' is_reset c-b
@@ -364,23 +258,11 @@ check_resumption() {
 	kill -CONT "${pid[a]}" "${pid[b]}"
 	check 'resumption: and continues' echoes d-b again
 	check 'resumption: no node has noticed a violation' no_violations
-	kill "${pid[d-b]}" && wait "${pid[d-a]}" "${pid[c-b]}" "${pid[d-b]}"
+	kill_processes TERM d-a c-b d-b
 	stop_processes service
 	stop_nodes "$old_kith" a b c d
 	stop_nodes "$(oldest_kith)" e
 }
-
-# open_connection CLIENT-SERVER starts the new kith connect, which reads what is written to input[CLIENT-SERVER].
-open_connection() {
-	local descriptor
-	mkfifo "$1.in" && exec {descriptor}<>"$1.in" || return
-	input[$1]=$descriptor
-	"$new_kith" --node "${1%-*}.sock" connect --timeout ${patience}s "${1#*-}" 70 <"$1.in" >"$1.out" 2>"$1.log" &
-	pid[$1]=$!
-	check "resumption: connection $1" echoes "$1" hello
-}
-
-echoes() { echo "$2" >&"${input[$1]}" && wait_until $patience grep -x "$2" "$1.out"; }
 
 is_reset() { wait_until $patience grep -i 'error.*reset' "$1.log" || ! cat "$1.log" >&2; }
 
@@ -443,9 +325,6 @@ warns() {
 	exits 0 new_cp "$1" tree/one a: && says 'warning: .*older version.*permissions' &&
 		exits 0 new_cp "$1" a:one back && says 'warning: .*older version.*permissions' && expect "$(stat -c %a back/one)" 600
 }
-
-# says PATTERN looks for a line in the error output that exits has kept.
-says() { grep -q "$1" stderr || expect "$(cat stderr)" "$1"; }
 
 # needs_new_server NODE checks that the copies fail before they have written anything.
 needs_new_server() {
@@ -518,7 +397,9 @@ check_signer() {
 	check "renewal: the $signer command revokes a certificate with the old, encrypted key" create_certificates "$signer" || return
 	join "$signer" a '"ca_key_file": "pki/ca.key", "ca_passphrase_file": "passphrase"' || return
 	mkdir -p member/pki && cp pki/ca.pem member/pki && cp pki/due.crt member/pki/b.crt && cp pki/due.key member/pki/b.key && cd member || return
-	join "$member" b || return
+	join "$member" b && wait_until $patience node_sees "$old_kith" b 'a alive' || return
+	# If b has asked before it knew a, it repeats that after up to a minute, or when its files change.
+	cat "$work/pki/ca.pem" >>pki/ca.pem
 	check "renewal: the $signer signer renews the certificate of the $member member" eventually is_renewed
 	check "renewal: the $member member receives the revocation list" eventually has_list
 	stop_nodes "$old_kith" b
@@ -535,9 +416,6 @@ create_certificates() {
 	probe due pki due && "$old_kith" certs node a e --dir pki && "$old_kith" certs protect --dir pki --new-passphrase-file passphrase &&
 		"$(binary "$1")" certs revoke e --dir pki --passphrase-file passphrase
 }
-
-# eventually COMMAND… allows for the 30 seconds after which a member repeats a failed renewal.
-eventually() { wait_until $((2 * patience)) "$@" || "$@"; }
 
 is_renewed() {
 	local days
@@ -569,13 +447,15 @@ check_revocation() {
 	done
 	cd ../c && cp pki/c.key.state.crl pki/ca.crl && check "revocation: the old command revokes" "$old_kith" certs revoke f --dir pki
 	cd ../b && check "revocation: the new signer receives that list" eventually has_number b 3
-	check "revocation: it has no problem with the old member" expect "$(metric b kith_revocation_problems)" 0
+	check "revocation: it has no problem with the old member" eventually has_no_problems b
 	for name in c b a; do cd "../$name" && stop_nodes "$old_kith" $name; done
 }
 
 has_issued() { expect "$(grep -c BEGIN pki/b.key.state.issued)" "$1"; }
 
 has_number() { expect "$(metric "$1" kith_crl_number)" "$2"; }
+
+has_no_problems() { expect "$(metric "$1" kith_revocation_problems)" 0; }
 
 is_rejected() { grep "$(host c).*revoked" "$1.log"; }
 
@@ -596,9 +476,9 @@ check_invitations() {
 	check 'invitations: the token names a member that accepts joins' \
 		"$new_kith" join "$line" --dir d --out d.json --listen "$(host d):24080" --no-up || return
 	start_node "$new_kith" d && await_members a b c d || return
-	check 'invitations: the first release reaches the invited member' "$(oldest_kith)" --node a.sock ping d -n 1
-	check 'invitations: so does the second' on old b ping d -n 1
-	check 'invitations: the invited member reaches the first release' on new d ping a -n 1
+	check 'invitations: the first release reaches the invited member' "$(oldest_kith)" --node a.sock ping d -n 1 --timeout ${patience}s
+	check 'invitations: so does the second' on old b ping d -n 1 --timeout ${patience}s
+	check 'invitations: the invited member reaches the first release' on new d ping a -n 1 --timeout ${patience}s
 	check 'invitations: no member has violated a protocol' no_violations
 	stop_nodes "$new_kith" d c
 	stop_nodes "$old_kith" b a
@@ -612,4 +492,4 @@ is_too_old() {
 	return 1
 }
 
-main 'programs wire data cli scripts json clients relay topics connections resumption cp partial renewal revocation invitations' 'data cli json' "$@"
+main 'json revocation clients relay resumption topics renewal connections cp partial invitations programs wire data cli scripts' 'data cli json' "$@"

@@ -1,20 +1,30 @@
-// probe does for check.sh what coreutils cannot. It is compiled with the packages of the release.
+// probe does for the checks of this and later releases what coreutils cannot. It is compiled with the packages of
+// this release.
 //
-//	probe fields         prints the path and the type of each field of the JSON values in its input
-//	probe get URL TOKEN  prints the body of a successful HTTP response
-//	probe echo ADDRESS   serves TCP connections, and returns what each one has sent when it has ended
-//	probe copy ADDRESS   the same, but returns the data at once
-//	probe send ADDRESS   sends its input over TCP, and prints the reply
-//	probe due DIR NAME   creates a CA, and a certificate that is due for renewal
+//	probe fields                    prints the path and the type of each field of the JSON values in its input
+//	probe get URL TOKEN             prints the body of a successful HTTP response
+//	probe proxy PROXY URL           the same through a proxy
+//	probe local SOCKET METHOD PATH  sends its input to a local socket, and prints the body of any response
+//	probe echo ADDRESS              serves TCP connections, and returns what each one has sent when it has ended
+//	probe copy ADDRESS              the same, but returns the data at once
+//	probe web ADDRESS               answers HTTP requests with their host and path
+//	probe stall ADDRESS TARGET      passes connections on, but only the first 6 MiB of each direction
+//	probe send ADDRESS              sends its input over TCP, and prints the reply
+//	probe due DIR NAME              creates a CA, and a certificate that is due for renewal
+//	probe expired DIR NAME          creates a CA, and a certificate that has expired ten days ago
 package main
 
 import (
+	"bufio"
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/signal"
 	"slices"
@@ -29,15 +39,27 @@ func main() {
 	case "fields":
 		fields()
 	case "get":
-		get(args[0], args[1])
+		get(new(http.Transport), args[0], args[1]) // without the user's proxy
+	case "proxy":
+		proxy, err := url.Parse(args[0])
+		must(err)
+		get(&http.Transport{Proxy: http.ProxyURL(proxy)}, args[1], "none")
+	case "local":
+		local(args[0], args[1], args[2])
 	case "echo":
 		serve(args[0], echo)
 	case "copy":
 		serve(args[0], func(c net.Conn) { _, _ = io.Copy(c, c) }) // the client notices a failure
+	case "web":
+		serve(args[0], web)
+	case "stall":
+		serve(args[0], func(c net.Conn) { stall(c, args[1]) })
 	case "send":
 		send(args[0])
 	case "due":
-		due(cert.Dir{Path: args[0]}, args[1])
+		issue(cert.Dir{Path: args[0]}, args[1], 70*day)
+	case "expired":
+		issue(cert.Dir{Path: args[0]}, args[1], 100*day)
 	default:
 		must(fmt.Errorf("unknown command %q", os.Args[1]))
 	}
@@ -85,11 +107,11 @@ func collect(found map[string]bool, path string, v any) {
 	found[path+" "+kind] = true
 }
 
-func get(url, token string) {
+func get(transport *http.Transport, url, token string) {
 	request, err := http.NewRequest(http.MethodGet, url, nil)
 	must(err)
 	request.Header.Set("Authorization", "Bearer "+token)
-	client := http.Client{Transport: new(http.Transport), Timeout: time.Minute} // without the user's proxy
+	client := http.Client{Transport: transport, Timeout: 2 * time.Minute}
 	response, err := client.Do(request)
 	must(err)
 	if response.StatusCode != http.StatusOK {
@@ -97,6 +119,35 @@ func get(url, token string) {
 	}
 	_, err = io.Copy(os.Stdout, response.Body)
 	must(err)
+}
+
+func local(socket, method, path string) {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
+	body, err := io.ReadAll(os.Stdin)
+	must(err)
+	request, err := http.NewRequest(method, "http://kith"+path, bytes.NewReader(body))
+	must(err)
+	client := http.Client{Transport: &http.Transport{DialContext: dial}, Timeout: 2 * time.Minute}
+	response, err := client.Do(request)
+	must(err)
+	_, err = io.Copy(os.Stdout, response.Body)
+	must(err)
+}
+
+func web(c net.Conn) {
+	if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+		fmt.Fprintf(c, "HTTP/1.0 200 OK\r\n\r\n%s%s\n", r.Host, r.URL.Path) // the client notices a failure
+	}
+}
+
+// stall keeps both connections open until the process exits.
+func stall(c net.Conn, target string) {
+	far, err := net.Dial("tcp", target)
+	must(err)
+	defer far.Close()
+	go io.CopyN(far, c, 6<<20) // the check notices if too little arrives
+	go io.CopyN(c, far, 6<<20)
+	select {}
 }
 
 // echo replies only after the end of the request, so a tunnel must pass on the end of one direction.
@@ -135,9 +186,10 @@ func send(address string) {
 	must(err)
 }
 
-func due(dir cert.Dir, name string) {
-	const day = 24 * time.Hour
-	then := time.Now().Add(-70 * day)
+const day = 24 * time.Hour
+
+func issue(dir cert.Dir, name string, age time.Duration) {
+	then := time.Now().Add(-age)
 	_, err := dir.CreateCA(cert.CAOptions{Now: then})
 	must(err)
 	_, err = dir.Issue(cert.NodeOptions{Name: name, Validity: 90 * day, Now: then})

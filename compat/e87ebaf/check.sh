@@ -1,0 +1,554 @@
+#!/usr/bin/env bash
+# check.sh [PART…] reports whether this checkout keeps what release e87ebaf added to 75e2d6e. See ../README.md.
+# shellcheck source-path=SCRIPTDIR
+source "$(dirname "$0")/../common.sh"
+
+build() {
+	build_probe
+	if selected programs; then build_programs virtual invitations; fi
+	if selected clients; then build_clients; fi
+}
+
+# other VERSION prints new for old, and old for new.
+other() { if [ "$1" = old ]; then echo new; else echo old; fi; }
+
+# use_command VERSION lets the name kith stand for that command in the current directory.
+use_command() { ln -sf "$(binary "$1")" kith; }
+
+# ------------------------------------------------------------------------------------------ programs, data, cli
+
+check_programs() {
+	local name
+	for name in compile_all virtual invitations; do run_program $name; done
+}
+
+check_wire() {
+	local file
+	for file in {mtls,port}/testdata/frames.txt gossip/internal/wire/testdata/golden.txt topic/testdata/records.txt \
+		internal/invite/testdata/vectors.txt cmd/kith/internal/files/testdata/upload.txt; do
+		grep -v '^#' "$old/$file" >"$work/messages"
+		compare_messages "${file%/testdata/*}" "$work/messages"
+	done
+}
+
+check_data() {
+	cd "$work/data/cluster" && compare_commands "$here/data/cluster/expect.txt"
+	[ -z "$record" ] || return 0
+	start_node "$new_kith" every_key || return
+	check 'data: a node starts with all new keys' on old every_key health
+	stop_nodes "$new_kith" every_key
+}
+
+check_cli() { cd "$work/data/cluster" && compare_exit_codes "$here/data/cli.txt"; }
+
+check_scripts() {
+	local file links=template/links
+	enter_member_directory scripts && mkdir -p $links/dir && printf data >$links/file && : >$links/dir/inner || return
+	ln -s file $links/to-file && ln -s dir $links/to-dir && ln -s nothing $links/to-nothing || return
+	for file in options/{crypto,fs,subtle}.js; do check "scripts: $file prints the same" same_output $file; done
+	cp "$old"/script/testdata/{groups,topics}.js "$here/programs/script.js" . || return
+	check 'scripts: a new script joins an old one by invitation, and uses groups and topics' run_scripts old new
+	check 'scripts: an old script joins a new one by invitation, and uses groups and topics' run_scripts new old
+}
+
+# run_scripts SIGNER JOINER runs programs/script.js in both of its roles.
+run_scripts() {
+	local script=$PWD/script.js token
+	mkdir "$1-signer" "$1-joiner" && cp -r pki "$1-signer" && cd "$1-signer" || return
+	"$(binary "$1")" run --turn ${patience}s "$script" "$(host a):24080" >a.out 2>a.log &
+	track a
+	token=$(eventually "$(binary "$1")" status >/dev/null && "$old_kith" invite b --replace) && cd "../$1-joiner" || return
+	timeout $((2 * patience)) "$(binary "$2")" run --turn ${patience}s "$script" "$(host b):24080" "$token" >b.out && expect "$(cat b.out)" ok || return
+	cd "../$1-signer" && member_prints a one && kill_processes TERM a && cd ..
+}
+
+# ------------------------------------------------------------------------------------------ JSON and metrics
+
+check_json() {
+	compare_json new new
+	[ -z "$record" ] || return 0
+	compare_json old new
+	compare_json new old
+}
+
+# compare_json COMMAND NODES compares what the signer a reports. It has a forward, invites and revokes a machine, and
+# subscribes to a topic of b and to one that b denies it.
+compare_json() {
+	local command=$1 nodes=$2 who='{"port": 1, "name": "who", "mode": "request", "command": ["cat"]}'
+	local notes='{"port": 2, "name": "notes", "mode": "send", "command": ["true"]}'
+	local web='{"port": 80, "name": "web", "address": "127.75.2.9:7000"}'
+	enter_member_directory "json-$command-$nodes" && use_command "$command" || return
+	join "$nodes" a "\"ca_key_file\": \"pki/ca.key\", \"dash_token_file\": \"dash.token\",
+		\"forward\": [{\"listen\": \"$service\", \"to\": \"b:80\"}], \"serve\": [$who, $notes]" &&
+		join "$nodes" b "\"allow_topics\": {\"orders.secret\": {\"subscribe\": []}}, \"serve\": [$who, $web]" && await_members a b || return
+	await_port a b 1 && await_port a b 80
+	in_background sub "$command" a sub 'orders.*' -o json
+	in_background proxy "$command" a proxy --listen "$proxy" --users all -o json
+	ln -s sub.out sub.json && ln -s proxy.out proxy.json || return
+	wait_until $patience has_subscription a 'orders.*' || fail 'json: a does not subscribe'
+	wait_until $patience test -s proxy.json || fail 'json: the proxy does not start'
+	PATH=$PWD:$PATH KITH_NODE=a.sock dash=http://$(host a):24081 \
+		compare_commands "$here/data/json/expect.txt" $patience "$command command, $nodes nodes"
+	kill_processes TERM sub proxy
+	stop_nodes "$old_kith" a b
+}
+
+readonly proxy=127.75.2.3:24082
+
+# ------------------------------------------------------------------------------------------ the local socket
+
+# check_clients runs the release's tests of what was new in its npm package and its Python client.
+check_clients() {
+	check 'clients: the old npm package with new nodes' test_npm old new
+	check 'clients: the new npm package with old nodes' test_npm new old
+	check 'clients: the new npm package has the exports of the old one' expect "$(comm -23 "$work"/npm-{old,new}/exports)" ''
+	check 'clients: the old Python client with new nodes' test_python old new
+	check 'clients: the new Python client with old nodes' test_python new old
+}
+
+# test_npm PACKAGE NODES
+test_npm() {
+	mkdir -p "$work/npm-$1"/{npm,script} && cd "$work/npm-$1" && install_npm "$1" || return
+	cp -r "$old/npm/test" npm && cp -r "$old/script/testdata" script || return
+	node -p 'Object.keys(require("kith-p2p")).join("\n")' | sort >exports && grep -qx GapError exports || return
+	KITH_BINARY=$(binary "$2") timeout $((2 * patience)) \
+		node --test --test-reporter=tap npm/test/{groups,invitation,topics,workers}.test.js >log 2>&1 && return
+	grep -E '^ *(not ok|error:)' log >&2 || tail -3 log >&2
+	return 1
+}
+
+# ------------------------------------------------------------------------------------------ topics
+
+has_subscription() { on old "$1" topics -o json | grep -F "\"topic\": \"$2\""; }
+
+# subscribe NAME VERSION NODE PATTERN [FLAG…] starts kith sub, and waits until its subscription has begun.
+subscribe() {
+	in_background "$1" "$2" "$3" sub "${@:4}"
+	wait_until $patience has_subscription "$3" "$4" || fail "$3 does not subscribe to $4"
+}
+
+# received NAME PUBLISHER FILE waits until kith sub has printed exactly the lines of the file for this publisher.
+received() { eventually has_lines "$@" && expect "$(cat "$1.log")" ''; }
+
+has_lines() { awk -v publisher="$2" '$2 == publisher {print $3}' "$1.out" | cmp - "$3" >&2; }
+
+# check_topics lets an old and a new member publish to an old and a new one. Each uses the command of the other version.
+check_topics() {
+	local publisher subscriber
+	start_four topics '"allow_topics": {"secret": {"subscribe": ["a", "b"]}}' || return
+	seq -f %0500g 5000 >lines # more than a node sends without credit, to a member or to a command
+	subscribe c-sub new c 'größe.*' && subscribe d-sub old d 'größe.*' && subscribe c-denied new c secret && subscribe d-denied old d secret
+	for publisher in a b; do
+		check "topics: the ${node_version[$publisher]} member publishes" publishes $publisher größe.1
+		on old $publisher pub secret --timeout ${patience}s hidden 2>/dev/null
+		for subscriber in c d; do
+			check "topics: the ${node_version[$subscriber]} member receives all in order" received $subscriber-sub $publisher lines
+			check "topics: and a gap for a topic that it may not read" eventually is_denied $subscriber $publisher
+		done
+	done
+	check 'topics: no member has violated a protocol' no_violations
+	kill_processes TERM {c,d}-{sub,denied}
+	stop_nodes "$old_kith" a b c d
+	check_open_topics old 1
+	check_open_topics new 2
+}
+
+# publishes NODE TOPIC [FLAG…] publishes the file lines with the command of the other version.
+publishes() { on "$(other "${node_version[$1]}")" "$1" pub --timeout ${patience}s "${@:2}" <lines; }
+
+# is_denied SUBSCRIBER PUBLISHER
+is_denied() { expect "$(cat "$1-denied.out")" '' && grep -E "\\b$2\\b.*(allow|admit)" "$1-denied.log"; }
+
+# check_open_topics VERSION NUMBER connects the nodes a and c of an open network only through b, which has the other
+# version. So b verifies and forwards the signed messages of a.
+check_open_topics() {
+	local version=$1 name enode
+	local -A node_version=([a]=$1 [b]=$(other "$1") [c]=$1)
+	mkdir "$work/open-$version" && cd "$work/open-$version" && seq 500 >lines || return
+	for name in b a c; do
+		echo "{\"open\": {\"listen\": \"127.75.4.$2$((16#$name)):30303\", \"discover\": [], \"static_nodes\": [${enode:-}]}}" >$name.json
+		start_node "$(binary "${node_version[$name]}")" $name || return
+		enode=\"$(on old b status -o json | json_value enode)\"
+	done
+	subscribe b-sub old b chat --net open --raw && subscribe c-sub new c chat --net open --raw
+	check "topics: in an open network, a $(other "$version") node forwards between $version ones" is_forwarded
+	kill_processes TERM b-sub c-sub
+	stop_nodes "$old_kith" a b c
+}
+
+# A subscription in an open network has no exact start, so the first messages only find out that it has begun.
+is_forwarded() { eventually first_arrives && publishes a chat --net open && eventually rest_arrives; }
+
+first_arrives() { on old a pub --net open --timeout 1s chat first && grep first c-sub.out; }
+
+rest_arrives() { grep -vx first c-sub.out | cmp - lines >&2; }
+
+# ------------------------------------------------------------------------------------------ groups
+
+# check_groups compares the owners of keys with those that the release has computed, on an old and on a new member.
+check_groups() {
+	local name version=old
+	enter_member_directory groups || return
+	for name in a b c d e; do
+		join $version $name "\"serve\": [{\"port\": 1, \"name\": \"who\", \"mode\": \"request\", \"command\": [\"echo\", \"$name\"]},
+			{\"port\": 2, \"name\": \"notes\", \"mode\": \"send\", \"command\": [\"sh\", \"-c\", \"cat >>$name.notes\"]}]" || return
+		version=$(other $version)
+	done
+	await_members a b c d e || return
+	compare_owners five
+	stop_nodes "$old_kith" c d
+	compare_owners three
+	stop_nodes "$old_kith" a b e
+}
+
+# compare_owners FILE
+compare_owners() {
+	local node command
+	for node in a b; do
+		for command in old new; do
+			use_command $command
+			PATH=$PWD:$PATH KITH_NODE=$node.sock note=$1-$node-$command \
+				compare_commands "$here/data/groups/$1.txt" $patience "$command command, ${node_version[$node]} node"
+		done
+	done
+}
+
+# ------------------------------------------------------------------------------------------ connections
+
+# check_connections lets each version reach the services of the other through a proxy and through Unix sockets.
+check_connections() {
+	local client server command down='{"port": 71, "name": "down", "address": "127.75.2.9:7000"}'
+	start_four connections "\"serve\": [{\"port\": 80, \"name\": \"web\", \"address\": \"$service\"}, $down]" && start_service web || return
+	for client in c d; do
+		for server in a b; do await_port $client $server 80; done
+		for command in old new; do
+			check "connections: $command kith proxy, ${node_version[$client]} node" proxies $command $client
+			check "connections: $command command with Unix sockets, ${node_version[$client]} node" uses_sockets $command $client
+		done
+	done
+	check 'connections: a service that is down at a new member fails at an old one' is_down c b
+	check 'connections: and the reverse' is_down d a
+	stop_processes service
+	stop_nodes "$old_kith" a b c d
+}
+
+# proxies COMMAND NODE
+proxies() {
+	local scheme name
+	in_background proxy "$1" "$2" proxy --listen $proxy --users all
+	eventually grep -qF "$proxy" proxy.out proxy.log || return
+	for scheme in http socks5h; do
+		for name in a.kith b.kith web.service.kith; do
+			expect "$(probe proxy $scheme://$proxy http://$name/page)" $name/page || return
+		done
+	done
+	stop_processes proxy && rm proxy.out proxy.log
+}
+
+# uses_sockets COMMAND NODE forwards a Unix socket to the service, and exposes that socket to a and b.
+uses_sockets() {
+	local caller
+	in_background forward "$1" "$2" forward --timeout ${patience}s unix:web.socket @web
+	eventually test -S web.socket || return
+	in_background expose "$1" "$2" expose 81 unix:web.socket
+	for caller in a b; do eventually fetches $caller "$2" || return; done
+	stop_processes expose forward && eventually test ! -e web.socket && eventually lacks_port "$2" self 81
+}
+
+fetches() { expect "$(printf 'GET /socket HTTP/1.0\r\n\r\n' | on old "$1" connect "$2" 81 | tail -1)" /socket; }
+
+lacks_port() { ! has_port "$@"; }
+
+# is_down NODE MEMBER succeeds if the connection is rejected when it is opened, and not reset later.
+is_down() {
+	exits 1 on "${node_version[$1]}" "$1" connect --timeout ${patience}s "$2" 71 && says 'refused' && ! grep reset stderr >&2
+}
+
+# check_resumption suspends the old node a and the new node b until their sessions have ended. Meanwhile, nodes of the
+# other version write more data to them than a window holds, and publish.
+check_resumption() {
+	local name
+	start_four resumption "\"serve\": [{\"port\": 70, \"name\": \"echo\", \"address\": \"$service\"}]" && start_service copy || return
+	await_port d a 70 && open_connection d-a old && await_port c b 70 && open_connection c-b new || return
+	subscribe a-sub old a from.d && subscribe b-sub new b from.c && echo 0 >lines && publishes d from.d && publishes c from.c || return
+	seq 1000000 >stream
+	kill -STOP "${pid[a]}" "${pid[b]}"
+	for name in d-a c-b; do cat stream >&"${input[$name]}" & done
+	for name in d c; do seq 1000 | probe local $name.sock POST "/v1/publish?topic=from.$name&lines=1" >/dev/null; done
+	for name in d c; do check "resumption: the connection of the ${node_version[$name]} node waits" eventually is_waiting $name; done
+	kill -CONT "${pid[a]}" "${pid[b]}"
+	check 'resumption: from a new to an old node, every byte arrives once and in order' continues d-a
+	check 'resumption: so it does from an old to a new node' continues c-b
+	seq 0 1000 >lines
+	check 'resumption: an old subscriber receives what a new member has published meanwhile' received a-sub d lines
+	check 'resumption: and the reverse' received b-sub c lines
+	check 'resumption: no node has noticed a violation' no_violations
+	kill_processes TERM d-a c-b a-sub b-sub
+	stop_processes service
+	stop_nodes "$old_kith" a b c d
+}
+
+is_waiting() { expect "$(metric "$1" kith_connections_waiting)" 1 && grep -i waiting "$1"-?.log; }
+
+# continues CLIENT-SERVER
+continues() {
+	eventually has_echoed "$1" && eventually grep continues "$1.log" || return
+	[ "$(metric "${1%-*}" kith_connections_resumed_total)" -gt 0 ] || expect 'no resumed connection' one
+}
+
+has_echoed() { tail -n +2 "$1.out" | cmp - stream >&2; }
+
+# ------------------------------------------------------------------------------------------ copies
+
+readonly share='"serve": [{"port": 21, "files": "share", "write": true}]'
+
+# copy COMMAND NODE ARGUMENT…
+copy() { on "$1" "$2" cp --timeout ${patience}s "${@:3}"; }
+
+# describe DIRECTORY prints all that a copy keeps.
+describe() (
+	cd "$1" && find . -type l -printf '%p %l\n' -o -printf '%p %y %m %T@\n' | sort && find . -type f -exec cksum {} + | sort
+)
+
+same_tree() { diff <(describe "$1") <(describe "$2") >&2; }
+
+# check_cp copies a tree and a pipe in both directions. The command and the server are the two ends of the protocol.
+check_cp() {
+	local server command
+	umask 022
+	mkdir -p "$work"/{share,tree/{empty,private/é}} && cd "$work/tree" || return
+	seq 100000 >private/é/numbers && echo bytes >$'not utf-8 \xff' && : >nothing && truncate -s 1M sparse && echo end >>sparse || return
+	ln -s private/é link && chmod 700 private && chmod 600 nothing && chmod 755 sparse || return
+	find . ! -type l -exec touch -d '2020-01-02 03:04:05.5' {} +
+	start_four cp "${share/share/../share}" || return
+	for server in a b; do
+		await_port c $server 21 && await_port d $server 21
+		for command in old new; do
+			check "cp: a tree, $command command, ${node_version[$server]} server" copies_tree $command c $server
+			check "cp: a pipe, $command command, ${node_version[$server]} server" copies_pipe $command d $server
+		done
+	done
+	stop_nodes "$old_kith" a b c d
+}
+
+# copies_tree COMMAND NODE SERVER
+copies_tree() {
+	rm -rf back ../share/* && copy "$1" "$2" -r ../tree "$3:" && same_tree ../tree ../share/tree || return
+	copy "$1" "$2" -r "$3:tree" back && same_tree ../tree back
+}
+
+# copies_pipe COMMAND NODE SERVER
+copies_pipe() {
+	local file=../tree/private/é/numbers
+	copy "$1" "$2" - "$3:piped" < <(cat $file) && expect "$(stat -c %a ../share/piped)" 600 && copy "$1" "$2" "$3:piped" - | cmp - $file >&2
+}
+
+# check_partial lets each version leave a partial tree, which the other continues. The tree gets a new name, so it
+# must be recognized as unfinished; otherwise a second copy is put into it.
+check_partial() {
+	umask 022
+	mkdir -p "$work/share/tree/sub" && cd "$work/share/tree" || return
+	seq 1000 >first && seq 2000000 | head -c $((8 << 20)) >sub/large && seq 2000 >the-last || return
+	find . -exec touch -d '2020-01-02 03:04:05' {} +
+	start_four partial "${share/share/../share}" || return
+	check_continued old a new b
+	check_continued new b old a
+	stop_nodes "$old_kith" a b c d
+}
+
+# check_continued FIRST ITS_SERVER SECOND ITS_SERVER
+check_continued() {
+	check "partial: the $1 command leaves a partial download" interrupt "$1" "$2" "got-$1" "$2:tree" "got-$1" &&
+		check "partial: the $3 command continues it" continues_copy "$3" "got-$1" "$4:tree" "got-$1"
+	check "partial: the $1 server leaves a partial upload" interrupt "$1" "$2" "../share/put-$1" ../share/tree "$2:put-$1" &&
+		check "partial: the $3 server continues it" continues_copy "$3" "../share/put-$1" ../share/tree "$4:put-$1"
+}
+
+# interrupt COMMAND SERVER RESULT FROM TO copies through port 22 of the server, which stalls after 6 MiB, and stops.
+interrupt() {
+	local command=$1 server=$2 result=$3 files=127.75.2.2:7000
+	in_background forward "$command" "$server" forward $files self:21
+	probe stall $service $files 2>stall.log &
+	track stall
+	in_background expose "$command" "$server" expose 22 $service
+	eventually grep -q $files forward.log && await_port c "$server" 22 && eventually is_listening $service || return
+	in_background copy "$command" c cp --timeout ${patience}s --port 22 -r "$4" "$5"
+	eventually has_most "$result" || return
+	kill_processes TERM copy
+	stop_processes stall expose forward
+	rm forward.log && eventually lacks_port c "$server" 22 || return
+	# The receiver has released the partial files when it no longer locks them.
+	flock -w $patience "$result/sub/.large.part" true && flock -w $patience "$(dirname "$result")/.${result##*/}.part" test -s "$result/sub/.large.part"
+}
+
+is_listening() { : <>"/dev/tcp/${1%:*}/${1#*:}"; }
+
+has_most() { [ -n "$(find "$1/sub" -name .large.part -size +5M)" ] || expect "$(cat copy.log)" 'a partial file of 5 MiB'; }
+
+# continues_copy COMMAND RESULT FROM TO counts the traffic of the node d.
+continues_copy() {
+	local before traffic
+	before=$(metric d kith_peer_bytes_total)
+	copy "$1" d -r "$3" "$4" && same_tree ../share/tree "$2" && expect "$(find . ../share -name '.*.part')" '' || return
+	traffic=$(($(metric d kith_peer_bytes_total) - before))
+	((traffic >= 2 << 20 && traffic < 4 << 20)) || expect "$traffic bytes of traffic" 'the missing 2 to 3 MiB'
+}
+
+# ------------------------------------------------------------------------------------------ certificates
+
+check_renewal() {
+	check_return old new
+	check_return new old
+}
+
+# check_return SIGNER MEMBER starts b with a certificate that has expired. Then the signer a extends the CA.
+check_return() {
+	local signer=$1 member=$2
+	mkdir -p "$work/renewal-$signer"/{a,b/pki} && cd "$work/renewal-$signer/a" || return
+	probe expired pki b && "$old_kith" certs node a --dir pki >/dev/null 2>&1 && cp pki/{ca.pem,b.crt,b.key} ../b/pki || return
+	join "$signer" a '"ca_key_file": "pki/ca.key", "renew_expired_days": 30' && cd ../b && join "$member" b || return
+	check "renewal: the $signer signer readmits the expired $member member" eventually node_sees "$old_kith" b 'a alive' 'b alive'
+	check "renewal: the $signer command extends the CA" "$(binary "$signer")" certs renew ca --dir ../a/pki --days 20000
+	check "renewal: the $member member receives and stores it" eventually cmp ../a/pki/ca.pem pki/ca.pem
+	stop_nodes "$old_kith" b
+	cd ../a && stop_nodes "$old_kith" a
+}
+
+# ------------------------------------------------------------------------------------------ invitations
+
+# enrol VERSION DIRECTORY TOKEN [FLAG…] lets a machine join, without starting its node.
+enrol() (mkdir -p "$2" && cd "$2" && "$(binary "$1")" join --no-up --listen 127.75.1.100:0 "${@:4}" <<<"$3")
+
+# is_refused VERSION TOKEN WORD succeeds if a new machine is rejected with this word.
+is_refused() { exits 7 enrol "$1" "$(mktemp -d refused.XXXXXX)" "$2" && says "error: .*$3"; }
+
+# start_machine VERSION DIRECTORY [FLAG…] runs kith up in the directory. The local socket is DIRECTORY.sock.
+start_machine() {
+	(cd "$2" && exec "$(binary "$1")" up --admin "../$2.sock" "${@:3}") >>"$2.out" 2>>"$2.log" &
+	track "$2"
+	wait_until $patience on old "$2" status || fail "node $2 does not start: $(tail -2 "$2.log" | tr '\n' ';')"
+}
+
+# is_member DIRECTORY NAME waits until the machine has this name, which may be a pattern, and reaches the member a.
+is_member() {
+	eventually on old "$1" health && on old "$1" ping a -n 1 --timeout ${patience}s || return
+	on old "$1" status -o json | json_value name | grep -x "$2" || expect "$(on old "$1" status -o json | json_value name)" "$2"
+}
+
+# joins VERSION DIRECTORY TOKEN NAME [FLAG…] lets a machine join, and runs its node with the other version.
+joins() { enrol "$1" "$2" "$3" "${@:5}" && start_machine "$(other "$1")" "$2" && is_member "$2" "$4" && stop_nodes "$old_kith" "$2"; }
+
+# joins_fleet VERSION DIRECTORY TOKEN NAME starts a node that has nothing but the token.
+joins_fleet() { mkdir -p "$2" && KITH_INVITATION=$3 start_machine "$1" "$2" --set local_host=127.75.1.100:0 && is_member "$2" "$4"; }
+
+# invitation_id NODE NAME
+invitation_id() { on old "$1" invitations | awk -v name="$2" '$2 == name {print $1}' | grep .; }
+
+check_invitations() {
+	check_joins old new
+	check_joins new old
+}
+
+# check_joins SIGNER OTHER lets machines of the other version join the signer a, directly and through the member b. All
+# periods are the defaults.
+check_joins() {
+	local signer=$1 other=$2 name
+	local -A token
+	enter_member_directory "invitations-$signer" && join "$signer" a '"ca_key_file": "pki/ca.key"' && join "$other" b && await_members a b || return
+	for name in direct unused cancelled 'worker-*'; do token[$name]=$(on "$other" a invite "$name" --at "$(host a):24080" 2>/dev/null); done
+	token[passed]=$(on "$signer" a invite passed --at "$(host b):24080" 2>/dev/null)
+	token[db]=$(on "$other" a invite 'db-*' --choose-names 2>/dev/null)
+	on "$other" a invitations cancel "$(invitation_id a cancelled)" >/dev/null 2>&1
+
+	check "invitations: $signer signer, $other machine" joins "$other" direct "${token[direct]}" direct
+	check "invitations: the same through a $other member" joins "$other" passed "${token[passed]}" passed
+	check "invitations: a $other machine chooses its name" joins "$other" db "${token[db]}" db-0 --name db-0
+	check "invitations: a $other machine joins a fleet" joins_fleet "$other" worker "${token[worker-*]}" 'worker-[a-z2-7]\{8\}'
+	check "invitations: a $other machine learns that a token was used" is_refused "$other" "${token[direct]}" used
+	check "invitations: a $signer machine learns it through the $other member" is_refused "$signer" "${token[passed]}" used
+	check_replaced_signer
+	check_second_signer
+	check 'invitations: no member has violated a protocol' no_violations
+	stop_nodes "$old_kith" a b
+}
+
+# check_replaced_signer restarts a with the other version, while its tokens are outstanding.
+check_replaced_signer() {
+	on old a invitations -o json >before.json && stop_nodes "$old_kith" a && start_node "$(binary "$other")" a || return
+	check "invitations: the signer has the same invitations with the $other version" eventually lists_same a
+	check 'invitations: its unused token works' joins "$signer" unused "${token[unused]}" unused
+	check 'invitations: its used token does not' is_refused "$signer" "${token[direct]}" used
+	check 'invitations: nor does its cancelled one' is_refused "$signer" "${token[cancelled]}" cancelled
+}
+
+lists_same() { on old "$1" invitations -o json >after.json && expect "$(missing_lines before.json after.json)" ''; }
+
+# check_second_signer adds the signer c, whose version a no longer has. It learns the invitations from a.
+check_second_signer() {
+	local id
+	mkdir -p c/pki && cp pki/{ca.pem,ca.key,c.crt,c.key} c/pki || return
+	(cd c && write_member_config c "$(host c):24080" "\"seed_host\": \"$(host a):24080\", \"ca_key_file\": \"pki/ca.key\"") &&
+		start_machine "$signer" c -c c.json && on old a invitations -o json >before.json || return
+	check "invitations: a $signer signer receives the records of a $other one" eventually lists_same c
+	id=$(invitation_id c 'worker-*')
+	check 'invitations: it cancels a fleet and revokes its members' on "$signer" c invitations cancel "$id" --revoke
+	check "invitations: the $other members reject them" eventually has_no_worker
+	check "invitations: the $other signer rejects the token" is_refused "$other" "${token[worker-*]}" cancelled
+	stop_nodes "$old_kith" c worker
+}
+
+has_no_worker() { node_sees "$old_kith" a 'a alive' && node_sees "$old_kith" b 'b alive' && ! grep -h 'worker.* alive' "$work"/states.[ab] >&2; }
+
+# stored NAME prints a token of the release.
+stored() { cat "tokens/$1.token"; }
+
+# check_signer starts the machines that the release has left in data/signer with the new version.
+check_signer() {
+	cd "$work/data/signer" && start_machine new a --set ca_key_file=pki/ca.key && start_machine new b || return
+	wait_until $patience node_sees "$old_kith" a 'b alive' || fail 'signer: the stored signers do not find each other'
+	compare_commands "$here/data/signer/expect.txt" $patience
+	[ -z "$record" ] || return 0
+	check_stored_machines
+	check_stored_tokens
+	stop_nodes "$old_kith" a b
+	check 'signer: no file was rejected' no_rejected_files
+	check_stored_revocations
+}
+
+# check_stored_revocations lets a revoked machine dial a member that has no other source of lists than its own file.
+check_stored_revocations() {
+	copy_data alone
+	cd "$work/alone/signer" && start_machine new laptop && start_machine old stolen --set 'seeds=["127.75.1.21:24080"]' || return
+	check 'signer: a member that is alone enforces its stored revocations' eventually grep '127.75.1.21.*revoked' stolen.log
+	stop_nodes "$old_kith" stolen laptop
+}
+
+check_stored_machines() {
+	local name
+	for name in laptop db-0 spare-used; do
+		start_machine new $name && check "signer: the joined directory $name works" is_member $name $name && stop_nodes "$old_kith" $name
+	done
+	cp worker/pki/node.key worker.key && cp brief/pki/node.key brief.key || return
+	check 'signer: a member of a fleet starts again' joins_fleet new worker "$(stored worker)" 'worker-.*'
+	check 'signer: it keeps its key' cmp worker.key worker/pki/node.key
+	check 'signer: one whose certificate has expired joins again' joins_fleet new brief "$(stored brief)" 'brief-.*'
+	check 'signer: it has a new key' exits 1 cmp -s brief.key brief/pki/node.key
+	stop_nodes "$old_kith" worker brief
+	for name in stolen gone; do
+		start_machine new $name && check "signer: the revoked machine $name is rejected" eventually grep revoked $name.log
+		stop_nodes "$old_kith" $name
+	done
+}
+
+check_stored_tokens() {
+	local name
+	for name in unused extended spare-unused; do check "signer: the token $name works" joins new new-$name "$(stored $name)" $name; done
+	check 'signer: the token that replaces a name works' joins new new-lost "$(stored replace)" lost
+	check 'signer: the token that lets a machine choose its name works' joins new new-db "$(stored db)" db-1 --name db-1
+	check 'signer: the token of a fleet works' joins new new-worker "$(stored worker)" 'worker-.*'
+	for name in laptop:used spare-used:used unused:used cancelled:cancelled gone:cancelled expired:expired; do
+		check "signer: the token ${name%:*} is rejected as ${name#*:}" is_refused new "$(stored "${name%:*}")" "${name#*:}"
+	done
+}
+
+main 'clients scripts invitations signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
