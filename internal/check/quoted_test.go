@@ -16,7 +16,7 @@ import (
 var (
 	codeBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```")
 	// The list of programs separates commands from messages and Go code.
-	quotedCommand = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )?(?:kith|go|git|make|sh|sudo|ssh|scp|curl|psql|openssl|base64|apt|" +
+	quotedCommand = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*(?:kith|go|git|make|sh|sudo|ssh|scp|curl|psql|openssl|base64|apt|" +
 		"systemctl|systemd-creds|journalctl|sysctl|docker|kubectl|promtool|nats-server|avahi-browse|" +
 		"node|npm|npx|pnpm|yarn|tsc|python3|tools/\\w+) [^`]+)`")
 
@@ -59,13 +59,13 @@ var exemptions = []exemption{
 		"go test -v ./cluster -run OneOfFiveIsKilled",
 		"go test -v ./cluster -run RequestAll_OneRoundTrip -group 100",
 	}, otherFlags},
-	{"docs/LIMITS.md", []string{"KITH_LONG=1 go test ./gossip/sim"}, takesLong},
-	{"docs/MEMBERSHIP.md", []string{"go test -v ./cluster", "go test -v ./gossip/sim"}, otherFlags},
+	{"docs/LIMITS.md", []string{"KITH_INTEGRATION=1 KITH_LONG=1 go test ./gossip/sim"}, takesLong},
+	{"docs/MEMBERSHIP.md", []string{"KITH_INTEGRATION=1 go test -v ./cluster", "KITH_INTEGRATION=1 go test -v ./gossip/sim"}, otherFlags},
 	{"docs/OPEN-NETWORKS.md", []string{"avahi-browse -r _kith._tcp"}, "it needs the daemon of Avahi"},
 	{"docs/OPERATIONS.md", []string{"apt install --allow-downgrades"}, "it needs the package of an earlier version"},
 	{"docs/OPERATIONS.md", []string{"ssh -L 24081:127.0.0.1:24081 HOST kith dash --listen 127.0.0.1:24081"}, "it needs a second machine"},
 	{"docs/REVOCATION.md", []string{"go test ./cert -run '^$' -bench Revocations_Memory"}, measures},
-	{"docs/REVOCATION.md", []string{"go test ./cluster -v -run Reaches50"}, otherFlags},
+	{"docs/REVOCATION.md", []string{"KITH_INTEGRATION=1 go test ./cluster -v -run Reaches50"}, otherFlags},
 	{"docs/ROUTERS.md", []string{"go run ./test/routerlab all", "go run ./test/routerlab outage move"}, takesLong},
 	{"npm/README.md", []string{"sh npm/build VERSION all"}, oneSystem},
 	{"npm/README.md", []string{"sh npm/check"}, "it runs the tests of the package"},
