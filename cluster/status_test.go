@@ -125,11 +125,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// The comment of Node lists each method under its purpose. Node may grow to 52 methods, of which three are
-// reserved for Invitations, Topics and Shutdown.
-func TestNode_HasFewMethods(t *testing.T) {
-	const limit = 49
-	reserved := map[string]bool{"Invitations": true, "Topics": true, "Shutdown": true}
+// The comment of Node is the index of its methods.
+func TestNode_CommentListsMethods(t *testing.T) {
 	paths, err := filepath.Glob("*.go")
 	if err != nil {
 		t.Fatal(err)
@@ -149,17 +146,13 @@ func TestNode_HasFewMethods(t *testing.T) {
 			}
 		}
 	}
-	count := 0
+	if len(methods) == 0 {
+		t.Fatal("found no methods of Node")
+	}
 	for _, name := range methods {
 		if !strings.Contains(comment, "[Node."+name+"]") {
 			t.Errorf("the comment of Node does not list %s", name)
 		}
-		if !reserved[name] {
-			count++
-		}
-	}
-	if count == 0 || count > limit {
-		t.Errorf("Node has %d methods that are not deprecated, want at most %d: return a handle, or add a field to Status", count, limit)
 	}
 }
 
