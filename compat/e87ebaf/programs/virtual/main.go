@@ -25,7 +25,8 @@ func main() {
 	all := func(string, string) (bool, error) { return true, nil }
 	testing.Main(all, []testing.InternalTest{
 		virtual("Owners", owners), virtual("All", callAll), virtual("Topics", topics), virtual("Gaps", gaps),
-		virtual("Resumption", resumption), virtual("Shutdown", shutdown), {Name: "End", F: end},
+		virtual("Resumption", resumption), virtual("Shutdown", shutdown),
+		{Name: "End", F: end},
 	}, nil, nil)
 }
 
