@@ -45,7 +45,7 @@ check_scripts() {
 	local file links=template/links
 	enter_member_directory scripts && mkdir -p $links/dir && printf data >$links/file && : >$links/dir/inner || return
 	ln -s file $links/to-file && ln -s dir $links/to-dir && ln -s nothing $links/to-nothing || return
-	for file in options/{crypto,fs,subtle}.js; do check "scripts: $file prints the same" same_output $file; done
+	for file in options/{crypto,fs,subtle}.js; do check "scripts: $file prints the same" same_output "$file"; done
 	cp "$old"/script/testdata/{groups,topics}.js "$here/programs/script.js" . || return
 	check 'scripts: a new script joins an old one by invitation, and uses groups and topics' run_scripts old new
 	check 'scripts: an old script joins a new one by invitation, and uses groups and topics' run_scripts new old
@@ -190,9 +190,9 @@ check_groups() {
 	local name version=old
 	enter_member_directory groups || return
 	for name in a b c d e; do
-		join $version $name "\"serve\": [{\"port\": 1, \"name\": \"who\", \"mode\": \"request\", \"command\": [\"echo\", \"$name\"]},
+		join "$version" $name "\"serve\": [{\"port\": 1, \"name\": \"who\", \"mode\": \"request\", \"command\": [\"echo\", \"$name\"]},
 			{\"port\": 2, \"name\": \"notes\", \"mode\": \"send\", \"command\": [\"sh\", \"-c\", \"cat >>$name.notes\"]}]" || return
-		version=$(other $version)
+		version=$(other "$version")
 	done
 	await_members a b c d e || return
 	compare_owners five
