@@ -23,7 +23,7 @@ func TestSeed(t *testing.T) {
 			draw := func() [2]string {
 				return [2]string{fmt.Sprint(Rand(t, n).Uint64()), string(Key(t, fmt.Sprint(n)))}
 			}
-			if draw() != draw() {
+			if first, second := draw(), draw(); first != second {
 				t.Errorf("%s=%s: the values for %d change", variable, base, n)
 			}
 			for _, value := range draw() {
