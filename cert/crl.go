@@ -5,9 +5,8 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"math/big"
+	"slices"
 	"time"
-
-	"kith/internal/smallsort"
 )
 
 // Revoke creates a revocation list with the given certificates and the entries of old, which may be
@@ -59,7 +58,7 @@ func (ca *CA) revokeSerials(old *Revocations, reason int, now time.Time, serials
 		serial, _ := new(big.Int).SetString(key, 16) // the inverse of serialKey
 		all = append(all, x509.RevocationListEntry{SerialNumber: serial, RevocationTime: time.Unix(e.at, 0), ReasonCode: e.reason})
 	}
-	smallsort.Stable(all, func(a, b x509.RevocationListEntry) int {
+	slices.SortStableFunc(all, func(a, b x509.RevocationListEntry) int {
 		return cmp.Or(a.RevocationTime.Compare(b.RevocationTime), a.SerialNumber.Cmp(b.SerialNumber))
 	})
 	return ca.signList(number, all, now)

@@ -125,7 +125,7 @@ func sameContents(a, b *x509.Certificate) bool {
 // CAs returns the certificates of all CAs that the node knows: the trusted ones, then the
 // intermediates that follow its own certificate. They must not be modified.
 func (s *Snapshot) CAs() []*x509.Certificate {
-	return concat(s.Trust.Authorities(), s.chain[1:])
+	return slices.Concat(s.Trust.Authorities(), s.chain[1:])
 }
 
 // An extension is what a node has received from a peer: its extended certificate, CA certificates,
@@ -146,7 +146,7 @@ func (x extension) apply(s *Snapshot, now time.Time) (next *Snapshot, used []*x5
 		if err := checkExtended(s.Leaf, x.leaf); err != nil {
 			return s, nil, err
 		}
-		offered = concat([]*x509.Certificate{x.leaf}, offered)
+		offered = slices.Concat([]*x509.Certificate{x.leaf}, offered)
 	}
 	next, errChain := next.withChain(offered, now)
 	if x.leaf != nil {
@@ -168,7 +168,7 @@ func (s *Snapshot) hasExpired(c *x509.Certificate, now time.Time) bool {
 
 // inUse returns those of certs that s contains, each once, and its own certificate first.
 func (s *Snapshot) inUse(certs []*x509.Certificate) (used []*x509.Certificate) {
-	for _, c := range concat(s.chain, s.Trust.Authorities()) {
+	for _, c := range slices.Concat(s.chain, s.Trust.Authorities()) {
 		if contains(certs, c) && !contains(used, c) {
 			used = append(used, c)
 		}
@@ -192,7 +192,7 @@ func (s *Snapshot) withCAs(offered []*x509.Certificate, now time.Time) (*Snapsho
 	known, changed := s.CAs(), false
 	var problems []error
 	extend := func(certs []*x509.Certificate) []*x509.Certificate {
-		certs = concat(certs)
+		certs = slices.Clone(certs)
 		for i := range certs {
 			for _, c := range offered {
 				if old := certs[i]; !sameKey(c, old) || !c.NotAfter.After(old.NotAfter) {
@@ -209,12 +209,12 @@ func (s *Snapshot) withCAs(offered []*x509.Certificate, now time.Time) (*Snapsho
 	}
 	trust := *s.Trust
 	trust.anchors, trust.intermediates = extend(trust.anchors), extend(trust.intermediates)
-	chain := concat(s.chain[:1], extend(s.chain[1:]))
+	chain := slices.Concat(s.chain[:1], extend(s.chain[1:]))
 	if !changed {
-		return s, joinErrors(problems...)
+		return s, errors.Join(problems...)
 	}
 	trust.pool = poolOf(trust.anchors)
-	return newSnapshot(chain, s.key, &trust), joinErrors(problems...)
+	return newSnapshot(chain, s.key, &trust), errors.Join(problems...)
 }
 
 // extensionProblem returns why next may not replace old, a certificate of the same CA, or "". The
@@ -243,17 +243,17 @@ func (t *Trust) extensionProblem(old, next *x509.Certificate, known []*x509.Cert
 // by offered ones that expire later. Intermediates may differ in anything, because they are trusted
 // only through their signatures. If peers would reject the result, it returns s and the reason.
 func (s *Snapshot) withChain(offered []*x509.Certificate, now time.Time) (*Snapshot, error) {
-	chain := concat(s.chain)
+	chain := slices.Clone(s.chain)
 	for _, c := range offered {
 		if checkExtended(chain[0], c) == nil {
 			chain[0] = c
 		}
 	}
 	own := withoutRoot(s.Trust.Issuers(chain))
-	theirs := withoutRoot(s.Trust.Issuers(concat(chain[:1], offered, chain[1:])))
+	theirs := withoutRoot(s.Trust.Issuers(slices.Concat(chain[:1], offered, chain[1:])))
 	if len(own) > 0 && len(theirs) > 0 && firstExpiry(theirs).After(firstExpiry(own)) {
 		others := filter(chain[1:], func(old *x509.Certificate) bool { return !hasKey(theirs, old) })
-		if later := concat(chain[:1], theirs, others); s.Trust.Verify(later, now) == nil {
+		if later := slices.Concat(chain[:1], theirs, others); s.Trust.Verify(later, now) == nil {
 			chain = later
 		}
 	}

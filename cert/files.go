@@ -470,7 +470,7 @@ func (s *Snapshot) withListFile(p *part) (next *Snapshot, older, err error) {
 	}
 	lists, errDecode := decodeListFile(p.data)
 	next, err = s.WithLedger(lists)
-	return next, next.Trust.outdated(lists.Lists), joinErrors(errDecode, err)
+	return next, next.Trust.outdated(lists.Lists), errors.Join(errDecode, err)
 }
 
 // checkRevoked reports that the node's own certificate has been revoked.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -179,9 +180,9 @@ func (t *Trust) verifyList(list *List, intermediates []*x509.Certificate) ([]*x5
 	}
 	intermediates = filter(intermediates, func(c *x509.Certificate) bool { return checkAuthority(c) == nil })
 	for _, r := range t.Revocations() {
-		intermediates = concat(intermediates, r.Path)
+		intermediates = slices.Concat(intermediates, r.Path)
 	}
-	for _, ca := range concat(t.Authorities(), intermediates) {
+	for _, ca := range slices.Concat(t.Authorities(), intermediates) {
 		if !list.isFrom(ca) {
 			continue
 		}
@@ -198,7 +199,7 @@ func (t *Trust) verifyList(list *List, intermediates []*x509.Certificate) ([]*x5
 // pathOf returns the certificates from a CA to an anchor, or nil. It ignores their dates, because a
 // list can only take rights away, and only from the certificates that its own CA has issued.
 func (t *Trust) pathOf(ca *x509.Certificate, intermediates []*x509.Certificate) (path []*x509.Certificate) {
-	above := concat(t.Authorities(), intermediates)
+	above := slices.Concat(t.Authorities(), intermediates)
 	for range maxChain {
 		if path = append(path, ca); hasKey(t.anchors, ca) {
 			return path
@@ -250,9 +251,9 @@ func (s *Snapshot) WithLists(lists ...*x509.RevocationList) (*Snapshot, error) {
 // error joins the reasons why lists are rejected.
 func (s *Snapshot) WithLedger(l Ledger) (*Snapshot, error) {
 	var problems []error
-	l.Certs = concat(s.chain[1:], l.Certs)
+	l.Certs = slices.Concat(s.chain[1:], l.Certs)
 	next := s.withTrust(func(t *Trust) { problems = t.addLedger(l) })
-	return next, joinErrors(problems...)
+	return next, errors.Join(problems...)
 }
 
 // withRevocationsOf returns a Snapshot that also has the revocations of old, or s if it has them.

@@ -265,7 +265,7 @@ func (l *Live) extend(ctx context.Context, x extension) error {
 	var used, received []*x509.Certificate
 	err := l.update(func(s *Snapshot) (next *Snapshot, err error) {
 		if next, used, err = x.apply(s, time.Now()); len(used) > 0 {
-			l.received = next.inUse(concat(used, l.received))
+			l.received = next.inUse(slices.Concat(used, l.received))
 			received = l.received
 			l.logExtended(s, used)
 		}

@@ -60,11 +60,6 @@ func (e *failure) Error() string { return "cert: " + e.text() }
 func (e *failure) text() string  { return e.err.Error() }
 func (e *failure) Unwrap() error { return e.err }
 
-// joinErrors saves the 400 bytes of code that each inlined errors.Join takes.
-//
-//go:noinline
-func joinErrors(all ...error) error { return errors.Join(all...) }
-
 // Describe returns the text of an error without the name of this package at its beginning, for a message
 // that is evidently about certificates.
 func Describe(err error) string {

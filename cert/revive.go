@@ -2,6 +2,7 @@ package cert
 
 import (
 	"crypto/x509"
+	"errors"
 	"slices"
 	"time"
 
@@ -55,12 +56,12 @@ func (f *Files) Revive(extend func(expired *Snapshot) ([]*x509.Certificate, erro
 	if err != nil {
 		return err
 	}
-	x := extended{certs: next.inUse(concat(used, kept))}
+	x := extended{certs: next.inUse(slices.Concat(used, kept))}
 	x.putIn(p, nil)
 	for _, e := range x.edits {
 		if err := e.write(); err != nil {
 			if errKeep := writeExtended(f.Extended, x.certs); errKeep != nil {
-				return joinErrors(writeError(e.path, err), errKeep)
+				return errors.Join(writeError(e.path, err), errKeep)
 			}
 			break
 		}
@@ -73,7 +74,7 @@ func (s *Snapshot) withLatest(received []*x509.Certificate) *Snapshot {
 	s = s.withReceived(received, time.Now())
 	chain := slices.Clone(s.chain)
 	for _, c := range received {
-		if checkExtended(chain[0], c) == nil && len(s.Trust.Issuers(concat([]*x509.Certificate{c}, chain[1:]))) > 0 {
+		if checkExtended(chain[0], c) == nil && len(s.Trust.Issuers(slices.Concat([]*x509.Certificate{c}, chain[1:]))) > 0 {
 			chain[0] = c
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"crypto/x509"
 	"math/big"
 	"slices"
-
-	"kith/internal/smallsort"
 )
 
 // Revocations are the revocation lists of one CA that a Trust keeps. They must not be modified.
@@ -128,7 +126,7 @@ func (r *Revocations) merge(other *Revocations) *Revocations {
 			next.Lists, added = append(next.Lists, l), append(added, l)
 		}
 	}
-	smallsort.Stable(next.Lists, newerFirst)
+	slices.SortStableFunc(next.Lists, newerFirst)
 	next.dropRedundant(added)
 	if r != nil && slices.Equal(next.Lists, r.Lists) {
 		return r

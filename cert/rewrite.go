@@ -33,7 +33,7 @@ func (w *watcher) keep(used []*x509.Certificate) {
 	if len(used) == 0 {
 		return
 	}
-	received := concat(used, w.extended.certs)
+	received := slices.Concat(used, w.extended.certs)
 	w.extended = extended{certs: w.current.withReceived(received, time.Now()).inUse(received)}
 	w.check(true)
 	if next := w.current.withReceived(used, time.Now()); next != w.current { // another file is invalid
@@ -140,7 +140,7 @@ func (x *extended) save(f *Files, log *slog.Logger, now time.Time) {
 	if x.lost = writeExtended(f.Extended, x.certs); x.lost == nil {
 		log.Info("cannot write the renewed certificate to its file; it is kept in another one", "file", file, "err", err, "kept", f.Extended)
 	} else if !x.failed {
-		log.Warn(notKept, "file", file, "err", joinErrors(err, x.lost))
+		log.Warn(notKept, "file", file, "err", errors.Join(err, x.lost))
 	}
 	x.failed = true
 }

@@ -6,6 +6,7 @@ import (
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
+	"slices"
 	"strings"
 	"time"
 
@@ -187,7 +188,7 @@ func loadTrust(p *parts, failed *LoadError) *Trust {
 	}
 	if p.crl != nil {
 		chain, _ := DecodeCerts(p.cert.data) // load reports the error
-		lists.Certs = concat(lists.Certs, chain)
+		lists.Certs = slices.Concat(lists.Certs, chain)
 		failed.add(p.crl.name, trust.addLedger(lists)...)
 	}
 	return trust
@@ -238,9 +239,6 @@ func (e *LoadError) check(p *part, errDecode error) {
 	}
 }
 
-// add is not inlined, which saves 3 KB of code.
-//
-//go:noinline
 func (e *LoadError) add(file string, errs ...error) {
 	for _, err := range errs {
 		e.Problems = append(e.Problems, &FileError{File: file, Err: err})

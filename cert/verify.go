@@ -84,7 +84,7 @@ func NewTrust(authorities []*x509.Certificate, lists []*x509.RevocationList) (*T
 	}
 	t.pool = poolOf(t.anchors)
 	if problems = append(problems, t.addLedger(ledgerOf(lists...))...); len(problems) > 0 {
-		return nil, joinErrors(problems...)
+		return nil, errors.Join(problems...)
 	}
 	return t, nil
 }
@@ -117,9 +117,6 @@ func checkAuthority(ca *x509.Certificate) error {
 }
 
 // authorityKey identifies a CA by its name and key, because two may have the same name.
-// Inlining it would add 2 KB of code.
-//
-//go:noinline
 func authorityKey(ca *x509.Certificate) string {
 	return string(ca.RawSubject) + string(ca.RawSubjectPublicKeyInfo)
 }
@@ -127,13 +124,7 @@ func authorityKey(ca *x509.Certificate) string {
 // sameKey reports whether two certificates have the same authorityKey.
 func sameKey(a, b *x509.Certificate) bool { return authorityKey(a) == authorityKey(b) }
 
-// concat and filter return new slices. The generic functions of package slices would be inlined, with 400
-// bytes of code for each of the 30 calls.
-//
-//go:noinline
-func concat(parts ...[]*x509.Certificate) []*x509.Certificate { return slices.Concat(parts...) }
-
-//go:noinline
+// filter returns a new slice.
 func filter(certs []*x509.Certificate, keep func(*x509.Certificate) bool) (kept []*x509.Certificate) {
 	for _, c := range certs {
 		if keep(c) {
@@ -145,7 +136,7 @@ func filter(certs []*x509.Certificate, keep func(*x509.Certificate) bool) (kept 
 
 // Authorities returns the CAs that were given to NewTrust. The certificates must not be
 // modified.
-func (t *Trust) Authorities() []*x509.Certificate { return concat(t.anchors, t.intermediates) }
+func (t *Trust) Authorities() []*x509.Certificate { return slices.Concat(t.anchors, t.intermediates) }
 
 // Skipped returns the certificates in the file of the CAs that are ignored, and why. Nodes
 // with certificates from these CAs are rejected.
@@ -170,7 +161,7 @@ func (t *Trust) Verify(chain []*x509.Certificate, now time.Time) error {
 	for _, p := range t.Problems(chain, now) {
 		all = append(all, p)
 	}
-	return joinErrors(all...)
+	return errors.Join(all...)
 }
 
 // maxChain limits the certificates of a peer, because each costs the verification of a signature.
@@ -233,7 +224,7 @@ func (t *Trust) intermediatePool(chain []*x509.Certificate) *x509.CertPool {
 	if len(chain) == 1 && len(t.intermediates) == 0 {
 		return nil
 	}
-	return poolOf(concat(chain[1:], t.intermediates))
+	return poolOf(slices.Concat(chain[1:], t.intermediates))
 }
 
 func poolOf(certs []*x509.Certificate) *x509.CertPool {
@@ -257,7 +248,7 @@ func (t *Trust) walk(chain []*x509.Certificate) (path []*x509.Certificate, lost 
 		if bytes.Equal(child.RawSubject, child.RawIssuer) {
 			break
 		}
-		others := concat(chain[1:], t.intermediates)
+		others := slices.Concat(chain[1:], t.intermediates)
 		i := parent(child, others)
 		if i < 0 || contains(path, others[i]) {
 			break

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
 )
@@ -339,7 +338,7 @@ func (o *observedAddrs) expire(now time.Time) {
 func (o *observedAddrs) hosts(now time.Time) []string {
 	o.expire(now)
 	all := slices.Concat(o.mapped, o.outside(), o.own())
-	smallsort.Stable(all, func(a, b netip.AddrPort) int { return cmp.Compare(scope(a.Addr()), scope(b.Addr())) })
+	slices.SortStableFunc(all, func(a, b netip.AddrPort) int { return cmp.Compare(scope(a.Addr()), scope(b.Addr())) })
 	var hosts []string
 	for _, a := range all {
 		if !slices.Contains(hosts, a.String()) {
@@ -477,6 +476,6 @@ func (o *observedAddrs) ranked(addr func(*observation) netip.AddrPort, least int
 			all = append(all, a)
 		}
 	}
-	smallsort.Stable(all, func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(observers[b], observers[a]), a.Compare(b)) })
+	slices.SortStableFunc(all, func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(observers[b], observers[a]), a.Compare(b)) })
 	return all
 }

@@ -28,12 +28,8 @@ func (n *Node) History() History { return n.Status().History }
 
 // Deprecated: Use the field ClockOffset of [Node.Status].
 func (n *Node) ClockOffset() (ahead time.Duration, ok bool) {
-	// The linker keeps this method in every program, because sessions have one with the same name. A call of
-	// Status would make each of them 20 KB larger.
-	if r := n.latest(); r != nil {
-		if offset := r.clockOffset(); offset != nil {
-			return *offset, true
-		}
+	if offset := n.Status().ClockOffset; offset != nil {
+		return *offset, true
 	}
 	return 0, false
 }

@@ -12,7 +12,6 @@ import (
 	"kith/gossip"
 	"kith/internal/operr"
 	"kith/internal/safetext"
-	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -71,7 +70,7 @@ func (r *run) findName(name string) (node.ID, error) {
 			return node.ID{}, fmt.Errorf("%w: %q has left: %s", gossip.ErrUnknown, name, former.Why(former.Since))
 		}
 	}
-	smallsort.Stable(found, func(a, b gossip.Member) int {
+	slices.SortStableFunc(found, func(a, b gossip.Member) int {
 		return cmp.Or(cmp.Compare(rank(a.State), rank(b.State)), b.Since.Compare(a.Since))
 	})
 	switch {

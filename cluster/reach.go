@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"kith/gossip"
-	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
 )
@@ -232,7 +231,7 @@ func (c *reacher) sortLeases(members []gossip.Member) {
 		rtt[l.id] = l.lease.Peer().Stats().RTT
 	}
 	sortRelays(c.run.ref.ID, ids, rtt, users)
-	smallsort.Stable(c.relays, func(a, b *relayLease) int { return cmp.Compare(slices.Index(ids, a.id), slices.Index(ids, b.id)) })
+	slices.SortStableFunc(c.relays, func(a, b *relayLease) int { return cmp.Compare(slices.Index(ids, a.id), slices.Index(ids, b.id)) })
 }
 
 // sortRelays sorts relays by their round-trip times; 0 means unknown, and counts as near. Those that are
@@ -246,7 +245,7 @@ func sortRelays(of node.ID, relays []node.ID, rtt map[node.ID]time.Duration, use
 		}
 	}
 	farther := func(r node.ID) time.Duration { return max(rtt[r]-nearest, 0) / nearby }
-	smallsort.Stable(relays, func(a, b node.ID) int {
+	slices.SortStableFunc(relays, func(a, b node.ID) int {
 		return cmp.Or(cmp.Compare(farther(a), farther(b)), cmp.Compare(users[a], users[b]), cmp.Compare(mix(of, a), mix(of, b)))
 	})
 }

@@ -110,8 +110,6 @@ func (r *run) dialDirect(ctx context.Context, n *node.Node) {
 }
 
 // member returns a member whose State is Unknown if there is none.
-//
-//go:noinline // saves 3 KB in every program
 func (r *run) member(id node.ID) *gossip.Member {
 	m, _ := r.gossip.Member(id)
 	return &m

@@ -1,18 +1,17 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"kith/gossip"
-	"kith/internal/smallsort"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -123,6 +122,6 @@ func (r *run) clockOffset() *time.Duration {
 	if len(all) == 0 {
 		return nil
 	}
-	smallsort.Stable(all, cmp.Compare)
+	slices.Sort(all)
 	return &all[len(all)/2]
 }

@@ -136,16 +136,16 @@ func peersToKeep(self node.ID, members []gossip.Member, before []*node.Node) []*
 		hash [sha256.Size]byte
 		node *node.Node
 	}
-	var alive []*peer // pointers, because each type of value to sort adds 15 KB to programs
+	var alive []peer
 	known := map[node.ID]bool{self: true}
 	for i := range members {
 		m := &members[i]
 		if m.State == gossip.Alive && !m.Self && len(m.Addresses) > 0 {
-			alive = append(alive, &peer{sha256.Sum256(append(self[:], m.ID[:]...)), &node.Node{ID: m.ID, Hosts: m.Addresses}})
+			alive = append(alive, peer{sha256.Sum256(append(self[:], m.ID[:]...)), &node.Node{ID: m.ID, Hosts: m.Addresses}})
 		}
 		known[m.ID] = known[m.ID] || m.State == gossip.Alive || m.State == gossip.Left
 	}
-	slices.SortFunc(alive, func(a, b *peer) int { return bytes.Compare(a.hash[:], b.hash[:]) })
+	slices.SortFunc(alive, func(a, b peer) int { return bytes.Compare(a.hash[:], b.hash[:]) })
 	var all []*node.Node
 	for _, p := range alive {
 		all = append(all, p.node)

@@ -19,7 +19,6 @@ import (
 	"kith/gossip/internal/machine"
 	"kith/gossip/internal/phi"
 	"kith/gossip/internal/wire"
-	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
 )
@@ -314,7 +313,7 @@ func (g *Gossip) SetRoots(roots []string) error {
 
 func sortedPorts(list []Port) []Port {
 	list = append([]Port(nil), list...)
-	smallsort.Stable(list, func(a, b Port) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortStableFunc(list, func(a, b Port) int { return cmp.Compare(a.Number, b.Number) })
 	return list
 }
 

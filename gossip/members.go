@@ -268,7 +268,6 @@ func (g *Gossip) Resolve(_ context.Context, id node.ID) (*node.Node, error) {
 	return nodeOf(rec), nil
 }
 
-//go:noinline // saves 1 KB in every program
 func nodeOf(rec *wire.Record) *node.Node {
 	return &node.Node{ID: rec.ID, Hosts: slices.Clone(rec.Addresses)}
 }

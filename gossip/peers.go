@@ -265,7 +265,6 @@ func (e *engine) largestLocked() (largest *link) {
 	return largest
 }
 
-//go:noinline // saves 1 KB in every program
 func (e *engine) takeOldestLocked(l *link) message {
 	m := l.queue[0]
 	l.queue[0] = message{}
@@ -520,8 +519,6 @@ func (e *engine) updateNeighboursLocked() {
 
 // returnLeaseLocked takes the lease from l. It is released after unlocking, because that calls the
 // Dialer.
-//
-//go:noinline // saves 1 KB in every program
 func (e *engine) returnLeaseLocked(l *link) {
 	if l.lease != nil {
 		e.unusedLeases = append(e.unusedLeases, l.lease)

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"kith/internal/dialrace"
-	"kith/internal/smallsort"
 	"kith/node"
 	"kith/p2p"
 )
@@ -89,7 +89,7 @@ func (t *Transport) dial(ctx context.Context, n *node.Node, punch bool) (p2p.Ses
 // sortByText makes the text of an error independent of the order in which addresses have failed, or in
 // which a name server returns them.
 func sortByText(errs []error) {
-	smallsort.Stable(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	slices.SortStableFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 }
 
 // A dialler makes a session with one node.

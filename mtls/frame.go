@@ -123,8 +123,6 @@ func appendFrame(b []byte, k kind, payload ...[]byte) []byte {
 
 // breach returns the error for a peer that violates the protocol. The session sends it to the peer
 // and closes.
-//
-//go:noinline // saves 3 KB in every program
 func breach(format string, args ...any) error {
 	return &p2p.DisconnectError{Reason: p2p.DiscProtocolError, Text: fmt.Sprintf(format, args...)}
 }

@@ -193,7 +193,6 @@ func (h *hello) append(b []byte) []byte {
 	return b
 }
 
-//go:noinline // saves 4 KB in every program
 func appendField(b []byte, tag byte, values ...[]byte) []byte {
 	n := 0
 	for _, v := range values {

@@ -158,8 +158,6 @@ func prefixes(addrs []net.Addr) (list networks) {
 }
 
 // contain reports whether one of the networks has all the addresses. No router is then between them.
-//
-//go:noinline // saves 1 KB in every program
 func (n networks) contain(ips ...netip.Addr) bool {
 	return slices.ContainsFunc(n, func(p netip.Prefix) bool {
 		for _, ip := range ips {

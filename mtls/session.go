@@ -285,13 +285,5 @@ func (s *session) connError(err error) error {
 // passes. Closing a connection with unread data would reset it, and the peer would lose our last
 // frame.
 func drain(conn io.Reader) {
-	// io.Copy would link the splice and sendfile code of os and net, 40 KB, into every program.
-	buf := make([]byte, 8<<10)
-	for left := 1 << 20; left > 0; {
-		n, err := conn.Read(buf[:min(left, len(buf))])
-		if err != nil {
-			return
-		}
-		left -= n
-	}
+	_, _ = io.CopyN(io.Discard, conn, 1<<20) // an error is the usual end
 }

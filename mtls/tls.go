@@ -26,8 +26,6 @@ const alpn = "kith/1"
 
 // Session tickets are off, so that every session begins with a check of both certificates. There is
 // no early data.
-//
-//go:noinline // saves 2 KB in every program
 func baseTLS(now *cert.Snapshot) *tls.Config {
 	return &tls.Config{
 		MinVersion:                  tls.VersionTLS13,

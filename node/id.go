@@ -49,8 +49,6 @@ func (id ID) String() string { return base58.Encode(id[:]) }
 
 // Short returns the first eight characters of String, for logs and errors. For nodes of open
 // networks use Node.Short or Scheme.Short.
-//
-//go:noinline // saves 3 KB in every program
 func (id ID) Short() string { return id.String()[:8] }
 
 // Hex returns the ID as 64 hexadecimal digits.

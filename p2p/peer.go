@@ -168,8 +168,6 @@ func (p *Peer) running() []Protocol {
 func (p *Peer) Session() Session { return p.get().session }
 
 // Relay returns the node through which the session runs, or zero if it is direct.
-//
-//go:noinline // saves 2 KB in every program
 func (p *Peer) Relay() node.ID { return p.Stats().Relay }
 
 // DirectErr returns why the last direct dial of a relayed peer has failed; nil if none has.

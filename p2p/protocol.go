@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"kith/internal/smallsort"
 	"kith/node"
 )
 
@@ -101,7 +100,7 @@ func caps(protos []Protocol) []Cap {
 	for i := range protos {
 		out[i] = protos[i].Cap()
 	}
-	smallsort.Stable(out, Cap.Compare)
+	slices.SortStableFunc(out, Cap.Compare)
 	return out
 }
 

@@ -2,10 +2,10 @@ package port
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 
-	"kith/internal/smallsort"
 	"kith/node"
 )
 
@@ -30,7 +30,7 @@ func (m *Mux) Callers(number uint16) []Caller {
 		return nil
 	}
 	all := s.callers.list()
-	smallsort.Stable(all, func(a, b Caller) int { return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Name, b.Name)) })
+	slices.SortStableFunc(all, func(a, b Caller) int { return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Name, b.Name)) })
 	return all
 }
 

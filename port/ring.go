@@ -26,7 +26,6 @@ func (r *ring[T]) pushFront(v T) {
 	r.count++
 }
 
-//go:noinline // saves 3 KB in every program
 func (r *ring[T]) grow() {
 	items := make([]T, max(8, 2*len(r.items)))
 	n := copy(items, r.items[r.head:])

@@ -40,7 +40,6 @@ var layers = map[string]int{
 	"kith/internal/secret":         0,
 	"kith/internal/seeded":         0,
 	"kith/internal/tier":           0,
-	"kith/internal/smallsort":      0,
 	"kith/internal/sockerr":        0,
 	"kith/internal/textfile":       0,
 	"kith/internal/timetext":       0,

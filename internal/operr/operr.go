@@ -62,10 +62,7 @@ func join(op string, err error) string {
 	return op + ": " + Text(err)
 }
 
-// Text is err.Error, except for errors of the standard library whose texts mean nothing to most users. Copies
-// of it in its callers would add 1 KB to every cluster program.
-//
-//go:noinline
+// Text is err.Error, except for errors of the standard library whose texts mean nothing to most users.
 func Text(err error) string {
 	switch err {
 	case context.DeadlineExceeded:

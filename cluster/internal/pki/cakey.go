@@ -11,13 +11,13 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"kith/cert"
 	"kith/internal/deadline"
 	"kith/internal/secret"
-	"kith/internal/smallsort"
 	"kith/internal/textfile"
 )
 
@@ -63,7 +63,7 @@ func latestFirst(s *cert.Snapshot, now time.Time) (all []*x509.Certificate) {
 			all = append(all, c)
 		}
 	}
-	smallsort.Stable(all, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) })
+	slices.SortStableFunc(all, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) })
 	return all
 }
 

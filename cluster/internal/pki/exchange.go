@@ -105,14 +105,10 @@ type exchangePeer struct {
 	answer  *digest
 }
 
-// newExchange and protocol are not inlined, which saves 2 KB of code.
-//
-//go:noinline
 func newExchange(c catalog) *exchange {
 	return &exchange{catalog: c, wake: make(chan struct{}, 1), peers: make(map[*exchangePeer]bool)}
 }
 
-//go:noinline
 func (x *exchange) protocol(name string, version uint) p2p.Protocol {
 	return p2p.Protocol{
 		Name: name, Version: version, Length: 3, MaxMessage: maxPart,

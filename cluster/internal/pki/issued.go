@@ -1,7 +1,6 @@
 package pki
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/atomicfile"
 	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
@@ -212,8 +212,7 @@ func (s *Issued) readSource() error {
 	return err
 }
 
-// save appends the new certificates to Path. It begins a new line, in case the last write was cut off.
-// atomicfile.Append would add 5 KB of code to every cluster program.
+// save appends the new certificates to Path.
 func (s *Issued) save() error {
 	s.mu.Lock()
 	data := s.unsaved
@@ -221,18 +220,8 @@ func (s *Issued) save() error {
 	if len(data) == 0 {
 		return nil
 	}
-	file, err := os.OpenFile(s.Path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
-	before, err := file.Stat()
-	if err == nil {
-		if _, err = file.Write(append([]byte{'\n'}, data...)); err != nil {
-			_ = os.Truncate(s.Path, before.Size()) // or kith certs revoke would always warn of a damaged certificate
-		}
-	}
-	if err = cmp.Or(err, file.Sync(), file.Close()); err != nil {
-		return err
+	if err := atomicfile.Append(s.Path, data, 0o644); err != nil {
+		return &fs.PathError{Op: "write", Path: s.Path, Err: err}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,6 @@ import (
 	"slices"
 	"time"
 
-	"kith/internal/smallsort"
 	"kith/node"
 )
 
@@ -90,7 +89,7 @@ var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dea
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []*Problem) {
-	smallsort.Stable(all, func(a, b *Problem) int {
+	slices.SortStableFunc(all, func(a, b *Problem) int {
 		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(slices.Index(rank, a.Kind), slices.Index(rank, b.Kind)),
 			b.Since.Compare(a.Since), cmp.Compare(a.Title, b.Title))
 	})

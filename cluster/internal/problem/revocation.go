@@ -11,7 +11,6 @@ import (
 	"kith/cluster/internal/pki"
 	"kith/gossip"
 	"kith/internal/safetext"
-	"kith/internal/smallsort"
 	"kith/node"
 )
 
@@ -90,7 +89,7 @@ func (t *Tracker) gaps(v *View) (all []*Problem) {
 		}
 	}
 	for text, members := range groups {
-		smallsort.Stable(members, func(a, b *gossip.Member) int { return strings.Compare(nameOf(a), nameOf(b)) })
+		slices.SortStableFunc(members, func(a, b *gossip.Member) int { return strings.Compare(nameOf(a), nameOf(b)) })
 		p := &Problem{Kind: Revocation, Since: v.Now, Title: fmt.Sprintf(text[0], names(members)), Why: text[1], Members: refs(members)}
 		for _, ref := range p.Members {
 			if at := since(text, ref); at.Before(p.Since) {

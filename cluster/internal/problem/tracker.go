@@ -81,16 +81,11 @@ func (t *Tracker) Update(v *View) []*Problem {
 }
 
 // warn adds a warning to all, whose title also names its condition.
-//
-//go:noinline
 func (t *Tracker) warn(all []*Problem, v *View, kind Kind, title, why string, do ...Action) []*Problem {
 	return append(all, &Problem{Kind: kind, Since: t.since(title, v.Now), Title: title, Why: why, Do: do})
 }
 
-// since returns when a condition has begun, which is now unless it held in the last View. Inlining it
-// and warn would add 7 KB of code.
-//
-//go:noinline
+// since returns when a condition has begun, which is now unless it held in the last View.
 func (t *Tracker) since(condition string, now time.Time) time.Time {
 	if at, ok := t.before[condition]; ok {
 		now = at

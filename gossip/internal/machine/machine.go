@@ -300,9 +300,6 @@ func (m *Machine) dispatch(now time.Duration, p peer, kind wire.Kind, b []byte) 
 	return nil // a message kind of a later version
 }
 
-// Inlined at its 40 calls, send would add 16 KB to a program.
-//
-//go:noinline
 func (m *Machine) send(to node.ID, kind wire.Kind, payload []byte) {
 	m.out = append(m.out, wire.Send{To: to, Kind: kind, Payload: payload})
 }

@@ -272,8 +272,6 @@ const flushEvery = 50 * time.Millisecond
 
 // forward queues what is new about r for the observers of this node. The queue has rows, not
 // messages: a row that changes twice is sent once, and the queue is never longer than the table.
-//
-//go:noinline // saves 3 KB in every program
 func (m *Machine) forward(now time.Duration, r *row, what uint8, from uint64) {
 	if r.pending == 0 {
 		m.unsent = append(m.unsent, r)
@@ -455,8 +453,6 @@ const (
 const maxActions = 4096
 
 // mayRepeat records an action, and reports whether the last one like it was long enough ago.
-//
-//go:noinline // saves 3 KB in every program
 func (m *Machine) mayRepeat(now, every time.Duration, a action) bool {
 	if at, ok := m.done[a]; ok && now-at < every {
 		return false

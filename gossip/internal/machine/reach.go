@@ -98,8 +98,6 @@ func (m *Machine) peers() (list []*row) {
 }
 
 // relaysOf returns the living members that relay for r, except this node.
-//
-//go:noinline // saves 1 KB in every program
 func (m *Machine) relaysOf(r *row) (list []*row) {
 	for _, short := range r.rec.Relays {
 		if o := m.rows[short]; o != nil && o != m.self && o != r && o.status == wire.Alive && o.rec.Reach&wire.ReachRelay != 0 {

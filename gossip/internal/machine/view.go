@@ -232,9 +232,6 @@ func (m *Machine) event(now time.Duration, kind event.Kind, r *row) {
 	m.emit(m.eventAbout(now, kind, r))
 }
 
-// Inlined, emit would add 5 KB to a program.
-//
-//go:noinline
 func (m *Machine) emit(e event.Event) {
 	m.version++
 	m.events = append(m.events, e)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kith/gossip/internal/wire"
-	"kith/internal/smallsort"
 )
 
 // A voteSet has the votes against one member in its current state. It is deleted when the state
@@ -200,7 +199,7 @@ func (m *Machine) decide(now time.Duration, r *row, p float64) {
 // verdict returns a verdict with the strongest votes: those of more than half of the observers and
 // one. The spare vote is for readers whose tables do not accept one of the voters.
 func (c *tally) verdict(r *row) *wire.Verdict {
-	smallsort.Stable(c.votes, func(a, b receivedVote) int { return cmp.Compare(b.vote.Phi, a.vote.Phi) })
+	slices.SortStableFunc(c.votes, func(a, b receivedVote) int { return cmp.Compare(b.vote.Phi, a.vote.Phi) })
 	v := &wire.Verdict{Short: r.short(), Generation: r.rec.Generation, Incarnation: r.inc}
 	for _, w := range c.votes[:min(len(c.votes), K/2+2)] {
 		v.Votes = append(v.Votes, wire.Ballot{Observer: w.voter.short(), Phi: w.vote.Phi, Hard: w.vote.Hard, Signature: w.vote.Signature})

@@ -14,7 +14,6 @@ type Error struct {
 
 func (e *Error) Error() string { return "gossip: parse " + e.What + ": " + e.Reason }
 
-//go:noinline // saves 5 KB in every program
 func bad(what, format string, args ...any) error {
 	return &Error{what, fmt.Sprintf(format, args...)}
 }
@@ -38,7 +37,6 @@ func (c *cursor) take(n int) []byte {
 	return out
 }
 
-//go:noinline // saves 2 KB in every program
 func (c *cursor) u8() uint8 {
 	if b := c.take(1); b != nil {
 		return b[0]
@@ -46,7 +44,6 @@ func (c *cursor) u8() uint8 {
 	return 0
 }
 
-//go:noinline // saves 2 KB in every program
 func (c *cursor) u16() uint16 {
 	if b := c.take(2); b != nil {
 		return binary.BigEndian.Uint16(b)
@@ -54,7 +51,6 @@ func (c *cursor) u16() uint16 {
 	return 0
 }
 
-//go:noinline // saves 3 KB in every program
 func (c *cursor) u32() uint32 {
 	if b := c.take(4); b != nil {
 		return binary.BigEndian.Uint32(b)
@@ -62,7 +58,6 @@ func (c *cursor) u32() uint32 {
 	return 0
 }
 
-//go:noinline // saves 5 KB in every program
 func (c *cursor) u64() uint64 {
 	if b := c.take(8); b != nil {
 		return binary.BigEndian.Uint64(b)
@@ -93,7 +88,6 @@ func (c *cursor) signature() []byte {
 	return v
 }
 
-//go:noinline // saves 3 KB in every program
 func (c *cursor) done(what string) error {
 	if c.short {
 		return bad(what, "too short")
@@ -127,7 +121,6 @@ func (c *cursor) digests() []Digest {
 
 var be = binary.BigEndian
 
-//go:noinline // saves 1 KB in every program
 func appendSized(b, v []byte) []byte { return append(append(b, byte(len(v))), v...) }
 
 func appendShorts(b []byte, list []uint64) []byte {

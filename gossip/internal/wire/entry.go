@@ -45,9 +45,7 @@ func (e Entry) Size() int {
 	return 1 + binary.PutUvarint(b[:], uint64(len(e.Body))) + len(e.Body)
 }
 
-// AppendEntries appends a list to b. Inlined, it would add 8 KB to a program.
-//
-//go:noinline
+// AppendEntries appends a list to b.
 func AppendEntries(b []byte, list []Entry) []byte {
 	for _, e := range list {
 		b = append(binary.AppendUvarint(append(b, byte(e.Kind)), uint64(len(e.Body))), e.Body...)

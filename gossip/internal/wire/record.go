@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"kith/cert"
-	"kith/internal/smallsort"
 	"kith/node"
 )
 
@@ -206,9 +205,6 @@ func CheckMeta(key string, value []byte) error {
 	return nil
 }
 
-// Inlined, appendField would add 6 KB to a program.
-//
-//go:noinline
 func appendField(b []byte, tag byte, value ...[]byte) []byte {
 	n := 0
 	for _, v := range value {
@@ -326,7 +322,7 @@ func parseRecord(c cursor) (*Record, error) {
 			return nil, err
 		}
 	}
-	smallsort.Stable(r.Ports, func(a, b Port) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortStableFunc(r.Ports, func(a, b Port) int { return cmp.Compare(a.Number, b.Number) })
 	return r, r.Check()
 }
 
