@@ -35,7 +35,7 @@
 //	join.go          finds the first members
 //	invitations.go   creates, lists and cancels invitations at a signer
 //	tokenaddress.go  the addresses in their tokens
-//	joins.go         the part of invitations that every program links
+//	joins.go         accepts new machines, and passes their requests on
 //	joiner.go        gets a certificate with an invitation
 //	joinerror.go     why that has failed
 //	configjoin.go    does the same for a configuration
@@ -62,7 +62,6 @@
 //	path.go          whether a session is direct, and why not
 //	callers.go       which members call a port
 //	seedcheck.go     examines the seeds without joining
-//	topicstatus.go   topics in the status and the problems
 //	restarts.go      counts the restarts of scripts
 //	deprecated.go    the methods that Status replaces
 //

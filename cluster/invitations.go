@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"kith/cluster/internal/pki"
-	"kith/cluster/internal/problem"
 	"kith/gossip"
 	"kith/internal/invite"
 	"kith/internal/operr"
@@ -35,7 +34,6 @@ type Invitations struct {
 
 	// These are protected by node.mu.
 	run     *run // to which the handle is attached
-	desk    *pki.Desk
 	looping bool
 }
 
@@ -131,72 +129,63 @@ var (
 	ErrNoJoinAddress error = &operr.Error{Op: "cluster", Err: errors.New("no member that accepts joins has an address")}
 )
 
-// invitationHooks is the part of invitations that every node has. It refers to the rest only through
-// functions, which are nil until Node.Invitations is called, so that other programs do not link it.
-type invitationHooks struct {
-	handle   any
-	renewOwn func() error
-	attach   func(r *run, started bool) // needs Node.mu
-}
-
 // Invitations returns the handle for invitations, before Start or later. Only members whose programs have called
 // it accept new machines, and only such signers issue certificates to them. [Join] and [Config.Node] call it.
 // It opens nothing until a signer has created an invitation or has set RenewExpired.
 func (n *Node) Invitations() *Invitations {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	v, exists := n.invitations.handle.(*Invitations)
-	if !exists {
-		v = &Invitations{node: n}
-		n.invitations = invitationHooks{v, v.RenewOwn, v.attachLocked}
+	if n.invitations == nil {
+		n.invitations = &Invitations{node: n}
 		if n.state == running {
-			v.attachLocked(n.run, true)
+			n.invitations.attachLocked(n.run, true)
 		}
 	}
-	return v
+	return n.invitations
 }
 
 // assembleWithInvitations is assemble, with the two steps that invitations add before the server starts.
 func (n *Node) assembleWithInvitations(r *run) error {
 	n.mu.Lock()
-	hooks := n.invitations
+	v := n.invitations
 	n.mu.Unlock()
-	if hooks.handle == nil {
+	if v == nil {
 		return n.assemble(r)
 	}
-	err := hooks.renewOwn()
-	if err == nil {
-		err = n.assemble(r)
+	if err := v.RenewOwn(); err != nil {
+		return err
 	}
-	if err == nil {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		hooks.attach(r, false)
+	if err := n.assemble(r); err != nil {
+		return err
 	}
-	return err
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	v.attachLocked(r, false)
+	return nil
 }
 
 // attachLocked prepares a run, unless that is done already, and starts the Desk once the run has started.
 func (v *Invitations) attachLocked(r *run, started bool) {
 	if v.run != r {
-		v.run, v.desk, v.looping = r, nil, false
+		v.run, v.looping = r, false
 		var issuer invite.Issuer
 		if r.issued != nil {
-			v.desk = r.newDesk(v.RenewExpired)
-			issuer = v.desk
+			desk := r.newDesk(v.RenewExpired)
+			r.desk.Store(desk)
+			issuer = desk
 		} else if v.RenewExpired > 0 {
 			r.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
 		}
 		r.serveJoins(issuer, v.NoJoins)
 	}
-	if desk := v.desk; started && desk != nil && !v.looping {
+	if desk := r.desk.Load(); started && desk != nil && !v.looping {
 		v.looping = true
 		r.loops.Go(func() { desk.Loop(r.ctx) })
 	}
 }
 
 func (r *run) newDesk(renewExpired time.Duration) *pki.Desk {
-	d := &pki.Desk{Issued: r.issued, Spare: beside(r.node.StateFile, ".invited"), RenewExpired: renewExpired, Members: r.gossip.Members}
+	d := &pki.Desk{Issued: r.issued, Spare: beside(r.node.statePath(), ".invited"), RenewExpired: renewExpired, Members: r.gossip.Members}
 	d.Announce = func() {
 		if r.gossip.Self().AnswersJoins {
 			return
@@ -206,7 +195,6 @@ func (r *run) newDesk(renewExpired time.Duration) *pki.Desk {
 		}
 	}
 	d.Init()
-	r.invitationProblems.Store(func(now time.Time) []*problem.Problem { return problem.Invitations(d.Ending(now), now) })
 	return d
 }
 
@@ -237,15 +225,14 @@ func (v *Invitations) signer(change bool) (*run, *pki.Desk, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	v.node.mu.Lock()
-	defer v.node.mu.Unlock()
+	desk := r.desk.Load()
 	switch {
-	case v.desk == nil:
+	case desk == nil:
 		return nil, nil, ErrNotSigner
-	case change && r.node.StateFile == "":
+	case change && r.node.statePath() == "":
 		return nil, nil, operr.New("a signer needs a StateFile, or it would forget a cancellation", ErrNotSigner)
 	}
-	return r, v.desk, nil
+	return r, desk, nil
 }
 
 // Create makes an invitation, and returns when it is on the disk. A node that is still joining its cluster
@@ -265,7 +252,7 @@ func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*
 	if err != nil {
 		return nil, err
 	}
-	joining, cancel := context.WithTimeout(ctx, r.node.DialTimeout)
+	joining, cancel := context.WithTimeout(ctx, r.node.dialTimeout())
 	defer cancel()
 	_ = v.node.AwaitJoin(joining) // a signer can invite while its seeds are down
 	if err := ctx.Err(); err != nil {

@@ -10,11 +10,10 @@ import (
 	"kith/p2p"
 )
 
-// joins is the part of invitations that every run has. It refers to the rest only through a function, so that
-// a program that never calls Node.Invitations does not link it.
+// joins is how a run takes part in invitations, which begins when its program calls Node.Invitations.
 type joins struct {
-	served chan struct{} // closed when run is set; nil if the node cannot take part
-	run    func(*p2p.Peer, p2p.MsgReadWriter) error
+	served chan struct{} // closed when member is set; nil if the node cannot take part
+	member *enroll.Member
 }
 
 // joinProtocol is offered on every session, because Node.Invitations may be called after Start. Until then the
@@ -23,7 +22,7 @@ func (r *run) joinProtocol() []p2p.Protocol {
 	offer := r.unlessCustom(enroll.Protocol(func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 		select {
 		case <-r.joins.served:
-			return r.joins.run(peer, rw)
+			return r.joins.member.Run(peer, rw)
 		case <-peer.Done():
 			return peer.Err()
 		}
@@ -46,9 +45,9 @@ func (r *run) serveJoins(issuer invite.Issuer, noJoins bool) {
 	if issuer != nil {
 		m.CA = r.signer.CA
 	}
-	r.joins.run = m.Run
+	r.joins.member = m
 	close(r.joins.served)
-	hosts := func() []string { return slices.Concat(r.gossip.Seeds, knownHosts(r.node.StateFile)) }
+	hosts := func() []string { return slices.Concat(r.gossip.Seeds, knownHosts(r.node.statePath())) }
 	r.loops.Go(func() { m.Return(r.ctx, r.certs, r.mtls.Network, hosts) })
 	if noJoins || r.mtls.NoTCP || r.server.ListenAddr == "" {
 		return

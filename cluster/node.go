@@ -159,15 +159,13 @@ type Node struct {
 	restarts scriptRestarts
 	caKeyErr error // see Config.CAKeyErr
 
-	topicStats, topicLosses atomic.Value // see topicstatus.go
-
 	mu          sync.Mutex // protects the fields below; never held while waiting
 	state       state
 	handlers    map[uint16]handler  // by port number
 	allowed     map[uint16][]string // by SetAllow
 	services    map[string]*Service
 	topics      topics
-	invitations invitationHooks
+	invitations *Invitations  // nil until Invitations is called
 	mux         *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed
 	run         *run          // stays set after Close, for methods that only read
 	ready       chan struct{} // closed when Start returns
@@ -213,32 +211,9 @@ var (
 	ErrSuperseded = errors.New("cluster: superseded by a newer generation with the same key")
 )
 
-// nodeFields are the fields of a Node that its run reads. The run has no pointer to the Node, because
-// it is reachable from values of interface types: the linker would keep Node.DialContext, whose name
-// is that of a method of mtls.Network, in programs that open no connections.
-type nodeFields struct {
-	CA, Cert    string
-	CAKey       string
-	StateFile   string // "" if there is none
-	Advertise   []string
-	NAT         p2p.NAT
-	NoRelay     bool
-	Protocols   []p2p.Protocol
-	DialTimeout time.Duration // never 0
-
-	topicLosses *atomic.Value
-}
-
-func (n *Node) fields() nodeFields {
-	return nodeFields{
-		CA: n.CA, Cert: n.Cert, Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay, Protocols: n.Protocols,
-		DialTimeout: n.dialTimeout(), CAKey: n.CAKey, StateFile: n.statePath(), topicLosses: &n.topicLosses,
-	}
-}
-
 // A run is everything that exists from Start to Close.
 type run struct {
-	node   nodeFields
+	node   *Node
 	ref    node.Ref
 	name   string
 	log    *slog.Logger
@@ -268,11 +243,11 @@ type run struct {
 	review      chan struct{} // see reviewReach
 	history     recorder
 	problems    problemTracker
-	// invitationProblems has a problemsFunc at a signer whose program has called Node.Invitations.
-	invitationProblems atomic.Value
-	ctx                context.Context // is cancelled when the run stops
-	stop               context.CancelFunc
-	loops              sync.WaitGroup
+	// desk is nil except at a signer whose program has called Node.Invitations.
+	desk  atomic.Pointer[pki.Desk]
+	ctx   context.Context // is cancelled when the run stops
+	stop  context.CancelFunc
+	loops sync.WaitGroup
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	observed  observedAddrs
@@ -317,8 +292,8 @@ func (n *Node) Start() error {
 	}
 	if n.state == starting {
 		n.state = running
-		if n.invitations.handle != nil {
-			n.invitations.attach(r, true)
+		if n.invitations != nil {
+			n.invitations.attachLocked(r, true)
 		}
 	}
 	return nil
@@ -329,7 +304,7 @@ func (n *Node) begin() (*run, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	r := &run{node: n.fields(), log: cmp.Or(n.Logger, slog.Default()), review: make(chan struct{}, 1)}
+	r := &run{node: n, log: cmp.Or(n.Logger, slog.Default()), review: make(chan struct{}, 1)}
 	r.newcomers, r.dialling = make(map[node.ID]time.Time), make(map[node.ID]chan struct{})
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	err := n.assembleWithInvitations(r)

@@ -137,11 +137,11 @@ func (r *run) view(now time.Time) *problem.View {
 	if r.signer != nil {
 		v.CAKeyErr = r.signer.Err()
 	}
-	if losses, ok := r.node.topicLosses.Load().(problemsFunc); ok {
-		v.Losses = losses(now)
+	if hub := r.node.topics.hub.Load(); hub != nil {
+		v.Topics = hub.Stats()
 	}
-	if ending, ok := r.invitationProblems.Load().(problemsFunc); ok {
-		v.Invitations = ending(now)
+	if desk := r.desk.Load(); desk != nil {
+		v.EndingInvitations = desk.Ending(now)
 	}
 	if r.renewal != nil {
 		v.RenewalErr = r.renewal.Err()

@@ -287,7 +287,7 @@ func (c *reacher) candidates(members []gossip.Member) (ids []node.ID) {
 
 // leaseRelay returns nil if there is no direct session with the member.
 func (r *run) leaseRelay(id node.ID) *relayLease {
-	ctx, cancel := context.WithTimeout(r.ctx, r.node.DialTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.node.dialTimeout())
 	defer cancel()
 	lease, err := r.server.DialDirect(ctx, &node.Node{ID: id})
 	if err != nil {
@@ -327,7 +327,7 @@ func (r *run) openDatagrams(l *relayLease) {
 	if datagrams == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, r.node.DialTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.node.dialTimeout())
 	defer cancel()
 	if err := datagrams.OpenDatagrams(ctx); err != nil {
 		r.log.Debug("no UDP to a relay", "peer", l.id.Short(), "err", err)

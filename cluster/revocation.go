@@ -29,7 +29,7 @@ func (r *run) revocationProtocols() (all []p2p.Protocol) {
 	if r.certs == nil {
 		return nil
 	}
-	lists := pki.NewLists(r.certs, beside(r.node.StateFile, ".crl"), r.log)
+	lists := pki.NewLists(r.certs, beside(r.node.statePath(), ".crl"), r.log)
 	for _, p := range lists.Protocols() {
 		all = append(all, r.unlessCustom(p)...)
 	}
@@ -42,7 +42,7 @@ func (r *run) revocationProtocols() (all []p2p.Protocol) {
 	}
 	r.issued = &pki.Issued{
 		CA: r.signer.CA, Lists: lists, Members: r.changedCertificates(), Log: r.log,
-		Source: filepath.Join(filepath.Dir(r.node.CAKey), "issued.pem"), Path: beside(r.node.StateFile, ".issued"),
+		Source: filepath.Join(filepath.Dir(r.node.CAKey), "issued.pem"), Path: beside(r.node.statePath(), ".issued"),
 	}
 	r.signer.Renewed = r.issued.Add
 	return append(all, r.unlessCustom(r.issued.Protocol())...)

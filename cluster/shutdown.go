@@ -50,12 +50,12 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // flushTopics waits until the subscribers have acknowledged what this node has published, for as long as one of the
 // missing ones has a session. A node that has left never learns that the others have failed, and cannot join.
 func (n *Node) flushTopics(ctx context.Context, r *run) error {
-	hub := n.topicHub()
+	hub := n.topics.hub.Load()
 	if hub == nil {
 		return nil
 	}
 	for {
-		round, cancel := context.WithTimeout(ctx, r.node.DialTimeout)
+		round, cancel := context.WithTimeout(ctx, r.node.dialTimeout())
 		err := hub.Flush(round)
 		cancel()
 		missing, ok := errors.AsType[*topic.FlushError](err)

@@ -67,8 +67,8 @@ type Status struct {
 func (n *Node) Status() Status {
 	s := Status{Time: time.Now(), Problems: n.Problems(), Ports: n.Ports(), ListNumber: new(big.Int), ScriptRestarts: n.restarts.counts()}
 	s.NotReady = n.readiness(s.Problems)
-	if stats, ok := n.topicStats.Load().(topicStatsFunc); ok {
-		s.Topics, s.TopicTotals = stats()
+	if hub := n.topics.hub.Load(); hub != nil {
+		s.Topics, s.TopicTotals = hub.Stats(), hub.Totals()
 	}
 	r := n.latest()
 	if r == nil {

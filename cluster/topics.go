@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"kith/gossip"
 	"kith/internal/wildcard"
@@ -16,18 +17,11 @@ import (
 	"kith/topic"
 )
 
-// topics is the part of publish and subscribe that every node has. It refers to the hub only through an
-// interface, so that a program that never calls Node.Topics does not link it.
+// topics has the hub of a node, which is created on demand.
 type topics struct {
-	hub     topicHub      // nil until Node.Topics is called
-	created chan struct{} // closed when hub is set; see createdLocked
-	started chan struct{} // closed by Start; nil without a hub that waits for it
-}
-
-type topicHub interface {
-	Protocol() p2p.Protocol
-	Flush(context.Context) error
-	Close() error
+	hub     atomic.Pointer[topic.Hub] // nil until Node.Topics is called; read without Node.mu
+	created chan struct{}             // closed when hub is set; see createdLocked
+	started chan struct{}             // closed by Start; nil without a hub that waits for it
 }
 
 func (t *topics) createdLocked() chan struct{} {
@@ -41,15 +35,16 @@ func (t *topics) createdLocked() chan struct{} {
 // set Validate, set its fields before the first Publish or Subscribe. Close of the Node closes it.
 func (n *Node) Topics() *topic.Hub {
 	n.mu.Lock()
-	hub, exists := n.topics.hub.(*topic.Hub)
+	hub := n.topics.hub.Load()
+	exists := hub != nil
 	if !exists {
 		c := &topicCluster{node: n}
 		if n.run == nil {
 			c.started = make(chan struct{})
 		}
 		hub = &topic.Hub{Cluster: c, Allow: n.AllowTopics, Logger: n.Logger}
-		n.topics.hub, n.topics.started = hub, c.started
-		n.monitorTopics(hub)
+		n.topics.hub.Store(hub)
+		n.topics.started = c.started
 		close(n.topics.createdLocked())
 	}
 	ended := n.state == ending
@@ -58,12 +53,6 @@ func (n *Node) Topics() *topic.Hub {
 		n.closeTopics()
 	}
 	return hub
-}
-
-func (n *Node) topicHub() topicHub {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.topics.hub
 }
 
 // topicProtocol is offered on every session, because the hub may be created later. Until then it sends
@@ -75,7 +64,7 @@ func (n *Node) topicProtocol() p2p.Protocol {
 	run := func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 		select {
 		case <-created:
-			return n.topicHub().Protocol().Run(peer, rw)
+			return n.topics.hub.Load().Protocol().Run(peer, rw)
 		case <-peer.Done():
 			return peer.Err()
 		}
@@ -84,7 +73,7 @@ func (n *Node) topicProtocol() p2p.Protocol {
 }
 
 func (n *Node) closeTopics() {
-	if hub := n.topicHub(); hub != nil {
+	if hub := n.topics.hub.Load(); hub != nil {
 		if err := hub.Close(); err != nil {
 			cmp.Or(n.Logger, slog.Default()).Warn("subscribers may have missed the last messages", "err", err)
 		}

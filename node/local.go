@@ -17,9 +17,6 @@ import (
 // any time. It is safe for concurrent use.
 type Local struct {
 	key *crypto.PrivateKey // nil in clusters
-	// updateRecord is updateRecordLocked if there is a key. A direct call in update would link the code
-	// for records into programs that have none.
-	updateRecord func(l *Local, moved bool)
 
 	mu         sync.Mutex // protects the fields below
 	node       Node       // its slices and its Record are replaced, never modified
@@ -40,7 +37,6 @@ func NewLocal(id ID, scheme Scheme) *Local {
 func NewLocalV4(key *crypto.PrivateKey) *Local {
 	l := NewLocal(V4ID(key.Public()), V4)
 	l.key, l.node.Key, l.advertiser.openNetwork = key, key.Public(), true
-	l.updateRecord = (*Local).updateRecordLocked
 	l.record.seq = uint64(max(time.Now().UnixMilli(), 1)) - 1
 	l.signLocked()
 	return l
@@ -191,7 +187,7 @@ func (l *Local) update(change func(*advertiser) bool) {
 	}
 	l.endpoints, l.node.Hosts = endpoints, hosts
 	if l.key != nil {
-		l.updateRecord(l, moved)
+		l.updateRecordLocked(moved)
 	}
 	l.notifyLocked()
 }

@@ -55,8 +55,7 @@ func Parse(text string) (*Node, error) {
 	return nil, badText(text, "it must start with %s, %s or %s", enodePrefix, enrPrefix, prefix)
 }
 
-// ParseCluster is Parse for a node of a cluster: it accepts only a kith:// URL. A program that calls it
-// instead of Parse does not contain the decoder of signed records.
+// ParseCluster is Parse for a node of a cluster: it accepts only a kith:// URL.
 func ParseCluster(text string) (*Node, error) {
 	text = plain(text)
 	switch {

@@ -39,7 +39,6 @@ func (c *core) addStatic(n *node.Node) {
 	if c.closing {
 		return
 	}
-	c.runPlan = (*core).carryOutPlanLocked
 	if c.plan.addStatic(n, time.Now()) {
 		c.cancelStaticLocked(targetOf(n)) // a dial of the old Hosts
 	}
@@ -88,16 +87,10 @@ func (c *core) isStaticLocked(id node.ID) bool { return c.plan.isStatic(target{i
 
 // runPlanLocked carries out the plan. Call it with mu held after each change of the plan or of
 // conns.
-//
-// Whatever adds to the plan sets runPlan. So programs without static and found nodes do not contain
-// the code that dials them.
 func (c *core) runPlanLocked() {
-	if c.runPlan != nil && !c.closing {
-		c.runPlan(c)
+	if c.closing {
+		return
 	}
-}
-
-func (c *core) carryOutPlanLocked() {
 	now := time.Now()
 	do := c.plan.next(now, c.countPeersLocked())
 	for _, n := range do.static {

@@ -92,7 +92,6 @@ func (c *core) startSources() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.runPlan = (*core).carryOutPlanLocked
 	c.plan.sources = make([]*sourceState, len(c.sources))
 	for i := range c.sources {
 		c.plan.sources[i] = new(sourceState)

@@ -279,8 +279,8 @@ func (c *core) startPeer(n *conn, theirs Hello, protos []Protocol, rws []MsgRead
 	c.logConnected(p)
 	for i, proto := range protos {
 		rw := rws[i]
-		if c.reportMsgs != nil {
-			rw = c.reportMsgs(p, proto.Cap(), rw)
+		if c.cfg.EnableMsgEvents {
+			rw = c.withMsgEvents(p, proto.Cap(), rw)
 		}
 		c.loops.Go(func() { c.runProtocol(p, i, proto, rw) })
 	}

@@ -131,8 +131,6 @@ type core struct {
 	stop  context.CancelFunc
 	loops sync.WaitGroup
 
-	reportMsgs func(*Peer, Cap, MsgReadWriter) MsgReadWriter // nil without EnableMsgEvents
-
 	scheme     node.Scheme
 	mappedPort atomic.Uint32 // the port that the NAT forwards to ln; 0: none
 	sources    []source      // of nodes to fill free slots with
@@ -145,9 +143,8 @@ type core struct {
 	retired     []*Peer           // replaced ones whose sessions finish their work, oldest first
 	changed     chan struct{}     // closed and replaced when conns or relayed changes
 	dials       map[target]*sharedDial
-	backOff     backOff     // after failed dials
-	plan        plan        // of automatic dials
-	runPlan     func(*core) // see runPlanLocked; nil while the plan is empty
+	backOff     backOff // after failed dials
+	plan        plan    // of automatic dials
 	planTimer   *time.Timer
 	planDue     time.Time              // when planTimer fires; zero: not set
 	staticDials map[target]*staticDial // dials of static nodes, and leases on their sessions
@@ -167,8 +164,7 @@ type core struct {
 func (s *Server) Start() error { return s.start(startAny) }
 
 // StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and no
-// StaticNodes, NAT or EnableMsgEvents; it rejects others. A program that never calls Start does not
-// contain RLPx, signed records and the search for peers, and is 0.4 MB smaller.
+// StaticNodes, NAT or EnableMsgEvents; it rejects others.
 func (s *Server) StartOnDemand() error { return s.start(startOnDemand) }
 
 func (s *Server) start(begin func(config) (*core, error)) error {
@@ -212,9 +208,6 @@ func startAny(cfg config) (*core, error) {
 		return nil, err
 	}
 	c := newCore(cfg, cfg.local())
-	if cfg.EnableMsgEvents {
-		c.reportMsgs = c.withMsgEvents
-	}
 	if err := c.setAttributes(); err != nil {
 		c.stop()
 		return nil, err

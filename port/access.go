@@ -34,7 +34,7 @@ func (m *Mux) SetAllow(number uint16, names []string) {
 		l.closeRefused()
 	}
 	if r := m.resuming.Load(); r != nil {
-		(*r).checkAccess()
+		r.checkAccess()
 	}
 }
 

@@ -14,23 +14,6 @@ import (
 	"kith/p2p"
 )
 
-// A linkedConn is a *leg as its link uses it. Only Mux.Dial and the listener of Mux.Listen create
-// one, so the linker omits the code of connections from programs that call neither.
-type linkedConn interface {
-	// These methods handle the frames of the peer. onOpened and onClose are called if this side has
-	// dialled, onLeave if it has accepted.
-	onBytes(f *frame) error
-	onCredit(f *frame)
-	onOpened(f *frame)
-	onClose(f *frame)
-	onLeave()
-
-	setSent()
-	checkAccess()
-	sessionEnded(err error)
-	sessionReplaced()
-}
-
 // Dial opens a connection to a port of mode [Stream] of node n, with the arguments and errors of
 // Connect, in a *net.OpError. If the node is absent, the first call fails at once and later ones wait for
 // it, see Patience. If a port of [Mux.ListenDeferred] rejects the connection, the error is ECONNREFUSED and
@@ -146,7 +129,7 @@ func (l *link) newStreamLocked() uint32 {
 }
 
 // findConn returns a connection that the peer or this side has opened, or nil.
-func (l *link) findConn(id uint32, opener bool) linkedConn {
+func (l *link) findConn(id uint32, opener bool) *leg {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if opener {
@@ -203,7 +186,7 @@ func (g *leg) onClose(f *frame) {
 }
 
 // conns returns all connections of the link.
-func (l *link) conns() []linkedConn {
+func (l *link) conns() []*leg {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.AppendSeq(slices.Collect(maps.Values(l.dialled)), maps.Values(l.accepted))

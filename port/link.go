@@ -43,8 +43,8 @@ type link struct {
 	queuedReplies   int       // replies in send queues
 	smallQueue      sendQueue // small requests and replies, which need no credit
 	clientStreams   map[uint32]*clientStream
-	dialled         map[uint32]linkedConn // by this side
-	accepted        map[uint32]linkedConn
+	dialled         map[uint32]*leg // by this side
+	accepted        map[uint32]*leg
 	lastWindow      *window // the window that last returned credit, and when
 	lastReturn      time.Time
 	lastSmall       time.Time // when smallArrived was last found set
@@ -104,8 +104,8 @@ func newLink(m *Mux, peer node.Ref, d p2p.Direct, g p2p.Datagrams) *link {
 		maxBody:         min(d.MaxPost(), maxFragment) - maxHead,
 		clientStreams:   make(map[uint32]*clientStream),
 		leaving:         make(map[uint32]chan struct{}),
-		dialled:         make(map[uint32]linkedConn),
-		accepted:        make(map[uint32]linkedConn),
+		dialled:         make(map[uint32]*leg),
+		accepted:        make(map[uint32]*leg),
 		serverStreams:   make(map[uint32]*serverStream),
 		partialRequests: make(map[uint32]*assembly),
 		breaches:        make(chan error, 1),
@@ -331,7 +331,7 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 		}
 	case kindResume, kindReplyResume:
 		if r := l.mux.resuming.Load(); r != nil {
-			return (*r).receive(l, f)
+			return r.receive(l, f)
 		}
 		l.sendUnknown(f)
 	case kindPing: // measures the round trip in flow.go

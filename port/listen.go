@@ -50,13 +50,6 @@ func (m *Mux) listen(number uint16, name string, deferred bool, own *rule) (net.
 	return ln, nil
 }
 
-// An acceptor is a *listener as its port uses it, for the same reason as linkedConn.
-type acceptor interface {
-	onOpen(l *link, f *frame)
-	waiting() int
-	end()
-}
-
 // A listener has the connections of a port that are not accepted yet.
 type listener struct {
 	svc      *service

@@ -74,8 +74,8 @@ type Mux struct {
 	strays   atomic.Uint64 // unreliable messages received for streams that are not open
 	refused  atomic.Uint64 // calls rejected with ErrNotAllowed
 	draining atomic.Bool
-	resuming atomic.Pointer[resuming] // nil until the first Listen, or Dial with a timeout for resuming
-	waiting  atomic.Int64             // connections that wait for a session
+	resuming atomic.Pointer[resumer] // nil until the first Listen, or Dial with a timeout for resuming
+	waiting  atomic.Int64            // connections that wait for a session
 	resumed  atomic.Uint64
 	loops    sync.WaitGroup // all goroutines except the workers; Go is called only with mu held and closed false
 

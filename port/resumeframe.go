@@ -109,8 +109,7 @@ func parseResume(f *frame) (resumeFrame, error) {
 	return resumeFrame{f.id, f.code, be.Uint64(b), be.Uint64(b[8:]), be.Uint32(b[16:]), be.Uint32(b[20:]), be.Uint16(b[24:])}, nil
 }
 
-// sendUnknown answers a frame about a connection that this node does not have. It repeats the body, so that
-// programs without connections need no parser for it.
+// sendUnknown answers a frame about a connection that this node does not have. The answer repeats its body.
 func (l *link) sendUnknown(f *frame) {
 	if (f.code == stepResume || f.code == stepRecall) && len(f.body) >= resumeBody {
 		l.sendControl(&frame{kind: kindResume + kindReplyResume - f.kind, id: f.id, code: stepUnknown, body: f.body[:resumeBody]})

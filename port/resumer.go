@@ -27,12 +27,6 @@ type Membership interface {
 	AwaitEnd(ctx context.Context, lost *p2p.Peer) error
 }
 
-// resuming is a *resumer as its Mux uses it, for the same reason as linkedConn.
-type resuming interface {
-	receive(l *link, f *frame) error
-	checkAccess()
-}
-
 // A resumer finds the connections with resumption by peer and token, and new sessions for those that wait.
 type resumer struct {
 	mux         *Mux
@@ -69,10 +63,10 @@ const (
 
 func (m *Mux) resumer() *resumer {
 	if m.resuming.Load() == nil {
-		r := resuming(&resumer{mux: m, peers: make(map[node.Ref]*resumePeer), dials: make(map[uint64]*Conn)})
-		m.resuming.CompareAndSwap(nil, &r)
+		r := &resumer{mux: m, peers: make(map[node.Ref]*resumePeer), dials: make(map[uint64]*Conn)}
+		m.resuming.CompareAndSwap(nil, r)
 	}
-	return (*m.resuming.Load()).(*resumer)
+	return m.resuming.Load()
 }
 
 // noteDial lets failDial find c until done is called.
@@ -157,8 +151,8 @@ func (r *resumer) receive(l *link, raw *frame) error {
 	}
 	opener := raw.kind == kindReplyResume
 	if f.step >= stepResumed {
-		switch g, ok := l.findConn(f.stream, opener).(*leg); {
-		case !ok:
+		switch g := l.findConn(f.stream, opener); {
+		case g == nil:
 		case f.step == stepResumed && opener:
 			g.onResumed(&f)
 		case f.step == stepAsk:

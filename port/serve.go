@@ -609,7 +609,7 @@ type service struct {
 	removed atomic.Bool // by Unhandle
 
 	// Only of mode Stream:
-	listener acceptor
+	listener *listener
 	conns    atomic.Int64 // accepted and not released
 	// rule is that of ListenDeferredFor, or nil. It applies while Mux.allowed has overridden for the number.
 	rule, overridden *rule

@@ -47,7 +47,6 @@ const (
 )
 
 var exemptions = []exemption{
-	{"ARCHITECTURE.md", []string{"go build -ldflags=-dumpdep"}, "it is a function of Go, not of Kith"},
 	{"CONTRIBUTING.md", nil, "these commands run the tests"},
 	{"deploy/README.md", []string{"systemctl edit kith"}, "it starts an editor"},
 	{"deploy/README.md", []string{"tools/package VERSION", "tools/package --maintainer 'Operations <ops@example.com>' VERSION"}, oneSystem},

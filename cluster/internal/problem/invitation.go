@@ -8,9 +8,8 @@ import (
 	"kith/internal/timetext"
 )
 
-// Invitations returns a problem for each reusable invitation that expires soon or has expired. Only programs that
-// use invitations call it, so the others do not link it.
-func Invitations(ending []pki.Terms, now time.Time) (all []*Problem) {
+// endingInvitations returns a problem for each reusable invitation that expires soon or has expired.
+func endingInvitations(ending []pki.Terms, now time.Time) (all []*Problem) {
 	for i := range ending {
 		t := &ending[i]
 		id, expires, why := t.ID().String()[:8], "expires", "After that, no machine can join with it, not even a member that restarts with an empty disk."

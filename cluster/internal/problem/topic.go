@@ -22,9 +22,9 @@ var lossCauses = [...]struct{ title, why, command string }{
 	topic.NotAllowed:  {"it is not allowed to subscribe", "The key allow_topics of the publisher, or else allow, must list the subscriber.", "kith topics"},
 }
 
-// Losses returns a problem for each subscriber that has recently lost messages for one reason, on any number of
-// topics. Only programs that use topics call it, so the others do not link it.
-func Losses(topics []topic.Stats, now time.Time) (all []*Problem) {
+// losses returns a problem for each subscriber that has recently lost messages for one reason, on any number of
+// topics.
+func losses(topics []topic.Stats, now time.Time) (all []*Problem) {
 	type cause struct {
 		subscriber string
 		reason     topic.Reason

@@ -20,9 +20,9 @@ func TestLosses(t *testing.T) {
 		loss("x\u202e", "y\x1b[2J", topic.Ended, 0),
 	}
 	var tracker Tracker
-	tracker.Update(view(func(v *View) { v.Losses = Losses(topics, now) }))
+	tracker.Update(view(func(v *View) { v.Topics = topics }))
 	var titles []string
-	for _, p := range tracker.Update(view(func(v *View) { v.Now, v.Losses = now.Add(time.Second), Losses(topics, now) })) {
+	for _, p := range tracker.Update(view(func(v *View) { v.Now, v.Topics = now.Add(time.Second), topics })) {
 		if titles = append(titles, p.Title); p.Kind != Topic || p.Severity != Warning || p.NotReady || !p.Since.Equal(now) {
 			t.Errorf("the problem is %+v", p)
 		}

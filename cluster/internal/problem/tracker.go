@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/pki"
 	"kith/gossip"
 	"kith/node"
+	"kith/topic"
 )
 
 // A View is what a node knows at a moment.
@@ -40,8 +42,10 @@ type View struct {
 	// Ports are those of the node, and PortsErr is why they are not announced, or nil.
 	Ports    []PortCount
 	PortsErr error
-	// Losses and Invitations are the results of the functions with these names.
-	Losses, Invitations []*Problem
+	// Topics are those on which the node publishes or to which it subscribes.
+	Topics []topic.Stats
+	// EndingInvitations are the reusable invitations that expire soon or have expired.
+	EndingInvitations []pki.Terms
 	// CA and Cert are the paths of certificate files, for commands.
 	CA, Cert string
 }
@@ -71,7 +75,7 @@ func (t *Tracker) Update(v *View) []*Problem {
 	all = append(all, t.duplicates(v)...)
 	all = append(all, t.revocations(v)...)
 	all = append(all, t.ports(v)...)
-	for _, p := range append(v.Losses, v.Invitations...) {
+	for _, p := range slices.Concat(losses(v.Topics, v.Now), endingInvitations(v.EndingInvitations, v.Now)) {
 		p.Since = t.since(p.Title, v.Now)
 		all = append(all, p)
 	}
