@@ -14,5 +14,6 @@
 //	walk.go       decides which name to look up next; does no I/O and has no clock
 //	tree.go       the format of URLs and records
 //	fetch.go      Discovery.Fetch, which downloads a whole list
-//	zone.go       creates, signs and verifies lists; reads and writes zone files
+//	zone.go       creates, signs and verifies lists, and finds them among other records
+//	zonefile.go   the syntax of zone files
 package dnsdisc

@@ -251,13 +251,14 @@ func (z Zone) Names(domain string) map[string]string {
 
 // ParseZone returns the records of the only list in a zone file, or in the result of Names as JSON,
 // and ignores all others. If the data does not name the domain, domain is empty. Zone.List verifies
-// the records. Errors wrap ErrNoRoot or come from encoding/json.
+// the records. Errors wrap ErrNoRoot, come from encoding/json, or name a line with unbalanced
+// parentheses.
 func ParseZone(data []byte) (z Zone, domain string, err error) {
 	names := make(map[string]string)
 	if text := string(data); strings.HasPrefix(strings.TrimSpace(text), "{") {
 		err = json.Unmarshal(data, &names)
 	} else {
-		names = parseFile(text)
+		names, err = parseFile(text)
 	}
 	if err == nil {
 		z, domain, err = findList(names)
@@ -303,77 +304,4 @@ func findList(names map[string]string) (z Zone, domain string, err error) {
 func isListText(text string) bool {
 	needsEscape := func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }
 	return strings.HasPrefix(text, "enr") && len(text) <= maxText && !strings.ContainsFunc(text, needsEscape)
-}
-
-// parseFile returns the TXT records of a zone file that may belong to a list, at most one per name.
-// The names are absolute if the file has an $ORIGIN line.
-func parseFile(data string) map[string]string {
-	names := make(map[string]string)
-	origin, name := "", rootName
-	for line := range strings.Lines(data) {
-		words := splitLine(line)
-		if len(words) == 2 && words[0].text == "$ORIGIN" {
-			origin = words[1].text
-			continue
-		}
-		if len(words) > 0 && strings.IndexAny(line, " \t") != 0 {
-			name, words = words[0].text, words[1:]
-		}
-		if text := txtValue(words); isListText(text) {
-			names[absolute(name, origin)] = text
-		}
-	}
-	return names
-}
-
-func absolute(name, origin string) string {
-	switch {
-	case origin == "" || strings.HasSuffix(name, "."):
-		return name
-	case name == rootName:
-		return origin
-	}
-	return name + "." + origin
-}
-
-// A word is a part of a line in a zone file. Quoted words may contain spaces.
-type word struct {
-	text   string
-	quoted bool
-}
-
-// splitLine returns the words of a line, without the comment at its end.
-func splitLine(line string) []word {
-	var words []word
-	for {
-		line = strings.TrimLeft(line, " \t\r\n")
-		if line == "" || line[0] == ';' {
-			return words
-		}
-		if line[0] == '"' {
-			text, rest, _ := strings.Cut(line[1:], `"`)
-			words, line = append(words, word{text, true}), rest
-			continue
-		}
-		end := strings.IndexAny(line+" ", " \t\r\n;\"")
-		words, line = append(words, word{line[:end], false}), line[end:]
-	}
-}
-
-// txtValue returns the text of a TXT record, or "" for another record. The words are those after
-// the name. Quoted strings are joined directly, other words by spaces, because the specification's
-// own zone file has texts without quotes.
-func txtValue(words []word) string {
-	i := slices.IndexFunc(words[:min(len(words), 3)], func(w word) bool { return !w.quoted && strings.EqualFold(w.text, "TXT") })
-	if i < 0 {
-		return ""
-	}
-	var b strings.Builder
-	for _, w := range words[i+1:] {
-		if !w.quoted && b.Len() > 0 {
-			b.WriteByte(' ')
-		}
-		b.WriteString(w.text)
-	}
-	return b.String()
 }
