@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kith/internal/ring"
 	"kith/p2p"
 )
 
@@ -250,7 +251,7 @@ type adapter struct {
 	fill    func(put func(code uint64, head, body []byte) bool)
 
 	mu        sync.Mutex // protects the fields below
-	queue     ring[p2p.Msg]
+	queue     ring.Queue[p2p.Msg]
 	bytes     int  // size of queue, at most adapterQueue and a message
 	wantsFill bool // fill has more to send
 	ended     bool
@@ -296,7 +297,7 @@ func (p *adapter) Post(code uint64, head, body []byte) error {
 
 func (p *adapter) pushLocked(code uint64, head, body []byte) {
 	b := make([]byte, 0, len(head)+len(body))
-	p.queue.push(p2p.Msg{Code: code, Payload: append(append(b, head...), body...)})
+	p.queue.Push(p2p.Msg{Code: code, Payload: append(append(b, head...), body...)})
 	p.bytes += cap(b)
 	p.pushed++
 }
@@ -373,10 +374,10 @@ func (p *adapter) next() (m p2p.Msg, fill, ok bool) {
 	case p.wantsFill && p.bytes < adapterRound:
 		p.wantsFill = false
 		return m, true, true
-	case p.queue.len() == 0:
+	case p.queue.Len() == 0:
 		return m, false, false
 	}
-	m = p.queue.pop()
+	m = p.queue.Pop()
 	p.bytes -= len(m.Payload)
 	return m, false, true
 }

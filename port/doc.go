@@ -34,7 +34,6 @@
 //	stats.go    the counters of each port; callers.go has those of each caller
 //	failure.go  counts and logs failed calls
 //	errors.go   the errors, and their codes in frames
-//	ring.go     a queue that reuses its memory
 //
 // Connections have these files:
 //

@@ -99,7 +99,7 @@ func (l *link) withdraw(o *outMessage) (begun, all bool) {
 		q.pushFront(&outMessage{kind: kindAbort, stream: o.stream})
 		l.scheduleLocked(q)
 	}
-	ready := l.ready.len() > 0
+	ready := l.ready.Len() > 0
 	l.mu.Unlock()
 	if q != nil && ready {
 		l.direct.Wake()
@@ -147,16 +147,16 @@ func (l *link) fill(put func(code uint64, head, body []byte) bool) {
 	l.fills++
 	room := l.fillControlLocked(put) && l.fillDatagramsLocked(put)
 	postponed := 0 // queues that have to wait for a later call
-	for room && l.ready.len() > postponed {
-		q := l.ready.first()
+	for room && l.ready.Len() > postponed {
+		q := l.ready.First()
 		if q.ordered && l.fills < q.fromFill {
-			l.ready.push(l.ready.pop())
+			l.ready.Push(l.ready.Pop())
 			postponed++
 			continue
 		}
 		if room = l.sendTurnLocked(q, put); room {
 			postponed = 0
-			l.ready.pop()
+			l.ready.Pop()
 			q.inReady = false
 			l.scheduleLocked(q)
 		}
@@ -247,7 +247,7 @@ func (l *link) scheduleLocked(q *sendQueue) bool {
 		return false
 	}
 	q.inReady = true
-	l.ready.push(q)
+	l.ready.Push(q)
 	return true
 }
 

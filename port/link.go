@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/ring"
 	"kith/node"
 	"kith/p2p"
 )
@@ -35,7 +36,7 @@ type link struct {
 
 	mu              sync.Mutex // protects the fields below; fill holds it while it copies
 	err             error      // why the link was closed, or nil
-	ready           ring[*sendQueue]
+	ready           ring.Queue[*sendQueue]
 	fills           uint64 // number of calls of fill
 	control         []byte // short frames that wait for room: code 1, length 2, frame
 	controlSent     int    // bytes of control that are sent
@@ -51,7 +52,7 @@ type link struct {
 	rtt             roundTrip
 	sendWindowsLeft atomic.Int64 // how much the windows for one-way messages may still grow together
 	nextStream      uint32
-	unsent          ring[outDatagram] // unreliable messages that wait for the session, at most maxUnsentDatagrams
+	unsent          ring.Queue[outDatagram] // unreliable messages that wait for the session, at most maxUnsentDatagrams
 
 	breaches chan error // the first error for which the link has to close the session
 	done     chan struct{}
@@ -453,9 +454,9 @@ func (l *link) fail(err error) {
 	l.err = err
 	streams := l.clientStreams
 	l.clientStreams = nil
-	l.ready = ring[*sendQueue]{}
+	l.ready = ring.Queue[*sendQueue]{}
 	l.control = nil
-	l.unsent = ring[outDatagram]{}
+	l.unsent = ring.Queue[outDatagram]{}
 	l.mu.Unlock()
 	close(l.done)
 	l.cancel()

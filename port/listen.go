@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kith/internal/ring"
 	"kith/internal/safetext"
 )
 
@@ -57,7 +58,7 @@ type listener struct {
 
 	mu      sync.Mutex // protects the fields below; taken before link.mu
 	arrived sync.Cond
-	queue   ring[*Conn]
+	queue   ring.Queue[*Conn]
 	closed  bool
 }
 
@@ -73,14 +74,14 @@ func (ln *listener) add(c *Conn, opened *frame) (why code, text string) {
 	switch {
 	case ln.closed:
 		return codeNoPort, ""
-	case ln.queue.len() >= maxBacklog:
+	case ln.queue.Len() >= maxBacklog:
 		ln.svc.busy.Add(1)
 		return codeBusy, backlogFull
 	}
 	if !ln.deferred {
 		c.sendOpened(opened) // before Accept returns c, which may write at once
 	}
-	ln.queue.push(c)
+	ln.queue.Push(c)
 	ln.svc.calls.Add(1)
 	ln.arrived.Signal()
 	return 0, ""
@@ -90,13 +91,13 @@ func (ln *listener) add(c *Conn, opened *frame) (why code, text string) {
 func (ln *listener) Accept() (net.Conn, error) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	for ln.queue.len() == 0 {
+	for ln.queue.Len() == 0 {
 		if ln.closed {
 			return nil, ErrClosed
 		}
 		ln.arrived.Wait()
 	}
-	return ln.queue.pop(), nil
+	return ln.queue.Pop(), nil
 }
 
 // Close removes the port.
@@ -115,8 +116,8 @@ func (ln *listener) end() {
 	ln.mu.Lock()
 	ln.closed = true
 	var waiting []*Conn
-	for ln.queue.len() > 0 {
-		waiting = append(waiting, ln.queue.pop())
+	for ln.queue.Len() > 0 {
+		waiting = append(waiting, ln.queue.Pop())
 	}
 	ln.arrived.Broadcast()
 	ln.mu.Unlock()
@@ -128,7 +129,7 @@ func (ln *listener) end() {
 func (ln *listener) waiting() int {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	return ln.queue.len()
+	return ln.queue.Len()
 }
 
 // A quota is what one peer uses for connections on all its sessions. It outlives them while this node

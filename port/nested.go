@@ -63,8 +63,8 @@ func (p *pool) raiseLimitsLocked() (rejected []*serverCall) {
 		p.scheduleLocked(s)
 	}
 	if p.maxNested > 0 && p.running >= p.maxWorkers+p.maxNested {
-		for range p.ready.len() {
-			s := p.ready.first()
+		for range p.ready.Len() {
+			s := p.ready.First()
 			rejected = p.takeReadyLocked((s.waiting+1)/2, rejected)
 		}
 	}
@@ -74,7 +74,7 @@ func (p *pool) raiseLimitsLocked() (rejected []*serverCall) {
 // takeWaitingLocked removes n of the waiting requests of s and appends them to calls.
 func (p *pool) takeWaitingLocked(s *service, n int, calls []*serverCall) []*serverCall {
 	for range n {
-		calls = append(calls, s.queue.pop().call)
+		calls = append(calls, s.queue.Pop().call)
 	}
 	s.waiting -= n
 	p.waiting -= n
@@ -83,7 +83,7 @@ func (p *pool) takeWaitingLocked(s *service, n int, calls []*serverCall) []*serv
 
 // takeReadyLocked is takeWaitingLocked for the first ready port.
 func (p *pool) takeReadyLocked(n int, calls []*serverCall) []*serverCall {
-	s := p.ready.pop()
+	s := p.ready.Pop()
 	s.inReady = false
 	calls = p.takeWaitingLocked(s, n, calls)
 	p.scheduleLocked(s)
@@ -119,11 +119,11 @@ func (p *pool) rejectBlocked() {
 			rejected = p.takeWaitingLocked(s, s.waiting, rejected)
 		}
 	}
-	for range p.ready.len() {
-		if s := p.ready.first(); blocked(s) {
+	for range p.ready.Len() {
+		if s := p.ready.First(); blocked(s) {
 			rejected = p.takeReadyLocked(s.waiting, rejected)
 		} else {
-			p.ready.push(p.ready.pop())
+			p.ready.Push(p.ready.Pop())
 		}
 	}
 	if !p.closed && p.waiting > 0 {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/ring"
 	"kith/internal/safetext"
 	"kith/p2p"
 )
@@ -615,17 +616,17 @@ type service struct {
 	rule, overridden *rule
 
 	// Protected by pool.mu.
-	queue          ring[work] // requests, and streams that have one-way messages
-	waiting        int        // requests in queue
-	running        int        // workers that have a job of this port
+	queue          ring.Queue[work] // requests, and streams that have one-way messages
+	waiting        int              // requests in queue
+	running        int              // workers that have a job of this port
 	inReady        bool
 	inFull         bool
-	taken          uint64           // jobs
-	takenSeen      uint64           // taken at the last call of rejectBlocked
-	datagrams      ring[inDatagram] // unreliable messages, at most maxQueuedDatagrams
-	datagramBytes  int              // their size, at most maxDatagramBytes
-	takenDatagrams int              // unreliable messages that workers have taken
-	stuckWorkers   int              // workers that hang in the handler of an unreliable message
+	taken          uint64                 // jobs
+	takenSeen      uint64                 // taken at the last call of rejectBlocked
+	datagrams      ring.Queue[inDatagram] // unreliable messages, at most maxQueuedDatagrams
+	datagramBytes  int                    // their size, at most maxDatagramBytes
+	takenDatagrams int                    // unreliable messages that workers have taken
+	stuckWorkers   int                    // workers that hang in the handler of an unreliable message
 
 	counters
 	failures

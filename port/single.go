@@ -80,7 +80,7 @@ func (c *serverCall) Run() {
 func (p *pool) startHere(s *service) *job {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || p.ready.len() > 0 || !p.mayUseLocked(s) {
+	if p.closed || p.ready.Len() > 0 || !p.mayUseLocked(s) {
 		return nil
 	}
 	p.startLocked(s)

@@ -218,7 +218,7 @@ func (s *service) stats() PortStats {
 	}
 	p := &s.mux.pool
 	p.mu.Lock()
-	st.Running, st.Waiting = s.running, s.queue.len()+s.datagrams.len()
+	st.Running, st.Waiting = s.running, s.queue.Len()+s.datagrams.Len()
 	p.mu.Unlock()
 	st.Conns = int(s.conns.Load())
 	if s.listener != nil {

@@ -56,7 +56,7 @@ func (s *clientStream) sendUnreliable(data []byte) error {
 		return nil
 	}
 	l.mu.Lock()
-	queued := l.unsent.len() > 0
+	queued := l.unsent.Len() > 0
 	l.mu.Unlock()
 	if queued || !l.tryPost(&frame{kind: kindDatagram, id: s.id}, data) {
 		l.queueDatagram(s.id, data)
@@ -78,23 +78,23 @@ func (l *link) queueDatagram(stream uint32, data []byte) {
 		l.mu.Unlock()
 		return
 	}
-	if l.unsent.len() == maxUnsentDatagrams {
-		l.unsent.pop()
+	if l.unsent.Len() == maxUnsentDatagrams {
+		l.unsent.Pop()
 		l.mux.sent.drops.Add(1)
 	}
-	l.unsent.push(d)
+	l.unsent.Push(d)
 	l.mu.Unlock()
 	l.direct.Wake()
 }
 
 func (l *link) fillDatagramsLocked(put func(code uint64, head, body []byte) bool) bool {
-	for l.unsent.len() > 0 {
-		d := l.unsent.first()
+	for l.unsent.Len() > 0 {
+		d := l.unsent.First()
 		f := frame{kind: kindDatagram, id: d.stream}
 		if !put(uint64(kindDatagram), f.appendHead(l.head[:0]), d.data) {
 			return false
 		}
-		l.unsent.pop()
+		l.unsent.Pop()
 	}
 	return true
 }

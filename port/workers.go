@@ -1,6 +1,7 @@
 package port
 
 import (
+	"kith/internal/ring"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,7 @@ type pool struct {
 	mux *Mux
 
 	mu         sync.Mutex // protects the fields below; never held while waiting
-	ready      ring[*service]
+	ready      ring.Queue[*service]
 	full       []*service      // have work, but had reached their limit at the last tick
 	idle       []chan struct{} // one channel for each idle worker; closing it stops the worker
 	workers    int
@@ -87,7 +88,7 @@ func (p *pool) push(works []work) {
 		case w.stream != nil:
 			p.waiting++
 			streams++
-			w.svc.queue.push(*w)
+			w.svc.queue.Push(*w)
 			p.scheduleLocked(w.svc)
 		case w.svc.waiting >= p.maxQueue:
 			over = append(over, w.call)
@@ -95,7 +96,7 @@ func (p *pool) push(works []work) {
 			p.waiting++
 			w.svc.waiting++
 			calls++
-			w.svc.queue.push(*w)
+			w.svc.queue.Push(*w)
 			p.scheduleLocked(w.svc)
 		}
 	}
@@ -119,12 +120,12 @@ func (p *pool) pushDatagram(s *service, d inDatagram) {
 		s.drops.Add(1)
 	}
 	p.waiting++
-	s.datagrams.push(d)
+	s.datagrams.Push(d)
 	s.datagramBytes += len(d.data)
 	if idle := !s.inReady && s.running == 0; idle {
 		p.scheduleLocked(s)
 		p.wakeLocked(1)
-	} else if s.datagrams.len()%maxBatchDatagrams == 0 {
+	} else if s.datagrams.Len()%maxBatchDatagrams == 0 {
 		p.scheduleLocked(s)
 		p.wakeLocked(1)
 	}
@@ -133,10 +134,10 @@ func (p *pool) pushDatagram(s *service, d inDatagram) {
 // scheduleLocked makes s ready if it has work and may use another worker.
 func (p *pool) scheduleLocked(s *service) {
 	switch {
-	case s.inReady || s.queue.len() == 0 && s.datagrams.len() == 0:
+	case s.inReady || s.queue.Len() == 0 && s.datagrams.Len() == 0:
 	case p.mayUseLocked(s):
 		s.inReady = true
-		p.ready.push(s)
+		p.ready.Push(s)
 	case !s.inFull:
 		s.inFull = true
 		p.full = append(p.full, s)
@@ -146,7 +147,7 @@ func (p *pool) scheduleLocked(s *service) {
 }
 
 func (p *pool) wakeLocked(n int) {
-	if p.ready.len() == 0 || p.closed {
+	if p.ready.Len() == 0 || p.closed {
 		return
 	}
 	for range n {
@@ -200,7 +201,7 @@ func (p *pool) next(j *job, park chan struct{}) bool {
 		defer work{stream: j.stream}.drop() // without the lock
 	}
 	p.doneLocked(j)
-	for p.ready.len() == 0 {
+	for p.ready.Len() == 0 {
 		if p.closed || p.links == 0 || len(p.idle) >= maxIdle {
 			p.workers--
 			p.mu.Unlock()
@@ -221,18 +222,18 @@ func (p *pool) next(j *job, park chan struct{}) bool {
 }
 
 func (p *pool) takeLocked(j *job) {
-	s := p.ready.pop()
+	s := p.ready.Pop()
 	s.inReady = false
 	p.startLocked(s)
 	j.svc = s
 	switch {
-	case s.datagrams.len() > 0:
+	case s.datagrams.Len() > 0:
 		if j.datagrams == nil {
 			j.datagrams = new(datagramBatch)
 		}
 		p.takeDatagramsLocked(s, j.datagrams)
 	default:
-		w := s.queue.pop()
+		w := s.queue.Pop()
 		p.waiting--
 		if j.call, j.stream = w.call, w.stream; w.call != nil {
 			s.waiting--
@@ -257,7 +258,7 @@ func (p *pool) doneLocked(j *job) {
 	p.running--
 	if j.more {
 		p.waiting++
-		s.queue.push(work{svc: s, stream: j.stream})
+		s.queue.Push(work{svc: s, stream: j.stream})
 	}
 	if j.call == nil && j.stream == nil {
 		p.endBatchLocked(j.datagrams)
@@ -421,10 +422,10 @@ func (p *pool) wakeMoreLocked(taken int) {
 	if taken == 0 {
 		n = max(n, 1)
 	}
-	for range p.ready.len() {
-		s := p.ready.pop()
-		p.ready.push(s)
-		n = max(n, s.queue.len()/perWake-taken)
+	for range p.ready.Len() {
+		s := p.ready.Pop()
+		p.ready.Push(s)
+		n = max(n, s.queue.Len()/perWake-taken)
 	}
 	p.wakeLocked(n)
 }
@@ -469,14 +470,14 @@ func (p *pool) close() {
 func (p *pool) takeAllLocked() (works []work) {
 	services := p.full
 	p.full = nil
-	for p.ready.len() > 0 {
-		services = append(services, p.ready.pop())
+	for p.ready.Len() > 0 {
+		services = append(services, p.ready.Pop())
 	}
 	for _, s := range services {
-		p.waiting -= s.queue.len()
+		p.waiting -= s.queue.Len()
 		s.waiting = 0
-		for s.queue.len() > 0 {
-			works = append(works, s.queue.pop())
+		for s.queue.Len() > 0 {
+			works = append(works, s.queue.Pop())
 		}
 	}
 	return works
@@ -525,7 +526,7 @@ func (b *datagramBatch) claim() (d inDatagram, ok bool) {
 }
 
 func (p *pool) takeDatagramsLocked(s *service, b *datagramBatch) {
-	n := min(s.datagrams.len(), max(1, min(maxBatchDatagrams>>s.stuckWorkers, maxTakenDatagrams-s.takenDatagrams)))
+	n := min(s.datagrams.Len(), max(1, min(maxBatchDatagrams>>s.stuckWorkers, maxTakenDatagrams-s.takenDatagrams)))
 	b.datagrams = b.datagrams[:0]
 	for range n {
 		b.datagrams = append(b.datagrams, s.popDatagram())
@@ -595,7 +596,7 @@ func (p *pool) requeueLocked(s *service, datagrams []inDatagram) {
 	n := len(datagrams)
 	for n > 0 && s.hasRoom(datagrams[n-1]) {
 		n--
-		s.datagrams.pushFront(datagrams[n])
+		s.datagrams.PushFront(datagrams[n])
 		s.datagramBytes += len(datagrams[n].data)
 		p.waiting++
 	}
@@ -605,12 +606,12 @@ func (p *pool) requeueLocked(s *service, datagrams []inDatagram) {
 
 // The caller holds pool.mu.
 func (s *service) hasRoom(d inDatagram) bool {
-	return s.datagrams.len() < maxQueuedDatagrams && s.datagramBytes+len(d.data) <= maxDatagramBytes
+	return s.datagrams.Len() < maxQueuedDatagrams && s.datagramBytes+len(d.data) <= maxDatagramBytes
 }
 
 // The caller holds pool.mu.
 func (s *service) popDatagram() inDatagram {
-	d := s.datagrams.pop()
+	d := s.datagrams.Pop()
 	s.datagramBytes -= len(d.data)
 	return d
 }

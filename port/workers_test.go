@@ -196,8 +196,8 @@ func testReclaim(t *testing.T) {
 	if n := s.takenDatagrams; n != 10 {
 		t.Errorf("%d messages are taken after one tick, want 10", n)
 	}
-	if n := p.reclaimLocked(); n != 1 || s.takenDatagrams != 1 || s.datagrams.len() != maxQueuedDatagrams || p.waiting != maxQueuedDatagrams {
-		t.Errorf("%d batches reclaimed, %d messages taken, %d and %d queued; want 1, 1, %d", n, s.takenDatagrams, s.datagrams.len(), p.waiting, maxQueuedDatagrams)
+	if n := p.reclaimLocked(); n != 1 || s.takenDatagrams != 1 || s.datagrams.Len() != maxQueuedDatagrams || p.waiting != maxQueuedDatagrams {
+		t.Errorf("%d batches reclaimed, %d messages taken, %d and %d queued; want 1, 1, %d", n, s.takenDatagrams, s.datagrams.Len(), p.waiting, maxQueuedDatagrams)
 	}
 	if p.reclaimLocked() != 0 {
 		t.Error("a batch was reclaimed twice")
@@ -211,7 +211,7 @@ func testReclaim(t *testing.T) {
 	}
 	p.mu.Lock()
 	p.doneLocked(&w)
-	for want := 5; s.datagrams.len() > 0; want++ {
+	for want := 5; s.datagrams.Len() > 0; want++ {
 		if d := s.popDatagram(); int(d.data[0])|int(d.data[1])<<8 != want {
 			t.Fatalf("waiting message = %v, want %d", d.data, want)
 		}

@@ -39,7 +39,7 @@ const (
 func (in *inlet) schedule() {
 	if !in.scheduled {
 		in.scheduled = true
-		in.link.replying.push(in)
+		in.link.replying.Push(in)
 		in.link.wake.fire()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/ring"
 	"kith/node"
 )
 
@@ -19,14 +20,14 @@ type link struct {
 	// What this node sends.
 	wants                 patternMap[struct{}]
 	outlets               map[uint64]*outlet
-	sending               queue[outlet]
+	sending               ring.Queue[*outlet]
 	round, asked, answers uint64 // of ask: the latest, the last that was sent, the last that synced has answered
 
 	// What this node receives.
 	changes         map[string]bool // patterns to want or unwant; nil until the peer has asked
 	question, reply uint64          // of synced: the round to answer, and the last that was answered
 	inlets          map[uint64]*inlet
-	replying        queue[inlet]
+	replying        ring.Queue[*inlet]
 	unproven        int  // inlets whose stream has no valid batch yet
 	crowded         bool // an inlet was declined because of MaxStreams
 }
@@ -110,7 +111,7 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 	if l.closed {
 		return nil
 	}
-	if l.sending.len() > maxBacklog || l.replying.len() > maxBacklog || len(l.inlets) > maxBacklog {
+	if l.sending.Len() > maxBacklog || l.replying.Len() > maxBacklog || len(l.inlets) > maxBacklog {
 		return violation("too many streams, or the answers are not read")
 	}
 	switch r.kind {
@@ -167,11 +168,11 @@ func (m *machine) output(l *link, out *output, now time.Duration) {
 		return
 	}
 	l.outputPatterns(out)
-	for l.replying.len() > 0 && !out.isFull() {
-		l.replying.pop().output(out)
+	for l.replying.Len() > 0 && !out.isFull() {
+		l.replying.Pop().output(out)
 	}
-	for n := l.sending.len(); n > 0 && !out.isFull(); n-- { // one turn for each
-		m.outputOutlet(l.sending.pop(), out, now)
+	for n := l.sending.Len(); n > 0 && !out.isFull(); n-- { // one turn for each
+		m.outputOutlet(l.sending.Pop(), out, now)
 	}
 	if out.isFull() {
 		l.wake.fire()

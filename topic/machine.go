@@ -286,23 +286,6 @@ func (b *broadcast) fire() {
 	}
 }
 
-// A queue is first in, first out, and reuses its memory.
-type queue[T any] struct {
-	items []*T
-	head  int
-}
-
-func (q *queue[T]) len() int  { return len(q.items) - q.head }
-func (q *queue[T]) push(v *T) { q.items = append(q.items, v) }
-
-func (q *queue[T]) pop() *T {
-	v := q.items[q.head]
-	if q.head++; 2*q.head >= len(q.items) {
-		q.items, q.head = slices.Delete(q.items, 0, q.head), 0
-	}
-	return v
-}
-
 func without[T comparable](list []T, v T) []T {
 	if i := slices.Index(list, v); i >= 0 {
 		return slices.Delete(list, i, i+1)

@@ -38,7 +38,7 @@ func TestMachine_LimitOfStreams(t *testing.T) {
 
 	now += retention + time.Second
 	m.tick(now)
-	if in := l.replying.pop(); in.stop != stopForget {
+	if in := l.replying.Pop(); in.stop != stopForget {
 		t.Error("the declined stream is not requested again when there is room")
 	}
 	if err := publish("0"); err != nil || m.own["0"].epoch == 0 {

@@ -31,7 +31,7 @@ const maxCredit = 1 << 40
 func (o *outlet) schedule() {
 	if !o.scheduled {
 		o.scheduled = true
-		o.link.sending.push(o)
+		o.link.sending.Push(o)
 		o.link.wake.fire()
 	}
 }

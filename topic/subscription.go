@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/ring"
 	"kith/node"
 )
 
@@ -171,8 +172,8 @@ type subscriber struct {
 	pattern string
 	since   time.Duration
 	cursors map[*cursor]struct{}
-	ready   queue[cursor] // those with something to read, in turn
-	unread  []delivery    // they precede the cursors
+	ready   ring.Queue[*cursor] // those with something to read, in turn
+	unread  []delivery          // they precede the cursors
 	wake    signal
 	closed  chan struct{}
 }
@@ -192,7 +193,7 @@ func (sub *subscriber) isClosed() bool {
 func (sub *subscriber) schedule(c *cursor) {
 	if !c.queued {
 		c.queued = true
-		sub.ready.push(c)
+		sub.ready.Push(c)
 		sub.wake.fire()
 	}
 }
@@ -256,7 +257,7 @@ func (m *machine) unsubscribe(sub *subscriber, now time.Duration) {
 			m.forget(s, now)
 		}
 	}
-	sub.cursors, sub.ready, sub.unread = nil, queue[cursor]{}, nil
+	sub.cursors, sub.ready, sub.unread = nil, ring.Queue[*cursor]{}, nil
 }
 
 // subscribedAt returns the time of the oldest subscription that reads the stream.
@@ -274,10 +275,10 @@ func (m *machine) read(sub *subscriber, now time.Duration) (d delivery, more boo
 	if len(sub.unread) > 0 {
 		d = sub.unread[0]
 		sub.unread = slices.Delete(sub.unread, 0, 1)
-	} else if sub.ready.len() > 0 {
-		d = m.readCursor(sub.ready.pop(), now)
+	} else if sub.ready.Len() > 0 {
+		d = m.readCursor(sub.ready.Pop(), now)
 	}
-	return d, len(sub.unread)+sub.ready.len() > 0
+	return d, len(sub.unread)+sub.ready.Len() > 0
 }
 
 func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
@@ -290,7 +291,7 @@ func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
 		d = delivery{next: s.message(b.first), body: b.body}
 	}
 	if c.queued = c.index < s.endIndex(); c.queued {
-		c.sub.ready.push(c)
+		c.sub.ready.Push(c)
 	}
 	if !m.open && !s.own {
 		m.expire(s, now)

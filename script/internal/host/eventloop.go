@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/ring"
 	"kith/script/internal/js"
 )
 
@@ -32,7 +33,7 @@ func (v *VM) run(ready chan<- error) {
 // step executes one turn, or waits for something to do. It returns false when the script has exited.
 func (v *VM) step(alarm *time.Timer) bool {
 	v.mu.Lock()
-	ended, restartReason, tasks := v.endReason, v.restartReason, v.queue.len()
+	ended, restartReason, tasks := v.endReason, v.restartReason, v.queue.Len()
 	v.mu.Unlock()
 	if ended != nil {
 		return false
@@ -70,7 +71,7 @@ func (v *VM) step(alarm *time.Timer) bool {
 // and reading the clock less often between calls let a port answer up to 9 % more requests.
 func (v *VM) sleep(alarm *time.Timer) {
 	v.mu.Lock()
-	if v.idle != nil && v.queue.len() == 0 && v.holds == 0 && v.timers.refs == 0 {
+	if v.idle != nil && v.queue.Len() == 0 && v.holds == 0 && v.timers.refs == 0 {
 		close(v.idle)
 		v.idle = nil
 	}
@@ -91,7 +92,7 @@ func (v *VM) sleep(alarm *time.Timer) {
 // given up or the engine was replaced.
 func (v *VM) task() {
 	v.mu.Lock()
-	t := v.queue.pop()
+	t := v.queue.Pop()
 	if t.trigger != nil {
 		t.trigger.queued = false
 	}
@@ -266,10 +267,10 @@ func (v *VM) runMicrotasks(e *js.VM) error {
 func (v *VM) rejectQueued() {
 	v.mu.Lock()
 	queue := v.queue
-	v.queue = fifo{}
+	v.queue = ring.Queue[task]{}
 	v.mu.Unlock()
-	for queue.len() > 0 {
-		if t := queue.pop(); t.call != nil && t.call.state.CompareAndSwap(waiting, running) {
+	for queue.Len() > 0 {
+		if t := queue.Pop(); t.call != nil && t.call.state.CompareAndSwap(waiting, running) {
 			t.call.done <- v.ended()
 		}
 	}
@@ -333,7 +334,7 @@ func (v *VM) push(t task) bool {
 	v.mu.Lock()
 	ok := v.endReason == nil
 	if ok {
-		v.queue.push(t)
+		v.queue.Push(t)
 	}
 	v.mu.Unlock()
 	v.wakeUp()
@@ -395,33 +396,6 @@ const (
 	givenUp
 )
 
-// A fifo is the task queue. VM.slots limits the tasks of Do and Post, and each Hold and Trigger
-// adds at most one.
-type fifo struct {
-	tasks []task
-	head  int
-}
-
-func (q *fifo) len() int { return len(q.tasks) - q.head }
-
-func (q *fifo) push(t task) {
-	if q.head == len(q.tasks) {
-		q.tasks, q.head = q.tasks[:0], 0
-	} else if q.head > 64 && q.head > len(q.tasks)/2 {
-		n := copy(q.tasks, q.tasks[q.head:])
-		clear(q.tasks[n:])
-		q.tasks, q.head = q.tasks[:n], 0
-	}
-	q.tasks = append(q.tasks, t)
-}
-
-func (q *fifo) pop() task {
-	t := q.tasks[q.head]
-	q.tasks[q.head] = task{}
-	q.head++
-	return t
-}
-
 // A Trigger runs a function on the VM's goroutine after each Post, but only once if it is already
 // queued. While the function returns true, it is called again, each time with the full time of a turn.
 // A Trigger has a reserved place in the queue, so Post never fails because the VM is busy.
@@ -441,7 +415,7 @@ func (r *Trigger) Post() bool {
 	ok, queued := v.endReason == nil, r.queued
 	if ok && !queued {
 		r.queued = true
-		v.queue.push(task{trigger: r})
+		v.queue.Push(task{trigger: r})
 	}
 	v.mu.Unlock()
 	if !queued {
@@ -474,7 +448,7 @@ func (h *Hold) Finish(f func(*js.VM)) bool {
 	v.mu.Lock()
 	ok := h.releaseLocked() && v.endReason == nil
 	if ok {
-		v.queue.push(task{post: f, hold: h})
+		v.queue.Push(task{post: f, hold: h})
 	}
 	v.mu.Unlock()
 	v.wakeUp()

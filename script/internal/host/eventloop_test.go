@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/script/internal/js"
 )
@@ -199,32 +198,6 @@ func TestWait_Holds(t *testing.T) {
 			t.Errorf("waited %v, want 5s", took)
 		}
 	})
-}
-
-func TestFifo(t *testing.T) {
-	random := seeded.Rand(t, 1)
-	var q fifo
-	var model []*Hold
-	for i := range 50000 {
-		if random.IntN(1000) < 500+(i/1000%2*2-1)*20 { // the queue grows and shrinks
-			h := new(Hold)
-			q.push(task{hold: h})
-			model = append(model, h)
-		} else if len(model) > 0 {
-			if got := q.pop().hold; got != model[0] {
-				t.Fatal("pop has not returned the oldest task")
-			}
-			model = model[1:]
-		}
-		if q.len() != len(model) {
-			t.Fatalf("len = %d, want %d", q.len(), len(model))
-		}
-	}
-	for _, gone := range q.tasks[:q.head] {
-		if gone.hold != nil {
-			t.Fatal("the queue keeps a removed task")
-		}
-	}
 }
 
 func TestTurn_TimeLimit(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/ring"
 	"kith/script/internal/js"
 	"kith/script/internal/load"
 	"kith/script/internal/prelude"
@@ -94,11 +95,11 @@ type VM struct {
 	endLife    context.CancelFunc // cancels life when the script exits
 	goroutines sync.WaitGroup
 
-	mu            sync.Mutex // protects the fields below; never held while waiting or while the engine runs
-	queue         fifo
-	engine        *js.VM // set by the VM's goroutine
-	restarts      int    // how often the engine was replaced
-	holds         int    // unfinished holds of this engine
+	mu            sync.Mutex       // protects the fields below; never held while waiting or while the engine runs
+	queue         ring.Queue[task] // slots limits the tasks of Do and Post; each Hold and Trigger adds at most one
+	engine        *js.VM           // set by the VM's goroutine
+	restarts      int              // how often the engine was replaced
+	holds         int              // unfinished holds of this engine
 	inTurn        bool
 	current       *call         // the Do that the current turn executes, or nil
 	interrupted   bool          // the current turn was interrupted by Do's context

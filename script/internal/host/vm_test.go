@@ -305,7 +305,7 @@ func TestVM_NoMemoryLeak(t *testing.T) {
 	if after > before+256<<10 { // 32 bytes for each call
 		t.Errorf("the engine uses %d bytes after 8,000 calls, and %d before", after, before)
 	}
-	if n := cap(v.queue.tasks) + cap(v.rejected) + cap(v.timers.queue) + len(v.timers.byID); n > 1000 {
+	if n := v.queue.Cap() + cap(v.rejected) + cap(v.timers.queue) + len(v.timers.byID); n > 1000 {
 		t.Errorf("the queues have grown to %d", n)
 	}
 }
