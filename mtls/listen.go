@@ -2,19 +2,15 @@ package mtls
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"strings"
 	"sync"
-	"syscall"
-	"time"
 
 	"github.com/quic-go/quic-go"
 
-	"kith/internal/deadline"
-	"kith/internal/sockerr"
+	"kith/internal/retry"
 	"kith/p2p"
 )
 
@@ -131,33 +127,15 @@ func (l *listener) Close() (err error) {
 	return err
 }
 
-// acceptTCP retries with increasing delays, because accepting fails while the process has no free
-// file descriptors.
 func (l *listener) acceptTCP() {
-	const firstDelay, maxDelay = 5 * time.Millisecond, time.Second
-	delay := firstDelay
-	for l.ctx.Err() == nil {
-		conn, err := l.tcp.Accept()
+	ln := retry.Listener(l.ctx, l.tcp, l.cfg.log)
+	for {
+		conn, err := ln.Accept()
 		if err != nil {
-			if l.ctx.Err() != nil {
-				return
-			}
-			l.logAcceptError(err)
-			deadline.Sleep(l.ctx, delay)
-			delay = min(2*delay, maxDelay)
-			continue
+			return // the listener is closed
 		}
-		delay = firstDelay
 		l.deliver(&tcpPending{l.t, l.cfg, conn})
 	}
-}
-
-func (l *listener) logAcceptError(err error) {
-	if (sockerr.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && l.t.mayLog("files") {
-		l.cfg.log.Warn("cannot accept connections: too many open files; raise the limit, for example with ulimit -n", "addr", l.tcp.Addr().String(), "err", err)
-		return
-	}
-	l.cfg.log.Debug("accept failed", "err", err)
 }
 
 // deliver passes a connection to Accept, or closes it when the listener is closed.

@@ -10,14 +10,11 @@ import (
 	"net"
 	"net/netip"
 	"syscall"
-	"time"
 	"unicode/utf8"
 
 	"kith/crypto"
-	"kith/internal/deadline"
 	"kith/internal/dialrace"
-	"kith/internal/lograte"
-	"kith/internal/sockerr"
+	"kith/internal/retry"
 	"kith/node"
 	"kith/rlpx"
 )
@@ -90,9 +87,7 @@ func (t *rlpxTransport) Listen(ctx context.Context, addr string) (Listener, erro
 	if err != nil {
 		return nil, fmt.Errorf("rlpx: %w", err)
 	}
-	l := &rlpxListener{Listener: ln, t: t}
-	l.ctx, l.stop = context.WithCancel(context.Background())
-	return l, nil
+	return t.newListener(ln), nil
 }
 
 // errNoKey is returned if only an address or an ID is known, because the RLPx handshake starts with
@@ -162,29 +157,21 @@ func (t *rlpxTransport) connect(ctx context.Context, addr string, remote *crypto
 
 type rlpxListener struct {
 	net.Listener
-	t        *rlpxTransport
-	ctx      context.Context // until Close
-	stop     context.CancelFunc
-	warnings lograte.Limit
+	t    *rlpxTransport
+	stop context.CancelFunc // ends the pause after an error
 }
 
-// Accept retries after errors such as a lack of file descriptors, with a pause of up to a second. It
-// logs that lack once per hour.
+func (t *rlpxTransport) newListener(ln net.Listener) *rlpxListener {
+	ctx, stop := context.WithCancel(context.Background())
+	return &rlpxListener{Listener: retry.Listener(ctx, ln, t.log), t: t, stop: stop}
+}
+
 func (l *rlpxListener) Accept() (Pending, error) {
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		conn, err := l.Listener.Accept()
-		if err == nil {
-			return &rlpxPending{l.t, conn}, nil
-		}
-		if errors.Is(err, net.ErrClosed) {
-			return nil, err
-		}
-		noFiles := sockerr.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-		if noFiles && l.warnings.Allow(time.Hour) {
-			l.t.log.Warn("cannot accept connections: too many open files; raise the limit, for example with ulimit -n", "addr", l.Addr().String(), "err", err)
-		}
-		deadline.Sleep(l.ctx, pause)
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
 	}
+	return &rlpxPending{l.t, conn}, nil
 }
 
 func (l *rlpxListener) Close() error {

@@ -75,9 +75,7 @@ type memTransport struct {
 }
 
 func (t memTransport) Listen(context.Context, string) (Listener, error) {
-	l := &rlpxListener{Listener: t.d, t: t.rlpxTransport}
-	l.ctx, l.stop = context.WithCancel(context.Background())
-	return l, nil
+	return t.newListener(t.d), nil
 }
 
 func numberedKey(t testing.TB, n int) *crypto.PrivateKey {
@@ -289,7 +287,7 @@ func TestAccept_LogsLackOfFileDescriptors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		book := new(strings.Builder)
 		tr := newRLPx(numberedKey(t, 1), nil, slog.New(slog.NewTextHandler(book, nil)))
-		l := &rlpxListener{Listener: fullListener{until: time.Now().Add(119 * time.Minute)}, t: tr, ctx: t.Context()}
+		l := tr.newListener(fullListener{until: time.Now().Add(119 * time.Minute)})
 		if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("Accept = %v, want net.ErrClosed", err)
 		}

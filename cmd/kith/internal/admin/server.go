@@ -19,6 +19,7 @@ import (
 
 	"kith/cmd/kith/internal/exit"
 	"kith/dash"
+	"kith/internal/retry"
 	"kith/port"
 )
 
@@ -85,7 +86,8 @@ func (s *Server) Start() {
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnState:         s.unused.update,
 	}
-	s.loop.Go(func() { _ = s.http.Serve(&retryingListener{Listener: s.Listener, ctx: ctx, log: s.log()}) }) // runs until Close
+	ln := retry.Listener(ctx, s.Listener, s.log()) // http.Server would stop for good after errors such as ENOBUFS
+	s.loop.Go(func() { _ = s.http.Serve(ln) })     // runs until Close
 	if l, ok := s.Listener.(*listener); ok {
 		s.loop.Go(func() { l.keep(ctx, s.log()) })
 	}
