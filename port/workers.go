@@ -1,10 +1,11 @@
 package port
 
 import (
-	"kith/internal/ring"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kith/internal/ring"
 )
 
 // A pool runs the handlers of all ports on a limited number of goroutines.
