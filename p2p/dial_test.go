@@ -16,6 +16,7 @@ import (
 
 	"kith/internal/loopback"
 	"kith/internal/seeded"
+	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -475,6 +476,7 @@ func TestDial_TriesAllHosts(t *testing.T) {
 
 // Some addresses may not answer, and others may be those of other nodes.
 func TestDial_TriesAllAddressesOfAName(t *testing.T) {
+	tier.Integration(t) // it needs more addresses than 127.0.0.1
 	if !loopback.Has("127.0.0.2") {
 		t.Skip("SKIP addresses: no 127.0.0.2")
 	}
