@@ -11,10 +11,10 @@ import (
 
 	"kith/cmd/kith/internal/admin"
 	"kith/cmd/kith/internal/exit"
-	"kith/cmd/kith/internal/output"
 	"kith/cmd/kith/internal/tunnel"
 	"kith/internal/hostname"
 	"kith/internal/operr"
+	"kith/internal/safetext"
 )
 
 type connectCmd struct {
@@ -80,7 +80,7 @@ func (a *app) printNotice(n tunnel.Notice) {
 	if isTerminal(os.Stderr) {
 		end = "\r\n"
 	}
-	fmt.Fprint(a.stderr, "kith: ", output.Safe(n.Text), end)
+	fmt.Fprint(a.stderr, "kith: ", safetext.Lines(n.Text), end)
 }
 
 // exchange copies in both directions. If one ends, the other continues: ssh needs the data that arrives

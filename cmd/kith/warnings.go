@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"kith/cmd/kith/internal/output"
+	"kith/internal/safetext"
 )
 
 // warnings returns a logger that prints warnings and errors for people, like other messages of the
@@ -33,7 +33,7 @@ func (p warningPrinter) Handle(_ context.Context, r slog.Record) error {
 	if len(details) > 0 {
 		text += " (" + strings.Join(details, ", ") + ")"
 	}
-	_, err := fmt.Fprintf(p.out, "kith: warning: %s\n", output.Safe(text))
+	_, err := fmt.Fprintf(p.out, "kith: warning: %s\n", safetext.Lines(text))
 	return err
 }
 

@@ -11,8 +11,8 @@ import (
 	"io"
 	"strings"
 
-	"kith/cmd/kith/internal/output"
 	"kith/internal/errcode"
+	"kith/internal/safetext"
 	"kith/internal/secret"
 )
 
@@ -116,10 +116,10 @@ func Report(w io.Writer, err error) Code {
 	if code == Interrupted {
 		code = Failed
 	}
-	text := strings.ReplaceAll(output.Safe(strings.TrimSpace(secret.Hide(err.Error()))), "\n", "\n  ")
+	text := strings.ReplaceAll(safetext.Lines(strings.TrimSpace(secret.Hide(err.Error()))), "\n", "\n  ")
 	fmt.Fprintf(w, "kith: error: %s\n", text)
 	if e, ok := errors.AsType[*Error](err); ok && e.Hint != "" {
-		fmt.Fprintf(w, "kith: hint: %s\n", output.Safe(secret.Hide(e.Hint)))
+		fmt.Fprintf(w, "kith: hint: %s\n", safetext.Lines(secret.Hide(e.Hint)))
 	}
 	return code
 }

@@ -13,12 +13,12 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"strings"
 	"syscall"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"kith/internal/safetext"
 	"kith/internal/sockerr"
 )
 
@@ -90,7 +90,7 @@ func (p *Printer) Line(doc any, line func() string) error {
 	case YAML:
 		return p.printYAML(doc)
 	}
-	_, err := fmt.Fprintln(p.Out, Safe(line()))
+	_, err := fmt.Fprintln(p.Out, safetext.Lines(line()))
 	return err
 }
 
@@ -108,7 +108,7 @@ func ReaderEnded(err error) bool { return sockerr.Is(err, syscall.EPIPE) }
 
 // Note prints a line that only people need.
 func (p *Printer) Note(format string, args ...any) {
-	fmt.Fprintln(p.Notes, Safe(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(p.Notes, safetext.Lines(fmt.Sprintf(format, args...)))
 }
 
 func (p *Printer) printJSON(doc any, indent string) error {
@@ -155,17 +155,6 @@ func marshal(doc any, indent string) ([]byte, error) {
 	e.SetIndent("", indent)
 	err := e.Encode(doc)
 	return b.Bytes(), err
-}
-
-// Safe replaces characters that could control a terminal with "?". Unlike [safetext.Line] it keeps
-// line breaks and tabs.
-func Safe(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\n' || r == '\t' || unicode.IsPrint(r) {
-			return r
-		}
-		return '?'
-	}, text)
 }
 
 // escape writes the characters that could control a terminal as \u escapes, because encoding/json

@@ -117,7 +117,7 @@ func (t *Table) lines(wide, color bool, width int) []string {
 // rowLines returns a row as one line, or as several if the text of its last cell is longer than the column.
 func rowLines(row []Cell, widths []int, color bool) []string {
 	paint := func(text string, tone Tone) string {
-		if text = Safe(text); color {
+		if text = safetext.Lines(text); color {
 			return Paint(text, tone)
 		}
 		return text
