@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"kith/internal/errcode"
+	"kith/cluster/errcode"
 	"kith/internal/operr"
 	"kith/internal/sockerr"
 	"kith/script/internal/js"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # quoted_test.sh runs those commands of the manual's sentences and tables that need fixed ports, a second network or
-# installed programs, and checks what it says about them. The scripts quoted_*.txtar of cmd/kith have the others.
+# installed programs, and checks what it says about them. The scripts quoted_*.txtar of control/cli have the others.
 # package_test.sh runs this script as root on a system that exists only for the test.
 set -euo pipefail
 # shellcheck source=tools/machine.sh

@@ -13,7 +13,7 @@ import (
 
 // textIsAllThereIs lists the functions that may look into the text of an error, with the reason.
 var textIsAllThereIs = map[string]string{
-	"cmd/kith/internal/files/wire.go Is": onTheWire,
+	"control/internal/files/wire.go Is":  onTheWire,
 	"gossip/joinerror.go rejectionCause": onTheWire,
 	"p2p/errors.go Error":                onTheWire,
 	"port/listen.go refuse":              onTheWire,

@@ -91,7 +91,7 @@ func TestManual_QuotedCommandsAreTested(t *testing.T) {
 	}
 	for page, commands := range untested {
 		for _, command := range commands {
-			t.Errorf("%s: no test runs %q; add it to a script in cmd/kith/testdata, or to exemptions", page, command)
+			t.Errorf("%s: no test runs %q; add it to a script in control/cli/testdata, or to exemptions", page, command)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func testedCommands(t *testing.T, pages []manual.Page) string {
 		}
 	}
 	for _, pattern := range []string{
-		"cmd/kith/testdata/*/*.txtar", "cmd/kith/types_test.go", "metrics/deploy_test.go",
+		"control/cli/testdata/*/*.txtar", "control/cli/types_test.go", "metrics/deploy_test.go",
 		"tools/*_test.sh", "npm/check", "npm/test/install.test.js",
 	} {
 		files, _ := filepath.Glob(filepath.Join(root, pattern)) // the patterns are valid

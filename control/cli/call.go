@@ -1,0 +1,261 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"strings"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/port"
+)
+
+// netFlag is the flag --net.
+type netFlag string
+
+func (n *netFlag) UnmarshalText(text []byte) error {
+	switch *n = netFlag(text); n.network() {
+	case admin.NetCluster, admin.NetOpen, admin.NetBoth:
+		return nil
+	}
+	return fmt.Errorf("--net %s: must be cluster or open", text)
+}
+
+func (n netFlag) network() admin.Network { return admin.Network(n) }
+
+// checkSingle rejects both networks.
+func (n netFlag) checkSingle() error {
+	if n.network() == admin.NetBoth {
+		return errors.New("--net both: only kith serve accepts both; use cluster or open")
+	}
+	return nil
+}
+
+// peerArg is the peer to which a command sends something.
+type peerArg struct {
+	Peer string  `arg:"" complete:"peer" help:"The peer: self, a name, an id or its beginning; in a cluster also id/generation, in an open network enode://… or enr:…"`
+	Net  netFlag `help:"The network of the peer: cluster or open (default: the cluster, if any)." placeholder:"NETWORK"`
+}
+
+func (p peerArg) target() admin.Target { return admin.Target{Network: p.Net.network(), Peer: p.Peer} }
+
+// portNumber is a port from 1 to 65535.
+type portNumber uint16
+
+func (p *portNumber) UnmarshalText(text []byte) error {
+	n, err := strconv.ParseUint(string(text), 10, 16)
+	if err != nil || n == 0 {
+		return fmt.Errorf("port %s: must be 1 to 65535", text)
+	}
+	*p = portNumber(n)
+	return nil
+}
+
+// portArg is the peer and the port to which a command sends something, or a service.
+type portArg struct {
+	peerArg
+	Port    string        `arg:"" optional:"" complete:"port" help:"Number of the port; not with @NAME."`
+	Timeout time.Duration `default:"10s" help:"Time limit." placeholder:"DURATION"`
+}
+
+// parse returns the target, and what follows it if it is a service, which has no port.
+func (p portArg) parse() (to admin.Target, rest string, err error) {
+	to = p.target()
+	if err := p.Net.checkSingle(); err != nil {
+		return to, "", err
+	}
+	if name, ok := to.Service(); ok {
+		if name == "" || to.Network == admin.NetOpen {
+			return to, "", fmt.Errorf("%s: must be @ and the name of a service in the cluster", p.Peer)
+		}
+		return to, p.Port, nil
+	}
+	if p.Port == "" {
+		return to, "", errors.New("the port is missing")
+	}
+	var number portNumber
+	err = number.UnmarshalText([]byte(p.Port))
+	to.Port = uint16(number)
+	return to, "", err
+}
+
+// message contains the arguments of call and send. After @NAME, the second one is the message.
+type message struct {
+	portArg
+	Data string `arg:"" optional:"" help:"The message, @FILE, or - for standard input (default: empty)."`
+}
+
+func (m message) Validate() error {
+	_, rest, err := m.parse()
+	if rest != "" && m.Data != "" {
+		return fmt.Errorf("%s has no port, so only the message can follow it", m.Peer)
+	}
+	return err
+}
+
+// readMessage reads a little more than limit, so that the error for a slightly longer message comes from its
+// destination and has its size.
+func readMessage(a *app, text string, limit int) (data []byte, err error) {
+	most := limit + admin.MaxData - admin.MaxMessage
+	if file, ok := strings.CutPrefix(text, "@"); ok {
+		if data, err = readFile(file, most); errors.Is(err, fs.ErrNotExist) {
+			err = exit.With(err, exit.Failed, "@ is followed by the name of a file; use - for standard input")
+		}
+	} else if text == "-" {
+		data, err = readInput(a, "-", most)
+	} else {
+		data = []byte(text)
+	}
+	if long, ok := errors.AsType[*tooLongError](err); ok {
+		return nil, exit.Errorf(exit.Refused, "split the data into several messages",
+			"%s: %w: the limit is %d bytes", long.name, port.ErrTooLarge, limit)
+	}
+	return data, err
+}
+
+func (m message) do(a *app, limit int, send func(*admin.Client, admin.Target, []byte) error) error {
+	to, rest, err := m.parse()
+	if err != nil {
+		return err
+	}
+	data, err := readMessage(a, rest+m.Data, limit) // one of them is empty
+	if err != nil {
+		return err
+	}
+	client, err := a.connect()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return a.retry(exit.NotFound, func() error { return send(client, to, data) })
+}
+
+type callCmd struct {
+	message
+	All bool    `help:"Call all members that offer @NAME, and print each reply after the name of its member."`
+	Key *string `help:"Call the member of @NAME that owns this key." placeholder:"KEY"`
+}
+
+func (callCmd) Help() string {
+	return `
+Sends a request to a port of mode request and prints the reply without changes. @NAME instead of a peer
+and a port means any member that offers a port with this name; the calls are distributed over all of them.
+
+With --key, calls with the same key go to the same member, from whichever member they are made. The key is not
+sent. If the owner is absent, the next one gets the call.
+
+With --all, every line of a reply begins with the name of its member. With -o json, which has no effect otherwise,
+each member has one line with "text", "error", or "base64" if the reply is not UTF-8. The exit code is 8 if the
+call has failed at some members, and 1 if at all.
+
+Example:
+
+    kith call b 8080 hello
+    kith call @orders hello
+    kith call --key user:42 @cache hello
+    kith call --all @stats
+    kith call b 8080 @photo.jpg --timeout 1m
+    echo hello | kith call b 8080 -
+    kith call 3f9a01c2 8080 hello --net open
+`
+}
+
+func (c callCmd) Validate() error {
+	switch {
+	case c.All && c.Key != nil:
+		return errors.New("--all calls every member, and --key only one: choose one of them")
+	case c.All:
+		return cmp.Or(c.needService("--all"), c.message.Validate())
+	case c.Key != nil:
+		return cmp.Or(c.needService("--key"), c.message.Validate())
+	}
+	return c.message.Validate()
+}
+
+func (c *callCmd) Run(a *app) error {
+	if !c.All {
+		a.warnUnused("on kith call", "output")
+	}
+	return c.do(a, admin.MaxMessage, func(client *admin.Client, to admin.Target, data []byte) (err error) {
+		var reply []byte
+		switch service, _ := to.Service(); {
+		case c.All:
+			return callAll(a, client, service, data, c.Timeout)
+		case c.Key != nil:
+			reply, err = client.CallKey(a.ctx, service, *c.Key, data, c.Timeout)
+		default:
+			reply, err = client.Call(a.ctx, to, data, c.Timeout)
+		}
+		if err == nil {
+			_, err = a.stdout.Write(reply)
+		}
+		return err
+	})
+}
+
+type sendCmd struct {
+	message
+	All bool `help:"Send the message to all members that offer @NAME."`
+}
+
+func (sendCmd) Help() string {
+	return `
+Sends a message to a port of mode send, or with @NAME to any member that offers a port with this name.
+It prints nothing. The exit code is 0 when the message has arrived at the node of the peer, and with @NAME
+when it is on its way. There is no reply, so use kith call if you need to know that a program has handled it.
+With --all, the exit code is 8 if the message is on its way to only some members.
+
+Example:
+
+    kith send b 8081 hello
+    kith send @notes hello
+    kith send --all @notes hello
+`
+}
+
+func (c sendCmd) Validate() error {
+	if c.All {
+		return cmp.Or(c.needService("--all"), c.message.Validate())
+	}
+	return c.message.Validate()
+}
+
+func (c *sendCmd) Run(a *app) error {
+	return c.do(a, admin.MaxMessage, func(client *admin.Client, to admin.Target, data []byte) error {
+		if service, _ := to.Service(); c.All {
+			return client.SendAll(a.ctx, service, data, c.Timeout)
+		}
+		to.Confirm = true
+		return client.Send(a.ctx, to, data, c.Timeout)
+	})
+}
+
+type dgramCmd struct{ message }
+
+func (dgramCmd) Help() string {
+	return `
+Sends a message to a port of mode unreliable. Such messages are small and fast, and can be lost. It
+prints nothing.
+
+Example:
+
+    kith dgram b 8082 hello
+`
+}
+
+func (c dgramCmd) Validate() error {
+	if _, ok := c.target().Service(); ok {
+		return errors.New("unreliable messages need a peer and a port, not @NAME")
+	}
+	return c.message.Validate()
+}
+
+func (c *dgramCmd) Run(a *app) error {
+	return c.do(a, port.MaxUnreliable, func(client *admin.Client, to admin.Target, data []byte) error {
+		return client.Dgram(a.ctx, to, data, c.Timeout)
+	})
+}

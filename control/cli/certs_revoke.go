@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"time"
+
+	"kith/cert"
+	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/remedy"
+)
+
+type certsRevokeCmd struct {
+	Names []string `arg:"" name:"name" help:"Names of the nodes."`
+	authority
+}
+
+func (certsRevokeCmd) Help() string {
+	return `
+Revokes all certificates that the nodes have ever received. Either all names are added to the list or
+none. Copy the list to any member, next to its ca.pem: the member notices that it has changed, and sends
+it to all others. On the machine of the CA, a member that uses the same directory needs no copy.
+
+If a node of this CA runs on this machine, its revocations are added to the list, and a name may also be
+that of a member whose certificate was issued elsewhere. Revocations made at different machines merge.
+
+Then back up the directory: with an older ca.crl or issued.pem not every certificate can be revoked.
+
+Example:
+
+    kith certs revoke c --dir pki
+`
+}
+
+func (c *certsRevokeCmd) Run(a *app) error {
+	dir, err := c.open(a)
+	if err != nil {
+		return err
+	}
+	list, err := dir.RevokeWith(c.consult(a, dir), c.Names...)
+	if err != nil {
+		return exit.With(err, exit.Config, remedy.Revoke(err, dir))
+	}
+	doc := struct {
+		Schema  int       `json:"schema"`
+		File    string    `json:"file"`
+		Number  string    `json:"number"`
+		Revoked int       `json:"revoked"`
+		Updated time.Time `json:"updated"`
+	}{schema, dir.CRLPath(), list.Number.String(), len(list.RevokedCertificateEntries), list.ThisUpdate.UTC()}
+	return a.Print(doc, func() *output.Table {
+		t := &output.Table{Columns: output.Columns("FILE", "NUMBER", "REVOKED")}
+		t.Row(doc.File, doc.Number, plural(doc.Revoked, "certificate"))
+		t.Notes = []string{"Next: copy " + doc.File + " next to the ca.pem of one member, unless one uses this directory; the others receive it"}
+		return t
+	})
+}
+
+// consult returns what the running nodes know about the CA and the names. Nodes of other CAs know nothing.
+// A revocation must not wait for a node, so failures are only warnings.
+func (c *certsRevokeCmd) consult(a *app, dir cert.Dir) (known cert.Ledger) {
+	ca, err := dir.CA()
+	if err != nil {
+		return known // RevokeWith reports it
+	}
+	names, _ := json.Marshal(c.Names) // never fails for texts
+	args := url.Values{"ca": {base64.StdEncoding.EncodeToString(ca.Cert.Raw)}, "names": {string(names)}}
+	for _, running := range admin.Running(a.ctx) {
+		client := admin.Open(running.Admin)
+		doc, err := admin.Query[admin.Ledger](a.ctx, client, "ledger", args)
+		client.Close()
+		if err == nil {
+			err = addLedger(&known, doc)
+		}
+		if err != nil && !errors.Is(err, admin.ErrOldNode) {
+			a.warnings().Warn("cannot ask a running node for its revocations and certificates", "socket", running.Admin, "err", err)
+		}
+	}
+	return known
+}
+
+func addLedger(known *cert.Ledger, doc admin.Ledger) error {
+	for _, der := range doc.Lists {
+		list, err := cert.ParseList(der)
+		if err != nil {
+			return err
+		}
+		known.Lists = append(known.Lists, list)
+	}
+	for _, der := range doc.Certificates {
+		c, err := x509.ParseCertificate(der)
+		if err != nil {
+			return err
+		}
+		known.Certs = append(known.Certs, c)
+	}
+	return nil
+}

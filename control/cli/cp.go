@@ -1,0 +1,191 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/files"
+	"kith/control/internal/tunnel"
+)
+
+type cpCmd struct {
+	// A single list would not allow flags between the first two paths.
+	Source string   `arg:"" complete:"folder" help:"A local path, or PEER:PATH in the directory that the peer has exposed."`
+	Rest   []string `arg:"" optional:"" name:"path" complete:"folder" help:"Further sources on the same machine, and then the target on the other one. Without a target, cp lists what is at PEER:PATH."`
+
+	Recursive bool          `short:"r" help:"Copy directories with everything in them."`
+	Port      portNumber    `default:"21" help:"Port of kith expose --files." placeholder:"PORT"`
+	Timeout   time.Duration `default:"10s" help:"Time limit for opening a connection." placeholder:"DURATION"`
+	resumeFlag
+}
+
+func (cpCmd) Help() string {
+	return `
+Copies files to or from a member that offers a directory with kith expose --files DIR, or lists that
+directory. Paths at the member are relative to it. Copying to it needs kith expose --files DIR --write.
+The path - means standard input or output; ./- is the file with this name.
+
+The exit code is 0 only if every file is complete, verified and on the disk. A new file gets the permissions
+of its source, less the umask, and a replaced one keeps its own. Times of modification are copied, and -r
+copies symbolic links as links. A copy waits during an outage or a restart of either node, and after Ctrl-C
+the same command continues it. The flag -o only changes lists.
+
+Example:
+
+    kith cp b:
+    kith cp b:photos/cat.jpg .
+    kith cp backup.tar notes.txt b:monday/
+    kith cp -r photos b:
+    pg_dump shop | kith cp - b:shop.sql
+`
+}
+
+// standardStream is the path of standard input and output.
+const standardStream = "-"
+
+// A place is an argument of cp. Without a peer it is local.
+type place struct{ peer, path string }
+
+func (p place) String() string {
+	if p.path == "" {
+		return p.peer
+	}
+	return p.peer + ":" + files.Printable(p.path)
+}
+
+// parsePlace takes a text for a path if there is a slash before the first colon, as scp does, or if it is an
+// absolute path of Windows. Paths at a peer are never absolute, so b:file is at the member b there too.
+func parsePlace(text string) place {
+	peer, path, found := strings.Cut(text, ":")
+	if !found || peer == "" || strings.ContainsAny(peer, `/\`) || filepath.IsAbs(text) || isOnDrive(text) {
+		return place{path: text}
+	}
+	return place{peer, path}
+}
+
+// isOnDrive reports whether text is a relative path on a drive of Windows that exists, such as C:file.
+func isOnDrive(text string) bool {
+	drive := filepath.VolumeName(text)
+	if drive == "" {
+		return false
+	}
+	_, err := os.Stat(drive + `\`)
+	return err == nil
+}
+
+func (c cpCmd) Validate() error {
+	if c.Source == "" {
+		return errors.New("the source is missing")
+	}
+	_, err := c.plan()
+	return err
+}
+
+// plan returns the copy that the arguments describe, or nil for a list.
+func (c cpCmd) plan() (*files.Copy, error) {
+	paths := append([]string{c.Source}, c.Rest...)
+	if slices.Contains(paths, "") {
+		return nil, errors.New("a path is empty")
+	}
+	first, target := parsePlace(paths[0]), parsePlace(paths[len(paths)-1])
+	switch {
+	case first.peer == "" && target.peer == "":
+		return nil, errors.New("the sources or the target must be at a peer, such as b:" + filepath.Base(first.path))
+	case len(paths) == 1 && c.Recursive:
+		return nil, errors.New("-r: the target is missing")
+	case len(paths) == 1:
+		return nil, nil
+	case first.peer != "" && target.peer != "":
+		return nil, errors.New("the sources or the target must be local")
+	}
+	plan := &files.Copy{Peer: first.peer + target.peer, Upload: first.peer == "", Target: target.path, Recursive: c.Recursive}
+	for _, text := range paths[:len(paths)-1] {
+		source := parsePlace(text)
+		if source.peer != first.peer {
+			return nil, fmt.Errorf("%s: all sources must be on the same machine as %s", text, paths[0])
+		}
+		plan.Sources = append(plan.Sources, source.path)
+	}
+	if err := checkStreams(plan); err != nil {
+		return nil, err
+	}
+	return plan, checkSourceNames(plan)
+}
+
+func fromInput(c *files.Copy) bool { return c.Upload && slices.Contains(c.Sources, standardStream) }
+
+func toOutput(c *files.Copy) bool { return !c.Upload && c.Target == standardStream }
+
+func checkStreams(c *files.Copy) error {
+	switch {
+	case !fromInput(c) && !toOutput(c):
+	case len(c.Sources) > 1 || c.Recursive:
+		return errors.New("standard input or output (-) carries exactly one file; ./- is the file with this name")
+	case fromInput(c) && (c.Target == "" || strings.HasSuffix(c.Target, "/")):
+		return fmt.Errorf("standard input needs a name for its copy, such as %s:%sNAME", c.Peer, c.Target)
+	}
+	return nil
+}
+
+// checkSourceNames rejects sources that could overwrite each other in the target.
+func checkSourceNames(c *files.Copy) error {
+	seen := map[string]string{}
+	for _, path := range c.Sources {
+		name := files.SourceName(filepath.ToSlash(path))
+		if other, ok := seen[name]; ok {
+			return fmt.Errorf("%s and %s would have the same name in the target", other, path)
+		}
+		if seen[name] = path; name == files.Contents && len(c.Sources) > 1 {
+			return fmt.Errorf("%q stands for the contents of a directory, so it must be the only source", path)
+		}
+	}
+	return nil
+}
+
+func (c *cpCmd) Run(a *app, client *admin.Client) error {
+	plan, _ := c.plan()                                   // Validate has checked it
+	if plan == nil || fromInput(plan) || toOutput(plan) { // other copies can continue with a new connection
+		c.warnIfOld(a, client)
+	}
+	if plan == nil {
+		at := parsePlace(c.Source)
+		return listFiles(a, c.dialer(a, client, at.peer, a.printNotice), at)
+	}
+	a.warnUnused("on a copy", "output")
+	if fromInput(plan) {
+		plan.Input = a.stdin
+	} else if toOutput(plan) {
+		plan.Output = a.stdout
+		surviveClosedOutput()
+	}
+	m := startMeter(a, plan)
+	p := &patience{timeout: time.Duration(c.ResumeTimeout), note: m.note}
+	plan.Dial = c.dialer(a, client, plan.Peer, p.notify)
+	return m.finish(p.copy(a.ctx, plan))
+}
+
+// A dialFiles connects to the directory of a member.
+type dialFiles func(context.Context) (io.ReadWriteCloser, error)
+
+func (c *cpCmd) dialer(a *app, client *admin.Client, peer string, notify func(tunnel.Notice)) dialFiles {
+	to := admin.Target{Peer: peer, Port: uint16(c.Port), Resume: c.resumption(notify)}
+	return func(ctx context.Context) (conn io.ReadWriteCloser, err error) {
+		err = a.retry(exit.NotFound, func() (err error) {
+			conn, err = client.Connect(ctx, to, c.Timeout)
+			return err
+		})
+		if e, ok := errors.AsType[*exit.Error](err); ok && e.Code == exit.NotFound {
+			e.Hint += "; kith expose --files DIR on " + peer + " offers a directory"
+		}
+		return conn, err
+	}
+}

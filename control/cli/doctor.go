@@ -1,0 +1,180 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"kith/cluster"
+	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
+	"kith/control/internal/daemon"
+	"kith/control/internal/doctor"
+	"kith/control/internal/exit"
+	"kith/node"
+)
+
+type doctorCmd struct {
+	Config string `short:"c" help:"Examine the node with this configuration, which need not run (default: the running node)." placeholder:"FILE"`
+	settings
+}
+
+func (doctorCmd) Help() string {
+	return `
+Looks for what prevents or limits the work of a node, and says how to solve it: its address, certificate and
+revocation list, the seeds, the clock, and the limits of the machine. It also lists the problems that a
+running node has found, for example that other members cannot reach it. It connects only to the seeds, and
+does not join the cluster.
+
+The exit code is 1 if a check fails.
+
+Example:
+
+    kith doctor
+    kith doctor -c a.json
+    kith doctor -c a.json -o json
+`
+}
+
+func (c *doctorCmd) Run(a *app) error {
+	checks, err := c.examine(a)
+	if err != nil {
+		return err
+	}
+	if a.IsTable() {
+		err = a.Print(nil, func() *output.Table { return checksTable(checks) })
+	}
+	for _, check := range checks {
+		if err == nil && !a.IsTable() {
+			err = a.Line(check, nil)
+		}
+	}
+	if err == nil && slices.ContainsFunc(checks, func(c admin.Check) bool { return !c.OK }) {
+		err = exit.Silent(exit.Failed)
+	}
+	return err
+}
+
+func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
+	if c.Config == "" {
+		a.warnUnused("without -c", "set")
+		client, err := a.find()
+		if err != nil {
+			return nil, exit.With(err, exit.NoNode, "kith doctor -c FILE examines a node that does not run")
+		}
+		defer client.Close()
+		return client.Doctor(a.ctx)
+	}
+	a.warnUnused("with -c", "node")
+	conf, err := c.load(a, c.Config)
+	if err != nil {
+		return nil, err
+	}
+	var n *cluster.Node
+	if conf.InCluster() {
+		n = conf.Node()
+	}
+	if s := runningNode(a.ctx, conf); s != nil {
+		listens := admin.Check{Schema: admin.Schema, Name: "address", OK: true, Found: fmt.Sprintf("this node uses %s, process %d", s.Listening, s.PID)}
+		return append([]admin.Check{listens}, addLiveChecks(a.ctx, doctor.Examine(a.ctx, n), s.Admin)...), a.ctx.Err()
+	}
+	var checks []admin.Check
+	if conf.InCluster() && conf.ListenAddr != "" {
+		checks = append(checks, checkAddress(a.ctx, conf.ListenAddr, "local_host"))
+	}
+	if conf.Open != nil && conf.Open.ListenAddr != "" {
+		checks = append(checks, checkAddress(a.ctx, conf.Open.ListenAddr, "open.listen"))
+	}
+	return append(checks, doctor.Examine(a.ctx, n)...), a.ctx.Err()
+}
+
+// addLiveChecks asks the node at a socket for its checks. If it does not answer, that is a failed check.
+func addLiveChecks(ctx context.Context, checks []admin.Check, socket string) []admin.Check {
+	client := admin.Open(socket)
+	defer client.Close()
+	live, err := client.Doctor(ctx)
+	switch {
+	case errors.Is(err, admin.ErrNoDoctor):
+		return checks
+	case err != nil:
+		return append(checks, admin.Check{Schema: admin.Schema, Name: "node", Found: "the running node has not examined itself: " + err.Error()})
+	}
+	return mergeChecks(checks, live)
+}
+
+// runningNode returns the status of the node with this certificate if it runs on this machine.
+func runningNode(ctx context.Context, conf *cluster.Config) *admin.Status {
+	if !conf.InCluster() {
+		return nil
+	}
+	files := conf.Node().CertFiles()
+	files.CRL = "" // an invalid list does not matter here
+	now, err := files.Load()
+	if err != nil {
+		return nil
+	}
+	for _, s := range admin.Running(ctx) {
+		if s.ID == node.ID(now.ID).String() {
+			return &s
+		}
+	}
+	return nil
+}
+
+// mergeChecks adds to the checks of a configuration what only the process of the node knows, such as its limits
+// and problems.
+func mergeChecks(checks, live []admin.Check) []admin.Check {
+	own := []string{"revocation list", "seed"}
+	checks = slices.DeleteFunc(checks, func(c admin.Check) bool { return !slices.Contains(own, c.Name) })
+	live = slices.DeleteFunc(live, func(c admin.Check) bool { return slices.Contains(own, c.Name) })
+	return append(checks, live...)
+}
+
+// checkAddress reports whether a node could listen at an address; key is that of the configuration.
+func checkAddress(ctx context.Context, addr, key string) admin.Check {
+	check := admin.Check{Schema: admin.Schema, Name: "address"}
+	if err := tryListen(ctx, addr); err != nil {
+		check.Found, check.Do = err.Error(), daemon.ListenHint(ctx, err, key)
+		return check
+	}
+	check.OK, check.Found = true, addr+" is free"
+	return check
+}
+
+// tryListen opens the TCP and the UDP port for a moment.
+func tryListen(ctx context.Context, addr string) error {
+	var l net.ListenConfig
+	tcp, err := l.Listen(ctx, "tcp", addr)
+	if err != nil {
+		return err
+	}
+	defer tcp.Close()
+	udp, err := l.ListenPacket(ctx, "udp", addr)
+	if err != nil {
+		return err
+	}
+	return udp.Close()
+}
+
+func checksTable(checks []admin.Check) *output.Table {
+	t := &output.Table{Columns: output.Columns("CHECK", "RESULT", "FOUND")}
+	wrong := 0
+	for _, c := range checks {
+		result, found := output.Cell{Text: "ok", Tone: output.Good}, c.Found
+		if !c.OK {
+			wrong++
+			result = output.Cell{Text: "failed", Tone: output.Bad}
+		}
+		if c.Do != "" {
+			found = strings.TrimSuffix(found, ".") + ". To do: " + c.Do
+		}
+		t.Cells(output.Cell{Text: c.Name}, result, output.Cell{Text: found})
+	}
+	if wrong == 0 {
+		t.Notes = []string{"No problem found"}
+	}
+	return t
+}

@@ -1,0 +1,169 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/files"
+	"kith/internal/deadline"
+	"kith/internal/endpoint"
+)
+
+// filesPort is the port of kith expose --files and kith cp, unless they are given another one.
+const filesPort = 21
+
+type exposeCmd struct {
+	Port    portNumber `arg:"" optional:"" help:"Number of the port for members (with --files, the default is 21)."`
+	Address string     `arg:"" optional:"" help:"The service: a local port, HOST:PORT or unix:PATH (default: the same port of localhost)."`
+	To      []string   `help:"Names in the certificates of the members that may connect; * stands for any characters (default: as the configuration says, otherwise all)." placeholder:"NAME,…"`
+	Name    string     `help:"Name of the port, for @NAME." placeholder:"NAME"`
+	Files   string     `help:"Offer the files in this directory for kith cp, instead of a service." placeholder:"DIR"`
+	Write   bool       `help:"With --files: members may also create and replace files."`
+}
+
+func (exposeCmd) Help() string {
+	return `
+Offers a TCP service or a Unix socket of this machine to members of the cluster until Ctrl-C, on a port of
+the running node. They use it with kith connect, kith forward or a program in Go. No TCP port is opened. If
+the node stops, the command waits for it and offers the port again.
+
+While the service is down, connections to @NAME go to other members, and the node counts and logs the failures.
+
+The service sees all connections as coming from this machine, and many services trust those. --to admits
+only some members.
+
+With --files it offers a directory, whose files members can read with kith cp. The keys, tokens,
+certificates, state and configuration of the node are withheld, and the command lists those in the directory.
+
+Example:
+
+    kith expose 5432 --to app1,app2
+    kith expose 80 localhost:8000 --name web
+    kith expose 5432 unix:/run/postgresql/.s.PGSQL.5432
+    kith expose --files /srv/share
+    kith expose --files inbox --write --to 'backup-*'
+`
+}
+
+func (c exposeCmd) Validate() error {
+	switch {
+	case c.Files != "" && c.Address != "":
+		return errors.New("--files: a port offers either a directory or a service")
+	case c.Files == "" && c.Write:
+		return errors.New("--write needs --files DIR")
+	case c.Files == "" && c.Port == 0:
+		return errors.New("the port is missing")
+	case c.To != nil && (len(c.To) == 0 || slices.Contains(c.To, "")): // such as an unset variable of the shell
+		return errors.New("--to: a name is empty; '*' admits all members")
+	}
+	_, err := serviceAddress(c.Address, cmp.Or(c.Port, filesPort))
+	return err
+}
+
+// serviceAddress completes the address of a service with localhost and the number of the port. It makes a path
+// absolute, because the node has another working directory.
+func serviceAddress(text string, number portNumber) (string, error) {
+	if path, ok := endpoint.Unix(text); ok {
+		path, err := filepath.Abs(path)
+		return endpoint.UnixPrefix + path, err
+	}
+	if err := endpoint.RejectPath(text); err != nil {
+		return "", fmt.Errorf("%s: %w", text, err)
+	}
+	full := text
+	switch {
+	case text != "" && strings.Trim(text, "0123456789") == "":
+		full = ":" + text
+	case !strings.Contains(text, ":") || strings.HasSuffix(text, "]"):
+		full = fmt.Sprintf("%s:%d", text, number)
+	}
+	host, service, err := net.SplitHostPort(full)
+	if n, err2 := strconv.ParseUint(service, 10, 16); err != nil || err2 != nil || n == 0 || host == "*" {
+		return "", fmt.Errorf("%s: must be a port, HOST:PORT or unix:PATH", text)
+	}
+	return net.JoinHostPort(cmp.Or(host, "localhost"), service), nil
+}
+
+func (c *exposeCmd) exposed() (e admin.Exposed, what string, err error) {
+	e = admin.Exposed{Port: uint16(c.Port), Name: c.Name, Write: c.Write, Allow: c.To}
+	if c.Files == "" {
+		e.Address, err = serviceAddress(c.Address, c.Port)
+		return e, e.Address, err
+	}
+	e.Port, e.Name = cmp.Or(e.Port, filesPort), cmp.Or(e.Name, "files")
+	if e.Folder, err = filepath.Abs(c.Files); err != nil {
+		return e, "", exit.With(err, exit.Failed, "")
+	}
+	if c.Write {
+		return e, "reads and writes files in " + e.Folder, nil
+	}
+	return e, "reads files in " + e.Folder, nil
+}
+
+func (c *exposeCmd) Run(a *app) error {
+	e, what, err := c.exposed()
+	if err != nil {
+		return err
+	}
+	who := cmp.Or(strings.Join(c.To, ", "), "the members that the key allow admits (default: all)")
+	return a.offer("kith: nothing to reload", func(ctx context.Context, client *admin.Client, ready func()) error {
+		return keepExposed(ctx, a, client, e, func(p admin.Protection) {
+			ready()
+			noteProtection(a, e, p)
+			a.Note("port %d: %s, for %s; Ctrl-C stops it", e.Port, what, who)
+		})
+	})
+}
+
+// noteProtection prints what the node protects, and warns if it is too old for that.
+func noteProtection(a *app, e admin.Exposed, p admin.Protection) {
+	const old = "kith: warning: the running node is of an earlier version, which %s; restart it with this version of kith"
+	if len(e.Allow) > 0 && len(p.Allow) == 0 {
+		a.Note(old, "can lose the names of --to if this command is restarted while the port is in use")
+	}
+	switch {
+	case e.Folder != "" && p.Withheld == nil:
+		a.Note(old, "withholds nothing: members get its keys and configuration if they are in "+e.Folder)
+	case slices.Equal(p.Withheld, []string{"."}):
+		a.Note("kith: warning: everything in %s is withheld, because it belongs to the node or its CA", e.Folder)
+	case len(p.Withheld) > 0:
+		a.Note("kith: withheld from members, as files of the node: %s", files.Summary(p.Withheld))
+	}
+	if len(p.ReadOnly) > 0 {
+		a.Note("kith: members cannot replace what the node runs: %s", files.Summary(p.ReadOnly))
+	}
+}
+
+// nodeRetry is the interval at which kith expose and kith forward look for a node that has stopped.
+const nodeRetry = 200 * time.Millisecond
+
+// keepExposed exposes a port, and again whenever the node has restarted. It calls ready each time, and returns
+// when ctx is cancelled or a running node rejects the port.
+func keepExposed(ctx context.Context, a *app, client *admin.Client, e admin.Exposed, ready func(admin.Protection)) error {
+	for began := false; ; {
+		exposed := false
+		err := client.Expose(ctx, e, func(p admin.Protection) {
+			began, exposed = true, true
+			ready(p)
+		})
+		if !began || exit.CodeOf(err) != exit.NoNode {
+			return err
+		}
+		if exposed {
+			a.Note("kith: warning: the node has stopped; port %d is offered again when it is back", e.Port)
+		}
+		if !deadline.Sleep(ctx, nodeRetry) {
+			return ctx.Err()
+		}
+	}
+}

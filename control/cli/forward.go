@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/tunnel"
+	"kith/internal/deadline"
+	"kith/internal/endpoint"
+)
+
+type forwardCmd struct {
+	Local   string        `arg:"" help:"PORT for programs on this machine, :PORT for all interfaces, HOST:PORT, or unix:PATH."`
+	To      string        `arg:"" name:"peer:port" complete:"member:port" help:"The port of a member, or @NAME for any member that offers a port with this name."`
+	Timeout time.Duration `default:"10s" help:"Time limit for opening a connection." placeholder:"DURATION"`
+	resumeFlag
+}
+
+func (forwardCmd) Help() string {
+	return `
+Listens on a local TCP port or a Unix socket until Ctrl-C, and connects each program that connects to it with
+a port of mode stream of a member, such as those of kith expose. It works across restarts of the member and
+of the node. The key forward of the configuration does the same permanently.
+
+Open connections survive outages and changes of address: they wait, and then continue without losing data.
+
+The local address has the forms of ssh -L, or is a path:
+
+    PORT, localhost:PORT    127.0.0.1 and ::1, so only programs on this machine can connect
+    :PORT, '*:PORT'         all interfaces
+    HOST:PORT, [IPV6]:PORT  the addresses of HOST
+    unix:PATH               a Unix socket that only this user can use
+
+Anyone who can reach the local port uses the member's port with the certificate of this node.
+
+Example:
+
+    kith forward 5432 db1:5432
+    kith forward 127.0.0.1:8000 @web
+    kith forward unix:docker.sock build:2375
+`
+}
+
+func (c forwardCmd) Validate() error {
+	_, _, err := c.parse()
+	return err
+}
+
+func (c forwardCmd) parse() (local endpoint.Local, to admin.Target, err error) {
+	if local, err = endpoint.ParseLocal(c.Local); err != nil {
+		return local, to, fmt.Errorf("%s: %w", c.Local, err)
+	}
+	if to.Peer, to.Port, err = endpoint.ParseRemote(c.To); err != nil {
+		return local, to, fmt.Errorf("%s: %w", c.To, err)
+	}
+	if local.Path != "" {
+		err = admin.CheckUnreserved(local.Path)
+	}
+	return local, to, err
+}
+
+// Run accepts the connections itself whenever the node does not have the socket.
+func (c *forwardCmd) Run(a *app, client *admin.Client) error {
+	local, to, _ := c.parse() // Validate has checked it
+	surviveClosedOutput()     // a warning that cannot be printed must not close the connections
+	log := a.connectionLog()
+	defer log.Close()
+	to.Resume = c.resumption(log.Notice)
+	ln, err := tunnel.ListenAt(a.ctx, local, log.Add)
+	if err != nil && local.Path != "" {
+		return exit.With(err, exit.Failed, "")
+	} else if err != nil {
+		return exit.With(err, exit.Failed, "another local port works as well: kith forward PORT "+c.To)
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		tunnel.Serve(a.ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), func(ctx context.Context) (tunnel.Conn, error) {
+			return client.Connect(ctx, to, c.Timeout)
+		}))
+	})
+	c.keepPassed(a, client, ln, to, log)
+	serving.Wait()
+	return exit.With(ln.Close(), exit.Failed, "") // only Ctrl-C stops both, and that is the normal end
+}
+
+// connectionLog returns a Log for standard error.
+func (a *app) connectionLog() *tunnel.Log {
+	return &tunnel.Log{Print: func(l tunnel.Line) {
+		if l.Warning {
+			a.Note("kith: warning: %s", l.Text)
+		} else {
+			a.Note("kith: %s", l.Text)
+		}
+	}}
+}
+
+// passRetry is the interval at which a node that has not taken the socket is asked again. It may have been
+// replaced by a newer one.
+const passRetry = 5 * time.Second
+
+// keepPassed passes the socket to the node, and again whenever that has restarted, until Ctrl-C.
+func (c *forwardCmd) keepPassed(a *app, client *admin.Client, ln *tunnel.Listener, to admin.Target, log *tunnel.Log) {
+	announce := sync.OnceFunc(func() {
+		c.announce(a, ln)
+		c.warnIfOld(a, client)
+	})
+	for warned := false; ; {
+		passed := false
+		err := client.Forward(a.ctx, ln, to, c.Timeout, log.Print, func() {
+			passed = true
+			announce()
+		})
+		if a.ctx.Err() != nil {
+			return
+		}
+		announce()
+		pause := passRetry
+		switch {
+		case passed:
+			a.Note("kith: warning: the node has stopped, and its connections have failed; new ones work when it is back")
+			pause = nodeRetry
+		case exit.CodeOf(err) == exit.NoNode:
+			pause = nodeRetry
+		case !warned && !errors.Is(err, admin.ErrOldNode) && !errors.Is(err, errors.ErrUnsupported):
+			a.Note("kith: warning: this command carries the connections itself, because the node has not taken the socket: %v", err)
+			warned = true
+		}
+		if !deadline.Sleep(a.ctx, pause) {
+			return
+		}
+	}
+}
+
+// announce prints the addresses. Scripts take the first word for the address.
+func (c *forwardCmd) announce(a *app, ln *tunnel.Listener) {
+	others := ""
+	for i, addr := range ln.Addrs() {
+		if i > 0 {
+			others += fmt.Sprintf(" (also %s)", addr)
+		}
+	}
+	a.Note("%s forwards to %s; Ctrl-C stops it%s", ln, c.To, others)
+	for _, err := range ln.Skipped {
+		a.Note("kith: warning: %v", err)
+	}
+	if addr, ok := ln.Public(); ok {
+		a.Note("kith: warning: other machines can connect to %s, and reach %s without a certificate", addr, c.To)
+		a.Note("kith: hint: kith forward %d %s admits only programs on this machine", addr.Port(), c.To)
+	}
+}

@@ -1,0 +1,313 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/cli/internal/output"
+	"kith/control/internal/exit"
+	"kith/control/internal/remedy"
+	"kith/internal/safetext"
+)
+
+type initCmd struct {
+	Name    string   `help:"Name of the node (default: the host name)." placeholder:"NAME"`
+	Dir     string   `default:"pki" help:"Directory of keys and certificates." placeholder:"DIR"`
+	Listen  string   `default:"0.0.0.0:24080" help:"Address for TCP and UDP." placeholder:"ADDRESS"`
+	Seed    []string `help:"A member to join through, or lan; can be repeated." placeholder:"HOST:PORT"`
+	Host    []string `help:"A host name or IP address for the certificate; can be repeated." placeholder:"HOST"`
+	Out     string   `help:"The configuration to write (default: NAME.json)." placeholder:"FILE"`
+	Replace bool     `help:"Replace an existing configuration. Keys are never replaced."`
+
+	OfflineCA bool `name:"offline-ca" help:"Do not let the node use a new ca.key: it then neither invites nor renews certificates."`
+	keyProtection
+}
+
+// renewExpiredDays lets a laptop return after half a year in a drawer. A lost one must be revoked.
+const renewExpiredDays = 180
+
+func (initCmd) Help() string {
+	return `
+Creates a configuration for a node of a cluster, and the certificates and keys that are missing. On the
+first machine this includes a CA. The node then uses its key, ca.key, to renew the certificates of all members,
+and kith invite adds other machines, which need no kith init.
+
+With --offline-ca or --passphrase the node does not use ca.key, so you can keep it elsewhere. For every other
+machine, create a certificate with kith certs node, and copy ca.pem, NAME.crt and NAME.key to its directory
+before you run kith init there. With --passphrase-file the node reads the passphrase from that file.
+
+The first node of a cluster needs no --seed. With --seed lan, a node finds members on the local network.
+
+Example:
+
+    kith init --name a
+    kith init --name b --seed 10.0.0.1:24080
+    kith init --name c --seed lan
+`
+}
+
+func (c *initCmd) Validate() error {
+	if c.Out == "-" {
+		return errors.New("--out must be a file")
+	}
+	return cmp.Or(checkUTF8("--dir", c.Dir, configIsText), checkUTF8("--name", c.Name, configIsText),
+		checkUTF8("--listen", c.Listen, configIsText))
+}
+
+// initFile is a file that the new node needs.
+type initFile struct {
+	File string `json:"file"`
+	What string `json:"what"`
+	New  bool   `json:"new"`
+}
+
+func (c *initCmd) Run(a *app) error {
+	name := cmp.Or(c.Name, shortHostname())
+	out := cmp.Or(c.Out, name+".json")
+	if exists(out) && !c.Replace {
+		return exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(out)+" uses it; --replace replaces it",
+			"init: write %s: file already exists", out)
+	}
+	signer := c.signerLines(out)
+	if _, err := c.configuration(name, signer); err != nil {
+		return err // before any file is created
+	}
+	if err := checkCertificateSize(cert.NodeOptions{Name: name, Hosts: c.Host}); err != nil {
+		return err
+	}
+	files, err := c.createCertificates(a, name)
+	if err != nil {
+		return err
+	}
+	conf, err := c.configuration(name, signer)
+	if err != nil {
+		return err
+	}
+	if err := writeConfiguration(out, conf); err != nil {
+		return exit.Errorf(exit.Failed, "", "init: %w", err)
+	}
+	files = append(files, initFile{out, "configuration of " + name, true})
+	doc := struct {
+		Schema int        `json:"schema"`
+		Name   string     `json:"name"`
+		Config string     `json:"config"`
+		Files  []initFile `json:"files"`
+	}{schema, name, out, files}
+	return a.Print(doc, func() *output.Table { return c.table(files, out, signer != nil) })
+}
+
+// writeConfiguration removes a new file if the disk is full, because the next kith init would refuse to replace
+// it. It overwrites an existing file in place, which keeps its owner, mode and links.
+func writeConfiguration(path string, text []byte) error {
+	_, err := os.Lstat(path)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if err = os.WriteFile(path, text, 0o644); err != nil && isNew {
+		_ = os.Remove(path) // fails if it was not created
+	}
+	return err
+}
+
+func (c *initCmd) table(files []initFile, out string, isSigner bool) *output.Table {
+	t := &output.Table{Columns: output.Columns("FILE", "WHAT", "STATE")}
+	newCA := false
+	for _, f := range files {
+		state := "found"
+		if f.New {
+			state = "new"
+			newCA = newCA || filepath.Base(f.File) == "ca.key"
+		}
+		t.Row(f.File, f.What, state)
+	}
+	switch {
+	case isSigner:
+		t.Notes = append(t.Notes, "The key of the CA is "+cert.Dir{Path: c.Dir}.CAKeyPath()+". This node uses it to admit members and to renew "+
+			"their certificates. Anyone who can read it controls the cluster, so protect this machine, and back the key up.")
+	case newCA:
+		t.Notes = append(t.Notes, "The CA is new. It also issues the certificates of the other nodes: "+
+			"kith certs node NAME… --dir "+safetext.Quote(c.Dir))
+	}
+	if newCA && len(c.Seed) > 0 { // lan
+		t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: run kith invite NAME on its signer, "+
+			"and the line that it prints in another directory of this machine")
+	}
+	t.Notes = append(t.Notes, "Next: kith up -c "+safetext.Quote(out))
+	if isSigner {
+		t.Notes = append(t.Notes, "Then, for each other machine: kith invite NAME")
+	}
+	return t
+}
+
+// signerLines returns the keys that make the node a signer: for a new CA, or if the configuration that is
+// replaced has them. Otherwise it returns nil, so that existing clusters do not change.
+func (c *initCmd) signerLines(out string) []string {
+	dir := cert.Dir{Path: c.Dir}
+	passphraseFile, days := c.PassphraseFile, renewExpiredDays
+	switch old := readOldConfiguration(out); {
+	case c.OfflineCA, c.Passphrase, isOneTime(passphraseFile):
+		return nil
+	case !exists(dir.CAPath()):
+	case old != nil && old.CAKey == dir.CAKeyPath():
+		passphraseFile, days = old.CAPassphrase, int(old.RenewExpired.Hours()/24)
+	default:
+		return nil
+	}
+	lines := []string{jsonLine("ca_key_file", dir.CAKeyPath())}
+	if passphraseFile != "" {
+		lines = append(lines, jsonLine("ca_passphrase_file", passphraseFile))
+	}
+	return append(lines, jsonLine("renew_expired_days", days))
+}
+
+// readOldConfiguration returns nil if there is no valid one, which is a reason to replace it.
+func readOldConfiguration(path string) *cluster.Config {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	data, _ := readFile(path, maxFile)
+	conf, _ := cluster.FromJSON(data)
+	return conf
+}
+
+// isOneTime reports whether a configuration cannot name this passphrase file, because it is standard input, a pipe,
+// or has a name that is not text.
+func isOneTime(file string) bool {
+	info, err := os.Stat(file)
+	return file != "" && (err != nil || !info.Mode().IsRegular() || !utf8.ValidString(file) ||
+		file == "-" || file == "/dev/stdin" || strings.HasPrefix(file, "/dev/fd/") || strings.HasPrefix(file, "/proc/"))
+}
+
+func (c *initCmd) configuration(name string, signer []string) ([]byte, error) {
+	dir := cert.Dir{Path: c.Dir}
+	lines := []string{
+		jsonLine("ca_cert_file", dir.CAPath()),
+		jsonLine("cert_file", dir.CertPath(name)),
+		jsonLine("key_file", dir.KeyPath(name)),
+		jsonLine("local_host", c.Listen),
+		c.seedLine(),
+	}
+	if exists(dir.CRLPath()) { // otherwise the node uses the file as soon as it exists
+		lines = slices.Insert(lines, 3, jsonLine("crl_file", dir.CRLPath()))
+	}
+	text := jsonObject(slices.Insert(lines, 3, signer...))
+	if _, err := cluster.FromJSON(text); err != nil {
+		return nil, exit.With(err, exit.Config, "kith init --help")
+	}
+	return text, nil
+}
+
+// seedLine prefers the key seed_host, which can only hold one address.
+func (c *initCmd) seedLine() string {
+	switch {
+	case len(c.Seed) == 0:
+		return jsonLine("seed_host", "")
+	case len(c.Seed) == 1 && c.Seed[0] != "lan":
+		return jsonLine("seed_host", c.Seed[0])
+	}
+	return jsonLine("seeds", c.Seed)
+}
+
+func jsonObject(lines []string) []byte { return []byte("{\n" + strings.Join(lines, ",\n") + "\n}\n") }
+
+func jsonLine(key string, value any) string {
+	text, _ := json.Marshal(value) // never fails for strings
+	return fmt.Sprintf("  %q: %s", key, text)
+}
+
+// createCertificates creates the missing certificates and keys, and returns all files.
+func (c *initCmd) createCertificates(a *app, name string) ([]initFile, error) {
+	dir := cert.Dir{Path: c.Dir, Logger: a.warnings()}
+	hasCA := exists(dir.CAPath())
+	hasNode := exists(dir.CertPath(name)) && exists(dir.KeyPath(name))
+	if err := c.checkCopied(dir, name, hasCA, hasNode); err != nil {
+		return nil, err
+	}
+	if hasCA {
+		a.warnUnused("because "+dir.CAPath()+" exists; kith certs protect --dir "+safetext.Quote(c.Dir)+" sets a passphrase", "passphrase")
+	}
+	if hasNode {
+		a.warnUnused("because "+dir.CertPath(name)+" exists", "host", "passphrase-file")
+	}
+	var err error
+	if !hasCA {
+		dir, err = c.createCA(a, dir)
+	} else if !hasNode {
+		dir, err = openAuthority(a, c.Dir, c.PassphraseFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	files := []initFile{{dir.CAPath(), "certificate of the CA", !hasCA}}
+	if !hasCA {
+		files = append(files, initFile{dir.CAKeyPath(), "key of the CA; do not copy it to nodes", true})
+	}
+	hasCRL := hasCA && exists(dir.CRLPath())
+	if !hasNode {
+		if _, err := dir.Issue(cert.NodeOptions{Name: name, Hosts: c.Host}); err != nil {
+			return nil, exit.With(err, exit.Config, c.issueHint(err, dir, name))
+		}
+	}
+	if exists(dir.CRLPath()) {
+		files = append(files, initFile{dir.CRLPath(), "list of revoked certificates", !hasCRL})
+	}
+	return append(files,
+		initFile{dir.CertPath(name), "certificate of " + name, !hasNode},
+		initFile{dir.KeyPath(name), "key of " + name, !hasNode},
+	), nil
+}
+
+// issueHint does not suggest --replace, which here only replaces the configuration.
+func (c *initCmd) issueHint(err error, dir cert.Dir, name string) string {
+	if errors.Is(err, fs.ErrExist) {
+		return "the node needs both " + dir.CertPath(name) + " and " + dir.KeyPath(name) + "; copy the missing one, or choose another --name"
+	}
+	return remedy.CA(dir)
+}
+
+func (c *initCmd) createCA(a *app, dir cert.Dir) (cert.Dir, error) {
+	passphrase, err := c.forNewKey(a)
+	if err != nil {
+		return dir, err
+	}
+	if _, err := dir.CreateCA(cert.CAOptions{Passphrase: passphrase}); err != nil {
+		return dir, exit.With(err, exit.Config, remedy.CreateCA(err, dir))
+	}
+	return dir.Unlock(passphrase)
+}
+
+// checkCopied rejects a machine to which not all files have been copied: a CA created here
+// would be another one than that of the cluster.
+func (c *initCmd) checkCopied(dir cert.Dir, name string, hasCA, hasNode bool) error {
+	seed := slices.IndexFunc(c.Seed, func(s string) bool { return s != "lan" })
+	var problem string
+	switch {
+	case hasNode && !hasCA:
+		return exit.Errorf(exit.Config, "copy ca.pem from the CA that issued the certificate",
+			"init: %s exists, but %s does not", dir.CertPath(name), dir.CAPath())
+	case !hasCA && seed >= 0:
+		problem = "to join the cluster of " + c.Seed[seed] + ", this machine needs certificates of its CA, and there is no " + dir.CAPath() +
+			" (the first node of a cluster needs no --seed)"
+	case hasCA && !hasNode && !exists(dir.CAKeyPath()):
+		problem = "there is no certificate of " + name + ", and without " + dir.CAKeyPath() + " none can be created here"
+	default:
+		return nil
+	}
+	return exit.Errorf(exit.Config, fmt.Sprintf("kith invite NAME on a running signer prints a line that replaces kith init; or, "+
+		"on the machine that has ca.key, run kith certs node %s --dir %s; then copy ca.pem, %s.crt and %s.key from there to %s",
+		safetext.Quote(name), safetext.Quote(c.Dir), name, name, c.Dir), "init: %s", problem)
+}
+
+func shortHostname() string {
+	host, _ := os.Hostname()
+	short, _, _ := strings.Cut(host, ".")
+	return cmp.Or(short, "node")
+}

@@ -1,0 +1,232 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/term"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/daemon"
+	"kith/control/internal/exit"
+	"kith/internal/atomicfile"
+	"kith/internal/invite"
+	"kith/internal/safetext"
+	"kith/internal/sockerr"
+	"kith/internal/textfile"
+)
+
+// invitationVariable is removed from the environment at the start, so that no program inherits it.
+const invitationVariable = "KITH_INVITATION"
+
+type joinCmd struct {
+	Token  []string `arg:"" optional:"" help:"The token from kith invite (default: $KITH_INVITATION, or standard input)."`
+	Dir    string   `default:"pki" help:"Directory of the key and the certificates." placeholder:"DIR"`
+	Out    string   `default:"kith.json" help:"The configuration to write." placeholder:"FILE"`
+	Listen string   `help:"Address for TCP and UDP (default: 0.0.0.0:24080, or a free port if that is in use)." placeholder:"ADDRESS"`
+	Name   string   `help:"The name to request, if the invitation has --choose-names (default: the invitation decides)." placeholder:"NAME"`
+	NoUp   bool     `help:"Only write the files, and do not run the node."`
+	adminFlag
+	logFlags
+}
+
+func (joinCmd) Help() string {
+	return `
+Makes this machine a member of a cluster, with the token that kith invite has printed there. It creates a key,
+gets a certificate for it, writes the configuration and runs the node like kith up. The key never leaves this
+machine. If the cluster does not answer, it tries again for a minute.
+
+You can repeat the command, for example after it was interrupted: it keeps a valid certificate and an existing
+configuration. Other users of this machine can see a command line, so pass a reusable token on standard input.
+
+The exit code is 2 if the token is incomplete, 7 if the invitation is rejected, 5 if the cluster or its signer
+does not answer, and 3 if the files belong to another cluster or the clock is wrong.
+
+Example:
+
+    kith join kith1_mzng6n75x2zw…
+    kith join --no-up --dir /etc/kith/pki --out /etc/kith/kith.json
+`
+}
+
+func (c *joinCmd) Validate() error {
+	return (&initCmd{Dir: c.Dir, Out: c.Out, Name: c.Name, Listen: c.Listen}).Validate()
+}
+
+func (c *joinCmd) Run(a *app) error {
+	if err := c.readToken(a); err != nil {
+		return err
+	}
+	up := &upCmd{Config: c.Out, settings: c.settings(), adminFlag: c.adminFlag, logFlags: c.logFlags}
+	if c.NoUp {
+		a.warnUnused("with --no-up", "admin")
+		joined, err := c.join(a, up)
+		if err != nil {
+			return err
+		}
+		return a.Line(joined, func() string { return "Joined as " + joined.Name + ". Next: kith up -c " + safetext.Quote(c.Out) })
+	}
+	n := up.newNode(a) // first, so that the next command in the shell waits for the node
+	defer n.joined()
+	joined, err := c.join(a, up)
+	if err != nil {
+		return err
+	}
+	conf, err := up.load(a, c.Out)
+	if err != nil {
+		return err
+	}
+	n.welcome = func(members int) {
+		a.Announce(joined, func() string {
+			return fmt.Sprintf("Joined as %s; %s. Next time: kith up -c %s", joined.Name, plural(members, "member"), safetext.Quote(c.Out))
+		})
+	}
+	return n.serve(conf)
+}
+
+// settings returns the flags that override variables and an existing configuration.
+func (c *joinCmd) settings() (s settings) {
+	for _, set := range [][2]string{{"local_host", c.Listen}, {"invitation_name", c.Name}} {
+		if set[1] != "" {
+			s.Set = append(s.Set, set[0]+"="+quoteJSON(set[1]))
+		}
+	}
+	return s
+}
+
+// readToken sets a.invitation. The shell splits a token into several arguments if a chat program has added spaces.
+func (c *joinCmd) readToken(a *app) error {
+	text := strings.Join(c.Token, " ")
+	if text == "" {
+		text = a.invitation
+	}
+	if text == "" || text == "-" {
+		var typed string
+		if err := interruptible(a.ctx, func() (err error) { typed, err = readPasted(a); return err }); err != nil {
+			return fmt.Errorf("join: standard input: %w", err)
+		}
+		text = typed
+	}
+	token, err := invite.ParseToken(text)
+	if err != nil {
+		return daemon.JoinError(&cluster.InvitationError{Reason: cluster.RefusedMalformed, Err: err}, nil)
+	}
+	if a.invitation = token.Encode(); token.Reusable && len(c.Token) > 0 && c.Token[0] != "-" {
+		a.Note("kith: warning: other users can see this reusable token in the list of processes; pass it on standard input or in %s", invitationVariable)
+	}
+	return nil
+}
+
+// readPasted reads lines until they contain a whole token. On a terminal, an empty line also ends the input.
+func readPasted(a *app) (string, error) {
+	f, _ := a.stdin.(*os.File)
+	isTyped := f != nil && term.IsTerminal(int(f.Fd()))
+	if isTyped {
+		a.Note("Paste the line that kith invite has printed:")
+	}
+	const most = 16 << 10 // each line parses all earlier ones again
+	var all []byte
+	for r := bufio.NewReader(io.LimitReader(a.stdin, most)); ; {
+		line, err := r.ReadBytes('\n')
+		if err != nil && err != io.EOF {
+			return "", err
+		}
+		all = append(all, line...)
+		text := string(textfile.Decode(all))
+		if _, invalid := invite.ParseToken(text); invalid == nil || err != nil || isTyped && strings.TrimSpace(string(line)) == "" {
+			return text, nil
+		}
+	}
+}
+
+// A joinResult is the document of kith join.
+type joinResult struct {
+	Schema int    `json:"schema"`
+	Name   string `json:"name"`
+	ID     string `json:"id"`
+	Config string `json:"config"`
+	New    bool   `json:"new"` // false if the certificate was valid already
+}
+
+// join gets the certificate, and then writes the configuration unless it exists.
+func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
+	isNew := !exists(c.Out)
+	conf, err := c.configuration(a, up, isNew)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(a.ctx, daemon.JoinTimeout)
+	defer cancel()
+	admission, err := daemon.Join(ctx, conf, c.logger(a), func(why error) { a.Note("kith: warning: trying again: %v", why) })
+	if err != nil {
+		return nil, err
+	}
+	if isNew {
+		if err := c.write(conf); err != nil {
+			return nil, exit.Errorf(exit.Failed, "the certificate is saved; repeat the command, if necessary with --out FILE", "join: %w", err)
+		}
+	}
+	if !admission.Issued {
+		a.Note("kith: the invitation was not used, because %s is a valid certificate of this cluster", conf.Cert)
+	}
+	if admission.Issued && admission.Reusable {
+		a.Note("kith: keep the token: if this machine is off until its certificate expires, it needs kith join or %s again", invitationVariable)
+	}
+	return &joinResult{schema, admission.Name, admission.ID.String(), c.Out, admission.Issued}, nil
+}
+
+// configuration returns that of an earlier kith join, or a new one.
+func (c *joinCmd) configuration(a *app, up *upCmd, isNew bool) (*cluster.Config, error) {
+	dir := cert.Dir{Path: c.Dir}
+	files := &cluster.Config{CA: dir.CAPath(), Cert: dir.CertPath("node"), Key: dir.KeyPath("node")}
+	if !isNew {
+		old := readOldConfiguration(c.Out)
+		if old == nil || filepath.Clean(old.Key) != files.Key {
+			return nil, exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(c.Out)+" uses it; for another node, use another directory, or --out and --dir",
+				"join: write %s: file already exists, and is not the configuration of %s", c.Out, files.Key)
+		}
+		if c.Listen != "" && c.Listen != old.ListenAddr {
+			a.Note("kith: warning: %s exists, and keeps the address %s for the next start", c.Out, old.ListenAddr)
+		}
+		return up.load(a, c.Out)
+	}
+	conf, err := up.parse(a, c.Out, jsonObject(fileLines(files)))
+	if err != nil || c.Listen != "" || os.Getenv(envName("local_host")) != "" {
+		return conf, err
+	}
+	if err := tryListen(a.ctx, conf.ListenAddr); sockerr.Is(err, syscall.EADDRINUSE) {
+		takeFreePort(a, conf)
+	}
+	return conf, nil
+}
+
+func takeFreePort(a *app, conf *cluster.Config) {
+	a.Note("kith: %s is in use, so the node listens on a free port; the key local_host sets one", conf.ListenAddr)
+	conf.ListenAddr = "0.0.0.0:0"
+}
+
+func fileLines(conf *cluster.Config) []string {
+	return []string{jsonLine("ca_cert_file", conf.CA), jsonLine("cert_file", conf.Cert), jsonLine("key_file", conf.Key)}
+}
+
+// maxSeeds is the limit of the key seeds.
+const maxSeeds = 16
+
+// write creates the configuration as a whole or not at all, so that a killed command can be repeated.
+func (c *joinCmd) write(conf *cluster.Config) error {
+	text := jsonObject(append(fileLines(conf), jsonLine("local_host", conf.ListenAddr), jsonLine("seeds", conf.Seeds[:min(len(conf.Seeds), maxSeeds)])))
+	if err := os.MkdirAll(filepath.Dir(c.Out), 0o755); err != nil {
+		return err
+	}
+	if err := atomicfile.Create(c.Out, text, 0o644); err != nil {
+		return fmt.Errorf("write %s: %w", c.Out, err)
+	}
+	return nil
+}

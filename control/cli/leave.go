@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/deadline"
+)
+
+type leaveCmd struct{}
+
+func (leaveCmd) Help() string {
+	return `
+Notifies the other nodes, which then list this one as left, and stops it. The command returns when
+the process of the node has exited.
+
+Example:
+
+    kith leave
+    kith --node c leave
+`
+}
+
+func (leaveCmd) Run(a *app, client *admin.Client) error {
+	status, err := client.Status(a.ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := admin.Ask[struct{}](a.ctx, client, "POST", "leave", nil); err != nil {
+		return err
+	}
+	if err := awaitExit(a, client, status); err != nil {
+		return err
+	}
+	doc := struct {
+		Schema int    `json:"schema"`
+		ID     string `json:"id"`
+		Name   string `json:"name"`
+		Left   bool   `json:"left"`
+	}{schema, status.ID, status.Name, true}
+	return a.Line(doc, func() string { return status.Name + " has left" })
+}
+
+// awaitExit waits until the process has exited and its addresses can be used again, which takes at
+// most ten seconds.
+func awaitExit(a *app, client *admin.Client, left admin.Status) error {
+	for end := time.Now().Add(12 * time.Second); time.Now().Before(end); {
+		now, err := client.Status(a.ctx)
+		if exit.CodeOf(err) == exit.NoNode || err == nil && now.PID != left.PID {
+			return nil
+		}
+		if !deadline.Sleep(a.ctx, 20*time.Millisecond) {
+			return a.ctx.Err()
+		}
+	}
+	return exit.Errorf(exit.Partly, "kith status",
+		"%s has left, but its process %d is still running", left.Name, left.PID)
+}

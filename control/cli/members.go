@@ -1,0 +1,303 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+)
+
+type membersCmd struct {
+	Node  string   `arg:"" optional:"" complete:"member" help:"Ask the observers of this member: self, a name, or an id or its beginning."`
+	Watch bool     `short:"w" help:"Show the list again after each change, until Ctrl-C; on a terminal every second."`
+	Past  bool     `help:"List members that failed or left in the last 24 hours and are no longer in the list."`
+	State []string `enum:"alive,suspect,dead,left" help:"Only list members in these states (default: all). With dead and left, this includes those of --past." placeholder:"STATE,…"`
+	Sort  string   `enum:"name,state,phi,rtt,seen,cert" default:"name" help:"Order; problems come first." placeholder:"COLUMN"`
+}
+
+func (membersCmd) Help() string {
+	return `
+Lists the members of the cluster as the running node sees them. A star marks the node itself.
+
+PHI is the time since the last heartbeat, divided by the usual interval. After a silence of LIMIT, the
+observers of a member can vote that it has failed. With a NODE, the command shows how each of its
+observers sees it; for a dead member, this includes the nodes that voted against it.
+
+Example:
+
+    kith members
+    kith members b
+    kith members --past
+    kith members --state dead,suspect
+    kith members --watch --sort phi
+    kith members -o json
+`
+}
+
+func (c *membersCmd) Run(a *app, client *admin.Client) error {
+	switch {
+	case c.Node != "" && (c.Watch || c.Past):
+		return exit.Errorf(exit.Usage, "kith members --help", "--watch and --past cannot be used with a NODE")
+	case c.Past && c.Watch:
+		return exit.Errorf(exit.Usage, "kith members --help", "--watch and --past cannot be used together")
+	case c.Node != "":
+		a.warnUnused("with a NODE", "state", "sort")
+		doc, err := admin.Query[admin.Observers](a.ctx, client, "observers", url.Values{"peer": {c.Node}})
+		if err != nil {
+			return err
+		}
+		return a.Print(doc, func() *output.Table { return observersTable(doc, time.Now()) })
+	case c.Past:
+		doc, err := client.Past(a.ctx)
+		if err != nil {
+			return err
+		}
+		doc.Members = c.arrange(doc.Members)
+		return a.Print(doc, func() *output.Table { return pastTable(doc.Members, time.Now()) })
+	case c.Watch && a.Size == nil:
+		return c.printChanges(a, client)
+	}
+	get := func(ctx context.Context) (admin.Members, error) {
+		doc, err := client.Members(ctx)
+		if err == nil {
+			err = c.choose(ctx, client, &doc)
+		}
+		return doc, err
+	}
+	return show(a, watchFlag{c.Watch}, get, func(doc admin.Members) *output.Table {
+		t := membersTable(doc.Members, time.Now())
+		if note := openNote(a, client, len(doc.Members)); note != "" && len(c.State) == 0 {
+			t.Notes = append(t.Notes, note)
+		}
+		return t
+	})
+}
+
+// printChanges prints the list after each change.
+func (c *membersCmd) printChanges(a *app, client *admin.Client) error {
+	for doc, err := range admin.Follow[admin.Members](a.ctx, client, "GET", "members", url.Values{"watch": {"1"}}) {
+		if err == nil {
+			err = c.choose(a.ctx, client, &doc)
+		}
+		if err == nil {
+			err = a.Update(doc, func() *output.Table { return membersTable(doc.Members, time.Now()) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// choose applies the flags --state and --sort. Dead members disappear from the list soon, so it adds them.
+func (c *membersCmd) choose(ctx context.Context, client *admin.Client, doc *admin.Members) error {
+	if slices.Contains(c.State, "dead") || slices.Contains(c.State, "left") {
+		past, err := client.Past(ctx)
+		if err != nil {
+			return err
+		}
+		doc.Members = append(doc.Members, past.Members...)
+	}
+	doc.Members = c.arrange(doc.Members)
+	return nil
+}
+
+func (c *membersCmd) arrange(members []admin.Member) []admin.Member {
+	if len(c.State) > 0 {
+		members = slices.DeleteFunc(members, func(m admin.Member) bool { return !slices.Contains(c.State, m.State) })
+	}
+	if compare := memberOrders[c.Sort]; compare != nil {
+		slices.SortStableFunc(members, compare)
+	}
+	return members
+}
+
+// memberOrders are the values of --sort except name, by which nodes sort the list.
+var memberOrders = map[string]func(a, b admin.Member) int{
+	"state": func(a, b admin.Member) int {
+		worst := []string{"dead", "suspect", "left", "alive"}
+		return cmp.Compare(slices.Index(worst, a.State), slices.Index(worst, b.State))
+	},
+	"phi":  func(a, b admin.Member) int { return compareOptional(a.Phi, b.Phi, descending) },
+	"rtt":  func(a, b admin.Member) int { return compareOptional(a.RTT, b.RTT, descending) },
+	"seen": func(a, b admin.Member) int { return compareOptional(a.Seen, b.Seen, time.Time.Compare) },
+	"cert": func(a, b admin.Member) int { return compareOptional(a.DaysLeft, b.DaysLeft, cmp.Compare) },
+}
+
+// openNote points to kith peers if the node is also, or only, in an open network.
+func openNote(a *app, client *admin.Client, members int) string {
+	status, err := client.Status(a.ctx)
+	switch {
+	case err != nil || status.Open == nil:
+		return ""
+	case members == 0:
+		return "This node is not in a cluster. kith peers lists the peers in the open network"
+	}
+	return fmt.Sprintf("In the open network: %s of %d; kith peers lists them",
+		plural(status.Open.Peers, "peer"), status.Open.MaxPeers)
+}
+
+var stateTones = map[string]output.Tone{
+	"alive": output.Good, "suspect": output.Warn, "dead": output.Bad, "left": output.Faint,
+}
+
+func membersTable(members []admin.Member, now time.Time) *output.Table {
+	t := &output.Table{Columns: append(
+		output.Columns("NODE", "ID", "GEN", "ADDRESS", "STATE", "PHI", "RTT", "CERT", "SEEN", "LIMIT", "CARRIER"),
+		output.WideColumns("SURE", "MEAN", "VERSION", "ADDRESSES", "NETWORK", "WHOLE ID")...,
+	), Spare: []string{"GEN", "CARRIER", "LIMIT", "ID", "CERT", "RTT", "PHI"}}
+	for _, m := range members {
+		seen := optional(m.Seen, func(at time.Time) string { return formatAge(now.Sub(at)) })
+		if m.Self {
+			seen = "now"
+		}
+		t.Cells(
+			output.Cell{Text: markSelf(m.Name, m.Self)},
+			output.Cell{Text: shortID(m.ID)},
+			output.Cell{Text: strconv.FormatUint(m.Generation, 10)},
+			output.Cell{Text: cmp.Or(viaText(m.Relayed), m.Address)},
+			output.Cell{Text: m.State, Tone: stateTones[m.State]},
+			output.Cell{Text: optional(m.Phi, formatPhi)},
+			output.Cell{Text: optional(m.RTT, formatMillis)},
+			output.Cell{Text: optional(m.DaysLeft, formatDays)},
+			output.Cell{Text: seen},
+			output.Cell{Text: optional(m.Limit, formatSeconds)},
+			output.Cell{Text: m.Carrier},
+			output.Cell{Text: optional(m.Sure, formatSeconds)},
+			output.Cell{Text: optional(m.Mean, formatSeconds)},
+			output.Cell{Text: m.Version},
+			output.Cell{Text: strings.Join(m.Addresses, ",")},
+			output.Cell{Text: string(m.Network)},
+			output.Cell{Text: m.ID},
+		)
+	}
+	t.Notes = membersNotes(members)
+	return t
+}
+
+func markSelf(name string, self bool) string {
+	if self {
+		return name + " *"
+	}
+	return name
+}
+
+func formatPhi(phi float64) string { return fmt.Sprintf("%.1f", phi) }
+
+func membersNotes(members []admin.Member) []string {
+	if len(members) == 0 {
+		return nil
+	}
+	counts := make(map[string]int)
+	var reasons []string
+	for _, m := range members {
+		counts[m.State]++
+		if text := noDirectText("", m.Relayed); text != "" {
+			reasons = append(reasons, m.Name+": "+text)
+		}
+		switch {
+		case m.Why == "":
+		case m.State == "alive" || m.State == "left":
+			reasons = append(reasons, fmt.Sprintf("%s: %s", m.Name, m.Why))
+		default:
+			reasons = append(reasons, fmt.Sprintf("%s: %s.  Try: kith members %s", m.Name, m.Why, m.Name))
+		}
+	}
+	var states []string
+	for _, state := range []string{"alive", "suspect", "dead", "left"} {
+		if n := counts[state]; n > 0 {
+			states = append(states, fmt.Sprintf("%d %s", n, state))
+		}
+	}
+	summary := fmt.Sprintf("%s: %s.", plural(len(members), "member"), strings.Join(states, ", "))
+	return append([]string{summary}, reasons...)
+}
+
+func pastTable(members []admin.Member, now time.Time) *output.Table {
+	t := &output.Table{Columns: append(
+		output.Columns("NODE", "ID", "GEN", "STATE", "FOR", "WHY"),
+		output.WideColumns("ADDRESS", "WHOLE ID")...,
+	), Spare: []string{"GEN", "ID"}}
+	for _, m := range members {
+		t.Cells(
+			output.Cell{Text: m.Name},
+			output.Cell{Text: shortID(m.ID)},
+			output.Cell{Text: strconv.FormatUint(m.Generation, 10)},
+			output.Cell{Text: m.State, Tone: stateTones[m.State]},
+			output.Cell{Text: formatAge(now.Sub(m.Since))},
+			output.Cell{Text: m.Why},
+			output.Cell{Text: m.Address},
+			output.Cell{Text: m.ID},
+		)
+	}
+	if len(members) == 0 {
+		t.Notes = []string{"No other member has failed or left in the last 24 hours"}
+	}
+	return t
+}
+
+func observersTable(doc admin.Observers, now time.Time) *output.Table {
+	t := &output.Table{Columns: append(
+		output.Columns("OBSERVER", "STATE", "PHI", "MEAN", "SEEN", "LOSS", "PROBES"),
+		output.WideColumns("GEN", "WHOLE ID")...,
+	), Spare: []string{"PROBES", "MEAN"}}
+	for _, o := range doc.Observers {
+		t.Cells(
+			output.Cell{Text: markSelf(o.Name, o.Self)},
+			observerState(o),
+			output.Cell{Text: optional(o.Phi, formatPhi)},
+			output.Cell{Text: optional(o.Mean, formatSeconds)},
+			output.Cell{Text: optional(o.Seen, func(at time.Time) string { return formatAge(now.Sub(at)) })},
+			output.Cell{Text: optional(o.Loss, func(f float64) string { return fmt.Sprintf("%.0f%%", 100*f) })},
+			output.Cell{Text: optional(o.Phi, func(float64) string { return strconv.Itoa(o.Probes) })},
+			output.Cell{Text: strconv.FormatUint(o.Generation, 10)},
+			output.Cell{Text: o.ID},
+		)
+	}
+	t.Notes = observersNotes(doc)
+	return t
+}
+
+func observerState(o admin.Observer) output.Cell {
+	switch {
+	case !o.Answered:
+		return output.Cell{Text: "no answer", Tone: output.Warn}
+	case o.State == "":
+		return output.Cell{Text: "unknown", Tone: output.Warn}
+	case o.Local:
+		return output.Cell{Text: o.State + " here only", Tone: stateTones[o.State]}
+	}
+	return output.Cell{Text: o.State, Tone: stateTones[o.State]}
+}
+
+func observersNotes(doc admin.Observers) []string {
+	var notes, silent []string
+	if m := doc.Member; m != nil {
+		text := fmt.Sprintf("%s (%s) is %s", m.Name, shortID(m.ID), m.State)
+		if m.Why != "" {
+			text += ": " + m.Why
+		}
+		notes = append(notes, text)
+	}
+	for _, o := range doc.Observers {
+		if !o.Answered {
+			silent = append(silent, o.Name)
+		}
+	}
+	switch {
+	case len(doc.Observers) == 0:
+		notes = append(notes, "It has no observers, because there is no other member")
+	case len(silent) > 0:
+		notes = append(notes, fmt.Sprintf("%d of %s did not answer within 2s: %s",
+			len(silent), plural(len(doc.Observers), "observer"), strings.Join(silent, ", ")))
+	}
+	return notes
+}

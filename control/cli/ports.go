@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
+)
+
+type portsCmd struct {
+	Peer string  `arg:"" optional:"" complete:"member" help:"Only list the ports of this node: self, a name, or an id or its beginning."`
+	Net  netFlag `help:"The network: cluster or open (default: both)." placeholder:"NETWORK"`
+	Sort string  `enum:"node,port,name,calls" default:"node" help:"Order; for calls, the highest number comes first." placeholder:"COLUMN"`
+	watchFlag
+}
+
+func (portsCmd) Help() string {
+	return `
+Lists the ports that members of the cluster serve. In the open network it only lists those of the running
+node, because peers do not announce theirs.
+CALLS is how many calls this node has sent to each port for services by name, such as kith call @orders.
+CALLERS are the members that call this node's own ports most, with the number of their calls. -o json has 20.
+
+Example:
+
+    kith ports
+    kith ports b -o json
+    kith ports self --net open
+    kith ports --watch --sort calls
+`
+}
+
+func (c *portsCmd) Run(a *app, client *admin.Client) error {
+	get := func(ctx context.Context) (admin.Ports, error) {
+		doc, err := client.Ports(ctx, c.Net.network(), c.Peer)
+		if compare := portOrders[c.Sort]; compare != nil {
+			slices.SortStableFunc(doc.Ports, compare)
+		}
+		return doc, err
+	}
+	return show(a, c.watchFlag, get, func(doc admin.Ports) *output.Table { return portsTable(doc.Ports) })
+}
+
+// portOrders are the values of --sort except node, by which nodes sort the list.
+var portOrders = map[string]func(a, b admin.Port) int{
+	"port":  func(a, b admin.Port) int { return cmp.Compare(a.Number, b.Number) },
+	"name":  func(a, b admin.Port) int { return cmp.Compare(a.Name, b.Name) },
+	"calls": func(a, b admin.Port) int { return cmp.Compare(b.Calls, a.Calls) },
+}
+
+// callersText names the first three callers.
+func callersText(callers []admin.Caller) string {
+	var names []string
+	for _, c := range callers[:min(3, len(callers))] {
+		names = append(names, c.Name+" "+strconv.FormatUint(c.Calls, 10))
+	}
+	if more := len(callers) - len(names); more > 0 {
+		names = append(names, "and "+strconv.Itoa(more)+" more")
+	}
+	return strings.Join(names, ", ")
+}
+
+func portsTable(ports []admin.Port) *output.Table {
+	t := &output.Table{Columns: output.Columns("NODE", "PORT", "NAME", "MODE", "NETWORK", "WHOLE ID", "CALLS", "CALLERS")}
+	t.Columns[4].Wide = !slices.ContainsFunc(ports, func(p admin.Port) bool { return p.Network == admin.NetOpen })
+	t.Columns[5].Wide = true
+	t.Columns[6].Wide = !slices.ContainsFunc(ports, func(p admin.Port) bool { return p.Calls > 0 })
+	t.Columns[7].Wide = !slices.ContainsFunc(ports, func(p admin.Port) bool { return len(p.Callers) > 0 })
+	for _, p := range ports {
+		t.Row(p.Node, strconv.Itoa(int(p.Number)), p.Name, p.Mode, string(p.Network), p.ID, strconv.FormatUint(p.Calls, 10), callersText(p.Callers))
+	}
+	if len(ports) == 0 {
+		t.Notes = []string{"There are no ports. kith serve PORT -- PROGRAM serves one"}
+	}
+	return t
+}

@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/deadline"
+	"kith/topic"
+)
+
+// topicNet is the flag --net of the commands that use one topic.
+type topicNet struct {
+	Net netFlag `help:"The network: cluster or open (default: the cluster, if any)." placeholder:"NETWORK"`
+}
+
+type pubCmd struct {
+	Topic   string  `arg:"" help:"The topic, such as orders.new."`
+	Message *string `arg:"" optional:"" help:"The message, @FILE, or - for all of standard input (default: one message for each line of standard input)."`
+	topicNet
+	Timeout time.Duration `default:"30s" help:"Time limit for the confirmations after the last message." placeholder:"DURATION"`
+}
+
+func (pubCmd) Help() string {
+	return `
+Publishes a message to all subscribers of a topic, or each line of standard input without its LF or CRLF.
+A message has at most 1 MiB. The command prints nothing, and waits until the nodes of all subscribers have
+confirmed the messages. If some have not, it names them, and the exit code is 8. In a cluster it is no
+error if the topic has no subscribers, or if one is dead or reads so slowly that it gets a gap. In an open
+network, one peer that subscribes must confirm.
+
+Example:
+
+    kith pub orders.new pizza
+    tail -f app.log | kith pub logs.app
+    kith pub photos @photo.jpg
+    kith pub chat hello --net open
+`
+}
+
+func (c *pubCmd) Validate() error {
+	return errors.Join(c.Net.checkSingle(), topic.CheckTopic(c.Topic))
+}
+
+func (c *pubCmd) Run(a *app, client *admin.Client) error {
+	before, err := client.Status(a.ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.awaitSubscribers(a, client); err != nil {
+		return err
+	}
+	if err := c.publish(a, client); err != nil {
+		return err
+	}
+	if err := client.Flush(a.ctx, c.Net.network(), c.Topic, c.Timeout); err != nil {
+		return err
+	}
+	after, err := client.Status(a.ctx)
+	if err == nil && !after.Started.Equal(before.Started) { // a node can flush only its own messages
+		return exit.Errorf(exit.Partly, "", "the node has restarted meanwhile, so the messages before that may be lost")
+	}
+	return err
+}
+
+// awaitSubscribers lets kith sub & kith pub work without a sleep. Without it, 7 of 30 such messages were published
+// before the subscriber had announced its start. A topic that is in use causes no delay.
+func (c *pubCmd) awaitSubscribers(a *app, client *admin.Client) error {
+	doc, err := client.Topics(a.ctx, c.Net.network())
+	inUse := func(t admin.Topic) bool {
+		return t.Topic == c.Topic && t.Published > 0 && t.Subscribers+t.Subscriptions > 0
+	}
+	if err == nil && !slices.ContainsFunc(doc.Topics, inUse) {
+		deadline.Sleep(a.ctx, announceTime)
+		admin.AwaitStart(a.ctx, admin.StartService)
+	}
+	return err
+}
+
+func (c *pubCmd) publish(a *app, client *admin.Client) (err error) {
+	publish := func(data []byte) error {
+		return client.Publish(a.ctx, c.Net.network(), c.Topic, data, c.Message == nil, c.Timeout)
+	}
+	var data []byte
+	if c.Message != nil {
+		if data, err = readMessage(a, *c.Message, topic.MaxMessage); err != nil {
+			return err
+		}
+	}
+	// Without a message this publishes no line, but finds problems before the input is consumed.
+	if err := publish(data); err != nil || c.Message != nil {
+		return err
+	}
+	return interruptible(a.ctx, func() error { return publishLines(a.stdin, publish) })
+}
+
+// publishLines passes the lines of in to publish: at once, and together with those that have already arrived.
+func publishLines(in io.Reader, publish func(lines []byte) error) error {
+	r := bufio.NewReaderSize(in, topic.MaxMessage+len("\r\n"))
+	for done := 0; ; {
+		lines, n, end := readLines(r)
+		if n > 0 {
+			if err := publish(lines); err != nil {
+				return afterLines(done, err)
+			}
+			done += n
+		}
+		if end == io.EOF {
+			return nil
+		} else if end != nil {
+			return afterLines(done, end)
+		}
+	}
+}
+
+func afterLines(published int, err error) error {
+	if published == 0 {
+		return err
+	}
+	return fmt.Errorf("after %s: %w", plural(published, "published line"), err)
+}
+
+// readLines waits for one line, and returns it with the complete ones that follow it in the buffer. A line that
+// an error has cut short is not returned.
+func readLines(r *bufio.Reader) (lines []byte, n int, end error) {
+	for {
+		line, err := r.ReadSlice('\n')
+		switch {
+		case len(admin.TrimLine(line)) > topic.MaxMessage: // also if the buffer is full
+			return lines, n, exit.Errorf(exit.Refused, "split the data into several messages",
+				"a line of standard input is too large: the limit is %d bytes", topic.MaxMessage)
+		case err != nil && err != io.EOF:
+			return lines, n, fmt.Errorf("standard input: %w", err)
+		case len(line) > 0:
+			lines, n = append(lines, line...), n+1
+		}
+		if rest, _ := r.Peek(r.Buffered()); err != nil || bytes.IndexByte(rest, '\n') < 0 { // Peek does not read
+			return lines, n, err
+		}
+	}
+}

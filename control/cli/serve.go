@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/command"
+	"kith/control/internal/exit"
+	"kith/port"
+)
+
+type serveCmd struct {
+	Port    portNumber `arg:"" help:"Number of the port."`
+	Command []string   `arg:"" help:"The program and its arguments, after --."`
+	Mode    string     `enum:"send,request,unreliable" default:"request" help:"Mode of the port." placeholder:"MODE"`
+	Name    string     `help:"Name of the port (default: that of the program)." placeholder:"NAME"`
+	Net     netFlag    `help:"The network: cluster, open or both (default: the cluster, if any)." placeholder:"NETWORK"`
+	Workers int        `help:"How many programs run at once (default: 4 for each processor)." placeholder:"N"`
+}
+
+func (serveCmd) Help() string {
+	return `
+Serves a port of the running node until Ctrl-C. It runs the program once for each message: the message
+is its standard input, and what it prints is the reply. If the program fails, the caller receives the
+last line of its standard error. In the modes without a reply, this command prints it as a warning.
+
+The variables KITH_FROM and KITH_NETWORK contain the sender and its network. Anyone can join an open
+network, and then call the port.
+
+Example:
+
+    kith serve 8080 --name upper -- tr a-z A-Z
+    kith serve 8081 --mode send -- logger -t kith
+    kith serve 8082 --net both -- date
+`
+}
+
+// maxWorkers is how many messages a port can handle at a time: 192, and 12,288 more while its node waits for calls
+// of its own. Each worker holds a connection to the node, so further ones would only use up files and memory.
+const maxWorkers = 192 + 12_288
+
+func (c *serveCmd) Validate() error {
+	if c.Workers < 0 {
+		return errors.New("--workers must not be negative")
+	}
+	return checkUTF8("--name", c.Name, "the names of ports are text")
+}
+
+func (c *serveCmd) Run(a *app) error {
+	if err := (command.Handler{Args: c.Command}).Check(); err != nil {
+		return exit.Errorf(exit.Usage, "kith serve --help", "serve: %w", err)
+	}
+	if c.Workers > maxWorkers {
+		c.Workers = maxWorkers
+		a.Note("kith: warning: --workers has no effect above %d, because a port never handles more messages at a time", maxWorkers)
+	}
+	return a.offer("kith: nothing to reload: the program is started for each message", func(ctx context.Context, client *admin.Client, ready func()) error {
+		return c.serve(ctx, a, client, ready)
+	})
+}
+
+func (c *serveCmd) serve(ctx context.Context, a *app, client *admin.Client, ready func()) error {
+	var mode port.Mode
+	if err := mode.UnmarshalText([]byte(c.Mode)); err != nil {
+		return err
+	}
+	name := cmp.Or(c.Name, strings.ToValidUTF8(c.Command[0], "?"))
+	losses := &command.Losses{Log: a.warnings()}
+	return client.Serve(ctx, admin.Service{
+		Network: c.Net.network(), Port: uint16(c.Port), Name: name, Mode: mode,
+		Workers: cmp.Or(c.Workers, command.DefaultWorkers()),
+		Handle: func(ctx context.Context, net admin.Network, m *port.Message) ([]byte, error) {
+			return command.Handler{Args: c.Command, Network: string(net), Losses: losses}.Handle(ctx, m)
+		},
+		Ready: func() {
+			ready()
+			network := ""
+			if c.Net != "" {
+				network = " network=" + string(c.Net)
+			}
+			a.Note("port %d %q mode=%s%s command=%q; Ctrl-C stops it", c.Port, name, mode, network, c.Command)
+		},
+	})
+}

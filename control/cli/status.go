@@ -1,0 +1,130 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+
+	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
+)
+
+type statusCmd struct{ watchFlag }
+
+func (statusCmd) Help() string {
+	return `
+Shows the id, the addresses, the ports and the certificate of the running node, in all its networks. The
+last lines say what is wrong with it or its cluster, since when, why, and what to do. The exit code is 0 if
+the node answers; kith health reports with another one that the node is not ready.
+
+Example:
+
+    kith status
+    kith status --watch
+    kith --node /run/user/1000/kith/Vmvoecs9.sock status -o yaml
+`
+}
+
+// Run also shows a node that is just joining, unlike other commands.
+func (c *statusCmd) Run(a *app) error {
+	client, err := a.find()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return show(a, c.watchFlag, client.Status, func(s admin.Status) *output.Table { return statusTable(s, time.Now()) })
+}
+
+func statusTable(s admin.Status, now time.Time) *output.Table {
+	t := new(output.Table)
+	t.Row("node", s.Name)
+	running := fmt.Sprintf("%s, process %d, kith %s", formatDuration(now.Sub(s.Started)), s.PID, s.Kith)
+	if s.Network == admin.NetCluster {
+		expires := s.Expires.Local().Format(time.DateTime)
+		t.Row("id", s.ID+"/"+strconv.FormatUint(s.Generation, 10))
+		t.Row("running", running)
+		t.Row("listening", s.Listening)
+		t.Row("advertised", joinOrNone(s.Advertised))
+		t.Row("seeds", joinOrNone(s.Seeds))
+		t.Row("certificate", fmt.Sprintf("until %s (%s)", expires, optional(s.DaysLeft, formatDaysLeft)))
+		addCAs(t, s)
+		t.Row("members", fmt.Sprintf("%d, %d alive", s.Members, s.Alive))
+		addConnections(t, s.Connections)
+	} else {
+		t.Row("running", running)
+	}
+	addPorts(t, s, admin.NetCluster, "port")
+	for _, f := range s.Forwards {
+		t.Row("forward", f.Listen+" to "+f.To)
+	}
+	if o := s.Open; o != nil {
+		t.Row("open id", o.ID)
+		t.Row("open enode", o.Enode)
+		t.Row("open name", o.Name)
+		t.Row("open listening", cmp.Or(o.Listening, "no"))
+		t.Row("open protocols", joinOrNone(o.Protocols))
+		t.Row("open peers", fmt.Sprintf("%d of %d", o.Peers, o.MaxPeers))
+		addPorts(t, s, admin.NetOpen, "open port")
+	}
+	t.Row("admin", s.Admin)
+	for _, e := range s.Expiring {
+		t.Cells(output.Cell{Text: "expires"}, output.Cell{Text: e.Text, Tone: output.Warn})
+	}
+	if s.Alarm != "" {
+		t.Cells(output.Cell{Text: "alarm"}, output.Cell{Text: s.Alarm, Tone: output.Bad})
+	}
+	for _, problem := range s.Problems {
+		t.Cells(output.Cell{Text: "problem"}, output.Cell{Text: problem, Tone: output.Bad})
+	}
+	for i := range s.Health {
+		addProblem(t, &s.Health[i], now)
+	}
+	return t
+}
+
+func addProblem(t *output.Table, p *admin.Problem, now time.Time) {
+	tone := output.Bad
+	if p.Severity == "warning" {
+		tone = output.Warn
+	}
+	t.Cells(output.Cell{Text: "problem"}, output.Cell{Text: p.Title, Tone: tone})
+	t.Row("  since", fmt.Sprintf("%s, %s ago", p.Since.Local().Format(time.DateTime), formatDuration(max(now.Sub(p.Since), 0))))
+	t.Row("  why", p.Why)
+	for _, a := range p.Do {
+		command := a.Command
+		if a.Where != "" {
+			command += "  (" + a.Where + ")"
+		}
+		t.Row("  do", command)
+	}
+}
+
+// addConnections adds a row only if a connection has been interrupted.
+func addConnections(t *output.Table, c *admin.Connections) {
+	if c == nil || *c == (admin.Connections{}) {
+		return
+	}
+	counts := output.Cell{Text: fmt.Sprintf("%d waiting, %d resumed", c.Waiting, c.Resumed)}
+	if c.Waiting > 0 {
+		counts.Tone = output.Warn
+	}
+	t.Cells(output.Cell{Text: "connections"}, counts)
+}
+
+func addCAs(t *output.Table, s admin.Status) {
+	if s.Issuer != "" {
+		t.Row("issuer", s.Issuer)
+	}
+	for _, ca := range s.Trusts {
+		t.Row("trusts", ca.Name+", until "+ca.Expires.Local().Format(time.DateOnly))
+	}
+}
+
+func addPorts(t *output.Table, s admin.Status, net admin.Network, label string) {
+	for _, p := range s.Ports {
+		if p.Network == net {
+			t.Row(label, fmt.Sprintf("%d %q mode=%s", p.Number, p.Name, p.Mode))
+		}
+	}
+}

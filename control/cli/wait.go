@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/deadline"
+)
+
+// Commands of one block in a shell start at the same time, for example kith up & kith members. The
+// later ones wait for the node or service that an earlier one is starting.
+const (
+	// announceTime is how long the earlier command may need until it announces its start. It also
+	// delays the error if there is no node.
+	announceTime = 500 * time.Millisecond
+	// maxWait limits the whole wait, in case a node is started again and again.
+	maxWait = 10 * time.Second
+)
+
+// connect returns a client of the running node when all nodes have joined their cluster and all
+// services are open that are just being started.
+func (a *app) connect() (*admin.Client, error) {
+	admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService)
+	client, err := a.find()
+	if err != nil {
+		return nil, err
+	}
+	if s, err := client.Status(a.ctx); err == nil && time.Since(s.Started) < announceTime {
+		deadline.Sleep(a.ctx, announceTime) // the next command of the block may be another kith up
+		admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService)
+	}
+	return client, nil
+}
+
+// find returns a client of the running node, even if it is just joining a cluster.
+func (a *app) find() (client *admin.Client, err error) {
+	err = a.retry(exit.NoNode, func() error {
+		client, err = admin.Find(a.ctx, a.node)
+		return err
+	})
+	return client, err
+}
+
+// retry repeats f while it fails with this code and another command may be starting what is
+// missing.
+func (a *app) retry(code exit.Code, f func() error) error {
+	for began := time.Now(); ; {
+		err := f()
+		waited := time.Since(began)
+		switch {
+		case exit.CodeOf(err) != code || waited > maxWait:
+			return err
+		case waited > announceTime && !admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService):
+			return err
+		case !deadline.Sleep(a.ctx, announceTime/10):
+			return a.ctx.Err()
+		}
+	}
+}
+
+// offer runs a command that offers a port of the running node until Ctrl-C. Other commands wait until run has
+// called ready. SIGHUP prints onHangup.
+func (a *app) offer(onHangup string, run func(ctx context.Context, client *admin.Client, ready func()) error) error {
+	surviveClosedOutput() // a warning that cannot be printed must not close the port
+	ready := admin.AnnounceStart(admin.StartService)
+	defer ready()
+	client, err := a.find()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, end := context.WithCancel(a.ctx)
+	defer end()
+	go catchHangups().watch(ctx, func() { a.Note("%s", onHangup) }, end)
+	if err := run(ctx, client, ready); ctx.Err() == nil {
+		return err
+	}
+	return nil // Ctrl-C is the normal end
+}

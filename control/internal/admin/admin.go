@@ -1,0 +1,124 @@
+// Package admin connects the command to a running node on the same machine: HTTP with JSON over a
+// Unix socket that only its owner can use. On systems without Unix sockets it uses a loopback port,
+// and a token that callers read from a file.
+//
+// The node opens the socket with [Listen] and answers with a [Server]. The command uses [Find], which returns a
+// [Client]. docs/LOCAL.md describes the protocol, and documents.go has its JSON documents.
+//
+// This package has the transports and decides nothing. HTTP (server.go) and frames (messages.go, do.go) dispatch
+// from the table of the [Backend], whose rows table.go defines. Requests that carry data have their own paths:
+//
+//	POST /v1/call      the body is the message, as for send and dgram: server.go
+//	POST /v1/publish   the body is a message for a topic, or several lines: topics.go
+//	POST /v1/connect   becomes a connection to a port: connect.go
+//	POST /v1/accept    becomes a connection to a port of a program: accept.go
+//	POST /v1/messages  becomes a connection for frames: messages.go
+//	POST /v1/expose    open for as long as a port is exposed: expose.go
+//	POST /v1/forward   receives listening sockets, and is open for as long as the node uses them: forward.go
+//	POST /v1/serve     open for as long as a port is served, with long polling: serve.go
+//	GET  /dash/…       the dashboard, for kith dash: dash.go
+//
+// The other files are:
+//
+//	socket*.go      where the sockets are, and how commands find a node
+//	listener.go     creates the socket, and again if its file disappears
+//	retry.go        accepts again after an error
+//	starting.go     lets commands that run at the same time wait for each other
+//	client.go       the Client
+//	errors.go       errors in HTTP responses and frames
+//	operation.go    the operations that a program has started with frames
+//	remote.go       the ports and services to which it has connected
+//	window.go       paces the documents of a subscription
+//	workers.go      reuses the goroutines for requests
+//	delivery.go     passes the messages of a port to the program
+//	share.go        several programs that serve one port
+//	room.go         whether a further port can be announced
+//	groups.go       calls to all members of a service, and to the owner of a key
+//	resume.go       the resume timeout of connections
+//	invitations.go  the documents for invitations; proxy.go has those of the proxy
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"kith/control/internal/tunnel"
+	"kith/port"
+)
+
+// A Backend is the node behind a Server. The command prints its errors, so they should be of type
+// *exit.Error. A Backend must be safe for concurrent use.
+//
+// A peer is self, a name, an id or the beginning of one; in a cluster also id/generation, and in an
+// open network an enode:// or enr: text.
+type Backend interface {
+	// Operations returns the table that s serves.
+	Operations(s *Server) []Operation
+	// Call sends one message to a port that must have this mode. Only a request has a reply.
+	Call(ctx context.Context, to Target, mode port.Mode, data []byte) (reply []byte, err error)
+	// Connect opens a connection to a port of mode stream.
+	Connect(ctx context.Context, to Target) (tunnel.Conn, error)
+	// Forward joins each connection of ln with the target in the background, until ctx is cancelled or ln is closed.
+	// wait returns when it has then reset the open ones. log also receives the notices of to.Resume.
+	Forward(ctx context.Context, ln *tunnel.Listener, to Target, log *tunnel.Log) (wait func())
+	// Expose connects a port with what e names, until stop is called.
+	Expose(e Exposed) (p Protection, stop func(), err error)
+	// Open opens a port of a member, or a service, for many messages. It waits for a member that has not
+	// joined yet.
+	Open(ctx context.Context, to Target) (*Remote, error)
+	// OpenTopic opens a topic for publishing. It does not wait.
+	OpenTopic(net Network, topic string) (*Remote, error)
+	// Serve serves a port until stop is called, with a handler for each network.
+	Serve(
+		net Network, number uint16, name string, mode port.Mode, handler func(Network) port.Handler,
+	) (stop func(), err error)
+	// CheckRoom returns an error if the node could not announce a further port to the members of its cluster.
+	CheckRoom(net Network, number uint16, name string) error
+	// Listen serves a port of mode stream.
+	Listen(number uint16, name string) (net.Listener, error)
+}
+
+// A Network is one of a node's two networks. If it is empty, it means the cluster, or the open
+// network of a node without a cluster.
+type Network string
+
+// NetBoth is only valid for serving a port.
+const (
+	NetCluster Network = "cluster"
+	NetOpen    Network = "open"
+	NetBoth    Network = "both"
+)
+
+func (n *Network) UnmarshalText(text []byte) error {
+	if *n = Network(text); !slices.Contains([]Network{"", NetCluster, NetOpen, NetBoth}, *n) {
+		return errors.New("the network must be cluster or open")
+	}
+	return nil
+}
+
+// A Target is the destination of a message or a connection.
+type Target struct {
+	Network Network `json:"net"`
+	Peer    string  `json:"peer"` // or @NAME, for any member that offers the service with this name
+	Port    uint16  // 0 for a ping and for a service
+	Wait    bool    `json:"wait"`    // for a member that has not joined yet
+	Confirm bool    `json:"confirm"` // in mode send, wait until the message has arrived at the peer's node
+	Timeout Timeout `json:"timeout"` // set only in the Server; methods of Client have a parameter
+	// Resume is only for connections. Nil means the key resume_timeout of the node.
+	Resume *Resumption `json:"-"`
+}
+
+// String returns the target as people write it.
+func (t Target) String() string {
+	if _, ok := t.Service(); ok {
+		return t.Peer
+	}
+	return fmt.Sprintf("port %d of %s", t.Port, t.Peer)
+}
+
+// Service returns the name of the service if the target is one.
+func (t Target) Service() (name string, ok bool) { return strings.CutPrefix(t.Peer, "@") }

@@ -1,0 +1,35 @@
+//go:build unix
+
+package admin_test
+
+import (
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/tier"
+)
+
+// Otherwise kith leave would stop the only node that happens to answer.
+func TestFind_CountsNodeThatDoesNotAnswer(t *testing.T) {
+	tier.Integration(t)
+	shortDir(t)
+	open(t, newFake("a"), "")
+	stopped, err := net.Listen("unix", filepath.Join(admin.Dir(), "b.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stopped.Close()
+	_, err = admin.Find(t.Context(), "")
+	if exit.CodeOf(err) != exit.Usage || !strings.Contains(err.Error(), "b.sock  (does not answer)") {
+		t.Errorf("Find = %v, want a list of both nodes", err)
+	}
+	c, err := admin.Find(t.Context(), "a")
+	if err != nil {
+		t.Fatalf("Find(a): %v", err)
+	}
+	c.Close()
+}

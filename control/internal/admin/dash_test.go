@@ -1,0 +1,43 @@
+package admin_test
+
+import (
+	"io"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/dash"
+)
+
+// The page of a node is reachable through both kinds of admin socket.
+func TestDash(t *testing.T) {
+	for _, file := range files {
+		t.Run(file, func(t *testing.T) {
+			l, err := admin.Listen(filepath.Join(shortDir(t), file), "id-of-a", "a")
+			if err != nil {
+				t.Fatal(err)
+			}
+			s := &admin.Server{Backend: newFake("a"), Listener: l, Dash: &dash.Server{Node: new(cluster.Node)}}
+			s.Start()
+			defer s.Close()
+			c := admin.Open(l.Addr().String())
+			defer c.Close()
+			page := httptest.NewServer(c.DashHandler())
+			defer page.Close()
+			for path, want := range map[string]string{"/": "<!doctype html>", "/api/v1/overview": `"headline"`, "/livez": "not ok"} {
+				answer, err := page.Client().Get(page.URL + path)
+				if err != nil {
+					t.Fatal(err)
+				}
+				body, err := io.ReadAll(answer.Body)
+				answer.Body.Close()
+				if err != nil || !strings.Contains(string(body), want) || answer.Header.Get("Content-Security-Policy") == "" {
+					t.Errorf("%s: %.100s, %v; want %s", path, body, err, want)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,230 @@
+package admin
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"kith/control/internal/frames"
+	"kith/internal/safetext"
+	"kith/node"
+	"kith/port"
+)
+
+// maxUnanswered is how many messages of mode send or unreliable a port passes to a program that has not
+// answered them.
+const maxUnanswered = 1024
+
+// A delivery is a message to a port of the program that the program has not answered.
+type delivery struct {
+	answer chan delivered // has room for one; nil for messages without a reply
+	port   *programPort
+}
+
+// delivered is the program's answer to a message.
+type delivered struct {
+	reply []byte
+	err   error
+}
+
+// deliveries are those of one program. The zero value is ready to use.
+type deliveries struct {
+	mu      sync.Mutex // protects the fields below
+	lastID  uint32
+	waiting map[uint32]delivery
+}
+
+func (d *deliveries) begin(one delivery) (id uint32) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.waiting == nil {
+		d.waiting = make(map[uint32]delivery)
+	}
+	for used := true; used; _, used = d.waiting[d.lastID] {
+		d.lastID++
+	}
+	d.waiting[d.lastID] = one
+	return d.lastID
+}
+
+// end removes a delivery. The program may answer after the caller has given up.
+func (d *deliveries) end(id uint32, with delivered) (waiting bool) {
+	d.mu.Lock()
+	one, waiting := d.waiting[id]
+	delete(d.waiting, id)
+	d.mu.Unlock()
+	switch {
+	case !waiting:
+	case one.answer != nil:
+		one.answer <- with
+	default:
+		one.port.release(with.err)
+	}
+	return waiting
+}
+
+// unansweredMessages returns how many messages of mode send or unreliable have no answer.
+func (d *deliveries) unansweredMessages() (n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, one := range d.waiting {
+		if one.answer == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// A programPort is the serve operation of one program.
+type programPort struct {
+	conn       *programConn
+	id         uint32        // of the operation
+	number     uint16        // of the port
+	failed     uint64        // messages without a reply; only used by the reader of conn
+	unanswered chan struct{} // has an element for each message of mode send or unreliable without an answer
+	answered   chan struct{} // wakes awaitRoom; has room for one
+
+	mu     sync.Mutex // protects closed; held while a message is queued, so that none follows close
+	closed bool
+}
+
+func (c *programConn) servePort(id uint32, r *serveArgs) error {
+	op := new(operation)
+	err := c.operations.begin(id, op)
+	if err != nil {
+		return c.refuse(id, err)
+	}
+	p := &programPort{
+		conn: c, id: id, number: r.Port, unanswered: make(chan struct{}, maxUnanswered), answered: make(chan struct{}, 1),
+	}
+	// Only the reader, which has called servePort, cancels operations. So op.cancel can be set later.
+	op.cancel, err = c.server.groups.join(p, portTerms{r.Share, r.Name, r.Mode}, func(g *portGroup) (func(), error) {
+		if r.Mode == port.Stream {
+			return c.server.listen(r.Port, g)
+		}
+		return c.server.Backend.Serve("", r.Port, r.Name, r.Mode, func(Network) port.Handler { return g })
+	})
+	if err != nil {
+		c.operations.end(id, op)
+	}
+	c.answerJSON(id, struct{}{}, err)
+	return nil
+}
+
+func (p *programPort) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+}
+
+// notify passes on a message without a reply. It does not wait.
+func (p *programPort) notify(ctx context.Context, m *port.Message) error {
+	select {
+	case p.unanswered <- struct{}{}:
+	default:
+		return port.ErrBusy
+	}
+	_, err := p.post(ctx, delivery{port: p}, m)
+	if err != nil {
+		<-p.unanswered
+	}
+	return err
+}
+
+// release records the answer to a message without a reply. Its sender does not learn of a failure, so the log
+// has to show it.
+func (p *programPort) release(failure error) {
+	<-p.unanswered
+	select {
+	case p.answered <- struct{}{}:
+	default:
+	}
+	if failure == nil {
+		return
+	}
+	p.failed++
+	if p.failed&(p.failed-1) == 0 { // at 1, 2, 4, …, because peers can cause any number
+		p.conn.server.log().Info("a program has failed to handle a message",
+			"port", p.number, "err", safetext.Line(failure.Error(), maxErrorText), "failed", p.failed)
+	}
+}
+
+// awaitRoom waits until notify may succeed, but not longer than patience.
+func (p *programPort) awaitRoom(ctx context.Context, patience time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if p.conn.out.WaitForRoom(ctx) == nil && len(p.unanswered) < maxUnanswered {
+		return
+	}
+	select {
+	case <-p.answered:
+	case <-ctx.Done():
+	}
+}
+
+func (p *programPort) request(ctx context.Context, m *port.Message) ([]byte, error) {
+	c := p.conn
+	answer := make(chan delivered, 1)
+	id, err := p.post(ctx, delivery{answer: answer}, m)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case a := <-answer:
+		return a.reply, a.err
+	case <-ctx.Done():
+		if c.deliveries.end(id, delivered{}) {
+			c.out.Add(frames.Cancel, id, nil, nil)
+		}
+		return nil, ctx.Err()
+	case <-c.ctx.Done():
+		c.deliveries.end(id, delivered{err: errDetached}) // unless the program has answered just before its end
+		a := <-answer
+		return a.reply, a.err
+	}
+}
+
+// post begins a delivery. The error is port.ErrBusy if the program does not read, and port.ErrDraining if it
+// no longer serves the port.
+func (p *programPort) post(ctx context.Context, d delivery, m *port.Message) (id uint32, err error) {
+	c := p.conn
+	if c.out.IsFull() {
+		return 0, port.ErrBusy
+	}
+	body := frames.MessageBody{Serve: p.id, Index: m.Index, From: c.senders.text(m.From), Caller: m.Caller}
+	if until, ok := ctx.Deadline(); ok {
+		body.Timeout = max(time.Until(until), time.Millisecond)
+	}
+	head := body.AppendHead(make([]byte, 0, 128))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || c.ctx.Err() != nil {
+		return 0, port.ErrDraining
+	}
+	id = c.deliveries.begin(d)
+	c.out.Add(frames.Message, id, head, m.Data)
+	return id, nil
+}
+
+// refTexts keeps the texts of the nodes that send messages, because encoding an id takes a microsecond. The
+// zero value is ready to use.
+type refTexts struct {
+	mu    sync.Mutex // protects texts
+	texts map[node.Ref]string
+}
+
+const maxRefTexts = 1024
+
+func (t *refTexts) text(ref node.Ref) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	text, ok := t.texts[ref]
+	if !ok {
+		if len(t.texts) >= maxRefTexts || t.texts == nil {
+			t.texts = make(map[node.Ref]string)
+		}
+		text = ref.String()
+		t.texts[ref] = text
+	}
+	return text
+}

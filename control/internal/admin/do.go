@@ -1,0 +1,97 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net"
+	"reflect"
+	"time"
+
+	"kith/control/internal/exit"
+	"kith/control/internal/frames"
+	"kith/internal/operr"
+	"kith/port"
+)
+
+// FrameOperations carry data, so they exist only as frames and have no Method.
+var FrameOperations = []Operation{
+	{Name: "connect", Func: bindFrame((*programConn).connect), Doc: "`id`, `port`, `name`, `mode` and `max_message` of the port; request and send use the id of this operation. The peer may join within the timeout (default: 5 s). The peer `@NAME` is a service, which needs no `port` and ignores one. Its calls are distributed among all members that offer it. It stays open; `cancel` lets calls in progress finish"},
+	{Name: "serve", Func: bindFrame((*programConn).servePort), Doc: "`{}` when members can use the port. The mode is `request`, `send`, `unreliable` or `stream`. It stays open. When the node has read `cancel`, it sends no further message, and the port can be served again. With `share`, [several programs](#share-a-port) can serve it"},
+	{Name: "publish", Func: bindFrame((*programConn).openTopic), Doc: "`name`, `mode` and `max_message`, as for a port of mode `send`. Each send with the id of this operation publishes a message on the [topic](#topics), and may follow without waiting for this result. It stays open"},
+}
+
+// bindFrame returns the Func of an operation that sends its own answers. An error of f closes the connection.
+func bindFrame[A any](f func(c *programConn, id uint32, args *A) error) Func {
+	return Func{Args: reflect.TypeFor[A](), start: func(c *programConn, id uint32, args any) error { return f(c, id, args.(*A)) }}
+}
+
+type connectArgs struct {
+	Peer    string  `json:"peer"`
+	Port    uint16  `json:"port"`
+	Timeout Timeout `json:"timeout"`
+}
+
+type serveArgs struct {
+	Port  uint16    `json:"port"`
+	Name  string    `json:"name"`
+	Mode  port.Mode `json:"mode"`
+	Share string    `json:"share"`
+}
+
+// connectTimeout applies to a connect operation without a timeout.
+const connectTimeout = 5 * time.Second
+
+// do starts the operation of a Do frame.
+func (c *programConn) do(f *frames.Frame) error {
+	var r struct{ Do string }
+	err := json.Unmarshal(f.Body, &r)
+	op, known := c.server.table[r.Do]
+	var args any
+	if known {
+		args = op.Func.newArgs()
+		err = cmp.Or(err, json.Unmarshal([]byte(cmp.Or(op.FrameDefaults, "{}")), args), json.Unmarshal(f.Body, args))
+	}
+	switch {
+	case err != nil:
+		return c.refuse(f.ID, exit.Errorf(exit.Usage, "", "invalid operation: %w", err))
+	case !known:
+		return c.refuse(f.ID, exit.Errorf(exit.Usage, "", "no operation %q", r.Do))
+	case op.Func.start != nil:
+		return op.Func.start(c, f.ID, args)
+	case op.Paced:
+		return c.startPaced(f.ID, op.Func, args)
+	case op.InOrder:
+		doc, err := op.Func.call(c.ctx, args)
+		c.answerJSON(f.ID, doc, err)
+		return nil
+	}
+	id := f.ID
+	return c.start(c.ctx, id, func(ctx context.Context, _ *operation) (any, error) {
+		doc, err := op.Func.call(ctx, args)
+		if docs, ok := doc.(Stream); ok && err == nil {
+			return nil, c.stream(ctx, id, docs)
+		}
+		return doc, err
+	})
+}
+
+// stream sends the first document as the result of an operation, and each further one as an event. It returns
+// why there are no more.
+func (c *programConn) stream(ctx context.Context, id uint32, docs Stream) error {
+	kind := frames.Result
+	for doc := range docs {
+		if doc == nil {
+			doc = struct{}{}
+		}
+		text, err := json.Marshal(doc)
+		if err = cmp.Or(err, ctx.Err(), c.out.WaitForRoom(ctx)); err != nil {
+			return err
+		}
+		c.out.Add(kind, id, nil, text)
+		kind = frames.Event
+	}
+	return errStopping
+}
+
+var errStopping = operr.New("the node is stopping", net.ErrClosed)

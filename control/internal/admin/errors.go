@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"syscall"
+
+	"kith/cluster/errcode"
+	"kith/control/internal/exit"
+	"kith/internal/operr"
+	"kith/internal/sockerr"
+)
+
+// A frameError is the body of an Error frame.
+type frameError struct {
+	Code    string `json:"code"`
+	Message string `json:"message"`
+	NotRun  bool   `json:"not_run,omitempty"`
+}
+
+// describe returns the code and the message that both HTTP and frames send for an error.
+func describe(err error) frameError {
+	class := errcode.Of(err)
+	return frameError{class.Socket, operr.Text(err), class.NotRun}
+}
+
+// readFrameError returns the error of a program that serves a port. Some codes reach the caller as such.
+func readFrameError(body []byte) error {
+	var e frameError
+	if json.Unmarshal(body, &e) != nil {
+		return errors.New("the program has sent an invalid error")
+	}
+	if slices.Contains([]string{"EBUSY", "ENOTALLOWED", "ESHUTDOWN"}, e.Code) {
+		return errcode.Cause(e.Code)
+	}
+	return errors.New(cmp.Or(e.Message, e.Code, "failed"))
+}
+
+// A failure is an error over HTTP.
+type failure struct {
+	Code    exit.Code `json:"code"`
+	Message string    `json:"message"`
+	Hint    string    `json:"hint,omitempty"`
+	// Name and NotRun are Code and NotRun of a frameError. Nodes of earlier versions do not send them.
+	Name   string `json:"name,omitempty"`
+	NotRun bool   `json:"not_run,omitempty"`
+}
+
+type failureBody struct {
+	Error failure `json:"error"`
+}
+
+// httpStatus is for people who use curl; the Client only reads the body.
+var httpStatus = map[exit.Code]int{
+	exit.Usage:    http.StatusBadRequest,
+	exit.NotFound: http.StatusNotFound,
+	exit.Refused:  http.StatusConflict,
+	exit.Timeout:  http.StatusGatewayTimeout,
+	exit.NoNode:   http.StatusServiceUnavailable,
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	d := describe(err)
+	f := failure{Code: exit.CodeOf(err), Message: d.Message, Name: d.Code, NotRun: d.NotRun}
+	if e, ok := errors.AsType[*exit.Error](err); ok {
+		f.Hint = e.Hint
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(cmp.Or(httpStatus[f.Code], http.StatusInternalServerError))
+	_ = json.NewEncoder(w).Encode(failureBody{f}) // fails only if the caller has disconnected
+}
+
+func readError(r *http.Response) error {
+	var body failureBody
+	err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, 1<<20)).Decode(&body)
+	f := body.Error
+	switch {
+	case err == nil && f.Message != "":
+		return &exit.Error{Code: f.Code, Err: operr.New(f.Message, errcode.Cause(f.Name)), Hint: f.Hint}
+	case r.StatusCode == http.StatusNotFound:
+		return exit.With(ErrOldNode, exit.Failed, "")
+	}
+	return exit.Errorf(exit.Failed, "", "the node answered %s", r.Status)
+}
+
+// ErrOldNode means that the node does not have an operation.
+var ErrOldNode = errors.New("the node answered 404 Not Found: it may be of an earlier version")
+
+func isRefused(err error) bool {
+	return sockerr.Is(err, syscall.ECONNREFUSED)
+}
+
+// isDisconnect reports whether the node has stopped during a request.
+func isDisconnect(err error) bool {
+	ends := []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(ends, func(end error) bool { return sockerr.Is(err, end) })
+}

@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"strconv"
+
+	"kith/control/internal/exit"
+	"kith/internal/endpoint"
+)
+
+// An Exposed is a port of mode stream that the node connects with something on its machine.
+type Exposed struct {
+	Port uint16
+	Name string
+	// Address is that of a TCP service, or unix:PATH. If it is empty, the port offers the files in Folder.
+	// A Client must send absolute paths.
+	Address string
+	Folder  string
+	Write   bool // callers may create and replace files in Folder
+	// Allow are the names of the members that may use the port. Without names, the node's configuration
+	// says it.
+	Allow []string
+}
+
+// A Protection says how a node protects an Exposed. Nodes up to version 0.2.0 send none of its fields.
+type Protection struct {
+	// Allow are the names of the Exposed. They belong to its listener.
+	Allow []string `json:"allow,omitempty"`
+	// Withheld are the node's files in the folder that members can neither read nor write, and ReadOnly those that they
+	// cannot write. The paths are relative to the folder. Withheld is nil only if the node withholds nothing.
+	Withheld []string `json:"withheld,omitzero"`
+	ReadOnly []string `json:"read_only,omitempty"`
+}
+
+// Expose exposes a port until ctx is cancelled or the node stops. The error says which. It calls ready when
+// members can use the port.
+func (c *Client) Expose(ctx context.Context, e Exposed, ready func(Protection)) error {
+	params := url.Values{
+		"port": {strconv.Itoa(int(e.Port))}, "name": {e.Name}, "address": {e.Address},
+		"folder": {e.Folder}, "write": {strconv.FormatBool(e.Write)}, "allow": e.Allow,
+	}
+	path, isUnix := endpoint.Unix(e.Address)
+	if isUnix { // an older node would take the address for a host name, and report success
+		params.Del("address")
+		params.Set("socket", path)
+	}
+	var err error
+	var p Protection
+	for p, err = range Follow[Protection](ctx, c, "POST", "expose", params) {
+		if err == nil { // there is only one document
+			ready(p)
+		}
+	}
+	if isUnix && exit.CodeOf(err) == exit.Usage && !c.has(ctx, "forward") {
+		return exit.Errorf(exit.Failed, "restart the node with this version of kith",
+			"%s: the running node is of an earlier version, which cannot expose Unix sockets", e.Address)
+	}
+	return err
+}
+
+func (s *Server) expose(w http.ResponseWriter, r *http.Request) error {
+	to, err := targetParams(r)
+	if err != nil {
+		return err
+	}
+	q := r.URL.Query()
+	e := Exposed{
+		Port: to.Port, Name: q.Get("name"), Address: q.Get("address"), Folder: q.Get("folder"),
+		Write: q.Get("write") == "true", Allow: q["allow"],
+	}
+	if path := q.Get("socket"); path != "" {
+		if e.Address != "" || !filepath.IsAbs(path) {
+			return exit.Errorf(exit.Usage, "", "socket %q: must be an absolute path, instead of an address", path)
+		}
+		e.Address = endpoint.UnixPrefix + path
+	}
+	if (e.Address == "") == (e.Folder == "") {
+		return exit.Errorf(exit.Usage, "", "the request needs an address or a folder")
+	}
+	var p Protection
+	stop, err := s.room.open(s.Backend, NetCluster, e.Port, e.Name, func() (stop func(), err error) {
+		p, stop, err = s.Backend.Expose(e)
+		return stop, err
+	})
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if startStream(w)(p) == nil {
+		<-r.Context().Done() // the program has exited or disconnected
+	}
+	return nil
+}

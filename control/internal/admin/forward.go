@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"kith/control/internal/exit"
+	"kith/control/internal/tunnel"
+)
+
+// After the answer to /v1/forward, the command sends its listening sockets, and the node reports with a
+// tunnel.Line in JSON on each line. The first one is empty if the node has taken the sockets, and otherwise says why
+// not. The node releases the sockets when the command closes its direction or exits, and then closes the connection.
+const forwardProtocol = "kith-forward"
+
+// Forward lets the node accept the connections of ln and join them with a target, until ctx is cancelled or
+// the node stops. It calls ready when the node has the sockets, and print with what happens to the
+// connections. When it returns, ln accepts connections again.
+//
+// The error wraps ErrOldNode or errors.ErrUnsupported if the node or the system cannot do this.
+func (c *Client) Forward(
+	ctx context.Context, ln *tunnel.Listener, to Target, timeout time.Duration, print func(tunnel.Line), ready func(),
+) error {
+	if !tunnel.CanPass || filepath.Ext(c.path) == tokenExt {
+		return errors.ErrUnsupported
+	}
+	conn, in, _, err := c.upgrade(ctx, "forward", to.query(timeout), forwardProtocol, answerTimeout)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	node := conn.(*net.UnixConn)
+	// Waiting for the node's end of the connection leaves the address free for the next command.
+	defer context.AfterFunc(ctx, func() {
+		_ = node.CloseWrite() // fails if the node has stopped, which reading notices
+		_ = node.SetDeadline(time.Now().Add(answerTimeout))
+	})()
+	err = ln.Pass(node, func() error { return readReports(json.NewDecoder(in), print, ready) })
+	return streamError(ctx, err)
+}
+
+func readReports(in *json.Decoder, print func(tunnel.Line), ready func()) error {
+	for first := true; ; first = false {
+		var report tunnel.Line
+		switch err := in.Decode(&report); {
+		case err != nil:
+			return err
+		case !first:
+			print(report)
+		case report.Text != "":
+			return errors.New(report.Text)
+		default:
+			ready()
+		}
+	}
+}
+
+// has reports whether the node knows a request of method POST, unless it cannot be asked.
+func (c *Client) has(ctx context.Context, what string) bool {
+	_, err := Query[struct{}](ctx, c, what, nil) // the wrong method, so that nothing happens
+	return !errors.Is(err, ErrOldNode)
+}
+
+func (s *Server) forward(w http.ResponseWriter, r *http.Request) error {
+	to, err := connectionParams(r, forwardProtocol)
+	if err != nil {
+		return err
+	}
+	if _, ok := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr); !ok {
+		return exit.Errorf(exit.Usage, "", "sockets can be passed only through a Unix socket")
+	}
+	conn, _, err := s.takeOver(w, forwardProtocol, "")
+	if err != nil {
+		return err
+	}
+	defer s.loop.Done()
+	s.serveForward(r.Context(), conn.(*net.UnixConn), to)
+	return nil
+}
+
+// lastReports is how long the end of a forward waits for a command that does not read.
+const lastReports = time.Second
+
+func (s *Server) serveForward(ctx context.Context, command *net.UnixConn, to Target) {
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer command.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = command.SetDeadline(time.Now().Add(lastReports)) })() // fails if it is closed
+	// Each report is one Write, so those of several goroutines do not mix. If it fails, the command has exited.
+	report := func(r tunnel.Line) { _ = json.NewEncoder(command).Encode(r) }
+	taken := make(chan struct{}) // closed after the first report
+	log := &tunnel.Log{Print: func(l tunnel.Line) {
+		<-taken
+		report(l)
+	}}
+	defer log.Close()
+	ln, err := tunnel.Receive(command, log.Add)
+	if err != nil {
+		report(tunnel.Line{Text: err.Error(), Warning: true})
+		return
+	}
+	defer ln.Close()
+	reader.Go(func() {
+		_, _ = io.Copy(io.Discard, command) // any end means that the command has exited
+		cancel()
+	})
+	wait := s.Backend.Forward(ctx, ln, to, log)
+	report(tunnel.Line{})
+	close(taken)
+	wait()
+}

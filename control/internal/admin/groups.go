@@ -1,0 +1,178 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"reflect"
+	"time"
+
+	"kith/control/internal/exit"
+	"kith/control/internal/frames"
+	"kith/port"
+)
+
+// A Provider is a port of a member that offers a service.
+type Provider struct {
+	Name       string `json:"name"` // of the member
+	ID         string `json:"id"`
+	Generation uint64 `json:"generation"`
+	Port       uint16 `json:"port"`
+}
+
+// Owners are the providers in the order in which they own a key.
+type Owners struct {
+	Schema int        `json:"schema"`
+	Owners []Provider `json:"owners"`
+}
+
+// A Reply is the result of call_key and call_to.
+type Reply struct {
+	Data []byte `json:"data"`
+}
+
+// A MemberReply is the answer of one member to call_all. It has either Data or Error.
+type MemberReply struct {
+	Provider
+	Data  []byte      `json:"data,omitzero"`
+	Error *frameError `json:"error,omitempty"`
+}
+
+// NewMemberReply returns the document for the result of a call.
+func NewMemberReply(p Provider, data []byte, err error) MemberReply {
+	if err != nil {
+		e := describe(err)
+		return MemberReply{Provider: p, Error: &e}
+	}
+	return MemberReply{Provider: p, Data: NewReply(data).Data}
+}
+
+// NewReply returns a Reply whose JSON has a text also if it is empty.
+func NewReply(data []byte) Reply {
+	if data == nil {
+		data = []byte{}
+	}
+	return Reply{data}
+}
+
+// Data is an argument that holds a message: base64 in a frame, and the body of an HTTP request.
+type Data []byte
+
+// readData sets the field of type Data in the struct that args points to, if it has one.
+func readData(w http.ResponseWriter, r *http.Request, args any) (err error) {
+	for _, value := range reflect.ValueOf(args).Elem().Fields() {
+		if data, ok := value.Addr().Interface().(*Data); ok {
+			*data, err = readBody(w, r)
+		}
+	}
+	return err
+}
+
+// BindCall is Bind for an operation whose documents contain replies, which may be too large for a frame. If the
+// result is a Stream, it ends by itself: in frames, each of its documents is an event, and the result follows them.
+func BindCall[A, R any](f func(context.Context, A) (R, error)) Func {
+	bound := Bind(f)
+	bound.start = func(c *programConn, id uint32, args any) error {
+		return c.start(c.ctx, id, func(ctx context.Context, _ *operation) (any, error) {
+			doc, err := bound.call(ctx, args)
+			if err != nil {
+				return nil, err
+			}
+			if docs, ok := doc.(Stream); ok {
+				return struct{}{}, c.sendEvents(ctx, id, docs)
+			}
+			return marshalReply(doc)
+		})
+	}
+	return bound
+}
+
+func (c *programConn) sendEvents(ctx context.Context, id uint32, docs Stream) error {
+	for doc := range docs {
+		text, err := marshalReply(doc)
+		if r, ok := doc.(MemberReply); ok && err != nil { // only the reply of this member fails
+			text, err = marshalReply(NewMemberReply(r.Provider, nil, err))
+		}
+		if err == nil {
+			err = c.out.WaitForRoom(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		c.out.Add(frames.Event, id, nil, text)
+	}
+	return nil
+}
+
+// maxEncoded is the size of the largest message whose base64 fits into a frame, with room for the other fields.
+const maxEncoded = 12 << 20
+
+// marshalReply returns the JSON of a document, or a *port.TooLargeError if it contains a reply beyond maxEncoded.
+func marshalReply(doc any) (json.RawMessage, error) {
+	var size int
+	switch r := doc.(type) {
+	case Reply:
+		size = len(r.Data)
+	case MemberReply:
+		size = len(r.Data)
+	}
+	if size > maxEncoded {
+		return nil, &port.TooLargeError{Size: size, Limit: maxEncoded, Reply: true}
+	}
+	return json.Marshal(doc)
+}
+
+// CallKey sends a request to the member of a service that owns a key.
+func (c *Client) CallKey(ctx context.Context, service, key string, data []byte, timeout time.Duration) (reply []byte, err error) {
+	err = askGroup(ctx, c, "call_key", url.Values{"service": {service}, "key": {key}}, data, timeout, func(r *Reply) error {
+		reply = r.Data
+		return nil
+	})
+	return reply, err
+}
+
+// CallAll sends a request to all members of a service, and passes their replies to use until that fails.
+func (c *Client) CallAll(ctx context.Context, service string, data []byte, timeout time.Duration, use func(*MemberReply) error) error {
+	return askGroup(ctx, c, "call_all", url.Values{"service": {service}}, data, timeout, use)
+}
+
+// SendAll sends a message to all members of a service.
+func (c *Client) SendAll(ctx context.Context, service string, data []byte, timeout time.Duration) error {
+	return askGroup(ctx, c, "send_all", url.Values{"service": {service}}, data, timeout, func(*struct{}) error { return nil })
+}
+
+// askGroup runs an operation with a message, and passes each document of the answer to use. Calls to groups have
+// operations of their own, because a node of an earlier version would ignore new arguments of /v1/call.
+func askGroup[T any](ctx context.Context, c *Client, what string, params url.Values, data []byte, timeout time.Duration, use func(*T) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := time.AfterFunc(timeout+answerTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer limit.Stop()
+	params.Set("timeout", timeout.String())
+	answer, err := c.do(ctx, "POST", what, params, bytes.NewReader(data))
+	if errors.Is(err, ErrOldNode) {
+		return exit.Errorf(exit.Failed, "restart the node with this version of kith; the other members need no update",
+			"the running node is of an earlier version, which cannot call all members or the owner of a key")
+	} else if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	for d := json.NewDecoder(answer.Body); ; {
+		var doc T
+		if err := d.Decode(&doc); err == io.EOF { // a node that has stopped causes io.ErrUnexpectedEOF
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("the node's answer: %w", plainError(err))
+		}
+		limit.Stop() // the reader of the output may take any time
+		if err := use(&doc); err != nil {
+			return err
+		}
+		limit.Reset(timeout + answerTimeout)
+	}
+}

@@ -1,0 +1,114 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"kith/control/internal/exit"
+	"kith/control/internal/frames"
+)
+
+// messagesVersion is the Upgrade header of connections that carry messages. docs/LOCAL.md describes them.
+const messagesVersion = "kith-messages/1"
+
+// lastWrites is how long a program has to read what was sent before the end.
+const lastWrites = time.Second
+
+// A programConn is a connection that carries messages between a program and the node.
+//
+// run starts an operation for each frame that it reads. It does not wait for the network or for answers of the
+// program, so that a program can call itself. operation.go counts the operations and answers them, do.go has those that
+// are requested with JSON, remote.go those that use ports of other nodes, and delivery.go carries messages
+// to the ports that the program serves, alone or with others (share.go).
+type programConn struct {
+	server     *Server
+	ctx        context.Context // cancelled when the connection closes
+	out        *frames.Writer
+	operations operations
+	deliveries deliveries
+	senders    refTexts
+	workers    workers
+	loops      sync.WaitGroup // all operations
+}
+
+// messages turns a request into a connection that carries messages.
+func (s *Server) messages(w http.ResponseWriter, r *http.Request) error {
+	if asked := r.Header.Get("Upgrade"); asked != messagesVersion {
+		return exit.Errorf(exit.Usage, "", "the request has the header Upgrade: %s; this node has %s", asked, messagesVersion)
+	}
+	conn, in, err := s.takeOver(w, messagesVersion, "")
+	if err != nil {
+		return err
+	}
+	defer s.loop.Done()
+	defer conn.Close()
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	c := &programConn{server: s, ctx: ctx, out: frames.NewWriter(conn), workers: newWorkers()}
+	c.serve(cancel, conn, in)
+	return nil
+}
+
+// serve returns when the connection is no longer in use and all its operations have finished.
+func (c *programConn) serve(cancel func(), conn net.Conn, in io.Reader) {
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		if c.out.Run() != nil { // the program has disconnected
+			cancel()
+		}
+	})
+	stop := context.AfterFunc(c.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) }) // makes run return
+	defer stop()
+	err := c.run(frames.NewReader(in))
+	cancel()
+	c.operations.cancelAll()
+	c.workers.close()
+	c.loops.Wait()
+	if n := c.deliveries.unansweredMessages(); n > 0 {
+		c.server.log().Warn("a program has disconnected without confirming messages; they may be lost", "messages", n)
+	}
+	if _, ok := errors.AsType[*frames.FormatError](err); ok {
+		c.answer(0, nil, exit.With(err, exit.Usage, ""))
+	}
+	_ = conn.SetWriteDeadline(time.Now().Add(lastWrites)) // fails only if the program has disconnected
+	c.out.Close()
+	writer.Wait()
+}
+
+// run handles the frames of the program until the connection is closed or fails. It reads no more while the
+// program does not read the answers.
+func (c *programConn) run(r *frames.Reader) error {
+	for {
+		if err := c.out.WaitForRoom(c.ctx); err != nil {
+			return err
+		}
+		f, err := r.Next()
+		if err != nil {
+			return err
+		}
+		switch f.Type {
+		case frames.Do:
+			err = c.do(&f)
+		case frames.Request:
+			err = c.request(&f)
+		case frames.Send:
+			err = c.send(&f)
+		case frames.Result:
+			c.deliveries.end(f.ID, delivered{reply: f.Keep()})
+		case frames.Error:
+			c.deliveries.end(f.ID, delivered{err: readFrameError(f.Body)})
+		case frames.Ack:
+			err = c.ack(&f)
+		case frames.Cancel:
+			c.operations.cancel(f.ID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

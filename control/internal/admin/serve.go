@@ -1,0 +1,386 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"kith/control/internal/exit"
+	"kith/internal/deadline"
+	"kith/internal/safetext"
+	"kith/node"
+	"kith/port"
+)
+
+// Long polling is frozen: it stays because releases use it, and new features belong to frames. With it, a program
+// serves a port of a running node over these requests:
+//
+//	POST /v1/serve           stays open while the port is served. Its first line is an
+//	                         attachment, each later one the cancellation of a job.
+//	GET  /v1/serve/ID/next   waits for a job, which is one message. Headers describe it.
+//	POST /v1/serve/ID/JOB    sends the reply, or an error in ?error=.
+//
+// Each worker has one job at a time. When the first request is closed, the jobs fail and the port is
+// free again.
+
+type attachment struct {
+	ID string `json:"attachment"`
+}
+
+type cancellation struct {
+	Job uint64 `json:"cancel"`
+}
+
+// Headers of a job.
+const (
+	headerJob     = "Kith-Job"
+	headerFrom    = "Kith-From"
+	headerIndex   = "Kith-Index"
+	headerNetwork = "Kith-Network"
+)
+
+// A Service is a port that a program serves with Client.Serve.
+type Service struct {
+	Network Network
+	Port    uint16
+	Name    string
+	Mode    port.Mode
+	Workers int // how many messages are handled at once; at least 1
+	// Handle is like port.Handler, but also receives the sender's network.
+	Handle func(ctx context.Context, net Network, m *port.Message) ([]byte, error)
+	// Ready is called when the port is served. It may be nil.
+	Ready func()
+}
+
+// Serve serves a port until ctx is cancelled or the node stops. The error says which.
+func (c *Client) Serve(ctx context.Context, s Service) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	params := url.Values{
+		"net": {string(s.Network)}, "port": {strconv.Itoa(int(s.Port))},
+		"name": {s.Name}, "mode": {s.Mode.String()},
+	}
+	answer, err := c.do(ctx, "POST", "serve", params, nil)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	lines := json.NewDecoder(answer.Body)
+	var first attachment
+	if err := lines.Decode(&first); err != nil {
+		return streamError(ctx, err)
+	}
+	p := &program{client: c, service: s, path: "serve/" + first.ID + "/", cancel: make(map[uint64]context.CancelFunc)}
+	var workers sync.WaitGroup
+	for range max(s.Workers, 1) {
+		workers.Go(func() { cancel(p.work(ctx)) })
+	}
+	if s.Ready != nil {
+		s.Ready()
+	}
+	cancel(streamError(ctx, p.readCancellations(lines)))
+	workers.Wait()
+	return context.Cause(ctx)
+}
+
+// A program is the client's side of an attachment.
+type program struct {
+	client  *Client
+	service Service
+	path    string // of the requests of the workers
+
+	mu     sync.Mutex // protects cancel
+	cancel map[uint64]context.CancelFunc
+}
+
+func (p *program) readCancellations(lines *json.Decoder) error {
+	for {
+		var c cancellation
+		if err := lines.Decode(&c); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		if cancel := p.cancel[c.Job]; cancel != nil {
+			cancel()
+		}
+		p.mu.Unlock()
+	}
+}
+
+// work handles jobs until a request fails. That closes the attachment, because a port without workers would
+// accept calls and never answer them.
+func (p *program) work(ctx context.Context) error {
+	for {
+		answer, err := p.client.do(ctx, "GET", p.path+"next", nil, nil)
+		if err != nil {
+			return p.failed(ctx, "receive a message", err)
+		}
+		j, err := readJob(answer)
+		if err != nil {
+			return p.failed(ctx, "receive a message", err)
+		}
+		j.message.Port, j.message.Mode = p.service.Port, p.service.Mode
+		if err := p.handle(ctx, j); err != nil {
+			return p.failed(ctx, "send a reply", err)
+		}
+	}
+}
+
+// endPatience is how long a worker's error waits for the end of the attachment, which has the better reason.
+const endPatience = time.Second
+
+func (p *program) failed(ctx context.Context, what string, err error) error {
+	deadline.Sleep(ctx, endPatience)
+	return fmt.Errorf("serve port %d: %s: %w", p.service.Port, what, err)
+}
+
+func readJob(answer *http.Response) (*job, error) {
+	defer answer.Body.Close()
+	id, err1 := strconv.ParseUint(answer.Header.Get(headerJob), 10, 64)
+	index, err2 := strconv.ParseUint(answer.Header.Get(headerIndex), 10, 32)
+	from, err3 := node.ParseRef(answer.Header.Get(headerFrom))
+	data, err4 := io.ReadAll(answer.Body)
+	m := &port.Message{Index: uint32(index), From: from, Data: data}
+	net := Network(answer.Header.Get(headerNetwork))
+	return &job{id: id, net: net, message: m}, errors.Join(err1, err2, err3, err4)
+}
+
+func (p *program) handle(ctx context.Context, j *job) error {
+	jobCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	p.mu.Lock()
+	p.cancel[j.id] = cancel
+	p.mu.Unlock()
+	reply, err := p.service.Handle(jobCtx, j.net, j.message)
+	p.mu.Lock()
+	delete(p.cancel, j.id)
+	p.mu.Unlock()
+	if err == nil && len(reply) > MaxData {
+		err = fmt.Errorf("the reply has %d bytes; the limit is %d", len(reply), MaxData)
+	}
+	params := url.Values{}
+	if err != nil {
+		params.Set("error", cmp.Or(safetext.Clip(err.Error(), maxErrorText), "failed"))
+		reply = nil
+	}
+	answer, err := p.client.do(ctx, "POST", p.path+strconv.FormatUint(j.id, 10), params, bytes.NewReader(reply))
+	switch {
+	case err == nil:
+		answer.Body.Close()
+	case exit.CodeOf(err) != exit.NotFound: // which means that the caller no longer waits
+		return err
+	}
+	return nil
+}
+
+// maxErrorText is how many bytes of a handler's error a port sends.
+const maxErrorText = 1 << 10
+
+// maxWaiting is how many jobs of a port can wait for a worker; more are rejected as busy. Each
+// occupies one of the node's workers for all ports, so a slow program must not take them all.
+const maxWaiting = 64
+
+var errDetached = errors.New("the program that served this port has ended")
+
+// A servedPort is the node's side of an attachment.
+type servedPort struct {
+	jobs     chan *job       // unbuffered, so that a job is either waiting or taken by a worker
+	canceled chan uint64     // when it is full, the program only learns about it when it replies
+	done     <-chan struct{} // closed when the request of the attachment is cancelled
+
+	mu      sync.Mutex // protects the fields below
+	lastID  uint64
+	waiting int
+	pending map[uint64]*job // without a reply
+}
+
+type job struct {
+	id      uint64
+	net     Network
+	message *port.Message
+	result  chan result // has a buffer of one
+}
+
+type result struct {
+	reply []byte
+	err   error
+}
+
+func (p *servedPort) handler(net Network) port.Handler {
+	return port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
+		return p.handle(ctx, net, m)
+	})
+}
+
+func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) ([]byte, error) {
+	j := p.newJob(net, m)
+	if j == nil {
+		return nil, port.ErrBusy
+	}
+	defer p.take(j.id)
+	err := p.offer(ctx, j)
+	p.mu.Lock()
+	p.waiting--
+	p.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case r := <-j.result:
+		return r.reply, r.err
+	case <-ctx.Done():
+		select {
+		case p.canceled <- j.id:
+		default:
+		}
+		return nil, ctx.Err()
+	case <-p.done:
+		return nil, errDetached
+	}
+}
+
+// newJob returns nil if too many jobs are waiting.
+func (p *servedPort) newJob(net Network, m *port.Message) *job {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waiting >= maxWaiting {
+		return nil
+	}
+	p.waiting++
+	p.lastID++
+	message := *m // copied, because a worker may still read it when the handler has returned
+	message.Data = slices.Clone(m.Data)
+	j := &job{id: p.lastID, net: net, message: &message, result: make(chan result, 1)}
+	p.pending[j.id] = j
+	return j
+}
+
+// offer waits until a worker takes the job.
+func (p *servedPort) offer(ctx context.Context, j *job) error {
+	select {
+	case p.jobs <- j:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-p.done:
+		return errDetached
+	}
+}
+
+// take removes a pending job. It returns nil if no caller waits for it.
+func (p *servedPort) take(id uint64) *job {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	j := p.pending[id]
+	delete(p.pending, id)
+	return j
+}
+
+// serve attaches a program to a port until the request is cancelled.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
+	to, err := targetParams(r)
+	if err != nil {
+		return err
+	}
+	var mode port.Mode
+	if err := mode.UnmarshalText([]byte(r.URL.Query().Get("mode"))); err != nil {
+		return exit.With(err, exit.Usage, "")
+	}
+	p := &servedPort{
+		jobs: make(chan *job), canceled: make(chan uint64, maxWaiting), done: r.Context().Done(),
+		pending: make(map[uint64]*job),
+	}
+	name := r.URL.Query().Get("name")
+	stop, err := s.room.open(s.Backend, to.Network, to.Port, name, func() (func(), error) {
+		return s.Backend.Serve(to.Network, to.Port, name, mode, p.handler)
+	})
+	if err != nil {
+		return err
+	}
+	defer stop()
+	id := strconv.FormatUint(s.lastID.Add(1), 10)
+	s.served.Store(id, p)
+	defer s.served.Delete(id)
+	write := startStream(w)
+	err = write(attachment{id})
+	for err == nil {
+		select {
+		case job := <-p.canceled:
+			err = write(cancellation{job})
+		case <-p.done:
+			return nil
+		}
+	}
+	return nil // the program has disconnected
+}
+
+var errNotAttached = exit.Errorf(exit.NotFound, "", "the attachment does not exist or has ended")
+
+func (s *Server) attachment(r *http.Request) (*servedPort, error) {
+	p, ok := s.served.Load(r.PathValue("attachment"))
+	if !ok {
+		return nil, errNotAttached
+	}
+	return p.(*servedPort), nil
+}
+
+func (s *Server) nextJob(w http.ResponseWriter, r *http.Request) error {
+	p, err := s.attachment(r)
+	if err != nil {
+		return err
+	}
+	select {
+	case j := <-p.jobs:
+		h := w.Header()
+		h.Set(headerJob, strconv.FormatUint(j.id, 10))
+		h.Set(headerNetwork, string(j.net))
+		h.Set(headerFrom, j.message.From.String())
+		h.Set(headerIndex, strconv.FormatUint(uint64(j.message.Index), 10))
+		h.Set("Content-Type", "application/octet-stream")
+		h.Set("Content-Length", strconv.Itoa(len(j.message.Data)))
+		if _, err := w.Write(j.message.Data); err != nil && p.take(j.id) != nil {
+			j.result <- result{err: errDetached}
+		}
+	case <-p.done:
+		return errNotAttached
+	case <-r.Context().Done():
+	}
+	return nil
+}
+
+func (s *Server) finishJob(w http.ResponseWriter, r *http.Request) error {
+	p, err := s.attachment(r)
+	if err != nil {
+		return err
+	}
+	id, err := strconv.ParseUint(r.PathValue("job"), 10, 64)
+	if err != nil {
+		return errNotAttached
+	}
+	var res result
+	if text := r.URL.Query().Get("error"); text != "" {
+		res.err = errors.New(text)
+	} else if res.reply, err = readBody(w, r); err != nil {
+		res.err = fmt.Errorf("the reply of the program: %w", err)
+	}
+	j := p.take(id)
+	if j == nil {
+		return exit.Errorf(exit.NotFound, "", "the caller no longer waits for this reply")
+	}
+	j.result <- res
+	if err != nil {
+		return err
+	}
+	writeJSON(w, struct{}{})
+	return nil
+}

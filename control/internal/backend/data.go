@@ -1,0 +1,207 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/tunnel"
+	"kith/gossip"
+	"kith/internal/operr"
+	"kith/port"
+)
+
+// service returns the service that the target names, or nil if it is a peer.
+func (b *Backend) service(to admin.Target) *cluster.Service {
+	if name, ok := to.Service(); ok && b.cluster != nil && to.Network != admin.NetOpen {
+		return b.cluster.node.Service(name)
+	}
+	return nil
+}
+
+// locate finds the peer of a target, and fills in to.Network if that is empty.
+func (b *Backend) locate(ctx context.Context, to *admin.Target) (network, location, error) {
+	n, err := b.network(to.Network)
+	if err != nil {
+		return nil, location{}, err
+	}
+	to.Network = n.name()
+	at, err := n.locate(ctx, *to)
+	return n, at, err
+}
+
+func (b *Backend) Call(ctx context.Context, to admin.Target, mode port.Mode, data []byte) (reply []byte, err error) {
+	switch s := b.service(to); {
+	case s != nil && mode == port.Request:
+		reply, err = s.Request(ctx, data)
+		return reply, b.callError(to, err)
+	case s != nil && mode == port.Send:
+		return nil, b.callError(to, s.Send(ctx, data))
+	}
+	n, at, err := b.locate(ctx, &to)
+	if err != nil {
+		return nil, err
+	}
+	err = b.clients.use(target{at.peer, to.Port}, at.connect, func(c *port.Client) (err error) {
+		switch {
+		case mode == port.Request:
+			reply, err = c.Request(ctx, data)
+			return err
+		case mode != c.Mode(): // port.Client has the same method for send and unreliable
+			return &port.ModeError{Mode: c.Mode()}
+		}
+		if err := c.Send(ctx, data); err != nil || !to.Confirm || mode != port.Send {
+			return err
+		}
+		if err := n.confirm(ctx, c.Peer()); err != nil {
+			return &operr.Error{Err: operr.Rename("the message may be lost", err)} // it may also have arrived
+		}
+		return nil
+	})
+	return reply, b.callError(to, err)
+}
+
+func (b *Backend) Connect(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	to, err := b.expandHost(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	return b.connectPeer(ctx, to)
+}
+
+// connectPeer is Connect without host names.
+func (b *Backend) connectPeer(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	ctx = withResumption(ctx, to)
+	var at location
+	var err error
+	if s := b.service(to); s != nil {
+		at.dial = func() (net.Conn, error) { return s.Dial(ctx) }
+	} else if _, at, err = b.locate(ctx, &to); err != nil {
+		return nil, err
+	}
+	c, err := at.dial()
+	if err != nil {
+		return nil, b.callError(to, err)
+	}
+	return c.(*port.Conn), nil
+}
+
+// withResumption returns the context for a dial of the target.
+func withResumption(ctx context.Context, to admin.Target) context.Context {
+	if to.Resume == nil {
+		return ctx
+	}
+	ctx = port.WithResumeTimeout(ctx, to.Resume.Timeout)
+	if notify := to.Resume.Notify; notify != nil {
+		ctx = port.WithResumeEvents(ctx, func(e port.ResumeEvent) { notify(tunnel.NoticeOf(to.String(), e)) })
+	}
+	return ctx
+}
+
+func (b *Backend) Open(ctx context.Context, to admin.Target) (*admin.Remote, error) {
+	r := &admin.Remote{Explain: func(err error) error { return b.callError(to, err) }, Close: func() {}}
+	if s := b.service(to); s != nil {
+		r.Sender, r.Info.Name = s, s.Name()
+		return r, nil
+	}
+	c, err := b.connect(ctx, to)
+	if err != nil {
+		return nil, r.Explain(err)
+	}
+	r.Sender, r.Close = c, func() { _ = c.Close() } // never fails
+	r.Info = admin.Connected{ID: c.Peer().String(), Port: c.Port(), Name: c.Name(), Mode: c.Mode().String(), MaxMessage: c.MaxMessage()}
+	return r, nil
+}
+
+// connect returns a client that stays open. In a cluster it follows the name of a member to a new key.
+func (b *Backend) connect(ctx context.Context, to admin.Target) (*port.Client, error) {
+	if b.cluster != nil {
+		b.cluster.awaitPeer(ctx, to.Peer)
+		return b.cluster.node.ConnectTo(ctx, to.Peer, to.Port)
+	}
+	_, at, err := b.locate(ctx, &to)
+	if err != nil {
+		return nil, err
+	}
+	return at.connect()
+}
+
+func (b *Backend) CheckRoom(net admin.Network, number uint16, name string) error {
+	if b.cluster == nil || net == admin.NetOpen { // an open network announces no ports
+		return nil
+	}
+	self, _ := b.cluster.node.Member(b.cluster.node.ID().ID)
+	self.Ports = []gossip.Port{{Number: number, Name: name}} // the record may not have the latest ports yet
+	for _, p := range b.cluster.node.Ports() {
+		if p.Number != number { // otherwise the port is in use, which is the better error
+			self.Ports = append(self.Ports, gossip.Port{Number: p.Number, Name: p.Name})
+		}
+	}
+	if err := self.CheckRoom(); err != nil {
+		return exit.Errorf(exit.Refused, "stop one of the ports that kith ports self lists, or use another node",
+			"the node cannot announce port %d: %w", number, err)
+	}
+	return nil
+}
+
+func (b *Backend) Listen(number uint16, name string) (net.Listener, error) {
+	if b.cluster == nil {
+		return nil, notIn(admin.NetCluster)
+	}
+	ln, err := b.cluster.node.Listen(number, name)
+	return ln, serveError(err, "kith serve --help")
+}
+
+func (b *Backend) Expose(e admin.Exposed) (p admin.Protection, stop func(), err error) {
+	if b.cluster == nil { // anyone could use the port in an open network
+		return p, nil, notIn(admin.NetCluster)
+	}
+	return Expose(b.cluster.node, e, b.info.Private, b.info.Admin)
+}
+
+func (b *Backend) Serve(
+	net admin.Network, number uint16, name string, mode port.Mode, handler func(admin.Network) port.Handler,
+) (stop func(), err error) {
+	networks, err := b.networks(net)
+	if err != nil {
+		return nil, err
+	}
+	if net == "" {
+		networks = networks[:1]
+	}
+	var served []network
+	stop = func() {
+		for _, n := range served {
+			n.unhandle(number)
+		}
+	}
+	for _, n := range networks {
+		if err := n.handle(number, name, mode, Outlive(b.ctx, handler(n.name()))); err != nil {
+			stop()
+			return nil, serveError(err, "kith serve --help")
+		}
+		served = append(served, n)
+	}
+	return stop, nil
+}
+
+// Outlive makes h handle messages without a reply in the context lifetime. Their own context is cancelled with the
+// session, so a sender that leaves after its last message would cancel that message.
+func Outlive(lifetime context.Context, h port.Handler) port.Handler {
+	return port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
+		if m.Mode != port.Request {
+			ctx = lifetime
+		}
+		return h.Handle(ctx, m)
+	})
+}
+
+func serveError(err error, hint string) error {
+	if errors.Is(err, port.ErrInUse) {
+		return exit.With(err, exit.Refused, "kith ports self lists the ports in use")
+	}
+	return exit.With(err, exit.Usage, hint)
+}

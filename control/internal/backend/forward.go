@@ -1,0 +1,112 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/tunnel"
+	"kith/internal/deadline"
+)
+
+const (
+	// forwardTimeout limits the opening of a connection if the target has no timeout, as kith forward does.
+	forwardTimeout = 10 * time.Second
+	// unknownAfter gives members that are started together with this node time to join and to announce their
+	// ports.
+	unknownAfter = 3 * time.Second
+)
+
+func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Target, log *tunnel.Log) (wait func()) {
+	entry := &admin.Forward{Listen: ln.String(), To: to.Peer}
+	if to.Port != 0 {
+		entry.To = fmt.Sprint(to.Peer, ":", to.Port)
+	}
+	if to.Resume != nil {
+		to.Resume = &admin.Resumption{Timeout: to.Resume.Timeout, Notify: log.Notice}
+	}
+	b.forwards.add(entry)
+	ctx, cancel := context.WithCancel(ctx)
+	var loops sync.WaitGroup
+	loops.Go(func() { b.warnIfUnknown(ctx, to, log) })
+	loops.Go(func() {
+		defer cancel()
+		defer b.forwards.remove(entry)
+		tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), func(ctx context.Context) (tunnel.Conn, error) {
+			ctx, cancel := to.Timeout.Context(ctx, forwardTimeout)
+			defer cancel()
+			return b.connectOnceJoined(ctx, to)
+		}))
+	})
+	return loops.Wait
+}
+
+// connectOnceJoined is Connect, but waits for the join if the target is unknown. A forward accepts connections
+// from the start of the node, and programs that were waiting for its address connect at once.
+func (b *Backend) connectOnceJoined(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	joined := b.cluster == nil || b.cluster.node.Joined()
+	c, err := b.Connect(ctx, to)
+	if joined || exit.CodeOf(err) != exit.NotFound {
+		return c, err
+	}
+	if why := b.AwaitJoin(ctx); why != nil {
+		return nil, fmt.Errorf("%v is unknown, and this node has not joined: %w", to, why)
+	}
+	return b.Connect(ctx, to)
+}
+
+// warnIfUnknown reports a target that the cluster does not have, because a misspelt name would otherwise show
+// only when a program connects.
+func (b *Backend) warnIfUnknown(ctx context.Context, to admin.Target, log *tunnel.Log) {
+	if b.cluster == nil || b.cluster.node.AwaitJoin(ctx) != nil || !deadline.Sleep(ctx, unknownAfter) {
+		return
+	}
+	if err := b.checkKnown(ctx, to); err != nil {
+		log.Print(tunnel.Line{Text: fmt.Sprintf("connections to %s will fail for now: %v", to.Peer, err), Warning: true})
+	}
+}
+
+func (b *Backend) checkKnown(ctx context.Context, to admin.Target) error {
+	to, err := b.expandHost(ctx, to)
+	if s := b.service(to); err == nil && s == nil {
+		_, err = b.cluster.find(to.Peer)
+	} else if err == nil && len(s.Providers()) == 0 {
+		return errors.New("no member offers it; kith ports lists the services")
+	}
+	if err != nil {
+		return fmt.Errorf("%s; kith members lists the members", tunnel.Reason(err))
+	}
+	return nil
+}
+
+// forwards are those that are running, for the status. The zero value is ready to use.
+type forwards struct {
+	mu  sync.Mutex // protects all
+	all []*admin.Forward
+}
+
+func (f *forwards) add(entry *admin.Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.all = append(f.all, entry)
+}
+
+func (f *forwards) remove(entry *admin.Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.all = slices.DeleteFunc(f.all, func(e *admin.Forward) bool { return e == entry })
+}
+
+func (f *forwards) list() (all []admin.Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, entry := range f.all {
+		all = append(all, *entry)
+	}
+	return all
+}

@@ -1,0 +1,157 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/operr"
+)
+
+// groupTimeout applies to calls to a group without a timeout. It is that of a request frame.
+const groupTimeout = 10 * time.Second
+
+// A group is a service that an operation calls.
+type group struct {
+	*cluster.Service
+	backend *Backend
+}
+
+func (b *Backend) group(name string) (group, error) {
+	switch {
+	case b.cluster == nil:
+		return group{}, exit.Errorf(exit.NotFound, "", "this node is not in a cluster, so it has no services")
+	case name == "":
+		return group{}, exit.Errorf(exit.Usage, "kith ports lists the services", "the service is missing")
+	}
+	return group{b.cluster.node.Service(name), b}, nil
+}
+
+// explain names the service in an error, which may be nil, and adds a hint.
+func (g group) explain(err error) error {
+	return g.backend.callError(admin.Target{Peer: "@" + g.Name()}, err)
+}
+
+func provider(p cluster.Provider) admin.Provider {
+	return admin.Provider{Name: p.Name, ID: p.Member.ID.String(), Generation: p.Member.Generation, Port: p.Port}
+}
+
+type allArgs struct {
+	Service string        `json:"service"`
+	Data    admin.Data    `json:"data"`
+	Timeout admin.Timeout `json:"timeout"`
+}
+
+// callAll waits for the first reply, so that the operation itself fails if no member can be called.
+func (o operations) callAll(ctx context.Context, a allArgs) (admin.Stream, error) {
+	g, err := o.group(a.Service)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := a.Timeout.Context(ctx, groupTimeout)
+	next, stop := iter.Pull(g.RequestAll(ctx, a.Data))
+	end := func() { stop(); cancel() }
+	r, ok := next()
+	if r.Port == 0 {
+		end()
+		return nil, g.explain(r.Err)
+	}
+	return func(yield func(any) bool) {
+		defer end()
+		for ok && yield(admin.NewMemberReply(provider(r.Provider), r.Data, operr.Cause(r.Err))) {
+			r, ok = next()
+		}
+	}, nil
+}
+
+func (o operations) sendAll(ctx context.Context, a allArgs) (none, error) {
+	g, err := o.group(a.Service)
+	if err != nil {
+		return none{}, err
+	}
+	ctx, cancel := a.Timeout.Context(ctx, groupTimeout)
+	defer cancel()
+	err = g.SendAll(ctx, a.Data)
+	if e, ok := errors.AsType[*cluster.SendAllError](err); ok && e.Sent > 0 {
+		return none{}, exit.With(operr.Rename("@"+a.Service, err), exit.Partly, "kith members shows the states of the members")
+	}
+	return none{}, g.explain(err)
+}
+
+// A key may be empty, but must not be missing: all calls would go to one member.
+type key struct {
+	text  string
+	given bool
+}
+
+func (k *key) UnmarshalText(text []byte) error {
+	*k = key{string(text), true}
+	return nil
+}
+
+func (b *Backend) keyedGroup(name string, k key) (group, error) {
+	if !k.given {
+		return group{}, exit.Errorf(exit.Usage, "", "the key is missing")
+	}
+	return b.group(name)
+}
+
+type callKeyArgs struct {
+	Service string        `json:"service"`
+	Key     key           `json:"key"`
+	Data    admin.Data    `json:"data"`
+	Timeout admin.Timeout `json:"timeout"`
+}
+
+func (o operations) callKey(ctx context.Context, a callKeyArgs) (admin.Reply, error) {
+	g, err := o.keyedGroup(a.Service, a.Key)
+	if err != nil {
+		return admin.Reply{}, err
+	}
+	ctx, cancel := a.Timeout.Context(ctx, groupTimeout)
+	defer cancel()
+	reply, err := g.RequestKey(ctx, a.Key.text, a.Data)
+	return admin.NewReply(reply), g.explain(err)
+}
+
+type callToArgs struct {
+	Service string        `json:"service"`
+	Peer    string        `json:"peer"`
+	Data    admin.Data    `json:"data"`
+	Timeout admin.Timeout `json:"timeout"`
+}
+
+func (o operations) callTo(ctx context.Context, a callToArgs) (admin.Reply, error) {
+	if a.Peer == "" {
+		return admin.Reply{}, exit.Errorf(exit.Usage, "kith members lists the members", "the peer is missing")
+	}
+	g, err := o.group(a.Service)
+	if err != nil {
+		return admin.Reply{}, err
+	}
+	ctx, cancel := a.Timeout.Context(ctx, groupTimeout)
+	defer cancel()
+	reply, err := g.RequestTo(ctx, a.Peer, a.Data)
+	return admin.NewReply(reply), g.explain(err)
+}
+
+type ownersArgs struct {
+	Service string `json:"service"`
+	Key     key    `json:"key"`
+}
+
+func (o operations) owners(_ context.Context, a ownersArgs) (admin.Owners, error) {
+	doc := admin.Owners{Schema: admin.Schema, Owners: []admin.Provider{}}
+	g, err := o.keyedGroup(a.Service, a.Key)
+	if err != nil {
+		return doc, err
+	}
+	for _, p := range g.Owners(a.Key.text) {
+		doc.Owners = append(doc.Owners, provider(p))
+	}
+	return doc, nil
+}

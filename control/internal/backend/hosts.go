@@ -1,0 +1,102 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/gossip"
+	"kith/internal/hostname"
+	"kith/internal/operr"
+	"kith/port"
+)
+
+// joinWait is how long an unknown host name waits for a node that has just started. A node that has joined
+// rejects it at once.
+const joinWait = 3 * time.Second
+
+// expandHost replaces a peer such as db1.kith or web.service.kith by the member or service. It leaves other peers
+// unchanged, and so a member whose own name ends in .kith.
+func (b *Backend) expandHost(ctx context.Context, to admin.Target) (_ admin.Target, err error) {
+	host, err := hostname.Parse(to.Peer)
+	if err != nil || host.Localhost || b.cluster == nil || to.Network == admin.NetOpen {
+		return to, nil
+	}
+	if _, err := b.cluster.node.Find(to.Peer); !errors.Is(err, gossip.ErrUnknown) {
+		return to, nil
+	}
+	to.Peer, err = b.cluster.resolve(ctx, host)
+	return to, err
+}
+
+// resolve returns the Peer of an admin.Target for a host name.
+func (c *clusterNetwork) resolve(ctx context.Context, host hostname.Host) (string, error) {
+	lookup := c.memberNamed
+	if host.Service {
+		lookup = c.serviceNamed
+	}
+	joined := c.node.Joined()
+	peer, err := lookup(host.Name)
+	if err == nil || joined {
+		return peer, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinWait)
+	defer cancel()
+	_ = c.node.AwaitJoin(ctx) // JoinErr has the cause, without the timeout
+	peer, err = lookup(host.Name)
+	if why := c.node.JoinErr(); err != nil && why != nil {
+		return "", exit.Errorf(exit.NotFound, "kith status says what to do", "%w; this node has not joined: %v", err, why)
+	}
+	return peer, err
+}
+
+// memberNamed also considers members that have failed or left, so that the name of one does not lead to another
+// that differs in letter case. The beginning of an id is no host name.
+func (c *clusterNetwork) memberNamed(name string) (string, error) {
+	known := []string{"self"}
+	for _, m := range slices.Concat(c.node.Members(), c.node.Past()) {
+		known = append(known, m.Name)
+	}
+	switch found := hostname.Match(name, known); len(found) {
+	case 0: // an id, or unknown
+	case 1:
+		name = found[0]
+	default:
+		return "", ambiguousCase(name, found)
+	}
+	_, err := c.node.Find(name) // compares the name with the certificate
+	return name, findError(name, err)
+}
+
+// serviceNamed accepts only names that a member offers. The node keeps each cluster.Service that it has used, and a
+// web page can ask for any number of names.
+func (c *clusterNetwork) serviceNamed(name string) (string, error) {
+	var known []string
+	for _, m := range c.node.Members() {
+		for _, p := range m.Ports {
+			if isAlive(&m) && port.Mode(p.Mode) == port.Stream {
+				known = append(known, p.Name)
+			}
+		}
+	}
+	switch found := hostname.Match(name, known); len(found) {
+	case 0:
+		err := operr.New(fmt.Sprintf("no member offers a service %q of mode stream", name), cluster.ErrNoProvider)
+		return "", exit.With(err, exit.NotFound, "kith ports lists the services and their modes")
+	case 1:
+		return "@" + found[0], nil
+	default:
+		return "", ambiguousCase(name, found)
+	}
+}
+
+func ambiguousCase(name string, found []string) error {
+	return exit.Errorf(exit.NotFound, "write the name in its exact letter case; a browser cannot, and needs kith forward",
+		"%q can mean %s", name, strings.Join(found, " or "))
+}

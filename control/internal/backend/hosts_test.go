@@ -1,0 +1,83 @@
+package backend
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/cluster"
+	"kith/cluster/clustertest"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/port"
+)
+
+// startNamed returns the Backend of member a. Each other member accepts connections on a port with its own name.
+func startNamed(t *testing.T, names ...string) (*clustertest.Cluster, *Backend) {
+	c := clustertest.Start(t, func(n *cluster.Node) {
+		if _, err := n.Listen(80, n.Name); err != nil {
+			t.Fatal(err)
+		}
+	}, append([]string{"a"}, names...)...)
+	b := New(c.Node("a"), nil, Info{})
+	t.Cleanup(b.Close)
+	return c, b
+}
+
+func TestConnect_HostNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, b := startNamed(t, "NAS", "Web", "web", "old", "old.kith")
+		id := c.Node("NAS").ID().ID.String()
+		for peer, want := range map[string]string{
+			"NAS.kith": "NAS", "nas.KITH.": "NAS", id + ".kith": "NAS", "SELF.kith": "a", "web.kith": "web", "Web.kith": "Web",
+			"nas.service.kith": "NAS", "Web.service.kith": "Web", "old.kith": "old.kith", "old.kith.kith": "old.kith",
+		} {
+			conn, err := b.Connect(t.Context(), admin.Target{Peer: peer, Port: 80})
+			if err != nil {
+				t.Errorf("Connect(%s): %v", peer, err)
+				continue
+			}
+			if got := conn.(*port.Conn).RemoteAddr().(port.Addr).Node.ID; got != c.Node(want).ID().ID {
+				t.Errorf("Connect(%s) has reached %v, want %s", peer, got, want)
+			}
+			conn.Close()
+		}
+		began, services := time.Now(), len(c.Node("a").Services())
+		for peer, want := range map[string]string{
+			"WEB.kith": `"WEB" can mean Web or web`, "WEB.service.kith": `"WEB" can mean Web or web`,
+			"hmoe.kith": `no member "hmoe"`, "hmoe.service.kith": `no member offers a service "hmoe"`,
+			id[:8] + ".kith": "no member", "NAS.localhost": `no member "NAS.localhost"`,
+		} {
+			_, err := b.Connect(t.Context(), admin.Target{Peer: peer, Port: 80})
+			if exit.CodeOf(err) != exit.NotFound || !strings.Contains(err.Error(), want) {
+				t.Errorf("Connect(%s) = %v, want %s", peer, err, want)
+			}
+		}
+		if took, now := time.Since(began), len(c.Node("a").Services()); took != 0 || now != services {
+			t.Errorf("unknown names took %v and added %d services, want neither", took, now-services)
+		}
+	})
+}
+
+func TestConnect_HostNameOfDeadMemberIsNotAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, b := startNamed(t, "b", "Web", "web")
+		c.Kill("web")
+		time.Sleep(2 * time.Minute) // until only Past lists it
+		if conn, err := b.Connect(t.Context(), admin.Target{Peer: "web.kith", Port: 80}); err == nil {
+			t.Errorf("Connect has reached %v", conn.(*port.Conn).RemoteAddr())
+		}
+	})
+}
+
+func TestConnect_HostNameBeforeTheJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := startNamed(t, "b")
+		conn, err := New(c.Restart("a"), nil, Info{}).Connect(t.Context(), admin.Target{Peer: "B.kith", Port: 80})
+		if err != nil {
+			t.Fatalf("Connect right after the start: %v", err)
+		}
+		conn.Close()
+	})
+}

@@ -1,0 +1,286 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/opennet"
+	"kith/internal/deadline"
+	"kith/internal/safetext"
+	"kith/node"
+	"kith/p2p"
+	"kith/port"
+)
+
+// An openNetwork is the node's part in an open network.
+type openNetwork struct {
+	node *opennet.Node
+}
+
+func (o *openNetwork) name() admin.Network { return admin.NetOpen }
+
+func (o *openNetwork) handle(number uint16, name string, mode port.Mode, h port.Handler) error {
+	return o.node.Ports.Handle(number, name, mode, h)
+}
+
+func (o *openNetwork) unhandle(number uint16) { o.node.Ports.Unhandle(number) }
+
+func (o *openNetwork) locate(ctx context.Context, to admin.Target) (location, error) {
+	n, err := o.find(to.Peer)
+	if err != nil {
+		return location{}, err
+	}
+	return location{
+		peer:    node.Ref{ID: n.ID},
+		connect: func() (*port.Client, error) { return o.node.Connect(ctx, n, to.Port) },
+		dial:    func() (net.Conn, error) { return o.node.Ports.Dial(ctx, &o.node.Server, n, 0, to.Port) },
+	}, nil
+}
+
+func (o *openNetwork) confirm(ctx context.Context, peer node.Ref) error {
+	const noPort = 0 // the answer is that there is no such port
+	c, err := o.node.Connect(ctx, &node.Node{ID: peer.ID}, noPort)
+	switch {
+	case err == nil:
+		return c.Close()
+	case errors.Is(err, port.ErrNoPort), errors.Is(err, port.ErrDraining):
+		return nil
+	}
+	return err
+}
+
+// ping measures the round trip time with a request, or takes that of the session if the peer has no
+// ports.
+func (o *openNetwork) ping(ctx context.Context, peer string) (admin.Pong, error) {
+	to := admin.Target{Network: admin.NetOpen, Peer: peer}
+	n, err := o.find(peer)
+	if err != nil {
+		return admin.Pong{}, err
+	}
+	pong := admin.Pong{
+		Schema: admin.Schema, Network: admin.NetOpen, ID: n.IDText(),
+		Name: o.node.Server.Name, Address: addrText(o.node.Server.Addr()),
+	}
+	if n.ID != o.node.Self().ID {
+		lease, err := o.node.Server.Dial(ctx, n)
+		if err != nil {
+			return pong, pingError(to, err)
+		}
+		defer lease.Release()
+		p := lease.Peer()
+		pong.Name, pong.Address = p.Name(), p.RemoteAddr().String()
+		if !p.Runs("port") {
+			pong.RTT = millis(sessionRTT(ctx, p))
+			if pong.RTT == 0 {
+				return pong, exit.Errorf(exit.Failed, "kith devp2p ping "+p.Node().String()+" measures it",
+					"ping %s: the peer has no ports, and its session has not measured the time yet", peer)
+			}
+			return pong, nil
+		}
+	}
+	start := time.Now()
+	if err := o.confirm(ctx, node.Ref{ID: n.ID}); err != nil {
+		return pong, pingError(to, err)
+	}
+	pong.RTT = millis(time.Since(start))
+	return pong, nil
+}
+
+// sessionRTT returns the session's round trip time, or 0 if there is none. A new session sends its
+// first ping after a second, so sessionRTT waits up to three.
+func sessionRTT(ctx context.Context, p *p2p.Peer) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	for p.Stats().RTT == 0 && p.Err() == nil && deadline.Sleep(ctx, 20*time.Millisecond) {
+	}
+	return p.Stats().RTT
+}
+
+// find accepts self, an enode:// or enr: text, an id, or one of the connected nodes.
+func (o *openNetwork) find(peer string) (*node.Node, error) {
+	if peer == "self" {
+		return o.node.Self(), nil
+	}
+	n, err := node.Parse(peer)
+	switch {
+	case err == nil && n.Scheme == node.V4:
+		return n, nil
+	case err == nil && strings.Contains(peer, ":"):
+		return nil, exit.Errorf(exit.Usage, "kith peers lists the connected nodes", "%s is a node of a cluster", peer)
+	case strings.Contains(peer, ":"):
+		return nil, exit.With(err, exit.Usage, "a node of an open network is given as enode://… or enr:…")
+	case peer == "":
+		return nil, exit.Errorf(exit.Usage, "kith peers lists the connected nodes", "the peer is missing")
+	}
+	known := []namedNode{{o.node.Server.Name, o.node.Self()}}
+	for _, p := range o.node.Server.Peers() {
+		known = append(known, namedNode{p.Name(), p.Node()})
+	}
+	return findNode(peer, known)
+}
+
+type namedNode struct {
+	name string
+	node *node.Node
+}
+
+// findNode finds a node by its name, or else by an unambiguous beginning of its id or public key.
+func findNode(peer string, known []namedNode) (*node.Node, error) {
+	var byName, byPrefix []*node.Node
+	for _, k := range known {
+		key := strings.TrimPrefix(k.node.String(), "enode://")
+		if k.name == peer {
+			byName = append(byName, k.node)
+		} else if strings.HasPrefix(k.node.IDText(), peer) || strings.HasPrefix(key, peer) {
+			byPrefix = append(byPrefix, k.node)
+		}
+	}
+	hits := byName
+	if len(hits) == 0 {
+		hits = byPrefix
+	}
+	switch len(hits) {
+	case 0:
+		return nil, exit.Errorf(exit.NotFound, "kith peers lists the connected nodes; for others use enode://…",
+			"no peer %q", peer)
+	case 1:
+		return hits[0], nil
+	}
+	var ids []string
+	for _, n := range hits {
+		ids = append(ids, n.IDText())
+	}
+	return nil, ambiguous(peer, ids)
+}
+
+func (o *openNetwork) status() admin.OpenStatus {
+	self := o.node.Self()
+	var protocols []string // never nil, because there are always ports
+	for _, p := range o.node.Server.Protocols {
+		protocols = append(protocols, p.Cap().String())
+	}
+	return admin.OpenStatus{
+		ID: self.IDText(), Name: o.node.Server.Name, Enode: self.String(), Listening: addrText(o.node.Server.Addr()),
+		Peers: len(o.node.Server.Peers()), MaxPeers: o.node.Server.MaxPeers, Protocols: protocols,
+	}
+}
+
+func (o *openNetwork) peers() []admin.Peer {
+	var all []admin.Peer
+	for _, p := range o.node.Server.Peers() {
+		one := peerOf(p)
+		info := p.Info()
+		one.Network, one.ID, one.Enode = admin.NetOpen, info.ID, info.Enode
+		one.Static, one.Trusted = info.Network.Static, info.Network.Trusted
+		all = append(all, one)
+	}
+	sortPeers(all)
+	return all
+}
+
+// peerOf sets the fields that are the same in both networks.
+func peerOf(p *p2p.Peer) admin.Peer {
+	stats := p.Stats()
+	one := admin.Peer{
+		Name: p.Name(), Address: p.RemoteAddr().String(), Inbound: p.Inbound(), Since: p.Since(),
+		Protocols: Texts(p.Running()), Capabilities: Texts(p.Caps()),
+		Carrier: stats.Carrier, BytesIn: stats.BytesIn, BytesOut: stats.BytesOut,
+	}
+	if stats.RTT > 0 {
+		one.RTT = new(millis(stats.RTT))
+	}
+	return one
+}
+
+func sortPeers(all []admin.Peer) {
+	slices.SortFunc(all, func(a, b admin.Peer) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+// Texts returns the text of each element. It never returns nil, which would be null in JSON.
+func Texts[T fmt.Stringer](list []T) []string {
+	all := []string{}
+	for _, one := range list {
+		all = append(all, one.String())
+	}
+	return all
+}
+
+// ports returns the node's own ports, because peers of an open network do not announce theirs.
+func (o *openNetwork) ports(peer string) ([]admin.Port, error) {
+	self := o.node.Self()
+	if peer != "" {
+		n, err := o.find(peer)
+		if err != nil {
+			return nil, err
+		}
+		if n.ID != self.ID {
+			return nil, exit.Errorf(exit.NotFound, "kith call "+peer+" PORT --net open works if you know the port",
+				"peers of an open network do not announce their ports")
+		}
+	}
+	var all []admin.Port
+	for _, p := range o.node.Ports.Ports() {
+		all = append(all, admin.Port{
+			Network: admin.NetOpen, ID: self.IDText(), Node: o.node.Server.Name,
+			Number: p.Number, Name: p.Name, Mode: p.Mode.String(),
+		})
+	}
+	return all, nil
+}
+
+func (o *openNetwork) events(ctx context.Context) iter.Seq[admin.Event] {
+	events := o.node.Server.Events(ctx)
+	return func(yield func(admin.Event) bool) {
+		for e := range events {
+			if (e.Kind == p2p.PeerUp || e.Kind == p2p.PeerDown) && !yield(peerEvent(e)) {
+				return
+			}
+		}
+	}
+}
+
+func peerEvent(e p2p.Event) admin.Event {
+	kind := "connected"
+	if e.Kind == p2p.PeerDown {
+		kind = "gone"
+	}
+	n := e.Peer.Node()
+	return admin.Event{
+		Schema: admin.Schema, Network: admin.NetOpen, Time: time.Now(), Kind: kind,
+		ID: n.IDText(), Name: e.Peer.Name(), Address: e.Peer.RemoteAddr().String(),
+		Missed: e.Missed, Text: "open " + PeerSentence(e),
+	}
+}
+
+// PeerSentence describes a peer that has connected or disconnected:
+//
+//	peer connected 3f9a01c2 (from 10.0.0.7:51000, "my node name"), MyProtocol/1
+//	peer gone 3f9a01c2: peer said: shutting down
+func PeerSentence(e p2p.Event) string {
+	p := e.Peer
+	id := p.Node().Short()
+	if e.Kind == p2p.PeerDown {
+		if e.Err == nil {
+			return "peer gone " + id
+		}
+		return "peer gone " + id + ": " + safetext.Line(e.Err.Error(), 200)
+	}
+	direction := "at"
+	if p.Inbound() {
+		direction = "from"
+	}
+	protocols := cmp.Or(strings.Join(Texts(p.Running()), ", "), "no protocol")
+	name := safetext.Line(p.Name(), 60)
+	return fmt.Sprintf("peer connected %s (%s %s, %q), %s", id, direction, p.RemoteAddr(), name, protocols)
+}

@@ -1,0 +1,74 @@
+package backend
+
+import (
+	"cmp"
+	"errors"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/gossip"
+	"kith/internal/safetext"
+)
+
+// addStatus converts the snapshot of the node.
+func (c *clusterNetwork) addStatus(s *admin.Status) {
+	now := c.node.Status()
+	s.Network, s.ID, s.Generation, s.Listening = admin.NetCluster, now.Ref.ID.String(), now.Ref.Generation, addrText(now.Addr)
+	s.Members, s.Expiring, s.Health, s.NotReady = len(now.Members), now.Expiring, health(now.Problems), []string{}
+	s.Connections = &admin.Connections{Waiting: now.Stats.Ports.WaitingConns, Resumed: now.Stats.Ports.ResumedConns}
+	for _, m := range now.Members {
+		if m.State == gossip.Alive {
+			s.Alive++
+		}
+		if m.Self {
+			s.Name, s.Advertised = m.Name, nonNil(m.Addresses)
+		}
+	}
+	if now.Certificate != nil {
+		info := cert.Inspect(now.Certificate, now.Time)
+		s.Expires, s.DaysLeft = info.NotAfter, &info.DaysLeft
+		s.Issuer = cmp.Or(safetext.Line(now.Certificate.Issuer.CommonName, 64), info.Issuer)
+	}
+	for _, ca := range now.CAs {
+		s.Trusts = append(s.Trusts, admin.TrustedCA{Name: cmp.Or(cert.Name(ca), cert.Inspect(ca, now.Time).Subject), Expires: ca.NotAfter.UTC()})
+	}
+	if now.CertificateErr != nil {
+		s.Alarm = now.CertificateErr.Error()
+	}
+	if why, ok := errors.AsType[*cluster.NotReadyError](now.NotReady); ok {
+		s.NotReady = why.Reasons
+	}
+}
+
+func health(problems []cluster.NodeProblem) []admin.Problem {
+	all := []admin.Problem{}
+	for _, p := range problems {
+		q := admin.Problem{
+			Kind: string(p.Kind), Severity: p.Severity.String(), Since: p.Since, Title: p.Title, Why: p.Why, NotReady: p.NotReady,
+			Do: []admin.Action{}, Members: []admin.ProblemRef{},
+		}
+		for _, a := range p.Do {
+			q.Do = append(q.Do, admin.Action(a))
+		}
+		for _, m := range p.Members {
+			q.Members = append(q.Members, admin.ProblemRef{ID: m.ID.String(), Generation: m.Generation})
+		}
+		all = append(all, q)
+	}
+	return all
+}
+
+// problems returns why the node is not ready. It reports a node without peers only if it knows nodes to
+// connect to. Otherwise it may be the first of its network.
+func (o *openNetwork) problems() []string {
+	if o.node.Draining() {
+		return []string{"the node is draining: it accepts no new calls"}
+	}
+	s := &o.node.Server
+	known := len(s.StaticNodes) + len(s.BootstrapNodes)
+	if known == 0 || len(s.Peers()) > 0 {
+		return nil
+	}
+	return []string{"alone in the open network: no connection to any static or boot node"}
+}

@@ -1,0 +1,260 @@
+// Package daemon turns a configuration into a running node, for kith up and kith run.
+//
+// [Daemon.Start] does everything for kith up. A script creates and starts its nodes itself, so kith run calls
+// [Prepare] before that and [Daemon.Attach] afterwards. [Check] takes the same steps as Start for kith config
+// check, without their effects.
+//
+//	daemon.go   starts and stops the nodes, the local socket and the dashboard
+//	prepare.go  applies the keys that cluster.Config.Node leaves out
+//	private.go  the files that exposed directories protect
+//	forward.go  the key forward
+//	join.go     gets a certificate with an invitation, or for an expired one
+//	proxy.go    the proxy of the configuration
+//	nat.go      port mapping
+//	wait.go     waits for the clock, and for a reason to stop or restart
+//	check.go    finds out whether a configuration can start
+//	hints.go    exit codes and hints for a failed start
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/backend"
+	"kith/control/internal/exit"
+	"kith/control/internal/opennet"
+	"kith/dash"
+	"kith/internal/safetext"
+)
+
+// A Daemon is a node of a cluster, of an open network or of both, with its local socket and its dashboard.
+// Set the first five fields, and call Start or Attach once.
+type Daemon struct {
+	Config  *cluster.Config
+	Log     *slog.Logger
+	Note    func(format string, args ...any) // prints a line for the user
+	Version string                           // of the program
+	Own     *OwnFiles                        // has the files that Config does not name; may be nil
+
+	Cluster *cluster.Node // nil if the node is not in a cluster
+	Open    *opennet.Node // nil if the node is not in an open network
+	Backend *backend.Backend
+	Socket  string // the path of the local socket
+
+	uncertified bool // Check is running for a node that has yet to use its invitation
+
+	dry    bool               // Check is running, so no file is created
+	cancel context.CancelFunc // cancels the programs that handle messages without a reply; nil after Attach
+	dash   *dash.Server       // nil if the node is not in a cluster
+	server *admin.Server      // nil if there is no local socket
+
+	forwards []forward
+	proxy    configuredProxy
+}
+
+// Start creates and starts the nodes, the dashboard, the forwards and the local socket. If it fails, nothing is running.
+func (d *Daemon) Start(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			d.Close()
+		}
+	}()
+	if err := d.prepare(); err != nil {
+		return err
+	}
+	started := time.Now()
+	if err := d.startDash(ctx); err != nil { // first, so that a node that cannot run does not join
+		return err
+	}
+	for i := range d.forwardEntries() {
+		if err := d.openForward(ctx, i); err != nil {
+			return err
+		}
+	}
+	if err := d.listenProxy(ctx); err != nil {
+		return err
+	}
+	if d.Open != nil {
+		if err := d.Open.Server.Start(); err != nil {
+			return exit.With(err, exit.Failed, ListenHint(ctx, err, "open.listen"))
+		}
+	}
+	if d.Cluster != nil {
+		if err := d.Cluster.Start(); err != nil {
+			return StartError(ctx, err, d.Config)
+		}
+	}
+	return exit.With(d.listen(started), exit.Failed, "kith up --admin PATH sets another path")
+}
+
+// Attach opens the dashboard, the forwards and the local socket for d.Cluster, which a script has started. The script works
+// without them, so failures are warnings.
+func (d *Daemon) Attach(ctx context.Context) {
+	d.addOwnFiles()
+	err := d.prepareDash()
+	if err == nil {
+		err = d.startDash(ctx)
+	}
+	if err != nil {
+		d.Note("kith: warning: this node has no dashboard: %v", err)
+	}
+	for i := range d.forwardEntries() {
+		if err := d.openForward(ctx, i); err != nil {
+			d.Note("kith: warning: this node runs without %v", err)
+		}
+	}
+	if err = d.prepareProxy(); err == nil {
+		err = d.listenProxy(ctx)
+	}
+	if err != nil {
+		d.Note("kith: warning: this node has no proxy: %v", err)
+	}
+	if err := d.listen(time.Now()); err != nil {
+		d.Note("kith: warning: commands cannot reach this node: %v; kith run --admin PATH sets another path", err)
+	}
+}
+
+// startDash listens only if the configuration sets dash. The local socket serves the dashboard in any case.
+func (d *Daemon) startDash(ctx context.Context) error {
+	if d.dash == nil || d.Config.Dash == "" {
+		return nil
+	}
+	err := d.dash.Start()
+	if _, ok := errors.AsType[*net.OpError](err); ok {
+		return exit.With(err, exit.Failed, ListenHint(ctx, err, "dash"))
+	}
+	return exit.With(err, exit.Config, `"dash_token_file": "dash.token" creates one`)
+}
+
+// listen opens the local socket, under the id in the cluster if there is one. It sets d.Backend and starts the
+// forwards even if it fails.
+func (d *Daemon) listen(started time.Time) error {
+	var id, short string
+	if d.Cluster != nil {
+		id, short = d.Cluster.ID().ID.String(), d.Cluster.ID().ID.Short()
+	} else {
+		id, short = d.Open.Self().IDText(), d.Open.Self().Short()
+	}
+	l, err := admin.Listen(d.Config.Admin, id, short)
+	if err == nil {
+		d.Socket = l.Addr().String()
+	}
+	info := backend.Info{Version: d.Config.Version, Kith: d.Version, Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
+	info.Private = d.Own.private
+	d.Backend = backend.New(d.Cluster, d.Open, info)
+	d.startForwards()
+	d.serveProxy()
+	if err == nil {
+		d.server = &admin.Server{Backend: d.Backend, Listener: l, Dash: d.dash, Logger: d.Log}
+		d.server.Start()
+	}
+	return err
+}
+
+// Live reports whether a watchdog should leave the process running.
+func (d *Daemon) Live() bool { return d.Cluster == nil || d.Cluster.Live() || d.Cluster.Err() != nil }
+
+// Reload makes the node use changed certificate files now, and prints the result.
+func (d *Daemon) Reload(ctx context.Context) {
+	if d.Cluster == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if err := d.Cluster.Reload(ctx); err != nil {
+		d.Note("kith: warning: the certificate files were not reloaded: %s", safetext.Line(err.Error(), 4000))
+		return
+	}
+	leaf, _ := d.Cluster.Certificate()
+	d.Note("kith: reloaded the certificates, CAs and revocation lists; the certificate of %s is valid until %s",
+		safetext.Line(leaf.Subject.CommonName, 64), leaf.NotAfter.Local().Format(time.DateTime))
+}
+
+// A node stops within ten seconds: calls have drainTimeout to finish, and Stop returns after stopTimeout even
+// if something hangs.
+const (
+	drainTimeout = 6 * time.Second
+	stopTimeout  = 9500 * time.Millisecond
+)
+
+// Stop lets the calls in progress finish, and then closes what Start has started.
+func (d *Daemon) Stop() {
+	if d.Cluster != nil && d.Cluster.Err() != nil {
+		_ = d.server.Listener.Close() // the newer generation gets the socket at once
+	}
+	done := make(chan struct{})
+	go func() { // if a step hangs, this goroutine runs until the process exits
+		defer close(done)
+		if err := d.shutdown(); err != nil {
+			d.Note("kith: warning: some calls or connections have not ended within %v: %s", drainTimeout, safetext.Line(err.Error(), 4000))
+		}
+		d.Close()
+	}()
+	select {
+	case <-done:
+	case <-time.After(stopTimeout):
+		d.Note("kith: warning: the node has not stopped within %v", stopTimeout)
+		_ = d.server.Listener.Close() // removes the socket file
+	}
+}
+
+// shutdown leaves the cluster, and waits until the calls in both networks have finished.
+func (d *Daemon) shutdown() error {
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, d.cancelPrograms)() // Shutdown then closes the node
+	inCluster := d.Cluster != nil && d.Cluster.Err() == nil
+	var clusterErr, openErr error
+	if d.Open != nil { // its handlers may call members, so the node of the cluster stays open until they have finished
+		var both sync.WaitGroup
+		if inCluster { // Shutdown repeats both steps, and reports what is unfinished
+			both.Go(func() { _ = d.Cluster.Drain(ctx) })
+			leaving, stop := context.WithTimeout(ctx, time.Second)
+			defer stop()
+			both.Go(func() { _ = d.Cluster.Leave(leaving) })
+		}
+		openErr = d.Open.Drain(ctx)
+		both.Wait()
+	}
+	if inCluster {
+		clusterErr = d.Cluster.Shutdown(ctx)
+	}
+	return errors.Join(clusterErr, openErr)
+}
+
+// cancelPrograms cancels the programs that handle messages without a reply. Closing a node waits for them.
+func (d *Daemon) cancelPrograms() {
+	if d.cancel != nil {
+		d.cancel()
+	}
+	if d.Backend != nil {
+		d.Backend.Close()
+	}
+}
+
+// Close closes everything without waiting for calls.
+func (d *Daemon) Close() {
+	d.cancelPrograms()
+	d.closeForwards()
+	d.closeProxy()
+	if d.dash != nil {
+		_ = d.dash.Close() // always returns nil
+	}
+	if d.Cluster != nil {
+		_ = d.Cluster.Close() // always returns nil
+	}
+	if d.Open != nil {
+		if err := d.Open.Close(); err != nil {
+			d.Log.Warn("failed to leave the open network", "err", err)
+		}
+	}
+	if d.server != nil {
+		d.server.Close()
+	}
+}

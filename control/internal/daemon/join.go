@@ -1,0 +1,124 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/exit"
+	"kith/internal/invite"
+	"kith/internal/safetext"
+)
+
+// JoinTimeout is how long a join is tried if a person or a program waits for it.
+const JoinTimeout = time.Minute
+
+// Join is [cluster.Config.Join] with exit codes and hints. It calls retrying with each new reason to wait.
+func Join(ctx context.Context, conf *cluster.Config, log *slog.Logger, retrying func(why error)) (*cluster.Admission, error) {
+	admission, err := conf.Join(ctx, log, func(why *cluster.InvitationError) { retrying(why) })
+	return admission, JoinError(err, conf)
+}
+
+// JoinError adds the exit code and the hint to an error of a join. conf is nil if it is not known.
+func JoinError(err error, conf *cluster.Config) error {
+	e, refused := errors.AsType[*cluster.InvitationError](err)
+	_, isLoad := errors.AsType[*cert.LoadError](err)
+	switch {
+	case err == nil:
+		return nil
+	case !refused && isLoad && conf != nil:
+		return cmp.Or(checkFiles(conf), err) // describes the problems as if there had been no attempt
+	case !refused:
+		return exit.With(err, exit.Config, "")
+	case isLoad:
+		return exit.With(err, exit.Config, cmp.Or(returnHint(e, conf), certHint(err, conf)))
+	}
+	return exit.With(err, exit.CodeOf(err), joinHint(e))
+}
+
+// returnHint is for an invited node whose expired certificate was not renewed. The CA's directory has no file for it,
+// so it needs a new invitation.
+func returnHint(e *cluster.InvitationError, conf *cluster.Config) string {
+	switch {
+	case conf == nil || !wasInvited(conf):
+		return ""
+	case e.Temporary || e.Reason == cluster.RefusedClock:
+		return joinHint(e)
+	}
+	return "if it has joined with a reusable invitation, run kith join with that token again; otherwise move " + filepath.Dir(conf.Key) +
+		" away, and run the line that kith invite NAME --replace prints on a signer"
+}
+
+func joinHint(e *cluster.InvitationError) string {
+	name, signer := safetext.Quote(cmp.Or(e.Name, "NAME")), cmp.Or(e.Signer, "the signer")
+	invite := "on " + signer + ", kith invite " + name
+	switch e.Reason {
+	case cluster.RefusedMalformed:
+		return "copy the whole line that kith invite has printed"
+	case cluster.RefusedExpired, cluster.RefusedCancelled, cluster.RefusedUnknown, cluster.RefusedRevoked:
+		return invite + " creates a new invitation"
+	case cluster.RefusedUsed:
+		return "if that was not you, run kith certs revoke " + name + " in the directory of the CA on " + signer
+	case cluster.RefusedNameTaken:
+		return invite + " --replace creates an invitation that revokes the earlier member"
+	case cluster.RefusedBadName:
+		return "a name can be requested only with an invitation from kith invite 'PREFIX-*' --choose-names"
+	case cluster.RefusedOtherCluster, cluster.RefusedUnreachable:
+		return "a firewall must admit TCP to that address; " + invite + " --at HOST:PORT names another member"
+	case cluster.RefusedNotAccepted:
+		return "check the key accept_joins of that member; " + invite + " --at HOST:PORT names another one"
+	case cluster.RefusedTooOld:
+		return "upgrade that member; " + invite + " --at HOST:PORT names another one"
+	case cluster.RefusedNoSigner:
+		return "start " + signer + ", and repeat this command"
+	case cluster.RefusedClock:
+		return "set the clock of this machine, and repeat this command"
+	case cluster.RefusedOtherCA:
+		return "join in another directory, or move the files of the other cluster away"
+	}
+	return ""
+}
+
+// wasInvited reports whether the certificate of a configuration came from an invitation.
+func wasInvited(conf *cluster.Config) bool {
+	data, _ := os.ReadFile(conf.Cert) // the error that needs the hint says why it cannot be read
+	chain, err := cert.DecodeCerts(data)
+	if err != nil {
+		return false
+	}
+	_, invited := invite.IDOf(chain[0])
+	return invited
+}
+
+// ErrExpired means that the node must be started again, to use its invitation for a new identity.
+var ErrExpired error = exit.Errorf(exit.Failed, "start the node again, or let a service manager do that",
+	"the certificate has expired and was not renewed, so the node needs its invitation again")
+
+// renewalPatience lets a running node ask several times for the renewal of its expired certificate, which would keep
+// its id. It counts from when the expiry is noticed, because the machine may have been suspended.
+const renewalPatience = 30 * time.Second
+
+// An expiry decides when a node gives up its expired certificate.
+type expiry struct{ noticed time.Time }
+
+// isFinal reports whether a certificate that expires at notAfter has been seen as expired for renewalPatience.
+func (e *expiry) isFinal(now, notAfter time.Time) bool {
+	if !now.After(notAfter) {
+		e.noticed = time.Time{}
+		return false
+	}
+	e.noticed = cmp.Or(e.noticed, now)
+	return now.Sub(e.noticed) >= renewalPatience
+}
+
+// needsInvitation reports whether the node has an invitation, and has to use it again.
+func (d *Daemon) needsInvitation(e *expiry) bool {
+	leaf, _ := d.Cluster.Certificate()
+	return d.Config.Invitation+d.Config.InvitationFile != "" && leaf != nil && e.isFinal(time.Now(), leaf.NotAfter)
+}

@@ -1,0 +1,253 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"strings"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/backend"
+	"kith/control/internal/command"
+	"kith/control/internal/exit"
+	"kith/control/internal/files"
+	"kith/control/internal/opennet"
+	"kith/control/internal/remedy"
+	"kith/crypto"
+	"kith/dash"
+	"kith/internal/atomicfile"
+	"kith/internal/secret"
+	"kith/internal/textfile"
+	"kith/lan"
+	"kith/metrics"
+	"kith/p2p"
+	"kith/port"
+)
+
+// prepare creates the nodes and the dashboard, and starts nothing.
+func (d *Daemon) prepare() error {
+	lifetime, cancel := context.WithCancel(context.Background())
+	d.cancel = cancel
+	d.addOwnFiles()
+	if err := checkAddresses(d.Config); err != nil {
+		return err
+	}
+	if !d.Config.InCluster() {
+		if err := checkFiles(d.Config); err != nil {
+			return err
+		}
+		return d.prepareOpen(lifetime)
+	}
+	if err := checkForwards(d.Config); err != nil {
+		return err
+	}
+	d.Cluster = d.Config.Node()
+	d.Cluster.Logger = d.Log
+	prepare := Prepare
+	if d.uncertified {
+		prepare = servePorts
+	}
+	if err := prepare(lifetime, d.Cluster, d.Config, d.Own); err != nil {
+		return err
+	}
+	if err := d.prepareProxy(); err != nil {
+		return err
+	}
+	if err := d.prepareDash(); err != nil || d.Config.Open == nil {
+		return err
+	}
+	return d.prepareOpen(lifetime)
+}
+
+func (d *Daemon) addOwnFiles() {
+	if d.Own == nil {
+		d.Own = new(OwnFiles)
+	}
+	d.Own.addNode(d.Config)
+}
+
+// Prepare checks the files of a configuration, and adds to conf.Node() the search on the LAN, the port mapping
+// and the served ports. Programs that handle messages without a reply are cancelled when lifetime is done. It adds
+// the node's files to own. sockets are further paths that the local socket may get.
+func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *OwnFiles, sockets ...string) error {
+	own.addNode(conf)
+	own.Withhold(sockets...)
+	if err := prepareWithFiles(n, conf); err != nil {
+		return err
+	}
+	return servePorts(lifetime, n, conf, own, sockets...)
+}
+
+// prepareWithFiles does the part of Prepare that needs the certificates and the key.
+func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
+	if err := checkFiles(conf); err != nil {
+		return err
+	}
+	if err := searchLAN(n, conf); err != nil {
+		return keyError("ca_cert_file", err)
+	}
+	key, err := os.ReadFile(conf.Key)
+	if err == nil {
+		n.NAT, err = newNAT(conf.NAT, key)
+	}
+	if err != nil {
+		return keyError("nat", err)
+	}
+	return nil
+}
+
+func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *OwnFiles, sockets ...string) (err error) {
+	for i, s := range conf.Serve {
+		if s.Command == nil {
+			err = expose(n, s, own, append(sockets, conf.Admin))
+		} else {
+			err = serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
+		}
+		if err != nil {
+			return keyError(fmt.Sprintf("serve[%d]", i), err)
+		}
+	}
+	return nil
+}
+
+// expose connects a port with a service or a directory until the node stops.
+func expose(n *cluster.Node, s cluster.Serve, own *OwnFiles, sockets []string) error {
+	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
+	p, _, err := backend.Expose(n, e, own.private, sockets...)
+	if err == nil && len(p.Withheld)+len(p.ReadOnly) > 0 {
+		cmp.Or(n.Logger, slog.Default()).Warn("the served directory has files of the node, which are protected from members",
+			"port", s.Port, "dir", s.Files, "withheld", files.Summary(p.Withheld), "read_only", files.Summary(p.ReadOnly))
+	}
+	return err
+}
+
+// searchLAN lets a node find members on the local network, if the configuration asks for that. They announce
+// a hash of the first CA's public key, so that nodes of other clusters ignore them.
+func searchLAN(n *cluster.Node, conf *cluster.Config) error {
+	if !conf.LAN {
+		return nil
+	}
+	data, err := os.ReadFile(conf.CA)
+	if err != nil {
+		return err
+	}
+	all, err := cert.DecodeCerts(data)
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256(all[0].RawSubjectPublicKeyInfo)
+	n.Finders = []p2p.Discovery{&lan.Discovery{Cluster: fmt.Sprintf("%x", sum[:16]), Logger: n.Logger}}
+	return nil
+}
+
+func serveProgram(
+	lifetime context.Context, log *slog.Logger, s cluster.Serve, net admin.Network, handle func(uint16, string, port.Mode, port.Handler) error,
+) error {
+	h := command.Handler{Args: s.Command, Slots: command.NewSlots(command.DefaultWorkers()), Network: string(net), Losses: &command.Losses{Log: log}}
+	if err := h.Check(); err != nil {
+		return err
+	}
+	return handle(s.Port, s.Name, s.Mode, backend.Outlive(lifetime, h))
+}
+
+func (d *Daemon) prepareOpen(lifetime context.Context) error {
+	conf, keyFile := d.Config.Open, d.Config.Open.KeyFile
+	if d.dry && keyFile != "" && isMissing(keyFile) {
+		if err := checkWritable(keyFile); err != nil {
+			return keyError("open.key_file", err)
+		}
+		keyFile = ""
+	}
+	key, err := OpenKey(keyFile, d.Note)
+	if err != nil {
+		return err
+	}
+	if d.Open, err = opennet.New(conf, key, d.Log); err != nil {
+		return keyError("open", err)
+	}
+	mapper, err := newNAT(conf.NAT, key.Bytes())
+	if err != nil {
+		return keyError("open.nat", err)
+	}
+	if mapper != nil {
+		d.Open.Server.NAT = &loggedNAT{NAT: mapper, log: d.Log}
+	}
+	for i, s := range conf.Serve {
+		if err := serveProgram(lifetime, d.Log, s, admin.NetOpen, d.Open.Ports.Handle); err != nil {
+			return keyError(fmt.Sprintf("open.serve[%d]", i), err)
+		}
+	}
+	return nil
+}
+
+// OpenKey loads the key of a node of an open network, and creates it if the file is missing.
+func OpenKey(path string, note func(string, ...any)) (*crypto.PrivateKey, error) {
+	key, created, err := opennet.LoadKey(path)
+	if errors.Is(err, crypto.ErrBadKey) {
+		return nil, exit.With(err, exit.Config, remedy.OpenKey)
+	}
+	if created && err == nil {
+		note("kith: created %s, the key of this node; keep it, because it is the node's identity", path)
+	}
+	return key, exit.With(err, exit.Config, "")
+}
+
+func (d *Daemon) prepareDash() (err error) {
+	conf := d.Config
+	d.dash = &dash.Server{Node: d.Cluster, Addr: conf.Dash, Hosts: conf.DashHosts, Metrics: metrics.Handler(d.Cluster), Version: d.Version}
+	switch path := conf.DashTokenFile; {
+	case conf.Dash == "" || path == "":
+	case !isMissing(path):
+		d.dash.Token, err = readToken(path)
+	case d.dry:
+		err = checkWritable(path)
+	default:
+		d.dash.Token = rand.Text()
+		if err := atomicfile.Create(path, []byte(d.dash.Token+"\n"), 0o600); err != nil {
+			return tokenError(path, fmt.Errorf("create %s: %w", path, err))
+		}
+		d.Note("kith: created %s, the token of the dashboard; kith dash shows the address with it", secret.TokenPath(path))
+	}
+	if err != nil {
+		return tokenError(conf.DashTokenFile, err)
+	}
+	return nil
+}
+
+// tokenError leaves out a path that may be the token itself.
+func tokenError(path string, err error) error {
+	if secret.IsToken(path) {
+		cause := errors.New("it cannot be created, or has no valid token")
+		if e, ok := errors.AsType[*fs.PathError](err); ok {
+			cause = e.Err
+		}
+		err = fmt.Errorf("%s: %w", secret.Hidden, cause)
+	}
+	return keyError("dash_token_file", err)
+}
+
+// The length of a token in characters. A created one has 26.
+const minToken, maxToken = 16, 1024
+
+func readToken(path string) (string, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	token := strings.TrimSpace(string(textfile.Decode(data)))
+	switch notPrintable := func(r rune) bool { return r <= ' ' || r > '~' }; {
+	case len(token) < minToken || len(token) > maxToken:
+		return "", fmt.Errorf("%s: the token has %d characters; it must have %d to %d", path, len(token), minToken, maxToken)
+	case strings.ContainsFunc(token, notPrintable):
+		return "", fmt.Errorf("%s: the token must be one word of letters, digits and punctuation in ASCII", path)
+	}
+	return token, nil
+}

@@ -1,0 +1,61 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"kith/cluster"
+	"kith/control/internal/files"
+)
+
+func TestOwnFiles(t *testing.T) {
+	present := []string{
+		"node.json", "public", "keys/notes", "keys/a.key", "keys/a.key.state", "keys/a.crt", "keys/ca.pem", "keys/ca.crl", "keys/b.key",
+		"signer/ca.key", "signer/notes", "ca.key", "issued.pem", "b.key", "s/pass", "s/crl", "s/state", "s/state.crl", "s/invitation", "s/dash",
+		"s/admin.token", "s/open", "s/nodes", "run/kith/a.token", "handler.py",
+	}
+	member := []string{"keys/a.crt", "keys/a.key", "keys/a.key.state", "keys/ca.crl", "keys/ca.pem"}
+	for name, test := range map[string]struct {
+		conf               cluster.Config
+		more               string // a file that appears after the start
+		withheld, readOnly []string
+	}{
+		"a member":                       {withheld: member},
+		"a member beside the CA's key":   {more: "keys/ca.key", withheld: []string{"keys"}},
+		"a signer":                       {conf: cluster.Config{CAKey: "signer/ca.key"}, withheld: append([]string{"signer"}, member...)},
+		"a signer in a shared directory": {conf: cluster.Config{CAKey: "ca.key"}, withheld: append([]string{"b.key", "ca.key", "issued.pem"}, member...)},
+		"all other keys": {
+			conf: cluster.Config{
+				CAPassphrase: "s/pass", CRL: "s/crl", StateFile: "s/state", InvitationFile: "s/invitation", DashTokenFile: "s/dash",
+				Admin: "s/admin.token", Open: &cluster.Open{KeyFile: "s/open", NodesFile: "s/nodes"},
+				Serve: []cluster.Serve{{Command: []string{"python3", "handler.py", "s"}}},
+			},
+			withheld: append([]string{"s/pass", "s/crl", "s/state", "s/state.crl", "s/invitation", "s/dash", "s/admin.token", "s/open", "s/nodes"}, member...),
+			readOnly: []string{"handler.py"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			t.Chdir(dir)
+			t.Setenv("XDG_RUNTIME_DIR", filepath.Join(dir, "run"))
+			for _, path := range present {
+				must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+				write(t, path, "")
+			}
+			test.conf.CA, test.conf.Cert, test.conf.Key = "keys/ca.pem", "keys/a.crt", "keys/a.key"
+			own := new(OwnFiles)
+			own.AddConfigFile("node.json")
+			own.addNode(&test.conf)
+			if test.more != "" {
+				write(t, test.more, "")
+			}
+			withheld, readOnly, err := (&files.Server{Dir: dir, Write: true, Private: own.private}).Protected()
+			want := slices.Sorted(slices.Values(append([]string{"node.json", "run/kith"}, test.withheld...)))
+			if err != nil || !slices.Equal(withheld, want) || !slices.Equal(readOnly, test.readOnly) {
+				t.Errorf("Protected = %q, %q, %v, want %q, %q", withheld, readOnly, err, want, test.readOnly)
+			}
+		})
+	}
+}

@@ -1,0 +1,84 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/exit"
+	"kith/internal/deadline"
+)
+
+// lookInterval is how often the daemon checks whether what it waits for has happened. A timer for the exact time
+// would not notice that the clock has been set.
+const lookInterval = time.Second
+
+// AwaitClock waits while a certificate is not valid yet, as on a machine that boots before its clock is set.
+// It calls waiting once, with the reason, if it has to wait. Other problems, such as a mistyped path, are left
+// to Start. The error is that of ctx.
+func AwaitClock(ctx context.Context, conf *cluster.Config, waiting func(why error)) error {
+	why := notYetValid(conf)
+	if why != nil {
+		waiting(why)
+	}
+	for ; why != nil; why = notYetValid(conf) {
+		if !deadline.Sleep(ctx, lookInterval) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func notYetValid(conf *cluster.Config) error {
+	if !conf.InCluster() || conf.CheckFiles() != nil {
+		return nil
+	}
+	files := conf.Node().CertFiles()
+	files.Logger = discard
+	_, err := files.Load()
+	if failed, ok := errors.AsType[*cert.LoadError](err); ok {
+		for _, p := range failed.Problems {
+			if cert.ReasonOf(p) == cert.NotYetValid {
+				return p
+			}
+		}
+	}
+	return nil
+}
+
+// ErrNewKey means that the node must be started again, because its id cannot change while it runs.
+var ErrNewKey error = exit.Errorf(exit.Failed, "start the node again, or let a service manager do that",
+	"the certificate files have a new key, and the old certificate expires soon or is no longer valid")
+
+// Wait returns when the node should stop, because ctx was cancelled, a command has asked it to leave or it was
+// closed. The only errors are ErrNewKey and ErrExpired.
+func (d *Daemon) Wait(ctx context.Context) error {
+	var closed <-chan struct{}
+	var look <-chan time.Time
+	var expired expiry
+	if d.Cluster != nil {
+		closed, look = d.Cluster.Done(), time.After(lookInterval)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-d.Backend.Leaving():
+			return nil
+		case <-closed:
+			return nil
+		case <-look:
+			look = time.After(deadline.Align(lookInterval))
+			// Live is much cheaper than Problems.
+			if !d.Cluster.Live() && slices.ContainsFunc(d.Cluster.Problems(), func(p cluster.NodeProblem) bool { return p.Kind == cluster.ProblemNewKey }) {
+				return ErrNewKey
+			}
+			if d.needsInvitation(&expired) {
+				return ErrExpired
+			}
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/remedy"
+	"kith/gossip"
+	"kith/internal/safetext"
+)
+
+// maxClock is the difference between two clocks that does not matter. It is well above the error of the
+// measurement.
+const maxClock = time.Minute
+
+// maxText limits texts from other nodes.
+const maxText = 400
+
+func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) []admin.Check {
+	seeds, err := n.CheckSeeds(ctx)
+	if err != nil { // the check of the certificate says why
+		return nil
+	}
+	var all []admin.Check
+	var clocks []time.Duration
+	for _, s := range seeds {
+		all = append(all, seed(&s, n.CertFiles()))
+		if s.Clock != nil {
+			clocks = append(clocks, *s.Clock)
+		}
+	}
+	if len(seeds) == 0 {
+		all = append(all, ok("seed", "none is configured: this is the first node, or others join through it"))
+	}
+	if status.ClockOffset != nil {
+		clocks = []time.Duration{*status.ClockOffset}
+	}
+	if len(clocks) > 0 {
+		slices.Sort(clocks)
+		all = append(all, clock(clocks[len(clocks)/2]))
+	}
+	return append(all, problems(status)...)
+}
+
+func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {
+	const name = "seed"
+	switch why, isJoin := errors.AsType[*gossip.JoinError](s.Err); {
+	case s.Self:
+		return ok(name, s.Seed+" is this node")
+	case s.Err == nil:
+		return ok(name, s.Seed+" accepts this node")
+	case isJoin:
+		return failed(name, safetext.Line(why.Seed+": "+why.Reason(), maxText), seedHint(why, files))
+	}
+	return failed(name, safetext.Line(s.Err.Error(), maxText), "")
+}
+
+// seedHint depends on which side has rejected the other. This node's own files are valid.
+func seedHint(why *gossip.JoinError, files *cert.Files) string {
+	switch invalid := why.Cause == gossip.Revoked || why.Cause == gossip.InvalidCertificate; {
+	case invalid && !why.Remote:
+		return "kith doctor on the seed says how to correct its certificate; until then use another seed"
+	case why.Cause == gossip.Revoked:
+		return remedy.Replace(files)
+	case why.Cause == gossip.OtherAuthority:
+		return "both nodes need certificates of the same CA; kith certs inspect " + safetext.Quote(files.CA) + " shows the one of this node"
+	}
+	return seedHints[why.Cause]
+}
+
+var seedHints = map[gossip.JoinCause]string{
+	gossip.NoAnswer:           "check that the seed runs, and that no firewall blocks its TCP and UDP port",
+	gossip.InvalidCertificate: "the certificate is valid here, so compare date -u on both machines, and the CA certificates that they trust",
+	gossip.OtherNode:          "correct the address, or the id or name that is configured for it",
+	gossip.OtherVersion:       "the first numbers of the key version must be equal in all configurations",
+	gossip.Full:               "use another seed",
+	gossip.SameCertificate:    remedy.Copied,
+}
+
+func clock(ahead time.Duration) admin.Check {
+	const name = "clock"
+	if ahead.Abs() < maxClock {
+		return ok(name, "agrees with other members")
+	}
+	side := "behind"
+	if ahead < 0 {
+		side = "ahead of"
+	}
+	return failed(name, fmt.Sprintf("the clock of this machine is %v %s that of other members; certificates then seem invalid",
+		ahead.Abs().Round(time.Second), side), "timedatectl set-ntp true, here or there")
+}
+
+// problems returns what a running node has found.
+func problems(status *cluster.Status) []admin.Check {
+	var all []admin.Check
+	reached := true
+	for _, p := range status.Problems {
+		reached = reached && !p.NotReady && p.Kind != cluster.ProblemCutOff && p.Kind != cluster.ProblemAlone
+		switch p.Kind {
+		case cluster.ProblemCertificate, cluster.ProblemNotJoined, cluster.ProblemRevocation: // they have checks of their own
+		case cluster.ProblemUnreachable:
+			all, reached = append(all, failedBy("reachable", &p)), false
+		default:
+			all = append(all, failedBy(string(p.Kind), &p))
+		}
+	}
+	if status.Joined && reached {
+		all = append(all, ok("reachable", "other members can reach this node"))
+	}
+	return all
+}
+
+func failedBy(name string, p *cluster.NodeProblem) admin.Check {
+	do := ""
+	if len(p.Do) > 0 && p.Do[0].Command != "kith doctor" { // then another check has the advice
+		do = strings.TrimSpace(p.Do[0].Command + " " + p.Do[0].Where)
+	}
+	return failed(name, strings.TrimSpace(p.Title+". "+p.Why), do)
+}

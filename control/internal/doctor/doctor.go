@@ -1,0 +1,38 @@
+// Package doctor examines a node and its machine for faults that prevent or limit its work.
+//
+// [Examine] does everything that needs no configuration besides that of the node. The process of the node
+// calls it if there is one, because limits differ between processes. machine.go has the checks of the
+// machine, files.go those of certificates, and cluster.go those that need other members.
+package doctor
+
+import (
+	"context"
+	"sync"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+)
+
+func ok(name, found string) admin.Check {
+	return admin.Check{Schema: admin.Schema, Name: name, OK: true, Found: found}
+}
+
+func failed(name, found, do string) admin.Check {
+	return admin.Check{Schema: admin.Schema, Name: name, Found: found, Do: do}
+}
+
+// Examine checks the machine and, if n is not nil, a node of a cluster, which may be running. It contacts
+// only the seeds.
+func Examine(ctx context.Context, n *cluster.Node) []admin.Check {
+	all := []admin.Check{openFiles(), udpBuffers()}
+	if n == nil {
+		return all
+	}
+	status := n.Status()
+	var seeds []admin.Check
+	var dials sync.WaitGroup
+	dials.Go(func() { seeds = checkCluster(ctx, n, &status) })
+	all = append(all, certificate(n, &status), revocationList(n, &status))
+	dials.Wait()
+	return append(all, seeds...)
+}

@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/remedy"
+	"kith/gossip"
+	"kith/internal/safetext"
+	"kith/internal/timetext"
+)
+
+// soon is how long a certificate must remain valid.
+const soon = 7 * 24 * time.Hour
+
+func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
+	const name = "certificate"
+	files := n.CertFiles()
+	files.CRL = "" // revocationList checks it
+	now, err := files.Load()
+	if err != nil {
+		return failed(name, oneLine(err), remedy.Load(err, files))
+	}
+	for _, p := range status.Problems { // only a running node knows that members have revoked it
+		if p.Kind == cluster.ProblemCertificate && p.NotReady {
+			return failedBy(name, &p)
+		}
+	}
+	left := time.Until(now.Leaf.NotAfter)
+	until := now.Leaf.NotAfter.Local().Format(time.DateTime)
+	renewed := isRenewed(status)
+	if left < soon && !renewed {
+		found := fmt.Sprintf("expires in %s, at %s; other members then reject this node", timetext.Rough(left), until)
+		if err := status.RenewalErr; err != nil {
+			found += "; it is not renewed: " + safetext.Line(err.Error(), maxText)
+		}
+		return failed(name, found, remedy.Renew(files))
+	}
+	for _, e := range now.Expiring(time.Now()) {
+		if e.Name != now.Name {
+			return failed(name, e.Text, remedy.Extend(files, e))
+		}
+	}
+	found := fmt.Sprintf("of %s, valid until %s", now.Name, until)
+	if renewed {
+		found += ", renewed automatically"
+	}
+	return ok(name, found)
+}
+
+// isRenewed reports whether a member renews the certificate of a running node in time.
+func isRenewed(status *cluster.Status) bool {
+	renews := func(m gossip.Member) bool { return m.Renewer && m.State == gossip.Alive }
+	return status.RenewalErr == nil && slices.ContainsFunc(status.Members, renews)
+}
+
+// revocationList reads the list that the node uses: by default, ca.crl next to the CAs if it exists.
+func revocationList(n *cluster.Node, status *cluster.Status) admin.Check {
+	const name = "revocation list"
+	for _, p := range status.Problems {
+		if p.Kind == cluster.ProblemRevocation {
+			return failedBy(name, &p)
+		}
+	}
+	file := cmp.Or(n.CRL, filepath.Join(filepath.Dir(n.CA), "ca.crl"))
+	const do = "copy ca.crl again from the machine with the CA"
+	if _, err := os.Stat(file); n.CRL == "" && errors.Is(err, fs.ErrNotExist) {
+		return ok(name, "there is no file ca.crl; members send each other their lists")
+	}
+	trust, err := (&cert.Files{CA: n.CA, Cert: n.Cert, CRL: file}).LoadTrust()
+	if err != nil {
+		return failed(name, oneLine(err), do)
+	}
+	for _, e := range trust.Expiring(nil, time.Now()) {
+		if e.List {
+			return failed(name, e.Text, remedy.List(n.CertFiles()))
+		}
+	}
+	return ok(name, file)
+}
+
+func oneLine(err error) string {
+	return strings.ReplaceAll(cert.Describe(err), "\n", "; ")
+}

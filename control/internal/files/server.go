@@ -1,0 +1,166 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"kith/control/internal/tunnel"
+	"kith/internal/safetext"
+)
+
+// maxRequest limits the paths of a download, counting 64 bytes more for each. Linux allows half as much on a
+// command line.
+const maxRequest = 4 << 20
+
+var errReadOnly = errors.New("the directory can only be read; kith expose --files DIR --write also accepts files")
+
+// A Server offers the files of a directory and those below it. Symbolic links out of it do not work. It is
+// safe for concurrent use.
+type Server struct {
+	// Dir is opened for each call, so it may be replaced while the server runs.
+	Dir string
+	// Write lets callers create and replace files.
+	Write bool
+	// Private, unless it is nil, returns the files that callers must not read or write. It is called often.
+	Private func() Private
+	// Warn, unless it is nil, receives the warnings that a caller is too old to show.
+	Warn func(*Problem)
+}
+
+// Check reports whether the directory can be opened now.
+func (s *Server) Check() error {
+	root, err := os.OpenRoot(s.Dir)
+	if err != nil {
+		return err
+	}
+	return root.Close()
+}
+
+// Protected returns the private files that are in the directory now, relative to it. If the directory is itself
+// withheld, that is ".". It does not search for hard links.
+func (s *Server) Protected() (withheld, readOnly []string, err error) {
+	dir, err := os.Stat(s.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	now := new(survey)
+	if s.Private != nil {
+		if now, err = takeSurvey(s.Private()); err != nil {
+			return nil, nil, err
+		}
+	}
+	if has(now.withheld, dir) {
+		return []string{"."}, nil, nil
+	}
+	if s.Write {
+		readOnly = below(dir, now.readOnly)
+	}
+	return below(dir, now.withheld), readOnly, nil
+}
+
+// Handle serves and closes one connection. It returns an error only for a failure that the operator of this
+// member should see; the caller receives all of them.
+func (s *Server) Handle(ctx context.Context, conn tunnel.Conn) error {
+	defer context.AfterFunc(ctx, func() { tunnel.Reset(conn, errors.New("the directory is no longer exposed")) })()
+	err := s.serve(ctx, conn)
+	if _, ok := errors.AsType[*DiskError](err); !ok {
+		return nil
+	}
+	return fmt.Errorf("copy in %s: %w", s.Dir, err)
+}
+
+func (s *Server) serve(ctx context.Context, conn io.ReadWriteCloser) error {
+	defer conn.Close()
+	w := newWire(conn, "")
+	request, err := w.read()
+	if err == nil {
+		err = s.answer(ctx, w, request)
+	}
+	if err != nil && ctx.Err() == nil {
+		w.fail(err)
+	}
+	return err
+}
+
+func (s *Server) answer(ctx context.Context, w *wire, request message) error {
+	switch request.Op {
+	case opUpload, opDownload, opListBytes:
+		if err := w.send(message{Op: opReady}); err != nil {
+			return err
+		}
+	}
+	if !s.Write && (request.Op == opUpload || request.Op == opPut) {
+		return errReadOnly
+	}
+	dir, err := os.OpenRoot(s.Dir)
+	if err != nil {
+		return &DiskError{fmt.Errorf("the exposed directory cannot be opened: %w", plain(err))}
+	}
+	defer dir.Close()
+	on := newSide(w, new(Progress), func(*Problem) {}) // the caller shows them
+	on.guard = newGuard(s.Private)
+	root := exposedDir{dir, on.guard}
+	switch request.Op {
+	case opUpload:
+		return s.serveUpload(ctx, on, root, request)
+	case opDownload:
+		return serveDownload(ctx, on, root, request)
+	case opList:
+		return serveList(w, root, request.Path)
+	case opListBytes:
+		return serveList(w, root, string(request.RawPath))
+	case opGet:
+		return serveGet(ctx, on, root, request)
+	case opPut:
+		return s.servePut(ctx, on, root, request)
+	}
+	return fmt.Errorf("unknown operation %q", safetext.Line(request.Op, 20))
+}
+
+// openTarget opens a target whose checkUnmoved also notices if the exposed directory is moved.
+func (s *Server) openTarget(root exposedDir, path string, place placement, source string) (*target, error) {
+	local, err := localPath(path)
+	if err != nil {
+		return nil, &Problem{Path: path, Err: err}
+	}
+	t, err := openTarget(root, local, path, place, source)
+	if err == nil {
+		t.within = &target{Root: root.root, fsys: localFiles{}, dir: s.Dir, path: path}
+	}
+	return t, err
+}
+
+func (s *Server) serveUpload(ctx context.Context, on *side, root exposedDir, request message) error {
+	t, err := s.openTarget(root, string(request.RawPath), request.Place, string(request.RawName))
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	if err := on.send(message{Op: opStart, Place: t.place}); err != nil {
+		return err
+	}
+	return (&receiver{side: on, target: t, recursive: true}).run(ctx)
+}
+
+func serveDownload(ctx context.Context, on *side, root exposedDir, request message) error {
+	var sources []entry
+	for size := 0; int64(len(sources)) < request.Count; {
+		m, err := on.read()
+		if err != nil {
+			return err
+		}
+		if size += len(m.RawPath) + 64; size > maxRequest {
+			return fmt.Errorf("the paths of the sources have more than %d bytes", maxRequest)
+		}
+		e := entry{path: string(m.RawPath)}
+		if e.local, e.err = localPath(e.path); e.err != nil {
+			e.local = e.path
+		}
+		e.name = SourceName(e.path)
+		sources = append(sources, e)
+	}
+	return sendTree(ctx, on, root, sources, request.Recursive)
+}

@@ -1,0 +1,209 @@
+package proxy
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"kith/control/internal/exit"
+	"kith/gossip"
+	"kith/port"
+)
+
+func readRequest(t *testing.T, c net.Conn) *http.Request {
+	t.Helper()
+	r, err := http.ReadRequest(bufio.NewReader(c))
+	must(t, err)
+	return r
+}
+
+func TestHTTP_ChangesOnlyHeadersOfTheHop(t *testing.T) {
+	r, accept := newRawRig(t)
+	c := r.send(request("GET", "http://db1.kith:8000/a%2Fb/../c?x=1;y=%zz", "db1.kith:8000",
+		"Cookie: a=b", "Proxy-Connection: keep-alive", "Proxy-Authorization: Basic eDp5"))
+	service := accept()
+	got := readRequest(t, service)
+	if got.RequestURI != "/a%2Fb/../c?x=1;y=%zz" || got.Host != "db1.kith:8000" || fmt.Sprint(got.Header) != "map[Cookie:[a=b]]" {
+		t.Errorf("the service has received %s for %s with %v", got.RequestURI, got.Host, got.Header)
+	}
+	write(t, service, "HTTP/1.1 302 Found\r\nLocation: /login\r\nDate: now\r\nContent-Length: 6\r\n\r\n<html>")
+	response, body := readResponse(t, c)
+	if want := "map[Content-Length:[6] Date:[now] Location:[/login]]"; response.StatusCode != 302 || fmt.Sprint(response.Header) != want || body != "<html>" {
+		t.Errorf("the client has received %s with %v and %q", response.Status, response.Header, body)
+	}
+}
+
+// Each request of a connection is checked and routed by itself, and the connection to the member closes with it.
+func TestHTTP_KeepAlive(t *testing.T) {
+	r, accept := newRawRig(t)
+	c := r.send("")
+	in := bufio.NewReader(c)
+	var service *net.TCPConn
+	for _, step := range []struct{ host, dials string }{{"a.kith", "a.kith:80"}, {"a.kith", ""}, {"b.kith", "b.kith:80"}} {
+		write(t, c, request("GET", "http://"+step.host+"/", step.host))
+		if step.dials != "" {
+			service = accept()
+		}
+		readRequest(t, service)
+		write(t, service, "HTTP/1.1 204 No Content\r\n\r\n")
+		_, err := http.ReadResponse(in, nil)
+		must(t, err)
+		if got := r.takeDials(); got != step.dials {
+			t.Errorf("dialled %q for %s, want %q", got, step.host, step.dials)
+		}
+	}
+	write(t, c, request("GET", "http://b.kith/", "b.kith", "Origin: http://other.invalid"))
+	expect(t, in, "HTTP/1.1 403")
+	if got, err := io.ReadAll(service); len(got) > 0 || err != nil {
+		t.Errorf("the service reads %q, %v, want the end", got, err)
+	}
+}
+
+func TestHTTP_OnlyARunningRequestWaitsForAnOutage(t *testing.T) {
+	for _, running := range []bool{true, false} {
+		r, accept := newRawRig(t)
+		c := r.send(request("GET", "/", "db1.localhost"))
+		service := accept()
+		readRequest(t, service)
+		write(t, service, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n1")
+		response, err := http.ReadResponse(bufio.NewReader(c), nil)
+		must(t, err)
+		if running {
+			r.interrupt()
+			if got := <-r.warnings; got != "interrupted" {
+				t.Errorf("the log has %q", got)
+			}
+		}
+		write(t, service, "2")
+		expect(t, response.Body, "12")
+		if !running {
+			r.interrupt()
+			if got, err := io.ReadAll(service); len(got) > 0 || err != nil {
+				t.Errorf("the service reads %q, %v, want the end of the idle connection", got, err)
+			}
+		}
+	}
+}
+
+// Neither side sends its next part before the other has received the last one.
+func TestHTTP_StreamsBothWays(t *testing.T) {
+	r, accept := newRawRig(t)
+	c := r.send(request("POST", "/", "db1.localhost", "Transfer-Encoding: chunked") + "1\r\na\r\n")
+	service := accept()
+	upload := readRequest(t, service).Body
+	expect(t, upload, "a")
+	write(t, service, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n1")
+	response, err := http.ReadResponse(bufio.NewReader(c), nil)
+	must(t, err)
+	expect(t, response.Body, "1")
+	write(t, c, "1\r\nb\r\n")
+	expect(t, upload, "b")
+	write(t, service, "2")
+	expect(t, response.Body, "2")
+}
+
+func TestHTTP_WebSocket(t *testing.T) {
+	r, accept := newRawRig(t)
+	c := r.send(request("GET", "/", "db1.localhost", "Origin: http://db1.localhost", "Connection: Upgrade", "Upgrade: websocket"))
+	service, in := accept(), bufio.NewReader(c)
+	if got := readRequest(t, service).Header; got.Get("Upgrade") != "websocket" {
+		t.Errorf("the service has received %v", got)
+	}
+	write(t, service, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nfirst")
+	_, err := http.ReadResponse(in, nil)
+	must(t, err)
+	expect(t, in, "first")
+	write(t, c, "second")
+	expect(t, service, "second")
+	r.Close() // waits for the connection
+	if _, err := io.ReadAll(service); err != nil {
+		t.Errorf("after Close the service reads %v, want the end", err)
+	}
+}
+
+// The response has no length, so only an error shows that it is incomplete.
+func TestHTTP_BrokenResponseIsAnError(t *testing.T) {
+	for _, version := range []string{"1.0", "1.1"} {
+		r, accept := newRawRig(t)
+		c := r.send("GET http://db1.kith/ HTTP/" + version + "\r\nHost: db1.kith\r\n\r\n")
+		service := accept()
+		readRequest(t, service)
+		write(t, service, "HTTP/1.0 200 OK\r\n\r\nhalf")
+		response, err := http.ReadResponse(bufio.NewReader(c), nil)
+		must(t, err)
+		expect(t, response.Body, "half")
+		reset(t, service)
+		if _, err := io.ReadAll(response.Body); err == nil {
+			t.Errorf("HTTP/%s: the body ends normally", version)
+		}
+		if got := <-r.warnings; !strings.Contains(got, "the response of db1.kith is incomplete") {
+			t.Errorf("HTTP/%s: the warning is %q", version, got)
+		}
+	}
+}
+
+func TestHTTP_ServiceWithAnotherProtocol(t *testing.T) {
+	r, accept := newRawRig(t)
+	c := r.send(request("GET", "/", "22.db1.localhost"))
+	service := accept()
+	readRequest(t, service)
+	write(t, service, "SSH-2.0-OpenSSH\r\n")
+	if response, body := readResponse(t, c); response.StatusCode != 502 || !strings.Contains(body, "db1.kith:22 has not answered with HTTP") {
+		t.Errorf("the answer is %s: %s", response.Status, body)
+	}
+}
+
+func TestFailures_Codes(t *testing.T) {
+	r := newRig(t, everyUser, nil)
+	for _, test := range []struct {
+		err    error
+		status int
+		socks  byte
+	}{
+		{gossip.ErrUnknown, 502, 4},
+		{port.ErrNoPort, 502, 5},
+		{&port.RemoteError{}, 502, 5},
+		{port.ErrNotAllowed, 403, 2},
+		{port.ErrBusy, 503, 5},
+		{context.DeadlineExceeded, 504, 4},
+		{errors.New("other"), 502, 1},
+	} {
+		r.failWith(fmt.Errorf("port 80 of db1: %w", test.err))
+		if code := r.socksCode(socksRequest("db1.kith", 80)); code != test.socks {
+			t.Errorf("%v: SOCKS reply %d, want %d", test.err, code, test.socks)
+		}
+		for _, request := range []string{request("GET", "/", "db1.localhost"), request("CONNECT", "db1.kith:80", "db1.kith")} {
+			if response, body := r.do(request); response.StatusCode != test.status || !strings.HasPrefix(body, "kith proxy: port 80 of db1: ") {
+				t.Errorf("%v: %s: %s, want %d", test.err, response.Status, body, test.status)
+			}
+		}
+	}
+}
+
+// A member chooses the text with which it rejects a connection.
+func TestFailures_TextStaysText(t *testing.T) {
+	r := newRig(t, everyUser, nil)
+	r.failWith(exit.Errorf(exit.Failed, "<b>hint", "<script>\x1b[2J\n\u202e%s", strings.Repeat("x", 100_000)))
+	response, page := r.do(request("GET", "/", "db1.localhost", "Accept: text/html"))
+	if !strings.Contains(page, "&lt;script&gt;?[2J??x") || !strings.Contains(page, "&lt;b&gt;hint") || len(page) > 2000 ||
+		!strings.HasPrefix(response.Header.Get("Content-Security-Policy"), "default-src 'none'") {
+		t.Errorf("the page has the header %v:\n%s", response.Header, page)
+	}
+	response, text := r.do(request("GET", "/", "db1.localhost"))
+	if !strings.Contains(text, "<script>?[2J??x") || !strings.HasPrefix(response.Header.Get("Content-Type"), "text/plain") ||
+		response.Header.Get("X-Content-Type-Options") != "nosniff" {
+		t.Errorf("the text has the header %v:\n%s", response.Header, text)
+	}
+	if got := <-r.warnings; !strings.Contains(got, "<script>?[2J??x") || !strings.HasSuffix(got, "(<b>hint)") {
+		t.Errorf("the warning is %q", got)
+	}
+	if _, page := r.do(request("GET", "http://<i>/", "a", "Accept: text/html")); strings.Contains(page, "<i>") || !strings.Contains(page, "&lt;i&gt;") {
+		t.Errorf("the page for a host with markup:\n%s", page)
+	}
+}
