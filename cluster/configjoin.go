@@ -15,7 +15,7 @@ import (
 	"syscall"
 
 	"kith/cluster/internal/config"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
 	"kith/internal/sockerr"
 	"kith/internal/textfile"
 )

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"time"
 
+	"kith/cluster/internal/invite"
 	"kith/cluster/internal/pki"
 	"kith/gossip"
-	"kith/internal/invite"
 	"kith/internal/operr"
 	"kith/node"
 )

@@ -13,8 +13,9 @@ import (
 
 	"kith/cert"
 	"kith/cluster/internal/enroll"
+	"kith/cluster/internal/invite"
 	"kith/cluster/internal/statefile"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/mtls"
 	"kith/node"
 )
@@ -102,7 +103,7 @@ func (j *Joiner) Prepare(ctx context.Context, n *Node) (*Admission, error) {
 	case own.Expired == nil:
 		return job.admission(own.Snapshot, nil), nil
 	}
-	if id, _ := invite.IDOf(own.Leaf); job.token.Reusable && id == job.token.Key().ID() {
+	if id, _ := joinrules.InvitationOf(own.Leaf); job.token.Reusable && id == job.token.Key().ID() {
 		return job.join(ctx, true)
 	}
 	return job.extend(ctx, own)
@@ -114,6 +115,17 @@ type joinJob struct {
 	node  *Node
 	files enroll.Files
 	token *invite.Token // nil without an invitation
+}
+
+// ParseToken finds the token of an invitation in a text, such as a pasted command, and reports whether several
+// machines can use it. It ignores letter case and the line breaks and quotes that mail and chat programs add, as
+// [Join] does. It does not contact the cluster. The error is an [*InvitationError], and never contains the text.
+func ParseToken(text string) (token string, reusable bool, err error) {
+	t, err := parseInvitation(text)
+	if err != nil {
+		return "", false, err
+	}
+	return t.Encode(), t.Reusable, nil
 }
 
 func parseInvitation(text string) (*invite.Token, error) {
@@ -132,7 +144,7 @@ func (j *joinJob) check() (err error) {
 	if n := j.node; n.CA == "" || n.Cert == "" || n.Key == "" {
 		return errors.New("cluster: join: CA, Cert and Key must be the paths of the files to write")
 	}
-	if j.Name != "" && !invite.ValidName(j.Name) {
+	if j.Name != "" && !joinrules.ValidName(j.Name) {
 		const rule = "the requested name must be 1 to 63 lower-case letters, digits and inner hyphens, and not self, ca or service"
 		return invitationError(invite.Refuse(invite.BadName, "", rule), j.token, nil)
 	}
@@ -171,7 +183,7 @@ func (j *joinJob) extend(ctx context.Context, own *enroll.Identity) (*Admission,
 	if j.complete(c); err != nil || len(c.Hosts) == 0 {
 		return nil, errors.Join(own.Expired, err)
 	}
-	if _, invited := invite.IDOf(own.Leaf); !invited && j.token == nil {
+	if _, invited := joinrules.InvitationOf(own.Leaf); !invited && j.token == nil {
 		c.Retry = func(r *invite.Refusal) bool { return r.Reason == invite.Busy || r.Reason == invite.Failed }
 	}
 	grant, refusal := c.Ask(ctx)

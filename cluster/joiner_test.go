@@ -19,7 +19,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
 	"kith/internal/tier"
 	"kith/internal/timetext"
 )

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"kith/cluster/internal/enroll"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
 	"kith/internal/operr"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"kith/cluster/internal/enroll"
+	"kith/cluster/internal/invite"
 	"kith/gossip"
-	"kith/internal/invite"
 	"kith/p2p"
 )
 

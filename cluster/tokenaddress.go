@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"kith/cluster/internal/invite"
 	"kith/gossip"
-	"kith/internal/invite"
 	"kith/node"
 )
 

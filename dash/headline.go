@@ -10,7 +10,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
 
@@ -144,7 +144,7 @@ func (v *view) steps() []Step {
 
 // invitedName returns name if an invitation may have it.
 func invitedName(name string) string {
-	if !invite.ValidName(name) {
+	if !joinrules.ValidName(name) {
 		return "node-2"
 	}
 	return name

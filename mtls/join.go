@@ -18,7 +18,7 @@ import (
 	"kith/cert"
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/p2p"
 )
 
@@ -186,7 +186,7 @@ func (s *joinServer) finish(a *joinAttempt, c *tcpCarrier, handshake error) {
 // exchange reports no errors, because anyone can cause them and the client sees them too.
 func (s *joinServer) exchange(c *tcpCarrier) {
 	var request []byte
-	read := func() (err error) { request, err = readJoin(c, invite.MaxRequest); return err }
+	read := func() (err error) { request, err = readJoin(c, joinrules.MaxRequest); return err }
 	if deadline.Call(s.ctx, joinTransfer, c, read) != nil {
 		return
 	}
@@ -214,8 +214,8 @@ func readJoin(r io.Reader, limit int) ([]byte, error) {
 }
 
 func writeJoin(w io.Writer, b []byte) error {
-	if len(b) > invite.MaxReply {
-		return fmt.Errorf("a message of %d bytes; the limit is %d", len(b), invite.MaxReply)
+	if len(b) > joinrules.MaxReply {
+		return fmt.Errorf("a message of %d bytes; the limit is %d", len(b), joinrules.MaxReply)
 	}
 	_, err := w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...))
 	return err
@@ -269,7 +269,7 @@ func RequestJoin(ctx context.Context, network Network, host string, verify func(
 	}
 	err = deadline.Call(ctx, joinAnswer+2*joinTransfer, conn, func() (err error) {
 		if err = writeJoin(c, request); err == nil {
-			reply, err = readJoin(c, invite.MaxReply)
+			reply, err = readJoin(c, joinrules.MaxReply)
 		}
 		return err
 	})

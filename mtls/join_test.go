@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/p2p"
 )
 
@@ -85,7 +85,7 @@ func (n *joinNetwork) wantHarmless() {
 func TestJoin_CarriesOneRequest(t *testing.T) {
 	withJoinNetwork(t, new(echoJoins), func(t *testing.T, w *world, n *joinNetwork) {
 		var sent []*x509.Certificate
-		request := bytes.Repeat([]byte("x"), invite.MaxRequest)
+		request := bytes.Repeat([]byte("x"), joinrules.MaxRequest)
 		reply, err := RequestJoin(t.Context(), n, "192.0.2.1:1", func(chain []*x509.Certificate) error { sent = chain; return nil }, request)
 		if err != nil || !bytes.Equal(reply, request) {
 			t.Fatalf("RequestJoin = %d bytes, %v", len(reply), err)
@@ -196,7 +196,7 @@ func TestJoinPlaces(t *testing.T) {
 func FuzzReadJoin(f *testing.F) {
 	f.Add([]byte("\x00\x02ab"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		body, err := readJoin(bytes.NewReader(b), invite.MaxRequest)
+		body, err := readJoin(bytes.NewReader(b), joinrules.MaxRequest)
 		if err != nil {
 			return
 		}

@@ -17,7 +17,6 @@ import (
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
 	"kith/internal/atomicfile"
-	"kith/internal/invite"
 	"kith/internal/safetext"
 	"kith/internal/sockerr"
 	"kith/internal/textfile"
@@ -114,11 +113,12 @@ func (c *joinCmd) readToken(a *app) error {
 		}
 		text = typed
 	}
-	token, err := invite.ParseToken(text)
+	token, reusable, err := cluster.ParseToken(text)
 	if err != nil {
-		return daemon.JoinError(&cluster.InvitationError{Reason: cluster.RefusedMalformed, Err: err}, nil)
+		return daemon.JoinError(err, nil)
 	}
-	if a.invitation = token.Encode(); token.Reusable && len(c.Token) > 0 && c.Token[0] != "-" {
+	a.invitation = token
+	if reusable && len(c.Token) > 0 && c.Token[0] != "-" {
 		a.Note("kith: warning: other users can see this reusable token in the list of processes; pass it on standard input or in %s", invitationVariable)
 	}
 	return nil
@@ -140,7 +140,7 @@ func readPasted(a *app) (string, error) {
 		}
 		all = append(all, line...)
 		text := string(textfile.Decode(all))
-		if _, invalid := invite.ParseToken(text); invalid == nil || err != nil || isTyped && strings.TrimSpace(string(line)) == "" {
+		if _, _, invalid := cluster.ParseToken(text); invalid == nil || err != nil || isTyped && strings.TrimSpace(string(line)) == "" {
 			return text, nil
 		}
 	}

@@ -50,7 +50,7 @@ var layers = map[string]int{
 	"kith/crypto":                  1,
 	"kith/node":                    2,
 	"kith/cert":                    2,
-	"kith/internal/invite":         3,
+	"kith/internal/joinrules":      0,
 	"kith/discover":                3,
 	"kith/rlpx":                    3,
 	"kith/dnsdisc":                 3,
@@ -129,6 +129,20 @@ func TestImports_OnlyLowerLayers(t *testing.T) {
 			}
 			if other := public(imp); strings.HasPrefix(imp, "kith/") && other != home && layers[other] >= layer {
 				t.Errorf("%s (layer %d) imports %s (layer %d)", name, layer, imp, layers[other])
+			}
+		}
+	})
+}
+
+// Any package can use those in the internal directory of the repository without linking more of Kith.
+func TestImports_InternalImportsNothingAboveIt(t *testing.T) {
+	eachGoFile(t, func(file string) {
+		if !strings.HasPrefix(filepath.ToSlash(file), root+"/internal/") {
+			return
+		}
+		for _, imp := range importsOf(t, file) {
+			if strings.HasPrefix(imp, "kith/") && !strings.HasPrefix(imp, "kith/internal/") {
+				t.Errorf("%s imports %s, which is outside internal", file, imp)
 			}
 		}
 	})

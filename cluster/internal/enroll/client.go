@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
-	"kith/internal/invite"
 	"kith/internal/timetext"
 	"kith/mtls"
 	"kith/node"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/internal/atomicfile"
-	"kith/internal/invite"
 	"kith/internal/secret"
 )
 

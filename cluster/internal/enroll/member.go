@@ -22,9 +22,9 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/cluster/internal/links"
 	"kith/gossip"
-	"kith/internal/invite"
 	"kith/internal/lograte"
 	"kith/node"
 	"kith/p2p"

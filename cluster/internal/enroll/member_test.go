@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/gossip"
-	"kith/internal/invite"
 	"kith/p2p"
 )
 

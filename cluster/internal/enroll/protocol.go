@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kith/cluster/internal/links"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/p2p"
 )
 
@@ -28,7 +28,7 @@ const (
 
 // Protocol returns the protocol between members, with a function that leads to Member.Run.
 func Protocol(run func(*p2p.Peer, p2p.MsgReadWriter) error) p2p.Protocol {
-	return p2p.Protocol{Name: "kith-join", Version: 1, Length: 2, MaxMessage: numberSize + invite.MaxReply, Run: run}
+	return p2p.Protocol{Name: "kith-join", Version: 1, Length: 2, MaxMessage: numberSize + joinrules.MaxReply, Run: run}
 }
 
 // A link is a session on which the protocol runs.

@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/gossip"
 	"kith/internal/deadline"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/mtls"
 )
 
@@ -66,7 +67,7 @@ func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Netw
 }
 
 func (m *Member) mayReturn(own *cert.Snapshot) bool {
-	_, invited := invite.IDOf(own.Leaf)
+	_, invited := joinrules.InvitationOf(own.Leaf)
 	return invited || slices.ContainsFunc(m.Members(), func(s gossip.Member) bool { return s.AnswersJoins })
 }
 

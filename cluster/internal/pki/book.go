@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/gossip"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/internal/timetext"
 	"kith/node"
 )
@@ -160,7 +161,7 @@ func nameFor(t *Terms, key node.ID, wanted string) (string, *invite.Refusal) {
 		return "", invite.Refuse(invite.BadName, t.Name, "the invitation is for %s, not for %s", t.Name, wanted)
 	case !t.ChooseNames:
 		return "", invite.Refuse(invite.BadName, t.Name, "the invitation for %s does not let a machine choose its name", t.Name)
-	case !strings.HasPrefix(wanted, prefix) || !invite.ValidName(wanted):
+	case !strings.HasPrefix(wanted, prefix) || !joinrules.ValidName(wanted):
 		return "", invite.Refuse(invite.BadName, t.Name, "the invitation is for %s, not for %s", t.Name, wanted)
 	}
 	return wanted, nil

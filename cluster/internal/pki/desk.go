@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/gossip"
 	"kith/internal/deadline"
-	"kith/internal/invite"
 )
 
 // A Desk is the part of a signer that deals with machines without a valid certificate. It implements

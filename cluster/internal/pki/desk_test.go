@@ -22,8 +22,9 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/invite"
 	"kith/gossip"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -206,7 +207,7 @@ func TestDesk_SingleUse(t *testing.T) {
 		late, laptop := a.invite(Options{Name: "late"}), a.invite(Options{Name: "laptop"})
 		a.refuses(laptop, key, "admin", invite.BadName)
 		c, usedAt := a.admits(laptop, key, ""), time.Now()
-		if id, _ := invite.IDOf(c); cert.Name(c) != "laptop" || id != laptop.ID() || !c.NotAfter.Equal(usedAt.Add(90*oneDay)) {
+		if id, _ := joinrules.InvitationOf(c); cert.Name(c) != "laptop" || id != laptop.ID() || !c.NotAfter.Equal(usedAt.Add(90*oneDay)) {
 			t.Errorf("certificate of %s until %v, want one of laptop with the id of the invitation for 90 days", c.Subject, c.NotAfter)
 		}
 		a.switchOff(time.Hour + time.Second)

@@ -17,7 +17,8 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
+	"kith/internal/joinrules"
 	"kith/internal/operr"
 	"kith/node"
 )
@@ -63,11 +64,11 @@ func (o Options) Check() error {
 	prefix, isPattern := strings.CutSuffix(o.Name, "-*")
 	why := ""
 	switch {
-	case isPattern && !invite.ValidName(prefix+"-"+strings.Repeat("x", suffixSize)):
+	case isPattern && !joinrules.ValidName(prefix+"-"+strings.Repeat("x", suffixSize)):
 		why = "the text before -* must have 1 to 54 lower-case letters, digits and hyphens, and must not begin with a hyphen"
 	case !isPattern && strings.Contains(o.Name, "*"):
 		why = "the name of a reusable invitation has the form PREFIX-*"
-	case !isPattern && !invite.ValidName(o.Name):
+	case !isPattern && !joinrules.ValidName(o.Name):
 		why = "a name has 1 to 63 lower-case letters, digits and inner hyphens, and is not self, ca or service"
 	case o.Expires < 0:
 		why = "the time until it expires is negative"

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
+	"kith/internal/joinrules"
 )
 
 func TestOptions_Check(t *testing.T) {
@@ -72,7 +73,7 @@ func FuzzParseTerms(f *testing.F) {
 		}
 		c := edition
 		c.URIs = []*url.URL{uri}
-		if got := parseTerms(&c); got != nil && !invite.ValidName(strings.Replace(got.Name, "*", "x", 1)) {
+		if got := parseTerms(&c); got != nil && !joinrules.ValidName(strings.Replace(got.Name, "*", "x", 1)) {
 			t.Errorf("the name is %q", got.Name)
 		}
 	})

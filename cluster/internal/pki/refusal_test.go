@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
 )
 
 // The machines in this file ignore a refusal and ask again.

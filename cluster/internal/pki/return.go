@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/invite"
+	"kith/cluster/internal/invite"
 	"kith/internal/timetext"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kith/cert"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
 )
@@ -71,7 +71,7 @@ func (t *Tracker) revoked(v *View, isolated bool) *Problem {
 
 // renew sends an invited member to its signer, because the directory of the CA has no file for kith certs renew.
 func renew(leaf *x509.Certificate) Action {
-	if _, invited := invite.IDOf(leaf); invited {
+	if _, invited := joinrules.InvitationOf(leaf); invited {
 		return Action{"kith status", "on a signer, which renews it and must be running"}
 	}
 	return Action{"kith certs renew " + safetext.Quote(cert.Name(leaf)), "in the directory of the CA"}

@@ -12,7 +12,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/exit"
-	"kith/internal/invite"
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
 
@@ -92,7 +92,7 @@ func wasInvited(conf *cluster.Config) bool {
 	if err != nil {
 		return false
 	}
-	_, invited := invite.IDOf(chain[0])
+	_, invited := joinrules.InvitationOf(chain[0])
 	return invited
 }
 

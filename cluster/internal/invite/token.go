@@ -139,15 +139,6 @@ type ID [16]byte
 // String returns 32 hexadecimal digits. The subject of an invited certificate has them as its serialNumber.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// IDOf returns the id of the invitation for which a certificate was issued, if there is one.
-func IDOf(c *x509.Certificate) (id ID, ok bool) {
-	b, err := hex.DecodeString(c.Subject.SerialNumber)
-	if err != nil || len(b) != len(id) {
-		return id, false
-	}
-	return ID(b), true
-}
-
 // Encode returns the text of the token, which contains the secret.
 func (t *Token) Encode() string {
 	counts := byte(len(t.CAs)<<2 | len(t.Addresses))

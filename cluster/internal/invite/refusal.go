@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
 	"kith/node"
@@ -117,5 +118,5 @@ func isPattern(name string) bool {
 	if last := len(name) - 1; last > 0 && name[last] == '*' {
 		name = name[:last] + "x"
 	}
-	return ValidName(name)
+	return joinrules.ValidName(name)
 }

@@ -6,16 +6,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"kith/cert"
+	"kith/internal/joinrules"
 	"kith/internal/timetext"
 	"kith/node"
 )
-
-// MaxRequest is the limit of a request in bytes.
-const MaxRequest = 4096
 
 const (
 	kindJoin   = 1
@@ -36,7 +33,7 @@ type Request struct {
 	Node node.ID
 	// Invitation is the key of an invitation whose secret the machine has. It is zero if Expired is set.
 	Invitation Key
-	// Name is the name that the machine requests, for which ValidName is true, or empty.
+	// Name is the name that the machine requests, for which joinrules.ValidName is true, or empty.
 	Name string
 	// Signer is Token.Signer. It only decides which signer is asked first.
 	Signer string
@@ -51,13 +48,6 @@ type Issuer interface {
 	Issue(r *Request, now time.Time) (*x509.Certificate, error)
 }
 
-// ValidName reports whether an invited member may have a name: one DNS label in lower case that has no other
-// meaning in commands, in the names of files or in NAME.service.kith.
-func ValidName(name string) bool {
-	return name != "" && len(name) <= 63 && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == "" &&
-		strings.Trim(name, "-") == name && name != "self" && name != "ca" && name != "service"
-}
-
 // Request returns the request of the machine with the given key. The name is empty or valid.
 func (t *Token) Request(key ed25519.PrivateKey, name string) []byte {
 	invitation := t.key()
@@ -70,7 +60,7 @@ func (t *Token) Request(key ed25519.PrivateKey, name string) []byte {
 // ReturnRequest returns the request of a machine whose certificate has expired.
 func ReturnRequest(own *cert.Snapshot) ([]byte, error) {
 	chain := own.Chain()
-	if room := MaxRequest - 3 - cert.MaxSignature; len(chain) > room {
+	if room := joinrules.MaxRequest - 3 - cert.MaxSignature; len(chain) > room {
 		return nil, fmt.Errorf("the certificates have %d bytes, and a request has room for %d", len(chain), room)
 	}
 	b := appendBlock([]byte{kindReturn}, chain)
@@ -107,7 +97,7 @@ func OpenRequest(b []byte, trust *cert.Trust, now time.Time) (*Request, *Refusal
 }
 
 func parseRequest(b []byte) (*Request, error) {
-	if len(b) > MaxRequest {
+	if len(b) > joinrules.MaxRequest {
 		return nil, errRequest
 	}
 	c := &cursor{b: b}
@@ -115,7 +105,7 @@ func parseRequest(b []byte) (*Request, error) {
 	switch kind := c.take(1)[0]; kind {
 	case kindJoin:
 		r := &Request{Invitation: Key(c.take(32)), Node: node.ID(c.take(32)), Name: c.text(), Signer: c.text()}
-		if c.short || len(c.b) != 2*ed25519.SignatureSize || r.Name != "" && !ValidName(r.Name) || r.Node.IsZero() {
+		if c.short || len(c.b) != 2*ed25519.SignatureSize || r.Name != "" && !joinrules.ValidName(r.Name) || r.Node.IsZero() {
 			return nil, errRequest
 		}
 		if !ed25519.Verify(r.Invitation[:], signed(), c.b[:ed25519.SignatureSize]) || !ed25519.Verify(r.Node[:], signed(), c.b[ed25519.SignatureSize:]) {

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/x509"
-	"strings"
 	"testing"
 	"time"
 
 	"kith/cert"
+	"kith/internal/joinrules"
 )
 
 func TestOpenRequest_WithAnInvitation(t *testing.T) {
@@ -55,25 +55,12 @@ func TestOpenRequest_WithAnExpiredCertificate(t *testing.T) {
 	}
 }
 
-func TestValidName(t *testing.T) {
-	for _, name := range []string{"a", "db-0", "7", strings.Repeat("a", 63)} {
-		if !ValidName(name) {
-			t.Errorf("ValidName(%q) = false", name)
-		}
-	}
-	for _, name := range []string{"", "-a", "a-", "A", "aBc", "a.b", "a_b", "a b", "a*", "ä", "self", "ca", "service", strings.Repeat("a", 64)} {
-		if ValidName(name) {
-			t.Errorf("ValidName(%q) = true", name)
-		}
-	}
-}
-
 func FuzzOpenRequest(f *testing.F) {
 	w := newWorld(newCA(cert.Ed25519))
 	valid := map[bool][]byte{false: w.request, true: must(ReturnRequest(w.expired(cert.Ed25519)))}
 	f.Add(false, uint16(0), uint16(0), []byte{})
 	f.Add(true, uint16(100), uint16(1), []byte{0})
-	f.Add(true, uint16(0), uint16(MaxRequest), []byte{kindReturn, 0, 1, 0x30})
+	f.Add(true, uint16(0), uint16(joinrules.MaxRequest), []byte{kindReturn, 0, 1, 0x30})
 	f.Fuzz(func(t *testing.T, returns bool, at, n uint16, data []byte) {
 		b := splice(valid[returns], at, n, data)
 		r, refusal := OpenRequest(b, w.signer.Trust, time.Now())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
 
@@ -89,7 +90,7 @@ func FuzzOpenReply(f *testing.F) {
 	valid := must(w.grant(w.key).Seal(w.request, w.ca.Key))
 	f.Add(uint16(0), uint16(0), []byte{})
 	f.Add(uint16(200), uint16(1), []byte{0})
-	f.Add(uint16(0), uint16(MaxReply), RefuseCancelled("laptop").Encode())
+	f.Add(uint16(0), uint16(joinrules.MaxReply), RefuseCancelled("laptop").Encode())
 	f.Fuzz(func(t *testing.T, at, n uint16, data []byte) {
 		b := splice(valid, at, n, data)
 		g, refusal := OpenReply(w.request, b, w.id, w.token.Trust)

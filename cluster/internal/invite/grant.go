@@ -12,11 +12,9 @@ import (
 	"slices"
 
 	"kith/cert"
+	"kith/internal/joinrules"
 	"kith/node"
 )
-
-// MaxReply is the limit of a reply in bytes.
-const MaxReply = 1<<16 - 1
 
 // maxCABytes is the room in a reply for the CAs, after 8 KiB for the chain and 2 KiB for the signature and the seeds.
 const maxCABytes = 54 << 10
@@ -49,8 +47,8 @@ func (g *Grant) Seal(request []byte, key crypto.Signer) ([]byte, error) {
 		return nil, fmt.Errorf("sign the reply: %w", err)
 	}
 	reply := append(appendBlock([]byte{kindGrant}, signature), body...)
-	if len(reply) > MaxReply {
-		return nil, fmt.Errorf("the reply with %d CA certificates has %d bytes, and the limit is %d", len(g.CAs), len(reply), MaxReply)
+	if len(reply) > joinrules.MaxReply {
+		return nil, fmt.Errorf("the reply with %d CA certificates has %d bytes, and the limit is %d", len(g.CAs), len(reply), joinrules.MaxReply)
 	}
 	return reply, nil
 }

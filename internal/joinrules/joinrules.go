@@ -1,0 +1,30 @@
+// Package joinrules has the rules of invitations that are also needed outside package cluster.
+package joinrules
+
+import (
+	"crypto/x509"
+	"encoding/hex"
+	"strings"
+)
+
+// MaxRequest is the limit of a request in bytes.
+const MaxRequest = 4096
+
+// MaxReply is the limit of a reply in bytes.
+const MaxReply = 1<<16 - 1
+
+// ValidName reports whether an invited member may have a name: one DNS label in lower case that has no other
+// meaning in commands, in the names of files or in NAME.service.kith.
+func ValidName(name string) bool {
+	return name != "" && len(name) <= 63 && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == "" &&
+		strings.Trim(name, "-") == name && name != "self" && name != "ca" && name != "service"
+}
+
+// InvitationOf returns the id of the invitation for which a certificate was issued, if there is one.
+func InvitationOf(c *x509.Certificate) (id [16]byte, ok bool) {
+	b, err := hex.DecodeString(c.Subject.SerialNumber)
+	if err != nil || len(b) != len(id) {
+		return id, false
+	}
+	return [16]byte(b), true
+}
