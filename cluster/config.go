@@ -13,9 +13,8 @@ import (
 	"kith/topic"
 )
 
-// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with it, without
-// Admin, the fields of the dashboard and the proxy, LAN, NAT, Serve, Forward, Open and Warnings, which are for
-// programs such as the command kith. A zero field stands for a default only where its comment says so.
+// A Config is a valid configuration with its defaults filled in. [Config.Node] returns a Node with most of it, and
+// [kith/control/daemon.Run] applies all of it. A zero field stands for a default only where its comment says so.
 type Config struct {
 	// CA, Cert and Key are paths, as written. All are empty if the node is in an open network only.
 	CA, Cert, Key string

@@ -23,37 +23,31 @@ import (
 // The session of the two members encrypts and authenticates, so the protocol on it needs no TLS.
 // [Node.Allow] says which members may open connections.
 func (n *Node) Listen(number uint16, name string) (net.Listener, error) {
-	return n.listen(number, name, (*port.Mux).Listen, nil)
+	return n.listen(name, &listener{number: number})
 }
 
 // ListenDeferred is Listen for a proxy: the caller's Dial succeeds only when the accepted connection is first
 // used. After [port.Conn.Fail], [Service.Dial] tries another member. See [port.Mux.ListenDeferred].
 func (n *Node) ListenDeferred(number uint16, name string) (net.Listener, error) {
-	return n.listen(number, name, (*port.Mux).ListenDeferred, nil)
+	return n.listen(name, &listener{number: number, deferred: true})
 }
 
-// ListenDeferredFor is ListenDeferred for a port that admits only the members with one of the names, which have
-// the form of those of [Node.Allow]. They apply from the first connection on, instead of the node's lists, and until
-// [Node.SetAllow] is called for this number. They belong to the listener and its connections: the node's lists
-// stay unchanged, and apply to a later port with the same number.
-func (n *Node) ListenDeferredFor(number uint16, name string, names []string) (net.Listener, error) {
-	names = slices.Clone(names)
-	restricted := func(m *port.Mux, number uint16, name string) (net.Listener, error) {
-		return m.ListenDeferredFor(number, name, names)
-	}
-	return n.listen(number, name, (*port.Mux).ListenDeferred, restricted)
+// ListenDeferredFor is ListenDeferred for a port with a rule of its own, which applies from the first connection on.
+// The rule belongs to the listener and its connections: the lists of [Node.Allow] and [Node.SetAllow] stay
+// unchanged, and apply to a later port with the same number.
+func (n *Node) ListenDeferredFor(number uint16, name string, rule port.Rule) (net.Listener, error) {
+	rule.Names = slices.Clone(rule.Names)
+	return n.listen(name, &listener{number: number, deferred: true, rule: &rule})
 }
 
-type listenFunc func(m *port.Mux, number uint16, name string) (net.Listener, error)
-
-func (n *Node) listen(number uint16, name string, listen, restricted listenFunc) (net.Listener, error) {
+func (n *Node) listen(name string, ln *listener) (net.Listener, error) {
 	if len(name) > config.MaxPortName {
-		return nil, fmt.Errorf("cluster: listen %d: the name has %d bytes, at most %d are allowed", number, len(name), config.MaxPortName)
+		return nil, fmt.Errorf("cluster: listen %d: the name has %d bytes, at most %d are allowed", ln.number, len(name), config.MaxPortName)
 	}
-	ln := &listener{node: n, number: number, listen: listen, restricted: restricted}
+	ln.node = n
 	ln.attached = make(chan struct{})
 	ln.closed = make(chan struct{})
-	if err := n.addHandler(number, handler{name: name, mode: port.Stream, listener: ln}); err != nil {
+	if err := n.addHandler(ln.number, handler{name: name, mode: port.Stream, listener: ln}); err != nil {
 		return nil, err
 	}
 	return ln, nil
@@ -62,16 +56,25 @@ func (n *Node) listen(number uint16, name string, listen, restricted listenFunc)
 // A listener accepts connections from the Mux of the current start: before Start there is none, and if
 // Start has failed, the next one has another.
 type listener struct {
-	node   *Node
-	number uint16
-	listen listenFunc
-	closed chan struct{} // closed with the listener
-	// restricted replaces listen while the listener has names of its own. It is protected by Node.mu.
-	restricted listenFunc
+	node     *Node
+	number   uint16
+	deferred bool
+	closed   chan struct{} // closed with the listener
+	rule     *port.Rule    // may be nil; protected by Node.mu
 
 	mu       sync.Mutex // protects the fields below; never held while waiting
 	current  net.Listener
 	attached chan struct{} // closed and replaced when current is set
+}
+
+func (ln *listener) openAt(mux *port.Mux, name string) (net.Listener, error) {
+	switch {
+	case ln.rule != nil:
+		return mux.ListenDeferredFor(ln.number, name, *ln.rule)
+	case ln.deferred:
+		return mux.ListenDeferred(ln.number, name)
+	}
+	return mux.Listen(ln.number, name)
 }
 
 func (ln *listener) attach(current net.Listener) {

@@ -16,7 +16,7 @@ import (
 // echoFor offers port 7 to the members with these names.
 func echoFor(t *testing.T, n *cluster.Node, names ...string) net.Listener {
 	t.Helper()
-	ln, err := n.ListenDeferredFor(7, "echo", names)
+	ln, err := n.ListenDeferredFor(7, "echo", port.Rule{Names: names, Override: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestListenDeferredFor(t *testing.T) {
 		host.SetAllow(7, []string{"b"})
 		echoFor(t, host, "A*")
 		echoAdmits(t, c, "with an earlier list", "a")
-		if _, err := host.ListenDeferredFor(7, "", []string{"*"}); !errors.Is(err, port.ErrInUse) {
+		if _, err := host.ListenDeferredFor(7, "", port.Rule{Names: []string{"*"}}); !errors.Is(err, port.ErrInUse) {
 			t.Errorf("a second ListenDeferredFor = %v, want ErrInUse", err)
 		}
 		host.SetAllow(0, []string{"*"})

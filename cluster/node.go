@@ -144,6 +144,10 @@ type Node struct {
 	StateFile string
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
+	// Unapplied has the settings that [Config.Node] could not apply: the seed "lan" and the keys "admin", "dash",
+	// "forward", "nat", "open", "proxy" and "serve". The node logs them and reports a [ProblemConfig]. A program that
+	// applies one itself removes it; for "lan" and "nat" it is enough to set Finders and NAT.
+	Unapplied []string
 
 	// Transport replaces CA, Cert, Key, CRL, Credentials and SeedName. It can be an in-memory network for
 	// tests, or a *mtls.Transport with other settings. The node uses a copy of the latter, and treats its
@@ -173,13 +177,14 @@ type Node struct {
 	err         error         // why the node has stopped or is stopping
 }
 
-// Node returns a new Node with this configuration.
+// Node returns a new Node with this configuration, except for the settings in [Node.Unapplied].
 func (c *Config) Node() *Node {
 	n := &Node{
 		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
+		Unapplied: c.unappliedKeys(),
 	}
 	if n.caKeyErr = c.CAKeyErr(); n.caKeyErr != nil {
 		n.CAKey, n.CAPassphrase = "", ""
@@ -348,6 +353,9 @@ func (n *Node) begin() (*run, error) {
 	r.loops.Go(r.keepState)
 	if n.caKeyErr != nil {
 		r.log.Warn("this node neither renews certificates nor accepts invitations; restart it when the key of the CA is available, or remove ca_key_file", "err", n.caKeyErr)
+	}
+	if keys := n.stillUnapplied(); len(keys) > 0 {
+		r.log.Warn("these settings have no effect; daemon.Run in package kith/control/daemon applies them", "settings", keys)
 	}
 	r.log.Info("listening", "node", r.ref, "name", r.name, "addr", addrText(r.server.Addr()))
 	return r, nil

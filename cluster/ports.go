@@ -65,11 +65,7 @@ func (h handler) addTo(mux *port.Mux, number uint16) error {
 	if h.listener == nil {
 		return mux.Handle(number, h.name, h.mode, h.handler)
 	}
-	listen := h.listener.listen
-	if h.listener.restricted != nil {
-		listen = h.listener.restricted
-	}
-	ln, err := listen(mux, number, h.name)
+	ln, err := h.listener.openAt(mux, h.name)
 	if err == nil && !mux.Self.ID.IsZero() { // not a Mux that only checks or lists
 		h.listener.attach(ln)
 	}
@@ -124,8 +120,8 @@ func (n *Node) SetAllow(number uint16, names []string) {
 		n.allowed = make(map[uint16][]string)
 	}
 	n.allowed[number] = slices.Clone(names)
-	if ln := n.handlers[number].listener; ln != nil {
-		ln.restricted = nil // for the Mux of a later Start
+	if ln := n.handlers[number].listener; ln != nil && ln.rule != nil && ln.rule.Override {
+		ln.rule = nil // for the Mux of a later Start
 	}
 	if n.mux != nil {
 		n.mux.SetAllow(number, names)

@@ -55,6 +55,7 @@ const (
 	ProblemTopic       ProblemKind = problem.Topic       // a subscriber has lost messages of a topic
 	ProblemInvitation  ProblemKind = problem.Invitation  // a reusable invitation expires soon; only at signers
 	ProblemLimit       ProblemKind = problem.Limit       // the ports, addresses or certificates of this node are too large to be announced
+	ProblemConfig      ProblemKind = problem.Config      // a setting has no effect
 )
 
 // A Severity says how urgent a NodeProblem is.
@@ -120,6 +121,7 @@ func (r *run) view(now time.Time) *problem.View {
 		Now: now, Name: r.name, Cluster: r.gossip.Summary(), JoinErr: r.gossip.JoinErr(), Unreachable: r.unreachable.Load(),
 		Ports: r.history.recentCalls(), CA: r.node.CA, Cert: r.node.Cert, Refusal: r.problems.refusal, PortsErr: r.problems.unannounced,
 	}
+	v.Unapplied = r.node.stillUnapplied()
 	v.Revocations = r.revocationView()
 	if r.certs != nil {
 		current := r.certs.Current()
@@ -172,9 +174,10 @@ func (r *run) watchProblems() {
 	}
 }
 
-// loggedElsewhere has the kinds that packages gossip and cert log, with more details.
+// loggedElsewhere has the kinds that Start and packages gossip and cert log, with more details.
 var loggedElsewhere = map[problem.Kind]bool{
 	problem.NotJoined: true, problem.Certificate: true, problem.Files: true, problem.Duplicate: true, problem.Superseded: true,
+	problem.Config: true,
 }
 
 func (r *run) logProblem(p *problem.Problem) {

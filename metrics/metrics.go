@@ -10,14 +10,12 @@ package metrics
 
 import (
 	"net/http"
-	"reflect"
-	"runtime/debug"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"kith/cluster"
+	"kith/internal/buildinfo"
 )
 
 // Handler returns the metrics of a node in the text format of Prometheus, or in that of OpenMetrics if the
@@ -44,7 +42,7 @@ func (collector) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	s, now := sink(out), c.node.Status()
-	s.gauge(buildInfo, 1, version())
+	s.gauge(buildInfo, 1, buildinfo.Version())
 	s.members(&now)
 	s.problems(&now)
 	s.gossip(&now)
@@ -84,18 +82,3 @@ func flag(is bool) float64 {
 }
 
 var buildInfo = describe("build_info", "Always 1, with the version of the Kith module in the program.", "version")
-
-// version returns the version of the module that has this package.
-func version() string {
-	module := strings.TrimSuffix(reflect.TypeFor[collector]().PkgPath(), "/metrics")
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	for _, m := range info.Deps {
-		if m.Path == module {
-			return m.Version
-		}
-	}
-	return info.Main.Version
-}

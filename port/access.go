@@ -18,7 +18,7 @@ const callerEvery = 10 * time.Second
 // stands for any characters, and upper and lower case are the same. Without names the port accepts
 // no caller, with "*" every one. The names for number 0 apply to all ports that have none of their
 // own; before the first call for a port or for 0, a port accepts every caller. This node itself is
-// always admitted. A call for the number of a listener of [Mux.ListenDeferredFor] replaces its names.
+// always admitted. A call for the number of a listener with [Rule.Override] replaces its names.
 //
 // SetAllow takes effect at once, also for callers that have the port open: their next calls fail
 // with ErrNotAllowed, and their connections are reset. Handlers that are running finish, and the
@@ -38,27 +38,44 @@ func (m *Mux) SetAllow(number uint16, names []string) {
 	}
 }
 
-// A rule has the names that a port admits. It is never modified, and nil admits every caller.
-type rule struct{ names []string }
+// A Rule restricts the callers of one listener; see [Mux.ListenDeferredFor].
+type Rule struct {
+	// Names are those of the admitted callers, in the form of [Mux.SetAllow].
+	Names []string
+	// Override applies Names instead of what SetAllow has set so far, until it is called for this number again.
+	// Otherwise a caller must be admitted by both.
+	Override bool
+}
 
-func newRule(names []string) *rule { return &rule{slices.Clone(names)} }
+// A rule has the names that a port admits. It is never modified, and nil admits every caller.
+type rule struct {
+	names    []string
+	override bool // see Rule
+}
+
+func newRule(names []string) *rule { return &rule{names: slices.Clone(names)} }
 
 func (r *rule) admits(caller string) bool {
 	return r == nil || slices.ContainsFunc(r.names, func(pattern string) bool { return wildcard.Match(pattern, caller) })
 }
 
-// ruleOf returns the rule of a port, also after it was removed, because its connections may continue.
-func (m *Mux) ruleOf(s *service) *rule {
+// admits reports whether a port admits a caller, also after it was removed, because its connections may continue.
+func (m *Mux) admits(s *service, caller string) bool {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	if s.rule != nil && s.overridden == m.allowed[s.number] {
-		return s.rule
+	byNumber := m.allowed[s.number]
+	general := cmp.Or(byNumber, m.allowed[0])
+	m.mu.Unlock()
+	switch {
+	case s.rule == nil || !s.rule.override:
+		return general.admits(caller) && s.rule.admits(caller)
+	case s.overridden == byNumber:
+		return s.rule.admits(caller)
 	}
-	return cmp.Or(m.allowed[s.number], m.allowed[0])
+	return general.admits(caller)
 }
 
 // refuses reports whether the peer may not call s.
-func (l *link) refuses(s *service) bool { return !l.own && !l.mux.ruleOf(s).admits(l.callerName()) }
+func (l *link) refuses(s *service) bool { return !l.own && !l.mux.admits(s, l.callerName()) }
 
 // refusesNumber is refuses for a port that need not exist.
 func (l *link) refusesNumber(number uint16) bool {

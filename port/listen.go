@@ -3,6 +3,7 @@ package port
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,12 +29,10 @@ func (m *Mux) ListenDeferred(number uint16, name string) (net.Listener, error) {
 	return m.listen(number, name, true, nil)
 }
 
-// ListenDeferredFor is ListenDeferred for a port that admits only the callers with one of the names, which have
-// the form of those of [Mux.SetAllow]. They apply from the first connection on, instead of what SetAllow has set
-// so far, and until it is called for this number again. They belong to the listener and its connections, so they
-// have no effect on a later port with the same number.
-func (m *Mux) ListenDeferredFor(number uint16, name string, names []string) (net.Listener, error) {
-	return m.listen(number, name, true, newRule(names))
+// ListenDeferredFor is ListenDeferred for a port with a rule of its own, which applies from the first connection on.
+// The rule belongs to the listener and its connections, so it has no effect on a later port with the same number.
+func (m *Mux) ListenDeferredFor(number uint16, name string, r Rule) (net.Listener, error) {
+	return m.listen(number, name, true, &rule{slices.Clone(r.Names), r.Override})
 }
 
 func (m *Mux) listen(number uint16, name string, deferred bool, own *rule) (net.Listener, error) {

@@ -612,7 +612,7 @@ type service struct {
 	// Only of mode Stream:
 	listener *listener
 	conns    atomic.Int64 // accepted and not released
-	// rule is that of ListenDeferredFor, or nil. It applies while Mux.allowed has overridden for the number.
+	// rule is that of ListenDeferredFor, or nil. With override, it applies while Mux.allowed has overridden for the number.
 	rule, overridden *rule
 
 	// Protected by pool.mu.

@@ -15,6 +15,7 @@ import (
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
+	"kith/internal/buildinfo"
 	"kith/internal/safetext"
 	"kith/lan"
 	"kith/node"
@@ -76,13 +77,13 @@ func (c *devp2pListenCmd) Validate() error {
 
 func (c *devp2pListenCmd) Run(a *app) error {
 	surviveClosedOutput()
-	key, err := daemon.OpenKey(c.Key, a.Note)
+	key, err := daemon.OpenKey(c.Key, a.inform)
 	if err != nil {
 		return err
 	}
 	l := &listener{app: a}
 	l.server = &p2p.Server{
-		PrivateKey: key, Name: cmp.Or(c.Name, "kith/"+kithVersion()), ListenAddr: c.Addr,
+		PrivateKey: key, Name: cmp.Or(c.Name, "kith/"+buildinfo.Version()), ListenAddr: c.Addr,
 		MaxPeers: c.MaxPeers, NetRestrict: c.NetRestrict,
 		Logger: slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: c.LogLevel})),
 	}

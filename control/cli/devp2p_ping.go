@@ -11,6 +11,7 @@ import (
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
 	"kith/crypto"
+	"kith/internal/buildinfo"
 	"kith/internal/deadline"
 	"kith/internal/safetext"
 	"kith/p2p"
@@ -74,7 +75,7 @@ func (c *devp2pPingCmd) Run(a *app) error {
 	if c.Count == 1 {
 		a.warnUnused("on a single ping", "interval")
 	}
-	pinger := &opennet.Pinger{Name: "kith/" + kithVersion()}
+	pinger := &opennet.Pinger{Name: "kith/" + buildinfo.Version()}
 	var err error
 	if c.Key != "" {
 		pinger.Key, err = loadKey(c.Key)

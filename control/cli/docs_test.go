@@ -234,7 +234,7 @@ func TestDocs_ReadmeProgram(t *testing.T) {
 	if err := proctest.Build(program, program+".go"); err != nil {
 		t.Fatal(err)
 	}
-	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", safetext.Quote(program)+` >out & # it has no local socket
+	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", safetext.Quote(program)+` >out &
 app$ until grep HELLO out; do sleep 0.1; done
 pub$ until kith ports | grep -q upper; do sleep 0.1; done`, 1)
 	runExample(t, onMachines(firstMember+transcript), regexp.MustCompile("(?s)\nHELLO\n.*HELLO"), false)

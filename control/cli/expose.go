@@ -115,14 +115,22 @@ func (c *exposeCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	who := cmp.Or(strings.Join(c.To, ", "), "the members that the key allow admits (default: all)")
 	return a.offer("kith: nothing to reload", func(ctx context.Context, client *admin.Client, ready func()) error {
 		return keepExposed(ctx, a, client, e, func(p admin.Protection) {
 			ready()
 			noteProtection(a, e, p)
-			a.Note("port %d: %s, for %s; Ctrl-C stops it", e.Port, what, who)
+			a.Note("port %d: %s, for %s; Ctrl-C stops it", e.Port, what, c.admitted(p))
 		})
 	})
+}
+
+// admitted describes the members that may use the port.
+func (c *exposeCmd) admitted(p admin.Protection) string {
+	names := strings.Join(c.To, ", ")
+	if p.ProgramRules {
+		return cmp.Or(names, "all members") + ", as far as the rules of the node's program admit them"
+	}
+	return cmp.Or(names, "the members that the key allow admits (default: all)")
 }
 
 // noteProtection prints what the node protects, and warns if it is too old for that.

@@ -202,14 +202,9 @@ func (c *joinCmd) configuration(a *app, up *upCmd, isNew bool) (*cluster.Config,
 		return conf, err
 	}
 	if err := tryListen(a.ctx, conf.ListenAddr); sockerr.Is(err, syscall.EADDRINUSE) {
-		takeFreePort(a, conf)
+		daemon.TakeFreePort(conf, a.inform)
 	}
 	return conf, nil
-}
-
-func takeFreePort(a *app, conf *cluster.Config) {
-	a.Note("kith: %s is in use, so the node listens on a free port; the key local_host sets one", conf.ListenAddr)
-	conf.ListenAddr = "0.0.0.0:0"
 }
 
 func fileLines(conf *cluster.Config) []string {

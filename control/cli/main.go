@@ -94,6 +94,9 @@ type app struct {
 	invitation string // the value of invitationVariable, or the token of kith join
 }
 
+// inform prints a note with the name of the command.
+func (a *app) inform(format string, args ...any) { a.Note("kith: "+format, args...) }
+
 // Main runs the command with the arguments of the process, and exits the process.
 func Main() { os.Exit(int(run(os.Args[1:]))) }
 

@@ -21,6 +21,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
+	"kith/control/internal/ownfiles"
 	"kith/control/internal/remedy"
 	"kith/script"
 )
@@ -212,8 +213,8 @@ type scriptNodes struct {
 	end     context.CancelFunc // stops the script
 	ready   func()             // releases the commands that wait; may be called more than once
 	systemd *systemd.Notifier
-	loops   sync.WaitGroup  // one for each node
-	own     daemon.OwnFiles // of all nodes, so that none gives away the files of another
+	loops   sync.WaitGroup // one for each node
+	own     ownfiles.Set   // of all nodes, so that none gives away the files of another
 
 	lifetime context.Context // cancelled when the script and its nodes have stopped
 
@@ -242,7 +243,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 	n.systemd.Ready()
 	n.app.Note("node %s %s", node.ID(), listeningText(node, conf))
-	d := &daemon.Daemon{Config: conf, Cluster: node, Log: n.log, Note: n.app.Note, Version: kithVersion(), Own: &n.own}
+	d := &daemon.Daemon{Config: conf, Cluster: node, Log: n.log, Note: n.app.Note, Own: &n.own}
 	n.mu.Lock()
 	n.running = append(n.running, d)
 	if n.count++; n.count == 1 {

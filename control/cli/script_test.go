@@ -33,7 +33,7 @@ import (
 )
 
 // programs are the commands that this test binary runs. With them, scripts need no shell and no other program.
-var programs = map[string]func(){"kith": Main, "kith-into": kithInto, "uppercase": uppercase}
+var programs = map[string]func(){"kith": Main, "kith-into": kithInto, "uppercase": uppercase, "embedded": embedded, "http-get": httpGet}
 
 // kithInto runs the command with its output in two files: kith-into STDOUT STDERR ARGS…
 func kithInto() {

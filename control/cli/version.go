@@ -83,11 +83,6 @@ func build() (version, commit string, modules []*debug.Module) {
 	return info.Main.Version, commit, info.Deps
 }
 
-func kithVersion() string {
-	version, _, _ := build()
-	return version
-}
-
 func (c *versionCmd) Run(a *app) error {
 	version, commit, modules := build()
 	doc := versionDoc{

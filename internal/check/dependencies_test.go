@@ -32,6 +32,20 @@ func TestDependencies_Cluster(t *testing.T) {
 	}
 }
 
+func TestDependencies_Control(t *testing.T) {
+	ofCommand := []string{"github.com/alecthomas/kong", "modernc.org/libquickjs", "github.com/evanw/esbuild"}
+	for path, banned := range map[string][]string{
+		"kith/control/daemon": ofCommand,
+		"kith/control":        append([]string{"github.com/prometheus/client_golang"}, ofCommand...),
+	} {
+		for _, p := range dependencies(t, path) {
+			if slices.Contains(banned, p.module) {
+				t.Errorf("%s links %s", path, p.path)
+			}
+		}
+	}
+}
+
 // modulesOfP2P has all modules of a program that uses only package p2p, with the reason for each.
 var modulesOfP2P = map[string]string{
 	"kith":                             "this module",

@@ -22,6 +22,7 @@ import (
 // those below its own internal directory, but none of its own layer.
 var layers = map[string]int{
 	"kith/internal/atomicfile":     0,
+	"kith/internal/buildinfo":      0,
 	"kith/internal/deadline":       0,
 	"kith/internal/dialrace":       0,
 	"kith/internal/disconnect":     0,

@@ -399,7 +399,7 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "admin", Type: "text", Default: `""`, Empty: "kith/<short id>.sock in XDG_RUNTIME_DIR",
-		Meaning: "the socket through which the command reaches the node; Go programs ignore it",
+		Meaning: "the socket through which the command reaches the node; a Go program needs daemon.Run for it",
 		rule:    "must be the path of a socket to create",
 		at:      func(c *Config) any { return &c.Admin }, clean: path,
 	},
@@ -423,7 +423,7 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "proxy", Type: "text", Default: `""`, Empty: "no proxy, unless kith proxy runs",
-		Meaning: "the address of a proxy through which browsers and other programs on this machine reach members by name; Go programs ignore it",
+		Meaning: "the address of a proxy through which browsers and other programs on this machine reach members by name; a Go program needs daemon.Run for it",
 		rule:    "must be a loopback address with a port, such as 127.0.0.1:24082",
 		at:      func(c *Config) any { return &c.Proxy }, clean: loopbackOnly,
 	},
@@ -447,13 +447,13 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "serve", Type: "list of objects", Default: "[]", Empty: "none",
-		Meaning: "ports that are served by a command, which reads the message from its standard input and writes the reply, by a TCP service or a Unix socket, or with a directory for kith cp; Go programs ignore it",
+		Meaning: "ports that are served by a command, which reads the message from its standard input and writes the reply, by a TCP service or a Unix socket, or with a directory for kith cp; a Go program needs daemon.Run for it",
 		rule:    serveRule + exposeRule,
 		each:    func(r *reader, entries []field) { r.config.Serve = r.serve(entries, serveRule+exposeRule) },
 	},
 	{
 		Name: "forward", Type: "list of objects", Default: "[]", Empty: "none",
-		Meaning: "local addresses whose connections lead to a port of a member, as with kith forward; Go programs ignore it",
+		Meaning: "local addresses whose connections lead to a port of a member, as with kith forward; a Go program needs daemon.Run for it",
 		rule:    forwardRule,
 		each:    func(r *reader, entries []field) { r.config.Forward = r.forward(entries) },
 	},
@@ -556,7 +556,7 @@ var openKeys = []Key{
 	},
 	{
 		Name: "open.protocols", Type: "list of texts", Default: "[]", Empty: "only port and kith-pub, which always run",
-		Meaning: "sub-protocols that the command runs with peers; Go programs ignore it",
+		Meaning: "sub-protocols that the command runs with peers; a Go program needs daemon.Run for it",
 		rule:    `must be a list of protocols that the command implements: "foobar"`,
 		at:      func(c *Config) any { return &c.Open.Protocols }, most: 1, clean: protocol,
 	},
@@ -570,7 +570,7 @@ var openKeys = []Key{
 	},
 	{
 		Name: "open.serve", Type: "list of objects", Default: "[]", Empty: "none",
-		Meaning: "ports that are served by a command to all peers, like serve in a cluster; Go programs ignore it",
+		Meaning: "ports that are served by a command to all peers, like serve in a cluster; a Go program needs daemon.Run for it",
 		rule:    serveRule,
 		each:    func(r *reader, entries []field) { r.config.Open.Serve = r.serve(entries, serveRule) },
 	},

@@ -27,6 +27,10 @@ func (t *Tracker) node(v *View) (all []*Problem) {
 		all = t.warn(all, v, Limit, "other members have an outdated record of this node", sentence(err.Error())+
 			" They keep its earlier ports, addresses or certificates until the new ones fit.")
 	}
+	if len(v.Unapplied) > 0 {
+		all = t.warn(all, v, Config, "settings without an effect: "+safetext.Line(strings.Join(v.Unapplied, ", "), maxText),
+			"The program has created this node with Config.Node, which cannot apply them. Remove them, or run the node with daemon.Run.")
+	}
 	if since := t.unreachableSince(v); v.Now.Sub(since) >= relayTime {
 		all = append(all, &Problem{
 			Kind: Unreachable, Severity: Warning, Since: since, Title: "other members cannot reach " + ownName(v),

@@ -27,8 +27,7 @@ import (
 	"kith/node"
 )
 
-// A Problem is a cluster.NodeProblem. It is passed by pointer, because it is large, and the code that
-// copies it would be part of every program.
+// A Problem is a cluster.NodeProblem.
 type Problem struct {
 	Kind     Kind
 	Severity Severity
@@ -62,6 +61,7 @@ const (
 	Topic       Kind = "topic"
 	Invitation  Kind = "invitation"
 	Limit       Kind = "limit"
+	Config      Kind = "configuration"
 )
 
 // A Severity says how urgent a Problem is.
@@ -85,7 +85,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Limit, Port, Topic, Invitation}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Limit, Port, Topic, Invitation, Config}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []*Problem) {

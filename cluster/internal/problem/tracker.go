@@ -46,6 +46,8 @@ type View struct {
 	Topics []topic.Stats
 	// EndingInvitations are the reusable invitations that expire soon or have expired.
 	EndingInvitations []pki.Terms
+	// Unapplied are the settings of the configuration that have no effect.
+	Unapplied []string
 	// CA and Cert are the paths of certificate files, for commands.
 	CA, Cert string
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -190,6 +191,9 @@ func (p *programPort) post(ctx context.Context, d delivery, m *port.Message) (id
 	c := p.conn
 	if c.out.IsFull() {
 		return 0, port.ErrBusy
+	}
+	if len(m.Data) > MaxMessage {
+		return 0, fmt.Errorf("the message has %d bytes, but a port that is served over the local socket takes at most %d", len(m.Data), MaxMessage)
 	}
 	body := frames.MessageBody{Serve: p.id, Index: m.Index, From: c.senders.text(m.From), Caller: m.Caller}
 	if until, ok := ctx.Deadline(); ok {

@@ -29,6 +29,8 @@ type Exposed struct {
 type Protection struct {
 	// Allow are the names of the Exposed. They belong to its listener.
 	Allow []string `json:"allow,omitempty"`
+	// ProgramRules means that a caller must also pass the access rules of the Go program that runs the node.
+	ProgramRules bool `json:"program_rules,omitempty"`
 	// Withheld are the node's files in the folder that members can neither read nor write, and ReadOnly those that they
 	// cannot write. The paths are relative to the folder. Withheld is nil only if the node withholds nothing.
 	Withheld []string `json:"withheld,omitzero"`

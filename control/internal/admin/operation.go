@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"kith/cluster/errcode"
+	"kith/control/internal/exit"
 	"kith/control/internal/frames"
 	"kith/internal/operr"
 	"kith/port"
@@ -124,6 +125,9 @@ func (o *operations) cancelAll() {
 
 // answer sends the result of an operation, or why it has failed.
 func (c *programConn) answer(id uint32, result []byte, err error) {
+	if len(result) > frames.MaxBody { // the program would close the connection
+		err = exit.Errorf(exit.Refused, "", "the result has %d bytes, but a frame of the local socket takes at most %d", len(result), frames.MaxBody)
+	}
 	if err == nil {
 		c.out.Add(frames.Result, id, nil, result)
 		return

@@ -23,7 +23,8 @@ import (
 	"kith/port"
 )
 
-// MaxMessage is the limit of a port of a node that the command has started.
+// MaxMessage is the largest message that commands and frames carry. It is also the limit of a node, unless a Go
+// program has set another.
 const MaxMessage = 16 << 20
 
 // MaxData is the largest message that the command can send, and the largest reply of a program

@@ -44,7 +44,7 @@ type Backend struct {
 	leaveOnce sync.Once
 }
 
-// Info is the part of the status that the nodes do not know.
+// Info has what the nodes do not know about their process.
 type Info struct {
 	Version [3]uint16 // of the configuration
 	Kith    string    // version of the program
@@ -53,6 +53,10 @@ type Info struct {
 	Started time.Time
 	// Private returns the files that exposed directories protect. Nil means none.
 	Private func() files.Private
+	// Embedded means that a Go program runs the node. Commands can then narrow its access rules, but not replace them.
+	Embedded bool
+	// NoLeave means that the program would continue without its cluster, so the operation leave is rejected.
+	NoLeave bool
 }
 
 // A network is the node's part in one network.

@@ -112,7 +112,7 @@ func (b *Backend) Open(ctx context.Context, to admin.Target) (*admin.Remote, err
 		return nil, r.Explain(err)
 	}
 	r.Sender, r.Close = c, func() { _ = c.Close() } // never fails
-	r.Info = admin.Connected{ID: c.Peer().String(), Port: c.Port(), Name: c.Name(), Mode: c.Mode().String(), MaxMessage: c.MaxMessage()}
+	r.Info = admin.Connected{ID: c.Peer().String(), Port: c.Port(), Name: c.Name(), Mode: c.Mode().String(), MaxMessage: min(c.MaxMessage(), admin.MaxMessage)}
 	return r, nil
 }
 
@@ -159,7 +159,7 @@ func (b *Backend) Expose(e admin.Exposed) (p admin.Protection, stop func(), err 
 	if b.cluster == nil { // anyone could use the port in an open network
 		return p, nil, notIn(admin.NetCluster)
 	}
-	return Expose(b.cluster.node, e, b.info.Private, b.info.Admin)
+	return Expose(b.cluster.node, e, b.info, b.info.Admin)
 }
 
 func (b *Backend) Serve(

@@ -15,18 +15,20 @@ import (
 	"kith/control/internal/files"
 	"kith/control/internal/tunnel"
 	"kith/internal/endpoint"
+	"kith/port"
 )
 
 // maxCopies limits the copies at a time. That of one file needs 200 KiB.
 const maxCopies = 64
 
 // Expose connects a port of a node with a service or a directory, until stop is called or the node stops. It
-// can be called before the node starts. private returns the files that a directory protects. sockets are the paths
+// can be called before the node starts. Of info, it uses Private and Embedded. sockets are the paths
 // that the node's local socket may have, besides the default.
 func Expose(
-	n *cluster.Node, e admin.Exposed, private func() files.Private, sockets ...string,
+	n *cluster.Node, e admin.Exposed, info Info, sockets ...string,
 ) (p admin.Protection, stop func(), err error) {
 	p.Allow = e.Allow
+	p.ProgramRules = info.Embedded
 	limit, handle := tunnel.MaxConns, tunnel.To(e.Address)
 	if path, ok := endpoint.Unix(e.Address); ok {
 		if handle, err = serveSocket(path, sockets); err != nil {
@@ -34,7 +36,7 @@ func Expose(
 		}
 	}
 	if e.Folder != "" {
-		server := &files.Server{Dir: e.Folder, Write: e.Write, Private: private, Warn: func(p *files.Problem) {
+		server := &files.Server{Dir: e.Folder, Write: e.Write, Private: info.Private, Warn: func(p *files.Problem) {
 			cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
 		}}
 		if err := server.Check(); err != nil {
@@ -45,7 +47,7 @@ func Expose(
 		}
 		limit, handle = maxCopies, serveFiles(server)
 	}
-	ln, err := listen(n, e)
+	ln, err := listen(n, e, info.Embedded)
 	if errors.Is(err, net.ErrClosed) {
 		return p, nil, exit.Errorf(exit.NoNode, "kith up -c FILE starts it again", "the node is stopping")
 	} else if err != nil {
@@ -63,11 +65,11 @@ func Expose(
 	}, nil
 }
 
-func listen(n *cluster.Node, e admin.Exposed) (net.Listener, error) {
+func listen(n *cluster.Node, e admin.Exposed, embedded bool) (net.Listener, error) {
 	if len(e.Allow) == 0 {
 		return n.ListenDeferred(e.Port, e.Name)
 	}
-	return n.ListenDeferredFor(e.Port, e.Name, e.Allow)
+	return n.ListenDeferredFor(e.Port, e.Name, port.Rule{Names: e.Allow, Override: !embedded})
 }
 
 // serveSocket rejects the local socket of a node, through which members could do all that its user can. It checks

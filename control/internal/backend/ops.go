@@ -3,6 +3,8 @@ package backend
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"os"
 	"time"
 
 	"kith/cluster"
@@ -213,6 +215,10 @@ func (o operations) get(_ context.Context, a getArgs) (doc admin.Metadata, err e
 
 // leave notifies the other members and closes the channel of Leaving.
 func (o operations) leave(ctx context.Context, _ none) (_ none, err error) {
+	if o.info.NoLeave {
+		return none{}, exit.Errorf(exit.Refused, fmt.Sprintf("stop the program, which is process %d", os.Getpid()),
+			"leave: the node belongs to a Go program that has not set control.Server.OnLeave")
+	}
 	if o.cluster != nil {
 		err = o.cluster.leave(ctx)
 	}

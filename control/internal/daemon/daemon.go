@@ -1,24 +1,27 @@
-// Package daemon turns a configuration into a running node, for kith up and kith run.
+// Package daemon turns a configuration into a running node, for kith up, kith run and Go programs.
 //
-// [Daemon.Start] does everything for kith up. A script creates and starts its nodes itself, so kith run calls
-// [Prepare] before that and [Daemon.Attach] afterwards. [Check] takes the same steps as Start for kith config
-// check, without their effects.
-//
-//	daemon.go   starts and stops the nodes, the local socket and the dashboard
-//	prepare.go  applies the keys that cluster.Config.Node leaves out
-//	private.go  the files that exposed directories protect
-//	forward.go  the key forward
-//	join.go     gets a certificate with an invitation, or for an expired one
-//	proxy.go    the proxy of the configuration
-//	nat.go      port mapping
-//	wait.go     waits for the clock, and for a reason to stop or restart
-//	check.go    finds out whether a configuration can start
-//	hints.go    exit codes and hints for a failed start
+// A [Supervisor] does everything for kith up and Go programs. A script creates and starts its nodes itself, so kith run
+// calls [Prepare] before that and [Daemon.Attach] afterwards. [Check] takes the same steps as [Daemon.Start] for
+// kith config check, without their effects.
 package daemon
+
+// The files, in reading order:
+//
+//	supervisor.go  decides when a node starts, and when it starts again
+//	daemon.go      starts and stops the nodes, the local socket and the dashboard
+//	prepare.go     applies the keys that cluster.Config.Node leaves out
+//	forward.go     the key forward
+//	join.go        gets a certificate with an invitation, or for an expired one
+//	proxy.go       the proxy of the configuration
+//	nat.go         port mapping
+//	wait.go        waits for the clock, and for a reason to stop or restart
+//	check.go       finds out whether a configuration can start
+//	hints.go       exit codes and hints for a failed start
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -29,18 +32,21 @@ import (
 	"kith/control/internal/backend"
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
+	"kith/control/internal/ownfiles"
 	"kith/dash"
+	"kith/internal/buildinfo"
 	"kith/internal/safetext"
 )
 
 // A Daemon is a node of a cluster, of an open network or of both, with its local socket and its dashboard.
-// Set the first five fields, and call Start or Attach once.
+// Set the first group of fields, and call Start or Attach once.
 type Daemon struct {
-	Config  *cluster.Config
-	Log     *slog.Logger
-	Note    func(format string, args ...any) // prints a line for the user
-	Version string                           // of the program
-	Own     *OwnFiles                        // has the files that Config does not name; may be nil
+	Config   *cluster.Config
+	Log      *slog.Logger
+	Note     func(format string, args ...any) // prints a line for the user; nil means Log
+	Own      *ownfiles.Set                    // has the files that Config does not name; may be nil
+	Setup    func(*cluster.Node) error        // called before the node of the cluster starts; may be nil
+	Embedded bool                             // see backend.Info
 
 	Cluster *cluster.Node // nil if the node is not in a cluster
 	Open    *opennet.Node // nil if the node is not in an open network
@@ -102,21 +108,21 @@ func (d *Daemon) Attach(ctx context.Context) {
 		err = d.startDash(ctx)
 	}
 	if err != nil {
-		d.Note("kith: warning: this node has no dashboard: %v", err)
+		d.warn("this node has no dashboard: %v", err)
 	}
 	for i := range d.forwardEntries() {
 		if err := d.openForward(ctx, i); err != nil {
-			d.Note("kith: warning: this node runs without %v", err)
+			d.warn("this node runs without %v", err)
 		}
 	}
 	if err = d.prepareProxy(); err == nil {
 		err = d.listenProxy(ctx)
 	}
 	if err != nil {
-		d.Note("kith: warning: this node has no proxy: %v", err)
+		d.warn("this node has no proxy: %v", err)
 	}
 	if err := d.listen(time.Now()); err != nil {
-		d.Note("kith: warning: commands cannot reach this node: %v; kith run --admin PATH sets another path", err)
+		d.warn("commands cannot reach this node: %v; kith run --admin PATH sets another path", err)
 	}
 }
 
@@ -145,8 +151,9 @@ func (d *Daemon) listen(started time.Time) error {
 	if err == nil {
 		d.Socket = l.Addr().String()
 	}
-	info := backend.Info{Version: d.Config.Version, Kith: d.Version, Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
-	info.Private = d.Own.private
+	info := backend.Info{Version: d.Config.Version, Kith: buildinfo.Version(), Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
+	info.Embedded = d.Embedded
+	info.Private = d.Own.Private
 	d.Backend = backend.New(d.Cluster, d.Open, info)
 	d.startForwards()
 	d.serveProxy()
@@ -168,11 +175,11 @@ func (d *Daemon) Reload(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if err := d.Cluster.Reload(ctx); err != nil {
-		d.Note("kith: warning: the certificate files were not reloaded: %s", safetext.Line(err.Error(), 4000))
+		d.warn("the certificate files were not reloaded: %s", safetext.Line(err.Error(), 4000))
 		return
 	}
 	leaf, _ := d.Cluster.Certificate()
-	d.Note("kith: reloaded the certificates, CAs and revocation lists; the certificate of %s is valid until %s",
+	d.note("reloaded the certificates, CAs and revocation lists; the certificate of %s is valid until %s",
 		safetext.Line(leaf.Subject.CommonName, 64), leaf.NotAfter.Local().Format(time.DateTime))
 }
 
@@ -192,14 +199,14 @@ func (d *Daemon) Stop() {
 	go func() { // if a step hangs, this goroutine runs until the process exits
 		defer close(done)
 		if err := d.shutdown(); err != nil {
-			d.Note("kith: warning: some calls or connections have not ended within %v: %s", drainTimeout, safetext.Line(err.Error(), 4000))
+			d.warn("some calls or connections have not ended within %v: %s", drainTimeout, safetext.Line(err.Error(), 4000))
 		}
 		d.Close()
 	}()
 	select {
 	case <-done:
 	case <-time.After(stopTimeout):
-		d.Note("kith: warning: the node has not stopped within %v", stopTimeout)
+		d.warn("the node has not stopped within %v", stopTimeout)
 		_ = d.server.Listener.Close() // removes the socket file
 	}
 }
@@ -257,4 +264,20 @@ func (d *Daemon) Close() {
 	if d.server != nil {
 		d.server.Close()
 	}
+}
+
+func (d *Daemon) note(format string, args ...any) {
+	d.report(slog.LevelInfo, "kith: ", fmt.Sprintf(format, args...))
+}
+
+func (d *Daemon) warn(format string, args ...any) {
+	d.report(slog.LevelWarn, "kith: warning: ", fmt.Sprintf(format, args...))
+}
+
+func (d *Daemon) report(level slog.Level, prefix, text string) {
+	if d.Note == nil {
+		d.Log.Log(context.Background(), level, "daemon", "what", text)
+		return
+	}
+	d.Note("%s%s", prefix, text)
 }

@@ -20,15 +20,16 @@ import (
 	"kith/control/internal/exit"
 	"kith/control/internal/files"
 	"kith/control/internal/opennet"
+	"kith/control/internal/ownfiles"
 	"kith/control/internal/remedy"
 	"kith/crypto"
 	"kith/dash"
 	"kith/internal/atomicfile"
+	"kith/internal/buildinfo"
 	"kith/internal/secret"
 	"kith/internal/textfile"
 	"kith/lan"
 	"kith/metrics"
-	"kith/p2p"
 	"kith/port"
 )
 
@@ -49,8 +50,9 @@ func (d *Daemon) prepare() error {
 	if err := checkForwards(d.Config); err != nil {
 		return err
 	}
-	d.Cluster = d.Config.Node()
-	d.Cluster.Logger = d.Log
+	if err := d.newNode(); err != nil {
+		return err
+	}
 	prepare := Prepare
 	if d.uncertified {
 		prepare = servePorts
@@ -67,18 +69,34 @@ func (d *Daemon) prepare() error {
 	return d.prepareOpen(lifetime)
 }
 
+// newNode creates d.Cluster, with the changes of the program.
+func (d *Daemon) newNode() error {
+	d.Cluster = d.Config.Node()
+	d.Cluster.Logger = d.Log
+	if d.Setup == nil {
+		return nil
+	}
+	if err := d.Setup(d.Cluster); err != nil {
+		return fmt.Errorf("daemon: setup: %w", err)
+	}
+	d.Log = cmp.Or(d.Cluster.Logger, d.Log)
+	d.Own.AddNode(d.Cluster)
+	return nil
+}
+
 func (d *Daemon) addOwnFiles() {
 	if d.Own == nil {
-		d.Own = new(OwnFiles)
+		d.Own = new(ownfiles.Set)
 	}
-	d.Own.addNode(d.Config)
+	d.Own.AddConfig(d.Config)
 }
 
 // Prepare checks the files of a configuration, and adds to conf.Node() the search on the LAN, the port mapping
 // and the served ports. Programs that handle messages without a reply are cancelled when lifetime is done. It adds
 // the node's files to own. sockets are further paths that the local socket may get.
-func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *OwnFiles, sockets ...string) error {
-	own.addNode(conf)
+func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *ownfiles.Set, sockets ...string) error {
+	n.Unapplied = nil
+	own.AddConfig(conf)
 	own.Withhold(sockets...)
 	if err := prepareWithFiles(n, conf); err != nil {
 		return err
@@ -95,7 +113,7 @@ func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
 		return keyError("ca_cert_file", err)
 	}
 	key, err := os.ReadFile(conf.Key)
-	if err == nil {
+	if err == nil && n.NAT == nil { // that of the program comes first
 		n.NAT, err = newNAT(conf.NAT, key)
 	}
 	if err != nil {
@@ -104,7 +122,7 @@ func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
 	return nil
 }
 
-func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *OwnFiles, sockets ...string) (err error) {
+func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *ownfiles.Set, sockets ...string) (err error) {
 	for i, s := range conf.Serve {
 		if s.Command == nil {
 			err = expose(n, s, own, append(sockets, conf.Admin))
@@ -119,9 +137,9 @@ func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config,
 }
 
 // expose connects a port with a service or a directory until the node stops.
-func expose(n *cluster.Node, s cluster.Serve, own *OwnFiles, sockets []string) error {
+func expose(n *cluster.Node, s cluster.Serve, own *ownfiles.Set, sockets []string) error {
 	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-	p, _, err := backend.Expose(n, e, own.private, sockets...)
+	p, _, err := backend.Expose(n, e, backend.Info{Private: own.Private}, sockets...)
 	if err == nil && len(p.Withheld)+len(p.ReadOnly) > 0 {
 		cmp.Or(n.Logger, slog.Default()).Warn("the served directory has files of the node, which are protected from members",
 			"port", s.Port, "dir", s.Files, "withheld", files.Summary(p.Withheld), "read_only", files.Summary(p.ReadOnly))
@@ -144,7 +162,7 @@ func searchLAN(n *cluster.Node, conf *cluster.Config) error {
 		return err
 	}
 	sum := sha256.Sum256(all[0].RawSubjectPublicKeyInfo)
-	n.Finders = []p2p.Discovery{&lan.Discovery{Cluster: fmt.Sprintf("%x", sum[:16]), Logger: n.Logger}}
+	n.Finders = append(n.Finders, &lan.Discovery{Cluster: fmt.Sprintf("%x", sum[:16]), Logger: n.Logger})
 	return nil
 }
 
@@ -166,7 +184,7 @@ func (d *Daemon) prepareOpen(lifetime context.Context) error {
 		}
 		keyFile = ""
 	}
-	key, err := OpenKey(keyFile, d.Note)
+	key, err := OpenKey(keyFile, d.note)
 	if err != nil {
 		return err
 	}
@@ -195,14 +213,14 @@ func OpenKey(path string, note func(string, ...any)) (*crypto.PrivateKey, error)
 		return nil, exit.With(err, exit.Config, remedy.OpenKey)
 	}
 	if created && err == nil {
-		note("kith: created %s, the key of this node; keep it, because it is the node's identity", path)
+		note("created %s, the key of this node; keep it, because it is the node's identity", path)
 	}
 	return key, exit.With(err, exit.Config, "")
 }
 
 func (d *Daemon) prepareDash() (err error) {
 	conf := d.Config
-	d.dash = &dash.Server{Node: d.Cluster, Addr: conf.Dash, Hosts: conf.DashHosts, Metrics: metrics.Handler(d.Cluster), Version: d.Version}
+	d.dash = &dash.Server{Node: d.Cluster, Addr: conf.Dash, Hosts: conf.DashHosts, Metrics: metrics.Handler(d.Cluster), Version: buildinfo.Version()}
 	switch path := conf.DashTokenFile; {
 	case conf.Dash == "" || path == "":
 	case !isMissing(path):
@@ -214,7 +232,7 @@ func (d *Daemon) prepareDash() (err error) {
 		if err := atomicfile.Create(path, []byte(d.dash.Token+"\n"), 0o600); err != nil {
 			return tokenError(path, fmt.Errorf("create %s: %w", path, err))
 		}
-		d.Note("kith: created %s, the token of the dashboard; kith dash shows the address with it", secret.TokenPath(path))
+		d.note("created %s, the token of the dashboard; kith dash shows the address with it", secret.TokenPath(path))
 	}
 	if err != nil {
 		return tokenError(conf.DashTokenFile, err)

@@ -55,7 +55,7 @@ func (d *Daemon) listenProxy(ctx context.Context) error {
 func (d *Daemon) serveProxy() {
 	if d.proxy.server != nil {
 		d.proxy.stop = d.Backend.StartProxy(d.proxy.server, resumeTimeout(d.Config), d.dash)
-		d.Note("kith: proxy: %s", proxy.Usage(d.proxy.server.Addr()))
+		d.note("proxy: %s", proxy.Usage(d.proxy.server.Addr()))
 	}
 }
 

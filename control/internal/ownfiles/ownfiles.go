@@ -1,6 +1,9 @@
-package daemon
+// Package ownfiles lists the files of a process and its nodes, which no exposed directory may give away.
+package ownfiles
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -12,11 +15,11 @@ import (
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/files"
+	"kith/mtls"
 )
 
-// OwnFiles collects the files of this process and its nodes, which no exposed directory may give away. The zero
-// value is ready to use, also concurrently.
-type OwnFiles struct {
+// A Set collects the files. The zero value is ready to use, also concurrently.
+type Set struct {
 	mu    sync.Mutex // protects roles
 	roles map[string]role
 }
@@ -35,7 +38,7 @@ const (
 // caFiles are the names of the files in a [cert.Dir].
 var caFiles = []string{"ca.pem", "ca.key", "ca.crl", "issued.pem", ".lock", "*.key", "*.crt", "*.state"}
 
-func (o *OwnFiles) add(r role, paths ...string) {
+func (o *Set) add(r role, paths ...string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.roles == nil {
@@ -49,14 +52,14 @@ func (o *OwnFiles) add(r role, paths ...string) {
 }
 
 // Withhold adds files that members may neither read nor write.
-func (o *OwnFiles) Withhold(paths ...string) { o.add(withheld, paths...) }
+func (o *Set) Withhold(paths ...string) { o.add(withheld, paths...) }
 
 // AddConfigFile adds the file from which the configuration is read, now or at the next start.
-func (o *OwnFiles) AddConfigFile(path string) { o.add(withheld|configuration, path) }
+func (o *Set) AddConfigFile(path string) { o.add(withheld|configuration, path) }
 
-// addNode adds the files that a configuration names. Those that a node derives from them, such as KEY.state, have
+// AddConfig adds the files that a configuration names. Those that a node derives from them, such as KEY.state, have
 // names that [files.Private] includes.
-func (o *OwnFiles) addNode(c *cluster.Config) {
+func (o *Set) AddConfig(c *cluster.Config) {
 	o.Withhold(c.CA, c.Cert, c.Key, c.CAKey, c.CAPassphrase, c.CRL, c.StateFile, c.InvitationFile, c.DashTokenFile, c.Admin)
 	o.Withhold(admin.SocketDirs()...)
 	for _, path := range []string{c.CA, c.Cert, c.Key} {
@@ -77,8 +80,25 @@ func (o *OwnFiles) addNode(c *cluster.Config) {
 	}
 }
 
+// AddNode adds the files that the fields of a node name, also through its Credentials or Transport.
+func (o *Set) AddNode(n *cluster.Node) {
+	c := &cluster.Config{CAKey: n.CAKey, CAPassphrase: n.CAPassphrase, StateFile: n.StateFile}
+	source := n.Credentials
+	if t, ok := n.Transport.(*mtls.Transport); ok {
+		source = t.Credentials
+	}
+	f, ok := source.(*cert.Files)
+	if !ok {
+		f = n.CertFiles()
+	}
+	c.CA, c.CRL = f.CA, f.CRL
+	c.Cert, c.Key = f.Cert, f.Key
+	o.AddConfig(c)
+	o.Withhold(f.Extended)
+}
+
 // addCommands adds the programs that serve ports, and the files among their arguments, which may be scripts.
-func (o *OwnFiles) addCommands(entries []cluster.Serve) {
+func (o *Set) addCommands(entries []cluster.Serve) {
 	for _, s := range entries {
 		if len(s.Command) == 0 {
 			continue
@@ -94,8 +114,8 @@ func (o *OwnFiles) addCommands(entries []cluster.Serve) {
 	}
 }
 
-// private returns the paths to protect now.
-func (o *OwnFiles) private() (p files.Private) {
+// Private returns the paths to protect now.
+func (o *Set) Private() (p files.Private) {
 	o.mu.Lock()
 	roles := maps.Clone(o.roles)
 	o.mu.Unlock()
@@ -106,11 +126,16 @@ func (o *OwnFiles) private() (p files.Private) {
 		if r&readOnly != 0 {
 			p.ReadOnly = append(p.ReadOnly, path)
 		}
-		if r&signerDir != 0 || r&certDir != 0 && !isMissing(cert.Dir{Path: path}.CAKeyPath()) {
+		if r&signerDir != 0 || r&certDir != 0 && mayHaveCAKey(path) {
 			p.Withheld = append(p.Withheld, filesOfCA(path, roles)...)
 		}
 	}
 	return p
+}
+
+func mayHaveCAKey(dir string) bool {
+	_, err := os.Stat(cert.Dir{Path: dir}.CAKeyPath())
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // filesOfCA returns the directory of a CA. If that has other purposes too, it returns only the files of the CA,

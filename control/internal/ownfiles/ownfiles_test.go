@@ -1,16 +1,19 @@
-package daemon
+package ownfiles
 
 import (
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/fstest"
 
+	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/files"
+	"kith/mtls"
 )
 
-func TestOwnFiles(t *testing.T) {
+func TestSet(t *testing.T) {
 	present := []string{
 		"node.json", "public", "keys/notes", "keys/a.key", "keys/a.key.state", "keys/a.crt", "keys/ca.pem", "keys/ca.crl", "keys/b.key",
 		"signer/ca.key", "signer/notes", "ca.key", "issued.pem", "b.key", "s/pass", "s/crl", "s/state", "s/state.crl", "s/invitation", "s/dash",
@@ -41,21 +44,42 @@ func TestOwnFiles(t *testing.T) {
 			t.Chdir(dir)
 			t.Setenv("XDG_RUNTIME_DIR", filepath.Join(dir, "run"))
 			for _, path := range present {
-				must(t, os.MkdirAll(filepath.Dir(path), 0o700))
-				write(t, path, "")
+				create(t, path)
 			}
 			test.conf.CA, test.conf.Cert, test.conf.Key = "keys/ca.pem", "keys/a.crt", "keys/a.key"
-			own := new(OwnFiles)
+			own := new(Set)
 			own.AddConfigFile("node.json")
-			own.addNode(&test.conf)
+			own.AddConfig(&test.conf)
 			if test.more != "" {
-				write(t, test.more, "")
+				create(t, test.more)
 			}
-			withheld, readOnly, err := (&files.Server{Dir: dir, Write: true, Private: own.private}).Protected()
+			withheld, readOnly, err := (&files.Server{Dir: dir, Write: true, Private: own.Private}).Protected()
 			want := slices.Sorted(slices.Values(append([]string{"node.json", "run/kith"}, test.withheld...)))
 			if err != nil || !slices.Equal(withheld, want) || !slices.Equal(readOnly, test.readOnly) {
 				t.Errorf("Protected = %q, %q, %v, want %q, %q", withheld, readOnly, err, want, test.readOnly)
 			}
 		})
+	}
+}
+
+func TestSet_AddNode(t *testing.T) {
+	source := &cert.Files{CA: "ca.pem", Cert: "a.crt", Key: "a.key"}
+	for name, n := range map[string]*cluster.Node{
+		"paths":       {CA: "ca.pem", Cert: "a.crt", Key: "a.key"},
+		"Credentials": {Credentials: source},
+		"Transport":   {Transport: &mtls.Transport{Credentials: source}},
+	} {
+		var own Set
+		own.AddNode(n)
+		if got := own.Private().Withheld; !slices.Contains(got, "a.key") {
+			t.Errorf("with %s, Withheld = %q, want the key", name, got)
+		}
+	}
+}
+
+func create(t *testing.T, path string) {
+	t.Helper()
+	if err := os.CopyFS(".", fstest.MapFS{path: {}}); err != nil {
+		t.Fatal(err)
 	}
 }

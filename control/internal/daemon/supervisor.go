@@ -1,0 +1,140 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"kith/cluster"
+)
+
+// DefaultConfig is the file that kith join writes and kith up reads.
+const DefaultConfig = "kith.json"
+
+// A Supervisor keeps the node of a configuration running: it waits for what the start needs, and starts another
+// node when the identity has to change.
+type Supervisor struct {
+	// Template is copied for each start.
+	Template Daemon
+	// HasParent means that another process waits for the node and knows it by its id. That process gets an error
+	// instead of a long wait or a restart.
+	HasParent bool
+	// Observer may be nil.
+	Observer Observer
+}
+
+// An Observer connects a Supervisor to a terminal and a service manager.
+type Observer interface {
+	// Waiting is called with each new reason why the node cannot start yet.
+	Waiting(p *Phase, reason string)
+	// Started is called when a node is running. The phase ends when it has stopped.
+	Started(p *Phase, d *Daemon)
+	// Stopping is called before that node stops.
+	Stopping(restart bool)
+}
+
+type noObserver struct{}
+
+func (noObserver) Waiting(*Phase, string)  {}
+func (noObserver) Started(*Phase, *Daemon) {}
+func (noObserver) Stopping(bool)           {}
+
+// A Phase owns the goroutines that an Observer needs while the Supervisor waits, or while a node runs. At its end,
+// the Supervisor cancels Context and waits for them.
+type Phase struct {
+	Context context.Context
+	sync.WaitGroup
+}
+
+func beginPhase(ctx context.Context) (p *Phase, end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	p = &Phase{Context: ctx}
+	return p, func() {
+		cancel()
+		p.Wait()
+	}
+}
+
+// Run returns nil if ctx was cancelled, a command has made the node leave, or the node was closed.
+func (s *Supervisor) Run(ctx context.Context) error {
+	for {
+		err := s.awaitIdentity(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		d := new(s.Template)
+		err = d.Start(ctx)
+		if d.Config.IsDefaultPortTaken(err) {
+			TakeFreePort(d.Config, d.note)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		err = s.supervise(ctx, d)
+		if !s.restarts(err) {
+			return err
+		}
+	}
+}
+
+func (s *Supervisor) observer() Observer {
+	if s.Observer == nil {
+		return noObserver{}
+	}
+	return s.Observer
+}
+
+// awaitIdentity waits for the clock, and then uses the invitation or has an expired certificate renewed.
+func (s *Supervisor) awaitIdentity(ctx context.Context) error {
+	d := &s.Template
+	p, end := beginPhase(ctx)
+	defer end()
+	waitingFor := func(what string) func(error) {
+		return func(why error) {
+			reason := what + ": " + why.Error()
+			s.observer().Waiting(p, reason)
+			d.warn("waiting for %s", reason)
+		}
+	}
+	if s.HasParent {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, JoinTimeout)
+		defer cancel()
+	} else if err := AwaitClock(ctx, d.Config, waitingFor("the clock")); err != nil {
+		return err
+	}
+	_, err := Join(ctx, d.Config, d.Log, waitingFor("a certificate"))
+	return err
+}
+
+// supervise waits until a started node should stop, and stops it.
+func (s *Supervisor) supervise(ctx context.Context, d *Daemon) error {
+	p, end := beginPhase(ctx)
+	defer end()
+	s.observer().Started(p, d)
+	err := d.Wait(ctx)
+	if s.restarts(err) {
+		d.note("restarting: %v", err)
+	}
+	s.observer().Stopping(s.restarts(err))
+	d.Stop()
+	if d.Cluster != nil && errors.Is(d.Cluster.Err(), cluster.ErrSuperseded) {
+		return cluster.ErrSuperseded
+	}
+	return err
+}
+
+// restarts reports whether another node is started after this error.
+func (s *Supervisor) restarts(err error) bool {
+	return !s.HasParent && (errors.Is(err, ErrNewKey) || errors.Is(err, ErrExpired))
+}
+
+// TakeFreePort replaces the default address of a configuration, because it is in use.
+func TakeFreePort(conf *cluster.Config, note func(format string, args ...any)) {
+	note("%s is in use, so the node listens on a free port; the key local_host sets one", conf.ListenAddr)
+	conf.ListenAddr = "0.0.0.0:0"
+}
