@@ -15,7 +15,7 @@
 //
 //	server.go     the Server: its fields, Start and Close
 //	dial.go       Server.Dial; callers that want the same node share one dial
-//	accept.go     inbound connections, limited in number and per address
+//	accept.go     inbound connections, limited in number; throttle.go limits them per address
 //	admit.go      dialled and accepted connections: hello, limits, duplicate connections
 //	relay.go      a second transport for nodes without a direct way, and the change between both
 //	peer.go       a connected Peer, its leases and its end

@@ -1,0 +1,131 @@
+package p2p
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"kith/internal/evict"
+	"kith/node"
+)
+
+const (
+	// inboundInterval is how often an address may connect in an open network, except loopback and
+	// private addresses, which many nodes may share.
+	inboundInterval = 30 * time.Second
+	// shortInterval replaces the rest of inboundInterval after a handshake was cancelled for
+	// another.
+	shortInterval = 5 * time.Second
+	// In a cluster, maxFailures failed handshakes within failureSpan block an address for
+	// failureSpan.
+	maxFailures = 10
+	failureSpan = 10 * time.Second
+	// maxRejections is how many handshakes of one rejected node within failureSpan do not count for its
+	// address. A revoked node of an earlier version, which does not back off, tries about 8 times.
+	maxRejections = 100
+	// maxThrottled limits the remembered addresses, and the rejected nodes. Beyond it, evict.MakeRoom forgets some.
+	maxThrottled = 4096
+)
+
+// A throttle remembers addresses that connect or fail too often. Callers pass the current time.
+type throttle struct {
+	byNetwork bool // count an IPv6 /64 as one address: in an open network one host has all of it
+	addrs     map[netip.Addr]visits
+	rejected  map[node.ID]visits
+	log       repeats
+}
+
+type visits struct {
+	failures int
+	since    time.Time // the first of these failures
+	blocked  time.Time // until then
+	reason   error
+}
+
+var (
+	errTooOften        = fmt.Errorf("%w: one connection in %v", ErrThrottled, inboundInterval)
+	errTooManyFailures = fmt.Errorf("%w: %d handshakes failed in %v", ErrThrottled, maxFailures, failureSpan)
+)
+
+// key returns the address under which a is counted.
+func (t *throttle) key(a netip.Addr) netip.Addr {
+	a = a.Unmap()
+	if t.byNetwork && a.Is6() && !isLocal(a) {
+		p, _ := a.Prefix(64) // fails only for lengths above 128
+		return p.Addr()
+	}
+	return a
+}
+
+// isLocal reports whether many nodes may share the address a, or its network.
+func isLocal(a netip.Addr) bool {
+	return a.IsLoopback() || a.IsPrivate() || a.IsLinkLocalUnicast()
+}
+
+func (t *throttle) check(a netip.Addr, now time.Time) error {
+	if v := t.addrs[t.key(a)]; now.Before(v.blocked) {
+		return v.reason
+	}
+	return nil
+}
+
+// block blocks a for inboundInterval, unless it is local.
+func (t *throttle) block(a netip.Addr, now time.Time) {
+	if isLocal(a.Unmap()) {
+		return
+	}
+	t.set(t.key(a), visits{blocked: now.Add(inboundInterval), reason: errTooOften}, now)
+}
+
+func (t *throttle) shorten(key netip.Addr, now time.Time) {
+	v, ok := t.addrs[key]
+	if soon := now.Add(shortInterval); ok && v.blocked.After(soon) {
+		v.blocked = soon
+		t.addrs[key] = v
+	}
+}
+
+func (t *throttle) failed(a netip.Addr, now time.Time) {
+	a = t.key(a)
+	v := t.addrs[a]
+	if now.Sub(v.since) > failureSpan {
+		v = visits{since: now}
+	}
+	if v.failures++; v.failures >= maxFailures {
+		v.blocked, v.reason = now.Add(failureSpan), errTooManyFailures
+	}
+	t.set(a, v, now)
+}
+
+// tolerates counts a failed handshake of a known node, and reports whether it is within maxRejections.
+func (t *throttle) tolerates(id node.ID, now time.Time) bool {
+	over := func(_ node.ID, v visits) bool { return now.Sub(v.since) > failureSpan }
+	if t.rejected == nil {
+		t.rejected = make(map[node.ID]visits)
+	}
+	v, ok := t.rejected[id]
+	if !ok {
+		evict.MakeRoom(t.rejected, maxThrottled, over)
+	}
+	if over(id, v) {
+		v = visits{since: now}
+	}
+	v.failures++
+	t.rejected[id] = v
+	return v.failures <= maxRejections
+}
+
+func (t *throttle) set(key netip.Addr, v visits, now time.Time) {
+	if !key.IsValid() { // a relayed connection
+		return
+	}
+	if t.addrs == nil {
+		t.addrs = make(map[netip.Addr]visits)
+	}
+	if _, ok := t.addrs[key]; !ok {
+		evict.MakeRoom(t.addrs, maxThrottled, func(_ netip.Addr, v visits) bool {
+			return now.After(v.blocked) && now.Sub(v.since) > failureSpan
+		})
+	}
+	t.addrs[key] = v
+}
