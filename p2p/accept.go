@@ -144,7 +144,7 @@ func (c *core) reserve(addr netip.Addr, relayed bool) (*handshake, error) {
 		return nil, fmt.Errorf("%w: MaxPendingPeers is %d", ErrPendingLimit, c.cfg.MaxPendingPeers)
 	}
 	if c.cfg.Policy == Fill {
-		c.throttle.block(addr, now)
+		c.throttle.connected(addr, now)
 	}
 	h.ctx, h.stop = context.WithTimeout(c.ctx, c.cfg.HandshakeTimeout)
 	c.pending[h] = true

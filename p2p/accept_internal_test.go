@@ -69,14 +69,20 @@ func TestEvictPending(t *testing.T) {
 	}
 }
 
+func useBurst(th *throttle, a netip.Addr, now time.Time) {
+	for range inboundBurst {
+		th.connected(a, now)
+	}
+}
+
 func TestThrottle(t *testing.T) {
 	var th throttle
 	now := time.Unix(1e9, 0)
 	public, private := netip.MustParseAddr("203.0.113.7"), netip.MustParseAddr("::ffff:10.0.0.7")
-	th.block(public, now)
-	th.block(private, now)
+	useBurst(&th, public, now)
+	useBurst(&th, private, now)
 	err := th.check(public, now.Add(inboundInterval-1))
-	if want := "address throttled: one connection in 30s"; !errors.Is(err, ErrThrottled) || err.Error() != want {
+	if want := "address throttled: one connection in 30s after the first 8"; !errors.Is(err, ErrThrottled) || err.Error() != want {
 		t.Errorf("check of a public address = %v, want %q", err, want)
 	}
 	if err := th.check(public, now.Add(inboundInterval)); err != nil {
@@ -85,7 +91,7 @@ func TestThrottle(t *testing.T) {
 	if err := th.check(private, now); err != nil {
 		t.Errorf("check of a private address = %v, want nil", err)
 	}
-	th.block(public, now)
+	useBurst(&th, public, now)
 	th.shorten(public, now)
 	if before, after := th.check(public, now.Add(shortInterval-1)), th.check(public, now.Add(shortInterval)); before == nil || after != nil {
 		t.Errorf("after shorten: check = %v just before shortInterval, %v then; want an error, nil", before, after)
@@ -127,7 +133,7 @@ func TestThrottle_IPv6Network(t *testing.T) {
 		{false, "2001:db8:0:1::1", "2001:db8:0:1::2", false},
 	} {
 		th := throttle{byNetwork: tt.byNetwork}
-		th.block(netip.MustParseAddr(tt.a), now)
+		useBurst(&th, netip.MustParseAddr(tt.a), now)
 		if err := th.check(netip.MustParseAddr(tt.b), now); (err != nil) != tt.blocked {
 			t.Errorf("byNetwork %v, after %s: check(%s) = %v, want blocked: %v", tt.byNetwork, tt.a, tt.b, err, tt.blocked)
 		}

@@ -181,15 +181,22 @@ func TestAccept_Flood(t *testing.T) {
 	}
 }
 
-func TestAccept_OneConnectionPerAddressInOpenNetworks(t *testing.T) {
+func TestAccept_BurstPerAddressInOpenNetworks(t *testing.T) {
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 		b := server(t, nw, "b", func(s *p2p.Server) { s.Policy = p2p.Fill })
-		const far = "203.0.113.7"
-		for range 3 {
-			connectOnly(t, nw, far, "b")
-		}
-		if st := b.Stats(); st.Accepted != 3 || st.Throttled != 2 {
-			t.Errorf("Accepted = %d, Throttled = %d; want 3, 2", st.Accepted, st.Throttled)
+		const far, attempts = "203.0.113.7", 10
+		for _, step := range []struct {
+			pause time.Duration
+			want  uint64
+		}{{0, 8}, {20 * time.Second, 0}, {10 * time.Second, 1}, {time.Minute, 2}, {time.Hour, 8}} {
+			time.Sleep(step.pause)
+			before := b.Stats().Throttled
+			for range attempts {
+				connectOnly(t, nw, far, "b")
+			}
+			if got := attempts - (b.Stats().Throttled - before); got != step.want {
+				t.Errorf("after a pause of %v, %d connections were accepted, want %d", step.pause, got, step.want)
+			}
 		}
 		time.Sleep(30 * time.Second)
 		if _, err := server(t, nw, far, nil).Dial(t.Context(), at(nw, "b")); err != nil {

@@ -205,7 +205,7 @@ const (
 	// one in a row delays the next request by sourcePause, up to maxSourceFailures times.
 	sourcePause       = time.Millisecond
 	maxSourceFailures = 100
-	// bootInterval is the pause between dials of a boot node, because nodes of open networks accept
+	// bootInterval is the pause between dials of a boot node, because go-ethereum accepts only
 	// one connection from an address in half a minute. A churned peer is backed off for as long.
 	bootInterval = 35 * time.Second
 	// longSession is how long a session with a found node must have lasted for its loss not to

@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// inboundInterval is how often an address may connect in an open network, except loopback and
-	// private addresses, which many nodes may share.
+	// In an open network an address may connect inboundBurst times at once, and regains one connection
+	// per inboundInterval. Without the burst, the fifth node behind a router waits two minutes. With it,
+	// one address gets a sixth of DefaultMaxPeers at once. Loopback and private addresses have no limit.
+	inboundBurst    = 8
 	inboundInterval = 30 * time.Second
 	// shortInterval replaces the rest of inboundInterval after a handshake was cancelled for
 	// another.
@@ -43,7 +45,7 @@ type visits struct {
 }
 
 var (
-	errTooOften        = fmt.Errorf("%w: one connection in %v", ErrThrottled, inboundInterval)
+	errTooOften        = fmt.Errorf("%w: one connection in %v after the first %d", ErrThrottled, inboundInterval, inboundBurst)
 	errTooManyFailures = fmt.Errorf("%w: %d handshakes failed in %v", ErrThrottled, maxFailures, failureSpan)
 )
 
@@ -69,12 +71,18 @@ func (t *throttle) check(a netip.Addr, now time.Time) error {
 	return nil
 }
 
-// block blocks a for inboundInterval, unless it is local.
-func (t *throttle) block(a netip.Addr, now time.Time) {
+// connected counts a connection from a, unless a is local. Each one moves the end of the block forward by
+// inboundInterval, from so far in the past that only the last one of a burst moves it beyond now.
+func (t *throttle) connected(a netip.Addr, now time.Time) {
 	if isLocal(a.Unmap()) {
 		return
 	}
-	t.set(t.key(a), visits{blocked: now.Add(inboundInterval), reason: errTooOften}, now)
+	key := t.key(a)
+	blocked := now.Add(-(inboundBurst - 1) * inboundInterval)
+	if last := t.addrs[key].blocked; last.After(blocked) {
+		blocked = last
+	}
+	t.set(key, visits{blocked: blocked.Add(inboundInterval), reason: errTooOften}, now)
 }
 
 func (t *throttle) shorten(key netip.Addr, now time.Time) {
@@ -91,7 +99,8 @@ func (t *throttle) failed(a netip.Addr, now time.Time) {
 	if now.Sub(v.since) > failureSpan {
 		v = visits{since: now}
 	}
-	if v.failures++; v.failures >= maxFailures {
+	v.failures++
+	if v.failures >= maxFailures {
 		v.blocked, v.reason = now.Add(failureSpan), errTooManyFailures
 	}
 	t.set(a, v, now)
