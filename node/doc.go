@@ -9,7 +9,6 @@
 //	node.go      a Node: an ID with the addresses to dial
 //	text.go      parses and prints nodes
 //	host.go      checks and corrects host names and ports
-//	punycode.go  host names that are not ASCII
 //	record.go    the signed Record (ENR) of a node in an open network
 //	address.go   compares how widely addresses can be reached
 //	local.go     the Local node, and the choice of the addresses that it advertises

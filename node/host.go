@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/net/idna"
 )
 
 // CheckHost returns an error unless hostport is a "host:port" that can be dialled, with a port from
@@ -150,16 +152,39 @@ func typed(r rune) rune {
 
 // cleanHost returns an IP address in its canonical form and a name in lower case and in ASCII.
 func cleanHost(host string) (string, error) {
-	if a, err := netip.ParseAddr(strings.TrimSuffix(host, ".")); err == nil {
-		if a = a.Unmap(); !strings.ContainsFunc(a.Zone(), invalidInHost) {
-			return a.String(), nil
-		}
-	} else if name, ok := asciiName(host); !ok {
-		return "", fmt.Errorf("%.60q must be written in ASCII, in the form that begins with xn--", host)
-	} else if isName(name) {
+	if a, err := netip.ParseAddr(strings.TrimSuffix(host, ".")); err == nil && !strings.ContainsFunc(a.Zone(), invalidInHost) {
+		return a.Unmap().String(), nil
+	}
+	if name, ok := asciiName(host); ok && isName(name) {
 		return name, nil
 	}
 	return "", fmt.Errorf("%.60q is neither an IP address nor a name", host)
+}
+
+// international converts names as browsers do (UTS 46). It leaves hyphens and underscores to isName.
+var international = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false), idna.CheckHyphens(false))
+
+// maxUnicodeName limits a name before its conversion, which takes quadratic time.
+const maxUnicodeName = 1024
+
+// asciiName returns a host name in lower case, in the form in which DNS stores it. Labels in ASCII are not
+// subject to the rules of IDNA, which local names often break.
+func asciiName(host string) (name string, ok bool) {
+	if len(host) > maxUnicodeName || !utf8.ValidString(host) {
+		return "", false
+	}
+	labels := strings.Split(host, ".")
+	for i, label := range labels {
+		if !strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII }) {
+			continue
+		}
+		ascii, err := international.ToASCII(label)
+		if err != nil {
+			return "", false
+		}
+		labels[i] = ascii
+	}
+	return strings.ToLower(strings.Join(labels, ".")), true
 }
 
 // isName reports whether host can be the name of a machine. A dot at the end is allowed. The last

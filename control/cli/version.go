@@ -62,6 +62,7 @@ var licenses = map[string]string{
 	"golang.org/x/sync":                   "BSD-3-Clause",
 	"golang.org/x/sys":                    "BSD-3-Clause",
 	"golang.org/x/term":                   "BSD-3-Clause",
+	"golang.org/x/text":                   "BSD-3-Clause",
 	"google.golang.org/protobuf":          "BSD-3-Clause",
 	"modernc.org/libc":                    "BSD-3-Clause AND MIT",
 	"modernc.org/libquickjs":              "BSD-3-Clause AND MIT",

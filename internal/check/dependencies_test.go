@@ -52,6 +52,8 @@ var modulesOfP2P = map[string]string{
 	"github.com/golang/snappy":         "RLPx compresses its messages",
 	"github.com/mr-tron/base58":        "the text form of IDs",
 	"gitlab.com/yawning/secp256k1-voi": "the keys of open networks",
+	"golang.org/x/net":                 "host names that are not ASCII (IDNA)",
+	"golang.org/x/text":                "the Unicode tables of IDNA",
 }
 
 func TestDependencies_OpenNetwork(t *testing.T) {
