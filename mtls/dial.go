@@ -97,7 +97,7 @@ type dialler struct {
 	t     *Transport
 	cfg   *config
 	peer  expectedPeer
-	turn  semaphore // see spare.go
+	turn  semaphore // see hedge.go
 	punch bool      // see Punch
 }
 

@@ -17,7 +17,7 @@
 // While messages arrive one at a time, single.go lets handlers, callers and readers of connections use the
 // session without switching goroutines.
 //
-// Messages that are large or have to wait also pass flow.go, which shares the session among the
+// Messages that are large or have to wait also pass sendqueue.go, which shares the session among the
 // streams and limits each, pace.go, which keeps queues short for small messages, and assembly.go,
 // which joins fragments. A slow handler or a large message therefore delays only its own callers, on
 // every transport. One-way and unreliable messages use oneway.go and unreliable.go instead of
@@ -37,11 +37,11 @@
 //
 // Connections have these files:
 //
-//	dial.go, listen.go  open and accept them
-//	conn.go             the application's side and the states; receipt.go has Wait
-//	leg.go              the part that belongs to one session
-//	bytequeue.go        buffers their data
-//	confirm.go          keeps sent bytes until the peer confirms them, with [Mux.ResumeTimeout]
-//	resume.go           continues a connection on another session; resumeframe.go has the formats
-//	resumer.go          finds connections by their tokens, and sessions for those that wait
+//	conn_dial.go, conn_listen.go  open and accept them
+//	conn.go             the application's side and the states; conn_receipt.go has Wait
+//	conn_stream.go              the part that belongs to one session
+//	conn_bytequeue.go        buffers their data
+//	conn_confirm.go          keeps sent bytes until the peer confirms them, with [Mux.ResumeTimeout]
+//	conn_resume.go           continues a connection on another session; conn_resumeframe.go has the formats
+//	conn_resumer.go          finds connections by their tokens, and sessions for those that wait
 package port

@@ -21,7 +21,7 @@ const (
 	// has promisesClose and the timeout for resuming, see timeoutShift.
 	kindOpened kind = 1
 	// kindClose, acceptor: stream 4, error code 1, detail 8. Body: text. The stream is rejected or
-	// closed. When a connection is closed, the detail is a receipt, see receipt.go.
+	// closed. When a connection is closed, the detail is a receipt, see conn_receipt.go.
 	kindClose kind = 2
 	// kindLeave, opener: stream 4. It is the last frame of the stream.
 	kindLeave kind = 3

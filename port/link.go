@@ -335,7 +335,7 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 			return r.receive(l, f)
 		}
 		l.sendUnknown(f)
-	case kindPing: // measures the round trip in flow.go
+	case kindPing: // measures the round trip
 		l.sendControl(&frame{kind: kindPong, id: f.id})
 	case kindPong:
 		l.onPong(f)

@@ -15,7 +15,7 @@
 //	conn.go     the ends of a circuit
 //	leg.go      the part of a circuit on one session, at its ends and at the relay alike
 //	link.go     a session: receives messages, and decides what is sent next
-//	turns.go    nodes and their circuits take turns
+//	roundrobin.go    nodes and their circuits take turns
 //	queue.go    the bytes that wait to be sent or read
 //	frame.go    the messages; docs/WIRE.md follows a circuit
 //	errors.go   why a circuit is rejected or closed
@@ -27,7 +27,7 @@
 //
 //	window.go   what a peer may send on a circuit, and so the memory that it can occupy here. All
 //	            windows share a budget
-//	flight.go   what is on its way to a peer on all circuits together, so that the link does not
+//	inflight.go   what is on its way to a peer on all circuits together, so that the link does not
 //	            delay this node's own messages
 //	meter.go    measures what a link carries, for both
 //

@@ -62,8 +62,8 @@
 //	log.go           logs, cursors, Buffer and Budget
 //	session.go       the reader and the writer of a session; signatures and Validate
 //	link.go          the state of a session; patterns
-//	outlet.go        the sending side of a stream
-//	inlet.go         the receiving side: start, gaps and credit
+//	sendstream.go        the sending side of a stream
+//	recvstream.go         the receiving side: start, gaps and credit
 //	flush.go         acknowledgements
 //	members.go       clusters: which members to dial, and failed publishers
 //	route.go         open networks: announcements and the choice of sources

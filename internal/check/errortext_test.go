@@ -16,7 +16,7 @@ var textIsAllThereIs = map[string]string{
 	"control/internal/files/wire.go Is":  onTheWire,
 	"gossip/joinerror.go rejectionCause": onTheWire,
 	"p2p/errors.go Error":                onTheWire,
-	"port/listen.go refuse":              onTheWire,
+	"port/conn_listen.go refuse":         onTheWire,
 
 	"cluster/internal/config/problem.go cause": "parsers of the standard library quote a value that may be secret",
 	"mtls/tls.go decodeAlert":                  "crypto/tls does not export the type of a received alert",
