@@ -314,14 +314,14 @@ func (c *channel) Attach(deliver func([]p2p.Msg), fill func(put func(code uint64
 func (c *channel) receive(h header, payload []byte) error {
 	if h.kind != kindMore {
 		if uint64(h.code) >= c.length {
-			return breach("message code %d on %v, which has %d codes", h.code, c.proto, c.length)
+			return protocolError("message code %d on %v, which has %d codes", h.code, c.proto, c.length)
 		}
 		total := len(payload)
 		if h.kind == kindFirst {
 			total = int(binary.BigEndian.Uint32(payload))
 		}
 		if total > c.maxMessage {
-			return breach("message of %d bytes on %v, at most %d", total, c.proto, c.maxMessage)
+			return protocolError("message of %d bytes on %v, at most %d", total, c.proto, c.maxMessage)
 		}
 	}
 	if c.deliver.Load() != nil {
@@ -333,7 +333,7 @@ func (c *channel) receive(h header, payload []byte) error {
 // receiveDirect rejects long messages, because no window would limit their memory.
 func (c *channel) receiveDirect(h header, payload []byte) error {
 	if h.kind != kindMessage || c.partial != nil || c.skip > 0 {
-		return breach("long message on %v, which accepts only messages of one frame", c.proto)
+		return protocolError("long message on %v, which accepts only messages of one frame", c.proto)
 	}
 	if len(c.batch) == 0 {
 		c.s.reader.batched = append(c.s.reader.batched, c)
@@ -361,7 +361,7 @@ func (c *channel) receiveQueued(h header, payload []byte) error {
 	}
 	if c.allowed -= cost; c.allowed < 0 {
 		c.mu.Unlock()
-		return breach("more sent on %v than its window allows", c.proto)
+		return protocolError("more sent on %v than its window allows", c.proto)
 	}
 	err := c.enqueueLocked(h, payload, cost)
 	grant := c.takeGrantLocked()
@@ -412,7 +412,7 @@ func (c *channel) assembleLocked(h header, payload []byte) (*partialMsg, error) 
 			return nil, c.interleaved()
 		}
 		if total <= len(payload) {
-			return nil, breach("long message of %d bytes on %v begins with %d bytes", total, c.proto, len(payload))
+			return nil, protocolError("long message of %d bytes on %v begins with %d bytes", total, c.proto, len(payload))
 		}
 		if total > c.s.cfg.maxMessage {
 			c.skip = total - len(payload)
@@ -422,15 +422,15 @@ func (c *channel) assembleLocked(h header, payload []byte) (*partialMsg, error) 
 		c.partial = &partialMsg{code: uint64(h.code), total: total}
 	} else if c.skip > 0 {
 		if c.skip -= len(payload); c.skip < 0 {
-			return nil, breach("message on %v is longer than announced", c.proto)
+			return nil, protocolError("message on %v is longer than announced", c.proto)
 		}
 		return nil, nil
 	} else if c.partial == nil {
-		return nil, breach("continuation on %v without a message", c.proto)
+		return nil, protocolError("continuation on %v without a message", c.proto)
 	}
 	p := c.partial
 	if len(p.data)+len(payload) > p.total {
-		return nil, breach("message on %v is longer than announced", c.proto)
+		return nil, protocolError("message on %v is longer than announced", c.proto)
 	}
 	p.grow(len(payload))
 	p.data = append(p.data, payload...)
@@ -442,7 +442,7 @@ func (c *channel) assembleLocked(h header, payload []byte) (*partialMsg, error) 
 }
 
 func (c *channel) interleaved() error {
-	return breach("new message on %v before the last one was complete", c.proto)
+	return protocolError("new message on %v before the last one was complete", c.proto)
 }
 
 // grow makes room for n more bytes, but at most doubles the capacity, except for small messages.

@@ -127,7 +127,7 @@ func (d *datagrams) askPeer() {
 // The session's reader calls handleAsk when the peer asks us to dial.
 func (d *datagrams) handleAsk() error {
 	if !d.s.dialled {
-		return breach("request for a datagram connection by the side that dialled")
+		return protocolError("request for a datagram connection by the side that dialled")
 	}
 	now := time.Now()
 	var refusal error
@@ -319,7 +319,7 @@ func (s *session) attachFrom(ctx context.Context, sock *socket, addr net.Addr) e
 		in := readBuffer{buf: make([]byte, headerSize+maxControl)}
 		h, payload, err := in.readFrame(stream)
 		if err == nil && h.kind != kindAttached {
-			err = breach("frame of kind %d, want attached", h.kind)
+			err = protocolError("frame of kind %d, want attached", h.kind)
 		}
 		s.setOutside(sock, parseAddr(payload))
 		return err

@@ -195,10 +195,10 @@ func (r *race) tcpFailed(err error) {
 }
 
 func (r *race) dialQUIC(ctx context.Context) (*session, error) {
-	var spare semaphore
+	var hedge semaphore
 	if !r.punch { // the packets of a punch must leave at once
-		spare = r.t.yield(ctx, r.cfg, r.turn)
-		defer spare.release()
+		hedge = r.t.yield(ctx, r.cfg, r.turn)
+		defer hedge.release()
 	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -206,7 +206,7 @@ func (r *race) dialQUIC(ctx context.Context) (*session, error) {
 	s, err := r.t.dialQUIC(ctx, r.cfg, r.addr, r.peer)
 	switch {
 	case err == nil:
-		if spare == nil { // otherwise TCP has had its time
+		if hedge == nil { // otherwise TCP has had its time
 			r.waitForTCP(ctx)
 		}
 		return s, nil

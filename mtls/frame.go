@@ -99,11 +99,11 @@ func (h header) check() error {
 	case kindHello, kindRefused, kindNone, kindEnd, kindSeen:
 	default:
 		if h.kind < kindEnd {
-			return breach("frame of unknown kind %d", h.kind)
+			return protocolError("frame of unknown kind %d", h.kind)
 		}
 	}
 	if h.length < low || h.length > high {
-		return breach("frame of kind %d with %d bytes, want %d to %d", h.kind, h.length, low, high)
+		return protocolError("frame of kind %d with %d bytes, want %d to %d", h.kind, h.length, low, high)
 	}
 	return nil
 }
@@ -121,9 +121,9 @@ func appendFrame(b []byte, k kind, payload ...[]byte) []byte {
 	return b
 }
 
-// breach returns the error for a peer that violates the protocol. The session sends it to the peer
+// protocolError returns the error for a peer that violates the protocol. The session sends it to the peer
 // and closes.
-func breach(format string, args ...any) error {
+func protocolError(format string, args ...any) error {
 	return &p2p.DisconnectError{Reason: p2p.DiscProtocolError, Text: fmt.Sprintf(format, args...)}
 }
 

@@ -9,12 +9,12 @@ import (
 
 // A dial tries further addresses, QUIC and relays when it takes long. But once TCP is connected, the likely
 // cause is a busy processor at either end, which more handshakes would slow down further. So the handshakes
-// with a node take turns. Only if one stalls, as on a path that loses large packets, a spare one runs
+// with a node take turns. Only if one stalls, as on a path that loses large packets, a hedged one runs
 // beside it.
 
-// maxSpares limits the spare handshakes of a Transport. With two, one frozen peer does not hold up the
+// maxHedges limits the hedged handshakes of a Transport. With two, one frozen peer does not hold up the
 // others.
-const maxSpares = 2
+const maxHedges = 2
 
 // A semaphore has an element for each handshake that is running.
 type semaphore chan struct{}
@@ -25,7 +25,7 @@ func (t *Transport) newTurn(id node.ID) (turn semaphore, done func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.turns == nil {
-		t.turns, t.spares = make(map[node.ID]semaphore), make(semaphore, maxSpares)
+		t.turns, t.hedges = make(map[node.ID]semaphore), make(semaphore, maxHedges)
 	}
 	t.turns[id] = turn
 	return turn, func() {
@@ -37,19 +37,19 @@ func (t *Transport) newTurn(id node.ID) (turn semaphore, done func()) {
 	}
 }
 
-// awaitTurn adds an element to turn or, after half of TCPWait, to t.spares, and returns which. It returns nil
+// awaitTurn adds an element to turn or, after half of TCPWait, to t.hedges, and returns which. It returns nil
 // if ctx is cancelled first.
 func (t *Transport) awaitTurn(ctx context.Context, cfg *config, turn semaphore) semaphore {
-	var spares semaphore
+	var hedges semaphore
 	stalled := time.After(cfg.tcpWait / 2)
 	for {
 		select {
 		case turn <- struct{}{}:
 			return turn
-		case spares <- struct{}{}:
-			return spares
+		case hedges <- struct{}{}:
+			return hedges
 		case <-stalled:
-			spares = t.spares
+			hedges = t.hedges
 		case <-ctx.Done():
 			return nil
 		}
@@ -58,15 +58,15 @@ func (t *Transport) awaitTurn(ctx context.Context, cfg *config, turn semaphore) 
 
 // yield is awaitTurn for a handshake over QUIC or through a relay. It does not keep the turn, because
 // nothing shows yet that the peer will answer there. The caller releases the result.
-func (t *Transport) yield(ctx context.Context, cfg *config, turn semaphore) (spare semaphore) {
+func (t *Transport) yield(ctx context.Context, cfg *config, turn semaphore) (hedge semaphore) {
 	if len(turn) == 0 {
 		return nil
 	}
-	if spare = t.awaitTurn(ctx, cfg, turn); spare == turn {
+	if hedge = t.awaitTurn(ctx, cfg, turn); hedge == turn {
 		turn.release()
 		return nil
 	}
-	return spare
+	return hedge
 }
 
 // release does nothing if s is nil.

@@ -37,7 +37,7 @@ func (n *busyNetwork) DialContext(context.Context, string, string) (net.Conn, er
 	return ours, nil
 }
 
-func TestSpare_HandshakesWithABusyNodeTakeTurns(t *testing.T) {
+func TestHedge_HandshakesWithABusyNodeTakeTurns(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name             string
@@ -48,7 +48,7 @@ func TestSpare_HandshakesWithABusyNodeTakeTurns(t *testing.T) {
 		{"different nodes", 4, 1, false, []time.Duration{0, 0, 0, 0}},
 		{"a second address", 1, 2, false, []time.Duration{0, 1250 * ms}},
 		{"a relay", 1, 1, true, []time.Duration{0, 1250 * ms}},
-		{"two spares for all", 3, 4, true, []time.Duration{0, 0, 0, 1250 * ms, 1250 * ms}},
+		{"two hedges for all", 3, 4, true, []time.Duration{0, 0, 0, 1250 * ms, 1250 * ms}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			network := &busyNetwork{start: time.Now()}
@@ -79,8 +79,8 @@ func TestSpare_HandshakesWithABusyNodeTakeTurns(t *testing.T) {
 			network.mu.Unlock()
 			dials.Wait()
 			network.readers.Wait()
-			if len(a.turns) > 0 || len(a.spares) > 0 {
-				t.Errorf("%s: %d turns and %d spares are left", tt.name, len(a.turns), len(a.spares))
+			if len(a.turns) > 0 || len(a.hedges) > 0 {
+				t.Errorf("%s: %d turns and %d hedges are left", tt.name, len(a.turns), len(a.hedges))
 			}
 		})
 	}

@@ -123,7 +123,7 @@ func (s *session) readHello() (*hello, error) {
 	case kindRefused:
 		return nil, &p2p.DisconnectError{Reason: p2p.DiscRefused, Text: clean(payload), Remote: true}
 	}
-	return nil, breach("frame of kind %d before hello", h.kind)
+	return nil, protocolError("frame of kind %d before hello", h.kind)
 }
 
 // The payload of a hello frame is
@@ -222,19 +222,19 @@ func parseAddr(b []byte) netip.AddrPort {
 
 func parseHello(b []byte) (*hello, error) {
 	if len(b) < len(helloMagic)+2 || string(b[:len(helloMagic)]) != helloMagic {
-		return nil, breach("hello does not begin with %q", helloMagic)
+		return nil, protocolError("hello does not begin with %q", helloMagic)
 	}
 	h := &hello{low: b[4], high: b[5]}
 	for b = b[6:]; len(b) > 0; {
 		if len(b) < 3 {
-			return nil, breach("hello ends within a field")
+			return nil, protocolError("hello ends within a field")
 		}
 		tag, n := b[0], int(binary.BigEndian.Uint16(b[1:]))
 		if b = b[3:]; len(b) < n {
-			return nil, breach("field %d of hello claims %d bytes, %d are left", tag, n, len(b))
+			return nil, protocolError("field %d of hello claims %d bytes, %d are left", tag, n, len(b))
 		}
 		if !h.set(tag, b[:n]) {
-			return nil, breach("field %d of hello has an invalid value of %d bytes", tag, n)
+			return nil, protocolError("field %d of hello has an invalid value of %d bytes", tag, n)
 		}
 		b = b[n:]
 	}

@@ -227,7 +227,7 @@ func (l *listener) readFirstFrame(conn *quic.Conn) (p2p.Pending, error) {
 		s.reader.in.r = 0 // Hello reads the frame again
 		return &quicPending{s}, nil
 	default:
-		err = breach("frame of kind %d before hello", h.kind)
+		err = protocolError("frame of kind %d before hello", h.kind)
 	}
 	conn.CloseWithError(closeRejected, truncate(rejectionText(err)))
 	s.fail(err)

@@ -90,7 +90,7 @@ func (s *session) parse() (err error) {
 		var c *channel // nil if the frame belongs to no channel
 		if h.kind >= kindMessage && h.kind <= kindCredit || h.kind == kindEnd {
 			if int(h.channel) >= len(s.channels) {
-				return breach("frame for protocol %d of %d", h.channel, len(s.channels))
+				return protocolError("frame for protocol %d of %d", h.channel, len(s.channels))
 			}
 			if c = s.channels[h.channel]; c.ended.Load() {
 				continue
@@ -123,7 +123,7 @@ func (s *session) parse() (err error) {
 		case kindSeen:
 			s.receiveSeen(payload)
 		case kindHello, kindRefused, kindAttach, kindAttached:
-			err = breach("frame of kind %d after hello", h.kind)
+			err = protocolError("frame of kind %d after hello", h.kind)
 		}
 	}
 	return err
@@ -166,7 +166,7 @@ func (b *readBuffer) readFrame(from io.Reader) (header, []byte, error) {
 		return h, nil, err
 	}
 	if h.length > maxControl {
-		return h, nil, breach("frame of kind %d before hello", h.kind)
+		return h, nil, protocolError("frame of kind %d before hello", h.kind)
 	}
 	if err := b.fill(from, headerSize+h.length); err != nil {
 		return h, nil, err

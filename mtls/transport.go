@@ -66,7 +66,7 @@ type Transport struct {
 	sockets  []*socket                // UDP ports that are in use
 	dialling map[netip.AddrPort]bool  // local addresses of our TCP handshakes that are in progress
 	turns    map[node.ID]semaphore    // of the dials in progress; see hedge.go
-	spares   semaphore                // set with the first turn, and never changed
+	hedges   semaphore                // set with the first turn, and never changed
 	logged   map[string]time.Time     // see mayLog
 	joins    joinListener             // nil until ServeJoins
 }

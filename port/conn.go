@@ -28,11 +28,11 @@ import (
 // is not used keeps its session open.
 type Conn struct {
 	mux    *Mux
-	opener bool                // this node has dialled
-	number uint16              // of the port
-	users  atomic.Int32        // the application and the peer; see release
-	svc    *service            // the port, if the peer has dialled
-	leg    atomic.Pointer[leg] // changed with mu held
+	opener bool                       // this node has dialled
+	number uint16                     // of the port
+	users  atomic.Int32               // the application and the peer; see release
+	svc    *service                   // the port, if the peer has dialled
+	stream atomic.Pointer[connStream] // changed with mu held
 
 	opened  *frame    // accepts a connection of ListenDeferred; nil for others
 	decided sync.Once // sends opened, or the rejection
@@ -184,12 +184,12 @@ func newConn(l *link, number uint16, opener bool) *Conn {
 	c := &Conn{mux: l.mux, number: number, opener: opener}
 	c.readable.L, c.writable.L = &c.mu, &c.mu
 	c.users.Store(2)
-	c.leg.Store(newLeg(c, l))
+	c.stream.Store(newConnStream(c, l))
 	return c
 }
 
 // link returns the link that the connection uses, or has used last.
-func (c *Conn) link() *link { return c.leg.Load().link }
+func (c *Conn) link() *link { return c.stream.Load().link }
 
 // LocalAddr returns an [Addr].
 func (c *Conn) LocalAddr() net.Addr { return c.addr(c.mux.Self, "", !c.opener) }
@@ -213,21 +213,21 @@ func (c *Conn) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	n, err := c.readLocked(b)
 	c.read += uint64(n)
-	g, owed := c.consumeLocked(n)
+	cs, owed := c.consumeLocked(n)
 	c.mu.Unlock()
-	g.returnCredit(owed)
+	cs.returnCredit(owed)
 	return n, c.opError("read", err)
 }
 
-// consumeLocked records that n bytes have been read, and returns how many to report to the window of g. A
-// connection that waits reports none, because the peer may not know its leg yet.
-func (c *Conn) consumeLocked(n int) (g *leg, owed int) {
-	g = c.leg.Load()
-	c.unowed += n - g.takeExcessLocked(n)
+// consumeLocked records that n bytes have been read, and returns how many to report to the window of cs. A
+// connection that waits reports none, because the peer may not know its stream yet.
+func (c *Conn) consumeLocked(n int) (cs *connStream, owed int) {
+	cs = c.stream.Load()
+	c.unowed += n - cs.takeExcessLocked(n)
 	if c.unowed >= reportRead && c.readErr == nil && c.state != connWaiting {
 		owed, c.unowed = c.unowed, 0
 	}
-	return g, owed
+	return cs, owed
 }
 
 func (c *Conn) readLocked(b []byte) (int, error) {
@@ -304,7 +304,7 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		n, err = c.writeAndKeep(b)
 		c.endWrite(0)
 	} else {
-		n, err = c.leg.Load().write(b, (*Conn).writeErrLocked)
+		n, err = c.stream.Load().write(b, (*Conn).writeErrLocked)
 		c.endWrite(n)
 	}
 	if c.svc != nil {
@@ -411,13 +411,13 @@ type ending struct {
 // sendEnding leaves the frame to resend if the connection has lost its session.
 func (c *Conn) sendEnding(e ending) {
 	c.mu.Lock()
-	g, later := c.leg.Load(), c.state == connWaiting || c.state == connResending
+	cs, later := c.stream.Load(), c.state == connWaiting || c.state == connResending
 	if c.resume != nil {
 		c.resume.endings = append(c.resume.endings, e)
 	}
 	c.mu.Unlock()
 	if !later {
-		g.sendEnding(e)
+		cs.sendEnding(e)
 	}
 }
 
@@ -484,11 +484,11 @@ func (c *Conn) release() {
 	if c.users.Add(-1) > 0 {
 		return
 	}
-	g := c.leg.Load()
-	g.release()
+	cs := c.stream.Load()
+	cs.release()
 	if !c.opener {
 		c.svc.conns.Add(-1)
-		c.mux.connEnded(g.link)
+		c.mux.connEnded(cs.link)
 	}
 }
 
@@ -507,7 +507,7 @@ func (c *Conn) finish(readErr, writeErr error) {
 	c.readable.Broadcast()
 	c.writable.Broadcast()
 	c.mu.Unlock()
-	c.leg.Load().forget()
+	c.stream.Load().forget()
 	c.release()
 }
 

@@ -25,13 +25,13 @@ const (
 // writeAndKeep is Write for a connection with resumption. It copies the bytes after it has sent them, so the
 // peer does not wait for the copy.
 func (c *Conn) writeAndKeep(b []byte) (n int, err error) {
-	for n < len(b) && (err == nil || err == errLegLost) {
-		var g *leg
+	for n < len(b) && (err == nil || err == errStreamLost) {
+		var cs *connStream
 		var room, sent int
-		if g, room, err = c.awaitRoom(len(b) - n); err != nil {
+		if cs, room, err = c.awaitRoom(len(b) - n); err != nil {
 			break
 		}
-		sent, err = g.write(b[n:n+room], (*Conn).writeErrLocked)
+		sent, err = cs.write(b[n:n+room], (*Conn).writeErrLocked)
 		if c.keep(b[n:n+sent], room) {
 			c.ask()
 		}
@@ -42,7 +42,7 @@ func (c *Conn) writeAndKeep(b []byte) (n int, err error) {
 
 // awaitRoom waits until the connection has a session and may keep more bytes. It reserves room for up to want
 // of them. If it succeeds, keep must be called.
-func (c *Conn) awaitRoom(want int) (g *leg, room int, err error) {
+func (c *Conn) awaitRoom(want int) (cs *connStream, room int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r := c.resume; ; {
@@ -55,7 +55,7 @@ func (c *Conn) awaitRoom(want int) (g *leg, room int, err error) {
 		}
 		if room = r.reserve(min(want, askEvery)); room > 0 {
 			r.sending = true
-			return c.leg.Load(), room, nil
+			return c.stream.Load(), room, nil
 		}
 		if r.asked == c.written {
 			c.writable.Wait()
@@ -118,32 +118,32 @@ func (c *Conn) askLate() {
 // answer to that is enough.
 func (c *Conn) ask() {
 	c.mu.Lock()
-	g, r := c.leg.Load(), c.resume
-	due := c.state == connOpen && r.asked < c.written && !g.lastSent.Load()
+	cs, r := c.stream.Load(), c.resume
+	due := c.state == connOpen && r.asked < c.written && !cs.lastSent.Load()
 	if due {
 		r.asked = c.written
 	}
 	c.mu.Unlock()
 	if due {
-		g.sendInOrder(resumeFrame{step: stepAsk, stream: g.id}.encode(c.opener))
+		cs.sendInOrder(resumeFrame{step: stepAsk, stream: cs.id}.encode(c.opener))
 	}
 }
 
-func (g *leg) onAsk() {
-	c := g.conn
+func (cs *connStream) onAsk() {
+	c := cs.conn
 	c.mu.Lock()
 	arrived := c.arrived
 	c.mu.Unlock()
-	g.link.sendControl(resumeFrame{step: stepConfirm, stream: g.id, arrived: arrived}.encode(c.opener))
+	cs.link.sendControl(resumeFrame{step: stepConfirm, stream: cs.id, arrived: arrived}.encode(c.opener))
 }
 
 // onConfirm drops the copy of bytes that have arrived. The peer may know of more than keep has recorded yet.
 // Unless the connection is open, resend may be using the copy.
-func (g *leg) onConfirm(arrived uint64) {
-	c := g.conn
+func (cs *connStream) onConfirm(arrived uint64) {
+	c := cs.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.leg.Load() == g && c.state == connOpen && c.resume != nil {
+	if c.stream.Load() == cs && c.state == connOpen && c.resume != nil {
 		c.dropCopyLocked(min(arrived, c.written))
 		c.writable.Broadcast()
 	}

@@ -64,16 +64,16 @@ type opening struct {
 
 func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer *offer) (*Conn, error) {
 	c := newConn(l, number, true)
-	g, o := c.leg.Load(), &opening{make(chan error, 1), offer}
+	cs, o := c.stream.Load(), &opening{make(chan error, 1), offer}
 	c.opening = o
-	if err := l.addDialled(g); err != nil {
-		g.release()
+	if err := l.addDialled(cs); err != nil {
+		cs.release()
 		return nil, err
 	}
 	if offer != nil {
 		defer l.mux.resumer().noteDial(c, offer.token)()
 	}
-	l.sendControl(&frame{kind: kindOpen, id: g.id, port: number, window: uint32(g.window.size), detail: generation, body: offer.encode()})
+	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.size), detail: generation, body: offer.encode()})
 	var err error
 	select {
 	case err = <-o.result:
@@ -104,7 +104,7 @@ func (c *Conn) answerLocked(err error) bool {
 	return true
 }
 
-func (l *link) addDialled(g *leg) error {
+func (l *link) addDialled(cs *connStream) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
@@ -113,8 +113,8 @@ func (l *link) addDialled(g *leg) error {
 	if len(l.dialled) >= maxConns {
 		return wireError(codeBusy, 0, tooManyDialled)
 	}
-	g.id = l.newStreamLocked()
-	l.dialled[g.id] = g
+	cs.id = l.newStreamLocked()
+	l.dialled[cs.id] = cs
 	return nil
 }
 
@@ -129,7 +129,7 @@ func (l *link) newStreamLocked() uint32 {
 }
 
 // findConn returns a connection that the peer or this side has opened, or nil.
-func (l *link) findConn(id uint32, opener bool) *leg {
+func (l *link) findConn(id uint32, opener bool) *connStream {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if opener {
@@ -138,13 +138,13 @@ func (l *link) findConn(id uint32, opener bool) *leg {
 	return l.accepted[id]
 }
 
-func (g *leg) onOpened(f *frame) {
-	c := g.conn
+func (cs *connStream) onOpened(f *frame) {
+	c := cs.conn
 	if f.mode != Stream { // a peer of an earlier version
 		c.answer(&ModeError{f.mode})
 		return
 	}
-	g.onCredit(f)
+	cs.onCredit(f)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.opening == nil || c.closed || c.state != connOpening {
@@ -158,19 +158,19 @@ func (g *leg) onOpened(f *frame) {
 	c.answerLocked(nil)
 }
 
-func (g *leg) onClose(f *frame) {
-	c := g.conn
+func (cs *connStream) onClose(f *frame) {
+	c := cs.conn
 	text := safetext.Line(string(f.body), maxErrorText)
 	err := wireError(f.code, f.detail, text)
 	refusal := err
 	if f.code == codeHandler {
 		refusal = &connError{syscall.ECONNREFUSED, err}
 	}
-	if c.answer(refusal) || c.leg.Load() != g {
+	if c.answer(refusal) || c.stream.Load() != cs {
 		return
 	}
-	if !g.lastSent.Load() {
-		g.link.sendControl(&frame{kind: kindLeave, id: g.id})
+	if !cs.lastSent.Load() {
+		cs.link.sendControl(&frame{kind: kindLeave, id: cs.id})
 	}
 	switch {
 	case f.code != codeClosed:
@@ -186,7 +186,7 @@ func (g *leg) onClose(f *frame) {
 }
 
 // conns returns all connections of the link.
-func (l *link) conns() []*leg {
+func (l *link) conns() []*connStream {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.AppendSeq(slices.Collect(maps.Values(l.dialled)), maps.Values(l.accepted))

@@ -38,7 +38,7 @@ func TestConn_CreditExceeded(t *testing.T) {
 		}
 		p.settle(t)
 		p.raw(t, frame{kind: kindBytes, id: 7, body: []byte{1}})
-		p.wantBreach(t, "a connection exceeds the credit")
+		p.wantProtocolError(t, "a connection exceeds the credit")
 	})
 }
 
@@ -48,7 +48,7 @@ func TestConn_OpenedTwice(t *testing.T) {
 		listen(t, far, 80)
 		p := newPair(t, new(Mux), far, 0, 0)
 		p.raw(t, frame{kind: kindOpen, id: 7, port: 80}, frame{kind: kindOpen, id: 7, port: 80})
-		p.wantBreach(t, "already open")
+		p.wantProtocolError(t, "already open")
 	})
 }
 
@@ -149,7 +149,7 @@ func TestConn_SmallWindow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := c.(*Conn).leg.Load().window.size; w != minConnWindow {
+	if w := c.(*Conn).stream.Load().window.size; w != minConnWindow {
 		t.Errorf("the window has %d bytes, want %d", w, minConnWindow)
 	}
 	for _, chunk := range []int{1, 700, 5000, 100_000} { // how much Read is asked for
@@ -396,7 +396,7 @@ func TestConn_WindowFollowsTheLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			exchange(t, near, pacedConn{far}, 32<<20, 32<<10)
-			if size := far.(*Conn).leg.Load().window.size; size < want[0] || size > want[1] {
+			if size := far.(*Conn).stream.Load().window.size; size < want[0] || size > want[1] {
 				t.Errorf("delay %v: the window has %d bytes, want %d to %d", delay, size, want[0], want[1])
 			}
 			near.Close()

@@ -205,24 +205,24 @@ func (ln *listener) onOpen(l *link, f *frame) {
 	c := newConn(l, svc.number, false)
 	c.svc = svc
 	svc.conns.Add(1)
-	g := c.leg.Load()
-	g.id, g.queue.credit = f.id, credit(f.window)
+	cs := c.stream.Load()
+	cs.id, cs.queue.credit = f.id, credit(f.window)
 	opened := &frame{
-		kind: kindOpened, id: f.id, mode: Stream, window: uint32(g.window.size), max: c.acceptResumption(f.body) << timeoutShift,
+		kind: kindOpened, id: f.id, mode: Stream, window: uint32(cs.window.size), max: c.acceptResumption(f.body) << timeoutShift,
 		detail: l.mux.Self.Generation, body: []byte(svc.name),
 	}
 	if ln.deferred {
 		opened.max |= promisesClose
 		c.opened = opened
 	}
-	if err := l.addAccepted(g); err != nil {
+	if err := l.addAccepted(cs); err != nil {
 		c.reset(err)
 		c.release()
 		return
 	}
 	why, text := ln.add(c, opened)
 	if why == 0 {
-		g.checkAccess() // SetAllow may have missed the new connection
+		cs.checkAccess() // SetAllow may have missed the new connection
 		return
 	}
 	if why == codeBusy {
@@ -232,11 +232,11 @@ func (ln *listener) onOpen(l *link, f *frame) {
 	c.release()
 }
 
-func (l *link) addAccepted(g *leg) error {
+func (l *link) addAccepted(cs *connStream) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		l.accepted[g.id] = g
+		l.accepted[cs.id] = cs
 	}
 	return l.err
 }
@@ -279,16 +279,16 @@ func (c *Conn) refuse(why code, text string) {
 
 // reject finishes an accepted connection without waiting for its bytes or for the peer's answer.
 func (c *Conn) reject(why code, text string) {
-	g := c.leg.Load()
-	g.link.sendClose(g.id, why, 0, text)
+	cs := c.stream.Load()
+	cs.link.sendClose(cs.id, why, 0, text)
 	c.finish(errPeerReset, errPeerClosed)
 }
 
 // onLeave answers the opener of a connection with resumption, which keeps its bytes until then.
-func (g *leg) onLeave() {
-	c := g.conn
+func (cs *connStream) onLeave() {
+	c := cs.conn
 	c.mu.Lock()
-	current, awaited := c.leg.Load() == g, c.resume != nil && !g.lastSent.Load()
+	current, awaited := c.stream.Load() == cs, c.resume != nil && !cs.lastSent.Load()
 	c.mu.Unlock()
 	switch {
 	case current && awaited:
@@ -299,8 +299,8 @@ func (g *leg) onLeave() {
 }
 
 // checkAccess resets an accepted connection if the peer is no longer admitted.
-func (g *leg) checkAccess() {
-	c, l := g.conn, g.link
+func (cs *connStream) checkAccess() {
+	c, l := cs.conn, cs.link
 	if c.opener || !l.refuses(c.svc) || c.finished() {
 		return
 	}

@@ -63,10 +63,10 @@ func (c *Conn) awaitCloseLocked(ctx context.Context) (interrupted bool) {
 		defer c.mu.Unlock()
 		c.writable.Broadcast()
 	})()
-	g, wasOpen := c.leg.Load(), c.state == connOpen
+	cs, wasOpen := c.stream.Load(), c.state == connOpen
 	for c.writeErr == nil && !c.closed {
 		if ctx.Err() != nil {
-			return !wasOpen || c.state != connOpen || c.leg.Load() != g
+			return !wasOpen || c.state != connOpen || c.stream.Load() != cs
 		}
 		c.writable.Wait()
 	}

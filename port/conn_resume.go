@@ -86,7 +86,7 @@ type resumption struct {
 	askTimer    *time.Timer
 	sending     bool   // Write has sent bytes that it has not copied yet
 	attempt     uint32 // of the latest resume frame
-	peerHas     uint64 // bytes that had arrived at the peer when the current leg began
+	peerHas     uint64 // bytes that had arrived at the peer when the current stream began
 
 	continued bool          // it has been resumed since the last loss
 	cause     error         // why the session was lost; nil unless the connection counts in Mux.waiting
@@ -127,7 +127,7 @@ func isFinal(err error) bool {
 		return err != nil
 	}
 	switch cause := s.cause.(type) {
-	case *breach:
+	case *protocolError:
 		return true
 	case *p2p.DisconnectError:
 		return cause.Reason == p2p.DiscQuitting || cause.Reason == p2p.DiscSuperseded || cause.Reason == p2p.DiscRefused
@@ -135,17 +135,17 @@ func isFinal(err error) bool {
 	return false
 }
 
-// interrupt makes the connection wait for another session, because that of g has closed for the cause, or has
+// interrupt makes the connection wait for another session, because that of cs has closed for the cause, or has
 // been replaced if the cause is nil. It returns false if the connection cannot be resumed.
-func (g *leg) interrupt(cause error) bool {
-	c := g.conn
+func (cs *connStream) interrupt(cause error) bool {
+	c := cs.conn
 	c.mu.Lock()
 	r := c.resume
-	if r == nil || c.state == connOpening || c.state == connFinished || c.leg.Load() != g {
+	if r == nil || c.state == connOpening || c.state == connFinished || c.stream.Load() != cs {
 		defer c.mu.Unlock()
-		return c.leg.Load() != g
+		return c.stream.Load() != cs
 	}
-	c.state, g.lost, r.continued = connWaiting, true, false
+	c.state, cs.lost, r.continued = connWaiting, true, false
 	c.countWaitingLocked(cause)
 	c.wakeRecoverAndUnlock()
 	return true
@@ -319,9 +319,9 @@ func (c *Conn) resumeOn(l *link) error {
 		l.sendControl(resumeFrame{step: stepRecall, token: r.token}.encode(false))
 		return nil
 	}
-	g := newLeg(c, l)
-	if err := l.addDialled(g); err != nil {
-		g.release()
+	cs := newConnStream(c, l)
+	if err := l.addDialled(cs); err != nil {
+		cs.release()
 		if errors.Is(err, ErrBusy) {
 			return err
 		}
@@ -330,30 +330,30 @@ func (c *Conn) resumeOn(l *link) error {
 	c.mu.Lock()
 	if c.state != connWaiting {
 		c.mu.Unlock()
-		g.release()
+		cs.release()
 		return nil
 	}
-	old := c.switchLegLocked(g)
+	old := c.switchStreamLocked(cs)
 	r.attempt++
-	f := resumeFrame{g.id, stepResume, r.token, c.arrived, g.firstCredit, r.attempt, c.number}
+	f := resumeFrame{cs.id, stepResume, r.token, c.arrived, cs.firstCredit, r.attempt, c.number}
 	c.mu.Unlock()
 	old.release()
 	l.sendControl(f.encode(true))
 	return nil
 }
 
-// switchLegLocked makes g the leg of the connection. The caller must release the old one.
+// switchStreamLocked makes cs the stream of the connection. The caller must release the old one.
 //
 // The peer keeps the credit that it had, so whatever it has to send again fits, even if this side does not read.
 // It gets more only as far as unread bytes leave room in the new window, or it could fill the memory by resuming.
-func (c *Conn) switchLegLocked(g *leg) (old *leg) {
-	old = c.leg.Swap(g)
+func (c *Conn) switchStreamLocked(cs *connStream) (old *connStream) {
+	old = c.stream.Swap(cs)
 	old.lost = true
 	unread := c.received.size + c.got
-	credit := max(int(old.window.remaining.Load()), g.window.size-unread, 0)
-	g.window.remaining.Store(int64(credit))
-	g.firstCredit, g.excess = uint32(credit), unread+credit-g.window.size
-	g.link.quota.windows.Add(-int64(g.excess))
+	credit := max(int(old.window.remaining.Load()), cs.window.size-unread, 0)
+	cs.window.remaining.Store(int64(credit))
+	cs.firstCredit, cs.excess = uint32(credit), unread+credit-cs.window.size
+	cs.link.quota.windows.Add(-int64(cs.excess))
 	c.unowed = 0
 	return old
 }
@@ -365,45 +365,45 @@ func (c *Conn) onResume(l *link, f *resumeFrame) {
 		c.finish(errPeerReset, errPeerClosed)
 		return
 	}
-	g := newLeg(c, l)
-	g.id, g.queue.credit = f.stream, credit(f.credit)
-	if l.addAccepted(g) != nil {
-		g.release()
+	cs := newConnStream(c, l)
+	cs.id, cs.queue.credit = f.stream, credit(f.credit)
+	if l.addAccepted(cs) != nil {
+		cs.release()
 		return
 	}
 	c.mu.Lock()
 	r, state := c.resume, c.state
 	if state == connFinished || state == connOpening || f.attempt <= r.attempt {
 		c.mu.Unlock()
-		g.release()
+		cs.release()
 		if state == connFinished {
 			l.sendUnknown(f.encode(true))
 		}
 		return
 	}
-	old := c.switchLegLocked(g)
+	old := c.switchStreamLocked(cs)
 	if r.attempt = f.attempt; state != connWaiting && !old.link.relayed {
 		c.mux.resumed.Add(1) // this side had not noticed the loss
 	}
 	c.continueAndUnlock(f.arrived)
 	old.release()
-	if err := l.endErr(); err != nil { // before g was the leg
-		g.sessionEnded(err)
+	if err := l.endErr(); err != nil { // before cs was the stream
+		cs.sessionEnded(err)
 	}
 }
 
 // onResumed continues a dialled connection.
-func (g *leg) onResumed(f *resumeFrame) {
-	c := g.conn
-	g.link.addCredit(&g.queue, f.credit)
+func (cs *connStream) onResumed(f *resumeFrame) {
+	c := cs.conn
+	cs.link.addCredit(&cs.queue, f.credit)
 	c.mu.Lock()
-	if c.leg.Load() != g || c.state != connWaiting || g.lost {
+	if c.stream.Load() != cs || c.state != connWaiting || cs.lost {
 		c.mu.Unlock()
 		return
 	}
 	c.continueAndUnlock(f.arrived)
-	if err := g.link.endErr(); err != nil { // before g was the leg
-		g.sessionEnded(err)
+	if err := cs.link.endErr(); err != nil { // before cs was the stream
+		cs.sessionEnded(err)
 	}
 }
 
@@ -415,21 +415,21 @@ func (c *Conn) continueAndUnlock(peerHas uint64) {
 	c.wakeRecoverAndUnlock()
 }
 
-// resend sends what the peer lacks on the new leg, and opens the connection. It returns nil also if the leg is
+// resend sends what the peer lacks on the new stream, and opens the connection. It returns nil also if the stream is
 // lost meanwhile.
 func (c *Conn) resend() error {
 	c.mu.Lock()
-	g, r := c.leg.Load(), c.resume
-	for r.sending && g.resendingLocked() {
+	cs, r := c.stream.Load(), c.resume
+	for r.sending && cs.resendingLocked() {
 		c.writable.Wait()
 	}
-	if !g.resendingLocked() {
+	if !cs.resendingLocked() {
 		c.mu.Unlock()
 		return nil
 	}
 	if from := c.confirmedLocked(); r.peerHas < from || r.peerHas > c.written {
 		defer c.mu.Unlock()
-		return &breach{fmt.Sprintf("the peer resumes at byte %d, want %d to %d", r.peerHas, from, c.written)}
+		return &protocolError{fmt.Sprintf("the peer resumes at byte %d, want %d to %d", r.peerHas, from, c.written)}
 	}
 	c.dropCopyLocked(r.peerHas)
 	r.asked = r.peerHas
@@ -437,26 +437,26 @@ func (c *Conn) resend() error {
 	_, owed := c.consumeLocked(0)
 	c.mu.Unlock()
 	if !c.opener { // not in the queue, which has no limit; bytes may overtake it
-		g.link.sendControl(resumeFrame{step: stepResumed, stream: g.id, arrived: arrived, credit: g.firstCredit}.encode(false))
+		cs.link.sendControl(resumeFrame{step: stepResumed, stream: cs.id, arrived: arrived, credit: cs.firstCredit}.encode(false))
 	}
-	g.returnCredit(owed)
+	cs.returnCredit(owed)
 	for i := range r.unconfirmed.buffers { // no other goroutine changes them in this state
-		if _, err := g.write(r.unconfirmed.piece(i), func(c *Conn) error { return c.writeErr }); err != nil {
+		if _, err := cs.write(r.unconfirmed.piece(i), func(c *Conn) error { return c.writeErr }); err != nil {
 			return nil
 		}
 	}
-	g.resendEndings()
+	cs.resendEndings()
 	return nil
 }
 
-func (g *leg) resendingLocked() bool { return g.conn.state == connResending && !g.lost }
+func (cs *connStream) resendingLocked() bool { return cs.conn.state == connResending && !cs.lost }
 
 // resendEndings also sends those that are added meanwhile.
-func (g *leg) resendEndings() {
-	c := g.conn
+func (cs *connStream) resendEndings() {
+	c := cs.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := 0; g.resendingLocked(); i++ {
+	for i := 0; cs.resendingLocked(); i++ {
 		if i == len(c.resume.endings) {
 			c.state = connOpen
 			c.writable.Broadcast()
@@ -464,7 +464,7 @@ func (g *leg) resendEndings() {
 		}
 		e := c.resume.endings[i]
 		c.mu.Unlock()
-		g.sendEnding(e)
+		cs.sendEnding(e)
 		c.mu.Lock()
 	}
 }

@@ -626,9 +626,9 @@ func TestResume_NothingPassesAFailedLink(t *testing.T) {
 		m := new(Mux)
 		ln := listen(t, m, 80)
 		p := newScriptedPeer(t, m, refA)
-		g := p.open(t, ln, 7, 0).leg.Load()
+		cs := p.open(t, ln, 7, 0).stream.Load()
 		p.hangUp() // but the session still carries frames
-		g.sendEnding(ending{kind: kindClose})
+		cs.sendEnding(ending{kind: kindClose})
 		if got := p.send(); len(got) > 0 {
 			t.Errorf("the peer receives %+v", got)
 		}

@@ -140,7 +140,7 @@ func (r *resumer) checkAccess() {
 	}
 	r.mu.Unlock()
 	for _, c := range conns {
-		c.leg.Load().checkAccess()
+		c.stream.Load().checkAccess()
 	}
 }
 
@@ -151,14 +151,14 @@ func (r *resumer) receive(l *link, raw *frame) error {
 	}
 	opener := raw.kind == kindReplyResume
 	if f.step >= stepResumed {
-		switch g := l.findConn(f.stream, opener); {
-		case g == nil:
+		switch cs := l.findConn(f.stream, opener); {
+		case cs == nil:
 		case f.step == stepResumed && opener:
-			g.onResumed(&f)
+			cs.onResumed(&f)
 		case f.step == stepAsk:
-			g.onAsk()
+			cs.onAsk()
 		case f.step == stepConfirm:
-			g.onConfirm(f.arrived)
+			cs.onConfirm(f.arrived)
 		}
 		return nil
 	}
@@ -168,7 +168,7 @@ func (r *resumer) receive(l *link, raw *frame) error {
 	c, resume := r.find(l.peer, connKey{f.token, opener}), f.step == stepResume && !opener
 	switch {
 	case resume && (l.serverStreams[f.stream] != nil || l.findConn(f.stream, false) != nil):
-		return &breach{"a stream with this id is already open"}
+		return &protocolError{"a stream with this id is already open"}
 	case resume && c != nil:
 		c.onResume(l, &f)
 	case resume && l.refusesNumber(f.port): // which is why this node has reset it

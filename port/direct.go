@@ -399,7 +399,7 @@ func (p *adapter) read(l *link) {
 	for {
 		m, err := p.rw.ReadMsg()
 		if err != nil {
-			l.reportBreach(err)
+			l.reportProtocolError(err)
 			return
 		}
 		batch[0] = m

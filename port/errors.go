@@ -147,10 +147,10 @@ func (e *sessionError) Error() string {
 func (e *sessionError) Unwrap() error        { return e.cause }
 func (e *sessionError) Is(target error) bool { return target == ErrClosed || target == net.ErrClosed }
 
-// A breach is a protocol violation, which closes the session.
-type breach struct{ what string }
+// A protocolError is a protocol violation, which closes the session.
+type protocolError struct{ what string }
 
-func (e *breach) Error() string { return "port: breach of protocol: " + e.what }
+func (e *protocolError) Error() string { return "port: breach of protocol: " + e.what }
 
 // A code identifies an error on the wire. Codes are only added, never changed.
 type code uint8

@@ -208,5 +208,5 @@ func (f *frame) parse(k kind, p []byte) error {
 }
 
 func (k kind) tooShort(size, want int) error {
-	return &breach{fmt.Sprintf("a frame of kind %d with %d bytes, want at least %d", k, size, want)}
+	return &protocolError{fmt.Sprintf("a frame of kind %d with %d bytes, want at least %d", k, size, want)}
 }

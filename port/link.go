@@ -44,8 +44,8 @@ type link struct {
 	queuedReplies   int       // replies in send queues
 	smallQueue      sendQueue // small requests and replies, which need no credit
 	clientStreams   map[uint32]*clientStream
-	dialled         map[uint32]*leg // by this side
-	accepted        map[uint32]*leg
+	dialled         map[uint32]*connStream // by this side
+	accepted        map[uint32]*connStream
 	lastWindow      *window // the window that last returned credit, and when
 	lastReturn      time.Time
 	lastSmall       time.Time // when smallArrived was last found set
@@ -54,15 +54,15 @@ type link struct {
 	nextStream      uint32
 	unsent          ring.Queue[outDatagram] // unreliable messages that wait for the session, at most maxUnsentDatagrams
 
-	breaches chan error // the first error for which the link has to close the session
-	done     chan struct{}
+	protocolErrors chan error // the first error for which the link has to close the session
+	done           chan struct{}
 
 	switches         atomic.Uint64 // how often data arrived for another window than the data before it
 	smallArrived     atomic.Bool   // a small message has arrived between the data of other windows
 	learnedWindow    atomic.Int32  // see initConnWindow
 	queuedReplyBytes atomic.Int64  // size of the replies in send queues; changed with mu held
 	heldBytes        atomic.Int64  // the part of the budget that this peer's messages use
-	carrier          carrier
+	datagramState    datagramState
 	own              bool                   // calls of this node to itself
 	caller           atomic.Pointer[string] // name in the certificate of the peer; see findCaller
 
@@ -105,11 +105,11 @@ func newLink(m *Mux, peer node.Ref, d p2p.Direct, g p2p.Datagrams) *link {
 		maxBody:         min(d.MaxPost(), maxFragment) - maxHead,
 		clientStreams:   make(map[uint32]*clientStream),
 		leaving:         make(map[uint32]chan struct{}),
-		dialled:         make(map[uint32]*leg),
-		accepted:        make(map[uint32]*leg),
+		dialled:         make(map[uint32]*connStream),
+		accepted:        make(map[uint32]*connStream),
 		serverStreams:   make(map[uint32]*serverStream),
 		partialRequests: make(map[uint32]*assembly),
-		breaches:        make(chan error, 1),
+		protocolErrors:  make(chan error, 1),
 		done:            make(chan struct{}),
 	}
 	l.lead, _ = d.(leadSession)
@@ -173,7 +173,7 @@ func (l *link) wait(peer *p2p.Peer, s session) (cause error) {
 			continue
 		case <-s.Done():
 			l.fail(closedError(s.Err()))
-		case cause = <-l.breaches:
+		case cause = <-l.protocolErrors:
 			l.fail(closedError(cause))
 		case <-l.mux.done:
 			l.fail(ErrClosed)
@@ -257,7 +257,7 @@ func (l *link) deliver(batch []p2p.Msg) {
 			continue // from a later version
 		}
 		if err := l.receive(kind(batch[i].Code), batch[i].Payload); err != nil {
-			l.reportBreach(err)
+			l.reportProtocolError(err)
 			break
 		}
 	}
@@ -380,7 +380,7 @@ func (l *link) sendControl(f *frame) {
 	over := l.err == nil && !l.queueControlLocked(f)
 	l.mu.Unlock()
 	if over {
-		l.reportBreach(&breach{"the peer does not read the answers to its frames"})
+		l.reportProtocolError(&protocolError{"the peer does not read the answers to its frames"})
 		return
 	}
 	l.direct.Wake()
@@ -436,10 +436,10 @@ func (l *link) fillControlLocked(put func(code uint64, head, body []byte) bool) 
 	return true
 }
 
-// reportBreach closes the session because of the peer's error. It never blocks.
-func (l *link) reportBreach(err error) {
+// reportProtocolError closes the session because of the peer's error. It never blocks.
+func (l *link) reportProtocolError(err error) {
 	select {
-	case l.breaches <- err:
+	case l.protocolErrors <- err:
 	default:
 	}
 }

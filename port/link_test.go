@@ -11,7 +11,7 @@ import (
 	"kith/p2p/p2ptest"
 )
 
-func TestLink_BreachEndsSession(t *testing.T) {
+func TestLink_ProtocolErrorEndsSession(t *testing.T) {
 	large := make([]byte, 10_000)
 	for name, test := range map[string]struct {
 		frames func(requests, sends uint32) []frame
@@ -71,7 +71,7 @@ func TestLink_BreachEndsSession(t *testing.T) {
 				} else {
 					p.raw(t, frames...)
 				}
-				p.wantBreach(t, test.want)
+				p.wantProtocolError(t, test.want)
 			})
 		})
 	}

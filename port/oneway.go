@@ -40,7 +40,7 @@ func (s *clientStream) send(ctx context.Context, data []byte) (sent bool, err er
 	return false, err
 }
 
-var errInterrupted = &breach{"a message begins before the last one is complete"}
+var errInterrupted = &protocolError{"a message begins before the last one is complete"}
 
 func (l *link) onSend(f *frame) error {
 	st, err := l.chargeSend(f.id, len(f.body)+overhead)
@@ -67,7 +67,7 @@ func (l *link) chargeSend(id uint32, cost int) (*serverStream, error) {
 	}
 	l.noteArrival(&st.window)
 	if !st.window.charge(cost) {
-		return nil, &breach{"a message exceeds the credit"}
+		return nil, &protocolError{"a message exceeds the credit"}
 	}
 	return st, nil
 }
@@ -101,7 +101,7 @@ func (l *link) onSendFirst(f *frame) error {
 		return errInterrupted
 	}
 	if total <= len(f.body) {
-		return &breach{"the first fragment contains the whole message"}
+		return &protocolError{"the first fragment contains the whole message"}
 	}
 	a := &assembly{total: total, keep: !st.svc.reuse}
 	st.partial, st.retained = a, min(total, st.initialWindow/4)
@@ -132,7 +132,7 @@ func (l *link) onSendMore(f *frame) error {
 		return err
 	}
 	if st.partial == nil {
-		return &breach{"a fragment of a message that has not begun"}
+		return &protocolError{"a fragment of a message that has not begun"}
 	}
 	return l.addSendFragment(st, f.body)
 }
@@ -143,7 +143,7 @@ func (l *link) addSendFragment(st *serverStream, p []byte) error {
 	a := st.partial
 	before := a.total - a.received - st.retained
 	if !a.add(p) {
-		return &breach{"a message is longer than announced"}
+		return &protocolError{"a message is longer than announced"}
 	}
 	if n := min(max(before, 0), len(p)); n > 0 {
 		l.returnOrWithhold(st, n)

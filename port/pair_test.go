@@ -172,9 +172,9 @@ func (p *pair) settle(t testing.TB) {
 	}
 }
 
-// wantBreach waits until far has closed the session because of a protocol violation. On virtual time, it fails at
+// wantProtocolError waits until far has closed the session because of a protocol violation. On virtual time, it fails at
 // once if far does not.
-func (p *pair) wantBreach(t testing.TB, text string) {
+func (p *pair) wantProtocolError(t testing.TB, text string) {
 	t.Helper()
 	select {
 	case <-p.b.done:

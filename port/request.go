@@ -486,7 +486,7 @@ func (l *link) chargeReply(f *frame) error {
 	}
 	l.noteArrival(&s.window)
 	if !s.window.charge(len(f.body)) {
-		return &breach{"a reply exceeds the credit"}
+		return &protocolError{"a reply exceeds the credit"}
 	}
 	l.returnCredit(&s.window, s.id, len(f.body))
 	return nil
@@ -501,7 +501,7 @@ func (l *link) onReplyFirst(f *frame) error {
 		return nil
 	}
 	if int64(f.total) > int64(l.mux.limits.maxMessage) {
-		return &breach{"a reply is longer than allowed"}
+		return &protocolError{"a reply is longer than allowed"}
 	}
 	c.partial = &assembly{id: f.id, total: int(f.total), keep: true}
 	if room := c.roomFor(int(f.total)); room != nil {
@@ -519,7 +519,7 @@ func (l *link) onReplyMore(f *frame) error {
 		return nil
 	}
 	if c.partial == nil || c.partial.id != f.id {
-		return &breach{"a fragment of a reply that has not begun"}
+		return &protocolError{"a fragment of a reply that has not begun"}
 	}
 	return l.addReplyFragment(c, f.body)
 }
@@ -528,7 +528,7 @@ func (l *link) addReplyFragment(c *clientCall, p []byte) error {
 	a := c.partial
 	a.discard = a.discard || c.state.Load() == clientAbandoned // the peer has been asked to cancel
 	if !a.add(p) {
-		return &breach{"a reply is longer than announced"}
+		return &protocolError{"a reply is longer than announced"}
 	}
 	if a.done() {
 		c.partial = nil

@@ -27,7 +27,7 @@ type outMessage struct {
 
 	allSent chan struct{} // receives a value when all is written; may be nil
 	call    *serverCall   // the call that it answers, or nil
-	conn    *leg          // the connection whose bytes it has, or nil
+	conn    *connStream   // the connection whose bytes it has, or nil
 }
 
 // A sendQueue contains the messages of one direction of a stream that wait for credit or for the

@@ -48,7 +48,7 @@ const tooManyReplies = "too many replies that the peer has not read"
 
 func (l *link) onOpen(f *frame) error {
 	if l.serverStreams[f.id] != nil || l.findConn(f.id, false) != nil {
-		return &breach{"a stream with this id is already open"}
+		return &protocolError{"a stream with this id is already open"}
 	}
 	m := l.mux
 	svc := m.service(f.port)
@@ -225,7 +225,7 @@ func (l *link) onRequest(f *frame) error {
 
 func (l *link) onRequestFirst(f *frame) error {
 	if int(f.total) <= len(f.body) {
-		return &breach{"the first fragment contains the whole request"}
+		return &protocolError{"the first fragment contains the whole request"}
 	}
 	c, err := l.acceptRequest(f, int(f.total))
 	if err != nil {
@@ -252,7 +252,7 @@ func (l *link) onRequestMore(f *frame) error {
 		return nil
 	}
 	if !a.add(f.body) {
-		return &breach{"a request is longer than announced"}
+		return &protocolError{"a request is longer than announced"}
 	}
 	if !a.done() {
 		return nil
@@ -277,7 +277,7 @@ func (l *link) onRequestMore(f *frame) error {
 func (l *link) acceptRequest(f *frame, total int) (*serverCall, error) {
 	slot := f.id & slotMask
 	if slot >= maxCalls {
-		return nil, &breach{"more than " + strconv.Itoa(maxCalls) + " requests in flight"}
+		return nil, &protocolError{"more than " + strconv.Itoa(maxCalls) + " requests in flight"}
 	}
 	cost := len(f.body)
 	if cost <= smallSize && total == cost {
@@ -289,7 +289,7 @@ func (l *link) acceptRequest(f *frame, total int) (*serverCall, error) {
 	}
 	entry := l.callSlot(slot)
 	if entry.Load() != nil {
-		return nil, &breach{"a request has the slot of another one in flight"}
+		return nil, &protocolError{"a request has the slot of another one in flight"}
 	}
 	if len(l.partialRequests) > 0 {
 		delete(l.partialRequests, slot)
@@ -311,7 +311,7 @@ func (l *link) chargeRequest(id uint32, cost int) (*serverStream, error) {
 	}
 	l.noteArrival(&st.window)
 	if !st.window.charge(cost) {
-		return nil, &breach{"a request exceeds the credit"}
+		return nil, &protocolError{"a request exceeds the credit"}
 	}
 	l.returnCredit(&st.window, id, cost)
 	return st, nil

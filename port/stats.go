@@ -248,7 +248,7 @@ func (m *Mux) Stats() Stats {
 		st.InFlight += l.clientCalls.inFlight()
 		if l.hasCarrier() {
 			st.Datagrams++
-		} else if l.carrier.failed() {
+		} else if l.datagramState.failed() {
 			st.NoDatagram++
 		}
 	}

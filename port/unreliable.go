@@ -99,8 +99,8 @@ func (l *link) fillDatagramsLocked(put func(code uint64, head, body []byte) bool
 	return true
 }
 
-// A carrier is the state of the attempts to send datagrams beside the session.
-type carrier struct {
+// A datagramState records the attempts to send datagrams beside the session.
+type datagramState struct {
 	mu    sync.Mutex
 	tried time.Time     // when the last attempt has begun, or finished
 	busy  chan struct{} // closed when the current attempt has finished; nil if there is none
@@ -113,7 +113,7 @@ func (l *link) ensureCarrier(ctx context.Context) {
 	if l.datagrams == nil || l.datagrams.HaveDatagrams() {
 		return
 	}
-	c := &l.carrier
+	c := &l.datagramState
 	c.mu.Lock()
 	start := c.busy == nil && (c.tried.IsZero() || time.Since(c.tried) > carrierRetry)
 	if start {
@@ -138,7 +138,7 @@ func (l *link) openCarrier() {
 	ctx, cancel := context.WithTimeout(l.ctx, carrierTimeout)
 	defer cancel()
 	err := l.datagrams.OpenDatagrams(ctx)
-	c := &l.carrier
+	c := &l.datagramState
 	c.mu.Lock()
 	first := c.err == nil
 	c.err, c.tried = err, time.Now()
@@ -153,7 +153,7 @@ func (l *link) openCarrier() {
 
 func (l *link) hasCarrier() bool { return l.datagrams != nil && l.datagrams.HaveDatagrams() }
 
-func (c *carrier) failed() bool {
+func (c *datagramState) failed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err != nil

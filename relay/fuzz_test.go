@@ -103,7 +103,7 @@ func checkMemory(t *testing.T, r *Relay) {
 			if g.out.size > max(g.next.in.size, minWindow) {
 				t.Fatalf("%d bytes wait, with a window of %d", g.out.size, g.next.in.size)
 			}
-			if g.link.opened < 0 || g.link.rejecting < 0 || g.link.flight.size < 0 {
+			if g.link.opened < 0 || g.link.rejecting < 0 || g.link.inFlight.size < 0 {
 				t.Fatalf("link %+v", g.link)
 			}
 		}

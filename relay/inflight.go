@@ -2,29 +2,29 @@ package relay
 
 import "time"
 
-// A flight limits the data that is on its way to a peer on all circuits together. More than the
+// An inFlight limits the data that is on its way to a peer on all circuits together. More than the
 // link carries would wait in the buffers of the operating system, where it delays this node's own
 // messages to the peer, and where nodes do not take turns: on a link with 1.25 MB/s and a round
 // trip of 40 ms, a request took 210 ms beside a circuit without this limit, and takes 130 ms with
 // it, beside 1 circuit or 20 (BenchmarkSlowLine).
-type flight struct {
+type inFlight struct {
 	size  int // bytes that the peer has not acknowledged
-	more  int // what the link carries in two round trips is allowed besides minFlight
+	more  int // what the link carries in two round trips is allowed besides minInFlight
 	full  bool
 	rate  meter
 	taken int // received from the peer, and not acknowledged yet
 }
 
 const (
-	// minFlight keeps a slow link busy while an acknowledgement arrives.
-	minFlight = 48 << 10
-	// ackEvery must be less than minFlight by a message.
+	// minInFlight keeps a slow link busy while an acknowledgement arrives.
+	minInFlight = 48 << 10
+	// ackEvery must be less than minInFlight by a message.
 	ackEvery = 16 << 10
 )
 
 // open reports whether there is room for a message.
-func (f *flight) open() bool {
-	if f.size < minFlight+f.more {
+func (f *inFlight) open() bool {
+	if f.size < minInFlight+f.more {
 		return true
 	}
 	f.full = true
@@ -32,7 +32,7 @@ func (f *flight) open() bool {
 }
 
 // acked records that n bytes have arrived at the peer. It returns false if so many were not sent.
-func (f *flight) acked(n int, now time.Time, rtt time.Duration) bool {
+func (f *inFlight) acked(n int, now time.Time, rtt time.Duration) bool {
 	if n > f.size {
 		return false
 	}

@@ -23,7 +23,7 @@ type leg struct {
 	circuit  *circuit // at the relay
 	open     bool     // the other node has accepted
 	gone     bool     // neither side sends anything more
-	waiting  bool     // in link.turns
+	waiting  bool     // in link.senders
 	controls bool     // in link.control
 
 	in window // for what the peer sends
@@ -59,7 +59,7 @@ func (g *leg) wake() {
 	}
 	if !g.waiting && g.hasData() {
 		g.waiting = true
-		l.turns.add(g)
+		l.senders.add(g)
 	}
 	l.wake()
 }
@@ -92,7 +92,7 @@ func (g *leg) sendData(put func(code uint64, head, body []byte) bool) bool {
 	}
 	n := len(b)
 	g.credit -= n
-	g.link.flight.size += n
+	g.link.inFlight.size += n
 	g.out.drop(n)
 	g.sent(n)
 	return true
@@ -178,11 +178,11 @@ func (g *leg) receive(k kind, f *frame) {
 		g.schedule(kindReturn)
 	case kindReturn:
 		if !g.in.returned(int(min(f.n, math.MaxInt32)), &g.link.relay.budget) {
-			g.breach("more credit returned than recalled")
+			g.protocolError("more credit returned than recalled")
 		}
 	case kindData:
 		if !g.in.receive(len(f.data)) {
-			g.breach("more data than allowed")
+			g.protocolError("more data than allowed")
 			return
 		}
 		g.deliver(f.data)
@@ -251,8 +251,8 @@ func (g *leg) cut(reason Reason, text string) {
 	g.end(reason, text)
 }
 
-// breach closes a circuit on which the peer has violated the protocol.
-func (g *leg) breach(text string) {
+// protocolError closes a circuit on which the peer has violated the protocol.
+func (g *leg) protocolError(text string) {
 	g.link.relay.log().Debug("breach of protocol", "peer", g.link.id.Short(), "err", text)
 	g.cut(Breach, text)
 	if g.conn != nil {

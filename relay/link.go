@@ -12,17 +12,17 @@ import (
 
 // A link is the session with a peer. Relay.mu protects the fields below legs.
 type link struct {
-	relay    *Relay
-	id       node.ID
-	peer     *p2p.Peer
-	direct   p2p.Direct
-	maxData  int        // in a message
-	breaches chan error // the first error for which the session has to be closed
+	relay          *Relay
+	id             node.ID
+	peer           *p2p.Peer
+	direct         p2p.Direct
+	maxData        int        // in a message
+	protocolErrors chan error // the first error for which the session has to be closed
 
 	legs      map[uint32]*leg
-	control   []*leg // have messages to send other than data
-	turns     turns  // have data to send
-	flight    flight
+	control   []*leg     // have messages to send other than data
+	senders   roundRobin // have data to send
+	inFlight  inFlight
 	lastID    uint32
 	awake     bool // fill will be called
 	gone      bool
@@ -55,7 +55,7 @@ func (r *Relay) run(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 	select {
 	case <-peer.Session().Done():
 		return nil
-	case err := <-l.breaches:
+	case err := <-l.protocolErrors:
 		return err
 	}
 }
@@ -63,7 +63,7 @@ func (r *Relay) run(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 func (r *Relay) newLink(peer *p2p.Peer, id node.ID, direct p2p.Direct) *link {
 	return &link{
 		relay: r, id: id, peer: peer, direct: direct, maxData: min(direct.MaxPost(), maxFrame) - headSize,
-		breaches: make(chan error, 1), legs: make(map[uint32]*leg), head: make([]byte, 0, headSize+len(node.ID{})),
+		protocolErrors: make(chan error, 1), legs: make(map[uint32]*leg), head: make([]byte, 0, headSize+len(node.ID{})),
 	}
 }
 
@@ -109,7 +109,7 @@ func (l *link) deliver(batch []p2p.Msg) {
 		}
 		if err != nil {
 			select {
-			case l.breaches <- err:
+			case l.protocolErrors <- err:
 			default:
 			}
 			return
@@ -135,14 +135,14 @@ func (l *link) receive(k kind, f *frame) error {
 	}
 	if k == kindAck {
 		now := time.Now()
-		if !l.flight.acked(int(min(f.n, math.MaxInt32)), now, l.minRTT(now)) {
+		if !l.inFlight.acked(int(min(f.n, math.MaxInt32)), now, l.minRTT(now)) {
 			return fmt.Errorf("relay: breach of protocol: %d bytes acknowledged that were not sent", f.n)
 		}
 		l.wake()
 		return nil
 	}
 	if k == kindData {
-		l.flight.taken += len(f.data)
+		l.inFlight.taken += len(f.data)
 		l.wake()
 	}
 	if g := l.legs[f.id]; g != nil { // else we have closed it
@@ -176,17 +176,17 @@ func (l *link) fill(put func(code uint64, head, body []byte) bool) {
 }
 
 func (l *link) hasWork() bool {
-	return !l.gone && (l.flight.taken >= ackEvery || len(l.control) > 0 || l.turns.first() != nil && l.flight.open())
+	return !l.gone && (l.inFlight.taken >= ackEvery || len(l.control) > 0 || l.senders.first() != nil && l.inFlight.open())
 }
 
 // sendNext sends the messages that control circuits before any data.
 func (l *link) sendNext(put func(code uint64, head, body []byte) bool) bool {
-	if n := l.flight.taken; n >= ackEvery {
+	if n := l.inFlight.taken; n >= ackEvery {
 		f := frame{n: uint32(n)}
 		if !put(uint64(kindAck), f.appendTo(l.head[:0], kindAck), nil) {
 			return false
 		}
-		l.flight.taken = 0
+		l.inFlight.taken = 0
 		return true
 	}
 	if len(l.control) > 0 {
@@ -198,12 +198,12 @@ func (l *link) sendNext(put func(code uint64, head, body []byte) bool) bool {
 		g.controls = false
 		return true
 	}
-	g := l.turns.first()
+	g := l.senders.first()
 	if !g.sendData(put) {
 		return false
 	}
 	g.waiting = g.hasData()
-	l.turns.next(g.waiting)
+	l.senders.next(g.waiting)
 	g.wake() // for what follows the data
 	return true
 }

@@ -8,7 +8,7 @@ import "time"
 // A circuit has a window on each of its two sessions, so each adapts to one round trip. It starts
 // like a TCP connection, with some 16 KB, and then grows to what the peer sends in three round
 // trips. One is on its way, one is returned as credit, and the third lets data wait where circuits
-// take turns, and not on the link; see flight.
+// take turns, and not on the link; see inFlight.
 type window struct {
 	size     int // left, owed and what waits here, together
 	left     int // credit that the peer has

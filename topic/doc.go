@@ -44,7 +44,7 @@
 //
 //	publisher or forwarder                       subscriber
 //	log: [41 42][43][44 45 46]                   log: [41 42] <- each Subscription
-//	            ^ outlet                          inlet
+//	            ^ sendStream                      recvStream
 //	            <-- want(pattern) --------------
 //	            --- open(stream, my clock) ---->
 //	            <-- follow(position or time) ---

@@ -26,24 +26,24 @@ func (h *Hub) FlushTopic(ctx context.Context, topic string) error {
 
 func (h *Hub) flush(ctx context.Context, pattern string) error {
 	h.lock()
-	goals, closed := h.m.goals(pattern), h.ctx.Err() != nil
+	targets, closed := h.m.flushTargets(pattern), h.ctx.Err() != nil
 	h.mu.Unlock()
 	if closed {
 		return ErrClosed
 	}
-	return h.await(ctx, goals)
+	return h.await(ctx, targets)
 }
 
-// await waits until all goals are confirmed.
-func (h *Hub) await(ctx context.Context, goals []goal) error {
+// await waits until all targets are confirmed.
+func (h *Hub) await(ctx context.Context, targets []flushTarget) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for h.ctx.Err() == nil {
-		for len(goals) > 0 && h.m.isConfirmed(goals[0]) {
-			goals = goals[1:]
+		for len(targets) > 0 && h.m.isConfirmed(targets[0]) {
+			targets = targets[1:]
 		}
-		if len(goals) == 0 || ctx.Err() != nil {
-			return h.m.flushError(goals, ctx.Err())
+		if len(targets) == 0 || ctx.Err() != nil {
+			return h.m.flushError(targets, ctx.Err())
 		}
 		h.waitLocked(ctx, nil)
 	}
@@ -54,74 +54,74 @@ func (h *Hub) await(ctx context.Context, goals []goal) error {
 	return nil
 }
 
-// A goal is a position of a stream of this node, and when it was reached.
-type goal struct {
+// A flushTarget is a position of a stream of this node, and when it was reached.
+type flushTarget struct {
 	stream   *stream
 	position uint64
 	at       time.Duration
 }
 
-func (s *stream) goal() goal { return goal{s, s.next, s.last} }
+func (s *stream) flushTarget() flushTarget { return flushTarget{s, s.next, s.last} }
 
-// goals asks for the acknowledgement of the streams that match a pattern. In an open network it omits
+// flushTargets asks for the acknowledgement of the streams that match a pattern. In an open network it omits
 // those whose messages have expired, because no neighbour can get them any more.
-func (m *machine) goals(pattern string) (goals []goal) {
+func (m *machine) flushTargets(pattern string) (targets []flushTarget) {
 	for _, s := range m.streamsOf(pattern) {
 		if s.own && (!m.open || len(s.entries) > 0) {
 			s.probe()
-			goals = append(goals, s.goal())
+			targets = append(targets, s.flushTarget())
 		}
 	}
-	return goals
+	return targets
 }
 
-// finalGoal counts the end of a stream as one more position, which only a stop confirms.
-func (m *machine) finalGoal(s *stream) goal {
+// finalTarget counts the end of a stream as one more position, which only a stop confirms.
+func (m *machine) finalTarget(s *stream) flushTarget {
 	if m.ended != 0 {
-		return goal{s, s.next + 1, m.ended}
+		return flushTarget{s, s.next + 1, m.ended}
 	}
-	return s.goal()
+	return s.flushTarget()
 }
 
 // end closes the streams of this node in a cluster.
-func (m *machine) end(now time.Duration) (goals []goal) {
+func (m *machine) end(now time.Duration) (targets []flushTarget) {
 	m.ended = now
 	m.planAgain(now)
 	for _, s := range m.own {
-		s.scheduleOutlets()
-		goals = append(goals, m.finalGoal(s))
+		s.scheduleSendStreams()
+		targets = append(targets, m.finalTarget(s))
 	}
-	return goals
+	return targets
 }
 
 // probe asks for acknowledgements. They are not sent for each batch, which would double the frames.
 func (s *stream) probe() {
 	if s.flushTo < s.next {
 		s.flushTo = s.next
-		s.scheduleOutlets()
+		s.scheduleSendStreams()
 	}
 }
 
-func (m *machine) isConfirmed(g goal) bool {
+func (m *machine) isConfirmed(target flushTarget) bool {
 	if m.open {
-		return g.stream.acked >= g.position
+		return target.stream.acked >= target.position
 	}
-	return m.joined && isEmpty(m.unconfirmed(g))
+	return m.joined && isEmpty(m.unconfirmed(target))
 }
 
-func (m *machine) unconfirmed(g goal) iter.Seq[*peer] {
-	return m.lacking(g.stream, g.at, func(o *outlet) bool { return o.hasConfirmed(g.position) })
+func (m *machine) unconfirmed(target flushTarget) iter.Seq[*peer] {
+	return m.lacking(target.stream, target.at, func(o *sendStream) bool { return o.hasConfirmed(target.position) })
 }
 
-// lacking yields the living members that may subscribe to a stream and have no outlet for which ok is true.
+// lacking yields the living members that may subscribe to a stream and have no sendStream for which ok is true.
 // One without a session counts unless it has confirmed everything after the given time.
-func (m *machine) lacking(s *stream, since time.Duration, ok func(*outlet) bool) iter.Seq[*peer] {
+func (m *machine) lacking(s *stream, since time.Duration, ok func(*sendStream) bool) iter.Seq[*peer] {
 	return func(yield func(*peer) bool) {
 		root := rootOf(s.name)
 		for _, p := range m.peers {
 			lacks := p.alive && p.confirmedAt <= since && p.hasRoot(root)
 			for _, l := range p.links {
-				o := l.outlet(s)
+				o := l.sendStream(s)
 				if o == nil && l.isSynced() || o != nil && ok(o) {
 					lacks = false
 					break
@@ -142,12 +142,12 @@ func isEmpty[T any](seq iter.Seq[T]) bool {
 	return true
 }
 
-// flushError returns nil if all goals are confirmed.
-func (m *machine) flushError(goals []goal, cause error) error {
+// flushError returns nil if all targets are confirmed.
+func (m *machine) flushError(targets []flushTarget, cause error) error {
 	names, failed := map[string]bool{}, false
-	for _, g := range goals {
-		failed = failed || !m.isConfirmed(g)
-		for p := range m.unconfirmed(g) {
+	for _, target := range targets {
+		failed = failed || !m.isConfirmed(target)
+		for p := range m.unconfirmed(target) {
 			names[p.name] = true
 		}
 	}

@@ -334,16 +334,16 @@ func (h *Hub) finish() error {
 	h.mu.Lock()
 	h.closing = true
 	h.m.changed.fire()
-	goals, subs := h.m.goals("*"), slices.Concat(slices.Collect(maps.Values(h.m.subs.values))...)
+	targets, subs := h.m.flushTargets("*"), slices.Concat(slices.Collect(maps.Values(h.m.subs.values))...)
 	h.mu.Unlock()
 	h.unsubscribe(subs...)
 	h.subscribing.Unlock()
-	if len(goals) == 0 || !h.knowsSelf.Load() {
-		return h.unconfirmed(goals, ErrClosed)
+	if len(targets) == 0 || !h.knowsSelf.Load() {
+		return h.unconfirmed(targets, ErrClosed)
 	}
-	last := slices.MaxFunc(goals, func(a, b goal) int { return cmp.Compare(a.at, b.at) }).at
+	last := slices.MaxFunc(targets, func(a, b flushTarget) int { return cmp.Compare(a.at, b.at) }).at
 	deadline.Sleep(ctx, last+linger-h.now())
-	final := goals
+	final := targets
 	if h.Cluster != nil {
 		h.mu.Lock()
 		final = h.m.end(h.now())
@@ -352,11 +352,11 @@ func (h *Hub) finish() error {
 	if h.await(ctx, final) == nil {
 		return nil
 	}
-	return h.unconfirmed(goals, ctx.Err()) // a subscriber that has only missed the end has lost nothing
+	return h.unconfirmed(targets, ctx.Err()) // a subscriber that has only missed the end has lost nothing
 }
 
-func (h *Hub) unconfirmed(goals []goal, cause error) error {
+func (h *Hub) unconfirmed(targets []flushTarget, cause error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.m.flushError(goals, cause)
+	return h.m.flushError(targets, cause)
 }

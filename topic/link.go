@@ -9,7 +9,7 @@ import (
 	"kith/node"
 )
 
-// A link is the protocol on one session. It queues no records, only the outlets and inlets that have
+// A link is the protocol on one session. It queues no records, only the sendStreams and recvStreams that have
 // something to send, so a peer that does not read cannot make it grow.
 type link struct {
 	peer   *peer
@@ -19,17 +19,17 @@ type link struct {
 
 	// What this node sends.
 	wants                 patternMap[struct{}]
-	outlets               map[uint64]*outlet
-	sending               ring.Queue[*outlet]
+	sendStreams           map[uint64]*sendStream
+	sending               ring.Queue[*sendStream]
 	round, asked, answers uint64 // of ask: the latest, the last that was sent, the last that synced has answered
 
 	// What this node receives.
 	changes         map[string]bool // patterns to want or unwant; nil until the peer has asked
 	question, reply uint64          // of synced: the round to answer, and the last that was answered
-	inlets          map[uint64]*inlet
-	replying        ring.Queue[*inlet]
-	unproven        int  // inlets whose stream has no valid batch yet
-	crowded         bool // an inlet was declined because of MaxStreams
+	recvStreams     map[uint64]*recvStream
+	replying        ring.Queue[*recvStream]
+	unproven        int  // recvStreams whose stream has no valid batch yet
+	crowded         bool // a recvStream was declined because of MaxStreams
 }
 
 const (
@@ -41,7 +41,7 @@ const (
 
 // connect adds a link. The caller must call disconnect.
 func (m *machine) connect(ref node.Ref, id identity, now time.Duration) *link {
-	l := &link{id: id, wake: newSignal(), outlets: map[uint64]*outlet{}, inlets: map[uint64]*inlet{}}
+	l := &link{id: id, wake: newSignal(), sendStreams: map[uint64]*sendStream{}, recvStreams: map[uint64]*recvStream{}}
 	if m.open {
 		l.peer = &peer{ref: ref, name: id.name}
 		m.tellPatterns(l)
@@ -63,11 +63,11 @@ func (m *machine) disconnect(l *link, now time.Duration) {
 	}
 	m.noteProgress(l, now)
 	l.closed, m.links, l.peer.links = true, without(m.links, l), without(l.peer.links, l)
-	for _, o := range l.outlets {
-		m.removeOutlet(o, now)
+	for _, o := range l.sendStreams {
+		m.removeSendStream(o, now)
 	}
-	for _, in := range l.inlets {
-		m.loseInlet(in, 0, now)
+	for _, in := range l.recvStreams {
+		m.loseRecvStream(in, 0, now)
 	}
 	m.linksChanged()
 	m.changed.fire()
@@ -111,7 +111,7 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 	if l.closed {
 		return nil
 	}
-	if l.sending.Len() > maxBacklog || l.replying.Len() > maxBacklog || len(l.inlets) > maxBacklog {
+	if l.sending.Len() > maxBacklog || l.replying.Len() > maxBacklog || len(l.recvStreams) > maxBacklog {
 		return violation("too many streams, or the answers are not read")
 	}
 	switch r.kind {
@@ -134,13 +134,13 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 		if s := m.numbered[uint32(r.stream)]; s != nil && r.kind == kindAck { // the last one follows the unwant
 			s.acked = max(s.acked, min(r.next, s.next))
 		}
-		if o := l.outlets[r.stream]; o != nil {
-			m.handleOutlet(o, r, now)
+		if o := l.sendStreams[r.stream]; o != nil {
+			m.handleSendStream(o, r, now)
 		}
 		m.changed.fire()
 	default:
-		if in := l.inlets[r.stream]; in != nil {
-			m.handleInlet(in, r, now)
+		if in := l.recvStreams[r.stream]; in != nil {
+			m.handleRecvStream(in, r, now)
 		}
 	}
 	return nil
@@ -172,7 +172,7 @@ func (m *machine) output(l *link, out *output, now time.Duration) {
 		l.replying.Pop().output(out)
 	}
 	for n := l.sending.Len(); n > 0 && !out.isFull(); n-- { // one turn for each
-		m.outputOutlet(l.sending.Pop(), out, now)
+		m.outputSendStream(l.sending.Pop(), out, now)
 	}
 	if out.isFull() {
 		l.wake.fire()

@@ -48,15 +48,15 @@ type log struct {
 	last      time.Duration // when the stream was created or has last grown
 }
 
-// A cursor is the position of a reader, which is either a subscription or an outlet.
+// A cursor is the position of a reader, which is either a subscription or a sendStream.
 type cursor struct {
-	stream  *stream // nil after detach
-	index   int64
-	next    uint64
-	lagging bool // the log does not wait for it until it has caught up
-	queued  bool // in sub.ready
-	sub     *subscriber
-	outlet  *outlet
+	stream     *stream // nil after detach
+	index      int64
+	next       uint64
+	lagging    bool // the log does not wait for it until it has caught up
+	queued     bool // in sub.ready
+	sub        *subscriber
+	sendStream *sendStream
 }
 
 func (l *log) endIndex() int64 { return l.base + int64(len(l.entries)) }
@@ -179,8 +179,8 @@ func (m *machine) add(s *stream, b *batch, now time.Duration) {
 	for _, c := range s.readers {
 		if c.sub != nil {
 			c.sub.schedule(c)
-		} else if c.outlet.credit > 0 {
-			c.outlet.schedule()
+		} else if c.sendStream.credit > 0 {
+			c.sendStream.schedule()
 		}
 	}
 	m.grow(s, overhead+max(cap(b.rec), cap(b.body)), now)

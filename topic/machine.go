@@ -58,10 +58,10 @@ type stream struct {
 	publisher *peer
 	topic     *topicState
 
-	outlets   []*outlet
-	followers int // the outlets with a cursor
-	inlets    []*inlet
-	sources   []*inlet // the inlets that this node follows
+	sendStreams []*sendStream
+	followers   int // the sendStreams with a cursor
+	recvStreams []*recvStream
+	sources     []*recvStream // the recvStreams that this node follows
 
 	// Of a stream of this node.
 	root      *root
@@ -81,7 +81,7 @@ type warning struct{ text, peer, topic string }
 
 const (
 	sweepEvery = time.Second
-	// restAfter is when an unused stream of an open network closes its outlets, and a topic leaves Stats.
+	// restAfter is when an unused stream of an open network closes its sendStreams, and a topic leaves Stats.
 	restAfter = 10 * time.Minute
 )
 
@@ -120,8 +120,8 @@ func (m *machine) newStream(key streamKey, publisher *peer, now time.Duration) *
 
 // forget removes a stream with its position.
 func (m *machine) forget(s *stream, now time.Duration) {
-	for len(s.inlets) > 0 {
-		m.removeInlet(s.inlets[0], stopForget)
+	for len(s.recvStreams) > 0 {
+		m.removeRecvStream(s.recvStreams[0], stopForget)
 	}
 	m.withdraw(s, now)
 	for len(s.readers) > 0 {
@@ -149,8 +149,8 @@ func (m *machine) forget(s *stream, now time.Duration) {
 // abandon forgets a stream of this node after Close. A subscriber that is behind must not take it for
 // complete, so in a cluster it gets no end.
 func (m *machine) abandon(s *stream, now time.Duration) {
-	for !m.open && len(s.outlets) > 0 {
-		m.removeOutlet(s.outlets[0], now)
+	for !m.open && len(s.sendStreams) > 0 {
+		m.removeSendStream(s.sendStreams[0], now)
 	}
 	m.forget(s, now)
 }
@@ -246,7 +246,7 @@ func (m *machine) isObsolete(s *stream, crowded bool, now time.Duration) bool {
 	idle := now - s.last
 	switch {
 	case s.own:
-		return crowded && len(s.entries) == 0 && (m.open || m.isConfirmed(s.goal()))
+		return crowded && len(s.entries) == 0 && (m.open || m.isConfirmed(s.flushTarget()))
 	case m.open && s.next == 0:
 		return idle > penalty
 	case m.open:
@@ -254,7 +254,7 @@ func (m *machine) isObsolete(s *stream, crowded bool, now time.Duration) bool {
 	case idle <= retention:
 		return false
 	}
-	return len(s.inlets) == 0 && (crowded || s.publisher.superseded || !s.publisher.alive && idle > 24*time.Hour)
+	return len(s.recvStreams) == 0 && (crowded || s.publisher.superseded || !s.publisher.alive && idle > 24*time.Hour)
 }
 
 // A signal wakes one goroutine.

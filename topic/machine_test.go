@@ -32,7 +32,7 @@ func TestMachine_LimitOfStreams(t *testing.T) {
 	if err := m.handle(l, &record{kind: kindOpen, stream: 7, name: "t"}, now); err != nil {
 		t.Fatal(err)
 	}
-	if d, _ := m.read(sub, now); d.gap == nil || d.gap.Reason != Rejected || l.inlets[7].stop != stopDecline {
+	if d, _ := m.read(sub, now); d.gap == nil || d.gap.Reason != Rejected || l.recvStreams[7].stop != stopDecline {
 		t.Errorf("a stream beyond the limit gives %+v, want a gap and a stop", d)
 	}
 

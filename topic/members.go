@@ -103,7 +103,7 @@ func (m *machine) supersede(p *peer, now time.Duration) {
 // checkPublisher reports a gap of unknown size if the publisher has failed without closing the stream.
 func (m *machine) checkPublisher(s *stream, now time.Duration) {
 	p := s.publisher
-	if !s.own && !s.finished && !s.denied && len(s.inlets) == 0 && (p.superseded || !p.alive && now-p.goneAt >= retention) {
+	if !s.own && !s.finished && !s.denied && len(s.recvStreams) == 0 && (p.superseded || !p.alive && now-p.goneAt >= retention) {
 		s.finished = true
 		m.addGap(s, 0, Ended, now)
 	}
@@ -184,8 +184,8 @@ func (m *machine) needs(p *peer) bool {
 
 // noteProgress records whether the peer has confirmed everything.
 func (m *machine) noteProgress(l *link, now time.Duration) {
-	for _, o := range l.outlets {
-		if !o.hasConfirmed(m.finalGoal(o.of).position) {
+	for _, o := range l.sendStreams {
+		if !o.hasConfirmed(m.finalTarget(o.of).position) {
 			return
 		}
 	}
@@ -219,9 +219,9 @@ func (m *machine) identify(l *link, id identity, now time.Duration) {
 		return
 	}
 	l.id, l.peer.name = id, displayName(l.peer.ref.ID, id.name)
-	for _, o := range l.outlets {
+	for _, o := range l.sendStreams {
 		if o.denied == id.isIn(m.access(o.of.name).Subscribe) {
-			m.removeOutlet(o, now)
+			m.removeSendStream(o, now)
 			m.offer(l, o.of, now)
 		}
 	}
@@ -231,9 +231,9 @@ func (m *machine) identify(l *link, id identity, now time.Duration) {
 
 // reopen makes the peer open those streams again that this node has declined or no longer allows.
 func (m *machine) reopen(l *link, now time.Duration) {
-	for _, in := range l.inlets {
+	for _, in := range l.recvStreams {
 		if in.stream == nil || !l.id.isIn(m.access(in.stream.name).Publish) {
-			m.loseInlet(in, stopForget, now)
+			m.loseRecvStream(in, stopForget, now)
 		}
 	}
 }

@@ -171,7 +171,7 @@ func (m *machine) heldUntil(s *stream, limit int64, now time.Duration) time.Dura
 // them while they connect. Without any follower, news of the first one may still be on its way.
 func (m *machine) awaitsReaders(s *stream) bool {
 	if m.open {
-		return s.followers == 0 || slices.ContainsFunc(s.outlets, func(o *outlet) bool { return !o.hasAnswered() })
+		return s.followers == 0 || slices.ContainsFunc(s.sendStreams, func(o *sendStream) bool { return !o.hasAnswered() })
 	}
-	return s.followers == 0 || !isEmpty(m.lacking(s, s.last, (*outlet).hasAnswered))
+	return s.followers == 0 || !isEmpty(m.lacking(s, s.last, (*sendStream).hasAnswered))
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// An inlet is a stream that a peer offers on a link.
-type inlet struct {
-	stream *stream // nil if this node has declined it, and after removeInlet
+// A recvStream is a stream that a peer offers on a link.
+type recvStream struct {
+	stream *stream // nil if this node has declined it, and after removeRecvStream
 	link   *link
 	number uint64
 	skew   time.Duration // the peer's clock minus ours, or less
@@ -36,7 +36,7 @@ const (
 	maxWithOthers = MaxStreams - 4096
 )
 
-func (in *inlet) schedule() {
+func (in *recvStream) schedule() {
 	if !in.scheduled {
 		in.scheduled = true
 		in.link.replying.Push(in)
@@ -45,9 +45,9 @@ func (in *inlet) schedule() {
 }
 
 // position returns what this node has. Before the first batch that is what the peer has announced.
-func (in *inlet) position() uint64 { return cmp.Or(in.stream.next, in.to) }
+func (in *recvStream) position() uint64 { return cmp.Or(in.stream.next, in.to) }
 
-func (in *inlet) output(out *output) {
+func (in *recvStream) output(out *output) {
 	if in.follow != nil {
 		out.put(*in.follow)
 	}
@@ -64,23 +64,23 @@ func (in *inlet) output(out *output) {
 }
 
 func (m *machine) onOpen(l *link, r *record, now time.Duration) {
-	if old := l.inlets[r.stream]; old != nil {
-		m.removeInlet(old, 0)
+	if old := l.recvStreams[r.stream]; old != nil {
+		m.removeRecvStream(old, 0)
 	}
-	in := &inlet{link: l, number: r.stream, skew: time.Duration(r.clock)*time.Millisecond - now, denied: r.kind == kindDeny}
+	in := &recvStream{link: l, number: r.stream, skew: time.Duration(r.clock)*time.Millisecond - now, denied: r.kind == kindDeny}
 	s, stop := m.streamFor(l, r, now)
 	if s == nil {
 		in.stop = stop
 		in.schedule()
 		if stop == stopDecline && !m.open { // for reopen
-			l.inlets[in.number] = in
+			l.recvStreams[in.number] = in
 		}
 		return
 	}
-	if old := s.inletOn(l); old != nil {
-		m.removeInlet(old, 0)
+	if old := s.recvStreamOn(l); old != nil {
+		m.removeRecvStream(old, 0)
 	}
-	in.stream, l.inlets[in.number], s.inlets = s, in, append(s.inlets, in)
+	in.stream, l.recvStreams[in.number], s.recvStreams = s, in, append(s.recvStreams, in)
 	if m.open {
 		if in.unproven = s.next == 0; in.unproven {
 			l.unproven++
@@ -125,8 +125,8 @@ func (m *machine) streamFor(l *link, r *record, now time.Duration) (*stream, sto
 	return nil, stopDecline
 }
 
-func (s *stream) inletOn(l *link) *inlet {
-	for _, in := range s.inlets {
+func (s *stream) recvStreamOn(l *link) *recvStream {
+	for _, in := range s.recvStreams {
 		if in.link == l {
 			return in
 		}
@@ -134,40 +134,40 @@ func (s *stream) inletOn(l *link) *inlet {
 	return nil
 }
 
-// removeInlet sends a stop, unless that is 0.
-func (m *machine) removeInlet(in *inlet, stop stopMode) {
+// removeRecvStream sends a stop, unless that is 0.
+func (m *machine) removeRecvStream(in *recvStream, stop stopMode) {
 	if s := in.stream; s != nil {
-		s.inlets, s.sources = without(s.inlets, in), without(s.sources, in)
+		s.recvStreams, s.sources = without(s.recvStreams, in), without(s.sources, in)
 		if m.open && stop != 0 { // the publisher's Flush may have no other neighbour to ask
 			in.final = s.next
 		}
 	}
 	in.prove()
 	in.stream, in.follow, in.following, in.stop = nil, nil, false, stop
-	delete(in.link.inlets, in.number)
+	delete(in.link.recvStreams, in.number)
 	if stop != 0 {
 		in.schedule()
 	}
 }
 
-// loseInlet removes an inlet of a stream that stays.
-func (m *machine) loseInlet(in *inlet, stop stopMode, now time.Duration) {
+// loseRecvStream removes a recvStream of a stream that stays.
+func (m *machine) loseRecvStream(in *recvStream, stop stopMode, now time.Duration) {
 	s := in.stream
-	if m.removeInlet(in, stop); s != nil {
+	if m.removeRecvStream(in, stop); s != nil {
 		m.choose(s, now)
 	}
 }
 
-func (in *inlet) prove() {
+func (in *recvStream) prove() {
 	if in.unproven {
 		in.unproven = false
 		in.link.unproven--
 	}
 }
 
-// follow makes an inlet a source. Without a position it asks for everything since the oldest
+// follow makes a recvStream a source. Without a position it asks for everything since the oldest
 // subscription; the delay of the open has only moved that time earlier, so clocks need not agree.
-func (m *machine) follow(in *inlet) {
+func (m *machine) follow(in *recvStream) {
 	s := in.stream
 	in.window = min(m.budget/512+1, m.maxWindow()) // 256 publishers that begin at once fit in half of the budget
 	in.following, in.started, in.credit, in.granted, in.stop = true, false, in.window, 0, 0
@@ -179,7 +179,7 @@ func (m *machine) follow(in *inlet) {
 	in.schedule()
 }
 
-func (in *inlet) release() {
+func (in *recvStream) release() {
 	in.following, in.follow, in.stop = false, nil, stopPause
 	in.stream.sources = without(in.stream.sources, in)
 	in.schedule()
@@ -191,14 +191,14 @@ func (s *stream) releaseAll() {
 	}
 }
 
-func (m *machine) handleInlet(in *inlet, r *record, now time.Duration) {
+func (m *machine) handleRecvStream(in *recvStream, r *record, now time.Duration) {
 	s := in.stream
 	switch {
 	case r.kind == kindEnd && s != nil && !m.open:
 		s.finished = true
-		m.removeInlet(in, stopDecline) // which confirms the end
+		m.removeRecvStream(in, stopDecline) // which confirms the end
 	case r.kind == kindEnd:
-		m.loseInlet(in, 0, now)
+		m.loseRecvStream(in, 0, now)
 	case s == nil || in.denied:
 	case r.kind == kindStart:
 		m.onStart(in, r, now)
@@ -210,7 +210,7 @@ func (m *machine) handleInlet(in *inlet, r *record, now time.Duration) {
 	}
 }
 
-func (m *machine) onStart(in *inlet, r *record, now time.Duration) {
+func (m *machine) onStart(in *recvStream, r *record, now time.Duration) {
 	s := in.stream
 	if in.to == 0 { // later starts report further losses, perhaps before any batch has set the position
 		in.from = r.first
@@ -223,7 +223,7 @@ func (m *machine) onStart(in *inlet, r *record, now time.Duration) {
 }
 
 // skipTo moves a stream to a position, and reports the messages before it as lost.
-func (m *machine) skipTo(in *inlet, position uint64, now time.Duration) {
+func (m *machine) skipTo(in *recvStream, position uint64, now time.Duration) {
 	s, why := in.stream, cmp.Or(in.reason, Unreachable)
 	if s.mutedUntil != 0 {
 		why = Rejected
@@ -236,8 +236,8 @@ func (m *machine) skipTo(in *inlet, position uint64, now time.Duration) {
 	}
 }
 
-// beginAt sets the first position of a stream by the start of an inlet, whose messages begin at position.
-func (m *machine) beginAt(in *inlet, position uint64, now time.Duration) {
+// beginAt sets the first position of a stream by the start of a recvStream, whose messages begin at position.
+func (m *machine) beginAt(in *recvStream, position uint64, now time.Duration) {
 	s := in.stream
 	s.begin(min(cmp.Or(in.from, position), position), now)
 	switch {
@@ -247,14 +247,14 @@ func (m *machine) beginAt(in *inlet, position uint64, now time.Duration) {
 	case s.next > 1:
 		s.covered = s.subscribedAt()
 	}
-	for _, in := range s.inlets {
+	for _, in := range s.recvStreams {
 		in.prove()
 	}
 }
 
 // confirm answers the probes whose position the stream has reached.
 func (s *stream) confirm() {
-	for _, in := range s.inlets {
+	for _, in := range s.recvStreams {
 		if in.confirm != 0 && in.position() >= in.confirm {
 			in.confirm, in.sendAck = 0, true
 			in.schedule()
@@ -262,10 +262,10 @@ func (s *stream) confirm() {
 	}
 }
 
-// screen charges a batch to the credit of its inlet, and returns the inlet if the batch is worth checking.
+// screen charges a batch to the credit of its recvStream, and returns the recvStream if the batch is worth checking.
 // Positions are compared before signatures, so that duplicates cost no verification.
-func (m *machine) screen(l *link, number uint64, b *batch, now time.Duration) *inlet {
-	in := l.inlets[number]
+func (m *machine) screen(l *link, number uint64, b *batch, now time.Duration) *recvStream {
+	in := l.recvStreams[number]
 	if in == nil || in.stream == nil {
 		return nil
 	}
@@ -276,7 +276,7 @@ func (m *machine) screen(l *link, number uint64, b *batch, now time.Duration) *i
 }
 
 // expects reports whether b continues the stream. Otherwise it is done with the batch.
-func (m *machine) expects(in *inlet, b *batch, now time.Duration) bool {
+func (m *machine) expects(in *recvStream, b *batch, now time.Duration) bool {
 	s := in.stream
 	if s == nil || in.denied || now < s.mutedUntil {
 		return false
@@ -293,7 +293,7 @@ func (m *machine) expects(in *inlet, b *batch, now time.Duration) bool {
 
 // accept adds a batch that expects has accepted and whose signature is valid. If messages were rejected,
 // parts replace the batch.
-func (m *machine) accept(in *inlet, b *batch, parts []*batch, now time.Duration) {
+func (m *machine) accept(in *recvStream, b *batch, parts []*batch, now time.Duration) {
 	s := in.stream
 	if m.open && !m.admit(in, b, now) {
 		return

@@ -126,7 +126,7 @@ func (s *stream) announced(now time.Duration) uint64 {
 
 // tell sends a have if the neighbour may be behind, and reports whether it did.
 func (m *machine) tell(l *link, s *stream, now time.Duration) bool {
-	o := l.outlet(s)
+	o := l.sendStream(s)
 	if len(s.entries) == 0 || o != nil && (o.isFollowed() || o.declined) || !l.isSubscribed(s) || l.peer.ref.ID == s.origin.ID {
 		return false
 	}
@@ -134,27 +134,27 @@ func (m *machine) tell(l *link, s *stream, now time.Duration) bool {
 	if position <= s.began || o != nil && o.told >= position {
 		return false
 	}
-	if in := s.inletOn(l); in != nil && (in.following || in.next >= position) {
+	if in := s.recvStreamOn(l); in != nil && (in.following || in.next >= position) {
 		return false
 	}
 	if o == nil {
-		o = m.newOutlet(l, s, now)
+		o = m.newSendStream(l, s, now)
 	}
 	o.told, o.sendHave = position, true
 	o.schedule()
 	return true
 }
 
-func (m *machine) onHave(in *inlet, r *record, now time.Duration) {
+func (m *machine) onHave(in *recvStream, r *record, now time.Duration) {
 	in.first, in.next = r.first, r.next
 	m.choose(in.stream, now)
 }
 
-// choose decides which inlets a stream follows.
+// choose decides which recvStreams a stream follows.
 func (m *machine) choose(s *stream, now time.Duration) {
 	if !m.open {
-		if n := len(s.inlets); len(s.sources) == 0 && n > 0 && !s.inlets[n-1].denied {
-			m.follow(s.inlets[n-1])
+		if n := len(s.recvStreams); len(s.sources) == 0 && n > 0 && !s.recvStreams[n-1].denied {
+			m.follow(s.recvStreams[n-1])
 		}
 		return
 	}
@@ -180,9 +180,9 @@ func (m *machine) choose(s *stream, now time.Duration) {
 	}
 }
 
-// candidate returns the inlet that can become a source first, and when.
-func (s *stream) candidate(now time.Duration) (best *inlet, bestAt time.Duration) {
-	for _, in := range s.inlets {
+// candidate returns the recvStream that can become a source first, and when.
+func (s *stream) candidate(now time.Duration) (best *recvStream, bestAt time.Duration) {
+	for _, in := range s.recvStreams {
 		position := in.position()
 		if in.following || in.next == 0 || in.next < position || in.next == position && len(s.sources) > 0 {
 			continue
@@ -207,11 +207,11 @@ func (s *stream) candidate(now time.Duration) (best *inlet, bestAt time.Duration
 	return best, bestAt
 }
 
-func (s *stream) weakest() *inlet {
-	return slices.MinFunc(s.sources, func(a, b *inlet) int { return cmp.Compare(a.wonAt, b.wonAt) })
+func (s *stream) weakest() *recvStream {
+	return slices.MinFunc(s.sources, func(a, b *recvStream) int { return cmp.Compare(a.wonAt, b.wonAt) })
 }
 
-func (m *machine) dismiss(in *inlet, now time.Duration) {
+func (m *machine) dismiss(in *recvStream, now time.Duration) {
 	if in.promised > in.position() {
 		in.ignoredBefore = now + penalty
 	}
@@ -221,7 +221,7 @@ func (m *machine) dismiss(in *inlet, now time.Duration) {
 
 // admit decides about a batch with a valid signature. A neighbour can replay old batches and leave some
 // out, so a jump waits until the other neighbours have had time to supply the range.
-func (m *machine) admit(in *inlet, b *batch, now time.Duration) bool {
+func (m *machine) admit(in *recvStream, b *batch, now time.Duration) bool {
 	s := in.stream
 	in.next = max(in.next, b.end())
 	jumps := b.first != s.next && (s.next != 0 || b.first != in.from && b.first != 1)
@@ -248,7 +248,7 @@ func (m *machine) admit(in *inlet, b *batch, now time.Duration) bool {
 }
 
 // afterBatch is called when in has delivered the next batch of its stream.
-func (m *machine) afterBatch(in *inlet, valid bool, now time.Duration) {
+func (m *machine) afterBatch(in *recvStream, valid bool, now time.Duration) {
 	s := in.stream
 	s.jumpAt, s.mutedUntil, in.wonAt, in.ignoredBefore = 0, 0, now, 0
 	if valid {

@@ -2,11 +2,11 @@ package topic
 
 import "time"
 
-// An outlet is a stream that this node offers on a link.
+// A sendStream is a stream that this node offers on a link.
 //
 //	offer ──> opened ──follow──> following ──stop──> opened, declined or removed
 //	      └─> denied
-type outlet struct {
+type sendStream struct {
 	cursor // attached while the peer follows
 	of     *stream
 	link   *link
@@ -28,7 +28,7 @@ type outlet struct {
 // maxCredit keeps the sum of the credit from overflowing.
 const maxCredit = 1 << 40
 
-func (o *outlet) schedule() {
+func (o *sendStream) schedule() {
 	if !o.scheduled {
 		o.scheduled = true
 		o.link.sending.Push(o)
@@ -36,23 +36,23 @@ func (o *outlet) schedule() {
 	}
 }
 
-func (s *stream) scheduleOutlets() {
-	for _, o := range s.outlets {
+func (s *stream) scheduleSendStreams() {
+	for _, o := range s.sendStreams {
 		o.schedule()
 	}
 }
 
-func (o *outlet) isFollowed() bool { return o.stream != nil }
+func (o *sendStream) isFollowed() bool { return o.stream != nil }
 
 // hasAnswered reports whether the peer follows the stream, does not get it, or has it from another source.
-func (o *outlet) hasAnswered() bool { return o.isFollowed() || o.hasConfirmed(1) }
+func (o *sendStream) hasAnswered() bool { return o.isFollowed() || o.hasConfirmed(1) }
 
 // hasConfirmed reports whether no acknowledgement of the position is outstanding.
-func (o *outlet) hasConfirmed(position uint64) bool {
+func (o *sendStream) hasConfirmed(position uint64) bool {
 	return o.denied || o.declined || o.acked >= position
 }
 
-func (l *link) outlet(s *stream) *outlet { return l.outlets[uint64(s.number)] }
+func (l *link) sendStream(s *stream) *sendStream { return l.sendStreams[uint64(s.number)] }
 
 func (l *link) isSubscribed(s *stream) bool { return l.wants.covers(s.name) }
 
@@ -76,8 +76,8 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 	}
 	l.wants.remove(pattern)
 	for _, s := range m.streamsOf(pattern) {
-		if o := l.outlet(s); o != nil && !l.isSubscribed(s) {
-			m.removeOutlet(o, now)
+		if o := l.sendStream(s); o != nil && !l.isSubscribed(s) {
+			m.removeSendStream(o, now)
 		}
 	}
 	m.changed.fire()
@@ -87,23 +87,23 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 func (m *machine) offer(l *link, s *stream, now time.Duration) {
 	if m.open {
 		m.tell(l, s, now)
-	} else if s.own && l.outlet(s) == nil && l.isSubscribed(s) {
-		o := m.newOutlet(l, s, now)
+	} else if s.own && l.sendStream(s) == nil && l.isSubscribed(s) {
+		o := m.newSendStream(l, s, now)
 		if o.denied = !l.id.isIn(m.access(s.name).Subscribe); o.denied {
 			m.warn("a member is not allowed to subscribe", l.peer, s.name)
 		}
 	}
 }
 
-func (m *machine) newOutlet(l *link, s *stream, now time.Duration) *outlet {
-	o := &outlet{of: s, link: l, sendOpen: true}
-	o.outlet = o
-	l.outlets[uint64(s.number)], s.outlets, s.expected = o, append(s.outlets, o), now+hold
+func (m *machine) newSendStream(l *link, s *stream, now time.Duration) *sendStream {
+	o := &sendStream{of: s, link: l, sendOpen: true}
+	o.sendStream = o
+	l.sendStreams[uint64(s.number)], s.sendStreams, s.expected = o, append(s.sendStreams, o), now+hold
 	o.schedule()
 	return o
 }
 
-func (m *machine) unfollow(o *outlet, now time.Duration) {
+func (m *machine) unfollow(o *sendStream, now time.Duration) {
 	if o.isFollowed() {
 		o.of.followers--
 		o.start, o.told = nil, max(o.told, o.next)
@@ -111,28 +111,28 @@ func (m *machine) unfollow(o *outlet, now time.Duration) {
 	}
 }
 
-func (m *machine) removeOutlet(o *outlet, now time.Duration) {
+func (m *machine) removeSendStream(o *sendStream, now time.Duration) {
 	m.unfollow(o, now)
-	o.removed, o.of.outlets = true, without(o.of.outlets, o)
-	delete(o.link.outlets, uint64(o.of.number))
+	o.removed, o.of.sendStreams = true, without(o.of.sendStreams, o)
+	delete(o.link.sendStreams, uint64(o.of.number))
 }
 
 // withdraw notifies the peers that this node no longer offers a stream.
 func (m *machine) withdraw(s *stream, now time.Duration) {
 	s.introduced = false
-	for len(s.outlets) > 0 {
-		o := s.outlets[0]
-		m.removeOutlet(o, now)
+	for len(s.sendStreams) > 0 {
+		o := s.sendStreams[0]
+		m.removeSendStream(o, now)
 		o.sendEnd = !o.sendOpen
 		o.schedule()
 	}
 }
 
-func (m *machine) handleOutlet(o *outlet, r *record, now time.Duration) {
+func (m *machine) handleSendStream(o *sendStream, r *record, now time.Duration) {
 	s := o.of
 	switch {
 	case r.kind == kindStop && stopMode(r.reason) == stopForget:
-		m.removeOutlet(o, now)
+		m.removeSendStream(o, now)
 		if !m.open {
 			m.offer(o.link, s, now)
 		}
@@ -151,7 +151,7 @@ func (m *machine) handleOutlet(o *outlet, r *record, now time.Duration) {
 	}
 }
 
-func (m *machine) onFollow(o *outlet, r *record, now time.Duration) {
+func (m *machine) onFollow(o *sendStream, r *record, now time.Duration) {
 	s := o.of
 	m.unfollow(o, now)
 	o.start = s.startFor(r)
@@ -183,8 +183,8 @@ func (s *stream) startFor(follow *record) *record {
 	return r
 }
 
-// outputOutlet gives an outlet one turn.
-func (m *machine) outputOutlet(o *outlet, out *output, now time.Duration) {
+// outputSendStream gives a sendStream one turn.
+func (m *machine) outputSendStream(o *sendStream, out *output, now time.Duration) {
 	s, number := o.of, uint64(o.of.number)
 	o.scheduled = false
 	if o.removed {
@@ -221,7 +221,7 @@ func (m *machine) outputOutlet(o *outlet, out *output, now time.Duration) {
 	}
 }
 
-func (m *machine) outputBatches(o *outlet, out *output, now time.Duration) {
+func (m *machine) outputBatches(o *sendStream, out *output, now time.Duration) {
 	s, number := o.of, uint64(o.of.number)
 	if lost, _ := o.skipLost(); lost > 0 {
 		out.put(record{kind: kindStart, stream: number, first: o.next - lost, next: o.next, reason: uint64(Slow)})

@@ -394,7 +394,7 @@ func FuzzSession(f *testing.F) {
 		for _, sub := range slices.Backward(subs) {
 			m.unsubscribe(sub, time.Hour)
 		}
-		if s := m.own["t"]; len(m.streams) > 0 || m.bytes != s.bytes || len(s.readers)+len(s.outlets)+s.followers+l.unproven != 0 {
+		if s := m.own["t"]; len(m.streams) > 0 || m.bytes != s.bytes || len(s.readers)+len(s.sendStreams)+s.followers+l.unproven != 0 {
 			t.Errorf("%d streams, %d bytes and %d readers are left", len(m.streams), m.bytes-s.bytes, len(s.readers))
 		}
 	})

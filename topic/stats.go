@@ -155,7 +155,7 @@ func (m *machine) readerOf(c *cursor) *peer {
 	if c.sub != nil {
 		return &m.self
 	}
-	return c.outlet.link.peer
+	return c.sendStream.link.peer
 }
 
 func (m *machine) sweepTopics(now time.Duration) {
@@ -205,7 +205,7 @@ func (m *machine) describeStreams(t *topicState, st *Stats, now time.Duration) {
 		st.Buffered += s.bytes
 		for _, c := range s.readers {
 			position := c.next
-			if o := c.outlet; o != nil {
+			if o := c.sendStream; o != nil {
 				followers[o.link.peer] = true
 				if o.acked < o.probed && now-o.probedAt >= hold { // what was sent has not arrived
 					position = max(o.acked, o.began)

@@ -234,7 +234,7 @@ func (s *session) fillLoop() {
 func (c *channel) put(code uint64, head, body []byte) bool {
 	n := len(head) + len(body)
 	if err := c.check(code, n, maxPost); err != nil {
-		c.s.breach(err)
+		c.s.protocolError(err)
 		return false
 	}
 	if !c.out.tryTake(frameSize(n)) {

@@ -225,7 +225,7 @@ func (s *session) exchangeHello(ctx context.Context, ours p2p.Hello, decide func
 		return theirs, err
 	}
 	if theirs, err = parseHello(f.payload); err != nil {
-		return theirs, s.breach(err)
+		return theirs, s.protocolError(err)
 	}
 	if theirs.Version[0] != ours.Version[0] {
 		return theirs, fmt.Errorf("the peer has version %d, we have %d: %w", theirs.Version[0], ours.Version[0], p2p.DiscIncompatibleVersion)
@@ -266,11 +266,11 @@ func (s *session) parseExpected(b []byte, want kind) (frame, error) {
 	f, err := parseFrame(b)
 	switch {
 	case err != nil:
-		return f, s.breach(err)
+		return f, s.protocolError(err)
 	case s.handleEnd(f):
 		return f, s.Err()
 	case f.kind != want:
-		return f, s.breach(errKind)
+		return f, s.protocolError(errKind)
 	}
 	return f, nil
 }
@@ -355,7 +355,7 @@ func (s *session) receive(b []byte) bool {
 	}
 	if err != nil {
 		s.deliver()
-		s.breach(err)
+		s.protocolError(err)
 		return false
 	}
 	return true
@@ -397,7 +397,7 @@ func (s *session) handleEnd(f frame) bool {
 	case kindClose:
 		reason, err := parseClose(f.payload)
 		if err != nil {
-			s.breach(err)
+			s.protocolError(err)
 		} else {
 			s.end(reason, nil, false)
 		}
@@ -476,7 +476,7 @@ func (s *session) silenceEnded(number int) {
 	}
 }
 
-func (s *session) breach(err error) error {
+func (s *session) protocolError(err error) error {
 	s.end(&p2p.DisconnectError{Reason: p2p.DiscProtocolError, Text: err.Error()}, closeFrame(p2p.DiscProtocolError, err.Error()), false)
 	return s.Err()
 }

@@ -113,7 +113,7 @@ func (m *Machine) learnChain(now time.Duration, p peer, body []byte, w source) e
 	}
 	m.setChain(r, chain)
 	if w == fromNews {
-		m.forward(now, r, pendingChain, p.short)
+		m.forward(now, r, forwardChain, p.short)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (m *Machine) setChain(r *row, chain *wire.Chain) {
 
 // All certificates are verified again every reviewEvery, and at once when the trusted CAs
 // or the revocation list have changed: reviewRows every reviewStep, to spread the load. A member
-// whose certificates are no longer valid has no vote, and is removed after lapseGrace unless it has
+// whose certificates are no longer valid has no vote, and is removed after removalGrace unless it has
 // newer ones. They are requested from one of our observers, in case this node missed the news. The
 // member's observers also ask it directly, because the newer ones may expire earlier than the
 // revoked ones.
@@ -139,7 +139,7 @@ const (
 	reviewEvery  = time.Hour
 	reviewStep   = 50 * time.Millisecond
 	reviewRows   = 32
-	lapseGrace   = 10 * time.Second
+	removalGrace = 10 * time.Second
 	revokedGrace = 2 * time.Second
 )
 
@@ -152,7 +152,7 @@ func (m *Machine) Recertify(now time.Duration) error {
 	chain, err := m.notary.Certify(m.self.rec.ID, m.notary.Chain())
 	if err == nil && !m.self.chain.Is(chain.DER()) {
 		m.setChain(m.self, chain)
-		m.forward(now, m.self, pendingChain, 0)
+		m.forward(now, m.self, forwardChain, 0)
 	}
 	m.toReview, m.reviewAt = nil, now
 	m.startReview()
@@ -195,7 +195,7 @@ func (m *Machine) review(now time.Duration, r *row) bool {
 		return false
 	}
 	r.lapsed = true
-	grace := lapseGrace
+	grace := removalGrace
 	if errors.Is(err, wire.ErrRevoked) {
 		grace = revokedGrace
 	}
@@ -221,33 +221,33 @@ func (m *Machine) removeInstead(now time.Duration, r *row) bool {
 		return false
 	}
 	if m.review(now, r); r.lapsed {
-		r.trial = nil
+		r.pendingVerdict = nil
 		m.removeAt(r, now)
 	}
 	return r.lapsed
 }
 
-// A lapse is a member whose certificates are no longer valid, and the time at which it is removed.
-type lapse struct {
+// A pendingRemoval is a member whose certificates are no longer valid, and the time at which it is removed.
+type pendingRemoval struct {
 	row *row
 	due time.Duration
 }
 
 func (m *Machine) removeAt(r *row, due time.Duration) {
-	m.lapsed = append(m.lapsed, lapse{r, due})
-	m.lapseAt = min(m.lapseAt, due)
+	m.removals = append(m.removals, pendingRemoval{r, due})
+	m.removalAt = min(m.removalAt, due)
 }
 
 func (m *Machine) removeLapsed(now time.Duration) {
 	rows := len(m.rows)
-	m.lapseAt = unset
-	m.lapsed = slices.DeleteFunc(m.lapsed, func(l lapse) bool {
+	m.removalAt = unset
+	m.removals = slices.DeleteFunc(m.removals, func(l pendingRemoval) bool {
 		r := l.row
 		if !r.lapsed || m.dropped(r) {
 			return true
 		}
 		if now < l.due {
-			m.lapseAt = min(m.lapseAt, l.due)
+			m.removalAt = min(m.removalAt, l.due)
 			return false
 		}
 		_, err := m.notary.Certify(r.rec.ID, r.chain.DER())

@@ -226,7 +226,7 @@ func TestCertify_RevokedMemberIsRemoved(t *testing.T) {
 		}
 	}
 	s.renew(renewed)
-	s.Run(lapseGrace + 2*time.Second)
+	s.Run(removalGrace + 2*time.Second)
 	for _, x := range s.Nodes {
 		if x.Index == bad {
 			continue
@@ -261,7 +261,7 @@ func TestCertify_MissedRenewalIsRequested(t *testing.T) {
 		return id == s.Nodes[j].ID && bytes.Equal(der, simnet.Certificate(id, 0))
 	})
 	s.within(2*time.Second, "renewal requested", func() bool { return s.allHaveCertificate(j) })
-	s.Run(lapseGrace + 2*time.Second)
+	s.Run(removalGrace + 2*time.Second)
 	if !s.allAgree() {
 		t.Error("a member is missing")
 	}
@@ -294,7 +294,7 @@ func TestCertify_HourlyReview(t *testing.T) {
 	s.Nodes[1].Notary.Refuse = func(id node.ID, _ []byte) bool { return id == s.Nodes[j].ID }
 	m := s.Nodes[1].Machine
 	m.reviewAt = s.Now // instead of waiting for an hour
-	s.Run(lapseGrace + 2*time.Second)
+	s.Run(removalGrace + 2*time.Second)
 	if s.row(1, j) != nil {
 		t.Error("a node without a valid certificate is still a member")
 	}

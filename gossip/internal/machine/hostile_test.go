@@ -59,7 +59,7 @@ func TestHostile_MemoryIsLimited(t *testing.T) {
 		{"members with votes", maxVoteSets, func(i int) { m.votesOn(s.Now, rowOf(i)) }, func() int { return len(m.votes) }},
 		{"votes about one member", wire.MaxVotes, func(i int) { m.votesOn(s.Now, rowOf(0)).add(receivedVote{voter: rowOf(i)}) }, func() int { return len(m.votesOn(s.Now, rowOf(0)).votes) }},
 		{"repairs", maxRepairs, func(i int) { m.expect(s.Now, outsider(i), repair{at: s.Now}) }, func() int { return len(m.repairs) }},
-		{"trials", maxTrials, func(i int) { m.try(s.Now, rowOf(i), &wire.Verdict{}, trialFor, 0, fromRepair) }, func() int { return len(m.accused) }},
+		{"pending verdicts", maxPendingVerdicts, func(i int) { m.accuse(s.Now, rowOf(i), &wire.Verdict{}, answerWait, 0, fromRepair) }, func() int { return len(m.accused) }},
 		{"actions", maxActions, func(i int) { m.mayRepeat(s.Now, time.Second, action{to: uint64(i)}) }, func() int { return len(m.done) }},
 		{"peers with invalid certificates", maxWastedPeers, func(i int) { _, _ = m.verifyChain(s.Now, outsider(i), node.ID{}, nil) }, func() int { return len(m.wasted) }},
 		{"added seeds", maxAddedSeeds + 1, func(i int) { m.AddSeed(s.Now, string(rune('a'+i))) }, func() int { return len(m.seeds) }},
@@ -147,10 +147,10 @@ func TestHostile_ForgedSignaturesAreRejected(t *testing.T) {
 	vote.Signature = simnet.Checksum(s.Nodes[liar].ID[:], vote.Message(self.rec.ID, s.Nodes[3].ID)) // as if n3 voted
 	from := node.Ref{ID: s.Nodes[liar].ID, Generation: s.Nodes[liar].Generation}
 	for _, c := range []struct {
-		name    string
-		kind    wire.Kind
-		payload []byte
-		breach  bool
+		name      string
+		kind      wire.Kind
+		payload   []byte
+		violation bool
 	}{
 		{"a record", wire.KindNews, news(wire.EntryRecord, sealed.Raw()), true},
 		{"a refutation", wire.KindNews, news(wire.EntryClaim, s.claimOf(j, liar, self.inc+1, wire.Alive)), false},
@@ -159,8 +159,8 @@ func TestHostile_ForgedSignaturesAreRejected(t *testing.T) {
 		{"a vote", wire.KindVote, vote.Append(nil), false},
 		{"a join", wire.KindJoin, (&wire.Join{Entries: []wire.Entry{{Kind: wire.EntryRecord, Body: sealed.Raw()}}}).Append(nil), true},
 	} {
-		if err := s.Nodes[reader].Machine.Receive(s.Now, from, c.kind, c.payload); (err != nil) != c.breach {
-			t.Errorf("%s in the name of n%d: Receive = %v, want an error: %v", c.name, j, err, c.breach)
+		if err := s.Nodes[reader].Machine.Receive(s.Now, from, c.kind, c.payload); (err != nil) != c.violation {
+			t.Errorf("%s in the name of n%d: Receive = %v, want an error: %v", c.name, j, err, c.violation)
 		}
 		r := s.row(reader, j)
 		if r.rec != before.rec || r.inc != before.inc || r.status != before.status {
@@ -288,7 +288,7 @@ func TestHostile_MembersThatForwardNothing(t *testing.T) {
 	for _, c := range []struct {
 		percent int
 		limit   time.Duration
-	}{{10, trialFor + 500*time.Millisecond}, {20, 4 * time.Second}} {
+	}{{10, answerWait + 500*time.Millisecond}, {20, 4 * time.Second}} {
 		var sum, most time.Duration
 		const seeds = 4
 		for seed := range uint64(seeds) {

@@ -160,7 +160,7 @@ func (m *Machine) onTable(now time.Duration, p peer, payload []byte) error {
 	}
 	if t.Last && !m.joined {
 		m.joined, m.joinAt = true, unset
-		m.forward(now, m.self, pendingRecord|pendingChain, 0)
+		m.forward(now, m.self, forwardRecord|forwardChain, 0)
 	}
 	return nil
 }

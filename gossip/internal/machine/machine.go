@@ -143,7 +143,7 @@ type Machine struct {
 	// suspect.go, vote.go, verdict.go
 	suspects []*row // suspected here, or voted on by others
 	votes    map[uint64]*voteSet
-	accused  []*row                        // those with a trial
+	accused  []*row                        // those with a pending verdict
 	relayed  map[relayedPing]time.Duration // when each was passed on
 	// localNonce identifies the pings to members that are dead here only. It changes with each of them.
 	localNonce uint32
@@ -175,7 +175,7 @@ type Machine struct {
 	offered  offeredChain
 	wasted   map[uint64]wastedChecks // by the peer that sent the certificates
 	toReview []uint64                // members whose certificates are still to be reviewed, by ring key
-	lapsed   []lapse
+	removals []pendingRemoval
 	expelled []*Member // removed because of their certificates, the latest last
 
 	inquiries []*Inquiry // not answered yet
@@ -186,7 +186,7 @@ type Machine struct {
 
 	lastTick time.Duration // the last round; a longer gap is a pause, see checkPause
 	// When each is due.
-	tickAt, evalAt, flushAt, joinAt, collectAt, reviewAt, lapseAt time.Duration
+	tickAt, evalAt, flushAt, joinAt, collectAt, reviewAt, removalAt time.Duration
 
 	out    []wire.Send
 	events []event.Event
@@ -216,7 +216,7 @@ func New(cfg Config, self wire.Record, pub crypto.PublicKey, notary Notary, rng 
 		lastTick: now,
 		// The rounds of different nodes must not coincide.
 		tickAt: now + time.Duration(rng.Int64N(int64(cfg.Heartbeat))),
-		evalAt: unset, flushAt: unset, joinAt: unset, collectAt: now + cfg.Collect, reviewAt: now + reviewEvery, lapseAt: unset,
+		evalAt: unset, flushAt: unset, joinAt: unset, collectAt: now + cfg.Collect, reviewAt: now + reviewEvery, removalAt: unset,
 	}
 	for _, host := range cfg.Seeds {
 		m.seeds = append(m.seeds, seed{host: host})
@@ -309,10 +309,10 @@ func (m *Machine) Next() time.Duration {
 	if m.stopped {
 		return unset
 	}
-	next := min(m.tickAt, m.evalAt, m.flushAt, m.joinAt, m.collectAt, m.reviewAt, m.lapseAt)
+	next := min(m.tickAt, m.evalAt, m.flushAt, m.joinAt, m.collectAt, m.reviewAt, m.removalAt)
 	for _, r := range m.accused {
-		if r.trial != nil {
-			next = min(next, r.trial.notified+r.trial.wait/2)
+		if r.pendingVerdict != nil {
+			next = min(next, r.pendingVerdict.notified+r.pendingVerdict.wait/2)
 		}
 	}
 	for _, q := range m.inquiries {
@@ -342,7 +342,7 @@ func (m *Machine) Tick(now time.Duration) {
 	if now >= m.reviewAt {
 		m.reviewChains(now)
 	}
-	m.endTrials(now)
+	m.acceptDueVerdicts(now)
 	m.settleInquiries(now)
 	m.finish(now)
 }
@@ -374,7 +374,7 @@ func (m *Machine) heartbeat() []byte {
 
 // checkPause detects that this node did not run for more than two heartbeats, for example in a
 // sleeping computer. Because it has missed messages, all silences start again, and earlier votes,
-// trials and closed sessions are forgotten.
+// pending verdicts and closed sessions are forgotten.
 func (m *Machine) checkPause(now time.Duration) {
 	if now-m.lastTick <= 2*m.cfg.Heartbeat {
 		return
@@ -384,7 +384,7 @@ func (m *Machine) checkPause(now time.Duration) {
 	m.restartSilences(now)
 	clear(m.votes)
 	for _, r := range m.accused {
-		r.trial = nil
+		r.pendingVerdict = nil
 	}
 	for i := range m.subjects {
 		m.subjects[i].closed = false
@@ -401,7 +401,7 @@ func (m *Machine) restartSilences(now time.Duration) {
 // finish is the last step of every call that changes something: it removes members without valid certificates,
 // evicts rows if new verdicts have made the table too large, and sends urgent news.
 func (m *Machine) finish(now time.Duration) {
-	if now >= m.lapseAt {
+	if now >= m.removalAt {
 		m.removeLapsed(now)
 	}
 	m.makeRoom(now, 0, 0)

@@ -170,7 +170,7 @@ func (m *Machine) learnClaim(now time.Duration, p peer, body []byte, w source) (
 		m.markAlive(now, r, r.rec, c.Incarnation, claim)
 	}
 	if w == fromNews {
-		m.forward(now, r, pendingProof, p.short)
+		m.forward(now, r, forwardProof, p.short)
 	}
 	return nil, nil
 }
@@ -194,13 +194,13 @@ func (m *Machine) storeRecord(now time.Duration, p peer, r *row, rec *wire.Recor
 		m.stats.Full++
 		return &RefusedError{Full: true, Text: fmt.Sprintf("gossip: no room for another member: %d of %d members, %d of %d bytes", len(m.rows), MaxRows, m.bytes, m.cfg.MaxTable)}
 	}
-	what := uint8(pendingRecord)
+	what := uint8(forwardRecord)
 	switch {
 	case r == nil || m.dropped(r): // makeRoom may have evicted r itself
 		r = m.add(rec, chain, now)
-		what |= pendingChain
+		what |= forwardChain
 	case rec.Renews(r.rec):
-		what = pendingRenewal
+		what = forwardRenewal
 	}
 	m.markAlive(now, r, rec, rec.Incarnation, nil)
 	if w == fromNews {
@@ -304,20 +304,20 @@ type newsItem struct {
 
 func (r *row) newsItems(now time.Duration) (list []newsItem) {
 	add := func(e wire.Entry) { list = append(list, newsItem{e, r.from}) }
-	if r.pending&pendingChain != 0 && r.chain != nil {
+	if r.pending&forwardChain != 0 && r.chain != nil {
 		add(r.chain.Entry())
 	}
 	switch {
-	case r.pending&pendingRecord != 0:
+	case r.pending&forwardRecord != 0:
 		add(wire.Entry{Kind: wire.EntryRecord, Body: r.rec.Raw()})
-	case r.pending&pendingRenewal != 0:
+	case r.pending&forwardRenewal != 0:
 		add(r.rec.Renewal())
 	}
-	if r.pending&(pendingRecord|pendingProof) == 0 {
+	if r.pending&(forwardRecord|forwardProof) == 0 {
 		return list
 	}
-	if r.trial != nil {
-		add(r.trial.entry(now))
+	if r.pendingVerdict != nil {
+		add(r.pendingVerdict.entry(now))
 	} else if e, ok := r.proofEntry(now); ok {
 		add(e)
 	}

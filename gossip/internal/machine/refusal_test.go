@@ -9,7 +9,7 @@ import (
 )
 
 // Two revoked members go on voting until they are removed. Their votes must not count as those of non-observers
-// either, which would begin a long trial.
+// either, which would begin a long wait for an answer.
 func TestRefusal_OfTheVotesOfRevokedMembers(t *testing.T) {
 	s := newCluster(t, 12)
 	const victim = 5
@@ -24,7 +24,7 @@ func TestRefusal_OfTheVotesOfRevokedMembers(t *testing.T) {
 	})
 	s.Run(revokedGrace / 2)
 	s.deliver(reader, observers[3], wire.KindNews, verdict)
-	if r := s.row(reader, victim); r.trial != nil || r.status != wire.Alive {
-		t.Errorf("the victim has the trial %+v and the status %d, want none and alive", r.trial, r.status)
+	if r := s.row(reader, victim); r.pendingVerdict != nil || r.status != wire.Alive {
+		t.Errorf("the victim has the pending verdict %+v and the status %d, want none and alive", r.pendingVerdict, r.status)
 	}
 }

@@ -86,8 +86,8 @@ func TestRepair_BothDirections(t *testing.T) {
 		if s.row(b, left).status != wire.Left || other.Lookup(fresh.ID) == nil || s.row(a, changed).inc != s.row(b, changed).inc {
 			t.Errorf("started by n%d: left %d, new %v, changed %d", by[0], s.row(b, left).status, other.Lookup(fresh.ID) != nil, s.row(a, changed).inc)
 		}
-		if s.row(b, dead).trial == nil || s.row(b, dead).status != wire.Alive {
-			t.Errorf("started by n%d: trial %v, status %d; want a trial about the old verdict", by[0], s.row(b, dead).trial != nil, s.row(b, dead).status)
+		if s.row(b, dead).pendingVerdict == nil || s.row(b, dead).status != wire.Alive {
+			t.Errorf("started by n%d: pending verdict %v, status %d; want the old verdict to be pending", by[0], s.row(b, dead).pendingVerdict != nil, s.row(b, dead).status)
 		}
 		if by[0] != a {
 			continue

@@ -29,9 +29,9 @@ func (m *Machine) issueRecord(now time.Duration, above uint32, change func(*wire
 	m.set(m.self, sealed, sealed.Incarnation, wire.Alive, nil, now)
 	m.changed = now
 	if sealed.Renews(old) {
-		m.forward(now, m.self, pendingRenewal, 0)
+		m.forward(now, m.self, forwardRenewal, 0)
 	} else {
-		m.forward(now, m.self, pendingRecord, 0)
+		m.forward(now, m.self, forwardRecord, 0)
 		m.event(now, event.Changed, m.self)
 	}
 	m.finish(now)

@@ -177,7 +177,7 @@ func (m *Machine) checkSubject(now time.Duration, s *subject, p float64) {
 		m.probe(now, s)
 	}
 	due := s.rounds >= m.roundsBeforeVote(s) && (p >= 0.75*t || m.mostVote(now, s.row)) && now-s.votedAt >= m.probeInterval(s)
-	if !due || s.row.trial != nil || m.isolated(now) && p < 2*t || s.closed && now-s.suspectedAt < m.patience() {
+	if !due || s.row.pendingVerdict != nil || m.isolated(now) && p < 2*t || s.closed && now-s.suspectedAt < m.patience() {
 		return
 	}
 	if s.votedAt >= s.suspectedAt {

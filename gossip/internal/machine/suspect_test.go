@@ -150,21 +150,21 @@ func TestPing_RelayedAnswerIsSigned(t *testing.T) {
 	}
 }
 
-// Silences, votes, trials and closed sessions from before the pause are forgotten.
+// Silences, votes, pending verdicts and closed sessions from before the pause are forgotten.
 func TestCheckPause(t *testing.T) {
 	s, j, observers := clusterWithObservers(t)
 	at := observers[0]
 	m, r := s.Nodes[at].Machine, s.row(at, j)
 	s.watch(at, j, 7*time.Second, true)
 	m.Closed(s.Now, s.Nodes[j].Ref())
-	m.try(s.Now, s.row(at, observers[1]), &wire.Verdict{}, trialFor, 0, fromRepair)
-	if m.votes[r.short()] == nil || !r.subject.closed || s.row(at, observers[1]).trial == nil {
+	m.accuse(s.Now, s.row(at, observers[1]), &wire.Verdict{}, answerWait, 0, fromRepair)
+	if m.votes[r.short()] == nil || !r.subject.closed || s.row(at, observers[1]).pendingVerdict == nil {
 		t.Fatal("there is nothing to forget")
 	}
 	s.Now += 2*time.Second + time.Millisecond
 	m.checkPause(s.Now)
-	if m.votes[r.short()] != nil || r.subject.closed || s.row(at, observers[1]).trial != nil || r.subject.win.Silence(s.Now) != 0 {
-		t.Errorf("after a pause: votes %v, session closed %v, trial %v, silence %v", m.votes[r.short()], r.subject.closed, s.row(at, observers[1]).trial != nil, r.subject.win.Silence(s.Now))
+	if m.votes[r.short()] != nil || r.subject.closed || s.row(at, observers[1]).pendingVerdict != nil || r.subject.win.Silence(s.Now) != 0 {
+		t.Errorf("after a pause: votes %v, session closed %v, pending verdict %v, silence %v", m.votes[r.short()], r.subject.closed, s.row(at, observers[1]).pendingVerdict != nil, r.subject.win.Silence(s.Now))
 	}
 }
 
@@ -206,7 +206,7 @@ func TestConnected(t *testing.T) {
 	}
 }
 
-// The pings take 0.5 s and the trial 0.8 s. Everything else is latency: that of the closed sessions, of the votes,
+// The pings take 0.5 s and the wait for an answer 0.8 s. Everything else is latency: that of the closed sessions, of the votes,
 // and of up to three hops of the verdict.
 func TestClosed_LowThreshold(t *testing.T) {
 	for seed := range uint64(5) {

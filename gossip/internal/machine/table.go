@@ -27,23 +27,23 @@ type table struct {
 
 // A row has what is known about one member. Its size matters: there may be 65,536.
 type row struct {
-	rec      *wire.Record
-	chain    *wire.Chain
-	proof    *wire.Entry     // the claim or verdict at inc; nil if rec is newest
-	at       time.Duration   // when it entered this state
-	heard    time.Duration   // when this node last received a message from it
-	from     uint64          // the node that sent the news that is waiting to be forwarded
-	trial    *trial          // a verdict that is not accepted yet; nil if there is none
-	subject  *subject        // nil if this node does not observe the member
-	evidence *event.Evidence // why the member is dead; nil once it is unlisted
-	inc      uint32          // incarnation of rec, or of a newer claim or verdict
-	place    uint16          // index in living, dead or left, which have at most MaxRows entries
-	status   wire.Status
-	pending  uint8 // what to forward: a set of the pending… flags
-	suspect  bool
-	local    bool // dead in the view of this node only, see convictLocally
-	lapsed   bool // chain is no longer valid
-	unlisted bool // no longer among Members
+	rec            *wire.Record
+	chain          *wire.Chain
+	proof          *wire.Entry     // the claim or verdict at inc; nil if rec is newest
+	at             time.Duration   // when it entered this state
+	heard          time.Duration   // when this node last received a message from it
+	from           uint64          // the node that sent the news that is waiting to be forwarded
+	pendingVerdict *pendingVerdict // a verdict that is not accepted yet; nil if there is none
+	subject        *subject        // nil if this node does not observe the member
+	evidence       *event.Evidence // why the member is dead; nil once it is unlisted
+	inc            uint32          // incarnation of rec, or of a newer claim or verdict
+	place          uint16          // index in living, dead or left, which have at most MaxRows entries
+	status         wire.Status
+	pending        uint8 // what to forward: a set of the forward… flags
+	suspect        bool
+	local          bool // dead in the view of this node only, see convictLocally
+	lapsed         bool // chain is no longer valid
+	unlisted       bool // no longer among Members
 }
 
 // A state is the state of a member in the diagram of the package comment.
@@ -66,7 +66,7 @@ func (r *row) state() state {
 		return deadHere
 	case r.status == wire.Dead:
 		return dead
-	case r.trial != nil:
+	case r.pendingVerdict != nil:
 		return accused
 	case r.suspect:
 		return suspect
@@ -76,10 +76,10 @@ func (r *row) state() state {
 
 // Flags of row.pending: the parts of a row still to be forwarded.
 const (
-	pendingRecord  = 1 << iota
-	pendingProof   // the claim or verdict
-	pendingChain   // the certificates
-	pendingRenewal // the record in short form, for nodes with the previous one
+	forwardRecord  = 1 << iota
+	forwardProof   // the claim or verdict
+	forwardChain   // the certificates
+	forwardRenewal // the record in short form, for nodes with the previous one
 )
 
 // short returns the first 8 bytes of the id, by which messages name a member.

@@ -9,13 +9,13 @@ import (
 	"kith/gossip/internal/wire"
 )
 
-// A trial is a verdict that this node has reached or received, but not accepted yet, because it may
+// A pendingVerdict is a verdict that this node has reached or received, but not accepted yet, because it may
 // come from across a partition. The accused is notified immediately and again after half the time.
-// Any message from it cancels the trial, and so does news that it is alive.
+// Any message from it cancels the verdict, and so does news that it is alive.
 //
 // Without the wait, members were wrongly declared dead up to 225 times after a partition of 8 s
 // among 200 nodes. With one notice instead of two, 27 times instead of 2 in a one-way partition.
-type trial struct {
+type pendingVerdict struct {
 	verdict   wire.Verdict
 	from      uint64 // the node that sent the verdict, or this one
 	at        time.Duration
@@ -25,21 +25,21 @@ type trial struct {
 }
 
 // entry returns the verdict to forward.
-func (t *trial) entry(now time.Duration) wire.Entry {
+func (t *pendingVerdict) entry(now time.Duration) wire.Entry {
 	v := t.verdict
 	v.Age += now - t.at
 	return wire.Entry{Kind: wire.EntryVerdict, Body: v.Append(nil)}
 }
 
-// How long the accused has to answer: longTrial if this node cannot tell whether the voters were its
+// How long the accused has to answer: longAnswerWait if this node cannot tell whether the voters were its
 // observers.
 const (
-	trialFor  = 800 * time.Millisecond
-	longTrial = 10 * time.Second
+	answerWait     = 800 * time.Millisecond
+	longAnswerWait = 10 * time.Second
 )
 
-// maxTrials limits the open trials. Further verdicts wait for the next repair.
-const maxTrials = 1024
+// maxPendingVerdicts limits the pending verdicts. Further verdicts wait for the next repair.
+const maxPendingVerdicts = 1024
 
 // learnVerdict handles a verdict from another member. It returns the row if this node has newer
 // information.
@@ -71,7 +71,7 @@ func (m *Machine) learnVerdict(now time.Duration, p peer, body []byte, w source)
 	case r == m.self:
 		m.refute(now, v.Incarnation)
 	case r.status == wire.Alive:
-		m.try(now, r, &v, wait, p.short, w)
+		m.accuse(now, r, &v, wait, p.short, w)
 	default:
 		m.convict(now, r, &v, now-v.Age, p.short, w)
 	}
@@ -117,10 +117,10 @@ func (m *Machine) checkVotes(r *row, v *wire.Verdict) (wait time.Duration) {
 	}
 	if hard >= 2 || len(observers) >= max(2, len(m.observersOf(r))/2+1) {
 		v.Votes = observers
-		return trialFor
+		return answerWait
 	}
 	if v.Votes = append(observers, others...); len(v.Votes) >= 2 {
-		return longTrial
+		return longAnswerWait
 	}
 	return 0
 }
@@ -132,44 +132,44 @@ func (b *voteSet) has(voter *row, v *wire.Vote) bool {
 	})
 }
 
-// try opens the trial of r. A verdict that was reached here or came as news is forwarded
-// immediately, so that all trials run at the same time.
-func (m *Machine) try(now time.Duration, r *row, v *wire.Verdict, wait time.Duration, from uint64, w source) {
-	if r.trial == nil || r.trial.verdict.Incarnation < v.Incarnation || r.trial.wait > wait {
+// accuse makes v the pending verdict on r. A verdict that was reached here or came as news is forwarded
+// immediately, so that all members wait at the same time.
+func (m *Machine) accuse(now time.Duration, r *row, v *wire.Verdict, wait time.Duration, from uint64, w source) {
+	if r.pendingVerdict == nil || r.pendingVerdict.verdict.Incarnation < v.Incarnation || r.pendingVerdict.wait > wait {
 		own, err := wire.ParseVerdict(v.Append(nil)) // a copy, because v may share memory with a message
-		if err != nil || len(m.accused) >= maxTrials {
+		if err != nil || len(m.accused) >= maxPendingVerdicts {
 			return
 		}
 		if !slices.Contains(m.accused, r) {
 			m.accused = append(m.accused, r)
 		}
-		r.trial = &trial{verdict: own, from: from, at: now, wait: wait}
+		r.pendingVerdict = &pendingVerdict{verdict: own, from: from, at: now, wait: wait}
 		m.notifyAccused(now, r)
-		if m.review(now, r) { // the answer can arrive during the trial
+		if m.review(now, r) { // the answer can arrive while the verdict is pending
 			m.requestChains(r.short())
 		}
 	}
-	if w == fromNews && wait == trialFor && !r.trial.forwarded {
-		r.trial.forwarded = true
-		m.forward(now, r, pendingProof, from)
+	if w == fromNews && wait == answerWait && !r.pendingVerdict.forwarded {
+		r.pendingVerdict.forwarded = true
+		m.forward(now, r, forwardProof, from)
 	}
 }
 
 func (m *Machine) notifyAccused(now time.Duration, r *row) {
-	r.trial.notified = now
-	n := wire.Notice{Generation: r.rec.Generation, Incarnation: r.trial.verdict.Incarnation}
+	r.pendingVerdict.notified = now
+	n := wire.Notice{Generation: r.rec.Generation, Incarnation: r.pendingVerdict.verdict.Incarnation}
 	m.send(r.rec.ID, wire.KindNotice, n.Append(nil))
 }
 
-// endTrials accepts the verdicts on members that have not answered in time.
-func (m *Machine) endTrials(now time.Duration) {
+// acceptDueVerdicts accepts the verdicts on members that have not answered in time.
+func (m *Machine) acceptDueVerdicts(now time.Duration) {
 	m.accused = slices.DeleteFunc(m.accused, func(r *row) bool {
-		t := r.trial
+		t := r.pendingVerdict
 		switch {
 		case t == nil: // the member has refuted the verdict, restarted or left
 			return true
 		case r.heard >= t.at:
-			r.trial = nil
+			r.pendingVerdict = nil
 			return true
 		case now >= t.at+t.wait+m.patience():
 			m.convict(now, r, &t.verdict, t.at-t.verdict.Age, t.from, fromRepair)
@@ -195,7 +195,7 @@ func (m *Machine) convict(now time.Duration, r *row, v *wire.Verdict, at time.Du
 	m.changed = now
 	m.clearSuspicion(r)
 	if w == fromNews {
-		m.forward(now, r, pendingProof, from)
+		m.forward(now, r, forwardProof, from)
 	}
 	if !known {
 		m.emit(e)

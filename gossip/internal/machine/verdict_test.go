@@ -42,7 +42,7 @@ func TestEnoughVotes(t *testing.T) {
 		{"two hard votes", s.verdict(j, true, observers[:2]...), wire.Dead},
 	} {
 		s.deliver(reader, others[0], wire.KindNews, news(wire.EntryVerdict, c.body))
-		s.advance(reader, trialFor)
+		s.advance(reader, answerWait)
 		if got := s.row(reader, j).status; got != c.want {
 			t.Errorf("%s: status %d, want %d", c.name, got, c.want)
 		}
@@ -51,7 +51,7 @@ func TestEnoughVotes(t *testing.T) {
 	s.Settle(s.Nodes[reader])
 	s.within(time.Second, "refuted", s.allAgree)
 	s.deliver(reader, others[0], wire.KindNews, news(wire.EntryVerdict, s.verdictAt(j, 0, observers[:2]...)))
-	s.advance(reader, trialFor)
+	s.advance(reader, answerWait)
 	if got := s.row(reader, j).status; got != wire.Alive {
 		t.Error("an obsolete verdict was accepted")
 	}
@@ -65,7 +65,7 @@ func TestEnoughVotes_SoftMajority(t *testing.T) {
 	}
 	for n := 2; n <= 3; n++ {
 		s.deliver(at, observers[0], wire.KindNews, news(wire.EntryVerdict, s.verdict(j, false, observers[:n]...)))
-		s.advance(at, trialFor)
+		s.advance(at, answerWait)
 		if got := s.row(at, j).status == wire.Dead; got != (n == 3) {
 			t.Errorf("%d soft votes of %d: accepted %v", n, K, got)
 		}
@@ -89,7 +89,7 @@ func TestEnoughVotes_RemovesVotesOfOthers(t *testing.T) {
 	m.Take()
 	s.deliver(reader, others[0], wire.KindNews, news(wire.EntryVerdict, s.verdict(j, true, append(observers[:2:2], others[:9]...)...)))
 	out := s.sent(reader, wire.KindNews)
-	s.advance(reader, trialFor)
+	s.advance(reader, answerWait)
 	more, events := m.Take()
 	out = append(out, more...)
 	for i := range events {
@@ -145,9 +145,9 @@ func (s *sim) missDeath(dead, liar int) (at int) {
 	return at
 }
 
-// A useless trial of a lying member does not prevent a node from learning of a death that it has
+// A useless verdict of a lying member does not prevent a node from learning of a death that it has
 // missed.
-func TestTrial_LieDoesNotBlockVerdict(t *testing.T) {
+func TestPendingVerdict_LieDoesNotBlockVerdict(t *testing.T) {
 	const n, dead, liar = 50, 7, 3
 	for seed := uint64(1); seed < 3; seed++ {
 		for _, lies := range []bool{false, true} {
@@ -172,7 +172,7 @@ func TestTrial_LieDoesNotBlockVerdict(t *testing.T) {
 	}
 }
 
-func TestTrial_ManyLiesDoNotBlockVerdict(t *testing.T) {
+func TestPendingVerdict_ManyLiesDoNotBlockVerdict(t *testing.T) {
 	const n, dead, liar = 300, 7, 3
 	for _, lies := range []bool{false, true} {
 		s := newSim(t, 2, n, fastConfig())
@@ -196,14 +196,14 @@ func TestTrial_ManyLiesDoNotBlockVerdict(t *testing.T) {
 			s.Run(10 * time.Millisecond)
 		}
 		d := s.Now - start
-		t.Logf("liar %v: %v, %d trials, %d kB/s of lies", lies, d, len(m.accused), bytes/1000/max(1, int(d.Seconds())))
+		t.Logf("liar %v: %v, %d pending verdicts, %d kB/s of lies", lies, d, len(m.accused), bytes/1000/max(1, int(d.Seconds())))
 		if d > 10*time.Second {
 			t.Error("still considered alive")
 		}
 	}
 }
 
-func TestTrial_MissedVerdict(t *testing.T) {
+func TestPendingVerdict_MissedVerdict(t *testing.T) {
 	s := newCluster(t, 50)
 	s.Cut = func(a, b *simNode) bool { return (a.Index == 7) != (b.Index == 7) }
 	s.Crash(20, true)
@@ -216,23 +216,23 @@ func TestTrial_MissedVerdict(t *testing.T) {
 	}
 }
 
-// trialOf delivers a verdict with three valid votes on j to a node that does not observe it.
-func (s *sim) trialOf(j int) (at int, r *row) {
+// deliverVerdictOn delivers a verdict with three valid votes on j to a node that does not observe it.
+func (s *sim) deliverVerdictOn(j int) (at int, r *row) {
 	s.t.Helper()
 	at, voters := s.reader(j)
 	s.Nodes[at].Machine.Take()
 	s.deliver(at, voters[0], wire.KindNews, news(wire.EntryVerdict, s.verdict(j, true, voters[:3]...)))
-	if r = s.row(at, j); r.trial == nil || r.status != wire.Alive {
-		s.t.Fatalf("n%d: status %d, want alive with a trial", at, r.status)
+	if r = s.row(at, j); r.pendingVerdict == nil || r.status != wire.Alive {
+		s.t.Fatalf("n%d: status %d, want alive with a pending verdict", at, r.status)
 	}
 	return at, r
 }
 
 // The verdict is forwarded immediately, and the accused is notified twice before it is accepted.
-func TestTrial_Silence(t *testing.T) {
+func TestPendingVerdict_Silence(t *testing.T) {
 	s := newCluster(t, 50)
 	const j = 20
-	at, r := s.trialOf(j)
+	at, r := s.deliverVerdictOn(j)
 	out, _ := s.Nodes[at].Machine.Take()
 	count := func(kind wire.Kind) (n int) {
 		for _, o := range out {
@@ -245,18 +245,18 @@ func TestTrial_Silence(t *testing.T) {
 	if notices, forwarded := count(wire.KindNotice), count(wire.KindNews); notices != 1 || forwarded < K-1 {
 		t.Errorf("at once: %d notices, forwarded to %d; want 1, and all observers", notices, forwarded)
 	}
-	if s.advance(at, trialFor/2); len(s.sent(at, wire.KindNotice)) != 1 {
+	if s.advance(at, answerWait/2); len(s.sent(at, wire.KindNotice)) != 1 {
 		t.Error("no second notice after half of the time")
 	}
-	if s.advance(at, trialFor/2-1); r.status != wire.Alive {
-		t.Errorf("dead before %v", trialFor)
+	if s.advance(at, answerWait/2-1); r.status != wire.Alive {
+		t.Errorf("dead before %v", answerWait)
 	}
-	if s.advance(at, 1); r.status != wire.Dead || r.trial != nil {
-		t.Errorf("status %d after %v, want dead", r.status, trialFor)
+	if s.advance(at, 1); r.status != wire.Dead || r.pendingVerdict != nil {
+		t.Errorf("status %d after %v, want dead", r.status, answerWait)
 	}
 }
 
-func TestTrial_EndsWithSignOfLife(t *testing.T) {
+func TestPendingVerdict_EndsWithSignOfLife(t *testing.T) {
 	const j = 20
 	for what, come := range map[string]func(s *sim, at int){
 		"a message": func(s *sim, at int) { s.deliver(at, j, wire.KindHello, s.Nodes[j].Machine.heartbeat()) },
@@ -271,26 +271,26 @@ func TestTrial_EndsWithSignOfLife(t *testing.T) {
 		},
 	} {
 		s := newCluster(t, 50)
-		at, r := s.trialOf(j)
-		s.advance(at, trialFor/4)
+		at, r := s.deliverVerdictOn(j)
+		s.advance(at, answerWait/4)
 		come(s, at)
-		if s.advance(at, 2*trialFor); r.status != wire.Alive || r.trial != nil || len(s.Nodes[at].Machine.accused) > 0 {
-			t.Errorf("after %s: status %d, trial %v", what, r.status, r.trial != nil)
+		if s.advance(at, 2*answerWait); r.status != wire.Alive || r.pendingVerdict != nil || len(s.Nodes[at].Machine.accused) > 0 {
+			t.Errorf("after %s: status %d, pending verdict %v", what, r.status, r.pendingVerdict != nil)
 		}
 	}
 }
 
-// A verdict on a newer incarnation replaces the one on trial, and is forwarded too.
-func TestTrial_NewerIncarnation(t *testing.T) {
+// A verdict on a newer incarnation replaces the pending one, and is forwarded too.
+func TestPendingVerdict_NewerIncarnation(t *testing.T) {
 	s := newCluster(t, 50)
 	const j = 20
-	at, r := s.trialOf(j)
-	s.advance(at, trialFor/2)
+	at, r := s.deliverVerdictOn(j)
+	s.advance(at, answerWait/2)
 	_, voters := s.reader(j)
 	s.sent(at, wire.KindNews)
 	s.deliver(at, voters[1], wire.KindNews, news(wire.EntryVerdict, s.verdictAt(j, r.inc+1, voters[:3]...)))
-	if s.advance(at, trialFor-1); r.status != wire.Alive || len(s.sent(at, wire.KindNews)) < K-1 {
-		t.Errorf("status %d; want the newer verdict forwarded, and a trial of its own", r.status)
+	if s.advance(at, answerWait-1); r.status != wire.Alive || len(s.sent(at, wire.KindNews)) < K-1 {
+		t.Errorf("status %d; want the newer verdict forwarded, and a wait of its own", r.status)
 	}
 	if s.advance(at, 1); r.status != wire.Dead || r.inc != s.Nodes[j].Machine.self.inc+1 {
 		t.Errorf("status %d at incarnation %d", r.status, r.inc)
@@ -298,10 +298,10 @@ func TestTrial_NewerIncarnation(t *testing.T) {
 }
 
 // A verdict still applies if this node considers the member dead on its own meanwhile.
-func TestTrial_SurvivesLocalVerdict(t *testing.T) {
+func TestPendingVerdict_SurvivesLocalVerdict(t *testing.T) {
 	s := newCluster(t, 50)
 	const j = 20
-	at, r := s.trialOf(j)
+	at, r := s.deliverVerdictOn(j)
 	_, voters := s.reader(j)
 	s.Nodes[at].Machine.convictLocally(s.Now, r, tally{observers: 5})
 	s.deliver(at, voters[1], wire.KindNews, news(wire.EntryVerdict, s.verdict(j, true, voters[:3]...)))
@@ -312,7 +312,7 @@ func TestTrial_SurvivesLocalVerdict(t *testing.T) {
 
 // If a node cannot tell whether the voters were observers, the accused has to be silent for longer,
 // and the verdict is not forwarded.
-func TestTrial_UnknownObservers(t *testing.T) {
+func TestPendingVerdict_UnknownObservers(t *testing.T) {
 	const j = 20
 	for _, lives := range []bool{true, false} {
 		s := newCluster(t, 50)
@@ -326,13 +326,13 @@ func TestTrial_UnknownObservers(t *testing.T) {
 		}
 		m.Take()
 		s.deliver(at, others[0], wire.KindNews, news(wire.EntryVerdict, s.verdict(j, false, others[:2]...)))
-		s.advance(at, longTrial/2)
+		s.advance(at, longAnswerWait/2)
 		if lives {
 			s.deliver(at, j, wire.KindHello, s.Nodes[j].Machine.heartbeat())
 		}
 		forwarded := 0
 		for range 100 {
-			s.advance(at, longTrial/200)
+			s.advance(at, longAnswerWait/200)
 			for _, o := range s.sent(at, wire.KindNews) {
 				if list, err := wire.ParseEntries(o.Payload); err != nil || slices.ContainsFunc(list, func(e wire.Entry) bool { return e.Kind == wire.EntryVerdict }) {
 					forwarded++
@@ -351,8 +351,8 @@ func TestVerdict_HighIncarnationIsRejected(t *testing.T) {
 		s := newCluster(t, 10)
 		r := s.row(1, 4)
 		s.deliver(1, 2, wire.KindNews, news(wire.EntryVerdict, s.verdictAt(4, r.inc+leap, 2, 3)))
-		if tried := r.trial != nil; tried != (leap == 64) {
-			t.Errorf("a verdict %d incarnations ahead: trial %v", leap, tried)
+		if tried := r.pendingVerdict != nil; tried != (leap == 64) {
+			t.Errorf("a verdict %d incarnations ahead: pending verdict %v", leap, tried)
 		}
 	}
 }

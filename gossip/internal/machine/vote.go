@@ -181,7 +181,7 @@ func (m *Machine) mostVote(now time.Duration, r *row) bool {
 // from the other side would make it declare members of its own side dead.
 func (m *Machine) decide(now time.Duration, r *row, p float64) {
 	b := m.votesOn(now, r)
-	if r.status != wire.Alive || r.trial != nil || b == nil || m.hears(now, r) {
+	if r.status != wire.Alive || r.pendingVerdict != nil || b == nil || m.hears(now, r) {
 		return
 	}
 	c := m.tally(now, r, b)
@@ -190,7 +190,7 @@ func (m *Machine) decide(now time.Duration, r *row, p float64) {
 	switch {
 	case c.observers > 1 && (all || most || othersSilent):
 		m.stats.Verdicts++
-		m.try(now, r, c.verdict(r), trialFor, m.self.short(), fromNews)
+		m.accuse(now, r, c.verdict(r), answerWait, m.self.short(), fromNews)
 	case len(c.votes) >= 1 && p >= 2*m.cfg.Threshold, c.observers == 1 && p >= m.cfg.Threshold:
 		m.convictLocally(now, r, c)
 	}
@@ -209,5 +209,5 @@ func (c *tally) verdict(r *row) *wire.Verdict {
 
 func (m *Machine) clearSuspicion(r *row) {
 	delete(m.votes, r.short())
-	r.suspect, r.trial = false, nil
+	r.suspect, r.pendingVerdict = false, nil
 }

@@ -62,7 +62,7 @@ func TestDecide(t *testing.T) {
 		s.addVotes(at, j, observers[c.hard:c.hard+c.soft], c.ago, 700)
 		m.decide(s.Now, r, c.phi)
 		got := none
-		if r.trial != nil {
+		if r.pendingVerdict != nil {
 			got = verdict
 		} else if r.local {
 			got = local
@@ -182,8 +182,8 @@ func TestDecide_ObserverThatHears(t *testing.T) {
 			v.Signature = simnet.Checksum(s.Nodes[i].ID[:], v.Message(r.rec.ID, s.Nodes[i].ID))
 			s.deliver(at, i, wire.KindVote, v.Append(nil))
 		}
-		if r.trial == nil != hears {
-			t.Errorf("hears it %v: verdict %v", hears, r.trial != nil)
+		if r.pendingVerdict == nil != hears {
+			t.Errorf("hears it %v: verdict %v", hears, r.pendingVerdict != nil)
 		}
 	}
 }
