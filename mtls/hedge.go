@@ -62,7 +62,8 @@ func (t *Transport) yield(ctx context.Context, cfg *config, turn semaphore) (hed
 	if len(turn) == 0 {
 		return nil
 	}
-	if hedge = t.awaitTurn(ctx, cfg, turn); hedge == turn {
+	hedge = t.awaitTurn(ctx, cfg, turn)
+	if hedge == turn {
 		turn.release()
 		return nil
 	}

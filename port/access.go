@@ -96,7 +96,8 @@ func (l *link) findCaller(peer *p2p.Peer) (changed bool) {
 		return false
 	}
 	name := l.mux.CallerName(peer)
-	if changed = name != l.callerName(); changed {
+	changed = name != l.callerName()
+	if changed {
 		l.caller.Store(&name)
 	}
 	return changed

@@ -28,7 +28,8 @@ const (
 
 // add appends a fragment. It returns false if the message is longer than announced.
 func (a *assembly) add(p []byte) bool {
-	if a.received += len(p); a.received > a.total {
+	a.received += len(p)
+	if a.received > a.total {
 		return false
 	}
 	a.active = true
@@ -52,11 +53,13 @@ func (a *assembly) grow() {
 	if old != nil {
 		room = growth * cap(old.b)
 	} else if !a.keep {
-		if a.buf = usedBuffer(a.total); a.buf != nil {
+		a.buf = usedBuffer(a.total)
+		if a.buf != nil {
 			return
 		}
 	}
-	switch room = max(room, a.received); {
+	room = max(room, a.received)
+	switch {
 	case room < a.total:
 		a.buf = newBuffer(room)
 	case a.keep:

@@ -77,10 +77,12 @@ func (t *callers) enter(l *link) *caller {
 func (t *callers) leave(c *caller) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c.streams--; c.streams > 0 {
+	c.streams--
+	if c.streams > 0 {
 		return
 	}
-	if t.idle++; t.idle <= maxCallers {
+	t.idle++
+	if t.idle <= maxCallers {
 		return
 	}
 	least := c

@@ -561,7 +561,8 @@ func (c *Conn) setDeadline(d *connDeadline, waiting *sync.Cond, t time.Time) err
 	}
 	d.stop()
 	wait := time.Until(t)
-	if d.passed = !t.IsZero() && wait <= 0; d.passed {
+	d.passed = !t.IsZero() && wait <= 0
+	if d.passed {
 		c.wakeLocked(waiting)
 	} else if !t.IsZero() {
 		var timer *time.Timer

@@ -53,7 +53,8 @@ func (c *Conn) awaitRoom(want int) (cs *connStream, room int, err error) {
 			c.writable.Wait()
 			continue
 		}
-		if room = r.reserve(min(want, askEvery)); room > 0 {
+		room = r.reserve(min(want, askEvery))
+		if room > 0 {
 			r.sending = true
 			return c.stream.Load(), room, nil
 		}

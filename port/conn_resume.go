@@ -299,7 +299,8 @@ func (c *Conn) report(e ResumeEvent) {
 	c.mu.Lock()
 	wanted := c.resume.events != nil && !c.closed && (e.Waiting || c.resume.continued)
 	c.mu.Unlock()
-	if e.Conn = c; wanted {
+	e.Conn = c
+	if wanted {
 		c.resume.events(e)
 	}
 }
@@ -352,7 +353,8 @@ func (c *Conn) switchStreamLocked(cs *connStream) (old *connStream) {
 	unread := c.received.size + c.got
 	credit := max(int(old.window.remaining.Load()), cs.window.size-unread, 0)
 	cs.window.remaining.Store(int64(credit))
-	cs.firstCredit, cs.excess = uint32(credit), unread+credit-cs.window.size
+	cs.firstCredit = uint32(credit)
+	cs.excess = unread + credit - cs.window.size
 	cs.link.quota.windows.Add(-int64(cs.excess))
 	c.unowed = 0
 	return old
@@ -382,7 +384,8 @@ func (c *Conn) onResume(l *link, f *resumeFrame) {
 		return
 	}
 	old := c.switchStreamLocked(cs)
-	if r.attempt = f.attempt; state != connWaiting && !old.link.relayed {
+	r.attempt = f.attempt
+	if state != connWaiting && !old.link.relayed {
 		c.mux.resumed.Add(1) // this side had not noticed the loss
 	}
 	c.continueAndUnlock(f.arrived)

@@ -105,7 +105,8 @@ func (r *resumer) add(c *Conn, o *offer) bool {
 	if p.conns[key] != nil {
 		return false
 	}
-	if p.conns[key] = c; c.opener {
+	p.conns[key] = c
+	if c.opener {
 		p.dialer, p.node = o.dialer, o.node
 	}
 	c.resume = &resumption{peer: p, token: o.token, timeout: time.Duration(o.timeout) * time.Millisecond, events: o.events}
@@ -222,7 +223,8 @@ func (s *search) leave() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.waiting--
-	if s.conns--; s.conns == 0 {
+	s.conns--
+	if s.conns == 0 {
 		s.peer.search = nil
 		s.stop()
 	}
@@ -256,7 +258,8 @@ func (s *search) run(ctx context.Context, lost *link) {
 		if err == nil && l.peer != s.peer.ref {
 			l, err = nil, errRestarted
 		}
-		if s.publish(l, err); err != nil {
+		s.publish(l, err)
+		if err != nil {
 			return
 		}
 		select {

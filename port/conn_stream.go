@@ -70,7 +70,8 @@ func (cs *connStream) release() {
 
 // takeExcessLocked returns how many of n bytes that have been read earn the peer no credit.
 func (cs *connStream) takeExcessLocked(n int) int {
-	if n = min(n, cs.excess); n > 0 {
+	n = min(n, cs.excess)
+	if n > 0 {
 		cs.excess -= n
 		cs.link.quota.windows.Add(int64(n))
 	}

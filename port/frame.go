@@ -180,7 +180,8 @@ func (f *frame) parse(k kind, p []byte) error {
 		f.port = be.Uint16(p[4:])
 		f.window = be.Uint32(p[6:])
 		f.max = be.Uint32(p[10:])
-		if f.detail = be.Uint64(p[14:]); f.max != 0 {
+		f.detail = be.Uint64(p[14:])
+		if f.max != 0 {
 			f.body = nil
 		}
 	case kindResume, kindReplyResume:

@@ -136,7 +136,9 @@ func (m *Mux) serve(peer *p2p.Peer, ref node.Ref, s session, rw p2p.MsgReadWrite
 	g, _ := rw.(p2p.Datagrams)
 	l := newLink(m, ref, d, g)
 	if peer != nil {
-		l.remote, l.newLease, l.peerName = peer, peer.Lease, peer.Node().Short()
+		l.remote = peer
+		l.newLease = peer.Lease
+		l.peerName = peer.Node().Short()
 		l.relayed = peer.Replaced() != nil
 		l.findCaller(peer)
 	}

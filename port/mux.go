@@ -395,7 +395,8 @@ func (m *Mux) Close() error {
 	m.setUp()
 	m.mu.Lock()
 	first := !m.closed
-	if m.closed = true; first {
+	m.closed = true
+	if first {
 		close(m.done)
 	}
 	links := m.linksLocked()

@@ -154,7 +154,8 @@ func (l *link) fill(put func(code uint64, head, body []byte) bool) {
 			postponed++
 			continue
 		}
-		if room = l.sendTurnLocked(q, put); room {
+		room = l.sendTurnLocked(q, put)
+		if room {
 			postponed = 0
 			l.ready.Pop()
 			q.inReady = false
@@ -211,7 +212,8 @@ func (l *link) doneLocked(o *outMessage) {
 		l.uncountLocked(o)
 		o.call.recycleRequest()
 	}
-	o.data, o.done = nil, true
+	o.data = nil
+	o.done = true
 	if o.allSent != nil {
 		o.allSent <- struct{}{}
 	}
@@ -260,7 +262,9 @@ func (q *sendQueue) canSend(maxBody int) bool {
 }
 
 func (q *sendQueue) push(o *outMessage) {
-	o.queue, o.next, o.prev = q, nil, q.last
+	o.queue = q
+	o.next = nil
+	o.prev = q.last
 	if q.last == nil {
 		q.first = o
 	} else {
@@ -270,7 +274,9 @@ func (q *sendQueue) push(o *outMessage) {
 }
 
 func (q *sendQueue) pushFront(o *outMessage) {
-	o.queue, o.next, o.prev = q, q.first, nil
+	o.queue = q
+	o.next = q.first
+	o.prev = nil
 	if q.first == nil {
 		q.last = o
 	} else {
@@ -292,12 +298,14 @@ func (q *sendQueue) moveBack(o *outMessage) {
 		return
 	}
 	q.remove(o)
-	if o.prev, o.next = at, at.next; at.next == nil {
+	o.prev, o.next = at, at.next
+	if at.next == nil {
 		q.last = o
 	} else {
 		at.next.prev = o
 	}
-	at.next, o.queue = o, q
+	at.next = o
+	o.queue = q
 }
 
 func (q *sendQueue) remove(o *outMessage) {
@@ -311,7 +319,9 @@ func (q *sendQueue) remove(o *outMessage) {
 	} else {
 		o.next.prev = o.prev
 	}
-	o.queue, o.next, o.prev = nil, nil, nil
+	o.queue = nil
+	o.next = nil
+	o.prev = nil
 }
 
 // nextFragment returns the size of the next fragment and the credit that it costs.
@@ -413,7 +423,10 @@ const (
 )
 
 func (w *window) init(size, largest int, grant kind) {
-	w.min, w.size, w.max, w.grant = size, size, largest, grant
+	w.min = size
+	w.size = size
+	w.max = largest
+	w.grant = grant
 	w.remaining.Store(int64(size))
 }
 
@@ -444,13 +457,15 @@ func (l *link) initConnWindow(w *window, grant kind) {
 func (w *window) releaseBudget() {
 	if w.budget != nil {
 		w.budget.Add(int64(w.size - w.free))
-		w.budget, w.max = nil, 0
+		w.budget = nil
+		w.max = 0
 	}
 }
 
 // charge counts data that has arrived. It returns false if the peer had no credit for it.
 func (w *window) charge(cost int) bool {
-	if w.bulk /= 2; cost > smallSize {
+	w.bulk /= 2
+	if cost > smallSize {
 		w.bulk = 2
 	}
 	return w.remaining.Add(-int64(cost)) >= 0
@@ -498,7 +513,8 @@ func (l *link) returnCredit(w *window, stream uint32, n int) {
 //
 // While small messages wait in a queue on a long link, the rule in pace.go applies instead.
 func (w *window) consume(n int, now time.Time, cond conditions) int {
-	if w.owed += n; w.owed < w.step() {
+	w.owed += n
+	if w.owed < w.step() {
 		return 0
 	}
 	n, w.owed = w.owed, 0
@@ -633,7 +649,8 @@ func (r *roundTrip) pong(token uint32, now time.Time) {
 	r.sent = time.Time{}
 	r.pongs++
 	if now.Sub(r.spanStart) > minSpan {
-		r.minima[0], r.minima[1], r.spanStart = 0, r.minima[0], now
+		r.minima = [2]time.Duration{0, r.minima[0]}
+		r.spanStart = now
 	}
 	if r.minima[0] == 0 || r.latest < r.minima[0] {
 		r.minima[0] = r.latest

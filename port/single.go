@@ -87,7 +87,8 @@ func (p *pool) startHere(s *service) *job {
 	p.workers++
 	p.loops.Add(1)
 	j := p.spare
-	if p.spare = nil; j == nil {
+	p.spare = nil
+	if j == nil {
 		j = new(job)
 	}
 	return j

@@ -236,7 +236,8 @@ func (p *pool) takeLocked(j *job) {
 	default:
 		w := s.queue.Pop()
 		p.waiting--
-		if j.call, j.stream = w.call, w.stream; w.call != nil {
+		j.call, j.stream = w.call, w.stream
+		if w.call != nil {
 			s.waiting--
 		}
 	}
@@ -322,7 +323,8 @@ func (j *job) handled() {
 	l.mux.budget.release(l, it.held)
 	it.large.recycle()
 	it.data, it.large = nil, nil
-	if j.owed += it.cost; j.owed >= firstSendWindow/4 {
+	j.owed += it.cost
+	if j.owed >= firstSendWindow/4 {
 		l.returnCredit(&j.stream.window, j.stream.id, j.owed)
 		j.owed = 0
 	}
@@ -573,7 +575,8 @@ func (p *pool) unlistLocked(b *datagramBatch) {
 func (p *pool) reclaimLocked() (batches int) {
 	for i := len(p.batches) - 1; i >= 0; i-- {
 		b := p.batches[i]
-		if b.age++; b.age < stuckAge {
+		b.age++
+		if b.age < stuckAge {
 			continue
 		}
 		p.unlistLocked(b)

@@ -175,7 +175,10 @@ func (h *Hub) check() error {
 }
 
 func (h *Hub) configure() {
-	h.key, h.validate, h.maxMessage, h.log = h.PrivateKey, h.Validate, cmp.Or(h.MaxMessage, MaxMessage), cmp.Or(h.Logger, slog.Default())
+	h.key = h.PrivateKey
+	h.validate = h.Validate
+	h.maxMessage = cmp.Or(h.MaxMessage, MaxMessage)
+	h.log = cmp.Or(h.Logger, slog.Default())
 	m := h.m
 	m.buffer, m.budget = int64(cmp.Or(h.Buffer, DefaultBuffer)), cmp.Or(h.Budget, DefaultBudget)
 	for pattern, a := range h.Allow {
@@ -334,7 +337,8 @@ func (h *Hub) finish() error {
 	h.mu.Lock()
 	h.closing = true
 	h.m.changed.fire()
-	targets, subs := h.m.flushTargets("*"), slices.Concat(slices.Collect(maps.Values(h.m.subs.values))...)
+	targets := h.m.flushTargets("*")
+	subs := slices.Concat(slices.Collect(maps.Values(h.m.subs.values))...)
 	h.mu.Unlock()
 	h.unsubscribe(subs...)
 	h.subscribing.Unlock()

@@ -111,7 +111,8 @@ func (l *log) waitUntil(limit int64, patience, now time.Duration) time.Duration 
 		if l.total-b.offset <= limit {
 			continue
 		}
-		if c.lagging = now >= b.born+patience; !c.lagging {
+		c.lagging = now >= b.born+patience
+		if !c.lagging {
 			l.blocker = c
 			return b.born + patience
 		}
@@ -134,7 +135,8 @@ func (c *cursor) skipLost() (lost uint64, fell bool) {
 func (m *machine) take(c *cursor, now time.Duration) *batch {
 	s := c.stream
 	b := s.entries[c.index-s.base]
-	if c.index++; c.index == s.endIndex() {
+	c.index++
+	if c.index == s.endIndex() {
 		c.lagging = false
 		m.seal(s)
 	}
@@ -203,7 +205,8 @@ func (m *machine) grow(s *stream, n int, now time.Duration) {
 		m.drop(s, now)
 	}
 	if m.bytes > m.budget {
-		if m.shrink(s, true, now); m.bytes > m.budget-m.budget/32 {
+		m.shrink(s, true, now)
+		if m.bytes > m.budget-m.budget/32 {
 			m.shrink(s, false, now)
 		}
 	}
@@ -254,7 +257,8 @@ func (m *machine) shrink(grown *stream, patient bool, now time.Duration) (until 
 	slices.Sort(sizes)
 	room, level := m.budget-m.budget/16, int64(0)
 	for i, size := range sizes {
-		if level = room / int64(len(sizes)-i); size > level {
+		level = room / int64(len(sizes)-i)
+		if size > level {
 			break
 		}
 		room -= size

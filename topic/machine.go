@@ -141,7 +141,8 @@ func (m *machine) forget(s *stream, now time.Duration) {
 	delete(m.numbered, s.number)
 	delete(m.pending, s)
 	delete(m.news, s)
-	if delete(s.topic.streams, s); len(s.topic.streams) == 0 && len(m.topics) > MaxStreams {
+	delete(s.topic.streams, s)
+	if len(s.topic.streams) == 0 && len(m.topics) > MaxStreams {
 		m.forgetTopic(s.topic)
 	}
 }

@@ -118,7 +118,8 @@ func (m *machine) setMembers(members []Member, now time.Duration) {
 	}
 	for _, p := range m.peers {
 		v, wasAlive := listed[p], p.alive
-		if p.listed, p.alive = v != nil, v != nil && v.Alive; wasAlive && !p.alive {
+		p.listed, p.alive = v != nil, v != nil && v.Alive
+		if wasAlive && !p.alive {
 			p.goneAt = now
 		}
 		if v == nil {
@@ -155,7 +156,8 @@ func (m *machine) claimRoot(s *stream) {
 }
 
 func (m *machine) releaseRoot(s *stream) {
-	if s.root.streams--; s.root.streams == 0 {
+	s.root.streams--
+	if s.root.streams == 0 {
 		delete(m.roots, rootOf(s.name))
 	}
 }

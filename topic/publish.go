@@ -149,7 +149,8 @@ func (m *machine) roomAt(s *stream, size int64, now time.Duration) time.Duration
 		until = s.waitUntil(m.share()/2-size, hold, now)
 	}
 	if until == 0 && m.bytes+size > m.budget {
-		if until = m.shrink(s, true, now); m.bytes+size <= m.budget {
+		until = m.shrink(s, true, now)
+		if m.bytes+size <= m.budget {
 			return 0
 		}
 	}

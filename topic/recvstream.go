@@ -80,9 +80,12 @@ func (m *machine) onOpen(l *link, r *record, now time.Duration) {
 	if old := s.recvStreamOn(l); old != nil {
 		m.removeRecvStream(old, 0)
 	}
-	in.stream, l.recvStreams[in.number], s.recvStreams = s, in, append(s.recvStreams, in)
+	in.stream = s
+	l.recvStreams[in.number] = in
+	s.recvStreams = append(s.recvStreams, in)
 	if m.open {
-		if in.unproven = s.next == 0; in.unproven {
+		in.unproven = s.next == 0
+		if in.unproven {
 			l.unproven++
 		}
 		return
@@ -137,7 +140,8 @@ func (s *stream) recvStreamOn(l *link) *recvStream {
 // removeRecvStream sends a stop, unless that is 0.
 func (m *machine) removeRecvStream(in *recvStream, stop stopMode) {
 	if s := in.stream; s != nil {
-		s.recvStreams, s.sources = without(s.recvStreams, in), without(s.sources, in)
+		s.recvStreams = without(s.recvStreams, in)
+		s.sources = without(s.sources, in)
 		if m.open && stop != 0 { // the publisher's Flush may have no other neighbour to ask
 			in.final = s.next
 		}
@@ -153,7 +157,8 @@ func (m *machine) removeRecvStream(in *recvStream, stop stopMode) {
 // loseRecvStream removes a recvStream of a stream that stays.
 func (m *machine) loseRecvStream(in *recvStream, stop stopMode, now time.Duration) {
 	s := in.stream
-	if m.removeRecvStream(in, stop); s != nil {
+	m.removeRecvStream(in, stop)
+	if s != nil {
 		m.choose(s, now)
 	}
 }
@@ -269,7 +274,8 @@ func (m *machine) screen(l *link, number uint64, b *batch, now time.Duration) *r
 	if in == nil || in.stream == nil {
 		return nil
 	}
-	if in.credit -= int64(len(b.rec)); !m.expects(in, b, now) {
+	in.credit -= int64(len(b.rec))
+	if !m.expects(in, b, now) {
 		return nil
 	}
 	return in
@@ -305,7 +311,8 @@ func (m *machine) accept(in *recvStream, b *batch, parts []*batch, now time.Dura
 		parts = []*batch{b}
 	}
 	for _, p := range parts {
-		if m.add(s, p, now); p.reason == 0 {
+		m.add(s, p, now)
+		if p.reason == 0 {
 			s.topic.Received.add(p.count, p.data)
 		}
 	}

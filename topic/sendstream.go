@@ -89,7 +89,8 @@ func (m *machine) offer(l *link, s *stream, now time.Duration) {
 		m.tell(l, s, now)
 	} else if s.own && l.sendStream(s) == nil && l.isSubscribed(s) {
 		o := m.newSendStream(l, s, now)
-		if o.denied = !l.id.isIn(m.access(s.name).Subscribe); o.denied {
+		o.denied = !l.id.isIn(m.access(s.name).Subscribe)
+		if o.denied {
 			m.warn("a member is not allowed to subscribe", l.peer, s.name)
 		}
 	}
@@ -98,7 +99,9 @@ func (m *machine) offer(l *link, s *stream, now time.Duration) {
 func (m *machine) newSendStream(l *link, s *stream, now time.Duration) *sendStream {
 	o := &sendStream{of: s, link: l, sendOpen: true}
 	o.sendStream = o
-	l.sendStreams[uint64(s.number)], s.sendStreams, s.expected = o, append(s.sendStreams, o), now+hold
+	l.sendStreams[uint64(s.number)] = o
+	s.sendStreams = append(s.sendStreams, o)
+	s.expected = now + hold
 	o.schedule()
 	return o
 }
@@ -113,7 +116,8 @@ func (m *machine) unfollow(o *sendStream, now time.Duration) {
 
 func (m *machine) removeSendStream(o *sendStream, now time.Duration) {
 	m.unfollow(o, now)
-	o.removed, o.of.sendStreams = true, without(o.of.sendStreams, o)
+	o.removed = true
+	o.of.sendStreams = without(o.of.sendStreams, o)
 	delete(o.link.sendStreams, uint64(o.of.number))
 }
 

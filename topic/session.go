@@ -171,7 +171,8 @@ func (h *Hub) receiveBatch(l *link, r *record) error {
 	parts := h.sift(b, msg)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now = h.now(); h.m.expects(in, b, now) {
+	now = h.now()
+	if h.m.expects(in, b, now) {
 		h.m.accept(in, b, parts, now)
 	}
 	return nil
@@ -199,7 +200,8 @@ func (h *Hub) sift(b *batch, msg Message) (parts []*batch) {
 			last, run = &batch{first: msg.Seq, reason: why}, from
 			parts = append(parts, last)
 		}
-		if last.count++; why == 0 {
+		last.count++
+		if why == 0 {
 			last.body, last.data = run[:len(run)-len(body)], last.data+len(msg.Data)
 		}
 	}

@@ -246,7 +246,8 @@ func (m *machine) unsubscribe(sub *subscriber, now time.Duration) {
 		m.subs.remove(sub.pattern)
 		m.changePattern(sub.pattern, false)
 		root := announcedRoot(sub.pattern)
-		if m.subscribedRoots[root]--; m.subscribedRoots[root] <= 0 {
+		m.subscribedRoots[root]--
+		if m.subscribedRoots[root] <= 0 {
 			delete(m.subscribedRoots, root)
 		}
 	}
@@ -290,7 +291,8 @@ func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
 	} else {
 		d = delivery{next: s.message(b.first), body: b.body}
 	}
-	if c.queued = c.index < s.endIndex(); c.queued {
+	c.queued = c.index < s.endIndex()
+	if c.queued {
 		c.sub.ready.Push(c)
 	}
 	if !m.open && !s.own {

@@ -175,7 +175,8 @@ func (r record) append(b []byte) []byte {
 
 // parseRecord parses the first record of b, which is not empty. r.data shares memory with b.
 func parseRecord(b []byte) (r record, rest []byte, err error) {
-	if r.kind = kind(b[0]); r.kind == kindData {
+	r.kind = kind(b[0])
+	if r.kind == kindData {
 		if len(b) < dataHead || be.Uint32(b[5:]) < dataHead || uint64(be.Uint32(b[5:])) > uint64(len(b)) {
 			return r, nil, violation("a batch has the wrong size")
 		}
@@ -184,7 +185,8 @@ func parseRecord(b []byte) (r record, rest []byte, err error) {
 		return r, b[size:], nil
 	}
 	c := codec{b: b[1:], parsing: true}
-	if r.fields(&c); c.bad {
+	r.fields(&c)
+	if c.bad {
 		return r, nil, violation("invalid record of kind %d", r.kind)
 	}
 	return r, c.b, nil

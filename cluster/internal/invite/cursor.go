@@ -18,7 +18,8 @@ func (c *cursor) take(n int) []byte {
 }
 
 func (c *cursor) next(n int) (b []byte) {
-	if c.short = c.short || n > len(c.b); !c.short {
+	c.short = c.short || n > len(c.b)
+	if !c.short {
 		b, c.b = c.b[:n:n], c.b[n:]
 	}
 	return b

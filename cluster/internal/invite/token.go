@@ -224,7 +224,8 @@ func decodeToken(plain string) (*Token, error) {
 	for range counts & MaxAddresses {
 		t.Addresses = append(t.Addresses, c.text())
 	}
-	if c.take(crc32.Size); c.short {
+	c.take(crc32.Size)
+	if c.short {
 		return nil, short
 	}
 	return t, nil

@@ -58,7 +58,8 @@ func (m *Machine) countWasted(now time.Duration, p peer) {
 	if now-d.since > wastedWindow {
 		d = wastedChecks{since: now}
 	}
-	if d.n++; len(m.wasted) >= maxWastedPeers {
+	d.n++
+	if len(m.wasted) >= maxWastedPeers {
 		clear(m.wasted)
 	}
 	m.wasted[p.short] = d
@@ -178,7 +179,8 @@ func (m *Machine) reviewChains(now time.Duration) {
 		}
 	}
 	m.reviewAt = now + reviewStep
-	if m.toReview = m.toReview[n:]; len(m.toReview) == 0 {
+	m.toReview = m.toReview[n:]
+	if len(m.toReview) == 0 {
 		m.toReview, m.reviewAt = nil, now+reviewEvery
 	}
 	m.refresh(now)
@@ -220,7 +222,8 @@ func (m *Machine) removeInstead(now time.Duration, r *row) bool {
 	if r.status != wire.Alive {
 		return false
 	}
-	if m.review(now, r); r.lapsed {
+	m.review(now, r)
+	if r.lapsed {
 		r.pendingVerdict = nil
 		m.removeAt(r, now)
 	}
@@ -251,7 +254,8 @@ func (m *Machine) removeLapsed(now time.Duration) {
 			return false
 		}
 		_, err := m.notary.Certify(r.rec.ID, r.chain.DER())
-		if r.lapsed = err != nil; r.lapsed {
+		r.lapsed = err != nil
+		if r.lapsed {
 			m.expel(now, r, errors.Is(err, wire.ErrRevoked))
 		}
 		return true

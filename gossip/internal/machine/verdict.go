@@ -119,7 +119,8 @@ func (m *Machine) checkVotes(r *row, v *wire.Verdict) (wait time.Duration) {
 		v.Votes = observers
 		return answerWait
 	}
-	if v.Votes = append(observers, others...); len(v.Votes) >= 2 {
+	v.Votes = append(observers, others...)
+	if len(v.Votes) >= 2 {
 		return longAnswerWait
 	}
 	return 0

@@ -78,7 +78,8 @@ func (m *Datagram) Head() []byte { return []byte{byte(m.Kind)} }
 func ParseDatagram(b []byte) (m Datagram, err error) {
 	c := cursor{b: b}
 	m.Kind = Kind(c.u8())
-	switch m.Payload = c.b; {
+	m.Payload = c.b
+	switch {
 	case c.short:
 		return m, bad("datagram", "too short")
 	case !m.Kind.Lossy():

@@ -282,7 +282,8 @@ func splitRecord(raw []byte) (sig []byte, body cursor, err error) {
 		return nil, body, &LimitError{What: "record size", Got: len(raw), Max: MaxRecord}
 	}
 	c := cursor{b: raw}
-	if sig = c.signature(); c.short {
+	sig = c.signature()
+	if c.short {
 		return nil, body, bad("record", "no signature")
 	}
 	return sig, c, nil
