@@ -114,8 +114,7 @@ func (g *Gossip) Past() []Member {
 	return sorted(list, func(a, b *Member) int { return cmp.Or(b.Since.Compare(a.Since), bytes.Compare(a.ID[:], b.ID[:])) })
 }
 
-// sorted sorts pointers, because a Member has 300 bytes, and each type of value to sort adds 15 KB to
-// programs.
+// sorted sorts pointers, because a Member has 300 bytes, which each comparison and swap would copy.
 func sorted(list []Member, compare func(a, b *Member) int) []Member {
 	order := make([]*Member, len(list))
 	for i := range list {

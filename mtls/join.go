@@ -68,17 +68,11 @@ type JoinHandler interface {
 	Answer(ctx context.Context, request []byte) (reply []byte)
 }
 
-// joinListener hides *joinServer, so that only a program that calls ServeJoins contains it.
-type joinListener interface {
-	admit(a *joinAttempt, now *cert.Snapshot) (*tls.Config, tls.AlertError)
-	finish(a *joinAttempt, c *tcpCarrier, handshake error)
-}
-
 // A joinAttempt is the state of an accepted connection that may turn out to be a join.
 type joinAttempt struct {
 	from     netip.Addr
-	offered  bool         // the client has offered joinALPN and nothing else
-	listener joinListener // nil unless it has admitted the client
+	offered  bool        // the client has offered joinALPN and nothing else
+	listener *joinServer // nil unless it has admitted the client
 	place    *joinPlace
 }
 

@@ -68,7 +68,7 @@ type Transport struct {
 	turns    map[node.ID]semaphore    // of the dials in progress; see hedge.go
 	hedges   semaphore                // set with the first turn, and never changed
 	logged   map[string]time.Time     // see mayLog
-	joins    joinListener             // nil until ServeJoins
+	joins    *joinServer              // nil until ServeJoins
 }
 
 var _ p2p.Transport = (*Transport)(nil)
