@@ -283,7 +283,7 @@ func (l *link) dropStalled() {
 	for _, st := range l.serverStreams {
 		switch a := st.partial; {
 		case a == nil || a.discard:
-		case st.window.remaining.Load() < maxFragment: // the peer waits for credit from this side
+		case st.window.Remaining() < maxFragment: // the peer waits for credit from this side
 			a.active = true // the peer has the full time from now on
 			l.startStallTimer()
 		case a.active:
@@ -320,7 +320,7 @@ func (l *link) timeOutSend(st *serverStream) {
 	if !l.mux.budget.cancel(st) {
 		l.mux.budget.release(l, int64(a.total))
 	}
-	l.returnCredit(&st.window, st.id, l.takeWithheld(st))
+	st.returnCredit(l.takeWithheld(st))
 	st.svc.drops.Add(1)
 	l.closeStream(st, codeBusy, 0, stalledText)
 }

@@ -131,8 +131,8 @@ func TestDropStalled(t *testing.T) {
 		synctest.Wait()
 		p.b.mu.Lock()
 		for id, st := range p.b.serverStreams {
-			if back := int(st.window.remaining.Load()) + st.window.owed; back != st.window.size || st.partial != nil {
-				t.Errorf("stream %d: %d of %d bytes of credit, partial message %v", id, back, st.window.size, st.partial)
+			if back := st.window.Remaining() + st.window.Owed(); back != st.window.Size() || st.partial != nil {
+				t.Errorf("stream %d: %d of %d bytes of credit, partial message %v", id, back, st.window.Size(), st.partial)
 			}
 		}
 		p.b.mu.Unlock()
@@ -204,11 +204,12 @@ func TestDropStalled_WaitingForBudget(t *testing.T) {
 	p.b.reading.Lock()
 	st := p.b.serverStreams[s.id]
 	p.b.reading.Unlock()
-	left := st.window.remaining.Swap(maxFragment - 1)
+	left := st.window.Remaining()
+	st.window.SetRemaining(maxFragment - 1)
 	for range 3 {
 		p.b.dropStalled()
 	}
-	st.window.remaining.Store(left)
+	st.window.SetRemaining(left)
 	if p.b.dropStalled(); st.partial.discard || st.withheld == 0 || len(m.budget.waiting) != 1 {
 		t.Errorf("after waiting for credit: %+v, %d withheld, %d waiting, want none dropped", st.partial, st.withheld, len(m.budget.waiting))
 	}
@@ -216,8 +217,8 @@ func TestDropStalled_WaitingForBudget(t *testing.T) {
 		t.Errorf("after sending nothing: %+v, %d withheld, %d waiting, %d held, want it dropped", st.partial, st.withheld, len(m.budget.waiting), m.Stats().Held)
 	}
 	p.b.mu.Lock()
-	if back := int(st.window.remaining.Load()) + st.window.owed; back != st.window.size-overhead {
-		t.Errorf("%d of %d bytes of credit, want all but %d", back, st.window.size, overhead)
+	if back := st.window.Remaining() + st.window.Owed(); back != st.window.Size()-overhead {
+		t.Errorf("%d of %d bytes of credit, want all but %d", back, st.window.Size(), overhead)
 	}
 	p.b.mu.Unlock()
 	close(release)

@@ -73,7 +73,7 @@ func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer
 	if offer != nil {
 		defer l.mux.resumer().noteDial(c, offer.token)()
 	}
-	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.size), detail: generation, body: offer.encode()})
+	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.Size()), detail: generation, body: offer.encode()})
 	var err error
 	select {
 	case err = <-o.result:

@@ -15,6 +15,7 @@ import (
 
 	"kith/internal/seeded"
 	"kith/p2p/p2ptest"
+	"kith/port/internal/flow"
 )
 
 func listen(t testing.TB, m *Mux, number uint16) net.Listener {
@@ -32,8 +33,8 @@ func TestConn_CreditExceeded(t *testing.T) {
 		far := new(Mux)
 		listen(t, far, 80)
 		p := newPair(t, new(Mux), far, 0, 0)
-		p.raw(t, frame{kind: kindOpen, id: 7, port: 80, window: firstWindow})
-		for range firstWindow / 1024 {
+		p.raw(t, frame{kind: kindOpen, id: 7, port: 80, window: flow.FirstWindow})
+		for range flow.FirstWindow / 1024 {
 			p.raw(t, frame{kind: kindBytes, id: 7, body: make([]byte, 1024)})
 		}
 		p.settle(t)
@@ -108,7 +109,7 @@ func TestConn_LimitsOfAPeer(t *testing.T) {
 	far.mu.Lock()
 	windows := connBudget - far.quotas[refA.ID].windows.Load()
 	far.mu.Unlock()
-	if windows > connBudget || windows < connBudget-firstWindow {
+	if windows > connBudget || windows < connBudget-flow.FirstWindow {
 		t.Errorf("the windows have %d bytes of the budget, want all", windows)
 	}
 	first.session.end(errors.New("the peer reconnects"))
@@ -149,7 +150,7 @@ func TestConn_SmallWindow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := c.(*Conn).stream.Load().window.size; w != minConnWindow {
+	if w := c.(*Conn).stream.Load().window.Size(); w != minConnWindow {
 		t.Errorf("the window has %d bytes, want %d", w, minConnWindow)
 	}
 	for _, chunk := range []int{1, 700, 5000, 100_000} { // how much Read is asked for
@@ -381,8 +382,8 @@ func TestConn_KeepsTheSession(t *testing.T) {
 // one, a small window lets the sender sleep, and a large one does not fit into the CPU caches.
 func TestConn_WindowFollowsTheLine(t *testing.T) {
 	for delay, want := range map[time.Duration][2]int{
-		25 * time.Millisecond: {4 << 20, maxWindow},
-		10 * time.Microsecond: {exclusiveWindow, exclusiveWindow},
+		25 * time.Millisecond: {4 << 20, flow.MaxWindow},
+		10 * time.Microsecond: {1 << 20, 1 << 20},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, &p2ptest.Network{Delay: delay}, new(Mux), new(Mux))
@@ -396,7 +397,7 @@ func TestConn_WindowFollowsTheLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			exchange(t, near, pacedConn{far}, 32<<20, 32<<10)
-			if size := far.(*Conn).stream.Load().window.size; size < want[0] || size > want[1] {
+			if size := far.(*Conn).stream.Load().window.Size(); size < want[0] || size > want[1] {
 				t.Errorf("delay %v: the window has %d bytes, want %d to %d", delay, size, want[0], want[1])
 			}
 			near.Close()

@@ -208,7 +208,7 @@ func (ln *listener) onOpen(l *link, f *frame) {
 	cs := c.stream.Load()
 	cs.id, cs.queue.credit = f.id, credit(f.window)
 	opened := &frame{
-		kind: kindOpened, id: f.id, mode: Stream, window: uint32(cs.window.size), max: c.acceptResumption(f.body) << timeoutShift,
+		kind: kindOpened, id: f.id, mode: Stream, window: uint32(cs.window.Size()), max: c.acceptResumption(f.body) << timeoutShift,
 		detail: l.mux.Self.Generation, body: []byte(svc.name),
 	}
 	if ln.deferred {

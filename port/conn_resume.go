@@ -351,10 +351,10 @@ func (c *Conn) switchStreamLocked(cs *connStream) (old *connStream) {
 	old = c.stream.Swap(cs)
 	old.lost = true
 	unread := c.received.size + c.got
-	credit := max(int(old.window.remaining.Load()), cs.window.size-unread, 0)
-	cs.window.remaining.Store(int64(credit))
+	credit := max(old.window.Remaining(), cs.window.Size()-unread, 0)
+	cs.window.SetRemaining(credit)
 	cs.firstCredit = uint32(credit)
-	cs.excess = unread + credit - cs.window.size
+	cs.excess = unread + credit - cs.window.Size()
 	cs.link.quota.windows.Add(-int64(cs.excess))
 	c.unowed = 0
 	return old

@@ -20,6 +20,7 @@ import (
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
+	"kith/port/internal/flow"
 )
 
 // An outageRig has a connection from a to b, with a timeout of a minute.
@@ -177,7 +178,7 @@ func TestResume_ClosedWhileWaiting(t *testing.T) {
 		r.net.Cut("a", "b")
 		for _, c := range []*Conn{r.near, r.far} {
 			c.SetDeadline(time.Now().Add(5 * time.Second))
-			if n, _ := c.Write(make([]byte, 2<<20)); n <= firstWindow {
+			if n, _ := c.Write(make([]byte, 2<<20)); n <= flow.FirstWindow {
 				t.Errorf("only %d bytes are in flight", n)
 			}
 		}
@@ -410,9 +411,9 @@ func TestResume_NoMoreCredit(t *testing.T) {
 		p := newScriptedPeer(t, m, refA)
 		p.open(t, ln, 0, 0)
 		for i := range uint32(4) {
-			p.send(&frame{kind: kindBytes, id: i, body: make([]byte, firstWindow/4)})
+			p.send(&frame{kind: kindBytes, id: i, body: make([]byte, flow.FirstWindow/4)})
 			got := p.resume(resumeFrame{stream: i + 1, attempt: i + 1})
-			if arrived := (i + 1) * firstWindow / 4; got.arrived != uint64(arrived) || got.credit != firstWindow-arrived {
+			if arrived := (i + 1) * flow.FirstWindow / 4; got.arrived != uint64(arrived) || got.credit != flow.FirstWindow-arrived {
 				t.Errorf("after %d bytes, the answer is %+v", arrived, got)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"kith/p2p"
+	"kith/port/internal/flow"
 )
 
 // A connStream is the part of a connection that belongs to one session: a stream with its credit. A connection that
@@ -18,7 +19,7 @@ type connStream struct {
 	lastSent    atomic.Bool // leave or close has been sent or queued
 	lease       *p2p.Lease  // keeps this session open, also when another one has replaced it
 	queue       sendQueue   // bytes to send, and the end; in this order
-	window      window      // for received bytes
+	window      flow.Window // for received bytes
 
 	// Protected by Conn.mu:
 	sent   bool // the session has accepted all of the queued data
@@ -31,11 +32,7 @@ var errStreamLost = errors.New("the connection has lost its session")
 func newConnStream(c *Conn, l *link) *connStream {
 	cs := &connStream{conn: c, link: l}
 	cs.queue.ordered = true
-	grant := kindCredit
-	if c.opener {
-		grant = kindReplyCredit
-	}
-	l.initConnWindow(&cs.window, grant)
+	l.initConnWindow(&cs.window)
 	if l.newLease != nil {
 		cs.lease = l.newLease()
 	}
@@ -60,7 +57,7 @@ func (cs *connStream) forget() {
 func (cs *connStream) release() {
 	cs.forget()
 	cs.link.mu.Lock()
-	cs.window.releaseBudget()
+	cs.window.ReleaseBudget()
 	cs.link.mu.Unlock()
 	cs.conn.mu.Lock()
 	cs.takeExcessLocked(cs.excess)
@@ -79,9 +76,14 @@ func (cs *connStream) takeExcessLocked(n int) int {
 }
 
 func (cs *connStream) returnCredit(n int) {
-	if n > 0 {
-		cs.link.returnCredit(&cs.window, cs.id, n)
+	if n <= 0 {
+		return
 	}
+	k := kindCredit
+	if cs.conn.opener {
+		k = kindReplyCredit
+	}
+	cs.link.returnCredit(&cs.window, k, cs.id, n)
 }
 
 func (cs *connStream) onCredit(f *frame) { cs.link.addCredit(&cs.queue, f.window) }
@@ -90,7 +92,7 @@ func (cs *connStream) onCredit(f *frame) { cs.link.addCredit(&cs.queue, f.window
 func (cs *connStream) onBytes(f *frame) error {
 	c, end := cs.conn, f.kind == kindEnd || f.kind == kindReplyEnd
 	if !end {
-		cs.link.noteArrival(&cs.window)
+		cs.link.flow.NoteArrival(&cs.window)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +103,7 @@ func (cs *connStream) onBytes(f *frame) error {
 			c.readErr = io.EOF
 		}
 		c.readable.Broadcast()
-	case !cs.window.charge(len(f.body)):
+	case !cs.window.Charge(len(f.body)):
 		return &protocolError{"a connection exceeds the credit"}
 	default:
 		if c.svc != nil {

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -85,7 +86,7 @@ func (l *longLink) typeKeys(n int) time.Duration {
 }
 
 // Keys wait for about one more round trip, or for the smallest windows, and the link stays full.
-func TestPace_KeysBesideUploads(t *testing.T) {
+func TestWindow_KeysBesideUploads(t *testing.T) {
 	for name, test := range map[string]struct {
 		rate, uploads int // bytes per second
 		want          time.Duration
@@ -141,61 +142,75 @@ func TestWindow_Learned(t *testing.T) {
 	})
 }
 
-// Each case begins with a window of 512 KiB, and 250 kB/s arrive.
-func TestPace_Size(t *testing.T) {
-	const rtt, large = 40 * time.Millisecond, 512 << 10
-	for name, test := range map[string]struct {
-		conn        bool
-		cond        conditions
-		least, most int
-	}{
-		"keys in a queue":     {true, conditions{rtt: rtt, delay: time.Second, small: true}, 30_000, 33_000},
-		"requests":            {false, conditions{rtt: rtt, delay: time.Second, small: true}, firstWindow, firstWindow},
-		"no small messages":   {true, conditions{rtt: rtt, delay: time.Second}, large, large},
-		"a slow reader":       {true, conditions{rtt: rtt, delay: rtt, small: true}, large, large},
-		"a wireless network":  {true, conditions{rtt: 3 * time.Millisecond, delay: 15 * time.Millisecond, small: true}, large, large},
-		"a busy host, nearby": {true, conditions{rtt: time.Millisecond, delay: time.Second, small: true}, large, large},
-	} {
-		w := window{conn: test.conn}
-		w.init(large, maxWindow, kindCredit)
-		w.min = firstWindow
-		now := time.Unix(0, 0)
-		run := func(cond conditions) {
-			cond.congested = true
-			for range 5000 {
-				now = now.Add(4 * time.Millisecond)
-				w.consume(1000, now, cond)
+// The window grows, so that a megabyte does not take sixteen round trips.
+func TestWindow_LongRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, &p2ptest.Network{Delay: 10 * time.Millisecond}, new(Mux), new(Mux))
+		handle(t, r.b, 1, Request, echo)
+		handle(t, r.b, 2, Send, echo)
+		c, s := r.connect(t, 1), r.connect(t, 2)
+		data := make([]byte, 1<<20)
+		var last time.Duration
+		for range 30 {
+			began := time.Now()
+			if _, err := c.Request(t.Context(), data); err != nil {
+				t.Fatal(err)
+			}
+			last = time.Since(began)
+		}
+		// With the first window it would take 600 ms. The network alone needs 80 ms, with room for
+		// only 256 KiB.
+		if last > 100*time.Millisecond {
+			t.Errorf("the last request took %v, want at most 100ms", last)
+		}
+		began := time.Now()
+		for range 1000 {
+			if err := s.Send(t.Context(), data[:10_000]); err != nil {
+				t.Fatal(err)
 			}
 		}
-		if run(test.cond); w.size < test.least || w.size > test.most {
-			t.Errorf("%s: window of %d bytes, want %d to %d", name, w.size, test.least, test.most)
+		if took := time.Since(began); took > 500*time.Millisecond {
+			t.Errorf("10 MB one way took %v, want at most 500ms", took)
 		}
-		if run(conditions{rtt: rtt, delay: time.Second}); w.size < firstWindow {
-			t.Errorf("%s: window of %d bytes when the small messages have ended, want at least %d", name, w.size, firstWindow)
-		}
-	}
+	})
 }
 
-// The remainders of large writes are not small messages.
-func TestLink_SmallMessages(t *testing.T) {
-	var l link
-	var a, b window
-	now := time.Unix(0, 0)
-	small := func(w *window, sizes ...int) bool {
-		for _, n := range sizes {
-			l.noteArrival(&a)
-			a.charge(maxFragment)
-			l.noteArrival(w)
-			w.charge(n)
+// The sum of the windows is limited, and each stream still works.
+func TestWindow_ManyStreams(t *testing.T) {
+	m := new(Mux)
+	release := make(chan struct{})
+	handle(t, m, 1, Send, blockUntil(release))
+	p := newPair(t, new(Mux), m, 0, 0)
+	var clients []*Client
+	for range maxStreams {
+		clients = append(clients, p.connect(t, 1))
+	}
+	if _, err := p.a.openStream(withTimeout(t), 1, 0); !errors.Is(err, ErrBusy) {
+		t.Errorf("openStream beyond maxStreams = %v, want ErrBusy", err)
+	}
+	total := 0
+	p.b.mu.Lock()
+	for _, st := range p.b.serverStreams {
+		total += st.window.Size()
+	}
+	p.b.mu.Unlock()
+	if most := sendWindowBudget + maxStreams*minSendWindow; total > most {
+		t.Errorf("windows of %d bytes, want at most %d", total, most)
+	}
+	close(release)
+	for _, c := range clients[maxStreams-3:] {
+		for _, n := range []int{10, 300_000, 16_000, 100_000} {
+			if err := c.Send(withTimeout(t), make([]byte, n)); err != nil {
+				t.Errorf("Send of %d bytes = %v", n, err)
+			}
 		}
-		now = now.Add(smallWithin)
-		return l.conditionsLocked(&a, now).small
 	}
-	small(&b, maxFragment)
-	if small(&b, maxFragment, 50, maxFragment, maxFragment, 50) {
-		t.Error("two uploads count as small messages")
+	for _, c := range clients {
+		c.Close()
 	}
-	if !small(&b, 1, 1, 1) {
-		t.Error("keys do not count as small messages")
-	}
+	p.waitFor(t, "all streams have been left and their windows released", func() bool {
+		p.b.mu.Lock()
+		defer p.b.mu.Unlock()
+		return p.b.sendWindowsLeft.Load() == sendWindowBudget && len(p.b.serverStreams) == 0
+	})
 }

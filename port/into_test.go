@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"kith/port/internal/flow"
 )
 
 func TestRequestInto_AppendsLikeAppend(t *testing.T) {
@@ -14,7 +16,7 @@ func TestRequestInto_AppendsLikeAppend(t *testing.T) {
 		m := new(Mux)
 		handle(t, m, 1, Request, echo)
 		c := connect(m, 1)
-		for _, n := range []int{0, 1, smallSize, smallSize + 1, maxFragment, firstWindow + 1, 1 << 20} {
+		for _, n := range []int{0, 1, smallSize, smallSize + 1, maxFragment, flow.FirstWindow + 1, 1 << 20} {
 			for _, room := range []int{0, n - 1, n, n + 7} {
 				for _, prefix := range []string{"", "head"} {
 					memory := append(make([]byte, 0, len(prefix)+max(room, 0)), prefix...)

@@ -11,6 +11,7 @@ import (
 	"kith/internal/ring"
 	"kith/node"
 	"kith/p2p"
+	"kith/port/internal/flow"
 )
 
 // A link runs the protocol on one session. clientStreams and clientCalls were opened by this node,
@@ -46,22 +47,16 @@ type link struct {
 	clientStreams   map[uint32]*clientStream
 	dialled         map[uint32]*connStream // by this side
 	accepted        map[uint32]*connStream
-	lastWindow      *window // the window that last returned credit, and when
-	lastReturn      time.Time
-	lastSmall       time.Time // when smallArrived was last found set
-	rtt             roundTrip
-	sendWindowsLeft atomic.Int64 // how much the windows for one-way messages may still grow together
+	flow            flow.Receiver // its package lists the calls that need no lock
+	sendWindowsLeft atomic.Int64  // how much the windows for one-way messages may still grow together
 	nextStream      uint32
 	unsent          ring.Queue[outDatagram] // unreliable messages that wait for the session, at most maxUnsentDatagrams
 
 	protocolErrors chan error // the first error for which the link has to close the session
 	done           chan struct{}
 
-	switches         atomic.Uint64 // how often data arrived for another window than the data before it
-	smallArrived     atomic.Bool   // a small message has arrived between the data of other windows
-	learnedWindow    atomic.Int32  // see initConnWindow
-	queuedReplyBytes atomic.Int64  // size of the replies in send queues; changed with mu held
-	heldBytes        atomic.Int64  // the part of the budget that this peer's messages use
+	queuedReplyBytes atomic.Int64 // size of the replies in send queues; changed with mu held
+	heldBytes        atomic.Int64 // the part of the budget that this peer's messages use
 	datagramState    datagramState
 	own              bool                   // calls of this node to itself
 	caller           atomic.Pointer[string] // name in the certificate of the peer; see findCaller
@@ -78,7 +73,6 @@ type link struct {
 	stallTimer      *time.Timer          // calls dropStalled; nil until the first large message
 	stallTimerSet   bool
 	received        []work       // for the workers, after the current batch
-	lastArrival     *window      // the window for which data arrived last
 	arena           arena        // for small requests and unreliable messages
 	slab            []serverCall // unused calls
 	parsed          frame        // the current one

@@ -51,7 +51,7 @@ func (l *link) onSend(f *frame) error {
 		return errInterrupted
 	}
 	if !l.acceptsSend(st) {
-		l.returnCredit(&st.window, st.id, len(f.body)+overhead)
+		st.returnCredit(len(f.body) + overhead)
 		return nil
 	}
 	l.queueMessage(st, f.body, batchItem{cost: len(f.body) + overhead})
@@ -65,8 +65,8 @@ func (l *link) chargeSend(id uint32, cost int) (*serverStream, error) {
 	if st == nil {
 		return nil, nil
 	}
-	l.noteArrival(&st.window)
-	if !st.window.charge(cost) {
+	l.flow.NoteArrival(&st.window)
+	if !st.window.Charge(cost) {
 		return nil, &protocolError{"a message exceeds the credit"}
 	}
 	return st, nil
@@ -163,7 +163,7 @@ func (l *link) finishSend(st *serverStream) {
 	}
 	st.partial = nil
 	if a.discard {
-		l.returnCredit(&st.window, st.id, cost)
+		st.returnCredit(cost)
 		return
 	}
 	held := int64(a.total)
@@ -191,7 +191,7 @@ func (l *link) abortSend(st *serverStream) {
 	if !a.discard && !l.mux.budget.cancel(st) {
 		l.mux.budget.release(l, int64(a.total))
 	}
-	l.returnCredit(&st.window, st.id, owed+l.takeWithheld(st))
+	st.returnCredit(owed + l.takeWithheld(st))
 }
 
 func (l *link) setBlocked(st *serverStream, blocked bool) {
@@ -208,7 +208,7 @@ func (l *link) returnOrWithhold(st *serverStream, n int) {
 	}
 	l.mu.Unlock()
 	if !blocked {
-		l.returnCredit(&st.window, st.id, n)
+		st.returnCredit(n)
 	}
 }
 
@@ -223,7 +223,7 @@ func (l *link) takeWithheld(st *serverStream) int {
 
 // The budget calls unblock when it has memory for the message.
 func (st *serverStream) unblock() {
-	st.link.returnCredit(&st.window, st.id, st.link.takeWithheld(st))
+	st.returnCredit(st.link.takeWithheld(st))
 }
 
 // A messageBatch contains one-way messages of a stream that wait or that a worker has taken.

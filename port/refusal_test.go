@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"kith/port/internal/flow"
 )
 
 // The peers in this file ignore a refusal and go on sending. A Client stops by itself, so a test that uses one
@@ -43,7 +45,7 @@ func countCalls(t *testing.T, m *Mux, mode Mode) *atomic.Int32 {
 }
 
 func openPort80() *frame {
-	return &frame{kind: kindOpen, id: 1, port: 80, window: firstWindow, max: 1024}
+	return &frame{kind: kindOpen, id: 1, port: 80, window: flow.FirstWindow, max: 1024}
 }
 
 func wantNotAllowed(t *testing.T, what string, answers []frame) {
@@ -271,14 +273,14 @@ func TestRefusal_OfBytesBeyondTheCredit(t *testing.T) {
 		ln := listen(t, m, 80)
 		p := scriptedCaller(t, m, "web")
 		c := p.open(t, ln, 7, 100)
-		for range firstWindow/1024 + 1 {
+		for range flow.FirstWindow/1024 + 1 {
 			p.send(&frame{kind: kindBytes, id: 7, body: make([]byte, 1024)})
 		}
 		if n := m.Stats().Sessions; n > 0 {
 			t.Fatal("the session is still open")
 		}
-		if got, _ := io.ReadAll(c); len(got) > firstWindow {
-			t.Errorf("%d bytes were read, want at most the credit of %d", len(got), firstWindow)
+		if got, _ := io.ReadAll(c); len(got) > flow.FirstWindow {
+			t.Errorf("%d bytes were read, want at most the credit of %d", len(got), flow.FirstWindow)
 		}
 	})
 }

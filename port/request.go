@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kith/port/internal/flow"
 )
 
 // A clientStream is a port of the peer that a Client has open. The peer has a serverStream for it.
@@ -16,8 +18,8 @@ type clientStream struct {
 	link   *link
 	id     uint32
 	number uint16
-	queue  sendQueue // requests or one-way messages to send
-	window window    // for replies
+	queue  sendQueue   // requests or one-way messages to send
+	window flow.Window // for replies
 
 	opened     chan struct{} // closed when the peer has accepted; the fields below are set before that
 	mode       Mode
@@ -39,12 +41,12 @@ func (l *link) openStream(ctx context.Context, number uint16, generation uint64)
 		link: l, number: number,
 		opened: make(chan struct{}), closed: make(chan struct{}), left: make(chan struct{}),
 	}
-	s.window.init(firstWindow, maxWindow, kindReplyCredit)
+	s.window.Init(flow.FirstWindow, flow.MaxWindow)
 	if err := l.addStream(s); err != nil {
 		return nil, err
 	}
 	l.sendControl(&frame{
-		kind: kindOpen, id: s.id, port: number, window: firstWindow,
+		kind: kindOpen, id: s.id, port: number, window: flow.FirstWindow,
 		max: uint32(l.mux.limits.maxMessage), detail: generation,
 	})
 	select {
@@ -461,7 +463,7 @@ func (c *clientCall) roomFor(n int) []byte {
 // The copy of the reply belongs to the caller.
 func (l *link) onReply(f *frame) error {
 	if len(f.body) <= smallSize {
-		l.noteArrival(nil)
+		l.flow.NoteArrival(nil)
 	} else if err := l.chargeReply(f); err != nil {
 		return err
 	}
@@ -484,11 +486,11 @@ func (l *link) chargeReply(f *frame) error {
 	if s == nil {
 		return nil // this side has left the stream
 	}
-	l.noteArrival(&s.window)
-	if !s.window.charge(len(f.body)) {
+	l.flow.NoteArrival(&s.window)
+	if !s.window.Charge(len(f.body)) {
 		return &protocolError{"a reply exceeds the credit"}
 	}
-	l.returnCredit(&s.window, s.id, len(f.body))
+	l.returnCredit(&s.window, kindReplyCredit, s.id, len(f.body))
 	return nil
 }
 

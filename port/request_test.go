@@ -12,6 +12,7 @@ import (
 
 	"kith/internal/tier"
 	"kith/p2p/p2ptest"
+	"kith/port/internal/flow"
 )
 
 func TestRequest_AllSizes(t *testing.T) {
@@ -20,7 +21,7 @@ func TestRequest_AllSizes(t *testing.T) {
 		m := new(Mux)
 		handle(t, m, 8080, Request, echo)
 		c := connect(m, 8080)
-		for _, n := range []int{0, 1, 64, smallSize, smallSize + 1, maxFragment - maxHead, maxFragment, firstWindow, firstWindow + 1, 1 << 20, 10 << 20, 16 << 20} {
+		for _, n := range []int{0, 1, 64, smallSize, smallSize + 1, maxFragment - maxHead, maxFragment, flow.FirstWindow, flow.FirstWindow + 1, 1 << 20, 10 << 20, 16 << 20} {
 			reply, err := c.Request(withTimeout(t), pattern(n, n))
 			if err != nil {
 				t.Fatalf("Request of %d bytes = %v", n, err)
@@ -232,7 +233,8 @@ func TestRequest_StalledReplyDelaysNoOther(t *testing.T) {
 		bulk := connect(m, 1)
 		l := bulk.current.Load()
 		l.link.mu.Lock()
-		l.window.size, l.window.max = 1<<30, 1<<30 // returns no credit before it has read 512 MiB
+		l.window.Init(1<<30, 1<<30) // returns no credit before it has read 512 MiB
+		l.window.SetRemaining(flow.FirstWindow)
 		l.link.mu.Unlock()
 		ctx, cancel := context.WithCancel(t.Context())
 		failed := make(chan error, 1)

@@ -15,6 +15,7 @@ import (
 	"kith/internal/ring"
 	"kith/internal/safetext"
 	"kith/p2p"
+	"kith/port/internal/flow"
 )
 
 // A serverStream is a port of this node that the peer has open. The peer has a clientStream for it.
@@ -23,8 +24,8 @@ type serverStream struct {
 	id            uint32
 	svc           *service
 	caller        *caller
-	queue         sendQueue // replies to send
-	window        window    // for requests or one-way messages
+	queue         sendQueue   // replies to send
+	window        flow.Window // for requests or one-way messages
 	initialWindow int
 	maxReply      int           // size of the largest reply that the peer accepts
 	closed        atomic.Uint32 // the code with which this side has closed the stream, or 0
@@ -105,12 +106,12 @@ func (l *link) checkOpen(f *frame, svc *service) (c code, detail uint64, text st
 func (st *serverStream) initWindowLocked() {
 	w := &st.window
 	if st.svc.mode != Send {
-		st.initialWindow = firstWindow
-		w.init(firstWindow, maxWindow, kindCredit)
+		st.initialWindow = flow.FirstWindow
+		w.Init(flow.FirstWindow, flow.MaxWindow)
 		return
 	}
-	w.initShared(&st.link.sendWindowsLeft, minSendWindow, firstSendWindow, maxSendWindow, kindCredit)
-	st.initialWindow = w.size
+	w.InitShared(&st.link.sendWindowsLeft, minSendWindow, firstSendWindow, maxSendWindow)
+	st.initialWindow = w.Size()
 }
 
 func (l *link) onLeave(f *frame) {
@@ -125,7 +126,7 @@ func (l *link) onLeave(f *frame) {
 	st.svc.callers.leave(st.caller)
 	l.mu.Lock()
 	delete(l.serverStreams, f.id)
-	st.window.releaseBudget()
+	st.window.ReleaseBudget()
 	l.mu.Unlock()
 	if l.relayed {
 		st.setLeft()
@@ -306,14 +307,14 @@ func (l *link) acceptRequest(f *frame, total int) (*serverCall, error) {
 func (l *link) chargeRequest(id uint32, cost int) (*serverStream, error) {
 	st := l.serverStreams[id]
 	if st == nil || cost == 0 {
-		l.noteArrival(nil)
+		l.flow.NoteArrival(nil)
 		return st, nil
 	}
-	l.noteArrival(&st.window)
-	if !st.window.charge(cost) {
+	l.flow.NoteArrival(&st.window)
+	if !st.window.Charge(cost) {
 		return nil, &protocolError{"a request exceeds the credit"}
 	}
-	l.returnCredit(&st.window, id, cost)
+	st.returnCredit(cost)
 	return st, nil
 }
 

@@ -310,7 +310,7 @@ func (j *job) runMessages() {
 		j.handle(l, b.items[j.next].data)
 		j.handled()
 	}
-	l.returnCredit(&st.window, st.id, j.owed)
+	st.returnCredit(j.owed)
 	b.recycle()
 	j.messages, j.more = nil, st.more()
 	if l.relayed {
@@ -325,7 +325,7 @@ func (j *job) handled() {
 	it.data, it.large = nil, nil
 	j.owed += it.cost
 	if j.owed >= firstSendWindow/4 {
-		l.returnCredit(&j.stream.window, j.stream.id, j.owed)
+		j.stream.returnCredit(j.owed)
 		j.owed = 0
 	}
 }

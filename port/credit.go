@@ -1,0 +1,74 @@
+package port
+
+import (
+	"time"
+
+	"kith/port/internal/flow"
+)
+
+// This file connects the receive windows of internal/flow to a link. sendqueue.go spends the credit of the peer.
+
+const (
+	// firstSendWindow is the initial window for one-way messages, most of which are small.
+	firstSendWindow = 256 << 10
+	// maxSendWindow limits windows for one-way messages. Their credit is returned when they are
+	// handled, so a stream uses that much memory if the handler is stuck.
+	maxSendWindow = 1 << 20
+	// sendWindowBudget limits the sum of the windows for one-way messages of a session. When it is
+	// used up, further streams get minSendWindow, which does not grow. That must exceed two
+	// fragments and the part of a large message whose credit is returned last.
+	sendWindowBudget = 8 << 20
+	minSendWindow    = 64 << 10
+)
+
+// initConnWindow begins the window of a connection with the size that the session has last found suitable.
+// 1 MiB on a new connection then takes 3 or 4 round trips instead of 8. Most connections never use that
+// size, so it may take only an eighth of the budget.
+func (l *link) initConnWindow(w *flow.Window) {
+	budget := &l.quota.windows
+	size := flow.FirstWindow
+	if budget.Load() > connBudget-connBudget/8 {
+		size = l.flow.LearnedSize()
+	}
+	w.InitConn(budget, minConnWindow, size)
+}
+
+// returnCredit records that n bytes are consumed. When enough has accumulated, the peer gets the credit in a
+// frame of kind k.
+func (l *link) returnCredit(w *flow.Window, k kind, stream uint32, n int) {
+	l.mu.Lock()
+	due := w.Consume(n)
+	if !due || l.err != nil { // without reading the clock
+		l.mu.Unlock()
+		return
+	}
+	now := time.Now()
+	granted := l.flow.Grant(w, now)
+	l.mu.Unlock()
+	if granted > 0 {
+		l.sendControl(&frame{kind: k, id: stream, window: uint32(granted)})
+	}
+	l.ping(now)
+}
+
+func (st *serverStream) returnCredit(n int) { st.link.returnCredit(&st.window, kindCredit, st.id, n) }
+
+func (l *link) ping(now time.Time) {
+	l.mu.Lock()
+	token, ok := l.flow.RTT.Ping(now)
+	l.mu.Unlock()
+	if ok {
+		l.sendControl(&frame{kind: kindPing, id: token})
+	}
+}
+
+func (l *link) onPong(f *frame) {
+	now := time.Now()
+	l.mu.Lock()
+	l.flow.RTT.Pong(f.id, now)
+	more := !l.flow.RTT.Settled()
+	l.mu.Unlock()
+	if more {
+		l.ping(now)
+	}
+}

@@ -1,0 +1,40 @@
+package flow
+
+import (
+	"testing"
+	"time"
+)
+
+func TestRTTStats(t *testing.T) {
+	var r RTTStats
+	now := time.Unix(0, 0)
+	answer := func(took time.Duration) {
+		now = now.Add(pingEvery)
+		token, ok := r.Ping(now)
+		if _, again := r.Ping(now); !ok || again {
+			t.Errorf("ping = %v, second ping = %v, want one at a time", ok, again)
+		}
+		r.Pong(token-1, now)
+		r.Pong(token, now.Add(took))
+		r.Pong(token, now)
+	}
+	if r.minRTT() != 0 || r.congested() {
+		t.Errorf("before the first pong: minRTT %v, congested %v", r.minRTT(), r.congested())
+	}
+	answer(9 * time.Millisecond)
+	answer(2 * time.Millisecond)
+	answer(7 * time.Millisecond)
+	if r.minRTT() != 2*time.Millisecond || !r.congested() {
+		t.Errorf("minRTT %v, congested %v, want 2ms, true", r.minRTT(), r.congested())
+	}
+	now = now.Add(minSpan)
+	answer(7 * time.Millisecond)
+	if r.minRTT() != 2*time.Millisecond {
+		t.Errorf("minRTT after 5 minutes = %v, want 2ms", r.minRTT())
+	}
+	now = now.Add(minSpan)
+	answer(8 * time.Millisecond)
+	if r.minRTT() != 7*time.Millisecond || r.congested() {
+		t.Errorf("after 10 minutes: minRTT %v, congested %v, want 7ms, false", r.minRTT(), r.congested())
+	}
+}
