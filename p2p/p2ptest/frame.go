@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"kith/internal/cursor"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"
@@ -145,54 +146,31 @@ func appendHello(b []byte, h p2p.Hello) ([]byte, error) {
 }
 
 func parseHello(b []byte) (h p2p.Hello, err error) {
-	c := &cursor{b: b}
-	h.Name = string(c.short())
-	h.Version = [3]uint16{c.uint16(), c.uint16(), c.uint16()}
-	h.ListenPort, h.Epoch = c.uint16(), c.uint64()
-	if addr := c.short(); len(addr) > 0 {
+	c := cursor.New(b)
+	h.Name = string(c.Bytes8())
+	h.Version = [3]uint16{c.Uint16(), c.Uint16(), c.Uint16()}
+	h.ListenPort = c.Uint16()
+	h.Epoch = c.Uint64()
+	if addr := c.Bytes8(); len(addr) > 0 {
 		ip, ok := netip.AddrFromSlice(addr)
 		if !ok || ip.Is4In6() {
-			return h, &frameError{c.read, "invalid address"}
+			return h, &frameError{c.Offset(), "invalid address"}
 		}
-		h.You = netip.AddrPortFrom(ip, c.uint16())
+		h.You = netip.AddrPortFrom(ip, c.Uint16())
 	}
-	n := c.uint16()
+	n := c.Uint16()
 	if n > maxCaps {
-		return h, &frameError{c.read, "too many capabilities"}
+		return h, &frameError{c.Offset(), "too many capabilities"}
 	}
 	for range n {
-		name := string(c.short())
-		h.Caps = append(h.Caps, p2p.Cap{Name: name, Version: uint(c.uint64())})
-		if c.err != nil {
-			return h, c.err
-		}
+		name := string(c.Bytes8())
+		h.Caps = append(h.Caps, p2p.Cap{Name: name, Version: uint(c.Uint64())})
 	}
-	if c.err == nil && c.read != len(b) {
-		return h, &frameError{c.read, "data after the hello"}
+	if c.Failed() {
+		return h, &frameError{c.Offset(), "unexpected end"}
 	}
-	return h, c.err
+	if c.Len() > 0 {
+		return h, &frameError{c.Offset(), "data after the hello"}
+	}
+	return h, nil
 }
-
-// A cursor reads values until the bytes end. Then it returns zeros and sets err.
-type cursor struct {
-	b    []byte
-	read int
-	err  error
-}
-
-func (c *cursor) next(n int) []byte {
-	if c.err == nil && len(c.b)-c.read < n {
-		c.err = &frameError{c.read, "unexpected end"}
-	}
-	if c.err != nil {
-		return make([]byte, n) // n is at most 255
-	}
-	c.read += n
-	return c.b[c.read-n : c.read]
-}
-
-func (c *cursor) uint16() uint16 { return binary.BigEndian.Uint16(c.next(2)) }
-
-func (c *cursor) uint64() uint64 { return binary.BigEndian.Uint64(c.next(8)) }
-
-func (c *cursor) short() []byte { return c.next(int(c.next(1)[0])) }

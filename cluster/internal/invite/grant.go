@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"kith/cert"
+	"kith/internal/cursor"
 	"kith/internal/joinrules"
 	"kith/node"
 )
@@ -85,10 +86,10 @@ func OpenReply(request, reply []byte, self node.ID, anchor Anchor) (*Grant, *Ref
 	if r := RefusalOf(reply); r != nil {
 		return nil, r
 	}
-	c := &cursor{b: reply[1:]}
-	signature := c.block()
-	signed := signedReply(request, c.b)
-	g, err := parseGrant(c)
+	c := cursor.New(reply[1:])
+	signature := c.Bytes16()
+	signed := signedReply(request, c.Rest())
+	g, err := parseGrant(&c)
 	if err == nil {
 		err = g.verify(signed, signature, self, anchor)
 	}
@@ -100,16 +101,16 @@ func OpenReply(request, reply []byte, self node.ID, anchor Anchor) (*Grant, *Ref
 
 var errGrant = errors.New("it is malformed")
 
-func parseGrant(c *cursor) (*Grant, error) {
-	chain, _, errChain := cert.ParseChain(c.block())
-	cas, errCAs := x509.ParseCertificates(c.block())
+func parseGrant(c *cursor.Cursor) (*Grant, error) {
+	chain, _, errChain := cert.ParseChain(c.Bytes16())
+	cas, errCAs := x509.ParseCertificates(c.Bytes16())
 	g := &Grant{Chain: chain, CAs: cas}
-	for len(c.b) > 0 && !c.short {
-		if seed := c.text(); node.CheckHost(seed) == nil {
+	for c.Len() > 0 && !c.Failed() {
+		if seed := string(c.Bytes8()); node.CheckHost(seed) == nil {
 			g.Seeds = append(g.Seeds, seed)
 		}
 	}
-	if c.short || errChain != nil || errCAs != nil {
+	if c.Failed() || errChain != nil || errCAs != nil {
 		return nil, errGrant
 	}
 	return g, nil

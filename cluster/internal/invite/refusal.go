@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"kith/internal/cursor"
 	"kith/internal/joinrules"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
@@ -97,19 +98,19 @@ func (r *Refusal) Encode() []byte {
 
 // RefusalOf returns the Refusal in a reply, with texts that are safe to print. It is nil for a grant.
 func RefusalOf(reply []byte) *Refusal {
-	c := &cursor{b: reply}
-	kind := c.take(1)[0]
-	if kind == kindGrant && !c.short {
+	c := cursor.New(reply)
+	kind := c.Uint8()
+	if kind == kindGrant && !c.Failed() {
 		return nil
 	}
-	r := &Refusal{Reason: Reason(safetext.Line(c.text(), 32)), Temporary: kind == kindTemporary, Name: c.text()}
-	if c.short || kind > kindTemporary {
+	r := &Refusal{Reason: Reason(safetext.Line(string(c.Bytes8()), 32)), Temporary: kind == kindTemporary, Name: string(c.Bytes8())}
+	if c.Failed() || kind > kindTemporary {
 		return Refuse(Invalid, "", "the reply is malformed")
 	}
 	if !isPattern(r.Name) { // commands that the user is asked to run contain it
 		r.Name = ""
 	}
-	r.Text = safetext.Line(string(c.b), maxText)
+	r.Text = safetext.Line(string(c.Rest()), maxText)
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/cursor"
 	"kith/internal/joinrules"
 	"kith/internal/timetext"
 	"kith/node"
@@ -100,24 +101,24 @@ func parseRequest(b []byte) (*Request, error) {
 	if len(b) > joinrules.MaxRequest {
 		return nil, errRequest
 	}
-	c := &cursor{b: b}
-	signed := func() []byte { return append([]byte(forRequest), b[:len(b)-len(c.b)]...) }
-	switch kind := c.take(1)[0]; kind {
+	c := cursor.New(b)
+	signed := func() []byte { return append([]byte(forRequest), b[:c.Offset()]...) }
+	switch kind := c.Uint8(); kind {
 	case kindJoin:
-		r := &Request{Invitation: Key(c.take(32)), Node: node.ID(c.take(32)), Name: c.text(), Signer: c.text()}
-		if c.short || len(c.b) != 2*ed25519.SignatureSize || r.Name != "" && !joinrules.ValidName(r.Name) || r.Node.IsZero() {
+		r := &Request{Invitation: Key(c.Fixed(32)), Node: node.ID(c.Fixed(32)), Name: string(c.Bytes8()), Signer: string(c.Bytes8())}
+		if c.Failed() || c.Len() != 2*ed25519.SignatureSize || r.Name != "" && !joinrules.ValidName(r.Name) || r.Node.IsZero() {
 			return nil, errRequest
 		}
-		if !ed25519.Verify(r.Invitation[:], signed(), c.b[:ed25519.SignatureSize]) || !ed25519.Verify(r.Node[:], signed(), c.b[ed25519.SignatureSize:]) {
+		if !ed25519.Verify(r.Invitation[:], signed(), c.Rest()[:ed25519.SignatureSize]) || !ed25519.Verify(r.Node[:], signed(), c.Rest()[ed25519.SignatureSize:]) {
 			return nil, cert.ErrSignature
 		}
 		return r, nil
 	case kindReturn:
-		chain, id, err := cert.ParseChain(bytes.Clone(c.block()))
+		chain, id, err := cert.ParseChain(bytes.Clone(c.Bytes16()))
 		if err != nil {
 			return nil, errRequest
 		}
-		return &Request{Node: id, Expired: chain}, cert.VerifySignature(chain[0].PublicKey, signed(), c.b)
+		return &Request{Node: id, Expired: chain}, cert.VerifySignature(chain[0].PublicKey, signed(), c.Rest())
 	default:
 		return nil, fmt.Errorf("unknown kind %d", kind)
 	}

@@ -27,6 +27,7 @@ import (
 	"strings"
 
 	"kith/cert"
+	"kith/internal/cursor"
 	"kith/internal/safetext"
 	"kith/node"
 )
@@ -213,19 +214,19 @@ func decodeToken(plain string) (*Token, error) {
 	if err != nil {
 		return nil, errMistyped
 	}
-	c := cursor{b: b[:len(plain)*5/8]}
-	t := &Token{secret: new([16]byte(c.take(16)))}
-	counts := c.take(1)[0]
+	c := cursor.New(b[:len(plain)*5/8])
+	t := &Token{secret: new([16]byte(c.Fixed(16)))}
+	counts := c.Uint8()
 	t.Reusable = counts&flagReusable != 0
 	for range counts >> 2 & maxCAs {
-		t.CAs = append(t.CAs, Fingerprint(c.take(sha256.Size)))
+		t.CAs = append(t.CAs, Fingerprint(c.Fixed(sha256.Size)))
 	}
-	t.Signer = c.text()
+	t.Signer = string(c.Bytes8())
 	for range counts & MaxAddresses {
-		t.Addresses = append(t.Addresses, c.text())
+		t.Addresses = append(t.Addresses, string(c.Bytes8()))
 	}
-	c.take(crc32.Size)
-	if c.short {
+	c.Fixed(crc32.Size)
+	if c.Failed() {
 		return nil, short
 	}
 	return t, nil

@@ -59,10 +59,10 @@ func (c *Chain) Is(der []byte) bool { return bytes.Equal(c.DER(), der) }
 
 // ParseChain parses the body of an entry, but not the certificates, which share memory with b.
 func ParseChain(b []byte) (short uint64, der []byte, err error) {
-	c := cursor{b: b}
-	short, der = c.u64(), c.b
+	c := newParser(b)
+	short, der = c.Uint64(), c.Rest()
 	switch {
-	case c.short || len(der) == 0:
+	case c.Failed() || len(der) == 0:
 		return 0, nil, bad("certificates", "too short")
 	case len(der) > MaxChain:
 		return 0, nil, &LimitError{What: "size of the certificates", Got: len(der), Max: MaxChain}

@@ -60,11 +60,11 @@ func ParseEntries(b []byte) ([]Entry, error) { return appendParsed(nil, b, MaxMe
 // appendParsed adds the entries in b to list. Packed entries may have at most maxUnpacked bytes in
 // all, and must not contain packed entries.
 func appendParsed(list []Entry, b []byte, maxUnpacked int) ([]Entry, error) {
-	for c := (cursor{b: b}); len(c.b) > 0; {
-		e := Entry{Kind: EntryKind(c.u8())}
-		e.Body = c.take(c.size())
+	for c := newParser(b); c.Len() > 0; {
+		e := Entry{Kind: EntryKind(c.Uint8())}
+		e.Body = c.BytesVarint()
 		switch {
-		case c.short:
+		case c.Failed():
 			return nil, bad("entries", "entry %d is cut off", len(list))
 		case e.Kind == EntryPacked:
 			plain, err := unpack(e.Body, maxUnpacked)
@@ -139,8 +139,8 @@ func (m *Claim) Message(id [32]byte) []byte {
 
 // ParseClaim parses the result of Append. The signature shares memory with b.
 func ParseClaim(b []byte) (m Claim, err error) {
-	c := cursor{b: b}
-	m = Claim{c.u64(), c.u64(), c.u32(), c.u32(), Status(c.u8()), c.signature()}
+	c := newParser(b)
+	m = Claim{c.Uint64(), c.Uint64(), c.Uint32(), c.Uint32(), Status(c.Uint8()), c.signature()}
 	if err = c.done("claim"); err != nil {
 		return m, err
 	}
@@ -202,15 +202,15 @@ func (m *Verdict) Vote(v *Ballot) Vote {
 
 // ParseVerdict parses the result of Append. The signatures share memory with b.
 func ParseVerdict(b []byte) (m Verdict, err error) {
-	c := cursor{b: b}
-	m = Verdict{Short: c.u64(), Generation: c.u64(), Incarnation: c.u32(), Age: time.Duration(c.u32()) * time.Millisecond}
-	n := int(c.u8())
+	c := newParser(b)
+	m = Verdict{Short: c.Uint64(), Generation: c.Uint64(), Incarnation: c.Uint32(), Age: time.Duration(c.Uint32()) * time.Millisecond}
+	n := int(c.Uint8())
 	if n > MaxVotes {
 		return m, &LimitError{What: "number of votes", Got: n, Max: MaxVotes}
 	}
 	m.Votes = make([]Ballot, 0, n)
 	for range n {
-		m.Votes = append(m.Votes, Ballot{c.u64(), c.u16(), c.u8()&1 != 0, c.signature()})
+		m.Votes = append(m.Votes, Ballot{c.Uint64(), c.Uint16(), c.Uint8()&1 != 0, c.signature()})
 	}
 	return m, c.done("verdict")
 }

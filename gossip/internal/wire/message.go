@@ -76,11 +76,11 @@ func (m *Datagram) Head() []byte { return []byte{byte(m.Kind)} }
 
 // ParseDatagram reads a datagram. The payload shares memory with b.
 func ParseDatagram(b []byte) (m Datagram, err error) {
-	c := cursor{b: b}
-	m.Kind = Kind(c.u8())
-	m.Payload = c.b
+	c := newParser(b)
+	m.Kind = Kind(c.Uint8())
+	m.Payload = c.Rest()
 	switch {
-	case c.short:
+	case c.Failed():
 		return m, bad("datagram", "too short")
 	case !m.Kind.Lossy():
 		return m, bad("datagram", "a %v is not sent as a datagram", m.Kind)
@@ -111,8 +111,8 @@ func (m *Beat) Append(b []byte) []byte { return be.AppendUint64(b, m.Root) }
 
 // ParseBeat parses the result of Append.
 func ParseBeat(b []byte) (m Beat, err error) {
-	c := cursor{b: b}
-	m = Beat{c.u64()}
+	c := newParser(b)
+	m = Beat{c.Uint64()}
 	return m, c.done("heartbeat")
 }
 
@@ -135,9 +135,9 @@ func (m *Probe) Append(b []byte) []byte {
 
 // ParseProbe parses the result of Append.
 func ParseProbe(b []byte) (m Probe, err error) {
-	c := cursor{b: b}
-	m = Probe{c.u64(), c.u64(), c.u32()}
-	c.u32()
+	c := newParser(b)
+	m = Probe{c.Uint64(), c.Uint64(), c.Uint32()}
+	c.Uint32()
 	return m, c.done("probe")
 }
 
@@ -171,8 +171,8 @@ func (m *Ack) Message(target [32]byte) []byte {
 
 // ParseAck parses the result of Append. The signature shares memory with b.
 func ParseAck(b []byte) (m Ack, err error) {
-	c := cursor{b: b}
-	m = Ack{c.u64(), c.u64(), c.u64(), c.u32(), c.signature()}
+	c := newParser(b)
+	m = Ack{c.Uint64(), c.Uint64(), c.Uint64(), c.Uint32(), c.signature()}
 	return m, c.done("ack")
 }
 
@@ -209,8 +209,8 @@ func (m *Vote) Message(subject, observer [32]byte) []byte {
 
 // ParseVote parses the result of Append. The signature shares memory with b.
 func ParseVote(b []byte) (m Vote, err error) {
-	c := cursor{b: b}
-	m = Vote{c.u64(), c.u64(), c.u32(), c.u16(), c.u8()&1 != 0, c.signature()}
+	c := newParser(b)
+	m = Vote{c.Uint64(), c.Uint64(), c.Uint32(), c.Uint16(), c.Uint8()&1 != 0, c.signature()}
 	return m, c.done("vote")
 }
 
@@ -250,8 +250,8 @@ func (m *Notice) Append(b []byte) []byte {
 
 // ParseNotice parses the result of Append.
 func ParseNotice(b []byte) (m Notice, err error) {
-	c := cursor{b: b}
-	m = Notice{c.u64(), c.u32()}
+	c := newParser(b)
+	m = Notice{c.Uint64(), c.Uint32()}
 	return m, c.done("notice")
 }
 
@@ -271,8 +271,8 @@ func (m *Inquiry) Append(b []byte) []byte {
 
 // ParseInquiry parses the result of Append.
 func ParseInquiry(b []byte) (m Inquiry, err error) {
-	c := cursor{b: b}
-	m = Inquiry{c.u64(), c.u32()}
+	c := newParser(b)
+	m = Inquiry{c.Uint64(), c.Uint32()}
 	return m, c.done("inquiry")
 }
 
@@ -289,8 +289,8 @@ func (m *Lost) Append(b []byte) []byte {
 
 // ParseLost parses the result of Append.
 func ParseLost(b []byte) (m Lost, err error) {
-	c := cursor{b: b}
-	m = Lost{c.u64(), c.u64()}
+	c := newParser(b)
+	m = Lost{c.Uint64(), c.Uint64()}
 	return m, c.done("lost")
 }
 
@@ -339,13 +339,13 @@ func millis(d time.Duration) uint32 { return uint32(min(max(d, 0), Never) / time
 
 // ParseReport parses the result of Append.
 func ParseReport(b []byte) (m Report, err error) {
-	c := cursor{b: b}
-	m = Report{Subject: c.u64(), Nonce: c.u32(), Generation: c.u64(), Incarnation: c.u32(), Status: Status(c.u8())}
-	flags := c.u8()
+	c := newParser(b)
+	m = Report{Subject: c.Uint64(), Nonce: c.Uint32(), Generation: c.Uint64(), Incarnation: c.Uint32(), Status: Status(c.Uint8())}
+	flags := c.Uint8()
 	m.Observes, m.Doubts, m.Alone, m.Patient = flags&1 != 0, flags&2 != 0, flags&4 != 0, flags&8 != 0
-	m.Phi = c.u16()
-	m.Mean, m.Heard = time.Duration(c.u32())*time.Millisecond, time.Duration(c.u32())*time.Millisecond
-	m.Probes = c.u16()
+	m.Phi = c.Uint16()
+	m.Mean, m.Heard = time.Duration(c.Uint32())*time.Millisecond, time.Duration(c.Uint32())*time.Millisecond
+	m.Probes = c.Uint16()
 	if err = c.done("report"); err != nil {
 		return m, err
 	}

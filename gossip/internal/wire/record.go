@@ -277,26 +277,26 @@ func ParseHead(raw []byte) (h Head, err error) {
 	return parseHead(&c)
 }
 
-func splitRecord(raw []byte) (sig []byte, body cursor, err error) {
+func splitRecord(raw []byte) (sig []byte, body parser, err error) {
 	if len(raw) > MaxRecord {
 		return nil, body, &LimitError{What: "record size", Got: len(raw), Max: MaxRecord}
 	}
-	c := cursor{b: raw}
+	c := newParser(raw)
 	sig = c.signature()
-	if c.short {
+	if c.Failed() {
 		return nil, body, bad("record", "no signature")
 	}
 	return sig, c, nil
 }
 
-func parseHead(c *cursor) (h Head, err error) {
-	if v := c.u8(); v != recordVersion && !c.short {
+func parseHead(c *parser) (h Head, err error) {
+	if v := c.Uint8(); v != recordVersion && !c.Failed() {
 		return h, &VersionError{v}
 	}
-	copy(h.ID[:], c.take(len(h.ID)))
-	h.Generation, h.Incarnation = c.u64(), c.u32()
+	copy(h.ID[:], c.Bytes(len(h.ID)))
+	h.Generation, h.Incarnation = c.Uint64(), c.Uint32()
 	switch {
-	case c.short:
+	case c.Failed():
 		return h, bad("record", "too short")
 	case h.ID.IsZero(): // a point of small order, for which anyone can forge signatures
 		return h, bad("record", "no id")
@@ -307,16 +307,16 @@ func parseHead(c *cursor) (h Head, err error) {
 }
 
 // parseRecord checks the limits, but not the signature.
-func parseRecord(c cursor) (*Record, error) {
+func parseRecord(c parser) (*Record, error) {
 	h, err := parseHead(&c)
 	if err != nil {
 		return nil, err
 	}
 	r := &Record{ID: h.ID, Generation: h.Generation, Incarnation: h.Incarnation}
-	for len(c.b) > 0 {
-		tag := c.u8()
-		value := c.take(c.size())
-		if c.short {
+	for c.Len() > 0 {
+		tag := c.Uint8()
+		value := c.BytesVarint()
+		if c.Failed() {
 			return nil, bad("record", "field %d is cut off", tag)
 		}
 		if err := r.field(tag, value); err != nil {
@@ -328,7 +328,7 @@ func parseRecord(c cursor) (*Record, error) {
 }
 
 func (r *Record) field(tag uint8, v []byte) error {
-	c := cursor{b: v}
+	c := newParser(v)
 	switch tag {
 	case tagKey:
 		r.SPKI = bytes.Clone(v)
@@ -340,32 +340,32 @@ func (r *Record) field(tag uint8, v []byte) error {
 		}
 		r.Addresses = append(r.Addresses, string(v))
 	case tagVersion:
-		r.Version = [3]uint16{c.u16(), c.u16(), c.u16()}
+		r.Version = [3]uint16{c.Uint16(), c.Uint16(), c.Uint16()}
 	case tagHeartbeat:
-		r.Heartbeat = time.Duration(c.u32()) * time.Millisecond
+		r.Heartbeat = time.Duration(c.Uint32()) * time.Millisecond
 	case tagPort:
 		if len(r.Ports) == MaxPorts {
 			return &LimitError{What: "number of ports", Got: MaxPorts + 1, Max: MaxPorts}
 		}
-		r.Ports = append(r.Ports, Port{Number: c.u16(), Mode: c.u8(), Name: string(c.b)})
+		r.Ports = append(r.Ports, Port{Number: c.Uint16(), Mode: c.Uint8(), Name: string(c.Rest())})
 	case tagMeta:
 		if r.Meta == nil {
 			r.Meta = make(map[string][]byte)
 		}
-		k := string(c.sized())
-		r.Meta[k] = bytes.Clone(c.b)
+		k := string(c.Bytes8())
+		r.Meta[k] = bytes.Clone(c.Rest())
 		if len(r.Meta) > MaxMetaKeys {
 			return &LimitError{What: "number of metadata keys", Got: len(r.Meta), Max: MaxMetaKeys}
 		}
 	case tagReach:
-		r.Reach = c.u8()
+		r.Reach = c.Uint8()
 	case tagRelay:
 		if len(r.Relays) == MaxRelays {
 			return &LimitError{What: "number of relays", Got: MaxRelays + 1, Max: MaxRelays}
 		}
-		r.Relays = append(r.Relays, c.u64())
+		r.Relays = append(r.Relays, c.Uint64())
 	case tagJoins:
-		r.Joins = c.u8()
+		r.Joins = c.Uint8()
 	case tagRenewer:
 		r.Renewer = true
 	case tagRoot:
@@ -374,7 +374,7 @@ func (r *Record) field(tag uint8, v []byte) error {
 			r.Roots = append(r.Roots, string(v))
 		}
 	}
-	if c.short {
+	if c.Failed() {
 		return bad("record", "field %d is too short", tag)
 	}
 	return nil
@@ -457,7 +457,7 @@ func OpenRecord(raw []byte, verify func(pub crypto.PublicKey, message, signature
 	if r.pub, err = publicKey(r.ID, r.SPKI); err != nil {
 		return nil, fmt.Errorf("gossip: record of %s: %w", r.ID.Short(), err)
 	}
-	if !verify(r.pub, append([]byte(forRecord), body.b...), sig) {
+	if !verify(r.pub, append([]byte(forRecord), body.Rest()...), sig) {
 		return nil, fmt.Errorf("gossip: record of %s: %w", r.ID.Short(), cert.ErrSignature)
 	}
 	r.raw = bytes.Clone(raw)
@@ -508,7 +508,7 @@ func (m *Renewal) Of(old *Record) []byte {
 
 // ParseRenewal parses the result of Append. The signature shares memory with b.
 func ParseRenewal(b []byte) (m Renewal, err error) {
-	c := cursor{b: b}
-	m = Renewal{c.u64(), c.u64(), c.u32(), c.signature()}
+	c := newParser(b)
+	m = Renewal{c.Uint64(), c.Uint64(), c.Uint32(), c.signature()}
 	return m, c.done("renewal")
 }

@@ -16,9 +16,9 @@ func (m *Buckets) Append(b []byte) []byte {
 
 // ParseBuckets parses the result of Append.
 func ParseBuckets(b []byte) (m Buckets, err error) {
-	c := cursor{b: b}
+	c := newParser(b)
 	for i := range m {
-		m[i] = c.u64()
+		m[i] = c.Uint64()
 	}
 	return m, c.done("buckets")
 }
@@ -70,8 +70,8 @@ func (m *Digests) Append(b []byte) []byte {
 
 // ParseDigests parses the result of Append.
 func ParseDigests(b []byte) (m Digests, err error) {
-	c := cursor{b: b}
-	m = Digests{c.u64(), c.digests()}
+	c := newParser(b)
+	m = Digests{c.Uint64(), c.digests()}
 	return m, c.done("digests")
 }
 
@@ -96,7 +96,7 @@ func (m *Want) Append(b []byte) []byte {
 
 // ParseWant parses the result of Append.
 func ParseWant(b []byte) (Want, error) {
-	c := cursor{b: b}
+	c := newParser(b)
 	m := c.want()
 	return m, c.done("want")
 }
@@ -123,12 +123,12 @@ func (m *Delta) Append(b []byte) []byte {
 
 // ParseDelta parses the result of Append. The entries share memory with b.
 func ParseDelta(b []byte) (m Delta, err error) {
-	c := cursor{b: b}
-	m = Delta{Final: c.u8()&1 != 0, Wants: c.want(), Dead: c.digests()}
+	c := newParser(b)
+	m = Delta{Final: c.Uint8()&1 != 0, Wants: c.want(), Dead: c.digests()}
 	if err = c.done("delta"); err != nil {
 		return m, err
 	}
-	m.Entries, err = ParseEntries(c.b)
+	m.Entries, err = ParseEntries(c.Rest())
 	return m, err
 }
 
@@ -150,12 +150,12 @@ func (m *Join) Append(b []byte) []byte {
 
 // ParseJoin parses the result of Append. The entries share memory with b.
 func ParseJoin(b []byte) (m Join, err error) {
-	c := cursor{b: b}
-	m = Join{Root: c.u64(), Count: c.u32()}
+	c := newParser(b)
+	m = Join{Root: c.Uint64(), Count: c.Uint32()}
 	if err = c.done("join"); err != nil {
 		return m, err
 	}
-	m.Entries, err = ParseEntries(c.b)
+	m.Entries, err = ParseEntries(c.Rest())
 	return m, err
 }
 
@@ -175,11 +175,11 @@ func (m *Table) Append(b []byte) []byte {
 
 // ParseTable parses the result of Append. The entries share memory with b.
 func ParseTable(b []byte) (m Table, err error) {
-	c := cursor{b: b}
-	m.Last = c.u8()&1 != 0
+	c := newParser(b)
+	m.Last = c.Uint8()&1 != 0
 	if err = c.done("table"); err != nil {
 		return m, err
 	}
-	m.Entries, err = ParseEntries(c.b)
+	m.Entries, err = ParseEntries(c.Rest())
 	return m, err
 }

@@ -152,8 +152,8 @@ func reencode(name string, b []byte) ([]byte, error) {
 		m, err := ParseVote(b)
 		return m.Append(nil), err
 	case "deny":
-		c := cursor{b: b} // only earlier versions parse it
-		m := Deny{c.u64(), c.u64(), c.u32(), c.u16()}
+		c := newParser(b) // only earlier versions parse it
+		m := Deny{c.Uint64(), c.Uint64(), c.Uint32(), c.Uint16()}
 		return m.Append(nil), c.done("deny")
 	case "notice":
 		m, err := ParseNotice(b)
