@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/retry"
 	"kith/internal/sockerr"
 	"kith/node"
 	"kith/p2p"
@@ -345,7 +346,9 @@ func (m *Mux) redial(ctx context.Context, d p2p.Dialer, n *node.Node, lost *link
 	// A reset alone proves nothing, because routers send them too. A refusal does if the address has just
 	// accepted this node; later, it may belong to another machine. A Membership knows the addresses better.
 	reset := m.Membership == nil && !lost.remote.Inbound() && len(n.Hosts) == 1 && errors.Is(lost.endErr(), p2p.DiscNetworkError)
-	for pause, began := firstRedial, time.Now(); ; pause = min(2*pause, lastRedial) {
+	backoff := retry.Backoff{First: firstRedial, Max: lastRedial}
+	began := time.Now()
+	for {
 		if r, ok := d.(p2p.Retrier); ok {
 			r.Retry(n.ID)
 		}
@@ -359,7 +362,7 @@ func (m *Mux) redial(ctx context.Context, d p2p.Dialer, n *node.Node, lost *link
 		case refusal != nil && refusal.Remote && refusal.Reason == p2p.DiscRefused,
 			reset && attempt.Sub(began) < lastRedial && sockerr.Is(err, syscall.ECONNREFUSED):
 			return fmt.Errorf("the peer refuses a new session: %w", err)
-		case !deadline.Sleep(ctx, pause-time.Since(attempt)):
+		case !deadline.Sleep(ctx, backoff.Next()-time.Since(attempt)):
 			return ctx.Err()
 		case err != nil:
 			m.log().Debug("no session for waiting connections", "peer", lost.peerName, "err", err)

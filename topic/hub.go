@@ -14,6 +14,7 @@ import (
 
 	"kith/crypto"
 	"kith/internal/deadline"
+	"kith/internal/retry"
 	"kith/node"
 	"kith/p2p"
 )
@@ -287,8 +288,8 @@ func (h *Hub) planLocked(dials map[*peer]context.CancelFunc) {
 
 // keepSession dials more often than the server would, because the log keeps messages only for a minute.
 func (h *Hub) keepSession(ctx context.Context, id node.ID) {
-	const first, most = 100 * time.Millisecond, 2 * time.Second
-	for pause := first; ctx.Err() == nil; pause = min(2*pause, most) {
+	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 2 * time.Second}
+	for ctx.Err() == nil {
 		h.Cluster.Retry(id)
 		if lease, err := h.Cluster.Dial(ctx, &node.Node{ID: id}); err == nil {
 			began := time.Now()
@@ -297,13 +298,13 @@ func (h *Hub) keepSession(ctx context.Context, id node.ID) {
 			case <-ctx.Done():
 			}
 			lease.Release()
-			if time.Since(began) > most {
-				pause = first
+			if time.Since(began) > backoff.Max {
+				backoff.Reset()
 			}
 		} else if ctx.Err() == nil {
 			h.log.Debug("cannot reach a subscriber", "peer", id.Short(), "err", err)
 		}
-		deadline.Sleep(ctx, pause)
+		deadline.Sleep(ctx, backoff.Next())
 	}
 }
 

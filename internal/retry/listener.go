@@ -1,4 +1,5 @@
-// Package retry keeps a listener working after errors that pass, such as a lack of file descriptors or memory.
+// Package retry repeats what has failed for a reason that passes: accepting without file descriptors or memory,
+// and dialling during an outage.
 package retry
 
 import (
