@@ -1,14 +1,28 @@
 // Package gossip maintains the list of members of a cluster.
 //
 // Set the fields of a [Gossip], add its Protocol to the Protocols of a p2p.Server and the Gossip
-// itself to the server's Discovery, and start the server. Then [Gossip.Members], [Gossip.Watch] and
-// [Gossip.Events] report the members and whether they are suspect or dead, and the server can dial
-// them by id. The example is a complete program.
+// itself to the server's Discovery, and start the server:
 //
+//	g := &gossip.Gossip{Key: key, Generation: srv.Epoch, Dialer: srv, Seeds: []string{"pub:24080"}}
+//	srv.Policy = p2p.OnDemand
+//	srv.Protocols = []p2p.Protocol{g.Protocol()}
+//	srv.Discovery = []p2p.Discovery{g}
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	for members := range g.Watch(ctx) {
+//		fmt.Println(len(members), "members")
+//	}
+//
+// [Gossip.Members], [Gossip.Watch] and [Gossip.Events] report the members and whether they are suspect
+// or dead, and the server can dial them by id. Nothing is written to disk. The example is a complete
+// program.
+package gossip
+
 // This package runs internal/machine, a state machine without a clock or a socket, which has the
 // rules. Gossip.run passes the messages of a peer to the machine. The machine returns the messages
 // to send, each of which waits in its receiver's outbox until a goroutine has sent it, after
-// opening a session if there is none. Nothing is written to disk.
+// opening a session if there is none.
 //
 // The files in reading order:
 //
@@ -26,4 +40,3 @@
 //	seeds.go      joins the cluster through seeds
 //	joinerror.go  why this node has not joined
 //	notary.go     signs, and verifies signatures and certificates
-package gossip

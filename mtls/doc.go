@@ -1,34 +1,25 @@
 // Package mtls connects the nodes of a cluster by mutual TLS 1.3. One certificate authority (CA)
 // issues the certificates of all nodes.
 //
-// Set the Credentials of a [Transport] and assign it to the Transport field of a p2p.Server. The
-// example is a complete program.
+// Set the Credentials of a [Transport] and assign it to the Transport field of a p2p.Server:
 //
-// # From WriteMsg to ReadMsg
+//	srv := &p2p.Server{
+//		Transport:  &mtls.Transport{Credentials: credentials},
+//		ListenAddr: ":24080",
+//		Policy:     p2p.OnDemand,
+//		Protocols:  []p2p.Protocol{hello},
+//	}
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	defer srv.Close()
 //
-// Each protocol on a session has a channel (channel.go). Its WriteMsg and Post append frames to the
-// session's output buffer. The writer goroutine (write.go) takes the whole buffer, adds fragments
-// of long messages from all channels in turn, and passes everything to TLS in one call. The peer's
-// reader goroutine (read.go) parses all frames of one read. It queues each message for ReadMsg, or
-// passes it to a protocol with its own queueing (p2p.Direct). While messages arrive one at a time, other
-// goroutines take the place of both (leader.go).
-//
-// The other files in reading order: transport.go has the configuration; dial.go and listen.go make
-// connections, using tcp.go and quic.go; hedge.go limits their handshakes; tls.go verifies the peer's
-// certificate; hello.go exchanges the first frames; session.go starts and closes a session;
-// keepalive.go pings it; verify.go tests it after a change of the network; end.go closes a single
-// protocol; frame.go defines the wire format; join.go answers machines without a certificate, which
-// get no session.
-//
-// The smaller ones are lookup.go (host names), conn.go (sessions over circuits), outside.go (the address
-// that a peer sees), clock.go (the offset of its clock), quic_window.go (flow control of QUIC), clone.go
-// (copies a Transport) and socket_*.go (socket options).
+// The example is a complete program. In a cluster, cluster.Node sets up the Transport.
 //
 // # Datagrams
 //
 // Messages travel over TLS on TCP. The first protocol that calls OpenDatagrams adds a second
-// connection, over QUIC, to the same port number (datagram_open.go). datagram.go packs several
-// datagrams into each packet, and datagram_watch.go notices when they no longer arrive.
+// connection, over QUIC, to the same port number. Several datagrams share each packet.
 //
 // A lost datagram is not sent again, and neither side is notified: a protocol that needs a reply
 // has to use its own timeout. If the QUIC connection fails, the session continues without datagrams
@@ -47,3 +38,26 @@
 // A session outlives its certificates if both nodes renew theirs for the same key and send them
 // within the session. It is verified again when the credentials change or a certificate expires.
 package mtls
+
+// # From WriteMsg to ReadMsg
+//
+// Each protocol on a session has a channel (channel.go). Its WriteMsg and Post append frames to the
+// session's output buffer. The writer goroutine (write.go) takes the whole buffer, adds fragments
+// of long messages from all channels in turn, and passes everything to TLS in one call. The peer's
+// reader goroutine (read.go) parses all frames of one read. It queues each message for ReadMsg, or
+// passes it to a protocol with its own queueing (p2p.Direct). While messages arrive one at a time, other
+// goroutines take the place of both (leader.go).
+//
+// The other files in reading order: transport.go has the configuration; dial.go and listen.go make
+// connections, using tcp.go and quic.go; hedge.go limits their handshakes; tls.go verifies the peer's
+// certificate; hello.go exchanges the first frames; session.go starts and closes a session;
+// keepalive.go pings it; verify.go tests it after a change of the network; end.go closes a single
+// protocol; frame.go defines the wire format; join.go answers machines without a certificate, which
+// get no session.
+//
+// datagram_open.go opens the connection for datagrams, datagram.go packs them, and datagram_watch.go
+// notices when they no longer arrive.
+//
+// The smaller ones are lookup.go (host names), conn.go (sessions over circuits), outside.go (the address
+// that a peer sees), clock.go (the offset of its clock), quic_window.go (flow control of QUIC), clone.go
+// (copies a Transport) and socket_*.go (socket options).

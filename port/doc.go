@@ -1,11 +1,30 @@
-// Package port lets nodes offer services under port numbers and call those of other nodes.
+// Package port implements RPC, messages and connections between nodes. A node offers services under port
+// numbers, and calls those of other nodes.
 //
-// To offer a port, pass a [Handler] to [Mux.Handle] and add [Mux.Protocol] to a p2p.Server. To call
-// a port of another node, get a [Client] from [Mux.Connect]. The package example is a complete
-// program. A port accepts requests ([Request]), messages in order ([Send]), or short messages that
+// Add [Mux.Protocol] to the p2p.Server of each node. One node offers a port with a [Handler]:
+//
+//	upper := func(ctx context.Context, m *port.Message) ([]byte, error) {
+//		return bytes.ToUpper(m.Data), nil
+//	}
+//	err := mux.Handle(8080, "upper", port.Request, port.HandlerFunc(upper))
+//
+// Another calls it with a [Client]:
+//
+//	c, err := mux.Connect(ctx, srv, peer, 0, 8080)
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//	reply, err := c.Request(ctx, []byte("hello"))
+//
+// The example is a complete program. In a cluster, cluster.Node sets up the Mux.
+//
+// A port accepts requests ([Request]), messages in order ([Send]), or short messages that
 // may be lost ([Unreliable]). For connections that carry bytes ([Stream]), use [Mux.Listen] and
-// [Mux.Dial]. [Mux.SetAllow] limits which peers may call a port.
-//
+// [Mux.Dial]. [Mux.SetAllow] limits which peers may call a port. A slow handler or a large
+// message delays only its own callers, on every transport.
+package port
+
 // A request passes these files:
 //
 //	client.go   finds the open stream to the port, or dials the node
@@ -18,9 +37,8 @@
 // session without switching goroutines.
 //
 // Messages that are large or have to wait also pass sendqueue.go, which shares the session among the
-// streams and limits each, pace.go, which keeps queues short for small messages, and assembly.go,
-// which joins fragments. A slow handler or a large message therefore delays only its own callers, on
-// every transport. One-way and unreliable messages use oneway.go and unreliable.go instead of
+// streams, and assembly.go, which joins fragments. credit.go limits each stream with a window of
+// internal/flow. One-way and unreliable messages use oneway.go and unreliable.go instead of
 // request.go and serve.go.
 //
 // The other files for messages are:
@@ -37,11 +55,11 @@
 //
 // Connections have these files:
 //
-//	conn_dial.go, conn_listen.go  open and accept them
-//	conn.go             the application's side and the states; conn_receipt.go has Wait
-//	conn_stream.go              the part that belongs to one session
-//	conn_bytequeue.go        buffers their data
-//	conn_confirm.go          keeps sent bytes until the peer confirms them, with [Mux.ResumeTimeout]
-//	conn_resume.go           continues a connection on another session; conn_resumeframe.go has the formats
-//	conn_resumer.go          finds connections by their tokens, and sessions for those that wait
-package port
+//	conn_dial.go       opens them
+//	conn_listen.go     accepts them
+//	conn.go            the application's side and the states; conn_receipt.go has Wait
+//	conn_stream.go     the part that belongs to one session
+//	conn_bytequeue.go  buffers their data
+//	conn_confirm.go    keeps sent bytes until the peer confirms them, with Mux.ResumeTimeout
+//	conn_resume.go     continues a connection on another session; conn_resumeframe.go has the formats
+//	conn_resumer.go    finds connections by their tokens, and sessions for those that wait

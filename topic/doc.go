@@ -12,6 +12,12 @@
 //		fmt.Println(m.Publisher, m.Seq, string(m.Data))
 //	}
 //
+// Any node publishes with
+//
+//	err := hub.Publish(ctx, "orders.new", data)
+//
+// The example is a complete program.
+//
 // The root of a topic is the part before its first dot. A pattern is a topic, or a prefix followed by *.
 //
 // # Guarantees
@@ -35,7 +41,8 @@
 //
 // Nothing is durable. An acknowledgement means that the node has a message, not that its program has
 // handled it.
-//
+package topic
+
 // # From Publish to a subscriber
 //
 // Each node keeps the end of a stream in a bounded log, and every reader is a position in that log. Order,
@@ -62,12 +69,11 @@
 //	log.go           logs, cursors, Buffer and Budget
 //	session.go       the reader and the writer of a session; signatures and Validate
 //	link.go          the state of a session; patterns
-//	sendstream.go        the sending side of a stream
-//	recvstream.go         the receiving side: start, gaps and credit
+//	sendstream.go    the sending side of a stream
+//	recvstream.go    the receiving side: start, gaps and credit
 //	flush.go         acknowledgements
 //	members.go       clusters: which members to dial, and failed publishers
 //	route.go         open networks: announcements and the choice of sources
 //	wire.go          the records; docs/WIRE.md specifies them
 //	stats.go         the counters of each topic
 //	errors.go        errors and gaps
-package topic

@@ -1,16 +1,21 @@
 // Package sim simulates joins, crashes, partitions, pauses, lossy connections and lying members in
 // a cluster. It measures how soon all nodes know, and which of them were wrong.
 //
-// Fill in a [Scenario], or get one from [Named], and call Run, which returns a [Report]. To explain
-// an unexpected result, [Scenario.Shrink] finds the steps that cause it, and [Scenario.Transcript]
-// shows what happened to one node.
+// Fill in a [Scenario], or get one from [Named], and call Run, which returns a [Report]:
+//
+//	crash := sim.Step{At: 20 * time.Second, Do: sim.Crash, Who: sim.Every(50, 9, 10)}
+//	s := sim.Scenario{Nodes: 50, Loss: 0.05, Steps: []sim.Step{crash}}
+//	report, err := s.Run(ctx, nil)
+//
+// To explain an unexpected result, [Scenario.Shrink] finds the steps that cause it, and
+// [Scenario.Transcript] shows what happened to one node.
 //
 // Up to 10,000 nodes run the real state machine of package gossip, in one goroutine on virtual
 // time, and encode and parse each message. The same Scenario always gives the same result.
-//
+package sim
+
 // The files: sim.go starts a simulation, step.go, fault.go and hostile.go carry out its steps, and
 // monitor.go compares what the nodes believe with what is true.
-package sim
 
 import (
 	"context"
