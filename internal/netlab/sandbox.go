@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package netlab builds networks of Linux namespaces for test/routerlab, test/soak and bench/cmd/wan.
+// Package netlab builds networks of Linux namespaces for test/routerlab, test/soak and the benchmarks.
 //
 // A program calls [Sandbox] to run itself again in a process that reaches no other network. That process
 // calls [Enter], describes machines and routers in a [Script], and runs it with [Shell]. A [Link] makes
@@ -24,6 +24,24 @@ import (
 // IDs, and decodes its output as JSON into result. When that process exits, the kernel kills everything
 // that it has started and removes its networks. This also happens when ctx is cancelled or this process exits.
 func Sandbox(ctx context.Context, result any, args ...string) error {
+	return sandbox(ctx, args, func(cmd *exec.Cmd) error {
+		out, err := output(cmd)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(out, result)
+	})
+}
+
+// SandboxAttached is like [Sandbox], but the process writes to the standard output and error of this one.
+func SandboxAttached(ctx context.Context, args ...string) error {
+	return sandbox(ctx, args, func(cmd *exec.Cmd) error {
+		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+		return cmd.Run()
+	})
+}
+
+func sandbox(ctx context.Context, args []string, run func(*exec.Cmd) error) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -40,15 +58,14 @@ func Sandbox(ctx context.Context, result any, args ...string) error {
 	}
 	runtime.LockOSThread() // Pdeathsig is sent when the thread exits, not the process
 	defer runtime.UnlockOSThread()
-	out, err := output(cmd)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(out, result)
+	return run(cmd)
 }
 
 // Enter prepares the process that Sandbox has started, and changes to dir.
 func Enter(dir string) error {
+	if os.Getpid() != 1 {
+		return errors.New("netlab: this process is not in a sandbox, and would change the mounts of the machine")
+	}
 	signal.Ignore(os.Interrupt) // Ctrl-C stops the process outside, which kills this one
 	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("netlab: make the mounts private: %w", err)
