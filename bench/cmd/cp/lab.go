@@ -5,48 +5,40 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
-	"kith/bench/conns"
+	"kith/internal/netlab"
 )
 
-// A lab has node a with the directory here, and node b and sshd with the directory there. Every connection
-// between the two sides is delayed.
+// A lab has node a with the directory here, and on a far machine node b and sshd with the directory there. It
+// runs in a sandbox, so its processes exit with this one.
 type lab struct {
 	dir   string
 	nodes map[string]*os.Process
-	stops []func()
 }
 
-func newLab(ctx context.Context) (*lab, error) {
-	dir, err := os.MkdirTemp("", "cp")
-	if err != nil {
+// onFar is the prefix of a command that runs on the far machine.
+const onFar = "ip netns exec " + netlab.Far + " "
+
+func newLab(ctx context.Context, dir string) (*lab, error) {
+	if err := netlab.Enter(dir); err != nil {
+		return nil, err
+	}
+	if err := syscall.Mount("proc", "/proc", "proc", 0, ""); err != nil { // peakMemory needs the process IDs of the sandbox
+		return nil, fmt.Errorf("mount /proc: %w", err)
+	}
+	if err := netlab.AddFarMachine(roundTrip); err != nil {
 		return nil, err
 	}
 	l := &lab{dir: dir, nodes: map[string]*os.Process{}}
-	build := exec.CommandContext(ctx, "go", "-C", "..", "build", "-o", dir+"/bin/", "./cmd/kith")
-	build.Stderr = os.Stderr
-	if err = build.Run(); err == nil {
-		_, err = l.shell(ctx, "mkdir here there")
-	}
-	if err != nil {
-		return nil, errors.Join(err, l.close())
-	}
-	return l, nil
-}
-
-func (l *lab) close() error {
-	for _, stop := range l.stops {
-		stop()
-	}
-	return os.RemoveAll(l.dir)
+	_, err := l.shell(ctx, "mkdir here there")
+	return l, err
 }
 
 func (l *lab) command(ctx context.Context, script string, args ...string) *exec.Cmd {
@@ -70,10 +62,6 @@ func (l *lab) start(ctx context.Context, script string, args ...string) (*os.Pro
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	l.stops = append(l.stops, func() {
-		_ = cmd.Process.Kill() // it may have exited, and has said why
-		_ = cmd.Wait()
-	})
 	return cmd.Process, nil
 }
 
@@ -91,40 +79,23 @@ func (l *lab) await(ctx context.Context, script string) error {
 	}
 }
 
-// link returns a free address to listen on, and one that leads there with the delay.
-func (l *lab) link() (listen, dial string, err error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", "", err
-	}
-	defer ln.Close()
-	dial, stop, err := conns.SlowLine(ln.Addr().String(), roundTrip/2)
-	if err == nil {
-		l.stops = append(l.stops, stop)
-	}
-	return ln.Addr().String(), dial, err
-}
-
 func (l *lab) startKith(ctx context.Context) error {
 	if _, err := l.shell(ctx, "kith certs ca --dir pki && kith certs node a b --dir pki"); err != nil {
 		return err
 	}
-	seed := ""
-	for _, name := range []string{"b", "a"} {
-		listen, dial, err := l.link()
+	const addrA, addrB = netlab.NearHost + ":24080", netlab.FarHost + ":24080"
+	for _, n := range []struct{ name, prefix, addr, more string }{
+		{"b", onFar, addrB, `"serve": [{"port": 21, "files": "there", "write": true}]`},
+		{"a", "", addrA, `"seed_host": "` + addrB + `"`},
+	} {
+		config := fmt.Sprintf(`{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/%s.crt", "key_file": "pki/%[1]s.key", "local_host": %q, %s}`,
+			n.name, n.addr, n.more)
+		err := os.WriteFile(filepath.Join(l.dir, n.name+".json"), []byte(config), 0o600)
 		if err != nil {
 			return err
 		}
-		more := fmt.Sprintf(`"seed_host": %q`, seed)
-		if name == "b" {
-			seed, more = dial, `"serve": [{"port": 21, "files": "there", "write": true}]`
-		}
-		config := fmt.Sprintf(`{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/%s.crt", "key_file": "pki/%[1]s.key", "local_host": %q, "advertise": [%q], %s}`,
-			name, listen, dial, more)
-		if err := os.WriteFile(filepath.Join(l.dir, name+".json"), []byte(config), 0o600); err != nil {
-			return err
-		}
-		if l.nodes[name], err = l.start(ctx, `kith up -c "$1.json"`, name); err != nil {
+		l.nodes[n.name], err = l.start(ctx, n.prefix+`kith up -c "$1.json"`, n.name)
+		if err != nil {
 			return err
 		}
 	}
@@ -133,25 +104,20 @@ func (l *lab) startKith(ctx context.Context) error {
 }
 
 func (l *lab) startSSH(ctx context.Context) error {
-	listen, dial, err := l.link()
-	if err != nil {
-		return err
-	}
-	_, port, _ := strings.Cut(dial, ":")
 	for name, text := range map[string]string{
 		"sshd_config": fmt.Sprintf("ListenAddress %s\nHostKey %s/key\nAuthorizedKeysFile %[2]s/key.pub\nPidFile none\nStrictModes no\n"+
-			"AuthenticationMethods publickey\nLogLevel ERROR\n", listen, l.dir),
-		"ssh_config": fmt.Sprintf("HostName 127.0.0.1\nPort %s\nIdentityFile key\nUserKnownHostsFile known_hosts\nStrictHostKeyChecking accept-new\n"+
-			"BatchMode yes\n", port),
+			"AuthenticationMethods publickey\nLogLevel ERROR\n", netlab.FarHost, l.dir),
+		"ssh_config": fmt.Sprintf("HostName %s\nIdentityFile key\nUserKnownHostsFile known_hosts\nStrictHostKeyChecking accept-new\n"+
+			"BatchMode yes\n", netlab.FarHost),
 	} {
 		if err := os.WriteFile(filepath.Join(l.dir, name), []byte(text), 0o600); err != nil {
 			return err
 		}
 	}
-	if _, err := l.shell(ctx, `ssh-keygen -q -t ed25519 -N "" -f key && { [ "$UID" != 0 ] || mkdir -p /run/sshd; }`); err != nil {
+	if _, err := l.shell(ctx, `ssh-keygen -q -t ed25519 -N "" -f key && mkdir /run/sshd`); err != nil {
 		return err
 	}
-	if _, err := l.start(ctx, `"$(command -v sshd)" -D -e -f sshd_config`); err != nil {
+	if _, err := l.start(ctx, onFar+`"$(command -v sshd)" -D -e -f sshd_config`); err != nil {
 		return err
 	}
 	return l.await(ctx, "ssh -F ssh_config b true")

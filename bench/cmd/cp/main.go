@@ -5,7 +5,7 @@
 //
 //	go run ./cmd/cp
 //
-// It needs ssh, sshd, tar and diff, and exits with 1 if a target is missed.
+// It needs root, ip, ssh, sshd, tar and diff, and exits with 1 if a target is missed.
 package main
 
 import (
@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"time"
 
 	"kith/bench/report"
+	"kith/internal/netlab"
 )
 
 const (
@@ -37,6 +39,7 @@ const (
 
 func main() {
 	rounds := flag.Int("rounds", 7, "number of runs of each command")
+	dir := flag.String("sandboxed", "", "measure in this `directory` (used by cp itself)")
 	flag.Parse()
 	if flag.NArg() > 0 || *rounds < 1 {
 		fmt.Fprintln(os.Stderr, "cp: no arguments are allowed, and -rounds must be positive")
@@ -44,18 +47,38 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, *rounds); err != nil {
+	var err error
+	if *dir == "" {
+		err = run(ctx)
+	} else {
+		err = measure(ctx, *dir, *rounds)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "cp: error:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, rounds int) (err error) {
-	l, err := newLab(ctx)
+// run builds kith, which may need the network, and then repeats this command in a sandbox.
+func run(ctx context.Context) (err error) {
+	dir, err := os.MkdirTemp("", "cp")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, l.close()) }()
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	build := exec.CommandContext(ctx, "go", "-C", "..", "build", "-o", dir+"/bin/", "./cmd/kith")
+	build.Stderr = os.Stderr
+	if err := build.Run(); err != nil {
+		return fmt.Errorf("build kith: %w", err)
+	}
+	return netlab.SandboxAttached(ctx, append([]string{"-sandboxed", dir}, os.Args[1:]...)...)
+}
+
+func measure(ctx context.Context, dir string, rounds int) error {
+	l, err := newLab(ctx, dir)
+	if err != nil {
+		return err
+	}
 	if err := l.startKith(ctx); err != nil {
 		return err
 	}
