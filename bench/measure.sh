@@ -27,6 +27,7 @@ measure() {
 	if [ -s "$dir/$1.json" ]; then runs+=("$dir/$1.json"); fi
 }
 measure bench
+measure services
 measure wan -rounds 3
 measure idle
 measure start

@@ -13,14 +13,12 @@ import (
 type benchCase struct {
 	name    string
 	run     func(p *pair) (load.Values, error)
-	delay   time.Duration // of the line, in each direction
-	without []string      // systems that are left out
+	without []string // systems that are left out
 }
 
 var cases = []benchCase{
 	{name: "conn/bulk/1", run: bulk(1, 256<<20)},
 	{name: "conn/bulk/16", run: bulk(16, 16<<20)},
-	{name: "conn/bulk/50ms", run: bulk(1, 256<<20), delay: 25 * time.Millisecond, without: []string{"quic"}},
 	{name: "conn/echo/1B", run: pingPong(1)},
 	{name: "conn/echo/1KiB", run: pingPong(1 << 10)},
 	{name: "conn/mixed/64B", run: besideBulk},

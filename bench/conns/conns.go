@@ -28,8 +28,7 @@ func Runners(id *load.Identity) (all []load.Runner) {
 
 type runner struct {
 	system
-	id      *load.Identity
-	delayed bool // the case with a delay has run; yamux needs a minute for it
+	id *load.Identity
 }
 
 func (r *runner) Name() string { return r.name }
@@ -38,11 +37,10 @@ func (r *runner) Close() error { return nil }
 // Measure ignores the span, because each case transfers a fixed amount of data.
 func (r *runner) Measure(_ context.Context, which load.Case, _ load.Span) (load.Values, error) {
 	i := slices.IndexFunc(cases, func(c benchCase) bool { return c.name == which.Work })
-	if i < 0 || slices.Contains(cases[i].without, r.name) || cases[i].delay > 0 && r.delayed {
+	if i < 0 || slices.Contains(cases[i].without, r.name) {
 		return nil, load.ErrUnsupported
 	}
-	r.delayed = r.delayed || cases[i].delay > 0
-	p, err := r.start(r.id, cases[i].delay)
+	p, err := r.start(r.id)
 	if err != nil {
 		return nil, err
 	}

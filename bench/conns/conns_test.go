@@ -19,7 +19,7 @@ func TestSystems_CarryData(t *testing.T) {
 	rand.Read(want)
 	for _, s := range systems {
 		t.Run(s.name, func(t *testing.T) {
-			p, err := s.start(id, 0)
+			p, err := s.start(id)
 			if err != nil {
 				t.Fatal(err)
 			}

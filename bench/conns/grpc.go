@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -15,7 +14,7 @@ import (
 )
 
 // startGRPC uses a bidirectional stream as a connection, with one message for each Write.
-func startGRPC(id *load.Identity, delay time.Duration) (*pair, error) {
+func startGRPC(id *load.Identity) (*pair, error) {
 	serverTLS, err1 := id.TLS("server", "h2")
 	clientTLS, err2 := id.TLS("client", "h2")
 	ln, err3 := net.Listen("tcp", loopback)
@@ -32,8 +31,7 @@ func startGRPC(id *load.Identity, delay time.Duration) (*pair, error) {
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(serverTLS)),
 		grpc.ForceServerCodecV2(messages.RawCodec{}), grpc.UnknownServiceHandler(handle))
 	go server.Serve(ln)
-	addr, stop, err1 := SlowLine(ln.Addr().String(), delay)
-	client, err2 := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(credentials.NewTLS(clientTLS)))
+	client, err := grpc.NewClient("passthrough:///"+ln.Addr().String(), grpc.WithTransportCredentials(credentials.NewTLS(clientTLS)))
 	return &pair{
 		dial: func() (conn, error) {
 			ctx, cancel := context.WithCancel(context.Background())
@@ -42,8 +40,8 @@ func startGRPC(id *load.Identity, delay time.Duration) (*pair, error) {
 			return &grpcConn{stream: s, cancel: cancel}, err
 		},
 		accept: func() (conn, error) { return <-accepted, nil },
-		stop:   func() { client.Close(); server.Stop(); stop() },
-	}, errors.Join(err1, err2)
+		stop:   func() { client.Close(); server.Stop() },
+	}, err
 }
 
 type grpcConn struct {

@@ -21,7 +21,7 @@ import (
 
 type system struct {
 	name  string
-	start func(id *load.Identity, delay time.Duration) (*pair, error)
+	start func(id *load.Identity) (*pair, error)
 }
 
 var systems = []system{
@@ -35,7 +35,7 @@ var systems = []system{
 
 const loopback = "127.0.0.1:0"
 
-func startTLS(id *load.Identity, delay time.Duration) (*pair, error) {
+func startTLS(id *load.Identity) (*pair, error) {
 	server, err1 := id.TLS("server")
 	client, err2 := id.TLS("client")
 	if err := errors.Join(err1, err2); err != nil {
@@ -45,9 +45,8 @@ func startTLS(id *load.Identity, delay time.Duration) (*pair, error) {
 	if err != nil {
 		return nil, err
 	}
-	addr, stop, err := SlowLine(ln.Addr().String(), delay)
 	return &pair{
-		dial: func() (conn, error) { return tls.Dial("tcp", addr, client) },
+		dial: func() (conn, error) { return tls.Dial("tcp", ln.Addr().String(), client) },
 		accept: func() (conn, error) {
 			c, err := ln.Accept()
 			if err == nil {
@@ -55,12 +54,12 @@ func startTLS(id *load.Identity, delay time.Duration) (*pair, error) {
 			}
 			return c, err
 		},
-		stop: func() { ln.Close(); stop() },
-	}, err
+		stop: func() { ln.Close() },
+	}, nil
 }
 
-func startYamux(id *load.Identity, delay time.Duration) (*pair, error) {
-	p, err := startTLS(id, delay)
+func startYamux(id *load.Identity) (*pair, error) {
+	p, err := startTLS(id)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +78,7 @@ func startYamux(id *load.Identity, delay time.Duration) (*pair, error) {
 	}, errors.Join(err1, err2)
 }
 
-func startQUIC(id *load.Identity, _ time.Duration) (*pair, error) {
+func startQUIC(id *load.Identity) (*pair, error) {
 	server, err1 := id.TLS("server", "bench")
 	client, err2 := id.TLS("client", "bench")
 	if err := errors.Join(err1, err2); err != nil {
@@ -124,7 +123,7 @@ func (c *quicConn) Close() error {
 // resuming is Kith with this port.Mux.ResumeTimeout.
 type resuming time.Duration
 
-func (timeout resuming) start(id *load.Identity, delay time.Duration) (*pair, error) {
+func (timeout resuming) start(id *load.Identity) (*pair, error) {
 	near, far := &port.Mux{ResumeTimeout: time.Duration(timeout)}, new(port.Mux)
 	client, err1 := kithServer(id, "client", near)
 	server, err2 := kithServer(id, "server", far)
@@ -135,13 +134,12 @@ func (timeout resuming) start(id *load.Identity, delay time.Duration) (*pair, er
 	if err != nil {
 		return nil, err
 	}
-	addr, stop, err := SlowLine(server.Addr().String(), delay)
-	to := &node.Node{ID: server.Self().ID, Hosts: []string{addr}}
+	to := &node.Node{ID: server.Self().ID, Hosts: []string{server.Addr().String()}}
 	return &pair{
 		dial:   func() (conn, error) { return near.Dial(context.Background(), client, to, 0, 80) },
 		accept: func() (conn, error) { return ln.Accept() },
-		stop:   func() { client.Close(); server.Close(); near.Close(); far.Close(); stop() },
-	}, err
+		stop:   func() { client.Close(); server.Close(); near.Close(); far.Close() },
+	}, nil
 }
 
 func kithServer(id *load.Identity, name string, m *port.Mux) (*p2p.Server, error) {

@@ -62,18 +62,18 @@ type greeting struct {
 
 // Serve starts the process and waits for its address.
 func (e Elsewhere) Serve(*Identity) (Server, error) {
-	p, err := startProcess(e.Command())
+	p, err := StartProcess(e.Command())
 	if err != nil {
 		return nil, err
 	}
 	var hello greeting
-	if err := p.read(&hello); err != nil {
+	if err := p.Receive(&hello); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	if hello.Err != "" {
 		return nil, errors.Join(errors.New(hello.Err), p.Close())
 	}
-	return &farServer{process: p, addr: hello.Addr}, nil
+	return &farServer{Process: p, addr: hello.Addr}, nil
 }
 
 // ServeHere serves the system until in is closed, for Elsewhere.
@@ -94,7 +94,7 @@ func ServeHere(sys System, id *Identity, in io.Reader, out io.Writer) error {
 }
 
 type farServer struct {
-	*process
+	*Process
 	addr string
 }
 
@@ -107,21 +107,22 @@ func (s *farServer) Until(_ int64, most time.Duration) { time.Sleep(most) }
 
 // Usage requests the usage of the process.
 func (s *farServer) Usage() (used Usage, err error) {
-	if err = s.write(nil); err == nil {
-		err = s.read(&used)
+	if err = s.Send(nil); err == nil {
+		err = s.Receive(&used)
 	}
 	return used, err
 }
 
-// A process is a child that exchanges lines of JSON on its input and output.
-type process struct {
+// A Process is a child that exchanges lines of JSON on its input and output.
+type Process struct {
 	cmd   *exec.Cmd
 	in    io.WriteCloser
 	lines *bufio.Reader
 	shut  func() error
 }
 
-func startProcess(cmd *exec.Cmd) (*process, error) {
+// StartProcess starts a command with the standard error of this process.
+func StartProcess(cmd *exec.Cmd) (*Process, error) {
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -134,13 +135,13 @@ func startProcess(cmd *exec.Cmd) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("load: start %s: %w", cmd.Path, err)
 	}
-	p := &process{cmd: cmd, in: in, lines: bufio.NewReader(out)}
+	p := &Process{cmd: cmd, in: in, lines: bufio.NewReader(out)}
 	p.shut = sync.OnceValue(p.end)
 	return p, nil
 }
 
-// write sends v as a line, which is empty if v is nil.
-func (p *process) write(v any) error {
+// Send writes v as a line, which is empty if v is nil.
+func (p *Process) Send(v any) error {
 	var b []byte
 	if v != nil {
 		var err error
@@ -154,7 +155,8 @@ func (p *process) write(v any) error {
 	return nil
 }
 
-func (p *process) read(v any) error {
+// Receive decodes the next line into v.
+func (p *Process) Receive(v any) error {
 	line, err := p.lines.ReadBytes('\n')
 	if err != nil {
 		return fmt.Errorf("load: read from %s: %w", p.cmd.Path, err)
@@ -167,9 +169,9 @@ func (p *process) read(v any) error {
 
 // Close closes the input of the process and waits until it exits. It kills the process after five
 // seconds.
-func (p *process) Close() error { return p.shut() }
+func (p *Process) Close() error { return p.shut() }
 
-func (p *process) end() error {
+func (p *Process) end() error {
 	p.in.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -185,7 +187,7 @@ func (p *process) end() error {
 // each case, and the process answers with a finding.
 type Child struct {
 	name string
-	*process
+	*Process
 }
 
 type order struct {
@@ -201,7 +203,7 @@ type finding struct {
 
 // StartChild starts the command, which must call Answer.
 func StartChild(name string, cmd *exec.Cmd) (*Child, error) {
-	p, err := startProcess(cmd)
+	p, err := StartProcess(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -218,11 +220,11 @@ func (c *Child) Measure(ctx context.Context, what Case, span Span) (Values, erro
 	}
 	stop := context.AfterFunc(ctx, func() { c.cmd.Process.Kill() })
 	defer stop()
-	if err := c.write(order{what, span}); err != nil {
+	if err := c.Send(order{what, span}); err != nil {
 		return nil, err
 	}
 	var f finding
-	if err := c.read(&f); err != nil {
+	if err := c.Receive(&f); err != nil {
 		return nil, err
 	}
 	switch {

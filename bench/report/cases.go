@@ -24,7 +24,8 @@ const (
 	TunnelCPU  load.Metric = "cpu_s_gb"
 )
 
-// Never is the time that cmd/wan records if a connection fails or does not answer.
+// Never is the time that cmd/wan records if a connection fails or does not answer, and
+// cmd/services if a node does not report its overload.
 const Never = 1e9
 
 // IdleCase returns the case of cmd/idle for a cluster of that size.
@@ -59,4 +60,40 @@ const (
 	StartCPU    load.Metric = "cpu_ms"
 	Dials       load.Metric = "dials"
 	FalseDeaths load.Metric = "false_deaths"
+)
+
+// The cases of cmd/services, besides the [Overloads].
+const (
+	ServiceBurst = "service/burst"
+	ServiceSlow  = "service/slow"
+	ServiceEcho  = "service/echo"
+	ServiceRate  = "service/rate"
+	ServiceNodes = "service/nodes"
+	FarOneWay    = "far/oneway"
+	FarTopic     = "far/topic"
+	FarConn      = "far/conn"
+)
+
+// An Overload is a case of cmd/services in which calls arrive at a multiple of the capacity.
+type Overload struct {
+	Bottleneck string // "pool" or "cpu"
+	Factor     float64
+}
+
+// Overloads returns all of these cases.
+func Overloads() []Overload {
+	return []Overload{{"pool", 1.2}, {"pool", 2}, {"pool", 10}, {"cpu", 1.2}, {"cpu", 2}, {"cpu", 10}}
+}
+
+// Case returns a name such as "overload/pool/1.2".
+func (o Overload) Case() string { return fmt.Sprintf("overload/%s/%v", o.Bottleneck, o.Factor) }
+
+// The metrics of the [Overloads].
+const (
+	Capacity  load.Metric = "capacity_per_s"
+	Goodput   load.Metric = "goodput_pct"
+	Rejected  load.Metric = "rejected_pct"
+	Failed    load.Metric = "failed_pct"
+	Rejection load.Metric = "rejection_ms"
+	Noticed   load.Metric = "problem_s"
 )

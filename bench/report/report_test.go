@@ -87,6 +87,9 @@ func TestTargets(t *testing.T) {
 		"weight": true, NodeJS: true, Link + "cable": true, StartAtOnce: true, StartInTurn: true,
 		IdleCase(10): true, IdleCase(50): true, IdleCase(100): true, Settled: true,
 	}
+	for _, target := range ServiceTargets() {
+		known[target.Of.Case] = true // cmd/services tests that it measures them
+	}
 	for _, c := range append(load.Cases(), conns.Cases()...) {
 		known[c.Name()] = true
 		if c.Kind == load.Datagram {

@@ -89,6 +89,20 @@ func (r *Report) metrics(name string) []load.Metric {
 	return slices.Sorted(maps.Keys(all))
 }
 
+// Text writes all results and the findings for a terminal.
+func (r *Report) Text(w io.Writer, findings []Finding) error {
+	tables := r.Tables()
+	if len(findings) > 0 {
+		tables = append(tables, FindingsTable(findings))
+	}
+	for _, t := range tables {
+		if err := t.Text(w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // FindingsTable shows the findings for a terminal.
 func FindingsTable(findings []Finding) Table {
 	t := Table{Section: "Targets", Title: "case, system, metric / divisor", Head: []string{"target", "measured", ""}}
@@ -113,9 +127,11 @@ func number(v float64, significant int) string {
 	return text
 }
 
-// Short formats a number with three digits, thousands as k and millions as M.
+// Short formats a number with three digits, thousands as k and millions as M. [Never] is "never".
 func Short(v float64) string {
 	switch {
+	case v >= Never:
+		return "never"
 	case v >= 1e6:
 		return digits(v/1e6) + "M"
 	case v >= 1e4:

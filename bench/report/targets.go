@@ -53,6 +53,9 @@ func (f Finding) measured() string {
 	if f.State == NotMeasured {
 		return "-"
 	}
+	if f.Value >= Never {
+		return "never"
+	}
 	return number(f.Value, 3)
 }
 
@@ -87,11 +90,34 @@ func (r *Report) Check(targets []Target) []Finding {
 	return all
 }
 
+// Measured returns the findings that have a value.
+func Measured(findings []Finding) []Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.State == NotMeasured })
+}
+
+// Verdict returns an error if a measurement has failed, or if check is set and a finding is not OK.
+func (r *Report) Verdict(findings []Finding, check bool) error {
+	if wrong := r.Errors(); len(wrong) > 0 {
+		return fmt.Errorf("%d runs failed; the first: %s", len(wrong), wrong[0])
+	}
+	missed := 0
+	for _, f := range findings {
+		if f.State != OK {
+			missed++
+		}
+	}
+	if check && missed > 0 {
+		return fmt.Errorf("%d of %d targets missed or not measured", missed, len(findings))
+	}
+	return nil
+}
+
 const (
 	kith       = "kith"
 	kithQUIC   = "kith quic"
 	kithReuse  = "kith reuse"
 	grpc       = "grpc"
+	arpc       = "arpc"
 	nats       = "nats"
 	quic       = "quic"
 	kithRLPx   = "kith rlpx"
@@ -109,7 +135,7 @@ const (
 // Targets returns all targets, in the order of bench/README.md. Each bounds something that a user
 // would notice: time, traffic, memory or the size of a program.
 func Targets() []Target {
-	return slices.Concat(LocalTargets(), linkTargets(), IdleTargets(10, 50, 100), startTargets())
+	return slices.Concat(ServiceTargets(), LocalTargets(), linkTargets(), IdleTargets(10, 50, 100), startTargets())
 }
 
 // LocalTargets returns the targets of the cases that cmd/bench measures.
@@ -152,6 +178,24 @@ const (
 	engine    = "the JavaScript engine, which interprets the calls of a VM on one core"
 )
 
+// ServiceTargets returns the targets of the cases that cmd/services measures.
+func ServiceTargets() []Target {
+	all := []Target{
+		ratio(ServiceBurst, load.P50, kith, arpc).most(1.15),
+		ratio(ServiceSlow, load.Rate, kith, grpc).least(0.95),
+		ratio(ServiceEcho, load.CPU, kith, arpc).most(0.55),
+		ratio(ServiceRate, load.CPU, kith, arpc).most(1.05),
+		ratio(ServiceNodes, load.CPU, kith, arpc).most(1.05),
+		ratio(FarOneWay, load.Bulk, kith, grpc).least(0.85),
+		ratio(FarTopic, load.Bulk, kith, nats).least(0.85),
+		ratio(FarConn, load.Bulk, kith, tls).least(0.85),
+	}
+	for _, o := range Overloads() {
+		all = append(all, value(kith, o.Case(), Goodput).least(80), value(kith, o.Case(), Noticed).most(10))
+	}
+	return all
+}
+
 func requestTargets() []Target {
 	var all []Target
 	for _, row := range []struct {
@@ -161,14 +205,10 @@ func requestTargets() []Target {
 	}{
 		{kith, "echo/64B/1", 0.40, 2.3, tlsAndTCP},
 		{kith, "echo/64B/64", 0.10, 8, ""},
-		{kith, "echo/64B/512", 0.07, 12, "waking the goroutine of each caller"},
+		{kith, "echo/64B/512", 0.07, 0, "waking the goroutine of each caller"},
 		{kith, "echo/1KiB/1", 0.42, 0, tlsAndTCP},
-		{kith, "echo/1KiB/64", 0.15, 6, newMemory},
+		{kith, "echo/1KiB/64", 0.15, 0, newMemory},
 		{kith, "echo/1KiB/512", 0.15, 6, ""},
-		{kith, "echo/64KiB/1", 0.45, 0, tlsAndTCP},
-		{kithReuse, "echo/64KiB/64", 0.50, 2.3, tlsAndTCP},
-		{kith, "echo/1MiB/1", 0.75, 0, tlsAndTCP},
-		{kith, "echo/1MiB/64", 0.70, 1.3, tlsAndTCP},
 		{kith, "2p/echo/64B/1", 0.50, 0, tlsAndTCP},
 		{kithQUIC, "echo/64B/1", 0.75, 0, "the cost of QUIC itself"},
 		{kithQUIC, "echo/64B/64", 0.15, 0, ""},
@@ -206,7 +246,6 @@ func connTargets() []Target {
 		value(kith, "conn/idle", load.Memory).most(2000),
 		ratio("conn/bulk/1", load.Bulk, "kith resume", tls).least(0.85).limit(tlsAndTCP),
 		value("kith resume", "conn/idle", load.Memory).most(2000),
-		value(kith, "conn/bulk/50ms", load.Bulk).least(100),
 	}
 }
 
@@ -215,7 +254,6 @@ func oneWayTargets() []Target {
 		ratio("oneway/64B", load.Rate, kith, grpc).least(6).limit(newMemory),
 		ratio("oneway/64B", load.Rate, kith, nats).least(4).limit(newMemory),
 		ratio("oneway/1KiB", load.Rate, kith, grpc).least(3.5).limit(newMemory),
-		ratio("oneway/64KiB", load.Rate, kith, grpc).least(2).limit(newMemory),
 	}
 }
 
@@ -323,7 +361,6 @@ func sizeTargets() []Target {
 	return []Target{
 		value("kith/p2p", weight.Case, weight.MB).most(5),
 		value("kith/p2p", weight.Case, weight.Others).most(10),
-		value("cmd/kith", weight.Case, weight.MB).most(30),
 		value("cmd/kith", weight.Case, weight.Modules).most(18).limit("the Prometheus client and its dependencies"),
 	}
 }

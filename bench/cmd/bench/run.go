@@ -101,39 +101,10 @@ func (s *settings) show(r *report.Report) error {
 	targets := report.LocalTargets()
 	findings := r.Check(targets)
 	if s.only != nil {
-		findings = slices.DeleteFunc(findings, func(f report.Finding) bool {
-			return f.State == report.NotMeasured
-		})
+		findings = report.Measured(findings)
 	}
 	if s.json {
-		if err := r.JSON(os.Stdout, targets); err != nil {
-			return err
-		}
-	} else {
-		tables := r.Tables()
-		if len(findings) > 0 {
-			tables = append(tables, report.FindingsTable(findings))
-		}
-		for _, t := range tables {
-			if err := t.Text(os.Stdout); err != nil {
-				return err
-			}
-		}
+		return errors.Join(r.JSON(os.Stdout, targets), r.Verdict(findings, s.check))
 	}
-	if wrong := r.Errors(); len(wrong) > 0 {
-		return fmt.Errorf("%d runs failed; the first: %s", len(wrong), wrong[0])
-	}
-	if !s.check {
-		return nil
-	}
-	missed := 0
-	for _, f := range findings {
-		if f.State == report.Missed || f.State == report.NotMeasured {
-			missed++
-		}
-	}
-	if missed > 0 {
-		return fmt.Errorf("%d of %d targets missed or not measured", missed, len(findings))
-	}
-	return nil
+	return errors.Join(r.Text(os.Stdout, findings), r.Verdict(findings, s.check))
 }

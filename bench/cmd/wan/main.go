@@ -217,11 +217,8 @@ func tables(results map[string][]float64) (all []report.Table) {
 
 func cell(values []float64) string {
 	m, ok := report.Median(values)
-	switch {
-	case !ok:
+	if !ok {
 		return "-"
-	case m >= never:
-		return "never"
 	}
 	return report.Short(m)
 }
