@@ -3,7 +3,7 @@
 //	member.go    the member that receives a request: which signers it asks, and what a signer replies
 //	protocol.go  kith-join/1, which carries requests from that member to a signer
 //	client.go    the new machine: which members it asks, and when it tries again
-//	return.go    a member whose certificate has expired
+//	expired.go   a member whose certificate has expired
 //	files.go     its key and certificates
 //
 // Package invite has the formats, and package mtls the listener.
