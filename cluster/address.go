@@ -13,29 +13,29 @@ import (
 )
 
 // advertise publishes where to dial this node: at the configured addresses or at those that
-// observeAddrs records.
-func (r *run) advertise() {
-	if hosts := r.configuredHosts(); len(hosts) > 0 {
-		r.server.Local().SetHosts(hosts)
+// ObserveAddrs records.
+func (a *traversalAgent) advertise() {
+	if hosts := a.configuredHosts(); len(hosts) > 0 {
+		a.Server.Local().SetHosts(hosts)
 		return
 	}
-	listening, ok := listenerAddr(r.server.Addr())
+	listening, ok := listenerAddr(a.Server.Addr())
 	if !ok {
 		return // no member can dial this node
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.observed.listening = listening
-	r.observing = true
-	r.advertiseObservedLocked()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.observed.listening = listening
+	a.observing = true
+	a.advertiseObservedLocked()
 }
 
-// configuredHosts returns Node.Advertise without the addresses that no node can dial.
-func (r *run) configuredHosts() (hosts []string) {
-	for _, a := range r.node.Advertise {
-		host, err := node.CleanHost(a)
+// configuredHosts returns Advertise without the addresses that no node can dial.
+func (a *traversalAgent) configuredHosts() (hosts []string) {
+	for _, addr := range a.Advertise {
+		host, err := node.CleanHost(addr)
 		if why := node.Undialable(host); err != nil || why != "" {
-			r.log.Warn("ignoring an address to advertise", "addr", a, "err", why)
+			a.Log.Warn("ignoring an address to advertise", "addr", addr, "err", why)
 			continue
 		}
 		hosts = append(hosts, host)
@@ -43,14 +43,7 @@ func (r *run) configuredHosts() (hosts []string) {
 	return hosts
 }
 
-// addrText returns an empty text for a node that does not listen.
-func addrText(a net.Addr) string {
-	if a == nil {
-		return ""
-	}
-	return a.String()
-}
-
+// listenerAddr converts the address of a listener, which may be nil. A host name counts as all addresses.
 func listenerAddr(a net.Addr) (netip.AddrPort, bool) {
 	if a == nil {
 		return netip.AddrPort{}, false
@@ -67,83 +60,83 @@ func listenerAddr(a net.Addr) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(ip.Unmap(), uint16(port)), true
 }
 
-func (r *run) advertiseObservedLocked() {
-	if !r.observing {
+func (a *traversalAgent) advertiseObservedLocked() {
+	if !a.observing {
 		return
 	}
-	if hosts := r.observed.hosts(time.Now()); len(hosts) > 0 {
-		r.server.Local().SetHosts(hosts)
+	if hosts := a.observed.hosts(time.Now()); len(hosts) > 0 {
+		a.Server.Local().SetHosts(hosts)
 	}
 }
 
-// observeAddrs extends the gossip protocol, which runs with every member: it records the address at
+// ObserveAddrs extends the gossip protocol, which runs with every member: it records the address at
 // which the member sees this node. A session through a relay shows none.
-func (r *run) observeAddrs(inner p2p.Protocol) p2p.Protocol {
+func (a *traversalAgent) ObserveAddrs(inner p2p.Protocol) p2p.Protocol {
 	outer := inner
 	outer.Run = func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 		if !peer.Relay().IsZero() {
 			return inner.Run(peer, rw)
 		}
 		datagrams, _ := rw.(p2p.Datagrams)
-		session := r.observe(peer, datagrams)
+		session := a.observe(peer, datagrams)
 		err := inner.Run(peer, rw)
-		r.mu.Lock()
-		r.observed.end(session, time.Now())
-		r.mu.Unlock()
+		a.mu.Lock()
+		a.observed.end(session, time.Now())
+		a.mu.Unlock()
 		return err
 	}
 	return outer
 }
 
 // observe records what a new direct session shows.
-func (r *run) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessionID {
+func (a *traversalAgent) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessionID {
 	remote := plain(peer.RemoteAddr().Addr())
-	member := r.member(peer.ID())
+	member := a.member(peer.ID())
 	ob := observation{
 		by: peer.ID(), dialled: !peer.Inbound(), tcp: peer.Stats().Carrier != "quic",
 		seen: peer.Hello().You, local: plain(peer.LocalAddr().Addr()), remote: remote,
-		source: r.source(remote), listed: hasAddr(member.Addresses, remote), peer: peer, datagrams: datagrams,
+		source: a.source(remote), listed: hasAddr(member.Addresses, remote), peer: peer, datagrams: datagrams,
 	}
-	r.mu.Lock()
-	left, moved := r.observed.contradict(&ob)
-	session := r.observed.add(ob)
-	r.advertiseObservedLocked()
-	r.mu.Unlock()
+	a.mu.Lock()
+	left, moved := a.observed.contradict(&ob)
+	session := a.observed.add(ob)
+	a.advertiseObservedLocked()
+	a.mu.Unlock()
 	if s, ok := peer.Session().(interface{ WatchOutside(func()) }); ok {
-		s.WatchOutside(r.reviewReach)
+		s.WatchOutside(a.reviewReach)
 	}
 	if moved {
-		r.routerMoved(left, ob.seen.Addr())
+		a.routerMoved(left, ob.seen.Addr())
 	}
 	return session
 }
 
-// recordDialled records that a node has connected to an address of this machine over TCP, even if it
+// RecordDialled records that a node has connected to an address of this machine over TCP, even if it
 // then keeps another session.
-func (r *run) recordDialled(at, by netip.Addr) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.observed.addDialled(at, by)
+func (a *traversalAgent) RecordDialled(at, by netip.Addr) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.observed.addDialled(at, by)
 }
 
-// trust lets the address at which a member sees this node count even if no other member confirms
+// Trust lets the address at which a member sees this node count even if no other member confirms
 // it. The member must be one through which this node joins.
-func (r *run) trust(id node.ID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.observed.trusted == nil {
-		r.observed.trusted = make(map[node.ID]bool)
+func (a *traversalAgent) Trust(id node.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.observed.trusted == nil {
+		a.observed.trusted = make(map[node.ID]bool)
 	}
-	if !r.observed.trusted[id] && len(r.observed.trusted) < maxObservations {
-		r.observed.trusted[id] = true
-		r.advertiseObservedLocked()
+	if !a.observed.trusted[id] && len(a.observed.trusted) < maxObservations {
+		a.observed.trusted[id] = true
+		a.advertiseObservedLocked()
 	}
 }
 
 const (
 	// minObservers members must see an address before it is advertised, because one could send the
 	// others to an address of its choice. Behind a router there may be only one member outside: see
-	// run.trust.
+	// traversalAgent.Trust.
 	minObservers = 2
 	// maxOwn and maxOutside limit the addresses of this machine, and those at which members outside
 	// see it. A record can have 8.
@@ -164,7 +157,7 @@ const (
 type observedAddrs struct {
 	listening netip.AddrPort   // of the listener; may be set after the first observations
 	mapped    []netip.AddrPort // external addresses that a router forwards to the listener
-	trusted   map[node.ID]bool // see run.trust
+	trusted   map[node.ID]bool // see traversalAgent.Trust
 	dialled   []dialledAddr    // addresses of this machine to which others have connected over TCP
 	all       []*observation
 	last      sessionID
@@ -208,7 +201,8 @@ func (o *observedAddrs) contradict(now *observation) (left netip.Addr, moved boo
 	if i < 0 {
 		return left, false
 	}
-	left, seen := o.all[i].seen.Addr(), plain(now.seen.Addr())
+	left = o.all[i].seen.Addr()
+	seen := plain(now.seen.Addr())
 	if !left.IsValid() || !dialable(seen) || seen == left {
 		return left, false
 	}
@@ -227,7 +221,8 @@ func (o *observedAddrs) doubt(seen netip.Addr) {
 func (o *observedAddrs) setSource(local, source netip.Addr) {
 	for _, ob := range o.all {
 		if ob.local == local {
-			ob.source, ob.doubted = source, ob.doubted || source.IsValid() && source != local
+			ob.source = source
+			ob.doubted = ob.doubted || source.IsValid() && source != local
 		}
 	}
 }
@@ -254,7 +249,9 @@ func (o *observedAddrs) routes() (list []*observation) {
 // member sees is a temporary one, so only the address counts.
 func (o *observedAddrs) add(ob observation) sessionID {
 	o.last++
-	ob.session, ob.local, ob.remote = o.last, plain(ob.local), plain(ob.remote)
+	ob.session = o.last
+	ob.local = plain(ob.local)
+	ob.remote = plain(ob.remote)
 	port := ob.seen.Port()
 	if ob.dialled && ob.tcp {
 		port = 0
@@ -311,7 +308,8 @@ func (o *observedAddrs) setUDP(by node.ID, at netip.AddrPort) (left netip.Addr) 
 		if !ob.tcp && ob.seen.IsValid() && ob.seen.Addr() != plain(at.Addr()) {
 			left = ob.seen.Addr()
 			o.doubt(left)
-			ob.seen, ob.doubted = netip.AddrPortFrom(plain(at.Addr()), at.Port()), false
+			ob.seen = netip.AddrPortFrom(plain(at.Addr()), at.Port())
+			ob.doubted = false
 		}
 	}
 	return left
@@ -432,7 +430,7 @@ func (o *observedAddrs) reachable(now time.Time) bool {
 // provesReachable reports whether the node still uses the address, and whether others than its neighbours
 // can dial it there. A firewall may let only these in.
 func (o *observedAddrs) provesReachable(d dialledAddr) bool {
-	used, live, outside := false, false, false
+	var used, live, outside bool
 	for _, ob := range o.all {
 		if ob.ended.IsZero() && ob.local.Is4() == d.addr.Is4() {
 			used = used || ob.local == d.addr

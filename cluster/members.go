@@ -151,11 +151,11 @@ func (r *run) followEvents(events iter.Seq[gossip.Event]) {
 		r.history.addEvent(e)
 		r.problems.note(&e)
 		if e.Kind == gossip.Joined {
-			r.addNewcomer(e.ID)
+			r.traversal.AddNewcomer(e.ID)
 		}
 		switch e.Kind {
 		case gossip.Joined, gossip.Returned, gossip.Changed:
-			r.recordChanged(e.ID)
+			r.traversal.RecordChanged(e.ID)
 			r.server.Retry(e.ID)
 		}
 	}

@@ -234,18 +234,12 @@ type run struct {
 	// certificates, with which the two ends could authenticate each other.
 	circuits *relay.Relay
 	mtls     *mtls.Transport // nil if circuits is
-	self     *selfTransport  // nil if the Transport uses no TCP
 	renewal  *pki.Renewal    // nil if certs is
 	revocation
-	joins joins
-	// unmapped is whether the log says that the router does not forward the port.
-	unmapped atomic.Bool
-	// unreachable is whether others can neither dial this node nor use a relay.
-	unreachable atomic.Bool
+	joins       joins
+	traversal   *traversalAgent
 	draining    atomic.Bool
-	mustRestart atomic.Bool   // whether there is a ProblemNewKey
-	moves       atomic.Uint64 // calls of moved
-	review      chan struct{} // see reviewReach
+	mustRestart atomic.Bool // whether there is a ProblemNewKey
 	history     recorder
 	problems    problemTracker
 	// desk is nil except at a signer whose program has called Node.Invitations.
@@ -253,12 +247,6 @@ type run struct {
 	ctx   context.Context // is cancelled when the run stops
 	stop  context.CancelFunc
 	loops sync.WaitGroup
-
-	mu        sync.Mutex // protects the fields below; never held while waiting
-	observed  observedAddrs
-	observing bool                      // whether to advertise the observed addresses
-	newcomers map[node.ID]time.Time     // see addNewcomer
-	dialling  map[node.ID]chan struct{} // see markDialling
 }
 
 // Start reads the certificates, opens the listener and returns. The node then joins in the
@@ -309,8 +297,7 @@ func (n *Node) begin() (*run, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	r := &run{node: n, log: cmp.Or(n.Logger, slog.Default()), review: make(chan struct{}, 1)}
-	r.newcomers, r.dialling = make(map[node.ID]time.Time), make(map[node.ID]chan struct{})
+	r := &run{node: n, log: cmp.Or(n.Logger, slog.Default())}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	err := n.assembleWithInvitations(r)
 	if err == nil {
@@ -330,13 +317,7 @@ func (n *Node) begin() (*run, error) {
 	r.loops.Go(r.watchProblems)
 	r.loops.Go(r.watchRefusals)
 	r.startRevocation()
-	r.advertise()
-	r.mapPorts()
-	if r.circuits != nil {
-		r.loops.Go(r.maintainReach)
-		heartbeat := withDefaults(n.Profile).Heartbeat
-		r.loops.Go(func() { r.watchNetwork(heartbeat) })
-	}
+	r.traversal.Start()
 	r.loops.Go(r.announcePorts)
 	if r.certs != nil && n.Name == "" {
 		r.loops.Go(r.announceName)
@@ -409,35 +390,41 @@ func (n *Node) assemble(r *run) error {
 		}
 	}
 	r.mux = n.startMux(r, callerName(transport))
-	t, certified := transport.(*mtls.Transport)
-	if certified {
-		transport = &punchingTransport{t, r}
-	}
-	if !certified || !t.NoTCP {
-		r.self = &selfTransport{Transport: transport, onTCP: r.recordDialled}
-		transport = r.self
-	}
 	r.server = &p2p.Server{
 		Name: r.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: r.ref.Generation,
 		DialTimeout: n.dialTimeout(), IdleTimeout: n.IdleTimeout, Logger: n.Logger,
 	}
 	r.gossip = n.newGossip(r, signer, seeds)
-	if certified {
-		r.gossip.Credentials, r.gossip.DialBack = t.Credentials, r.dialBack
-		r.mtls = t
-		r.circuits = &relay.Relay{NoRelay: n.NoRelay, Logger: n.Logger}
-		r.server.Relay = &relayTransport{r, t, r.circuits}
-	}
+	n.assembleTransport(r, transport)
+	r.gossip.Dialer = &seedDialer{r.server, r.ref.ID, seeds.pinned, r.traversal.Trust}
 	r.server.Discovery = append([]p2p.Discovery{r.gossip}, n.Finders...)
 	r.setProtocols(n.topicProtocol())
 	return nil
+}
+
+// assembleTransport adds NAT traversal and the detection of duplicates to the transport of the server.
+func (n *Node) assembleTransport(r *run, transport p2p.Transport) {
+	if t, ok := transport.(*mtls.Transport); ok {
+		r.mtls = t
+		r.circuits = &relay.Relay{NoRelay: n.NoRelay, Logger: n.Logger}
+		r.gossip.Credentials = t.Credentials
+	}
+	r.traversal = &traversalAgent{
+		Self: r.ref.ID, Server: r.server, Gossip: r.gossip, Log: r.log, MTLS: r.mtls, Circuits: r.circuits,
+		Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay,
+		DialTimeout: n.dialTimeout(), Heartbeat: withDefaults(n.Profile).Heartbeat,
+	}
+	r.traversal.Init(r.ctx, &r.loops)
+	if r.mtls == nil || !r.mtls.NoTCP {
+		r.server.Transport = &selfTransport{Transport: r.server.Transport, onTCP: r.traversal.RecordDialled}
+	}
 }
 
 func (n *Node) newGossip(r *run, signer crypto.Signer, seeds seeds) *gossip.Gossip {
 	p := withDefaults(n.Profile)
 	return &gossip.Gossip{
 		Key: signer, Generation: r.ref.Generation, Name: r.name, Version: n.version(), Meta: n.Meta, Renewer: r.signer != nil, Marks: r.state.marks(),
-		Dialer: &seedDialer{r.server, r.ref.ID, seeds.pinned, r.trust}, Seeds: seeds.hosts, DialTimeout: n.dialTimeout(),
+		Seeds: seeds.hosts, DialTimeout: n.dialTimeout(),
 		Ports: gossipPorts(r.mux.Ports()), Logger: n.Logger,
 		Heartbeat: p.Heartbeat, Initial: p.Initial, MaxInterval: p.MaxInterval, Window: p.Window, Phi: p.Phi,
 		Grace: p.Grace, Collect: p.Collect, Sync: p.Sync, SeedAmount: p.Seeds, NotSeedAmount: p.Others,
@@ -559,6 +546,14 @@ func (n *Node) Addr() net.Addr {
 		return r.server.Addr()
 	}
 	return nil
+}
+
+// addrText returns an empty text for a node that does not listen.
+func addrText(a net.Addr) string {
+	if a == nil {
+		return ""
+	}
+	return a.String()
 }
 
 // Server returns the server of the node, for its peers, sessions and events. Do not close it. It is

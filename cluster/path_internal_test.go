@@ -20,12 +20,12 @@ func TestNoDirectPath(t *testing.T) {
 	perPeer := gossip.Reach{Relays: relays, PortPerPeer: true}
 	noUDP := gossip.Reach{Relays: relays, NoUDP: true}
 	timeout := errors.Join(dialrace.ErrNoAnswer, syscall.ECONNREFUSED, context.DeadlineExceeded)
-	self := func(reach gossip.Reach, own string) *vantage {
-		return &vantage{Reach: reach, hosts: []string{"203.0.113.1:1", own}, own: []string{own}}
+	self := func(reach gossip.Reach, own string) *natInfo {
+		return &natInfo{Reach: reach, hosts: []string{"203.0.113.1:1", own}, own: []string{own}}
 	}
 	for _, test := range []struct {
 		name       string
-		self       *vantage
+		self       *natInfo
 		member     *gossip.Member
 		why, never string
 	}{

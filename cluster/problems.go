@@ -118,7 +118,7 @@ func (r *run) watchRefusals() {
 // view collects what the node knows. The caller has locked r.problems.
 func (r *run) view(now time.Time) *problem.View {
 	v := &problem.View{
-		Now: now, Name: r.name, Cluster: r.gossip.Summary(), JoinErr: r.gossip.JoinErr(), Unreachable: r.unreachable.Load(),
+		Now: now, Name: r.name, Cluster: r.gossip.Summary(), JoinErr: r.gossip.JoinErr(), Unreachable: r.traversal.Unreachable(),
 		Ports: r.history.recentCalls(), CA: r.node.CA, Cert: r.node.Cert, Refusal: r.problems.refusal, PortsErr: r.problems.unannounced,
 	}
 	v.Unapplied = r.node.stillUnapplied()

@@ -37,7 +37,7 @@ func (r *run) setProtocols(topics p2p.Protocol) {
 	for i := range later {
 		later[i].Leased = true
 	}
-	r.server.Protocols = slices.Concat(custom, []p2p.Protocol{r.observeAddrs(r.gossip.Protocol()), r.mux.Protocol()}, later)
+	r.server.Protocols = slices.Concat(custom, []p2p.Protocol{r.traversal.ObserveAddrs(r.gossip.Protocol()), r.mux.Protocol()}, later)
 }
 
 // unlessCustom returns p, or nothing if a custom protocol has its name.

@@ -43,9 +43,9 @@ const (
 	maxRelays = 2
 )
 
-// A reacher keeps the relays of this node. One goroutine uses it.
-type reacher struct {
-	run       *run
+// A relaySelector keeps the relays of this node. One goroutine uses it.
+type relaySelector struct {
+	agent     *traversalAgent
 	published gossip.Reach
 	since     time.Time // when this node has had its first session
 	asked     bool      // whether a member was asked to dial this node
@@ -67,23 +67,23 @@ func (l *relayLease) noUDP() bool {
 }
 
 // maintainReach runs until the node stops.
-func (r *run) maintainReach() {
-	c := &reacher{run: r, failed: make(map[node.ID]time.Time)}
-	defer c.release(nil)
-	first, cancel := context.WithTimeout(r.ctx, firstTime)
+func (a *traversalAgent) maintainReach() {
+	s := &relaySelector{agent: a, failed: make(map[node.ID]time.Time)}
+	defer s.release(nil)
+	first, cancel := context.WithTimeout(a.ctx, firstTime)
 	defer cancel()
 	news := make(chan struct{}, 1)
-	r.loops.Go(func() { r.announceNews(first, news) })
-	for r.ctx.Err() == nil {
-		if next := c.decide(time.Now()); !equalReach(next, c.published) {
-			if err := r.gossip.SetReach(next); err == nil {
-				c.published = next
+	a.loops.Go(func() { a.announceNews(first, news) })
+	for a.ctx.Err() == nil {
+		if next := s.decide(time.Now()); !equalReach(next, s.published) {
+			if err := a.Gossip.SetReach(next); err == nil {
+				s.published = next
 			}
 		}
-		if first.Err() != nil || c.published.Relay || len(c.published.Relays) == maxRelays {
+		if first.Err() != nil || s.published.Relay || len(s.published.Relays) == maxRelays {
 			select {
-			case <-r.review:
-			case <-r.ctx.Done():
+			case <-a.review:
+			case <-a.ctx.Done():
 			}
 			continue
 		}
@@ -96,16 +96,16 @@ func (r *run) maintainReach() {
 }
 
 // reviewReach wakes maintainReach. watchNetwork calls it every reachInterval.
-func (r *run) reviewReach() {
+func (a *traversalAgent) reviewReach() {
 	select {
-	case r.review <- struct{}{}:
+	case a.review <- struct{}{}:
 	default:
 	}
 }
 
 // announceNews sends to news after each change of the members, until ctx is cancelled.
-func (r *run) announceNews(ctx context.Context, news chan<- struct{}) {
-	for range r.gossip.Watch(ctx) {
+func (a *traversalAgent) announceNews(ctx context.Context, news chan<- struct{}) {
+	for range a.Gossip.Watch(ctx) {
 		select {
 		case news <- struct{}{}:
 		default:
@@ -114,42 +114,42 @@ func (r *run) announceNews(ctx context.Context, news chan<- struct{}) {
 }
 
 func equalReach(a, b gossip.Reach) bool {
-	relays := slices.Equal(a.Relays, b.Relays)
-	a.Relays, b.Relays = nil, nil
-	return relays && a.Relay == b.Relay && a.PortPerPeer == b.PortPerPeer && a.NoUDP == b.NoUDP
+	return slices.Equal(a.Relays, b.Relays) && a.Relay == b.Relay && a.PortPerPeer == b.PortPerPeer && a.NoUDP == b.NoUDP
 }
 
 // decide returns what to publish now.
-func (c *reacher) decide(now time.Time) gossip.Reach {
-	r := c.run
-	r.readOutsidePorts()
-	r.mu.Lock()
-	reachable, portPerPeer := r.observed.reachable(now), r.observed.portPerPeer()
-	onOneMachine := r.observed.onOneMachine()
-	sessions, behindRouter := len(r.observed.all) > 0, len(r.observed.routers()) > 0
-	r.mu.Unlock()
+func (s *relaySelector) decide(now time.Time) gossip.Reach {
+	a := s.agent
+	a.readOutsidePorts()
+	a.mu.Lock()
+	reachable := a.observed.reachable(now)
+	portPerPeer := a.observed.portPerPeer()
+	onOneMachine := a.observed.onOneMachine()
+	sessions := len(a.observed.all) > 0
+	behindRouter := len(a.observed.routers()) > 0
+	a.mu.Unlock()
 	switch {
-	case onOneMachine && !slices.ContainsFunc(r.gossip.Members(), func(m gossip.Member) bool { return len(m.Addresses) == 0 }):
-		r.unreachable.Store(false)
-		return c.published // all can dial each other
+	case onOneMachine && !slices.ContainsFunc(a.Gossip.Members(), func(m gossip.Member) bool { return len(m.Addresses) == 0 }):
+		a.unreachable.Store(false)
+		return s.published // all can dial each other
 	case reachable:
-		r.unreachable.Store(false)
-		c.release(nil)
-		return gossip.Reach{Relay: !r.node.NoRelay}
+		a.unreachable.Store(false)
+		s.release(nil)
+		return gossip.Reach{Relay: !a.NoRelay}
 	case !sessions:
-		return c.published
-	case c.since.IsZero():
-		c.since = now
+		return s.published
+	case s.since.IsZero():
+		s.since = now
 	}
-	if now.Sub(c.since) < reachGrace && !behindRouter {
-		c.askForDial()
-		return c.published
+	if now.Sub(s.since) < reachGrace && !behindRouter {
+		s.askForDial()
+		return s.published
 	}
-	c.chooseRelays()
-	r.unreachable.Store(len(c.relays) == 0)
-	c.learnPort(now)
-	next := gossip.Reach{PortPerPeer: portPerPeer, NoUDP: len(c.relays) > 0}
-	for _, l := range c.relays {
+	s.chooseRelays()
+	a.unreachable.Store(len(s.relays) == 0)
+	s.learnPort(now)
+	next := gossip.Reach{PortPerPeer: portPerPeer, NoUDP: len(s.relays) > 0}
+	for _, l := range s.relays {
 		next.Relays = append(next.Relays, l.id)
 		next.NoUDP = next.NoUDP && l.noUDP()
 	}
@@ -158,80 +158,81 @@ func (c *reacher) decide(now time.Time) gossip.Reach {
 
 // askForDial asks a relay to dial this node. Otherwise a public node would name relays if it has dialled
 // all others before they dialled it.
-func (c *reacher) askForDial() {
-	if c.asked {
+func (s *relaySelector) askForDial() {
+	if s.asked {
 		return
 	}
-	for _, id := range c.candidates(c.run.gossip.Members()) {
-		c.run.gossip.RequestDial(id)
-		c.asked = true
+	for _, id := range s.candidates(s.agent.Gossip.Members()) {
+		s.agent.Gossip.RequestDial(id)
+		s.asked = true
 	}
 }
 
 // readOutsidePorts asks the open sessions at which address the peers see our UDP port.
-func (r *run) readOutsidePorts() {
+func (a *traversalAgent) readOutsidePorts() {
 	seen := make(map[node.ID]netip.AddrPort)
-	for _, p := range r.server.Peers() {
+	for _, p := range a.Server.Peers() {
 		if s, ok := p.Session().(interface{ Outside() netip.AddrPort }); ok && p.Relay().IsZero() && s.Outside().IsValid() {
 			seen[p.ID()] = s.Outside()
 		}
 	}
 	var left, now netip.Addr
-	r.mu.Lock()
+	a.mu.Lock()
 	for id, at := range seen {
-		if old := r.observed.setUDP(id, at); old.IsValid() {
+		if old := a.observed.setUDP(id, at); old.IsValid() {
 			left, now = old, at.Addr()
 		}
 	}
-	r.advertiseObservedLocked()
-	r.mu.Unlock()
+	a.advertiseObservedLocked()
+	a.mu.Unlock()
 	if left.IsValid() {
-		r.routerMoved(left, now)
+		a.routerMoved(left, now)
 	}
 }
 
 // chooseRelays keeps the relays that still work, and adds the nearest others.
-func (c *reacher) chooseRelays() {
-	maps.DeleteFunc(c.failed, func(id node.ID, at time.Time) bool {
-		p := c.run.server.Peer(id)
+func (s *relaySelector) chooseRelays() {
+	maps.DeleteFunc(s.failed, func(id node.ID, at time.Time) bool {
+		p := s.agent.Server.Peer(id)
 		return time.Since(at) >= relayRetry || p != nil && !isRelayed(p)
 	})
-	members := c.run.gossip.Members()
-	c.release(func(l *relayLease) bool {
+	members := s.agent.Gossip.Members()
+	s.release(func(l *relayLease) bool {
 		m := slices.IndexFunc(members, func(m gossip.Member) bool { return m.ID == l.id })
 		return l.lease.Peer().Err() == nil && m >= 0 && members[m].State == gossip.Alive && members[m].Reach.Relay
 	})
-	if len(c.relays) == maxRelays {
+	if len(s.relays) == maxRelays {
 		return
 	}
-	for _, id := range c.candidates(members) {
-		if l := c.run.leaseRelay(id); l != nil {
-			c.relays = append(c.relays, l)
+	for _, id := range s.candidates(members) {
+		if l := s.agent.leaseRelay(id); l != nil {
+			s.relays = append(s.relays, l)
 		} else {
-			c.failed[id] = time.Now()
+			s.failed[id] = time.Now()
 		}
-		if len(c.relays) == maxRelays || c.run.ctx.Err() != nil {
+		if len(s.relays) == maxRelays || s.agent.ctx.Err() != nil {
 			break
 		}
 	}
 	// Others use the first one as long as it works.
-	c.sortLeases(members)
+	s.sortLeases(members)
 }
 
-func (c *reacher) sortLeases(members []gossip.Member) {
-	rtt, users := make(map[node.ID]time.Duration), make(map[node.ID]int)
+func (s *relaySelector) sortLeases(members []gossip.Member) {
+	rtt := make(map[node.ID]time.Duration)
+	users := make(map[node.ID]int)
 	for _, m := range members {
 		if len(m.Reach.Relays) > 0 && !m.Self {
 			users[m.Reach.Relays[0]]++
 		}
 	}
 	var ids []node.ID
-	for _, l := range c.relays {
+	for _, l := range s.relays {
 		ids = append(ids, l.id)
 		rtt[l.id] = l.lease.Peer().Stats().RTT
 	}
-	sortRelays(c.run.ref.ID, ids, rtt, users)
-	slices.SortStableFunc(c.relays, func(a, b *relayLease) int { return cmp.Compare(slices.Index(ids, a.id), slices.Index(ids, b.id)) })
+	sortRelays(s.agent.Self, ids, rtt, users)
+	slices.SortStableFunc(s.relays, func(a, b *relayLease) int { return cmp.Compare(slices.Index(ids, a.id), slices.Index(ids, b.id)) })
 }
 
 // sortRelays sorts relays by their round-trip times; 0 means unknown, and counts as near. Those that are
@@ -267,31 +268,31 @@ const (
 
 // candidates returns members that offer to relay: first those with a session, the nearest first, then
 // others.
-func (c *reacher) candidates(members []gossip.Member) (ids []node.ID) {
+func (s *relaySelector) candidates(members []gossip.Member) (ids []node.ID) {
 	rtt := make(map[node.ID]time.Duration)
 	for _, m := range members {
-		_, failed := c.failed[m.ID]
-		used := slices.ContainsFunc(c.relays, func(l *relayLease) bool { return l.id == m.ID })
+		_, failed := s.failed[m.ID]
+		used := slices.ContainsFunc(s.relays, func(l *relayLease) bool { return l.id == m.ID })
 		if m.Self || used || failed || m.State != gossip.Alive || !m.Reach.Relay {
 			continue
 		}
 		ids = append(ids, m.ID)
 		rtt[m.ID] = time.Hour
-		if p := c.run.server.Peer(m.ID); p != nil && p.Relay().IsZero() {
+		if p := s.agent.Server.Peer(m.ID); p != nil && p.Relay().IsZero() {
 			rtt[m.ID] = p.Stats().RTT
 		}
 	}
-	sortRelays(c.run.ref.ID, ids, rtt, nil)
+	sortRelays(s.agent.Self, ids, rtt, nil)
 	return ids[:min(len(ids), maxCandidates)]
 }
 
 // leaseRelay returns nil if there is no direct session with the member.
-func (r *run) leaseRelay(id node.ID) *relayLease {
-	ctx, cancel := context.WithTimeout(r.ctx, r.node.dialTimeout())
+func (a *traversalAgent) leaseRelay(id node.ID) *relayLease {
+	ctx, cancel := context.WithTimeout(a.ctx, a.DialTimeout)
 	defer cancel()
-	lease, err := r.server.DialDirect(ctx, &node.Node{ID: id})
+	lease, err := a.Server.DialDirect(ctx, &node.Node{ID: id})
 	if err != nil {
-		r.log.Debug("cannot use a relay", "peer", id.Short(), "err", err)
+		a.Log.Debug("cannot use a relay", "peer", id.Short(), "err", err)
 		return nil
 	}
 	return &relayLease{id: id, lease: lease}
@@ -300,43 +301,43 @@ func (r *run) leaseRelay(id node.ID) *relayLease {
 // learnPort opens datagram connections to the relays when a session has been relayed for punchTime.
 // Usually routers keep the port, and nothing needs to be learned; with 14 members behind them, a relay
 // would send a third more for these connections.
-func (c *reacher) learnPort(now time.Time) {
+func (s *relaySelector) learnPort(now time.Time) {
 	stuck := func(p *p2p.Peer) bool { return !p.Relay().IsZero() && now.Sub(p.Since()) > punchTime }
-	if !slices.ContainsFunc(c.run.server.Peers(), stuck) {
+	if !slices.ContainsFunc(s.agent.Server.Peers(), stuck) {
 		return
 	}
-	for _, l := range c.relays {
+	for _, l := range s.relays {
 		if !l.asked {
 			l.asked = true
-			c.run.loops.Go(func() { c.run.openDatagrams(l) })
+			s.agent.loops.Go(func() { s.agent.openDatagrams(l) })
 		}
 	}
 }
 
 // openDatagrams opens a datagram connection to a relay. That shows which port of the router leads to this
 // node, and keeps it open.
-func (r *run) openDatagrams(l *relayLease) {
+func (a *traversalAgent) openDatagrams(l *relayLease) {
 	defer l.tried.Store(true)
-	r.mu.Lock()
-	i := slices.IndexFunc(r.observed.all, func(ob *observation) bool { return ob.by == l.id && ob.ended.IsZero() })
+	a.mu.Lock()
+	i := slices.IndexFunc(a.observed.all, func(ob *observation) bool { return ob.by == l.id && ob.ended.IsZero() })
 	var datagrams p2p.Datagrams
 	if i >= 0 {
-		datagrams = r.observed.all[i].datagrams
+		datagrams = a.observed.all[i].datagrams
 	}
-	r.mu.Unlock()
+	a.mu.Unlock()
 	if datagrams == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, r.node.dialTimeout())
+	ctx, cancel := context.WithTimeout(a.ctx, a.DialTimeout)
 	defer cancel()
 	if err := datagrams.OpenDatagrams(ctx); err != nil {
-		r.log.Debug("no UDP to a relay", "peer", l.id.Short(), "err", err)
+		a.Log.Debug("no UDP to a relay", "peer", l.id.Short(), "err", err)
 	}
 }
 
 // release releases the leases for which keep returns false; nil means all.
-func (c *reacher) release(keep func(*relayLease) bool) {
-	c.relays = slices.DeleteFunc(c.relays, func(l *relayLease) bool {
+func (s *relaySelector) release(keep func(*relayLease) bool) {
+	s.relays = slices.DeleteFunc(s.relays, func(l *relayLease) bool {
 		if keep != nil && keep(l) {
 			return false
 		}

@@ -14,14 +14,13 @@ import (
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
-	"kith/relay"
 )
 
 // A punchingTransport dials members behind routers in such a way that both routers let the packets
 // in: it asks the member, through others, to dial this node at the same time.
 type punchingTransport struct {
 	*mtls.Transport
-	run *run
+	agent *traversalAgent
 }
 
 // punchTime is how long a direct connection is tried beside a relayed one. A hole opens within a few
@@ -31,21 +30,21 @@ const punchTime = 2 * time.Second
 // Dial starts again when there is a better way to the member. All callers share a dial, so one that waits
 // at an old address would keep them from the new one.
 func (t *punchingTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
-	defer t.run.markDialling(n.ID)()
+	defer t.agent.markDialling(n.ID)()
 	for {
-		m := t.run.member(n.ID)
+		m := t.agent.member(n.ID)
 		if m.State == gossip.Unknown {
 			return t.Transport.Dial(ctx, n)
 		}
 		attempt, cancel := context.WithCancelCause(ctx)
-		moves := t.run.moves.Load()
-		t.run.loops.Go(func() { cancel(t.run.awaitOutdated(attempt, m, moves)) })
+		moves := t.agent.moves.Load()
+		t.agent.loops.Go(func() { cancel(t.agent.awaitOutdated(attempt, m, moves)) })
 		s, err := t.dial(attempt, n, m)
 		cancel(nil)
 		if err == nil || context.Cause(attempt) != errOutdated {
 			return s, err
 		}
-		if now := t.run.member(n.ID); !slices.Equal(now.Addresses, m.Addresses) {
+		if now := t.agent.member(n.ID); !slices.Equal(now.Addresses, m.Addresses) {
 			n = &node.Node{ID: n.ID, Scheme: n.Scheme, Hosts: now.Addresses}
 		}
 	}
@@ -58,11 +57,11 @@ const outdatedEvery = 100 * time.Millisecond
 
 // awaitOutdated returns errOutdated when this node has moved, or the member has a new address or its first
 // relay. It returns nil when ctx is cancelled.
-func (r *run) awaitOutdated(ctx context.Context, was *gossip.Member, moves uint64) error {
+func (a *traversalAgent) awaitOutdated(ctx context.Context, was *gossip.Member, moves uint64) error {
 	for deadline.Sleep(ctx, outdatedEvery) {
-		m := r.member(was.ID)
-		added := slices.ContainsFunc(m.Addresses, func(a string) bool { return !slices.Contains(was.Addresses, a) })
-		if added || len(was.Reach.Relays) == 0 && len(m.Reach.Relays) > 0 || r.moves.Load() != moves {
+		m := a.member(was.ID)
+		added := slices.ContainsFunc(m.Addresses, func(addr string) bool { return !slices.Contains(was.Addresses, addr) })
+		if added || len(was.Reach.Relays) == 0 && len(m.Reach.Relays) > 0 || a.moves.Load() != moves {
 			return errOutdated
 		}
 	}
@@ -73,59 +72,49 @@ func (t *punchingTransport) dial(ctx context.Context, n *node.Node, m *gossip.Me
 	if len(m.Reach.Relays) == 0 {
 		return t.Transport.Dial(ctx, n)
 	}
-	if p := t.run.server.Peer(n.ID); p != nil && !p.Relay().IsZero() {
-		if why := cannotPunch(t.run.vantage(), m); why != "" {
+	if p := t.agent.Server.Peer(n.ID); p != nil && !p.Relay().IsZero() {
+		if why := cannotPunch(t.agent.natInfo(), m); why != "" {
 			return nil, errors.New(why)
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, punchTime)
 		defer cancel()
 	}
-	t.run.gossip.RequestDial(n.ID)
+	t.agent.Gossip.RequestDial(n.ID)
 	return t.Punch(ctx, n)
 }
 
 // dialBack dials a member that has requested it. If there is a direct session that works, the member only
 // wants to know whether others can dial it. A new session is not verified, because the request may have
 // been slower than the dial.
-func (r *run) dialBack(ctx context.Context, n *node.Node) {
-	if p := r.server.Peer(n.ID); p != nil && !isRelayed(p) {
+func (a *traversalAgent) dialBack(ctx context.Context, n *node.Node) {
+	if p := a.Server.Peer(n.ID); p != nil && !isRelayed(p) {
 		if time.Since(p.Since()) < punchTime || verify(ctx, p) == nil {
-			r.mtls.Probe(ctx, n)
+			a.MTLS.Probe(ctx, n)
 			return
 		}
 		n = &node.Node{ID: n.ID} // its record may have changed meanwhile
 	}
-	r.dialDirect(ctx, n)
+	a.dialDirect(ctx, n)
 }
 
-func (r *run) dialDirect(ctx context.Context, n *node.Node) {
-	lease, err := r.server.DialDirect(ctx, n)
+func (a *traversalAgent) dialDirect(ctx context.Context, n *node.Node) {
+	lease, err := a.Server.DialDirect(ctx, n)
 	if err != nil {
-		r.log.Debug("direct dial failed", "peer", n.Short(), "err", err)
+		a.Log.Debug("direct dial failed", "peer", n.Short(), "err", err)
 		return
 	}
 	lease.Background(0) // the side that needs the session has its own lease
 	lease.Release()
 }
 
-// member returns a member whose State is Unknown if there is none.
-func (r *run) member(id node.ID) *gossip.Member {
-	m, _ := r.gossip.Member(id)
-	return &m
-}
-
 // A relayTransport opens sessions through members that relay. The two ends authenticate each other
 // and encrypt everything, as on a direct connection.
-type relayTransport struct {
-	run      *run
-	mtls     *mtls.Transport
-	circuits *relay.Relay
-}
+type relayTransport struct{ agent *traversalAgent }
 
 var _ p2p.Transport = (*relayTransport)(nil)
 
-func (t *relayTransport) ID() node.ID { return t.mtls.ID() }
+func (t *relayTransport) ID() node.ID { return t.agent.MTLS.ID() }
 
 // errNoRelay is an ErrNoAddress, so that callers get only the error of the direct dial.
 var errNoRelay = fmt.Errorf("no member relays to it: %w", p2p.ErrNoAddress)
@@ -134,9 +123,9 @@ var errNoRelay = fmt.Errorf("no member relays to it: %w", p2p.ErrNoAddress)
 // an outage, both sides dial just before the session with the relay is back.
 func (t *relayTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
 	for try := 1; ; try++ {
-		was, _ := t.run.progress(n.ID)
+		was, _ := t.agent.progress(n.ID)
 		s, err := t.dial(ctx, n)
-		if err == nil || try == maxRelayedTries || !t.run.awaitProgress(ctx, n.ID, was) {
+		if err == nil || try == maxRelayedTries || !t.agent.awaitProgress(ctx, n.ID, was) {
 			return s, err
 		}
 	}
@@ -147,17 +136,17 @@ const maxRelayedTries = 4
 
 // progress returns a number that changes when this node has a new direct session, or the member a new
 // record. direct is closed when the direct dial of the member finishes, and nil if there is none.
-func (r *run) progress(id node.ID) (count uint64, direct <-chan struct{}) {
-	m := r.member(id)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return uint64(r.observed.last) + uint64(m.Incarnation), r.dialling[id]
+func (a *traversalAgent) progress(id node.ID) (count uint64, direct <-chan struct{}) {
+	m := a.member(id)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return uint64(a.observed.last) + uint64(m.Incarnation), a.dialling[id]
 }
 
 // awaitProgress returns false if the direct dial returns or ctx is cancelled first.
-func (r *run) awaitProgress(ctx context.Context, id node.ID, was uint64) bool {
+func (a *traversalAgent) awaitProgress(ctx context.Context, id node.ID, was uint64) bool {
 	for {
-		now, direct := r.progress(id)
+		now, direct := a.progress(id)
 		if direct == nil || now != was {
 			return direct != nil && ctx.Err() == nil
 		}
@@ -172,17 +161,17 @@ func (r *run) awaitProgress(ctx context.Context, id node.ID, was uint64) bool {
 }
 
 // markDialling records a direct dial until done is called.
-func (r *run) markDialling(id node.ID) (done func()) {
+func (a *traversalAgent) markDialling(id node.ID) (done func()) {
 	ended := make(chan struct{})
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.dialling[id] = ended
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.dialling[id] = ended
 	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
+		a.mu.Lock()
+		defer a.mu.Unlock()
 		close(ended)
-		if r.dialling[id] == ended {
-			delete(r.dialling, id)
+		if a.dialling[id] == ended {
+			delete(a.dialling, id)
 		}
 	}
 }
@@ -210,8 +199,8 @@ const joining = time.Second
 func (t *relayTransport) awaitRelays(ctx context.Context, id node.ID) {
 	ctx, cancel := context.WithTimeout(ctx, joining)
 	defer cancel()
-	for range t.run.gossip.Watch(ctx) {
-		m := t.run.member(id)
+	for range t.agent.Gossip.Watch(ctx) {
+		m := t.agent.member(id)
 		joins := m.State == gossip.Alive && time.Since(m.Since) < joining
 		if !joins || m.Reach.Relay || len(m.Reach.Relays) > 0 {
 			return
@@ -223,14 +212,14 @@ func (t *relayTransport) awaitRelays(ctx context.Context, id node.ID) {
 // the other's addresses and relays, so the relayed dial would win; and the first direct dial may have failed
 // because the member had no address yet.
 func (t *relayTransport) awaitPunch(ctx context.Context, id node.ID) error {
-	m := t.run.member(id)
-	t.run.mu.Lock()
-	wait := joining - time.Since(t.run.newcomers[id])
-	t.run.mu.Unlock()
-	if wait > 0 && cannotPunch(t.run.vantage(), m) == "" {
+	m := t.agent.member(id)
+	t.agent.mu.Lock()
+	wait := joining - time.Since(t.agent.newcomers[id])
+	t.agent.mu.Unlock()
+	if wait > 0 && cannotPunch(t.agent.natInfo(), m) == "" {
 		punch, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		t.run.dialDirect(punch, &node.Node{ID: id})
+		t.agent.dialDirect(punch, &node.Node{ID: id})
 	}
 	return ctx.Err()
 }
@@ -241,7 +230,7 @@ func (t *relayTransport) relaysFor(id node.ID) (relays []node.ID) {
 	if id.IsZero() {
 		return nil
 	}
-	m := t.run.member(id)
+	m := t.agent.member(id)
 	for _, r := range m.Reach.Relays {
 		if r != t.ID() { // this node relays for it, and has lost the session
 			relays = append(relays, r)
@@ -254,8 +243,8 @@ func (t *relayTransport) relaysFor(id node.ID) (relays []node.ID) {
 // otherRelays returns relays with which this node has a session, the nearest first.
 func (t *relayTransport) otherRelays(id node.ID, named []node.ID) (ids []node.ID) {
 	rtt := make(map[node.ID]time.Duration)
-	for _, p := range t.run.server.Peers() {
-		if t.run.member(p.ID()).Reach.Relay && p.Relay().IsZero() && p.ID() != id && !slices.Contains(named, p.ID()) {
+	for _, p := range t.agent.Server.Peers() {
+		if t.agent.member(p.ID()).Reach.Relay && p.Relay().IsZero() && p.ID() != id && !slices.Contains(named, p.ID()) {
 			ids = append(ids, p.ID())
 			rtt[p.ID()] = p.Stats().RTT
 		}
@@ -269,16 +258,16 @@ func (t *relayTransport) otherRelays(id node.ID, named []node.ID) (ids []node.ID
 }
 
 func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (p2p.Session, error) {
-	lease, err := t.run.server.DialDirect(ctx, &node.Node{ID: through})
+	lease, err := t.agent.Server.DialDirect(ctx, &node.Node{ID: through})
 	if err != nil {
 		return nil, err
 	}
 	defer lease.Release() // the traffic of the circuit keeps the session open
-	conn, err := t.circuits.DialEarly(ctx, through, to)
+	conn, err := t.agent.Circuits.DialEarly(ctx, through, to)
 	if err != nil {
 		return nil, err
 	}
-	return t.mtls.Client(ctx, conn, to)
+	return t.agent.MTLS.Client(ctx, conn, to)
 }
 
 // Listen accepts the sessions that others open through relays.
@@ -290,11 +279,11 @@ type relayListener struct{ t *relayTransport }
 
 func (l *relayListener) Accept() (p2p.Pending, error) {
 	for {
-		conn, err := l.t.circuits.Accept()
+		conn, err := l.t.agent.Circuits.Accept()
 		if err != nil {
 			return nil, err
 		}
-		if p, err := l.t.mtls.Server(conn); err == nil {
+		if p, err := l.t.agent.MTLS.Server(conn); err == nil {
 			return p, nil
 		}
 		conn.Close()
@@ -303,7 +292,7 @@ func (l *relayListener) Accept() (p2p.Pending, error) {
 
 func (l *relayListener) Addr() net.Addr { return relayAddr{} }
 
-func (l *relayListener) Close() error { return l.t.circuits.Close() }
+func (l *relayListener) Close() error { return l.t.agent.Circuits.Close() }
 
 type relayAddr struct{}
 

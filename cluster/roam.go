@@ -42,92 +42,92 @@ const (
 // A networkWatch looks for changes of this machine. It shares its timer with maintainReach, and sends
 // nothing while sessions work. One goroutine uses it.
 type networkWatch struct {
-	run    *run
+	agent  *traversalAgent
 	looked time.Time
 	listed time.Time
 	addrs  []netip.Addr // of the machine; nil while no session is relayed
 }
 
 // watchNetwork runs until the node stops.
-func (r *run) watchNetwork(heartbeat time.Duration) {
-	w := &networkWatch{run: r, looked: time.Now()}
-	for deadline.Sleep(r.ctx, deadline.Align(reachInterval)) {
+func (a *traversalAgent) watchNetwork() {
+	w := &networkWatch{agent: a, looked: time.Now()}
+	for deadline.Sleep(a.ctx, deadline.Align(reachInterval)) {
 		now := time.Now()
-		w.checkSleep(now.Round(0).Sub(w.looked.Round(0)), now.Sub(w.looked))
+		a.CheckSleep(now.Round(0).Sub(w.looked.Round(0)), now.Sub(w.looked))
 		w.looked = now
 		w.checkRoutes()
-		w.checkSilence(now, heartbeat)
+		w.checkSilence(now)
 		w.checkAddrs(now)
-		r.expireNewcomers(now)
-		r.reviewReach()
+		a.expireNewcomers(now)
+		a.reviewReach()
 	}
 }
 
-// checkSleep compares how far the wall clock and the monotonic clock have advanced. On some systems the
+// CheckSleep compares how far the wall clock and the monotonic clock have advanced. On some systems the
 // latter stops during sleep, so sessions would not know how long they have been silent. Elsewhere, and
 // in a suspended process, their timers expire at once.
-func (w *networkWatch) checkSleep(wall, monotonic time.Duration) {
+func (a *traversalAgent) CheckSleep(wall, monotonic time.Duration) {
 	if slept := wall - monotonic; slept >= minSleep {
-		w.run.log.Info("the machine has slept, or its clock was set", "took", slept.Round(time.Second))
-		w.run.moved(func(*observation) bool { return true })
+		a.Log.Info("the machine has slept, or its clock was set", "took", slept.Round(time.Second))
+		a.moved(func(*observation) bool { return true })
 	}
 }
 
 // checkRoutes asks for one route for each local address that sessions have used. While there is none, the
 // sessions are kept: they could not be replaced, and the address may return.
 func (w *networkWatch) checkRoutes() {
-	r := w.run
-	r.mu.Lock()
-	routes := r.observed.routes()
-	r.mu.Unlock()
+	a := w.agent
+	a.mu.Lock()
+	routes := a.observed.routes()
+	a.mu.Unlock()
 	for _, old := range routes {
-		source := r.source(old.remote)
+		source := a.source(old.remote)
 		if source == old.source { // only this goroutine changes it
 			continue
 		}
 		uses := func(ob *observation) bool { return ob.local == old.local }
-		r.mu.Lock()
-		r.observed.setSource(old.local, source)
-		r.mu.Unlock()
+		a.mu.Lock()
+		a.observed.setSource(old.local, source)
+		a.mu.Unlock()
 		if source.IsValid() {
-			r.log.Info("the address of this machine has changed", "addr", source.String())
-			r.moved(uses)
-			r.seekDirect()
+			a.Log.Info("the address of this machine has changed", "addr", source.String())
+			a.moved(uses)
+			a.seekDirect()
 		}
 	}
 }
 
 // source returns the local address for packets to a member, or zero.
-func (r *run) source(to netip.Addr) netip.Addr {
-	if r.mtls == nil || !to.IsValid() || to.IsLoopback() {
+func (a *traversalAgent) source(to netip.Addr) netip.Addr {
+	if a.MTLS == nil || !to.IsValid() || to.IsLoopback() {
 		return netip.Addr{}
 	}
 	const anyPort = 9
-	return plain(r.mtls.Source(r.ctx, netip.AddrPortFrom(to, anyPort)))
+	return plain(a.MTLS.Source(a.ctx, netip.AddrPortFrom(to, anyPort)))
 }
 
 // checkSilence pings the relays if a heartbeat is overdue on all other sessions over QUIC. When the router
 // has a new address, other routers drop these packets silently, but a relay resets its TCP connection, and
 // the next one shows the address. Over QUIC, the first ping moves the connection, and the relay reports the
 // address after the second. An idle connection would send its own ping only after 3 seconds.
-func (w *networkWatch) checkSilence(now time.Time, heartbeat time.Duration) {
-	r := w.run
-	self := r.member(r.ref.ID)
+func (w *networkWatch) checkSilence(now time.Time) {
+	a := w.agent
+	self := a.member(a.Self)
 	if len(self.Reach.Relays) == 0 {
 		return
 	}
 	silence := time.Duration(math.MaxInt64)
-	for _, p := range r.server.Peers() {
+	for _, p := range a.Server.Peers() {
 		if p.Stats().Carrier == "quic" && !slices.Contains(self.Reach.Relays, p.ID()) {
-			m := r.member(p.ID())
+			m := a.member(p.ID())
 			silence = min(silence, now.Sub(m.LastSeen))
 		}
 	}
-	if late := silence - heartbeat; late < overdue || late >= overdue+2*reachInterval { // twice for each silence
+	if late := silence - a.Heartbeat; late < overdue || late >= overdue+2*reachInterval { // twice for each silence
 		return
 	}
 	for _, id := range self.Reach.Relays {
-		if s, ok := r.server.Peer(id).Session().(mtls.Verifier); ok {
+		if s, ok := a.Server.Peer(id).Session().(mtls.Verifier); ok {
 			s.Ping()
 		}
 	}
@@ -135,12 +135,13 @@ func (w *networkWatch) checkSilence(now time.Time, heartbeat time.Duration) {
 
 // checkAddrs looks for direct paths when the machine has an additional address.
 func (w *networkWatch) checkAddrs(now time.Time) {
-	if now.Sub(w.listed) < listEvery || w.run.mtls.Network != nil {
+	if now.Sub(w.listed) < listEvery || w.agent.MTLS.Network != nil {
 		return
 	}
 	before := w.addrs
-	w.listed, w.addrs = now, nil
-	if !slices.ContainsFunc(w.run.server.Peers(), isRelayed) {
+	w.listed = now
+	w.addrs = nil
+	if !slices.ContainsFunc(w.agent.Server.Peers(), isRelayed) {
 		return
 	}
 	all, _ := net.InterfaceAddrs() // none if the system does not list them
@@ -150,53 +151,54 @@ func (w *networkWatch) checkAddrs(now time.Time) {
 		}
 	}
 	if before != nil && slices.ContainsFunc(w.addrs, func(a netip.Addr) bool { return !slices.Contains(before, a) }) {
-		w.run.seekDirect()
+		w.agent.seekDirect()
 	}
 }
 
 func isRelayed(p *p2p.Peer) bool { return !p.Relay().IsZero() }
 
 // seekDirect dials all relayed peers directly.
-func (r *run) seekDirect() {
-	for _, p := range r.server.Peers() {
+func (a *traversalAgent) seekDirect() {
+	for _, p := range a.Server.Peers() {
 		if isRelayed(p) {
-			r.loops.Go(func() { r.dialDirect(r.ctx, &node.Node{ID: p.ID()}) })
+			a.loops.Go(func() { a.dialDirect(a.ctx, &node.Node{ID: p.ID()}) })
 		}
 	}
 }
 
 // moved is called when this node may be on another network. It verifies the affected sessions, and
 // forgets that dials have failed.
-func (r *run) moved(affected func(*observation) bool) {
-	r.moves.Add(1)
-	for _, m := range r.gossip.Members() {
-		r.server.Retry(m.ID)
+func (a *traversalAgent) moved(affected func(*observation) bool) {
+	a.moves.Add(1)
+	for _, m := range a.Gossip.Members() {
+		a.Server.Retry(m.ID)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, ob := range r.observed.all {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, ob := range a.observed.all {
 		if affected(ob) {
-			r.startVerify(ob)
+			a.startVerify(ob)
 		}
 	}
 }
 
 // routerMoved verifies the sessions of the members that have seen this node at the address that it has left.
-func (r *run) routerMoved(left, now netip.Addr) {
-	r.log.Info("the address of the router has changed", "addr", now.String())
-	r.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
+func (a *traversalAgent) routerMoved(left, now netip.Addr) {
+	a.Log.Info("the address of the router has changed", "addr", now.String())
+	a.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
 }
 
-// recordChanged verifies the session with a member that has withdrawn the address of this session.
-func (r *run) recordChanged(id node.ID) {
-	m := r.member(id)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, ob := range r.observed.all {
+// RecordChanged verifies the session with a member that has withdrawn the address of this session.
+func (a *traversalAgent) RecordChanged(id node.ID) {
+	m := a.member(id)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, ob := range a.observed.all {
 		if ob.by == id {
 			was := ob.listed
-			if ob.listed = hasAddr(m.Addresses, ob.remote); was && !ob.listed && ob.ended.IsZero() {
-				r.startVerify(ob)
+			ob.listed = hasAddr(m.Addresses, ob.remote)
+			if was && !ob.listed && ob.ended.IsZero() {
+				a.startVerify(ob)
 			}
 		}
 	}
@@ -211,17 +213,17 @@ func hasAddr(hosts []string, a netip.Addr) bool {
 
 // startVerify verifies the session of an observation in the background, and replaces it if the network
 // has broken it, now or earlier.
-func (r *run) startVerify(ob *observation) {
+func (a *traversalAgent) startVerify(ob *observation) {
 	peer, session := ob.peer, ob.session
-	r.loops.Go(func() {
-		err := verify(r.ctx, peer)
+	a.loops.Go(func() {
+		err := verify(a.ctx, peer)
 		switch {
 		case err == nil:
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.observed.confirm(session)
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			a.observed.confirm(session)
 		case errors.Is(err, p2p.DiscReadTimeout), errors.Is(err, p2p.DiscNetworkError):
-			r.redial(peer.ID())
+			a.redial(peer.ID())
 		}
 	})
 }
@@ -235,34 +237,34 @@ func verify(ctx context.Context, p *p2p.Peer) error {
 }
 
 // redial does not wait for the next heartbeat, because others reach this node through its sessions.
-func (r *run) redial(id node.ID) {
-	r.server.Retry(id)
-	lease, err := r.server.Dial(r.ctx, &node.Node{ID: id})
+func (a *traversalAgent) redial(id node.ID) {
+	a.Server.Retry(id)
+	lease, err := a.Server.Dial(a.ctx, &node.Node{ID: id})
 	if err != nil {
-		r.log.Debug("cannot connect again", "peer", id.Short(), "err", err)
+		a.Log.Debug("cannot connect again", "peer", id.Short(), "err", err)
 		return
 	}
 	lease.Release()
-	r.reviewReach()
+	a.reviewReach()
 }
 
-// addNewcomer records when this node has learned of a member, see awaitPunch. When this node joins, all
+// AddNewcomer records when this node has learned of a member, see awaitPunch. When this node joins, all
 // others are new to it.
-func (r *run) addNewcomer(id node.ID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.circuits != nil { // else nothing reads or expires them
-		r.newcomers[id] = time.Now()
+func (a *traversalAgent) AddNewcomer(id node.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.Circuits != nil { // else nothing reads or expires them
+		a.newcomers[id] = time.Now()
 	}
 }
 
 // expireNewcomers keeps only those that have joined within the last joining.
-func (r *run) expireNewcomers(now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for id, since := range r.newcomers {
+func (a *traversalAgent) expireNewcomers(now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, since := range a.newcomers {
 		if now.Sub(since) >= joining {
-			delete(r.newcomers, id)
+			delete(a.newcomers, id)
 		}
 	}
 }

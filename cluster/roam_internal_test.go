@@ -9,11 +9,6 @@ import (
 	"kith/node"
 )
 
-// CheckSleep tells a node how far its two clocks have advanced. In virtual time they cannot differ.
-func CheckSleep(n *Node, wall, monotonic time.Duration) {
-	(&networkWatch{run: n.latest()}).checkSleep(wall, monotonic)
-}
-
 // After a move, the seed's view counts, although more members have seen the old address.
 func TestObservedAddrs_Contradict(t *testing.T) {
 	o := observedAddrs{listening: netip.MustParseAddrPort("[::]:38080"), trusted: map[node.ID]bool{{9}: true}}

@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kith/gossip"
+	"kith/mtls"
+	"kith/node"
+	"kith/p2p"
+	"kith/relay"
+)
+
+// An traversalAgent performs NAT traversal for one node. Set the fields, call Init before the Server starts, and Start
+// afterwards. All other methods are safe for concurrent use after Init.
+type traversalAgent struct {
+	Self   node.ID
+	Server *p2p.Server
+	Gossip *gossip.Gossip
+	Log    *slog.Logger
+	// MTLS and Circuits are nil if the members have no certificates, with which the two ends of a circuit could
+	// authenticate each other. The traversalAgent then only maps the port and publishes addresses.
+	MTLS     *mtls.Transport
+	Circuits *relay.Relay
+
+	// These are the settings of the cluster.Node, with their defaults applied.
+	Advertise   []string
+	NAT         p2p.NAT
+	NoRelay     bool
+	DialTimeout time.Duration
+	Heartbeat   time.Duration
+
+	ctx         context.Context // is cancelled when the node stops
+	loops       *sync.WaitGroup
+	review      chan struct{} // see reviewReach
+	moves       atomic.Uint64 // calls of moved
+	unmapped    atomic.Bool   // whether the log says that the router does not forward the port
+	unreachable atomic.Bool
+
+	mu        sync.Mutex // protects the fields below; never held while waiting
+	observed  observedAddrs
+	observing bool                      // whether to advertise the observed addresses
+	newcomers map[node.ID]time.Time     // see AddNewcomer
+	dialling  map[node.ID]chan struct{} // see markDialling
+}
+
+// Init prepares the traversalAgent. With MTLS it sets Server.Transport, Server.Relay and Gossip.DialBack.
+//
+// The traversalAgent stops when ctx is cancelled. It adds its goroutines to loops. The Server's dials and sessions start
+// some of them, so close the Server before waiting for loops.
+func (a *traversalAgent) Init(ctx context.Context, loops *sync.WaitGroup) {
+	a.ctx = ctx
+	a.loops = loops
+	a.review = make(chan struct{}, 1)
+	a.newcomers = make(map[node.ID]time.Time)
+	a.dialling = make(map[node.ID]chan struct{})
+	if a.MTLS != nil {
+		a.Server.Transport = &punchingTransport{a.MTLS, a}
+		a.Server.Relay = &relayTransport{a}
+		a.Gossip.DialBack = a.dialBack
+	}
+}
+
+// Start publishes the node's addresses, and keeps them and its relays up to date in the background.
+func (a *traversalAgent) Start() {
+	a.advertise()
+	a.mapPorts()
+	if a.MTLS != nil {
+		a.loops.Go(a.maintainReach)
+		a.loops.Go(a.watchNetwork)
+	}
+}
+
+// Unreachable reports whether other members can neither dial this node nor use a relay.
+func (a *traversalAgent) Unreachable() bool { return a.unreachable.Load() }
+
+// member returns a member whose State is Unknown if there is none.
+func (a *traversalAgent) member(id node.ID) *gossip.Member {
+	m, _ := a.Gossip.Member(id)
+	return &m
+}
