@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kith/cluster/internal/invite"
+	"kith/cluster/internal/traversal"
 	"kith/gossip"
 	"kith/node"
 )
@@ -14,7 +15,7 @@ import (
 // tokenAddresses returns where a new machine may reach this cluster, and whether all these addresses are private.
 func (r *run) tokenAddresses() (addresses []string, private bool) {
 	var own []string
-	if listening, ok := listenerAddr(r.server.Addr()); ok {
+	if listening, ok := traversal.ListenerAddr(r.server.Addr()); ok {
 		own = machineAddresses(listening)
 	}
 	return chooseAddresses(r.gossip.Members(), own)

@@ -14,6 +14,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster/internal/pki"
+	"kith/cluster/internal/traversal"
 	"kith/gossip"
 	"kith/internal/operr"
 	"kith/mtls"
@@ -237,7 +238,7 @@ type run struct {
 	renewal  *pki.Renewal    // nil if certs is
 	revocation
 	joins       joins
-	traversal   *traversalAgent
+	traversal   *traversal.Agent
 	draining    atomic.Bool
 	mustRestart atomic.Bool // whether there is a ProblemNewKey
 	history     recorder
@@ -409,7 +410,7 @@ func (n *Node) assembleTransport(r *run, transport p2p.Transport) {
 		r.circuits = &relay.Relay{NoRelay: n.NoRelay, Logger: n.Logger}
 		r.gossip.Credentials = t.Credentials
 	}
-	r.traversal = &traversalAgent{
+	r.traversal = &traversal.Agent{
 		Self: r.ref.ID, Server: r.server, Gossip: r.gossip, Log: r.log, MTLS: r.mtls, Circuits: r.circuits,
 		Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay,
 		DialTimeout: n.dialTimeout(), Heartbeat: withDefaults(n.Profile).Heartbeat,

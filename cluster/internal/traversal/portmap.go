@@ -1,10 +1,10 @@
-package cluster
+package traversal
 
 import "net/netip"
 
 // mapPorts forwards the port of the listener from the router, for TCP and for QUIC.
-func (a *traversalAgent) mapPorts() {
-	at, ok := listenerAddr(a.Server.Addr())
+func (a *Agent) mapPorts() {
+	at, ok := ListenerAddr(a.Server.Addr())
 	if a.NAT == nil || !ok {
 		return
 	}
@@ -15,7 +15,7 @@ func (a *traversalAgent) mapPorts() {
 
 // mapPort advertises the external address while the router forwards it. It logs when that begins,
 // and once why it does not.
-func (a *traversalAgent) mapPort(proto string, port uint16) {
+func (a *Agent) mapPort(proto string, port uint16) {
 	var mapped netip.AddrPort
 	for at, err := range a.NAT.Map(a.ctx, proto, port) {
 		a.setMapped(mapped, at)
@@ -31,7 +31,7 @@ func (a *traversalAgent) mapPort(proto string, port uint16) {
 }
 
 // setMapped replaces an external address; either may be invalid.
-func (a *traversalAgent) setMapped(old, at netip.AddrPort) {
+func (a *Agent) setMapped(old, at netip.AddrPort) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.observed.setMapped(old, at)

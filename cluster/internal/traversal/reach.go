@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"cmp"
@@ -45,7 +45,7 @@ const (
 
 // A relaySelector keeps the relays of this node. One goroutine uses it.
 type relaySelector struct {
-	agent     *traversalAgent
+	agent     *Agent
 	published gossip.Reach
 	since     time.Time // when this node has had its first session
 	asked     bool      // whether a member was asked to dial this node
@@ -67,7 +67,7 @@ func (l *relayLease) noUDP() bool {
 }
 
 // maintainReach runs until the node stops.
-func (a *traversalAgent) maintainReach() {
+func (a *Agent) maintainReach() {
 	s := &relaySelector{agent: a, failed: make(map[node.ID]time.Time)}
 	defer s.release(nil)
 	first, cancel := context.WithTimeout(a.ctx, firstTime)
@@ -96,7 +96,7 @@ func (a *traversalAgent) maintainReach() {
 }
 
 // reviewReach wakes maintainReach. watchNetwork calls it every reachInterval.
-func (a *traversalAgent) reviewReach() {
+func (a *Agent) reviewReach() {
 	select {
 	case a.review <- struct{}{}:
 	default:
@@ -104,7 +104,7 @@ func (a *traversalAgent) reviewReach() {
 }
 
 // announceNews sends to news after each change of the members, until ctx is cancelled.
-func (a *traversalAgent) announceNews(ctx context.Context, news chan<- struct{}) {
+func (a *Agent) announceNews(ctx context.Context, news chan<- struct{}) {
 	for range a.Gossip.Watch(ctx) {
 		select {
 		case news <- struct{}{}:
@@ -169,7 +169,7 @@ func (s *relaySelector) askForDial() {
 }
 
 // readOutsidePorts asks the open sessions at which address the peers see our UDP port.
-func (a *traversalAgent) readOutsidePorts() {
+func (a *Agent) readOutsidePorts() {
 	seen := make(map[node.ID]netip.AddrPort)
 	for _, p := range a.Server.Peers() {
 		if s, ok := p.Session().(interface{ Outside() netip.AddrPort }); ok && p.Relay().IsZero() && s.Outside().IsValid() {
@@ -287,7 +287,7 @@ func (s *relaySelector) candidates(members []gossip.Member) (ids []node.ID) {
 }
 
 // leaseRelay returns nil if there is no direct session with the member.
-func (a *traversalAgent) leaseRelay(id node.ID) *relayLease {
+func (a *Agent) leaseRelay(id node.ID) *relayLease {
 	ctx, cancel := context.WithTimeout(a.ctx, a.DialTimeout)
 	defer cancel()
 	lease, err := a.Server.DialDirect(ctx, &node.Node{ID: id})
@@ -316,7 +316,7 @@ func (s *relaySelector) learnPort(now time.Time) {
 
 // openDatagrams opens a datagram connection to a relay. That shows which port of the router leads to this
 // node, and keeps it open.
-func (a *traversalAgent) openDatagrams(l *relayLease) {
+func (a *Agent) openDatagrams(l *relayLease) {
 	defer l.tried.Store(true)
 	a.mu.Lock()
 	i := slices.IndexFunc(a.observed.all, func(ob *observation) bool { return ob.by == l.id && ob.ended.IsZero() })

@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"cmp"
@@ -14,12 +14,12 @@ import (
 
 // advertise publishes where to dial this node: at the configured addresses or at those that
 // ObserveAddrs records.
-func (a *traversalAgent) advertise() {
+func (a *Agent) advertise() {
 	if hosts := a.configuredHosts(); len(hosts) > 0 {
 		a.Server.Local().SetHosts(hosts)
 		return
 	}
-	listening, ok := listenerAddr(a.Server.Addr())
+	listening, ok := ListenerAddr(a.Server.Addr())
 	if !ok {
 		return // no member can dial this node
 	}
@@ -31,7 +31,7 @@ func (a *traversalAgent) advertise() {
 }
 
 // configuredHosts returns Advertise without the addresses that no node can dial.
-func (a *traversalAgent) configuredHosts() (hosts []string) {
+func (a *Agent) configuredHosts() (hosts []string) {
 	for _, addr := range a.Advertise {
 		host, err := node.CleanHost(addr)
 		if why := node.Undialable(host); err != nil || why != "" {
@@ -43,8 +43,8 @@ func (a *traversalAgent) configuredHosts() (hosts []string) {
 	return hosts
 }
 
-// listenerAddr converts the address of a listener, which may be nil. A host name counts as all addresses.
-func listenerAddr(a net.Addr) (netip.AddrPort, bool) {
+// ListenerAddr converts the address of a listener, which may be nil. A host name counts as all addresses.
+func ListenerAddr(a net.Addr) (netip.AddrPort, bool) {
 	if a == nil {
 		return netip.AddrPort{}, false
 	}
@@ -60,7 +60,7 @@ func listenerAddr(a net.Addr) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(ip.Unmap(), uint16(port)), true
 }
 
-func (a *traversalAgent) advertiseObservedLocked() {
+func (a *Agent) advertiseObservedLocked() {
 	if !a.observing {
 		return
 	}
@@ -71,7 +71,7 @@ func (a *traversalAgent) advertiseObservedLocked() {
 
 // ObserveAddrs extends the gossip protocol, which runs with every member: it records the address at
 // which the member sees this node. A session through a relay shows none.
-func (a *traversalAgent) ObserveAddrs(inner p2p.Protocol) p2p.Protocol {
+func (a *Agent) ObserveAddrs(inner p2p.Protocol) p2p.Protocol {
 	outer := inner
 	outer.Run = func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 		if !peer.Relay().IsZero() {
@@ -89,7 +89,7 @@ func (a *traversalAgent) ObserveAddrs(inner p2p.Protocol) p2p.Protocol {
 }
 
 // observe records what a new direct session shows.
-func (a *traversalAgent) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessionID {
+func (a *Agent) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessionID {
 	remote := plain(peer.RemoteAddr().Addr())
 	member := a.member(peer.ID())
 	ob := observation{
@@ -113,7 +113,7 @@ func (a *traversalAgent) observe(peer *p2p.Peer, datagrams p2p.Datagrams) sessio
 
 // RecordDialled records that a node has connected to an address of this machine over TCP, even if it
 // then keeps another session.
-func (a *traversalAgent) RecordDialled(at, by netip.Addr) {
+func (a *Agent) RecordDialled(at, by netip.Addr) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.observed.addDialled(at, by)
@@ -121,7 +121,7 @@ func (a *traversalAgent) RecordDialled(at, by netip.Addr) {
 
 // Trust lets the address at which a member sees this node count even if no other member confirms
 // it. The member must be one through which this node joins.
-func (a *traversalAgent) Trust(id node.ID) {
+func (a *Agent) Trust(id node.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.observed.trusted == nil {
@@ -136,7 +136,7 @@ func (a *traversalAgent) Trust(id node.ID) {
 const (
 	// minObservers members must see an address before it is advertised, because one could send the
 	// others to an address of its choice. Behind a router there may be only one member outside: see
-	// traversalAgent.Trust.
+	// Agent.Trust.
 	minObservers = 2
 	// maxOwn and maxOutside limit the addresses of this machine, and those at which members outside
 	// see it. A record can have 8.
@@ -157,7 +157,7 @@ const (
 type observedAddrs struct {
 	listening netip.AddrPort   // of the listener; may be set after the first observations
 	mapped    []netip.AddrPort // external addresses that a router forwards to the listener
-	trusted   map[node.ID]bool // see traversalAgent.Trust
+	trusted   map[node.ID]bool // see Agent.Trust
 	dialled   []dialledAddr    // addresses of this machine to which others have connected over TCP
 	all       []*observation
 	last      sessionID

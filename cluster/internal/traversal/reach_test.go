@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"crypto/sha256"

@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ import (
 
 // NoDirect returns why there is no direct session with a relayed peer, as a clause for people. It is empty
 // if no cause is known yet.
-func (a *traversalAgent) NoDirect(peer *p2p.Peer) string {
+func (a *Agent) NoDirect(peer *p2p.Peer) string {
 	return noDirectPath(a.natInfo(), a.member(peer.ID()), peer.DirectErr())
 }
 
@@ -27,7 +27,7 @@ type natInfo struct {
 	own   []string // those of this machine, not of its router
 }
 
-func (a *traversalAgent) natInfo() *natInfo {
+func (a *Agent) natInfo() *natInfo {
 	self := a.member(a.Self)
 	info := &natInfo{Reach: self.Reach, hosts: self.Addresses}
 	a.mu.Lock()

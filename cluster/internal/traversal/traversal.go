@@ -1,4 +1,19 @@
-package cluster
+// Package traversal implements NAT traversal for a member of a cluster. An [Agent] finds and publishes the
+// addresses of its node, chooses relays if others cannot dial it, and reaches members behind routers by hole
+// punching or through their relays.
+package traversal
+
+// The files in reading order:
+//
+//	traversal.go  the Agent
+//	address.go    finds the addresses at which members can dial this node
+//	portmap.go    maps the port on the router
+//	reach.go      decides whether the node relays or needs relays
+//	relay.go      hole punching, and sessions through relays
+//	nodirect.go   why a session is not direct
+//	roam.go       notices a new address or the end of a sleep
+//
+// The tests with whole nodes behind simulated routers are in package cluster.
 
 import (
 	"context"
@@ -14,15 +29,15 @@ import (
 	"kith/relay"
 )
 
-// An traversalAgent performs NAT traversal for one node. Set the fields, call Init before the Server starts, and Start
+// An Agent performs NAT traversal for one node. Set the fields, call Init before the Server starts, and Start
 // afterwards. All other methods are safe for concurrent use after Init.
-type traversalAgent struct {
+type Agent struct {
 	Self   node.ID
 	Server *p2p.Server
 	Gossip *gossip.Gossip
 	Log    *slog.Logger
 	// MTLS and Circuits are nil if the members have no certificates, with which the two ends of a circuit could
-	// authenticate each other. The traversalAgent then only maps the port and publishes addresses.
+	// authenticate each other. The Agent then only maps the port and publishes addresses.
 	MTLS     *mtls.Transport
 	Circuits *relay.Relay
 
@@ -47,11 +62,11 @@ type traversalAgent struct {
 	dialling  map[node.ID]chan struct{} // see markDialling
 }
 
-// Init prepares the traversalAgent. With MTLS it sets Server.Transport, Server.Relay and Gossip.DialBack.
+// Init prepares the Agent. With MTLS it sets Server.Transport, Server.Relay and Gossip.DialBack.
 //
-// The traversalAgent stops when ctx is cancelled. It adds its goroutines to loops. The Server's dials and sessions start
+// The Agent stops when ctx is cancelled. It adds its goroutines to loops. The Server's dials and sessions start
 // some of them, so close the Server before waiting for loops.
-func (a *traversalAgent) Init(ctx context.Context, loops *sync.WaitGroup) {
+func (a *Agent) Init(ctx context.Context, loops *sync.WaitGroup) {
 	a.ctx = ctx
 	a.loops = loops
 	a.review = make(chan struct{}, 1)
@@ -65,7 +80,7 @@ func (a *traversalAgent) Init(ctx context.Context, loops *sync.WaitGroup) {
 }
 
 // Start publishes the node's addresses, and keeps them and its relays up to date in the background.
-func (a *traversalAgent) Start() {
+func (a *Agent) Start() {
 	a.advertise()
 	a.mapPorts()
 	if a.MTLS != nil {
@@ -75,10 +90,10 @@ func (a *traversalAgent) Start() {
 }
 
 // Unreachable reports whether other members can neither dial this node nor use a relay.
-func (a *traversalAgent) Unreachable() bool { return a.unreachable.Load() }
+func (a *Agent) Unreachable() bool { return a.unreachable.Load() }
 
 // member returns a member whose State is Unknown if there is none.
-func (a *traversalAgent) member(id node.ID) *gossip.Member {
+func (a *Agent) member(id node.ID) *gossip.Member {
 	m, _ := a.Gossip.Member(id)
 	return &m
 }

@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 // in: it asks the member, through others, to dial this node at the same time.
 type punchingTransport struct {
 	*mtls.Transport
-	agent *traversalAgent
+	agent *Agent
 }
 
 // punchTime is how long a direct connection is tried beside a relayed one. A hole opens within a few
@@ -57,7 +57,7 @@ const outdatedEvery = 100 * time.Millisecond
 
 // awaitOutdated returns errOutdated when this node has moved, or the member has a new address or its first
 // relay. It returns nil when ctx is cancelled.
-func (a *traversalAgent) awaitOutdated(ctx context.Context, was *gossip.Member, moves uint64) error {
+func (a *Agent) awaitOutdated(ctx context.Context, was *gossip.Member, moves uint64) error {
 	for deadline.Sleep(ctx, outdatedEvery) {
 		m := a.member(was.ID)
 		added := slices.ContainsFunc(m.Addresses, func(addr string) bool { return !slices.Contains(was.Addresses, addr) })
@@ -87,7 +87,7 @@ func (t *punchingTransport) dial(ctx context.Context, n *node.Node, m *gossip.Me
 // dialBack dials a member that has requested it. If there is a direct session that works, the member only
 // wants to know whether others can dial it. A new session is not verified, because the request may have
 // been slower than the dial.
-func (a *traversalAgent) dialBack(ctx context.Context, n *node.Node) {
+func (a *Agent) dialBack(ctx context.Context, n *node.Node) {
 	if p := a.Server.Peer(n.ID); p != nil && !isRelayed(p) {
 		if time.Since(p.Since()) < punchTime || verify(ctx, p) == nil {
 			a.MTLS.Probe(ctx, n)
@@ -98,7 +98,7 @@ func (a *traversalAgent) dialBack(ctx context.Context, n *node.Node) {
 	a.dialDirect(ctx, n)
 }
 
-func (a *traversalAgent) dialDirect(ctx context.Context, n *node.Node) {
+func (a *Agent) dialDirect(ctx context.Context, n *node.Node) {
 	lease, err := a.Server.DialDirect(ctx, n)
 	if err != nil {
 		a.Log.Debug("direct dial failed", "peer", n.Short(), "err", err)
@@ -110,7 +110,7 @@ func (a *traversalAgent) dialDirect(ctx context.Context, n *node.Node) {
 
 // A relayTransport opens sessions through members that relay. The two ends authenticate each other
 // and encrypt everything, as on a direct connection.
-type relayTransport struct{ agent *traversalAgent }
+type relayTransport struct{ agent *Agent }
 
 var _ p2p.Transport = (*relayTransport)(nil)
 
@@ -136,7 +136,7 @@ const maxRelayedTries = 4
 
 // progress returns a number that changes when this node has a new direct session, or the member a new
 // record. direct is closed when the direct dial of the member finishes, and nil if there is none.
-func (a *traversalAgent) progress(id node.ID) (count uint64, direct <-chan struct{}) {
+func (a *Agent) progress(id node.ID) (count uint64, direct <-chan struct{}) {
 	m := a.member(id)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -144,7 +144,7 @@ func (a *traversalAgent) progress(id node.ID) (count uint64, direct <-chan struc
 }
 
 // awaitProgress returns false if the direct dial returns or ctx is cancelled first.
-func (a *traversalAgent) awaitProgress(ctx context.Context, id node.ID, was uint64) bool {
+func (a *Agent) awaitProgress(ctx context.Context, id node.ID, was uint64) bool {
 	for {
 		now, direct := a.progress(id)
 		if direct == nil || now != was {
@@ -161,7 +161,7 @@ func (a *traversalAgent) awaitProgress(ctx context.Context, id node.ID, was uint
 }
 
 // markDialling records a direct dial until done is called.
-func (a *traversalAgent) markDialling(id node.ID) (done func()) {
+func (a *Agent) markDialling(id node.ID) (done func()) {
 	ended := make(chan struct{})
 	a.mu.Lock()
 	defer a.mu.Unlock()

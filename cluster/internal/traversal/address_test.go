@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"net"
@@ -169,11 +169,11 @@ func TestObservedAddrs_EvictsAndExpires(t *testing.T) {
 
 func TestListenerAddr(t *testing.T) {
 	for text, want := range map[string]string{"10.0.0.7:38080": "10.0.0.7:38080", "0.0.0.0:38080": "0.0.0.0:38080", "[::]:38080": "[::]:38080", "[2001:db8::7]:1": "[2001:db8::7]:1"} {
-		if got, ok := listenerAddr(net.TCPAddrFromAddrPort(netip.MustParseAddrPort(text))); !ok || got.String() != want {
-			t.Errorf("listenerAddr(%s) = %v, %v", text, got, ok)
+		if got, ok := ListenerAddr(net.TCPAddrFromAddrPort(netip.MustParseAddrPort(text))); !ok || got.String() != want {
+			t.Errorf("ListenerAddr(%s) = %v, %v", text, got, ok)
 		}
 	}
-	if got, ok := listenerAddr(nil); ok {
-		t.Errorf("listenerAddr(nil) = %v", got)
+	if got, ok := ListenerAddr(nil); ok {
+		t.Errorf("ListenerAddr(nil) = %v", got)
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package traversal
 
 import (
 	"context"
@@ -42,14 +42,14 @@ const (
 // A networkWatch looks for changes of this machine. It shares its timer with maintainReach, and sends
 // nothing while sessions work. One goroutine uses it.
 type networkWatch struct {
-	agent  *traversalAgent
+	agent  *Agent
 	looked time.Time
 	listed time.Time
 	addrs  []netip.Addr // of the machine; nil while no session is relayed
 }
 
 // watchNetwork runs until the node stops.
-func (a *traversalAgent) watchNetwork() {
+func (a *Agent) watchNetwork() {
 	w := &networkWatch{agent: a, looked: time.Now()}
 	for deadline.Sleep(a.ctx, deadline.Align(reachInterval)) {
 		now := time.Now()
@@ -66,7 +66,7 @@ func (a *traversalAgent) watchNetwork() {
 // CheckSleep compares how far the wall clock and the monotonic clock have advanced. On some systems the
 // latter stops during sleep, so sessions would not know how long they have been silent. Elsewhere, and
 // in a suspended process, their timers expire at once.
-func (a *traversalAgent) CheckSleep(wall, monotonic time.Duration) {
+func (a *Agent) CheckSleep(wall, monotonic time.Duration) {
 	if slept := wall - monotonic; slept >= minSleep {
 		a.Log.Info("the machine has slept, or its clock was set", "took", slept.Round(time.Second))
 		a.moved(func(*observation) bool { return true })
@@ -98,7 +98,7 @@ func (w *networkWatch) checkRoutes() {
 }
 
 // source returns the local address for packets to a member, or zero.
-func (a *traversalAgent) source(to netip.Addr) netip.Addr {
+func (a *Agent) source(to netip.Addr) netip.Addr {
 	if a.MTLS == nil || !to.IsValid() || to.IsLoopback() {
 		return netip.Addr{}
 	}
@@ -158,7 +158,7 @@ func (w *networkWatch) checkAddrs(now time.Time) {
 func isRelayed(p *p2p.Peer) bool { return !p.Relay().IsZero() }
 
 // seekDirect dials all relayed peers directly.
-func (a *traversalAgent) seekDirect() {
+func (a *Agent) seekDirect() {
 	for _, p := range a.Server.Peers() {
 		if isRelayed(p) {
 			a.loops.Go(func() { a.dialDirect(a.ctx, &node.Node{ID: p.ID()}) })
@@ -168,7 +168,7 @@ func (a *traversalAgent) seekDirect() {
 
 // moved is called when this node may be on another network. It verifies the affected sessions, and
 // forgets that dials have failed.
-func (a *traversalAgent) moved(affected func(*observation) bool) {
+func (a *Agent) moved(affected func(*observation) bool) {
 	a.moves.Add(1)
 	for _, m := range a.Gossip.Members() {
 		a.Server.Retry(m.ID)
@@ -183,13 +183,13 @@ func (a *traversalAgent) moved(affected func(*observation) bool) {
 }
 
 // routerMoved verifies the sessions of the members that have seen this node at the address that it has left.
-func (a *traversalAgent) routerMoved(left, now netip.Addr) {
+func (a *Agent) routerMoved(left, now netip.Addr) {
 	a.Log.Info("the address of the router has changed", "addr", now.String())
 	a.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
 }
 
 // RecordChanged verifies the session with a member that has withdrawn the address of this session.
-func (a *traversalAgent) RecordChanged(id node.ID) {
+func (a *Agent) RecordChanged(id node.ID) {
 	m := a.member(id)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -213,7 +213,7 @@ func hasAddr(hosts []string, a netip.Addr) bool {
 
 // startVerify verifies the session of an observation in the background, and replaces it if the network
 // has broken it, now or earlier.
-func (a *traversalAgent) startVerify(ob *observation) {
+func (a *Agent) startVerify(ob *observation) {
 	peer, session := ob.peer, ob.session
 	a.loops.Go(func() {
 		err := verify(a.ctx, peer)
@@ -237,7 +237,7 @@ func verify(ctx context.Context, p *p2p.Peer) error {
 }
 
 // redial does not wait for the next heartbeat, because others reach this node through its sessions.
-func (a *traversalAgent) redial(id node.ID) {
+func (a *Agent) redial(id node.ID) {
 	a.Server.Retry(id)
 	lease, err := a.Server.Dial(a.ctx, &node.Node{ID: id})
 	if err != nil {
@@ -250,7 +250,7 @@ func (a *traversalAgent) redial(id node.ID) {
 
 // AddNewcomer records when this node has learned of a member, see awaitPunch. When this node joins, all
 // others are new to it.
-func (a *traversalAgent) AddNewcomer(id node.ID) {
+func (a *Agent) AddNewcomer(id node.ID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.Circuits != nil { // else nothing reads or expires them
@@ -259,7 +259,7 @@ func (a *traversalAgent) AddNewcomer(id node.ID) {
 }
 
 // expireNewcomers keeps only those that have joined within the last joining.
-func (a *traversalAgent) expireNewcomers(now time.Time) {
+func (a *Agent) expireNewcomers(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, since := range a.newcomers {
