@@ -26,25 +26,25 @@ const maxCallers = 20
 // Members that have closed their connections to the port are included, but may be forgotten if more than 64
 // of them have called it more often. Callers also works after Close.
 func (n *Node) Callers(number uint16) []Caller {
-	r := n.latest()
-	if r == nil {
+	c := n.latest()
+	if c == nil {
 		return nil
 	}
 	var all []Caller
-	for _, c := range r.mux.Callers(number) {
+	for _, caller := range c.mux.Callers(number) {
 		if len(all) == maxCallers {
 			break
 		}
-		all = append(all, Caller{c.Node, r.callerText(&c), c.Calls})
+		all = append(all, Caller{caller.Node, c.callerText(&caller), caller.Calls})
 	}
 	return all
 }
 
-func (r *run) callerText(c *port.Caller) string {
-	name := c.Name
+func (c *core) callerText(caller *port.Caller) string {
+	name := caller.Name
 	if name == "" {
-		m, _ := r.gossip.Member(c.Node.ID)
-		name = cmp.Or(m.Name, c.Node.ID.Short())
+		m, _ := c.gossip.Member(caller.Node.ID)
+		name = cmp.Or(m.Name, caller.Node.ID.Short())
 	}
 	return safetext.Line(name, maxCallerName)
 }

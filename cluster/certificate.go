@@ -47,62 +47,62 @@ func (n *Node) checkIdentity() error {
 	return n.checkSecrets()
 }
 
-// identify returns the transport and the key of this node, and sets r.name.
-func (n *Node) identify(r *run) (p2p.Transport, crypto.Signer, error) {
-	r.name = n.Name
+// identify returns the transport and the key of this node, and sets c.name.
+func (n *Node) identify(c *core) (p2p.Transport, crypto.Signer, error) {
+	c.name = n.Name
 	if n.Transport != nil && n.source() == nil {
 		return n.Transport, n.Signer, nil
 	}
-	if err := n.openCredentials(r); err != nil {
+	if err := n.openCredentials(c); err != nil {
 		return nil, nil, fmt.Errorf("cluster: start: %w", err)
 	}
 	var err error
-	if r.signer, err = pki.NewSigner(r.certs, n.CAKey, n.CAPassphrase, r.log); err != nil {
+	if c.signer, err = pki.NewSigner(c.certs, n.CAKey, n.CAPassphrase, c.log); err != nil {
 		return nil, nil, err
 	}
-	now, key := r.certs.Current(), n.Signer
+	now, key := c.certs.Current(), n.Signer
 	if key == nil {
 		key = now.TLS.PrivateKey.(crypto.Signer) // Live.Start has checked the type
 	}
-	r.name = cmp.Or(n.Name, now.Name)
+	c.name = cmp.Or(n.Name, now.Name)
 	t := &mtls.Transport{SeedName: n.SeedName, DialTimeout: n.dialTimeout(), Logger: n.Logger}
 	if own, ok := n.Transport.(*mtls.Transport); ok {
 		t = own.Clone()
 	}
-	t.Credentials = r.certs
+	t.Credentials = c.certs
 	return t, key, nil
 }
 
-// openCredentials sets r.certs and r.files. closeCredentials must follow even if it fails.
-func (n *Node) openCredentials(r *run) error {
+// openCredentials sets c.certs and c.files. closeCredentials must follow even if it fails.
+func (n *Node) openCredentials(c *core) error {
 	source := n.source()
 	if source == nil {
 		files := n.CertFiles()
 		if err := files.Start(); err != nil {
 			return err
 		}
-		source, r.opened = files, true
+		source, c.opened = files, true
 	}
-	r.files, _ = source.(*cert.Files)
-	r.certs = &cert.Live{Source: source, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
-	if err := r.certs.Start(); err != nil {
+	c.files, _ = source.(*cert.Files)
+	c.certs = &cert.Live{Source: source, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
+	if err := c.certs.Start(); err != nil {
 		return err
 	}
 	if n.Credentials == nil { // files are verified, and released programs start with any Transport
 		return nil
 	}
-	if err := r.certs.Current().Verify(time.Now()); err != nil {
+	if err := c.certs.Current().Verify(time.Now()); err != nil {
 		return &cert.LoadError{Problems: []*cert.FileError{{File: "Credentials", Err: err}}}
 	}
 	return nil
 }
 
-func (r *run) closeCredentials() {
-	if r.certs != nil {
-		r.certs.Close()
+func (c *core) closeCredentials() {
+	if c.certs != nil {
+		c.certs.Close()
 	}
-	if r.opened {
-		r.files.Close()
+	if c.opened {
+		c.files.Close()
 	}
 }
 
@@ -142,26 +142,26 @@ func (n *Node) CertFiles() *cert.Files {
 // credentials are not used, or why peers reject the certificate. Both are nil before Start and if the
 // Transport has no certificates.
 func (n *Node) Certificate() (*x509.Certificate, error) {
-	r := n.latest()
-	if r == nil || r.certs == nil {
+	c := n.latest()
+	if c == nil || c.certs == nil {
 		return nil, nil
 	}
-	return r.certs.Current().Leaf, r.certs.Err()
+	return c.certs.Current().Leaf, c.certs.Err()
 }
 
 // PeerCertificate returns the certificate of a member, which must not be modified. It is nil for an
 // unknown node, for this node itself, and if the Transport has no certificates.
 func (n *Node) PeerCertificate(id node.ID) *x509.Certificate {
-	r := n.latest()
-	if r == nil || id == r.ref.ID {
+	c := n.latest()
+	if c == nil || id == c.ref.ID {
 		return nil
 	}
-	if p := r.server.Peer(id); p != nil {
+	if p := c.server.Peer(id); p != nil {
 		if session, ok := p.Session().(mtls.Certified); ok {
 			return session.PeerCertificate()
 		}
 	}
-	return r.gossip.Certificate(id)
+	return c.gossip.Certificate(id)
 }
 
 // A namingTransport has no certificates, but knows the names of the nodes that it authenticates, as that of
@@ -193,13 +193,13 @@ func callerName(transport p2p.Transport) func(*p2p.Peer) string {
 // Reload reads the certificate files and CAKey now instead of within two seconds. It returns nil if the node
 // uses what they, or its other credentials, contain. Otherwise it returns the reason.
 func (n *Node) Reload(ctx context.Context) error {
-	r, err := n.running()
-	if err != nil || r.certs == nil {
+	c, err := n.running()
+	if err != nil || c.certs == nil {
 		return err
 	}
-	err = r.certs.Reload(ctx)
-	if r.signer != nil {
-		err = cmp.Or(err, r.signer.Reload())
+	err = c.certs.Reload(ctx)
+	if c.signer != nil {
+		err = cmp.Or(err, c.signer.Reload())
 	}
 	return err
 }
@@ -210,19 +210,19 @@ func (n *Node) Reload(ctx context.Context) error {
 var ErrOtherKey = cert.ErrOtherKey
 
 // announceName sends the members the new name if a renewed certificate has one.
-func (r *run) announceName() {
-	last := r.name
+func (c *core) announceName() {
+	last := c.name
 	for {
-		changed := r.certs.Changed()
-		if now := r.announcedName(r.certs.Current().Name); now != last {
+		changed := c.certs.Changed()
+		if now := c.announcedName(c.certs.Current().Name); now != last {
 			last = now
-			if err := r.gossip.SetName(now); err != nil && r.ctx.Err() == nil {
-				r.log.Warn("cannot announce the node's name", "err", err)
+			if err := c.gossip.SetName(now); err != nil && c.ctx.Err() == nil {
+				c.log.Warn("cannot announce the node's name", "err", err)
 			}
 		}
 		select {
 		case <-changed:
-		case <-r.ctx.Done():
+		case <-c.ctx.Done():
 			return
 		}
 	}
@@ -230,10 +230,10 @@ func (r *run) announceName() {
 
 // announcedName shortens a name to the 64 bytes that the gossip allows. Without a name it returns
 // the short id.
-func (r *run) announcedName(name string) string {
+func (c *core) announcedName(name string) string {
 	const maxName = 64
 	if len(name) > maxName {
 		name = strings.ToValidUTF8(name[:maxName], "")
 	}
-	return cmp.Or(name, r.ref.ID.Short())
+	return cmp.Or(name, c.ref.ID.Short())
 }

@@ -141,7 +141,7 @@ func (n *Node) DialContext(ctx context.Context, network, address string) (net.Co
 }
 
 func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return nil, err
 	}
@@ -155,13 +155,13 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()
-	ref, err := r.awaitName(ctx, host)
+	ref, err := c.awaitName(ctx, host)
 	if errors.Is(err, gossip.ErrUnknown) {
 		return nil, operr.New(err.Error(), &net.DNSError{UnwrapErr: err, Err: err.Error(), Name: host, IsNotFound: true})
 	} else if err != nil {
 		return nil, err
 	}
-	return r.mux.Dial(ctx, r.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
+	return c.mux.Dial(ctx, c.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
 }
 
 func dialError(address string, err error) error {

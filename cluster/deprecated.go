@@ -36,14 +36,14 @@ func (n *Node) ClockOffset() (ahead time.Duration, ok bool) {
 
 // Deprecated: Use the field Expiring of [Node.Status], or for another time [cert.Snapshot.Expiring].
 func (n *Node) Expiring(now time.Time) []cert.Expiring {
-	if r := n.latest(); r != nil && r.certs != nil {
-		return r.certs.Current().Expiring(now)
+	if c := n.latest(); c != nil && c.certs != nil {
+		return c.certs.Current().Expiring(now)
 	}
 	return nil
 }
 
 // Deprecated: Use [Node.Ready], or the field Draining of [Node.Status].
 func (n *Node) Draining() bool {
-	r := n.latest()
-	return r != nil && r.draining.Load()
+	c := n.latest()
+	return c != nil && c.draining.Load()
 }

@@ -38,35 +38,35 @@ func (e *AmbiguousError) Error() string {
 // several members with the name, Find returns the one that is alive. If there are two, the error is
 // an *AmbiguousError; if there is none, it wraps gossip.ErrUnknown.
 func (n *Node) Find(peer string) (node.Ref, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return node.Ref{}, err
 	}
-	return r.find(peer)
+	return c.find(peer)
 }
 
-func (r *run) find(peer string) (node.Ref, error) {
+func (c *core) find(peer string) (node.Ref, error) {
 	if peer == "self" {
-		return r.ref, nil
+		return c.ref, nil
 	}
 	if ref, err := node.ParseRef(peer); err == nil {
 		return ref, nil
 	}
-	id, err := r.findName(peer)
+	id, err := c.findName(peer)
 	if name, generation, ok := strings.Cut(peer, "/"); errors.Is(err, gossip.ErrUnknown) && ok {
-		if id, err := r.findName(name); err == nil {
+		if id, err := c.findName(name); err == nil {
 			return node.ParseRef(id.String() + "/" + generation)
 		}
 	}
 	return node.Ref{ID: id}, err
 }
 
-func (r *run) findName(name string) (node.ID, error) {
-	members := r.gossip.Members()
-	found, claimed := r.named(members, name)
+func (c *core) findName(name string) (node.ID, error) {
+	members := c.gossip.Members()
+	found, claimed := c.named(members, name)
 	if len(found) == 0 {
 		var former *gossip.Member
-		if found, former = r.named(r.gossip.Past(), name); len(found) == 0 && claimed == nil && former != nil && former.Lapsed {
+		if found, former = c.named(c.gossip.Past(), name); len(found) == 0 && claimed == nil && former != nil && former.Lapsed {
 			return node.ID{}, fmt.Errorf("%w: %q has left: %s", gossip.ErrUnknown, name, former.Why(former.Since))
 		}
 	}
@@ -74,7 +74,7 @@ func (r *run) findName(name string) (node.ID, error) {
 		return cmp.Or(cmp.Compare(rank(a.State), rank(b.State)), b.Since.Compare(a.Since))
 	})
 	switch {
-	case len(found) == 0 && claimed != nil && r.gossip.Certificate(claimed.ID) == nil:
+	case len(found) == 0 && claimed != nil && c.gossip.Certificate(claimed.ID) == nil:
 		return node.ID{}, noMember(name, ": its certificate was revoked or has expired")
 	case len(found) == 0 && claimed != nil:
 		return node.ID{}, noMember(name, fmt.Sprintf(": %s calls itself so, but its certificate has another name", claimed.ID))
@@ -121,14 +121,14 @@ func rank(s gossip.State) int {
 
 // named returns the members whose certificates have the name, and one that only claims it. Without
 // a CA, every claim counts.
-func (r *run) named(members []gossip.Member, name string) (found []gossip.Member, claimed *gossip.Member) {
+func (c *core) named(members []gossip.Member, name string) (found []gossip.Member, claimed *gossip.Member) {
 	for i := range members {
 		m := &members[i]
 		if m.Name != name {
 			continue
 		}
-		if r.gossip.Credentials != nil {
-			leaf := r.gossip.Certificate(m.ID)
+		if c.gossip.Credentials != nil {
+			leaf := c.gossip.Certificate(m.ID)
 			if leaf == nil || cert.Name(leaf) != name {
 				claimed = m
 				continue
@@ -145,80 +145,80 @@ func (r *run) named(members []gossip.Member, name string) (found []gossip.Member
 // The Client of a name follows it: if the member restarts, even with a new key, the next calls reach
 // its new generation. As with Connect, a caller that retries once does not notice a restart.
 func (n *Node) ConnectTo(ctx context.Context, peer string, number uint16) (*port.Client, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()
-	ref, err := r.awaitName(ctx, peer)
+	ref, err := c.awaitName(ctx, peer)
 	if err != nil {
 		return nil, notRun(connectTo(number, peer), err)
 	}
-	return r.connect(ctx, r.dialerFor(peer, ref), ref, number)
+	return c.connect(ctx, c.dialerFor(peer, ref), ref, number)
 }
 
 // nameOf returns the name under which Find knows a member, or else its short id.
-func (r *run) nameOf(id node.ID) string {
-	m, _ := r.gossip.Member(id)
-	if found, _ := r.named([]gossip.Member{m}, m.Name); m.Name == "" || found == nil {
+func (c *core) nameOf(id node.ID) string {
+	m, _ := c.gossip.Member(id)
+	if found, _ := c.named([]gossip.Member{m}, m.Name); m.Name == "" || found == nil {
 		return id.Short()
 	}
 	return safetext.Line(m.Name, 256)
 }
 
 // awaitName is like find, but waits for an unknown name.
-func (r *run) awaitName(ctx context.Context, peer string) (node.Ref, error) {
+func (c *core) awaitName(ctx context.Context, peer string) (node.Ref, error) {
 	var err error
-	for range r.gossip.Watch(ctx) {
+	for range c.gossip.Watch(ctx) {
 		var ref node.Ref
-		if ref, err = r.find(peer); !errors.Is(err, gossip.ErrUnknown) {
+		if ref, err = c.find(peer); !errors.Is(err, gossip.ErrUnknown) {
 			return ref, err
 		}
 	}
-	return node.Ref{}, r.gaveUp(ctx, err)
+	return node.Ref{}, c.gaveUp(ctx, err)
 }
 
 // gaveUp adds to err why the wait for a member has stopped, and why this node has not joined.
-func (r *run) gaveUp(ctx context.Context, err error) error {
+func (c *core) gaveUp(ctx context.Context, err error) error {
 	end, text := cmp.Or(ctx.Err(), ErrClosed), err.Error()
 	if end != context.DeadlineExceeded { // which err implies
 		text += ": " + operr.Text(end)
 	}
 	err = operr.New(text, errors.Join(err, end))
-	if why := r.gossip.JoinErr(); why != nil {
+	if why := c.gossip.JoinErr(); why != nil {
 		err = fmt.Errorf("%w; this node has not joined: %w", err, why)
 	}
 	return err
 }
 
 // dialerFor returns the dialer for a member that peer refers to as in Find, and that find has returned.
-func (r *run) dialerFor(peer string, ref node.Ref) p2p.Dialer {
+func (c *core) dialerFor(peer string, ref node.Ref) p2p.Dialer {
 	if _, err := node.ParseRef(peer); err == nil || ref.Generation != 0 { // not just a name
-		return r.server
+		return c.server
 	}
-	return &nameDialer{r, peer}
+	return &nameDialer{c, peer}
 }
 
 // A nameDialer dials the member that has a name now, whatever id the port.Client asks for.
 type nameDialer struct {
-	run  *run
+	core *core
 	name string
 }
 
 var _ p2p.Retrier = (*nameDialer)(nil)
 
 func (d *nameDialer) Dial(ctx context.Context, _ *node.Node) (*p2p.Lease, error) {
-	ref, err := d.run.find(d.name)
+	ref, err := d.core.find(d.name)
 	if err != nil {
 		return nil, err
 	}
-	return d.run.server.Dial(ctx, &node.Node{ID: ref.ID})
+	return d.core.server.Dial(ctx, &node.Node{ID: ref.ID})
 }
 
 func (d *nameDialer) Retry(node.ID) {
-	if ref, err := d.run.find(d.name); err == nil {
-		d.run.server.Retry(ref.ID)
+	if ref, err := d.core.find(d.name); err == nil {
+		d.core.server.Retry(ref.ID)
 	}
 }
 
@@ -226,16 +226,16 @@ func (d *nameDialer) Retry(node.ID) {
 // by name. If ctx is cancelled or the node stops first, the error says how many there are, and why this node has
 // not joined.
 func (n *Node) WaitMembers(ctx context.Context, count int) ([]gossip.Member, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return nil, err
 	}
 	var living []gossip.Member
-	for members := range r.gossip.Watch(ctx) {
+	for members := range c.gossip.Watch(ctx) {
 		living = slices.DeleteFunc(members, func(m gossip.Member) bool { return rank(m.State) == rank(gossip.Dead) })
 		if len(living) >= count {
 			return living, nil
 		}
 	}
-	return nil, r.gaveUp(ctx, fmt.Errorf("cluster: wait for %d members: %d are there", count, len(living)))
+	return nil, c.gaveUp(ctx, fmt.Errorf("cluster: wait for %d members: %d are there", count, len(living)))
 }

@@ -48,7 +48,7 @@ const (
 	maxCallSamples = 256 // ports in a sample: as many as members are notified of
 )
 
-// A recorder keeps the History of a run. The zero recorder is ready to use.
+// A recorder keeps the History of a core. The zero recorder is ready to use.
 type recorder struct {
 	mu      sync.Mutex     // protects the fields below; never held while waiting
 	events  []gossip.Event // a ring: the oldest is at index oldest
@@ -107,14 +107,14 @@ func (h *recorder) current() History {
 }
 
 // sample measures the observed members only, of which there are a few in a cluster of any size.
-func (r *run) sample(now time.Time) (Sample, []port.Port) {
+func (c *core) sample(now time.Time) (Sample, []port.Port) {
 	s := Sample{Time: now}
-	for _, m := range r.gossip.Summary().Notable {
+	for _, m := range c.gossip.Summary().Notable {
 		if m.Observed {
 			s.Phi = append(s.Phi, PhiSample{m.ID, m.Phi})
 		}
 	}
-	ports := r.mux.Ports()
+	ports := c.mux.Ports()
 	ports = ports[:min(len(ports), maxCallSamples)]
 	for _, p := range ports {
 		s.Calls = append(s.Calls, CallSample{p.Number, p.Stats.Calls, p.Stats.Errors, p.Stats.Busy})

@@ -33,7 +33,7 @@ type Invitations struct {
 	node *Node
 
 	// These are protected by node.mu.
-	run     *run // to which the handle is attached
+	core    *core // to which the handle is attached
 	looping bool
 }
 
@@ -138,64 +138,64 @@ func (n *Node) Invitations() *Invitations {
 	if n.invitations == nil {
 		n.invitations = &Invitations{node: n}
 		if n.state == running {
-			n.invitations.attachLocked(n.run, true)
+			n.invitations.attachLocked(n.core, true)
 		}
 	}
 	return n.invitations
 }
 
 // assembleWithInvitations is assemble, with the two steps that invitations add before the server starts.
-func (n *Node) assembleWithInvitations(r *run) error {
+func (n *Node) assembleWithInvitations(c *core) error {
 	n.mu.Lock()
 	v := n.invitations
 	n.mu.Unlock()
 	if v == nil {
-		return n.assemble(r)
+		return n.assemble(c)
 	}
 	if err := v.RenewOwn(); err != nil {
 		return err
 	}
-	if err := n.assemble(r); err != nil {
+	if err := n.assemble(c); err != nil {
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	v.attachLocked(r, false)
+	v.attachLocked(c, false)
 	return nil
 }
 
-// attachLocked prepares a run, unless that is done already, and starts the Desk once the run has started.
-func (v *Invitations) attachLocked(r *run, started bool) {
-	if v.run != r {
-		v.run, v.looping = r, false
+// attachLocked prepares a core, unless that is done already, and starts the Enroller once the core has started.
+func (v *Invitations) attachLocked(c *core, started bool) {
+	if v.core != c {
+		v.core, v.looping = c, false
 		var issuer invite.Issuer
-		if r.issued != nil {
-			desk := r.newDesk(v.RenewExpired)
-			r.desk.Store(desk)
-			issuer = desk
+		if c.issued != nil {
+			enroller := c.newEnroller(v.RenewExpired)
+			c.enroller.Store(enroller)
+			issuer = enroller
 		} else if v.RenewExpired > 0 {
-			r.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
+			c.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
 		}
-		r.serveJoins(issuer, v.NoJoins)
+		c.serveJoins(issuer, v.NoJoins)
 	}
-	if desk := r.desk.Load(); started && desk != nil && !v.looping {
+	if enroller := c.enroller.Load(); started && enroller != nil && !v.looping {
 		v.looping = true
-		r.loops.Go(func() { desk.Loop(r.ctx) })
+		c.loops.Go(func() { enroller.Loop(c.ctx) })
 	}
 }
 
-func (r *run) newDesk(renewExpired time.Duration) *pki.Desk {
-	d := &pki.Desk{Issued: r.issued, Spare: beside(r.node.statePath(), ".invited"), RenewExpired: renewExpired, Members: r.gossip.Members}
-	d.Announce = func() {
-		if r.gossip.Self().AnswersJoins {
+func (c *core) newEnroller(renewExpired time.Duration) *pki.Enroller {
+	e := &pki.Enroller{Issued: c.issued, FallbackJournal: beside(c.node.statePath(), ".invited"), RenewExpired: renewExpired, Members: c.gossip.Members}
+	e.Announce = func() {
+		if c.gossip.Self().AnswersJoins {
 			return
 		}
-		if err := r.gossip.SetAnswersJoins(true); err != nil && !errors.Is(err, gossip.ErrClosed) {
-			r.log.Warn("cannot announce that this signer answers joins", "err", err)
+		if err := c.gossip.SetAnswersJoins(true); err != nil && !errors.Is(err, gossip.ErrClosed) {
+			c.log.Warn("cannot announce that this signer answers joins", "err", err)
 		}
 	}
-	d.Init()
-	return d
+	e.Init()
+	return e
 }
 
 // RenewOwn extends the certificate of a signer that has not started, if it has expired within RenewExpired and
@@ -219,20 +219,20 @@ func (v *Invitations) RenewOwn() error {
 	return operr.New(err.Error(), errors.Join(errLoad, err))
 }
 
-// signer returns the run and its Desk. A change needs a state file, so that a cancellation outlasts a restart.
-func (v *Invitations) signer(change bool) (*run, *pki.Desk, error) {
-	r, err := v.node.running()
+// signer returns the core and its Enroller. A change needs a state file, so that a cancellation outlasts a restart.
+func (v *Invitations) signer(change bool) (*core, *pki.Enroller, error) {
+	c, err := v.node.running()
 	if err != nil {
 		return nil, nil, err
 	}
-	desk := r.desk.Load()
+	enroller := c.enroller.Load()
 	switch {
-	case desk == nil:
+	case enroller == nil:
 		return nil, nil, ErrNotSigner
-	case change && r.node.statePath() == "":
+	case change && c.node.statePath() == "":
 		return nil, nil, operr.New("a signer needs a StateFile, or it would forget a cancellation", ErrNotSigner)
 	}
-	return r, desk, nil
+	return c, enroller, nil
 }
 
 // Create makes an invitation, and returns when it is on the disk. A node that is still joining its cluster
@@ -248,11 +248,11 @@ func (v *Invitations) Create(ctx context.Context, o InvitationOptions) (*Token, 
 }
 
 func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*Token, error) {
-	r, desk, err := v.signer(true)
+	c, enroller, err := v.signer(true)
 	if err != nil {
 		return nil, err
 	}
-	joining, cancel := context.WithTimeout(ctx, r.node.dialTimeout())
+	joining, cancel := context.WithTimeout(ctx, c.node.dialTimeout())
 	defer cancel()
 	_ = v.node.AwaitJoin(joining) // a signer can invite while its seeds are down
 	if err := ctx.Err(); err != nil {
@@ -260,15 +260,15 @@ func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*
 	}
 	t := new(Token)
 	if len(at) == 0 {
-		if at, t.Private = r.tokenAddresses(); len(at) == 0 {
+		if at, t.Private = c.tokenAddresses(); len(at) == 0 {
 			return nil, ErrNoJoinAddress
 		}
 	}
-	secret, err := newSecret(r, o.Reusable(), at)
+	secret, err := newSecret(c, o.Reusable(), at)
 	if err != nil {
 		return nil, operr.New(operr.Text(err), errors.Join(ErrInvalidInvitation, err))
 	}
-	made, err := desk.Create(o, secret.Key())
+	made, err := enroller.Create(o, secret.Key())
 	if err != nil {
 		return nil, err
 	}
@@ -276,8 +276,8 @@ func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*
 	return t, nil
 }
 
-func newSecret(r *run, reusable bool, at []string) (*invite.Token, error) {
-	t, err := invite.NewToken(r.certs.Current(), reusable, at)
+func newSecret(c *core, reusable bool, at []string) (*invite.Token, error) {
+	t, err := invite.NewToken(c.certs.Current(), reusable, at)
 	if err != nil {
 		return nil, err
 	}
@@ -291,10 +291,10 @@ func newSecret(r *run, reusable bool, at []string) (*invite.Token, error) {
 
 // List returns the invitations of all signers, oldest first, including those that no longer work.
 func (v *Invitations) List() ([]Invitation, error) {
-	_, desk, err := v.signer(false)
+	_, enroller, err := v.signer(false)
 	var found []pki.Invitation
 	if err == nil {
-		found, err = desk.List()
+		found, err = enroller.List()
 	}
 	var all []Invitation
 	for i := range found {
@@ -307,21 +307,21 @@ func (v *Invitations) List() ([]Invitation, error) {
 // have expired, but must not be used up or cancelled, and cannot be shortened. id is the beginning of
 // Invitation.ID, at least four digits. The error may wrap ErrUnknownInvitation or ErrInvalidInvitation.
 func (v *Invitations) Extend(id string, expires time.Duration) (Invitation, error) {
-	return v.edit("cluster: extend the invitation", func(d *pki.Desk) (pki.Invitation, error) { return d.Extend(id, expires) })
+	return v.edit("cluster: extend the invitation", func(e *pki.Enroller) (pki.Invitation, error) { return e.Extend(id, expires) })
 }
 
 // Cancel cancels an invitation at all signers. Its members stay, unless revoke is set: then their certificates are
 // revoked, including those that other signers issue before they know. Cancel may be repeated, for example to
 // revoke later. id and the errors are those of Extend.
 func (v *Invitations) Cancel(id string, revoke bool) (Invitation, error) {
-	return v.edit("cluster: cancel the invitation", func(d *pki.Desk) (pki.Invitation, error) { return d.Cancel(id, revoke) })
+	return v.edit("cluster: cancel the invitation", func(e *pki.Enroller) (pki.Invitation, error) { return e.Cancel(id, revoke) })
 }
 
-func (v *Invitations) edit(operation string, f func(*pki.Desk) (pki.Invitation, error)) (Invitation, error) {
-	_, desk, err := v.signer(true)
+func (v *Invitations) edit(operation string, f func(*pki.Enroller) (pki.Invitation, error)) (Invitation, error) {
+	_, enroller, err := v.signer(true)
 	var result pki.Invitation
 	if err == nil {
-		result, err = f(desk)
+		result, err = f(enroller)
 	}
 	if err != nil {
 		return Invitation{}, operr.Rename(operation, err)

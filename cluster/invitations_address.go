@@ -13,12 +13,12 @@ import (
 )
 
 // tokenAddresses returns where a new machine may reach this cluster, and whether all these addresses are private.
-func (r *run) tokenAddresses() (addresses []string, private bool) {
+func (c *core) tokenAddresses() (addresses []string, private bool) {
 	var own []string
-	if listening, ok := traversal.ListenerAddr(r.server.Addr()); ok {
+	if listening, ok := traversal.ListenerAddr(c.server.Addr()); ok {
 		own = machineAddresses(listening)
 	}
-	return chooseAddresses(r.gossip.Members(), own)
+	return chooseAddresses(c.gossip.Members(), own)
 }
 
 // machineAddresses returns the addresses of a listener. A node without sessions has not announced any.

@@ -11,10 +11,10 @@ import (
 	"kith/node"
 )
 
-// membership returns the gossip of the latest run, or before Start one that knows no members.
+// membership returns the gossip of the latest core, or before Start one that knows no members.
 func (n *Node) membership() *gossip.Gossip {
-	if r := n.latest(); r != nil {
-		return r.gossip
+	if c := n.latest(); c != nil {
+		return c.gossip
 	}
 	return new(gossip.Gossip)
 }
@@ -35,11 +35,11 @@ func (n *Node) Member(id node.ID) (gossip.Member, bool) { return n.membership().
 // not answered. The error wraps gossip.ErrUnknown or gossip.ErrBusy, or is ErrNotStarted, ErrClosed
 // or that of ctx.
 func (n *Node) Observers(ctx context.Context, id node.ID) ([]gossip.Observation, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.gossip.Observers(ctx, id)
+	all, err := c.gossip.Observers(ctx, id)
 	if errors.Is(err, gossip.ErrClosed) {
 		err = ErrClosed
 	}
@@ -62,11 +62,11 @@ func (n *Node) Joined() bool { return n.membership().Joined() }
 // the seed and the cause. It is nil if the node has joined or needs no seed. Watch yields the members
 // again when its cause changes. If the node is not running, it is ErrNotStarted or ErrClosed.
 func (n *Node) JoinErr() error {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return err
 	}
-	return r.gossip.JoinErr()
+	return c.gossip.JoinErr()
 }
 
 // AwaitJoin waits until the node knows the other members or needs no seed, and then returns nil. If a seed
@@ -90,11 +90,11 @@ func (n *Node) AwaitJoin(ctx context.Context) error {
 // Leave notifies the members that this node leaves. It returns when the node's neighbours know, or
 // when ctx is cancelled. The members then list the node as left, but its ports work until Close.
 func (n *Node) Leave(ctx context.Context) error {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return err
 	}
-	return r.gossip.Leave(ctx)
+	return c.gossip.Leave(ctx)
 }
 
 // SetMeta sets metadata of this node, which all members receive. A nil value removes the key. For
@@ -102,11 +102,11 @@ func (n *Node) Leave(ctx context.Context) error {
 // changes. While the node drains after it has left, as in Shutdown, SetMeta has no effect and does not fail,
 // so that the handlers can finish.
 func (n *Node) SetMeta(key string, value []byte) error {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return err
 	}
-	if err := r.gossip.SetMeta(key, value); !errors.Is(err, gossip.ErrClosed) || !r.draining.Load() {
+	if err := c.gossip.SetMeta(key, value); !errors.Is(err, gossip.ErrClosed) || !c.draining.Load() {
 		return err
 	}
 	return nil
@@ -146,17 +146,17 @@ func (n *Node) WatchMeta(ctx context.Context, id node.ID, key string) iter.Seq[[
 
 // followEvents records what happens to members. It also lets the server dial a member at once after news
 // that it is alive: otherwise calls would fail for a while because of earlier failed dials.
-func (r *run) followEvents(events iter.Seq[gossip.Event]) {
+func (c *core) followEvents(events iter.Seq[gossip.Event]) {
 	for e := range events {
-		r.history.addEvent(e)
-		r.problems.note(&e)
+		c.history.addEvent(e)
+		c.problems.note(&e)
 		if e.Kind == gossip.Joined {
-			r.traversal.AddNewcomer(e.ID)
+			c.traversal.AddNewcomer(e.ID)
 		}
 		switch e.Kind {
 		case gossip.Joined, gossip.Returned, gossip.Changed:
-			r.traversal.RecordChanged(e.ID)
-			r.server.Retry(e.ID)
+			c.traversal.RecordChanged(e.ID)
+			c.server.Retry(e.ID)
 		}
 	}
 }

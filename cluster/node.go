@@ -172,7 +172,7 @@ type Node struct {
 	topics      topics
 	invitations *Invitations  // nil until Invitations is called
 	mux         *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed
-	run         *run          // stays set after Close, for methods that only read
+	core        *core         // stays set after Close, for methods that only read
 	ready       chan struct{} // closed when Start returns
 	done        chan struct{} // see doneLocked
 	err         error         // why the node has stopped or is stopping
@@ -217,8 +217,8 @@ var (
 	ErrSuperseded = errors.New("cluster: superseded by a newer generation with the same key")
 )
 
-// A run is everything that exists from Start to Close.
-type run struct {
+// A core is everything that exists from Start to Close.
+type core struct {
 	node   *Node
 	ref    node.Ref
 	name   string
@@ -237,17 +237,17 @@ type run struct {
 	mtls     *mtls.Transport // nil if circuits is
 	renewal  *pki.Renewal    // nil if certs is
 	revocation
-	joins       joins
+	enrollment  enrollServer
 	traversal   *traversal.Agent
 	draining    atomic.Bool
 	mustRestart atomic.Bool // whether there is a ProblemNewKey
 	history     recorder
 	problems    problemTracker
-	// desk is nil except at a signer whose program has called Node.Invitations.
-	desk  atomic.Pointer[pki.Desk]
-	ctx   context.Context // is cancelled when the run stops
-	stop  context.CancelFunc
-	loops sync.WaitGroup
+	// enroller is nil except at a signer whose program has called Node.Invitations.
+	enroller atomic.Pointer[pki.Enroller]
+	ctx      context.Context // is cancelled when the core stops
+	stop     context.CancelFunc
+	loops    sync.WaitGroup
 }
 
 // Start reads the certificates, opens the listener and returns. The node then joins in the
@@ -268,7 +268,7 @@ func (n *Node) Start() error {
 	ready := n.ready
 	n.mu.Unlock()
 
-	r, err := n.begin()
+	c, err := n.begin()
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -280,67 +280,67 @@ func (n *Node) Start() error {
 		}
 		return err
 	}
-	n.run = r
+	n.core = c
 	if n.topics.started != nil {
 		close(n.topics.started)
 	}
 	if n.state == starting {
 		n.state = running
 		if n.invitations != nil {
-			n.invitations.attachLocked(r, true)
+			n.invitations.attachLocked(c, true)
 		}
 	}
 	return nil
 }
 
 // begin starts everything or nothing.
-func (n *Node) begin() (*run, error) {
+func (n *Node) begin() (*core, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	r := &run{node: n, log: cmp.Or(n.Logger, slog.Default())}
-	r.ctx, r.stop = context.WithCancel(context.Background())
-	err := n.assembleWithInvitations(r)
+	c := &core{node: n, log: cmp.Or(n.Logger, slog.Default())}
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	err := n.assembleWithInvitations(c)
 	if err == nil {
-		err = r.server.StartOnDemand()
+		err = c.server.StartOnDemand()
 	}
 	if err != nil {
-		r.stop()
-		if r.mux != nil {
-			r.mux.Close()
+		c.stop()
+		if c.mux != nil {
+			c.mux.Close()
 		}
-		r.loops.Wait()
-		r.closeCredentials()
+		c.loops.Wait()
+		c.closeCredentials()
 		return nil, err
 	}
-	events := r.gossip.Events(r.ctx)
-	r.loops.Go(func() { r.followEvents(events) })
-	r.loops.Go(r.watchProblems)
-	r.loops.Go(r.watchRefusals)
-	r.startRevocation()
-	r.traversal.Start()
-	r.loops.Go(r.announcePorts)
-	if r.certs != nil && n.Name == "" {
-		r.loops.Go(r.announceName)
+	events := c.gossip.Events(c.ctx)
+	c.loops.Go(func() { c.followEvents(events) })
+	c.loops.Go(c.watchProblems)
+	c.loops.Go(c.watchRefusals)
+	c.startRevocation()
+	c.traversal.Start()
+	c.loops.Go(c.announcePorts)
+	if c.certs != nil && n.Name == "" {
+		c.loops.Go(c.announceName)
 	}
-	if r.renewal != nil {
-		r.loops.Go(func() { r.renewal.Loop(r.ctx) })
+	if c.renewal != nil {
+		c.loops.Go(func() { c.renewal.Loop(c.ctx) })
 	}
-	r.loops.Go(func() { n.endWhenSuperseded(r) })
+	c.loops.Go(func() { n.endWhenSuperseded(c) })
 	for _, f := range n.Finders {
-		r.loops.Go(func() { r.joinFound(f) })
+		c.loops.Go(func() { c.joinFound(f) })
 	}
-	known := r.state.last.Peers
-	r.loops.Go(func() { r.rejoin(known) })
-	r.loops.Go(r.keepState)
+	known := c.state.last.Peers
+	c.loops.Go(func() { c.rejoin(known) })
+	c.loops.Go(c.keepState)
 	if n.caKeyErr != nil {
-		r.log.Warn("this node neither renews certificates nor accepts invitations; restart it when the key of the CA is available, or remove ca_key_file", "err", n.caKeyErr)
+		c.log.Warn("this node neither renews certificates nor accepts invitations; restart it when the key of the CA is available, or remove ca_key_file", "err", n.caKeyErr)
 	}
 	if keys := n.stillUnapplied(); len(keys) > 0 {
-		r.log.Warn("these settings have no effect; daemon.Run in package kith/control/daemon applies them", "settings", keys)
+		c.log.Warn("these settings have no effect; daemon.Run in package kith/control/daemon applies them", "settings", keys)
 	}
-	r.log.Info("listening", "node", r.ref, "name", r.name, "addr", addrText(r.server.Addr()))
-	return r, nil
+	c.log.Info("listening", "node", c.ref, "name", c.name, "addr", addrText(c.server.Addr()))
+	return c, nil
 }
 
 // check rejects the invalid fields that other packages do not check.
@@ -372,61 +372,61 @@ func (n *Node) check() error {
 	return checkProfile(n.Profile)
 }
 
-func (n *Node) assemble(r *run) error {
-	transport, signer, err := n.identify(r)
+func (n *Node) assemble(c *core) error {
+	transport, signer, err := n.identify(c)
 	if err != nil {
 		return err
 	}
-	r.ref.ID = transport.ID()
-	r.name = r.announcedName(r.name)
-	r.state = n.openState(r.ref.ID, r.log, time.Now())
-	r.ref.Generation = r.state.last.Generation
+	c.ref.ID = transport.ID()
+	c.name = c.announcedName(c.name)
+	c.state = n.openState(c.ref.ID, c.log, time.Now())
+	c.ref.Generation = c.state.last.Generation
 	seeds, err := parseSeeds(n.Seeds)
 	if err != nil {
 		return err
 	}
 	for _, h := range seeds.hosts {
 		if why := node.Undialable(h); why != "" {
-			r.log.Warn("this seed cannot be another machine", "addr", h, "err", why)
+			c.log.Warn("this seed cannot be another machine", "addr", h, "err", why)
 		}
 	}
-	r.mux = n.startMux(r, callerName(transport))
-	r.server = &p2p.Server{
-		Name: r.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: r.ref.Generation,
+	c.mux = n.startMux(c, callerName(transport))
+	c.server = &p2p.Server{
+		Name: c.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: c.ref.Generation,
 		DialTimeout: n.dialTimeout(), IdleTimeout: n.IdleTimeout, Logger: n.Logger,
 	}
-	r.gossip = n.newGossip(r, signer, seeds)
-	n.assembleTransport(r, transport)
-	r.gossip.Dialer = &seedDialer{r.server, r.ref.ID, seeds.pinned, r.traversal.Trust}
-	r.server.Discovery = append([]p2p.Discovery{r.gossip}, n.Finders...)
-	r.setProtocols(n.topicProtocol())
+	c.gossip = n.newGossip(c, signer, seeds)
+	n.assembleTransport(c, transport)
+	c.gossip.Dialer = &seedDialer{c.server, c.ref.ID, seeds.pinned, c.traversal.Trust}
+	c.server.Discovery = append([]p2p.Discovery{c.gossip}, n.Finders...)
+	c.setProtocols(n.topicProtocol())
 	return nil
 }
 
 // assembleTransport adds NAT traversal and the detection of duplicates to the transport of the server.
-func (n *Node) assembleTransport(r *run, transport p2p.Transport) {
+func (n *Node) assembleTransport(c *core, transport p2p.Transport) {
 	if t, ok := transport.(*mtls.Transport); ok {
-		r.mtls = t
-		r.circuits = &relay.Relay{NoRelay: n.NoRelay, Logger: n.Logger}
-		r.gossip.Credentials = t.Credentials
+		c.mtls = t
+		c.circuits = &relay.Relay{NoRelay: n.NoRelay, Logger: n.Logger}
+		c.gossip.Credentials = t.Credentials
 	}
-	r.traversal = &traversal.Agent{
-		Self: r.ref.ID, Server: r.server, Gossip: r.gossip, Log: r.log, MTLS: r.mtls, Circuits: r.circuits,
+	c.traversal = &traversal.Agent{
+		Self: c.ref.ID, Server: c.server, Gossip: c.gossip, Log: c.log, MTLS: c.mtls, Circuits: c.circuits,
 		Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay,
 		DialTimeout: n.dialTimeout(), Heartbeat: withDefaults(n.Profile).Heartbeat,
 	}
-	r.traversal.Init(r.ctx, &r.loops)
-	if r.mtls == nil || !r.mtls.NoTCP {
-		r.server.Transport = &selfTransport{Transport: r.server.Transport, onTCP: r.traversal.RecordDialled}
+	c.traversal.Init(c.ctx, &c.loops)
+	if c.mtls == nil || !c.mtls.NoTCP {
+		c.server.Transport = &selfTransport{Transport: c.server.Transport, onTCP: c.traversal.RecordDialled}
 	}
 }
 
-func (n *Node) newGossip(r *run, signer crypto.Signer, seeds seeds) *gossip.Gossip {
+func (n *Node) newGossip(c *core, signer crypto.Signer, seeds seeds) *gossip.Gossip {
 	p := withDefaults(n.Profile)
 	return &gossip.Gossip{
-		Key: signer, Generation: r.ref.Generation, Name: r.name, Version: n.version(), Meta: n.Meta, Renewer: r.signer != nil, Marks: r.state.marks(),
+		Key: signer, Generation: c.ref.Generation, Name: c.name, Version: n.version(), Meta: n.Meta, Renewer: c.signer != nil, Marks: c.state.marks(),
 		Seeds: seeds.hosts, DialTimeout: n.dialTimeout(),
-		Ports: gossipPorts(r.mux.Ports()), Logger: n.Logger,
+		Ports: gossipPorts(c.mux.Ports()), Logger: n.Logger,
 		Heartbeat: p.Heartbeat, Initial: p.Initial, MaxInterval: p.MaxInterval, Window: p.Window, Phi: p.Phi,
 		Grace: p.Grace, Collect: p.Collect, Sync: p.Sync, SeedAmount: p.Seeds, NotSeedAmount: p.Others,
 	}
@@ -462,8 +462,8 @@ func (n *Node) end(reason error) {
 		<-ready
 	}
 	n.closeTopics()
-	if r := n.latest(); r != nil {
-		r.close()
+	if c := n.latest(); c != nil {
+		c.close()
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -471,24 +471,24 @@ func (n *Node) end(reason error) {
 }
 
 // close reverts begin.
-func (r *run) close() {
+func (c *core) close() {
 	began := time.Now()
-	r.stop()
-	r.server.Close() // closes the Gossip, which notifies the members unless superseded
-	if err := r.mux.Close(); err != nil {
-		r.log.Warn("a handler has not returned", "err", err)
+	c.stop()
+	c.server.Close() // closes the Gossip, which notifies the members unless superseded
+	if err := c.mux.Close(); err != nil {
+		c.log.Warn("a handler has not returned", "err", err)
 	}
-	r.loops.Wait()
-	r.saveState()
-	r.closeCredentials()
-	r.log.Info("closed", "took", time.Since(began))
+	c.loops.Wait()
+	c.saveState()
+	c.closeCredentials()
+	c.log.Info("closed", "took", time.Since(began))
 }
 
-func (n *Node) endWhenSuperseded(r *run) {
+func (n *Node) endWhenSuperseded(c *core) {
 	select {
-	case <-r.gossip.Superseded():
+	case <-c.gossip.Superseded():
 		go n.end(ErrSuperseded) // not here, because end waits for this loop
-	case <-r.ctx.Done():
+	case <-c.ctx.Done():
 	}
 }
 
@@ -513,38 +513,38 @@ func (n *Node) Err() error {
 	return n.err
 }
 
-// running returns the run, or the reason why there is none.
-func (n *Node) running() (*run, error) {
+// running returns the core, or the reason why there is none.
+func (n *Node) running() (*core, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch n.state {
 	case running:
-		return n.run, nil
+		return n.core, nil
 	case ending:
 		return nil, ErrClosed
 	}
 	return nil, ErrNotStarted
 }
 
-// latest returns the run even after it has stopped. It is nil before Start.
-func (n *Node) latest() *run {
+// latest returns the core even after it has stopped. It is nil before Start.
+func (n *Node) latest() *core {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.run
+	return n.core
 }
 
 // ID returns the id of this node with its generation. Before Start it is zero.
 func (n *Node) ID() node.Ref {
-	if r := n.latest(); r != nil {
-		return r.ref
+	if c := n.latest(); c != nil {
+		return c.ref
 	}
 	return node.Ref{}
 }
 
 // Addr returns the address of the listener. It is nil before Start and if the node does not listen.
 func (n *Node) Addr() net.Addr {
-	if r := n.latest(); r != nil {
-		return r.server.Addr()
+	if c := n.latest(); c != nil {
+		return c.server.Addr()
 	}
 	return nil
 }
@@ -560,8 +560,8 @@ func addrText(a net.Addr) string {
 // Server returns the server of the node, for its peers, sessions and events. Do not close it. It is
 // nil before Start.
 func (n *Node) Server() *p2p.Server {
-	if r := n.latest(); r != nil {
-		return r.server
+	if c := n.latest(); c != nil {
+		return c.server
 	}
 	return nil
 }
@@ -575,9 +575,9 @@ type Stats struct {
 
 // Stats returns the counters, also after Close. They are zero before Start.
 func (n *Node) Stats() Stats {
-	r := n.latest()
-	if r == nil {
+	c := n.latest()
+	if c == nil {
 		return Stats{}
 	}
-	return Stats{r.server.Stats(), r.mux.Stats(), r.gossip.Stats()}
+	return Stats{c.server.Stats(), c.mux.Stats(), c.gossip.Stats()}
 }

@@ -16,17 +16,17 @@ type Path struct {
 // Path returns how the session with a member runs. ok is false if there is none. A relayed session is
 // replaced by a direct one as soon as that is possible.
 func (n *Node) Path(id node.ID) (p Path, ok bool) {
-	r := n.latest()
-	if r == nil {
+	c := n.latest()
+	if c == nil {
 		return p, false
 	}
-	peer := r.server.Peer(id)
+	peer := c.server.Peer(id)
 	if peer == nil {
 		return p, false
 	}
 	p = Path{Carrier: peer.Stats().Carrier, Relay: peer.Relay()}
 	if !p.Relay.IsZero() {
-		p.NoDirect = r.traversal.NoDirect(peer)
+		p.NoDirect = c.traversal.NoDirect(peer)
 	}
 	return p, true
 }

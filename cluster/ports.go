@@ -93,13 +93,13 @@ func (n *Node) removeHandler(number uint16, ln *listener) bool {
 	return true
 }
 
-// startMux creates the Mux of a run. From then on Handle adds to it.
-func (n *Node) startMux(r *run, callerName func(*p2p.Peer) string) *port.Mux {
+// startMux creates the Mux of a core. From then on Handle adds to it.
+func (n *Node) startMux(c *core, callerName func(*p2p.Peer) string) *port.Mux {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mux = &port.Mux{
-		Self: r.ref, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
-		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(r),
+		Self: c.ref, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
+		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(c),
 	}
 	for _, allow := range []map[uint16][]string{n.Allow, n.allowed} {
 		for number, names := range allow {
@@ -159,21 +159,21 @@ func (n *Node) Ports() []port.Port {
 // Other errors wrap port.ErrNoPort, port.ErrDraining, port.ErrBusy or that of ctx, or say why the
 // node could not be reached. The caller must close the Client.
 func (n *Node) Connect(ctx context.Context, ref node.Ref, number uint16) (*port.Client, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()
-	return r.connect(ctx, r.server, ref, number)
+	return c.connect(ctx, c.server, ref, number)
 }
 
-func (r *run) connect(ctx context.Context, d p2p.Dialer, ref node.Ref, number uint16) (*port.Client, error) {
-	c, err := r.mux.Connect(ctx, d, &node.Node{ID: ref.ID}, ref.Generation, number)
+func (c *core) connect(ctx context.Context, d p2p.Dialer, ref node.Ref, number uint16) (*port.Client, error) {
+	client, err := c.mux.Connect(ctx, d, &node.Node{ID: ref.ID}, ref.Generation, number)
 	if err != nil {
-		return nil, operr.Rename(connectTo(number, r.nameOf(ref.ID)), err)
+		return nil, operr.Rename(connectTo(number, c.nameOf(ref.ID)), err)
 	}
-	return c, nil
+	return client, nil
 }
 
 func connectTo(number uint16, peer string) string {
@@ -186,40 +186,40 @@ func notRun(op string, err error) error { return &operr.Error{Op: op, Err: err, 
 // Ping measures how long a node takes to answer, without the time to open a session. A generation
 // in ref has the same meaning as for Connect. A draining node answers too.
 func (n *Node) Ping(ctx context.Context, ref node.Ref) (time.Duration, error) {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return 0, err
 	}
-	if ref.ID != r.ref.ID {
-		lease, err := r.server.Dial(ctx, &node.Node{ID: ref.ID})
+	if ref.ID != c.ref.ID {
+		lease, err := c.server.Dial(ctx, &node.Node{ID: ref.ID})
 		if err != nil {
-			return 0, notRun("cluster: ping "+r.nameOf(ref.ID), &port.UnreachableError{Err: err})
+			return 0, notRun("cluster: ping "+c.nameOf(ref.ID), &port.UnreachableError{Err: err})
 		}
 		defer lease.Release()
 	}
 	const noPort = 0 // the answer is that there is no such port
 	began := time.Now()
-	c, err := r.mux.Connect(ctx, r.server, &node.Node{ID: ref.ID}, ref.Generation, noPort)
+	client, err := c.mux.Connect(ctx, c.server, &node.Node{ID: ref.ID}, ref.Generation, noPort)
 	took := time.Since(began)
 	switch {
 	case err == nil:
-		return took, c.Close()
+		return took, client.Close()
 	case errors.Is(err, port.ErrNoPort) || errors.Is(err, port.ErrDraining):
 		return took, nil
 	}
-	return 0, operr.Rename("cluster: ping "+r.nameOf(ref.ID), err)
+	return 0, operr.Rename("cluster: ping "+c.nameOf(ref.ID), err)
 }
 
 // Drain rejects new calls with port.ErrDraining. It returns when all calls in progress are
 // answered and the connections that members have opened are closed, idle ones too, or when ctx is cancelled.
 // Meanwhile the members list this node as alive and keep calling it; [Node.Shutdown] avoids that.
 func (n *Node) Drain(ctx context.Context) error {
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return err
 	}
-	r.draining.Store(true)
-	return r.mux.Drain(ctx)
+	c.draining.Store(true)
+	return c.mux.Drain(ctx)
 }
 
 // announceRetry is how often ports that did not fit are tried again, because other parts of the record may shrink.
@@ -227,26 +227,26 @@ const announceRetry = 5 * time.Second
 
 // announcePorts sends the members every change of the ports, beginning with those since the start
 // of the gossip.
-func (r *run) announcePorts() {
-	last := r.gossip.Ports
+func (c *core) announcePorts() {
+	last := c.gossip.Ports
 	for {
-		changed := r.mux.Changed()
+		changed := c.mux.Changed()
 		var err error
 		var retry <-chan time.Time
-		if now := gossipPorts(r.mux.Ports()); !slices.Equal(now, last) {
-			if err = r.gossip.SetPorts(now); err == nil {
+		if now := gossipPorts(c.mux.Ports()); !slices.Equal(now, last) {
+			if err = c.gossip.SetPorts(now); err == nil {
 				last = now
 			} else {
 				retry = time.After(announceRetry)
 			}
 		}
-		r.problems.Lock()
-		r.problems.unannounced = err
-		r.problems.Unlock()
+		c.problems.Lock()
+		c.problems.unannounced = err
+		c.problems.Unlock()
 		select {
 		case <-changed:
 		case <-retry:
-		case <-r.ctx.Done():
+		case <-c.ctx.Done():
 			return
 		}
 	}

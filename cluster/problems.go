@@ -70,23 +70,23 @@ const (
 // Problems returns what is wrong, the most severe first. It is nil if all is well, before Start and after
 // Close. If a newer generation has replaced this one, that is the only problem.
 func (n *Node) Problems() []NodeProblem {
-	r := n.latest()
-	if err := n.Err(); r == nil || err != nil && !errors.Is(err, ErrSuperseded) {
+	c := n.latest()
+	if err := n.Err(); c == nil || err != nil && !errors.Is(err, ErrSuperseded) {
 		return nil
 	}
 	var all []NodeProblem
-	for _, p := range r.findProblems() {
+	for _, p := range c.findProblems() {
 		all = append(all, NodeProblem(*p))
 	}
 	return all
 }
 
 // findProblems describes the node as it is now.
-func (r *run) findProblems() []*problem.Problem {
-	r.problems.Lock()
-	defer r.problems.Unlock()
-	all := r.problems.Update(r.view(time.Now()))
-	r.mustRestart.Store(slices.ContainsFunc(all, func(p *problem.Problem) bool { return p.Kind == problem.NewKey }))
+func (c *core) findProblems() []*problem.Problem {
+	c.problems.Lock()
+	defer c.problems.Unlock()
+	all := c.problems.Update(c.view(time.Now()))
+	c.mustRestart.Store(slices.ContainsFunc(all, func(p *problem.Problem) bool { return p.Kind == problem.NewKey }))
 	return all
 }
 
@@ -104,29 +104,29 @@ func (t *problemTracker) note(e *gossip.Event) {
 }
 
 // watchRefusals remembers, until the next session begins, that a peer has rejected this node as revoked.
-func (r *run) watchRefusals() {
-	for e := range r.server.Events(r.ctx) {
+func (c *core) watchRefusals() {
+	for e := range c.server.Events(c.ctx) {
 		d, ok := errors.AsType[*p2p.DisconnectError](e.Err)
 		if e.Kind == p2p.PeerUp || ok && d.Remote && gossip.NewJoinError("", d).Cause == gossip.Revoked {
-			r.problems.Lock()
-			r.problems.refusal = e.Err
-			r.problems.Unlock()
+			c.problems.Lock()
+			c.problems.refusal = e.Err
+			c.problems.Unlock()
 		}
 	}
 }
 
-// view collects what the node knows. The caller has locked r.problems.
-func (r *run) view(now time.Time) *problem.View {
+// view collects what the node knows. The caller has locked c.problems.
+func (c *core) view(now time.Time) *problem.View {
 	v := &problem.View{
-		Now: now, Name: r.name, Cluster: r.gossip.Summary(), JoinErr: r.gossip.JoinErr(), Unreachable: r.traversal.Unreachable(),
-		Ports: r.history.recentCalls(), CA: r.node.CA, Cert: r.node.Cert, Refusal: r.problems.refusal, PortsErr: r.problems.unannounced,
+		Now: now, Name: c.name, Cluster: c.gossip.Summary(), JoinErr: c.gossip.JoinErr(), Unreachable: c.traversal.Unreachable(),
+		Ports: c.history.recentCalls(), CA: c.node.CA, Cert: c.node.Cert, Refusal: c.problems.refusal, PortsErr: c.problems.unannounced,
 	}
-	v.Unapplied = r.node.stillUnapplied()
-	v.Revocations = r.revocationView()
-	if r.certs != nil {
-		current := r.certs.Current()
-		v.Leaf, v.FilesErr, v.Expiring = current.Leaf, r.certs.Err(), current.Expiring(now)
-		v.Unsaved, v.UnsavedErr = r.certs.Unsaved(now)
+	v.Unapplied = c.node.stillUnapplied()
+	v.Revocations = c.revocationView()
+	if c.certs != nil {
+		current := c.certs.Current()
+		v.Leaf, v.FilesErr, v.Expiring = current.Leaf, c.certs.Err(), current.Expiring(now)
+		v.Unsaved, v.UnsavedErr = c.certs.Unsaved(now)
 		if len(v.Expiring) > 0 { // verifies signatures, and is not needed otherwise
 			v.Issuers = current.Issuers()
 		}
@@ -136,17 +136,17 @@ func (r *run) view(now time.Time) *problem.View {
 			}
 		}
 	}
-	if r.signer != nil {
-		v.CAKeyErr = r.signer.Err()
+	if c.signer != nil {
+		v.CAKeyErr = c.signer.Err()
 	}
-	if hub := r.node.topics.hub.Load(); hub != nil {
+	if hub := c.node.topics.hub.Load(); hub != nil {
 		v.Topics = hub.Stats()
 	}
-	if desk := r.desk.Load(); desk != nil {
-		v.EndingInvitations = desk.Ending(now)
+	if enroller := c.enroller.Load(); enroller != nil {
+		v.EndingInvitations = enroller.Ending(now)
 	}
-	if r.renewal != nil {
-		v.RenewalErr = r.renewal.Err()
+	if c.renewal != nil {
+		v.RenewalErr = c.renewal.Err()
 	}
 	return v
 }
@@ -155,22 +155,22 @@ func (r *run) view(now time.Time) *problem.View {
 const lookInterval = time.Second
 
 // watchProblems logs each problem when it begins and when it ends, and takes the samples of History.
-func (r *run) watchProblems() {
+func (c *core) watchProblems() {
 	var changes problem.Changes
-	for i := 0; r.ctx.Err() == nil; i++ {
+	for i := 0; c.ctx.Err() == nil; i++ {
 		if i%int(sampleInterval/lookInterval) == 0 {
-			r.history.add(r.sample(time.Now()))
+			c.history.add(c.sample(time.Now()))
 		}
-		began, ended := changes.Update(time.Now(), r.findProblems())
+		began, ended := changes.Update(time.Now(), c.findProblems())
 		for _, p := range began {
-			r.logProblem(p)
+			c.logProblem(p)
 		}
 		for _, p := range ended {
 			if !loggedElsewhere[p.Kind] { // at the level of the begin, so that a log has both or none
-				r.log.Warn("problem solved", "what", p.Title, "took", time.Since(p.Since).Round(time.Second))
+				c.log.Warn("problem solved", "what", p.Title, "took", time.Since(p.Since).Round(time.Second))
 			}
 		}
-		deadline.Sleep(r.ctx, deadline.Align(lookInterval))
+		deadline.Sleep(c.ctx, deadline.Align(lookInterval))
 	}
 }
 
@@ -180,7 +180,7 @@ var loggedElsewhere = map[problem.Kind]bool{
 	problem.Config: true,
 }
 
-func (r *run) logProblem(p *problem.Problem) {
+func (c *core) logProblem(p *problem.Problem) {
 	if loggedElsewhere[p.Kind] {
 		return
 	}
@@ -188,5 +188,5 @@ func (r *run) logProblem(p *problem.Problem) {
 	if len(p.Do) > 0 {
 		args = append(args, "do", strings.TrimSpace(p.Do[0].Command+" "+p.Do[0].Where))
 	}
-	r.log.Warn("problem", args...)
+	c.log.Warn("problem", args...)
 }

@@ -26,23 +26,23 @@ const (
 )
 
 // setProtocols gives the server the custom and the built-in protocols.
-func (r *run) setProtocols(topics p2p.Protocol) {
-	custom := slices.Clone(r.node.Protocols)
-	later := slices.Concat(r.revocationProtocols(), r.renewalProtocol(), r.joinProtocol(), r.unlessCustom(topics))
-	if r.circuits != nil {
-		names := &protocolNames{custom: custom, relay: r.circuits.Protocol()}
+func (c *core) setProtocols(topics p2p.Protocol) {
+	custom := slices.Clone(c.node.Protocols)
+	later := slices.Concat(c.revocationProtocols(), c.renewalProtocol(), c.enrollProtocol(), c.unlessCustom(topics))
+	if c.circuits != nil {
+		names := &protocolNames{custom: custom, relay: c.circuits.Protocol()}
 		later = append(later, names.offers()...)
-		r.server.Substitute = names.resolve
+		c.server.Substitute = names.resolve
 	}
 	for i := range later {
 		later[i].Leased = true
 	}
-	r.server.Protocols = slices.Concat(custom, []p2p.Protocol{r.traversal.ObserveAddrs(r.gossip.Protocol()), r.mux.Protocol()}, later)
+	c.server.Protocols = slices.Concat(custom, []p2p.Protocol{c.traversal.ObserveAddrs(c.gossip.Protocol()), c.mux.Protocol()}, later)
 }
 
 // unlessCustom returns p, or nothing if a custom protocol has its name.
-func (r *run) unlessCustom(p p2p.Protocol) []p2p.Protocol {
-	if slices.ContainsFunc(r.node.Protocols, func(q p2p.Protocol) bool { return q.Name == p.Name }) {
+func (c *core) unlessCustom(p p2p.Protocol) []p2p.Protocol {
+	if slices.ContainsFunc(c.node.Protocols, func(q p2p.Protocol) bool { return q.Name == p.Name }) {
 		return nil
 	}
 	return []p2p.Protocol{p}

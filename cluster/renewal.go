@@ -14,27 +14,27 @@ var ErrNoRenewal = pki.ErrNoRenewal
 
 // renewalProtocol returns the protocol with which members renew certificates. There is none without
 // certificates, or if the user has a protocol with the same name.
-func (r *run) renewalProtocol() []p2p.Protocol {
-	if r.certs == nil {
+func (c *core) renewalProtocol() []p2p.Protocol {
+	if c.certs == nil {
 		return nil
 	}
-	x := pki.NewRenewal(r.ref.ID, r.certs, r.signer, r.log, r.ctx.Done())
-	x.Members = r.gossip.Members
+	x := pki.NewRenewal(c.ref.ID, c.certs, c.signer, c.log, c.ctx.Done())
+	x.Members = c.gossip.Members
 	x.Dial = func(ctx context.Context, id node.ID) (release func(), err error) {
-		lease, err := r.server.Dial(ctx, &node.Node{ID: id})
+		lease, err := c.server.Dial(ctx, &node.Node{ID: id})
 		if err != nil {
 			return nil, err
 		}
 		return lease.Release, nil
 	}
-	if r.signer != nil {
-		r.loops.Go(func() { r.signer.Watch(r.ctx) })
+	if c.signer != nil {
+		c.loops.Go(func() { c.signer.Watch(c.ctx) })
 	}
 	protocols := x.Protocols()
-	if r.unlessCustom(protocols[0]) == nil {
+	if c.unlessCustom(protocols[0]) == nil {
 		return nil
 	}
-	r.renewal = x
-	r.loops.Go(func() { x.Announce(r.ctx) })
+	c.renewal = x
+	c.loops.Go(func() { x.Announce(c.ctx) })
 	return protocols
 }

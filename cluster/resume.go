@@ -22,7 +22,7 @@ import (
 
 // A resumeHelper tells the ports how to dial a member whose connections wait, and when to give up. A verdict of
 // death is no reason, because an outage causes one.
-type resumeHelper run
+type resumeHelper core
 
 var (
 	_ port.Membership = (*resumeHelper)(nil)

@@ -112,11 +112,11 @@ func clockOf(s p2p.Session, epoch uint64, now time.Time) *time.Duration {
 }
 
 // clockOffset returns Status.ClockOffset.
-func (r *run) clockOffset() *time.Duration {
+func (c *core) clockOffset() *time.Duration {
 	var all []time.Duration
-	for _, p := range r.server.Peers() {
-		if c := clockOf(p.Session(), p.Ref().Generation, time.Now()); c != nil {
-			all = append(all, *c)
+	for _, p := range c.server.Peers() {
+		if offset := clockOf(p.Session(), p.Ref().Generation, time.Now()); offset != nil {
+			all = append(all, *offset)
 		}
 	}
 	if len(all) == 0 {

@@ -74,21 +74,21 @@ func (d *seedDialer) Dial(ctx context.Context, n *node.Node) (*p2p.Lease, error)
 	return nil, err
 }
 
-func (r *run) joinFound(finder p2p.Discovery) {
-	for n := range finder.Nodes(r.ctx) {
-		r.joinThrough(n)
+func (c *core) joinFound(finder p2p.Discovery) {
+	for n := range finder.Nodes(c.ctx) {
+		c.joinThrough(n)
 	}
 }
 
 // joinThrough joins through a node unless it is a member already. A finder may repeat false claims,
 // so the gossip uses the address only after a session has proved the node's certificate.
-func (r *run) joinThrough(n *node.Node) {
-	if m, ok := r.gossip.Member(n.ID); ok && m.State == gossip.Alive {
+func (c *core) joinThrough(n *node.Node) {
+	if m, ok := c.gossip.Member(n.ID); ok && m.State == gossip.Alive {
 		return
 	}
-	lease, err := r.server.Dial(r.ctx, n)
+	lease, err := c.server.Dial(c.ctx, n)
 	if err != nil {
-		r.log.Debug("cannot connect to a discovered node", "peer", n.Short(), "err", err)
+		c.log.Debug("cannot connect to a discovered node", "peer", n.Short(), "err", err)
 		return
 	}
 	defer lease.Release()
@@ -99,8 +99,8 @@ func (r *run) joinThrough(n *node.Node) {
 	if lease.Peer().Inbound() && len(n.Hosts) > 0 { // then the remote address is not one that the peer listens at
 		host = n.Hosts[0]
 	}
-	if err := r.gossip.Join(host); err != nil {
-		r.log.Debug("cannot join through a discovered node", "peer", n.Short(), "err", err)
+	if err := c.gossip.Join(host); err != nil {
+		c.log.Debug("cannot join through a discovered node", "peer", n.Short(), "err", err)
 	}
 }
 
@@ -115,23 +115,23 @@ const (
 
 // rejoin joins through the members in the state file, in case the seeds have failed. It dials all of them
 // once, and again while this node is alone.
-func (r *run) rejoin(known []*node.Node) {
-	deadline.Sleep(r.ctx, rejoinDelay)
-	for wait := rejoinDelay; len(known) > 0 && r.ctx.Err() == nil; wait = min(2*wait, maxRejoinDelay) {
+func (c *core) rejoin(known []*node.Node) {
+	deadline.Sleep(c.ctx, rejoinDelay)
+	for wait := rejoinDelay; len(known) > 0 && c.ctx.Err() == nil; wait = min(2*wait, maxRejoinDelay) {
 		for some := range slices.Chunk(known, rejoinAtOnce) {
 			var dials sync.WaitGroup
 			for _, n := range some {
-				dials.Go(func() { r.joinThrough(n) })
+				dials.Go(func() { c.joinThrough(n) })
 			}
 			dials.Wait()
 		}
-		deadline.Sleep(r.ctx, wait)
-		if !r.alone() {
+		deadline.Sleep(c.ctx, wait)
+		if !c.alone() {
 			return
 		}
 	}
 }
 
-func (r *run) alone() bool {
-	return !slices.ContainsFunc(r.gossip.Members(), func(m gossip.Member) bool { return !m.Self && m.State == gossip.Alive })
+func (c *core) alone() bool {
+	return !slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool { return !m.Self && m.State == gossip.Alive })
 }

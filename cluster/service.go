@@ -323,9 +323,9 @@ func (s *Service) refreshLocked() {
 			return
 		}
 	}
-	if r := s.node.latest(); r != nil {
-		s.changed, s.joined = r.gossip.Changed(), r.gossip.Joined() // first, so that no change is missed
-		s.updateLocked(r.gossip.Members())
+	if c := s.node.latest(); c != nil {
+		s.changed, s.joined = c.gossip.Changed(), c.gossip.Joined() // first, so that no change is missed
+		s.updateLocked(c.gossip.Members())
 	}
 }
 

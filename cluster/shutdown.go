@@ -31,17 +31,17 @@ const leaveTimeout = time.Second
 // by a handler.
 func (n *Node) Shutdown(ctx context.Context) error {
 	defer n.Close()
-	r, err := n.running()
+	c, err := n.running()
 	if err != nil {
 		return nil // there is nothing to finish
 	}
-	r.draining.Store(true) // the probes report it from the first moment
+	c.draining.Store(true) // the probes report it from the first moment
 	leaving, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	if err := r.gossip.Leave(leaving); err != nil {
-		r.log.Debug("some members have not been notified that this node leaves", "err", err)
+	if err := c.gossip.Leave(leaving); err != nil {
+		c.log.Debug("some members have not been notified that this node leaves", "err", err)
 	}
-	if err := errors.Join(r.mux.Drain(ctx), n.flushTopics(ctx, r)); err != nil {
+	if err := errors.Join(c.mux.Drain(ctx), n.flushTopics(ctx, c)); err != nil {
 		return fmt.Errorf("cluster: shutdown: %w", err)
 	}
 	return nil
@@ -49,26 +49,26 @@ func (n *Node) Shutdown(ctx context.Context) error {
 
 // flushTopics waits until the subscribers have acknowledged what this node has published, for as long as one of the
 // missing ones has a session. A node that has left never learns that the others have failed, and cannot join.
-func (n *Node) flushTopics(ctx context.Context, r *run) error {
+func (n *Node) flushTopics(ctx context.Context, c *core) error {
 	hub := n.topics.hub.Load()
 	if hub == nil {
 		return nil
 	}
 	for {
-		round, cancel := context.WithTimeout(ctx, r.node.dialTimeout())
+		round, cancel := context.WithTimeout(ctx, c.node.dialTimeout())
 		err := hub.Flush(round)
 		cancel()
 		missing, ok := errors.AsType[*topic.FlushError](err)
-		if !ok || ctx.Err() != nil || n.Err() != nil || !r.hasSessionWith(missing.Subscribers) {
+		if !ok || ctx.Err() != nil || n.Err() != nil || !c.hasSessionWith(missing.Subscribers) {
 			return err
 		}
 	}
 }
 
 // hasSessionWith reports whether a member with one of the names has a session with this node.
-func (r *run) hasSessionWith(names []string) bool {
-	for _, m := range r.gossip.Members() {
-		if slices.Contains(names, m.Name) && r.server.Peer(m.ID) != nil {
+func (c *core) hasSessionWith(names []string) bool {
+	for _, m := range c.gossip.Members() {
+		if slices.Contains(names, m.Name) && c.server.Peer(m.ID) != nil {
 			return true
 		}
 	}

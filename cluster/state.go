@@ -14,7 +14,7 @@ import (
 	"kith/node"
 )
 
-// A stateKeeper writes the state file of one run, from one goroutine at a time.
+// A stateKeeper writes the state file of one core, from one goroutine at a time.
 type stateKeeper struct {
 	path   string // empty if there is no file
 	log    *slog.Logger
@@ -84,28 +84,28 @@ const (
 	saveInterval = 30 * time.Second
 )
 
-func (r *run) keepState() {
-	for range r.gossip.Watch(r.ctx) {
-		deadline.Sleep(r.ctx, saveDelay)
-		r.saveState()
-		deadline.Sleep(r.ctx, saveInterval)
-		for r.state.failed && r.ctx.Err() == nil {
-			r.saveState()
-			deadline.Sleep(r.ctx, saveInterval)
+func (c *core) keepState() {
+	for range c.gossip.Watch(c.ctx) {
+		deadline.Sleep(c.ctx, saveDelay)
+		c.saveState()
+		deadline.Sleep(c.ctx, saveInterval)
+		for c.state.failed && c.ctx.Err() == nil {
+			c.saveState()
+			deadline.Sleep(c.ctx, saveInterval)
 		}
 	}
 }
 
 // saveState writes the state file after a change. If this generation is superseded, the file belongs to
 // the newer one.
-func (r *run) saveState() {
-	k := r.state
-	if k.path == "" || r.superseded() {
+func (c *core) saveState() {
+	k := c.state
+	if k.path == "" || c.superseded() {
 		return
 	}
 	next := k.last
-	next.Peers, next.Gone = peersToKeep(r.ref.ID, r.gossip.Members(), k.last.Peers), nil
-	for _, m := range r.gossip.Gone(statefile.MaxWords) {
+	next.Peers, next.Gone = peersToKeep(c.ref.ID, c.gossip.Members(), k.last.Peers), nil
+	for _, m := range c.gossip.Gone(statefile.MaxWords) {
 		next.Gone = append(next.Gone, statefile.Gone(m))
 	}
 	if !k.failed && next.Equal(&k.last) {
@@ -118,9 +118,9 @@ func (r *run) saveState() {
 	k.noteWrite(err)
 }
 
-func (r *run) superseded() bool {
+func (c *core) superseded() bool {
 	select {
-	case <-r.gossip.Superseded():
+	case <-c.gossip.Superseded():
 		return true
 	default:
 		return false

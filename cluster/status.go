@@ -70,16 +70,16 @@ func (n *Node) Status() Status {
 	if hub := n.topics.hub.Load(); hub != nil {
 		s.Topics, s.TopicTotals = hub.Stats(), hub.Totals()
 	}
-	r := n.latest()
-	if r == nil {
+	c := n.latest()
+	if c == nil {
 		return s
 	}
-	s.Ref, s.Addr, s.Joined, s.Draining = r.ref, r.server.Addr(), r.gossip.Joined(), r.draining.Load()
-	s.Members, s.Past, s.ClockOffset, s.FirstExpiry = r.gossip.Members(), r.gossip.Past(), r.clockOffset(), r.gossip.FirstExpiry()
-	s.Stats, s.Traffic, s.EventCounts, s.History = n.Stats(), r.server.Traffic(), r.gossip.EventCounts(), r.history.current()
-	if r.certs != nil {
-		current := r.certs.Current()
-		s.Certificate, s.CertificateErr, s.Expiring = current.Leaf, r.certs.Err(), current.Expiring(s.Time)
+	s.Ref, s.Addr, s.Joined, s.Draining = c.ref, c.server.Addr(), c.gossip.Joined(), c.draining.Load()
+	s.Members, s.Past, s.ClockOffset, s.FirstExpiry = c.gossip.Members(), c.gossip.Past(), c.clockOffset(), c.gossip.FirstExpiry()
+	s.Stats, s.Traffic, s.EventCounts, s.History = n.Stats(), c.server.Traffic(), c.gossip.EventCounts(), c.history.current()
+	if c.certs != nil {
+		current := c.certs.Current()
+		s.Certificate, s.CertificateErr, s.Expiring = current.Leaf, c.certs.Err(), current.Expiring(s.Time)
 		s.CAs = current.Trust.Authorities()
 		for _, ofCA := range current.Trust.Revocations() {
 			if number := ofCA.Lists[0].Number; number.Cmp(s.ListNumber) > 0 {
@@ -87,8 +87,8 @@ func (n *Node) Status() Status {
 			}
 		}
 	}
-	if r.renewal != nil {
-		s.RenewalErr = r.renewal.Err()
+	if c.renewal != nil {
+		s.RenewalErr = c.renewal.Err()
 	}
 	return s
 }
@@ -97,8 +97,8 @@ func (n *Node) Status() Status {
 // restart it: either its gossip has not run within the last three heartbeats, so the process hangs, or it has a
 // [ProblemNewKey]. Live never waits for the gossip, and returns false before Start and after Close.
 func (n *Node) Live() bool {
-	r := n.latest()
-	return r != nil && r.gossip.Live() && !r.mustRestart.Load()
+	c := n.latest()
+	return c != nil && c.gossip.Live() && !c.mustRestart.Load()
 }
 
 // Ready returns nil if callers should use this node: it runs, has joined its cluster, has a valid
@@ -121,9 +121,9 @@ func (e *NotReadyError) Unwrap() error { return e.Err }
 
 func (n *Node) readiness(problems []NodeProblem) error {
 	e := new(NotReadyError)
-	if r, err := n.running(); err != nil {
+	if c, err := n.running(); err != nil {
 		e.Err, e.Reasons = err, []string{"the node is not running"}
-	} else if r.draining.Load() {
+	} else if c.draining.Load() {
 		e.Err, e.Reasons = port.ErrDraining, []string{"the node is draining: it accepts no new calls"}
 	}
 	for _, p := range problems {

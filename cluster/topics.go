@@ -39,7 +39,7 @@ func (n *Node) Topics() *topic.Hub {
 	exists := hub != nil
 	if !exists {
 		c := &topicCluster{node: n}
-		if n.run == nil {
+		if n.core == nil {
 			c.started = make(chan struct{})
 		}
 		hub = &topic.Hub{Cluster: c, Allow: n.AllowTopics, Logger: n.Logger}
@@ -89,80 +89,80 @@ type topicCluster struct {
 	roots []string
 }
 
-func (c *topicCluster) Self() node.Ref { return c.node.ID() }
+func (t *topicCluster) Self() node.Ref { return t.node.ID() }
 
-func (c *topicCluster) Dial(ctx context.Context, to *node.Node) (*p2p.Lease, error) {
-	return c.node.Server().Dial(ctx, to) // only members from Watch are dialled, so the node has started
+func (t *topicCluster) Dial(ctx context.Context, to *node.Node) (*p2p.Lease, error) {
+	return t.node.Server().Dial(ctx, to) // only members from Watch are dialled, so the node has started
 }
 
-func (c *topicCluster) Retry(id node.ID) { c.node.Server().Retry(id) }
+func (t *topicCluster) Retry(id node.ID) { t.node.Server().Retry(id) }
 
-func (c *topicCluster) Announce(roots []string) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r := c.node.latest(); r != nil {
+func (t *topicCluster) Announce(roots []string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c := t.node.latest(); c != nil {
 		// After Leave there is no record, but the sessions still work.
-		if err := r.gossip.SetRoots(roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
+		if err := c.gossip.SetRoots(roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
 			return err
 		}
 	}
-	c.roots = roots
+	t.roots = roots
 	return nil
 }
 
 // awaitStart publishes the roots that were announced before Start. It returns nil if ctx is cancelled first.
-func (c *topicCluster) awaitStart(ctx context.Context) *run {
-	if c.started == nil {
-		return c.node.latest()
+func (t *topicCluster) awaitStart(ctx context.Context) *core {
+	if t.started == nil {
+		return t.node.latest()
 	}
 	select {
-	case <-c.started:
+	case <-t.started:
 	case <-ctx.Done():
 		return nil
 	}
-	r := c.node.latest()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !slices.Equal(r.gossip.Self().Roots, c.roots) {
-		if err := r.gossip.SetRoots(c.roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
-			r.log.Warn("cannot announce the subscriptions; only publishers with a session reach them", "err", err)
+	c := t.node.latest()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !slices.Equal(c.gossip.Self().Roots, t.roots) {
+		if err := c.gossip.SetRoots(t.roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
+			c.log.Warn("cannot announce the subscriptions; only publishers with a session reach them", "err", err)
 		}
 	}
-	return r
+	return c
 }
 
-func (c *topicCluster) Watch(ctx context.Context) iter.Seq[[]topic.Member] {
+func (t *topicCluster) Watch(ctx context.Context) iter.Seq[[]topic.Member] {
 	return func(yield func([]topic.Member) bool) {
-		r := c.awaitStart(ctx)
-		if r == nil {
+		c := t.awaitStart(ctx)
+		if c == nil {
 			return
 		}
-		for members := range r.gossip.Watch(ctx) {
+		for members := range c.gossip.Watch(ctx) {
 			others := make([]topic.Member, 0, len(members))
 			for i := range members {
 				if m := &members[i]; !m.Self {
 					others = append(others, topic.Member{Ref: m.Ref(), Name: m.Name, Alive: m.State == gossip.Alive || m.State == gossip.Suspect, Roots: m.Roots})
 				}
 			}
-			if (len(others) > 0 || r.gossip.Joined()) && !yield(others) {
+			if (len(others) > 0 || c.gossip.Joined()) && !yield(others) {
 				return
 			}
 		}
 	}
 }
 
-func (c *topicCluster) Name(peer *p2p.Peer) string {
-	c.node.mu.Lock()
-	mux := c.node.mux // unlike the run, it is set before the first session
-	c.node.mu.Unlock()
+func (t *topicCluster) Name(peer *p2p.Peer) string {
+	t.node.mu.Lock()
+	mux := t.node.mux // unlike the core, it is set before the first session
+	t.node.mu.Unlock()
 	if mux == nil || mux.CallerName == nil {
 		return ""
 	}
 	return mux.CallerName(peer)
 }
 
-func (c *topicCluster) Admits(name string) bool {
-	n := c.node
+func (t *topicCluster) Admits(name string) bool {
+	n := t.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	names, restricted := n.allowed[0]

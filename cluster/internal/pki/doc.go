@@ -1,21 +1,21 @@
 // Package pki implements what the members of a cluster do together about certificates: they exchange
 // revocation lists ([Lists]), and ask a member with the key of the CA ([Signer]) to renew their
 // certificates ([Renewal]). Signers exchange the certificates that they have issued ([Issued]), and
-// issue new ones for invitations ([Desk]). Package cert decides what a certificate or a set of lists means.
+// issue new ones for invitations ([Enroller]). Package cert decides what a certificate or a set of lists means.
 //
-//	exchange.go    offers, requests and transfers, for a catalog
-//	revocation.go  the catalog of kith-crl/2, and the file that keeps the lists
-//	legacy.go      the catalog of kith-crl/1, and which members cannot enforce a revocation
-//	issued.go      the catalog of kith-issued/1, and its files
-//	registry.go    the issued certificates, and when a signer merges lists; no I/O
-//	signer.go      renews the certificates of members
-//	cakey.go       reads and reloads the key of the CA
-//	renewal.go     the protocol with which members ask for a renewal
-//	extension.go   spreads an extended CA certificate
-//	invitation.go  the terms of an invitation, and the certificate that records them
-//	book.go        which machine gets which certificate; no I/O
-//	desk.go        answers those machines, and creates, extends and cancels invitations
-//	journal.go     the files to which it writes
-//	fleet.go       derived names and serial numbers, and forgetting the members of fleets
-//	return.go      machines whose certificates have expired
+//	exchange.go       offers, requests and transfers, for a catalog
+//	revocation.go     the catalog of kith-crl/2, and the file that keeps the lists
+//	legacy.go         the catalog of kith-crl/1, and which members cannot enforce a revocation
+//	issued.go         the catalog of kith-issued/1, and its files
+//	registry.go       the issued certificates, and when a signer merges lists; no I/O
+//	signer.go         renews the certificates of members
+//	cakey.go          reads and reloads the key of the CA
+//	renewal.go        the protocol with which members ask for a renewal
+//	extension.go      spreads an extended CA certificate
+//	invitation.go     the terms of an invitation, and the certificate that records them
+//	enroll_policy.go  which machine gets which certificate; no I/O
+//	enroller.go       answers those machines, and creates, extends and cancels invitations
+//	journal.go        the files to which it writes
+//	fleet.go          derived names and serial numbers, and forgetting the members of fleets
+//	expired.go        machines whose certificates have expired
 package pki

@@ -17,8 +17,8 @@ import (
 	"kith/node"
 )
 
-// A book decides which machine gets which certificate. It does no I/O and is not safe for concurrent use.
-type book struct {
+// An enrollPolicy decides which machine gets which certificate. It does no I/O and is not safe for concurrent use.
+type enrollPolicy struct {
 	self    node.ID
 	started time.Time // when the signer has started
 
@@ -27,56 +27,56 @@ type book struct {
 	version     int
 	revocations *cert.Revocations // may be nil
 	members     []gossip.Member
-	dossiers    map[string]*dossier // by id
-	editions    map[*record]*Terms  // saves parsing them after each change
+	invitations map[string]*invitationState // by id
+	revisions   map[*issuedCert]*Terms      // saves parsing them after each change
 
 	recent map[invite.ID][]time.Time // when certificates were issued in the last minute
 }
 
-// A dossier is an invitation with the certificates that were issued for it.
-type dossier struct {
+// An invitationState is an invitation with the certificates that were issued for it.
+type invitationState struct {
 	*Terms
-	certs []*record
+	certs []*issuedCert
 }
 
-func newBook(self node.ID, now time.Time) *book {
-	return &book{self: self, started: now, editions: make(map[*record]*Terms), recent: make(map[invite.ID][]time.Time)}
+func newEnrollPolicy(self node.ID, now time.Time) *enrollPolicy {
+	return &enrollPolicy{self: self, started: now, revisions: make(map[*issuedCert]*Terms), recent: make(map[invite.ID][]time.Time)}
 }
 
-func (b *book) update(g *registry, t *cert.Trust, members []gossip.Member) {
-	b.revocations, b.members = t.RevocationsOf(g.ca), members
-	if g == b.registry && g.version == b.version {
+func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Member) {
+	p.revocations, p.members = t.RevocationsOf(g.ca), members
+	if g == p.registry && g.version == p.version {
 		return
 	}
-	b.registry, b.version, b.dossiers = g, g.version, make(map[string]*dossier)
-	certs := make(map[string][]*record)
-	g.each(func(r *record) {
-		if r.invitation == "" {
+	p.registry, p.version, p.invitations = g, g.version, make(map[string]*invitationState)
+	certs := make(map[string][]*issuedCert)
+	g.each(func(c *issuedCert) {
+		if c.invitation == "" {
 			return
 		}
-		if t := b.terms(r); t == nil {
-			certs[r.invitation] = append(certs[r.invitation], r)
-		} else if d := b.dossiers[r.invitation]; d == nil || t.Expires.After(d.Expires) {
-			b.dossiers[r.invitation] = &dossier{Terms: t}
+		if t := p.terms(c); t == nil {
+			certs[c.invitation] = append(certs[c.invitation], c)
+		} else if inv := p.invitations[c.invitation]; inv == nil || t.Expires.After(inv.Expires) {
+			p.invitations[c.invitation] = &invitationState{Terms: t}
 		}
 	})
-	for id, d := range b.dossiers {
-		d.certs = certs[id]
+	for id, inv := range p.invitations {
+		inv.certs = certs[id]
 	}
 }
 
-// terms returns nil unless a record is an edition.
-func (b *book) terms(r *record) *Terms {
-	if strings.HasPrefix(r.name, editionName) && b.editions[r] == nil {
-		b.editions[r] = parseTerms(r.parse())
+// terms returns nil unless a certificate is a revision.
+func (p *enrollPolicy) terms(c *issuedCert) *Terms {
+	if strings.HasPrefix(c.name, revisionName) && p.revisions[c] == nil {
+		p.revisions[c] = parseTerms(c.parse())
 	}
-	return b.editions[r]
+	return p.revisions[c]
 }
 
 // lookUp returns the invitation with a key, or nil.
-func (b *book) lookUp(key invite.Key) *dossier {
-	if d := b.dossiers[key.ID().String()]; d != nil && d.hash == sha256.Sum256(key[:]) {
-		return d
+func (p *enrollPolicy) lookUp(key invite.Key) *invitationState {
+	if inv := p.invitations[key.ID().String()]; inv != nil && inv.hash == sha256.Sum256(key[:]) {
+		return inv
 	}
 	return nil
 }
@@ -85,18 +85,18 @@ func (b *book) lookUp(key invite.Key) *dossier {
 const minPrefix = 4
 
 // find returns the invitation whose id begins with prefix.
-func (b *book) find(prefix string) (found *dossier, err error) {
+func (p *enrollPolicy) find(prefix string) (found *invitationState, err error) {
 	if len(prefix) < minPrefix || strings.Trim(prefix, "0123456789abcdefABCDEF") != "" { // not quoted: it may be a token
 		return nil, failure(ErrInvalidInvitation, "an id has %d to 32 hexadecimal digits", minPrefix)
 	}
-	for id, d := range b.dossiers {
+	for id, inv := range p.invitations {
 		if !strings.HasPrefix(id, strings.ToLower(prefix)) {
 			continue
 		}
 		if found != nil {
 			return nil, failure(ErrInvalidInvitation, "the ids of several invitations begin with %s", prefix)
 		}
-		found = d
+		found = inv
 	}
 	if found == nil {
 		return nil, failure(ErrUnknownInvitation, "no invitation has the id %.32s", prefix)
@@ -104,16 +104,18 @@ func (b *book) find(prefix string) (found *dossier, err error) {
 	return found, nil
 }
 
-func (b *book) cancelled(d *dossier) bool { return b.revocations.Revoked(d.cancellation()) }
+func (p *enrollPolicy) cancelled(inv *invitationState) bool {
+	return p.revocations.Revoked(inv.cancellation())
+}
 
 // awaitsUse reports whether this signer alone could issue the one certificate of an invitation, now or after
 // an extension.
-func (b *book) awaitsUse(d *dossier) bool {
-	return !d.Reusable() && d.CreatorID == b.self && len(d.certs) == 0 && !b.cancelled(d)
+func (p *enrollPolicy) awaitsUse(inv *invitationState) bool {
+	return !inv.Reusable() && inv.CreatorID == p.self && len(inv.certs) == 0 && !p.cancelled(inv)
 }
 
-// A verdict is a certificate to send again, or else one to issue.
-type verdict struct {
+// A decision is a certificate to send again, or else one to issue.
+type decision struct {
 	again *x509.Certificate
 
 	name     string
@@ -122,31 +124,31 @@ type verdict struct {
 }
 
 // admit decides the request of a key that has the invitation d, and may ask for a name.
-func (b *book) admit(d *dossier, key node.ID, name string, now time.Time) (v verdict, refusal *invite.Refusal) {
-	if v.name, refusal = nameFor(d.Terms, key, name); refusal != nil {
-		return v, refusal
+func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now time.Time) (d decision, refusal *invite.Refusal) {
+	if d.name, refusal = nameFor(inv.Terms, key, name); refusal != nil {
+		return d, refusal
 	}
-	if d.Reusable() {
-		v.serial = fleetSerial(d.ID().String(), key)
+	if inv.Reusable() {
+		d.serial = fleetSerial(inv.ID().String(), key)
 	}
-	if b.revoked(d, key, v.serial) {
-		return v, invite.Refuse(invite.Revoked, d.Name, "the key of this machine has been revoked")
+	if p.revoked(inv, key, d.serial) {
+		return d, invite.Refuse(invite.Revoked, inv.Name, "the key of this machine has been revoked")
 	}
-	if v.again, refusal = b.issued(d, key, v.name, now); v.again != nil || refusal != nil {
-		return v, refusal
+	if d.again, refusal = p.issued(inv, key, d.name, now); d.again != nil || refusal != nil {
+		return d, refusal
 	}
 	switch {
-	case b.cancelled(d):
-		return v, invite.RefuseCancelled(d.Name)
-	case !d.Reusable() && d.CreatorID != b.self:
-		return v, invite.RefuseUnknown()
-	case now.After(d.Expires):
-		return v, invite.RefuseExpired(d.Name, d.Expires)
-	case b.issuedRecently(d.ID(), now) >= maxPerMinute:
-		return v, invite.Refuse(invite.Busy, d.Name, "%d machines have joined with this invitation in the last minute", maxPerMinute)
+	case p.cancelled(inv):
+		return d, invite.RefuseCancelled(inv.Name)
+	case !inv.Reusable() && inv.CreatorID != p.self:
+		return d, invite.RefuseUnknown()
+	case now.After(inv.Expires):
+		return d, invite.RefuseExpired(inv.Name, inv.Expires)
+	case p.issuedRecently(inv.ID(), now) >= maxPerMinute:
+		return d, invite.Refuse(invite.Busy, inv.Name, "%d machines have joined with this invitation in the last minute", maxPerMinute)
 	}
-	v.replaced, refusal = b.vacate(d.Terms, v.name, key, now)
-	return v, refusal
+	d.replaced, refusal = p.vacate(inv.Terms, d.name, key, now)
+	return d, refusal
 }
 
 func nameFor(t *Terms, key node.ID, wanted string) (string, *invite.Refusal) {
@@ -168,65 +170,65 @@ func nameFor(t *Terms, key node.ID, wanted string) (string, *invite.Refusal) {
 }
 
 // revoked reports whether a certificate of d for a key would be revoked. serial may be nil.
-func (b *book) revoked(d *dossier, key node.ID, serial *big.Int) bool {
-	own := func(r *record) bool { return r.key == key && b.revocations.Revoked(r.serial) }
-	return serial != nil && b.revocations.Revoked(serial) || slices.ContainsFunc(d.certs, own) || b.withdrawn(key)
+func (p *enrollPolicy) revoked(inv *invitationState, key node.ID, serial *big.Int) bool {
+	own := func(c *issuedCert) bool { return c.key == key && p.revocations.Revoked(c.serial) }
+	return serial != nil && p.revocations.Revoked(serial) || slices.ContainsFunc(inv.certs, own) || p.withdrawn(key)
 }
 
 // withdrawn reports whether a node has been revoked, and not just one of its certificates.
-func (b *book) withdrawn(key node.ID) (found bool) {
-	b.registry.each(func(r *record) { found = found || r.key == key && b.revocations.Withdrawn(r.serial) })
+func (p *enrollPolicy) withdrawn(key node.ID) (found bool) {
+	p.registry.each(func(c *issuedCert) { found = found || c.key == key && p.revocations.Withdrawn(c.serial) })
 	return found
 }
 
 // issued returns the valid certificate that a key has received already, because the reply may have been lost.
 // It rejects an invitation that is used up.
-func (b *book) issued(d *dossier, key node.ID, name string, now time.Time) (*x509.Certificate, *invite.Refusal) {
-	for _, r := range d.certs {
-		if r.key != key {
+func (p *enrollPolicy) issued(inv *invitationState, key node.ID, name string, now time.Time) (*x509.Certificate, *invite.Refusal) {
+	for _, c := range inv.certs {
+		if c.key != key {
 			continue
 		}
-		if r.name != name {
-			return nil, invite.Refuse(invite.BadName, d.Name, "the key of this machine has joined as %s already", r.name)
+		if c.name != name {
+			return nil, invite.Refuse(invite.BadName, inv.Name, "the key of this machine has joined as %s already", c.name)
 		}
-		if c := r.parse(); !now.After(c.NotAfter) {
-			return c, nil
+		if leaf := c.parse(); !now.After(leaf.NotAfter) {
+			return leaf, nil
 		}
 	}
-	if d.Reusable() || len(d.certs) == 0 {
+	if inv.Reusable() || len(inv.certs) == 0 {
 		return nil, nil
 	}
-	by, at := d.use()
-	return nil, invite.RefuseUsed(d.Name, at, by)
+	by, at := inv.use()
+	return nil, invite.RefuseUsed(inv.Name, at, by)
 }
 
 // backDate is how long before their creation the certificates of package cert become valid.
 const backDate = 5 * time.Minute
 
-func (r *record) issuedAt() time.Time { return time.Unix(r.from, 0).Add(backDate) }
+func (c *issuedCert) issuedAt() time.Time { return time.Unix(c.from, 0).Add(backDate) }
 
 // use returns which machine has used a single-use invitation, and when. There must be a certificate.
-func (d *dossier) use() (by node.ID, at time.Time) {
-	first := slices.MinFunc(d.certs, func(a, b *record) int { return cmp.Compare(a.from, b.from) })
+func (inv *invitationState) use() (by node.ID, at time.Time) {
+	first := slices.MinFunc(inv.certs, func(a, b *issuedCert) int { return cmp.Compare(a.from, b.from) })
 	return first.key, first.issuedAt()
 }
 
 // maxPerMinute limits the certificates that a signer issues for one invitation.
 const maxPerMinute = 60
 
-func (b *book) issuedRecently(id invite.ID, now time.Time) int {
-	b.recent[id] = slices.DeleteFunc(b.recent[id], func(t time.Time) bool { return now.Sub(t) >= time.Minute })
-	return len(b.recent[id])
+func (p *enrollPolicy) issuedRecently(id invite.ID, now time.Time) int {
+	p.recent[id] = slices.DeleteFunc(p.recent[id], func(t time.Time) bool { return now.Sub(t) >= time.Minute })
+	return len(p.recent[id])
 }
 
-func (b *book) count(id invite.ID, now time.Time) { b.recent[id] = append(b.recent[id], now) }
+func (p *enrollPolicy) count(id invite.ID, now time.Time) { p.recent[id] = append(p.recent[id], now) }
 
 // holders returns the certificates of other keys with a name that are not revoked. Expired ones count,
 // because they may have been extended.
-func (b *book) holders(name string, key node.ID) (all []*record) {
-	b.registry.each(func(r *record) {
-		if strings.EqualFold(r.name, name) && r.key != key && !b.revocations.Revoked(r.serial) {
-			all = append(all, r)
+func (p *enrollPolicy) holders(name string, key node.ID) (all []*issuedCert) {
+	p.registry.each(func(c *issuedCert) {
+		if strings.EqualFold(c.name, name) && c.key != key && !p.revocations.Revoked(c.serial) {
+			all = append(all, c)
 		}
 	})
 	return all
@@ -234,10 +236,10 @@ func (b *book) holders(name string, key node.ID) (all []*record) {
 
 // livingHolder returns a member that has a name and another key. One that has just been revoked is still
 // listed for a moment, and does not count.
-func (b *book) livingHolder(name string, key node.ID) (id node.ID, ok bool) {
-	for i := range b.members {
-		m := &b.members[i]
-		if strings.EqualFold(m.Name, name) && m.ID != key && (m.State == gossip.Alive || m.State == gossip.Suspect) && !b.withdrawn(m.ID) {
+func (p *enrollPolicy) livingHolder(name string, key node.ID) (id node.ID, ok bool) {
+	for i := range p.members {
+		m := &p.members[i]
+		if strings.EqualFold(m.Name, name) && m.ID != key && (m.State == gossip.Alive || m.State == gossip.Suspect) && !p.withdrawn(m.ID) {
 			return m.ID, true
 		}
 	}
@@ -249,66 +251,66 @@ func (b *book) livingHolder(name string, key node.ID) (id node.ID, ok bool) {
 const meetTime = 10 * time.Second
 
 // vacate returns the certificates to revoke so that a key can have a name.
-func (b *book) vacate(t *Terms, name string, key node.ID, now time.Time) (serials []*big.Int, refusal *invite.Refusal) {
-	replaces := func(r *record) bool { return t.Replace || t.ChooseNames && r.invitation == t.ID().String() }
-	holders := b.holders(name, key)
-	if i := slices.IndexFunc(holders, func(r *record) bool { return !replaces(r) }); i >= 0 {
+func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time) (serials []*big.Int, refusal *invite.Refusal) {
+	replaces := func(c *issuedCert) bool { return t.Replace || t.ChooseNames && c.invitation == t.ID().String() }
+	holders := p.holders(name, key)
+	if i := slices.IndexFunc(holders, func(c *issuedCert) bool { return !replaces(c) }); i >= 0 {
 		return nil, invite.RefuseNameTaken(name, holders[i].key)
 	}
-	if id, ok := b.livingHolder(name, key); ok {
+	if id, ok := p.livingHolder(name, key); ok {
 		refusal = invite.RefuseNameTaken(name, id)
 		refusal.Text += ", which is running"
 		refusal.Temporary = t.ChooseNames // a restarted container is faster than the failure detector
 		return nil, refusal
 	}
-	for _, r := range holders {
-		if !b.gone(r, now) {
-			return nil, invite.Refuse(invite.Busy, name, "the name %s belongs to %s, which may be running", name, node.ID(r.key).Short())
+	for _, c := range holders {
+		if !p.gone(c, now) {
+			return nil, invite.Refuse(invite.Busy, name, "the name %s belongs to %s, which may be running", name, node.ID(c.key).Short())
 		}
-		serials = append(serials, r.serial)
+		serials = append(serials, c.serial)
 	}
 	return serials, nil
 }
 
 // gone reports whether the holder of a certificate, which is not among the living under its name, has stopped.
-func (b *book) gone(r *record, now time.Time) bool {
-	if i := slices.IndexFunc(b.members, func(m gossip.Member) bool { return m.ID == r.key }); i >= 0 {
-		return b.members[i].State == gossip.Dead || b.members[i].State == gossip.Left
+func (p *enrollPolicy) gone(c *issuedCert, now time.Time) bool {
+	if i := slices.IndexFunc(p.members, func(m gossip.Member) bool { return m.ID == c.key }); i >= 0 {
+		return p.members[i].State == gossip.Dead || p.members[i].State == gossip.Left
 	}
-	joining := r.forget != 0 && now.Sub(r.issuedAt()).Abs() < meetTime
-	return now.Sub(b.started) >= meetTime && !joining
+	joining := c.forget != 0 && now.Sub(c.issuedAt()).Abs() < meetTime
+	return now.Sub(p.started) >= meetTime && !joining
 }
 
 // checkName returns an ErrNameTaken if an invitation would be rejected now.
-func (b *book) checkName(o Options) error {
-	if id, ok := b.livingHolder(o.Name, node.ID{}); ok {
+func (p *enrollPolicy) checkName(o Options) error {
+	if id, ok := p.livingHolder(o.Name, node.ID{}); ok {
 		return failure(ErrNameTaken, "the name %s belongs to %s, which is running", o.Name, id.Short())
 	}
-	if holders := b.holders(o.Name, node.ID{}); len(holders) > 0 && !o.Replace && !o.Reusable() {
+	if holders := p.holders(o.Name, node.ID{}); len(holders) > 0 && !o.Replace && !o.Reusable() {
 		return failure(ErrNameTaken, "the name %s belongs to %s", o.Name, node.ID(holders[0].key).Short())
 	}
 	return nil
 }
 
 // recalled returns the certificates that are not revoked although their invitation was cancelled with them.
-func (b *book) recalled() (serials []*big.Int) {
-	for _, d := range b.dossiers {
-		if b.revocations.Revoked(d.recall()) {
-			serials = append(serials, b.unrevoked(d.serials()...)...)
+func (p *enrollPolicy) recalled() (serials []*big.Int) {
+	for _, inv := range p.invitations {
+		if p.revocations.Revoked(inv.recall()) {
+			serials = append(serials, p.unrevoked(inv.serials()...)...)
 		}
 	}
 	return serials
 }
 
-func (d *dossier) serials() (all []*big.Int) {
-	for _, r := range d.certs {
-		all = append(all, r.serial)
+func (inv *invitationState) serials() (all []*big.Int) {
+	for _, c := range inv.certs {
+		all = append(all, c.serial)
 	}
 	return all
 }
 
-func (b *book) unrevoked(serials ...*big.Int) []*big.Int {
-	return slices.DeleteFunc(serials, b.revocations.Revoked)
+func (p *enrollPolicy) unrevoked(serials ...*big.Int) []*big.Int {
+	return slices.DeleteFunc(serials, p.revocations.Revoked)
 }
 
 // An Invitation is what a signer knows about one.
@@ -322,18 +324,18 @@ type Invitation struct {
 	Certificates, Revoked int
 }
 
-func (b *book) describe(d *dossier) Invitation {
-	v := Invitation{Terms: *d.Terms, Cancelled: b.cancelled(d), Certificates: len(d.certs), Revoked: len(d.certs) - len(b.unrevoked(d.serials()...))}
-	if !d.Reusable() && len(d.certs) > 0 {
-		v.UsedBy, v.UsedAt = d.use()
+func (p *enrollPolicy) describe(inv *invitationState) Invitation {
+	v := Invitation{Terms: *inv.Terms, Cancelled: p.cancelled(inv), Certificates: len(inv.certs), Revoked: len(inv.certs) - len(p.unrevoked(inv.serials()...))}
+	if !inv.Reusable() && len(inv.certs) > 0 {
+		v.UsedBy, v.UsedAt = inv.use()
 	}
 	return v
 }
 
 // list returns the invitations, oldest first.
-func (b *book) list() (all []Invitation) {
-	for _, d := range b.dossiers {
-		all = append(all, b.describe(d))
+func (p *enrollPolicy) list() (all []Invitation) {
+	for _, inv := range p.invitations {
+		all = append(all, p.describe(inv))
 	}
 	slices.SortFunc(all, func(x, y Invitation) int {
 		return cmp.Or(x.Created.Compare(y.Created), slices.Compare(x.hash[:], y.hash[:]))
@@ -346,38 +348,38 @@ const warnBefore = 14 * 24 * time.Hour
 
 // ending returns the reusable invitations that expire soon, and the expired ones with a living member, which
 // could not join again after a restart.
-func (b *book) ending(now time.Time) (all []Terms) {
-	for _, d := range b.dossiers {
-		if !d.Reusable() || d.Expires.Sub(now) > warnBefore || b.cancelled(d) {
+func (p *enrollPolicy) ending(now time.Time) (all []Terms) {
+	for _, inv := range p.invitations {
+		if !inv.Reusable() || inv.Expires.Sub(now) > warnBefore || p.cancelled(inv) {
 			continue
 		}
-		if !now.After(d.Expires) || b.hasMember(d) {
-			all = append(all, *d.Terms)
+		if !now.After(inv.Expires) || p.hasMember(inv) {
+			all = append(all, *inv.Terms)
 		}
 	}
 	return all
 }
 
-func (b *book) hasMember(d *dossier) bool {
+func (p *enrollPolicy) hasMember(inv *invitationState) bool {
 	living := make(map[node.ID]bool)
-	for i := range b.members {
-		living[b.members[i].ID] = b.members[i].State == gossip.Alive || b.members[i].State == gossip.Suspect
+	for i := range p.members {
+		living[p.members[i].ID] = p.members[i].State == gossip.Alive || p.members[i].State == gossip.Suspect
 	}
-	return slices.ContainsFunc(d.certs, func(r *record) bool { return living[r.key] })
+	return slices.ContainsFunc(inv.certs, func(c *issuedCert) bool { return living[c.key] })
 }
 
 // extended returns the terms of an invitation with a later expiry.
-func (b *book) extended(d *dossier, expires time.Time) (Terms, error) {
-	t := *d.Terms
+func (p *enrollPolicy) extended(inv *invitationState, expires time.Time) (Terms, error) {
+	t := *inv.Terms
 	switch {
-	case b.cancelled(d):
+	case p.cancelled(inv):
 		return t, failure(ErrInvalidInvitation, "it was cancelled")
-	case !d.Reusable() && len(d.certs) > 0:
+	case !inv.Reusable() && len(inv.certs) > 0:
 		return t, failure(ErrInvalidInvitation, "it has been used")
-	case d.Endless() && !expires.Equal(d.Expires):
+	case inv.Endless() && !expires.Equal(inv.Expires):
 		return t, failure(ErrInvalidInvitation, "it never expires; to stop its use, cancel it")
-	case expires.Before(d.Expires):
-		return t, failure(ErrInvalidInvitation, "it is valid until %s already; to stop its use earlier, cancel it", timetext.Date(d.Expires))
+	case expires.Before(inv.Expires):
+		return t, failure(ErrInvalidInvitation, "it is valid until %s already; to stop its use earlier, cancel it", timetext.Date(inv.Expires))
 	}
 	t.Expires = expires
 	return t, nil

@@ -32,9 +32,9 @@ import (
 
 const oneDay = 24 * time.Hour
 
-// An office is a signer with a Desk, which can be restarted. Its files are in dir.
+// An office is a signer with an Enroller, which can be restarted. Its files are in dir.
 type office struct {
-	*Desk
+	*Enroller
 	rig       *listRig
 	dir       cert.Dir
 	material  cert.Material
@@ -81,21 +81,21 @@ func (o *office) start() {
 	}
 	issued.Protocol()
 	o.announced.Store(false)
-	desk := &Desk{
-		Issued: issued, Spare: o.file("node.state.invited"), RenewExpired: o.limit,
+	enroller := &Enroller{
+		Issued: issued, FallbackJournal: o.file("node.state.invited"), RenewExpired: o.limit,
 		Members: func() []gossip.Member { return *o.members.Load() }, Announce: func() { o.announced.Store(true) },
 	}
-	desk.Init()
+	enroller.Init()
 	ctx, cancel := context.WithCancel(r.ctx)
 	var loops sync.WaitGroup
-	for _, loop := range []func(context.Context){lists.Loop, issued.Loop, desk.Loop} {
+	for _, loop := range []func(context.Context){lists.Loop, issued.Loop, enroller.Loop} {
 		loops.Go(func() { loop(ctx) })
 	}
 	r.wg.Go(func() {
 		loops.Wait()
 		certs.Close()
 	})
-	o.Desk, o.ctx, o.stop = desk, ctx, func() {
+	o.Enroller, o.ctx, o.stop = enroller, ctx, func() {
 		cancel()
 		synctest.Wait()
 	}
@@ -197,7 +197,7 @@ func member(name string, id node.ID, state gossip.State) gossip.Member {
 	return gossip.Member{Name: name, ID: id, State: state}
 }
 
-func TestDesk_SingleUse(t *testing.T) {
+func TestEnroller_SingleUse(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, key := r.office("a"), newKey()
 		a.refuses(invite.Key(newKey()), key, "", invite.Unknown)
@@ -229,7 +229,7 @@ func TestDesk_SingleUse(t *testing.T) {
 	})
 }
 
-func TestDesk_RaceAtTwoSigners(t *testing.T) {
+func TestEnroller_RaceAtTwoSigners(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, b := r.office("a"), r.office("b")
 		laptop := a.invite(Options{Name: "laptop"})
@@ -262,7 +262,7 @@ func TestDesk_RaceAtTwoSigners(t *testing.T) {
 }
 
 // The signer is killed before, during and after each write of a join that replaces a member.
-func TestDesk_KilledAtEveryWrite(t *testing.T) {
+func TestEnroller_KilledAtEveryWrite(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, key := r.office("a"), newKey()
 		old := must(a.dir.Issue(cert.NodeOptions{Name: "laptop"})).Cert
@@ -293,7 +293,7 @@ func TestDesk_KilledAtEveryWrite(t *testing.T) {
 	})
 }
 
-func TestDesk_LostJournal(t *testing.T) {
+func TestEnroller_LostJournal(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, b := r.office("a"), r.office("b")
 		laptop, other, workers := a.invite(Options{Name: "laptop"}), a.invite(Options{Name: "other"}), a.invite(Options{Name: "w-*"})
@@ -315,7 +315,7 @@ func TestDesk_LostJournal(t *testing.T) {
 	})
 }
 
-func TestDesk_ReadOnlyDirectory(t *testing.T) {
+func TestEnroller_ReadOnlyDirectory(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, key, laptop := r.office("a"), newKey(), invite.Key(newKey())
 		terms := newTerms(Options{Name: "laptop"}, laptop, a.Issued.Lists.certs.Current(), time.Now())
@@ -326,13 +326,13 @@ func TestDesk_ReadOnlyDirectory(t *testing.T) {
 		c := a.admits(laptop, key, "")
 		a.restart(func() { r.check(os.Remove(a.file("node.state.issued"))) })
 		if a.certsIn("issued.pem") != 1 || a.certsIn("node.state.invited") != 2 || !a.admits(laptop, key, "").Equal(c) {
-			t.Errorf("%d certificates in the spare journal, want the invitation and its use", a.certsIn("node.state.invited"))
+			t.Errorf("%d certificates in the fallback journal, want the invitation and its use", a.certsIn("node.state.invited"))
 		}
 	})
 }
 
 // What is not on the disk is no success, and the same request works later.
-func TestDesk_FailedWrites(t *testing.T) {
+func TestEnroller_FailedWrites(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, key := r.office("a"), newKey()
 		workers := a.invite(Options{Name: "w-*"})
@@ -370,7 +370,7 @@ func TestDesk_FailedWrites(t *testing.T) {
 	})
 }
 
-func TestDesk_Reusable(t *testing.T) {
+func TestEnroller_Reusable(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, b, key := r.office("a"), r.office("b"), newKey()
 		workers := a.invite(Options{Name: "worker-*"})
@@ -404,7 +404,7 @@ func TestDesk_Reusable(t *testing.T) {
 	})
 }
 
-func TestDesk_TakenNames(t *testing.T) {
+func TestEnroller_TakenNames(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, key := r.office("a"), newKey()
 		plain, unlisted := a.invite(Options{Name: "laptop"}), a.invite(Options{Name: "guest"})
@@ -432,7 +432,7 @@ func TestDesk_TakenNames(t *testing.T) {
 	})
 }
 
-func TestDesk_ChosenNames(t *testing.T) {
+func TestEnroller_ChosenNames(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, first, second := r.office("a"), newKey(), newKey()
 		db, other := a.invite(Options{Name: "db-*", ChooseNames: true}), a.invite(Options{Name: "db-*", ChooseNames: true})
@@ -456,7 +456,7 @@ func TestDesk_ChosenNames(t *testing.T) {
 }
 
 // Members of version 0.1.0 use only the list with the highest number, which they get with version 1.
-func TestDesk_CancellationsInAPartition(t *testing.T) {
+func TestEnroller_CancellationsInAPartition(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, b := r.office("a"), r.office("b")
 		workers, web := a.invite(Options{Name: "worker-*"}), b.invite(Options{Name: "web-*"})
@@ -493,7 +493,7 @@ func TestDesk_CancellationsInAPartition(t *testing.T) {
 	})
 }
 
-func TestDesk_Extend(t *testing.T) {
+func TestEnroller_Extend(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a, b := r.office("a"), r.office("b")
 		workers, laptop := a.invite(Options{Name: "w-*", Expires: 14*oneDay + time.Minute}), a.invite(Options{Name: "laptop"})
@@ -536,7 +536,7 @@ func TestDesk_Extend(t *testing.T) {
 }
 
 // A worker with an empty disk has a new key at each start.
-func TestDesk_ForgetsFleets(t *testing.T) {
+func TestEnroller_ForgetsFleets(t *testing.T) {
 	tier.Integration(t)
 	withListRig(t, func(r *listRig) {
 		const restarts = 1000
@@ -574,7 +574,7 @@ func TestDesk_ForgetsFleets(t *testing.T) {
 	})
 }
 
-func TestDesk_ForgetsWhileRunning(t *testing.T) {
+func TestEnroller_ForgetsWhileRunning(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a := r.office("a")
 		workers := a.invite(Options{Name: "worker-*", Lifetime: time.Minute})
@@ -588,7 +588,7 @@ func TestDesk_ForgetsWhileRunning(t *testing.T) {
 	})
 }
 
-func TestDesk_ExpiredCertificates(t *testing.T) {
+func TestEnroller_ExpiredCertificates(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a := r.office("a")
 		certs := map[string]*x509.Certificate{"worker": a.admits(a.invite(Options{Name: "worker-*", Lifetime: 20 * oneDay}), newKey(), "")}

@@ -67,12 +67,12 @@ type catalog interface {
 	use(from node.Ref, it *item, data []byte) error
 }
 
-// A memo is a bounded set of hashes.
-type memo map[digest]bool
+// A digestSet is a bounded set of hashes.
+type digestSet map[digest]bool
 
-func (m memo) add(sum digest) {
-	evict.MakeRoom(m, maxRemembered, func(digest, bool) bool { return false })
-	m[sum] = true
+func (s digestSet) add(sum digest) {
+	evict.MakeRoom(s, maxRemembered, func(digest, bool) bool { return false })
+	s[sum] = true
 }
 
 // An exchange runs one protocol with all peers.
@@ -90,8 +90,8 @@ type exchangePeer struct {
 	ref     node.Ref
 	rw      p2p.MsgReadWriter
 	senders sync.WaitGroup
-	sent    memo // used by the sender only
-	offered bool // it has sent an offer; used by run only
+	sent    digestSet // used by the sender only
+	offered bool      // it has sent an offer; used by run only
 
 	invalid error   // it has sent something invalid: only its requests are read
 	offers  []*item // not requested yet
@@ -201,7 +201,7 @@ func (x *exchange) rejected() (all []Gap) {
 // run reads the messages of one peer. A protocol violation does not stop it, because the other protocols
 // of the session are not concerned.
 func (x *exchange) run(ref node.Ref, log *slog.Logger, rw p2p.MsgReadWriter) error {
-	p := &exchangePeer{ref: ref, rw: rw, sent: make(memo), offer: true}
+	p := &exchangePeer{ref: ref, rw: rw, sent: make(digestSet), offer: true}
 	x.mu.Lock()
 	x.peers[p] = true
 	x.sendLocked(p)

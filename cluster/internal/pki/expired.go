@@ -33,21 +33,21 @@ func checkReturn(old *x509.Certificate, r *cert.Revocations, limit time.Duration
 
 // readmit decides the request of a machine whose certificate has expired. Its name counts as reassigned if a
 // living member has it, or a certificate that is not older than the first one of this machine.
-func (b *book) readmit(old *x509.Certificate, limit time.Duration, now time.Time) *invite.Refusal {
+func (p *enrollPolicy) readmit(old *x509.Certificate, limit time.Duration, now time.Time) *invite.Refusal {
 	name, key, since := cert.Name(old), keyOf(old), old.NotBefore.Unix()
-	if b.withdrawn(key) {
+	if p.withdrawn(key) {
 		return invite.Refuse(invite.Revoked, name, "the certificate of %s has been revoked", name)
 	}
-	if refusal := checkReturn(old, b.revocations, limit, now); refusal != nil {
+	if refusal := checkReturn(old, p.revocations, limit, now); refusal != nil {
 		return refusal
 	}
-	if id, ok := b.livingHolder(name, key); ok {
+	if id, ok := p.livingHolder(name, key); ok {
 		return invite.RefuseNameTaken(name, id)
 	}
-	if first := b.registry.known(old); first != nil {
+	if first := p.registry.known(old); first != nil {
 		since = min(since, first.from)
 	}
-	for _, r := range b.holders(name, key) {
+	for _, r := range p.holders(name, key) {
 		if r.from >= since {
 			return invite.RefuseNameTaken(name, r.key)
 		}
@@ -56,25 +56,25 @@ func (b *book) readmit(old *x509.Certificate, limit time.Duration, now time.Time
 }
 
 // revive answers a machine whose certificate has expired.
-func (d *Desk) revive(old *x509.Certificate, now time.Time) (*x509.Certificate, error) {
-	defer d.Issued.takeTurn()()
-	ca := d.Issued.CA()
-	if err := d.collect(ca); err != nil {
+func (e *Enroller) revive(old *x509.Certificate, now time.Time) (*x509.Certificate, error) {
+	defer e.Issued.takeTurn()()
+	ca := e.Issued.CA()
+	if err := e.collect(ca); err != nil {
 		return nil, err
 	}
-	if refusal := ask(d, func(b *book) *invite.Refusal { return b.readmit(old, d.RenewExpired, now) }); refusal != nil {
+	if refusal := ask(e, func(p *enrollPolicy) *invite.Refusal { return p.readmit(old, e.RenewExpired, now) }); refusal != nil {
 		return nil, refusal
 	}
 	name := cert.Name(old)
-	next, isNew, err := d.revived.extend(ca.Revive, old, now)
+	next, isNew, err := e.revived.extend(ca.Revive, old, now)
 	switch {
 	case errors.Is(err, errBusy):
 		return nil, invite.Refuse(invite.Busy, name, "%v", err)
 	case err != nil: // another signer may have the key of its CA
 		return nil, invite.Refuse(invite.NotRenewed, name, "%s", cert.Describe(err))
 	case isNew:
-		d.Issued.Add(next)
-		d.Issued.Log.Info("expired certificate of a member renewed", "name", name, "expired", old.NotAfter, "until", next.NotAfter)
+		e.Issued.Add(next)
+		e.Issued.Log.Info("expired certificate of a member renewed", "name", name, "expired", old.NotAfter, "until", next.NotAfter)
 	}
 	return next, nil
 }

@@ -60,9 +60,9 @@ func (g *registry) forget(now time.Time) bool {
 	return g.version != before
 }
 
-// known returns the record with the serial number of a certificate, or nil. In a fleet it is the latest
+// known returns the entry with the serial number of a certificate, or nil. In a fleet it is the latest
 // extension, otherwise the first certificate that was added.
-func (g *registry) known(c *x509.Certificate) *record {
+func (g *registry) known(c *x509.Certificate) *issuedCert {
 	id := serialID(c)
 	return g.buckets[id[0]].certs[id]
 }

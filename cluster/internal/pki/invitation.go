@@ -127,19 +127,19 @@ func (t *Terms) recall() *big.Int {
 	return serial.SetBit(serial, 8*len(invite.ID{}), 1)
 }
 
-// An invitation is recorded as a certificate of the CA, an edition, so that signers store, verify and exchange
-// it like those of nodes. Of several editions, the one that expires last counts.
+// An invitation is recorded as a certificate of the CA, a revision, so that signers store, verify and exchange
+// it like those of nodes. Of several revisions, the one that expires last counts.
 //
 //	subject   CN "invitation " and 8 digits of the id, which is no valid name of a node; serialNumber the id
 //	key       the SHA-256 of the invitation key in place of an ed25519 key, so there is no private key
 //	validity  until the invitation expires
 //	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, and the flags choose and replace
 const (
-	editionName   = "invitation "
-	editionScheme = "kith-invitation"
+	revisionName   = "invitation "
+	revisionScheme = "kith-invitation"
 )
 
-// sign returns a new edition.
+// sign returns a new revision.
 func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 	fields := url.Values{
 		"by": {t.Creator}, "id": {t.CreatorID.String()},
@@ -153,8 +153,8 @@ func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 	}
 	id := t.ID().String()
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
-		Subject: pkix.Name{CommonName: editionName + id[:8], SerialNumber: id}, NotBefore: t.Created, NotAfter: t.Expires,
-		URIs: []*url.URL{{Scheme: editionScheme, Opaque: t.Name, RawQuery: fields.Encode()}},
+		Subject: pkix.Name{CommonName: revisionName + id[:8], SerialNumber: id}, NotBefore: t.Created, NotAfter: t.Expires,
+		URIs: []*url.URL{{Scheme: revisionScheme, Opaque: t.Name, RawQuery: fields.Encode()}},
 	}, ca.Cert, ed25519.PublicKey(t.hash[:]), ca.Key)
 	if err != nil {
 		return nil, fmt.Errorf("sign the invitation: %w", err)
@@ -162,9 +162,9 @@ func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 	return x509.ParseCertificate(der)
 }
 
-// parseTerms returns nil unless a certificate is an edition.
+// parseTerms returns nil unless a certificate is a revision.
 func parseTerms(c *x509.Certificate) *Terms {
-	if len(c.URIs) != 1 || c.URIs[0].Scheme != editionScheme {
+	if len(c.URIs) != 1 || c.URIs[0].Scheme != revisionScheme {
 		return nil
 	}
 	fields := c.URIs[0].Query()

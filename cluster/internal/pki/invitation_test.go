@@ -35,21 +35,21 @@ func testTerms(o Options) Terms {
 	return newTerms(o, invite.Key{1}, &cert.Snapshot{Name: "Zürich & co", ID: newKey()}, time.UnixMilli(time.Now().UnixMilli()))
 }
 
-func TestEdition(t *testing.T) {
+func TestRevision(t *testing.T) {
 	ca := must(cert.CreateCA(cert.CAOptions{}))
 	trust := must(cert.NewTrust([]*x509.Certificate{ca.Cert}, nil))
 	for _, o := range []Options{{Name: "laptop", Replace: true}, {Name: "db-*", ChooseNames: true, Expires: Never, Lifetime: time.Hour}} {
 		want := testTerms(o)
-		edition := must(want.sign(ca))
-		got := parseTerms(edition)
+		revision := must(want.sign(ca))
+		got := parseTerms(revision)
 		if got == nil || !got.Expires.Equal(want.Expires) || got.ID() != (invite.Key{1}).ID() {
 			t.Fatalf("parseTerms = %+v, want %+v", got, want)
 		}
 		if got.Expires = want.Expires; *got != want {
 			t.Errorf("parseTerms = %+v, want %+v", got, want)
 		}
-		if trust.Verify([]*x509.Certificate{edition}, time.Now()) == nil || cert.CheckID(edition, invite.Key{1}) == nil {
-			t.Error("the holder of the token could use the edition as a certificate")
+		if trust.Verify([]*x509.Certificate{revision}, time.Now()) == nil || cert.CheckID(revision, invite.Key{1}) == nil {
+			t.Error("the holder of the token could use the revision as a certificate")
 		}
 	}
 }
@@ -64,14 +64,14 @@ func TestFleet_Derivation(t *testing.T) {
 
 func FuzzParseTerms(f *testing.F) {
 	terms := testTerms(Options{Name: "db-*", ChooseNames: true})
-	edition := *must(terms.sign(must(cert.CreateCA(cert.CAOptions{}))))
-	f.Add(edition.URIs[0].String())
+	revision := *must(terms.sign(must(cert.CreateCA(cert.CAOptions{}))))
+	f.Add(revision.URIs[0].String())
 	f.Fuzz(func(t *testing.T, text string) {
 		uri, err := url.Parse(text)
 		if err != nil {
 			return
 		}
-		c := edition
+		c := revision
 		c.URIs = []*url.URL{uri}
 		if got := parseTerms(&c); got != nil && !joinrules.ValidName(strings.Replace(got.Name, "*", "x", 1)) {
 			t.Errorf("the name is %q", got.Name)

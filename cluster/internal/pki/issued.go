@@ -43,7 +43,7 @@ type Issued struct {
 
 	exchange *exchange
 
-	// turn has a value while Loop or a Desk uses the files, Members and the next three fields.
+	// turn has a value while Loop or an Enroller uses the files, Members and the next three fields.
 	turn     chan struct{}
 	restored bool        // Path has been read
 	stamp    fs.FileInfo // of Source when it was last read
@@ -51,9 +51,9 @@ type Issued struct {
 
 	mu       sync.Mutex // protects the fields below; never held while waiting
 	registry *registry
-	seen     memo   // sums of received buckets
-	added    bool   // there are new certificates since the last step
-	unsaved  []byte // PEM; only appended to, until save drops its beginning
+	seen     digestSet // sums of received buckets
+	added    bool      // there are new certificates since the last step
+	unsaved  []byte    // PEM; only appended to, until save drops its beginning
 	errs     [4]error
 }
 
@@ -62,14 +62,14 @@ const (
 	reading = iota
 	saving
 	signing
-	recalling // see Desk.step
+	recalling // see Enroller.step
 )
 
 // Protocol prepares s and returns its protocol. Signers stay connected to each other, because other
 // members do not forward the certificates.
 func (s *Issued) Protocol() p2p.Protocol {
 	s.exchange, s.turn = newExchange(s), make(chan struct{}, 1)
-	s.registry, s.seen = newRegistry(s.CA().Cert), make(memo)
+	s.registry, s.seen = newRegistry(s.CA().Cert), make(digestSet)
 	p := s.exchange.protocol(issuedName, 1)
 	p.Everyone = true
 	return p
@@ -113,7 +113,7 @@ func (s *Issued) takeTurn() (release func()) {
 func (s *Issued) collect(ca *cert.CA) error {
 	s.mu.Lock()
 	if s.registry.id != identify(ca.Cert) {
-		s.registry, s.seen, s.stamp, s.added, s.restored = newRegistry(ca.Cert), make(memo), nil, true, false
+		s.registry, s.seen, s.stamp, s.added, s.restored = newRegistry(ca.Cert), make(digestSet), nil, true, false
 	}
 	s.mu.Unlock()
 	if !s.restored {
@@ -246,7 +246,7 @@ func (s *Issued) Err() error {
 func (s *Issued) Named(names []string) []*x509.Certificate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return parseRecords(s.registry.find(func(r *record) bool { return slices.Contains(names, r.name) }))
+	return parseIssued(s.registry.find(func(c *issuedCert) bool { return slices.Contains(names, c.name) }))
 }
 
 func (s *Issued) offer() []byte {

@@ -16,10 +16,10 @@ import (
 	"kith/internal/sockerr"
 )
 
-// A Desk appends editions and certificates to a journal before it answers: to issued.pem, or to a spare file
+// An Enroller appends revisions and certificates to a journal before it answers: to issued.pem, or to a fallback file
 // beside the state file if the directory of the CA is read-only, as in a package or a container.
 //
-// The use of a single-use invitation goes to the journal that has its edition. So one write records it, and if
+// The use of a single-use invitation goes to the journal that has its revision. So one write records it, and if
 // the file is lost, the invitation is lost with its use.
 
 // lockWait is how long a signer waits for a command that writes to the directory of the CA. Such a command
@@ -31,45 +31,45 @@ func isReadOnly(err error) bool {
 }
 
 // lock excludes other processes from issued.pem. The caller has the turn, and calls unlock.
-func (d *Desk) lock() (unlock func(), err error) {
-	unlock, d.readOnly = atomicfile.LockDir(filepath.Dir(d.Issued.Source), lockWait)
+func (e *Enroller) lock() (unlock func(), err error) {
+	unlock, e.readOnly = atomicfile.LockDir(filepath.Dir(e.Issued.Source), lockWait)
 	switch {
-	case d.readOnly == nil:
+	case e.readOnly == nil:
 		return unlock, nil
-	case isReadOnly(d.readOnly):
+	case isReadOnly(e.readOnly):
 		return func() {}, nil
 	}
-	return nil, d.readOnly
+	return nil, e.readOnly
 }
 
 // collect reads what others have issued. The caller has the turn.
-func (d *Desk) collect(ca *cert.CA) error {
-	if err := d.Issued.collect(ca); err != nil {
+func (e *Enroller) collect(ca *cert.CA) error {
+	if err := e.Issued.collect(ca); err != nil {
 		return err
 	}
-	if id := identify(ca.Cert); id != d.spareRead && d.Spare != "" {
-		if err := d.Issued.addFile(d.Spare, true); err != nil {
+	if id := identify(ca.Cert); id != e.fallbackRead && e.FallbackJournal != "" {
+		if err := e.Issued.addFile(e.FallbackJournal, true); err != nil {
 			return err
 		}
-		d.spareRead = id
+		e.fallbackRead = id
 	}
 	return nil
 }
 
 // record appends a certificate to the given journal, or if that is empty to the first that can be written.
 // The caller has the lock.
-func (d *Desk) record(c *x509.Certificate, journal string) (err error) {
-	s, data := d.Issued, cert.EncodeCerts(c)
+func (e *Enroller) record(c *x509.Certificate, journal string) (err error) {
+	s, data := e.Issued, cert.EncodeCerts(c)
 	if journal == "" || journal == s.Source {
-		if err = d.readOnly; err == nil {
+		if err = e.readOnly; err == nil {
 			err = appendTo(s.Source, data)
 		}
 		if err == nil && s.stamp != nil { // saves parsing the whole file after each certificate
 			s.stamp, _ = os.Stat(s.Source) // without a stamp, it is read again
 		}
 	}
-	if d.Spare != "" && (journal == d.Spare || journal == "" && isReadOnly(err)) {
-		err = appendTo(d.Spare, data)
+	if e.FallbackJournal != "" && (journal == e.FallbackJournal || journal == "" && isReadOnly(err)) {
+		err = appendTo(e.FallbackJournal, data)
 	}
 	if err != nil {
 		return err
@@ -86,16 +86,16 @@ func appendTo(path string, data []byte) error {
 	return nil
 }
 
-// journalsOf returns the journal of each invitation that has an edition in one.
-func (d *Desk) journalsOf() (map[string]string, error) {
+// journalsOf returns the journal of each invitation that has a revision in one.
+func (e *Enroller) journalsOf() (map[string]string, error) {
 	journals := make(map[string]string)
-	for _, path := range []string{d.Issued.Source, d.Spare} {
+	for _, path := range []string{e.Issued.Source, e.FallbackJournal} {
 		data, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		for b, rest := pem.Decode(data); b != nil; b, rest = pem.Decode(rest) {
-			if !bytes.Contains(b.Bytes, []byte(editionScheme)) { // there can be 100,000 others
+			if !bytes.Contains(b.Bytes, []byte(revisionScheme)) { // there can be 100,000 others
 				continue
 			}
 			if c, err := x509.ParseCertificate(b.Bytes); err == nil && parseTerms(c) != nil && journals[c.Subject.SerialNumber] == "" {
@@ -107,21 +107,21 @@ func (d *Desk) journalsOf() (map[string]string, error) {
 }
 
 // prune removes from the files what the registry has forgotten. The caller has the lock.
-func (d *Desk) prune(now time.Time) error {
-	paths := []string{d.Issued.Path, d.Spare}
-	if d.readOnly == nil {
-		paths = append(paths, d.Issued.Source)
+func (e *Enroller) prune(now time.Time) error {
+	paths := []string{e.Issued.Path, e.FallbackJournal}
+	if e.readOnly == nil {
+		paths = append(paths, e.Issued.Source)
 	}
 	var errs []error
 	for _, path := range paths {
-		if err := d.pruneFile(path, now); err != nil && !errors.Is(err, fs.ErrNotExist) && !isReadOnly(err) {
+		if err := e.pruneFile(path, now); err != nil && !errors.Is(err, fs.ErrNotExist) && !isReadOnly(err) {
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (d *Desk) pruneFile(path string, now time.Time) error {
+func (e *Enroller) pruneFile(path string, now time.Time) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
@@ -134,10 +134,10 @@ func (d *Desk) pruneFile(path string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	kept := pruned(data, now, func(c *x509.Certificate) *record {
-		d.Issued.mu.Lock()
-		defer d.Issued.mu.Unlock()
-		return d.Issued.registry.known(c)
+	kept := pruned(data, now, func(c *x509.Certificate) *issuedCert {
+		e.Issued.mu.Lock()
+		defer e.Issued.mu.Unlock()
+		return e.Issued.registry.known(c)
 	})
 	if bytes.Equal(kept, data) {
 		return nil
@@ -150,8 +150,8 @@ func (d *Desk) pruneFile(path string, now time.Time) error {
 
 // pruned returns a file without the certificates that are due to be forgotten. Those of members that have
 // been extended since are replaced by the latest one. Everything else stays, even if it is damaged.
-func pruned(data []byte, now time.Time, latest func(*x509.Certificate) *record) (kept []byte) {
-	written := make(map[*record]bool)
+func pruned(data []byte, now time.Time, latest func(*x509.Certificate) *issuedCert) (kept []byte) {
+	written := make(map[*issuedCert]bool)
 	for piece := range bytes.SplitAfterSeq(data, []byte("-----END CERTIFICATE-----\n")) {
 		start := max(bytes.LastIndex(piece, []byte("-----BEGIN ")), 0)
 		c := parseBlock(piece[start:])

@@ -32,12 +32,12 @@ type legacy struct {
 
 // An oldMember does not run version 2.
 type oldMember struct {
-	none bool             // it does not run version 1 either
-	has  map[digest]*held // by CA
+	none bool                // it does not run version 1 either
+	has  map[digest]*peerCRL // by CA
 }
 
-// A held describes the list that an old member uses.
-type held struct {
+// A peerCRL describes the list that an old member uses.
+type peerCRL struct {
 	number  *big.Int
 	entries int
 	fetched bool // entries is up to date
@@ -94,12 +94,12 @@ func (c *legacy) parse(from node.Ref, offer []byte, first bool) ([]*item, error)
 	known := c.lists.now().known
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before, now := c.members[from], &oldMember{has: make(map[digest]*held)}
+	before, now := c.members[from], &oldMember{has: make(map[digest]*peerCRL)}
 	for _, it := range all {
 		if !slices.Contains(known, it.id) {
 			continue
 		}
-		h := &held{number: it.number}
+		h := &peerCRL{number: it.number}
 		if before != nil && before.has[it.id] != nil && before.has[it.id].number.Cmp(it.number) == 0 {
 			h = before.has[it.id]
 			h.fetched = h.fetched && first
@@ -147,11 +147,11 @@ func (c *legacy) use(from node.Ref, it *item, data []byte) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.members[from] == nil { // Meet has been quicker than the gossip
-		c.members[from] = &oldMember{has: make(map[digest]*held)}
+		c.members[from] = &oldMember{has: make(map[digest]*peerCRL)}
 	}
 	switch m := c.members[from]; {
 	case list != nil:
-		m.has[it.id] = &held{list.Number, list.Len(), true}
+		m.has[it.id] = &peerCRL{list.Number, list.Len(), true}
 	case m.has[it.id] != nil: // it has sent this list before
 		m.has[it.id].fetched = true
 	}
@@ -166,7 +166,7 @@ func (x *Lists) Meet(peers []*p2p.Peer, isMember func(node.Ref) bool) {
 	defer x.old.mu.Unlock()
 	for _, p := range peers {
 		if connected[p.Ref()] = true; !slices.ContainsFunc(p.Hello().Caps, exchanges) {
-			x.old.members[p.Ref()] = &oldMember{none: true, has: make(map[digest]*held)}
+			x.old.members[p.Ref()] = &oldMember{none: true, has: make(map[digest]*peerCRL)}
 		}
 	}
 	maps.DeleteFunc(x.old.members, func(ref node.Ref, _ *oldMember) bool { return !connected[ref] && !isMember(ref) })
@@ -178,12 +178,12 @@ var (
 	ErrOneList    = errors.New("it uses only one revocation list of each CA, and none that it accepts has all revocations")
 )
 
-func (c *legacy) unenforced(sh *shelf) (all []Gap) {
+func (c *legacy) unenforced(snap *crlSnapshot) (all []Gap) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for ref, m := range c.members {
 		switch {
-		case !slices.ContainsFunc(sh.issuers, func(is issuer) bool { return !m.enforces(is, slices.Contains(sh.trusted, is.id)) }):
+		case !slices.ContainsFunc(snap.issuers, func(is issuer) bool { return !m.enforces(is, slices.Contains(snap.trusted, is.id)) }):
 		case m.none:
 			all = append(all, Gap{ref, ErrNoExchange})
 		default:

@@ -24,11 +24,11 @@ type registry struct {
 // A bucket is the unit in which signers compare and exchange certificates.
 type bucket struct {
 	sum   digest // the XOR of the keys of certs
-	certs map[digest]*record
+	certs map[digest]*issuedCert
 }
 
-// A record is a certificate. A parsed one would need five times the memory.
-type record struct {
+// An issuedCert is a certificate in the registry. A parsed one would need five times the memory.
+type issuedCert struct {
 	der    []byte
 	name   string
 	serial *big.Int
@@ -71,9 +71,9 @@ func (g *registry) add(c *x509.Certificate, now time.Time) (isNew bool, err erro
 		return false, nil
 	}
 	if b.certs == nil {
-		b.certs = make(map[digest]*record)
+		b.certs = make(map[digest]*issuedCert)
 	}
-	b.certs[id] = &record{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, keyOf(c), c.Subject.SerialNumber, c.NotBefore.Unix(), forget}
+	b.certs[id] = &issuedCert{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, keyOf(c), c.Subject.SerialNumber, c.NotBefore.Unix(), forget}
 	if g.version++; old == nil {
 		b.sum = xor(b.sum, id)
 	}
@@ -91,22 +91,22 @@ func (g *registry) bucket(sum digest) *bucket {
 }
 
 // find returns the certificates that match, and all others for the same keys.
-func (g *registry) find(match func(*record) bool) (all []*record) {
+func (g *registry) find(match func(*issuedCert) bool) (all []*issuedCert) {
 	keys := make(map[digest]bool)
-	g.each(func(r *record) {
-		if match(r) {
-			keys[r.key] = true
+	g.each(func(c *issuedCert) {
+		if match(c) {
+			keys[c.key] = true
 		}
 	})
-	g.each(func(r *record) {
-		if keys[r.key] {
-			all = append(all, r)
+	g.each(func(c *issuedCert) {
+		if keys[c.key] {
+			all = append(all, c)
 		}
 	})
 	return all
 }
 
-func (g *registry) each(f func(*record)) {
+func (g *registry) each(f func(*issuedCert)) {
 	for i := range g.buckets {
 		for _, r := range g.buckets[i].certs {
 			f(r)
@@ -114,16 +114,16 @@ func (g *registry) each(f func(*record)) {
 	}
 }
 
-func parseRecords(records []*record) (all []*x509.Certificate) {
-	for _, r := range records {
-		all = append(all, r.parse())
+func parseIssued(issued []*issuedCert) (all []*x509.Certificate) {
+	for _, c := range issued {
+		all = append(all, c.parse())
 	}
 	return all
 }
 
-func (r *record) parse() *x509.Certificate {
-	c, _ := x509.ParseCertificate(r.der) // it has been parsed before
-	return c
+func (c *issuedCert) parse() *x509.Certificate {
+	parsed, _ := x509.ParseCertificate(c.der) // it has been parsed before
+	return parsed
 }
 
 // repair returns a new list if one is needed, otherwise nil. There are two reasons:
@@ -138,7 +138,7 @@ func (g *registry) repair(ca *cert.CA, t *cert.Trust, now time.Time) (*x509.Revo
 	if r == nil || !slices.ContainsFunc(r.Lists, func(l *cert.List) bool { return l.Own && l.Len() > 0 }) {
 		return nil, nil
 	}
-	withdrawn := func(c *record) bool { return r.Withdrawn(c.serial) }
+	withdrawn := func(c *issuedCert) bool { return r.Withdrawn(c.serial) }
 	var missed []*big.Int
 	for _, c := range g.find(withdrawn) {
 		if !withdrawn(c) {

@@ -42,16 +42,16 @@ type Lists struct {
 	// saving has a value while the file is written, so that older lists cannot replace newer ones.
 	saving chan struct{}
 
-	mu      sync.Mutex // protects the fields below; never held while waiting
-	shelf   *shelf
-	seen    memo // received lists, including those that were redundant
-	unsaved error
-	unread  error // why the file from before the restart could not be used
+	mu       sync.Mutex // protects the fields below; never held while waiting
+	snapshot *crlSnapshot
+	seen     digestSet // received lists, including those that were redundant
+	unsaved  error
+	unread   error // why the file from before the restart could not be used
 }
 
 // NewLists returns the Lists of a node. It keeps them in the file at path, unless that is empty.
 func NewLists(certs *cert.Live, path string, log *slog.Logger) *Lists {
-	x := &Lists{certs: certs, path: path, log: log, seen: make(memo), saving: make(chan struct{}, 1)}
+	x := &Lists{certs: certs, path: path, log: log, seen: make(digestSet), saving: make(chan struct{}, 1)}
 	x.old = &legacy{lists: x, members: make(map[node.Ref]*oldMember)}
 	x.current, x.earlier = newExchange(x), newExchange(x.old)
 	return x
@@ -72,8 +72,8 @@ func identify(ca *x509.Certificate) authorityID {
 	return authorityID(h.Sum(nil))
 }
 
-// A shelf is what a node with certain credentials offers and can verify. It never changes.
-type shelf struct {
+// A crlSnapshot is what a node with certain credentials offers and can verify. It never changes.
+type crlSnapshot struct {
 	from    *cert.Snapshot
 	issuers []issuer
 	trusted []digest // the CAs of the node's configuration
@@ -88,43 +88,43 @@ type issuer struct {
 	complete bool       // forOld has all revocations
 }
 
-func newShelf(s *cert.Snapshot) *shelf {
-	sh := &shelf{from: s}
+func newCRLSnapshot(s *cert.Snapshot) *crlSnapshot {
+	snap := &crlSnapshot{from: s}
 	for _, ca := range s.Trust.Authorities() {
-		sh.trusted = append(sh.trusted, identify(ca))
+		snap.trusted = append(snap.trusted, identify(ca))
 	}
 	for _, ca := range s.CAs() {
-		sh.known = append(sh.known, identify(ca))
+		snap.known = append(snap.known, identify(ca))
 	}
 	for _, r := range s.Trust.Revocations() {
 		is := issuer{Revocations: r, id: identify(r.Path[0])}
 		is.forOld, is.complete = listForOld(r)
-		sh.issuers, sh.known = append(sh.issuers, is), append(sh.known, is.id)
+		snap.issuers, snap.known = append(snap.issuers, is), append(snap.known, is.id)
 	}
-	return sh
+	return snap
 }
 
-func (sh *shelf) find(sum digest) (*issuer, *cert.List) {
-	for i, is := range sh.issuers {
+func (snap *crlSnapshot) find(sum digest) (*issuer, *cert.List) {
+	for i, is := range snap.issuers {
 		if j := slices.IndexFunc(is.Lists, func(l *cert.List) bool { return l.Sum == sum }); j >= 0 {
-			return &sh.issuers[i], is.Lists[j]
+			return &snap.issuers[i], is.Lists[j]
 		}
 	}
 	return nil, nil
 }
 
-// now returns the shelf for the current credentials.
-func (x *Lists) now() *shelf {
+// now returns the snapshot for the current credentials.
+func (x *Lists) now() *crlSnapshot {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if s := x.certs.Current(); x.shelf == nil || x.shelf.from != s {
-		next := newShelf(s)
-		if x.shelf != nil && !slices.Equal(next.trusted, x.shelf.trusted) { // the lists of a removed CA are dropped
-			x.seen = make(memo)
+	if s := x.certs.Current(); x.snapshot == nil || x.snapshot.from != s {
+		next := newCRLSnapshot(s)
+		if x.snapshot != nil && !slices.Equal(next.trusted, x.snapshot.trusted) { // the lists of a removed CA are dropped
+			x.seen = make(digestSet)
 		}
-		x.shelf = next
+		x.snapshot = next
 	}
-	return x.shelf
+	return x.snapshot
 }
 
 func (x *Lists) offer() (b []byte) {
@@ -162,13 +162,13 @@ func (x *Lists) parse(_ node.Ref, b []byte, _ bool) (all []*item, err error) {
 }
 
 func (x *Lists) need(_ node.Ref, it *item) need {
-	sh := x.now()
+	snap := x.now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if _, l := sh.find(it.id); l != nil || x.seen[it.id] {
+	if _, l := snap.find(it.id); l != nil || x.seen[it.id] {
 		return skip
 	}
-	if slices.ContainsFunc(it.cas, func(id digest) bool { return slices.Contains(sh.known, id) }) {
+	if slices.ContainsFunc(it.cas, func(id digest) bool { return slices.Contains(snap.known, id) }) {
 		return fetch
 	}
 	return unverified
@@ -262,7 +262,7 @@ func (x *Lists) Loop(ctx context.Context) {
 	defer loops.Wait()
 	loops.Go(func() { x.current.loop(ctx) })
 	loops.Go(func() { x.earlier.loop(ctx) })
-	last, saved := new(shelf), true
+	last, saved := new(crlSnapshot), true
 	for {
 		changed, ending := x.certs.Changed(), ctx.Err() != nil
 		now := x.now()
@@ -337,9 +337,9 @@ type Report struct {
 
 // Report describes the present state.
 func (x *Lists) Report() Report {
-	sh := x.now()
-	r := Report{Rejected: append(x.current.rejected(), x.earlier.rejected()...), Unenforced: x.old.unenforced(sh)}
-	for _, is := range sh.issuers {
+	snap := x.now()
+	r := Report{Rejected: append(x.current.rejected(), x.earlier.rejected()...), Unenforced: x.old.unenforced(snap)}
+	for _, is := range snap.issuers {
 		if slices.ContainsFunc(is.Lists, func(l *cert.List) bool { return len(l.Raw) > maxList }) {
 			r.TooLong = append(r.TooLong, cert.Name(is.Path[0]))
 		}
