@@ -31,10 +31,7 @@ type Invitations struct {
 	NoJoins bool
 
 	node *Node
-
-	// These are protected by node.mu.
-	core    *core // to which the handle is attached
-	looping bool
+	core *core // to which the handle is attached; protected by node.mu
 }
 
 // InvitationOptions are the options of [Invitations.Create]. Only Name is required.
@@ -138,48 +135,40 @@ func (n *Node) Invitations() *Invitations {
 	if n.invitations == nil {
 		n.invitations = &Invitations{node: n}
 		if n.state == running {
-			n.invitations.attachLocked(n.core, true)
+			n.invitations.startLocked(n.core)
 		}
 	}
 	return n.invitations
 }
 
-// assembleWithInvitations is assemble, with the two steps that invitations add before the server starts.
-func (n *Node) assembleWithInvitations(c *core) error {
-	n.mu.Lock()
-	v := n.invitations
-	n.mu.Unlock()
-	if v == nil {
-		return n.assemble(c)
-	}
-	if err := v.RenewOwn(); err != nil {
-		return err
-	}
-	if err := n.assemble(c); err != nil {
-		return err
-	}
+// existingInvitations returns nil unless the program has called Invitations.
+func (n *Node) existingInvitations() *Invitations {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	v.attachLocked(c, false)
-	return nil
+	return n.invitations
 }
 
-// attachLocked prepares a core, unless that is done already, and starts the Enroller once the core has started.
-func (v *Invitations) attachLocked(c *core, started bool) {
-	if v.core != c {
-		v.core, v.looping = c, false
-		var issuer invite.Issuer
-		if c.issued != nil {
-			enroller := c.newEnroller(v.RenewExpired)
-			c.enroller.Store(enroller)
-			issuer = enroller
-		} else if v.RenewExpired > 0 {
-			c.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
-		}
-		c.serveJoins(issuer, v.NoJoins)
+// attachLocked lets a core accept new machines, unless it does already.
+func (v *Invitations) attachLocked(c *core) {
+	if v.core == c {
+		return
 	}
-	if enroller := c.enroller.Load(); started && enroller != nil && !v.looping {
-		v.looping = true
+	v.core = c
+	var issuer invite.Issuer
+	if c.issued != nil {
+		enroller := c.newEnroller(v.RenewExpired)
+		c.enroller.Store(enroller)
+		issuer = enroller
+	} else if v.RenewExpired > 0 {
+		c.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
+	}
+	c.serveJoins(issuer, v.NoJoins)
+}
+
+// startLocked is called once, as soon as the node runs and has the handle.
+func (v *Invitations) startLocked(c *core) {
+	v.attachLocked(c)
+	if enroller := c.enroller.Load(); enroller != nil {
 		c.loops.Go(func() { enroller.Loop(c.ctx) })
 	}
 }
@@ -260,7 +249,8 @@ func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*
 	}
 	t := new(Token)
 	if len(at) == 0 {
-		if at, t.Private = c.tokenAddresses(); len(at) == 0 {
+		at, t.Private = c.tokenAddresses()
+		if len(at) == 0 {
 			return nil, ErrNoJoinAddress
 		}
 	}
@@ -272,7 +262,9 @@ func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*
 	if err != nil {
 		return nil, err
 	}
-	t.Invitation, t.Text, t.Addresses = describeInvitation(&made), secret.Encode(), secret.Addresses
+	t.Invitation = describeInvitation(&made)
+	t.Text = secret.Encode()
+	t.Addresses = secret.Addresses
 	return t, nil
 }
 

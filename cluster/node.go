@@ -187,7 +187,8 @@ func (c *Config) Node() *Node {
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
 		Unapplied: c.unappliedKeys(),
 	}
-	if n.caKeyErr = c.CAKeyErr(); n.caKeyErr != nil {
+	n.caKeyErr = c.CAKeyErr()
+	if n.caKeyErr != nil {
 		n.CAKey, n.CAPassphrase = "", ""
 	} else {
 		n.Invitations().RenewExpired = c.RenewExpired
@@ -264,7 +265,8 @@ func (n *Node) Start() error {
 		n.mu.Unlock()
 		return errors.New("cluster: already started")
 	}
-	n.state, n.ready = starting, make(chan struct{})
+	n.state = starting
+	n.ready = make(chan struct{})
 	ready := n.ready
 	n.mu.Unlock()
 
@@ -287,7 +289,7 @@ func (n *Node) Start() error {
 	if n.state == starting {
 		n.state = running
 		if n.invitations != nil {
-			n.invitations.attachLocked(c, true)
+			n.invitations.startLocked(c)
 		}
 	}
 	return nil
@@ -300,7 +302,7 @@ func (n *Node) begin() (*core, error) {
 	}
 	c := &core{node: n, log: cmp.Or(n.Logger, slog.Default())}
 	c.ctx, c.stop = context.WithCancel(context.Background())
-	err := n.assembleWithInvitations(c)
+	err := n.assemble(c)
 	if err == nil {
 		err = c.server.StartOnDemand()
 	}
@@ -372,7 +374,14 @@ func (n *Node) check() error {
 	return checkProfile(n.Profile)
 }
 
+// assemble creates the parts of a core and connects them.
 func (n *Node) assemble(c *core) error {
+	invitations := n.existingInvitations()
+	if invitations != nil {
+		if err := invitations.RenewOwn(); err != nil {
+			return err
+		}
+	}
 	transport, signer, err := n.identify(c)
 	if err != nil {
 		return err
@@ -400,6 +409,11 @@ func (n *Node) assemble(c *core) error {
 	c.gossip.Dialer = &seedDialer{c.server, c.ref.ID, seeds.pinned, c.traversal.Trust}
 	c.server.Discovery = append([]p2p.Discovery{c.gossip}, n.Finders...)
 	c.setProtocols(n.topicProtocol())
+	if invitations != nil {
+		n.mu.Lock()
+		invitations.attachLocked(c)
+		n.mu.Unlock()
+	}
 	return nil
 }
 
@@ -455,7 +469,8 @@ func (n *Node) end(reason error) {
 		return
 	}
 	wasStarting := n.state == starting
-	n.state, n.err = ending, reason
+	n.state = ending
+	n.err = reason
 	ready := n.ready
 	n.mu.Unlock()
 	if wasStarting {

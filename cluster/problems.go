@@ -125,7 +125,9 @@ func (c *core) view(now time.Time) *problem.View {
 	v.Revocations = c.revocationView()
 	if c.certs != nil {
 		current := c.certs.Current()
-		v.Leaf, v.FilesErr, v.Expiring = current.Leaf, c.certs.Err(), current.Expiring(now)
+		v.Leaf = current.Leaf
+		v.FilesErr = c.certs.Err()
+		v.Expiring = current.Expiring(now)
 		v.Unsaved, v.UnsavedErr = c.certs.Unsaved(now)
 		if len(v.Expiring) > 0 { // verifies signatures, and is not needed otherwise
 			v.Issuers = current.Issuers()

@@ -53,7 +53,8 @@ func (h *resumeHelper) AwaitEnd(ctx context.Context, lost *p2p.Peer) error {
 			return err
 		}
 		if h.certs != nil && h.certs.Current() != verified { // the member may have been forgotten as dead
-			if verified = h.certs.Current(); revoked(verified, lost) {
+			verified = h.certs.Current()
+			if revoked(verified, lost) {
 				return errMemberRevoked
 			}
 		}

@@ -37,7 +37,8 @@ func (c *core) revocationProtocols() (all []p2p.Protocol) {
 		return nil
 	}
 	lists.Restore()
-	if c.lists = lists; c.signer == nil {
+	c.lists = lists
+	if c.signer == nil {
 		return all
 	}
 	c.issued = &pki.Issued{
@@ -103,7 +104,8 @@ func (c *core) changedCertificates() func() []*x509.Certificate {
 		all, now := []*x509.Certificate{c.certs.Current().Leaf}, make(map[version]bool)
 		for _, m := range c.gossip.Members() {
 			v := version{m.Ref(), m.Incarnation}
-			if now[v] = known[v]; now[v] {
+			now[v] = known[v]
+			if now[v] {
 				continue
 			}
 			if leaf := c.gossip.Certificate(m.ID); leaf != nil {
@@ -117,7 +119,8 @@ func (c *core) changedCertificates() func() []*x509.Certificate {
 
 // revocationView returns why revocations may not be in effect everywhere.
 func (c *core) revocationView() (v problem.Revocations) {
-	if v.FileErr = c.listErr(); c.lists == nil {
+	v.FileErr = c.listErr()
+	if c.lists == nil {
 		return v
 	}
 	v.Report, v.Living = c.lists.Report(), c.living
@@ -140,7 +143,8 @@ func LedgerOf(n *Node, ca *x509.Certificate, names ...string) (l cert.Ledger) {
 	if revocations := now.Trust.RevocationsOf(ca); revocations != nil {
 		l.Lists = slices.Clone(revocations.Lists)
 	}
-	if l.Certs = c.changedCertificates()(); c.issued != nil {
+	l.Certs = c.changedCertificates()()
+	if c.issued != nil {
 		l.Certs = append(l.Certs, c.issued.Named(names)...)
 	}
 	l.Certs = slices.DeleteFunc(l.Certs, func(leaf *x509.Certificate) bool {

@@ -74,12 +74,23 @@ func (n *Node) Status() Status {
 	if c == nil {
 		return s
 	}
-	s.Ref, s.Addr, s.Joined, s.Draining = c.ref, c.server.Addr(), c.gossip.Joined(), c.draining.Load()
-	s.Members, s.Past, s.ClockOffset, s.FirstExpiry = c.gossip.Members(), c.gossip.Past(), c.clockOffset(), c.gossip.FirstExpiry()
-	s.Stats, s.Traffic, s.EventCounts, s.History = n.Stats(), c.server.Traffic(), c.gossip.EventCounts(), c.history.current()
+	s.Ref = c.ref
+	s.Addr = c.server.Addr()
+	s.Joined = c.gossip.Joined()
+	s.Draining = c.draining.Load()
+	s.Members = c.gossip.Members()
+	s.Past = c.gossip.Past()
+	s.ClockOffset = c.clockOffset()
+	s.FirstExpiry = c.gossip.FirstExpiry()
+	s.Stats = n.Stats()
+	s.Traffic = c.server.Traffic()
+	s.EventCounts = c.gossip.EventCounts()
+	s.History = c.history.current()
 	if c.certs != nil {
 		current := c.certs.Current()
-		s.Certificate, s.CertificateErr, s.Expiring = current.Leaf, c.certs.Err(), current.Expiring(s.Time)
+		s.Certificate = current.Leaf
+		s.CertificateErr = c.certs.Err()
+		s.Expiring = current.Expiring(s.Time)
 		s.CAs = current.Trust.Authorities()
 		for _, ofCA := range current.Trust.Revocations() {
 			if number := ofCA.Lists[0].Number; number.Cmp(s.ListNumber) > 0 {

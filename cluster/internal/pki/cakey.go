@@ -111,7 +111,9 @@ func (k *caKey) use(ca *cert.CA, sum [sha256.Size]byte, err error) {
 	case k.err != nil || identify(ca.Cert) != identify(k.last.Cert):
 		k.log.Info("key of the CA reloaded", "name", cert.Name(ca.Cert))
 	}
-	k.last, k.sum, k.err = cmp.Or(ca, k.last), sum, err
+	k.last = cmp.Or(ca, k.last)
+	k.sum = sum
+	k.err = err
 }
 
 // read returns the key file and the first line of the passphrase file, if there is one.
@@ -126,7 +128,8 @@ func (k *caKey) read() (key []byte, passphrase string, err error) {
 		return key, "", nil
 	}
 	text, err := os.ReadFile(k.passphraseFile)
-	if passphrase = textfile.FirstLine(text); err == nil && passphrase == "" {
+	passphrase = textfile.FirstLine(text)
+	if err == nil && passphrase == "" {
 		err = errors.New("the first line is empty")
 	}
 	if err != nil {

@@ -44,11 +44,14 @@ func newEnrollPolicy(self node.ID, now time.Time) *enrollPolicy {
 }
 
 func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Member) {
-	p.revocations, p.members = t.RevocationsOf(g.ca), members
+	p.revocations = t.RevocationsOf(g.ca)
+	p.members = members
 	if g == p.registry && g.version == p.version {
 		return
 	}
-	p.registry, p.version, p.invitations = g, g.version, make(map[string]*invitationState)
+	p.registry = g
+	p.version = g.version
+	p.invitations = make(map[string]*invitationState)
 	certs := make(map[string][]*issuedCert)
 	g.each(func(c *issuedCert) {
 		if c.invitation == "" {
@@ -125,7 +128,8 @@ type decision struct {
 
 // admit decides the request of a key that has the invitation d, and may ask for a name.
 func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now time.Time) (d decision, refusal *invite.Refusal) {
-	if d.name, refusal = nameFor(inv.Terms, key, name); refusal != nil {
+	d.name, refusal = nameFor(inv.Terms, key, name)
+	if refusal != nil {
 		return d, refusal
 	}
 	if inv.Reusable() {
@@ -134,7 +138,8 @@ func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now
 	if p.revoked(inv, key, d.serial) {
 		return d, invite.Refuse(invite.Revoked, inv.Name, "the key of this machine has been revoked")
 	}
-	if d.again, refusal = p.issued(inv, key, d.name, now); d.again != nil || refusal != nil {
+	d.again, refusal = p.issued(inv, key, d.name, now)
+	if d.again != nil || refusal != nil {
 		return d, refusal
 	}
 	switch {
@@ -152,7 +157,8 @@ func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now
 }
 
 func nameFor(t *Terms, key node.ID, wanted string) (string, *invite.Refusal) {
-	name, prefix := t.Name, strings.TrimSuffix(t.Name, "*")
+	name := t.Name
+	prefix := strings.TrimSuffix(t.Name, "*")
 	if t.Reusable() {
 		name = prefix + fleetSuffix(t.ID().String(), key)
 	}

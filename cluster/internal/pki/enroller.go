@@ -40,12 +40,14 @@ type Enroller struct {
 
 // Init prepares the Enroller, without I/O. The caller then runs Loop.
 func (e *Enroller) Init() {
-	e.policy, e.revived = newEnrollPolicy(e.Issued.Lists.certs.Current().ID, time.Now()), make(signatures)
+	e.policy = newEnrollPolicy(e.Issued.Lists.certs.Current().ID, time.Now())
+	e.revived = make(signatures)
 }
 
 // ask calls f with the current policy. f must not wait.
 func ask[T any](e *Enroller, f func(p *enrollPolicy) T) T {
-	trust, members := e.Issued.Lists.certs.Current().Trust, e.Members()
+	trust := e.Issued.Lists.certs.Current().Trust
+	members := e.Members()
 	e.Issued.mu.Lock()
 	defer e.Issued.mu.Unlock()
 	e.policy.update(e.Issued.registry, trust, members)
@@ -340,7 +342,8 @@ func (e *Enroller) tidy(now time.Time) error {
 		s := e.Issued
 		s.mu.Lock()
 		if s.registry.forget(now) {
-			s.seen, s.added = make(digestSet), true // another signer may know an extension of one
+			s.seen = make(digestSet) // another signer may know an extension of one
+			s.added = true
 		}
 		s.mu.Unlock()
 		return cmp.Or(e.cancelLost(ca), e.prune(now))

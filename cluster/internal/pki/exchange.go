@@ -158,7 +158,10 @@ func (x *exchange) requestNext() time.Duration {
 	}
 	for p := range x.peers {
 		if it := x.takeOfferLocked(p); it != nil {
-			p.wanted, p.data, p.request, x.requested = it, nil, &it.id, time.Now()
+			p.wanted = it
+			p.data = nil
+			p.request = &it.id
+			x.requested = time.Now()
 			x.sendLocked(p)
 			return requestInterval
 		}
@@ -237,7 +240,9 @@ func (x *exchange) distrust(p *exchangePeer, why error) (first bool) {
 
 func (x *exchange) finishLocked(p *exchangePeer) {
 	if p.wanted != nil {
-		p.wanted, p.data, x.requested = nil, nil, time.Time{}
+		p.wanted = nil
+		p.data = nil
+		x.requested = time.Time{}
 		signal(x.wake)
 	}
 }
@@ -314,8 +319,12 @@ func (x *exchange) sendLocked(p *exchangePeer) {
 func (x *exchange) send(p *exchangePeer) {
 	for {
 		x.mu.Lock()
-		offer, request, answer := p.offer, p.request, p.answer
-		p.offer, p.request, p.answer = false, nil, nil
+		offer := p.offer
+		request := p.request
+		answer := p.answer
+		p.offer = false
+		p.request = nil
+		p.answer = nil
 		if !offer && request == nil && answer == nil {
 			p.sending = false
 			x.mu.Unlock()

@@ -34,7 +34,9 @@ func checkReturn(old *x509.Certificate, r *cert.Revocations, limit time.Duration
 // readmit decides the request of a machine whose certificate has expired. Its name counts as reassigned if a
 // living member has it, or a certificate that is not older than the first one of this machine.
 func (p *enrollPolicy) readmit(old *x509.Certificate, limit time.Duration, now time.Time) *invite.Refusal {
-	name, key, since := cert.Name(old), keyOf(old), old.NotBefore.Unix()
+	name := cert.Name(old)
+	key := keyOf(old)
+	since := old.NotBefore.Unix()
 	if p.withdrawn(key) {
 		return invite.Refuse(invite.Revoked, name, "the certificate of %s has been revoked", name)
 	}

@@ -113,7 +113,11 @@ func (s *Issued) takeTurn() (release func()) {
 func (s *Issued) collect(ca *cert.CA) error {
 	s.mu.Lock()
 	if s.registry.id != identify(ca.Cert) {
-		s.registry, s.seen, s.stamp, s.added, s.restored = newRegistry(ca.Cert), make(digestSet), nil, true, false
+		s.registry = newRegistry(ca.Cert)
+		s.seen = make(digestSet)
+		s.stamp = nil
+		s.added = true
+		s.restored = false
 	}
 	s.mu.Unlock()
 	if !s.restored {
@@ -167,7 +171,8 @@ func (s *Issued) add(c *x509.Certificate, save bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isNew, err := s.registry.add(c, time.Now())
-	if s.added = s.added || isNew; isNew && save && s.Path != "" {
+	s.added = s.added || isNew
+	if isNew && save && s.Path != "" {
 		s.unsaved = append(s.unsaved, cert.EncodeCerts(c)...)
 	}
 	return err
@@ -188,7 +193,8 @@ func (s *Issued) addFile(path string, save bool) error {
 }
 
 func (s *Issued) restore() {
-	if s.restored = true; s.Path == "" {
+	s.restored = true
+	if s.Path == "" {
 		return
 	}
 	if err := s.addFile(s.Path, false); err != nil {

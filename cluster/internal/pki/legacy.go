@@ -165,7 +165,8 @@ func (x *Lists) Meet(peers []*p2p.Peer, isMember func(node.Ref) bool) {
 	x.old.mu.Lock()
 	defer x.old.mu.Unlock()
 	for _, p := range peers {
-		if connected[p.Ref()] = true; !slices.ContainsFunc(p.Hello().Caps, exchanges) {
+		connected[p.Ref()] = true
+		if !slices.ContainsFunc(p.Hello().Caps, exchanges) {
 			x.old.members[p.Ref()] = &oldMember{none: true, has: make(map[digest]*peerCRL)}
 		}
 	}

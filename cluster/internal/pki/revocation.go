@@ -235,7 +235,8 @@ func (x *Lists) Restore() {
 			err = x.setAside(err)
 		}
 	}
-	if x.unread = err; err != nil {
+	x.unread = err
+	if err != nil {
 		x.log.Warn("cannot read the revocation lists of the last run", "file", x.path, "err", err)
 	}
 	if err := x.certs.AddLedger(kept); err != nil {
@@ -271,7 +272,8 @@ func (x *Lists) Loop(ctx context.Context) {
 			x.current.changed()
 			x.earlier.changed()
 		}
-		if last = now; !sameLists || !saved {
+		last = now
+		if !sameLists || !saved {
 			saved = x.save() == nil
 		}
 		if ending {
@@ -305,7 +307,8 @@ func (x *Lists) save() error {
 	}
 	x.mu.Lock()
 	before := x.unsaved
-	if x.unsaved = err; err == nil && len(data) > 0 && x.aside == "" {
+	x.unsaved = err
+	if err == nil && len(data) > 0 && x.aside == "" {
 		x.unread = nil
 	}
 	x.mu.Unlock()
@@ -354,7 +357,8 @@ func (x *Lists) Report() Report {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if r.Unsaved = x.unsaved; !removed {
+	r.Unsaved = x.unsaved
+	if !removed {
 		r.Unread = x.unread
 	}
 	return r
