@@ -12,8 +12,8 @@ import (
 
 	"kith/cert"
 	"kith/control/cli/internal/output"
+	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
-	"kith/control/internal/remedy"
 	"kith/gossip"
 	"kith/internal/safetext"
 	"kith/node"
@@ -111,7 +111,7 @@ func (c *certsCACmd) Run(a *app) error {
 	dir := cert.Dir{Path: c.Dir, Replace: c.Replace, Logger: a.warnings()}
 	ca, err := dir.CreateCA(cert.CAOptions{Name: c.Name, Kind: c.kind(), Validity: c.validity(), Passphrase: passphrase})
 	if err != nil {
-		return exit.With(err, exit.Config, remedy.CreateCA(err, dir))
+		return exit.With(err, exit.Config, certhint.CreateCA(err, dir))
 	}
 	doc := newCertificates()
 	doc.add(ca.Cert, dir.CAPath(), dir.CAKeyPath())
@@ -180,7 +180,7 @@ func (c *certsNodeCmd) Run(a *app) error {
 	for _, name := range c.Names {
 		pair, err := dir.Issue(c.options(name))
 		if err != nil {
-			return doc.incomplete(a, exit.With(err, exit.Config, remedy.Issue(err, dir, name)))
+			return doc.incomplete(a, exit.With(err, exit.Config, certhint.Issue(err, dir, name)))
 		}
 		c.warnIfShorter(a, name, pair.Cert)
 		doc.add(pair.Cert, dir.CertPath(name), dir.KeyPath(name))
@@ -237,7 +237,7 @@ func (c *certsProtectCmd) Run(a *app) error {
 		}
 	}
 	if err := dir.SetPassphrase(passphrase); err != nil {
-		return exit.With(err, exit.Config, remedy.CA(dir))
+		return exit.With(err, exit.Config, certhint.CA(dir))
 	}
 	doc := struct {
 		Schema    int    `json:"schema"`
@@ -421,7 +421,7 @@ func verifyHint(err error, files *cert.Files) string {
 	case errors.Is(err, fs.ErrNotExist):
 		return ""
 	}
-	return remedy.Load(err, files)
+	return certhint.Load(err, files)
 }
 
 // files returns the files that belong to a certificate.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
-	"kith/control/internal/remedy"
 	"kith/internal/safetext"
 )
 
@@ -89,7 +89,7 @@ func (c *certsRenewCmd) renew(a *app, dir cert.Dir, name string) (renewed *x509.
 // hint returns the next step after the renewal of a node has failed.
 func (c *certsRenewCmd) hint(dir cert.Dir, name string, err error) string {
 	node := safetext.Quote(name) + " --dir " + safetext.Quote(c.Dir)
-	switch hint := remedy.CA(dir); {
+	switch hint := certhint.CA(dir); {
 	case hint != "":
 		return hint
 	case cert.ReasonOf(err) == cert.Revoked:

@@ -11,8 +11,8 @@ import (
 	"kith/cert"
 	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
+	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
-	"kith/control/internal/remedy"
 )
 
 type certsRevokeCmd struct {
@@ -44,7 +44,7 @@ func (c *certsRevokeCmd) Run(a *app) error {
 	}
 	list, err := dir.RevokeWith(c.consult(a, dir), c.Names...)
 	if err != nil {
-		return exit.With(err, exit.Config, remedy.Revoke(err, dir))
+		return exit.With(err, exit.Config, certhint.Revoke(err, dir))
 	}
 	doc := struct {
 		Schema  int       `json:"schema"`

@@ -168,9 +168,9 @@ func (c *cpCmd) Run(a *app, client *admin.Client) error {
 		surviveClosedOutput()
 	}
 	m := startMeter(a, plan)
-	p := &patience{timeout: time.Duration(c.ResumeTimeout), note: m.note}
-	plan.Dial = c.dialer(a, client, plan.Peer, p.notify)
-	return m.finish(p.copy(a.ctx, plan))
+	retries := &retryState{timeout: time.Duration(c.ResumeTimeout), note: m.note}
+	plan.Dial = c.dialer(a, client, plan.Peer, retries.notify)
+	return m.finish(retries.copy(a.ctx, plan))
 }
 
 // A dialFiles connects to the directory of a member.

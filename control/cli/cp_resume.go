@@ -22,48 +22,49 @@ const (
 	beginTimeout = 5 * time.Second
 )
 
-// A patience lets a copy wait. During an outage its connection waits in the node. If that is reset, as by a
+// A retryState lets a copy wait. During an outage its connection waits in the node. If that is reset, as by a
 // restart, a new attempt continues with the partial files. One timeout covers both.
-type patience struct {
+type retryState struct {
 	timeout time.Duration
 	note    func(format string, args ...any)
 
 	waitingSince atomic.Pointer[time.Time] // nil unless the connection of this attempt waits
 }
 
-func (p *patience) notify(n tunnel.Notice) {
-	if p.waitingSince.Store(nil); n.Waiting {
-		p.waitingSince.Store(new(time.Now()))
+func (r *retryState) notify(n tunnel.Notice) {
+	r.waitingSince.Store(nil)
+	if n.Waiting {
+		r.waitingSince.Store(new(time.Now()))
 	}
-	p.note("kith: %s", n.Text)
+	r.note("kith: %s", n.Text)
 }
 
 // interruptedAt returns when the attempt that has just failed has stopped working.
-func (p *patience) interruptedAt() time.Time {
-	if since := p.waitingSince.Swap(nil); since != nil {
+func (r *retryState) interruptedAt() time.Time {
+	if since := r.waitingSince.Swap(nil); since != nil {
 		return *since
 	}
 	return time.Now()
 }
 
 // copy makes attempts until the copy is done, or has not advanced for the timeout.
-func (p *patience) copy(ctx context.Context, c *files.Copy) error {
+func (r *retryState) copy(ctx context.Context, c *files.Copy) error {
 	var since time.Time // of the first interruption since the copy last advanced
 	var most int64
 	dial, announced := c.Dial, false
 	c.Dial = func(ctx context.Context) (io.ReadWriteCloser, error) {
 		conn, err := dial(ctx)
 		if err == nil && announced {
-			p.note("kith: %s: the copy continues", c.Peer)
+			r.note("kith: %s: the copy continues", c.Peer)
 			announced = false
 		}
 		return conn, err
 	}
 	for {
 		err := c.Attempt(ctx)
-		interrupted, limit := p.interruptedAt(), p.timeout
+		interrupted, limit := r.interruptedAt(), r.timeout
 		if !c.Began() {
-			limit = min(p.timeout, beginTimeout)
+			limit = min(r.timeout, beginTimeout)
 		}
 		if err == nil || ctx.Err() != nil || limit == 0 || !mayPass(c, err, !since.IsZero()) {
 			return err
@@ -79,7 +80,7 @@ func (p *patience) copy(ctx context.Context, c *files.Copy) error {
 			return fmt.Errorf("gave up after %s: %w", formatDuration(limit), err)
 		}
 		if advanced && c.Began() {
-			p.note("kith: %s: %v; waiting up to %s to continue", c.Peer, err, formatDuration(left.Round(time.Second)))
+			r.note("kith: %s: %v; waiting up to %s to continue", c.Peer, err, formatDuration(left.Round(time.Second)))
 			announced = true
 		}
 		if !deadline.Sleep(ctx, min(retryPause, limit)) {

@@ -38,13 +38,13 @@ func TestCopyPatiently(t *testing.T) {
 	const size, forever = 1 << 20, 1000 * time.Hour
 	unreachable := exit.Errorf(exit.Timeout, "", "unreachable")
 	for name, test := range map[string]struct {
-		dies     int           // after this many bytes of each connection
-		away     time.Duration // after each death
-		why      error
-		output   bool
-		patience time.Duration
-		took     time.Duration
-		want     string
+		dies    int           // after this many bytes of each connection
+		away    time.Duration // after each death
+		why     error
+		output  bool
+		timeout time.Duration
+		took    time.Duration
+		want    string
 	}{
 		"reboot":             {size * 3 / 4, 9 * time.Minute, unreachable, false, 10 * time.Minute, 9 * time.Minute, ""},
 		"two reboots":        {size / 2, 9 * time.Minute, unreachable, false, 10 * time.Minute, 18 * time.Minute, ""},
@@ -52,7 +52,7 @@ func TestCopyPatiently(t *testing.T) {
 		"stops slowly":       {size * 3 / 4, 9 * time.Second, exit.With(port.ErrDraining, exit.Refused, ""), false, time.Minute, 9 * time.Second, ""},
 		"access withdrawn":   {size / 2, forever, exit.With(port.ErrNotAllowed, exit.Refused, ""), false, time.Minute, retryPause, "not allowed"},
 		"busy":               {-1, forever, exit.With(port.ErrBusy, exit.Refused, ""), false, time.Minute, beginTimeout, "busy"},
-		"no patience":        {size / 2, forever, unreachable, false, 0, 0, "interrupted"},
+		"no timeout":         {size / 2, forever, unreachable, false, 0, 0, "interrupted"},
 		"standard output":    {size / 2, 0, nil, true, time.Minute, 0, "interrupted"},
 		"no progress":        {1000, 0, nil, false, time.Minute, time.Minute, "gave up"},
 		"not a file server":  {0, 0, nil, false, time.Minute, beginTimeout, "gave up"},
@@ -78,8 +78,8 @@ func TestCopyPatiently(t *testing.T) {
 					go func() { _ = server.Handle(ctx, &dyingConn{there, test.dies}) }()
 					return here, nil
 				}
-				p := &patience{timeout: test.patience, note: func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }}
-				err := p.copy(t.Context(), c)
+				retries := &retryState{timeout: test.timeout, note: func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }}
+				err := retries.copy(t.Context(), c)
 				if took := time.Since(began); took != test.took || (err == nil) != (test.want == "") || !strings.Contains(fmt.Sprint(err), test.want) {
 					t.Errorf("copy = %v after %v, want %q after %v", err, took, test.want, test.took)
 				}
@@ -103,17 +103,17 @@ func TestCopyPatiently_AfterTheConnectionHasWaited(t *testing.T) {
 		}
 		c := &files.Copy{Peer: "b", Sources: []string{"f"}, Target: t.TempDir()}
 		synctest.Test(t, func(t *testing.T) {
-			began, p := time.Now(), &patience{timeout: 10 * time.Minute, note: t.Logf}
+			began, retries := time.Now(), &retryState{timeout: 10 * time.Minute, note: t.Logf}
 			c.Dial = func(ctx context.Context) (io.ReadWriteCloser, error) {
 				if c.Began() {
 					return nil, exit.Errorf(exit.Timeout, "", "unreachable")
 				}
 				here, there := net.Pipe()
-				go func() { _ = server.Handle(ctx, &dyingConn{waitingConn{there, p, waits}, 1 << 19}) }()
+				go func() { _ = server.Handle(ctx, &dyingConn{waitingConn{there, retries, waits}, 1 << 19}) }()
 				return here, nil
 			}
-			if err := p.copy(t.Context(), c); err == nil || time.Since(began).Round(time.Second) != p.timeout {
-				t.Errorf("after a wait of %v, copy = %v after %v, want an error after %v", waits, err, time.Since(began), p.timeout)
+			if err := retries.copy(t.Context(), c); err == nil || time.Since(began).Round(time.Second) != retries.timeout {
+				t.Errorf("after a wait of %v, copy = %v after %v, want an error after %v", waits, err, time.Since(began), retries.timeout)
 			}
 		})
 	}
@@ -122,13 +122,13 @@ func TestCopyPatiently_AfterTheConnectionHasWaited(t *testing.T) {
 // A waitingConn waits for a new session before it closes.
 type waitingConn struct {
 	net.Conn
-	p     *patience
-	waits time.Duration
+	retries *retryState
+	waits   time.Duration
 }
 
 func (c waitingConn) Close() error {
 	if c.SetDeadline(time.Time{}) == nil { // it is still open
-		c.p.notify(tunnel.Notice{Waiting: true})
+		c.retries.notify(tunnel.Notice{Waiting: true})
 		time.Sleep(c.waits)
 	}
 	return c.Conn.Close()

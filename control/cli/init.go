@@ -15,8 +15,8 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/cli/internal/output"
+	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
-	"kith/control/internal/remedy"
 	"kith/internal/safetext"
 )
 
@@ -270,7 +270,7 @@ func (c *initCmd) issueHint(err error, dir cert.Dir, name string) string {
 	if errors.Is(err, fs.ErrExist) {
 		return "the node needs both " + dir.CertPath(name) + " and " + dir.KeyPath(name) + "; copy the missing one, or choose another --name"
 	}
-	return remedy.CA(dir)
+	return certhint.CA(dir)
 }
 
 func (c *initCmd) createCA(a *app, dir cert.Dir) (cert.Dir, error) {
@@ -279,7 +279,7 @@ func (c *initCmd) createCA(a *app, dir cert.Dir) (cert.Dir, error) {
 		return dir, err
 	}
 	if _, err := dir.CreateCA(cert.CAOptions{Passphrase: passphrase}); err != nil {
-		return dir, exit.With(err, exit.Config, remedy.CreateCA(err, dir))
+		return dir, exit.With(err, exit.Config, certhint.CreateCA(err, dir))
 	}
 	return dir.Unlock(passphrase)
 }

@@ -19,10 +19,10 @@ import (
 	"kith/cluster"
 	"kith/control/cli/internal/systemd"
 	"kith/control/internal/admin"
+	"kith/control/internal/certhint"
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
 	"kith/control/internal/ownfiles"
-	"kith/control/internal/remedy"
 	"kith/script"
 )
 
@@ -233,7 +233,7 @@ func (n *scriptNodes) prepare(node *cluster.Node, conf *cluster.Config) error {
 		n.app.Note("kith: warning: the key open has no effect, because scripts join only clusters; kith up joins open networks")
 	}
 	err := daemon.Prepare(n.lifetime, node, conf, &n.own, n.admin)
-	if commands := remedy.Create(node.CertFiles()); err != nil && commands != "" {
+	if commands := certhint.Create(node.CertFiles()); err != nil && commands != "" {
 		return exit.Errorf(exit.Config, commands, "%w", err)
 	}
 	return err

@@ -17,9 +17,9 @@ import (
 	"kith/cluster"
 	"kith/control/cli/internal/systemd"
 	"kith/control/internal/admin"
+	"kith/control/internal/certhint"
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
-	"kith/control/internal/remedy"
 	"kith/gossip"
 	"kith/internal/deadline"
 )
@@ -189,7 +189,7 @@ func (n *upNode) supersededBy(addr string) error {
 }
 
 func supersededError(err error) error {
-	return exit.Errorf(exit.Superseded, remedy.Copied+"; kith members on another node shows where the newer generation is", "%w", err)
+	return exit.Errorf(exit.Superseded, certhint.Copied+"; kith members on another node shows where the newer generation is", "%w", err)
 }
 
 // checkStaticNodes warns about static nodes that cannot be reached at first. The server keeps

@@ -14,8 +14,8 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/admin"
+	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
-	"kith/control/internal/remedy"
 	"kith/crypto"
 	"kith/internal/sockerr"
 )
@@ -82,12 +82,12 @@ func keyError(key string, err error) error {
 
 // filesHint says how to create a configuration's files if one is missing or has no key.
 func filesHint(c *cluster.Config) string {
-	if hint := remedy.Missing(c.Node().CertFiles()); hint != "" {
+	if hint := certhint.Missing(c.Node().CertFiles()); hint != "" {
 		return hint
 	}
 	if c.Open != nil && c.Open.KeyFile != "" {
 		if _, err := crypto.LoadKey(c.Open.KeyFile); errors.Is(err, crypto.ErrBadKey) {
-			return remedy.OpenKey
+			return certhint.OpenKey
 		}
 	}
 	return ""
@@ -98,5 +98,5 @@ func certHint(err error, c *cluster.Config) string {
 	if c == nil {
 		return ""
 	}
-	return remedy.Load(err, c.Node().CertFiles())
+	return certhint.Load(err, c.Node().CertFiles())
 }

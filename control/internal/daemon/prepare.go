@@ -16,12 +16,12 @@ import (
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/backend"
+	"kith/control/internal/certhint"
 	"kith/control/internal/command"
 	"kith/control/internal/exit"
 	"kith/control/internal/files"
 	"kith/control/internal/opennet"
 	"kith/control/internal/ownfiles"
-	"kith/control/internal/remedy"
 	"kith/crypto"
 	"kith/dash"
 	"kith/internal/atomicfile"
@@ -210,7 +210,7 @@ func (d *Daemon) prepareOpen(lifetime context.Context) error {
 func OpenKey(path string, note func(string, ...any)) (*crypto.PrivateKey, error) {
 	key, created, err := opennet.LoadKey(path)
 	if errors.Is(err, crypto.ErrBadKey) {
-		return nil, exit.With(err, exit.Config, remedy.OpenKey)
+		return nil, exit.With(err, exit.Config, certhint.OpenKey)
 	}
 	if created && err == nil {
 		note("created %s, the key of this node; keep it, because it is the node's identity", path)

@@ -11,7 +11,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/admin"
-	"kith/control/internal/remedy"
+	"kith/control/internal/certhint"
 	"kith/gossip"
 	"kith/internal/safetext"
 )
@@ -68,7 +68,7 @@ func seedHint(why *gossip.JoinError, files *cert.Files) string {
 	case invalid && !why.Remote:
 		return "kith doctor on the seed says how to correct its certificate; until then use another seed"
 	case why.Cause == gossip.Revoked:
-		return remedy.Replace(files)
+		return certhint.Replace(files)
 	case why.Cause == gossip.OtherAuthority:
 		return "both nodes need certificates of the same CA; kith certs inspect " + safetext.Quote(files.CA) + " shows the one of this node"
 	}
@@ -81,7 +81,7 @@ var seedHints = map[gossip.JoinCause]string{
 	gossip.OtherNode:          "correct the address, or the id or name that is configured for it",
 	gossip.OtherVersion:       "the first numbers of the key version must be equal in all configurations",
 	gossip.Full:               "use another seed",
-	gossip.SameCertificate:    remedy.Copied,
+	gossip.SameCertificate:    certhint.Copied,
 }
 
 func clock(ahead time.Duration) admin.Check {

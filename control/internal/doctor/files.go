@@ -14,7 +14,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/admin"
-	"kith/control/internal/remedy"
+	"kith/control/internal/certhint"
 	"kith/gossip"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
@@ -29,7 +29,7 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	files.CRL = "" // revocationList checks it
 	now, err := files.Load()
 	if err != nil {
-		return failed(name, oneLine(err), remedy.Load(err, files))
+		return failed(name, oneLine(err), certhint.Load(err, files))
 	}
 	for _, p := range status.Problems { // only a running node knows that members have revoked it
 		if p.Kind == cluster.ProblemCertificate && p.NotReady {
@@ -44,11 +44,11 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 		if err := status.RenewalErr; err != nil {
 			found += "; it is not renewed: " + safetext.Line(err.Error(), maxText)
 		}
-		return failed(name, found, remedy.Renew(files))
+		return failed(name, found, certhint.Renew(files))
 	}
 	for _, e := range now.Expiring(time.Now()) {
 		if e.Name != now.Name {
-			return failed(name, e.Text, remedy.Extend(files, e))
+			return failed(name, e.Text, certhint.Extend(files, e))
 		}
 	}
 	found := fmt.Sprintf("of %s, valid until %s", now.Name, until)
@@ -83,7 +83,7 @@ func revocationList(n *cluster.Node, status *cluster.Status) admin.Check {
 	}
 	for _, e := range trust.Expiring(nil, time.Now()) {
 		if e.List {
-			return failed(name, e.Text, remedy.List(n.CertFiles()))
+			return failed(name, e.Text, certhint.List(n.CertFiles()))
 		}
 	}
 	return ok(name, file)

@@ -1,4 +1,4 @@
-package remedy
+package certhint
 
 import (
 	"path/filepath"
