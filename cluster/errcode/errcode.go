@@ -1,5 +1,13 @@
-// Package errcode decides what kind of error has occurred. The local socket, scripts and the command all take
-// their codes from its table, which looks only at the types and sentinels that an error wraps.
+// Package errcode classifies the errors of Kith with stable codes, for logs, metrics and retries:
+//
+//	reply, err := n.Service("upper").Request(ctx, data)
+//	if err != nil {
+//		class := errcode.Of(err)
+//		slog.Warn("call failed", "code", class.Socket, "repeatable", class.NotRun)
+//	}
+//
+// The local socket, scripts and the command report the same codes; docs/LOCAL.md lists them. A code depends only
+// on the types and sentinels that an error wraps, never on its text.
 package errcode
 
 import (
@@ -22,7 +30,7 @@ import (
 type Class struct {
 	Socket string // of the local socket
 	Script string // e.code in scripts; may be empty
-	Exit   int    // of the command, as package exit lists them
+	Exit   int    // of the command, as docs/REFERENCE.md lists them
 	// NotRun means that no handler has received the message, so that it may be sent again.
 	NotRun bool
 }
@@ -36,17 +44,17 @@ var (
 
 const timeoutExit, partlyExit = 5, 8
 
-// A Row matches the errors that wrap its cause, if it has one, and that its function accepts, if it has one.
-type Row struct {
+// A row matches the errors that wrap its cause, if it has one, and that its function accepts, if it has one.
+type row struct {
 	Class
 	cause error
 	match func(error) bool
-	Doc   string // for docs/LOCAL.md
+	doc   string // for docs/LOCAL.md
 }
 
-// Table gives an error the class of the first row that it matches. Specific causes come first, because a call that
+// table gives an error the class of the first row that it matches. Specific causes come first, because a call that
 // has failed for one of them may also have timed out or been closed.
-var Table = []Row{
+var table = []row{
 	{Class{"EHANDLER", "ECONNREFUSED", 1, false}, nil, isRefusedConnection, "the service behind the port has rejected the connection"},
 	{Class{"EHANDLER", "ERR_HANDLER_FAILED", 1, false}, nil, has[*port.RemoteError], "the handler has failed, with this message"},
 	{Class{"EFAILED", "ERR_INVALID_CONFIG", 3, false}, nil, has[*cluster.ConfigError], "the configuration is invalid"},
@@ -94,7 +102,7 @@ var Table = []Row{
 // Of returns the class of an error that is not nil.
 func Of(err error) Class {
 	class := Class{Socket: "EFAILED", Exit: 1}
-	for _, row := range Table {
+	for _, row := range table {
 		if (row.cause == nil || sockerr.Is(err, row.cause)) && (row.match == nil || row.match(err)) {
 			class = row.Class
 			break
@@ -109,7 +117,7 @@ func Of(err error) Class {
 
 // Cause returns the sentinel that a code of the local socket stands for, or nil if it has several causes.
 func Cause(socket string) error {
-	for _, row := range Table {
+	for _, row := range table {
 		if row.Socket == socket {
 			return row.cause
 		}

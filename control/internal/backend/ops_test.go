@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"os"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/cluster/errcode"
 	"kith/control/internal/admin"
 	"kith/control/internal/backend"
 )
@@ -48,23 +46,6 @@ func TestOperations_Manual(t *testing.T) {
 		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", op.Name, cmp.Or(op.Method, "none"), strings.Join(args, ", "), op.Doc)
 	}
 	checkGenerated(t, "operations", table)
-}
-
-func TestErrors_Manual(t *testing.T) {
-	other := errcode.Of(errors.New("")).Socket
-	causes := make(map[string][]string)
-	for _, row := range errcode.Table {
-		if row.Doc == "" {
-			t.Errorf("the row %v has no description", row.Class)
-		}
-		causes[row.Socket] = append(causes[row.Socket], row.Doc)
-	}
-	delete(causes, other) // only scripts tell these apart
-	table := "| code | cause |\n|---|---|\n"
-	for _, code := range slices.Sorted(maps.Keys(causes)) {
-		table += fmt.Sprintf("| `%s` | %s |\n", code, strings.Join(causes[code], "; "))
-	}
-	checkGenerated(t, "errors", table+"| `"+other+"` | anything else |\n")
 }
 
 // checkGenerated compares a table with the text between its two marks in the manual.
