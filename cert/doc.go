@@ -1,5 +1,16 @@
 // Package cert issues, verifies and reloads the certificates of a cluster.
 //
+// This program creates a CA and the certificate of a node in the directory pki:
+//
+//	dir := cert.Dir{Path: "pki"}
+//	if _, err := dir.CreateCA(cert.CAOptions{Name: "example"}); err != nil {
+//		return err
+//	}
+//	if _, err := dir.Issue(cert.NodeOptions{Name: "a"}); err != nil {
+//		return err
+//	}
+//	n := &cluster.Node{CA: dir.CAPath(), Cert: dir.CertPath("a"), Key: dir.KeyPath("a")}
+//
 // To set up a cluster, [CreateCA] creates a certificate authority (CA) and [CA.Issue] a certificate for
 // each node. [CA.Renew] renews it, and [CA.Revoke] creates a revocation list. [Dir] keeps them as
 // files, as the command kith does.
@@ -9,6 +20,25 @@
 // certificates in memory. [Trust.Check] verifies the certificates of a peer. It rejects them with a
 // [CheckError], which has a text for people and a [Reason] for metrics.
 //
+// # Requirements for certificates
+//
+// The certificate of a node needs:
+//
+//   - a key of type ed25519, P-256 or P-384
+//   - an extendedKeyUsage with serverAuth and clientAuth, because every node both accepts and dials
+//     sessions; without that extension, or with anyExtendedKeyUsage instead, it is rejected
+//   - digitalSignature, if it has a keyUsage
+//   - a common name, which is the name of the node
+//
+// It must not be a CA. For openssl:
+//
+//	extendedKeyUsage=serverAuth,clientAuth
+//	keyUsage=digitalSignature
+//
+// A CA needs CA:TRUE and a key of type RSA with 2048 to 8192 bits, P-256, P-384 or ed25519.
+// Signatures with MD5 or SHA-1 are rejected.
+package cert
+
 // The files in reading order:
 //
 //	issue.go        CAs and the certificates that they issue
@@ -35,22 +65,3 @@
 //	encrypt.go      keys with a passphrase
 //	format.go       other formats, and the commands that convert them
 //	inspect.go      describes a certificate for people
-//
-// # Requirements for certificates
-//
-// The certificate of a node needs:
-//
-//   - a key of type ed25519, P-256 or P-384
-//   - an extendedKeyUsage with serverAuth and clientAuth, because every node both accepts and dials
-//     sessions; without that extension, or with anyExtendedKeyUsage instead, it is rejected
-//   - digitalSignature, if it has a keyUsage
-//   - a common name, which is the name of the node
-//
-// It must not be a CA. For openssl:
-//
-//	extendedKeyUsage=serverAuth,clientAuth
-//	keyUsage=digitalSignature
-//
-// A CA needs CA:TRUE and a key of type RSA with 2048 to 8192 bits, P-256, P-384 or ed25519.
-// Signatures with MD5 or SHA-1 are rejected.
-package cert

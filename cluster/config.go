@@ -71,25 +71,68 @@ type Config struct {
 	parsed config.Config // also knows where each value came from
 }
 
-type (
-	// Open is the section about an open network, which any node may join over RLPx. Its fields
-	// correspond to the "open" keys in docs/CONFIG.md.
-	Open = config.Open
-	// A Serve is a port served by another program: its Port, Name, Mode and Command.
-	Serve = config.Serve
-	// A Forward is a local address that leads to a port of a member: its Listen, To and ResumeTimeout.
-	Forward = config.Forward
-	// A Layer is one source of a configuration: a file, the environment, flags. Data is a JSON object
-	// with optional comments; Name appears in problems and may be empty.
-	Layer = config.Layer
-	// A Key describes one key of a configuration: its Name, Type, Unit, Default, bounds and purpose.
-	Key = config.Key
-	// A Problem is an error or a warning about a configuration: its Origin, Line, Key and Value, and
-	// the violated Rule.
-	Problem = config.Problem
-	// A ConfigError has all Problems of a configuration, sorted by line, with missing keys last.
-	ConfigError = config.ConfigError
-)
+// Open is the section about an open network, which any node may join over RLPx. docs/CONFIG.md explains its
+// fields, as the keys of "open":
+//
+//	KeyFile, NodesFile, ListenAddr, Name, NAT string
+//	MaxPeers                                  int
+//	StaticNodes, BootNodes, TrustedNodes      []*node.Node
+//	Discover, Protocols                       []string
+//	NetRestrict                               []netip.Prefix
+//	Serve                                     []Serve
+//	AllowTopics                               map[string]topic.Access
+type Open = config.Open
+
+// A Serve is a port served by another program, or a directory. Only one of Command, Address and Files is set:
+//
+//	Port    uint16
+//	Name    string
+//	Mode    port.Mode
+//	Command []string // a program and its arguments
+//	Address string   // of a TCP service, or unix:PATH
+//	Files   string   // a directory
+//	Write   bool     // whether members may change its files
+type Serve = config.Serve
+
+// A Forward is a local address that leads to a port of a member:
+//
+//	Listen        string         // PORT on the loopback addresses, :PORT, HOST:PORT or unix:PATH
+//	To            string         // MEMBER:PORT, or @NAME for any member that offers the service
+//	ResumeTimeout *time.Duration // how long its connections wait for a new session; nil if not set
+type Forward = config.Forward
+
+// A Layer is one source of a configuration, such as a file, the environment or flags:
+//
+//	Name string // appears in problems; may be empty
+//	Data []byte // a JSON object, which may contain comments
+type Layer = config.Layer
+
+// A Key describes one key of a configuration:
+//
+//	Name, Meaning     string
+//	Type, Unit        string  // such as "whole number" and "ms"
+//	Default, Fast     string  // as JSON; Fast only if profile fast has another default
+//	Min, Max          float64 // the bounds of a number, or both 0
+//	Zero, Empty, Null string  // the meaning of 0, of "" or [], and of null
+//	Required          bool    // a node in a cluster needs it
+//	Seed              bool    // it is one of the P2PNat keys
+//	Open              bool    // it belongs to the section "open"
+//	Timing            bool    // setting it makes "seed" the default profile
+type Key = config.Key
+
+// A Problem is an error or a warning about a configuration:
+//
+//	Origin string // the Name of the Layer
+//	Line   int    // from 1; 0 if there is none, as for a missing key
+//	Key    string // such as "serve[0].port"; may be empty
+//	Value  string // its beginning, on one line
+//	Rule   string // what the value must be instead, or what is wrong with it
+type Problem = config.Problem
+
+// A ConfigError has all problems of a configuration:
+//
+//	Problems []Problem // sorted by line, with missing keys last
+type ConfigError = config.ConfigError
 
 // FromJSON reads a configuration, a JSON object with the keys that [Keys] lists. It opens none of
 // the files named there. The error is a *ConfigError with all problems.

@@ -31,7 +31,10 @@ type NodeProblem struct {
 	NotReady bool
 }
 
-// An Action is a command for an operator.
+// An Action is a command for an operator:
+//
+//	Command string
+//	Where   string // where to run it; empty for the machine of this node
 type Action = problem.Action
 
 // A ProblemKind is a stable name for programs. Later versions may add kinds.

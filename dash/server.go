@@ -1,17 +1,25 @@
 // Package dash serves the dashboard of a cluster node over HTTP, with the data behind it, and
 // the probes for Kubernetes and other supervisors:
 //
+//	s := &dash.Server{Node: n, Metrics: metrics.Handler(n)}
+//	if err := s.Start(); err != nil {
+//		return err
+//	}
+//	defer s.Close()
+//	fmt.Println("dashboard at", s.URL())
+//
+// A [Server] answers these requests:
+//
 //	GET /                                the page
 //	GET /api/v1/overview                 its data, an [Overview]
-//	GET /api/v1/stream                   the same as server-sent events, with all changes: stream.go
+//	GET /api/v1/stream                   the same as server-sent events, with all changes
 //	GET /api/v1/members/{id}/observers   how the observers of a member see it
 //	GET /metrics                         [Server.Metrics]
-//	GET /livez, /readyz                  the probes: probes.go
-//
-// Set the fields of a [Server] and call Start. guard.go decides which requests are answered;
-// overview.go describes the data, and snapshot.go collects it from the node. page.html is the whole
-// page.
+//	GET /livez, /readyz                  the probes
 package dash
+
+// guard.go decides which requests are answered. overview.go describes the data, snapshot.go collects it from
+// the node, and stream.go sends its changes. probes.go answers the probes, and page.html is the whole page.
 
 import (
 	"cmp"

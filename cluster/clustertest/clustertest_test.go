@@ -154,3 +154,6 @@ func TestMistakes(t *testing.T) {
 		})
 	}
 }
+
+// An Example has no testing.T, so it cannot run by itself.
+func TestExample(t *testing.T) { synctest.Test(t, failover) }

@@ -1,13 +1,15 @@
 // Package enroll implements both sides of a join with an invitation or an expired certificate.
 //
+// Package invite has the formats, and package mtls the listener.
+package enroll
+
+// The files in reading order:
+//
 //	member.go    the member that receives a request: which signers it asks, and what a signer replies
 //	protocol.go  kith-join/1, which carries requests from that member to a signer
 //	client.go    the new machine: which members it asks, and when it tries again
 //	expired.go   a member whose certificate has expired
 //	files.go     its key and certificates
-//
-// Package invite has the formats, and package mtls the listener.
-package enroll
 
 import (
 	"cmp"

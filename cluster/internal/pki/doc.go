@@ -2,6 +2,9 @@
 // revocation lists ([Lists]), and ask a member with the key of the CA ([Signer]) to renew their
 // certificates ([Renewal]). Signers exchange the certificates that they have issued ([Issued]), and
 // issue new ones for invitations ([Enroller]). Package cert decides what a certificate or a set of lists means.
+package pki
+
+// The files in reading order:
 //
 //	exchange.go       offers, requests and transfers, for a catalog
 //	revocation.go     the catalog of kith-crl/2, and the file that keeps the lists
@@ -18,4 +21,3 @@
 //	journal.go        the files to which it writes
 //	fleet.go          derived names and serial numbers, and forgetting the members of fleets
 //	expired.go        machines whose certificates have expired
-package pki

@@ -2,6 +2,9 @@
 //
 // A [Tracker] has no clock, socket or goroutine: its caller passes a [View] of the node, at least every few
 // seconds. It merges related symptoms into one [Problem], and remembers when each has begun.
+package problem
+
+// The files in reading order:
 //
 //	problem.go      the types, and the order of the list
 //	tracker.go      what is remembered from one View to the next
@@ -17,7 +20,6 @@
 //	topic.go        subscribers that lose messages
 //	invitation.go   reusable invitations that expire
 //	action.go       commands for the operator, and names in them
-package problem
 
 import (
 	"cmp"

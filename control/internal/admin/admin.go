@@ -17,12 +17,12 @@
 //	POST /v1/forward   receives listening sockets, and is open for as long as the node uses them: forward.go
 //	POST /v1/serve     open for as long as a port is served, with long polling: serve.go
 //	GET  /dash/…       the dashboard, for kith dash: dash.go
-//
+package admin
+
 // The other files are:
 //
 //	socket*.go      where the sockets are, and how commands find a node
 //	listener.go     creates the socket, and again if its file disappears
-//	retry.go        accepts again after an error
 //	starting.go     lets commands that run at the same time wait for each other
 //	client.go       the Client
 //	errors.go       errors in HTTP responses and frames
@@ -36,7 +36,6 @@
 //	groups.go       calls to all members of a service, and to the owner of a key
 //	resume.go       the resume timeout of connections
 //	invitations.go  the documents for invitations; proxy.go has those of the proxy
-package admin
 
 import (
 	"context"

@@ -4,11 +4,13 @@
 // A hint must follow from the type of the error and from the files. If the cause is unknown, there is
 // none. No command may overwrite a key that is still of use. TestAdvice in control/cli runs every command,
 // and fails if one is added here or elsewhere without a script in control/cli/testdata/advice.
+package certhint
+
+// The files in reading order:
 //
 //	certhint.go  the files of a node are rejected, or expire soon
 //	missing.go   they do not exist
 //	dir.go       an operation in the directory of a CA has failed
-package certhint
 
 import (
 	"bytes"

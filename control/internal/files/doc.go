@@ -2,6 +2,9 @@
 //
 // A [Server] offers a directory. A [Copy] and [List] are the calls of the other side. After the request,
 // both directions of a copy run the same code: one side is the sender, and the other the receiver.
+package files
+
+// The files in reading order:
 //
 //	wire.go         the messages
 //	client.go       Copy
@@ -27,4 +30,3 @@
 //	partial.go      keeps a file under another name until it is complete,
 //	permissions.go  decides who may read it,
 //	commit.go       and syncs files in batches before they get their names
-package files

@@ -4,6 +4,9 @@
 // [Listen] opens the port, and [Server.Start] serves it. The first byte of a connection selects socks.go or
 // http.go. Both leave the proxy only through client.dial, which accepts the names of package hostname and calls
 // the [Dialer]: the package resolves no names and opens no connections of its own.
+package proxy
+
+// The files in reading order:
 //
 //	proxy.go    the port and the connections
 //	users.go    which local users may connect; owner_*.go identify them
@@ -11,7 +14,6 @@
 //	http.go     CONNECT and plain HTTP
 //	guard.go    which HTTP requests are served
 //	failure.go  what a client learns about a failure
-package proxy
 
 import (
 	"cmp"
