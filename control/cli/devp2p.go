@@ -9,9 +9,9 @@ import (
 	"net/netip"
 
 	"kith/control/cli/internal/output"
+	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
-	"kith/control/internal/remedy"
 	"kith/crypto"
 	"kith/discover"
 	"kith/internal/safetext"
@@ -116,7 +116,7 @@ func (c *devp2pKeyCmd) key() (*crypto.PrivateKey, error) {
 
 func loadKey(file string) (*crypto.PrivateKey, error) {
 	key, err := crypto.LoadKey(file)
-	return key, exit.With(err, exit.Config, remedy.OpenKey)
+	return key, exit.With(err, exit.Config, certhint.OpenKey)
 }
 
 // tcpNode is a node with an address for connections.

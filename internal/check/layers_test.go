@@ -23,6 +23,7 @@ import (
 var layers = map[string]int{
 	"kith/internal/atomicfile":     0,
 	"kith/internal/buildinfo":      0,
+	"kith/internal/cursor":         0,
 	"kith/internal/deadline":       0,
 	"kith/internal/dialrace":       0,
 	"kith/internal/disconnect":     0,
@@ -95,7 +96,7 @@ var exclusive = map[string]string{
 	"github.com/alecthomas/kong":   "kith/control/cli",
 	"gitlab.com/yawning/secp256k1": "kith/crypto",
 	"github.com/golang/snappy":     "kith/rlpx kith/gossip",
-	"golang.org/x/net":             "kith/lan",
+	"golang.org/x/net":             "kith/lan kith/node",
 	"golang.org/x/term":            "kith/control/cli",
 	"modernc.org/libquickjs":       "kith/script",
 	"modernc.org/libc":             "kith/script",
