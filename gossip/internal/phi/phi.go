@@ -10,9 +10,9 @@ import "time"
 // A Rhythm has the settings that the windows of a node share.
 type Rhythm struct {
 	Heartbeat time.Duration // how often the node sends heartbeats
-	Initial   time.Duration // the assumed interval of a new node; counts as five samples
+	Initial   time.Duration // the assumed interval of a new node; counts as the five oldest samples
 	Max       time.Duration // longer intervals count as this one
-	Samples   int           // about how many intervals are remembered
+	Samples   int           // about how many intervals are remembered; at least 1
 }
 
 const prior = 5 // weight of Rhythm.Initial, in samples
@@ -47,15 +47,19 @@ func (w *Window) Forgive(now time.Duration) { w.beat, w.life = now, now }
 
 func (w *Window) sample(d time.Duration, r *Rhythm) {
 	w.sum += d
-	if w.n++; w.n > r.Samples {
+	w.n++
+	if w.n > r.Samples {
 		w.sum -= w.sum / time.Duration(w.n)
 		w.n--
 	}
 }
 
-// Mean returns the expected interval. It is never 0.
+// Mean returns the expected interval. It is never 0. The samples of Rhythm.Initial leave the window as
+// measured ones fill it.
 func (w *Window) Mean(r *Rhythm) time.Duration {
-	return max((w.sum+prior*r.Initial)/time.Duration(w.n+prior), 1)
+	assumed := min(prior, r.Samples-w.n)
+	sum := w.sum + time.Duration(assumed)*r.Initial
+	return max(sum/time.Duration(w.n+assumed), 1)
 }
 
 // Silence returns the time since the last sign of life.

@@ -69,3 +69,28 @@ func TestWindow_Forgets(t *testing.T) {
 		t.Errorf("Mean = %v, want the old interval forgotten", m)
 	}
 }
+
+func TestWindow_ForgetsInitial(t *testing.T) {
+	for _, test := range []struct {
+		samples, beats int
+		want           time.Duration
+	}{
+		{10, 0, 5 * time.Second},
+		{10, 5, 3 * time.Second},
+		{10, 9, 1400 * time.Millisecond},
+		{10, 10, time.Second},
+		{10, 100, time.Second},
+		{1, 0, 5 * time.Second},
+		{1, 1, time.Second},
+	} {
+		r := second
+		r.Initial, r.Samples = 5*time.Second, test.samples
+		w := Open(0)
+		for i := range test.beats {
+			w.Beat(time.Duration(i+1)*time.Second, &r)
+		}
+		if got := w.Mean(&r); got != test.want {
+			t.Errorf("window of %d after %d heartbeats: Mean = %v, want %v", test.samples, test.beats, got, test.want)
+		}
+	}
+}
