@@ -46,9 +46,8 @@ func TestFromJSON_P2PNat(t *testing.T) {
 	if c.Version != [3]uint16{0, 1, 0} || c.DialTimeout != 5*time.Second || len(c.Seeds) != 0 || c.SeedName != "" {
 		t.Errorf("Version = %v, DialTimeout = %v, Seeds = %v, SeedName = %q", c.Version, c.DialTimeout, c.Seeds, c.SeedName)
 	}
-	// P2PNat's default grace period is shorter than the time to detect a death.
-	if len(c.Warnings) != 1 || c.Warnings[0].Key != "unlive_node_grace_period" || c.Warnings[0].Line != 12 {
-		t.Errorf("Warnings = %v, want one about unlive_node_grace_period on line 12", c.Warnings)
+	if len(c.Warnings) > 0 {
+		t.Errorf("Warnings = %v, want none", c.Warnings)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -59,7 +58,6 @@ func (r *runner) startNode(owner *vm, text []byte) (*instance, error) {
 	if !conf.InCluster() {
 		return nil, badArgument("script: start: the configuration is of an open network alone, and P2PNat is for clusters")
 	}
-	conf.Warnings = chosenWarnings(conf)
 	if err := r.join(conf); err != nil {
 		return nil, err
 	}
@@ -116,19 +114,6 @@ func (r *runner) join(conf *cluster.Config) error {
 		return errEnded
 	}
 	return err
-}
-
-// chosenWarnings returns the warnings of a configuration. If the timing is that of p2pConfigDefault,
-// those about it are left out, because the author of the script has not chosen the values.
-func chosenWarnings(c *cluster.Config) []cluster.Problem {
-	timing := make(map[string]bool)
-	for _, k := range cluster.Keys() {
-		if k.Timing && c.Text(k.Name) != k.Default {
-			return c.Warnings
-		}
-		timing[k.Name] = k.Timing
-	}
-	return slices.DeleteFunc(c.Warnings, func(w cluster.Problem) bool { return timing[w.Key] })
 }
 
 // joinTimeout is how long startP2P waits for a seed, so that scripts can use the other members at once.

@@ -274,17 +274,17 @@ var p2pNatKeys = []Key{
 	},
 	{
 		Name: "seed_amount", Type: "whole number", Default: "1", Max: 16, Zero: "none; not both amounts",
-		Meaning: "with how many seeds, at most, this node compares its member table in each round, besides its heartbeats",
+		Meaning: "how many seeds, at most, this node contacts with each heartbeat after it has missed news, in a partition, or while a seed is not a living member",
 		at:      func(c *Config) any { return &c.Profile.Seeds },
 	},
 	{
 		Name: "not_seed_amount", Type: "whole number", Default: "1", Max: 16, Zero: "none; not both amounts",
-		Meaning: "with how many other members, at most, this node compares its member table in each round, besides its heartbeats",
+		Meaning: "how many random members, at most, this node contacts with each heartbeat after it has missed news, or in a partition",
 		at:      func(c *Config) any { return &c.Profile.Others },
 	},
 	{
 		Name: "sync_timeout", Unit: "ms", Default: "5000", Zero: "5000",
-		Meaning: "the timeout for exchanging member tables with another member",
+		Meaning: "how long this node waits for each answer while it repairs a difference between its member table and that of another member",
 		at:      func(c *Config) any { return &c.Profile.Sync },
 	},
 	{

@@ -256,11 +256,6 @@ func (r *reader) crossRules() {
 	if len(c.ProxyUsers) > 0 && c.Proxy == "" && good("proxy", "proxy_users") {
 		conflict("proxy_users", "needs the key proxy; the command kith proxy has --users instead", "", "")
 	}
-	if detection := time.Duration(p.Phi * float64(p.Heartbeat)); p.Grace < detection {
-		f, _ := c.find("unlive_node_grace_period")
-		r.warn(field{f.origin, f.line, "unlive_node_grace_period", fmt.Append(nil, ms(p.Grace))},
-			fmt.Sprintf("is shorter than the time to find a death, phi_threshold x heartbeat_interval = %d: the dead are shown only briefly", ms(detection)))
-	}
 }
 
 // joinSeeds puts seed_host, with its id if seed_host_name is one, before the other seeds.
