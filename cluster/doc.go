@@ -51,6 +51,7 @@ package cluster
 //	conn.go                 ports as net.Listener and net.Conn
 //	resume.go               how long connections wait for a member
 //	find.go                 finds members by name
+//	await.go                waits for a member that starts later
 //	service.go              load balancing between the members that offer a service
 //	group.go                calls to all of them, or to one by name
 //	owners.go               which of them owns a key

@@ -38,8 +38,8 @@ import (
 //     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
 //     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.
 //   - Membership: [Node.Members], [Node.Member], [Node.Past], [Node.Find], [Node.Watch], [Node.Events],
-//     [Node.WaitMembers], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate]; [Node.SetMeta], [Node.MetaOf]
-//     and [Node.WatchMeta] share metadata. [Node.Invitations] admits new machines.
+//     [Node.WaitMembers], [Node.AwaitMember], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate];
+//     [Node.SetMeta], [Node.MetaOf] and [Node.WatchMeta] share metadata. [Node.Invitations] admits new machines.
 //   - Monitoring: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats] and [Node.Certificate]
 //     return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes. [Node.Observers],
 //     [Node.Path], [Node.Callers] and [Node.CheckSeeds] examine one member, port or seed.

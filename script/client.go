@@ -2,12 +2,12 @@ package script
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"sync"
 	"time"
 
 	"kith/internal/operr"
-	"kith/node"
 	"kith/port"
 	"kith/script/internal/js"
 )
@@ -61,17 +61,11 @@ func (v *vm) target(a args, op string) (t target, err error) {
 	return t, err
 }
 
-// reach calls connect when the member is known, because scripts often connect immediately after
-// starting the node. For names, the functions of cluster.Node wait themselves.
-func reach[T any](ctx context.Context, t *target, connect func(context.Context) (T, error)) (T, error) {
-	return within(ctx, t.timeout, func(ctx context.Context) (T, error) {
-		n := t.instance.node
-		if ref, err := node.ParseRef(t.peer); err == nil {
-			for range n.Watch(ctx) {
-				if _, known := n.Member(ref.ID); known || n.Joined() {
-					break
-				}
-			}
+// reach calls connect when the member is known. op names the operation in the error if it does not join in time.
+func reach[T any](ctx context.Context, t *target, op string, connect func(context.Context) (T, error)) (T, error) {
+	return within(ctx, t.timeout, func(ctx context.Context) (none T, _ error) {
+		if err := t.instance.node.AwaitMember(ctx, t.peer, t.port); err != nil {
+			return none, operr.Rename(op, err)
 		}
 		return connect(ctx)
 	})
@@ -83,7 +77,8 @@ func (v *vm) connect(a args) (js.Value, error) {
 		return js.Value{}, err
 	}
 	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) {
-		p, err := reach(ctx, &t, func(ctx context.Context) (*port.Client, error) { return t.instance.node.ConnectTo(ctx, t.peer, t.port) })
+		op := fmt.Sprintf("cluster: connect to port %d of %s", t.port, t.peer)
+		p, err := reach(ctx, &t, op, func(ctx context.Context) (*port.Client, error) { return t.instance.node.ConnectTo(ctx, t.peer, t.port) })
 		if err != nil {
 			return nil, err
 		}

@@ -133,7 +133,7 @@ func (v *vm) dial(a args) (js.Value, error) {
 	}
 	return js.Value{}, v.dialled(a, t.instance, func(ctx context.Context) (net.Conn, error) {
 		address := net.JoinHostPort(t.peer, strconv.Itoa(int(t.port)))
-		return reach(ctx, &t, func(ctx context.Context) (net.Conn, error) { return t.instance.node.Dial(ctx, address) })
+		return reach(ctx, &t, "cluster: dial "+address, func(ctx context.Context) (net.Conn, error) { return t.instance.node.Dial(ctx, address) })
 	})
 }
 

@@ -43,7 +43,7 @@ export class Client {
     this.mode = info.mode ?? "request";
   }
 
-  /** Connects to a port of a member. The node waits until there is one with this name, at most for the timeout. */
+  /** Connects to a port of a member. The node waits until there is one with this name or id, at most for the timeout. */
   static async connect(session: Session, peer: string, port: number, timeout?: number): Promise<Client> {
     if (typeof peer !== "string" || peer === "") throw invalid(`peer: ${String(peer) || '""'}: want the name or the id of a member`);
     if (!peer.startsWith("@")) checkNumber(port, 0xffff, "port", 1);

@@ -50,8 +50,9 @@ func (c *clusterNetwork) handle(number uint16, name string, mode port.Mode, h po
 func (c *clusterNetwork) unhandle(number uint16) { c.node.Unhandle(number) }
 
 func (c *clusterNetwork) locate(ctx context.Context, to admin.Target) (location, error) {
+	var waitErr error
 	if to.Wait {
-		c.awaitPeer(ctx, to.Peer)
+		waitErr = c.node.AwaitMember(ctx, to.Peer, to.Port)
 	}
 	ref, err := c.find(to.Peer)
 	host := ref.ID.String
@@ -62,18 +63,7 @@ func (c *clusterNetwork) locate(ctx context.Context, to admin.Target) (location,
 		peer:    ref,
 		connect: func() (*port.Client, error) { return c.node.Connect(ctx, ref, to.Port) },
 		dial:    func() (net.Conn, error) { return c.node.Dial(ctx, fmt.Sprint(host(), ":", to.Port)) },
-	}, err
-}
-
-// awaitPeer waits until the peer is known, because programs often connect immediately after their nodes have
-// started.
-func (c *clusterNetwork) awaitPeer(ctx context.Context, peer string) {
-	for range c.node.Watch(ctx) {
-		ref, err := c.node.Find(peer)
-		if _, known := c.node.Member(ref.ID); known || !errors.Is(err, gossip.ErrUnknown) && c.node.Joined() {
-			return
-		}
-	}
+	}, cmp.Or(err, waitErr)
 }
 
 func (c *clusterNetwork) confirm(ctx context.Context, peer node.Ref) error {

@@ -107,7 +107,7 @@ export class P2PNat {
     return served !== undefined;
   }
 
-  /** Connects to a port of a member: its name, its id or "self". The default timeout is 5000 ms. */
+  /** Connects to a port of a member: its name, its id or "self". The member may join within the timeout, by default 5000 ms. */
   async connect(peer: string, port: number, timeout?: number): Promise<P2PClientNat> {
     const node = this.#open();
     return new P2PClientNat(await translated(() => node.connect(peer, port, timeout)));
