@@ -2,6 +2,7 @@ package script_test
 
 import (
 	"testing"
+	"time"
 
 	"kith/internal/tier"
 	"kith/p2p/p2ptest"
@@ -79,4 +80,43 @@ all.length = 0;`, unlimitedTurn)
 		}
 		return err == nil
 	})
+}
+
+func TestClient_ReplyHasIndex(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		r := runProgram(t, nil, "a", files(t, "main.js", preamble+`
+start().then(async (p2p) => {
+  await p2p.start_port(1, "late", 2, (msg) => new Promise((resolve) => setTimeout(resolve, 10 * msg[0], msg)));
+  const c = await p2p.connect("self", 1);
+  const print = (reply) => console.log(reply.index, reply, JSON.stringify(reply));
+  await Promise.all([c.request(0, "B").then(print), c.request(2 ** 32 - 1, "A").then(print)]);
+  await p2p.close();
+})`)+"/main.js", unlimitedTurn)
+		r.expect(0, `4294967295 Uint8Array(1) [ 65 ] {"0":65}
+0 Uint8Array(1) [ 66 ] {"0":66}
+`)
+	})
+}
+
+// The member joins after 20 s, which is later than connect_timeout, and opens port 1 a second later.
+func TestClient_WaitsForMember(t *testing.T) {
+	for kind, peer := range map[string]string{"name": "b", "id": p2ptest.ID("b").String(), "any generation": p2ptest.ID("b").String() + "/0"} {
+		t.Run(kind, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+				a := runProgram(t, net, "a", files(t, "main.js", preamble+`
+start().then(async (p2p) => {
+  const began = performance.now();
+  const print = (...what) => console.log(Math.round((performance.now() - began) / 1000), ...what);
+  const reach = (how, port, timeout) => p2p[how](process.argv[2], port, timeout).then((c) => print(c.name), (e) => print(e.code, e.notRun));
+  await Promise.all([reach("connect", 1, 8000), reach("dial", 1, 9000), reach("connect", 1, 60000), reach("connect", 2, 22000), reach("connect", 2, 60000)]);
+  await reach("connect", 2, 60000);
+  await p2p.close();
+})`)+"/main.js", withArgs(peer))
+				time.Sleep(20 * time.Second)
+				runProgram(t, net, "b", files(t, "main.js", preamble+`
+start().then((p2p) => setTimeout(() => p2p.start_port(1, "echo", 2, (msg) => msg), 1000))`)+"/main.js", unlimitedTurn)
+				a.expect(0, "8 ERR_UNKNOWN_MEMBER true\n9 ERR_UNKNOWN_MEMBER true\n21 echo\n22 ERR_NO_PORT true\n23 ERR_NO_PORT true\n23 ERR_NO_PORT true\n")
+			})
+		})
+	}
 }

@@ -169,8 +169,8 @@ declare module "native/js_p2p.js" {
     stop_port(port: number): Promise<boolean>;
 
     /**
-     * Connects to a port of a member. The promise rejects if there is no such member or port, or if
-     * the member does not answer within timeout milliseconds (default 5000).
+     * Connects to a port of a member. The promise rejects if the member has no such port, or if
+     * it has not joined and answered within timeout milliseconds (default 5000).
      * @param peer its id, the name in its certificate, or "self"
      */
     connect(peer: NodeID | string, port: number, timeout?: number): Promise<P2PClientNat>;
@@ -242,9 +242,9 @@ declare module "native/js_p2p.js" {
     /**
      * Sends a request to a port of mode 2 and resolves to the reply. The promise rejects with the message
      * of the handler's error, or if there is no reply within timeout milliseconds (default 10000).
-     * @param index any number; the handler receives it as reply.index
+     * @param index any number; the handler receives it as reply.index, and the result has it as its property index
      */
-    request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array>;
+    request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array & { index: number }>;
 
     /** Closes the connection. Pending messages and requests are completed. */
     close(): void;

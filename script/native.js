@@ -222,8 +222,11 @@
       return async((call) => host.send(call, this.#client, payload), true);
     }
 
+    // The index is not enumerable, so that the reply is printed, compared and encoded like any Uint8Array.
     request(index, payload, timeout) {
-      return async((call) => host.request(call, this.#client, index, payload, timeout));
+      return async((call) => host.request(call, this.#client, index, payload, timeout)).then(
+        (reply) => Object.defineProperty(reply, "index", { value: index, writable: true, configurable: true }),
+      );
     }
 
     close() {

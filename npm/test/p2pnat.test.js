@@ -144,6 +144,39 @@ test("p2pConfigDefault has the values of kith run", async (t) => {
   assert.deepEqual(p2pConfigDefault, JSON.parse(output.out));
 });
 
+for (const [name, command, args] of [
+  ["kith run", binaryPath(), ["run"]],
+  ["Node.js", process.execPath, ["--require", require.resolve("kith-p2p/register")]],
+]) {
+  test(`${name}: the defaults cause no warning, connect waits for an id, and a reply has its index`, async (t) => {
+    const configs = [config("ann"), config("bob")].map((c, i) => ({ ...c, state_file: join(directory, `${name}-${i}.state`) }));
+    const source = `
+      const { P2PNat, p2pConfigDefault } = require("native/js_p2p.js");
+      const [first, second] = ${JSON.stringify(configs)};
+      const start = (config) => P2PNat.startP2P({ ...p2pConfigDefault, ...config });
+      (async () => {
+        const [ann, alone] = [await start(first), await start(second)];
+        const [id] = alone.id().split("/");
+        await alone.close();
+        for (const call of ["connect", "dial"]) {
+          const began = performance.now();
+          await ann[call](id, 1, 200).catch((e) => console.log(e.code, e.notRun, performance.now() - began > 190));
+        }
+        const client = ann.connect(id, 1, 600000);
+        const bob = await start({ ...second, seed_host: ann.members()[0].address });
+        await bob.start_port(1, "echo", 2, (msg) => msg);
+        const reply = await (await client).request(7, "A", 600000);
+        console.log(reply.index, reply, JSON.stringify(reply));
+        await bob.close();
+        await ann.close();
+      })();`;
+    const { output, exited } = start(t, command, [...args, script("late.js", source)]);
+    assert.equal(await exited, 0, output.err);
+    assert.equal(output.out, `${"ERR_UNKNOWN_MEMBER true true\n".repeat(2)}7 Uint8Array(1) [ 65 ] {"0":65}\n`);
+    assert.doesNotMatch(output.err, /warning/);
+  });
+}
+
 const register = require.resolve("kith-p2p/register");
 const uses = `
   const other = p2pConfigDefault;

@@ -44,9 +44,12 @@ export class P2PClientNat {
     return ignorable(translated(() => this.#client.send(payload)));
   }
 
-  /** Sends a request to a port of mode 2. The default timeout is 10000 ms. */
-  async request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array> {
-    return new Uint8Array(await translated(() => this.#client.request(payload, { index, timeout })));
+  /** Sends a request to a port of mode 2. The reply has the index as a property. The default timeout is 10000 ms. */
+  async request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array & { index: number }> {
+    const data = await translated(() => this.#client.request(payload, { index, timeout }));
+    const reply = Object.assign(new Uint8Array(data), { index });
+    // The reply is printed, compared and encoded like any Uint8Array.
+    return Object.defineProperty(reply, "index", { enumerable: false });
   }
 
   /** Closes the connection. Pending messages and requests are completed. */

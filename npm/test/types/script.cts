@@ -11,6 +11,7 @@ async function main(): Promise<void> {
   await p2p.start_port(8081, "echo", 2, (msg, reply) => (reply.index > 0 ? msg : undefined));
   const client = await p2p.connect("b", 8080);
   if (client instanceof P2PClientNat) console.log((await client.request(0, "hello")).length);
+  console.log((await client.request(7, "hello")).index + 1);
   p2p.on("member", (member) => member.ports.map((port) => port.mode + 1)).on("close", ({ reason }) => reason);
   console.log(registered.P2PNat === P2PNat, pid.openPid === openPid);
 }
