@@ -1,10 +1,18 @@
 // Package script runs programs in JavaScript and TypeScript. A program can start nodes of a private
-// cluster, offer services to the other members and call theirs.
+// cluster, offer services to the other members and call theirs:
 //
-// To run a program, set the fields of a [Program] and call Run. To serve a port of a Go program
-// with a JavaScript function, use a [Handler]. Scripts require "native/js_p2p.js" and "p2p_pid.js";
+//	p := &script.Program{File: "service.js", Stdout: os.Stdout, Stderr: os.Stderr}
+//	code, err := p.Run(ctx) // returns when the script exits or ctx is cancelled
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	os.Exit(code)
+//
+// A [Program] is what kith run executes. To serve a port of a Go program with a JavaScript function,
+// use a [Handler]. Scripts require "native/js_p2p.js" and "p2p_pid.js", the modules of the P2PNat API;
 // [Types] declares everything that they can call.
-//
+package script
+
 // The main script and each VM id passed to openPid have their own VM: a JavaScript engine with an
 // event loop, a goroutine and a bounded queue (package internal/host). A request to a port takes
 // these steps:
@@ -23,7 +31,7 @@
 //
 //	program.go     Program: run the main script, handle signals, close everything
 //	vm.go          a VM with the built-in modules, and its replacement after a memory overflow
-//	native.js    the JavaScript side of the built-in modules
+//	native.js      the JavaScript side of the built-in modules
 //	bindings.go    the Go functions that native.js calls, their arguments and promises
 //	pid.go         openPid: load functions of other files into VMs
 //	node.go        P2PNat: start nodes, open ports, list members, emit events
@@ -41,4 +49,3 @@
 //	errors.go      how errors are printed, and reported to callers
 //	errorcode.go   recognizes and creates the errors that have codes
 //	watch.go       reload handlers whose files have changed
-package script
