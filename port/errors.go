@@ -77,6 +77,37 @@ type RemoteError struct {
 
 func (e *RemoteError) Error() string { return "handler failed: " + e.Message }
 
+// An Error is an expected answer of a healthy handler, such as "no such user". A handler may return it, also
+// wrapped, and the caller finds it with errors.As. It counts neither as a failure of the port nor against the
+// provider of a service.
+//
+// The caller's error also contains a [*RemoteError] with the Message, which is all that callers before version
+// 0.3.0 receive.
+type Error struct {
+	// Code has the meaning that the application gives it.
+	Code uint32
+	// Message reaches the caller cut to 1 KiB.
+	Message string
+}
+
+// Error returns the Message.
+func (e *Error) Error() string { return e.Message }
+
+// expected returns the *Error in a handler's error, or nil.
+func expected(err error) *Error {
+	e, _ := errors.AsType[*Error](err)
+	return e
+}
+
+// A codedError is an Error as the caller receives it.
+type codedError struct {
+	answer Error
+	remote RemoteError
+}
+
+func (e *codedError) Error() string   { return e.remote.Error() }
+func (e *codedError) Unwrap() []error { return []error{&e.answer, &e.remote} }
+
 // A StaleError reports that a node has restarted since its generation was determined.
 type StaleError struct{ Generation uint64 } // Generation is the current one.
 
@@ -156,7 +187,7 @@ func (e *protocolError) Error() string { return "port: breach of protocol: " + e
 type code uint8
 
 const (
-	codeHandler   code = 1 // text: the handler's error
+	codeHandler   code = 1 // text: the handler's error; detail: 0, or hasAppCode | Error.Code
 	codeNoPort    code = 2
 	codeWrongMode code = 3 // detail: the port's mode
 	codeBusy      code = 4 // text: what is used up
@@ -173,7 +204,11 @@ const (
 	codeNotAllowed code = 12
 )
 
-const notAllowed = 1
+// Details of codes.
+const (
+	notAllowed = 1
+	hasAppCode = 1 << 32
+)
 
 // encode returns the code to send for c, and its detail.
 func (c code) encode(detail uint64) (code, uint64) {
@@ -186,6 +221,9 @@ func (c code) encode(detail uint64) (code, uint64) {
 func wireError(c code, detail uint64, text string) error {
 	switch c {
 	case codeHandler:
+		if detail&hasAppCode != 0 {
+			return &codedError{Error{uint32(detail), text}, RemoteError{text}}
+		}
 		return &RemoteError{text}
 	case codeNoPort:
 		if detail == notAllowed {

@@ -91,3 +91,28 @@ func TestConn_FailIsLoggedWithALimit(t *testing.T) {
 		}
 	})
 }
+
+func TestError_IsNoFailure(t *testing.T) {
+	m := new(Mux)
+	handle(t, m, 1, Request, func(_ context.Context, m *Message) ([]byte, error) {
+		if len(m.Data) > 0 {
+			return nil, (*Error)(nil)
+		}
+		return nil, fmt.Errorf("look up: %w", &Error{Code: m.Index, Message: "no such user"})
+	})
+	c := connectSelf(t, m, 1)
+	for _, code := range []uint32{0, 404, 1<<32 - 1} {
+		_, err := c.RequestIndex(t.Context(), code, nil)
+		answer := expected(err)
+		remote, _ := errors.AsType[*RemoteError](err)
+		if answer == nil || *answer != (Error{code, "no such user"}) || remote == nil || remote.Message != answer.Message || NotRun(err) {
+			t.Errorf("Request = %v with %#v and %#v, want code %d", err, answer, remote, code)
+		}
+	}
+	if _, err := c.Request(t.Context(), []byte("nil")); err == nil || expected(err) != nil {
+		t.Errorf("Request = %v, want a failure without a code", err)
+	}
+	if st := m.Ports()[0].Stats; st.Errors != 1 {
+		t.Errorf("%d errors are counted, want only the last call", st.Errors)
+	}
+}

@@ -203,7 +203,7 @@ func checkPort(number uint16, name string) error {
 // In mode Request, the returned bytes are the reply. They may be m.Data and must not be changed
 // afterwards. The caller receives an error or a panic as a [*RemoteError]. ErrBusy, ErrDraining and
 // ErrNotAllowed, if they are not wrapped, reach it unchanged and mean that nothing was done. In the other modes,
-// the returned bytes are ignored and errors are only counted.
+// the returned bytes are ignored and errors are only counted. An [*Error] carries a code and is no failure.
 type Handler interface {
 	Handle(ctx context.Context, m *Message) ([]byte, error)
 }

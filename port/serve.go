@@ -462,7 +462,10 @@ func contextCode(cause error) code {
 
 func (c *serverCall) respond(s *service, reply []byte, err error) {
 	limits := c.link.mux.limits
-	switch {
+	switch answer := expected(err); {
+	case answer != nil:
+		s.countSuccess()
+		c.respondError(codeHandler, hasAppCode|uint64(answer.Code), safetext.Clip(answer.Message, maxErrorText))
 	case err != nil:
 		s.countFailure(err)
 		k, text := handlerCode(err)
@@ -489,7 +492,7 @@ func handlerCode(err error) (k code, text string) {
 	case ErrNotAllowed:
 		return codeNotAllowed, ""
 	}
-	return codeHandler, err.Error()
+	return codeHandler, fmt.Sprint(err) // which survives a nil pointer in err
 }
 
 // maxErrorText limits the text of a handler's error.

@@ -343,7 +343,7 @@ func (j *job) handle(l *link, data []byte) {
 		s.drops.Add(1)
 		return
 	}
-	if _, err := s.callHandler(l.ctx, j.message(l, data), &j.lap); err != nil {
+	if _, err := s.callHandler(l.ctx, j.message(l, data), &j.lap); err != nil && expected(err) == nil {
 		s.countFailure(err)
 		s.mux.log().Debug("port handler failed", "port", s.number, "peer", l.peerName, "err", err)
 		return
