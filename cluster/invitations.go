@@ -56,6 +56,9 @@ type InvitationOptions struct {
 	// ChooseNames lets machines choose any name that matches the pattern, and replace a member with that name
 	// that has joined with the same invitation and has stopped. They may choose a name that Node.Allow privileges.
 	ChooseNames bool
+	// Ephemeral marks the members as replaceable, such as containers. One that has failed is soon no longer
+	// reported or dialled, but may still return. A signer of version 0.2.0 admits ordinary members instead.
+	Ephemeral bool
 }
 
 // NeverExpires is the time until an invitation expires that works until it is cancelled.
@@ -81,6 +84,8 @@ type Invitation struct {
 	// Certificates is the number of its certificates, and Revoked how many of them are revoked. Those of a
 	// reusable invitation are forgotten seven lifetimes after their expiry.
 	Certificates, Revoked int
+	// Ephemeral is that of InvitationOptions.
+	Ephemeral bool
 }
 
 // An InvitationState reports whether an invitation works, or why not.
@@ -228,7 +233,7 @@ func (v *Invitations) signer(change bool) (*core, *pki.Enroller, error) {
 // first waits for the members, at most for Node.DialTimeout. The error may wrap ErrInvalidInvitation,
 // ErrNameTaken or ErrNoJoinAddress.
 func (v *Invitations) Create(ctx context.Context, o InvitationOptions) (*Token, error) {
-	terms := pki.Options{Name: o.Name, Expires: o.Expires, Lifetime: o.Lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames}
+	terms := pki.Options{Name: o.Name, Expires: o.Expires, Lifetime: o.Lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral}
 	if err := terms.Check(); err != nil {
 		return nil, operr.Rename("cluster: create an invitation", err) // without the name, which may be a token
 	}
@@ -325,7 +330,7 @@ func describeInvitation(v *pki.Invitation) Invitation {
 	d := Invitation{
 		ID: v.ID().String(), Name: v.Name, State: InvitationOpen, Reusable: v.Reusable(), Replace: v.Replace, ChooseNames: v.ChooseNames,
 		Created: v.Created, Lifetime: v.Lifetime, Creator: v.Creator, CreatorID: v.CreatorID, UsedBy: v.UsedBy, UsedAt: v.UsedAt,
-		Certificates: v.Certificates, Revoked: v.Revoked,
+		Certificates: v.Certificates, Revoked: v.Revoked, Ephemeral: v.Ephemeral,
 	}
 	if !v.Endless() {
 		d.Expires = v.Expires

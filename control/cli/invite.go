@@ -23,6 +23,7 @@ type inviteCmd struct {
 	At          []string     `help:"A member that the new machine can dial; up to three (default: the node chooses)." placeholder:"HOST:PORT"`
 	Replace     bool         `help:"Revoke the earlier member with this name when the new one joins."`
 	ChooseNames bool         `help:"Let machines choose a name that begins with PREFIX, with the key invitation_name."`
+	Ephemeral   bool         `help:"The members are replaceable, such as containers: a dead one is soon no longer reported or dialled."`
 }
 
 func (inviteCmd) Help() string {
@@ -39,7 +40,7 @@ Example:
 
     kith invite laptop
     kith invite laptop --replace --at seed.example.com:24080
-    kith invite 'worker-*' --expires never > worker.env
+    kith invite 'worker-*' --ephemeral --expires never > worker.env
 `
 }
 
@@ -48,6 +49,9 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 	args := url.Values{
 		"name": {c.Name}, "at": {string(at)},
 		"replace": {strconv.FormatBool(c.Replace)}, "choose_names": {strconv.FormatBool(c.ChooseNames)},
+	}
+	if c.Ephemeral { // a node of version 0.2.0 does not know the argument
+		args.Set("ephemeral", "true")
 	}
 	for name, p := range map[string]admin.Period{"expires": c.Expires, "lifetime": c.Lifetime} {
 		if p != 0 {

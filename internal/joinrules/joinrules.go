@@ -4,6 +4,7 @@ package joinrules
 import (
 	"crypto/x509"
 	"encoding/hex"
+	"slices"
 	"strings"
 )
 
@@ -27,4 +28,15 @@ func InvitationOf(c *x509.Certificate) (id [16]byte, ok bool) {
 		return id, false
 	}
 	return [16]byte(b), true
+}
+
+// Ephemeral is the term of a member that is not expected to return after it has failed.
+//
+// The terms of an invitation that concern all members are organizational units in the subject of its certificates,
+// because signers of all versions keep the subject when they renew one or move it to another CA.
+const Ephemeral = "kith:ephemeral"
+
+// IsEphemeral reports whether a certificate, which may be nil, is that of an ephemeral member.
+func IsEphemeral(c *x509.Certificate) bool {
+	return c != nil && slices.Contains(c.Subject.OrganizationalUnit, Ephemeral)
 }

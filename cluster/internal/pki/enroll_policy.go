@@ -53,18 +53,19 @@ func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Membe
 	p.version = g.version
 	p.invitations = make(map[string]*invitationState)
 	certs := make(map[string][]*issuedCert)
+	revisions := make(map[string][]*Terms)
 	g.each(func(c *issuedCert) {
 		if c.invitation == "" {
 			return
 		}
 		if t := p.terms(c); t == nil {
 			certs[c.invitation] = append(certs[c.invitation], c)
-		} else if inv := p.invitations[c.invitation]; inv == nil || t.Expires.After(inv.Expires) {
-			p.invitations[c.invitation] = &invitationState{Terms: t}
+		} else {
+			revisions[c.invitation] = append(revisions[c.invitation], t)
 		}
 	})
-	for id, inv := range p.invitations {
-		inv.certs = certs[id]
+	for id, all := range revisions {
+		p.invitations[id] = &invitationState{Terms: combine(all), certs: certs[id]}
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"fmt"
 	"math/big"
 	"time"
@@ -118,7 +117,7 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 		return d.again, nil
 	}
 	id := found.ID().String()
-	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), pkix.Name{CommonName: d.name, SerialNumber: id}, d.serial, found.Lifetime, now)
+	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), found.subject(d.name), d.serial, found.Lifetime, now)
 	if err == nil && (found.Replace || found.ChooseNames) { // also if an earlier attempt has revoked, but not saved
 		err = e.withdraw(ca, d.replaced)
 	}

@@ -625,3 +625,28 @@ func TestEnroller_ExpiredCertificates(t *testing.T) {
 		}
 	})
 }
+
+func TestEnroller_Ephemeral(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		a := r.office("a")
+		workers := a.invite(Options{Name: "w-*", Ephemeral: true})
+		extended := a.about(workers).Terms // as a signer of version 0.2.0 writes it
+		extended.Ephemeral = false
+		extended.Expires = endOfTime()
+		a.Issued.Add(must(extended.sign(r.ca)))
+		a.switchOff(100 * oneDay)
+		c := a.admits(workers, newKey(), "")
+		for what, c := range map[string]*x509.Certificate{
+			"new":     c,
+			"renewed": must(r.ca.Extend(c, time.Now().Add(20*time.Hour))),
+			"moved":   must(must(cert.CreateCA(cert.CAOptions{})).Renew(c, 0, time.Now())),
+		} {
+			if !joinrules.IsEphemeral(c) {
+				t.Errorf("the %s certificate of %s is not ephemeral", what, c.Subject)
+			}
+		}
+		if joinrules.IsEphemeral(nil) || joinrules.IsEphemeral(a.admits(a.invite(Options{Name: "db-*"}), newKey(), "")) {
+			t.Error("an ordinary member is ephemeral")
+		}
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"math"
 	"math/big"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,6 +55,7 @@ type Options struct {
 	Name                 string
 	Expires, Lifetime    time.Duration
 	Replace, ChooseNames bool
+	Ephemeral            bool
 }
 
 // Reusable reports whether the name is a pattern.
@@ -90,6 +92,7 @@ type Terms struct {
 	Created, Expires     time.Time
 	Lifetime             time.Duration
 	Replace, ChooseNames bool
+	Ephemeral            bool
 	Creator              string
 	CreatorID            node.ID
 
@@ -104,7 +107,8 @@ func newTerms(o Options, key invite.Key, creator *cert.Snapshot, now time.Time) 
 	}
 	return Terms{
 		Name: o.Name, Created: now, Expires: expiry(now, cmp.Or(o.Expires, expires)), Lifetime: cmp.Or(o.Lifetime, lifetime),
-		Replace: o.Replace, ChooseNames: o.ChooseNames, Creator: creator.Name, CreatorID: creator.ID, hash: sha256.Sum256(key[:]),
+		Replace: o.Replace, ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral,
+		Creator: creator.Name, CreatorID: creator.ID, hash: sha256.Sum256(key[:]),
 	}
 }
 
@@ -117,6 +121,15 @@ func (t *Terms) Reusable() bool { return Options{Name: t.Name}.Reusable() }
 // Endless reports whether the invitation never expires.
 func (t *Terms) Endless() bool { return t.Expires.Equal(endOfTime()) }
 
+// subject returns that of the certificate of an invited member.
+func (t *Terms) subject(name string) pkix.Name {
+	subject := pkix.Name{CommonName: name, SerialNumber: t.ID().String()}
+	if t.Ephemeral {
+		subject.OrganizationalUnit = append(subject.OrganizationalUnit, joinrules.Ephemeral)
+	}
+	return subject
+}
+
 // cancellation is the serial number whose revocation cancels the invitation.
 func (t *Terms) cancellation() *big.Int { return new(big.Int).SetBytes(t.hash[:len(invite.ID{})]) }
 
@@ -128,16 +141,30 @@ func (t *Terms) recall() *big.Int {
 }
 
 // An invitation is recorded as a certificate of the CA, a revision, so that signers store, verify and exchange
-// it like those of nodes. Of several revisions, the one that expires last counts.
+// it like those of nodes. Extending it adds a revision.
 //
 //	subject   CN "invitation " and 8 digits of the id, which is no valid name of a node; serialNumber the id
 //	key       the SHA-256 of the invitation key in place of an ed25519 key, so there is no private key
 //	validity  until the invitation expires
-//	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, and the flags choose and replace
+//	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, and the flags that are set
 const (
 	revisionName   = "invitation "
 	revisionScheme = "kith-invitation"
 )
+
+// flags returns the terms that are true or false, by their names in a revision.
+func (t *Terms) flags() map[string]*bool {
+	return map[string]*bool{"replace": &t.Replace, "choose": &t.ChooseNames, "ephemeral": &t.Ephemeral}
+}
+
+// combine returns the terms of an invitation, given its revisions. Later ones only set the expiry, because a
+// signer of an earlier version leaves out the terms that it does not know.
+func combine(revisions []*Terms) *Terms {
+	byExpiry := func(a, b *Terms) int { return a.Expires.Compare(b.Expires) }
+	t := *slices.MinFunc(revisions, byExpiry)
+	t.Expires = slices.MaxFunc(revisions, byExpiry).Expires
+	return &t
+}
 
 // sign returns a new revision.
 func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
@@ -145,11 +172,10 @@ func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 		"by": {t.Creator}, "id": {t.CreatorID.String()},
 		"created": {strconv.FormatInt(t.Created.UnixMilli(), 10)}, "lifetime": {strconv.FormatInt(int64(t.Lifetime/time.Second), 10)},
 	}
-	if t.Replace {
-		fields.Set("replace", "1")
-	}
-	if t.ChooseNames {
-		fields.Set("choose", "1")
+	for name, set := range t.flags() {
+		if *set {
+			fields.Set(name, "1")
+		}
 	}
 	id := t.ID().String()
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
@@ -171,11 +197,14 @@ func parseTerms(c *x509.Certificate) *Terms {
 	creator, errID := node.ParseID(fields.Get("id"))
 	created, errCreated := strconv.ParseInt(fields.Get("created"), 10, 64)
 	lifetime, errLifetime := time.ParseDuration(fields.Get("lifetime") + "s")
-	o := Options{Name: c.URIs[0].Opaque, Lifetime: lifetime, Replace: fields.Has("replace"), ChooseNames: fields.Has("choose")}
 	t := &Terms{
-		Name: o.Name, Created: time.UnixMilli(created), Expires: c.NotAfter, Lifetime: lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames,
+		Name: c.URIs[0].Opaque, Created: time.UnixMilli(created), Expires: c.NotAfter, Lifetime: lifetime,
 		Creator: fields.Get("by"), CreatorID: creator, hash: keyOf(c),
 	}
+	for name, set := range t.flags() {
+		*set = fields.Has(name)
+	}
+	o := Options{Name: t.Name, Lifetime: lifetime, Replace: t.Replace, ChooseNames: t.ChooseNames}
 	if cmp.Or(errID, errCreated, errLifetime, o.Check()) != nil || t.ID().String() != c.Subject.SerialNumber {
 		return nil
 	}

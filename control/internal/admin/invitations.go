@@ -17,6 +17,7 @@ type Invitation struct {
 	Reusable    bool       `json:"reusable"`
 	Replace     bool       `json:"replace"`
 	ChooseNames bool       `json:"choose_names"`
+	Ephemeral   bool       `json:"ephemeral,omitempty"`
 	Created     time.Time  `json:"created"`
 	Expires     *time.Time `json:"expires"`    // null for never
 	Lifetime    float64    `json:"lifetime_s"` // of its certificates

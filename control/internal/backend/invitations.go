@@ -18,6 +18,7 @@ type inviteArgs struct {
 	At          []string     `json:"at"`
 	Replace     bool         `json:"replace"`
 	ChooseNames bool         `json:"choose_names"`
+	Ephemeral   bool         `json:"ephemeral"`
 }
 
 func (o operations) invite(ctx context.Context, a inviteArgs) (admin.Token, error) {
@@ -26,7 +27,7 @@ func (o operations) invite(ctx context.Context, a inviteArgs) (admin.Token, erro
 	}
 	t, err := o.cluster.node.Invitations().Create(ctx, cluster.InvitationOptions{
 		Name: a.Name, Expires: time.Duration(a.Expires), Lifetime: time.Duration(a.Lifetime),
-		At: a.At, Replace: a.Replace, ChooseNames: a.ChooseNames,
+		At: a.At, Replace: a.Replace, ChooseNames: a.ChooseNames, Ephemeral: a.Ephemeral,
 	})
 	switch {
 	case errors.Is(err, cluster.ErrNameTaken) && a.Replace:
@@ -99,6 +100,7 @@ func invitationOf(v *cluster.Invitation) admin.Invitation {
 	doc := admin.Invitation{
 		ID: v.ID, Name: v.Name, State: string(v.State), Reusable: v.Reusable, Replace: v.Replace, ChooseNames: v.ChooseNames,
 		Created: v.Created.UTC(), Lifetime: v.Lifetime.Seconds(), Creator: v.Creator, Certificates: v.Certificates, Revoked: v.Revoked,
+		Ephemeral: v.Ephemeral,
 	}
 	if !v.Expires.IsZero() {
 		doc.Expires = new(v.Expires.UTC())
