@@ -17,7 +17,7 @@ import (
 func Unmarshal(b []byte, v any) error {
 	rv := reflect.ValueOf(v)
 	if rv.Kind() != reflect.Pointer || rv.IsNil() {
-		return &DecodeError{fmt.Sprintf("%T", v), "", newError("the target must be a non-nil pointer")}
+		return &DecodeError{fmt.Sprintf("%T", v), "", errTarget}
 	}
 	t := rv.Type().Elem()
 	plan, err := decPlanOf(t)
@@ -33,10 +33,12 @@ func Unmarshal(b []byte, v any) error {
 	return nil
 }
 
+// A decodeFunc stores the first value of b, which is nested in depth lists, in the Go value at p.
+type decodeFunc func(b []byte, p unsafe.Pointer, depth int) (rest []byte, err error)
+
 // A decPlan decodes values of one type.
 type decPlan struct {
-	// decode stores the first value of b, which is nested in depth lists, in the Go value at p.
-	decode func(b []byte, p unsafe.Pointer, depth int) (rest []byte, err error)
+	decode decodeFunc
 	err    error // why the type cannot be decoded
 }
 
@@ -73,23 +75,34 @@ func (m decPlanner) fill(plan *decPlan, t reflect.Type) error {
 	switch {
 	case reflect.PointerTo(t).Implements(unmarshalerType):
 		plan.decode = decodeCustom(t)
-		return nil
+	case hasGethDecoding(t):
+		return m.geth(plan, t)
 	case t == bigType:
 		plan.decode = decodeBig
-		return nil
-	case t == rawType:
+	case isRaw(t):
 		plan.decode = decodeRaw
-		return nil
+	default:
+		return m.plain(plan, t)
+	}
+	return nil
+}
+
+// plain makes the plan of a type without regard to its methods.
+func (m decPlanner) plain(plan *decPlan, t reflect.Type) error {
+	switch {
 	case isBytes(t) && t.Kind() == reflect.Slice:
 		plan.decode = decodeBytes
-		return nil
 	case isBytes(t):
 		plan.decode = decodeByteArray(t.Len())
-		return nil
 	case t.Kind() == reflect.Interface && t.NumMethod() == 0:
 		plan.decode = decodeInterface
-		return nil
+	default:
+		return m.byKind(plan, t)
 	}
+	return nil
+}
+
+func (m decPlanner) byKind(plan *decPlan, t reflect.Type) error {
 	switch t.Kind() {
 	case reflect.Bool:
 		plan.decode = decodeBool
@@ -175,7 +188,7 @@ func clone(b []byte) []byte {
 	return c
 }
 
-func decodeByteArray(n int) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+func decodeByteArray(n int) decodeFunc {
 	return func(b []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		return fill(unsafe.Slice((*byte)(p), n), b)
 	}
@@ -189,7 +202,7 @@ func decodeRaw(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 	return rest, err
 }
 
-func decodeCustom(t reflect.Type) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+func decodeCustom(t reflect.Type) decodeFunc {
 	return func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		raw, rest, err := check(b, depth)
 		if err == nil {
@@ -238,7 +251,7 @@ func (m decPlanner) pointer(plan *decPlan, t reflect.Type) error {
 	return err
 }
 
-func decodePointer(t reflect.Type, elem *decPlan) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+func decodePointer(t reflect.Type, elem *decPlan) decodeFunc {
 	return func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		pp := (*unsafe.Pointer)(p)
 		if *pp == nil {
@@ -250,7 +263,7 @@ func decodePointer(t reflect.Type, elem *decPlan) func([]byte, unsafe.Pointer, i
 
 // decodeNull is decodePointer for fields in which the byte empty stands for nil. It rejects the
 // empty value of the other kind.
-func decodeNull(t reflect.Type, elem *decPlan, empty byte) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+func decodeNull(t reflect.Type, elem *decPlan, empty byte) decodeFunc {
 	decode := decodePointer(t, elem)
 	return func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		switch {
@@ -363,7 +376,7 @@ func (m decPlanner) structure(plan *decPlan, t reflect.Type) error {
 // A decField is a field of a struct with its decoder.
 type decField struct {
 	field
-	decode func(b []byte, p unsafe.Pointer, depth int) (rest []byte, err error)
+	decode decodeFunc
 }
 
 func (m decPlanner) field(f field) (decField, error) {
@@ -384,6 +397,8 @@ func (m decPlanner) field(f field) (decField, error) {
 	case f.tail:
 		all := decodeElements(f.typ, plan)
 		df.decode = func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) { return nil, all(b, p, depth) }
+	case null != untagged && isUint256(t):
+		df.decode = decodeTaggedUint256(t, plan)
 	case null == nullString:
 		df.decode = decodeNull(t, plan, emptyString)
 	case null == nullList:
@@ -394,7 +409,7 @@ func (m decPlanner) field(f field) (decField, error) {
 	return df, nil
 }
 
-func decodeStruct(fields []decField) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+func decodeStruct(fields []decField) decodeFunc {
 	return func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		content, rest, err := splitNested(b, depth)
 		if err != nil {

@@ -1,6 +1,13 @@
 // Package rlp implements RLP (recursive length prefix), the encoding of the messages in open
 // networks. An RLP value is either a string of bytes or a list of values.
 //
+//	b, err := rlp.Marshal([]string{"foo", "bar"})
+//	if err != nil {
+//		return err
+//	}
+//	var words []string
+//	return rlp.Unmarshal(b, &words)
+//
 // Start with [Marshal] and [Unmarshal], which use reflection. Without reflection, the functions
 // Append… and Split… process single values, and a [Reader] parses a value step by step. A [Decoder]
 // reads values from a stream.
@@ -34,6 +41,16 @@
 //
 // A nil pointer without a tag is encoded as with "nil", but never decoded to nil.
 //
+// # Types of go-ethereum
+//
+// A type that is no Appender is encoded by its method EncodeRLP, and one that is no Unmarshaler is
+// decoded by its method DecodeRLP, which gets go-ethereum's own *rlp.Stream. uint256.Int is an
+// integer, and rlp.RawValue is like Raw. So transactions, receipts and blocks need no conversion.
+//
+// Version 0.2.0 ignored these methods. What it wrote is still decoded, if DecodeRLP rejects it and
+// the value passes through EncodeRLP and DecodeRLP unchanged; so is its list of four words for a
+// uint256.Int. Such types therefore have a second encoding, which go-ethereum rejects.
+//
 // # Input from peers
 //
 // Only the canonical encoding of a value is accepted: the shortest sizes, and integers without
@@ -41,10 +58,8 @@
 // available bytes before memory is allocated, and slices grow with the decoded elements. The result
 // may still need more memory than the input: an element of one byte takes the size of a T in a []T,
 // and about 50 bytes in an any. So limit the size of the input, and prefer specific types to any.
-//
-// # Implementation
-//
+package rlp
+
 // encode.go and decode.go make a plan for each type when it is first used: functions that know the
 // offsets of its fields. fields.go reads the struct tags, and append.go and split.go implement the
-// format.
-package rlp
+// format. geth.go has the types of go-ethereum.

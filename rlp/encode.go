@@ -142,18 +142,31 @@ func (m encPlanner) plan(t reflect.Type) (*encPlan, error) {
 func (m encPlanner) fill(plan *encPlan, t reflect.Type) error {
 	switch {
 	case reflect.PointerTo(t).Implements(appenderType):
-		plan.encode = encodeCustom(t)
-		return nil
+		plan.encode = encodeCustom(t, callAppendRLP)
+	case hasEncodeRLP(t):
+		plan.encode = encodeCustom(t, callEncodeRLP)
+	case hasEncodingBytes(t):
+		return m.byKind(plan, t)
 	case t == bigType:
 		plan.encode = encodeBig
-		return nil
-	case t == rawType:
+	case isRaw(t):
 		plan.encode = encodeRaw
-		return nil
-	case isBytes(t):
+	default:
+		return m.plain(plan, t)
+	}
+	return nil
+}
+
+// plain makes the plan of a type without regard to its methods.
+func (m encPlanner) plain(plan *encPlan, t reflect.Type) error {
+	if isBytes(t) {
 		m.bytes(plan, t)
 		return nil
 	}
+	return m.byKind(plan, t)
+}
+
+func (m encPlanner) byKind(plan *encPlan, t reflect.Type) error {
 	switch t.Kind() {
 	case reflect.Bool:
 		plan.encode = encodeBool
@@ -254,9 +267,11 @@ func isValue(b []byte) bool {
 	return err == nil && end == len(b)
 }
 
-func encodeCustom(t reflect.Type) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+func callAppendRLP(v any, dst []byte) ([]byte, error) { return v.(Appender).AppendRLP(dst) }
+
+func encodeCustom(t reflect.Type, call func(v any, dst []byte) ([]byte, error)) func([]byte, unsafe.Pointer, int) ([]byte, error) {
 	return func(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
-		out, err := reflect.NewAt(t, p).Interface().(Appender).AppendRLP(dst)
+		out, err := call(reflect.NewAt(t, p).Interface(), dst)
 		if err != nil {
 			return dst, err
 		}
@@ -393,7 +408,7 @@ func shapeOf(t reflect.Type) shape {
 	switch {
 	case t.Kind() == reflect.Pointer && t.Elem() == bigType:
 		return shapeBig
-	case reflect.PointerTo(t).Implements(appenderType) || t == rawType:
+	case reflect.PointerTo(t).Implements(appenderType), hasEncodeRLP(t), hasEncodingBytes(t), isRaw(t):
 		return noShape
 	case t.Kind() == reflect.Uint16:
 		return shapeUint16
@@ -434,7 +449,7 @@ func (m encPlanner) field(f field) (encField, error) {
 	switch {
 	case f.tail:
 		ef.encode = encodeTail(f.typ, plan)
-	case f.null == byType:
+	case f.null == byType, f.null != untagged && isUint256(t):
 		ef.encode = encodePointer(plan, plan.null)
 	case f.null == nullString:
 		ef.encode = encodePointer(plan, emptyString)

@@ -31,9 +31,12 @@ var (
 // Errors about a value to encode. [Append] wraps them in an [EncodeError].
 var (
 	ErrNegative = newError("integer is negative")
-	// ErrNotValue means that a Raw, or the output of an Appender, is not exactly one value.
+	// ErrNotValue means that a Raw, or the output of AppendRLP or EncodeRLP, is not exactly one value.
 	ErrNotValue = newError("raw bytes are not one value")
 )
+
+// errTarget matches *TypeError, like the other errors that no input can cause.
+var errTarget = &ownError{"the target must be a non-nil pointer", &TypeError{reflect.TypeFor[any](), "must hold a non-nil pointer"}}
 
 // An ownError is an error of this package, which a DecodeError or an EncodeError does not name again.
 type ownError struct {
@@ -103,8 +106,7 @@ func (e *pathError) Error() string { return e.path + ": " + e.err.Error() }
 
 func atStep(step string, err error) error {
 	if e, ok := err.(*pathError); ok {
-		e.path = step + e.path
-		return e
+		return &pathError{step + e.path, e.err} // e may belong to a plan, which all callers share
 	}
 	return &pathError{step, err}
 }

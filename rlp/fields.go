@@ -3,6 +3,7 @@ package rlp
 import (
 	"math/big"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -56,8 +57,8 @@ func fieldsOf(t reflect.Type) ([]field, error) {
 			continue
 		}
 		exported++
-		tag := sf.Tag.Get("rlp")
-		if tag == "-" {
+		tag := strings.FieldsFunc(sf.Tag.Get("rlp"), func(r rune) bool { return r == ',' || r == ' ' })
+		if slices.Contains(tag, "-") {
 			continue
 		}
 		f := field{name: sf.Name, typ: sf.Type, offset: sf.Offset}
@@ -77,11 +78,10 @@ func fieldsOf(t reflect.Type) ([]field, error) {
 	return fields, nil
 }
 
-// parse parses a tag. It returns a description of the problem, or "".
-func (f *field) parse(tag string) string {
-	for word := range strings.SplitSeq(tag, ",") {
+// parse parses the words of a tag. It returns a description of the problem, or "".
+func (f *field) parse(tag []string) string {
+	for _, word := range tag {
 		switch word {
-		case "":
 		case "optional":
 			f.optional = true
 		case "tail":
@@ -131,7 +131,7 @@ func nullOf(t reflect.Type) null {
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return nullString
 	}
-	if t == bigType || isBytes(t) {
+	if t == bigType || isUint256(t) || isBytes(t) && !hasEncodingBytes(t) {
 		return nullString
 	}
 	return nullList
