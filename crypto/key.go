@@ -22,7 +22,8 @@ var (
 // A PrivateKey is the secret key of a node. It is immutable and safe for concurrent use. Sign,
 // Agree and AgreeSigner panic if it is the zero value.
 //
-// Printing one, with any verb, shows the public key.
+// Printing one, with any verb, shows the public key. In JSON it is an empty object, which is read as
+// the zero value. Only Save, Hex and Bytes reveal the secret.
 type PrivateKey struct {
 	secret scalar // never 0
 	// public computes the public key on first use, because that takes as long as a signature, and a
@@ -121,6 +122,9 @@ func (p *PublicKey) Compressed() [33]byte {
 	copy(b[1:], p.xy[:32])
 	return b
 }
+
+// IsZero reports whether p is nil or the zero value, neither of which is a key.
+func (p *PublicKey) IsZero() bool { return p == nil || *p == PublicKey{} }
 
 // Equal reports whether the keys are the same.
 func (p *PublicKey) Equal(other *PublicKey) bool { return *p == *other }

@@ -21,11 +21,11 @@ type ID [32]byte
 var ErrBadID = errors.New("not a node id")
 
 // ParseID parses the output of String (base58 with Bitcoin's alphabet) or of Hex (64 hexadecimal
-// digits).
+// digits, which may follow 0x).
 func ParseID(text string) (ID, error) {
 	var id ID
-	if len(text) == hex.EncodedLen(len(id)) {
-		if _, err := hex.Decode(id[:], []byte(text)); err != nil {
+	if digits := strings.TrimPrefix(text, "0x"); len(digits) == hex.EncodedLen(len(id)) {
+		if _, err := hex.Decode(id[:], []byte(digits)); err != nil {
 			return ID{}, fmt.Errorf("node: parse id %q: %v: %w", text, err, ErrBadID)
 		}
 		return id, nil

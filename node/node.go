@@ -62,6 +62,17 @@ func FromRecord(r *Record) (*Node, error) {
 	return n, nil
 }
 
+// PublicKey returns Key, or else the key that signed Record, or nil. Version 0.2.0 did not write Key to JSON.
+func (n *Node) PublicKey() *crypto.PublicKey {
+	switch {
+	case !n.Key.IsZero():
+		return n.Key
+	case n.Record != nil:
+		return n.Record.Key()
+	}
+	return nil
+}
+
 // TCPHosts returns the addresses in Hosts that can be dialled.
 func (n *Node) TCPHosts() []string {
 	return slices.DeleteFunc(slices.Clone(n.Hosts), func(h string) bool { return strings.HasSuffix(h, ":0") })

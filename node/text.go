@@ -199,10 +199,10 @@ func (n *Node) setDiscport(query string, tcp uint16) error {
 }
 
 func (n *Node) enode() string {
-	if n.Key == nil {
+	if n.PublicKey() == nil {
 		return n.ID.Hex()
 	}
-	key := n.Key.Bytes()
+	key := n.PublicKey().Bytes()
 	text := enodePrefix + hex.EncodeToString(key[:])
 	if len(n.Hosts) == 0 {
 		return text
