@@ -44,11 +44,14 @@ func contacts(n *node.Node, lookup func(host string) []netip.Addr) []table.Conta
 	for _, hostport := range n.UDPHosts() {
 		host, text, err := net.SplitHostPort(hostport)
 		port, bad := strconv.ParseUint(text, 10, 16)
-		if err != nil || bad != nil || n.Key == nil {
+		if err != nil || bad != nil || n.PublicKey() == nil {
 			continue
 		}
 		for _, a := range lookup(host) {
-			c := table.Contact{ID: n.ID, Key: n.Key, Addr: netip.AddrPortFrom(a.Unmap(), uint16(port)), Record: n.Record}
+			c := table.Contact{ID: n.ID, Key: n.PublicKey(), Addr: netip.AddrPortFrom(a.Unmap(), uint16(port))}
+			if n.Record != nil && n.Record.Signed() {
+				c.Record = n.Record
+			}
 			if len(n.TCPHosts()) > 0 {
 				_, tcp, _ := net.SplitHostPort(n.TCPHosts()[0])
 				p, _ := strconv.ParseUint(tcp, 10, 16)

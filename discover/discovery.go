@@ -25,7 +25,8 @@ const (
 // contacts it. Start reads the exported fields; the Discovery never modifies them. All methods may
 // be called concurrently and at any time.
 type Discovery struct {
-	// Boot are the first nodes to contact. They need a Key and Hosts, which may be names.
+	// Boot are the first nodes to contact. They need a Key and Hosts, which may be names. Empty means the
+	// BootstrapNodes of the server.
 	Boot []*node.Node
 	// ListenAddr is the "host:port" of the UDP socket. If it is empty, the socket uses the address
 	// at which the server accepts connections, or any free port if there is none or another program
@@ -38,15 +39,17 @@ type Discovery struct {
 	Conn PacketConn
 	// Versions are the protocols to use. Zero means both.
 	Versions Versions
-	// NetRestrict contains the networks to which all nodes must belong. Empty means no restriction.
+	// NetRestrict contains the networks to which all nodes must belong. Empty means the server's
+	// NetRestrict, unless a node in Boot has no IP address in it; Start then logs a warning.
 	NetRestrict []netip.Prefix
-	// Logger receives the log messages; nil means slog.Default.
+	// Logger receives the log messages; nil means the server's Logger, or slog.Default.
 	Logger *slog.Logger
 
 	talks talks
 
-	mu     sync.Mutex             // held by Start and Close while they work
-	engine atomic.Pointer[engine] // nil if the Discovery is not running
+	mu        sync.Mutex             // held by Start and Close while they work
+	inherited settings               // guarded by mu
+	engine    atomic.Pointer[engine] // nil if the Discovery is not running
 }
 
 // A PacketConn has the methods of *net.UDPConn that a Discovery uses.

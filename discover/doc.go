@@ -1,14 +1,23 @@
 // Package discover finds nodes of open networks, and makes this node known to them. It implements
 // discv4 and discv5 on one UDP socket.
 //
+//	srv := &p2p.Server{PrivateKey: key, ListenAddr: ":30303", Protocols: protocols}
+//	srv.Discovery = []p2p.Discovery{discover.New(boot)}
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	defer srv.Close()
+//
 // Create a [Discovery] with [New] and a few boot nodes, and set the Discovery field of a p2p.Server
 // to it. Without a Server, call Start with the local node. Other nodes report the address at which
 // they see this one, and the local node publishes it in its record. With Talk and HandleTalk, two
 // nodes exchange requests of a custom protocol without connecting.
-//
+package discover
+
 // The files in reading order:
 //
 //	discovery.go  the Discovery: its fields, Start and Close, and its statistics
+//	settings.go   the defaults that it takes from a server
 //	engine.go     runs a Discovery: its socket, its goroutines and its timer
 //	boot.go       the first nodes to contact: boot nodes, and nodes stored before a restart
 //	search.go     the search for any nodes, and when it slows down
@@ -30,4 +39,3 @@
 //
 // Each protocol has its own routing table, because few nodes implement both. To add a protocol,
 // implement overlay.Protocol, and create it in newEngine.
-package discover

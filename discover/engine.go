@@ -9,13 +9,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
 	"kith/discover/internal/overlay"
-	"kith/discover/internal/v4"
-	"kith/discover/internal/v5"
+	v4 "kith/discover/internal/v4"
+	v5 "kith/discover/internal/v5"
 	"kith/internal/deadline"
 	"kith/node"
 )
@@ -65,10 +64,11 @@ type network struct {
 }
 
 func newEngine(d *Discovery, self *node.Local) (*engine, error) {
-	e := &engine{self: self, log: d.Logger, wake: make(chan struct{}, 1), talks: &d.talks, hurry: make(chan struct{})}
-	if e.log == nil {
-		e.log = slog.Default()
+	set, err := d.settingsLocked()
+	if err != nil {
+		return nil, fmt.Errorf("discover: start: %w", err)
 	}
+	e := &engine{self: self, log: set.log, wake: make(chan struct{}, 1), talks: &d.talks, hurry: make(chan struct{})}
 	seeds, err := e.openStore(d.Store)
 	if err != nil {
 		return nil, fmt.Errorf("discover: start: %w", err)
@@ -80,7 +80,7 @@ func newEngine(d *Discovery, self *node.Local) (*engine, error) {
 	at := portOf(e.conn)
 	self.SetUDP(at.Port())
 	changed := self.Changed()
-	e.loop = &overlay.Loop{Self: self.Node(), Permits: permits(at.Addr(), slices.Clone(d.NetRestrict))}
+	e.loop = &overlay.Loop{Self: self.Node(), Permits: permits(at.Addr(), set.restrict)}
 	if d.Versions != V4 { // first, because it recognizes its packets faster
 		e.v5 = v5.New(e.join(V5), self.Key())
 		e.v5.Serve = func(_ time.Time, t *v5.Talk) { e.serve(t) }
@@ -88,7 +88,7 @@ func newEngine(d *Discovery, self *node.Local) (*engine, error) {
 	if d.Versions != V5 {
 		e.v4 = v4.New(e.join(V4), self.Key())
 	}
-	e.run(append(seeds, d.Boot...), changed)
+	e.run(append(seeds, set.boot...), changed)
 	e.log.Info("discovery started", "addr", at)
 	return e, nil
 }
@@ -160,7 +160,7 @@ func permits(ours netip.Addr, restrict []netip.Prefix) func(netip.Addr) bool {
 		if ours.Is4() && !a.Is4() || ours.Is6() && !ours.IsUnspecified() && !a.Is6() {
 			return false
 		}
-		return len(restrict) == 0 || slices.ContainsFunc(restrict, func(p netip.Prefix) bool { return p.Contains(a.WithZone("")) })
+		return len(restrict) == 0 || within(restrict, a)
 	}
 }
 

@@ -141,7 +141,7 @@ func (d *Discovery) record(ctx context.Context, n *node.Node) (*node.Record, err
 
 // contactOf returns the first address of a node that this socket can reach.
 func (e *engine) contactOf(ctx context.Context, n *node.Node) (table.Contact, error) {
-	if n.Key == nil {
+	if n.PublicKey() == nil {
 		return table.Contact{}, errors.New("its key is not known")
 	}
 	asking, stop := context.WithCancel(ctx)

@@ -92,6 +92,9 @@ func (c *core) establish(ctx context.Context, n *conn) (*Peer, error) {
 // decide makes n the connection to its node and returns the protocols to run, or the reason to
 // reject n.
 func (c *core) decide(ctx context.Context, n *conn, theirs Hello) ([]Protocol, error) {
+	if err := c.cfg.checkAdmitted(n.session.Remote()); err != nil {
+		return nil, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old, err := c.admit(n, theirs)
@@ -122,6 +125,18 @@ func (c *core) decide(ctx context.Context, n *conn, theirs Hello) ([]Protocol, e
 		c.closeReplaced(old, reason)
 	}
 	return shared(c.cfg.Protocols, theirs.Caps), nil
+}
+
+// checkAdmitted returns the error of Server.Admit, with a DiscReason.
+func (c *config) checkAdmitted(id node.ID) error {
+	if c.Admit == nil {
+		return nil
+	}
+	err := c.Admit(id)
+	if _, hasReason := errors.AsType[DiscReason](err); err == nil || hasReason {
+		return err
+	}
+	return fmt.Errorf("%w: %w", DiscRefused, err)
 }
 
 // waitLocked unlocks mu until conns changes or the time has come. It returns false if ctx is

@@ -11,6 +11,7 @@ import (
 
 // AddPeer makes n a static node, which is redialled whenever its session closes. n.ID must be set,
 // and the caller must not modify n afterwards. If n is already static, its Hosts are replaced.
+// A new or changed node is dialled at once, even if it was backed off.
 // AddPeer returns ErrNotRunning before Start, where StaticNodes serve the same purpose, and
 // ErrNoDial if the server does not dial.
 func (s *Server) AddPeer(n *node.Node) error {
@@ -41,6 +42,7 @@ func (c *core) addStatic(n *node.Node) {
 	}
 	if c.plan.addStatic(n, time.Now()) {
 		c.cancelStaticLocked(targetOf(n)) // a dial of the old Hosts
+		c.backOff.retryNode(n.ID)
 	}
 	c.preferLocked(n.Hosts...)
 	c.connsChangedLocked() // a slot is reserved for it
@@ -56,7 +58,8 @@ func (c *core) warnAboutHosts(n *node.Node) {
 	}
 }
 
-// RemovePeer disconnects a node and does not redial it. It does nothing before Start.
+// RemovePeer disconnects a node, does not redial it, and forgets its failed dials. It does
+// nothing before Start.
 func (s *Server) RemovePeer(id node.ID) {
 	c, err := s.running()
 	if err != nil {
@@ -64,6 +67,7 @@ func (s *Server) RemovePeer(id node.ID) {
 	}
 	c.mu.Lock()
 	c.plan.removeStatic(target{id: id})
+	c.backOff.retryNode(id)
 	lease := c.cancelStaticLocked(target{id: id})
 	n := c.current(id)
 	var p *Peer

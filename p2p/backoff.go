@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/internal/evict"
+	"kith/node"
 )
 
 const (
@@ -144,4 +145,10 @@ func (b *backOff) retry(t target) {
 	if !isRevocation(b.failures[t].err) {
 		b.forget(t)
 	}
+}
+
+// retryNode is retry for both kinds of dials of a node.
+func (b *backOff) retryNode(id node.ID) {
+	b.retry(target{id: id})
+	b.retry(target{id: id, direct: true})
 }

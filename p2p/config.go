@@ -59,6 +59,8 @@ func (s *Server) config() config {
 		Discovery:        slices.Clone(s.Discovery),
 		NAT:              s.NAT,
 		Filter:           s.Filter,
+		Admit:            s.Admit,
+		DialConn:         s.DialConn,
 		StaticNodes:      slices.Clone(s.StaticNodes),
 		BootstrapNodes:   slices.Clone(s.BootstrapNodes),
 		NetRestrict:      slices.Clone(s.NetRestrict),
@@ -91,6 +93,10 @@ func (c *config) check() error {
 		return ErrNoTransport
 	case c.Transport != nil && c.PrivateKey != nil:
 		return ErrTwoTransports
+	case c.Transport != nil && c.DialConn != nil:
+		return errors.New("p2p: start: DialConn and Transport are both set: DialConn is for RLPx alone")
+	case slices.Contains(c.Discovery, nil):
+		return errors.New("p2p: start: a Discovery is nil")
 	case c.Relay != nil && (c.Transport == nil || c.Relay.ID() != c.Transport.ID()):
 		return errors.New("p2p: start: Relay needs a Transport with the same ID")
 	}

@@ -68,9 +68,9 @@ func (s *Server) Retry(id node.ID) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.backOff.retryNode(id)
 	t := target{id: id}
 	for _, t := range []target{t, {id: id, direct: true}} {
-		c.backOff.retry(t)
 		if d := c.dials[t]; d != nil && d.attempts == 1 && time.Since(d.began) >= slowDial && !c.closing && !c.usesRelay(t) {
 			c.attemptLocked(d, true)
 		}
@@ -388,6 +388,11 @@ func (c *core) connect(ctx context.Context, n *node.Node, relayed bool) (*Peer, 
 }
 
 func (c *core) openSession(ctx context.Context, n *node.Node, relayed bool) (Session, error) {
+	if !n.ID.IsZero() {
+		if err := c.cfg.checkAdmitted(n.ID); err != nil {
+			return nil, err
+		}
+	}
 	if relayed {
 		return c.cfg.Relay.Dial(ctx, n)
 	}

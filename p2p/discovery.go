@@ -3,6 +3,8 @@ package p2p
 import (
 	"context"
 	"iter"
+	"log/slog"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -32,6 +34,13 @@ type Searcher interface {
 	// Search makes it look for nodes at full speed again. A server with Policy Fill calls it when it has
 	// lost a peer. It must not block.
 	Search()
+}
+
+// An Inheritor is a Discovery that takes its defaults from the server.
+type Inheritor interface {
+	// Server.Start calls Inherit before Start, with BootstrapNodes, NetRestrict and its logger. It must not
+	// modify the slices.
+	Inherit(boot []*node.Node, restrict []netip.Prefix, log *slog.Logger)
 }
 
 // searchAgain is called when a peer has disconnected. Short sessions count only if no peer is left, because
@@ -118,10 +127,12 @@ func (c *core) readSource(i int) {
 	if !asked() {
 		return
 	}
-	for n := range s.nodes(c.ctx) {
-		c.foundNode(n, i)
-		if !asked() {
-			return
+	if nodes := s.nodes(c.ctx); nodes != nil {
+		for n := range nodes {
+			c.foundNode(n, i)
+			if !asked() {
+				return
+			}
 		}
 	}
 	c.mu.Lock()

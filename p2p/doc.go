@@ -1,5 +1,15 @@
 // Package p2p connects nodes and runs custom protocols between them.
 //
+//	greet := p2p.Protocol{Name: "greet", Version: 1, Length: 1}
+//	greet.Run = func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
+//		return p2p.Send(rw, 0, "hello, "+peer.Name())
+//	}
+//	srv := &p2p.Server{PrivateKey: key, ListenAddr: ":30303", Protocols: []p2p.Protocol{greet}}
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	defer srv.Close()
+//
 // To start a node, give a [Server] a PrivateKey and your [Protocol]s, and call Start. The server
 // calls Run of each protocol in a goroutine for every peer that shares it. [Send], [SendItems] and
 // [Msg.Decode] carry values in RLP. [MsgPipe] and package p2ptest test a protocol without a
@@ -8,10 +18,15 @@
 // With a PrivateKey the node joins an open network over RLPx, the transport of devp2p. For private
 // clusters, package cluster uses another [Transport].
 //
-// # From a dial to a peer
-//
 // A [Transport] connects two nodes, a [Discovery] finds nodes to dial, and a [Protocol] is what two
-// peers exchange. Each can be replaced separately. The files in reading order:
+// peers exchange. Each can be replaced separately.
+//
+// Everything that a peer can make the server store is limited: peers and pending handshakes by
+// fields of the Server, remembered addresses and failures by constants, messages and queues by the
+// Transport. Errors name the limit.
+package p2p
+
+// The files in reading order:
 //
 //	server.go     the Server: its fields, Start and Close
 //	dial.go       Server.Dial; callers that want the same node share one dial
@@ -49,10 +64,6 @@
 //	address.go    the addresses of this node, and port mapping
 //	events.go     Server.Events
 //	info.go       statistics, and descriptions of the node and its peers; traffic.go counts bytes
+//	misuse.go     warns of messages that a program can never send or decode
 //	repeats.go    limits log messages about repeated events
 //	errors.go     the errors, and the reasons for disconnecting
-//
-// Everything that a peer can make the server store is limited: peers and pending handshakes by
-// fields of the Server, remembered addresses and failures by constants, messages and queues by the
-// Transport. Errors name the limit.
-package p2p

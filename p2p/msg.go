@@ -88,6 +88,14 @@ type Datagrams interface {
 // Send writes a message whose payload is v in RLP; package rlp lists the supported types. The peer
 // decodes it into a variable of the same type.
 func Send(w MsgWriter, code uint64, v any) error {
+	err := encodeAndWrite(w, code, v)
+	if ch, ok := w.(*watchedChannel); ok && err != nil {
+		ch.core.warnAboutMisuse(ch.proto, err)
+	}
+	return err
+}
+
+func encodeAndWrite(w MsgWriter, code uint64, v any) error {
 	payload, err := rlp.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("p2p: send message %d: %w", code, err)

@@ -52,7 +52,7 @@ type Peer struct {
 var disconnected = func() *Peer {
 	ctx, stop := context.WithCancelCause(context.Background())
 	stop(DiscRequested)
-	p := newPipePeer(&pipeSession{ctx: ctx}, "")
+	p := newPipePeer(&pipeSession{end: new(PipeEnd), ctx: ctx}, "")
 	p.core.cfg.log = nil // Log returns the default logger of the time
 	p.closing, p.err = newDisconnectError(nil), DiscRequested
 	close(p.done)
@@ -89,6 +89,7 @@ func (p *Peer) Node() *node.Node {
 	if p.dialled != nil {
 		n := *p.dialled
 		n.ID, n.Scheme, n.Hosts = p.ID(), p.core.scheme, slices.Clone(n.Hosts)
+		n.Key = n.PublicKey()
 		return &n
 	}
 	n := &node.Node{ID: p.ID(), Scheme: p.core.scheme}

@@ -16,7 +16,7 @@ import (
 func MsgPipe() (a, b *PipeEnd) {
 	ctx, stop := context.WithCancelCause(context.Background())
 	ab, ba := newPipe(stop), newPipe(stop)
-	a, b = &PipeEnd{pipes: pipes{in: ba, out: ab}}, &PipeEnd{pipes: pipes{in: ab, out: ba}}
+	a, b = &PipeEnd{in: ba, out: ab}, &PipeEnd{in: ab, out: ba}
 	a.addPeer(ctx, "b")
 	b.addPeer(ctx, "a")
 	return a, b
@@ -24,8 +24,8 @@ func MsgPipe() (a, b *PipeEnd) {
 
 // A PipeEnd is one end of a MsgPipe. It is safe for concurrent use. The zero PipeEnd is closed.
 type PipeEnd struct {
-	pipes
-	peer *Peer
+	in, out *pipe
+	peer    *Peer
 }
 
 var _ MsgReadWriter = (*PipeEnd)(nil)
@@ -50,20 +50,12 @@ func (e *PipeEnd) CloseWithError(err error) error {
 	if err == nil {
 		err = ErrPipeClosed
 	}
-	e.close(err)
-	return nil
-}
-
-// pipes are the two directions as one end sees them. A pipeSession has only these, because every
-// program contains that type, and with a PipeEnd it would also contain ReadMsg and WriteMsg.
-type pipes struct{ in, out *pipe }
-
-func (p pipes) close(err error) {
-	p.in.close(err)
-	p.out.close(err)
-	if p.in != nil {
-		p.in.stop(err) // last, because disconnecting a peer closes the pipe with another error
+	e.in.close(err)
+	e.out.close(err)
+	if e.in != nil {
+		e.in.stop(err) // last, because disconnecting a peer closes the pipe with another error
 	}
+	return nil
 }
 
 const (

@@ -22,7 +22,7 @@ func (e *PipeEnd) Peer() *Peer { return e.peer }
 var pipePeers atomic.Uint64
 
 func (e *PipeEnd) addPeer(ctx context.Context, name string) {
-	s := &pipeSession{end: e.pipes, ctx: ctx, id: sha256.Sum256(fmt.Appendf(nil, "pipe %d", pipePeers.Add(1)))}
+	s := &pipeSession{end: e, ctx: ctx, id: sha256.Sum256(fmt.Appendf(nil, "pipe %d", pipePeers.Add(1)))}
 	e.peer = newPipePeer(s, name)
 	context.AfterFunc(ctx, func() { e.peer.Disconnect(context.Cause(ctx)) })
 }
@@ -35,7 +35,7 @@ func newPipePeer(s *pipeSession, name string) *Peer {
 
 // A pipeSession is the session of a PipeEnd.Peer.
 type pipeSession struct {
-	end pipes
+	end *PipeEnd
 	ctx context.Context // until the pipe is closed
 	id  node.ID
 }
@@ -49,8 +49,7 @@ func (s *pipeSession) Remote() node.ID            { return s.id }
 func (s *pipeSession) LocalAddr() netip.AddrPort  { return pipeAddr }
 func (s *pipeSession) RemoteAddr() netip.AddrPort { return pipeAddr }
 func (s *pipeSession) Close(reason error) error {
-	s.end.close(newDisconnectError(reason))
-	return nil
+	return s.end.CloseWithError(newDisconnectError(reason))
 }
 func (s *pipeSession) Done() <-chan struct{} { return s.ctx.Done() }
 func (s *pipeSession) Err() error            { return context.Cause(s.ctx) }

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"syscall"
 	"unicode/utf8"
 
 	"kith/crypto"
@@ -25,6 +24,9 @@ type rlpxTransport struct {
 	id     node.ID
 	permit func(netip.Addr) bool // whether we may connect to an address
 	log    *slog.Logger
+
+	dialConn  func(context.Context, *node.Node, string) (net.Conn, error)
+	passNames bool // dialConn resolves names, as a proxy does
 }
 
 // identify creates the Transport of PrivateKey, if our hello fits into one of RLPx.
@@ -32,11 +34,19 @@ func (c *config) identify() error {
 	if c.PrivateKey == nil {
 		return nil
 	}
+	if c.PrivateKey.Public().IsZero() {
+		return fmt.Errorf("p2p: start: PrivateKey is empty, as after reading it from JSON; use Save and crypto.LoadKey: %w", crypto.ErrBadKey)
+	}
 	if err := toRLPxHello(Hello{Name: c.Name, Caps: caps(c.Protocols)}).Check(); err != nil {
 		return fmt.Errorf("p2p: start: Name and Protocols: %w", fromRLPx(err))
 	}
 	c.warnAboutHello()
-	c.Transport = newRLPx(c.PrivateKey, c.permitted, c.log)
+	t := newRLPx(c.PrivateKey, c.permitted, c.log)
+	if c.DialConn != nil {
+		t.dialConn = c.DialConn
+		t.passNames = len(c.NetRestrict) == 0
+	}
+	c.Transport = t
 	return nil
 }
 
@@ -76,7 +86,12 @@ func (c *config) warnAboutHello() {
 }
 
 func newRLPx(key *crypto.PrivateKey, permit func(netip.Addr) bool, log *slog.Logger) *rlpxTransport {
-	return &rlpxTransport{key, node.V4ID(key.Public()), permit, log}
+	return &rlpxTransport{key: key, id: node.V4ID(key.Public()), permit: permit, log: log, dialConn: dialTCP}
+}
+
+func dialTCP(ctx context.Context, _ *node.Node, addr string) (net.Conn, error) {
+	d := net.Dialer{KeepAlive: -1} // RLPx has its own pings
+	return d.DialContext(ctx, "tcp", addr)
 }
 
 func (t *rlpxTransport) ID() node.ID { return t.id }
@@ -98,7 +113,7 @@ var errNoKey = errors.New("the public key of the node is not known; dial it by i
 func (t *rlpxTransport) Dial(ctx context.Context, n *node.Node) (Session, error) {
 	hosts := n.TCPHosts()
 	switch {
-	case n.Key == nil || n.Scheme != node.V4:
+	case n.PublicKey() == nil || n.Scheme != node.V4:
 		return nil, fmt.Errorf("rlpx: %w", errNoKey)
 	case n.ID == t.id:
 		return nil, DiscSelf
@@ -106,7 +121,7 @@ func (t *rlpxTransport) Dial(ctx context.Context, n *node.Node) (Session, error)
 		return nil, ErrNoAddress
 	}
 	return dialrace.Dial(ctx, hosts, func(ctx context.Context, host string) (Session, error) {
-		return t.dialHost(ctx, host, n.Key)
+		return t.dialHost(ctx, host, n)
 	}, closeSession)
 }
 
@@ -114,12 +129,12 @@ func (t *rlpxTransport) Dial(ctx context.Context, n *node.Node) (Session, error)
 const maxAddresses = 16
 
 // Some addresses of a name may belong to other nodes.
-func (t *rlpxTransport) dialHost(ctx context.Context, host string, remote *crypto.PublicKey) (Session, error) {
+func (t *rlpxTransport) dialHost(ctx context.Context, host string, remote *node.Node) (Session, error) {
 	name, port, err := net.SplitHostPort(host)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := netip.ParseAddr(name); err == nil {
+	if _, err := netip.ParseAddr(name); err == nil || t.passNames {
 		return t.connect(ctx, host, remote)
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
@@ -137,22 +152,30 @@ func (t *rlpxTransport) dialHost(ctx context.Context, host string, remote *crypt
 
 func closeSession(s Session) { s.Close(nil) }
 
-func (t *rlpxTransport) connect(ctx context.Context, addr string, remote *crypto.PublicKey) (Session, error) {
-	d := net.Dialer{KeepAlive: -1, Control: func(_, addr string, _ syscall.RawConn) error {
-		if ap, err := netip.ParseAddrPort(addr); err != nil || !t.permit(ap.Addr()) {
-			return ErrRestricted
-		}
-		return nil
-	}}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+func (t *rlpxTransport) connect(ctx context.Context, addr string, remote *node.Node) (Session, error) {
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil && !t.passNames {
+		return nil, fmt.Errorf("rlpx: address %q: %w", addr, err)
+	}
+	if !t.permit(at.Addr()) {
+		return nil, fmt.Errorf("%w: %s", ErrRestricted, addr)
+	}
+	conn, err := t.dialConn(ctx, remote, addr)
 	if err != nil {
 		return nil, err
 	}
-	c, err := rlpx.Initiate(ctx, conn, t.key, remote)
+	if conn == nil {
+		return nil, errors.New("rlpx: DialConn has returned neither a connection nor an error")
+	}
+	c, err := rlpx.Initiate(ctx, conn, t.key, remote.PublicKey())
 	if err != nil {
 		return nil, fmt.Errorf("%w, at %s", err, addr)
 	}
-	return newRLPxSession(c), nil
+	s := newRLPxSession(c)
+	if !at.Addr().IsUnspecified() {
+		s.addr = netip.AddrPortFrom(at.Addr().Unmap(), at.Port()) // conn may lead to a proxy
+	}
+	return s, nil
 }
 
 type rlpxListener struct {
@@ -209,17 +232,18 @@ func addrPort(a net.Addr) netip.AddrPort {
 type rlpxSession struct {
 	s      *rlpx.Session
 	remote node.ID
+	addr   netip.AddrPort // of the peer; invalid if DialConn has resolved its name
 }
 
 func newRLPxSession(c *rlpx.Conn) *rlpxSession {
-	return &rlpxSession{rlpx.NewSession(c), node.V4ID(c.Remote())}
+	return &rlpxSession{rlpx.NewSession(c), node.V4ID(c.Remote()), addrPort(c.NetConn().RemoteAddr())}
 }
 
 func (s *rlpxSession) Remote() node.ID              { return s.remote }
 func (s *rlpxSession) RemoteKey() *crypto.PublicKey { return s.s.Conn().Remote() }
 func (s *rlpxSession) LocalAddr() netip.AddrPort    { return addrPort(s.s.Conn().NetConn().LocalAddr()) }
 
-func (s *rlpxSession) RemoteAddr() netip.AddrPort { return addrPort(s.s.Conn().NetConn().RemoteAddr()) }
+func (s *rlpxSession) RemoteAddr() netip.AddrPort { return s.addr }
 func (s *rlpxSession) Done() <-chan struct{}      { return s.s.Done() }
 func (s *rlpxSession) Err() error                 { return fromRLPx(s.s.Err()) }
 func (s *rlpxSession) Close(reason error) error   { return s.s.Close(toRLPxError(reason)) }

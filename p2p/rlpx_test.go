@@ -488,6 +488,7 @@ func TestRLPx_UnknownPeersAreNotLoggedOnDemand(t *testing.T) {
 	tier.Slow(t)
 	var log logBuffer
 	s := startRLPx(t, 1, func(s *p2p.Server) { s.Policy, s.Logger = p2p.OnDemand, log.logger(slog.LevelInfo) })
+	started := log.String()
 	conn, err := net.Dial("tcp", s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -501,7 +502,7 @@ func TestRLPx_UnknownPeersAreNotLoggedOnDemand(t *testing.T) {
 	c.expect(1) // there is no shared protocol
 	helloRaw(t, s, 3, p2p.Cap{Name: "wait", Version: 1}).Close()
 	s.Close()
-	if text := log.String(); text != "" || s.Stats().Refused < 2 {
+	if text := strings.TrimPrefix(log.String(), started); text != "" || s.Stats().Refused < 2 {
 		t.Errorf("Refused = %d, want 2 or 3; the log is %q, want it empty", s.Stats().Refused, text)
 	}
 }

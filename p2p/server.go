@@ -63,14 +63,26 @@ type Server struct {
 	// boot nodes are exempt. Several goroutines call it, and it must not block. To select nodes by
 	// their records, use Protocol.Accepts.
 	Filter func(*node.Node) bool
+	// Admit decides whether a node may be a peer, also a static or trusted one; nil admits all. It is called
+	// before a node is dialled, and for every session when the node has proved its ID, before any protocol
+	// runs. An error rejects the node with the DiscReason that it wraps, or else with DiscRefused, for which
+	// RLPx sends DiscRequested. Other transports also send its text. Several goroutines call Admit, and it
+	// must not block.
+	Admit func(id node.ID) error
+	// DialConn opens the connection to n at addr, a "host:port", for example through a proxy. Nil means
+	// TCP. It needs PrivateKey, and does not affect Discovery. It gets host names unresolved, unless
+	// NetRestrict is set. Several goroutines call it. It must return when ctx is cancelled, and the
+	// connection must support deadlines.
+	DialConn func(ctx context.Context, n *node.Node, addr string) (net.Conn, error)
 	// StaticNodes are redialled whenever their session closes, and have reserved slots of MaxPeers. A
 	// static node may be an address without an ID.
 	StaticNodes []*node.Node
 	// BootstrapNodes are the first nodes to dial in a network: with Policy Fill the server dials
-	// them in turn while it has fewer than three peers.
+	// them in turn while it has fewer than three peers. A discover.Discovery without boot nodes of
+	// its own starts from them too. They do not add one to Discovery.
 	BootstrapNodes []*node.Node
 	// NetRestrict lists the only networks in which nodes are dialled and accepted. Empty means any
-	// address.
+	// address. It is also the default of discover.Discovery.NetRestrict.
 	NetRestrict []netip.Prefix
 	// NoDial makes a Server that only accepts connections. Dial then only shares existing sessions,
 	// and StaticNodes must be empty.
@@ -161,13 +173,8 @@ type core struct {
 
 // Start opens the listener, starts the Discovery and returns. If it fails, it leaves nothing open
 // and may be called again. It returns ErrClosed after Close, or if Close is called in the meantime.
-func (s *Server) Start() error { return s.start(startAny) }
-
-// StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and no
-// StaticNodes, NAT or EnableMsgEvents; it rejects others.
-func (s *Server) StartOnDemand() error { return s.start(startOnDemand) }
-
-func (s *Server) start(begin func(config) (*core, error)) error {
+// In an open network it logs the enode URL of this node.
+func (s *Server) Start() error {
 	s.mu.Lock()
 	switch s.state {
 	case closed:
@@ -181,7 +188,7 @@ func (s *Server) start(begin func(config) (*core, error)) error {
 	started := s.started
 	s.mu.Unlock()
 
-	c, err := begin(s.config())
+	c, err := startCore(s.config())
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,7 +207,16 @@ func (s *Server) start(begin func(config) (*core, error)) error {
 	return nil
 }
 
-func startAny(cfg config) (*core, error) {
+// StartOnDemand is Start for a server that has a Transport and the Policy OnDemand, and no
+// StaticNodes, NAT or EnableMsgEvents; it rejects others. It has no advantage over Start.
+func (s *Server) StartOnDemand() error {
+	if s.PrivateKey != nil || s.Policy != OnDemand || len(s.StaticNodes) > 0 || s.NAT != nil || s.EnableMsgEvents {
+		return errors.New("p2p: start: StartOnDemand needs a Transport and Policy OnDemand, without StaticNodes, NAT and EnableMsgEvents; call Start")
+	}
+	return s.Start()
+}
+
+func startCore(cfg config) (*core, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
@@ -215,21 +231,10 @@ func startAny(cfg config) (*core, error) {
 	if err := c.start(); err != nil {
 		return nil, err
 	}
+	if c.scheme == node.V4 {
+		cfg.log.Info("server started", "enode", c.local.Node().String())
+	}
 	c.seekPeers()
-	return c, nil
-}
-
-func startOnDemand(cfg config) (*core, error) {
-	if err := cfg.check(); err != nil {
-		return nil, err
-	}
-	if cfg.Transport == nil || cfg.Policy != OnDemand || len(cfg.StaticNodes) > 0 || cfg.NAT != nil || cfg.EnableMsgEvents {
-		return nil, errors.New("p2p: start: StartOnDemand needs a Transport and Policy OnDemand, without StaticNodes, NAT and EnableMsgEvents; call Start")
-	}
-	c := newCore(cfg, node.NewLocal(cfg.Transport.ID(), node.Cert))
-	if err := c.start(); err != nil {
-		return nil, err
-	}
 	return c, nil
 }
 
@@ -259,7 +264,7 @@ func newCore(cfg config, local *node.Local) *core {
 	return c
 }
 
-// start starts what every server has: listeners, Discovery and their goroutines. If it fails, it
+// start starts the listeners, the Discovery and their goroutines. If it fails, it
 // leaves nothing open.
 func (c *core) start() error {
 	if err := c.listen(); err != nil {
@@ -267,6 +272,9 @@ func (c *core) start() error {
 		return err
 	}
 	for i, d := range c.cfg.Discovery {
+		if heir, ok := d.(Inheritor); ok {
+			heir.Inherit(c.cfg.BootstrapNodes, c.cfg.NetRestrict, c.cfg.log)
+		}
 		if err := d.Start(c.local); err != nil {
 			c.closeDiscovery(c.cfg.Discovery[:i])
 			c.closeListener()
@@ -319,7 +327,7 @@ func (c *core) run() {
 	c.meetEveryone()
 }
 
-// seekPeers starts what StartOnDemand leaves out: it dials static and found nodes, and keeps the
+// seekPeers dials static and found nodes, and keeps the
 // addresses current at which others find this one.
 func (c *core) seekPeers() {
 	if c.scheme == node.V4 && c.local.ListenAddr().Addr().IsUnspecified() {
