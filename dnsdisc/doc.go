@@ -1,13 +1,21 @@
 // Package dnsdisc finds nodes of open networks in lists published in DNS, and creates such lists
 // (EIP-1459).
 //
+//	srv := &p2p.Server{PrivateKey: key, ListenAddr: ":30303", Protocols: protocols}
+//	srv.Discovery = []p2p.Discovery{dnsdisc.New("enrtree://KEY@nodes.example.org")}
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	defer srv.Close()
+//
 // To find nodes, add the result of [New] to p2p.Server.Discovery. To publish a list, call
 // [List.Zone], sign the [Zone] and copy its records to a DNS server.
 //
 // A list is a tree of TXT records below a domain. Its URL, enrtree://KEY@DOMAIN, has the public key
 // that signs the root. Every other record is named after the hash of its text, so a DNS server can
 // withhold nodes but not forge any.
-//
+package dnsdisc
+
 // The files in reading order:
 //
 //	discovery.go  Discovery, which looks up names while a caller waits for nodes
@@ -16,4 +24,3 @@
 //	fetch.go      Discovery.Fetch, which downloads a whole list
 //	zone.go       creates, signs and verifies lists, and finds them among other records
 //	zonefile.go   the syntax of zone files
-package dnsdisc

@@ -1,6 +1,13 @@
 // Package lan finds nodes on the same machine and its local networks, without any other node. Each
 // node announces itself by multicast DNS (RFC 6762) as a service of the type _kith._tcp (RFC 6763).
 //
+//	srv := &p2p.Server{PrivateKey: key, ListenAddr: ":30303", Protocols: protocols}
+//	srv.Discovery = []p2p.Discovery{&lan.Discovery{}}
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	defer srv.Close()
+//
 // Add a [Discovery] to p2p.Server.Discovery; its zero value is ready to use. Members of a private
 // cluster set Discovery.Cluster and add the Discovery to cluster.Node.Finders. Other programs can
 // list the nodes too: avahi-browse -r _kith._tcp, or dns-sd -B _kith._tcp.
@@ -19,7 +26,8 @@
 //
 // Other programs on the same machine may use multicast DNS too. If one of them does not share the
 // port, nodes are found by a query each minute.
-//
+package lan
+
 // The files in reading order:
 //
 //	discovery.go  Discovery and its goroutines
@@ -27,4 +35,3 @@
 //	message.go    the format of the messages
 //	link.go       our networks
 //	socket.go     multicast sockets; socket_linux.go and socket_other.go open them
-package lan

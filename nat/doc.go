@@ -1,6 +1,13 @@
 // Package nat maps ports on the router in front of this machine, so that nodes on the internet can
 // connect to it.
 //
+//	srv := &p2p.Server{PrivateKey: key, ListenAddr: ":30303", Protocols: protocols}
+//	srv.NAT = nat.Any()
+//	if err := srv.Start(); err != nil {
+//		return err
+//	}
+//	defer srv.Close()
+//
 // Set the field NAT of a cluster.Node or p2p.Server to the result of [Any], which uses PCP, NAT-PMP
 // or UPnP, whichever the router answers first. Use [Fixed] if the router already forwards the ports,
 // and [Parse] for a text from a configuration.
@@ -9,7 +16,8 @@
 // address 239.255.255.250:1900, and by HTTP to the devices that respond there. A mapping lasts four
 // minutes, is renewed every two and removed at the end, so even after a crash it soon expires, unless
 // the router supports only permanent ones.
-//
+package nat
+
 // The files in reading order:
 //
 //	mapper.go   Mapper: finds a router and keeps mappings
@@ -18,4 +26,3 @@
 //	gateway.go  finds the default gateway, and exchanges UDP packets with it
 //	upnp.go     UPnP: searches and mappings
 //	soap.go     UPnP: descriptions and requests
-package nat

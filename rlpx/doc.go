@@ -1,6 +1,14 @@
 // Package rlpx implements encrypted sessions over TCP for open networks: RLPx with the handshake of
 // EIP-8, and version 5 of the devp2p base protocol.
 //
+//	c, err := rlpx.Initiate(ctx, conn, key, remoteKey)
+//	if err != nil {
+//		return err
+//	}
+//	s := rlpx.NewSession(c)
+//	defer s.Close(rlpx.Quitting)
+//	theirs, err := s.Hello(ctx, rlpx.Hello{Name: "probe"}, func(rlpx.Hello) error { return nil })
+//
 // The side that dialled calls [Initiate] with the peer's public key; the other side calls [Accept].
 // Both return a [Conn], which [NewSession] turns into a [Session]. Hello exchanges the names and
 // protocols of both sides, Open returns a [Channel] for each protocol that they share, and Close
@@ -19,18 +27,6 @@
 // reading for the others too. If that lasts until a write of the peer times out (after 20 seconds
 // if the peer is a Kith node), the session closes.
 //
-// The files in reading order:
-//
-//	handshake.go  proves the keys of both sides and derives the secrets of the connection
-//	conn.go       reads and writes single messages
-//	hello.go      the first message of each side
-//	session.go    the life of a session
-//	send.go       from WriteMsg to the socket
-//	receive.go    from the socket to ReadMsg; handover.go is the shortcut
-//	frame.go      the wire format and the MACs
-//	ping.go       detects a peer that has failed
-//	reason.go     why sessions close
-//
 // The specification is rlpx.md of ethereum/devp2p, with EIP-8 and EIP-706. The handshake from
 // before EIP-8, which has no size field, is not accepted.
 //
@@ -44,3 +40,15 @@
 // MACs are sound: no byte can be changed, dropped or inserted unnoticed. Where secrecy matters, use
 // a transport with TLS.
 package rlpx
+
+// The files in reading order:
+//
+//	handshake.go  proves the keys of both sides and derives the secrets of the connection
+//	conn.go       reads and writes single messages
+//	hello.go      the first message of each side
+//	session.go    the life of a session
+//	send.go       from WriteMsg to the socket
+//	receive.go    from the socket to ReadMsg; handover.go is the shortcut
+//	frame.go      the wire format and the MACs
+//	ping.go       detects a peer that has failed
+//	reason.go     why sessions close
