@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"kith/crypto"
 	"kith/discover"
 	"kith/dnsdisc"
+	"kith/internal/proctest"
 	"kith/internal/tier"
 	"kith/lan"
 	"kith/nat"
@@ -144,18 +146,77 @@ func findNodes(key *crypto.PrivateKey, boot *node.Node, protocols ...p2p.Protoco
 	return srv
 }
 
-// The server would ask the router and DNS, so the test runs again in a network namespace without them.
+// isolated reports whether the test is in a network namespace that has only loopback. If not, it runs the test
+// again in one.
+func isolated(t *testing.T) bool {
+	if os.Getenv("KITH_TEST_NAMESPACE") != "" {
+		return true
+	}
+	if exec.Command("unshare", "-rn", "ip", "link").Run() != nil {
+		t.Skip("SKIP network namespace: no tool")
+	}
+	again := exec.Command("unshare", "-rn", "sh", "-c", `ip link set lo up && exec "$0" -test.run="^$1$"`, os.Args[0], t.Name())
+	again.Env = append(os.Environ(), "KITH_TEST_NAMESPACE=1")
+	if out, err := again.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return false
+}
+
+// meet returns a server that finds its copies and greets them.
+func meet(nodekey *crypto.PrivateKey) *p2p.Server {
+	proto := MyProtocol()
+	proto.Run = func(peer *p2p.Peer, ws p2p.MsgReadWriter) error {
+		if err := p2p.SendItems(ws, messageId, "foo"); err != nil {
+			return err
+		}
+		return msgHandler(peer, ws)
+	}
+	srv := &p2p.Server{
+		PrivateKey: nodekey, ListenAddr: ":0", Protocols: []p2p.Protocol{proto},
+		Discovery: []p2p.Discovery{&lan.Discovery{}},
+	}
+	return srv
+}
+
+// A tap reports the payloads that a protocol reads.
+type tap struct {
+	p2p.MsgReadWriter
+	read func(payload []byte)
+}
+
+func (t tap) ReadMsg() (p2p.Msg, error) {
+	msg, err := t.MsgReadWriter.ReadMsg()
+	t.read(msg.Payload)
+	return msg, err
+}
+
+func TestTwoCopiesMeet(t *testing.T) {
+	tier.Integration(t)
+	if !isolated(t) {
+		return
+	}
+	var answered [2]atomic.Bool
+	for i := range answered {
+		srv := meet(newKey())
+		run := srv.Protocols[0].Run
+		srv.Protocols[0].Run = func(peer *p2p.Peer, ws p2p.MsgReadWriter) error {
+			return run(peer, tap{ws, func(b []byte) { answered[i].CompareAndSwap(false, string(b) == "\xc4\x83bar") }})
+		}
+		if err := srv.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer srv.Close()
+	}
+	if !proctest.Poll(2*time.Minute, func() bool { return answered[0].Load() && answered[1].Load() }) {
+		t.Error("a copy has not received bar")
+	}
+}
+
+// The server would ask the router and DNS.
 func TestFindNodes(t *testing.T) {
 	tier.Integration(t)
-	if os.Getenv("KITH_TEST_NAMESPACE") == "" {
-		if exec.Command("unshare", "-rn", "ip", "link").Run() != nil {
-			t.Skip("SKIP network namespace: no tool")
-		}
-		again := exec.Command("unshare", "-rn", "sh", "-c", `ip link set lo up && exec "$0" -test.run=^TestFindNodes$`, os.Args[0])
-		again.Env = append(os.Environ(), "KITH_TEST_NAMESPACE=1")
-		if out, err := again.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	if !isolated(t) {
 		return
 	}
 	connected := make(chan string, 1)

@@ -12,4 +12,6 @@
 //
 // Malformed messages are sent by a rawPeer, which uses rlpx.Conn of geth. The devp2p tool of geth
 // runs its own conformance tests against Kith.
+//
+// The directory porting compares the two Go APIs within one process.
 package interop
