@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/p2p"
 )
 
@@ -50,12 +51,13 @@ type channel struct {
 	partial   *partialMsg // the long message that is arriving
 	skip      int         // remaining bytes of a long message that was too large
 	window    int
-	allowed   int       // credit that the peer has left
-	consumed  int       // bytes to return to the peer as credit
-	lastGrant time.Time // when credit was last returned
-	waiting   bool      // ReadMsg is waiting
-	err       error     // why no more messages arrive
-	discarded int       // messages that were written after the peer had closed the protocol
+	extension bdp.Extension // of the window, on a long link
+	allowed   int           // credit that the peer has left
+	consumed  int           // bytes to return to the peer as credit
+	lastGrant time.Time     // when credit was last returned
+	waiting   bool          // ReadMsg is waiting
+	err       error         // why no more messages arrive
+	discarded int           // messages that were written after the peer had closed the protocol
 }
 
 var _ p2p.Direct = (*channel)(nil)
@@ -263,8 +265,9 @@ func (c *channel) next() (msg p2p.Msg, grant int, ok bool, err error) {
 	c.waiting = false
 	q := c.queue[c.head]
 	c.queue[c.head] = queuedMsg{}
-	if c.head++; c.head == len(c.queue) {
-		c.queue, c.head = c.queue[:0], 0
+	c.head++
+	if c.head > len(c.queue)/2 { // the queue of a slow reader is never empty
+		c.queue, c.head = slices.Delete(c.queue, 0, c.head), 0
 	}
 	c.consumed += q.cost
 	return q.msg, c.takeGrantLocked(), true, nil
@@ -278,7 +281,8 @@ func (c *channel) takeGrantLocked() int {
 	if c.consumed < c.window/2 {
 		return 0
 	}
-	grant, now := c.consumed, time.Now()
+	now := time.Now()
+	grant := c.extension.Adjust(c.consumed, now, c.extensionTermsLocked())
 	if rtt := time.Duration(c.s.alive.rtt.Load()); rtt > 0 && c.window < c.s.cfg.maxWindow && now.Sub(c.lastGrant) < 2*rtt {
 		more := min(c.window, c.s.cfg.maxWindow-c.window)
 		c.window += more
@@ -287,6 +291,15 @@ func (c *channel) takeGrantLocked() int {
 	c.lastGrant, c.consumed = now, 0
 	c.allowed += grant
 	return grant
+}
+
+func (c *channel) extensionTermsLocked() bdp.Terms {
+	s := c.s
+	terms := bdp.Terms{Budget: &s.t.extensions, RTT: time.Duration(s.alive.minRTT.Load()), Covered: c.window / 2}
+	if c.window == s.cfg.maxWindow && c.err == nil {
+		terms.Limit = s.cfg.maxExtension
+	}
+	return terms
 }
 
 // Attach removes the flow control for messages from the peer and delivers the messages that have
@@ -301,6 +314,7 @@ func (c *channel) Attach(deliver func([]p2p.Msg), fill func(put func(code uint64
 		early = append(early, q.msg)
 	}
 	c.queue, c.head = nil, 0
+	c.extension.Release()
 	if len(early) > 0 {
 		deliver(early)
 	}
@@ -459,6 +473,7 @@ func (p *partialMsg) grow(n int) {
 func (c *channel) end(err error) {
 	c.mu.Lock()
 	c.err = cmp.Or(c.err, err)
+	c.extension.Release()
 	c.mu.Unlock()
 	c.arrived.Broadcast()
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/p2p"
 )
 
@@ -154,7 +155,7 @@ func TestChannel_StalledReader(t *testing.T) {
 func TestChannel_WindowGrows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		s := &session{cfg: w.transport("a").mustConfig(t)}
+		s := &session{t: new(Transport), cfg: w.transport("a").mustConfig(t)}
 		s.alive.rtt.Store(int64(20 * time.Millisecond))
 		c := newChannel(s, 0, twoChannels[0])
 		consume := func() int {
@@ -177,6 +178,58 @@ func TestChannel_WindowGrows(t *testing.T) {
 			t.Errorf("window %d for a slow reader, want %d", c.window, firstWindow)
 		}
 	})
+}
+
+func TestChannel_Extension(t *testing.T) {
+	for name, test := range map[string]struct {
+		maxWindow int
+		firstTrip time.Duration
+		want      int
+	}{
+		"long link":  {0, 50 * time.Millisecond, bdp.MaxSize},
+		"long queue": {0, time.Millisecond, 0},
+		"MaxWindow":  {defaultMaxWindow, 50 * time.Millisecond, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tr := newWorld(t).transport("a")
+			tr.MaxWindow = test.maxWindow
+			s := &session{t: tr, cfg: tr.mustConfig(t)}
+			s.alive.pong(s.alive.ping(0), test.firstTrip)
+			s.alive.pong(s.alive.ping(time.Second), 2*time.Second)
+			c := newChannel(s, 0, twoChannels[0])
+			read := func() {
+				for range 2000 {
+					time.Sleep(time.Millisecond)
+					c.consumed = c.window / 2
+					c.allowed -= c.consumed
+					c.takeGrantLocked()
+				}
+			}
+			read()
+			if got, used := c.allowed-defaultMaxWindow, tr.extensions.Used(); got != test.want || used != int64(got) {
+				t.Errorf("%s: %d bytes of further credit, and %d of the budget used; want %d", name, got, used, test.want)
+			}
+			c.end(io.EOF)
+			read()
+			if used := tr.extensions.Used(); used != 0 {
+				t.Errorf("%s: a closed channel uses %d bytes of the budget, want 0", name, used)
+			}
+		})
+	}
+}
+
+func TestChannel_QueueThatIsNeverEmpty(t *testing.T) {
+	c := newChannel(new(session), 0, twoChannels[0])
+	c.queue = []queuedMsg{{}}
+	for i := range uint64(1000) {
+		c.queue = append(c.queue, queuedMsg{msg: p2p.Msg{Code: i + 1}})
+		if m, err := c.ReadMsg(); err != nil || m.Code != i {
+			t.Fatalf("ReadMsg() = code %d, %v; want %d", m.Code, err, i)
+		}
+	}
+	if cap(c.queue) > 8 {
+		t.Errorf("the queue has room for %d messages, although at most 2 were unread", cap(c.queue))
+	}
 }
 
 // No method hangs, panics or succeeds.

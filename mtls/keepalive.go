@@ -1,6 +1,7 @@
 package mtls
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ type keepalive struct {
 	pinged   atomic.Int64 // when the last ping was sent
 	ponged   atomic.Int64 // when the last ping that has an answer was sent
 	rtt      atomic.Int64 // the last round-trip time; 0 if none was measured
+	minRTT   atomic.Int64 // the shortest one
 	timer    *time.Timer  // protected by session.mu; nil before Open
 
 	peerRests atomic.Bool
@@ -116,7 +118,9 @@ func (k *keepalive) ping(now time.Duration) uint64 {
 func (k *keepalive) pong(payload uint64, now time.Duration) {
 	k.ponged.Store(int64(payload))
 	if pinged := k.pinged.Load(); pinged > 0 && uint64(pinged) == payload {
-		k.rtt.Store(max(int64(now)-pinged, 1))
+		rtt := max(int64(now)-pinged, 1)
+		k.rtt.Store(rtt)
+		k.minRTT.Store(min(rtt, cmp.Or(k.minRTT.Load(), rtt)))
 	}
 }
 

@@ -8,23 +8,18 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"kith/internal/bdp"
 	"kith/p2p"
 )
-
-func (w *quicWindows) used() uint64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.total
-}
 
 // With the first window, 4 MiB need at least 16 round trips, and so they do if the budget is used up.
 func TestQUIC_WindowGrowsWithinBudget(t *testing.T) {
 	const size, rtt = 4 << 20, 100 * time.Millisecond
-	for _, taken := range []uint64{0, quicWindowBudget} {
+	for _, budget := range []int64{bdp.DefaultBudget, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			a, b := w.transport("a"), w.transport("b")
-			b.windows.total = taken
+			b.windows.budget.Size = budget
 			u := newUDPNet(t)
 			u.latency = rtt / 2
 			from, at := u.socket(a), u.socket(b)
@@ -46,9 +41,9 @@ func TestQUIC_WindowGrowsWithinBudget(t *testing.T) {
 				t.Error(err)
 			}
 			sender.Wait()
-			trips, grown := time.Since(began)/rtt, b.windows.used()-taken
-			if free := taken == 0; (trips < size/firstQUICWindow) != free || (grown > 0) != free {
-				t.Errorf("with %d bytes of the budget taken: %d round trips, and the window has grown by %d bytes", taken, trips, grown)
+			trips, grown := time.Since(began)/rtt, b.windows.budget.Used()
+			if free := budget > 1; (trips < size/firstQUICWindow) != free || (grown > 0) != free {
+				t.Errorf("with a budget of %d bytes: %d round trips, and the window has grown by %d bytes", budget, trips, grown)
 			}
 			closeBoth(x, y)
 			stop()
@@ -56,8 +51,8 @@ func TestQUIC_WindowGrowsWithinBudget(t *testing.T) {
 			b.release(at)
 			u.net.Close()
 			synctest.Wait()
-			if got := b.windows.used(); got != taken {
-				t.Errorf("after the session, %d bytes of the budget are taken, want %d", got, taken)
+			if got := b.windows.budget.Used(); got != 0 {
+				t.Errorf("after the session, %d bytes of the budget are taken, want 0", got)
 			}
 		})
 	}
@@ -76,8 +71,8 @@ func TestQUICWindows_Share(t *testing.T) {
 			sizes[i] *= 2
 		}
 	}
-	if sizes[4] != maxQUICWindow || sizes[15] < 1<<20 || w.used() > quicWindowBudget {
+	if sizes[4] != maxQUICWindow || sizes[15] < 1<<20 || w.budget.Used() > bdp.DefaultBudget {
 		t.Errorf("the first windows are %d, and all have grown by %d; want 5 of the largest size, 16 of 1 MiB or more, and at most %d",
-			sizes[:16], w.used(), quicWindowBudget)
+			sizes[:16], w.budget.Used(), bdp.DefaultBudget)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/bdp"
 	"kith/node"
 	"kith/p2p"
 )
@@ -54,11 +55,12 @@ type Transport struct {
 	// 16 MiB; the maximum is 1 GiB.
 	MaxMessage int
 	// MaxWindow is the largest flow-control window of a channel in bytes, and so the memory for a
-	// protocol that does not read. Zero means 1 MiB. Windows start at 256 KiB and grow while they
-	// limit the throughput.
+	// protocol that does not read. Windows start at 256 KiB and grow while they limit the throughput.
+	// Zero means 1 MiB, and on a long link up to 16 MiB, for which all channels share 128 MiB.
 	MaxWindow int
 
-	windows quicWindows
+	windows    quicWindows
+	extensions bdp.Budget // for the windows of channels
 
 	mu       sync.Mutex               // protects the fields below; never held while waiting
 	sessions map[sessionName]*session // accepted on TCP; a datagram connection finds its session here
@@ -146,6 +148,8 @@ type config struct {
 	deadAfter   time.Duration
 	maxMessage  int
 	maxWindow   int
+
+	maxExtension int // of a window beyond maxWindow
 }
 
 func (t *Transport) config() (*config, error) {
@@ -172,6 +176,9 @@ func (t *Transport) config() (*config, error) {
 		deadAfter:   cmp.Or(t.DeadAfter, defaultDeadAfter),
 		maxMessage:  min(cmp.Or(t.MaxMessage, defaultMaxMessage), 1<<30),
 		maxWindow:   max(cmp.Or(t.MaxWindow, defaultMaxWindow), firstWindow),
+	}
+	if t.MaxWindow == 0 {
+		c.maxExtension = bdp.MaxSize
 	}
 	if c.log == nil {
 		c.log = slog.Default()
