@@ -182,6 +182,7 @@ func (h *Hub) configure() {
 	h.log = cmp.Or(h.Logger, slog.Default())
 	m := h.m
 	m.buffer, m.budget = int64(cmp.Or(h.Buffer, DefaultBuffer)), cmp.Or(h.Budget, DefaultBudget)
+	m.extensions.Size = max(m.budget/2, 1)
 	for pattern, a := range h.Allow {
 		m.allow.set(pattern, Access{slices.Clone(a.Publish), slices.Clone(a.Subscribe)})
 	}

@@ -28,8 +28,9 @@ type link struct {
 	question, reply uint64          // of synced: the round to answer, and the last that was answered
 	recvStreams     map[uint64]*recvStream
 	replying        ring.Queue[*recvStream]
-	unproven        int  // recvStreams whose stream has no valid batch yet
-	crowded         bool // a recvStream was declined because of MaxStreams
+	minRTT          time.Duration // see measureTrip; 0 if unknown
+	unproven        int           // recvStreams whose stream has no valid batch yet
+	crowded         bool          // a recvStream was declined because of MaxStreams
 }
 
 const (
@@ -169,7 +170,7 @@ func (m *machine) output(l *link, out *output, now time.Duration) {
 	}
 	l.outputPatterns(out)
 	for l.replying.Len() > 0 && !out.isFull() {
-		l.replying.Pop().output(out)
+		l.replying.Pop().output(out, now)
 	}
 	for n := l.sending.Len(); n > 0 && !out.isFull(); n-- { // one turn for each
 		m.outputSendStream(l.sending.Pop(), out, now)

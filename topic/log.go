@@ -96,6 +96,22 @@ func (l *log) isOldestNeeded() bool {
 	return slices.ContainsFunc(l.readers, func(c *cursor) bool { return c.index == l.base && !c.lagging })
 }
 
+// unread returns how many bytes a reader has left to read, or 0 if the log does not wait for it.
+func (l *log) unread(c *cursor) int64 {
+	if c.lagging || c.index < l.base || c.index == l.endIndex() {
+		return 0
+	}
+	return l.total - l.entries[c.index-l.base].offset
+}
+
+// backlog returns what the slowest reader has left to read.
+func (l *log) backlog() (most int64) {
+	for _, c := range l.readers {
+		most = max(most, l.unread(c))
+	}
+	return most
+}
+
 // waitUntil returns until when the stream must not grow because a reader has more than limit bytes left
 // to read, or 0. It gives up on the readers that have not taken a batch within patience.
 func (l *log) waitUntil(limit int64, patience, now time.Duration) time.Duration {
@@ -104,13 +120,10 @@ func (l *log) waitUntil(limit int64, patience, now time.Duration) time.Duration 
 		return 0
 	}
 	for _, c := range l.readers {
-		if c.lagging || c.index < l.base || c.index == l.endIndex() {
+		if l.unread(c) <= max(limit, 0) {
 			continue
 		}
 		b := l.entries[c.index-l.base]
-		if l.total-b.offset <= limit {
-			continue
-		}
 		c.lagging = now >= b.born+patience
 		if !c.lagging {
 			l.blocker = c

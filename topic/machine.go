@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/node"
 )
 
@@ -26,6 +27,7 @@ type machine struct {
 	totals     map[string]*Counters // of the forgotten topics, by Total.Root
 	bytes      int64                // of all logs
 	largeLogs  int
+	extensions bdp.Budget // the half of budget that share leaves for what is in flight
 
 	subs            patternMap[[]*subscriber]
 	subscribedRoots map[string]int // the number of patterns for each announcedRoot

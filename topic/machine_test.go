@@ -70,3 +70,51 @@ func TestMachine_LargestLogShrinksFirst(t *testing.T) {
 		t.Errorf("%d bytes are left after the retention", m.bytes)
 	}
 }
+
+// A source on a long link gets more than the window, but no more than the log holds when the reader pauses.
+func TestMachine_Extension(t *testing.T) {
+	const rtt, size = 50 * time.Millisecond, 64 << 10
+	m, now := newMachine(false, time.Now()), time.Second
+	m.setMembers(nil, now)
+	sub, _ := m.subscribe("t", now)
+	l := m.connect(node.Ref{ID: node.ID{1}}, identity{"peer", true}, now)
+	m.onOpen(l, &record{kind: kindOpen, stream: 7, name: "t"}, now)
+	in, rec := l.recvStreams[7], make([]byte, size)
+	credit := in.credit
+	m.output(l, new(output), now)
+	m.onStart(in, &record{first: 1, next: 1}, now+rtt)
+	trip := func(reading bool) {
+		for now += rtt; credit > 0; credit -= size {
+			b := &batch{first: in.stream.next, count: 1, rec: rec, body: rec}
+			m.accept(m.screen(l, 7, b, now), b, nil, now)
+			if reading {
+				m.read(sub, now)
+			}
+		}
+		credit += in.granted
+		m.output(l, new(output), now)
+	}
+	for range 15 {
+		trip(true)
+	}
+	if credit < 2*m.maxWindow() || m.extensions.Used() == 0 {
+		t.Errorf("the source has %d bytes of credit, %d of them from the budget; want at least %d", credit, m.extensions.Used(), 2*m.maxWindow())
+	}
+	for range 5 {
+		trip(false)
+	}
+	if most := m.buffer*3/4 + 2*size; m.bytes > most || credit > 0 {
+		t.Errorf("%d bytes are unread and the source has %d of credit, want at most %d and none", m.bytes, credit, most)
+	}
+	for !in.stream.isRead() {
+		m.read(sub, now)
+	}
+	for range 15 {
+		trip(true)
+	}
+	before := m.extensions.Used()
+	m.disconnect(l, now)
+	if after := m.extensions.Used(); before == 0 || after != 0 {
+		t.Errorf("%d bytes of the budget are used after the pause and %d after the session, want some and none", before, after)
+	}
+}

@@ -3,6 +3,8 @@ package topic
 import (
 	"cmp"
 	"time"
+
+	"kith/internal/bdp"
 )
 
 // A recvStream is a stream that a peer offers on a link.
@@ -17,7 +19,9 @@ type recvStream struct {
 	from, to           uint64 // first of the first start, and next of the last
 	reason             Reason // of the last start
 	window, credit     int64
-	confirm            uint64 // the position of an unanswered probe
+	extension          bdp.Extension // credit beyond those two, on a long link
+	followedAt         time.Duration // when the first follow was sent, or 0
+	confirm            uint64        // the position of an unanswered probe
 
 	// What output has to send.
 	scheduled bool
@@ -47,8 +51,9 @@ func (in *recvStream) schedule() {
 // position returns what this node has. Before the first batch that is what the peer has announced.
 func (in *recvStream) position() uint64 { return cmp.Or(in.stream.next, in.to) }
 
-func (in *recvStream) output(out *output) {
+func (in *recvStream) output(out *output, now time.Duration) {
 	if in.follow != nil {
+		in.followedAt = cmp.Or(in.followedAt, now)
 		out.put(*in.follow)
 	}
 	if in.sendAck && in.stream != nil {
@@ -147,6 +152,7 @@ func (m *machine) removeRecvStream(in *recvStream, stop stopMode) {
 		}
 	}
 	in.prove()
+	in.extension.Release()
 	in.stream, in.follow, in.following, in.stop = nil, nil, false, stop
 	delete(in.link.recvStreams, in.number)
 	if stop != 0 {
@@ -174,6 +180,7 @@ func (in *recvStream) prove() {
 // subscription; the delay of the open has only moved that time earlier, so clocks need not agree.
 func (m *machine) follow(in *recvStream) {
 	s := in.stream
+	in.extension.Release()
 	in.window = min(m.budget/512+1, m.maxWindow()) // 256 publishers that begin at once fit in half of the budget
 	in.following, in.started, in.credit, in.granted, in.stop = true, false, in.window, 0, 0
 	in.follow = &record{kind: kindFollow, stream: in.number, next: s.next, credit: uint64(in.window)}
@@ -185,6 +192,7 @@ func (m *machine) follow(in *recvStream) {
 }
 
 func (in *recvStream) release() {
+	in.extension.Release()
 	in.following, in.follow, in.stop = false, nil, stopPause
 	in.stream.sources = without(in.stream.sources, in)
 	in.schedule()
@@ -219,12 +227,21 @@ func (m *machine) onStart(in *recvStream, r *record, now time.Duration) {
 	s := in.stream
 	if in.to == 0 { // later starts report further losses, perhaps before any batch has set the position
 		in.from = r.first
+		in.measureTrip(now)
 	}
 	in.started, in.to, in.reason = true, r.next, Reason(r.reason)
 	if !m.open && r.next > 0 { // an open network believes only signed batches
 		m.skipTo(in, r.next, now)
 	}
 	s.confirm()
+}
+
+// measureTrip is called for the first start, which answers the first follow and precedes the batches.
+func (in *recvStream) measureTrip(now time.Duration) {
+	if in.followedAt != 0 {
+		rtt := max(now-in.followedAt, 1)
+		in.link.minRTT = min(rtt, cmp.Or(in.link.minRTT, rtt))
+	}
 }
 
 // skipTo moves a stream to a position, and reports the messages before it as lost.
@@ -337,10 +354,27 @@ func (m *machine) grant(s *stream, now time.Duration) {
 			m.reviewAt(s, until)
 			return
 		}
-		in.window = min(2*in.window, m.maxWindow())
-		if more := in.window - in.credit; more > 0 {
-			in.credit, in.granted, in.sendAck = in.window, in.granted+more, true
-			in.schedule()
-		}
+		m.renewCredit(in, now)
 	}
+}
+
+func (m *machine) renewCredit(in *recvStream, now time.Duration) {
+	terms := m.extensionTerms(in)
+	in.window = min(2*in.window, m.maxWindow())
+	if more := in.window - in.credit; more > 0 {
+		in.granted += int64(in.extension.Adjust(int(more), m.born.Add(now), terms))
+		in.credit, in.sendAck = in.window, true
+		in.schedule()
+	}
+}
+
+// extensionTerms lends the sources the room by which the readers may still fall behind before grant waits. So the
+// log has room for all credit if a reader stops.
+func (m *machine) extensionTerms(in *recvStream) bdp.Terms {
+	s := in.stream
+	terms := bdp.Terms{Budget: &m.extensions, RTT: in.link.minRTT, Covered: int(in.window / 2)}
+	if in.window >= m.maxWindow() {
+		terms.Limit = int(m.share()/2-s.backlog()) / len(s.sources)
+	}
+	return terms
 }
