@@ -20,6 +20,8 @@ package flow
 import (
 	"sync/atomic"
 	"time"
+
+	"kith/internal/bdp"
 )
 
 // The sizes of frames on which the rules depend.
@@ -34,19 +36,21 @@ const (
 // If the session offers p2p.Direct, this is the only window: mtls then lifts its own, which grows
 // by a similar rule (takeGrantLocked in mtls/channel.go). On other sessions both are active.
 type Window struct {
-	size       int           // credit that the peer has, data that is not consumed yet, and owed, together
-	min        int           // smallest size
-	max        int           // largest size
-	owed       int           // consumed, but not returned as credit yet
-	lastReturn time.Time     // when credit was last returned
-	switches   uint64        // Receiver.switches when credit was last returned
-	lastOther  time.Time     // when data for another window was last noticed
-	remaining  atomic.Int64  // what the peer may still send
-	conn       bool          // it belongs to a connection
-	bulk       uint8         // 0 if the last two frames were small; only the reader uses it
-	drain      *drainRate    // nil until credit is returned on a long link
-	budget     *atomic.Int64 // what the size is taken from; nil if there is no common limit
-	free       int           // the part of the size that is not taken from budget
+	size       int              // credit that the peer has, data that is not consumed yet, and owed, together
+	min        int              // smallest size
+	max        int              // largest size
+	owed       int              // consumed, but not returned as credit yet
+	lastReturn time.Time        // when credit was last returned
+	switches   uint64           // Receiver.switches when credit was last returned
+	lastOther  time.Time        // when data for another window was last noticed
+	remaining  atomic.Int64     // what the peer may still send
+	conn       bool             // it belongs to a connection
+	bulk       uint8            // 0 if the last two frames were small; only the reader uses it
+	drain      *drainRate       // nil until credit is returned on a long link
+	budget     *atomic.Int64    // what the size is taken from; nil if there is no common limit
+	free       int              // the part of the size that is not taken from budget
+	extension  *bdp.Extension   // credit beyond size; nil unless Extend was called
+	terms      func() bdp.Terms // see Extend
 }
 
 const (
@@ -70,9 +74,6 @@ const (
 	exclusiveTime   = 5 * time.Millisecond
 	exclusiveAfter  = 100 * time.Millisecond
 
-	// A link is long if its round trip exceeds longTrip. On shorter ones, the CPUs are the limit and
-	// cause most of the delay, so windows are neither learned nor tightened.
-	longTrip = 2 * time.Millisecond
 	// maxLearnedWindow limits the first window of a connection, because the link may have become slower.
 	maxLearnedWindow = 1 << 20
 )
@@ -102,6 +103,13 @@ func (w *Window) InitConn(budget *atomic.Int64, least, size int) {
 	w.conn = true
 }
 
+// Extend lets a window of InitShared exceed its largest size on a long link. terms returns the Budget and the current
+// Limit.
+func (w *Window) Extend(terms func() bdp.Terms) {
+	w.extension = new(bdp.Extension)
+	w.terms = terms
+}
+
 // ReleaseBudget returns the size to the budget. Credit that is returned later does not make the window
 // grow.
 func (w *Window) ReleaseBudget() {
@@ -110,10 +118,19 @@ func (w *Window) ReleaseBudget() {
 		w.budget = nil
 		w.max = 0
 	}
+	if w.extension != nil {
+		w.extension.Release()
+		w.extension = nil
+	}
 }
 
-// Size returns the current size in bytes.
-func (w *Window) Size() int { return w.size }
+// Size returns the current size in bytes, with the extension.
+func (w *Window) Size() int {
+	if w.extension == nil {
+		return w.size
+	}
+	return w.size + w.extension.Size()
+}
 
 // Owed returns how many bytes are consumed, but not returned as credit yet.
 func (w *Window) Owed() int { return w.owed }
@@ -157,12 +174,12 @@ func (w *Window) Consume(n int) bool {
 //
 // While small messages wait in a queue on a long link, the rule of drainRate applies instead.
 func (w *Window) grant(now time.Time, cond conditions) int {
-	n := w.owed
+	n, before := w.owed, w.size
 	w.owed = 0
 	first := w.lastReturn.IsZero()
 	took := now.Sub(w.lastReturn)
 	w.lastReturn = now
-	if w.drain == nil && cond.rtt > longTrip {
+	if w.drain == nil && cond.rtt > bdp.LongTrip { // on shorter links, windows are neither learned nor tightened
 		w.drain = new(drainRate)
 	}
 	switch {
@@ -173,6 +190,14 @@ func (w *Window) grant(now time.Time, cond conditions) int {
 		n += w.resize(min(2*w.size, w.max))
 	case took > 4*cond.rtt && w.size > w.min && cond.contended:
 		n += w.resize(max(w.size/2, w.min, w.size-n))
+	}
+	if w.extension != nil {
+		terms := w.terms()
+		terms.RTT, terms.Covered = cond.rtt, w.size-w.step()
+		if min(before, w.size) < w.max {
+			terms.Limit = 0
+		}
+		n = w.extension.Adjust(n, now, terms)
 	}
 	w.remaining.Add(int64(n))
 	return n
