@@ -17,9 +17,10 @@ const (
 	// the oldest are dropped.
 	maxUnsentDatagrams = 256
 	// maxQueuedDatagrams and maxDatagramBytes limit the messages that wait at a port; the oldest
-	// are dropped.
-	maxQueuedDatagrams = 1024
-	maxDatagramBytes   = 512 << 10
+	// are dropped. A sender has 2,000 messages of 64 bytes in flight, so with room for 1,024, a
+	// handler that did nothing lost 30 % of a burst of 10,000.
+	maxQueuedDatagrams = 16 << 10
+	maxDatagramBytes   = 1 << 20
 	// datagramHead is the size of the stream id in front of a message.
 	datagramHead = 4
 	// carrierWait is how long Connect waits for a datagram carrier, which then carries already the
