@@ -328,10 +328,23 @@ func (v *vm) complete(c callRef, out js.Value) {
 	}
 }
 
-// fail prints the error of a handler and finishes the call with it.
+// expected returns the answer to a request whose handler has thrown an expected error, or nil.
+func (v *vm) expected(c callRef, err error) *port.Error {
+	thrown, ok := err.(*js.Error)
+	if !ok || c.handler.mode != port.Request || v.engine.Exhausted() || errors.Is(err, js.ErrInterrupted) {
+		return nil
+	}
+	return expectedError(thrown.Value(v.engine))
+}
+
+// fail finishes the call with the error of its handler, which it prints unless it is expected.
 func (v *vm) fail(c callRef, err error) {
 	if isEnded(err) {
 		c.end(errEnded)
+		return
+	}
+	if answer := v.expected(c, err); answer != nil {
+		c.end(answer)
 		return
 	}
 	if thrown, ok := err.(*js.Error); ok && v.engine.Exhausted() && thrown.Name == "" && thrown.Message == "null" { // there was no memory to create the error

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"syscall"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"kith/cluster/errcode"
 	"kith/internal/operr"
 	"kith/internal/sockerr"
+	"kith/port"
 	"kith/script/internal/js"
 	"kith/script/internal/load"
 )
@@ -48,7 +50,7 @@ func callError(ctx context.Context, timeout time.Duration, err error) error {
 	return fmt.Errorf("%w: timeout after %d ms", err, timeout.Milliseconds())
 }
 
-// errorValue returns the JavaScript Error for err, with the properties code and notRun. An exception
+// errorValue returns the JavaScript Error for err, with the properties code, notRun and appCode. An exception
 // of a script stays as it is.
 func errorValue(engine *js.VM, err error) js.Value {
 	if thrown, ok := err.(*js.Error); ok {
@@ -68,5 +70,24 @@ func errorValue(engine *js.VM, err error) js.Value {
 	if class.NotRun {
 		_ = value.Set("notRun", engine.Bool(true))
 	}
+	if expected, ok := errors.AsType[*port.Error](err); ok {
+		_ = value.Set("appCode", engine.Number(float64(expected.Code)))
+	}
 	return value
+}
+
+// expectedError returns the error for a value with a valid appCode, or nil.
+func expectedError(value js.Value) *port.Error {
+	if value.Kind() != js.Object {
+		return nil
+	}
+	code, err := value.Get("appCode")
+	if err != nil || code.Kind() != js.Number {
+		return nil // the value is reported as a failure
+	}
+	n := code.Float()
+	if n != math.Trunc(n) || n < 0 || n > math.MaxUint32 {
+		return nil
+	}
+	return &port.Error{Code: uint32(n), Message: value.Thrown().Message}
 }

@@ -2,6 +2,8 @@ package script_test
 
 import (
 	"context"
+	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -145,5 +147,27 @@ ECONNRESET undefined read from b: connection reset: broken
 ECONNRESET undefined write to b: connection reset: broken
 ECONNREFUSED true cluster: dial b:2: the service is unavailable: the server is down
 `)
+	})
+}
+
+func TestExpectedErrors(t *testing.T) {
+	shared, err := os.ReadFile("testdata/expected.js")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inVirtualTime(t, func(t *testing.T) {
+		dir := files(t, "expected.js", string(shared),
+			"main.js", preamble+`start().then(require("./expected.js").check).then(() => console.log("done"))`)
+		r := runProgram(t, nil, "a", dir+"/main.js", unlimitedTurn)
+		n := r.waitStarted(1)
+		r.waitStdout("done")
+		_, err := request(t, n, n, 9, "", timeout)
+		if e, ok := errors.AsType[*port.Error](err); !ok || *e != (port.Error{Code: 404, Message: "no such user"}) {
+			t.Errorf("Request = %v, want the code 404", err)
+		}
+		counted, printed := n.Ports()[0].Stats.Errors, strings.Count(r.err.String(), `port 9 "users"`)
+		if counted != 4 || printed != 4 {
+			t.Errorf("%d failures are counted and %d printed, want the 4 with invalid codes", counted, printed)
+		}
 	})
 }

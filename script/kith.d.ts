@@ -92,6 +92,11 @@ declare module "native/js_p2p.js" {
     readonly code?: ErrorCode;
     /** True if the call has certainly not reached a handler, so that it can be repeated. */
     readonly notRun?: true;
+    /**
+     * The code of an expected error, such as "no such user": a whole number from 0 to 4294967295. A handler that throws an
+     * error with this property has not failed, and its caller receives the code.
+     */
+    readonly appCode?: number;
   }
 
   export interface Member {

@@ -514,7 +514,7 @@
   // implements its method reply.
   class Reply {
     error(message) {
-      return host.replyError.call(this, message instanceof Error ? message.message : message);
+      return host.replyError.call(this, message instanceof Error ? message.message : message, message);
     }
 
     port() {

@@ -67,13 +67,18 @@ func (v *vm) reply(a args) (js.Value, error) {
 	return v.engine.Bool(accepted), v.replies.Set(a.this, idField, v.engine.Int(-1))
 }
 
-// replyError is the method reply.error. Its argument may be any value.
+// replyError is the method reply.error. Its arguments are the message, which may be any value, and what the script
+// has passed.
 func (v *vm) replyError(a args) (js.Value, error) {
 	c, err := v.callOf(a.this)
 	if err != nil || c.call == nil {
 		return v.engine.Bool(false), err
 	}
-	accepted := c.end(errors.New(a.at(0).String()))
+	answer := errors.New(a.at(0).String())
+	if expected := expectedError(a.at(1)); expected != nil {
+		answer = expected
+	}
+	accepted := c.end(answer)
 	return v.engine.Bool(accepted), v.replies.Set(a.this, idField, v.engine.Int(-1))
 }
 

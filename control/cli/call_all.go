@@ -51,7 +51,7 @@ func printReply(a *app, r *admin.MemberReply) error {
 	doc, text := memberReply{Schema: admin.Schema, MemberReply: *r}, string(r.Data)
 	switch doc.Data = nil; {
 	case r.Error != nil && a.IsTable():
-		a.Note("kith: warning: %s", safetext.Line(r.Error.Message, 2000))
+		a.Note("kith: warning: %s", admin.WithAppCode(safetext.Line(r.Error.Message, 2000), r.Error.AppCode))
 		return nil
 	case r.Error != nil:
 	case utf8.ValidString(text):

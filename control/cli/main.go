@@ -24,6 +24,7 @@ import (
 	"kith/cluster/errcode"
 	"kith/control/cli/internal/output"
 	"kith/control/internal/exit"
+	"kith/port"
 )
 
 // cli is the command line. The tag ignores lists the global flags that a command does not use: see flags.go.
@@ -113,12 +114,20 @@ func run(args []string) exit.Code {
 	_ = os.Unsetenv("KITH_ERROR_CODE") // not for the programs that serve ports; fails only for an invalid name
 	err := execute(ctx, args)
 	if err != nil && withCode {
-		defer fmt.Fprintln(os.Stderr, "kith: code:", cmp.Or(errcode.Of(err).Script, "EFAILED"))
+		defer printCodes(err)
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return exit.Interrupted
 	}
 	return exit.Report(os.Stderr, err)
+}
+
+// printCodes ends standard error with the lines that programs read.
+func printCodes(err error) {
+	if expected, ok := errors.AsType[*port.Error](err); ok {
+		fmt.Fprintln(os.Stderr, "kith: app_code:", expected.Code)
+	}
+	fmt.Fprintln(os.Stderr, "kith: code:", cmp.Or(errcode.Of(err).Script, "EFAILED"))
 }
 
 func execute(ctx context.Context, args []string) error {

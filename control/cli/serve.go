@@ -26,6 +26,8 @@ func (serveCmd) Help() string {
 Serves a port of the running node until Ctrl-C. It runs the program once for each message: the message
 is its standard input, and what it prints is the reply. If the program fails, the caller receives the
 last line of its standard error. In the modes without a reply, this command prints it as a warning.
+A last line such as {"app_code": 404, "message": "no such user"} is an expected error: the caller also
+receives the code, and the call does not count as a failure of the port.
 
 The variables KITH_FROM and KITH_NETWORK contain the sender and its network. Anyone can join an open
 network, and then call the port.

@@ -33,11 +33,14 @@ log = logging.getLogger("kith")
 
 
 class KithError(Exception):
-    """An operation has failed. If not_run is true, no handler has run, so that it may be repeated."""
+    """An operation has failed. If not_run is true, no handler has run, so that it may be repeated.
 
-    def __init__(self, code: str, message: str, not_run: bool = False) -> None:
+    An app_code from 0 to 2**32 - 1 marks an expected error of a healthy handler, whose caller receives the code:
+    raise KithError("EHANDLER", "no such user", app_code=404)."""
+
+    def __init__(self, code: str, message: str, not_run: bool = False, app_code: int | None = None) -> None:
         super().__init__(message)
-        self.code, self.not_run = code, not_run
+        self.code, self.not_run, self.app_code = code, not_run, app_code
 
 
 class _CallError(KithError):
@@ -385,8 +388,7 @@ class Node:
         except Exception as error:
             if mode != "request":  # otherwise the caller receives it
                 log.exception("%s: the handler has failed", where)
-            code = error.code if isinstance(error, KithError) and not isinstance(error, _CallError) else "EFAILED"
-            self._send(ERROR, number, json.dumps({"code": code, "message": str(error) or repr(error)}).encode())
+            self._send(ERROR, number, json.dumps(_describe_error(error)).encode())
 
 
 @dataclass(frozen=True)
@@ -447,7 +449,13 @@ def _parse_provider(document: Document) -> Provider:
 
 
 def _parse_error(document: Document) -> KithError:
-    return _CallError(document["code"], document["message"], document.get("not_run", False))
+    return _CallError(document["code"], document["message"], document.get("not_run", False), document.get("app_code"))
+
+
+def _describe_error(error: Exception) -> Document:
+    code = error.code if isinstance(error, KithError) and not isinstance(error, _CallError) else "EFAILED"
+    app_code = getattr(error, "app_code", None)
+    return {"code": code, "message": str(error) or repr(error), "app_code": app_code if isinstance(app_code, int) else None}
 
 
 class Subscription:

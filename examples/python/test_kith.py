@@ -50,6 +50,18 @@ class Test(unittest.IsolatedAsyncioTestCase):
         await asyncio.gather(*(notes.send(bytes([i])) for i in range(100)))
         self.assertEqual([await received.get() for _ in range(100)], [bytes([i]) for i in range(100)])
 
+    async def test_expected_errors(self) -> None:
+        async def answer(message: kith.Message) -> bytes:
+            raise kith.KithError("EHANDLER", "no such user", app_code=int(message.data))
+
+        users = await self.offer("users", answer)
+        port = await self.b.connect("a", 1)
+        for sent, received in (404, 404), (0, 0), (-1, None), (1 << 32, None):
+            with self.assertRaisesRegex(kith.KithError, "no such user") as raised:
+                await port.request(b"%d" % sent)
+            self.assertEqual((raised.exception.code, raised.exception.app_code), ("EHANDLER", received))
+        self.assertEqual([r.error and r.error.app_code async for r in users.request_all(b"7")], [7, 7])
+
     async def offer(self, name: str, handler: kith.Handler, mode: str = "request") -> kith.Service:
         """Serves a port at both members, and returns its service at b when that knows both."""
         for node in self.a, self.b:

@@ -31,12 +31,32 @@ export class KithError extends Error {
   readonly code: ErrorCode;
   /** True if the call has certainly not reached a handler, so that it can be repeated. */
   readonly notRun: boolean;
+  /**
+   * The code of an expected error, such as "no such user": a whole number from 0 to 4294967295. A handler that throws an
+   * error with this property has not failed, and its caller receives the code.
+   */
+  declare readonly appCode?: number;
 
-  constructor(code: ErrorCode, message: string, options: { notRun?: boolean; cause?: unknown } = {}) {
+  constructor(code: ErrorCode, message: string, options: { notRun?: boolean; appCode?: number | undefined; cause?: unknown } = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.notRun = options.notRun ?? false;
+    if (options.appCode !== undefined) this.appCode = options.appCode;
   }
+}
+
+/** Reports whether a handler has thrown an expected error. One with an invalid code is a failure. */
+export function isExpected(e: unknown): e is { appCode: number; message?: unknown } {
+  const { appCode } = Object(e);
+  return Number.isInteger(appCode) && appCode >= 0 && appCode <= 0xffffffff;
+}
+
+/** The body of an error frame. */
+export interface ErrorDocument {
+  code: ErrorCode;
+  message: string;
+  not_run?: boolean;
+  app_code?: number;
 }
 
 /**
@@ -46,8 +66,8 @@ export class KithError extends Error {
 export const errorsOfCalls = new WeakSet<object>();
 
 /** Returns an error for a call of this program. */
-export function callError(code: ErrorCode, message: string, notRun: boolean): KithError {
-  const e = new KithError(code, message, { notRun });
+export function callError({ code, message, not_run, app_code }: ErrorDocument): KithError {
+  const e = new KithError(code, String(message), { notRun: not_run === true, appCode: app_code });
   errorsOfCalls.add(e);
   return e;
 }
@@ -55,8 +75,7 @@ export function callError(code: ErrorCode, message: string, notRun: boolean): Ki
 /** Parses the body of an error frame. */
 export function parseError(body: Buffer): KithError {
   try {
-    const { code, message, not_run } = JSON.parse(body.toString());
-    return callError(code, String(message), not_run === true);
+    return callError(JSON.parse(body.toString()));
   } catch {
     return new KithError("EFAILED", `the node has sent an invalid error: ${body}`);
   }
@@ -68,7 +87,7 @@ export function invalid(message: string): KithError {
 
 /** An error for the caller that is no failure of the handler, so it is not printed. */
 export class Refusal extends KithError {
-  constructor(message: string) {
-    super("EHANDLER", message);
+  constructor(message: string, appCode?: number) {
+    super("EHANDLER", message, { appCode });
   }
 }

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import http from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { callError, type ErrorCode, KithError } from "./errors.js";
+import { callError, KithError } from "./errors.js";
 
 /** The answer to a request whose connection then carries another protocol. */
 export interface Upgraded {
@@ -68,8 +68,8 @@ async function textOf(answer: http.IncomingMessage): Promise<string> {
 async function readError(answer: http.IncomingMessage): Promise<KithError> {
   const text = await textOf(answer);
   try {
-    const { name, message, not_run } = JSON.parse(text).error;
-    return callError((name as ErrorCode) ?? "EFAILED", message, not_run === true);
+    const { error } = JSON.parse(text);
+    return callError({ ...error, code: error.name ?? "EFAILED" });
   } catch {
     return new KithError("EFAILED", `the node answered ${answer.statusCode} ${text.trim()}`);
   }

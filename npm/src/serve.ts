@@ -3,7 +3,7 @@ import { setTimeout } from "node:timers/promises";
 import { inspect } from "node:util";
 import type { Mode } from "./client.js";
 import { accept, type Connection } from "./connection.js";
-import { errorsOfCalls, invalid, KithError, Refusal } from "./errors.js";
+import { errorsOfCalls, invalid, isExpected, KithError, Refusal } from "./errors.js";
 import { Message } from "./message.js";
 import { bytesOf, type Payload } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
@@ -26,7 +26,7 @@ export interface ServeOptions<M extends Mode = Mode> {
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler need not return anything
 export type Reply = Payload | undefined | null | void;
 
-/** Handles the messages of a port. If it fails, the caller receives the message of the error with the code EHANDLER. */
+/** Handles the messages of a port. If it throws, the caller receives the message and the appCode of the error, with the code EHANDLER. */
 export type Handler = (message: Message) => Reply | Promise<Reply>;
 
 /** Handles the connections of a port. When its promise is fulfilled, the connection is closed; if it fails, the other side gets an error. */
@@ -114,6 +114,10 @@ export class ServedPort {
 
   #fail(id: number, e: unknown): void {
     const refusal = refusalOf(e);
+    if (refusal === undefined && this.mode === "request" && isExpected(e)) {
+      if (this.#calls.delete(id)) this.#session.refuse(id, "EHANDLER", String(e.message ?? e), e.appCode);
+      return;
+    }
     const hasCaller = this.mode === "request" || this.mode === "stream";
     if (!hasCaller || (refusal === undefined && !(e instanceof Refusal))) report(this.#where, e);
     if (this.#calls.delete(id)) this.#session.refuse(id, refusal ?? "EHANDLER", textOf(e));

@@ -1,6 +1,6 @@
 import { type CallOptions, checkTimeout, type RequestOptions } from "./client.js";
 import type { Connection } from "./connection.js";
-import { callError, type ErrorCode, invalid, KithError } from "./errors.js";
+import { callError, type ErrorDocument, invalid, KithError } from "./errors.js";
 import type { Node } from "./node.js";
 import { bytesOf, type Payload, typeName } from "./payload.js";
 import type { Session } from "./session.js";
@@ -46,7 +46,7 @@ export interface Service {
 interface Document extends Provider {
   generation: number;
   data?: string;
-  error?: { code: ErrorCode; message: string; not_run?: boolean };
+  error?: ErrorDocument;
 }
 
 /** The size of the largest message whose base64 fits into a frame. */
@@ -94,7 +94,7 @@ function providerOf({ name, id, generation, port }: Document): Provider {
 
 function replyOf(doc: Document): MemberReply {
   if (doc.error === undefined) return { ...providerOf(doc), data: Buffer.from(doc.data ?? "", "base64") };
-  return { ...providerOf(doc), error: callError(doc.error.code, doc.error.message, doc.error.not_run === true) };
+  return { ...providerOf(doc), error: callError(doc.error) };
 }
 
 /** Starts the calls at once, so that they are made even if the program never asks for the replies. */

@@ -117,7 +117,7 @@ export class Session {
     const waiting = this.#socket.writableLength + this.#out.waiting;
     if (this.#operations.size >= maxOperations || waiting > maxWaiting) {
       const why = `${this.#operations.size} operations are in progress, and ${waiting} bytes wait to be sent`;
-      throw callError("EBUSY", why, true);
+      throw callError({ code: "EBUSY", message: why, not_run: true });
     }
     const id = this.#nextId();
     this.#write(type, id, data, numbers);
@@ -148,8 +148,8 @@ export class Session {
   }
 
   /** Answers a message with an error. */
-  refuse(id: number, code: string, message: string): void {
-    this.#write(Type.error, id, JSON.stringify({ code, message }), []);
+  refuse(id: number, code: string, message: string, appCode?: number): void {
+    this.#write(Type.error, id, JSON.stringify({ code, message, app_code: appCode }), []);
   }
 
   /** Passes the messages of a serve operation to receive. */

@@ -109,6 +109,16 @@ test("errors have a code", async (t) => {
   }
 });
 
+test("an expected error has an appCode", async (t) => {
+  await serve(t, 1, { name: "users" }, () => {
+    throw new KithError("EHANDLER", "no such user", { appCode: 404 });
+  });
+  const expected = { code: "EHANDLER", appCode: 404, notRun: false, message: /failed: no such user$/ };
+  await assert.rejects(b.request("a", 1, ""), expected);
+  await assert.rejects(a.service("users").requestKey("k", ""), expected);
+  await assert.rejects(b.request("a", 2, ""), (e) => !("appCode" in e));
+});
+
 test("a handler that has run is not taken for one that refuses", async (t) => {
   await serve(t, 1, { name: "busy" }, () => Promise.reject(new KithError("EBUSY", "later")));
   await serve(t, 2, { name: "calls" }, () => a.request("self", 1, ""));

@@ -38,6 +38,13 @@ test("a function of the program handles requests", async () => {
   await assert.rejects(b.connect("a", 1), { name: "Error", code: "ERR_NO_PORT", notRun: true });
 });
 
+test("expected errors are those of kith run", async (t) => {
+  const printed = t.mock.method(console, "error", () => {});
+  t.after(() => a.stop_port(9));
+  await require("../../script/testdata/expected.js").check(a);
+  assert.equal(printed.mock.callCount(), 4);
+});
+
 test("a function of openPid handles requests in its own thread", async () => {
   const file = script(
     "counter.js",

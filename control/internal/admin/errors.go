@@ -4,40 +4,60 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"syscall"
 
 	"kith/cluster/errcode"
 	"kith/control/internal/exit"
 	"kith/internal/operr"
 	"kith/internal/sockerr"
+	"kith/port"
 )
 
 // A frameError is the body of an Error frame.
 type frameError struct {
-	Code    string `json:"code"`
-	Message string `json:"message"`
-	NotRun  bool   `json:"not_run,omitempty"`
+	Code    string  `json:"code"`
+	Message string  `json:"message"`
+	NotRun  bool    `json:"not_run,omitempty"`
+	AppCode *uint32 `json:"app_code,omitempty"` // of a *port.Error, for which 0 is a code too
 }
 
 // describe returns the code and the message that both HTTP and frames send for an error.
 func describe(err error) frameError {
 	class := errcode.Of(err)
-	return frameError{class.Socket, operr.Text(err), class.NotRun}
+	e := frameError{Code: class.Socket, Message: operr.Text(err), NotRun: class.NotRun}
+	if expected, ok := errors.AsType[*port.Error](err); ok {
+		e.AppCode = &expected.Code
+	}
+	return e
 }
 
 // readFrameError returns the error of a program that serves a port. Some codes reach the caller as such.
 func readFrameError(body []byte) error {
-	var e frameError
+	var e struct {
+		Code, Message string
+		AppCode       json.RawMessage `json:"app_code"`
+	}
 	if json.Unmarshal(body, &e) != nil {
 		return errors.New("the program has sent an invalid error")
 	}
 	if slices.Contains([]string{"EBUSY", "ENOTALLOWED", "ESHUTDOWN"}, e.Code) {
 		return errcode.Cause(e.Code)
 	}
-	return errors.New(cmp.Or(e.Message, e.Code, "failed"))
+	return handlerError(cmp.Or(e.Message, e.Code, "failed"), string(e.AppCode))
+}
+
+// handlerError returns an expected error if a program has sent a valid code with its text, and otherwise a failure.
+func handlerError(text, appCode string) error {
+	code, err := strconv.ParseUint(appCode, 10, 32)
+	if err != nil {
+		return errors.New(text)
+	}
+	return &port.Error{Code: uint32(code), Message: text}
 }
 
 // A failure is an error over HTTP.
@@ -45,9 +65,25 @@ type failure struct {
 	Code    exit.Code `json:"code"`
 	Message string    `json:"message"`
 	Hint    string    `json:"hint,omitempty"`
-	// Name and NotRun are Code and NotRun of a frameError. Nodes of earlier versions do not send them.
-	Name   string `json:"name,omitempty"`
-	NotRun bool   `json:"not_run,omitempty"`
+	// The others are those of a frameError, with its Code as Name. Nodes of earlier versions do not send them.
+	Name    string  `json:"name,omitempty"`
+	NotRun  bool    `json:"not_run,omitempty"`
+	AppCode *uint32 `json:"app_code,omitempty"`
+}
+
+// WithAppCode returns the message of an error for people, with the code if it is an expected error.
+func WithAppCode(message string, code *uint32) string {
+	if code == nil {
+		return message
+	}
+	return fmt.Sprintf("%s (app_code %d)", message, *code)
+}
+
+func (f *failure) cause() error {
+	if f.AppCode != nil {
+		return errors.Join(&port.Error{Code: *f.AppCode, Message: f.Message}, &port.RemoteError{Message: f.Message})
+	}
+	return errcode.Cause(f.Name)
 }
 
 type failureBody struct {
@@ -65,7 +101,7 @@ var httpStatus = map[exit.Code]int{
 
 func writeError(w http.ResponseWriter, err error) {
 	d := describe(err)
-	f := failure{Code: exit.CodeOf(err), Message: d.Message, Name: d.Code, NotRun: d.NotRun}
+	f := failure{Code: exit.CodeOf(err), Message: d.Message, Name: d.Code, NotRun: d.NotRun, AppCode: d.AppCode}
 	if e, ok := errors.AsType[*exit.Error](err); ok {
 		f.Hint = e.Hint
 	}
@@ -80,7 +116,7 @@ func readError(r *http.Response) error {
 	f := body.Error
 	switch {
 	case err == nil && f.Message != "":
-		return &exit.Error{Code: f.Code, Err: operr.New(f.Message, errcode.Cause(f.Name)), Hint: f.Hint}
+		return &exit.Error{Code: f.Code, Err: operr.New(WithAppCode(f.Message, f.AppCode), f.cause()), Hint: f.Hint}
 	case r.StatusCode == http.StatusNotFound:
 		return exit.With(ErrOldNode, exit.Failed, "")
 	}

@@ -28,7 +28,7 @@ import (
 //	POST /v1/serve           stays open while the port is served. Its first line is an
 //	                         attachment, each later one the cancellation of a job.
 //	GET  /v1/serve/ID/next   waits for a job, which is one message. Headers describe it.
-//	POST /v1/serve/ID/JOB    sends the reply, or an error in ?error=.
+//	POST /v1/serve/ID/JOB    sends the reply, or an error in ?error=, and its code in &app_code=.
 //
 // Each worker has one job at a time. When the first request is closed, the jobs fail and the port is
 // free again.
@@ -172,6 +172,9 @@ func (p *program) handle(ctx context.Context, j *job) error {
 	if err != nil {
 		params.Set("error", cmp.Or(safetext.Clip(err.Error(), maxErrorText), "failed"))
 		reply = nil
+	}
+	if expected, ok := errors.AsType[*port.Error](err); ok {
+		params.Set("app_code", fmt.Sprint(expected.Code))
 	}
 	answer, err := p.client.do(ctx, "POST", p.path+strconv.FormatUint(j.id, 10), params, bytes.NewReader(reply))
 	switch {
@@ -369,7 +372,7 @@ func (s *Server) finishJob(w http.ResponseWriter, r *http.Request) error {
 	}
 	var res result
 	if text := r.URL.Query().Get("error"); text != "" {
-		res.err = errors.New(text)
+		res.err = handlerError(text, r.URL.Query().Get("app_code"))
 	} else if res.reply, err = readBody(w, r); err != nil {
 		res.err = fmt.Errorf("the reply of the program: %w", err)
 	}

@@ -8,6 +8,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -92,9 +93,22 @@ func (h Handler) run(ctx context.Context, m *port.Message) ([]byte, error) {
 		return stdout.data, nil
 	}
 	if line := lastLine(stderr.String()); line != "" {
-		return nil, errors.New(line)
+		return nil, parseError(line)
 	}
 	return nil, fmt.Errorf("%s: %w", h.Args[0], err)
+}
+
+// parseError returns the error of a program that has failed with this line. JSON with an app_code is an expected
+// error. The exit status cannot mark one, because programs that crash use every value.
+func parseError(line string) error {
+	var e struct {
+		AppCode *uint32 `json:"app_code"`
+		Message string  `json:"message"`
+	}
+	if json.Unmarshal([]byte(line), &e) != nil || e.AppCode == nil {
+		return errors.New(line)
+	}
+	return &port.Error{Code: *e.AppCode, Message: cmp.Or(e.Message, line)}
 }
 
 func (h Handler) environment(m *port.Message) []string {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -145,4 +146,29 @@ func TestHandle_LogsLostMessages(t *testing.T) {
 	if !want.MatchString(log.String()) {
 		t.Errorf("log:\n%swant %v", &log, want)
 	}
+}
+
+func FuzzParseError(f *testing.F) {
+	want := map[string]*port.Error{
+		`{"app_code": 404, "message": "no such user"}`: {Code: 404, Message: "no such user"},
+		`{"app_code": 0}`:           {Message: `{"app_code": 0}`},
+		`{"app_code": -1}`:          nil,
+		`{"app_code": 4294967296}`:  nil,
+		`{"app_code": "404"}`:       nil,
+		`{"message": "a log line"}`: nil,
+		"404":                       nil,
+	}
+	for line := range want {
+		f.Add(line)
+	}
+	f.Fuzz(func(t *testing.T, line string) {
+		err := command.ParseError(line)
+		got, _ := errors.AsType[*port.Error](err)
+		if got == nil && err.Error() != line {
+			t.Errorf("ParseError(%q) = %v, want the line", line, err)
+		}
+		if expected, known := want[line]; known && !reflect.DeepEqual(got, expected) {
+			t.Errorf("ParseError(%q) = %#v, want %#v", line, got, expected)
+		}
+	})
 }

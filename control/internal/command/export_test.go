@@ -7,3 +7,5 @@ func Hold(s *Slots) (release func()) {
 	_ = s.take(context.Background())
 	return s.release
 }
+
+var ParseError = parseError

@@ -26,6 +26,8 @@ export interface P2PError extends Error {
   readonly code?: string;
   /** True if the call has certainly not reached a handler, so that it can be repeated. */
   readonly notRun?: true;
+  /** The code of an expected error, as in KithError. */
+  readonly appCode?: number;
   /** For the code EGAP. */
   readonly gap?: Gap;
 }
@@ -33,9 +35,10 @@ export interface P2PError extends Error {
 /** Returns the error of P2PNat for one of this package. Others stay as they are. */
 export function natError(e: unknown): unknown {
   if (!(e instanceof KithError)) return e;
-  const out: { code?: string; notRun?: true; gap?: Gap } & Error = new Error(e.message);
+  const out: { code?: string; notRun?: true; appCode?: number; gap?: Gap } & Error = new Error(e.message);
   if (e.code !== "EFAILED") out.code = codes[e.code] ?? e.code;
   if (e.notRun && e.code !== "EINVAL") out.notRun = true;
+  if (e.appCode !== undefined) out.appCode = e.appCode;
   if (e instanceof GapError) out.gap = e.gap;
   out.stack = String(e.stack).replace(/^KithError/, "Error");
   if (errorsOfCalls.has(e)) errorsOfCalls.add(out);

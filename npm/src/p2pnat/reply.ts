@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { Refusal } from "../errors.js";
+import { isExpected, Refusal } from "../errors.js";
 import type { Message } from "../message.js";
 import { bytesOf, type Payload } from "../payload.js";
 import { type Handler, report, type Reply as Value } from "../serve.js";
@@ -49,11 +49,12 @@ export class Reply {
     return this.#message.open;
   }
 
-  /** Makes the request of the caller fail with this message. */
+  /** Makes the request of the caller fail with this message, and with the appCode of an error. */
   error(message: string | Error): boolean {
     if (this.service.mode !== 2) return false;
     this.#begin(() => {});
-    this.#reject(new Refusal(message instanceof Error ? message.message : String(message)));
+    if (isExpected(message)) this.#reject(new Refusal(String(message.message), message.appCode));
+    else this.#reject(new Refusal(message instanceof Error ? message.message : String(message)));
     return this.#message.open;
   }
 
