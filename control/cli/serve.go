@@ -29,6 +29,8 @@ last line of its standard error. In the modes without a reply, this command prin
 A last line such as {"app_code": 404, "message": "no such user"} is an expected error: the caller also
 receives the code, and the call does not count as a failure of the port.
 
+After Ctrl-C or SIGTERM, the calls in progress have 6 s to finish.
+
 The variables KITH_FROM and KITH_NETWORK contain the sender and its network. Anyone can join an open
 network, and then call the port.
 
@@ -76,6 +78,11 @@ func (c *serveCmd) serve(ctx context.Context, a *app, client *admin.Client, read
 		Workers: cmp.Or(c.Workers, command.DefaultWorkers()),
 		Handle: func(ctx context.Context, net admin.Network, m *port.Message) ([]byte, error) {
 			return command.Handler{Args: c.Command, Network: string(net), Losses: losses}.Handle(ctx, m)
+		},
+		Drained: func(err error) {
+			if err != nil {
+				a.Note("kith: warning: %v", err)
+			}
 		},
 		Ready: func() {
 			ready()

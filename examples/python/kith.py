@@ -176,15 +176,24 @@ class Node:
         await self.close()
 
     async def close(self) -> None:
-        """Disconnects. A node of start() completes the calls in progress, leaves its cluster and ends."""
+        """Completes the calls that this program handles, for at most 6 s, and disconnects. A node of start() ends."""
         self._closing = True
         if self.process and self.process.stdin:
             self.process.stdin.close()
             await self.process.wait()
+        elif self._handlers or self._running:
+            await self._drain()
         self._writer.close()
         await self._reading
         if self.folder:
             self.folder.cleanup()
+
+    async def _drain(self) -> None:
+        try:
+            await asyncio.wait_for(self.do("drain"), 7)  # also if the node hangs
+        except (KithError, TimeoutError) as error:
+            if self._running and not self._reading.done():
+                log.warning("close: %d handlers are cancelled: %r", len(self._running), error)
 
     async def events(self) -> AsyncIterator[Document]:
         """Returns what happens to members from now on: async for event in await node.events().

@@ -188,12 +188,18 @@ export class Calls {
   /** Closes all ports and waits for their handlers, but not longer than drainTimeout. */
   async drain(): Promise<void> {
     let closed = this.ports.size === 0;
-    void Promise.all([...this.ports].map((port) => port.close())).then(() => {
+    void this.#closePorts().then(() => {
       closed = true;
     });
     const end = performance.now() + drainTimeout;
     while ((!closed || this.open.size > 0) && performance.now() < end) await setTimeout(10);
     if (this.open.size > 0) report("close", `${this.open.size} calls have not ended within ${drainTimeout} ms`);
+  }
+
+  async #closePorts(): Promise<void> {
+    // Handlers can call this program's ports meanwhile. Earlier nodes reject the operation, and drain reports a timeout.
+    await this.session.do({ do: "drain", timeout: drainTimeout }).catch(() => {});
+    await Promise.all([...this.ports].map((port) => port.close()));
   }
 
   #cancel(id: number): void {

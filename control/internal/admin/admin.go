@@ -32,6 +32,7 @@ package admin
 //	workers.go      reuses the goroutines for requests
 //	delivery.go     passes the messages of a port to the program
 //	share.go        several programs that serve one port
+//	drain.go        lets a program stop without failing a call
 //	room.go         whether a further port can be announced
 //	groups.go       calls to all members of a service, and to the owner of a key
 //	resume.go       the resume timeout of connections
@@ -75,6 +76,8 @@ type Backend interface {
 	Serve(
 		net Network, number uint16, name string, mode port.Mode, handler func(Network) port.Handler,
 	) (stop func(), err error)
+	// Ports returns the ports of a peer.
+	Ports(net Network, peer string) ([]Port, error)
 	// CheckRoom returns an error if the node could not announce a further port to the members of its cluster.
 	CheckRoom(net Network, number uint16, name string) error
 	// Listen serves a port of mode stream.

@@ -79,27 +79,28 @@ func (d *deliveries) unansweredMessages() (n int) {
 // A programPort is the serve operation of one program.
 type programPort struct {
 	conn       *programConn
-	id         uint32        // of the operation
-	number     uint16        // of the port
+	id         uint32 // of the operation
+	number     uint16 // of the port
+	terms      portTerms
 	failed     uint64        // messages without a reply; only used by the reader of conn
 	unanswered chan struct{} // has an element for each message of mode send or unreliable without an answer
 	answered   chan struct{} // wakes awaitRoom; has room for one
 
-	mu     sync.Mutex // protects closed; held while a message is queued, so that none follows close
-	closed bool
+	mu       sync.Mutex // protects the fields below; held while a message is queued, so that none follows close
+	closed   bool
+	draining bool
 }
 
 func (c *programConn) servePort(id uint32, r *serveArgs) error {
-	op := new(operation)
-	err := c.operations.begin(id, op)
-	if err != nil {
+	p := &programPort{
+		conn: c, id: id, number: r.Port, terms: portTerms{r.Share, r.Name, r.Mode},
+		unanswered: make(chan struct{}, maxUnanswered), answered: make(chan struct{}, 1),
+	}
+	op := &operation{port: p, cancel: func() { c.server.groups.leave(p) }}
+	if err := c.operations.begin(id, op); err != nil {
 		return c.refuse(id, err)
 	}
-	p := &programPort{
-		conn: c, id: id, number: r.Port, unanswered: make(chan struct{}, maxUnanswered), answered: make(chan struct{}, 1),
-	}
-	// Only the reader, which has called servePort, cancels operations. So op.cancel can be set later.
-	op.cancel, err = c.server.groups.join(p, portTerms{r.Share, r.Name, r.Mode}, func(g *portGroup) (func(), error) {
+	err := c.server.groups.join(p, func(g *portGroup) (func(), error) {
 		if r.Mode == port.Stream {
 			return c.server.listen(r.Port, g)
 		}
@@ -202,7 +203,7 @@ func (p *programPort) post(ctx context.Context, d delivery, m *port.Message) (id
 	head := body.AppendHead(make([]byte, 0, 128))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || c.ctx.Err() != nil {
+	if !p.acceptsLocked() {
 		return 0, port.ErrDraining
 	}
 	id = c.deliveries.begin(d)

@@ -260,6 +260,15 @@ type Port struct {
 	// Callers are the nodes that call the port most often, at most 20. Only the node itself knows them, so
 	// they are missing for the ports of others.
 	Callers []Caller `json:"callers,omitempty"`
+	PortLoad
+}
+
+// A PortLoad has the fields of port.PortStats that show overload. It is empty for the ports of other nodes.
+type PortLoad struct {
+	Running int    `json:"running,omitempty"`
+	Waiting int    `json:"waiting,omitempty"`
+	Errors  uint64 `json:"errors,omitempty"`
+	Busy    uint64 `json:"busy,omitempty"`
 }
 
 // A Caller is a node that calls a port.

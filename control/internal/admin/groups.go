@@ -75,10 +75,12 @@ func readData(w http.ResponseWriter, r *http.Request, args any) (err error) {
 
 // BindCall is Bind for an operation whose documents contain replies, which may be too large for a frame. If the
 // result is a Stream, it ends by itself: in frames, each of its documents is an event, and the result follows them.
+// A must have the field Service.
 func BindCall[A, R any](f func(context.Context, A) (R, error)) Func {
 	bound := Bind(f)
 	bound.start = func(c *programConn, id uint32, args any) error {
-		return c.start(c.ctx, id, func(ctx context.Context, _ *operation) (any, error) {
+		return c.start(c.ctx, id, func(ctx context.Context, op *operation) (any, error) {
+			c.operations.setCallee(op, reflect.ValueOf(args).Elem().FieldByName("Service").String())
 			doc, err := bound.call(ctx, args)
 			if err != nil {
 				return nil, err

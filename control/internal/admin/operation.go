@@ -25,9 +25,11 @@ const (
 // cancels it.
 type operation struct {
 	cancel func()
-	size   int     // of its message
-	remote *remote // of a connect operation that has succeeded
-	window *window // of a paced operation; protected by operations.mu
+	size   int          // of its message
+	remote *remote      // of a connect operation that has succeeded
+	port   *programPort // of a serve operation
+	callee callee       // of a call; protected by operations.mu
+	window *window      // of a paced operation; protected by operations.mu
 }
 
 // operations are those in progress. The zero value is ready to use.
@@ -74,6 +76,7 @@ func (o *operations) beginCall(id uint32, op *operation, connect uint32) (*remot
 	if err := o.beginLocked(id, op); err != nil {
 		return nil, err
 	}
+	op.callee = callee{via.remote.Info.Port, via.remote.Info.Name}
 	via.remote.calls.Add(1)
 	return via.remote, nil
 }

@@ -20,7 +20,7 @@ func TestOperations_Limits(t *testing.T) {
 	if _, err := o.beginCall(2, new(operation), 1); err != errNotConnected {
 		t.Errorf("a call before connect has succeeded: %v", err)
 	}
-	if !o.setRemote(1, via, new(remote)) {
+	if !o.setRemote(1, via, &remote{Remote: new(Remote)}) {
 		t.Fatal("the connect operation has ended")
 	}
 	large := &operation{size: maxOutgoing + 1}

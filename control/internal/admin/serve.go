@@ -22,13 +22,14 @@ import (
 	"kith/port"
 )
 
-// Long polling is frozen: it stays because releases use it, and new features belong to frames. With it, a program
+// Long polling is only for kith serve and released clients; features for programs belong to frames. With it, a program
 // serves a port of a running node over these requests:
 //
 //	POST /v1/serve           stays open while the port is served. Its first line is an
 //	                         attachment, each later one the cancellation of a job.
 //	GET  /v1/serve/ID/next   waits for a job, which is one message. Headers describe it.
 //	POST /v1/serve/ID/JOB    sends the reply, or an error in ?error=, and its code in &app_code=.
+//	POST /v1/serve/ID/drain  closes the port, and waits for its jobs.
 //
 // Each worker has one job at a time. When the first request is closed, the jobs fail and the port is
 // free again.
@@ -60,12 +61,17 @@ type Service struct {
 	Handle func(ctx context.Context, net Network, m *port.Message) ([]byte, error)
 	// Ready is called when the port is served. It may be nil.
 	Ready func()
+	// Drained makes Serve complete the accepted messages when its context is cancelled, and receives the
+	// result. If it is nil, they are cancelled.
+	Drained func(error)
 }
 
-// Serve serves a port until ctx is cancelled or the node stops. The error says which.
-func (c *Client) Serve(ctx context.Context, s Service) error {
-	ctx, cancel := context.WithCancelCause(ctx)
+// Serve serves a port until stop is cancelled or the node stops. The error says which.
+func (c *Client) Serve(stop context.Context, s Service) error {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(stop))
 	defer cancel(nil)
+	detach := context.AfterFunc(stop, func() { cancel(context.Cause(stop)) })
+	defer detach()
 	params := url.Values{
 		"net": {string(s.Network)}, "port": {strconv.Itoa(int(s.Port))},
 		"name": {s.Name}, "mode": {s.Mode.String()},
@@ -84,6 +90,16 @@ func (c *Client) Serve(ctx context.Context, s Service) error {
 	var workers sync.WaitGroup
 	for range max(s.Workers, 1) {
 		workers.Go(func() { cancel(p.work(ctx)) })
+	}
+	if s.Drained != nil && detach() {
+		workers.Go(func() {
+			select {
+			case <-stop.Done():
+				s.Drained(p.drain(ctx))
+				cancel(context.Cause(stop))
+			case <-ctx.Done():
+			}
+		})
 	}
 	if s.Ready != nil {
 		s.Ready()
@@ -115,6 +131,21 @@ func (p *program) readCancellations(lines *json.Decoder) error {
 		}
 		p.mu.Unlock()
 	}
+}
+
+// drain returns an error if calls will fail. It has nothing to wait for if the node has stopped, or is of an
+// earlier version.
+func (p *program) drain(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, DrainTimeout+time.Second)
+	defer cancel()
+	answer, err := p.client.do(limited, "POST", p.path+"drain", nil, nil)
+	if err == nil {
+		return answer.Body.Close()
+	}
+	if code := exit.CodeOf(err); ctx.Err() != nil || code == exit.NotFound || code == exit.NoNode {
+		return nil
+	}
+	return err
 }
 
 // work handles jobs until a request fails. That closes the attachment, because a port without workers would
@@ -197,13 +228,20 @@ var errDetached = errors.New("the program that served this port has ended")
 
 // A servedPort is the node's side of an attachment.
 type servedPort struct {
-	jobs     chan *job       // unbuffered, so that a job is either waiting or taken by a worker
-	canceled chan uint64     // when it is full, the program only learns about it when it replies
-	done     <-chan struct{} // closed when the request of the attachment is cancelled
+	at            Target
+	mode          port.Mode
+	stop          func()          // removes the port from the node; may be called again
+	rejected      <-chan struct{} // closed by rejectWaiting, and with done
+	rejectWaiting func()
+	jobs          chan *job       // unbuffered, so that a job is either waiting or taken by a worker
+	canceled      chan uint64     // when it is full, the program only learns about it when it replies
+	done          <-chan struct{} // closed when the request of the attachment is cancelled
 
 	mu      sync.Mutex // protects the fields below
 	lastID  uint64
 	waiting int
+	active  int // calls of handle that have a job
+	closed  bool
 	pending map[uint64]*job // without a reply
 }
 
@@ -226,12 +264,12 @@ func (p *servedPort) handler(net Network) port.Handler {
 }
 
 func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) ([]byte, error) {
-	j := p.newJob(net, m)
-	if j == nil {
-		return nil, port.ErrBusy
+	j, err := p.newJob(net, m)
+	if err != nil {
+		return nil, err
 	}
-	defer p.take(j.id)
-	err := p.offer(ctx, j)
+	defer p.endJob(j)
+	err = p.offer(ctx, j)
 	p.mu.Lock()
 	p.waiting--
 	p.mu.Unlock()
@@ -252,20 +290,44 @@ func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) (
 	}
 }
 
-// newJob returns nil if too many jobs are waiting.
-func (p *servedPort) newJob(net Network, m *port.Message) *job {
+func (p *servedPort) newJob(net Network, m *port.Message) (*job, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.waiting >= maxWaiting {
-		return nil
+	switch {
+	case p.closed:
+		return nil, port.ErrDraining
+	case p.waiting >= maxWaiting:
+		return nil, port.ErrBusy
 	}
+	p.active++
 	p.waiting++
 	p.lastID++
 	message := *m // copied, because a worker may still read it when the handler has returned
 	message.Data = slices.Clone(m.Data)
 	j := &job{id: p.lastID, net: net, message: &message, result: make(chan result, 1)}
 	p.pending[j.id] = j
-	return j
+	return j, nil
+}
+
+func (p *servedPort) endJob(j *job) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.pending, j.id)
+	p.active--
+}
+
+func (p *servedPort) unfinished() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.active
+}
+
+// close frees the port. Its jobs continue.
+func (p *servedPort) close() {
+	p.stop()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
 }
 
 // offer waits until a worker takes the job.
@@ -275,8 +337,8 @@ func (p *servedPort) offer(ctx context.Context, j *job) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-p.done:
-		return errDetached
+	case <-p.rejected:
+		return port.ErrDraining
 	}
 }
 
@@ -299,7 +361,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := mode.UnmarshalText([]byte(r.URL.Query().Get("mode"))); err != nil {
 		return exit.With(err, exit.Usage, "")
 	}
+	rejected, reject := context.WithCancel(r.Context())
+	defer reject()
 	p := &servedPort{
+		at: to, mode: mode, rejected: rejected.Done(), rejectWaiting: reject,
 		jobs: make(chan *job), canceled: make(chan uint64, maxWaiting), done: r.Context().Done(),
 		pending: make(map[uint64]*job),
 	}
@@ -310,7 +375,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	defer stop()
+	p.stop = sync.OnceFunc(stop)
+	defer p.close()
 	id := strconv.FormatUint(s.lastID.Add(1), 10)
 	s.served.Store(id, p)
 	defer s.served.Delete(id)

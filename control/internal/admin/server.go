@@ -80,6 +80,7 @@ func (s *Server) Start() {
 	mux.Handle("POST /v1/expose", handler(s.expose))
 	mux.Handle("POST /v1/serve", handler(s.serve))
 	mux.Handle("GET /v1/serve/{attachment}/next", handler(s.nextJob))
+	mux.Handle("POST /v1/serve/{attachment}/drain", handler(s.drainAttachment))
 	mux.Handle("POST /v1/serve/{attachment}/{job}", handler(s.finishJob))
 	s.http = &http.Server{
 		Handler:           s.requireToken(mux),

@@ -38,33 +38,38 @@ type portGroups struct {
 }
 
 // join lets p serve a port until leave is called. For the first program it calls open, which returns the
-// function that closes the port.
-func (all *portGroups) join(p *programPort, terms portTerms, open func(*portGroup) (func(), error)) (leave func(), err error) {
+// function that closes the port. Programs that drain lose the port to a successor that cannot share it with them.
+func (all *portGroups) join(p *programPort, open func(*portGroup) (func(), error)) (err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	g := all.byNumber[p.number]
-	if g != nil && terms.share != "" {
-		if why := g.conflict(p, terms); why != "" {
-			return nil, fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why)
+	if g := all.byNumber[p.number]; g != nil {
+		switch why := g.conflict(p); {
+		case why == "":
+			g.set(append(slices.Clone(g.list()), p))
+			return nil
+		case !slices.ContainsFunc(g.list(), (*programPort).isActive):
+			for _, old := range g.list() {
+				all.leaveLocked(old)
+			}
+		case p.terms.share != "":
+			return fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why)
 		}
-		g.set(append(slices.Clone(g.list()), p))
-		return func() { all.leave(p) }, nil
 	}
-	g = &portGroup{terms: terms}
+	g := &portGroup{terms: p.terms}
 	g.set([]*programPort{p})
 	if g.stop, err = open(g); err != nil { // fails if the port is in use
-		return nil, err
+		return err
 	}
 	if all.byNumber == nil {
 		all.byNumber = make(map[uint16]*portGroup)
 	}
 	all.byNumber[p.number] = g
-	return func() { all.leave(p) }, nil
+	return nil
 }
 
 // conflict returns why p cannot join the group, or "".
-func (g *portGroup) conflict(p *programPort, terms portTerms) string {
-	switch {
+func (g *portGroup) conflict(p *programPort) string {
+	switch terms := p.terms; {
 	case g.terms.share == "":
 		return "the program that serves it does not share it"
 	case g.terms.share != terms.share:
@@ -77,10 +82,18 @@ func (g *portGroup) conflict(p *programPort, terms portTerms) string {
 	return ""
 }
 
+// leave may be called more than once.
 func (all *portGroups) leave(p *programPort) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	all.leaveLocked(p)
+}
+
+func (all *portGroups) leaveLocked(p *programPort) {
 	g := all.byNumber[p.number]
+	if g == nil {
+		return
+	}
 	rest := slices.DeleteFunc(slices.Clone(g.list()), func(other *programPort) bool { return other == p })
 	if len(rest) == 0 {
 		g.stop()

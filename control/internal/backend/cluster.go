@@ -327,6 +327,10 @@ func (c *clusterNetwork) ports(peer string) ([]admin.Port, error) {
 		}
 	}
 	calls := c.calls()
+	loads := make(map[uint16]admin.PortLoad)
+	for _, p := range c.node.Ports() {
+		loads[p.Number] = portLoad(&p.Stats)
+	}
 	var all []admin.Port
 	for _, m := range c.node.Members() {
 		if peer == "" && !isAlive(&m) || peer != "" && !ref.Matches(m.Ref()) {
@@ -340,11 +344,16 @@ func (c *clusterNetwork) ports(peer string) ([]admin.Port, error) {
 			}
 			if m.Self {
 				one.Callers = c.callers(p.Number)
+				one.PortLoad = loads[p.Number]
 			}
 			all = append(all, one)
 		}
 	}
 	return all, nil
+}
+
+func portLoad(s *port.PortStats) admin.PortLoad {
+	return admin.PortLoad{Running: s.Running, Waiting: s.Waiting, Errors: s.Errors, Busy: s.Busy}
 }
 
 func (c *clusterNetwork) callers(number uint16) (all []admin.Caller) {

@@ -233,7 +233,7 @@ func (o *openNetwork) ports(peer string) ([]admin.Port, error) {
 	for _, p := range o.node.Ports.Ports() {
 		all = append(all, admin.Port{
 			Network: admin.NetOpen, ID: self.IDText(), Node: o.node.Server.Name,
-			Number: p.Number, Name: p.Name, Mode: p.Mode.String(),
+			Number: p.Number, Name: p.Name, Mode: p.Mode.String(), PortLoad: portLoad(&p.Stats),
 		})
 	}
 	return all, nil
