@@ -12,21 +12,29 @@ import (
 
 // A portHandler serves a port with a JavaScript function.
 type portHandler struct {
-	pid      *pid
-	instance *instance
-	number   uint16
-	name     string
-	mode     port.Mode
-	warned   atomic.Bool // an ignored reply was logged
+	pid       *pid
+	instance  *instance
+	number    uint16
+	name      string
+	mode      port.Mode
+	warned    atomic.Bool // an ignored reply was logged
+	admission admission
 }
 
 // Handle passes the message to the script and waits until it is handled.
 func (h *portHandler) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
-	c, err := h.begin(ctx, m, nil)
-	if err != nil {
-		return nil, err
+	for {
+		c, err := h.begin(ctx, m, nil)
+		if err != nil {
+			return nil, err
+		}
+		if reply, err := c.wait(); err != errHeapShort {
+			return reply, err
+		}
+		if err := h.admission.await(ctx); err != nil {
+			return nil, err
+		}
 	}
-	return c.wait()
 }
 
 // begin passes a message or a connection, which m describes, to the script. The caller must wait for
@@ -54,6 +62,7 @@ func (h *portHandler) begin(ctx context.Context, m *port.Message, conn *connecti
 func (c *call) wait() ([]byte, error) {
 	<-c.done
 	reply, err := c.reply, c.err
+	c.handler.admission.release(c)
 	c.vm.calls.release(c)
 	return reply, err
 }
@@ -81,8 +90,9 @@ type call struct {
 	heldSince time.Time // when sweep first saw the call
 	listed    bool      // in calls.waiting
 
-	reply []byte
-	err   error
+	admitted bool // by handler.admission
+	reply    []byte
+	err      error
 }
 
 const (
@@ -189,6 +199,9 @@ func (c *call) run(engine *js.VM) {
 	ref.handler = c.handler
 	v.interruptReported = false
 	err := c.cancelled()
+	if err == nil {
+		err = c.handler.admission.admit(c)
+	}
 	if err == nil {
 		ref.route, err = v.route(c.handler)
 	}

@@ -43,6 +43,7 @@ package script
 //	endpoint.go    what clients, connections and subscriptions have in common
 //	outbox.go      sends their data in the order of the calls
 //	queue.go       the calls that wait for a VM or that it is handling
+//	admission.go   lets requests wait while the heap is short
 //	call.go        execute the handler of a port in its VM
 //	reply.go       the reply argument of handlers
 //	handler.go     Handler: a JavaScript function as port.Handler of a Go program

@@ -19,14 +19,15 @@ import (
 // A vm is a VM of a program, with the modules "native/js_p2p.js" and "p2p_pid.js". Its host.VM
 // keeps running when the JavaScript engine is replaced; see reset.
 type vm struct {
-	run      *runner
-	slot     *vmSlot // nil for the main script
-	host     *host.VM
-	loader   *load.Loader
-	calls    calls
-	maxTurn  time.Duration // Limits.Turn
-	failures rateLimit     // limits the errors that are printed
-	pending  atomic.Int64  // promises that beginPromise created and that are not settled
+	run       *runner
+	slot      *vmSlot // nil for the main script
+	host      *host.VM
+	loader    *load.Loader
+	calls     calls
+	maxTurn   time.Duration // Limits.Turn
+	maxMemory int64         // Limits.Memory
+	failures  rateLimit     // limits the errors that are printed
+	pending   atomic.Int64  // promises that beginPromise created and that are not settled
 
 	// The fields below belong to the VM's goroutine. install sets them for each new engine.
 	engine            *js.VM
@@ -88,6 +89,7 @@ func (r *runner) newVM(slot *vmSlot) (*vm, error) {
 	v := &vm{run: r, slot: slot, loader: &load.Loader{Cache: r.p.Cache, Loading: r.p.Loading}}
 	limits := r.p.Limits.withDefaults()
 	v.calls.vm, v.calls.max, v.maxTurn = v, limits.Queue, limits.Turn
+	v.maxMemory = limits.Memory
 	name := "main"
 	if slot != nil {
 		name = fmt.Sprintf("vm %d", slot.id)
