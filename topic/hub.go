@@ -159,6 +159,8 @@ func (h *Hub) check() error {
 	switch {
 	case (h.PrivateKey == nil) == (h.Cluster == nil):
 		return errors.New("set either PrivateKey, for an open network, or Cluster")
+	case h.PrivateKey != nil && h.PrivateKey.Public().IsZero():
+		return fmt.Errorf("the PrivateKey is empty: %w", crypto.ErrBadKey)
 	case h.MaxMessage < 0 || h.MaxMessage > MaxMessage:
 		return fmt.Errorf("MaxMessage is %d, and must be 0 to %d", h.MaxMessage, MaxMessage)
 	case h.Buffer < 0 || h.Budget < 0:
