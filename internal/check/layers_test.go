@@ -22,6 +22,7 @@ import (
 // those below its own internal directory, but none of its own layer.
 var layers = map[string]int{
 	"kith/internal/atomicfile":     0,
+	"kith/internal/bdp":            0,
 	"kith/internal/buildinfo":      0,
 	"kith/internal/cursor":         0,
 	"kith/internal/deadline":       0,
@@ -79,6 +80,7 @@ var layers = map[string]int{
 	"kith/examples":                13,
 	"kith/examples/cache":          13,
 	"kith/examples/chat":           13,
+	"kith/examples/crawler":        13,
 	"kith/examples/foobar":         13,
 	"kith/examples/shards":         13,
 	"kith/internal/check":          13,
