@@ -41,6 +41,7 @@ type leader struct {
 
 	// Used only by the leader.
 	singles  int                // messages that have arrived one at a time since others have not
+	arrived  time.Duration      // when the last message arrived, since session.began
 	aside    bool               // StepAside was called
 	then     interface{ Run() } // its argument
 	pause    time.Duration      // the last pause; see startPause
@@ -64,6 +65,16 @@ const (
 	minPause   = 100 * time.Millisecond
 	maxPause   = time.Minute
 )
+
+// count records the arrival of one message or several. After a gap, they do not count as single: watchLeader would
+// have to restart readLoop for each.
+func (l *leader) count(single bool, now time.Duration) {
+	l.singles = min(l.singles+1, minSingles)
+	if !single || now-l.arrived > watchEach {
+		l.singles = 0
+	}
+	l.arrived = now
+}
 
 // StepAside makes readLoop call then.Run when deliver has returned, while others may lead. If then is
 // nil, readLoop returns. StepAside returns false if readLoop goes on reading, because messages do not arrive
@@ -250,4 +261,9 @@ func (s *session) setCloseBy(t time.Time) {
 	defer s.leader.mu.Unlock()
 	s.leader.closeBy = t
 	s.conn.SetDeadline(t)
+}
+
+// TryWrite is TryPostNow for a message with a body.
+func (c *channel) TryWrite(code uint64, head, body []byte) bool {
+	return c.tryPost(code, head, body, c.s.leader.conn != nil)
 }

@@ -174,7 +174,7 @@ func TestLead_Pause(t *testing.T) {
 			<-c.answered
 			c.handle = func(uint64, []byte) {}
 			before := c.here.Load()
-			for start := time.Now(); time.Since(start) < pause-20*watchEach; time.Sleep(5 * watchEach / 2) {
+			for start := time.Now(); time.Since(start) < pause-20*watchEach; time.Sleep(watchEach / 2) {
 				c.call(t, []byte("x"))
 			}
 			if n := c.here.Load() - before; n != 0 {

@@ -131,10 +131,8 @@ func (s *session) parse() (err error) {
 
 // deliver passes the batches to the protocols with their own queueing.
 func (s *session) deliver() {
-	if batched := s.reader.batched; len(batched) == 1 && len(batched[0].batch) == 1 {
-		s.leader.singles++
-	} else if len(batched) > 0 {
-		s.leader.singles = 0
+	if batched := s.reader.batched; len(batched) > 0 {
+		s.leader.count(len(batched) == 1 && len(batched[0].batch) == 1, time.Duration(s.alive.received.Load()))
 	}
 	for _, c := range s.reader.batched {
 		if !s.reader.discard.Load() && !c.ended.Load() {

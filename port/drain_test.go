@@ -2,7 +2,9 @@ package port
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +46,87 @@ func TestMux_DrainWaitsForAdapter(t *testing.T) {
 		}
 		if err := <-stopped; err != nil {
 			t.Errorf("Drain = %v", err)
+		}
+	})
+}
+
+// A peer before version 0.3.0 returns the token of every ping, and may send a request just after that.
+func TestDrainAck_CallAfterPong(t *testing.T) {
+	var a drainAck
+	a.pong(drainToken)
+	a.note(kindRequest)
+	a.pong(drainToken)
+	if a.pong(1) || a.pongs >= ackPongs {
+		t.Errorf("%d pongs count, want 1", a.pongs)
+	}
+}
+
+func TestMux_DrainWaitsForCallsOnTheirWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, &p2ptest.Network{Delay: 200 * time.Millisecond}, new(Mux), new(Mux))
+		handle(t, r.b, 1, Request, echo)
+		handle(t, r.b, 2, Send, echo)
+		requests, messages := r.connect(t, 1), r.connect(t, 2)
+		stopped := make(chan error)
+		go func() { stopped <- errors.Join(r.b.Drain(t.Context()), r.srvB.Close()) }()
+		time.Sleep(199 * time.Millisecond)
+		sendErr := messages.Send(t.Context(), nil)
+		if _, err := requests.Request(t.Context(), nil); !errors.Is(err, ErrDraining) {
+			t.Errorf("Request = %v, want ErrDraining", err)
+		}
+		if err := errors.Join(sendErr, <-stopped); err != nil || r.b.Ports()[1].Stats.Calls != 1 {
+			t.Errorf("Send and Drain = %v, with %d handled messages; want 1", err, r.b.Ports()[1].Stats.Calls)
+		}
+	})
+}
+
+func TestMux_DrainSilentPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, new(p2ptest.Network), new(Mux), new(Mux))
+		handle(t, r.b, 1, Request, echo)
+		r.connect(t, 1)
+		r.net.Partition([]string{"a"})
+		began := time.Now()
+		if err := r.b.Drain(t.Context()); err != nil || time.Since(began) != ackWait {
+			t.Errorf("Drain = %v after %v, want nil after %v", err, time.Since(began), ackWait)
+		}
+	})
+}
+
+// Accepted work can call its own node, but callers that never pause do not keep the node from finishing.
+func TestMux_DrainAdmitsNestedCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := new(Mux)
+		var c *Client
+		handle(t, m, 1, Request, func(_ context.Context, msg *Message) ([]byte, error) {
+			time.Sleep(time.Second)
+			if msg.Index == 0 {
+				return nil, nil
+			}
+			return c.RequestIndex(t.Context(), msg.Index-1, nil)
+		})
+		c = connectSelf(t, m, 1)
+		var all sync.WaitGroup
+		defer all.Wait()
+		all.Go(func() {
+			if _, err := c.RequestIndex(t.Context(), 3, nil); err != nil {
+				t.Errorf("nested Request = %v", err)
+			}
+		})
+		for range 3 {
+			time.Sleep(300 * time.Millisecond)
+			all.Go(func() {
+				var err error
+				for ctx := withTimeout(t); err == nil; {
+					_, err = c.Request(ctx, nil)
+				}
+				if !errors.Is(err, ErrDraining) {
+					t.Errorf("Request = %v, want ErrDraining", err)
+				}
+			})
+		}
+		if err := m.Drain(withTimeout(t)); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -72,6 +72,7 @@ type link struct {
 	partialRequests map[uint32]*assembly // large requests that are arriving, by slot
 	stallTimer      *time.Timer          // calls dropStalled; nil until the first large message
 	stallTimerSet   bool
+	drainAck        drainAck
 	received        []work       // for the workers, after the current batch
 	arena           arena        // for small requests and unreliable messages
 	slab            []serverCall // unused calls
@@ -260,7 +261,7 @@ func (l *link) deliver(batch []p2p.Msg) {
 	aside := l.stepAside(batch)
 	if len(l.received) > 0 {
 		if !aside {
-			l.mux.pool.push(l.received)
+			l.mux.pool.push(l.received, l.followsUp())
 		}
 		clear(l.received)
 		l.received = l.received[:0]
@@ -272,6 +273,7 @@ func (l *link) receive(k kind, p []byte) error {
 	if err := f.parse(k, p); err != nil {
 		return err
 	}
+	l.drainAck.note(k)
 	switch k { // frames of the caller's side, handled in serve.go, oneway.go and unreliable.go
 	case kindOpen:
 		return l.onOpen(f)
@@ -331,10 +333,12 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 			return r.receive(l, f)
 		}
 		l.sendUnknown(f)
-	case kindPing: // measures the round trip
-		l.sendControl(&frame{kind: kindPong, id: f.id})
+	case kindPing:
+		l.sendControl(&frame{kind: kindPong, id: l.pongFor(f.id)})
 	case kindPong:
-		l.onPong(f)
+		if !l.drainAck.pong(f.id) {
+			l.onPong(f)
+		}
 	}
 	return nil
 }
@@ -369,7 +373,10 @@ func (l *link) sendControl(f *frame) {
 	l.mu.Lock()
 	queued, err := len(l.control) > 0, l.err
 	l.mu.Unlock()
-	if err != nil || !queued && l.tryPost(f, f.body) {
+	// Credit does not wait for the session's writer, which often runs only when the reader has no data left.
+	// The two nodes would then work in turns, and streams that share a session would carry a quarter less.
+	now := f.kind == kindCredit || f.kind == kindReplyCredit
+	if err != nil || !queued && l.trySend(f, f.body, now) {
 		return
 	}
 	l.mu.Lock()
@@ -389,12 +396,13 @@ func (l *link) refuseRequest(id uint32, c code, detail uint64, text string) {
 
 var heads = sync.Pool{New: func() any { return new([maxHead]byte) }}
 
-// Credit does not wait for the session's writer, which often runs only when the reader has no data left.
-// The two nodes would then work in turns, and streams that share a session would carry a quarter less.
-func (l *link) tryPost(f *frame, body []byte) (ok bool) {
+func (l *link) tryPost(f *frame, body []byte) bool { return l.trySend(f, body, false) }
+
+// If now is set, trySend does not leave the frame to the session's writer, see leadSession.
+func (l *link) trySend(f *frame, body []byte, now bool) (ok bool) {
 	h := heads.Get().(*[maxHead]byte)
-	if head := f.appendHead(h[:0]); l.lead != nil && (f.kind == kindCredit || f.kind == kindReplyCredit) {
-		ok = l.lead.TryPostNow(uint64(f.kind), head)
+	if head := f.appendHead(h[:0]); now && l.lead != nil {
+		ok = l.lead.TryWrite(uint64(f.kind), head, body)
 	} else {
 		ok = l.direct.TryPost(uint64(f.kind), head, body)
 	}

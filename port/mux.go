@@ -27,8 +27,10 @@ type Mux struct {
 	// that handlers can call each other. Any other value is a fixed limit: if handlers that call each
 	// other have used it up, the requests that wait are rejected with ErrBusy after 5 to 10 seconds.
 	Workers int
+	// Nested allows the additional handlers for calls in progress although Workers is set.
+	Nested bool
 	// Queue is the number of requests that may wait at each port. Further ones are rejected with
-	// ErrBusy. 0 means 16384.
+	// ErrBusy. 0 means 16384. Requests with a deadline are also rejected if they would not be answered in time.
 	Queue int
 	// MaxMessage is the size, in bytes, of the largest request, one-way message or reply that this
 	// node accepts, and of the largest reply that it sends. The peer limits the requests and
@@ -116,9 +118,10 @@ func (m *Mux) setUp() {
 		m.limits.linkBudget = max(total/2, int64(m.limits.maxMessage))
 		m.budget.total, m.budget.perLink = total, m.limits.linkBudget
 		m.pool.mux = m
-		m.pool.maxWorkers = m.Workers
-		if m.Workers <= 0 {
-			m.pool.maxWorkers, m.pool.maxNested = defaultWorkers, maxNested
+		m.pool.epoch = time.Now()
+		m.pool.maxWorkers = cmp.Or(max(m.Workers, 0), defaultWorkers)
+		if m.Workers <= 0 || m.Nested {
+			m.pool.maxNested = maxNested
 		}
 		m.pool.maxPerPort = max(1, m.pool.maxWorkers*3/4)
 		m.pool.maxQueue = cmp.Or(max(m.Queue, 0), defaultQueue)
@@ -315,73 +318,6 @@ func (m *Mux) Protocol() p2p.Protocol {
 
 func (m *Mux) run(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 	return m.serve(peer, peer.Ref(), peer.Session(), rw)
-}
-
-// Drain rejects new work with ErrDraining. It returns when all accepted work is done, the replies are
-// written to the sessions and accepted connections are closed, or when ctx is cancelled. To close idle HTTP
-// connections, call http.Server.Shutdown before. This node can still make calls.
-func (m *Mux) Drain(ctx context.Context) error {
-	m.setUp()
-	m.draining.Store(true)
-	m.mu.Lock()
-	links := m.linksLocked()
-	m.mu.Unlock()
-	for _, l := range links {
-		l.closeServerStreams(nil, codeDraining)
-	}
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for {
-		running, waiting, replies := m.pending()
-		conns := m.openConns()
-		if running+waiting+replies+conns == 0 && m.budget.idle() {
-			return m.flushAdapters(ctx, poll.C)
-		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return fmt.Errorf("port: drain: %d running, %d waiting, %d replies not sent, %d connections open: %w",
-				running, waiting, replies, conns, context.Cause(ctx))
-		}
-	}
-}
-
-// flushAdapters waits until the sessions without p2p.Direct have what was sent on them. Closing a session
-// writes what it has, but not what waits in its adapter.
-func (m *Mux) flushAdapters(ctx context.Context, poll <-chan time.Time) error {
-	m.mu.Lock()
-	links := m.linksLocked()
-	m.mu.Unlock()
-	for _, l := range links {
-		a, ok := l.direct.(*adapter)
-		if !ok {
-			continue
-		}
-		for left := a.unwritten(); left() > 0; {
-			select {
-			case <-poll:
-			case <-ctx.Done():
-				return fmt.Errorf("port: drain: %d messages to %s not sent: %w", left(), l.peerName, context.Cause(ctx))
-			}
-		}
-	}
-	return nil
-}
-
-// pending counts the replies last, or it would miss that of a handler that returns meanwhile.
-func (m *Mux) pending() (running, waiting, replies int) {
-	running, waiting = m.pool.load()
-	m.mu.Lock()
-	links := m.linksLocked()
-	m.mu.Unlock()
-	for _, l := range links {
-		l.mu.Lock()
-		if l.err == nil {
-			replies += l.queuedReplies
-		}
-		l.mu.Unlock()
-	}
-	return running, waiting, replies
 }
 
 // closeWait limits the time that Close waits for handlers that ignore their context.

@@ -57,7 +57,7 @@ func (p *pool) raiseLimitsLocked() (rejected []*serverCall) {
 	p.full = nil
 	for _, s := range full {
 		if p.maxNested > 0 && s.running >= p.maxPerPort+p.maxNested*3/4 {
-			rejected = p.takeWaitingLocked(s, (s.waiting+1)/2, rejected)
+			rejected = p.takeWaitingLocked(s, (s.requests()+1)/2, rejected)
 		}
 		s.inFull = false
 		p.scheduleLocked(s)
@@ -65,7 +65,7 @@ func (p *pool) raiseLimitsLocked() (rejected []*serverCall) {
 	if p.maxNested > 0 && p.running >= p.maxWorkers+p.maxNested {
 		for range p.ready.Len() {
 			s := p.ready.First()
-			rejected = p.takeReadyLocked((s.waiting+1)/2, rejected)
+			rejected = p.takeReadyLocked((s.requests()+1)/2, rejected)
 		}
 	}
 	return rejected
@@ -74,9 +74,8 @@ func (p *pool) raiseLimitsLocked() (rejected []*serverCall) {
 // takeWaitingLocked removes n of the waiting requests of s and appends them to calls.
 func (p *pool) takeWaitingLocked(s *service, n int, calls []*serverCall) []*serverCall {
 	for range n {
-		calls = append(calls, s.queue.Pop().call)
+		calls = append(calls, s.queue.Remove().call)
 	}
-	s.waiting -= n
 	p.waiting -= n
 	return calls
 }
@@ -110,18 +109,18 @@ func (p *pool) rejectBlocked() {
 	p.mu.Lock()
 	p.watching = false
 	blocked := func(s *service) bool {
-		is := old && s.taken == s.takenSeen && s.waiting > 0
+		is := old && s.taken == s.takenSeen && s.requests() > 0
 		s.takenSeen = s.taken
 		return is
 	}
 	for _, s := range p.full {
 		if blocked(s) {
-			rejected = p.takeWaitingLocked(s, s.waiting, rejected)
+			rejected = p.takeWaitingLocked(s, s.requests(), rejected)
 		}
 	}
 	for range p.ready.Len() {
 		if s := p.ready.First(); blocked(s) {
-			rejected = p.takeReadyLocked(s.waiting, rejected)
+			rejected = p.takeReadyLocked(s.requests(), rejected)
 		} else {
 			p.ready.Push(p.ready.Pop())
 		}
@@ -131,23 +130,6 @@ func (p *pool) rejectBlocked() {
 	}
 	p.mu.Unlock()
 	p.reject(rejected, portBlocked)
-}
-
-// reject answers requests that wait for a worker with ErrBusy.
-func (p *pool) reject(calls []*serverCall, reason string) {
-	for _, c := range calls {
-		if !c.state.CompareAndSwap(serverQueued, serverAnswered) {
-			continue // cancelled
-		}
-		s := c.stream.svc
-		s.busy.Add(1)
-		if reason == portBlocked && s.blocked.CompareAndSwap(false, true) {
-			p.mux.log().Warn("rejecting requests", "port", s.number, "err", reason)
-		}
-		c.releaseBudget()
-		c.freeSlot()
-		c.link.refuseRequest(c.id, codeBusy, 0, reason)
-	}
 }
 
 // hasOldCall reports whether a call of this node has been in progress since hasOldCall was last

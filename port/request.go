@@ -159,10 +159,10 @@ func (s *clientStream) request(ctx context.Context, index uint32, data, room []b
 		return nil, false, err
 	}
 	c.stream.Store(s.id + 1)
-	if s.leftFlag.Load() {
+	if err := s.unusable(); err != nil { // from here on, moves and drains wait for the call
 		l.clientCalls.abandon(c)
 		l.cancelCall(c, c.id.Load(), false)
-		return nil, false, errLeft
+		return nil, false, err
 	}
 	posted := s.postRequest(c, index, timeout(ctx), data)
 	if l.lead != nil {
@@ -196,6 +196,17 @@ func (s *clientStream) request(ctx context.Context, index uint32, data, room []b
 	c.reply = nil
 	l.clientCalls.release(c)
 	return reply, sent, err
+}
+
+// unusable returns why the stream takes no more requests, or nil.
+func (s *clientStream) unusable() error {
+	switch {
+	case s.leftFlag.Load():
+		return errLeft
+	case s.isClosed():
+		return s.err
+	}
+	return nil
 }
 
 // cancelCall releases an abandoned call. If the peer has received a part of the request, it is
@@ -232,7 +243,7 @@ func (s *clientStream) postRequest(c *clientCall, index, timeout uint32, data []
 	l, n := s.link, len(data)
 	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&s.queue, n) {
 		f := frame{kind: kindRequest, id: c.id.Load(), stream: s.id, index: index, timeout: timeout}
-		ok := l.direct.TryPost(uint64(kindRequest), f.appendHead(c.head[:0]), data)
+		ok := l.trySend(&f, data, c.alone)
 		if n > smallSize {
 			l.settleCredit(&s.queue, n, ok)
 		}
@@ -268,7 +279,7 @@ type clientCall struct {
 
 	partial *assembly  // a large reply that is arriving; only the reader uses it
 	queued  outMessage // the request, while it waits to be sent
-	head    [maxHead]byte
+	alone   bool       // no other request was in flight when it began
 }
 
 // The states of a clientCall:
@@ -321,6 +332,7 @@ func (t *clientCalls) acquire(room []byte) (*clientCall, error) {
 	}
 	c := t.free[len(t.free)-1]
 	t.free = t.free[:len(t.free)-1]
+	c.alone = t.count-len(t.free) == 1
 	c.generation = (c.generation + 1) & generationMask
 	c.id.Store(c.generation<<slotBits | c.slot)
 	c.reply, c.err, c.marked, c.room = nil, nil, false, room

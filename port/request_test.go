@@ -199,22 +199,23 @@ func TestRequest_Deadline(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		failed := make(chan error, 1)
-		go func() { // waits for the only worker until its deadline
+		go func() { // waits for the only worker until it is too late
+			synctest.Wait()
 			_, err := c.Request(ctx, nil)
 			failed <- err
 		}()
 		if _, err := c.Request(ctx, nil); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 3*time.Second {
 			t.Errorf("Request = %v after %v, want DeadlineExceeded after 3s", err, time.Since(began))
 		}
-		if err := <-failed; !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("second Request = %v, want DeadlineExceeded", err)
+		if err := <-failed; !errors.Is(err, ErrBusy) {
+			t.Errorf("second Request = %v, want ErrBusy", err)
 		}
 		if took := <-ended; took < 3*time.Second || took > 3*time.Second+3*time.Millisecond {
 			t.Errorf("the handler's ctx ended after %v, want 3s", took)
 		}
 		time.Sleep(2 * time.Minute)
 		if got := r.b.Ports()[0].Stats.Calls; got != 1 {
-			t.Errorf("%d calls of the handler, want 1, because the second request had expired", got)
+			t.Errorf("%d calls of the handler, want 1, because the second request was rejected", got)
 		}
 		if got := r.a.Stats().InFlight; got != 0 {
 			t.Errorf("%d requests in flight, want 0", got)

@@ -16,6 +16,7 @@ import (
 	"kith/internal/safetext"
 	"kith/p2p"
 	"kith/port/internal/flow"
+	"kith/port/internal/shed"
 )
 
 // A serverStream is a port of this node that the peer has open. The peer has a clientStream for it.
@@ -85,7 +86,7 @@ func (l *link) checkOpen(f *frame, svc *service) (c code, detail uint64, text st
 	switch {
 	case f.detail != 0 && self != 0 && f.detail != self:
 		return codeStale, self, ""
-	case l.mux.draining.Load():
+	case l.draining():
 		return codeDraining, 0, ""
 	case svc == nil:
 		return codeNoPort, 0, ""
@@ -190,7 +191,11 @@ type serverCall struct {
 	queued    *outMessage  // the reply, while it waits to be sent; set before the state changes
 	buf       *buffer      // contains data if it is large
 
-	deadline time.Time // zero if there is none
+	timedOut atomic.Bool // it has been counted
+	alone    bool        // no other request has arrived with it
+
+	timeout  time.Duration // 0 if there is no deadline
+	deadline time.Time
 	mu       sync.Mutex
 	done     chan struct{} // nil until Done is called
 	err      error         // why the context was cancelled
@@ -329,9 +334,9 @@ func (l *link) checkRequest(st *serverStream, total int) (c code, detail uint64,
 	case st.closed.Load() == uint32(codeNotAllowed):
 		l.mux.countRefused(st.svc)
 		return codeNotAllowed, 0, l.refusal()
-	case st.closed.Load() != 0:
+	case st.closed.Load() != 0 && st.closed.Load() != uint32(codeDraining):
 		return code(st.closed.Load()), 0, ""
-	case l.mux.draining.Load():
+	case l.draining():
 		return codeDraining, 0, ""
 	case st.svc.mode != Request:
 		return codeWrongMode, uint64(st.svc.mode), ""
@@ -361,7 +366,8 @@ func (l *link) newCall(st *serverStream, entry *atomic.Pointer[serverCall], f *f
 		c.heldBytes.Store(int64(total))
 	}
 	if f.timeout > 0 {
-		c.deadline = l.now().Add(time.Duration(f.timeout) * time.Millisecond)
+		c.timeout = time.Duration(f.timeout) * time.Millisecond
+		c.deadline = l.now().Add(c.timeout)
 	}
 	entry.Store(c)
 	return c
@@ -389,6 +395,9 @@ func (l *link) onCancel(f *frame) {
 		delete(l.partialRequests, slot)
 		return
 	}
+	if c.state.Load() <= serverRunning && !c.awaited() { // its handler may never return
+		c.countTimeout(c.deadline.Sub(l.now()))
+	}
 	c.canceled.Store(true)
 	c.cancel(context.Canceled)
 	if c.state.CompareAndSwap(serverArriving, serverQueued) {
@@ -414,9 +423,24 @@ func (c *serverCall) answerCanceled() {
 	c.link.refuseRequest(c.id, codeCanceled, 0, "")
 }
 
+// reject answers a request that waits for a worker with ErrBusy, unless it was cancelled.
+func (c *serverCall) reject(reason string) {
+	if !c.state.CompareAndSwap(serverQueued, serverRunning) {
+		return
+	}
+	s := c.stream.svc
+	s.busy.Add(1)
+	if reason == portBlocked && s.blocked.CompareAndSwap(false, true) {
+		s.mux.log().Warn("rejecting requests", "port", s.number, "err", reason)
+	}
+	c.releaseBudget()
+	c.respondError(codeBusy, 0, reason)
+}
+
 // run calls the handler and sends the reply, unless the call was cancelled while it waited.
 func (c *serverCall) run(j *job) {
 	s := j.svc
+	j.aborted = true
 	if !c.state.CompareAndSwap(serverQueued, serverRunning) {
 		return
 	}
@@ -426,31 +450,62 @@ func (c *serverCall) run(j *job) {
 	case c.link.queuedReplyBytes.Load() > c.link.mux.limits.linkBudget:
 		s.busy.Add(1)
 		c.respondError(codeBusy, 0, tooManyReplies)
-	case c.Err() != nil:
-		c.respondError(contextCode(c.Err()), 0, "")
+	case c.timeout > 0 && c.deadline.Sub(s.mux.pool.epoch) <= j.started:
+		c.countTimeout(0)
+		c.respondError(codeDeadline, 0, "")
+	case c.cause() != nil:
+		c.respondError(codeCanceled, 0, "")
 	default:
-		s.bytesIn.Add(uint64(len(c.data)))
-		m := j.message(c.link, c.data)
-		m.Index = c.index
-		reply, err := s.callHandler(c, m, &j.lap)
-		cause := c.finish()
-		if cause == nil || err == nil {
-			c.respond(s, reply, err)
-		} else {
-			c.respondError(contextCode(cause), 0, "")
-		}
+		c.handle(j)
 	}
 	c.releaseBudget()
 }
 
-// finish cancels the context after the handler has returned. It returns the reason if it was cancelled
-// before.
-func (c *serverCall) finish() error {
-	c.mu.Lock()
-	cause := c.err
-	c.mu.Unlock()
+func (c *serverCall) handle(j *job) {
+	s := j.svc
+	s.bytesIn.Add(uint64(len(c.data)))
+	m := j.message(c.link, c.data)
+	m.Index = c.index
+	reply, err := s.callHandler(c, m, &j.lap)
+	cause := c.cause()
+	if err != nil {
+		cause = c.Err() // a context that is derived from c may have expired first
+	}
 	c.cancel(context.Canceled)
-	return cause
+	j.aborted = cause != nil || err == ErrBusy
+	if cause != nil {
+		left := time.Until(c.deadline)
+		longPoll := (err == nil || expected(err) != nil) && c.awaited() && !shed.Overran(left, c.timeout)
+		if !longPoll {
+			c.countTimeout(left)
+		}
+	}
+	if cause == nil || err == nil {
+		c.respond(s, reply, err)
+	} else {
+		c.respondError(contextCode(cause), 0, "")
+	}
+}
+
+// countTimeout counts a call that was cancelled with this much time left, if its deadline is the reason.
+func (c *serverCall) countTimeout(left time.Duration) {
+	if c.timeout > 0 && shed.TimedOut(left, c.timeout, true) && c.timedOut.CompareAndSwap(false, true) {
+		c.stream.svc.timeouts.Add(1)
+	}
+}
+
+// cause is Err without reading the clock.
+func (c *serverCall) cause() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
+}
+
+// awaited reports whether the handler has called Done.
+func (c *serverCall) awaited() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.done != nil
 }
 
 func contextCode(cause error) code {
@@ -466,6 +521,9 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 	case answer != nil:
 		s.countSuccess()
 		c.respondError(codeHandler, hasAppCode|uint64(answer.Code), safetext.Clip(answer.Message, maxErrorText))
+	case err == ErrBusy:
+		s.busy.Add(1)
+		c.respondError(codeBusy, 0, "")
 	case err != nil:
 		s.countFailure(err)
 		k, text := handlerCode(err)
@@ -481,12 +539,10 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 	}
 }
 
-// handlerCode returns what the caller receives for a handler's error. A wrapped ErrBusy comes from
+// handlerCode returns what the caller receives for a handler's error. A wrapped sentinel comes from
 // a call that the handler made and does not mean that this request was not run.
 func handlerCode(err error) (k code, text string) {
 	switch err {
-	case ErrBusy:
-		return codeBusy, ""
 	case ErrDraining:
 		return codeDraining, ""
 	case ErrNotAllowed:
@@ -502,7 +558,7 @@ func (c *serverCall) postReply(reply []byte) {
 	l, n := c.link, len(reply)
 	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&c.stream.queue, n) {
 		c.freeSlot()
-		ok := l.tryPost(&frame{kind: kindReply, id: c.id, stream: c.stream.id}, reply)
+		ok := l.trySend(&frame{kind: kindReply, id: c.id, stream: c.stream.id}, reply, c.alone && c.stream.svc.latency.isBrief())
 		if n > smallSize {
 			l.settleCredit(&c.stream.queue, n, ok)
 		}
@@ -575,9 +631,7 @@ func (c *serverCall) Done() <-chan struct{} {
 }
 
 func (c *serverCall) Err() error {
-	c.mu.Lock()
-	err := c.err
-	c.mu.Unlock()
+	err := c.cause()
 	if err == nil && !c.deadline.IsZero() && time.Until(c.deadline) <= 0 {
 		c.expire()
 		return c.Err()
@@ -620,17 +674,14 @@ type service struct {
 	rule, overridden *rule
 
 	// Protected by pool.mu.
-	queue          ring.Queue[work] // requests, and streams that have one-way messages
-	waiting        int              // requests in queue
-	running        int              // workers that have a job of this port
-	inReady        bool
-	inFull         bool
-	taken          uint64                 // jobs
-	takenSeen      uint64                 // taken at the last call of rejectBlocked
-	datagrams      ring.Queue[inDatagram] // unreliable messages, at most maxQueuedDatagrams
-	datagramBytes  int                    // their size, at most maxDatagramBytes
-	takenDatagrams int                    // unreliable messages that workers have taken
-	stuckWorkers   int                    // workers that hang in the handler of an unreliable message
+	queue         shed.Queue[work] // requests, or streams that have one-way messages
+	running       int              // workers that have a job of this port
+	inReady       bool
+	inFull        bool
+	taken         uint64                 // jobs
+	takenSeen     uint64                 // taken at the last call of rejectBlocked
+	datagrams     ring.Queue[inDatagram] // unreliable messages, at most maxQueuedDatagrams
+	datagramBytes int                    // their size, at most maxDatagramBytes
 
 	counters
 	failures
@@ -639,9 +690,9 @@ type service struct {
 
 // counters are reported in PortStats.
 type counters struct {
-	calls, errors, busy, refused, drops, bytesIn, bytesOut atomic.Uint64
-	panicked, blocked                                      atomic.Bool // it has been logged
-	latency                                                latency
+	calls, errors, timeouts, busy, refused, drops, bytesIn, bytesOut atomic.Uint64
+	panicked, blocked                                                atomic.Bool // it has been logged
+	latency                                                          latency
 }
 
 // errGoexit is the error of a handler that has called runtime.Goexit.

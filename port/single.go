@@ -15,8 +15,8 @@ type leadSession interface {
 	Lead(awaited interface{ Arrived() bool })
 	// Interrupt makes Lead return.
 	Interrupt()
-	// TryPostNow is TryPost, but the caller writes to the connection instead of waking the writer.
-	TryPostNow(code uint64, head []byte) bool
+	// TryWrite is TryPost, but the caller writes to the connection instead of waking the writer.
+	TryWrite(code uint64, head, body []byte) bool
 }
 
 // stepAside is called with everything that has arrived at once. It returns true if the reader will run the
@@ -27,7 +27,9 @@ func (l *link) stepAside(batch []p2p.Msg) bool {
 	}
 	k := kind(batch[0].Code)
 	if k == kindRequest && len(l.received) == 1 {
-		return l.lead.StepAside(l.received[0].call)
+		w := l.received[0]
+		w.call.alone = true
+		return w.svc.latency.isBrief() && l.lead.StepAside(w.call) // a handler that waits would delay the next request
 	}
 	waiting := l.clientCalls.inFlight()
 	if k == kindReply {
@@ -56,9 +58,9 @@ func (r *connRead) Arrived() bool {
 // wait, a worker runs it.
 func (c *serverCall) Run() {
 	p, s := &c.link.mux.pool, c.stream.svc
-	j := p.startHere(s)
+	w := work{call: c, svc: s}
+	j := p.startHere(w)
 	if j == nil {
-		p.push([]work{{call: c, svc: s}})
 		return
 	}
 	defer func() {
@@ -67,29 +69,36 @@ func (c *serverCall) Run() {
 		}
 		p.loops.Done()
 	}()
-	j.svc, j.call = s, c
 	j.run()
+	now := p.now()
 	p.mu.Lock()
-	p.doneLocked(j)
+	p.doneLocked(j, now)
 	p.workers--
+	p.wakeLocked()
 	p.spare, j = j, nil
 	p.mu.Unlock()
 }
 
-// startHere makes the calling goroutine a worker of s. It returns nil if that is not possible now.
-func (p *pool) startHere(s *service) *job {
+// startHere makes the calling goroutine the worker for w. If that is not possible now, it queues w and returns nil.
+func (p *pool) startHere(w work) *job {
+	now := p.now()
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed || p.ready.Len() > 0 || !p.mayUseLocked(s) {
+	if p.closed || p.waiting > 0 || p.running >= p.maxWorkers {
+		p.mu.Unlock()
+		p.push([]work{w}, false)
 		return nil
 	}
-	p.startLocked(s)
+	defer p.mu.Unlock()
+	if p.spare == nil {
+		p.spare = new(job)
+	}
+	j := p.spare
+	p.queueLocked(w, now)
+	if !p.takeLocked(j, now) {
+		return nil
+	}
+	p.spare = nil
 	p.workers++
 	p.loops.Add(1)
-	j := p.spare
-	p.spare = nil
-	if j == nil {
-		j = new(job)
-	}
 	return j
 }

@@ -37,6 +37,10 @@ type PortStats struct {
 	Failing uint64 `json:"failing,omitempty"`
 	// LastError is the error of the latest failed call, on one line and without control characters.
 	LastError string `json:"lastError,omitempty"`
+
+	// Timeouts counts the requests that were not answered before their deadline. They are not in Errors. A long poll
+	// does not count if its handler waits for its context and then returns no error.
+	Timeouts uint64 `json:"timeouts,omitempty"`
 }
 
 // Stats counts the calls that a Mux's Clients make, and what the Mux uses.
@@ -92,7 +96,17 @@ type latency struct {
 	counts [len(Latency{})]atomic.Uint64
 	sum    atomic.Int64
 	quick  atomic.Int64 // quick calls that were measured one by one since the last slow one
+	waits  atomic.Int32 // rises with calls that are not brief, and falls with the others
 }
+
+const (
+	// A handler that returns within briefCall has not waited for I/O.
+	briefCall = 100 * time.Microsecond
+	manyBrief = 16
+)
+
+// isBrief reports whether the last manyBrief measurements were below briefCall.
+func (h *latency) isBrief() bool { return h.waits.Load() <= 0 }
 
 // bucket returns the index of d in a Latency.
 func bucket(d time.Duration) int {
@@ -159,6 +173,11 @@ func (p *lap) end() {
 	}
 	d := p.now() - p.began
 	h.sum.Add(int64(d))
+	if d >= briefCall {
+		h.waits.Store(manyBrief)
+	} else if !h.isBrief() {
+		h.waits.Add(-1)
+	}
 	if d >= time.Duration(p.limit)*quickCall {
 		h.quick.Store(0)
 		h.counts[bucket(d)].Add(1)
@@ -208,7 +227,7 @@ func (m *Mux) Ports() []Port {
 func (s *service) stats() PortStats {
 	st := PortStats{
 		Calls: s.calls.Load(), Errors: s.errors.Load(), Busy: s.busy.Load(), Refused: s.refused.Load(), Dropped: s.drops.Load(),
-		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Duration: time.Duration(s.latency.sum.Load()),
+		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Duration: time.Duration(s.latency.sum.Load()), Timeouts: s.timeouts.Load(),
 	}
 	if text := s.lastError.Load(); text != nil {
 		st.Failing, st.LastError = s.failing.Load(), *text

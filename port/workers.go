@@ -1,64 +1,71 @@
 package port
 
 import (
+	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"kith/internal/ring"
+	"kith/port/internal/shed"
 )
 
 // A pool runs the handlers of all ports on a limited number of goroutines.
 //
-// It increases the request rate, because waking a goroutine costs more than most handlers. A worker
-// takes one request after the other, and only one worker, the last that became idle, is woken for
-// every perWake requests.
+// A worker takes one job after the other, which saves a tenth of the CPU time of small requests. While work
+// waits, one more worker is always on its way. It arrives as soon as a handler blocks or a processor is free,
+// and wakes the next one, so a waiting handler delays no other call.
 //
-// So that a blocked handler does not delay the requests behind it, a timer checks after each tick how
-// much waiting work has been taken since the last one. If it is little, the awake workers are stuck
-// in handlers, and more are woken. No port gets more than three quarters of the workers, so that
-// hanging handlers leave some for other ports. The limits rise for handlers that make calls of their
-// own, see nested.go.
+// No port gets more than three quarters of the workers, so that hanging handlers leave some for other ports.
+// The limits rise for handlers that make calls of their own, see nested.go. Package shed decides which
+// requests of a port start.
 type pool struct {
-	mux *Mux
+	mux   *Mux
+	epoch time.Time // see now
 
 	mu         sync.Mutex // protects the fields below; never held while waiting
 	ready      ring.Queue[*service]
-	full       []*service      // have work, but had reached their limit at the last tick
+	full       []*service      // have work, but had reached a limit at the last tick
 	idle       []chan struct{} // one channel for each idle worker; closing it stops the worker
 	workers    int
+	waking     bool          // a worker is on its way
+	wokenAt    time.Duration // since when
 	maxWorkers int
-	maxPerPort int // workers that one port may use
-	maxNested  int // see nested.go; 0 if the limits are fixed
-	maxQueue   int // requests that may wait at one port
-	jobsTaken  uint64
-	jobsSeen   uint64 // jobsTaken at the last tick
-	ticker     *time.Timer
-	ticking    time.Duration    // for which ticker was set, or 0 if it is not running
-	watch      *time.Timer      // calls rejectBlocked
-	watching   bool             // watch is running
-	spare      *job             // for serverCall.Run, or nil
-	batches    []*datagramBatch // those that may contain unclaimed messages for other workers
-	links      int              // number of links; idle workers stop with the last one
-	running    int              // number of jobs
-	waiting    int              // requests, streams with one-way messages, and unreliable messages
+	maxPerPort int         // workers that one port may use
+	maxNested  int         // see nested.go; 0 if the limits are fixed
+	maxQueue   int         // requests that may wait at one port
+	ticker     *time.Timer // calls tick
+	ticking    bool
+	watch      *time.Timer // calls rejectBlocked
+	watching   bool        // watch is running
+	spare      *job        // for serverCall.Run, or nil
+	links      int         // number of links; idle workers stop with the last one
+	running    int         // number of jobs
+	followUps  int         // of those, see link.followsUp
+	waiting    int         // requests, streams with one-way messages, and unreliable messages
 	closed     bool
 	loops      sync.WaitGroup
 }
 
 const (
-	perWake  = 8                // requests for each worker that is woken
-	maxIdle  = 32               // idle workers to keep
-	tick     = time.Millisecond // interval at which the pool looks for stuck workers
-	slowTick = 10 * tick        // the same if no more workers are allowed at the moment
-	stuckAge = 2                // ticks after which a worker with unreliable messages counts as stuck
+	maxIdle = 32                    // idle workers to keep
+	tick    = 10 * time.Millisecond // interval at which the pool looks at work that cannot start
+	// A worker that is on its way for longer than lateAfter shows that all processors are busy. Each further
+	// worker that computes would then delay the readers and writers of the sessions by a time slice of 10 ms.
+	// So the late one first lets these run, and workers that finish meanwhile leave the next job to it.
+	lateAfter = time.Millisecond
 )
+
+const overloaded = "the port is overloaded, and would not answer in time"
+
+// now needs half the time of time.Now.
+func (p *pool) now() time.Duration { return time.Since(p.epoch) }
 
 // work waits for a worker: a request, or a stream that has one-way messages.
 type work struct {
-	svc    *service
-	call   *serverCall
-	stream *serverStream
+	svc      *service
+	call     *serverCall
+	stream   *serverStream
+	followUp bool // see link.followsUp
 }
 
 // drop releases the memory of work that no worker will take, because the pool is closed.
@@ -76,37 +83,38 @@ func (w work) drop() {
 }
 
 // push queues what a link has received. Requests are rejected if the queue of their port is full.
-func (p *pool) push(works []work) {
+func (p *pool) push(works []work, followUp bool) {
 	var over []*serverCall
 	var dropped []work
-	calls, streams := 0, 0
+	now := p.now()
 	p.mu.Lock()
-	for i := range works {
-		w := &works[i]
+	for _, w := range works {
+		w.followUp = followUp
 		switch {
 		case p.closed:
-			dropped = append(dropped, *w)
-		case w.stream != nil:
-			p.waiting++
-			streams++
-			w.svc.queue.Push(*w)
-			p.scheduleLocked(w.svc)
-		case w.svc.waiting >= p.maxQueue:
+			dropped = append(dropped, w)
+		case w.svc.requests() >= p.maxQueue:
 			over = append(over, w.call)
 		default:
-			p.waiting++
-			w.svc.waiting++
-			calls++
-			w.svc.queue.Push(*w)
-			p.scheduleLocked(w.svc)
+			p.queueLocked(w, now)
 		}
 	}
-	p.wakeLocked(streams + (calls+perWake-1)/perWake)
+	p.wakeLocked()
 	p.mu.Unlock()
 	p.reject(over, "the port's queue is full")
 	for _, w := range dropped {
 		w.drop()
 	}
+}
+
+func (p *pool) queueLocked(w work, now time.Duration) {
+	var timeout time.Duration
+	if w.call != nil && w.call.timeout > 0 {
+		timeout = max(w.call.deadline.Sub(p.epoch)-now, 1)
+	}
+	p.waiting++
+	w.svc.queue.Push(w, now, timeout)
+	p.scheduleLocked(w.svc)
 }
 
 func (p *pool) pushDatagram(s *service, d inDatagram) {
@@ -123,67 +131,56 @@ func (p *pool) pushDatagram(s *service, d inDatagram) {
 	p.waiting++
 	s.datagrams.Push(d)
 	s.datagramBytes += len(d.data)
-	if idle := !s.inReady && s.running == 0; idle {
-		p.scheduleLocked(s)
-		p.wakeLocked(1)
-	} else if s.datagrams.Len()%maxBatchDatagrams == 0 {
-		p.scheduleLocked(s)
-		p.wakeLocked(1)
-	}
+	p.scheduleLocked(s)
+	p.wakeLocked()
 }
 
-// scheduleLocked makes s ready if it has work and may use another worker.
+// scheduleLocked makes s ready if it has work that may start.
 func (p *pool) scheduleLocked(s *service) {
 	switch {
-	case s.inReady || s.queue.Len() == 0 && s.datagrams.Len() == 0:
-	case p.mayUseLocked(s):
+	case p.closed || s.inReady || s.queue.Len() == 0 && s.datagrams.Len() == 0:
+	case s.canStart() && p.mayUseLocked(s):
 		s.inReady = true
 		p.ready.Push(s)
 	case !s.inFull:
 		s.inFull = true
 		p.full = append(p.full, s)
-		p.tickLocked(slowTick)
-		p.watchLocked()
+		p.tickLocked()
 	}
 }
 
-func (p *pool) wakeLocked(n int) {
-	if p.ready.Len() == 0 || p.closed {
+// wakeLocked makes sure that a worker is on its way if work can start.
+func (p *pool) wakeLocked() {
+	switch last := len(p.idle) - 1; {
+	case p.waking || p.ready.Len() == 0:
+		return
+	case last >= 0:
+		p.idle[last] <- struct{}{} // never blocks: the channel has room for one and is empty
+		p.idle = p.idle[:last]
+	case p.mayStartLocked():
+		p.workers++
+		p.loops.Go(func() { p.runWorker(new(job)) })
+	default:
+		p.tickLocked()
 		return
 	}
-	for range n {
-		if k := len(p.idle); k > 0 {
-			p.idle[k-1] <- struct{}{} // never blocks: the channel has room for one and is empty
-			p.idle = p.idle[:k-1]
-		} else if p.mayStartLocked() {
-			p.workers++
-			p.loops.Go(func() { p.runWorker(job{}) })
-		} else {
-			break
-		}
-	}
-	if len(p.idle) > 0 || p.mayStartLocked() {
-		p.tickLocked(tick)
-	} else {
-		p.tickLocked(slowTick)
-		p.watchLocked()
-	}
+	p.waking, p.wokenAt = true, p.now()
 }
 
 // runWorker runs jobs until the worker has to stop. The first job, j, is empty or the rest of one
 // that another worker could not finish.
-func (p *pool) runWorker(j job) {
+func (p *pool) runWorker(j *job) {
 	park := make(chan struct{}, 1)
 	j.lap.together = true
 	defer func() {
 		if j.svc != nil { // the handler has called runtime.Goexit
-			p.continueJob(&j)
+			p.continueJob(j)
 		}
 	}()
-	if j.svc != nil {
+	if j.stream != nil {
 		j.run()
 	}
-	for p.next(&j, park) {
+	for p.next(j, park) {
 		j.run()
 	}
 }
@@ -191,18 +188,23 @@ func (p *pool) runWorker(j job) {
 // continueJob starts another worker after a handler has called runtime.Goexit.
 func (p *pool) continueJob(j *job) {
 	j.exited()
-	p.loops.Go(func() { p.runWorker(*j) })
+	p.loops.Go(func() { p.runWorker(j) })
 }
 
 // next finishes the last job and waits for another. It returns false if the worker has to stop.
 func (p *pool) next(j *job, park chan struct{}) bool {
-	p.mu.Lock()
-	if j.more && p.closed {
-		j.more = false
-		defer work{stream: j.stream}.drop() // without the lock
+	now := p.now()
+	if j.svc == nil {
+		now = p.arrive(now)
+	} else {
+		p.mu.Lock()
+		if j.more && p.closed {
+			j.more = false
+			defer work{stream: j.stream}.drop() // without the lock
+		}
+		p.doneLocked(j, now)
 	}
-	p.doneLocked(j)
-	for p.ready.Len() == 0 {
+	for p.waking && now-p.wokenAt > lateAfter || !p.takeLocked(j, now) {
 		if p.closed || p.links == 0 || len(p.idle) >= maxIdle {
 			p.workers--
 			p.mu.Unlock()
@@ -215,84 +217,99 @@ func (p *pool) next(j *job, park chan struct{}) bool {
 		if _, ok := <-park; !ok {
 			return false
 		}
-		p.mu.Lock()
+		now = p.arrive(p.now())
 	}
-	p.takeLocked(j)
+	p.wakeLocked()
 	p.mu.Unlock()
 	return true
 }
 
-func (p *pool) takeLocked(j *job) {
-	s := p.ready.Pop()
-	s.inReady = false
-	p.startLocked(s)
-	j.svc = s
-	switch {
-	case s.datagrams.Len() > 0:
-		if j.datagrams == nil {
-			j.datagrams = new(datagramBatch)
-		}
-		p.takeDatagramsLocked(s, j.datagrams)
-	default:
-		w := s.queue.Pop()
-		p.waiting--
-		j.call, j.stream = w.call, w.stream
-		if w.call != nil {
-			s.waiting--
-		}
+// arrive is called by the worker that was on its way. It locks p.mu and returns the time.
+func (p *pool) arrive(now time.Duration) time.Duration {
+	p.mu.Lock()
+	if now-p.wokenAt > lateAfter {
+		p.mu.Unlock()
+		runtime.Gosched()
+		now = p.now()
+		p.mu.Lock()
 	}
-	p.scheduleLocked(s)
+	p.waking = false
+	return now
 }
 
-func (p *pool) startLocked(s *service) {
+// takeLocked sets j to the next job, or returns false if none can start.
+func (p *pool) takeLocked(j *job, now time.Duration) bool {
+	for j.svc == nil && p.ready.Len() > 0 {
+		s := p.ready.Pop()
+		s.inReady = false
+		if s.canStart() { // its limit may have fallen, or its requests have expired
+			p.startLocked(j, s, now)
+		}
+		p.scheduleLocked(s)
+	}
+	return j.svc != nil
+}
+
+func (p *pool) startLocked(j *job, s *service, now time.Duration) {
+	if s.datagrams.Len() > 0 {
+		j.datagram = s.popDatagram()
+		j.work = work{svc: s, followUp: j.datagram.link.followsUp()}
+	} else {
+		j.work, j.ticket, j.admitted = s.queue.Pop(now)
+	}
+	j.started = now
 	s.running++
-	p.running++
-	p.jobsTaken++
 	s.taken++
+	p.waiting--
+	p.running++
+	if j.followUp {
+		p.followUps++
+	}
 }
 
-func (p *pool) doneLocked(j *job) {
+func (p *pool) doneLocked(j *job, now time.Duration) {
 	s := j.svc
-	if s == nil {
-		return
-	}
 	s.running--
 	p.running--
-	if j.more {
-		p.waiting++
-		s.queue.Push(work{svc: s, stream: j.stream})
+	if j.followUp {
+		p.followUps--
 	}
-	if j.call == nil && j.stream == nil {
-		p.endBatchLocked(j.datagrams)
+	s.queue.Done(j.ticket, now, j.aborted)
+	if j.more {
+		p.queueLocked(work{svc: s, stream: j.stream, followUp: j.stream.link.followsUp()}, now)
 	}
 	p.scheduleLocked(s)
-	*j = job{datagrams: j.datagrams, slab: j.slab, lap: j.lap}
+	*j = job{slab: j.slab, lap: j.lap}
 }
 
-// A job is one request, the waiting one-way messages of a stream, or some unreliable messages of a
-// port.
+// A job is one request, the waiting one-way messages of a stream, or an unreliable message.
 type job struct {
-	svc       *service
-	call      *serverCall
-	stream    *serverStream
-	messages  *messageBatch
-	datagrams *datagramBatch // kept by the worker; used if call and stream are nil
-	next      int            // the message of messages that is being handled
-	owed      int            // credit to return to the peer
-	more      bool           // stream has more messages by now
-	lap       lap            // kept by the worker
-	slab      []Message      // unused ones; kept by the worker
-	reused    Message        // the argument of every handler, with ReuseData
+	work
+	started  time.Duration // see pool.now
+	ticket   shed.Ticket
+	admitted bool       // otherwise call has waited too long
+	aborted  bool       // call was cancelled, or its handler has declined it
+	datagram inDatagram // used if call and stream are nil
+	messages *messageBatch
+	next     int       // the message of messages that is being handled
+	owed     int       // credit to return to the peer
+	more     bool      // stream has more messages by now
+	lap      lap       // kept by the worker
+	slab     []Message // unused ones; kept by the worker
+	reused   Message   // the argument of every handler, with ReuseData
 }
 
 func (j *job) run() {
 	switch {
+	case j.call != nil && !j.admitted:
+		j.call.reject(overloaded)
 	case j.call != nil:
 		j.call.run(j)
 	case j.stream != nil:
 		j.runMessages()
 	default:
-		j.runDatagrams()
+		j.svc.bytesIn.Add(uint64(len(j.datagram.data)))
+		j.handle(j.datagram.link, j.datagram.data)
 	}
 }
 
@@ -327,13 +344,6 @@ func (j *job) handled() {
 	if j.owed >= firstSendWindow/4 {
 		j.stream.returnCredit(j.owed)
 		j.owed = 0
-	}
-}
-
-func (j *job) runDatagrams() {
-	for d, ok := j.datagrams.claim(); ok; d, ok = j.datagrams.claim() {
-		j.svc.bytesIn.Add(uint64(len(d.data)))
-		j.handle(d.link, d.data)
 	}
 }
 
@@ -380,57 +390,56 @@ func (j *job) exited() {
 		j.call.respond(j.svc, nil, errGoexit)
 		j.call.cancel(errGoexit)
 		j.call.releaseBudget()
-		j.call = nil
 	case j.stream != nil:
 		j.handled()
 		j.next++
 	}
 }
 
-// tickLocked calls tick after d or earlier.
-func (p *pool) tickLocked(d time.Duration) {
-	if p.ticking != 0 && p.ticking <= d {
-		return
+// tickLocked starts the timers for work that cannot start.
+func (p *pool) tickLocked() {
+	p.watchLocked()
+	switch {
+	case p.ticking:
+	case p.ticker == nil:
+		p.ticker = time.AfterFunc(tick, p.tick)
+	default:
+		p.ticker.Reset(tick)
 	}
-	p.ticking = d
-	p.jobsSeen = p.jobsTaken
-	if p.ticker == nil {
-		p.ticker = time.AfterFunc(d, p.tick)
-	} else {
-		p.ticker.Reset(d)
-	}
+	p.ticking = true
 }
 
-// tick wakes workers if all awake ones are stuck in handlers, and returns to the queue what stuck
-// workers have not begun. The timer stops when there is no work to take.
+// tick rejects the requests that have waited too long, and starts work if the limits allow it by now.
 func (p *pool) tick() {
+	now := p.now()
 	p.mu.Lock()
-	p.ticking = 0
-	var rejected []*serverCall
-	if !p.closed {
-		taken := int(p.jobsTaken - p.jobsSeen)
-		rejected = p.raiseLimitsLocked()
-		p.wakeMoreLocked(taken)
-	}
+	p.ticking = false
+	expired := p.expireLocked(now)
+	rejected := p.raiseLimitsLocked()
+	p.wakeLocked()
 	p.mu.Unlock()
+	p.reject(expired, overloaded)
 	p.reject(rejected, tooManyNested)
 }
 
-// wakeMoreLocked wakes workers if fewer jobs than that were taken since the last tick.
-func (p *pool) wakeMoreLocked(taken int) {
-	n := p.reclaimLocked()
-	if len(p.batches) > 0 {
-		p.tickLocked(tick)
-	}
-	if taken == 0 {
-		n = max(n, 1)
+func (p *pool) expireLocked(now time.Duration) (expired []*serverCall) {
+	add := func(w work) { expired = append(expired, w.call) }
+	for _, s := range p.full {
+		s.queue.Expire(now, add)
 	}
 	for range p.ready.Len() {
 		s := p.ready.Pop()
+		s.queue.Expire(now, add)
 		p.ready.Push(s)
-		n = max(n, s.queue.Len()/perWake-taken)
 	}
-	p.wakeLocked(n)
+	p.waiting -= len(expired)
+	return expired
+}
+
+func (p *pool) reject(calls []*serverCall, reason string) {
+	for _, c := range calls {
+		c.reject(reason)
+	}
 }
 
 func (p *pool) addLinks(n int) {
@@ -478,9 +487,8 @@ func (p *pool) takeAllLocked() (works []work) {
 	}
 	for _, s := range services {
 		p.waiting -= s.queue.Len()
-		s.waiting = 0
 		for s.queue.Len() > 0 {
-			works = append(works, s.queue.Pop())
+			works = append(works, s.queue.Remove())
 		}
 	}
 	return works
@@ -492,121 +500,16 @@ func (p *pool) load() (running, waiting int) {
 	return p.running, p.waiting
 }
 
-// A datagramBatch contains unreliable messages that a worker has taken. The worker claims them one
-// by one. If it gets stuck, the pool returns the others to the queue, where other workers can take
-// them and the limits of the queue apply.
-type datagramBatch struct {
-	svc       *service
-	datagrams []inDatagram
-	next      atomic.Int64 // the first unclaimed message
-
-	// Protected by pool.mu.
-	taken int  // messages that have not been returned to the queue
-	index int  // in pool.batches, or -1
-	age   int8 // ticks since a worker took it; at stuckAge the worker counts as stuck
+// requests returns the number of waiting requests. The caller holds pool.mu.
+func (s *service) requests() int {
+	if s.mode != Request {
+		return 0
+	}
+	return s.queue.Len()
 }
 
-const (
-	// maxBatchDatagrams is the number of unreliable messages that a worker takes at a time, because
-	// taking one costs more than most handlers. Each stuck worker of the port halves it.
-	maxBatchDatagrams = 64
-	// maxTakenDatagrams limits the messages that all workers of a port have taken. Beyond it, each
-	// takes one at a time.
-	maxTakenDatagrams = 256
-)
-
-// claim takes the next message of the batch. b may be nil.
-func (b *datagramBatch) claim() (d inDatagram, ok bool) {
-	if b == nil {
-		return inDatagram{}, false
-	}
-	i := b.next.Add(1) - 1
-	if i >= int64(len(b.datagrams)) {
-		return inDatagram{}, false
-	}
-	d, b.datagrams[i] = b.datagrams[i], inDatagram{}
-	return d, true
-}
-
-func (p *pool) takeDatagramsLocked(s *service, b *datagramBatch) {
-	n := min(s.datagrams.Len(), max(1, min(maxBatchDatagrams>>s.stuckWorkers, maxTakenDatagrams-s.takenDatagrams)))
-	b.datagrams = b.datagrams[:0]
-	for range n {
-		b.datagrams = append(b.datagrams, s.popDatagram())
-	}
-	b.svc, b.taken, b.index, b.age = s, n, -1, 0
-	b.next.Store(0)
-	s.takenDatagrams += n
-	p.waiting -= n
-	if n > 1 {
-		b.index = len(p.batches)
-		p.batches = append(p.batches, b)
-		p.tickLocked(tick)
-	}
-}
-
-// endBatchLocked finishes a batch without unclaimed messages. b may be nil or already finished.
-func (p *pool) endBatchLocked(b *datagramBatch) {
-	if b == nil {
-		return
-	}
-	b.svc.takenDatagrams -= b.taken
-	b.taken = 0
-	if b.age == stuckAge {
-		b.svc.stuckWorkers--
-		b.age = 0
-	}
-	p.unlistLocked(b)
-}
-
-func (p *pool) unlistLocked(b *datagramBatch) {
-	if b.index < 0 {
-		return
-	}
-	last := p.batches[len(p.batches)-1]
-	p.batches[b.index], last.index = last, b.index
-	p.batches[len(p.batches)-1] = nil
-	p.batches = p.batches[:len(p.batches)-1]
-	b.index = -1
-}
-
-// reclaimLocked puts messages that workers have not claimed after stuckAge ticks back into the queue,
-// and returns the number of batches that had such messages.
-func (p *pool) reclaimLocked() (batches int) {
-	for i := len(p.batches) - 1; i >= 0; i-- {
-		b := p.batches[i]
-		b.age++
-		if b.age < stuckAge {
-			continue
-		}
-		p.unlistLocked(b)
-		b.svc.stuckWorkers++
-		left := b.datagrams[min(b.next.Swap(int64(len(b.datagrams))), int64(len(b.datagrams))):]
-		if len(left) == 0 {
-			continue
-		}
-		batches++
-		b.taken -= len(left)
-		b.svc.takenDatagrams -= len(left)
-		p.requeueLocked(b.svc, left)
-		clear(left)
-	}
-	return batches
-}
-
-// requeueLocked puts messages in front of later ones. If there is no room for all, the oldest are
-// dropped.
-func (p *pool) requeueLocked(s *service, datagrams []inDatagram) {
-	n := len(datagrams)
-	for n > 0 && s.hasRoom(datagrams[n-1]) {
-		n--
-		s.datagrams.PushFront(datagrams[n])
-		s.datagramBytes += len(datagrams[n].data)
-		p.waiting++
-	}
-	s.drops.Add(uint64(n))
-	p.scheduleLocked(s)
-}
+// The caller holds pool.mu.
+func (s *service) canStart() bool { return s.datagrams.Len() > 0 || s.queue.Ready() }
 
 // The caller holds pool.mu.
 func (s *service) hasRoom(d inDatagram) bool {

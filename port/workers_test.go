@@ -119,7 +119,7 @@ func TestPool_StuckHandlerUsesLittleMemory(t *testing.T) {
 				time.Sleep(time.Second)
 				before := liveMemory()
 				stalled.Store(true)
-				send(300 * time.Millisecond) // one more worker gets stuck with each tick
+				send(300 * time.Millisecond) // all workers of the port get stuck
 				time.Sleep(time.Second)      // until nothing is on its way
 				if held := liveMemory() - before; held > most {
 					t.Errorf("a stuck handler uses %d bytes, want at most %d", held, most)
@@ -130,7 +130,7 @@ func TestPool_StuckHandlerUsesLittleMemory(t *testing.T) {
 	}
 }
 
-func TestDatagramBatch_SlowMessageDelaysNoOther(t *testing.T) {
+func TestPool_SlowDatagramDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, &p2ptest.Network{NoDatagrams: true}, new(Mux), &Mux{Workers: 4})
 		var handled atomic.Int32
@@ -145,83 +145,74 @@ func TestDatagramBatch_SlowMessageDelaysNoOther(t *testing.T) {
 		c := r.connect(t, 1)
 		for range 2 { // after the second one, two of the three workers of the port are stuck
 			before := handled.Load()
-			for i := range 2 * maxBatchDatagrams {
+			for i := range 128 {
 				if err := c.Send(t.Context(), []byte{byte(i)}); err != nil {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(4 * tick)
-			if n := handled.Load() - before; n != 2*maxBatchDatagrams-1 {
-				t.Errorf("%d messages were handled besides the slow one, want %d", n, 2*maxBatchDatagrams-1)
+			synctest.Wait()
+			if n := handled.Load() - before; n != 127 {
+				t.Errorf("%d messages were handled besides the slow one, want %d", n, 127)
 			}
 		}
 		running, waiting := r.b.pool.load()
-		if s := r.b.service(1); running != 2 || waiting != 0 || s.takenDatagrams != 2 || len(r.b.pool.batches) != 0 {
-			t.Errorf("%d running, %d waiting, %d taken, %d batches; want 2, 0, 2, 0", running, waiting, s.takenDatagrams, len(r.b.pool.batches))
+		if running != 2 || waiting != 0 {
+			t.Errorf("%d running and %d waiting, want 2 and 0", running, waiting)
 		}
 		close(release)
 		synctest.Wait()
-		if n := handled.Load(); n != 4*maxBatchDatagrams {
-			t.Errorf("%d messages were handled, want %d", n, 4*maxBatchDatagrams)
+		if n := handled.Load(); n != 256 {
+			t.Errorf("%d messages were handled, want %d", n, 256)
 		}
 	})
 }
 
-// Reclaimed messages are older than those in the queue, and so are dropped first.
-func TestDatagramBatch_Reclaim(t *testing.T) {
-	synctest.Test(t, testReclaim) // with virtual time, so that there is no tick
+func TestPool_HandlersStartAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &Mux{Workers: 2000}
+		handle(t, m, 1, Request, func(context.Context, *Message) ([]byte, error) {
+			time.Sleep(time.Millisecond)
+			return nil, nil
+		})
+		c := connectSelf(t, m, 1)
+		for _, calls := range []int{2, 8, 1000} {
+			busy, took := callAll(t, calls, func() error {
+				_, err := c.Request(withTimeout(t), nil)
+				return err
+			})
+			if busy > 0 || took != time.Millisecond {
+				t.Errorf("%d calls of 1ms took %v, and %d were rejected", calls, took, busy)
+			}
+		}
+	})
 }
 
-func testReclaim(t *testing.T) {
-	m := new(Mux)
-	handle(t, m, 1, Unreliable, echo)
-	p, s := &m.pool, m.service(1)
-	p.maxWorkers, p.maxPerPort = 0, 1 // only the test takes work
-	push := func(from, to int) {
-		for i := from; i < to; i++ {
-			p.pushDatagram(s, inDatagram{data: []byte{byte(i), byte(i >> 8)}})
-		}
-	}
-	push(0, 10)
-	w := job{datagrams: new(datagramBatch)}
-	p.mu.Lock()
-	p.takeLocked(&w)
-	p.mu.Unlock()
-	if d, ok := w.datagrams.claim(); !ok || d.data[0] != 0 {
-		t.Errorf("claim = %v, %v", d, ok)
-	}
-	push(10, 10+maxQueuedDatagrams-5)
-	p.mu.Lock()
-	p.reclaimLocked()
-	if n := s.takenDatagrams; n != 10 {
-		t.Errorf("%d messages are taken after one tick, want 10", n)
-	}
-	if n := p.reclaimLocked(); n != 1 || s.takenDatagrams != 1 || s.datagrams.Len() != maxQueuedDatagrams || p.waiting != maxQueuedDatagrams {
-		t.Errorf("%d batches reclaimed, %d messages taken, %d and %d queued; want 1, 1, %d", n, s.takenDatagrams, s.datagrams.Len(), p.waiting, maxQueuedDatagrams)
-	}
-	if p.reclaimLocked() != 0 {
-		t.Error("a batch was reclaimed twice")
-	}
-	p.mu.Unlock()
-	if _, ok := w.datagrams.claim(); ok {
-		t.Error("the worker claimed a reclaimed message")
-	}
-	if n := s.drops.Load(); n != 4 { // there was room for five of nine
-		t.Errorf("%d dropped, want 4", n)
-	}
-	p.mu.Lock()
-	p.doneLocked(&w)
-	for want := 5; s.datagrams.Len() > 0; want++ {
-		if d := s.popDatagram(); int(d.data[0])|int(d.data[1])<<8 != want {
-			t.Fatalf("waiting message = %v, want %d", d.data, want)
-		}
-	}
-	if s.takenDatagrams != 0 || s.datagramBytes != 0 {
-		t.Errorf("%d messages taken and %d bytes waiting after the last job, want 0", s.takenDatagrams, s.datagramBytes)
-	}
-	p.waiting = 0
-	p.mu.Unlock()
-	if err := m.Close(); err != nil {
-		t.Error(err)
+func TestPortStats_Timeouts(t *testing.T) {
+	wait := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	for name, test := range map[string]struct {
+		handler  func(context.Context) error
+		cancelAt time.Duration
+		want     uint64
+	}{
+		"gives up":  {wait, time.Minute, 1},
+		"hangs":     {func(context.Context) error { time.Sleep(time.Minute); return nil }, time.Minute, 1},
+		"long poll": {func(ctx context.Context) error { <-ctx.Done(); return nil }, time.Minute, 0},
+		"cancelled": {wait, time.Second / 2, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := new(Mux)
+			handle(t, m, 1, Request, func(ctx context.Context, _ *Message) ([]byte, error) { return nil, test.handler(ctx) })
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			time.AfterFunc(test.cancelAt, cancel)
+			_, err := connectSelf(t, m, 1).Request(ctx, nil)
+			for _, pause := range []time.Duration{time.Second, time.Hour} {
+				time.Sleep(pause)
+				if st := m.Ports()[0].Stats; err == nil || st.Timeouts != test.want || st.Errors != 0 {
+					t.Errorf("%s: Request = %v, with %d timeouts and %d errors; want %d and 0", name, err, st.Timeouts, st.Errors, test.want)
+				}
+			}
+		})
 	}
 }
+
+const maxTakenDatagrams = 0 // besides the one that each worker handles

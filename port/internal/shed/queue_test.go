@@ -1,0 +1,165 @@
+package shed
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"kith/internal/tier"
+)
+
+const slots = 20
+
+var bottlenecks = map[string]server{
+	"workers":            {workers: slots},
+	"pool":               {slots: slots, workers: 1000},
+	"pool, cancels wait": {slots: slots, cancelsWait: true},
+	"pool, cancels all":  {slots: slots, cancelsWait: true, cancelsWork: true},
+	"CPU":                {slots: slots, shared: true, workers: 1000},
+	"CPU, cancels":       {slots: slots, shared: true, cancelsWork: true},
+}
+
+func underOverload(t *testing.T, test func(t *testing.T, s server, load float64)) {
+	tier.Slow(t)
+	for name, s := range bottlenecks {
+		for _, load := range []float64{1.2, 2, 10} {
+			t.Run(fmt.Sprint(name, " at ", load), func(t *testing.T) { test(t, s, load) })
+		}
+	}
+}
+
+// wantGoodput expects flows that have the same work.
+func wantGoodput(t *testing.T, least int, during time.Duration, flows ...*flow) {
+	t.Helper()
+	answered := 0
+	for _, f := range flows {
+		answered += f.answered
+	}
+	percent := 100 * answered / int(slots*during/flows[0].work)
+	t.Logf("goodput: %d %%", percent)
+	if percent < least {
+		t.Errorf("%d %% of the capacity are answered in time, want %d; first flow: %+v", percent, least, *flows[0])
+	}
+}
+
+// lightLoad lasts for the first second.
+func lightLoad(work time.Duration) *flow { return &flow{rate: 50, work: work, timeout: sec, to: sec} }
+
+func TestOverload(t *testing.T) {
+	underOverload(t, func(t *testing.T, s server, load float64) {
+		for _, work := range []time.Duration{50 * ms, 200 * ms} {
+			f := &flow{rate: load * slots / work.Seconds(), work: work, timeout: sec, from: sec}
+			s.run(t, 20*sec, 40*sec, f, lightLoad(work))
+			wantGoodput(t, 80, 20*sec, f)
+			if wait := f.untilRejected / time.Duration(max(f.rejected, 1)); wait > 350*ms || f.late > f.rejected {
+				t.Errorf("%d requests time out, and %d are rejected after %v", f.late, f.rejected, wait)
+			}
+		}
+	})
+}
+
+func TestOverload_VaryingWork(t *testing.T) {
+	tier.Integration(t)
+	underOverload(t, func(t *testing.T, s server, load float64) {
+		f := &flow{rate: load * 200, work: 100 * ms, varies: true, timeout: sec}
+		s.run(t, 20*sec, 40*sec, f)
+		wantGoodput(t, 80, 20*sec, f)
+	})
+}
+
+func TestOverload_MixedDeadlines(t *testing.T) {
+	tier.Integration(t)
+	underOverload(t, func(t *testing.T, s server, load float64) {
+		if s.shared && s.cancelsWork && load == 10 {
+			return // no request with the long timeout ever finishes, so they cannot be told from long polls
+		}
+		for _, timeout := range []time.Duration{2 * sec, 3 * sec} {
+			short := &flow{rate: load * 100, work: 100 * ms, timeout: sec}
+			long := &flow{rate: load * 100, work: 100 * ms, timeout: timeout}
+			s.run(t, 30*sec, 60*sec, short, long)
+			wantGoodput(t, 70, 30*sec, short, long) // each lane collapses once before it is limited
+		}
+	})
+}
+
+func TestOverload_BesideOtherRequests(t *testing.T) {
+	for _, load := range []float64{1.2, 2, 10} {
+		f := &flow{rate: load * 200, work: 100 * ms, timeout: sec}
+		cached := &flow{rate: load * 200, timeout: sec, bypass: true}
+		polls := &flow{rate: 50, work: ever, timeout: 5 * sec, bypass: true}
+		patient := &flow{rate: 10, work: 100 * ms}
+		bottlenecks["pool, cancels all"].run(t, 10*sec, 30*sec, f, cached, polls, patient)
+		wantGoodput(t, 80, 20*sec, f, patient)
+		if polls.rejected+patient.rejected > 0 {
+			t.Errorf("%d long polls and %d requests without a deadline are rejected", polls.rejected, patient.rejected)
+		}
+	}
+}
+
+func TestOverload_AfterAStall(t *testing.T) {
+	tier.Integration(t)
+	underOverload(t, func(t *testing.T, s server, load float64) {
+		s.stall = [2]time.Duration{10 * sec, 20 * sec}
+		f := &flow{rate: load * 200, work: 100 * ms, timeout: sec, from: sec}
+		s.run(t, 40*sec, 50*sec, f, lightLoad(f.work))
+		wantGoodput(t, 80, 10*sec, f)
+	})
+}
+
+func TestRecovery(t *testing.T) {
+	underOverload(t, func(t *testing.T, s server, load float64) {
+		after := &flow{rate: 100, work: 100 * ms, timeout: sec, from: 20 * sec}
+		burst := &flow{burst: 100, work: 100 * ms, timeout: sec, from: 27 * sec}
+		s.run(t, 21*sec, 30*sec, &flow{rate: load * 200, work: 100 * ms, timeout: sec, from: sec, to: 20 * sec}, lightLoad(after.work), after, burst)
+		if after.rejected+after.late > 0 || burst.answered != burst.burst {
+			t.Errorf("requests fail a second after the overload: %+v, %+v", *after, *burst)
+		}
+	})
+}
+
+// Beside each flow, there are quick requests with a timeout of one second.
+func TestNoFalseAlarm(t *testing.T) {
+	cancels := server{cancelsWork: true}
+	for name, test := range map[string]struct {
+		server
+		flow
+	}{
+		"long polls":                   {cancels, flow{rate: 50, burst: 500, work: ever, timeout: 10 * sec}},
+		"polls with the same timeout":  {cancels, flow{rate: 500, work: ever, timeout: sec, from: 5 * sec}},
+		"polls with events":            {cancels, flow{rate: 300, work: 2 * sec, varies: true, timeout: sec}},
+		"few polls with events":        {cancels, flow{rate: 10, work: 3 * sec, varies: true, timeout: 3 * sec}},
+		"polls that return in time":    {cancels, flow{rate: 300, work: 950 * ms, timeout: sec}},
+		"a long tail":                  {server{}, flow{rate: 300, work: 500 * ms, varies: true, timeout: sec}},
+		"a kind that is too slow":      {server{}, flow{rate: 50, work: 2 * sec, timeout: sec}},
+		"a burst for the workers":      {server{workers: slots}, flow{burst: 140, work: 100 * ms, timeout: sec}},
+		"a burst for a pool":           {server{slots: slots}, flow{burst: 180, work: 100 * ms, timeout: sec}},
+		"nine tenths of the workers":   {server{workers: slots}, flow{rate: 170, work: 100 * ms, timeout: sec}},
+		"nine tenths of a pool":        {server{slots: slots}, flow{rate: 170, work: 100 * ms, timeout: sec}},
+		"deadlines that cannot be met": {cancels, flow{rate: 1000, work: 100 * ms, timeout: 20 * ms}},
+	} {
+		quick := &flow{rate: 50, work: 20 * ms, timeout: sec}
+		test.run(t, 0, 60*sec, &test.flow, quick)
+		if test.rejected+quick.rejected+quick.late > 0 {
+			t.Errorf("%s: %d are rejected; of the quick requests %d, and %d are late", name, test.rejected, quick.rejected, quick.late)
+		}
+	}
+}
+
+func TestImpatientCallerHarmsNoOther(t *testing.T) {
+	jobs := &flow{burst: 1000, work: 100 * ms, timeout: 10 * sec}
+	patient := &flow{burst: 2000, work: 100 * ms}
+	impatient := &flow{rate: 500, work: 100 * ms, timeout: 20 * ms}
+	server{workers: slots}.run(t, 0, 20*sec, jobs, patient, impatient)
+	if jobs.answered != jobs.burst || patient.answered != patient.burst || impatient.rejected == 0 {
+		t.Errorf("%d and %d requests are answered, want all; %d impatient ones are rejected", jobs.answered, patient.answered, impatient.rejected)
+	}
+}
+
+// Short polls after other requests look like a collapse.
+func TestMistakenLimitIsLifted(t *testing.T) {
+	polls := &flow{rate: 50, work: ever, timeout: sec, from: sec}
+	server{cancelsWork: true}.run(t, 0, 600*sec, polls, &flow{rate: 50, timeout: sec, to: sec})
+	if polls.rejected == 0 || polls.rejected > polls.late/10 {
+		t.Errorf("%d polls are rejected and %d have run, want a few rejections", polls.rejected, polls.late)
+	}
+}

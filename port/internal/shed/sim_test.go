@@ -1,0 +1,136 @@
+package shed
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"kith/internal/seeded"
+)
+
+const (
+	ms   = time.Millisecond
+	sec  = time.Second
+	step = 10 * ms
+	ever = time.Hour
+)
+
+// A server is a model of a port and of the bottleneck behind its handler.
+type server struct {
+	workers     int  // 0 means 1500
+	slots       int  // of the bottleneck; 0 if there is none
+	shared      bool // all requests share the slots, instead of taking them in order
+	cancelsWait bool // a handler that waits for a slot returns at its deadline
+	cancelsWork bool // so does one that works
+	stall       [2]time.Duration
+}
+
+// A flow is one kind of requests, with random arrivals.
+type flow struct {
+	rate          float64 // per second
+	burst         int     // further requests at from
+	from, to      time.Duration
+	work, timeout time.Duration
+	varies        bool // work is the mean of an exponential distribution
+	bypass        bool // it needs no slot
+
+	next                     time.Duration
+	answered, rejected, late int
+	untilRejected            time.Duration // the sum
+}
+
+type request struct {
+	flow          *flow
+	arrived, left time.Duration
+	ticket        Ticket
+}
+
+type simulation struct {
+	server
+	rand      *rand.Rand
+	now, warm time.Duration
+	queue     Queue[*request]
+	running   []*request
+}
+
+// run counts in the flows what becomes of their requests between warm and end.
+func (srv server) run(t *testing.T, warm, end time.Duration, flows ...*flow) {
+	s := &simulation{server: srv, rand: seeded.Rand(t, 1), warm: warm}
+	for ; s.now < end; s.now += step {
+		s.work()
+		for _, f := range flows {
+			s.arrive(f)
+		}
+		for s.queue.Ready() && len(s.running) < cmp.Or(s.workers, 1500) {
+			r, ticket, start := s.queue.Pop(s.now)
+			if !start {
+				s.reject(r)
+				continue
+			}
+			r.ticket = ticket
+			s.running = append(s.running, r)
+		}
+		s.queue.Expire(s.now, s.reject)
+	}
+}
+
+func (s *simulation) arrive(f *flow) {
+	if s.now < f.from || s.now >= cmp.Or(f.to, ever) {
+		return
+	}
+	n := 0
+	if s.now == f.from {
+		n = f.burst
+	}
+	for ; f.rate > 0 && f.from+f.next <= s.now; n++ {
+		f.next += time.Duration(s.rand.ExpFloat64() / f.rate * float64(sec))
+	}
+	for range n {
+		r := &request{flow: f, arrived: s.now, left: f.work}
+		if f.varies {
+			r.left = time.Duration(s.rand.ExpFloat64() * float64(f.work))
+		}
+		s.queue.Push(r, s.now, f.timeout)
+	}
+}
+
+func (s *simulation) reject(r *request) {
+	if s.now >= s.warm {
+		r.flow.rejected++
+		r.flow.untilRejected += s.now - r.arrived
+	}
+}
+
+func (s *simulation) work() {
+	free, all := s.slots, len(s.running)
+	s.running = slices.DeleteFunc(s.running, func(r *request) bool {
+		cancels := s.cancelsWork
+		switch {
+		case s.stall[0] <= s.now && s.now < s.stall[1]:
+		case s.slots == 0 || r.flow.bypass:
+			r.left -= step
+		case s.shared:
+			r.left -= min(step, step*time.Duration(s.slots)/time.Duration(all))
+		case free > 0:
+			free--
+			r.left -= step
+		default:
+			cancels = s.cancelsWait
+		}
+		expired := r.flow.timeout > 0 && s.now >= r.arrived+r.flow.timeout
+		if r.left > 0 && !(expired && cancels) {
+			return false
+		}
+		s.queue.Done(r.ticket, s.now, expired)
+		switch {
+		case s.now < s.warm:
+		case expired:
+			r.flow.late++
+		default:
+			r.flow.answered++
+		}
+		return true
+	})
+}
