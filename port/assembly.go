@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"sync"
 	"time"
+
+	"kith/internal/bdp"
 )
 
 // An assembly is a large message of which some fragments are still missing. Its memory grows with
@@ -167,6 +169,8 @@ type budget struct {
 	perLink int64 // limit for each link
 	held    int64
 	waiting []*serverStream
+
+	extensions bdp.Budget // for the windows of one-way messages on long links; not a part of held
 }
 
 func (b *budget) reserve(l *link, n int) bool {

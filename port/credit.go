@@ -3,6 +3,7 @@ package port
 import (
 	"time"
 
+	"kith/internal/bdp"
 	"kith/port/internal/flow"
 )
 
@@ -12,14 +13,53 @@ const (
 	// firstSendWindow is the initial window for one-way messages, most of which are small.
 	firstSendWindow = 256 << 10
 	// maxSendWindow limits windows for one-way messages. Their credit is returned when they are
-	// handled, so a stream uses that much memory if the handler is stuck.
+	// handled, so a stream uses that much memory if the handler is stuck. On a long link, a window of
+	// this size gets an extension.
 	maxSendWindow = 1 << 20
 	// sendWindowBudget limits the sum of the windows for one-way messages of a session. When it is
 	// used up, further streams get minSendWindow, which does not grow. That must exceed two
 	// fragments and the part of a large message whose credit is returned last.
 	sendWindowBudget = 8 << 20
 	minSendWindow    = 64 << 10
+	// maxLeftover limits the one-way messages that closed streams have left at a port; beyond it, the port
+	// opens no streams. Otherwise a peer could fill one window after the other while the handler is stuck.
+	maxLeftover     = 64 << 20
+	tooMuchLeftover = "the port has not handled the messages of earlier Clients"
 )
+
+// extensionTerms withdraws the extension while large messages of the peer pile up. Most of their credit is
+// returned when they arrive, so they could otherwise take the peer's whole budget, which its requests need too.
+func (st *serverStream) extensionTerms() bdp.Terms {
+	b := &st.link.mux.budget
+	room := max(b.perLink/4-st.link.heldBytes.Load(), 0)
+	return bdp.Terms{Budget: &b.extensions, Limit: int(min(room, bdp.MaxSize))}
+}
+
+// releaseWindow returns the window of a closed stream to its budgets. If messages still occupy it, they count as
+// leftover instead, and more calls releaseWindow again after the last one.
+func (st *serverStream) releaseWindow() {
+	l, w := st.link, &st.window
+	l.mu.Lock()
+	unhandled := w.Size() - w.Remaining() - w.Owed()
+	l.mu.Unlock()
+	if st.leaveMessages(unhandled) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w.ReleaseBudget()
+}
+
+// leaveMessages reports whether messages are not handled yet, and then adds size to the leftover of the port.
+func (st *serverStream) leaveMessages(size int) bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.scheduled {
+		st.leftover = int64(size) + arenaSize // even the smallest message keeps an arena
+		st.svc.leftover.Add(st.leftover)
+	}
+	return st.scheduled
+}
 
 // initConnWindow begins the window of a connection with the size that the session has last found suitable.
 // 1 MiB on a new connection then takes 3 or 4 round trips instead of 8. Most connections never use that

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
 
@@ -212,5 +214,69 @@ func TestWindow_ManyStreams(t *testing.T) {
 		p.b.mu.Lock()
 		defer p.b.mu.Unlock()
 		return p.b.sendWindowsLeft.Load() == sendWindowBudget && len(p.b.serverStreams) == 0
+	})
+}
+
+// sendUntilFull returns how many bytes the port has accepted when Send has to wait.
+func sendUntilFull(t *testing.T, c *Client, size int) (sent int) {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	for data := make([]byte, size); c.Send(ctx, data) == nil; {
+		sent += size
+	}
+	return sent
+}
+
+// The messages for a stuck handler stay within the budget, and occupy it also after their session.
+func TestSendWindow_StuckOnALongLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const budget, size, beforeStuck = 1 << 20, 8 << 10, 1000
+		r := newRig(t, &p2ptest.Network{Delay: longLinkTrip / 2}, new(Mux), &Mux{Budget: budget, MaxMessage: size})
+		release, handled := make(chan struct{}), 0
+		handle(t, r.b, 1, Send, func(context.Context, *Message) ([]byte, error) {
+			handled++
+			if handled > beforeStuck {
+				<-release
+			}
+			return nil, nil
+		})
+		if held := sendUntilFull(t, r.connect(t, 1), size) - beforeStuck*size; held > maxSendWindow+budget/8 {
+			t.Errorf("%d bytes wait for the handler, want at most %d", held, maxSendWindow+budget/8)
+		}
+		r.srvA.Close()
+		time.Sleep(time.Second)
+		if used := r.b.budget.extensions.Used(); used != budget/8 {
+			t.Errorf("the messages use %d bytes of the budget, want %d", used, budget/8)
+		}
+		close(release)
+		synctest.Wait()
+		if used := r.b.budget.extensions.Used(); used != 0 {
+			t.Errorf("%d bytes of the budget are used after the last message, want 0", used)
+		}
+	})
+}
+
+func TestSendWindow_ClosedStreamsAreBounded(t *testing.T) {
+	tier.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, new(p2ptest.Network), new(Mux), new(Mux))
+		release := make(chan struct{})
+		handle(t, r.b, 1, Send, blockUntil(release))
+		handle(t, r.b, 2, Send, echo)
+		var err error
+		for held := 0; err == nil && held <= maxLeftover+firstSendWindow; {
+			var c *Client
+			if c, err = r.a.Connect(t.Context(), r.srvA, r.nodeB, 0, 1); err == nil {
+				held += sendUntilFull(t, c, 16_000)
+				c.Close()
+			}
+		}
+		if !errors.Is(err, ErrBusy) {
+			t.Errorf("Connect to a port that has %d bytes of closed Clients = %v, want ErrBusy", maxLeftover, err)
+		}
+		r.connect(t, 2)
+		close(release)
+		synctest.Wait()
+		r.connect(t, 1)
 	})
 }

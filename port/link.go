@@ -500,6 +500,7 @@ func (l *link) cleanUp() {
 	}
 	for _, st := range l.serverStreams {
 		l.abortSend(st)
+		st.releaseWindow()
 		st.svc.callers.leave(st.caller)
 	}
 	for slot, a := range l.partialRequests {

@@ -117,6 +117,7 @@ func (m *Mux) setUp() {
 		total := max(cmp.Or(max(m.Budget, 0), defaultBudget), int64(m.limits.maxMessage))
 		m.limits.linkBudget = max(total/2, int64(m.limits.maxMessage))
 		m.budget.total, m.budget.perLink = total, m.limits.linkBudget
+		m.budget.extensions.Size = max(total/2, 1)
 		m.pool.mux = m
 		m.pool.epoch = time.Now()
 		m.pool.maxWorkers = cmp.Or(max(m.Workers, 0), defaultWorkers)

@@ -300,7 +300,12 @@ func (st *serverStream) take() *messageBatch {
 // again.
 func (st *serverStream) more() bool {
 	st.mu.Lock()
-	defer st.mu.Unlock()
-	st.scheduled = st.pending != nil
-	return st.scheduled
+	more, leftover := st.pending != nil, st.leftover
+	st.scheduled = more
+	st.mu.Unlock()
+	if !more && leftover > 0 {
+		st.svc.leftover.Add(-leftover)
+		st.releaseWindow()
+	}
+	return more
 }

@@ -44,6 +44,7 @@ type serverStream struct {
 	scheduled bool          // the stream is in the queue of its port, or a worker has it
 	left      bool          // by the peer, and sendLeft has not notified it; only on a relayed session
 	leftLease *p2p.Lease    // held while left is set
+	leftover  int64         // see releaseWindow; 0 while the stream is open
 }
 
 const tooManyReplies = "too many replies that the peer has not read"
@@ -98,6 +99,8 @@ func (l *link) checkOpen(f *frame, svc *service) (c code, detail uint64, text st
 			svc.logRefusal(l, l.refusal())
 		}
 		return codeNotAllowed, 0, l.refusal()
+	case svc.leftover.Load() >= maxLeftover:
+		return codeBusy, 0, tooMuchLeftover
 	case len(l.serverStreams) >= maxStreams:
 		return codeBusy, 0, tooManyStreams
 	}
@@ -112,6 +115,7 @@ func (st *serverStream) initWindowLocked() {
 		return
 	}
 	w.InitShared(&st.link.sendWindowsLeft, minSendWindow, firstSendWindow, maxSendWindow)
+	w.Extend(st.extensionTerms)
 	st.initialWindow = w.Size()
 }
 
@@ -127,8 +131,8 @@ func (l *link) onLeave(f *frame) {
 	st.svc.callers.leave(st.caller)
 	l.mu.Lock()
 	delete(l.serverStreams, f.id)
-	st.window.ReleaseBudget()
 	l.mu.Unlock()
+	st.releaseWindow()
 	if l.relayed {
 		st.setLeft()
 	}
@@ -673,6 +677,8 @@ type service struct {
 	// rule is that of ListenDeferredFor, or nil. With override, it applies while Mux.allowed has overridden for the number.
 	rule, overridden *rule
 
+	leftover atomic.Int64 // the sum of serverStream.leftover
+
 	// Protected by pool.mu.
 	queue         shed.Queue[work] // requests, or streams that have one-way messages
 	running       int              // workers that have a job of this port
@@ -682,6 +688,7 @@ type service struct {
 	takenSeen     uint64                 // taken at the last call of rejectBlocked
 	datagrams     ring.Queue[inDatagram] // unreliable messages, at most maxQueuedDatagrams
 	datagramBytes int                    // their size, at most maxDatagramBytes
+	burstBegan    time.Time              // see isBehind
 
 	counters
 	failures

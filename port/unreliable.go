@@ -21,6 +21,11 @@ const (
 	// handler that did nothing lost 30 % of a burst of 10,000.
 	maxQueuedDatagrams = 16 << 10
 	maxDatagramBytes   = 1 << 20
+	// If more than steadyDatagrams or steadyDatagramBytes have waited, and the queue has not been empty
+	// within burstTime, they are its limits. A longer queue would only give a slow handler older data.
+	steadyDatagrams     = 1024
+	steadyDatagramBytes = 512 << 10
+	burstTime           = 250 * time.Millisecond
 	// datagramHead is the size of the stream id in front of a message.
 	datagramHead = 4
 	// carrierWait is how long Connect waits for a datagram carrier, which then carries already the
@@ -184,4 +189,19 @@ func (l *link) takeDatagram(st *serverStream, data []byte) {
 		st.caller.calls.Add(1)
 		l.mux.pool.pushDatagram(st.svc, inDatagram{l, data})
 	}
+}
+
+// isBehind reports whether the oldest message must make way for a new one, because the queue has been long for more
+// than a burst. The caller holds pool.mu.
+func (s *service) isBehind() bool {
+	if s.datagrams.Len() == 0 {
+		s.burstBegan = time.Time{}
+	}
+	if s.datagrams.Len() < steadyDatagrams && s.datagramBytes < steadyDatagramBytes {
+		return false
+	}
+	if s.burstBegan.IsZero() {
+		s.burstBegan = time.Now()
+	}
+	return time.Since(s.burstBegan) > burstTime
 }

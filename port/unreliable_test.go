@@ -181,3 +181,37 @@ func TestUnreliable_Reconnects(t *testing.T) {
 		}
 	})
 }
+
+// A handler that pauses loses nothing of a burst, and one that stays behind gets the newest messages.
+func TestUnreliable_Burst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const burst = 10_000
+		r := newRig(t, new(p2ptest.Network), new(Mux), &Mux{Workers: 1})
+		var handled atomic.Int64
+		var resume atomic.Pointer[time.Time]
+		handle(t, r.b, 1, Unreliable, func(context.Context, *Message) ([]byte, error) {
+			time.Sleep(time.Until(*resume.Load()))
+			handled.Add(1)
+			return nil, nil
+		})
+		c, data := r.connect(t, 1), make([]byte, 64)
+		for _, test := range []struct {
+			took time.Duration
+			want int64
+		}{{2 * burstTime, 1 + steadyDatagrams}, {burstTime / 2, burst}} {
+			resume.Store(new(time.Now().Add(test.took + time.Millisecond)))
+			for i := range burst {
+				if err := c.Send(t.Context(), data); err != nil {
+					t.Fatal(err)
+				}
+				if i%100 == 0 {
+					time.Sleep(test.took / (burst / 100))
+				}
+			}
+			time.Sleep(time.Second)
+			if got := handled.Swap(0); got != test.want {
+				t.Errorf("%d of %d messages within %v were handled, want %d", got, burst, test.took, test.want)
+			}
+		}
+	})
+}

@@ -123,7 +123,7 @@ func (p *pool) pushDatagram(s *service, d inDatagram) {
 	if p.closed {
 		return
 	}
-	for !s.hasRoom(d) {
+	for s.isBehind() || !s.hasRoom(d) {
 		s.popDatagram()
 		p.waiting--
 		s.drops.Add(1)
