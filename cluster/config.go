@@ -48,6 +48,8 @@ type Config struct {
 	// ResumeTimeout and MaxResumeTimeout are in the form of the fields of Node, so the latter is negative if the
 	// key max_resume_timeout is 0.
 	ResumeTimeout, MaxResumeTimeout time.Duration
+	// Workers is in the form of Node.Workers.
+	Workers int
 	// Allow is in the form of Node.Allow.
 	Allow map[uint16][]string
 	// AllowTopics is in the form of Node.AllowTopics.

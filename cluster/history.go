@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -50,11 +51,12 @@ const (
 
 // A recorder keeps the History of a core. The zero recorder is ready to use.
 type recorder struct {
-	mu      sync.Mutex     // protects the fields below; never held while waiting
-	events  []gossip.Event // a ring: the oldest is at index oldest
-	oldest  int
-	samples []Sample
-	ports   []problem.PortCount // what has changed between the first and the last sample
+	mu       sync.Mutex     // protects the fields below; never held while waiting
+	events   []gossip.Event // a ring: the oldest is at index oldest
+	oldest   int
+	samples  []Sample
+	timeouts map[uint16]*problem.Timeouts // by port
+	ports    []problem.PortCount          // what has changed between the first and the last sample
 }
 
 func (h *recorder) addEvent(e gossip.Event) {
@@ -76,8 +78,14 @@ func (h *recorder) add(s Sample, ports []port.Port) {
 	}
 	h.samples = append(h.samples, s)
 	h.ports = h.ports[:0:0]
+	before := h.timeouts
+	h.timeouts = make(map[uint16]*problem.Timeouts)
 	for _, p := range ports {
-		h.ports = append(h.ports, callsSince(&h.samples[0], &p))
+		t := cmp.Or(before[p.Number], new(problem.Timeouts))
+		h.timeouts[p.Number] = t
+		c := callsSince(&h.samples[0], &p)
+		c.Timeouts = t.Update(s.Time, p.Stats.Calls, p.Stats.Timeouts)
+		h.ports = append(h.ports, c)
 	}
 }
 

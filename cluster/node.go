@@ -111,6 +111,11 @@ type Node struct {
 	// MaxMessage is the largest size in bytes of a message or reply of a port. 0 means 16 MiB; the
 	// maximum is 1 GiB.
 	MaxMessage int
+	// Workers is the number of handlers that may run at once, of which a port gets three quarters. 0 means 4096.
+	// Each call of this node that is in progress allows one more, so that handlers can call each other.
+	Workers int
+	// Limits has the sizes of queues and budgets.
+	Limits Limits
 	// ReuseData lets the node reuse the memory of a port.Message when its handler has returned. It
 	// saves CPU time, most for one-way and for large messages, but handlers must copy what they keep.
 	// [port.ReuseData] does this for one port.
@@ -185,7 +190,7 @@ func (c *Config) Node() *Node {
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
-		Unapplied: c.unappliedKeys(),
+		Workers: c.Workers, Unapplied: c.unappliedKeys(),
 	}
 	n.caKeyErr = c.CAKeyErr()
 	if n.caKeyErr != nil {
@@ -353,6 +358,9 @@ func (n *Node) check() error {
 	if n.DialTimeout < 0 || n.IdleTimeout < 0 || n.MaxMessage < 0 {
 		return errors.New("cluster: start: DialTimeout, IdleTimeout or MaxMessage is negative")
 	}
+	if err := n.checkLimits(); err != nil {
+		return err
+	}
 	if n.ResumeTimeout < 0 {
 		return errors.New("cluster: start: ResumeTimeout is negative")
 	}
@@ -403,6 +411,7 @@ func (n *Node) assemble(c *core) error {
 	c.server = &p2p.Server{
 		Name: c.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: c.ref.Generation,
 		DialTimeout: n.dialTimeout(), IdleTimeout: n.IdleTimeout, Logger: n.Logger,
+		MaxPeers: n.Limits.MaxPeers, MaxPendingPeers: n.Limits.MaxPendingPeers, HandshakeTimeout: n.Limits.HandshakeTimeout,
 	}
 	c.gossip = n.newGossip(c, signer, seeds)
 	n.assembleTransport(c, transport)
@@ -440,7 +449,7 @@ func (n *Node) newGossip(c *core, signer crypto.Signer, seeds seeds) *gossip.Gos
 	return &gossip.Gossip{
 		Key: signer, Generation: c.ref.Generation, Name: c.name, Version: n.version(), Meta: n.Meta, Renewer: c.signer != nil, Marks: c.state.marks(),
 		Seeds: seeds.hosts, DialTimeout: n.dialTimeout(),
-		Ports: gossipPorts(c.mux.Ports()), Logger: n.Logger,
+		Ports: gossipPorts(c.mux.Ports()), MaxTable: n.Limits.MaxTable, Logger: n.Logger,
 		Heartbeat: p.Heartbeat, Initial: p.Initial, MaxInterval: p.MaxInterval, Window: p.Window, Phi: p.Phi,
 		Grace: p.Grace, Collect: p.Collect, Sync: p.Sync, SeedAmount: p.Seeds, NotSeedAmount: p.Others,
 	}

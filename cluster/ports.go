@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,6 +101,7 @@ func (n *Node) startMux(c *core, callerName func(*p2p.Peer) string) *port.Mux {
 	n.mux = &port.Mux{
 		Self: c.ref, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
 		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(c),
+		Workers: cmp.Or(n.Workers, defaultWorkers), Nested: true, Queue: n.Limits.Queue, Budget: n.Limits.Budget,
 	}
 	for _, allow := range []map[uint16][]string{n.Allow, n.allowed} {
 		for number, names := range allow {

@@ -18,6 +18,7 @@ const leaveTimeout = time.Second
 //
 //  1. [Node.Leave], so that the members choose other providers and owners instead of waiting for this one.
 //  2. [Node.Drain], which waits for the calls in progress and for the connections that members have opened.
+//     That includes calls that are still on their way, and those that handlers make to this node itself.
 //  3. It waits until the subscribers of [Node.Topics] have what this node has published. It gives up on those
 //     without a session after DialTimeout, with a *topic.FlushError.
 //  4. [Node.Close].

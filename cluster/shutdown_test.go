@@ -6,12 +6,16 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
 	"kith/gossip"
+	"kith/internal/seeded"
+	"kith/internal/tier"
 	"kith/port"
 	"kith/topic"
 )
@@ -165,6 +169,83 @@ func TestShutdown_WaitsForADistantSubscriber(t *testing.T) {
 		c.Network.SetDelay(time.Second, 0)
 		if err := errors.Join(c.Node("a").Topics().Publish(t.Context(), "news", nil), c.Node("a").Shutdown(timeLimit(t, time.Hour))); err != nil {
 			t.Errorf("Publish and Shutdown = %v", err)
+		}
+	})
+}
+
+func TestShutdown_UnderCalls(t *testing.T) { stopUnderCalls(t, 5) }
+
+func TestShutdown_500TimesUnderCalls(t *testing.T) {
+	tier.Integration(t)
+	stopUnderCalls(t, 500)
+}
+
+// stopUnderCalls stops one of two providers again and again, at round trips of 2 and 50 ms.
+func stopUnderCalls(t *testing.T, stops int) {
+	for _, delay := range []time.Duration{time.Millisecond, 25 * time.Millisecond} {
+		var unhandled atomic.Int64
+		inGroup(t, "a b", func(n *cluster.Node) { offerSinks(t, n, &unhandled) }, func(t *testing.T, c *clustertest.Cluster) {
+			c.Network.SetDelay(delay, 0)
+			a, random := c.Node("a"), seeded.Rand(t, 1)
+			key := keyOf(a.Service("who"), "b")
+			for i := 0; i < stops && !t.Failed(); i++ {
+				b := c.Node("b")
+				var all sync.WaitGroup
+				pause := 6*delay + time.Duration(random.Int64N(int64(4*delay)))
+				all.Go(func() {
+					time.Sleep(pause)
+					if err := b.Shutdown(timeLimit(t, time.Second)); err != nil {
+						t.Errorf("delay %v, stop %d: %v", delay, i, err)
+					}
+				})
+				for range 16 {
+					callInEachWay(t, a, key, &all)
+					unhandled.Add(1)
+					time.Sleep(delay * 3 / 4)
+				}
+				all.Wait()
+				c.Restart("b")
+				c.Wait()
+			}
+			if n := unhandled.Load(); n != 0 {
+				t.Errorf("delay %v: %d messages are lost", delay, n)
+			}
+		})
+	}
+}
+
+func offerSinks(t *testing.T, n *cluster.Node, unhandled *atomic.Int64) {
+	n.Handle(2, "messages", port.Send, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+		unhandled.Add(-1)
+		return nil, nil
+	}))
+	ln, err := n.Listen(3, "conns")
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	go func() {
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			conn.Close()
+		}
+	}()
+}
+
+func callInEachWay(t *testing.T, n *cluster.Node, key string, all *sync.WaitGroup) {
+	check := func(_ []byte, err error) {
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	all.Go(func() { check(n.Service("who").Request(t.Context(), nil)) })
+	all.Go(func() { check(n.Service("who").RequestKey(t.Context(), key, nil)) })
+	all.Go(func() { check(nil, n.Service("messages").Send(t.Context(), nil)) })
+	all.Go(func() {
+		conn, err := n.Service("conns").Dial(t.Context())
+		check(nil, err)
+		if err == nil {
+			check(io.ReadAll(conn))
+			conn.Close()
 		}
 	})
 }

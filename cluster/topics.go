@@ -42,7 +42,10 @@ func (n *Node) Topics() *topic.Hub {
 		if n.core == nil {
 			c.started = make(chan struct{})
 		}
-		hub = &topic.Hub{Cluster: c, Allow: n.AllowTopics, Logger: n.Logger}
+		hub = &topic.Hub{
+			Cluster: c, Allow: n.AllowTopics, Logger: n.Logger,
+			MaxMessage: n.Limits.TopicMaxMessage, Buffer: n.Limits.TopicBuffer, Budget: n.Limits.TopicBudget,
+		}
 		n.topics.hub.Store(hub)
 		n.topics.started = c.started
 		close(n.topics.createdLocked())

@@ -59,6 +59,7 @@ func TestHandler(t *testing.T) {
 			`kith_peers 1`,
 			`kith_port_calls_total{port="80"} 3`,
 			`kith_port_errors_total{port="80"} 1`,
+			`kith_port_timeouts_total{port="80"} 0`,
 			`kith_port_refused_total{port="80",reason="busy"} 0`,
 			`kith_port_call_duration_seconds_bucket{port="80",le="6.4e-05"} 1`,
 			`kith_port_call_duration_seconds_bucket{port="80",le="0.262144"} 2`,

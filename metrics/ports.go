@@ -21,6 +21,7 @@ var (
 
 	calls       = describe("port_calls_total", "Calls that handlers have begun, and accepted connections.", "port")
 	failed      = describe("port_errors_total", "Calls whose handler has failed.", "port")
+	timeouts    = describe("port_timeouts_total", "Requests that were not answered before their deadline.", "port")
 	refused     = describe("port_refused_total", "Calls that did not reach the handler, by reason.", "port", "reason")
 	duration    = describe("port_call_duration_seconds", "Time that handlers needed, without the wait for a worker.", "port")
 	waiting     = describe("port_waiting", "Calls that wait for a worker, and connections that wait until they are accepted.", "port")
@@ -50,6 +51,7 @@ func (s sink) ports(now *cluster.Status) {
 		number, st := strconv.Itoa(int(p.Number)), &p.Stats
 		s.counter(calls, st.Calls, number)
 		s.counter(failed, st.Errors, number)
+		s.counter(timeouts, st.Timeouts, number)
 		s.counter(refused, st.Busy, number, "busy")
 		s.counter(refused, st.Dropped, number, "dropped")
 		s.counter(refused, st.Refused, number, "not_allowed")

@@ -87,6 +87,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the calls to port {{ $labels.port }} in {{ $labels.job }} fail"
           description: "The log of the service has the errors."
 
+      - alert: KithPortTimeouts
+        expr: sum by (job, port) (rate(kith_port_timeouts_total[5m])) / sum by (job, port) (rate(kith_port_calls_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls to port {{ $labels.port }} in {{ $labels.job }} time out"
+          description: "The handler hangs or is too slow, or the callers allow too little time."
+
       - alert: KithPortBusy
         expr: sum by (job, port) (rate(kith_port_refused_total{reason="busy"}[5m])) > 0
         for: 10m

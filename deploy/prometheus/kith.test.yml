@@ -179,3 +179,19 @@ tests:
             exp_annotations:
               summary: Port 81 in kith rejects calls, because too many are waiting
               description: The handlers are too slow for the load. kith ports self shows who calls the port.
+
+  - name: a port at which every second call times out
+    interval: 1m
+    input_series:
+      - series: 'kith_port_calls_total{job="kith", instance="a", port="80"}'
+        values: 0+100x30
+      - series: 'kith_port_timeouts_total{job="kith", instance="a", port="80"}'
+        values: 0+50x30
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: KithPortTimeouts
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: kith, port: "80"}
+            exp_annotations:
+              summary: 50% of the calls to port 80 in kith time out
+              description: The handler hangs or is too slow, or the callers allow too little time.

@@ -24,6 +24,7 @@ type Config struct {
 	Version                                               [3]uint16
 	Profile                                               Profile
 	DialTimeout                                           time.Duration
+	Workers                                               int
 	Allow                                                 map[uint16][]string
 	AllowTopics                                           map[string]topic.Access
 	Serve                                                 []Serve
@@ -466,6 +467,11 @@ var ownKeys = []Key{
 		Name: "max_resume_timeout", Default: "600000",
 		Meaning: "how long the connections that this node has accepted wait at most, while their services hold resources; 0 turns resumption off",
 		rule:    resumeRule, set: setMaxResumeTimeout,
+	},
+	{
+		Name: "workers", Type: "whole number", Default: "4096", Min: 1, Max: 1_000_000,
+		Meaning: "how many calls of members are handled at once, of which one port gets three quarters; served programs and the open network have lower limits of their own",
+		at:      func(c *Config) any { return &c.Workers },
 	},
 }
 

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"fmt"
+	"time"
 
 	"kith/internal/safetext"
 )
@@ -14,6 +15,37 @@ type PortCount struct {
 	Calls, Errors, Busy uint64
 	Failing             uint64 // calls that have failed since the last successful one, however long ago
 	LastError           string
+	Timeouts            uint64 // the result of Timeouts.Update
+}
+
+// Timeouts follows the counters of a port, to find periods in which many calls time out. A share of the calls of
+// several minutes would show too late that a busy port hangs.
+type Timeouts struct {
+	calls, timeouts uint64    // at the last Update
+	lasting         uint64    // timeouts in the current period
+	last            time.Time // when lasting has last risen
+}
+
+const (
+	// A period begins when more than one of timeoutShare calls times out between two updates, and ends when
+	// that has not happened for timeoutsOver.
+	timeoutShare = 10
+	timeoutsOver = time.Minute
+)
+
+// Update takes the port's totals, and returns the number of timeouts in the current period.
+func (t *Timeouts) Update(now time.Time, calls, timeouts uint64) uint64 {
+	if calls < t.calls || timeouts < t.timeouts { // another port has the number now
+		*t = Timeouts{}
+	}
+	if added := timeouts - t.timeouts; added*timeoutShare > calls-t.calls {
+		t.lasting += added
+		t.last = now
+	} else if now.Sub(t.last) > timeoutsOver {
+		t.lasting = 0
+	}
+	t.calls, t.timeouts = calls, timeouts
+	return t.lasting
 }
 
 const (
@@ -32,8 +64,8 @@ func (c *PortCount) lastError() string {
 	return ", the latest with: " + safetext.Line(c.LastError, maxError)
 }
 
-// ports reports those that reject calls, those at which more than 5 % of the calls fail, and those at which
-// the latest calls have all failed.
+// ports reports those that reject calls, those at which more than 5 % of the calls fail, those at which
+// the latest calls have all failed, and those at which many time out.
 func (t *Tracker) ports(v *View) (all []*Problem) {
 	for _, c := range v.Ports {
 		name := fmt.Sprintf("port %d", c.Number)
@@ -57,6 +89,9 @@ func (t *Tracker) ports(v *View) (all []*Problem) {
 			p.Title, p.Severity = name+" fails all calls", Failure
 			p.Why = fmt.Sprintf("The last %d calls have failed%s.", c.Failing, c.lastError())
 			p.Do = append(p.Do, Action{Command: "journalctl -u kith -n 50"})
+		case c.Timeouts >= manyFailing:
+			p.Title = name + " does not answer in time"
+			p.Why = fmt.Sprintf("%d recent calls have reached their deadline. The handler hangs or is too slow, or the callers allow too little time.", c.Timeouts)
 		default:
 			continue
 		}
