@@ -3,12 +3,14 @@ package gossip
 import (
 	"crypto"
 	"crypto/sha256"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"time"
 
 	"kith/cert"
 	"kith/gossip/internal/wire"
+	"kith/internal/joinrules"
 	"kith/node"
 )
 
@@ -86,12 +88,23 @@ func certify(current *cert.Snapshot, id node.ID, der []byte, now time.Time) cert
 		if expires.Before(c.until) {
 			c.until = expires
 		}
-		c.chain, err = wire.NewChain(id, der, expires.Unix())
+		c.chain, err = newChain(id, der, chain, expires)
 	}
 	if err != nil {
 		c.err = fmt.Errorf("gossip: %s is not a member: %w", id.Short(), err)
 	}
 	return c
+}
+
+func newChain(id node.ID, der []byte, chain []*x509.Certificate, expires time.Time) (*wire.Chain, error) {
+	c, err := wire.NewChain(id, der, expires.Unix())
+	if err != nil {
+		return nil, err
+	}
+	first := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.NotAfter.Equal(expires) })
+	c.Begins = chain[first].NotBefore.Unix()
+	c.Ephemeral = joinrules.IsEphemeral(chain[0])
+	return c, nil
 }
 
 // A revokedError also wraps wire.ErrRevoked, because the machine does not know package cert.

@@ -1,12 +1,16 @@
 package gossip
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
 
 // A Summary has what is needed to assess the health of a cluster. Its size does not depend on that of the
 // cluster.
 type Summary struct {
 	// Alive is the number of living members, including this node and those that are suspect. Dead is the
-	// number of those that have died in the last 24 hours and have not returned.
+	// number of those that have died in the last 24 hours and have not returned. Ephemeral members count, and are
+	// notable, only for 20 s after their death.
 	Alive, Dead int
 	// Notable are the members that this node observes, all that are suspect, and the dead ones, if there
 	// are more than 1,000 the latest, in no order.
@@ -14,6 +18,9 @@ type Summary struct {
 	// Unpublished is why the latest certificate or the latest addresses of the local node are not published,
 	// usually a *LimitError, or nil.
 	Unpublished error
+	// LostServices has the names of the ports that no member offers since ephemeral members have died, each with the
+	// last of those members.
+	LostServices map[string]Member
 }
 
 // Summary is cheaper than Members and Past. It is zero before Start.
@@ -26,5 +33,24 @@ func (g *Gossip) Summary() Summary {
 	defer e.mu.Unlock()
 	now := e.now()
 	list, dead := e.m.Notable(now)
-	return Summary{Alive: e.m.Count(), Dead: dead, Notable: e.members(now, list), Unpublished: cmp.Or(e.certificateErr, e.hostsErr)}
+	s := Summary{Alive: e.m.Count(), Dead: dead, Notable: e.members(now, list), Unpublished: cmp.Or(e.certificateErr, e.hostsErr)}
+	if lost := e.m.LostServices(now); lost != nil {
+		s.LostServices = make(map[string]Member, len(lost))
+		for name, last := range lost {
+			s.LostServices[name] = e.member(now, &last)
+		}
+	}
+	return s
+}
+
+// CertificateLeft returns the smallest share of its lifetime that the certificate of a living member has left,
+// including this node. A lifetime counts as at most 90 days. It is 1 before Start and if Credentials is nil.
+func (g *Gossip) CertificateLeft() float64 {
+	e, err := g.running()
+	if err != nil {
+		return 1
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return max(0, e.m.CertificateLeft(time.Now().Unix()))
 }

@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"kith/gossip"
+	"kith/internal/safetext"
 	"kith/node"
 )
 
@@ -36,7 +38,31 @@ func (t *Tracker) members(v *View) (all []*Problem) {
 	for _, group := range t.together(dead) {
 		all = append(all, t.dead(v, group))
 	}
+	if !cut && len(v.Cluster.LostServices) > 0 {
+		all = append(all, lostServices(v))
+	}
 	return all
+}
+
+// lostServices describes dead ephemeral members, which are a problem only if no other member does their work.
+func lostServices(v *View) *Problem {
+	p := &Problem{Kind: Dead, Severity: Failure, Since: v.Now, Do: []Action{{Command: "kith members --past"}}}
+	var services []string
+	var providers []*gossip.Member
+	for name, m := range v.Cluster.LostServices {
+		services = append(services, "@"+name)
+		providers = append(providers, &m)
+		if m.Since.Before(p.Since) {
+			p.Since = m.Since
+		}
+	}
+	slices.Sort(services)
+	byName(providers)
+	providers = slices.CompactFunc(providers, func(a, b *gossip.Member) bool { return a.ID == b.ID })
+	p.Members = refs(providers)
+	p.Title = "no member offers " + safetext.Line(strings.Join(services, ", "), maxText)
+	p.Why = "All providers have died, most recently " + names(providers) + ". They were ephemeral, so check what should start new ones."
+	return p
 }
 
 // divide separates the members that are dead for certain from those that are only silent. If this node

@@ -289,3 +289,14 @@ func (m *Machine) expel(now time.Duration, r *row, revoked bool) {
 	m.drop(r.short(), r)
 	m.changed = now
 }
+
+// CertificateLeft returns the smallest result of Chain.Left among the living members, or 1 without certificates.
+func (m *Machine) CertificateLeft(unix int64) float64 {
+	least := 1.0
+	for _, r := range m.living {
+		if r.chain != nil {
+			least = min(least, r.chain.Left(unix))
+		}
+	}
+	return least
+}

@@ -202,17 +202,22 @@ func (m *Machine) isNear(r *row) bool {
 }
 
 // sendSeedHello sends a hello to a random seed if this node is unsettled. A seed that is not a living
-// member is asked for its table in any case.
+// member is asked for its table in any case, unless AddSeed has added it and it was ephemeral.
 func (m *Machine) sendSeedHello(b []byte, unsettled bool) {
 	if len(m.seeds) == 0 || !m.joined {
 		return
 	}
-	s := m.seeds[m.rng.IntN(len(m.seeds))]
+	i := m.rng.IntN(len(m.seeds))
+	s := m.seeds[i]
 	r := m.rows[wire.Short(s.id)]
 	if s.id != (node.ID{}) && r != nil && r.status == wire.Alive {
 		if unsettled && r != m.self {
 			m.send(s.id, wire.KindHello, b)
 		}
+		return
+	}
+	if i >= len(m.cfg.Seeds) && r != nil && r.ephemeral() && m.lastTick-r.at >= fadedAfter {
+		m.seeds = slices.Delete(m.seeds, i, i+1)
 		return
 	}
 	m.out = append(m.out, wire.Send{Host: s.host, Kind: wire.KindJoin, Payload: m.joinMessage(m.lastTick)})

@@ -328,6 +328,7 @@ func (m *Machine) Tick(now time.Duration) {
 	}
 	m.checkPause(now)
 	if now >= m.tickAt {
+		m.ageVacancies(now)
 		m.round(now)
 	}
 	if now >= m.evalAt {

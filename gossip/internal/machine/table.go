@@ -16,6 +16,7 @@ type table struct {
 	bytes   int    // sum of row.weight
 	living  []*row // unordered, as are dead and left
 	dead    []*row
+	faded   []*row // dead, but not in that list: see fadedAfter
 	left    []*row
 	buckets wire.Buckets         // one hash for each 64th of the living rows
 	counts  [wire.NumBuckets]int // living rows in each bucket
@@ -23,6 +24,8 @@ type table struct {
 	changed time.Duration        // when a row last changed
 	version uint64               // increases with each change visible to users
 	dirty   bool                 // the living members have changed since refresh last ran
+
+	vacancies []*vacancy // the latest last
 }
 
 // A row has what is known about one member. Its size matters: there may be 65,536.
@@ -37,13 +40,14 @@ type row struct {
 	subject        *subject        // nil if this node does not observe the member
 	evidence       *event.Evidence // why the member is dead; nil once it is unlisted
 	inc            uint32          // incarnation of rec, or of a newer claim or verdict
-	place          uint16          // index in living, dead or left, which have at most MaxRows entries
+	place          uint16          // index in living, dead, faded or left, which have at most MaxRows entries
 	status         wire.Status
 	pending        uint8 // what to forward: a set of the forward… flags
 	suspect        bool
 	local          bool // dead in the view of this node only, see convictLocally
 	lapsed         bool // chain is no longer valid
 	unlisted       bool // no longer among Members
+	excused, faded bool // only while an ephemeral member is dead
 }
 
 // A state is the state of a member in the diagram of the package comment.
@@ -188,6 +192,9 @@ func (t *table) place(r *row) {
 	case wire.Dead:
 		r.place = uint16(len(t.dead))
 		t.dead = append(t.dead, r)
+		if r.ephemeral() {
+			t.vacancies = append(t.vacancies, &vacancy{row: r})
+		}
 	case wire.Left:
 		r.place = uint16(len(t.left))
 		t.left = append(t.left, r)
@@ -200,7 +207,12 @@ func (t *table) unplace(r *row) {
 		t.living = removeRow(t.living, r)
 		t.counts[bucketOf(r.short())]--
 	case wire.Dead:
-		t.dead = removeRow(t.dead, r)
+		if r.faded {
+			t.faded = removeRow(t.faded, r)
+		} else {
+			t.dead = removeRow(t.dead, r)
+		}
+		r.excused, r.faded = false, false
 	case wire.Left:
 		t.left = removeRow(t.left, r)
 	}
@@ -261,7 +273,7 @@ func (m *Machine) collect(now time.Duration) {
 	m.collectAt = now + m.cfg.Collect
 	gone, most := false, max(minLongDead, len(m.living)/8)
 	m.longDead = 0
-	for _, r := range slices.Concat(m.dead, m.left) {
+	for _, r := range slices.Concat(m.dead, m.faded, m.left) {
 		if r == m.self {
 			continue
 		}
@@ -272,7 +284,7 @@ func (m *Machine) collect(now time.Duration) {
 		if now-r.at <= rememberFor || r.pending != 0 {
 			continue
 		}
-		if r.status == wire.Left || m.longDead == most {
+		if r.status == wire.Left || r.faded || m.longDead == most {
 			m.drop(r.short(), r)
 			gone = true
 		} else {
@@ -340,7 +352,7 @@ func (m *Machine) makeRoom(now time.Duration, rows, bytes int) bool {
 	m.evictionFailed = now
 	var gone []*row
 	spare := 0
-	for _, r := range slices.Concat(m.dead, m.left) {
+	for _, r := range slices.Concat(m.dead, m.faded, m.left) {
 		if r != m.self && r.pending == 0 {
 			gone = append(gone, r)
 			spare += r.weight()
@@ -370,10 +382,14 @@ type Mark struct {
 }
 
 // Marks returns the members that have died or left in the last 24 hours, the latest first, with at
-// most the given number of bytes in all. Members that are dead here only are left out.
+// most the given number of bytes in all. Members that are dead here only are left out, and so are dead
+// ephemeral ones: a Mark has no certificate, so they would return as permanent.
 func (m *Machine) Marks(now time.Duration, most int) []Mark {
 	var gone []*row
 	for _, r := range m.rows {
+		if r.status == wire.Dead && r.ephemeral() {
+			continue
+		}
 		if r.status != wire.Alive && r != m.self && !r.local && r.proof != nil && now-r.at <= rememberFor {
 			gone = append(gone, r)
 		}

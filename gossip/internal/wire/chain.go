@@ -19,7 +19,9 @@ var ErrRevoked = errors.New("revoked")
 //	8 bytes  short
 //	DER certificates, the node's own first
 type Chain struct {
-	Ends int64 // when the first certificate expires, in seconds since 1970
+	Ends      int64 // when the first certificate expires, in seconds since 1970
+	Begins    int64 // when that certificate has become valid
+	Ephemeral bool  // the member is not expected to return after a failure
 
 	body []byte
 }
@@ -29,7 +31,15 @@ func NewChain(id node.ID, der []byte, ends int64) (*Chain, error) {
 	if len(der) > MaxChain {
 		return nil, &LimitError{What: "size of the certificates", Got: len(der), Max: MaxChain}
 	}
-	return &Chain{ends, append(be.AppendUint64(make([]byte, 0, 8+len(der)), Short(id)), der...)}, nil
+	return &Chain{Ends: ends, body: append(be.AppendUint64(make([]byte, 0, 8+len(der)), Short(id)), der...)}, nil
+}
+
+// longestLifetime is in seconds. A tenth of a lifetime of years would not be urgent.
+const longestLifetime = 90 * 24 * 3600
+
+// Left returns the share of the lifetime that is left at a time, which is negative after the expiry.
+func (c *Chain) Left(unix int64) float64 {
+	return float64(c.Ends-unix) / float64(min(max(c.Ends-c.Begins, 1), longestLifetime))
 }
 
 // Size returns the length of the encoded entry.
