@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/pki"
 	"kith/mtls"
 	"kith/node"
@@ -133,9 +134,13 @@ func beside(stateFile, suffix string) string {
 	return stateFile + suffix
 }
 
-// CertFiles returns the certificate files, as the node loads them.
-func (n *Node) CertFiles() *cert.Files {
-	return &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
+// CertFiles returns the certificate files, as the node loads them. They are beside the state file if an invitation has
+// replaced an identity on a read-only disk.
+func (n *Node) CertFiles() *cert.Files { return n.identityFiles().Files }
+
+func (n *Node) identityFiles() enroll.Files {
+	files := &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
+	return enroll.Files{Files: files, State: n.statePath()}.InUse()
 }
 
 // Certificate returns the certificate that the node uses. The error is the reason why changed

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"kith/cert"
 	"kith/cluster/internal/enroll"
@@ -26,6 +26,9 @@ import (
 // The first call creates node.key in dir, and writes the certificates that it receives to node.crt and ca.pem.
 // Later calls find them there, so a program can call Join at each start. [Joiner.Prepare] has the rules.
 // Join tries again after temporary failures until ctx is cancelled. Rejections are an [*InvitationError].
+//
+// The node stops by itself if it loses its identity, with [ErrIdentityLost] or [ErrSuperseded]. Watch [Node.Done],
+// and then exit or call Join again.
 func Join(ctx context.Context, token, dir string) (*Node, error) {
 	if _, err := parseInvitation(token); err != nil { // for a Joiner, an empty one means none
 		return nil, err
@@ -40,7 +43,7 @@ func Join(ctx context.Context, token, dir string) (*Node, error) {
 	return n, nil
 }
 
-// A Joiner obtains a certificate for a node that has none, or only an expired one. Use it instead of [Join] for
+// A Joiner obtains a certificate for a node that has none, or an unusable one. Use it instead of [Join] for
 // other paths, a requested name, or reports of progress.
 type Joiner struct {
 	// Invitation is a text with the token. Letter case, spaces, line breaks and quotes do not matter. If it is
@@ -53,6 +56,10 @@ type Joiner struct {
 	Retrying func(*InvitationError)
 	// Network makes the connections. Nil means the network of the operating system.
 	Network mtls.Network
+	// Explicit means that a person has asked for this join, as with kith join. The Joiner then checks a stored
+	// certificate with the cluster, and replaces it if it is revoked. Never set it for an automatic start, which would
+	// undo revocations.
+	Explicit bool
 }
 
 // An Admission is the identity with which a node can start.
@@ -65,57 +72,127 @@ type Admission struct {
 	Reusable bool
 	// Seeds are the addresses in the invitation, followed by any that the signer has sent. Add them to Node.Seeds.
 	Seeds []string
+	// Confirmed reports whether the cluster has just issued or accepted the certificate.
+	Confirmed bool
+	// Replaced is the name of the unusable identity that this one replaces, or empty.
+	Replaced string
 }
 
 // Prepare makes sure that the files CA, Cert and Key of a node that has not started have a valid certificate. It
-// does not modify n. What it does depends on the certificate that it finds:
+// does not modify the exported fields of n. What it does depends on the certificate that it finds:
 //
 //   - none: it creates a key, unless there is one, and uses the invitation
-//   - a valid one of the invitation's CA: nothing
-//   - one of another CA: it fails with RefusedOtherCA
-//   - an expired one from the same reusable invitation: it replaces the identity by a new one
-//   - any other expired one: it asks the cluster to extend it, see [Invitations]
+//   - a valid one: nothing
+//   - an expired one: it asks the cluster to extend it, see [Invitations], and otherwise replaces the identity
+//   - a copy of another machine's, or one of a CA that the cluster has replaced: it replaces the identity
+//   - a revoked one: it fails with RefusedRevoked, unless Explicit is set
+//   - one of another cluster: it fails with RefusedOtherCA
 //
-// A certificate with other problems is a *cert.LoadError. After a crash, the same call completes the join
-// with the same identity. Prepare tries again after temporary failures until ctx is cancelled.
+// docs/INVITATIONS.md has the whole table. The files of a replaced identity get the suffix ".old". A certificate with
+// other problems is a *cert.LoadError. After a crash, the same call completes the join with the same identity. Prepare
+// tries again after temporary failures until ctx is cancelled. With an invitation, n stops like a node of [Join].
 //
 // Without an invitation, the result is nil, nil unless the certificate has expired. If that did not come from an
 // invitation, Prepare waits neither for seeds nor for signers, because the cluster may not extend certificates.
 func (j *Joiner) Prepare(ctx context.Context, n *Node) (*Admission, error) {
-	job := &joinJob{Joiner: j, node: n, files: enroll.Files{Files: n.CertFiles(), State: n.statePath()}}
-	if j.Invitation == "" {
-		if own, _ := job.files.Identity(); own != nil && own.Expired != nil { // Start reports other problems
-			return job.extend(ctx, own)
-		}
+	job, err := j.examine(n)
+	switch {
+	case j.Invitation == "" && (err != nil || job.action() == enroll.Keep): // Start reports any problem
 		return nil, nil
-	}
-	if err := job.check(); err != nil {
+	case err != nil:
 		return nil, err
 	}
-	own, err := job.files.Identity()
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("cluster: join: %w", err)
-	case own == nil:
-		return job.join(ctx, false)
-	case !slices.ContainsFunc(own.Issuers(), job.token.Names):
-		return nil, job.otherCA(n.Cert)
-	case own.Expired == nil:
-		return job.admission(own.Snapshot, nil), nil
-	}
-	if id, _ := joinrules.InvitationOf(own.Leaf); job.token.Reusable && id == job.token.Key().ID() {
-		return job.join(ctx, true)
-	}
-	return job.extend(ctx, own)
+	return job.run(ctx)
 }
 
-// A joinJob is one call of Prepare.
+// A joinJob carries out the decisions of the table in package enroll.
 type joinJob struct {
 	*Joiner
-	node  *Node
-	files enroll.Files
-	token *invite.Token // nil without an invitation
+	node      *Node
+	files     enroll.Files
+	token     *invite.Token // nil without an invitation
+	own       *enroll.Identity
+	renamed   bool // the identity counts as a copy only because it has another name than the requested one
+	onlySeeds bool // the members in the state file are not asked
 }
+
+// examine reads the token and the files. It opens no socket.
+func (j *Joiner) examine(n *Node) (_ *joinJob, err error) {
+	job := &joinJob{Joiner: j, node: n, files: n.identityFiles()}
+	if j.Invitation != "" {
+		if err := job.check(); err != nil {
+			return nil, err
+		}
+	}
+	job.own, err = job.files.Examine(job.token)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: join: %w", err)
+	}
+	// Such a clone must not start, because the original would give way and could not get its name back.
+	if own := job.own; own.Stored == enroll.Valid && own.Token == enroll.Usable && own.Invited() && j.Name != "" && j.Name != own.Name {
+		own.Stored = enroll.Superseded
+		job.renamed = true
+	}
+	return job, nil
+}
+
+func (j *Joiner) rejoiner(n *Node) rejoiner {
+	if j.Invitation == "" {
+		return nil
+	}
+	copied := *j
+	return func() (*joinJob, error) { return copied.examine(n) }
+}
+
+func (j *joinJob) action() enroll.Action { return enroll.Decide(j.own.Stored, j.own.Token, j.Explicit) }
+
+func (j *joinJob) run(ctx context.Context) (*Admission, error) {
+	own := j.own
+	if own.Stored == enroll.None {
+		return j.act(ctx, nil)
+	}
+	// No identity is replaced before the cluster has had its chance to say that it is revoked.
+	needsAnswer := j.action() == enroll.Renew || j.action() == enroll.Replace
+	if !needsAnswer && !j.Explicit && own.Stored != enroll.Revoked && own.NextCA == nil {
+		return j.act(ctx, nil)
+	}
+	grant, answer := j.ask(ctx, needsAnswer)
+	switch {
+	case grant != nil && own.Token != enroll.Foreign:
+		return j.result(grant, j.files.Extend(grant))
+	case answer != nil && answer.Temporary && needsAnswer:
+		return nil, j.failure(ctx, answer)
+	case answer != nil:
+		own.Learn(answer.Reason)
+	}
+	return j.act(ctx, answer)
+}
+
+// act does what the table says. answer is the result of ask, or nil.
+func (j *joinJob) act(ctx context.Context, answer *invite.Refusal) (*Admission, error) {
+	switch own, action := j.own, j.action(); {
+	case action == enroll.Join:
+		return j.join(ctx)
+	case action == enroll.Replace:
+		return j.replace(ctx)
+	case action == enroll.Keep && own.Invalid == nil:
+		a := j.admission(own.Snapshot, nil)
+		a.Confirmed = answer != nil && answer.Reason == enroll.Accepted
+		return a, nil
+	case own.Token == enroll.Foreign:
+		return nil, j.otherCA()
+	case own.Stored == enroll.Revoked && j.token != nil:
+		if err := j.files.RememberRevoked(own); err != nil {
+			j.log().Debug("cannot note the revocation; the next start asks again", "err", err)
+		}
+		return nil, invitationError(refuseRevoked(own.Name), j.token, nil)
+	case answer != nil:
+		return nil, j.failure(ctx, answer)
+	}
+	return nil, j.own.Invalid
+}
+
+func (j *joinJob) log() *slog.Logger { return cmp.Or(j.node.Logger, slog.Default()) }
 
 // ParseToken finds the token of an invitation in a text, such as a pasted command, and reports whether several
 // machines can use it. It ignores letter case and the line breaks and quotes that mail and chat programs add, as
@@ -151,19 +228,54 @@ func (j *joinJob) check() (err error) {
 	return j.node.checkSecrets()
 }
 
-func (j *joinJob) otherCA(file string) error {
+func (j *joinJob) otherCA() error {
+	file := j.files.Cert
+	if j.own.Stored == enroll.None {
+		file = j.files.CA
+	}
 	return invitationError(invite.Refuse(enroll.OtherCA, "", "%s belongs to another cluster than the invitation", file), j.token, nil)
 }
 
-// join uses the invitation.
-func (j *joinJob) join(ctx context.Context, replace bool) (*Admission, error) {
-	known, err := j.files.CAs()
-	if known != nil && !slices.ContainsFunc(known, j.token.Names) {
-		return nil, j.otherCA(j.node.CA)
+// replace uses the invitation for a machine that has an identity.
+func (j *joinJob) replace(ctx context.Context) (*Admission, error) {
+	if _, err := j.files.NewKey(); err != nil {
+		substitute, ok := j.files.Substitute()
+		if !ok {
+			return nil, fmt.Errorf("cluster: join: %s needs a new key, so its directory or that of the state file must be writable: %w", j.own.Name, err)
+		}
+		j.files = substitute
 	}
+	a, err := j.join(ctx)
+	if e, ok := errors.AsType[*InvitationError](err); ok && !e.Temporary && j.renamed && j.own.Stored == enroll.Superseded {
+		j.log().Warn("the node keeps its name instead of the requested one", "name", j.own.Name, "err", err)
+		return j.admission(j.own.Snapshot, nil), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	a.Replaced = j.own.Name
+	j.log().Info("identity replaced", "old", a.Replaced, "name", a.Name)
+	return a, nil
+}
+
+// join uses the invitation. A key without a certificate can be revoked too, if the certificate was deleted or never arrived.
+func (j *joinJob) join(ctx context.Context) (*Admission, error) {
+	a, err := j.certify(ctx)
+	e, ok := errors.AsType[*InvitationError](err)
+	if !ok || e.Reason != RefusedRevoked || enroll.Decide(enroll.Revoked, j.own.Token, j.Explicit) != enroll.Replace {
+		return a, err
+	}
+	if err := j.files.DiscardKey(); err != nil {
+		return nil, fmt.Errorf("cluster: join: %w", err)
+	}
+	return j.certify(ctx)
+}
+
+func (j *joinJob) certify(ctx context.Context) (*Admission, error) {
+	known, err := j.files.CAs()
 	var key ed25519.PrivateKey
 	if err == nil {
-		key, err = j.files.NewKey(replace)
+		key, err = j.files.NewKey()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cluster: join: %w", err)
@@ -174,26 +286,44 @@ func (j *joinJob) join(ctx context.Context, replace bool) (*Admission, error) {
 	if refusal != nil {
 		return nil, invitationError(refusal, j.token, interruption(ctx, refusal))
 	}
-	return j.result(grant, j.files.Install(grant, known))
+	return j.result(grant, j.files.Install(grant, c.Self, known))
 }
 
-// extend asks for a later expiry of an expired certificate.
-func (j *joinJob) extend(ctx context.Context, own *enroll.Identity) (*Admission, error) {
-	c, err := enroll.ReturnClient(own.Snapshot)
-	if j.complete(c); err != nil || len(c.Hosts) == 0 {
-		return nil, errors.Join(own.Expired, err)
+// checkTimeout limits a question without whose answer the node can start.
+const checkTimeout = 5 * time.Second
+
+// ask shows the stored certificate to the cluster, which extends it or says why not. Both results are nil if the
+// machine knows no member.
+func (j *joinJob) ask(ctx context.Context, needsAnswer bool) (*invite.Grant, *invite.Refusal) {
+	c, err := enroll.ReturnClient(j.own.Snapshot)
+	if err != nil {
+		return nil, invite.Refuse(invite.Invalid, "", "%v", err)
 	}
-	if _, invited := joinrules.InvitationOf(own.Leaf); !invited && j.token == nil {
+	c.NextCA = j.own.NextCA
+	j.complete(c)
+	if len(c.Hosts) == 0 {
+		return nil, nil
+	}
+	if !needsAnswer || !j.own.Invited() && j.token == nil {
 		c.Retry = func(r *invite.Refusal) bool { return r.Reason == invite.Busy || r.Reason == invite.Failed }
 	}
-	grant, refusal := c.Ask(ctx)
-	if refusal != nil {
-		refusal.Name = cmp.Or(refusal.Name, own.Name)
-		e := invitationError(refusal, j.token, interruption(ctx, refusal))
-		e.Err = fmt.Errorf("%w; it was not extended: %w", own.Expired, e.Err)
-		return nil, e
+	if !needsAnswer {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		c.Report = func(*invite.Refusal) {}
 	}
-	return j.result(grant, j.files.Extend(grant))
+	return c.Ask(ctx)
+}
+
+// failure returns the error for a result of ask. The files are no part of it if the token will replace them.
+func (j *joinJob) failure(ctx context.Context, answer *invite.Refusal) error {
+	answer.Name = cmp.Or(answer.Name, j.own.Name)
+	e := invitationError(answer, j.token, interruption(ctx, answer))
+	if j.own.Invalid != nil && j.own.Token != enroll.Usable {
+		e.Err = fmt.Errorf("%w; it was not extended: %w", j.own.Invalid, e.Err)
+	}
+	return e
 }
 
 func interruption(ctx context.Context, r *invite.Refusal) error {
@@ -205,29 +335,28 @@ func interruption(ctx context.Context, r *invite.Refusal) error {
 
 // complete sets the fields of a client that do not depend on the kind of request.
 func (j *joinJob) complete(c *enroll.Client) {
-	if j.token != nil {
+	if j.token != nil && j.own.Token != enroll.Foreign { // only known members can show that its CA is the cluster's new one
 		c.Hosts = slices.Clone(j.token.Addresses)
 	}
 	seeds, _ := parseSeeds(j.node.Seeds) // Start reports an invalid one
-	c.Network, c.Hosts = j.Network, slices.Concat(c.Hosts, seeds.hosts, knownHosts(j.files.State))
+	c.Hosts = append(c.Hosts, seeds.hosts...)
+	if !j.onlySeeds {
+		c.Hosts = append(c.Hosts, knownHosts(j.files.State)...)
+	}
+	c.Network = j.Network
 	c.Retry = func(*invite.Refusal) bool { return true }
 	c.Report = func(r *invite.Refusal) {
 		if j.Retrying != nil {
 			j.Retrying(invitationError(r, j.token, nil))
 			return
 		}
-		cmp.Or(j.node.Logger, slog.Default()).Warn("no certificate yet; trying again", "err", r)
+		j.log().Warn("no certificate yet; trying again", "err", r)
 	}
 }
 
 // knownHosts returns the addresses of the members in a state file. Start reports a damaged one.
 func knownHosts(stateFile string) (all []string) {
-	if info, err := os.Stat(stateFile); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	data, _ := os.ReadFile(stateFile)
-	state, _ := statefile.Parse(data)
-	for _, peer := range state.Peers {
+	for _, peer := range statefile.Peek(stateFile).Peers {
 		all = append(all, peer.Hosts...)
 	}
 	return all
@@ -235,7 +364,7 @@ func knownHosts(stateFile string) (all []string) {
 
 // result loads the new files as Start will.
 func (j *joinJob) result(grant *invite.Grant, written error) (*Admission, error) {
-	now, err := j.files.Load()
+	now, err := j.node.CertFiles().Load()
 	if err = cmp.Or(written, err); err != nil {
 		return nil, fmt.Errorf("cluster: join: %w", err)
 	}
@@ -243,7 +372,7 @@ func (j *joinJob) result(grant *invite.Grant, written error) (*Admission, error)
 }
 
 func (j *joinJob) admission(own *cert.Snapshot, grant *invite.Grant) *Admission {
-	a := &Admission{Name: own.Name, ID: own.ID, Issued: grant != nil}
+	a := &Admission{Name: own.Name, ID: own.ID, Issued: grant != nil, Confirmed: grant != nil}
 	if j.token == nil {
 		return a
 	}

@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"kith/cluster/internal/config"
+	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/invite"
 	"kith/internal/sockerr"
 	"kith/internal/textfile"
@@ -24,6 +25,15 @@ import (
 // or by the renewal of an expired one. It adds the members that the invitation names to Seeds, so call it before
 // [Config.Node]. retrying is [Joiner.Retrying]. The result is nil if there is nothing to do.
 func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*InvitationError)) (*Admission, error) {
+	return c.join(ctx, log, Joiner{Retrying: retrying})
+}
+
+// JoinExplicitly is [Config.Join] with [Joiner.Explicit], for a join that a person has asked for.
+func (c *Config) JoinExplicitly(ctx context.Context, log *slog.Logger, retrying func(*InvitationError)) (*Admission, error) {
+	return c.join(ctx, log, Joiner{Retrying: retrying, Explicit: true})
+}
+
+func (c *Config) join(ctx context.Context, log *slog.Logger, j Joiner) (*Admission, error) {
 	if !c.InCluster() {
 		return nil, nil
 	}
@@ -36,7 +46,8 @@ func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*Invi
 	if err := n.Invitations().RenewOwn(); err != nil { // another signer may still do it
 		cmp.Or(log, slog.Default()).Warn("this signer cannot renew its expired certificate", "err", err)
 	}
-	admission, err := (&Joiner{Invitation: token, Name: c.InvitationName, Retrying: retrying}).Prepare(ctx, n)
+	j.Invitation, j.Name = token, c.InvitationName
+	admission, err := j.Prepare(ctx, n)
 	if admission == nil {
 		return nil, err
 	}
@@ -48,8 +59,23 @@ func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*Invi
 	return admission, err
 }
 
-// CheckInvitation reports whether the node still has to join with its invitation, and why that cannot work. It
-// opens no socket.
+// rejoiner reads the file of the invitation each time, because it may get a new token while the node runs.
+func (c *Config) rejoiner(n *Node) rejoiner {
+	if c.Invitation+c.InvitationFile == "" {
+		return nil
+	}
+	copied := *c
+	return func() (*joinJob, error) {
+		token, err := copied.token()
+		if err != nil {
+			return nil, err
+		}
+		return (&Joiner{Invitation: token, Name: copied.InvitationName}).examine(n)
+	}
+}
+
+// CheckInvitation reports whether the node has to join with its invitation, for the first time or for a new identity,
+// and why that cannot work. It opens no socket.
 func (c *Config) CheckInvitation() (pending bool, err error) {
 	token, err := c.token()
 	if token == "" {
@@ -58,7 +84,8 @@ func (c *Config) CheckInvitation() (pending bool, err error) {
 	if _, err := invite.ParseToken(token); err != nil {
 		return false, &InvitationError{Reason: RefusedMalformed, Err: err}
 	}
-	return !c.hasCertificate(), nil
+	job, err := c.rejoiner(c.Node())() // Start reports what is wrong with the files
+	return !c.hasCertificate() || err == nil && job.action() == enroll.Replace, nil
 }
 
 // IsDefaultPortTaken reports whether err, from [Node.Start], means that another program has the default port of a

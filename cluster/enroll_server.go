@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/invite"
@@ -14,6 +15,9 @@ import (
 type enrollServer struct {
 	served chan struct{} // closed when member is set; nil if the node cannot take part
 	member *enroll.Member
+
+	identity   atomic.Uint32                  // an enroll.Stored; see watchIdentity
+	notRenewed atomic.Pointer[invite.Refusal] // the final answer about the expired certificate
 }
 
 // enrollProtocol is offered on every session, because Node.Invitations may be called after Start. Until then the
@@ -48,7 +52,7 @@ func (c *core) serveJoins(issuer invite.Issuer, noJoins bool) {
 	c.enrollment.member = m
 	close(c.enrollment.served)
 	hosts := func() []string { return slices.Concat(c.gossip.Seeds, knownHosts(c.node.statePath())) }
-	c.loops.Go(func() { m.Return(c.ctx, c.certs, c.mtls.Network, hosts) })
+	c.loops.Go(func() { m.Return(c.ctx, c.certs, c.mtls.Network, hosts, c.enrollment.notRenewed.Store) })
 	if noJoins || c.mtls.NoTCP || c.server.ListenAddr == "" {
 		return
 	}

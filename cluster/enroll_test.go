@@ -471,12 +471,12 @@ func TestJoiner_ReplacesAnExpiredIdentityOfTheSameFleet(t *testing.T) {
 		first := h.join(token)
 		h.start().knows(2).stop()
 		wait(2 * time.Hour)
-		h.refused(with(w.pub.invite(named("worker-*"))), cluster.RefusedNotRenewed)
+		h.refused(cluster.Joiner{}, cluster.RefusedNotRenewed)
 
 		files := map[string][]byte{}
 		save := func(paths ...string) {
 			for _, path := range paths {
-				files[path] = getFile(t, path)
+				files[path], _ = os.ReadFile(path) // the last dial finds them all
 			}
 		}
 		key, next, state := h.files.Key, h.files.Key+".new", h.files.Key+".state"
@@ -487,7 +487,7 @@ func TestJoiner_ReplacesAnExpiredIdentityOfTheSameFleet(t *testing.T) {
 			t.Fatalf("Prepare = %+v, %v; want another identity than %+v", second, err, first)
 		}
 		// These are the files after a crash at each step.
-		for _, left := range [][]string{{h.files.Cert, state, key, next}, {state, key, next}, {key, next}, {}} {
+		for _, left := range [][]string{{h.files.Cert, state, key, next}, {state, key, next}, {key, next}, {state}, {}} {
 			os.Remove(h.files.Cert)
 			for _, path := range left {
 				putFile(t, path, files[path])

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/statefile"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/internal/joinrules"
 	"kith/node"
 )
 
@@ -96,15 +98,16 @@ func (c *core) keepState() {
 	}
 }
 
-// saveState writes the state file after a change. If this generation is superseded, the file belongs to
-// the newer one.
+// saveState writes the state file after a change, unless a newer generation has taken it over.
 func (c *core) saveState() {
 	k := c.state
-	if k.path == "" || c.superseded() {
+	if k.path == "" || c.superseded() && statefile.Peek(k.path).Generation != c.ref.Generation {
 		return
 	}
 	next := k.last
-	next.Peers, next.Gone = peersToKeep(c.ref.ID, c.gossip.Members(), k.last.Peers), nil
+	c.noteIdentity(&next)
+	earlier := slices.DeleteFunc(slices.Clone(k.last.Peers), c.isPastEphemeral)
+	next.Peers, next.Gone = peersToKeep(c.ref.ID, c.gossip.Members(), earlier), nil
 	for _, m := range c.gossip.Gone(statefile.MaxWords) {
 		next.Gone = append(next.Gone, statefile.Gone(m))
 	}
@@ -116,6 +119,29 @@ func (c *core) saveState() {
 		k.last = next
 	}
 	k.noteWrite(err)
+}
+
+// noteIdentity records what Joiner.Prepare cannot see in the certificate files.
+func (c *core) noteIdentity(s *statefile.State) {
+	if c.certs == nil {
+		return
+	}
+	if issuers := c.certs.Current().Issuers(); len(issuers) > 0 {
+		s.AddCA(enroll.Fingerprint(issuers[len(issuers)-1]))
+	}
+	switch {
+	case c.identityState() == enroll.Revoked:
+		s.Lost = statefile.Revoked
+	case c.superseded():
+		s.Lost = statefile.Superseded
+	case s.Lost != "" && !c.alone():
+		s.Lost = ""
+	}
+}
+
+func (c *core) isPastEphemeral(n *node.Node) bool {
+	_, listed := c.gossip.Member(n.ID)
+	return !listed && joinrules.IsEphemeral(c.gossip.Certificate(n.ID))
 }
 
 func (c *core) superseded() bool {

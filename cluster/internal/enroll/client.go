@@ -52,6 +52,10 @@ type Client struct {
 	Retry func(*invite.Refusal) bool
 	// Report receives each temporary rejection that differs from the last one.
 	Report func(*invite.Refusal)
+	// NextCA is Identity.NextCA, for a ReturnClient.
+	NextCA invite.Anchor
+
+	own *x509.Certificate // of a ReturnClient
 }
 
 // Ask returns a grant whose certificate is valid now. If ctx is cancelled, the rejection is the last temporary one.
@@ -138,10 +142,21 @@ func summary(failures []*invite.Refusal) *invite.Refusal {
 }
 
 func (c *Client) exchange(ctx context.Context, host string) (*invite.Grant, *invite.Refusal) {
-	verify := func(chain []*x509.Certificate) error { return c.verifySeed(host, chain) }
+	hasNextCA := false
+	verify := func(chain []*x509.Certificate) error {
+		err := verifySeed(host, chain, c.Anchor)
+		hasNextCA = err != nil && c.NextCA != nil && verifySeed(host, chain, c.NextCA) == nil
+		if hasNextCA {
+			return nil
+		}
+		return err
+	}
 	reply, err := mtls.RequestJoin(ctx, c.Network, host, verify, c.Request)
 	if err != nil {
 		return nil, c.explain(host, err)
+	}
+	if r := c.conclude(host, invite.RefusalOf(reply), hasNextCA); r != nil {
+		return nil, r
 	}
 	g, r := invite.OpenReply(c.Request, reply, c.Self, c.Anchor)
 	if r == nil {
@@ -157,9 +172,9 @@ func (c *Client) exchange(ctx context.Context, host string) (*invite.Grant, *inv
 }
 
 // verifySeed keeps the request from a machine outside the cluster, which could otherwise invent rejections.
-func (c *Client) verifySeed(host string, chain []*x509.Certificate) error {
+func verifySeed(host string, chain []*x509.Certificate, anchor invite.Anchor) error {
 	other := invite.Refuse(OtherCluster, "", "%s belongs to another cluster", host)
-	trust, err := c.Anchor(chain)
+	trust, err := anchor(chain)
 	if err != nil {
 		return other
 	}

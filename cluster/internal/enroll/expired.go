@@ -26,17 +26,32 @@ const (
 	refusedInterval = 15 * time.Minute
 )
 
-// ReturnClient returns the client of a machine whose certificate has expired. The caller sets the other fields.
+// ReturnClient returns the client of a machine whose certificate has expired, or that wants to know whether the
+// cluster still accepts it. The caller sets the other fields.
 func ReturnClient(own *cert.Snapshot) (*Client, error) {
 	request, err := invite.ReturnRequest(own)
 	trusted := func([]*x509.Certificate) (*cert.Trust, error) { return own.Trust, nil }
-	return &Client{Request: request, Self: own.ID, Anchor: trusted}, err
+	return &Client{Request: request, Self: own.ID, Anchor: trusted, own: own.Leaf}, err
+}
+
+// conclude returns Accepted, NewCA or nil for the rejection of a member, which is nil for a grant. Members of all
+// versions blame the clock if a certificate has no problem at all.
+func (c *Client) conclude(host string, r *invite.Refusal, hasNextCA bool) *invite.Refusal {
+	is := func(reason invite.Reason) bool { return r != nil && r.Reason == reason }
+	switch {
+	case c.own == nil || is(invite.Revoked):
+	case hasNextCA, is(invite.NotRenewed) && c.NextCA != nil && !isExpired(c.own):
+		return invite.Refuse(NewCA, "", "%s has a new CA", host)
+	case is(invite.Clock) && !isExpired(c.own):
+		return invite.Refuse(Accepted, "", "%s accepts the certificate", host)
+	}
+	return nil
 }
 
 // Return has the certificate of this running member extended whenever it has expired, as that of a laptop that
 // was suspended. In a cluster that has shown no sign of invitations, it asks rarely and does not warn of failures.
-// hosts returns the members to ask.
-func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Network, hosts func() []string) {
+// hosts returns the members to ask, and refused receives the final rejections.
+func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Network, hosts func() []string, refused func(*invite.Refusal)) {
 	offered, failure := false, ""
 	for wait := lookInterval; deadline.Sleep(ctx, wait); {
 		own := certs.Current()
@@ -60,7 +75,9 @@ func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Netw
 		if refusal.Text != failure && ctx.Err() == nil {
 			m.Log.Log(ctx, level, "the expired certificate was not renewed; trying again", "err", refusal)
 		}
-		if failure = refusal.Text; !refusal.Temporary {
+		failure = refusal.Text
+		if !refusal.Temporary {
+			refused(refusal)
 			wait = refusedInterval
 		}
 	}

@@ -1,7 +1,7 @@
 package enroll
 
 import (
-	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/x509"
 	"errors"
@@ -14,72 +14,36 @@ import (
 
 	"kith/cert"
 	"kith/cluster/internal/invite"
+	"kith/cluster/internal/statefile"
 	"kith/internal/atomicfile"
-	"kith/internal/secret"
+	"kith/node"
 )
 
 // Files are those of the machine that joins. Each step below is atomic, and after a crash at any of them the
 // same steps complete the join with the same key, which a signer answers with the same certificate:
 //
-//	first identity               replacing an expired one
+//	first identity               replacing one
 //	create Key                   create Key.new
 //	        ask for the certificate, write CA
-//	                             remove Cert, then State and Extended
+//	                             rename Cert and Key to *.old
 //	                             rename Key.new to Key
-//	        write Cert
+//	        hand State over, write Cert
 //
 // So a machine that has Cert has a complete identity.
 type Files struct {
 	*cert.Files
 	State string // may be empty
+
+	substituteCA string // where to write instead of CA; see Substitute
 }
 
 func (f Files) nextKey() string { return f.Key + ".new" }
 
-// An Identity is the certificate that a machine has.
-type Identity struct {
-	*cert.Snapshot
-	// Expired is the error of cert.Files.Load if the only problem is that the certificate has expired.
-	Expired error
-}
+func (f Files) receivedLists() string { return f.State + ".crl" }
 
-// Identity returns nil if there is no certificate, and a *cert.LoadError for other problems than its expiry.
-func (f Files) Identity() (*Identity, error) {
-	now, err := f.Load()
-	if err == nil {
-		return &Identity{Snapshot: now}, nil
-	}
-	isPath := func(path string) bool { return path != "" && !secret.IsKey(path) }
-	if _, errStat := os.Lstat(f.Cert); errors.Is(errStat, fs.ErrNotExist) && isPath(f.CA) && isPath(f.Cert) && isPath(f.Key) {
-		return nil, nil
-	}
-	failed, ok := errors.AsType[*cert.LoadError](err)
-	if !ok || slices.ContainsFunc(failed.Problems, func(p *cert.FileError) bool { return cert.ReasonOf(p) != cert.Expired && p.File != f.CA }) {
-		return nil, err
-	}
-	old, errParse := f.parse()
-	expired := func(c *x509.Certificate) bool { return time.Now().After(c.NotAfter) }
-	if errParse != nil || !expired(old.Leaf) || len(old.Issuers()) == 0 || expired(old.Issuers()[len(old.Issuers())-1]) {
-		return nil, err // an expired CA stays expired
-	}
-	return &Identity{old, err}, nil
-}
-
-// parse loads the files without verifying the certificate. A renewed one in Extended replaces that in Cert.
-func (f Files) parse() (*cert.Snapshot, error) {
-	ca, errCA := os.ReadFile(f.CA)
-	own, errCert := os.ReadFile(f.Cert)
-	key, errKey := os.ReadFile(f.Key)
-	chain, errChain := cert.DecodeCerts(own)
-	if err := errors.Join(errCA, errCert, errKey, errChain); err != nil {
-		return nil, err
-	}
-	for _, c := range f.extended() {
-		if bytes.Equal(c.RawSubjectPublicKeyInfo, chain[0].RawSubjectPublicKeyInfo) && c.NotAfter.After(chain[0].NotAfter) {
-			chain[0] = c
-		}
-	}
-	return cert.Material{CA: ca, Cert: cert.EncodeCerts(chain...), Key: key}.Parse()
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }
 
 // extended returns nothing for a missing or damaged file, as cert.Files does.
@@ -119,7 +83,7 @@ func (f Files) CAs() ([]*x509.Certificate, error) {
 
 // NewKey returns the key for which to request a certificate, after it is on the disk. That is the key of an
 // unfinished join, if there is one.
-func (f Files) NewKey(replace bool) (ed25519.PrivateKey, error) {
+func (f Files) NewKey() (ed25519.PrivateKey, error) {
 	if paths := unique([]string{filepath.Clean(f.CA), filepath.Clean(f.Cert), filepath.Clean(f.Key)}); len(paths) < 3 {
 		return nil, errors.New("the CA, the certificate and the key need three different files")
 	}
@@ -128,16 +92,36 @@ func (f Files) NewKey(replace bool) (ed25519.PrivateKey, error) {
 			return nil, err
 		}
 	}
-	path := f.Key
-	if _, err := os.Lstat(f.nextKey()); replace || err == nil {
-		path = f.nextKey()
-	}
+	path := f.pendingKey()
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		if err := createKey(path); err != nil {
 			return nil, fmt.Errorf("write %s: %w", path, err)
 		}
 	}
 	return readKey(path)
+}
+
+func (f Files) pendingKey() string {
+	if exists(f.Cert) || exists(f.nextKey()) {
+		return f.nextKey()
+	}
+	return f.Key
+}
+
+// DiscardKey makes NewKey return another key.
+func (f Files) DiscardKey() error { return setAside(f.pendingKey()) }
+
+// setAside renames those of the files that exist. Only the latest are kept, because a machine may join every day.
+func setAside(paths ...string) error {
+	for _, path := range paths {
+		if !exists(path) {
+			continue
+		}
+		if err := atomicfile.Rename(path, path+".old"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func createKey(path string) error {
@@ -170,25 +154,68 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 	return nil, &cert.LoadError{Problems: []*cert.FileError{{File: path, Err: err}}}
 }
 
-// Install writes the certificates for the key from NewKey. known are the result of CAs: that file is left
-// alone if it suffices, because it may be read-only.
-func (f Files) Install(g *invite.Grant, known []*x509.Certificate) error {
-	if trust, err := cert.NewTrust(known, nil); err != nil || trust.Verify(g.Chain, time.Now()) != nil {
-		if err := write(f.CA, cert.EncodeCerts(union(g.CAs, known)...)); err != nil {
+// Install writes the certificates for the key from NewKey, whose id is self. known are the result of CAs.
+func (f Files) Install(g *invite.Grant, self node.ID, known []*x509.Certificate) error {
+	if err := f.installCAs(g, known); err != nil {
+		return err
+	}
+	if exists(f.nextKey()) {
+		if err := setAside(f.Cert, f.Key); err != nil {
+			return err
+		}
+		if err := atomicfile.Rename(f.nextKey(), f.Key); err != nil {
 			return err
 		}
 	}
-	if _, err := os.Lstat(f.nextKey()); err == nil {
-		for _, path := range []string{f.Cert, f.State, f.Extended} {
-			if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		if err := os.Rename(f.nextKey(), f.Key); err != nil {
-			return err
-		}
+	if err := f.handOver(self); err != nil {
+		return err
 	}
 	return write(f.Cert, cert.EncodeCerts(g.Chain...))
+}
+
+// installCAs does not write a file that suffices, because it may be read-only. A machine that replaces its identity
+// stops trusting the CAs that the cluster has given up.
+func (f Files) installCAs(g *invite.Grant, known []*x509.Certificate) error {
+	trust, err := cert.NewTrust(known, nil)
+	suffices := err == nil && trust.Verify(g.Chain, time.Now()) == nil
+	if suffices && !f.hasFormerCA(g) {
+		return nil
+	}
+	if !exists(f.nextKey()) && f.substituteCA == "" {
+		return write(f.CA, cert.EncodeCerts(union(g.CAs, known)...))
+	}
+	path := cmp.Or(f.substituteCA, f.CA)
+	if err := write(path+".old", cert.EncodeCerts(known...)); err != nil {
+		return err
+	}
+	if err := setAside(f.receivedLists()); err != nil {
+		return err
+	}
+	return write(path, cert.EncodeCerts(g.CAs...))
+}
+
+// hasFormerCA reports whether the file CA has the issuer of the old certificate, although the cluster does not.
+func (f Files) hasFormerCA(g *invite.Grant) bool {
+	old, err := f.parse()
+	if err != nil {
+		return false
+	}
+	issuers := old.Issuers()
+	isRoot := func(ca *x509.Certificate) bool { return Fingerprint(ca) == Fingerprint(issuers[len(issuers)-1]) }
+	return len(issuers) > 0 && !slices.ContainsFunc(g.CAs, isRoot)
+}
+
+// handOver gives the state file of an earlier identity to the new one, because its members may be the only ones whose
+// addresses still work.
+func (f Files) handOver(self node.ID) error {
+	old := statefile.Peek(f.State)
+	if old.Node.IsZero() || old.Node == self {
+		return nil
+	}
+	if err := setAside(f.Extended); err != nil {
+		return err
+	}
+	return statefile.Write(f.State, &statefile.State{Node: self, Generation: old.Generation, Peers: old.Peers, CAs: old.CAs})
 }
 
 func write(path string, data []byte) error {

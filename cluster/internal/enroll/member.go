@@ -9,7 +9,10 @@ package enroll
 //	protocol.go  kith-join/1, which carries requests from that member to a signer
 //	client.go    the new machine: which members it asks, and when it tries again
 //	expired.go   a member whose certificate has expired
-//	files.go     its key and certificates
+//	decide.go    the table: what a machine does with the identity and the token that it has
+//	identity.go  which row and column its files are in
+//	files.go     how it writes a key and certificates
+//	readonly.go  where it writes them if its directory is read-only
 
 import (
 	"cmp"

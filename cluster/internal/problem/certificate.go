@@ -78,6 +78,9 @@ func renew(leaf *x509.Certificate) Action {
 }
 
 func replaceKey(leaf *x509.Certificate) Action {
+	if _, invited := joinrules.InvitationOf(leaf); invited {
+		return Action{"kith join --no-up", "in the directory of this node, with a valid token"}
+	}
 	return Action{"kith certs node " + safetext.Quote(cert.Name(leaf)) + " --replace", "in the directory of the CA"}
 }
 

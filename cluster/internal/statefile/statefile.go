@@ -13,6 +13,8 @@
 //	generation 1701161221917
 //	peer kith://9fK…@10.0.0.2:24080,[2001:db8::2]:24080
 //	gone 1701161200 AZgBQJ…    time in seconds since 1970, and the signed record in base64
+//	ca 9c1f…                   the fingerprint of a CA that has issued a certificate of this machine
+//	lost revoked               why the last generation could not continue
 //	sum 0f1e2d3c4b5a6978       first 8 bytes of the SHA-256 of all lines before
 //
 // Lines with an unknown first word come from later versions and are ignored. Files of the first
@@ -23,6 +25,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -60,6 +63,25 @@ type State struct {
 	Peers []*node.Node
 	// Gone are members that have died or left, the most recent ones first.
 	Gone []Gone
+	// CAs are the fingerprints of the root CAs that have issued certificates of this machine, the latest first.
+	CAs [][sha256.Size]byte
+	// Lost is Revoked, Superseded or empty.
+	Lost string
+}
+
+// The values of State.Lost.
+const (
+	Revoked    = "revoked"
+	Superseded = "superseded" // by a process with another state file
+)
+
+const maxCAs = 8
+
+// AddCA adds a fingerprint to CAs, and forgets the oldest if there are too many.
+func (s *State) AddCA(ca [sha256.Size]byte) {
+	if !slices.Contains(s.CAs, ca) {
+		s.CAs = append([][sha256.Size]byte{ca}, s.CAs[:min(len(s.CAs), maxCAs-1)]...)
+	}
 }
 
 // Gone is a gossip.Mark: the signed record of a member that has died or left.
@@ -71,6 +93,7 @@ type Gone struct {
 // Equal reports whether both states have the same content.
 func (s *State) Equal(o *State) bool {
 	return s.Node == o.Node && s.Generation == o.Generation && slices.EqualFunc(s.Peers, o.Peers, (*node.Node).Equal) &&
+		s.Lost == o.Lost && slices.Equal(s.CAs, o.CAs) &&
 		slices.EqualFunc(s.Gone, o.Gone, func(a, b Gone) bool { return a.Time.Unix() == b.Time.Unix() && bytes.Equal(a.Words, b.Words) })
 }
 
@@ -100,8 +123,14 @@ func Read(path string, id node.ID) (State, error) {
 	return s, &DamageError{path, aside, damage}
 }
 
+// Peek returns the State of any node, and changes no file. It is zero if Read would fail.
+func Peek(path string) State {
+	s, _, _ := load(path, node.ID{})
+	return s
+}
+
 // load returns what is wrong with the content of the file as damage. It does not open devices and
-// pipes, which have no end.
+// pipes, which have no end. A zero id accepts the file of any node.
 func load(path string, id node.ID) (s State, damage, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -123,8 +152,8 @@ func load(path string, id node.ID) (s State, damage, err error) {
 		return s, nil, err
 	}
 	s, damage = Parse(b)
-	if damage == nil && !s.Node.IsZero() && s.Node != id {
-		return State{Peers: s.Peers}, fmt.Errorf("it belongs to %s", s.Node.Short()), nil
+	if damage == nil && !id.IsZero() && !s.Node.IsZero() && s.Node != id {
+		return State{Peers: s.Peers, CAs: s.CAs}, fmt.Errorf("it belongs to %s", s.Node.Short()), nil
 	}
 	return s, damage, nil
 }
@@ -166,6 +195,12 @@ func (s *State) Append(b []byte) []byte {
 			break
 		}
 		b = fmt.Appendf(b, "gone %d %s\n", g.Time.Unix(), base64.StdEncoding.EncodeToString(g.Words))
+	}
+	for _, ca := range s.CAs {
+		b = fmt.Appendf(b, "ca %x\n", ca)
+	}
+	if s.Lost != "" {
+		b = fmt.Appendf(b, "lost %s\n", s.Lost)
 	}
 	return fmt.Appendf(b, "sum %s\n", sum(b[start:]))
 }
@@ -237,6 +272,14 @@ func (s *State) parseLine(word, value string) (err error) {
 		// An earlier version may have accepted an address that this one rejects.
 		if n, err := node.ParseCluster(value); err == nil && peer(n) != nil && len(s.Peers) < MaxPeers {
 			s.Peers = append(s.Peers, n)
+		}
+	case "ca":
+		if ca, err := hex.DecodeString(value); err == nil && len(ca) == sha256.Size && len(s.CAs) < maxCAs {
+			s.CAs = append(s.CAs, [sha256.Size]byte(ca))
+		}
+	case "lost":
+		if value == Revoked || value == Superseded {
+			s.Lost = value
 		}
 	case "gone":
 		seconds, record, _ := strings.Cut(value, " ")

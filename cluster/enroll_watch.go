@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"kith/cluster/internal/enroll"
+	"kith/cluster/internal/invite"
+	"kith/gossip"
+	"kith/internal/deadline"
+	"kith/internal/operr"
+)
+
+// ErrIdentityLost means that a node with an invitation has stopped, because members no longer accept its certificate.
+// [Join] then gets a new identity, unless the error also wraps an [*InvitationError] with RefusedRevoked.
+var ErrIdentityLost = errors.New("cluster: the node has lost its identity")
+
+const (
+	// renewalPatience lets a node ask several times for the renewal of its expired certificate, which would keep its id.
+	renewalPatience = 30 * time.Second
+	// revokedPatience lets a revoked node pass its list on, and lets other seeds contradict one that rejects it.
+	revokedPatience = 3 * time.Second
+	// A node that sees no signer asks its seeds about its certificate after firstInquiry, and then every inquiryInterval.
+	firstInquiry    = 5 * time.Second
+	inquiryInterval = time.Minute
+)
+
+// A streak measures for how long a condition has been seen. The time of an expiry would not do, because the machine may
+// have been suspended since.
+type streak struct{ since time.Time }
+
+func (s *streak) lasts(holds bool, now time.Time, least time.Duration) bool {
+	if !holds {
+		s.since = time.Time{}
+		return false
+	}
+	s.since = cmp.Or(s.since, now)
+	return now.Sub(s.since) >= least
+}
+
+// A rejoiner returns what the next start of a node would do, with the token that it would have.
+type rejoiner func() (*joinJob, error)
+
+// An identityWatch finds out which row of the table of package enroll applies to a running node.
+type identityWatch struct {
+	*core
+	rejoin           rejoiner // nil without an invitation
+	expired, revoked streak
+	inquireAt        time.Time
+}
+
+// watchIdentity makes the node report that it is not live while members reject it. It stops a node with an invitation,
+// whose program can then join again or fail. Any other node keeps running, because it may be given other files.
+func (c *core) watchIdentity(rejoin rejoiner) {
+	w := &identityWatch{core: c, rejoin: rejoin, inquireAt: time.Now().Add(firstInquiry)}
+	for c.certs != nil && deadline.Sleep(c.ctx, deadline.Align(lookInterval)) {
+		state := w.look(time.Now())
+		c.enrollment.identity.Store(uint32(state))
+		if state != enroll.Valid && w.mustStop(state) {
+			err := lostError(state, c.name)
+			c.log.Warn("node stopped", "err", err)
+			go c.node.end(err) // not here, because end waits for this loop
+			return
+		}
+	}
+}
+
+func (c *core) identityState() enroll.Stored {
+	return cmp.Or(enroll.Stored(c.enrollment.identity.Load()), enroll.Valid)
+}
+
+func (c *core) hasIdentity() bool { return c.identityState() == enroll.Valid }
+
+func (w *identityWatch) look(now time.Time) enroll.Stored {
+	expired := now.After(w.certs.Current().Leaf.NotAfter)
+	overdue := w.expired.lasts(expired, now, renewalPatience)
+	if !expired {
+		w.enrollment.notRenewed.Store(nil)
+	}
+	switch refusal := w.enrollment.notRenewed.Load(); {
+	case w.revoked.lasts(w.isRevoked(), now, revokedPatience):
+		return enroll.Revoked
+	case refusal != nil:
+		return enroll.Expired.After(refusal.Reason)
+	case overdue:
+		return enroll.Expired
+	case !expired && w.rejoin != nil && !now.Before(w.inquireAt):
+		w.inquireAt = now.Add(inquiryInterval)
+		return w.inquire()
+	}
+	return enroll.Valid
+}
+
+// isRevoked believes a peer only while this node is alone, because any member could make that claim.
+func (w *identityWatch) isRevoked() bool {
+	if w.certs.Err() != nil && enroll.IsRevoked(w.certs.Current()) {
+		return true
+	}
+	w.problems.Lock()
+	refused := w.problems.refusal != nil
+	w.problems.Unlock()
+	e, ok := errors.AsType[*gossip.JoinError](w.gossip.JoinErr())
+	return (refused || ok && e.Remote && e.Cause == gossip.Revoked) && w.alone()
+}
+
+// inquire asks the seeds if this node sees no signer. Members that were revoked together, or that have all missed a new
+// CA, still accept each other, and so never are alone.
+func (w *identityWatch) inquire() enroll.Stored {
+	if slices.ContainsFunc(w.gossip.Members(), func(m gossip.Member) bool { return m.Renewer && m.State == gossip.Alive }) {
+		return enroll.Valid
+	}
+	job, err := w.rejoin()
+	if err != nil {
+		w.log.Debug("cannot check the certificate with the invitation", "err", err)
+		return enroll.Valid
+	}
+	if job.token == nil || job.own.Stored == enroll.None || job.own.ID != w.ref.ID {
+		return enroll.Valid
+	}
+	job.onlySeeds = true
+	if _, answer := job.ask(w.ctx, false); answer != nil {
+		return enroll.Valid.After(answer.Reason)
+	}
+	return enroll.Valid
+}
+
+// mustStop leaves a node running that only a renewal can help, or that has a ProblemNewKey.
+func (w *identityWatch) mustStop(state enroll.Stored) bool {
+	if w.rejoin == nil || errors.Is(w.certs.Err(), ErrOtherKey) {
+		return false
+	}
+	job, err := w.rejoin()
+	if err != nil { // the next start reports it
+		return true
+	}
+	return job.token != nil && (state != enroll.Expired || job.own.Token != enroll.Spent)
+}
+
+func lostError(state enroll.Stored, name string) error {
+	switch state {
+	case enroll.Revoked:
+		cause := invitationError(refuseRevoked(name), nil, nil)
+		return fmt.Errorf("%w: %w", ErrIdentityLost, operr.New(cause.Err.Error(), cause))
+	case enroll.ReplacedCA:
+		return fmt.Errorf("%w: the cluster has a new CA", ErrIdentityLost)
+	}
+	return fmt.Errorf("%w: its certificate has expired and was not renewed", ErrIdentityLost)
+}
+
+func refuseRevoked(name string) *invite.Refusal {
+	return invite.Refuse(invite.Revoked, name, "the certificate of %s has been revoked", name)
+}

@@ -1,0 +1,185 @@
+package enroll
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/x509"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"kith/cert"
+	"kith/cluster/internal/invite"
+	"kith/cluster/internal/statefile"
+	"kith/internal/joinrules"
+	"kith/internal/secret"
+)
+
+// An Identity is what a machine has: the row and the column of the table.
+type Identity struct {
+	*cert.Snapshot // nil if Stored is None
+	Stored         Stored
+	Token          Relation
+	// Invalid is the error of cert.Files.Load, or nil.
+	Invalid error
+	// NextCA is set if the token names a CA to which the cluster may have changed.
+	NextCA invite.Anchor
+
+	listed bool // a revocation list of this machine has the certificate
+}
+
+// Examine reads the files. The error is a *cert.LoadError for problems that no row of the table has. The token may be
+// nil. Examine removes from it the CAs that this machine no longer trusts, because their keys may have been stolen.
+func (f Files) Examine(token *invite.Token) (*Identity, error) {
+	own, err := f.load()
+	if err != nil || token == nil {
+		return own, err
+	}
+	if own.Stored == None {
+		known, err := f.CAs()
+		own.Token = Usable
+		if known != nil && !slices.ContainsFunc(known, token.Names) {
+			own.Token = Foreign
+		}
+		return own, err
+	}
+	state := statefile.Peek(f.State)
+	own.relate(token, state.CAs)
+	own.listed = own.Stored == Revoked || f.lists(own.Snapshot)
+	switch {
+	case own.listed || state.Node == own.ID && state.Lost == statefile.Revoked:
+		own.Stored = Revoked
+	case own.Stored == Valid && state.Node == own.ID && state.Lost == statefile.Superseded:
+		own.Stored = Superseded
+	}
+	return own, nil
+}
+
+// load sets Stored from the certificates alone.
+func (f Files) load() (*Identity, error) {
+	now, err := f.Load()
+	if err == nil {
+		return &Identity{Snapshot: now, Stored: Valid}, nil
+	}
+	isPath := func(path string) bool { return path != "" && !secret.IsKey(path) }
+	if _, errStat := os.Lstat(f.Cert); errors.Is(errStat, fs.ErrNotExist) && isPath(f.CA) && isPath(f.Cert) && isPath(f.Key) {
+		return new(Identity), nil
+	}
+	failed, ok := errors.AsType[*cert.LoadError](err)
+	if !ok || slices.ContainsFunc(failed.Problems, f.hasNoRow) {
+		return nil, err
+	}
+	old, errParse := f.parse()
+	if errParse != nil {
+		return nil, err
+	}
+	own := &Identity{Snapshot: old, Invalid: err}
+	switch issuers := old.Issuers(); {
+	case slices.ContainsFunc(failed.Problems, func(p *cert.FileError) bool { return cert.ReasonOf(p) == cert.Revoked }):
+		own.Stored = Revoked
+	case len(issuers) == 0 && own.Invited():
+		own.Stored = ReplacedCA
+	case len(issuers) > 0 && isExpired(old.Leaf) && !isExpired(issuers[len(issuers)-1]): // an expired CA stays expired
+		own.Stored = Expired
+	default:
+		return nil, err
+	}
+	return own, nil
+}
+
+func (f Files) hasNoRow(p *cert.FileError) bool {
+	return p.File != f.CA && !slices.Contains([]cert.Reason{cert.Expired, cert.Revoked, cert.UnknownAuthority}, cert.ReasonOf(p))
+}
+
+func isExpired(c *x509.Certificate) bool { return time.Now().After(c.NotAfter) }
+
+// parse loads the files without verifying the certificate. A renewed one in Extended replaces that in Cert.
+func (f Files) parse() (*cert.Snapshot, error) {
+	ca, errCA := os.ReadFile(f.CA)
+	own, errCert := os.ReadFile(f.Cert)
+	key, errKey := os.ReadFile(f.Key)
+	chain, errChain := cert.DecodeCerts(own)
+	if err := errors.Join(errCA, errCert, errKey, errChain); err != nil {
+		return nil, err
+	}
+	for _, c := range f.extended() {
+		if bytes.Equal(c.RawSubjectPublicKeyInfo, chain[0].RawSubjectPublicKeyInfo) && c.NotAfter.After(chain[0].NotAfter) {
+			chain[0] = c
+		}
+	}
+	return cert.Material{CA: ca, Cert: cert.EncodeCerts(chain...), Key: key}.Parse()
+}
+
+// lists reports whether the revocation lists that Load leaves out have a certificate. The node reports damaged files.
+func (f Files) lists(own *cert.Snapshot) bool {
+	for _, path := range []string{f.receivedLists(), cert.Dir{Path: filepath.Dir(f.CA)}.CRLPath()} {
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			data, _ := os.ReadFile(path)
+			lists, _ := cert.DecodeLedger(data)
+			own, _ = own.WithLedger(lists)
+		}
+	}
+	return IsRevoked(own)
+}
+
+// IsRevoked reports whether the lists of a node have its own certificate, which may have expired.
+func IsRevoked(own *cert.Snapshot) bool {
+	problems := own.Trust.Problems(append([]*x509.Certificate{own.Leaf}, own.Issuers()...), time.Now())
+	return slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Revoked })
+}
+
+// Fingerprint returns the name that tokens have for a CA.
+func Fingerprint(ca *x509.Certificate) invite.Fingerprint {
+	return sha256.Sum256(ca.RawSubjectPublicKeyInfo)
+}
+
+// relate sets Token and NextCA. earlier are the CAs that have issued certificates of this machine.
+func (own *Identity) relate(token *invite.Token, earlier []invite.Fingerprint) {
+	has := func(cas []*x509.Certificate, f invite.Fingerprint) bool {
+		return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return Fingerprint(ca) == f })
+	}
+	trusted, issuers := own.Trust.Authorities(), own.Issuers()
+	token.CAs = slices.DeleteFunc(token.CAs, func(f invite.Fingerprint) bool { return slices.Contains(earlier, f) && !has(trusted, f) })
+	id, _ := joinrules.InvitationOf(own.Leaf)
+	current := slices.ContainsFunc(trusted, token.Names)
+	switch {
+	case len(token.CAs) == 0, id == token.Key().ID() && (!token.Reusable || !current):
+		own.Token = Spent
+		return
+	case current:
+		own.Token = Usable
+	default:
+		own.Token = Foreign
+	}
+	if own.Invited() && slices.ContainsFunc(token.CAs, func(f invite.Fingerprint) bool { return !has(issuers, f) }) {
+		own.NextCA = token.Trust
+	}
+}
+
+// Invited reports whether the certificate came from an invitation.
+func (own *Identity) Invited() bool {
+	_, invited := joinrules.InvitationOf(own.Leaf)
+	return invited
+}
+
+// Learn applies the cluster's answer to a ReturnClient.
+func (own *Identity) Learn(answer invite.Reason) {
+	if !own.listed {
+		own.Stored = own.Stored.After(answer)
+	}
+	if answer == NewCA && own.NextCA != nil {
+		own.Token = Usable
+	}
+}
+
+// RememberRevoked notes a revocation in the state file, because a revoked node may never receive the list.
+func (f Files) RememberRevoked(own *Identity) error {
+	state := statefile.Peek(f.State)
+	state.Node = own.ID
+	state.Generation = max(state.Generation, 1)
+	state.Lost = statefile.Revoked
+	return statefile.Write(f.State, &state)
+}
