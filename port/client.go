@@ -27,6 +27,7 @@ type Client struct {
 	node       *node.Node
 	generation uint64
 	number     uint16
+	name       wantedName
 
 	current atomic.Pointer[leasedStream]
 	stop    context.CancelFunc
@@ -49,10 +50,10 @@ type leasedStream struct {
 // Connect opens a port of node n over a session that d dials or already has. If n is this node
 // itself, d may be nil. If generation is not 0, any other generation of the node is rejected with
 // ErrStale, also when the Client reconnects. A node that rejects the connection causes ErrNoPort,
-// ErrDraining or ErrBusy. The caller must close the Client.
+// ErrDraining or ErrBusy. [WithName] adds an option to ctx. The caller must close the Client.
 func (m *Mux) Connect(ctx context.Context, d p2p.Dialer, n *node.Node, generation uint64, number uint16) (*Client, error) {
 	m.setUp()
-	c := &Client{mux: m, dialer: d, node: n, generation: generation, number: number}
+	c := &Client{mux: m, dialer: d, node: n, generation: generation, number: number, name: nameIn(ctx)}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	m.mu.Lock()
 	closed := m.closed
@@ -387,7 +388,7 @@ func (c *Client) dial(ctx context.Context) (*leasedStream, error) {
 		if err != nil {
 			return nil, err
 		}
-		s, err := l.openStream(ctx, c.number, c.generation)
+		s, err := c.open(ctx, l)
 		if err == nil && s.mode == Unreliable {
 			l.ensureCarrier(ctx)
 		}
@@ -400,6 +401,19 @@ func (c *Client) dial(ctx context.Context) (*leasedStream, error) {
 			return nil, err
 		}
 	}
+}
+
+// open opens the port on l, unless it has the wrong name.
+func (c *Client) open(ctx context.Context, l *link) (*clientStream, error) {
+	s, err := l.openStream(ctx, c.number, c.generation)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.name.check(s.name); err != nil {
+		s.leave()
+		return nil, err
+	}
+	return s, nil
 }
 
 // dialLink returns the link to the node and a function that releases its session.

@@ -17,7 +17,8 @@ import (
 // Dial opens a connection to a port of mode [Stream] of node n, with the arguments and errors of
 // Connect, in a *net.OpError. If the node is absent, the first call fails at once and later ones wait for
 // it, see Patience. If a port of [Mux.ListenDeferred] rejects the connection, the error is ECONNREFUSED and
-// has a *RemoteError with the reason. [WithResumeTimeout] and [WithResumeEvents] add options to ctx.
+// has a *RemoteError with the reason. [WithName], [WithResumeTimeout], [WithResumeLimit] and [WithResumeEvents] add
+// options to ctx.
 func (m *Mux) Dial(ctx context.Context, d p2p.Dialer, n *node.Node, generation uint64, number uint16) (*Conn, error) {
 	m.setUp()
 	ctx, cancel := context.WithTimeout(ctx, connectWait+max(m.Patience, 0))
@@ -60,11 +61,12 @@ var tooManyDialled = fmt.Sprintf("%d connections are open on the session", maxCo
 type opening struct {
 	result chan error
 	offer  *offer // nil if the connection is not to be resumed
+	name   wantedName
 }
 
 func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer *offer) (*Conn, error) {
 	c := newConn(l, number, true)
-	cs, o := c.stream.Load(), &opening{make(chan error, 1), offer}
+	cs, o := c.stream.Load(), &opening{make(chan error, 1), offer, nameIn(ctx)}
 	c.opening = o
 	if err := l.addDialled(cs); err != nil {
 		cs.release()
@@ -73,7 +75,7 @@ func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer
 	if offer != nil {
 		defer l.mux.resumer().noteDial(c, offer.token)()
 	}
-	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.Size()), detail: generation, body: offer.encode()})
+	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.Size()), detail: generation, body: o.name.encodeAfter(offer)})
 	var err error
 	select {
 	case err = <-o.result:
@@ -148,6 +150,10 @@ func (cs *connStream) onOpened(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.opening == nil || c.closed || c.state != connOpening {
+		return
+	}
+	if err := c.opening.name.check(string(f.body)); err != nil {
+		c.answerLocked(err)
 		return
 	}
 	c.state, c.promised = connOpen, f.max&promisesClose != 0

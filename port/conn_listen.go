@@ -195,6 +195,10 @@ var tooManyConns = fmt.Sprintf("%d connections are open", maxConns)
 // onOpen handles an open frame for the port.
 func (ln *listener) onOpen(l *link, f *frame) {
 	svc := ln.svc
+	if parseWantedName(f.body).check(svc.name) != nil {
+		l.sendClose(f.id, codeNoPort, 0, "")
+		return
+	}
 	if !l.mux.connBegins(l) {
 		svc.busy.Add(1)
 		svc.logRefusal(l, tooManyConns)

@@ -46,6 +46,7 @@ type ResumeEvent struct {
 type (
 	resumeTimeoutKey struct{}
 	resumeEventsKey  struct{}
+	resumeLimitKey   struct{}
 )
 
 // WithResumeTimeout returns a context for [Mux.Dial] that replaces Mux.ResumeTimeout for the connection. 0 turns
@@ -61,6 +62,13 @@ func WithResumeEvents(ctx context.Context, f func(ResumeEvent)) context.Context 
 	return context.WithValue(ctx, resumeEventsKey{}, f)
 }
 
+// WithResumeLimit returns a context for [Mux.Dial] that lets the connection give up before its resume timeout. Each
+// time it begins to wait, it calls limit in a new goroutine, and is reset if that returns an error. When the
+// connection no longer waits, the context of limit is cancelled; limit must then return, and its result is ignored.
+func WithResumeLimit(ctx context.Context, limit func(context.Context) error) context.Context {
+	return context.WithValue(ctx, resumeLimitKey{}, limit)
+}
+
 // ResumeTimeout returns how long the connection waits for a new session, as both sides have agreed. It is 0 if
 // the connection is reset with its session, and for one of a node with itself.
 func (c *Conn) ResumeTimeout() time.Duration {
@@ -73,12 +81,13 @@ func (c *Conn) ResumeTimeout() time.Duration {
 }
 
 // A resumption is what a connection needs to continue on another session. Conn.mu protects it, except for the
-// first four fields, which never change.
+// first five fields, which never change.
 type resumption struct {
 	peer    *resumePeer
 	token   uint64
 	timeout time.Duration
-	events  func(ResumeEvent) // may be nil
+	events  func(ResumeEvent)           // may be nil
+	limit   func(context.Context) error // may be nil
 
 	unconfirmed byteQueue // the last bytes of Conn.written
 	endings     []ending  // at most two
@@ -103,7 +112,8 @@ func (c *Client) offerResumption(ctx context.Context, l *link) *offer {
 		return nil
 	}
 	events, _ := ctx.Value(resumeEventsKey{}).(func(ResumeEvent))
-	return &offer{token: rand.Uint64(), timeout: wireTimeout(timeout), dialer: c.dialer, node: c.node, events: events}
+	limit, _ := ctx.Value(resumeLimitKey{}).(func(context.Context) error)
+	return &offer{token: rand.Uint64(), timeout: wireTimeout(timeout), dialer: c.dialer, node: c.node, events: events, limit: limit}
 }
 
 // acceptResumption answers the body of an open frame with the timeout in ms, or 0.
@@ -247,6 +257,8 @@ func (c *Conn) awaitSession() error {
 		return err
 	}
 	defer s.leave()
+	limited, stop := c.startLimit()
+	defer stop()
 	timeout, slow := time.NewTimer(r.timeout), time.NewTimer(slowMove)
 	defer timeout.Stop()
 	defer slow.Stop()
@@ -276,12 +288,30 @@ func (c *Conn) awaitSession() error {
 		case <-r.wake:
 		case <-slow.C:
 			late = errSlowMove
+		case err := <-limited:
+			return err
 		case <-timeout.C:
 			return fmt.Errorf("%w (%v) after %v", ErrResumeTimeout, r.timeout, cmp.Or(reported, errSlowMove))
 		case <-c.mux.done:
 			return ErrClosed
 		}
 	}
+}
+
+// startLimit runs the function of WithResumeLimit, if there is one, until stop is called.
+func (c *Conn) startLimit() (limited <-chan error, stop func()) {
+	limit := c.resume.limit
+	if limit == nil {
+		return nil, func() {}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	result := make(chan error, 1)
+	c.mux.spawn(func() {
+		if err := limit(ctx); err != nil {
+			result <- err
+		}
+	})
+	return result, cancel
 }
 
 // waitingFor reports whether the connection waits, and why. If it has no cause yet, late becomes the cause.

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"context"
 	"encoding/binary"
 	"time"
 
@@ -22,6 +23,7 @@ type offer struct {
 	dialer p2p.Dialer
 	node   *node.Node
 	events func(ResumeEvent)
+	limit  func(context.Context) error
 }
 
 const (

@@ -110,7 +110,7 @@ func (r *resumer) add(c *Conn, o *offer) bool {
 	if c.opener {
 		p.dialer, p.node = o.dialer, o.node
 	}
-	c.resume = &resumption{peer: p, token: o.token, timeout: time.Duration(o.timeout) * time.Millisecond, events: o.events}
+	c.resume = &resumption{peer: p, token: o.token, timeout: time.Duration(o.timeout) * time.Millisecond, events: o.events, limit: o.limit}
 	return true
 }
 

@@ -45,6 +45,7 @@ package port
 //
 //	mux.go      the Mux: its fields, Handle, Drain and Close
 //	mode.go     the modes
+//	name.go     checks that a number still belongs to the wanted service
 //	access.go   which peers may call a port
 //	nested.go   keeps handlers that call each other from deadlocking
 //	direct.go   calls to the node itself, and sessions without p2p.Direct
