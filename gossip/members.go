@@ -100,6 +100,29 @@ func (e *engine) membersLocked() []Member {
 	})
 }
 
+// An Offer is a port of a member.
+type Offer struct {
+	Member node.Ref
+	Name   string // of the member
+	State  State  // of the member
+	Port   Port
+}
+
+// Offers returns the ports with a name, in no order: those of the members that are alive or suspect, and those of
+// this node even if it has left. Unlike Members, it neither copies nor sorts the whole table. It is nil before Start.
+func (g *Gossip) Offers(name string) (all []Offer) {
+	e, err := g.running()
+	if err != nil {
+		return nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for m, p := range e.m.Offers(e.now(), name) {
+		all = append(all, Offer{node.Ref{ID: m.Record.ID, Generation: m.Record.Generation}, m.Record.Name, m.State, p})
+	}
+	return all
+}
+
 // Past returns the members that have died or left in the last 24 hours and are no longer in
 // Members, the latest first. Their Evidence has only the votes. It is nil before Start.
 func (g *Gossip) Past() []Member {

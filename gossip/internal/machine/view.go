@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -54,6 +55,27 @@ func (m *Machine) Members(now time.Duration) []Member {
 		}
 	}
 	return list
+}
+
+// Offers yields the ports with a name, of this node and of the living members, in no order.
+func (m *Machine) Offers(now time.Duration, name string) iter.Seq2[Member, wire.Port] {
+	return func(yield func(Member, wire.Port) bool) {
+		m.refresh(now)
+		for _, r := range m.rows {
+			if r != m.self && (r.unlisted || r.status == 0) {
+				continue
+			}
+			for _, p := range r.rec.Ports {
+				if p.Name != name {
+					continue
+				}
+				v := m.member(now, r)
+				if (v.Self || v.State == event.Alive || v.State == event.Suspect) && !yield(v, p) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Past returns the members that have died or left in the last 24 hours and are no longer in
