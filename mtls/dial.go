@@ -173,7 +173,7 @@ func (r *race) dialTCP(ctx context.Context) (*session, error) {
 	s, err := r.t.handshakeTCP(ctx, r.cfg, conn, r.peer)
 	if err != nil {
 		conn.Close()
-		r.tcpFailed(err)
+		r.tcpFailed(dialrace.AfterConnect(err))
 		if !r.punch && !errors.Is(err, context.DeadlineExceeded) {
 			r.stop(nil) // a node has answered, so there is no point in trying QUIC
 		}
@@ -212,6 +212,8 @@ func (r *race) dialQUIC(ctx context.Context) (*session, error) {
 		return s, nil
 	case errors.Is(err, context.DeadlineExceeded):
 		err = dialrace.ErrNoAnswer
+	case errors.Is(err, errQUICFull):
+		err = &dialrace.BusyError{Err: err}
 	}
 	if !errors.Is(err, context.Canceled) {
 		r.quicErr = err

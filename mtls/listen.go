@@ -34,7 +34,7 @@ type listener struct {
 const (
 	// maxUnidentified limits the elements of listener.unidentified. Further connections are closed
 	// with "too many pending handshakes".
-	maxUnidentified = 256
+	maxUnidentified = maxPending
 	// portAttempts limits the search for a port number that is free for both TCP and UDP, if the
 	// system chooses it.
 	portAttempts = 16

@@ -139,6 +139,9 @@ func (t *Transport) openQUIC(ctx context.Context, cfg *config, sock *socket, add
 	return conn, stream, nil
 }
 
+// errQUICFull is what a client receives beyond maxPending, or if the accept queue of quic-go is full.
+var errQUICFull = &quic.TransportError{Remote: true, ErrorCode: quic.ConnectionRefused}
+
 var errPortClosed = fmt.Errorf("udp: %w", dialrace.ErrRefused)
 
 // probeUDP calls cancel if the system reports that the peer's UDP port is closed. Only a connected

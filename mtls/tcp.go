@@ -99,7 +99,9 @@ func (p *tcpPending) handshake(ctx context.Context) (*session, error) {
 	now := p.cfg.credentials.Current()
 	var join joinAttempt
 	c := newTCPCarrier(p.conn, false, p.acceptTLS(now, &join))
+	c.raw.unverified = true
 	err := deadline.Call(ctx, p.cfg.handshake, p.conn, c.Handshake)
+	c.raw.unverified = false
 	if join.offered {
 		return nil, join.end(c, err)
 	}
@@ -263,8 +265,9 @@ func (c *tcpCarrier) linger() {
 // TLS record separately, which costs a quarter of the throughput.
 type corkedConn struct {
 	net.Conn
-	in, out  atomic.Uint64      // bytes
-	tryWrite func(b []byte) int // see newTryWrite
+	in, out    atomic.Uint64      // bytes
+	tryWrite   func(b []byte) int // see newTryWrite
+	unverified bool               // an accepted handshake is running, see maxHandshakeBytes
 
 	// mu is held while writing, so that TLS records leave in the order of their encryption.
 	// Normally only the session's writer needs it; crypto/tls rarely answers a key update from the
@@ -279,7 +282,16 @@ const corkSize = writeRound + 2*maxFrame
 
 var corkBuffers = sync.Pool{New: func() any { b := make([]byte, 0, corkSize); return &b }}
 
+// maxHandshakeBytes limits what each of the 1,024 pending connections can make a node store. A handshake needs
+// about 3 KiB, but crypto/tls would buffer 256 KiB of certificates.
+const maxHandshakeBytes = 64 << 10
+
+var errLongHandshake = fmt.Errorf("the handshake has more than %d bytes", maxHandshakeBytes)
+
 func (c *corkedConn) Read(b []byte) (int, error) {
+	if c.unverified && c.in.Load() > maxHandshakeBytes {
+		return 0, errLongHandshake
+	}
 	n, err := c.Conn.Read(b)
 	c.in.Add(uint64(n))
 	return n, err

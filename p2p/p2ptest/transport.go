@@ -107,6 +107,12 @@ func (t *Transport) connect(ctx context.Context, addr netip.AddrPort) (*session,
 		return nil, err
 	}
 	c, err := t.net.accept(d)
+	for errors.Is(err, errBacklogFull) { // there is no answer, so the packet is sent again
+		if err := t.sleep(ctx, retransmit); err != nil {
+			return nil, err
+		}
+		c, err = t.net.accept(d)
+	}
 	if err != nil {
 		return nil, d.refused(ctx, err)
 	}
@@ -177,11 +183,8 @@ func (d *dial) conditions(back bool) (c conditions, blocked bool) {
 	return from.cond.worst(to.cond), d.t.crashed || d.to.crashed || d.t.net.hostsBlockedLocked(from, to)
 }
 
-// refused returns err after the time that the answer takes. A full backlog is not answered.
+// refused returns err after the time that the answer takes.
 func (d *dial) refused(ctx context.Context, err error) error {
-	if errors.Is(err, errBacklogFull) {
-		return d.t.sleep(ctx, forever)
-	}
 	if failed := d.travel(ctx, true); failed != nil {
 		return failed
 	}
