@@ -52,7 +52,9 @@ package cluster
 //	resume.go               how long connections wait for a member
 //	find.go                 finds members by name
 //	await.go                waits for a member that starts later
-//	service.go              load balancing between the members that offer a service
+//	service.go              calls to any member that offers a service; internal/balance chooses it
+//	providers.go            keeps the list of those members
+//	attempt.go              connects to one of them, and waits while it is overloaded
 //	group.go                calls to all of them, or to one by name
 //	owners.go               which of them owns a key
 //	topics.go               publish and subscribe

@@ -1,8 +1,53 @@
 package cluster
 
-import "time"
+import (
+	"testing"
+	"time"
+
+	"kith/gossip"
+	"kith/p2p"
+	"kith/port"
+)
 
 // CheckSleep tells a node how far its two clocks have advanced. In virtual time they cannot differ.
 func CheckSleep(n *Node, wall, monotonic time.Duration) {
 	n.latest().traversal.CheckSleep(wall, monotonic)
 }
+
+// FixedService starts server, and returns a service that calls through it. Its providers are those that n knows now.
+func FixedService(t *testing.T, n *Node, name string, server *p2p.Server) *Service {
+	c := &core{log: server.Logger, server: server, mux: &port.Mux{Patience: DefaultDialTimeout}, gossip: new(gossip.Gossip), ctx: t.Context()}
+	server.Protocols, server.DialTimeout = []p2p.Protocol{c.mux.Protocol()}, DefaultDialTimeout
+	server.Policy = p2p.OnDemand
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		server.Close()
+		c.mux.Close()
+		c.loops.Wait()
+	})
+	return fixedService(c, name, n.latest().gossip.Offers(name))
+}
+
+func fixedService(c *core, name string, offers []gossip.Offer) *Service {
+	s := newService(&Node{state: running, core: c}, name)
+	s.core, s.changed, s.joined = c, make(chan struct{}), true
+	s.updateLocked(offers)
+	return s
+}
+
+// OpenClients returns the number of providers with a client.
+func OpenClients(s *Service) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.providers {
+		if p.client != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// MarkDraining takes the first step of Shutdown.
+func MarkDraining(n *Node) { n.latest().draining.Store(true) }

@@ -169,9 +169,11 @@ func (c *core) nameOf(id node.ID) string {
 
 // awaitName is like find, but waits for an unknown name.
 func (c *core) awaitName(ctx context.Context, peer string) (node.Ref, error) {
-	var err error
+	ref, err := c.find(peer)
+	if !errors.Is(err, gossip.ErrUnknown) { // without Watch, which copies and sorts the members
+		return ref, err
+	}
 	for range c.gossip.Watch(ctx) {
-		var ref node.Ref
 		if ref, err = c.find(peer); !errors.Is(err, gossip.ErrUnknown) {
 			return ref, err
 		}

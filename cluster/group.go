@@ -113,14 +113,11 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		answered := make(chan *Reply, len(all))
-		for i, p := range all {
+		for i, a := range all {
 			calls.Go(func() {
-				r := &replies[i]
-				if mode == port.Request {
-					r.Err = s.attempt(p, s.request(ctx, data, &r.Data))
-				} else {
-					r.Err = s.attempt(p, s.send(ctx, data))
-				}
+				r, c := &replies[i], call{mode: mode, data: data}
+				r.Err = s.run(ctx, &c, a)
+				r.Data = c.reply
 				answered <- r
 			})
 		}
@@ -133,15 +130,22 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 }
 
 // chooseAll begins a call to each provider of a mode, and returns an empty Reply for each.
-func (s *Service) chooseAll(mode port.Mode) (all []*provider, replies []Reply) {
+func (s *Service) chooseAll(mode port.Mode) (all []attempt, replies []Reply) {
+	now := s.now()
 	s.mu.Lock()
 	defer s.unlock()
 	s.refreshLocked()
-	for _, p := range s.providers {
-		if p.takes(mode) {
-			p.beginLocked()
-			all, replies = append(all, p), append(replies, Reply{Provider: p.describe()})
+	add := func(wanted func(*provider) bool) {
+		for _, p := range s.providers {
+			if wanted(p) && p.takes(mode) {
+				all = append(all, p.beginLocked(true, now))
+				replies = append(replies, Reply{Provider: p.describe()})
+			}
 		}
+	}
+	add((*provider).living)
+	if len(all) == 0 {
+		add(s.isLastResort)
 	}
 	return all, replies
 }
@@ -156,39 +160,44 @@ func (s *Service) RequestTo(ctx context.Context, peer string, data []byte) (repl
 	if err := s.awaitJoin(ctx); err != nil {
 		return nil, err
 	}
-	p, err := s.chooseNamed(peer)
+	c := call{mode: port.Request, data: data}
+	a, err := s.chooseNamed(peer)
 	if err == nil {
-		err = s.attempt(p, s.request(ctx, data, &reply))
+		err = s.run(ctx, &c, a)
 	}
 	if err != nil {
 		return nil, s.failed(err)
 	}
-	return reply, nil
+	return c.reply, nil
 }
 
+// maxFoundAs limits Service.foundAs, because many texts can refer to one member.
+const maxFoundAs = 4096
+
 // chooseNamed begins a call to the member that peer refers to.
-func (s *Service) chooseNamed(peer string) (*provider, error) {
+func (s *Service) chooseNamed(peer string) (attempt, error) {
+	now := s.now()
 	s.mu.Lock()
 	defer s.unlock()
 	s.refreshLocked()
 	// Find copies the members and parses a certificate, which takes longer than a call.
-	i := slices.IndexFunc(s.providers, func(p *provider) bool { return p.foundAs == peer && peer != "" })
-	if i < 0 {
-		ref, err := s.node.Find(peer)
-		if err != nil {
-			return nil, notRun("", err)
-		}
-		i = slices.IndexFunc(s.providers, func(p *provider) bool {
-			return p.takes(port.Request) && p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref)
-		})
-		if i < 0 {
-			return nil, notRun(fmt.Sprintf("member %q", peer), s.whyNoProvider(ref))
-		}
+	if p := s.foundAs[peer]; p != nil {
+		return p.beginLocked(true, now), nil
 	}
-	p := s.providers[i]
-	p.foundAs = peer
-	p.beginLocked()
-	return p, nil
+	ref, err := s.node.Find(peer)
+	if err != nil {
+		return attempt{}, notRun("", err)
+	}
+	i := slices.IndexFunc(s.providers, func(p *provider) bool {
+		return p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref) && p.takes(port.Request) && (p.living() || s.isLastResort(p))
+	})
+	if i < 0 {
+		return attempt{}, notRun(fmt.Sprintf("member %q", peer), s.whyNoProvider(ref))
+	}
+	if len(s.foundAs) < maxFoundAs {
+		s.foundAs[peer] = s.providers[i]
+	}
+	return s.providers[i].beginLocked(true, now), nil
 }
 
 // whyNoProvider returns why the result of Find takes no requests for the service.
@@ -215,30 +224,15 @@ func (s *Service) whyNoProvider(ref node.Ref) error {
 
 // awaitJoin waits until this node knows the other members. Before that it would take itself for the whole group.
 func (s *Service) awaitJoin(ctx context.Context) error {
-	if _, err := s.node.running(); err != nil {
-		return err
-	}
 	s.mu.Lock()
-	s.refreshLocked()
+	err := s.runningLocked()
 	joined := s.joined
 	s.unlock()
-	if joined {
-		return nil
+	if err != nil || joined {
+		return err
 	}
 	if err := s.node.AwaitJoin(ctx); err != nil {
 		return s.failed(notRun("this node has not joined", err))
 	}
 	return nil
-}
-
-// request returns a function for attempt that stores the reply.
-func (s *Service) request(ctx context.Context, data []byte, reply *[]byte) func(*provider) error {
-	return s.withClient(ctx, func(c *port.Client) (err error) {
-		*reply, err = c.Request(ctx, data)
-		return err
-	})
-}
-
-func (s *Service) send(ctx context.Context, data []byte) func(*provider) error {
-	return s.withClient(ctx, func(c *port.Client) error { return c.Send(ctx, data) })
 }

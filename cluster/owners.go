@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"kith/port"
@@ -30,7 +29,8 @@ func (s *Service) Owners(key string) []Provider {
 	if s.refreshLocked(); !s.joined {
 		return nil
 	}
-	hash, order := hashText(key), slices.Clone(s.providers)
+	hash := hashText(key)
+	order := slices.DeleteFunc(slices.Clone(s.providers), func(p *provider) bool { return !p.living() })
 	slices.SortFunc(order, func(p, q *provider) int { return compareOwners(p, q, hash) })
 	order = slices.CompactFunc(order, func(p, q *provider) bool { return p.ref == q.ref })
 	all := make([]Provider, len(order))
@@ -45,35 +45,34 @@ func (s *Service) Owners(key string) []Provider {
 //
 // If the owner is unreachable, shuts down or no longer has the port, and has certainly not run the call, the next
 // owner gets it. An owner that rejects the call keeps its keys: the error then wraps port.ErrBusy,
-// port.ErrNotAllowed or port.ErrTooLarge. A call that may have run is never repeated.
+// port.ErrNotAllowed or port.ErrTooLarge. So does one that is too busy to accept a session, for which the call
+// waits. A call that may have run is never repeated.
 func (s *Service) RequestKey(ctx context.Context, key string, data []byte) (reply []byte, err error) {
 	if err := s.awaitJoin(ctx); err != nil {
 		return nil, err
 	}
-	hash := hashText(key)
-	choose := func(tried []*provider) *provider { return s.chooseOwner(hash, tried) }
-	err = s.failOver(ctx, port.Request, choose, isAbsent, s.request(ctx, data, &reply))
-	return reply, err
+	c := call{mode: port.Request, keyed: true, key: hashText(key), data: data}
+	err = s.failOver(ctx, &c)
+	return c.reply, err
 }
 
-// isAbsent reports whether a call has not run because the provider is not there. Other callers see the same, so
-// they turn to the same next owner. That does not hold for a rejection, which depends on the call or the caller.
-func isAbsent(err error) bool {
-	return port.NotRun(err) && !errors.Is(err, port.ErrBusy) && !errors.Is(err, port.ErrNotAllowed) && !errors.Is(err, port.ErrTooLarge)
+// An owner is a living provider that takes requests. Each call needs the hashes of all, so they are adjacent in
+// memory.
+type owner struct {
+	hash     uint64
+	provider *provider
 }
 
-// chooseOwner begins a call to the first owner that has not been tried, or returns nil.
-func (s *Service) chooseOwner(key uint64, tried []*provider) (best *provider) {
-	s.mu.Lock()
-	defer s.unlock()
-	s.refreshLocked()
-	for _, p := range s.providers {
-		if p.takes(port.Request) && (best == nil || compareOwners(p, best, key) < 0) && !slices.Contains(tried, p) {
-			best = p
+// ownerLocked returns the first owner that the call has not tried, or nil.
+func (s *Service) ownerLocked(c *call) (best *provider) {
+	key, highest := c.key, uint64(0)
+	for _, o := range s.owners {
+		if score(o.hash, key) < highest {
+			continue
 		}
-	}
-	if best != nil {
-		best.beginLocked()
+		if p := o.provider; !c.Tried(&p.backend) && (best == nil || compareOwners(p, best, key) < 0) {
+			best, highest = p, score(p.hash, key)
+		}
 	}
 	return best
 }

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"regexp"
 	"slices"
@@ -15,9 +17,15 @@ import (
 
 // serviceOf returns a service whose node has joined these members.
 func serviceOf(members []gossip.Member) *Service {
-	s := &Service{name: "cache", changed: make(chan struct{}), joined: true}
-	s.updateLocked(members)
-	return s
+	var offers []gossip.Offer
+	for _, m := range members {
+		for _, p := range m.Ports {
+			if p.Name == "cache" {
+				offers = append(offers, gossip.Offer{Member: m.Ref(), Name: m.Name, State: m.State, Port: p})
+			}
+		}
+	}
+	return fixedService(nil, "cache", offers)
 }
 
 func cacheMembers(names ...string) (members []gossip.Member) {
@@ -85,6 +93,51 @@ func TestOwners_SameNameAndSeveralPorts(t *testing.T) {
 	}
 }
 
+func TestOwners_CallsFollowTheOrder(t *testing.T) {
+	s := serviceOf(cacheMembers("a", "b", "a", "c", "b", "d"))
+	for i := range 100 {
+		key := fmt.Sprint(i)
+		c := call{key: hashText(key)}
+		for _, want := range s.Owners(key) {
+			p := s.ownerLocked(&c)
+			if p.ref != want.Member {
+				t.Fatalf("key %s goes to %v, want %v", key, p.describe(), want)
+			}
+			c.Add(&p.backend)
+		}
+	}
+}
+
+// BenchmarkService measures whole calls. All providers are the same port of the node itself, under many names.
+func BenchmarkService(b *testing.B) {
+	for _, size := range []int{1, 30, 1000} {
+		self := node.Ref{ID: node.ID{1}, Generation: 1}
+		c := &core{ref: self, mux: &port.Mux{Self: self}, gossip: new(gossip.Gossip), log: slog.Default(), ctx: b.Context()}
+		c.mux.Handle(7, "cache", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) { return nil, nil }))
+		var offers []gossip.Offer
+		for i := range size {
+			offers = append(offers, gossip.Offer{Member: self, Name: fmt.Sprint(i), State: gossip.Alive, Port: gossip.Port{Number: 7, Mode: uint8(port.Request)}})
+		}
+		s := fixedService(c, "cache", offers)
+		run := func(name string, request func(context.Context, []byte) ([]byte, error)) {
+			b.Run(fmt.Sprint(name, "/", size), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					if _, err := request(b.Context(), nil); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+		run("Request", s.Request)
+		run("RequestKey", func(ctx context.Context, data []byte) ([]byte, error) { return s.RequestKey(ctx, "user:42", data) })
+		if client := s.providers[0].client; size == 1 && client != nil {
+			run("Client", client.Request)
+		}
+		c.mux.Close()
+	}
+}
+
 func BenchmarkOwners(b *testing.B) {
 	for _, size := range []int{5, 100, 1000} {
 		var names []string
@@ -99,7 +152,7 @@ func BenchmarkOwners(b *testing.B) {
 		})
 		b.Run(fmt.Sprint("RequestKey/", size), func(b *testing.B) {
 			for b.Loop() {
-				s.chooseOwner(hashText("user:42"), nil)
+				s.ownerLocked(&call{key: hashText("user:42")})
 			}
 		})
 	}

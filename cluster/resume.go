@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"syscall"
@@ -21,7 +22,7 @@ import (
 )
 
 // A resumeHelper tells the ports how to dial a member whose connections wait, and when to give up. A verdict of
-// death is no reason, because an outage causes one.
+// death is no reason, because an outage causes one; see WithFailover for the exception.
 type resumeHelper core
 
 var (
@@ -146,4 +147,86 @@ func (h *resumeHelper) ownAddress(p *p2p.Peer) string {
 		return hosts[0]
 	}
 	return ""
+}
+
+type failoverKey struct{}
+
+// WithFailover returns a context for [Service.Dial] that shortens the wait of a connection with a resume timeout:
+// it is reset a few seconds after its provider is declared dead, if another provider answers, so that the program
+// can dial again. It still waits if this node itself is offline, or if there is no other provider.
+func WithFailover(ctx context.Context) context.Context {
+	return context.WithValue(ctx, failoverKey{}, true)
+}
+
+// limitResumption applies WithFailover to a dial of p.
+func (s *Service) limitResumption(ctx context.Context, p *provider) context.Context {
+	if ctx.Value(failoverKey{}) == nil {
+		return ctx
+	}
+	return port.WithResumeLimit(ctx, func(ctx context.Context) error { return s.awaitReplacement(ctx, p.ref) })
+}
+
+var errMemberReplaced = errors.New("the member has failed, and another one offers the service")
+
+const (
+	failoverPoll = time.Second
+	// failoverAfter is how long a dead provider has to refute the verdict while another one answers.
+	failoverAfter = 2 * time.Second
+	// failoverAfterOutage applies if this node may have been offline. The members then return one by one, and a dial
+	// from the time of the outage may take 5 s to fail.
+	failoverAfterOutage = 10 * time.Second
+)
+
+// awaitReplacement returns when a provider has been dead for a while in which another one was reachable, or when
+// ctx is cancelled.
+func (s *Service) awaitReplacement(ctx context.Context, ref node.Ref) error {
+	since, wait := time.Now(), failoverAfter
+	for deadline.Sleep(ctx, failoverPoll) {
+		m, listed := s.node.Member(ref.ID)
+		if m.Local {
+			wait = failoverAfterOutage
+		}
+		switch {
+		case listed && m.State != gossip.Dead:
+			since = time.Now()
+		case !s.anotherAnswers(ctx):
+			since, wait = time.Now(), failoverAfterOutage
+		case time.Since(since) >= wait:
+			return errMemberReplaced
+		}
+	}
+	return ctx.Err()
+}
+
+// anotherAnswers reports whether a new connection has a provider, and this node is online. The list of members
+// does not prove that, because an isolated node declares only those dead that it observes.
+func (s *Service) anotherAnswers(ctx context.Context) bool {
+	witnesses := s.listeners()
+	if slices.Contains(witnesses, s.core.ref) { // which answers offline too
+		witnesses = nil
+		for _, p := range s.core.server.Peers() {
+			witnesses = append(witnesses, p.Ref())
+		}
+	}
+	if len(witnesses) == 0 {
+		return false
+	}
+	if i := slices.IndexFunc(witnesses, func(r node.Ref) bool { return s.core.server.Peer(r.ID) != nil }); i >= 0 {
+		witnesses = witnesses[i : i+1]
+	}
+	_, err := s.node.Ping(ctx, witnesses[rand.N(len(witnesses))])
+	return err == nil
+}
+
+// listeners returns the members that are alive and accept connections for the service.
+func (s *Service) listeners() (all []node.Ref) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.refreshLocked()
+	for _, p := range s.providers {
+		if p.state == gossip.Alive && p.takes(port.Stream) {
+			all = append(all, p.ref)
+		}
+	}
+	return all
 }

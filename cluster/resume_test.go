@@ -16,6 +16,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/cluster/clustertest"
 	"kith/gossip"
 	"kith/internal/tier"
 	"kith/mtls"
@@ -261,6 +262,45 @@ func TestResume_GivesUp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTunnel(t, "tcp", func(_ *testing.T, u *tunnel) { test(u) }, revocable, func(n *cluster.Node, _ int) { n.NoRelay = true })
+		})
+	}
+}
+
+// Member a has a connection to b. Then one of the two is cut off for a while.
+func TestResume_Failover(t *testing.T) {
+	tier.Slow(t)
+	for name, test := range map[string]struct {
+		other, offline   string
+		explicit, resets bool
+	}{
+		"the provider fails":                    {other: "c", offline: "b", resets: true},
+		"the caller is the other provider":      {other: "a", offline: "b", resets: true},
+		"without WithFailover":                  {other: "c", offline: "b", explicit: true},
+		"no other provider":                     {offline: "b"},
+		"the caller is offline":                 {other: "c", offline: "a"},
+		"the caller is offline, and a provider": {other: "a", offline: "a"},
+	} {
+		inGroup(t, "a b c d", nil, func(t *testing.T, c *clustertest.Cluster) {
+			ln := must(c.Node("b").Listen(80, "web"))
+			c.Wait()
+			ctx := port.WithResumeTimeout(t.Context(), 10*time.Minute)
+			if !test.explicit {
+				ctx = cluster.WithFailover(ctx)
+			}
+			near, far := must(c.Node("a").Service("web").Dial(ctx)), must(ln.Accept())
+			if test.other != "" {
+				must(c.Node(test.other).Listen(80, "web"))
+				c.Wait()
+			}
+			c.Network.Partition([]string{test.offline})
+			defer time.AfterFunc(time.Minute, c.Network.Heal).Stop()
+			began := time.Now()
+			must(far.Write([]byte("x")))
+			_, err := near.Read(make([]byte, 1))
+			took := time.Since(began)
+			if test.resets && (!errors.Is(err, syscall.ECONNRESET) || took > 12*time.Second) || !test.resets && err != nil {
+				t.Errorf("%s: Read = %v after %v, want a quick reset: %v", name, err, took, test.resets)
+			}
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/cluster/clustertest"
 	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -300,6 +302,134 @@ func TestService_RequestIndex(t *testing.T) {
 		eventually(t, 2*time.Second, "a knows its port", func() bool { return len(a.Service("index").Providers()) == 1 })
 		if reply, err := a.Service("index").RequestIndex(t.Context(), 7, nil); string(reply) != "7" {
 			t.Errorf("RequestIndex(7) = %q, %v", reply, err)
+		}
+	})
+}
+
+func TestService_RequestInto(t *testing.T) {
+	inGroup(t, "a", nil, func(t *testing.T, c *clustertest.Cluster) {
+		room := append(make([]byte, 0, 8), '>')
+		if reply, err := c.Node("a").Service("who").RequestInto(t.Context(), nil, room); string(reply) != ">a" || &reply[0] != &room[0] {
+			t.Errorf("RequestInto = %q, %v; want >a in the same memory", reply, err)
+		}
+		if reply, err := c.Node("a").Service("x").RequestInto(t.Context(), nil, room); string(reply) != ">" || err == nil {
+			t.Errorf("RequestInto without a provider = %q, %v; want its argument and an error", reply, err)
+		}
+	})
+}
+
+// callsOf returns the number of calls that a provider has received.
+func callsOf(s *cluster.Service, member string) uint64 {
+	all := s.Providers()
+	return all[slices.IndexFunc(all, func(p cluster.Provider) bool { return p.Name == member })].Calls
+}
+
+func TestService_PrefersNearProviders(t *testing.T) {
+	for _, every := range []time.Duration{300 * time.Millisecond, 10 * time.Millisecond} {
+		inGroup(t, "a near1 near2 mid far", nil, func(t *testing.T, c *clustertest.Cluster) {
+			c.Node("a").Unhandle(1)
+			c.Wait()
+			c.Network.SetDelay(40*time.Millisecond, 0, "mid")
+			c.Network.SetDelay(100*time.Millisecond, 0, "far")
+			s := c.Node("a").Service("who")
+			var calls sync.WaitGroup
+			for range 100 {
+				calls.Go(func() { must(s.Request(t.Context(), nil)) })
+				time.Sleep(every)
+			}
+			calls.Wait()
+			first, second := callsOf(s, "near1"), callsOf(s, "near2")
+			t.Logf("with a call every %v, %d of the first 100 stay near", every, first+second)
+			if first+second < 95 || min(first, second) < 45 {
+				t.Errorf("the near providers have %d and %d of 100 calls, want 95 in equal parts", first, second)
+			}
+		})
+	}
+}
+
+func TestService_AvoidsTimeouts(t *testing.T) {
+	inGroup(t, "a b stuck", nil, func(t *testing.T, c *clustertest.Cluster) {
+		s := c.Node("a").Service("who")
+		for range 300 {
+			s.Request(timeLimit(t, time.Second), []byte("stuck"))
+			time.Sleep(10 * time.Millisecond)
+		}
+		if n := callsOf(s, "stuck"); n > 5 {
+			t.Errorf("%d of 300 calls have timed out, want at most 5", n)
+		}
+	})
+}
+
+func TestService_ExpectedErrorsDoNotCount(t *testing.T) {
+	inGroup(t, "a b", nil, func(t *testing.T, c *clustertest.Cluster) {
+		c.Node("b").Unhandle(1)
+		c.Node("b").Handle(1, "who", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+			return nil, &port.Error{Code: 404, Message: "no such user"}
+		}))
+		time.Sleep(time.Second)
+		s := c.Node("a").Service("who")
+		for range 20 {
+			s.Request(t.Context(), nil)
+		}
+		if n := callsOf(s, "b"); n != 10 {
+			t.Errorf("b has received %d of 20 calls, want 10", n)
+		}
+	})
+}
+
+func TestService_RetryBudget(t *testing.T) {
+	var attempts atomic.Int32
+	var busy atomic.Bool
+	setup := func(n *cluster.Node) {
+		n.Handle(2, "work", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+			attempts.Add(1)
+			switch {
+			case busy.Load():
+				return nil, port.ErrBusy
+			case n.Name != "f":
+				return nil, port.ErrDraining
+			}
+			return nil, nil
+		}))
+	}
+	inGroup(t, "a b c d e f", setup, func(t *testing.T, c *clustertest.Cluster) {
+		s := c.Node("a").Service("work")
+		busy.Store(true)
+		for range 200 {
+			if _, err := s.Request(t.Context(), nil); !errors.Is(err, port.ErrBusy) {
+				t.Fatalf("Request = %v, want ErrBusy", err)
+			}
+		}
+		if n := attempts.Load(); n < 210 || n > 250 {
+			t.Errorf("200 calls made %d attempts, want 210 to 250", n)
+		}
+		busy.Store(false)
+		for range 10 {
+			if _, err := s.Request(t.Context(), nil); err != nil {
+				t.Errorf("Request while five providers drain = %v", err)
+			}
+		}
+	})
+}
+
+func TestService_OwnPortsAreTheLastResort(t *testing.T) {
+	inGroup(t, "a b", nil, func(t *testing.T, c *clustertest.Cluster) {
+		a := c.Node("a")
+		offer(t, a, "local", 0)
+		c.Wait()
+		key := keyOf(a.Service("who"), "a")
+		must(0, a.Leave(t.Context()))
+		cluster.MarkDraining(a)
+		for name, want := range map[string]string{"who": "b", "local": "a"} {
+			s := a.Service(name)
+			got := slices.Concat(must(s.Request(t.Context(), nil)), must(s.Request(t.Context(), nil)), must(s.RequestKey(t.Context(), key, nil)))
+			for r := range s.RequestAll(t.Context(), nil) {
+				got = append(got, r.Data...)
+			}
+			if string(got) != strings.Repeat(want, 4) {
+				t.Errorf("the calls to %s have reached %s, want only %s", name, got, want)
+			}
+			must(s.RequestTo(t.Context(), "self", nil))
 		}
 	})
 }

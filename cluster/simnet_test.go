@@ -247,7 +247,7 @@ func (m *machine) Listen(_ context.Context, _, address string) (net.Listener, er
 		return nil, err
 	}
 	addr = netip.AddrPortFrom(m.addr, m.assignPort(addr.Port()))
-	l := &listener{m: m, addr: addr, queue: make(chan net.Conn, 64), done: make(chan struct{})}
+	l := &listener{m: m, addr: addr, queue: make(chan net.Conn, 1024), done: make(chan struct{})}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.killed || m.listeners[addr.Port()] != nil {

@@ -1,0 +1,312 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"syscall"
+	"time"
+
+	"kith/cluster/internal/balance"
+	"kith/gossip"
+	"kith/internal/deadline"
+	"kith/internal/dialrace"
+	"kith/internal/operr"
+	"kith/internal/sockerr"
+	"kith/node"
+	"kith/p2p"
+	"kith/port"
+	"kith/relay"
+)
+
+// An attempt is a call at one provider.
+type attempt struct {
+	balance.Attempt[*provider]
+	client  *port.Client // nil if the provider had none
+	patient bool         // no other provider can take the call, so it waits for one that is overloaded
+}
+
+// beginLocked counts a call, which keeps the client open until Service.run returns.
+func (p *provider) beginLocked(patient bool, now time.Duration) attempt {
+	p.calls++
+	return attempt{p.backend.Begin(now), p.client, patient}
+}
+
+// run makes an attempt. The error names the provider.
+func (s *Service) run(ctx context.Context, c *call, a attempt) error {
+	p := a.Backend.Value
+	outcome, err := balance.Cancelled, ctx.Err()
+	if err == nil {
+		err = s.reach(ctx, c, a)
+		outcome = outcomeOf(err)
+	} else {
+		err = notRun("", err)
+	}
+	s.end(a, outcome, err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, port.ErrClosed) && !port.NotRun(err):
+		return operr.Rename(fmt.Sprintf("the call may have run on %q", p.member), err)
+	}
+	return operr.Rename(fmt.Sprintf("port %d of %q", p.port.Number, p.member), err)
+}
+
+func (s *Service) end(a attempt, outcome balance.Outcome, err error) {
+	p, now := a.Backend.Value, s.now()
+	s.mu.Lock()
+	defer s.unlock()
+	p.pool.End(a.Attempt, outcome, now)
+	p.used = now
+	if err != nil && port.NotRun(err) {
+		p.calls--
+	}
+	if p.state == gossip.Unknown {
+		s.releaseIfIdleLocked(p)
+	}
+}
+
+func outcomeOf(err error) balance.Outcome {
+	switch {
+	case err == nil, has[*port.Error](err):
+		return balance.Answered
+	case has[*port.RemoteError](err):
+		return balance.Failed
+	case errors.Is(err, port.ErrBusy):
+		return balance.Busy
+	case has[*port.UnreachableError](err):
+		return balance.Absent
+	case errors.Is(err, context.DeadlineExceeded):
+		return balance.TimedOut
+	case errors.Is(err, context.Canceled), !port.NotRun(err):
+		return balance.Cancelled
+	case errors.Is(err, port.ErrNotAllowed), errors.Is(err, port.ErrTooLarge):
+		return balance.Rejected
+	}
+	return balance.Absent
+}
+
+func has[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+// reach delivers a call, and decides how long it may wait for a session.
+func (s *Service) reach(ctx context.Context, c *call, a attempt) error {
+	p := a.Backend.Value
+	if a.client != nil {
+		if err := c.use(ctx, a.client); err == nil || !a.patient || !isOverloaded(err) || ctx.Err() != nil {
+			return err
+		}
+	}
+	if a.patient {
+		return s.deliverPatiently(ctx, c, p)
+	}
+	dialling, cancel := context.WithTimeout(ctx, s.node.dialTimeout())
+	defer cancel()
+	return s.deliver(ctx, dialling, c, p)
+}
+
+// deliver connects to p within dialling, and makes the call within ctx.
+func (s *Service) deliver(ctx, dialling context.Context, c *call, p *provider) (err error) {
+	dialling = port.WithName(dialling, s.name)
+	if c.mode == port.Stream {
+		c.conn, err = s.core.mux.Dial(s.limitResumption(dialling, p), s.core.server, &node.Node{ID: p.ref.ID}, p.ref.Generation, p.port.Number)
+		return operr.Cause(err)
+	}
+	client, err := s.connect(dialling, p)
+	if err != nil {
+		return err
+	}
+	return c.use(ctx, client)
+}
+
+const (
+	// patientDials times DialTimeout limits the wait for a provider that is too busy for a handshake.
+	patientDials = 3
+	// Such a provider is dialled again after one to three times redialPause, at random, so that a burst of
+	// callers spreads out.
+	redialPause = 250 * time.Millisecond
+)
+
+var errProviderGone = &port.UnreachableError{Err: errors.New("it has failed, left or closed the port")}
+
+// deliverPatiently dials again while the provider is overloaded. A frozen process, or a proxy in front of one that
+// has stopped, looks the same, so failure detection decides when the provider is absent.
+func (s *Service) deliverPatiently(ctx context.Context, c *call, p *provider) error {
+	dialling, stop := s.whileProvider(ctx, p)
+	defer stop()
+	err := s.deliver(ctx, dialling, c, p)
+	for isOverloaded(err) && deadline.Sleep(dialling, redialPause+rand.N(2*redialPause)) {
+		s.endBackOff(p)
+		err = s.deliver(ctx, dialling, c, p)
+	}
+	interrupted := dialling.Err() != nil && port.NotRun(err) && errors.Is(err, dialling.Err())
+	switch {
+	case !interrupted && !isOverloaded(err), interrupted && ctx.Err() != nil:
+		return err
+	case ctx.Err() != nil:
+		return notRun("", operr.New(operr.Cause(err).Error(), errors.Join(ctx.Err(), err)))
+	case context.Cause(dialling) == errProviderGone:
+		return notRun("", errProviderGone)
+	}
+	return notRun("", fmt.Errorf("%w: the member is alive, but accepts no connection: %v", port.ErrBusy, operr.Cause(err)))
+}
+
+// isOverloaded reports whether a call has not run because the member, or its relay, has dropped a connection that
+// has reached it, or has not answered on one.
+func isOverloaded(err error) bool {
+	if !port.NotRun(err) {
+		return false
+	}
+	if !has[*port.UnreachableError](err) {
+		return errors.Is(err, context.DeadlineExceeded)
+	}
+	dropped := errors.Is(err, io.EOF) || errors.Is(err, p2p.DiscNetworkError) || sockerr.Is(err, syscall.ECONNRESET) || sockerr.Is(err, syscall.EPIPE)
+	return dropped || has[*dialrace.BusyError](err) || errors.Is(err, p2p.DiscTooManyPeers) || errors.Is(err, relay.Busy)
+}
+
+// whileProvider returns the context for a patient dial, which is cancelled when p is no longer a provider.
+func (s *Service) whileProvider(ctx context.Context, p *provider) (_ context.Context, stop func()) {
+	limited, release := context.WithTimeout(ctx, patientDials*s.node.dialTimeout())
+	dialling, cancel := context.WithCancelCause(limited)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for deadline.Sleep(dialling, endPoll) {
+			if s.isGone(p) {
+				cancel(errProviderGone)
+			}
+		}
+	})
+	return dialling, func() {
+		release()
+		watching.Wait()
+	}
+}
+
+func (s *Service) isGone(p *provider) bool {
+	s.mu.Lock()
+	defer s.unlock()
+	s.refreshLocked()
+	return p.state == gossip.Unknown
+}
+
+// endBackOff allows one dial in redialPause, however many calls wait.
+func (s *Service) endBackOff(p *provider) {
+	now := s.now()
+	s.mu.Lock()
+	due := now-p.redialled >= redialPause
+	if due {
+		p.redialled = now
+	}
+	s.mu.Unlock()
+	if due {
+		s.core.server.Retry(p.ref.ID)
+	}
+}
+
+// A connecting opens the client of a provider for all calls that need it. A session allows only 1,024 clients.
+type connecting struct {
+	done chan struct{}
+	err  error // set before done is closed; nil also if the call that was connecting has given up
+}
+
+// connect returns the client of a provider.
+func (s *Service) connect(ctx context.Context, p *provider) (*port.Client, error) {
+	for {
+		s.mu.Lock()
+		client, other := p.client, p.connecting
+		if client == nil && other == nil {
+			p.connecting = &connecting{done: make(chan struct{})}
+		}
+		s.mu.Unlock()
+		switch {
+		case client != nil:
+			return client, nil
+		case other == nil:
+			return s.openClient(ctx, p)
+		}
+		select {
+		case <-other.done:
+			if other.err != nil {
+				return nil, other.err
+			}
+		case <-ctx.Done():
+			return nil, notRun("", ctx.Err())
+		}
+	}
+}
+
+// openClient completes p.connecting.
+func (s *Service) openClient(ctx context.Context, p *provider) (*port.Client, error) {
+	client, err := s.core.connect(ctx, s.core.server, p.ref, p.port.Number)
+	s.mu.Lock()
+	defer s.unlock()
+	if ctx.Err() == nil {
+		p.connecting.err = err
+	}
+	close(p.connecting.done)
+	p.client, p.connecting = client, nil
+	if client != nil && !s.sweeping {
+		s.sweeping = s.node.spawn(s.sweepLoop)
+	}
+	return client, err
+}
+
+// clientIdle is how long the client of a provider stays open for the next call.
+const clientIdle = time.Minute
+
+// sweepLoop closes idle clients until there are none, so that a call need not touch a timer.
+func (s *Service) sweepLoop(ctx context.Context) {
+	for deadline.Sleep(ctx, deadline.Align(clientIdle/4)) {
+		if !s.sweep() {
+			return
+		}
+	}
+}
+
+// sweep reports whether clients remain.
+func (s *Service) sweep() bool {
+	now := s.now()
+	s.mu.Lock()
+	defer s.unlock()
+	s.sweeping = false
+	for _, p := range s.providers {
+		if now-p.used >= clientIdle {
+			s.releaseIfIdleLocked(p)
+		}
+		s.sweeping = s.sweeping || p.client != nil
+	}
+	return s.sweeping
+}
+
+// releaseIfIdleLocked lets unlock close the client of p, unless calls use it.
+func (s *Service) releaseIfIdleLocked(p *provider) {
+	if p.backend.Running() == 0 && p.client != nil {
+		s.unused = append(s.unused, p.client)
+		p.client = nil
+	}
+}
+
+// unlock also closes the clients that are no longer used. That may wait, so it comes last.
+func (s *Service) unlock() {
+	unused := s.unused
+	s.unused = nil
+	s.mu.Unlock()
+	for _, c := range unused {
+		c.Close()
+	}
+}
+
+// spawn starts a goroutine that Close cancels and waits for. It returns false if the node is not running.
+func (n *Node) spawn(f func(context.Context)) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if c := n.core; n.state == running {
+		c.loops.Go(func() { f(c.ctx) })
+	}
+	return n.state == running
+}
