@@ -60,7 +60,7 @@ func (c connectCmd) Validate() error {
 
 func (c *connectCmd) Run(a *app, client *admin.Client) error {
 	to, _, _ := c.parse() // Validate has checked it
-	to.Resume = c.resumption(a.printNotice)
+	to.Resume = c.resumption(a, a.printNotice)
 	c.warnIfOld(a, client)
 	var stream *tunnel.Stream
 	err := a.retry(exit.NotFound, func() (err error) {

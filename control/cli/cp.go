@@ -177,7 +177,7 @@ func (c *cpCmd) Run(a *app, client *admin.Client) error {
 type dialFiles func(context.Context) (io.ReadWriteCloser, error)
 
 func (c *cpCmd) dialer(a *app, client *admin.Client, peer string, notify func(tunnel.Notice)) dialFiles {
-	to := admin.Target{Peer: peer, Port: uint16(c.Port), Resume: c.resumption(notify)}
+	to := admin.Target{Peer: peer, Port: uint16(c.Port), Resume: c.resumption(a, notify)}
 	return func(ctx context.Context) (conn io.ReadWriteCloser, err error) {
 		err = a.retry(exit.NotFound, func() (err error) {
 			conn, err = client.Connect(ctx, to, c.Timeout)

@@ -70,7 +70,7 @@ func (c *forwardCmd) Run(a *app, client *admin.Client) error {
 	surviveClosedOutput()     // a warning that cannot be printed must not close the connections
 	log := a.connectionLog()
 	defer log.Close()
-	to.Resume = c.resumption(log.Notice)
+	to.Resume = c.resumption(a, log.Notice)
 	ln, err := tunnel.ListenAt(a.ctx, local, log.Add)
 	if err != nil && local.Path != "" {
 		return exit.With(err, exit.Failed, "")

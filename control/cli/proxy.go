@@ -82,7 +82,10 @@ func (c *proxyCmd) Run(a *app) error {
 
 // follow lets the node run the proxy, and prints its notes until ctx is cancelled or the node stops.
 func (c *proxyCmd) follow(ctx context.Context, a *app, client *admin.Client, ready func()) (opened bool, err error) {
-	params := url.Values{"listen": {c.Listen}, "users": {strings.Join(c.Users, ",")}, "resume_timeout": {time.Duration(c.ResumeTimeout).String()}}
+	params := url.Values{"listen": {c.Listen}, "users": {strings.Join(c.Users, ",")}}
+	if hasResumeFlag(a) {
+		params.Set("resume_timeout", time.Duration(c.ResumeTimeout).String())
+	}
 	var doc admin.Proxy
 	for doc, err = range admin.Follow[admin.Proxy](ctx, client, "POST", "proxy", params) {
 		switch at, invalid := netip.ParseAddrPort(doc.Address); {

@@ -33,14 +33,20 @@ func (t *resumeTimeout) UnmarshalText(text []byte) error {
 	return nil
 }
 
-func (f resumeFlag) resumption(notify func(tunnel.Notice)) *admin.Resumption {
+func (f resumeFlag) resumption(a *app, notify func(tunnel.Notice)) *admin.Resumption {
+	if !hasResumeFlag(a) {
+		return admin.DefaultResumption().Notifying(notify)
+	}
 	return &admin.Resumption{Timeout: time.Duration(f.ResumeTimeout), Notify: notify}
+}
+
+func hasResumeFlag(a *app) bool {
+	return slices.ContainsFunc(a.flags, func(f *kong.Flag) bool { return f.Name == "resume-timeout" })
 }
 
 // warnIfOld warns if the command line asks for resumption, and the node would ignore that.
 func (f resumeFlag) warnIfOld(a *app, client *admin.Client) {
-	given := slices.ContainsFunc(a.flags, func(f *kong.Flag) bool { return f.Name == "resume-timeout" })
-	if given && f.ResumeTimeout > 0 && !client.CanResume(a.ctx) {
+	if hasResumeFlag(a) && f.ResumeTimeout > 0 && !client.CanResume(a.ctx) {
 		a.warnUnused("because the running node is of an earlier version, which cannot resume connections", "resume-timeout")
 	}
 }

@@ -95,6 +95,9 @@ func withResumption(ctx context.Context, to admin.Target) context.Context {
 		return ctx
 	}
 	ctx = port.WithResumeTimeout(ctx, to.Resume.Timeout)
+	if to.Resume.Failover {
+		ctx = cluster.WithFailover(ctx)
+	}
 	if notify := to.Resume.Notify; notify != nil {
 		ctx = port.WithResumeEvents(ctx, func(e port.ResumeEvent) { notify(tunnel.NoticeOf(to.String(), e)) })
 	}

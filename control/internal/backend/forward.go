@@ -28,7 +28,7 @@ func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Tar
 		entry.To = fmt.Sprint(to.Peer, ":", to.Port)
 	}
 	if to.Resume != nil {
-		to.Resume = &admin.Resumption{Timeout: to.Resume.Timeout, Notify: log.Notice}
+		to.Resume = to.Resume.Notifying(log.Notice)
 	}
 	b.forwards.add(entry)
 	ctx, cancel := context.WithCancel(ctx)

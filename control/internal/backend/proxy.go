@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"time"
 
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
@@ -16,15 +15,14 @@ import (
 )
 
 // StartProxy lets a proxy connect to members, and a dashboard, which may be nil, link to it. stop closes the proxy.
-// Its connections wait up to resumeTimeout for a new session. The node must be in a cluster.
-func (b *Backend) StartProxy(p *proxy.Server, resumeTimeout time.Duration, page *dash.Server) (stop func()) {
+// The node must be in a cluster.
+func (b *Backend) StartProxy(p *proxy.Server, resume admin.Resumption, page *dash.Server) (stop func()) {
 	p.Start(func(ctx context.Context, host hostname.Host, notify func(tunnel.Notice)) (proxy.Conn, error) {
 		peer, err := b.cluster.resolve(ctx, host)
 		if err != nil {
 			return nil, err
 		}
-		resume := &admin.Resumption{Timeout: resumeTimeout, Notify: notify}
-		c, err := b.connectPeer(ctx, admin.Target{Peer: peer, Port: host.Port, Resume: resume})
+		c, err := b.connectPeer(ctx, admin.Target{Peer: peer, Port: host.Port, Resume: resume.Notifying(notify)})
 		if err != nil {
 			return nil, err
 		}
@@ -51,9 +49,9 @@ func (o operations) proxy(ctx context.Context, a proxyArgs) (admin.Stream, error
 	if o.cluster == nil {
 		return nil, exit.Errorf(exit.NotFound, "kith status shows its network", "this node is in no cluster, so it has no proxy")
 	}
-	resumeTimeout, err := time.ParseDuration(cmp.Or(a.ResumeTimeout, admin.DefaultResumeTimeout.String()))
-	if err != nil || resumeTimeout < 0 {
-		return nil, exit.Errorf(exit.Usage, "", "resume_timeout %q: must be a duration such as 10m, or 0", a.ResumeTimeout)
+	resume, err := admin.ParseResumption(a.ResumeTimeout)
+	if err != nil {
+		return nil, err
 	}
 	var names []string
 	if a.Users != "" {
@@ -76,7 +74,7 @@ func (o operations) proxy(ctx context.Context, a proxyArgs) (admin.Stream, error
 		return nil, proxyError(err, exit.Failed, "kith proxy --listen PORT uses another port; with the key proxy, the node has a proxy already")
 	}
 	return func(yield func(any) bool) {
-		defer o.StartProxy(p, resumeTimeout, o.server.Dash)()
+		defer o.StartProxy(p, resume, o.server.Dash)()
 		defer cancel() // first, because the proxy waits for its last note
 		for doc := (admin.Proxy{Schema: admin.Schema, Address: p.Addr().String()}); yield(doc); {
 			select {

@@ -18,6 +18,7 @@ import (
 	"kith/control/internal/tunnel"
 	"kith/dash"
 	"kith/metrics"
+	"kith/port"
 )
 
 func TestConnect_Outage(t *testing.T) {
@@ -98,5 +99,32 @@ func checkCounts(t *testing.T, n *cluster.Node, want admin.Connections) {
 		if !strings.Contains(w.Body.String(), text) {
 			t.Errorf("%q is missing in\n%s", text, w.Body)
 		}
+	}
+}
+
+func TestConnect_ProviderFails(t *testing.T) {
+	for timeout, want := range map[string]string{"": "another one offers the service", "1m": "not resumed in time"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.Start(t, func(n *cluster.Node) {
+				if n.Name != "a" {
+					_, _ = n.Listen(80, "web") // Connect fails without it
+				}
+			}, "a", "b", "c")
+			b := backend.New(c.Node("a"), nil, backend.Info{})
+			defer b.Close()
+			resume, err := admin.ParseResumption(timeout)
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn, err := b.Connect(t.Context(), admin.Target{Peer: "@web", Resume: &resume})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			c.Network.Crash(conn.(*port.Conn).RemoteAddr().(port.Addr).Name)
+			if _, err := conn.Read(make([]byte, 1)); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("resume_timeout %q: Read = %v, want %q", timeout, err, want)
+			}
+		})
 	}
 }

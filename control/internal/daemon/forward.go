@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"kith/cluster"
 	"kith/control/internal/admin"
@@ -68,11 +67,11 @@ func (d *Daemon) openForward(ctx context.Context, i int) error {
 		return keyError(fmt.Sprintf("forward[%d]", i), err)
 	}
 	log := d.Log.With("forward", entry.Listen)
-	resume := &admin.Resumption{Timeout: resumeTimeout(d.Config)}
+	resume := resumption(d.Config)
 	if entry.ResumeTimeout != nil {
-		resume.Timeout = *entry.ResumeTimeout
+		resume = admin.Resumption{Timeout: *entry.ResumeTimeout}
 	}
-	f.to, f.log = admin.Target{Peer: peer, Port: number, Resume: resume}, tunnel.LogTo(log)
+	f.to, f.log = admin.Target{Peer: peer, Port: number, Resume: &resume}, tunnel.LogTo(log)
 	var err error
 	if f.ln, err = tunnel.ListenAt(ctx, local, f.log.Add); err != nil {
 		return exit.Errorf(exit.Failed, "kith config explain forward", "%s: %w", forwardKey(i), err)
@@ -87,13 +86,13 @@ func (d *Daemon) openForward(ctx context.Context, i int) error {
 	return nil
 }
 
-// resumeTimeout returns that of the connections that the daemon opens for people. Unlike those of programs, they
+// resumption returns that of the connections that the daemon opens for people. Unlike those of programs, they
 // wait unless the configuration says otherwise.
-func resumeTimeout(c *cluster.Config) time.Duration {
+func resumption(c *cluster.Config) admin.Resumption {
 	if c.Origin("resume_timeout") == "default" {
-		return admin.DefaultResumeTimeout
+		return admin.DefaultResumption()
 	}
-	return c.ResumeTimeout
+	return admin.Resumption{Timeout: c.ResumeTimeout}
 }
 
 func (d *Daemon) startForwards() {

@@ -54,7 +54,7 @@ func (d *Daemon) listenProxy(ctx context.Context) error {
 // serveProxy needs d.Backend.
 func (d *Daemon) serveProxy() {
 	if d.proxy.server != nil {
-		d.proxy.stop = d.Backend.StartProxy(d.proxy.server, resumeTimeout(d.Config), d.dash)
+		d.proxy.stop = d.Backend.StartProxy(d.proxy.server, resumption(d.Config), d.dash)
 		d.note("proxy: %s", proxy.Usage(d.proxy.server.Addr()))
 	}
 }
