@@ -69,7 +69,7 @@ func endText(c *x509.Certificate, now time.Time) string {
 func warningStep(c *x509.Certificate, now time.Time) int {
 	step := -1
 	for i, w := range warnings {
-		if c.NotAfter.Sub(now) < min(w, lifetime(c)/5) {
+		if c.NotAfter.Sub(now) < min(w, term(c)/5) {
 			step = i
 		}
 	}

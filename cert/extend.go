@@ -19,9 +19,32 @@ const maxHeadStart = time.Hour
 
 // ExtendAt returns when a member should have its certificate extended: when a third of the lifetime is
 // left.
-func ExtendAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-lifetime(c) / 3) }
+func ExtendAt(c *x509.Certificate) time.Time { return c.NotAfter.Add(-term(c) / 3) }
 
 func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) }
+
+// isBrief reports whether backDate is more than a tenth of the lifetime of a certificate that Issue can have made.
+func isBrief(c *x509.Certificate) bool {
+	return lifetime(c) >= backDate+time.Minute && lifetime(c) < 10*backDate
+}
+
+// term returns the part of the lifetime from which renewals and warnings are calculated. Without the correction, a
+// certificate for one minute would be due when it is issued.
+func term(c *x509.Certificate) time.Duration {
+	if isBrief(c) {
+		return lifetime(c) - backDate
+	}
+	return lifetime(c)
+}
+
+// headStart returns how long before its creation an extension of c becomes valid. With less than backDate, it would
+// last longer than the validity for which c was issued.
+func headStart(c *x509.Certificate) time.Duration {
+	if isBrief(c) {
+		return backDate
+	}
+	return min(maxHeadStart, lifetime(c)/10)
+}
 
 // Extend returns a certificate that differs from old only in its validity: it has the same lifetime,
 // beginning now, but expires with the CA at the latest. Because the serial number is the same too,
@@ -36,7 +59,7 @@ func (ca *CA) Extend(old *x509.Certificate, now time.Time) (*x509.Certificate, e
 	if p := outOfDate(old, now); p != nil {
 		return nil, p
 	}
-	if left := old.NotAfter.Sub(now); left > lifetime(old)/2 {
+	if left := old.NotAfter.Sub(now); left > term(old)/2 {
 		return nil, reject(old, Invalid, "is valid for another %s, more than half of its lifetime", timetext.Rough(left))
 	}
 	return ca.extend(old, now)
@@ -52,7 +75,7 @@ func (ca *CA) checkIssued(c *x509.Certificate) error {
 func (ca *CA) extend(old *x509.Certificate, now time.Time) (*x509.Certificate, error) {
 	template := &x509.Certificate{
 		SerialNumber: old.SerialNumber, RawSubject: old.RawSubject, SignatureAlgorithm: old.SignatureAlgorithm, ExtraExtensions: old.Extensions,
-		NotBefore: now.Add(-min(maxHeadStart, lifetime(old)/10)),
+		NotBefore: now.Add(-headStart(old)),
 	}
 	template.NotAfter = template.NotBefore.Add(lifetime(old))
 	if template.NotAfter.After(ca.Cert.NotAfter) {

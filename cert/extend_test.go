@@ -38,7 +38,7 @@ func TestExtend_ChangesOnlyTheValidity(t *testing.T) {
 		if err := checkExtended(c.old, next); err != nil || next.SignatureAlgorithm != c.old.SignatureAlgorithm {
 			t.Errorf("%s: the extended certificate, signed with %v: %v", c.name, next.SignatureAlgorithm, err)
 		}
-		if lifetime(next) != lifetime(c.old) || next.NotAfter.Sub(now) < lifetime(c.old)*9/10 {
+		if lifetime(next) != lifetime(c.old) || next.NotAfter.Sub(now) < term(c.old)*9/10 {
 			t.Errorf("%s: valid from %v to %v, want the lifetime %v from %v", c.name, next.NotBefore, next.NotAfter, lifetime(c.old), now)
 		}
 		if err := trustIn(t, nil, c.ca).Verify([]*x509.Certificate{next}, now); err != nil {
@@ -47,6 +47,26 @@ func TestExtend_ChangesOnlyTheValidity(t *testing.T) {
 		revoked := trustIn(t, []*x509.RevocationList{listOf(t, c.ca, 1, nil, c.old)}, c.ca)
 		if err := revoked.Verify([]*x509.Certificate{next}, now); ReasonOf(err) != Revoked {
 			t.Errorf("%s: after the revocation of the old certificate: %v, want the reason %v", c.name, err, Revoked)
+		}
+	}
+}
+
+func TestExtend_DoesNotLengthen(t *testing.T) {
+	ca := newCA(t, "ours")
+	for _, validity := range []time.Duration{time.Minute, 10 * time.Minute, 44 * time.Minute, 45 * time.Minute, day} {
+		now := noon
+		c := must[*Pair](t)(ca.Issue(NodeOptions{Name: "a", Now: now, Validity: validity})).Cert
+		for range 3 {
+			due := ExtendAt(c)
+			if _, err := ca.Extend(c, now); err == nil || due.Sub(now) < validity/2 || warningStep(c, due) >= 0 {
+				t.Errorf("%v: due after %v, Extend at once = %v, warning %d; want no renewal before half of it, and no warning",
+					validity, due.Sub(now), err, warningStep(c, due))
+			}
+			now = due
+			c = must[*x509.Certificate](t)(ca.Extend(c, now))
+			if left := c.NotAfter.Sub(now); left > validity || left < validity*9/10 {
+				t.Errorf("a certificate for %v is renewed for %v", validity, left)
+			}
 		}
 	}
 }

@@ -32,9 +32,9 @@ func TestRenewal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Of this lifetime less than a third is left already, because it begins five minutes earlier. It is
-	// issued last, because the node warns when only a fifth is left.
-	first, err := dir.Issue(cert.NodeOptions{Name: "a", Validity: 2 * time.Minute})
+	// Of this lifetime less than a third is left already. It is issued last, because the node warns
+	// when only a fifth is left.
+	first, err := dir.Issue(cert.NodeOptions{Name: "a", Now: time.Now().Add(-5 * time.Minute), Validity: 7 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
