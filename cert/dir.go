@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -23,7 +24,7 @@ import (
 //	ca.crl              the revocation list; nodes need it too
 //	ca.crl.bak          a copy of it, which is used if ca.crl is lost or replaced by an older one
 //	issued.pem          all certificates that were issued, for Revoke; signers add their invitations
-//	*.state.crl         written by nodes: the lists that they have received
+//	*.state.crl         written by nodes: the lists that they have received or signed
 //	*.state.issued      written by signers: the certificates that others have issued
 //
 // If several processes write to the directory, they wait for each other, at most 30 seconds. Each
@@ -38,8 +39,19 @@ type Dir struct {
 	// means slog.Default.
 	Logger *slog.Logger
 
-	unlocked *CA // set by Unlock
+	unlocked *CA     // set by Unlock
+	known    *Ledger // set by With; a pointer keeps Dir comparable
 }
+
+// With returns a Dir that also uses the lists and certificates of its CA in known, such as the result of
+// cluster.LedgerOf. A signer that cannot write to the directory has members and revocations that are missing there.
+func (d Dir) With(known Ledger) Dir {
+	before := d.ledger()
+	d.known = &Ledger{Lists: slices.Concat(before.Lists, known.Lists), Certs: slices.Concat(before.Certs, known.Certs)}
+	return d
+}
+
+func (d Dir) ledger() *Ledger { return cmp.Or(d.known, new(Ledger)) }
 
 func (d Dir) log() *slog.Logger { return cmp.Or(d.Logger, slog.Default()) }
 
@@ -160,7 +172,7 @@ func (d Dir) readCA(passphrase string) (*CA, error) {
 }
 
 // Issue creates a certificate for a node and writes NAME.crt and NAME.key. The name may contain
-// letters, digits, ".", "-" and "_", and must not be "ca".
+// letters, digits, ".", "-" and "_", and must not be "ca". If an invited member has it, Issue needs Replace.
 func (d Dir) Issue(o NodeOptions) (*Pair, error) {
 	if err := checkFileName(o.Name); err != nil {
 		return nil, err
@@ -186,6 +198,9 @@ func (d Dir) Issue(o NodeOptions) (*Pair, error) {
 	}
 	defer unlock()
 	d.maintain(ca)
+	if err := d.checkNotInvited(ca, pair.Cert); err != nil {
+		return nil, err
+	}
 	if err := d.appendIssued(pair.Cert); err != nil {
 		return nil, err
 	}
@@ -203,10 +218,11 @@ func (d Dir) maintain(ca *CA) {
 }
 
 // Renew replaces NAME.crt by a certificate for the same key, subject and hosts. A validity of zero
-// means 90 days. A revoked node needs a new key instead.
+// means 90 days, but a member of a fleet keeps its lifetime. An invited member needs no NAME.crt. A revoked
+// node needs a new key instead.
 func (d Dir) Renew(name string, validity time.Duration) (*x509.Certificate, error) {
 	return d.renew(name, validity, func(ca *CA) (*x509.Certificate, error) {
-		old, err := d.Cert(name)
+		old, err := d.current(name, ca.Cert)
 		if err != nil {
 			return nil, err
 		}
@@ -233,7 +249,7 @@ func (d Dir) renew(name string, validity time.Duration, read func(*CA) (*x509.Ce
 	if err != nil {
 		return nil, err
 	}
-	c, err := ca.Renew(old, validity, time.Time{})
+	c, err := ca.Renew(old, cmp.Or(validity, fleetValidity(old)), time.Time{})
 	if err != nil {
 		return nil, err
 	}
@@ -258,12 +274,6 @@ func (d Dir) Cert(name string) (*x509.Certificate, error) {
 // Revoke adds all certificates that these nodes have received to ca.crl, and the revocations of which
 // nodes with a state file in the directory know. If it fails, nothing changes.
 func (d Dir) Revoke(names ...string) (*x509.RevocationList, error) {
-	return d.RevokeWith(Ledger{}, names...)
-}
-
-// RevokeWith is like Revoke, but also uses the lists and certificates of this CA in known, such as the
-// result of cluster.LedgerOf.
-func (d Dir) RevokeWith(known Ledger, names ...string) (*x509.RevocationList, error) {
 	for _, name := range names {
 		if err := checkFileName(name); err != nil {
 			return nil, err
@@ -281,11 +291,11 @@ func (d Dir) RevokeWith(known Ledger, names ...string) (*x509.RevocationList, er
 	if err := d.restoreIssued(ca); err != nil {
 		return nil, err
 	}
-	certs, err := d.issuedTo(ca, names, known.Certs)
+	certs, err := d.issuedTo(ca, names)
 	if err != nil {
 		return nil, err
 	}
-	old, _, err := d.revocations(ca, known)
+	old, _, err := d.revocations(ca)
 	if err != nil {
 		return nil, err
 	}
@@ -299,8 +309,13 @@ func (d Dir) RevokeWith(known Ledger, names ...string) (*x509.RevocationList, er
 	return list, d.writeCRL(list)
 }
 
+// RevokeWith is short for d.With(known).Revoke(names...).
+func (d Dir) RevokeWith(known Ledger, names ...string) (*x509.RevocationList, error) {
+	return d.With(known).Revoke(names...)
+}
+
 func (d Dir) checkNotRevoked(ca *CA, name string, c *x509.Certificate) error {
-	t, _, err := d.revocations(ca, Ledger{})
+	t, _, err := d.revocations(ca)
 	if err != nil {
 		return err
 	}

@@ -49,13 +49,13 @@ func (d Dir) RenewCA(validity time.Duration) (*x509.Certificate, error) {
 // fails if the node has been revoked in either directory.
 //
 // A validity of zero means 90 days, or the lifetime of the old certificate if that is longer: of two
-// certificates of a node, members remember the one that expires later.
+// certificates of a node, members remember the one that expires later. Invited members are treated as by Renew.
 func (d Dir) RenewFrom(old Dir, name string, validity time.Duration) (*x509.Certificate, error) {
 	before, err := old.unrevoked(name)
 	if err != nil {
 		return nil, err
 	}
-	c, err := d.renew(name, cmp.Or(validity, max(nodeValidity, lifetime(before))), func(ca *CA) (*x509.Certificate, error) {
+	c, err := d.renew(name, cmp.Or(validity, fleetValidity(before), max(nodeValidity, lifetime(before))), func(ca *CA) (*x509.Certificate, error) {
 		return before, d.checkMovable(ca, name, before)
 	})
 	if err == nil && !c.NotAfter.After(before.NotAfter) {
@@ -65,13 +65,13 @@ func (d Dir) RenewFrom(old Dir, name string, validity time.Duration) (*x509.Cert
 	return c, err
 }
 
-// unrevoked reads NAME.crt, which a CA in ca.pem must have issued and not revoked.
+// unrevoked returns the certificate of a node, which a CA in ca.pem must have issued and not revoked.
 func (d Dir) unrevoked(name string) (*x509.Certificate, error) {
-	c, err := d.Cert(name)
+	cas, err := d.certs(d.CAPath())
 	if err != nil {
 		return nil, err
 	}
-	cas, err := d.certs(d.CAPath())
+	c, err := d.current(name, cas...)
 	if err != nil {
 		return nil, err
 	}

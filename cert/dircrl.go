@@ -70,33 +70,52 @@ func (d Dir) writeCRL(list *x509.RevocationList) error {
 	return nil
 }
 
-// revocations returns what the directory and known say about ca: ca.crl, its copy, and the lists that
+// revocations returns what the directory and With say about ca: ca.crl, its copy, and the lists that
 // nodes keep in the directory. isCopy is that of newestCRL.
-func (d Dir) revocations(ca *CA, known Ledger) (t *Trust, isCopy bool, err error) {
+func (d Dir) revocations(ca *CA) (t *Trust, isCopy bool, err error) {
 	if _, isCopy, err = d.newestCRL(ca); err != nil {
 		return nil, false, err
 	}
-	if t, err = NewTrust([]*x509.Certificate{ca.Cert}, nil); err != nil {
-		return nil, false, err
+	t, err = d.readLists(ca.Cert)
+	return t, isCopy, err
+}
+
+// CheckRevoked returns a *CheckError if a list in the directory or from With revokes a certificate that ca has issued.
+// That includes the lists that nodes keep there. It needs no private key, and ignores damaged lists.
+func (d Dir) CheckRevoked(ca, c *x509.Certificate) error {
+	t, err := d.readLists(ca)
+	if err != nil {
+		return err
 	}
-	lists := slices.Clone(known.Lists)
+	if when, revoked := t.revokedAt(ca, c); revoked {
+		return revokedProblem(c, c, when)
+	}
+	return nil
+}
+
+func (d Dir) readLists(ca *x509.Certificate) (*Trust, error) {
+	t, err := NewTrust([]*x509.Certificate{ca}, nil)
+	if err != nil {
+		return nil, err
+	}
+	lists := slices.Clone(d.ledger().Lists)
 	for i, path := range append([]string{d.CRLPath(), d.savedCRLPath()}, d.filesEndingIn(".state.crl")...) {
 		data, err := readNamed(path)
 		l, errDecode := DecodeLedger(data)
-		if err = cmp.Or(err, errDecode); err != nil && i >= 2 { // newestCRL has reported the first two
+		if err = cmp.Or(err, errDecode); err != nil && i >= 2 { // newestCRL reports the first two
 			d.log().Warn("cannot read all revocation lists of a node", "file", path, "err", err)
 		}
 		lists = append(lists, l.Lists...)
 	}
 	t.addLedger(Ledger{Lists: lists}) // those that it rejects are of other CAs
-	return t, isCopy, nil
+	return t, nil
 }
 
 // renewCRL creates a missing list, and renews one that has reached half of its time. It leaves the list
 // of another program alone: members of earlier versions would ignore the next one, which has the same
 // number as the renewed one.
 func (d Dir) renewCRL(ca *CA) error {
-	t, isCopy, err := d.revocations(ca, Ledger{})
+	t, isCopy, err := d.revocations(ca)
 	if err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ package cert
 //	revive.go       extends a certificate that has expired
 //	dir.go          a directory with a CA and the certificates of its nodes
 //	dirca.go        extends its CA, and moves nodes to a new one
+//	dirinvited.go   invited members, which have no files there
 //	dircrl.go       its revocation list
 //	issued.go       its record of the issued certificates
 //	verify.go       verifies the certificates of a peer

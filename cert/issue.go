@@ -21,6 +21,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
 
@@ -208,6 +209,9 @@ func (ca *CA) Renew(old *x509.Certificate, validity time.Duration, now time.Time
 		IPAddresses:    old.IPAddresses,
 		EmailAddresses: old.EmailAddresses,
 		URIs:           old.URIs,
+	}
+	if joinrules.InFleet(old) { // signers recognize it by its serial number
+		template.SerialNumber = old.SerialNumber
 	}
 	return ca.issue(template, old.PublicKey, validity, now)
 }

@@ -78,8 +78,8 @@ func (h *holder) has(c *x509.Certificate) bool {
 }
 
 // issuedTo returns all certificates that the nodes have received: NAME.crt, and those in issued.pem,
-// the files of signers and known with the same name or key. Expired ones are needed too, because members may have extended them.
-func (d Dir) issuedTo(ca *CA, names []string, known []*x509.Certificate) ([]*x509.Certificate, error) {
+// the files of signers and With with the same name or key. Expired ones are needed too, because members may have extended them.
+func (d Dir) issuedTo(ca *CA, names []string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	var holders []*holder
 	for _, name := range names {
@@ -107,15 +107,23 @@ func (d Dir) issuedTo(ca *CA, names []string, known []*x509.Certificate) ([]*x50
 			}
 		}
 	}
-	for _, c := range known {
-		consider(c.Raw)
-	}
-	for _, path := range append(d.filesEndingIn(".state.issued"), d.issuedPath()) {
-		if err := d.eachIssued(path, consider); err != nil {
-			return nil, err
-		}
+	if err := d.eachKnown(consider); err != nil {
+		return nil, err
 	}
 	return all, d.checkHolders(ca, holders)
+}
+
+// eachKnown calls f with the DER of each certificate from With, the files of signers and issued.pem.
+func (d Dir) eachKnown(f func(der []byte)) error {
+	for _, c := range d.ledger().Certs {
+		f(c.Raw)
+	}
+	for _, path := range append(d.filesEndingIn(".state.issued"), d.issuedPath()) {
+		if err := d.eachIssued(path, f); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d Dir) checkHolders(ca *CA, holders []*holder) error {

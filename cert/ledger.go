@@ -136,12 +136,7 @@ func (t *Trust) List(ca *x509.Certificate) *x509.RevocationList {
 
 // revokedAt reports whether and when a CA has revoked a certificate.
 func (t *Trust) revokedAt(ca, c *x509.Certificate) (when time.Time, ok bool) {
-	r := t.RevocationsOf(ca)
-	if r == nil {
-		return when, false
-	}
-	e, ok := r.find(serialKey(c.SerialNumber))
-	return time.Unix(e.at, 0), ok
+	return t.RevocationsOf(ca).RevokedAt(c.SerialNumber)
 }
 
 // maxIssuers limits the CAs with lists, because an intermediate may be able to create more of them.

@@ -60,6 +60,15 @@ func (e entry) strength() int {
 	return 1
 }
 
+// outranks reports whether e says more than other. Of two withdrawals that is the earlier one, because signers
+// revoke what was issued after the cancellation of an invitation.
+func (e entry) outranks(other entry) bool {
+	if e.reason == reasonWithdrawn && other.reason == reasonWithdrawn {
+		return e.at < other.at
+	}
+	return e.strength() > other.strength()
+}
+
 func serialKey(serial *big.Int) string { return serial.Text(16) }
 
 // batchSize is how many bytes of entries ParseList gives crypto/x509 at a time. Its result needs 400
@@ -147,7 +156,7 @@ func (l *List) isFrom(ca *x509.Certificate) bool {
 
 // addEntry keeps the stronger of two entries for a certificate, or else the first.
 func addEntry(entries map[string]entry, serial string, e entry) {
-	if old, ok := entries[serial]; !ok || e.strength() > old.strength() {
+	if old, ok := entries[serial]; !ok || e.outranks(old) {
 		entries[serial] = e
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"math/big"
 	"slices"
+	"time"
 )
 
 // Revocations are the revocation lists of one CA that a Trust keeps. They must not be modified.
@@ -58,7 +59,7 @@ func (r *Revocations) find(serial string) (best entry, found bool) {
 		return best, false
 	}
 	for _, l := range r.Lists {
-		if e, ok := l.entries[serial]; ok && r.counts(l, e) && (!found || e.strength() > best.strength()) {
+		if e, ok := l.entries[serial]; ok && r.counts(l, e) && (!found || e.outranks(best)) {
 			best, found = e, true
 		}
 	}
@@ -69,6 +70,12 @@ func (r *Revocations) find(serial string) (best entry, found bool) {
 func (r *Revocations) Revoked(serial *big.Int) bool {
 	_, found := r.find(serialKey(serial))
 	return found
+}
+
+// RevokedAt is like Revoked, and also returns since when.
+func (r *Revocations) RevokedAt(serial *big.Int) (time.Time, bool) {
+	e, found := r.find(serialKey(serial))
+	return time.Unix(e.at, 0), found
 }
 
 // Withdrawn reports whether Dir.Revoke has revoked the certificate with this serial number, and so the
@@ -162,7 +169,7 @@ func (r *Revocations) needs(l *List) bool {
 	for serial, e := range l.entries {
 		proves := func(other *List) bool {
 			same, ok := other.entries[serial]
-			return ok && other != l && same.strength() >= e.strength() && r.counts(other, same)
+			return ok && other != l && !e.outranks(same) && r.counts(other, same)
 		}
 		if r.counts(l, e) && !slices.ContainsFunc(r.Lists, proves) {
 			return true

@@ -175,6 +175,7 @@ func (c *certsNodeCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	dir = consulting(a, dir, c.Names)
 	dir.Replace = c.Replace
 	doc := newCertificates()
 	for _, name := range c.Names {
@@ -357,7 +358,7 @@ func (c *certsInspectCmd) Run(a *app) error {
 type certsVerifyCmd struct {
 	Files []string `arg:"" name:"file" help:"Certificates of nodes."`
 	CA    string   `name:"ca" help:"The CA (default: ca.pem next to the certificate)." placeholder:"FILE"`
-	CRL   string   `name:"crl" help:"The revocation list (default: ca.crl next to the certificate, or the list that the node has received)." placeholder:"FILE"`
+	CRL   string   `name:"crl" help:"The revocation list (default: ca.crl next to the certificate, and the lists of nodes on this machine)." placeholder:"FILE"`
 }
 
 func (certsVerifyCmd) Help() string {
@@ -389,6 +390,9 @@ func (c *certsVerifyCmd) Run(a *app) error {
 	for _, file := range c.Files {
 		files := c.files(file)
 		warnings, err := verify(files)
+		if err == nil && c.CRL == "" {
+			err = checkUnrevoked(a, files)
+		}
 		problems := problemTexts(err)
 		doc.Files = append(doc.Files, certVerdict{file, len(problems) == 0, problems, warnings})
 		if err != nil && hint == "" {

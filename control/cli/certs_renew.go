@@ -11,6 +11,7 @@ import (
 	"kith/cert"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
 
@@ -24,7 +25,7 @@ type certsRenewCmd struct {
 func (certsRenewCmd) Help() string {
 	return `
 The new certificate has the same key, subject and hosts, so the node keeps its id. A running node
-notices that the file has changed and uses the new certificate.
+notices that the file has changed and uses the new certificate. For an invited member, copy NAME.crt to its node.crt.
 
 The name ca extends the CA with the same key, so all its certificates remain valid. Copy ca.pem to one
 member before the old one expires: the others adopt it by themselves.
@@ -58,9 +59,14 @@ func (c *certsRenewCmd) Run(a *app) error {
 	if c.Names[0] == "ca" {
 		return c.extendCA(a, dir)
 	}
+	dir = consulting(a, dir, c.Names)
+	old := dir
+	if c.From != "" {
+		old = consulting(a, cert.Dir{Path: c.From, Logger: a.warnings()}, c.Names)
+	}
 	doc := newCertificates()
 	for _, name := range c.Names {
-		renewed, keyFile, err := c.renew(a, dir, name)
+		renewed, keyFile, err := c.renew(dir, old, name)
 		if err != nil {
 			return doc.incomplete(a, exit.With(err, exit.Config, c.hint(dir, name, err)))
 		}
@@ -76,14 +82,20 @@ func (c *certsRenewCmd) Run(a *app) error {
 	return nil
 }
 
-func (c *certsRenewCmd) renew(a *app, dir cert.Dir, name string) (renewed *x509.Certificate, keyFile string, err error) {
+// renew returns no keyFile for an invited member, whose key has never left its machine.
+func (c *certsRenewCmd) renew(dir, old cert.Dir, name string) (renewed *x509.Certificate, keyFile string, err error) {
 	if c.From == "" {
 		renewed, err = dir.Renew(name, c.validity())
-		return renewed, dir.KeyPath(name), err
+	} else {
+		renewed, err = dir.RenewFrom(old, name, c.validity())
 	}
-	old := cert.Dir{Path: c.From, Logger: a.warnings()}
-	renewed, err = dir.RenewFrom(old, name, c.validity())
-	return renewed, old.KeyPath(name), err
+	if err != nil {
+		return nil, "", err
+	}
+	if _, invited := joinrules.InvitationOf(renewed); invited {
+		return renewed, "", nil
+	}
+	return renewed, old.KeyPath(name), nil
 }
 
 // hint returns the next step after the renewal of a node has failed.

@@ -1,16 +1,9 @@
 package cli
 
 import (
-	"crypto/x509"
-	"encoding/base64"
-	"encoding/json"
-	"errors"
-	"net/url"
 	"time"
 
-	"kith/cert"
 	"kith/control/cli/internal/output"
-	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
 )
@@ -42,7 +35,7 @@ func (c *certsRevokeCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	list, err := dir.RevokeWith(c.consult(a, dir), c.Names...)
+	list, err := consulting(a, dir, c.Names).Revoke(c.Names...)
 	if err != nil {
 		return exit.With(err, exit.Config, certhint.Revoke(err, dir))
 	}
@@ -59,45 +52,4 @@ func (c *certsRevokeCmd) Run(a *app) error {
 		t.Notes = []string{"Next: copy " + doc.File + " next to the ca.pem of one member, unless one uses this directory; the others receive it"}
 		return t
 	})
-}
-
-// consult returns what the running nodes know about the CA and the names. Nodes of other CAs know nothing.
-// A revocation must not wait for a node, so failures are only warnings.
-func (c *certsRevokeCmd) consult(a *app, dir cert.Dir) (known cert.Ledger) {
-	ca, err := dir.CA()
-	if err != nil {
-		return known // RevokeWith reports it
-	}
-	names, _ := json.Marshal(c.Names) // never fails for texts
-	args := url.Values{"ca": {base64.StdEncoding.EncodeToString(ca.Cert.Raw)}, "names": {string(names)}}
-	for _, running := range admin.Running(a.ctx) {
-		client := admin.Open(running.Admin)
-		doc, err := admin.Query[admin.Ledger](a.ctx, client, "ledger", args)
-		client.Close()
-		if err == nil {
-			err = addLedger(&known, doc)
-		}
-		if err != nil && !errors.Is(err, admin.ErrOldNode) {
-			a.warnings().Warn("cannot ask a running node for its revocations and certificates", "socket", running.Admin, "err", err)
-		}
-	}
-	return known
-}
-
-func addLedger(known *cert.Ledger, doc admin.Ledger) error {
-	for _, der := range doc.Lists {
-		list, err := cert.ParseList(der)
-		if err != nil {
-			return err
-		}
-		known.Lists = append(known.Lists, list)
-	}
-	for _, der := range doc.Certificates {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return err
-		}
-		known.Certs = append(known.Certs, c)
-	}
-	return nil
 }

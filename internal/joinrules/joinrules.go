@@ -2,8 +2,11 @@
 package joinrules
 
 import (
+	"crypto/ed25519"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"math/big"
 	"slices"
 	"strings"
 )
@@ -39,4 +42,21 @@ const Ephemeral = "kith:ephemeral"
 // IsEphemeral reports whether a certificate, which may be nil, is that of an ephemeral member.
 func IsEphemeral(c *x509.Certificate) bool {
 	return c != nil && slices.Contains(c.Subject.OrganizationalUnit, Ephemeral)
+}
+
+// FleetHash returns the hash from which the name and the serial number of a member of a fleet are derived.
+func FleetHash(invitation string, key []byte) [sha256.Size]byte {
+	return sha256.Sum256(append([]byte("kith fleet\x00"+invitation), key...))
+}
+
+// FleetSerial returns the serial number for a key that joins with a reusable invitation.
+func FleetSerial(invitation string, key []byte) *big.Int {
+	sum := FleetHash(invitation, key)
+	return new(big.Int).SetBytes(sum[:16])
+}
+
+// InFleet reports whether a certificate was issued for a reusable invitation.
+func InFleet(c *x509.Certificate) bool {
+	key, ok := c.PublicKey.(ed25519.PublicKey)
+	return ok && c.Subject.SerialNumber != "" && c.SerialNumber.Cmp(FleetSerial(c.Subject.SerialNumber, key)) == 0
 }
