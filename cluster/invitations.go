@@ -29,6 +29,9 @@ type Invitations struct {
 	// NoJoins means that new machines cannot connect to this member. A signer still answers the requests that
 	// other members pass on.
 	NoJoins bool
+	// JoinsPerMinute is how many machines a signer admits with one invitation in a minute. Further ones wait.
+	// 0 means 60.
+	JoinsPerMinute int
 
 	node *Node
 	core *core // to which the handle is attached; protected by node.mu
@@ -52,9 +55,13 @@ type InvitationOptions struct {
 	// members that accept joins and can be dialled, or else those of this machine.
 	At []string
 	// Replace revokes the earlier holder of Name when the invitation is used. That member must not be running.
+	//
+	// With a pattern it revokes nothing, but makes the invitation the successor of those with that pattern, of
+	// which there must be one. It shares their names, and has the ChooseNames, Ephemeral and Lifetime of the
+	// latest unless they are set here. The earlier ones work until they expire or are cancelled.
 	Replace bool
 	// ChooseNames lets machines choose any name that matches the pattern, and replace a member with that name
-	// that has joined with the same invitation and has stopped. They may choose a name that Node.Allow privileges.
+	// that belongs to the same fleet and has stopped. They may choose a name that Node.Allow privileges.
 	ChooseNames bool
 	// Ephemeral marks the members as replaceable, such as containers. One that has failed is soon no longer
 	// reported or dialled, but may still return. A signer of version 0.2.0 admits ordinary members instead.
@@ -86,6 +93,8 @@ type Invitation struct {
 	Certificates, Revoked int
 	// Ephemeral is that of InvitationOptions.
 	Ephemeral bool
+	// ReplacedBy is the ID of its latest successor that is not cancelled, or empty.
+	ReplacedBy string
 }
 
 // An InvitationState reports whether an invitation works, or why not.
@@ -95,7 +104,8 @@ type InvitationState string
 const (
 	InvitationOpen      InvitationState = "open"
 	InvitationExpired   InvitationState = "expired"
-	InvitationUsed      InvitationState = "used" // only if it is not reusable
+	InvitationUsed      InvitationState = "used"    // only if it is not reusable
+	InvitationUnknown   InvitationState = "unknown" // the signer knows only its members, and has concluded the rest
 	InvitationCancelled InvitationState = "cancelled"
 )
 
@@ -161,7 +171,7 @@ func (v *Invitations) attachLocked(c *core) {
 	v.core = c
 	var issuer invite.Issuer
 	if c.issued != nil {
-		enroller := c.newEnroller(v.RenewExpired)
+		enroller := c.newEnroller(v)
 		c.enroller.Store(enroller)
 		issuer = enroller
 	} else if v.RenewExpired > 0 {
@@ -178,8 +188,11 @@ func (v *Invitations) startLocked(c *core) {
 	}
 }
 
-func (c *core) newEnroller(renewExpired time.Duration) *pki.Enroller {
-	e := &pki.Enroller{Issued: c.issued, FallbackJournal: beside(c.node.statePath(), ".invited"), RenewExpired: renewExpired, Members: c.gossip.Members}
+func (c *core) newEnroller(v *Invitations) *pki.Enroller {
+	e := &pki.Enroller{
+		Issued: c.issued, FallbackJournal: beside(c.node.statePath(), ".invited"), Members: c.gossip.Members,
+		RenewExpired: v.RenewExpired, PerMinute: v.JoinsPerMinute,
+	}
 	e.Announce = func() {
 		if c.gossip.Self().AnswersJoins {
 			return
@@ -200,6 +213,9 @@ func (v *Invitations) RenewOwn() error {
 	n := v.node
 	if v.RenewExpired < 0 {
 		return errors.New("cluster: start: RenewExpired is negative")
+	}
+	if v.JoinsPerMinute < 0 {
+		return errors.New("cluster: start: JoinsPerMinute is negative")
 	}
 	if v.RenewExpired == 0 || n.CAKey == "" || n.Cert == "" {
 		return nil
@@ -307,9 +323,9 @@ func (v *Invitations) Extend(id string, expires time.Duration) (Invitation, erro
 	return v.edit("cluster: extend the invitation", func(e *pki.Enroller) (pki.Invitation, error) { return e.Extend(id, expires) })
 }
 
-// Cancel cancels an invitation at all signers. Its members stay, unless revoke is set: then their certificates are
-// revoked, including those that other signers issue before they know. Cancel may be repeated, for example to
-// revoke later. id and the errors are those of Extend.
+// Cancel cancels an invitation at all signers. The members that it has admitted stay, unless revoke is set; those of
+// its predecessors and successors always do. A machine that another signer admits later, because it does not know yet,
+// is revoked. Cancel may be repeated, for example to revoke later. id and the errors are those of Extend.
 func (v *Invitations) Cancel(id string, revoke bool) (Invitation, error) {
 	return v.edit("cluster: cancel the invitation", func(e *pki.Enroller) (pki.Invitation, error) { return e.Cancel(id, revoke) })
 }
@@ -328,9 +344,10 @@ func (v *Invitations) edit(operation string, f func(*pki.Enroller) (pki.Invitati
 
 func describeInvitation(v *pki.Invitation) Invitation {
 	d := Invitation{
-		ID: v.ID().String(), Name: v.Name, State: InvitationOpen, Reusable: v.Reusable(), Replace: v.Replace, ChooseNames: v.ChooseNames,
+		ID: v.ID().String(), Name: v.Name, State: InvitationOpen, Reusable: v.Reusable(), ChooseNames: v.ChooseNames,
 		Created: v.Created, Lifetime: v.Lifetime, Creator: v.Creator, CreatorID: v.CreatorID, UsedBy: v.UsedBy, UsedAt: v.UsedAt,
 		Certificates: v.Certificates, Revoked: v.Revoked, Ephemeral: v.Ephemeral,
+		Replace: v.Replace || len(v.Fleets) > 0, ReplacedBy: v.ReplacedBy,
 	}
 	if !v.Endless() {
 		d.Expires = v.Expires
@@ -338,6 +355,8 @@ func describeInvitation(v *pki.Invitation) Invitation {
 	switch {
 	case v.Cancelled:
 		d.State = InvitationCancelled
+	case v.Lost:
+		d.State = InvitationUnknown
 	case !v.UsedBy.IsZero():
 		d.State = InvitationUsed
 	case time.Now().After(v.Expires):

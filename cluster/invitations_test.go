@@ -192,3 +192,40 @@ func TestInvitations_SignerRenewsItsExpiredCertificate(t *testing.T) {
 		})
 	}
 }
+
+func TestInvitations_JoinsPerMinute(t *testing.T) {
+	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		signs := w.pub.signs(0).configure
+		w.pub.configure = func(n *cluster.Node) {
+			signs(n)
+			n.Invitations().JoinsPerMinute = 1
+		}
+		token, began := w.pub.start().invite(named("w-*")), time.Now()
+		w.host().join(token)
+		time.Sleep(50 * time.Second)
+		w.host().join(token)
+		if took := time.Since(began); took < time.Minute || !w.pub.log.has("joins_per_minute") {
+			t.Errorf("two joins took %v, want a minute and a warning in\n%s", took, &w.pub.log)
+		}
+	})
+}
+
+func TestInvitations_RestoredSignerLearnsOfDepartedMembers(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		a, laptop := w.member("a", 0).start(), w.host()
+		laptop.join(w.pub.invite(named("laptop")))
+		laptop.start().knows(3)
+		a.knows(3)
+		laptop.stop()
+		w.pub.stop()
+		time.Sleep(2 * time.Minute)
+		if err := errors.Join(os.Remove(w.pub.StateFile), os.Remove(w.pub.StateFile+".issued")); err != nil {
+			t.Fatal(err)
+		}
+		w.pub.signs(0).start().knows(2) // with an empty directory of the CA
+		time.Sleep(5 * time.Second)
+		if _, err := w.pki.Revoke("laptop"); err != nil {
+			t.Error(err)
+		}
+	})
+}

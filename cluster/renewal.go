@@ -20,6 +20,7 @@ func (c *core) renewalProtocol() []p2p.Protocol {
 	}
 	x := pki.NewRenewal(c.ref.ID, c.certs, c.signer, c.log, c.ctx.Done())
 	x.Members = c.gossip.Members
+	x.Departed = c.departedCertificates
 	x.Dial = func(ctx context.Context, id node.ID) (release func(), err error) {
 		lease, err := c.server.Dial(ctx, &node.Node{ID: id})
 		if err != nil {

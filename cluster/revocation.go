@@ -13,6 +13,7 @@ import (
 	"kith/cluster/internal/problem"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/internal/joinrules"
 	"kith/node"
 	"kith/p2p"
 )
@@ -21,6 +22,8 @@ import (
 type revocation struct {
 	lists  *pki.Lists  // nil without certificates, or if a custom protocol has the name of its own
 	issued *pki.Issued // nil unless the node has lists and is a signer
+
+	signers signerWatch // protected by core.problems
 }
 
 // revocationProtocols returns the protocols with which members exchange revocation lists, and signers
@@ -35,6 +38,9 @@ func (c *core) revocationProtocols() (all []p2p.Protocol) {
 	}
 	if all == nil {
 		return nil
+	}
+	if c.signer != nil {
+		lists.Archive = pki.ArchiveOf(c.node.CAKey)
 	}
 	lists.Restore()
 	c.lists = lists
@@ -117,6 +123,20 @@ func (c *core) changedCertificates() func() []*x509.Certificate {
 	}
 }
 
+// departedCertificates returns those of the members that have died or left in the last 24 hours, the recent ones
+// first. It leaves out ephemeral members, of which there can be thousands.
+func (c *core) departedCertificates() (all []*x509.Certificate) {
+	for _, m := range slices.Concat(c.gossip.Members(), c.gossip.Past()) {
+		if m.State != gossip.Dead && m.State != gossip.Left {
+			continue
+		}
+		if leaf := c.gossip.Certificate(m.ID); leaf != nil && !joinrules.IsEphemeral(leaf) {
+			all = append(all, leaf)
+		}
+	}
+	return all
+}
+
 // revocationView returns why revocations may not be in effect everywhere.
 func (c *core) revocationView() (v problem.Revocations) {
 	v.FileErr = c.listErr()
@@ -143,7 +163,7 @@ func LedgerOf(n *Node, ca *x509.Certificate, names ...string) (l cert.Ledger) {
 	if revocations := now.Trust.RevocationsOf(ca); revocations != nil {
 		l.Lists = slices.Clone(revocations.Lists)
 	}
-	l.Certs = c.changedCertificates()()
+	l.Certs = append(c.changedCertificates()(), c.departedCertificates()...)
 	if c.issued != nil {
 		l.Certs = append(l.Certs, c.issued.Named(names)...)
 	}

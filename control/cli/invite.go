@@ -21,7 +21,7 @@ type inviteCmd struct {
 	Expires     admin.Period `help:"How long the invitation works: 30m, 12h, 90d or never (default: 1h, or 90d for PREFIX-*)." placeholder:"DURATION"`
 	Lifetime    admin.Period `help:"Lifetime of the certificates, which are renewed (default: 90d, or 24h for PREFIX-*)." placeholder:"DURATION"`
 	At          []string     `help:"A member that the new machine can dial; up to three (default: the node chooses)." placeholder:"HOST:PORT"`
-	Replace     bool         `help:"Revoke the earlier member with this name when the new one joins."`
+	Replace     bool         `help:"Revoke the earlier member with this name when the new one joins. For PREFIX-*: make a new token for the same fleet."`
 	ChooseNames bool         `help:"Let machines choose a name that begins with PREFIX, with the key invitation_name."`
 	Ephemeral   bool         `help:"The members are replaceable, such as containers: a dead one is soon no longer reported or dialled."`
 }
@@ -34,6 +34,9 @@ own key. The running node must be a signer, such as the first node after kith in
 An invitation for a name works once. One for 'PREFIX-*' works for any number of machines, which get names such as
 PREFIX-mgbo3x5z. It is printed as the variable KITH_INVITATION, with which kith up needs no configuration.
 
+With --replace, the token for 'PREFIX-*' inherits the names and options of the earlier ones, except --expires and
+--at. Those keep working, so cancel them when all machines have the new one.
+
 Anyone who reads the line can use it. kith invitations shows who has, and cancels it.
 
 Example:
@@ -41,17 +44,15 @@ Example:
     kith invite laptop
     kith invite laptop --replace --at seed.example.com:24080
     kith invite 'worker-*' --ephemeral --expires never > worker.env
+    kith invite 'worker-*' --replace > worker.env
 `
 }
 
 func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 	at, _ := json.Marshal(c.At) // never fails for texts
 	args := url.Values{
-		"name": {c.Name}, "at": {string(at)},
+		"name": {c.Name}, "at": {string(at)}, "ephemeral": {strconv.FormatBool(c.Ephemeral)},
 		"replace": {strconv.FormatBool(c.Replace)}, "choose_names": {strconv.FormatBool(c.ChooseNames)},
-	}
-	if c.Ephemeral { // a node of version 0.2.0 does not know the argument
-		args.Set("ephemeral", "true")
 	}
 	for name, p := range map[string]admin.Period{"expires": c.Expires, "lifetime": c.Lifetime} {
 		if p != 0 {
@@ -62,6 +63,9 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 	if err != nil {
 		return err
 	}
+	if c.Ephemeral && !t.Ephemeral { // its token is not printed, so the invitation cannot be used
+		return exit.Errorf(exit.Failed, "restart the node with this version of kith", "the running node is too old for --ephemeral")
+	}
 	if !a.IsTable() {
 		return a.Print(t, nil)
 	}
@@ -70,6 +74,9 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 		return err
 	}
 	a.Note("%s", note)
+	if t.Reusable && t.Replace {
+		a.Note("Earlier tokens of this fleet are not affected. When all machines have this one, cancel them; kith invitations lists their ids.")
+	}
 	if t.Private {
 		a.Note("Only %s can dial that. For others, add --at HOST:PORT with a public address of a member.", reachOf(t.Addresses))
 	}
@@ -229,6 +236,9 @@ func invitationState(v *admin.Invitation) string {
 	}
 	if v.Revoked > 0 {
 		state += fmt.Sprintf(", %d revoked", v.Revoked)
+	}
+	if v.ReplacedBy != "" && v.State != "cancelled" {
+		state += ", replaced by " + abbreviate(v.ReplacedBy)
 	}
 	return state
 }

@@ -15,9 +15,11 @@ package pki
 //	cakey.go          reads and reloads the key of the CA
 //	renewal.go        the protocol with which members ask for a renewal
 //	extension.go      spreads an extended CA certificate
+//	departed.go       tells a signer of the members that it has missed
 //	invitation.go     the terms of an invitation, and the certificate that records them
 //	enroll_policy.go  which machine gets which certificate; no I/O
 //	enroller.go       answers those machines, and creates, extends and cancels invitations
 //	journal.go        the files to which it writes
 //	fleet.go          derived names and serial numbers, and forgetting the members of fleets
+//	succession.go     invitations that replace others, and those of which only the members are known
 //	expired.go        machines whose certificates have expired

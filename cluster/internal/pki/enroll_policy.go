@@ -19,8 +19,9 @@ import (
 
 // An enrollPolicy decides which machine gets which certificate. It does no I/O and is not safe for concurrent use.
 type enrollPolicy struct {
-	self    node.ID
-	started time.Time // when the signer has started
+	self      node.ID
+	started   time.Time // when the signer has started
+	perMinute int       // the most certificates for one invitation
 
 	// These are set by update.
 	registry    *registry
@@ -28,6 +29,7 @@ type enrollPolicy struct {
 	revocations *cert.Revocations // may be nil
 	members     []gossip.Member
 	invitations map[string]*invitationState // by id
+	successors  []*invitationState          // those that have replaced others, oldest first
 	revisions   map[*issuedCert]*Terms      // saves parsing them after each change
 
 	recent map[invite.ID][]time.Time // when certificates were issued in the last minute
@@ -36,11 +38,15 @@ type enrollPolicy struct {
 // An invitationState is an invitation with the certificates that were issued for it.
 type invitationState struct {
 	*Terms
-	certs []*issuedCert
+	certs   []*issuedCert
+	noticed time.Time // when ending has first seen that it is lost
 }
 
-func newEnrollPolicy(self node.ID, now time.Time) *enrollPolicy {
-	return &enrollPolicy{self: self, started: now, revisions: make(map[*issuedCert]*Terms), recent: make(map[invite.ID][]time.Time)}
+func newEnrollPolicy(self node.ID, perMinute int, now time.Time) *enrollPolicy {
+	return &enrollPolicy{
+		self: self, started: now, perMinute: perMinute,
+		revisions: make(map[*issuedCert]*Terms), recent: make(map[invite.ID][]time.Time),
+	}
 }
 
 func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Member) {
@@ -51,7 +57,6 @@ func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Membe
 	}
 	p.registry = g
 	p.version = g.version
-	p.invitations = make(map[string]*invitationState)
 	certs := make(map[string][]*issuedCert)
 	revisions := make(map[string][]*Terms)
 	g.each(func(c *issuedCert) {
@@ -64,8 +69,27 @@ func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Membe
 			revisions[c.invitation] = append(revisions[c.invitation], t)
 		}
 	})
+	p.index(revisions, certs)
+}
+
+// index sets the invitations, given the revisions and the certificates by their ids.
+func (p *enrollPolicy) index(revisions map[string][]*Terms, certs map[string][]*issuedCert) {
+	before := p.invitations
+	p.invitations = make(map[string]*invitationState)
+	p.successors = nil
 	for id, all := range revisions {
-		p.invitations[id] = &invitationState{Terms: combine(all), certs: certs[id]}
+		inv := &invitationState{Terms: combine(all), certs: certs[id]}
+		p.invitations[id] = inv
+		if len(inv.Fleets) > 0 {
+			p.successors = append(p.successors, inv)
+		}
+		delete(certs, id)
+	}
+	slices.SortFunc(p.successors, func(a, b *invitationState) int { return olderFirst(a.Terms, b.Terms) })
+	for id, all := range certs {
+		if t := lostTerms(all); t != nil {
+			p.invitations[id] = &invitationState{Terms: t, certs: all, noticed: cmp.Or(before[id], new(invitationState)).noticed}
+		}
 	}
 }
 
@@ -125,6 +149,8 @@ type decision struct {
 	name     string
 	serial   *big.Int   // nil for a random one
 	replaced []*big.Int // to revoke first
+
+	limited bool // the refusal is due to perMinute
 }
 
 // admit decides the request of a key that has the invitation d, and may ask for a name.
@@ -134,7 +160,7 @@ func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now
 		return d, refusal
 	}
 	if inv.Reusable() {
-		d.serial = fleetSerial(inv.ID().String(), key)
+		d.serial = joinrules.FleetSerial(inv.ID().String(), key[:])
 	}
 	if p.revoked(inv, key, d.serial) {
 		return d, invite.Refuse(invite.Revoked, inv.Name, "the key of this machine has been revoked")
@@ -150,8 +176,9 @@ func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now
 		return d, invite.RefuseUnknown()
 	case now.After(inv.Expires):
 		return d, invite.RefuseExpired(inv.Name, inv.Expires)
-	case p.issuedRecently(inv.ID(), now) >= maxPerMinute:
-		return d, invite.Refuse(invite.Busy, inv.Name, "%d machines have joined with this invitation in the last minute", maxPerMinute)
+	case p.issuedRecently(inv.ID(), now) >= p.perMinute:
+		d.limited = true
+		return d, invite.Refuse(invite.Busy, inv.Name, "%d machines have joined with this invitation in the last minute", p.perMinute)
 	}
 	d.replaced, refusal = p.vacate(inv.Terms, d.name, key, now)
 	return d, refusal
@@ -220,8 +247,8 @@ func (inv *invitationState) use() (by node.ID, at time.Time) {
 	return first.key, first.issuedAt()
 }
 
-// maxPerMinute limits the certificates that a signer issues for one invitation.
-const maxPerMinute = 60
+// defaultPerMinute is the default of Enroller.PerMinute.
+const defaultPerMinute = 60
 
 func (p *enrollPolicy) issuedRecently(id invite.ID, now time.Time) int {
 	p.recent[id] = slices.DeleteFunc(p.recent[id], func(t time.Time) bool { return now.Sub(t) >= time.Minute })
@@ -259,7 +286,7 @@ const meetTime = 10 * time.Second
 
 // vacate returns the certificates to revoke so that a key can have a name.
 func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time) (serials []*big.Int, refusal *invite.Refusal) {
-	replaces := func(c *issuedCert) bool { return t.Replace || t.ChooseNames && c.invitation == t.ID().String() }
+	replaces := func(c *issuedCert) bool { return t.Replace || t.ChooseNames && p.sharesNames(t, c.invitation) }
 	holders := p.holders(name, key)
 	if i := slices.IndexFunc(holders, func(c *issuedCert) bool { return !replaces(c) }); i >= 0 {
 		return nil, invite.RefuseNameTaken(name, holders[i].key)
@@ -299,14 +326,29 @@ func (p *enrollPolicy) checkName(o Options) error {
 	return nil
 }
 
-// recalled returns the certificates that are not revoked although their invitation was cancelled with them.
+// recalled returns the certificates that are not revoked although their invitation was cancelled with them, or
+// before they were issued: by a signer that was restored from a backup, stopped, or beyond a network partition.
 func (p *enrollPolicy) recalled() (serials []*big.Int) {
 	for _, inv := range p.invitations {
-		if p.revocations.Revoked(inv.recall()) {
-			serials = append(serials, p.unrevoked(inv.serials()...)...)
+		at, cancelled := p.revocations.RevokedAt(inv.cancellation())
+		all := p.revocations.Revoked(inv.recall())
+		for _, c := range inv.certs {
+			if all || cancelled && c.joined > at.Unix() {
+				serials = append(serials, c.serial)
+			}
 		}
 	}
-	return serials
+	return p.unrevoked(serials...)
+}
+
+// cancelTime returns the time to record for a cancellation. It is not before any known join, so that members stay
+// even if the clock of their signer is ahead.
+func (inv *invitationState) cancelTime(now time.Time) time.Time {
+	at := now.Unix()
+	for _, c := range inv.certs {
+		at = max(at, c.joined)
+	}
+	return time.Unix(at, 0)
 }
 
 func (inv *invitationState) serials() (all []*big.Int) {
@@ -324,6 +366,8 @@ func (p *enrollPolicy) unrevoked(serials ...*big.Int) []*big.Int {
 type Invitation struct {
 	Terms
 	Cancelled bool
+	// ReplacedBy is the id of its latest successor that is not cancelled, or empty.
+	ReplacedBy string
 	// UsedBy and UsedAt are zero unless a single-use invitation has been used.
 	UsedBy node.ID
 	UsedAt time.Time
@@ -336,6 +380,9 @@ func (p *enrollPolicy) describe(inv *invitationState) Invitation {
 	if !inv.Reusable() && len(inv.certs) > 0 {
 		v.UsedBy, v.UsedAt = inv.use()
 	}
+	if next := p.successor(inv); next != nil {
+		v.ReplacedBy = next.ID().String()
+	}
 	return v
 }
 
@@ -344,35 +391,45 @@ func (p *enrollPolicy) list() (all []Invitation) {
 	for _, inv := range p.invitations {
 		all = append(all, p.describe(inv))
 	}
-	slices.SortFunc(all, func(x, y Invitation) int {
-		return cmp.Or(x.Created.Compare(y.Created), slices.Compare(x.hash[:], y.hash[:]))
-	})
+	slices.SortFunc(all, func(x, y Invitation) int { return olderFirst(&x.Terms, &y.Terms) })
 	return all
 }
 
 // warnBefore is how long before its expiry a reusable invitation is a problem.
 const warnBefore = 14 * 24 * time.Hour
 
-// ending returns the reusable invitations that expire soon, and the expired ones with a living member, which
-// could not join again after a restart.
+// ending returns the reusable invitations without a successor that expire soon, and the expired and lost ones with
+// a living member, which could not join again after a restart.
 func (p *enrollPolicy) ending(now time.Time) (all []Terms) {
 	for _, inv := range p.invitations {
-		if !inv.Reusable() || inv.Expires.Sub(now) > warnBefore || p.cancelled(inv) {
+		if !inv.Reusable() || p.cancelled(inv) || p.successor(inv) != nil {
 			continue
 		}
-		if !now.After(inv.Expires) || p.hasMember(inv) {
+		ends := inv.Expires.Sub(now) <= warnBefore
+		if inv.Lost { // another signer may be about to send it
+			inv.noticed = cmp.Or(inv.noticed, now)
+			ends = now.Sub(inv.noticed) >= meetTime
+		}
+		works := !inv.Lost && !now.After(inv.Expires)
+		if ends && (works || p.hasMember(inv)) {
 			all = append(all, *inv.Terms)
 		}
 	}
 	return all
 }
 
+// hasMember reports whether a member of the fleet is alive, with whichever of its invitations it has joined.
 func (p *enrollPolicy) hasMember(inv *invitationState) bool {
 	living := make(map[node.ID]bool)
 	for i := range p.members {
 		living[p.members[i].ID] = p.members[i].State == gossip.Alive || p.members[i].State == gossip.Suspect
 	}
-	return slices.ContainsFunc(inv.certs, func(c *issuedCert) bool { return living[c.key] })
+	for id, other := range p.invitations {
+		if p.sharesNames(inv.Terms, id) && slices.ContainsFunc(other.certs, func(c *issuedCert) bool { return living[c.key] }) {
+			return true
+		}
+	}
+	return false
 }
 
 // extended returns the terms of an invitation with a later expiry.
@@ -381,6 +438,8 @@ func (p *enrollPolicy) extended(inv *invitationState, expires time.Time) (Terms,
 	switch {
 	case p.cancelled(inv):
 		return t, failure(ErrInvalidInvitation, "it was cancelled")
+	case inv.Lost:
+		return t, failure(ErrInvalidInvitation, "this signer knows only its members; replace it")
 	case !inv.Reusable() && len(inv.certs) > 0:
 		return t, failure(ErrInvalidInvitation, "it has been used")
 	case inv.Endless() && !expires.Equal(inv.Expires):

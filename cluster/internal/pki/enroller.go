@@ -13,6 +13,7 @@ import (
 	"kith/cluster/internal/invite"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/internal/lograte"
 )
 
 // An Enroller is the part of a signer that deals with machines without a valid certificate. It implements
@@ -24,12 +25,15 @@ type Enroller struct {
 	FallbackJournal string
 	// RenewExpired is how long after its expiry a certificate is still extended.
 	RenewExpired time.Duration
+	// PerMinute limits the certificates for one invitation. 0 means 60.
+	PerMinute int
 	// Members returns the members of the cluster.
 	Members func() []gossip.Member
 	// Announce publishes that this signer answers joins. It is called repeatedly.
 	Announce func()
 
-	policy *enrollPolicy // protected by Issued.mu
+	policy   *enrollPolicy // protected by Issued.mu
+	warnings lograte.Limit // about PerMinute
 
 	// These are protected by Issued.turn.
 	readOnly     error  // why the last call of lock has no lock
@@ -39,7 +43,7 @@ type Enroller struct {
 
 // Init prepares the Enroller, without I/O. The caller then runs Loop.
 func (e *Enroller) Init() {
-	e.policy = newEnrollPolicy(e.Issued.Lists.certs.Current().ID, time.Now())
+	e.policy = newEnrollPolicy(e.Issued.Lists.certs.Current().ID, cmp.Or(e.PerMinute, defaultPerMinute), time.Now())
 	e.revived = make(signatures)
 }
 
@@ -110,6 +114,9 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 		d, refusal = p.admit(found, r.Node, r.Name, now)
 		return refusal
 	})
+	if d.limited && e.warnings.Allow(time.Hour) {
+		e.Issued.Log.Warn("machines wait to join; if they are yours, raise joins_per_minute", "name", found.Name, "err", refusal)
+	}
 	if refusal != nil {
 		return nil, refusal
 	}
@@ -117,9 +124,9 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 		return d.again, nil
 	}
 	id := found.ID().String()
-	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), found.subject(d.name), d.serial, found.Lifetime, now)
+	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), found.subject(d.name, now), d.serial, found.Lifetime, now)
 	if err == nil && (found.Replace || found.ChooseNames) { // also if an earlier attempt has revoked, but not saved
-		err = e.withdraw(ca, d.replaced)
+		err = e.withdraw(ca, now, d.replaced)
 	}
 	if err == nil {
 		err = e.record(c, journal)
@@ -150,7 +157,7 @@ func (e *Enroller) journalFor(ca *cert.CA, of *invitationState) (string, error) 
 	}
 	e.Issued.Log.Warn("an invitation is cancelled, because the file that would show its use is missing or was replaced",
 		"invitation", id[:8], "name", of.Name, "file", e.Issued.Source)
-	return "", e.withdraw(ca, []*big.Int{of.cancellation()})
+	return "", e.withdraw(ca, time.Now(), []*big.Int{of.cancellation()})
 }
 
 // cancelLost applies journalFor to the invitations that could be used now. The caller has the turn.
@@ -172,10 +179,10 @@ func (e *Enroller) cancelLost(ca *cert.CA) error {
 }
 
 // withdraw revokes serial numbers, if there are any, and keeps the lists for the next start.
-func (e *Enroller) withdraw(ca *cert.CA, serials []*big.Int) error {
+func (e *Enroller) withdraw(ca *cert.CA, at time.Time, serials []*big.Int) error {
 	x := e.Issued.Lists
 	if len(serials) > 0 {
-		list, err := ca.MergeSerials(x.certs.Current().Trust, time.Now(), serials...)
+		list, err := ca.MergeSerials(x.certs.Current().Trust, at, serials...)
 		if err == nil {
 			err = x.add(list)
 		}
@@ -184,7 +191,7 @@ func (e *Enroller) withdraw(ca *cert.CA, serials []*big.Int) error {
 		}
 	}
 	if err := x.save(); err != nil {
-		return fmt.Errorf("the revocation list is in effect, but this signer would lose it at a restart: write %s: %w", x.path, err)
+		return fmt.Errorf("the revocation list is in effect, but this signer would lose it at a restart: %w", err)
 	}
 	return nil
 }
@@ -193,7 +200,13 @@ func (e *Enroller) withdraw(ca *cert.CA, serials []*big.Int) error {
 func (e *Enroller) Create(o Options, key invite.Key) (v Invitation, err error) {
 	v.Terms = newTerms(o, key, e.Issued.Lists.certs.Current(), time.Now())
 	err = e.change(func(ca *cert.CA) error {
-		if err := ask(e, func(p *enrollPolicy) error { return p.checkName(o) }); err != nil {
+		err := ask(e, func(p *enrollPolicy) error {
+			if o.Replace && o.Reusable() {
+				return p.inherit(&v.Terms, o)
+			}
+			return p.checkName(o)
+		})
+		if err != nil {
 			return err
 		}
 		return e.publish(ca, &v.Terms, "")
@@ -275,7 +288,8 @@ func (e *Enroller) Cancel(id string, revoke bool) (Invitation, error) {
 		if revoke {
 			serials = append(append(serials, found.recall()), found.serials()...)
 		}
-		if err := e.withdraw(ca, ask(e, func(p *enrollPolicy) []*big.Int { return p.unrevoked(serials...) })); err != nil {
+		serials = ask(e, func(p *enrollPolicy) []*big.Int { return p.unrevoked(serials...) })
+		if err := e.withdraw(ca, found.cancelTime(time.Now()), serials); err != nil {
 			return err
 		}
 		e.Issued.Log.Info("invitation cancelled", "invitation", found.ID().String()[:8], "name", found.Name, "revoke", revoke)
@@ -296,7 +310,7 @@ func (e *Enroller) List() ([]Invitation, error) {
 	return ask(e, (*enrollPolicy).list), nil
 }
 
-// Ending returns the reusable invitations that need an extension. It does no I/O.
+// Ending returns the reusable invitations that need an extension or a successor. It does no I/O.
 func (e *Enroller) Ending(now time.Time) []Terms {
 	return ask(e, func(p *enrollPolicy) []Terms { return p.ending(now) })
 }
@@ -327,7 +341,8 @@ func (e *Enroller) step() {
 	}
 	var errSign error
 	if serials := ask(e, (*enrollPolicy).recalled); len(serials) > 0 {
-		errSign = e.withdraw(ca, serials)
+		e.Issued.Log.Warn("revoking certificates of a cancelled invitation", "count", len(serials))
+		errSign = e.withdraw(ca, time.Now(), serials)
 	}
 	e.Issued.note(recalling, errSign)
 }

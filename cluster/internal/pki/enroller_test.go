@@ -39,6 +39,7 @@ type office struct {
 	dir       cert.Dir
 	material  cert.Material
 	limit     time.Duration // RenewExpired of the next start
+	stepped   bool          // the test takes the steps of the loops
 	members   atomic.Pointer[[]gossip.Member]
 	announced atomic.Bool
 	ctx       context.Context
@@ -74,6 +75,7 @@ func (o *office) start() {
 	certs := &cert.Live{Source: must(o.material.Load(time.Now())), Logger: o.dir.Logger}
 	r.check(certs.Start())
 	lists := NewLists(certs, o.file("node.state.crl"), log)
+	lists.Archive = ArchiveOf(o.dir.CAKeyPath())
 	lists.Restore()
 	issued := &Issued{
 		CA: func() *cert.CA { return r.ca }, Lists: lists, Members: func() []*x509.Certificate { return nil }, Log: log,
@@ -89,9 +91,12 @@ func (o *office) start() {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var loops sync.WaitGroup
 	for _, loop := range []func(context.Context){lists.Loop, issued.Loop, enroller.Loop} {
-		loops.Go(func() { loop(ctx) })
+		if !o.stepped {
+			loops.Go(func() { loop(ctx) })
+		}
 	}
 	r.wg.Go(func() {
+		<-ctx.Done()
 		loops.Wait()
 		certs.Close()
 	})
@@ -276,7 +281,7 @@ func TestEnroller_KilledAtEveryWrite(t *testing.T) {
 				r.check(errors.Join(os.WriteFile(a.file("issued.pem"), after[:size], 0o600), os.WriteFile(a.file("node.state.issued"), nil, 0o600)))
 				r.check(os.WriteFile(a.file("node.state.crl"), lists, 0o600))
 				if i == 0 {
-					r.check(os.Remove(a.file("node.state.crl")))
+					r.check(errors.Join(os.Remove(a.file("node.state.crl")), os.Remove(a.file("ca.state.crl"))))
 				}
 			})
 			time.Sleep(meetTime)
@@ -391,7 +396,7 @@ func TestEnroller_Reusable(t *testing.T) {
 		a.revokes(name)
 		a.refuses(workers, key, "", invite.Revoked)
 
-		for range maxPerMinute - 1 {
+		for range defaultPerMinute - 1 {
 			a.admits(workers, newKey(), "")
 		}
 		key = newKey()

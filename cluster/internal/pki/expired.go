@@ -110,11 +110,13 @@ func (o Own) extend(expired *cert.Snapshot, limit time.Duration, now time.Time) 
 	if err := key.Reload(); err != nil {
 		return nil, err
 	}
-	kept, err := readLists(o.Lists)
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", o.Lists, err)
+	for _, path := range []string{o.Lists, ArchiveOf(o.CAKey)} {
+		kept, err := readLists(path)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", path, err)
+		}
+		expired, _ = expired.WithLedger(kept) // the lists that it rejects are of CAs that the node no longer trusts
 	}
-	expired, _ = expired.WithLedger(kept) // the lists that it rejects are of CAs that the node no longer trusts
 	ca := key.CA()
 	if refusal := checkReturn(expired.Leaf, expired.Trust.RevocationsOf(ca.Cert), limit, now); refusal != nil {
 		return nil, refusal

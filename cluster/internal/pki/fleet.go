@@ -1,33 +1,24 @@
 package pki
 
 import (
-	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base32"
-	"math/big"
 	"strings"
 	"time"
+
+	"kith/internal/joinrules"
 )
 
-// A fleet consists of the members that have joined with a reusable invitation. Their names and serial numbers
-// are derived from the invitation and their key, so that all signers give a key the same identity and one
-// revocation covers it.
-
-func fleetHash(invitation string, key digest) digest {
-	return sha256.Sum256(append([]byte("kith fleet\x00"+invitation), key[:]...))
-}
-
-func fleetSerial(invitation string, key digest) *big.Int {
-	sum := fleetHash(invitation, key)
-	return new(big.Int).SetBytes(sum[:16])
-}
+// A fleet consists of the members that have joined with a reusable invitation or its successors. Their names
+// and serial numbers are derived from the invitation and their key, so that all signers give a key the same
+// identity and one revocation covers it.
 
 // suffixSize is the length of what replaces the star in a name. With its 40 bits, the chance of a taken name
 // is one in ten million for a fleet of 100,000.
 const suffixSize = 8
 
 func fleetSuffix(invitation string, key digest) string {
-	sum := fleetHash(invitation, key)
+	sum := joinrules.FleetHash(invitation, key[:])
 	return strings.ToLower(base32.StdEncoding.EncodeToString(sum[16:21]))
 }
 
@@ -38,7 +29,7 @@ const keptLifetimes = 7
 // forgetAt returns when signers forget a certificate, in seconds since 1970. It is 0 unless the certificate
 // belongs to a fleet. Because it depends on nothing else, no signer takes a forgotten one back from another.
 func forgetAt(c *x509.Certificate) int64 {
-	if c.Subject.SerialNumber == "" || c.SerialNumber.Cmp(fleetSerial(c.Subject.SerialNumber, keyOf(c))) != 0 {
+	if !joinrules.InFleet(c) {
 		return 0
 	}
 	return c.NotAfter.Unix() + keptLifetimes*(c.NotAfter.Unix()-c.NotBefore.Unix())

@@ -76,8 +76,6 @@ func (o Options) Check() error {
 		why = "the time until it expires is negative"
 	case o.Lifetime != 0 && o.Lifetime < time.Minute:
 		why = "certificates need a lifetime of at least a minute"
-	case o.Replace && isPattern:
-		why = "only an invitation for one name can replace a member"
 	case o.ChooseNames && !isPattern:
 		why = "names can be chosen only with a reusable invitation, PREFIX-*"
 	default:
@@ -95,6 +93,10 @@ type Terms struct {
 	Ephemeral            bool
 	Creator              string
 	CreatorID            node.ID
+	// Fleets is empty unless the invitation has replaced others. It has the ids of the first of them, in order.
+	Fleets []string
+	// Lost means that the signer has no revision, and has concluded the terms from the certificates of members.
+	Lost bool
 
 	hash digest // of the public key of the invitation
 }
@@ -107,7 +109,7 @@ func newTerms(o Options, key invite.Key, creator *cert.Snapshot, now time.Time) 
 	}
 	return Terms{
 		Name: o.Name, Created: now, Expires: expiry(now, cmp.Or(o.Expires, expires)), Lifetime: cmp.Or(o.Lifetime, lifetime),
-		Replace: o.Replace, ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral,
+		Replace: o.Replace && !o.Reusable(), ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral,
 		Creator: creator.Name, CreatorID: creator.ID, hash: sha256.Sum256(key[:]),
 	}
 }
@@ -121,9 +123,25 @@ func (t *Terms) Reusable() bool { return Options{Name: t.Name}.Reusable() }
 // Endless reports whether the invitation never expires.
 func (t *Terms) Endless() bool { return t.Expires.Equal(endOfTime()) }
 
-// subject returns that of the certificate of an invited member.
-func (t *Terms) subject(name string) pkix.Name {
-	subject := pkix.Name{CommonName: name, SerialNumber: t.ID().String()}
+// joinedUnit begins the organizational unit that says when a member has joined, in seconds since 1970. The validity
+// shows that only until the first renewal.
+const joinedUnit = "kith:joined="
+
+// joinedAt returns the time in joinedUnit. It is 0 for a certificate of a signer of version 0.2.0.
+func joinedAt(c *x509.Certificate) int64 {
+	for _, unit := range c.Subject.OrganizationalUnit {
+		text, ok := strings.CutPrefix(unit, joinedUnit)
+		if seconds, err := strconv.ParseInt(text, 10, 64); ok && err == nil {
+			return seconds
+		}
+	}
+	return 0
+}
+
+// subject returns that of the certificate of a member that joins now.
+func (t *Terms) subject(name string, now time.Time) pkix.Name {
+	joined := joinedUnit + strconv.FormatInt(now.Unix(), 10)
+	subject := pkix.Name{CommonName: name, SerialNumber: t.ID().String(), OrganizationalUnit: []string{joined}}
 	if t.Ephemeral {
 		subject.OrganizationalUnit = append(subject.OrganizationalUnit, joinrules.Ephemeral)
 	}
@@ -146,7 +164,7 @@ func (t *Terms) recall() *big.Int {
 //	subject   CN "invitation " and 8 digits of the id, which is no valid name of a node; serialNumber the id
 //	key       the SHA-256 of the invitation key in place of an ed25519 key, so there is no private key
 //	validity  until the invitation expires
-//	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, and the flags that are set
+//	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, fleet=… for each of Fleets, and the flags that are set
 const (
 	revisionName   = "invitation "
 	revisionScheme = "kith-invitation"
@@ -169,7 +187,7 @@ func combine(revisions []*Terms) *Terms {
 // sign returns a new revision.
 func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 	fields := url.Values{
-		"by": {t.Creator}, "id": {t.CreatorID.String()},
+		"by": {t.Creator}, "id": {t.CreatorID.String()}, "fleet": t.Fleets,
 		"created": {strconv.FormatInt(t.Created.UnixMilli(), 10)}, "lifetime": {strconv.FormatInt(int64(t.Lifetime/time.Second), 10)},
 	}
 	for name, set := range t.flags() {
@@ -199,13 +217,13 @@ func parseTerms(c *x509.Certificate) *Terms {
 	lifetime, errLifetime := time.ParseDuration(fields.Get("lifetime") + "s")
 	t := &Terms{
 		Name: c.URIs[0].Opaque, Created: time.UnixMilli(created), Expires: c.NotAfter, Lifetime: lifetime,
-		Creator: fields.Get("by"), CreatorID: creator, hash: keyOf(c),
+		Creator: fields.Get("by"), CreatorID: creator, Fleets: fields["fleet"], hash: keyOf(c),
 	}
 	for name, set := range t.flags() {
 		*set = fields.Has(name)
 	}
-	o := Options{Name: t.Name, Lifetime: lifetime, Replace: t.Replace, ChooseNames: t.ChooseNames}
-	if cmp.Or(errID, errCreated, errLifetime, o.Check()) != nil || t.ID().String() != c.Subject.SerialNumber {
+	o := Options{Name: t.Name, Lifetime: lifetime, ChooseNames: t.ChooseNames}
+	if cmp.Or(errID, errCreated, errLifetime, o.Check()) != nil || t.ID().String() != c.Subject.SerialNumber || t.Replace && t.Reusable() {
 		return nil
 	}
 	return t

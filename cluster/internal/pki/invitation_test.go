@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net/url"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -15,12 +16,12 @@ import (
 
 func TestOptions_Check(t *testing.T) {
 	long := strings.Repeat("a", 54)
-	for _, o := range []Options{{Name: "laptop", Replace: true}, {Name: "a-b-*", ChooseNames: true, Expires: Never}, {Name: long + "-*"}, {Name: "ca-*"}} {
+	for _, o := range []Options{{Name: "laptop", Replace: true}, {Name: "a-b-*", ChooseNames: true, Expires: Never}, {Name: long + "-*"}, {Name: "ca-*", Replace: true}} {
 		if err := o.Check(); err != nil {
 			t.Errorf("Check(%+v) = %v", o, err)
 		}
 	}
-	invalid := []Options{{Name: "a", Expires: -1}, {Name: "a", Lifetime: time.Second}, {Name: "a", ChooseNames: true}, {Name: "a-*", Replace: true}}
+	invalid := []Options{{Name: "a", Expires: -1}, {Name: "a", Lifetime: time.Second}, {Name: "a", ChooseNames: true}}
 	for _, name := range []string{"", "Laptop", "a.b", "a b", "-a", "self", "ca", "service", "*", "-*", "a*", "a-*-b", "a-*-*", "A-*", long + "a-*"} {
 		invalid = append(invalid, Options{Name: name})
 	}
@@ -45,7 +46,7 @@ func TestRevision(t *testing.T) {
 		if got == nil || !got.Expires.Equal(want.Expires) || got.ID() != (invite.Key{1}).ID() {
 			t.Fatalf("parseTerms = %+v, want %+v", got, want)
 		}
-		if got.Expires = want.Expires; *got != want {
+		if got.Expires = want.Expires; !reflect.DeepEqual(*got, want) {
 			t.Errorf("parseTerms = %+v, want %+v", got, want)
 		}
 		if trust.Verify([]*x509.Certificate{revision}, time.Now()) == nil || cert.CheckID(revision, invite.Key{1}) == nil {
@@ -57,7 +58,7 @@ func TestRevision(t *testing.T) {
 // The expected values were calculated with Python from docs/WIRE.md.
 func TestFleet_Derivation(t *testing.T) {
 	id, key := strings.Repeat("0f", 16), digest{1}
-	if serial, suffix := fleetSerial(id, key).Text(16), fleetSuffix(id, key); serial != "c0f47527d08ebf72f7019f576fb0a787" || suffix != "3m7i7f3r" {
+	if serial, suffix := joinrules.FleetSerial(id, key[:]).Text(16), fleetSuffix(id, key); serial != "c0f47527d08ebf72f7019f576fb0a787" || suffix != "3m7i7f3r" {
 		t.Errorf("serial %s and suffix %s have changed, so signers of two versions would give a key two identities", serial, suffix)
 	}
 }

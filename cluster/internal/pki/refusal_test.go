@@ -31,7 +31,7 @@ func TestRefusal_OfARevokedExpiredCertificate(t *testing.T) {
 		a := r.office("a")
 		lost := must(r.ca.Issue(cert.NodeOptions{Name: "lost", Validity: oneDay})).Cert
 		kept := must(r.ca.Issue(cert.NodeOptions{Name: "kept", Validity: oneDay})).Cert
-		r.check(a.withdraw(r.ca, []*big.Int{lost.SerialNumber}))
+		r.check(a.withdraw(r.ca, time.Now(), []*big.Int{lost.SerialNumber}))
 		a.limit = 30 * oneDay
 		a.switchOff(2 * oneDay)
 		a.insists(invite.Request{Expired: []*x509.Certificate{lost}}, invite.Revoked)
@@ -78,7 +78,7 @@ func TestRefusal_OfAnInvitation(t *testing.T) {
 		invite.Expired: func(o *office, _ *invite.Request) { o.switchOff(2 * time.Hour) },
 		invite.BadName: func(_ *office, r *invite.Request) { r.Name = "admin" },
 		invite.Cancelled: func(o *office, r *invite.Request) {
-			o.rig.check(o.withdraw(o.rig.ca, []*big.Int{o.lookUp(r.Invitation).cancellation()}))
+			o.rig.check(o.withdraw(o.rig.ca, time.Now(), []*big.Int{o.lookUp(r.Invitation).cancellation()}))
 		},
 		invite.Revoked: func(o *office, r *invite.Request) {
 			o.admits(o.invite(Options{Name: "earlier"}), r.Node, "")

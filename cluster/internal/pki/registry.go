@@ -37,6 +37,7 @@ type issuedCert struct {
 	invitation string // the serialNumber of the subject
 	from       int64  // the beginning of the validity, in seconds since 1970
 	forget     int64  // see forgetAt
+	joined     int64  // see joinedAt
 }
 
 func newRegistry(ca *x509.Certificate) *registry { return &registry{ca: ca, id: identify(ca)} }
@@ -73,7 +74,7 @@ func (g *registry) add(c *x509.Certificate, now time.Time) (isNew bool, err erro
 	if b.certs == nil {
 		b.certs = make(map[digest]*issuedCert)
 	}
-	b.certs[id] = &issuedCert{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, keyOf(c), c.Subject.SerialNumber, c.NotBefore.Unix(), forget}
+	b.certs[id] = &issuedCert{slices.Clone(c.Raw), cert.Name(c), c.SerialNumber, keyOf(c), c.Subject.SerialNumber, c.NotBefore.Unix(), forget, joinedAt(c)}
 	if g.version++; old == nil {
 		b.sum = xor(b.sum, id)
 	}

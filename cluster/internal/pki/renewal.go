@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kith/cert"
@@ -47,21 +48,21 @@ var ErrNoRenewal = errors.New("cluster: no member renews certificates")
 
 // Protocols returns the versions of the protocol with which members renew certificates.
 func (x *Renewal) Protocols() []p2p.Protocol {
-	v1 := p2p.Protocol{
-		Name: renewalName, Version: 1, Length: codeRefused + 1, MaxMessage: maxCertificate,
-		Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), 1, rw) },
+	version := func(n int, lastCode uint64) p2p.Protocol {
+		return p2p.Protocol{
+			Name: renewalName, Version: uint(n), Length: lastCode + 1, MaxMessage: maxCertificate,
+			Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), n, rw) },
+		}
 	}
-	v2 := p2p.Protocol{
-		Name: renewalName, Version: 2, Length: codeCAs + 1, MaxMessage: maxCertificate,
-		Run: func(peer *p2p.Peer, rw p2p.MsgReadWriter) error { return x.run(peer.ID(), 2, rw) },
-	}
-	return []p2p.Protocol{v1, v2}
+	return []p2p.Protocol{version(1, codeRefused), version(2, codeCAs), version(3, codeDeparted)}
 }
 
 // A Renewal renews the certificate of this node, and answers the requests of others.
 type Renewal struct {
 	// Members returns the members of the cluster.
 	Members func() []gossip.Member
+	// Departed returns the certificates of members that have died or left.
+	Departed func() []*x509.Certificate
 	// Dial opens a session with a member, which stays open until release is called.
 	Dial func(ctx context.Context, id node.ID) (release func(), err error)
 
@@ -73,6 +74,7 @@ type Renewal struct {
 
 	peers    links.Table[node.ID, renewalPeer]
 	warnings lograte.Limit // about CA certificates
+	asked    atomic.Int64  // see maxAsked
 
 	mu  sync.Mutex // protects err, and closing renewalPeer.ended; never held while waiting
 	err error      // see cluster.Status.RenewalErr
@@ -88,9 +90,13 @@ type renewalPeer struct {
 
 	sender        sync.WaitGroup
 	announcements int // changes that the sender has not sent yet; protected by Renewal.mu
+
+	// These are used by run only.
+	departedDue  int // how many certificates the peer may still send
+	departedSent bool
 }
 
-// NewRenewal returns the Renewal of a node. The caller sets Members and Dial before it runs Loop and
+// NewRenewal returns the Renewal of a node. The caller sets its fields before it runs Loop and
 // Announce.
 func NewRenewal(self node.ID, certs *cert.Live, s *Signer, log *slog.Logger, stop <-chan struct{}) *Renewal {
 	return &Renewal{self: self, certs: certs, signer: s, log: log, stop: stop}
@@ -273,6 +279,7 @@ func (x *Renewal) run(id node.ID, version int, rw p2p.MsgReadWriter) error {
 	p := &renewalPeer{id: id, version: version, rw: rw, answers: make(chan p2p.Msg, 1), ended: make(chan struct{})}
 	x.peers.Add(id, p)
 	x.announce(p)
+	x.askDeparted(p)
 	defer p.sender.Wait()
 	defer x.forget(p)
 	for {
@@ -304,9 +311,14 @@ func (x *Renewal) receive(p *renewalPeer, m p2p.Msg) (reply p2p.Msg) {
 		case p.answers <- m:
 		default: // not requested
 		}
-		return reply
+	case codeWantDeparted:
+		x.sendDeparted(p)
+	case codeDeparted:
+		x.receiveDeparted(p, m.Payload)
+	default:
+		return x.receiveExtension(p, m)
 	}
-	return x.receiveExtension(p, m)
+	return reply
 }
 
 func (x *Renewal) forget(p *renewalPeer) {

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -32,9 +34,12 @@ const revocationName = "kith-crl"
 // Lists exchanges the revocation lists of a node with other members, so that it is enough to copy a
 // list to any of them, and keeps the lists for the next start.
 type Lists struct {
+	// Archive is the result of ArchiveOf at a signer, and otherwise empty. It is set before Restore.
+	Archive string
+
 	certs   *cert.Live
 	path    string // of the file that keeps the lists; empty if there is none
-	aside   string // where Restore has moved it, if it was damaged
+	aside   string // where Restore has moved a damaged file
 	log     *slog.Logger
 	old     *legacy
 	current *exchange // version 2
@@ -56,6 +61,11 @@ func NewLists(certs *cert.Live, path string, log *slog.Logger) *Lists {
 	x.current, x.earlier = newExchange(x), newExchange(x.old)
 	return x
 }
+
+// ArchiveOf returns the path of a second file with the lists, beside the key of the CA, so that a backup of that
+// directory has the cancellations of the invitations in it. cert.Dir reads it in all versions since 0.2.0. The signer
+// leaves ca.crl alone, which the operator or another program may be writing.
+func ArchiveOf(caKey string) string { return filepath.Join(filepath.Dir(caKey), "ca.state.crl") }
 
 // Protocols returns both versions of the protocol.
 func (x *Lists) Protocols() []p2p.Protocol {
@@ -225,33 +235,38 @@ func (x *Lists) add(list *x509.RevocationList) error {
 // Restore uses the lists that were saved before the restart, so that an older file cannot readmit a node. It is
 // called before the other methods.
 func (x *Lists) Restore() {
-	data, err := os.ReadFile(x.path)
-	if x.path == "" || errors.Is(err, fs.ErrNotExist) {
+	x.restore(x.Archive)
+	x.restore(x.path)
+}
+
+func (x *Lists) restore(path string) {
+	data, err := os.ReadFile(path)
+	if path == "" || errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	var kept cert.Ledger
 	if err == nil {
 		if kept, err = cert.DecodeLedger(data); err != nil {
-			err = x.setAside(err)
+			err = x.setAside(path, err)
 		}
 	}
-	x.unread = err
+	x.unread = cmp.Or(err, x.unread)
 	if err != nil {
-		x.log.Warn("cannot read the revocation lists of the last run", "file", x.path, "err", err)
+		x.log.Warn("cannot read the revocation lists of the last run", "file", path, "err", err)
 	}
 	if err := x.certs.AddLedger(kept); err != nil {
-		x.log.Info("revocation list of the last run ignored", "file", x.path, "err", err)
+		x.log.Info("revocation list of the last run ignored", "file", path, "err", err)
 	}
 }
 
 // setAside keeps a damaged file, which may have the only copy of a list, and says so in the error.
-func (x *Lists) setAside(damage error) error {
-	aside, err := atomicfile.SetAside(x.path)
+func (x *Lists) setAside(path string, damage error) error {
+	aside, err := atomicfile.SetAside(path)
 	if err != nil {
-		return fmt.Errorf("%s: %w; %w", x.path, damage, err)
+		return fmt.Errorf("%s: %w; %w", path, damage, err)
 	}
 	x.aside = aside
-	return fmt.Errorf("%s: %w; the file is now %s", x.path, damage, aside)
+	return fmt.Errorf("%s: %w; the file is now %s", path, damage, aside)
 }
 
 // saveInterval is how often a node tries again to write a file.
@@ -298,12 +313,10 @@ func (x *Lists) save() error {
 	}
 	x.saving <- struct{}{}
 	defer func() { <-x.saving }()
-	var err error
 	data := x.certs.Current().Trust.EncodeLedger()
-	if len(data) > 0 {
-		if old, _ := os.ReadFile(x.path); !bytes.Equal(old, data) { // an unreadable file is replaced
-			err = atomicfile.Write(x.path, data, 0o644)
-		}
+	err := writeLists(x.path, data)
+	if errArchive := writeLists(x.Archive, data); !isReadOnly(errArchive) { // the invitations are then beside path too
+		err = cmp.Or(err, errArchive)
 	}
 	x.mu.Lock()
 	before := x.unsaved
@@ -313,9 +326,22 @@ func (x *Lists) save() error {
 	}
 	x.mu.Unlock()
 	if err != nil && before == nil {
-		x.log.Warn("cannot keep the revocation list for the next start; set StateFile to a path that can be written", "file", x.path, "err", err)
+		x.log.Warn("cannot keep the revocation list for the next start; set StateFile to a path that can be written", "err", err)
 	}
 	return err
+}
+
+func writeLists(path string, data []byte) error {
+	if path == "" || len(data) == 0 {
+		return nil
+	}
+	if old, _ := os.ReadFile(path); bytes.Equal(old, data) { // an unreadable file is replaced
+		return nil
+	}
+	if err := atomicfile.Write(path, data, 0o644); err != nil {
+		return &fs.PathError{Op: "write", Path: path, Err: err}
+	}
+	return nil
 }
 
 // A Gap is a member, and why a revocation is not in effect there or does not arrive from there.

@@ -18,7 +18,8 @@ import (
 // A Signer renews the certificates of members with the key of the CA.
 type Signer struct {
 	caKey
-	// Renewed receives each new certificate. It may be nil, and is set before the first request.
+	// Renewed receives each new certificate, and unverified ones of departed members. It may be nil, and is set
+	// before the first session.
 	Renewed func(*x509.Certificate)
 
 	signing sync.Mutex // protects recent; never held while waiting

@@ -18,7 +18,7 @@ const restartTime = 15 * time.Second
 // most soon. The time depends on the certificate, so that members that were issued together, and so are rotated
 // together, do not all restart at once.
 func restartAt(leaf *x509.Certificate) time.Time {
-	earliest := min(leaf.NotAfter.Sub(leaf.NotBefore)/5, soon)
+	earliest := min(lifetimeOf(leaf)/5, soon)
 	spread := earliest / 2 / 256 * time.Duration(sha256.Sum256(leaf.Raw)[0])
 	return leaf.NotAfter.Add(-max(earliest-spread, restartTime))
 }

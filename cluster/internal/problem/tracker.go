@@ -28,6 +28,8 @@ type View struct {
 	// RenewalErr is why the last automatic renewal of Leaf has failed, or nil.
 	RenewalErr error
 	Expiring   []cert.Expiring
+	// NoSigner means that the cluster has had a signer, and that none is alive.
+	NoSigner bool
 	// Issuers are the CAs above Leaf, the root last.
 	Issuers []*x509.Certificate
 	// CAKeyErr is why the file with the key of the CA is not used, or nil.
@@ -44,7 +46,7 @@ type View struct {
 	PortsErr error
 	// Topics are those on which the node publishes or to which it subscribes.
 	Topics []topic.Stats
-	// EndingInvitations are the reusable invitations that expire soon or have expired.
+	// EndingInvitations are the reusable invitations that expire soon, have expired or are lost.
 	EndingInvitations []pki.Terms
 	// Unapplied are the settings of the configuration that have no effect.
 	Unapplied []string
@@ -81,6 +83,7 @@ func (t *Tracker) Update(v *View) []*Problem {
 		p.Since = t.since(p.Title, v.Now)
 		all = append(all, p)
 	}
+	all = t.withNoSigner(v, all)
 	all = t.withNewKey(v, all)
 	sortProblems(all)
 	return all

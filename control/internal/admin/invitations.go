@@ -13,7 +13,7 @@ import (
 type Invitation struct {
 	ID          string     `json:"id"`
 	Name        string     `json:"name"`  // of the member, or PREFIX-*
-	State       string     `json:"state"` // open, used, expired or cancelled
+	State       string     `json:"state"` // open, used, expired, unknown or cancelled
 	Reusable    bool       `json:"reusable"`
 	Replace     bool       `json:"replace"`
 	ChooseNames bool       `json:"choose_names"`
@@ -22,6 +22,8 @@ type Invitation struct {
 	Expires     *time.Time `json:"expires"`    // null for never
 	Lifetime    float64    `json:"lifetime_s"` // of its certificates
 	Creator     string     `json:"creator"`    // the name of the signer
+	// ReplacedBy is the id of the successor of a reusable invitation.
+	ReplacedBy string `json:"replaced_by,omitempty"`
 	// UsedBy is the id of the member that has used an invitation that is not reusable.
 	UsedBy string    `json:"used_by,omitempty"`
 	UsedAt time.Time `json:"used_at,omitzero"`

@@ -100,7 +100,7 @@ func invitationOf(v *cluster.Invitation) admin.Invitation {
 	doc := admin.Invitation{
 		ID: v.ID, Name: v.Name, State: string(v.State), Reusable: v.Reusable, Replace: v.Replace, ChooseNames: v.ChooseNames,
 		Created: v.Created.UTC(), Lifetime: v.Lifetime.Seconds(), Creator: v.Creator, Certificates: v.Certificates, Revoked: v.Revoked,
-		Ephemeral: v.Ephemeral,
+		Ephemeral: v.Ephemeral, ReplacedBy: v.ReplacedBy,
 	}
 	if !v.Expires.IsZero() {
 		doc.Expires = new(v.Expires.UTC())
