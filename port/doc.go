@@ -31,7 +31,7 @@ package port
 //	request.go  writes the request to the session, later receives the reply and wakes the caller
 //	link.go     on both sides, receives all frames of a session; frame.go has their formats
 //	serve.go    checks the request, calls the handler and sends the reply
-//	workers.go  queues the call until a worker is free
+//	workers.go  queues the call until a worker is free; internal/shed rejects it under overload
 //
 // While messages arrive one at a time, single.go lets handlers, callers and readers of connections use the
 // session without switching goroutines.
@@ -43,7 +43,8 @@ package port
 //
 // The other files for messages are:
 //
-//	mux.go      the Mux: its fields, Handle, Drain and Close
+//	mux.go      the Mux: its fields, Handle and Close
+//	drain.go    finishes accepted work, and the calls that are on their way
 //	mode.go     the modes
 //	name.go     checks that a number still belongs to the wanted service
 //	access.go   which peers may call a port
