@@ -139,9 +139,9 @@ func (c *core) reserve(addr netip.Addr, relayed bool) (*handshake, error) {
 		return nil, err
 	}
 	h := &handshake{from: c.throttle.key(addr), preferred: preferred, since: now}
-	if len(c.pending) >= c.cfg.MaxPendingPeers && !c.evictPendingLocked(h) {
+	if len(c.pending) >= c.cfg.maxPending && !c.evictPendingLocked(h) {
 		c.count.pendingFull++
-		return nil, fmt.Errorf("%w: MaxPendingPeers is %d", ErrPendingLimit, c.cfg.MaxPendingPeers)
+		return nil, fmt.Errorf("%w: MaxPendingPeers is %d", ErrPendingLimit, c.cfg.maxPending)
 	}
 	if c.cfg.Policy == Fill {
 		c.throttle.connected(addr, now)
@@ -162,9 +162,9 @@ func (c *core) evictPendingLocked(h *handshake) bool {
 	for p := range c.pending {
 		perAddr[p.from]++
 	}
-	limit := 2 * c.cfg.MaxPendingPeers
+	limit := 2 * c.cfg.maxPending
 	if h.preferred && perAddr[h.from] == 0 {
-		limit += c.cfg.MaxPendingPeers
+		limit += c.cfg.maxPending
 	}
 	if c.handshakes >= limit {
 		return false

@@ -417,3 +417,18 @@ func giveUpHandshake(nw *p2ptest.Network) {
 	defer cancel()
 	nw.Transport("machine").Dial(ctx, at(nw, "b"))
 }
+
+func TestAccept_BurstInACluster(t *testing.T) {
+	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
+		b := server(t, nw, "b", func(s *p2p.Server) { s.Policy = p2p.OnDemand })
+		var dials sync.WaitGroup
+		for i := range 200 {
+			dials.Go(func() { connectOnly(t, nw, fmt.Sprint("m", i), "b") })
+		}
+		dials.Wait()
+		synctest.Wait()
+		if st := b.Stats(); st.Pending != 200 || st.PendingFull != 0 {
+			t.Errorf("Pending = %d, PendingFull = %d; want 200, 0", st.Pending, st.PendingFull)
+		}
+	})
+}

@@ -35,10 +35,15 @@ const (
 	defaultName             = "kith"
 )
 
+// maxPendingOnDemand replaces DefaultMaxPendingPeers for accepted connections with Policy OnDemand, because all
+// members of a cluster may call one at the same moment. With 50, 878 of 1,000 were dropped.
+const maxPendingOnDemand = 1024
+
 // config has the Server's fields with the defaults filled in.
 type config struct {
 	*serverFields
-	log *slog.Logger
+	log        *slog.Logger
+	maxPending int // accepted connections in their handshake
 }
 
 // serverFields is a Server without its methods, which config must not inherit.
@@ -77,6 +82,10 @@ func (s *Server) config() config {
 	}}
 	if s.MaxPeers == 0 && s.Policy == OnDemand {
 		c.MaxPeers = DefaultMaxPeersOnDemand
+	}
+	c.maxPending = c.MaxPendingPeers
+	if s.MaxPendingPeers == 0 && s.Policy == OnDemand {
+		c.maxPending = maxPendingOnDemand
 	}
 	if c.Version == [3]uint16{} {
 		c.Version = [3]uint16{0, 1, 0}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"kith/internal/dialrace"
 	"kith/internal/sockerr"
 	"kith/node"
 )
@@ -384,7 +385,7 @@ func (c *core) connect(ctx context.Context, n *node.Node, relayed bool) (*Peer, 
 	if err != nil && c.hasDuplicate(mine, err) {
 		return c.awaitDuplicate(ctx, mine, err)
 	}
-	return peer, err
+	return peer, dialrace.AfterConnect(err)
 }
 
 func (c *core) openSession(ctx context.Context, n *node.Node, relayed bool) (Session, error) {

@@ -94,7 +94,8 @@ type Server struct {
 	// dials only one found node, so that the network may split, and Start logs a warning.
 	MaxPeers int
 	// MaxPendingPeers limits the accepted connections in their handshake, and the concurrent dials
-	// of nodes that a Discovery has found. Zero means DefaultMaxPendingPeers. Beyond it, the server
+	// of nodes that a Discovery has found. Zero means DefaultMaxPendingPeers, but 1,024 for accepted
+	// connections with Policy OnDemand. Beyond it, the server
 	// cancels the oldest handshake of the address that has the most, or closes the new connection
 	// if that is its own address.
 	MaxPendingPeers int
