@@ -50,6 +50,9 @@ type Member struct {
 	// AcceptsJoins reports that a machine with an invitation can join through the member, while some living
 	// member has AnswersJoins. That is a signer that issues certificates to such machines.
 	AcceptsJoins, AnswersJoins bool
+	// Ephemeral reports that the member is not expected to return after a failure, as its certificate says. It is
+	// no longer dialled three minutes after its death.
+	Ephemeral bool
 
 	State State
 	Self  bool
@@ -223,7 +226,7 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 	m := Member{
 		ID: rec.ID, Generation: rec.Generation, Name: rec.Name, Addresses: rec.Addresses, Version: rec.Version, Heartbeat: rec.Heartbeat,
 		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, Roots: rec.Roots,
-		AcceptsJoins: rec.Joins&wire.JoinsAccepted != 0, AnswersJoins: rec.Joins&wire.JoinsAnswered != 0,
+		AcceptsJoins: rec.Joins&wire.JoinsAccepted != 0, AnswersJoins: rec.Joins&wire.JoinsAnswered != 0, Ephemeral: v.Ephemeral,
 		State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
 		Phi: v.Phi, Observed: v.Observed, Mean: v.Mean, Since: e.start.Add(v.Since), Evidence: e.evidence(&v.Evidence),
 	}
@@ -390,7 +393,8 @@ type Mark struct {
 
 // Gone returns a Mark of each member that has died or left in the last 24 hours, the latest first,
 // with at most the given number of bytes in all, for the Gossip.Marks of the next generation. It omits
-// members that are dead in the view of this node only. Gone also works after Close. Before Start it
+// dead members that are ephemeral, or dead in the view of this node only.
+// Gone also works after Close. Before Start it
 // returns nil.
 func (g *Gossip) Gone(most int) []Mark {
 	e, err := g.running()

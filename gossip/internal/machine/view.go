@@ -17,6 +17,7 @@ type Member struct {
 	Record      *wire.Record
 	State       event.State
 	Self        bool
+	Ephemeral   bool
 	Local       bool // dead in the view of this node only
 	Lapsed      bool // left because it has no valid certificate
 	Revoked     bool // Lapsed because of a revocation
@@ -114,7 +115,7 @@ func (m *Machine) Notable(now time.Duration) (list []Member, dead int) {
 		}
 	}
 	for _, r := range slices.Backward(m.dead) { // usually the latest is the last
-		if r == m.self || now-r.at > rememberFor {
+		if r == m.self || r.excused || now-r.at > rememberFor {
 			continue
 		}
 		if dead++; dead <= maxRecentDead {
@@ -136,7 +137,7 @@ func (m *Machine) Member(now time.Duration, id [32]byte) (Member, bool) {
 
 func (m *Machine) member(now time.Duration, r *row) Member {
 	v := Member{
-		Record: r.rec, Self: r == m.self, Local: r.local, Incarnation: r.inc,
+		Record: r.rec, Self: r == m.self, Ephemeral: r.ephemeral(), Local: r.local, Incarnation: r.inc,
 		Phi: math.NaN(), Since: r.at, Heard: r.heard,
 	}
 	switch r.state() {
