@@ -476,7 +476,7 @@ func (c *serverCall) handle(j *job) {
 		cause = c.Err() // a context that is derived from c may have expired first
 	}
 	c.cancel(context.Canceled)
-	j.aborted = cause != nil || err == ErrBusy
+	j.aborted = cause != nil || err == ErrBusy || err == ErrDraining
 	if cause != nil {
 		left := time.Until(c.deadline)
 		longPoll := (err == nil || expected(err) != nil) && c.awaited() && !shed.Overran(left, c.timeout)
@@ -528,6 +528,8 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 	case err == ErrBusy:
 		s.busy.Add(1)
 		c.respondError(codeBusy, 0, "")
+	case err == ErrDraining: // an orderly stop is no failure
+		c.respondError(codeDraining, 0, "")
 	case err != nil:
 		s.countFailure(err)
 		k, text := handlerCode(err)
@@ -546,10 +548,7 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 // handlerCode returns what the caller receives for a handler's error. A wrapped sentinel comes from
 // a call that the handler made and does not mean that this request was not run.
 func handlerCode(err error) (k code, text string) {
-	switch err {
-	case ErrDraining:
-		return codeDraining, ""
-	case ErrNotAllowed:
+	if err == ErrNotAllowed {
 		return codeNotAllowed, ""
 	}
 	return codeHandler, fmt.Sprint(err) // which survives a nil pointer in err
