@@ -262,8 +262,3 @@ func (s *session) setCloseBy(t time.Time) {
 	s.leader.closeBy = t
 	s.conn.SetDeadline(t)
 }
-
-// TryWrite is TryPostNow for a message with a body.
-func (c *channel) TryWrite(code uint64, head, body []byte) bool {
-	return c.tryPost(code, head, body, c.s.leader.conn != nil)
-}

@@ -299,3 +299,17 @@ func TestTryPostNow(t *testing.T) {
 		})
 	}
 }
+
+func TestLead_NotAtAModerateRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSingleCalls(t, all)
+		defer closeBoth(c.client, c.server)
+		for range 4 * minSingles {
+			c.call(t, []byte("x"))
+			time.Sleep(2 * watchEach)
+		}
+		if n := c.here.Load(); n != 0 {
+			t.Errorf("the reader ran %d requests, want none", n)
+		}
+	})
+}

@@ -21,6 +21,9 @@ func (m *Mux) Drain(ctx context.Context) error {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
+			if m.idle() { // only acknowledgements are missing
+				return m.flushAdapters(ctx, poll.C)
+			}
 			running, waiting, replies := m.pending()
 			return fmt.Errorf("port: drain: %d running, %d waiting, %d replies not sent, %d connections open: %w",
 				running, waiting, replies, m.openConns(), context.Cause(ctx))

@@ -373,10 +373,7 @@ func (l *link) sendControl(f *frame) {
 	l.mu.Lock()
 	queued, err := len(l.control) > 0, l.err
 	l.mu.Unlock()
-	// Credit does not wait for the session's writer, which often runs only when the reader has no data left.
-	// The two nodes would then work in turns, and streams that share a session would carry a quarter less.
-	now := f.kind == kindCredit || f.kind == kindReplyCredit
-	if err != nil || !queued && l.trySend(f, f.body, now) {
+	if err != nil || !queued && l.tryPost(f, f.body) {
 		return
 	}
 	l.mu.Lock()
@@ -396,13 +393,13 @@ func (l *link) refuseRequest(id uint32, c code, detail uint64, text string) {
 
 var heads = sync.Pool{New: func() any { return new([maxHead]byte) }}
 
-func (l *link) tryPost(f *frame, body []byte) bool { return l.trySend(f, body, false) }
-
-// If now is set, trySend does not leave the frame to the session's writer, see leadSession.
-func (l *link) trySend(f *frame, body []byte, now bool) (ok bool) {
+// Credit does not wait for the session's writer, which often runs only when the reader has no data left.
+// The two nodes would then work in turns, and streams that share a session would carry a quarter less.
+// Requests and replies do wait: writing single ones at once costs up to a third more CPU time at 1,000 a second.
+func (l *link) tryPost(f *frame, body []byte) (ok bool) {
 	h := heads.Get().(*[maxHead]byte)
-	if head := f.appendHead(h[:0]); now && l.lead != nil {
-		ok = l.lead.TryWrite(uint64(f.kind), head, body)
+	if head := f.appendHead(h[:0]); l.lead != nil && (f.kind == kindCredit || f.kind == kindReplyCredit) {
+		ok = l.lead.TryPostNow(uint64(f.kind), head)
 	} else {
 		ok = l.direct.TryPost(uint64(f.kind), head, body)
 	}

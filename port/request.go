@@ -243,7 +243,7 @@ func (s *clientStream) postRequest(c *clientCall, index, timeout uint32, data []
 	l, n := s.link, len(data)
 	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&s.queue, n) {
 		f := frame{kind: kindRequest, id: c.id.Load(), stream: s.id, index: index, timeout: timeout}
-		ok := l.trySend(&f, data, c.alone)
+		ok := l.direct.TryPost(uint64(kindRequest), f.appendHead(c.head[:0]), data)
 		if n > smallSize {
 			l.settleCredit(&s.queue, n, ok)
 		}
@@ -279,7 +279,7 @@ type clientCall struct {
 
 	partial *assembly  // a large reply that is arriving; only the reader uses it
 	queued  outMessage // the request, while it waits to be sent
-	alone   bool       // no other request was in flight when it began
+	head    [maxHead]byte
 }
 
 // The states of a clientCall:
@@ -332,7 +332,6 @@ func (t *clientCalls) acquire(room []byte) (*clientCall, error) {
 	}
 	c := t.free[len(t.free)-1]
 	t.free = t.free[:len(t.free)-1]
-	c.alone = t.count-len(t.free) == 1
 	c.generation = (c.generation + 1) & generationMask
 	c.id.Store(c.generation<<slotBits | c.slot)
 	c.reply, c.err, c.marked, c.room = nil, nil, false, room

@@ -196,7 +196,6 @@ type serverCall struct {
 	buf       *buffer      // contains data if it is large
 
 	timedOut atomic.Bool // it has been counted
-	alone    bool        // no other request has arrived with it
 
 	timeout  time.Duration // 0 if there is no deadline
 	deadline time.Time
@@ -561,7 +560,7 @@ func (c *serverCall) postReply(reply []byte) {
 	l, n := c.link, len(reply)
 	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&c.stream.queue, n) {
 		c.freeSlot()
-		ok := l.trySend(&frame{kind: kindReply, id: c.id, stream: c.stream.id}, reply, c.alone && c.stream.svc.latency.isBrief())
+		ok := l.tryPost(&frame{kind: kindReply, id: c.id, stream: c.stream.id}, reply)
 		if n > smallSize {
 			l.settleCredit(&c.stream.queue, n, ok)
 		}

@@ -15,8 +15,8 @@ type leadSession interface {
 	Lead(awaited interface{ Arrived() bool })
 	// Interrupt makes Lead return.
 	Interrupt()
-	// TryWrite is TryPost, but the caller writes to the connection instead of waking the writer.
-	TryWrite(code uint64, head, body []byte) bool
+	// TryPostNow is TryPost, but the caller writes to the connection instead of waking the writer.
+	TryPostNow(code uint64, head []byte) bool
 }
 
 // stepAside is called with everything that has arrived at once. It returns true if the reader will run the
@@ -28,7 +28,6 @@ func (l *link) stepAside(batch []p2p.Msg) bool {
 	k := kind(batch[0].Code)
 	if k == kindRequest && len(l.received) == 1 {
 		w := l.received[0]
-		w.call.alone = true
 		return w.svc.latency.isBrief() && l.lead.StepAside(w.call) // a handler that waits would delay the next request
 	}
 	waiting := l.clientCalls.inFlight()

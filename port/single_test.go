@@ -1,11 +1,13 @@
 package port
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -191,4 +193,28 @@ func TestSingle_Conn(t *testing.T) {
 		a.SetReadDeadline(time.Time{})
 	}
 	exchange(1)
+}
+
+func TestSingle_WaitingHandlersLeaveTheReader(t *testing.T) {
+	var onReader atomic.Int32
+	c, _, _, _ := singleCaller(t, func(_ context.Context, m *Message) ([]byte, error) {
+		if len(m.Data) > 0 {
+			return m.Data, nil
+		}
+		if !bytes.Contains(debug.Stack(), []byte("runWorker")) {
+			onReader.Add(1)
+		}
+		for began := time.Now(); time.Since(began) <= briefCall; { // a timer would take a millisecond
+			runtime.Gosched()
+		}
+		return nil, nil
+	})
+	for range 100 {
+		if _, err := c.Request(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := onReader.Load(); n > 1 {
+		t.Errorf("the reader ran %d slow handlers, want only the first", n)
+	}
 }

@@ -97,7 +97,7 @@ func TestUnreliable_CountsDrops(t *testing.T) {
 				if got := uint64(handled.Load()) + dropped; got != n {
 					t.Errorf("%d handled and %d dropped, want %d together", handled.Load(), dropped, n)
 				}
-				if most := int64(maxTakenDatagrams + 192 + maxQueuedDatagrams); !carried && handled.Load() > most {
+				if most := int64(192 + maxQueuedDatagrams); !carried && handled.Load() > most {
 					t.Errorf("%d messages were kept for a stuck handler, want at most %d", handled.Load(), most)
 				}
 				if !carried && last.Load() != n-1 {

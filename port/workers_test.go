@@ -214,5 +214,3 @@ func TestPortStats_Timeouts(t *testing.T) {
 		})
 	}
 }
-
-const maxTakenDatagrams = 0 // besides the one that each worker handles

@@ -26,6 +26,8 @@ const (
 	// maxEpisode is the number of timeouts after which long waits are tried again. A fixed number of callers that
 	// retry at once would otherwise be rejected forever after a single stall.
 	maxEpisode = 20
+	// keptEntries limits the memory of an empty lane, because a peer could fill one lane after the other.
+	keptEntries = 1024
 )
 
 // A Queue holds waiting requests, and returns them in the order of their arrival as far as the limits allow. Its
@@ -68,6 +70,9 @@ func classOf(timeout time.Duration) int {
 func (q *Queue[T]) lane(timeout time.Duration) *lane[T] {
 	class := classOf(timeout)
 	for _, l := range q.lanes {
+		if l.waiting.Len() == 0 && l.waiting.Cap() > keptEntries {
+			l.waiting = ring.Queue[entry[T]]{}
+		}
 		if l.class == class {
 			return l
 		}
