@@ -95,6 +95,7 @@ type Admission struct {
 // Without an invitation, the result is nil, nil unless the certificate has expired. If that did not come from an
 // invitation, Prepare waits neither for seeds nor for signers, because the cluster may not extend certificates.
 func (j *Joiner) Prepare(ctx context.Context, n *Node) (*Admission, error) {
+	n.rejoin = j.rejoiner(n)
 	job, err := j.examine(n)
 	switch {
 	case j.Invitation == "" && (err != nil || job.action() == enroll.Keep): // Start reports any problem

@@ -167,7 +167,8 @@ type Node struct {
 	Name   string
 
 	restarts scriptRestarts
-	caKeyErr error // see Config.CAKeyErr
+	caKeyErr error    // see Config.CAKeyErr
+	rejoin   rejoiner // nil without an invitation
 
 	mu          sync.Mutex // protects the fields below; never held while waiting
 	state       state
@@ -192,6 +193,7 @@ func (c *Config) Node() *Node {
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
 		Workers: c.Workers, Unapplied: c.unappliedKeys(),
 	}
+	n.rejoin = c.rejoiner(n)
 	n.caKeyErr = c.CAKeyErr()
 	if n.caKeyErr != nil {
 		n.CAKey, n.CAPassphrase = "", ""
@@ -324,6 +326,8 @@ func (n *Node) begin() (*core, error) {
 	c.loops.Go(func() { c.followEvents(events) })
 	c.loops.Go(c.watchProblems)
 	c.loops.Go(c.watchRefusals)
+	rejoin := n.rejoin
+	c.loops.Go(func() { c.watchIdentity(rejoin) })
 	c.startRevocation()
 	c.traversal.Start()
 	c.loops.Go(c.announcePorts)
@@ -530,7 +534,8 @@ func (n *Node) doneLocked() chan struct{} {
 	return n.done
 }
 
-// Err returns ErrClosed or ErrSuperseded when the node is stopping or has stopped, before that nil.
+// Err returns ErrClosed, ErrSuperseded or an error that wraps ErrIdentityLost when the node is stopping or has
+// stopped, before that nil.
 func (n *Node) Err() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -49,6 +49,9 @@ type Status struct {
 	// FirstExpiry is when the first certificate of a living member expires, including that of this node.
 	// It is zero if members have no certificates.
 	FirstExpiry time.Time
+	// CertificateLeft is the smallest share of its lifetime that one of these certificates has left, from 0 to 1.
+	// A lifetime counts as at most 90 days.
+	CertificateLeft float64
 	// ListNumber is the highest number of the revocation lists in use, or 0.
 	ListNumber *big.Int
 
@@ -82,6 +85,7 @@ func (n *Node) Status() Status {
 	s.Past = c.gossip.Past()
 	s.ClockOffset = c.clockOffset()
 	s.FirstExpiry = c.gossip.FirstExpiry()
+	s.CertificateLeft = c.gossip.CertificateLeft()
 	s.Stats = n.Stats()
 	s.Traffic = c.server.Traffic()
 	s.EventCounts = c.gossip.EventCounts()
@@ -106,10 +110,11 @@ func (n *Node) Status() Status {
 
 // Live reports whether this node works, whatever the state of other members. If not, a supervisor should
 // restart it: either its gossip has not run within the last three heartbeats, so the process hangs, or it has a
-// [ProblemNewKey]. Live never waits for the gossip, and returns false before Start and after Close.
+// [ProblemNewKey], or its certificate is revoked or has expired and is not renewed within 30 s.
+// Live never waits for the gossip, and returns false before Start and after Close.
 func (n *Node) Live() bool {
 	c := n.latest()
-	return c != nil && c.gossip.Live() && !c.mustRestart.Load()
+	return c != nil && c.gossip.Live() && !c.mustRestart.Load() && c.hasIdentity()
 }
 
 // Ready returns nil if callers should use this node: it runs, has joined its cluster, has a valid

@@ -9,7 +9,7 @@ import (
 
 var (
 	members = describe("members", "Members that this node knows, including itself, by state.", "state")
-	missing = describe("members_missing", "Members that have died in the last 24 hours and have not returned.")
+	missing = describe("members_missing", "Members that have died in the last 24 hours and have not returned. Ephemeral ones count for 20 s, or while their service has no provider.")
 	joined  = describe("joined", "Whether the node has joined the cluster.")
 	cutOff  = describe("cut_off", "Whether the node hears few or none of the members that it observes.")
 	loss    = describe("heartbeat_loss_ratio", "Estimated share of lost heartbeats, of the observed member with the highest.")
@@ -22,6 +22,7 @@ var (
 	rejected    = describe("gossip_rejected_total", "Messages, records and nodes that were rejected, by reason.", "reason")
 
 	expiry     = describe("certificate_expiry_timestamp_seconds", "When the certificate of this node expires, and when the first one of all living members does.", "whose")
+	remaining  = describe("certificate_remaining_ratio", "Smallest share of its lifetime, counted as at most 90 days, that the certificate of a living member has left.")
 	revocation = describe("revocation_problems", "Problems of kind revocation: lists that are not in effect, and groups of members that cannot enforce them.")
 	listNumber = describe("crl_number", "Number of the newest revocation list that the node uses, or 0.")
 )
@@ -85,6 +86,7 @@ func (s sink) certificates(now *cluster.Status) {
 	}
 	if first := now.FirstExpiry; !first.IsZero() {
 		s.gauge(expiry, float64(first.Unix()), "first")
+		s.gauge(remaining, now.CertificateLeft)
 	}
 	number, _ := new(big.Float).SetInt(now.ListNumber).Float64()
 	s.gauge(listNumber, number)

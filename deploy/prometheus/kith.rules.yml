@@ -57,19 +57,20 @@ groups:
           summary: "{{ $labels.instance }} loses {{ $value | humanizePercentage }} of the heartbeats of a member"
           description: "Failures are noticed later. kith members on this node shows which member it is."
 
+      # Members renew a certificate when a third of its lifetime is left, which in a fleet is eight hours.
       - alert: KithCertificateExpiresSoon
-        expr: min by (job) (kith_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: min by (job) (kith_certificate_expiry_timestamp_seconds) - time() < 14 * 86400 unless min by (job) (kith_certificate_remaining_ratio) > 0.2
         labels: {severity: ticket}
         annotations:
           summary: "A certificate in {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           description: "It was not renewed automatically. kith dash shows whose it is, and kith status on that member the reason."
 
       - alert: KithCertificateExpires
-        expr: min by (job) (kith_certificate_expiry_timestamp_seconds) - time() < 3 * 86400
+        expr: min by (job) (kith_certificate_expiry_timestamp_seconds) - time() < 3 * 86400 unless min by (job) (kith_certificate_remaining_ratio) > 0.1
         labels: {severity: page}
         annotations:
           summary: "A certificate in {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
-          description: "After that, the other members reject the node. Run kith certs renew NAME."
+          description: "After that, the other members reject the node. Start a signer, or run kith certs renew NAME."
 
       - alert: KithRevocationListsDiffer
         expr: max by (job) (kith_crl_number) != min by (job) (kith_crl_number)
@@ -78,6 +79,23 @@ groups:
         annotations:
           summary: "Some members of {{ $labels.job }} have an old revocation list"
           description: "They may still accept revoked certificates. Copy the newest list to them."
+
+      - alert: KithRevocationIncomplete
+        expr: max by (job) (kith_revocation_problems) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A revocation is not in effect on all members of {{ $labels.job }}"
+          description: "Run kith status on the members where kith_revocation_problems is not 0."
+
+      # The members report each other's failures, so this is only about the last one.
+      - alert: KithClusterDown
+        expr: max by (job) (up) == 0 and count by (job) (max_over_time(kith_joined[1d]))
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "No member of {{ $labels.job }} answers Prometheus"
+          description: "No other alert can fire. Run kith status on a member, and check the targets of Prometheus."
 
       - alert: KithPortErrors
         expr: sum by (job, port) (rate(kith_port_errors_total[5m])) / sum by (job, port) (rate(kith_port_calls_total[5m])) > 0.05

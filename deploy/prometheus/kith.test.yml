@@ -147,7 +147,7 @@ tests:
           - exp_labels: {job: now, severity: page}
             exp_annotations:
               summary: A certificate in now expires in 2d 0h 0m 0s
-              description: After that, the other members reject the node. Run kith certs renew NAME.
+              description: After that, the other members reject the node. Start a signer, or run kith certs renew NAME.
 
   - name: a port of which every tenth call fails, and one that is overloaded
     interval: 1m
