@@ -22,6 +22,8 @@ type Config struct {
 	CAKey, CAPassphrase string
 	// RenewExpired is the key renew_expired_days.
 	RenewExpired time.Duration
+	// JoinsPerMinute is the key joins_per_minute.
+	JoinsPerMinute int
 	// Invitation is a token, and InvitationFile the path of a file with one; at most one of them is set.
 	// InvitationName is the name to request. [Config.Join] uses them.
 	Invitation, InvitationFile, InvitationName string

@@ -200,6 +200,7 @@ func (c *Config) Node() *Node {
 	} else {
 		n.Invitations().RenewExpired = c.RenewExpired
 	}
+	n.Invitations().JoinsPerMinute = c.JoinsPerMinute
 	n.Invitations().NoJoins = c.NoJoins
 	return n
 }

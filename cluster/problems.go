@@ -56,7 +56,8 @@ const (
 	ProblemUnreachable ProblemKind = problem.Unreachable // others can neither dial this node nor use a relay
 	ProblemPort        ProblemKind = problem.Port        // a port of this node rejects or fails many calls
 	ProblemTopic       ProblemKind = problem.Topic       // a subscriber has lost messages of a topic
-	ProblemInvitation  ProblemKind = problem.Invitation  // a reusable invitation expires soon; only at signers
+	ProblemInvitation  ProblemKind = problem.Invitation  // a reusable invitation expires soon or is unknown; only at signers
+	ProblemNoSigner    ProblemKind = problem.NoSigner    // the cluster has had a signer, and none is running
 	ProblemLimit       ProblemKind = problem.Limit       // the ports, addresses or certificates of this node are too large to be announced
 	ProblemConfig      ProblemKind = problem.Config      // a setting has no effect
 )
@@ -152,6 +153,7 @@ func (c *core) view(now time.Time) *problem.View {
 	}
 	if c.renewal != nil {
 		v.RenewalErr = c.renewal.Err()
+		v.NoSigner = c.signers.isMissing(c.gossip, v.Leaf, now)
 	}
 	return v
 }

@@ -180,6 +180,7 @@ func TestInputLimits_WithoutNode(t *testing.T) {
 		{"net_restrict", 256, check, configWith(`"open":{"net_restrict":[%s]}`, `"fd00:%d::/32"`), 0, 3, "at most 256"},
 		{"arguments of a command", 999, check, configWith(`"serve":[{"port":1,"mode":"request","command":["true",%s]}]`, `"%d"`), 0, 3, "at most 1000"},
 		{"name in allow", 253, withName(`config check - --set allow={"1":["%s"]}`), minimal, 0, 3, "at most 253"},
+		{"joins_per_minute", 10000, withNumber("config check - --set ca_key_file=ca.key --set joins_per_minute=%s"), minimal, 0, 3, "10000"},
 		{"renew_expired_days", 3650, withNumber("config check - --set ca_key_file=ca.key --set renew_expired_days=%s"), minimal, 0, 3, "3650"},
 		{"resume_timeout", 86_400_000, withNumber("config check - --set resume_timeout=%s"), minimal, 0, 3, "to 86400000"},
 		{"file of records", 64 << 20, sparse(t, w, "devp2p dns tree --domain x.example %s"), nil, 1, 1, "more than 67108864 bytes"},

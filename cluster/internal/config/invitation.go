@@ -50,6 +50,9 @@ func (r *reader) checkInvitation() {
 	if f, _ := c.find("renew_expired_days"); c.RenewExpired > 0 && !c.has("ca_key_file") {
 		r.warn(f, "has no effect without ca_key_file")
 	}
+	if f, ok := c.find("joins_per_minute"); ok && c.JoinsPerMinute != 60 && !c.has("ca_key_file") {
+		r.warn(f, "has no effect without ca_key_file")
+	}
 }
 
 // setInvitation accepts line breaks, unlike other texts, because terminals add them to a token.
@@ -64,4 +67,12 @@ const maxExpiredDays = 3650
 func setRenewExpired(c *Config, v value) error {
 	days, ok := v.whole(0, maxExpiredDays)
 	return put(&c.RenewExpired, time.Duration(days)*24*time.Hour, v.numeric(ok))
+}
+
+// maxJoinsPerMinute is more than members pass on: the three of a token take 1,200 requests a minute each.
+const maxJoinsPerMinute = 10000
+
+func setJoinsPerMinute(c *Config, v value) error {
+	n, ok := v.whole(1, maxJoinsPerMinute)
+	return put(&c.JoinsPerMinute, int(n), v.numeric(ok))
 }

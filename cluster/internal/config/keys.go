@@ -36,6 +36,7 @@ type Config struct {
 	Invitation, InvitationFile, InvitationName string
 	NoJoins                                    bool
 	RenewExpired                               time.Duration
+	JoinsPerMinute                             int
 
 	fields   []field // what was set, by first appearance
 	profile  string  // "fast" or "seed"
@@ -357,6 +358,11 @@ var ownKeys = []Key{
 		Name: "renew_expired_days", Type: "whole number", Default: "0", Max: maxExpiredDays, Zero: "expired certificates are not renewed",
 		Meaning: "for how many days after its expiry this node, if it has ca_key_file, still renews a certificate that is not revoked",
 		set:     setRenewExpired,
+	},
+	{
+		Name: "joins_per_minute", Type: "whole number", Default: "60", Min: 1, Max: maxJoinsPerMinute,
+		Meaning: "how many machines this node, if it has ca_key_file, admits with one invitation in a minute; further ones wait",
+		set:     setJoinsPerMinute,
 	},
 	{
 		Name: "invitation", Type: "text", Default: `""`, Empty: "the certificate files must exist",

@@ -18,7 +18,8 @@ package problem
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
 //	topic.go        subscribers that lose messages
-//	invitation.go   reusable invitations that expire
+//	invitation.go   reusable invitations that expire or are unknown
+//	signer.go       a cluster that has lost its last signer
 //	action.go       commands for the operator, and names in them
 
 import (
@@ -87,7 +88,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, Files, Revocation, Unreachable, Limit, Port, Topic, Invitation, Config}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, NoSigner, Files, Revocation, Unreachable, Limit, Port, Topic, Invitation, Config}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []*Problem) {

@@ -27,7 +27,7 @@ var samples = map[string]string{
 	"not_seed_amount": `2`, "sync_timeout": `700`, "heartbeat_interval": `700`, "collect_interval": `700`,
 	"profile": `"seed"`, "nat": `"extip:192.0.2.1"`, "relay": `false`,
 	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`,
-	"renew_expired_days": `7`, "accept_joins": `false`,
+	"renew_expired_days": `7`, "joins_per_minute": `600`, "accept_joins": `false`,
 	"invitation": `"kith1_"`, "invitation_file": `"secret"`, "invitation_name": `"db-0", "invitation": "kith1_"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
 	"proxy": `"127.0.0.1:10"`, "proxy_users": `["4711"]`,
