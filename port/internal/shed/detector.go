@@ -77,6 +77,14 @@ func (d *detector) standing(now, timeout time.Duration, running int) bool {
 	return d.late >= enough && now-d.lastLate < timeout*3/4 && float64(running) >= 1.5*d.atPrompt
 }
 
+// fadedOut is the sign of a standing queue at a bottleneck that answers too few requests within one timeout for the
+// usual one: a few answers were late, and then they have stopped.
+func (d *detector) fadedOut(now, timeout time.Duration, running int) bool {
+	few := 2 <= d.late && d.late < enough && d.lastLate == d.lastAnswer
+	grown := d.atPrompt > 0 && float64(running) >= 3*d.atPrompt
+	return few && grown && now-d.lastAnswer > timeout/2
+}
+
 // limit returns the first limit for the running requests, or 0 if there is no sign of a queue.
 func (d *detector) limit(now, timeout time.Duration, running int) int {
 	collapsed := d.answers == enough && now-d.lastAnswer > timeout && float64(running) >= 2*d.atAnswer
@@ -85,6 +93,8 @@ func (d *detector) limit(now, timeout time.Duration, running int) int {
 		return 0
 	case d.standing(now, timeout, running):
 		return 1 + int(min(d.rate*timeout.Seconds(), float64(running))*lowUse)
+	case d.fadedOut(now, timeout, running):
+		return 1 + int(d.atPrompt)
 	case d.overruns > 0.75:
 		return 1 + running/8
 	case collapsed && timeout < shortestPoll:

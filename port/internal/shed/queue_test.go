@@ -106,6 +106,16 @@ func TestOverload_AfterAStall(t *testing.T) {
 	})
 }
 
+func TestOverload_SmallPool(t *testing.T) {
+	for _, rate := range []float64{6, 20} {
+		f := &flow{burst: 5, rate: rate, work: 900 * ms, timeout: 3 * sec}
+		server{slots: 2, cancelsWait: true, cancelsWork: true}.run(t, 20*sec, 110*sec, f)
+		if f.answered < 160 {
+			t.Errorf("at %v requests a second, %d of 200 possible ones are answered in time", rate, f.answered)
+		}
+	}
+}
+
 func TestRecovery(t *testing.T) {
 	underOverload(t, func(t *testing.T, s server, load float64) {
 		after := &flow{rate: 100, work: 100 * ms, timeout: sec, from: 20 * sec}
