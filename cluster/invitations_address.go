@@ -9,6 +9,7 @@ import (
 	"kith/cluster/internal/invite"
 	"kith/cluster/internal/traversal"
 	"kith/gossip"
+	"kith/internal/joinrules"
 	"kith/node"
 )
 
@@ -18,7 +19,10 @@ func (c *core) tokenAddresses() (addresses []string, private bool) {
 	if listening, ok := traversal.ListenerAddr(c.server.Addr()); ok {
 		own = machineAddresses(listening)
 	}
-	return chooseAddresses(c.gossip.Members(), own)
+	return chooseAddresses(c.gossip.Members(), own, func(id node.ID) bool {
+		leaf := c.gossip.Certificate(id)
+		return leaf != nil && (joinrules.InFleet(leaf) || joinrules.IsEphemeral(leaf))
+	})
 }
 
 // machineAddresses returns the addresses of a listener. A node without sessions has not announced any.
@@ -58,15 +62,47 @@ type candidate struct {
 	self       bool
 }
 
-// chooseAddresses prefers different members to several addresses of one, and this member, which must be running
-// for a single-use invitation anyway, to others. own has the addresses of this machine.
-func chooseAddresses(members []gossip.Member, own []string) (chosen []string, private bool) {
-	var all []candidate
+// chooseAddresses names permanent members first, because tokens and seeds outlive the members of a fleet. Those are
+// added only if they can be reached from further away. own has the addresses of this machine.
+func chooseAddresses(members []gossip.Member, own []string, inFleet func(node.ID) bool) (chosen []string, private bool) {
+	var permanent, fleet []candidate
 	for i := range members {
-		if m := &members[i]; m.AcceptsJoins && m.State == gossip.Alive {
-			all = append(all, candidatesOf(m, own)...)
+		switch m := &members[i]; {
+		case !m.AcceptsJoins || m.State != gossip.Alive:
+		case !m.Self && inFleet(m.ID):
+			fleet = append(fleet, candidatesOf(m, own)...)
+		default:
+			permanent = append(permanent, candidatesOf(m, own)...)
 		}
 	}
+	permanent, fleet = bestAddresses(permanent), bestAddresses(fleet)
+	if len(permanent) > 0 {
+		fleet = slices.DeleteFunc(fleet, func(c candidate) bool { return c.scope() >= permanent[0].scope() })
+	}
+	if len(fleet) > 0 {
+		permanent = slices.DeleteFunc(permanent, func(c candidate) bool { return c.rank == rankLoopback })
+		permanent = permanent[:min(len(permanent), invite.MaxAddresses-1)]
+	}
+	all := append(permanent, fleet...)
+	private = len(all) > 0
+	for _, c := range all[:min(len(all), invite.MaxAddresses)] {
+		chosen = append(chosen, c.address)
+		private = private && c.rank > rankPublic
+	}
+	return chosen, private
+}
+
+// scope is the same for all public addresses, and for all private ones.
+func (c candidate) scope() int {
+	if c.rank == rankMachine {
+		return rankPrivate
+	}
+	return max(c.rank, rankPublic)
+}
+
+// bestAddresses prefers different members to several addresses of one, and this member, which must be running for a single-use
+// invitation anyway, to others.
+func bestAddresses(all []candidate) (chosen []candidate) {
 	others := func(c candidate) int {
 		if c.self {
 			return 0
@@ -78,11 +114,11 @@ func chooseAddresses(members []gossip.Member, own []string) (chosen []string, pr
 		if len(chosen) == invite.MaxAddresses || c.rank == rankLoopback && all[0].rank != rankLoopback {
 			break
 		}
-		if !slices.Contains(chosen, c.address) {
-			chosen = append(chosen, c.address)
+		if !slices.ContainsFunc(chosen, func(o candidate) bool { return o.address == c.address }) {
+			chosen = append(chosen, c)
 		}
 	}
-	return chosen, len(all) > 0 && all[0].rank > rankPublic
+	return chosen
 }
 
 func candidatesOf(m *gossip.Member, own []string) (all []candidate) {

@@ -18,6 +18,8 @@ func TestChooseAddresses(t *testing.T) {
 	dialled, hidden := gossip.Reach{Relay: true}, gossip.Reach{Relays: []node.ID{{1}}}
 	old, dead := at(dialled, "203.0.113.8:1"), at(dialled, "203.0.113.9:1")
 	old.AcceptsJoins, dead.State = false, gossip.Dead
+	worker := func(addresses ...string) gossip.Member { m := at(dialled, addresses...); m.ID[0] = 1; return m }
+	inFleet := func(id node.ID) bool { return id[0] == 1 }
 	own := []string{"127.0.0.1:1", "192.168.1.2:1"}
 	for _, c := range []struct {
 		name    string
@@ -31,6 +33,18 @@ func TestChooseAddresses(t *testing.T) {
 		{"advertised name", members{self(at(unknown, "pub.example:1"))}, own, "pub.example:1 192.168.1.2:1", false},
 		{"behind a router", members{self(at(hidden, "198.51.100.1:1")), at(dialled, "203.0.113.7:1")}, own, "203.0.113.7:1 192.168.1.2:1", false},
 		{"no member helps", members{self(at(hidden, "198.51.100.1:1")), old, dead, at(dialled, "0.0.0.0:1", "\x1b:1")}, own, "192.168.1.2:1", true},
+		{"workers add nothing", members{worker("203.0.113.1:1"), self(at(unknown, "pub.example:1"))}, nil, "pub.example:1", false},
+		{"private workers", members{worker("10.0.0.1:1"), self(at(unknown))}, own, "192.168.1.2:1", true},
+		{
+			"only workers are public",
+			members{worker("203.0.113.1:1"), worker("203.0.113.2:1"), worker("203.0.113.3:1"), self(at(unknown))},
+			own, "192.168.1.2:1 203.0.113.1:1 203.0.113.2:1", false,
+		},
+		{
+			"one public worker has room",
+			members{worker("203.0.113.1:1"), self(at(unknown, "10.0.0.1:1", "10.0.0.2:1"))},
+			own, "10.0.0.1:1 10.0.0.2:1 203.0.113.1:1", false,
+		},
 		{"none accepts joins", members{self(old)}, own, "", false},
 		{
 			"different members first",
@@ -38,7 +52,7 @@ func TestChooseAddresses(t *testing.T) {
 			own, "203.0.113.4:1 203.0.113.1:1 203.0.113.2:1", false,
 		},
 	} {
-		if got, private := chooseAddresses(c.members, c.own); strings.Join(got, " ") != c.want || private != c.private {
+		if got, private := chooseAddresses(c.members, c.own, inFleet); strings.Join(got, " ") != c.want || private != c.private {
 			t.Errorf("%s: %v, private: %v; want [%s], %v", c.name, got, private, c.want, c.private)
 		}
 	}

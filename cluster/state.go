@@ -156,30 +156,36 @@ func (c *core) superseded() bool {
 // peersToKeep returns the members through which to join after a restart. First come live members,
 // sorted by a hash so that nodes of a large cluster keep different ones and find each other if all
 // restart. Then come earlier members that have not left, because this node may be the partitioned
-// one.
+// one, and last the live ones that are ephemeral.
 func peersToKeep(self node.ID, members []gossip.Member, before []*node.Node) []*node.Node {
 	type peer struct {
-		hash [sha256.Size]byte
-		node *node.Node
+		hash      [sha256.Size]byte
+		node      *node.Node
+		ephemeral bool
 	}
 	var alive []peer
 	known := map[node.ID]bool{self: true}
 	for i := range members {
 		m := &members[i]
 		if m.State == gossip.Alive && !m.Self && len(m.Addresses) > 0 {
-			alive = append(alive, peer{sha256.Sum256(append(self[:], m.ID[:]...)), &node.Node{ID: m.ID, Hosts: m.Addresses}})
+			alive = append(alive, peer{sha256.Sum256(append(self[:], m.ID[:]...)), &node.Node{ID: m.ID, Hosts: m.Addresses}, m.Ephemeral})
 		}
 		known[m.ID] = known[m.ID] || m.State == gossip.Alive || m.State == gossip.Left
 	}
 	slices.SortFunc(alive, func(a, b peer) int { return bytes.Compare(a.hash[:], b.hash[:]) })
-	var all []*node.Node
+	var all, last []*node.Node
 	for _, p := range alive {
-		all = append(all, p.node)
+		if p.ephemeral {
+			last = append(last, p.node)
+		} else {
+			all = append(all, p.node)
+		}
 	}
 	for _, n := range before {
 		if !known[n.ID] {
 			all = append(all, n)
 		}
 	}
+	all = append(all, last...)
 	return all[:min(len(all), statefile.MaxPeers)]
 }

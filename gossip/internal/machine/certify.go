@@ -280,7 +280,8 @@ func (m *Machine) expel(now time.Duration, r *row, revoked bool) {
 		m.expelled = slices.DeleteFunc(m.expelled, func(o *Member) bool { return o.Record.ID == r.rec.ID })
 		m.expelled = m.expelled[max(0, len(m.expelled)+1-maxExpelled):]
 		m.expelled = append(m.expelled, &Member{
-			Record: r.rec, State: event.Left, Lapsed: true, Revoked: revoked, Incarnation: r.inc, Phi: math.NaN(), Since: now, Heard: r.heard,
+			Record: r.rec, State: event.Left, Ephemeral: r.ephemeral(),
+			Lapsed: true, Revoked: revoked, Incarnation: r.inc, Phi: math.NaN(), Since: now, Heard: r.heard,
 		})
 	}
 	m.set(r, r.rec, r.inc, wire.Left, nil, now)
