@@ -102,7 +102,7 @@ func newChain(id node.ID, der []byte, chain []*x509.Certificate, expires time.Ti
 		return nil, err
 	}
 	first := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.NotAfter.Equal(expires) })
-	c.Begins = chain[first].NotBefore.Unix()
+	c.Begins = c.Ends - 3*(c.Ends-cert.ExtendAt(chain[first]).Unix()) // NotBefore would include the backdating
 	c.Ephemeral = joinrules.IsEphemeral(chain[0])
 	return c, nil
 }

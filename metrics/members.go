@@ -24,6 +24,7 @@ var (
 	expiry     = describe("certificate_expiry_timestamp_seconds", "When the certificate of this node expires, and when the first one of all living members does.", "whose")
 	remaining  = describe("certificate_remaining_ratio", "Smallest share of its lifetime, counted as at most 90 days, that the certificate of a living member has left.")
 	revocation = describe("revocation_problems", "Problems of kind revocation: lists that are not in effect, and groups of members that cannot enforce them.")
+	enrolment  = describe("enrolment_problems", "Problems of kinds no-signer and invitation, which keep machines from joining now or soon.")
 	listNumber = describe("crl_number", "Number of the newest revocation list that the node uses, or 0.")
 )
 
@@ -49,7 +50,7 @@ func (s sink) members(now *cluster.Status) {
 // problems exports what the node has concluded from all that it knows: while it is cut off, the members that
 // it does not hear are not missing.
 func (s sink) problems(now *cluster.Status) {
-	gone, gaps, cut := 0, 0, false
+	gone, gaps, joins, cut := 0, 0, 0, false
 	for _, p := range now.Problems {
 		switch p.Kind {
 		case cluster.ProblemDead, cluster.ProblemAlone:
@@ -58,10 +59,13 @@ func (s sink) problems(now *cluster.Status) {
 			cut = true
 		case cluster.ProblemRevocation:
 			gaps++
+		case cluster.ProblemNoSigner, cluster.ProblemInvitation:
+			joins++
 		}
 	}
 	s.gauge(missing, float64(gone))
 	s.gauge(revocation, float64(gaps))
+	s.gauge(enrolment, float64(joins))
 	s.gauge(cutOff, flag(cut))
 }
 

@@ -22,7 +22,7 @@ func (t *Tracker) certificate(v *View) *Problem {
 	if v.Leaf == nil {
 		return nil
 	}
-	left, lifetime := v.Leaf.NotAfter.Sub(v.Now), v.Leaf.NotAfter.Sub(v.Leaf.NotBefore)
+	left, lifetime := v.Leaf.NotAfter.Sub(v.Now), lifetimeOf(v.Leaf)
 	p := &Problem{
 		Kind: Certificate, Severity: Failure, NotReady: true,
 		Do: []Action{renew(v.Leaf)},

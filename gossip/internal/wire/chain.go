@@ -20,7 +20,7 @@ var ErrRevoked = errors.New("revoked")
 //	DER certificates, the node's own first
 type Chain struct {
 	Ends      int64 // when the first certificate expires, in seconds since 1970
-	Begins    int64 // when that certificate has become valid
+	Begins    int64 // when the lifetime of that certificate has begun
 	Ephemeral bool  // the member is not expected to return after a failure
 
 	body []byte
