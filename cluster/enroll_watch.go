@@ -61,7 +61,7 @@ func (c *core) watchIdentity(rejoin rejoiner) {
 		c.enrollment.identity.Store(uint32(state))
 		if state != enroll.Valid && w.mustStop(state) {
 			err := lostError(state, c.name)
-			c.log.Warn("node stopped", "err", err)
+			c.log.Warn("members reject this node, so it stops", "err", err)
 			go c.node.end(err) // not here, because end waits for this loop
 			return
 		}
