@@ -133,6 +133,10 @@ func (r *runner) keepNode(in *instance) bool {
 	return true
 }
 
+func stoppedItself(why error) bool {
+	return errors.Is(why, cluster.ErrSuperseded) || errors.Is(why, cluster.ErrIdentityLost)
+}
+
 // awaitEnd waits until the node has stopped, closes its clients and emits the close event.
 func (r *runner) awaitEnd(in *instance) {
 	defer close(in.ended)
@@ -141,11 +145,11 @@ func (r *runner) awaitEnd(in *instance) {
 	r.mu.Lock()
 	delete(r.nodes, in.number)
 	hold := in.hold
-	if errors.Is(why, cluster.ErrSuperseded) {
-		r.superseded = why
+	if stoppedItself(why) {
+		r.nodeErr = why
 	}
 	r.mu.Unlock()
-	if errors.Is(why, cluster.ErrSuperseded) {
+	if stoppedItself(why) {
 		r.log.Error("node stopped", "err", why)
 	}
 	r.releaseAll(func(e endpoint) bool {

@@ -109,7 +109,8 @@ type Port struct {
 // leave the cluster (2 s at most).
 //
 // The code is the exit status for the process. Uncaught exceptions are printed to Stderr. The error
-// is why the script could not run, a failed write to Stdout that the script has not seen, or cluster.ErrSuperseded.
+// is why the script could not run, a failed write to Stdout that the script has not seen, cluster.ErrSuperseded
+// or cluster.ErrIdentityLost.
 func (p *Program) Run(ctx context.Context) (code int, err error) {
 	if !p.ran.CompareAndSwap(false, true) {
 		return 1, errors.New("script: a Program can run only once")
@@ -172,7 +173,7 @@ type runner struct {
 	lastNumber   int   // the last number given to a node or endpoint
 	newEndpoints int   // endpoints since the last garbage collection
 	collecting   bool  // collectForgotten is running
-	superseded   error // why a node was superseded by a newer process with the same key
+	nodeErr      error // why a node has stopped by itself
 }
 
 func (p *Program) newRunner() (*runner, error) {
@@ -306,10 +307,10 @@ func (r *runner) exited(code int) (int, error) {
 func (r *runner) exitStatus(code int) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.superseded != nil {
+	if r.nodeErr != nil {
 		code = max(code, 1)
 	}
-	return code, r.superseded
+	return code, r.nodeErr
 }
 
 // exit implements process.exit for all VMs.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"kith/cluster"
 	"kith/script/internal/js"
 	"kith/topic"
 )
@@ -137,7 +136,7 @@ func (s *subscription) describe(m *topic.Message, err error) (result, error) {
 	case !errors.Is(err, topic.ErrClosed):
 		return nil, err
 	}
-	if why := s.instance.node.Err(); errors.Is(why, cluster.ErrSuperseded) {
+	if why := s.instance.node.Err(); stoppedItself(why) {
 		return nil, why
 	}
 	return nil, nil

@@ -176,7 +176,11 @@ func configHint(err error) string {
 func checkStart(c *cluster.Config) (warnings []string, err error) {
 	now, err := daemon.Check(c)
 	if pending, _ := c.CheckInvitation(); pending && err == nil { // daemon.Check has reported the error
-		return []string{"the node has no certificate yet; only a signer can tell whether its invitation is valid"}, nil
+		state := "has no certificate yet"
+		if exists(c.Cert) {
+			state = "needs a new identity"
+		}
+		return []string{"the node " + state + "; only a signer can tell whether its invitation is valid"}, nil
 	}
 	if now == nil {
 		return nil, err

@@ -43,7 +43,8 @@ gets a certificate for it, writes the configuration and runs the node like kith 
 machine. If the cluster does not answer, it tries again for a minute.
 
 You can repeat the command, for example after it was interrupted: it keeps a valid certificate and an existing
-configuration. Other users of this machine can see a command line, so pass a reusable token on standard input.
+configuration. It replaces an identity that is revoked or otherwise unusable, and keeps its files as *.old.
+Other users of this machine can see a command line, so pass a reusable token on standard input.
 
 The exit code is 2 if the token is incomplete, 7 if the invitation is rejected, 5 if the cluster or its signer
 does not answer, and 3 if the files belong to another cluster or the clock is wrong.
@@ -70,7 +71,7 @@ func (c *joinCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		return a.Line(joined, func() string { return "Joined as " + joined.Name + ". Next: kith up -c " + safetext.Quote(c.Out) })
+		return a.Line(joined, func() string { return joined.summary() + ". Next: kith up -c " + safetext.Quote(c.Out) })
 	}
 	n := up.newNode(a) // first, so that the next command in the shell waits for the node
 	defer n.joined()
@@ -153,6 +154,15 @@ type joinResult struct {
 	ID     string `json:"id"`
 	Config string `json:"config"`
 	New    bool   `json:"new"` // false if the certificate was valid already
+	// Confirmed is false if the cluster has not answered the question about an existing certificate.
+	Confirmed bool `json:"confirmed"`
+}
+
+func (r *joinResult) summary() string {
+	if r.Confirmed {
+		return "Joined as " + r.Name
+	}
+	return "This machine has a certificate for " + r.Name + ", but no member has confirmed that it is still accepted"
 }
 
 // join gets the certificate, and then writes the configuration unless it exists.
@@ -162,24 +172,31 @@ func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
 	if err != nil {
 		return nil, err
 	}
+	configured := len(conf.Seeds)
 	ctx, cancel := context.WithTimeout(a.ctx, daemon.JoinTimeout)
 	defer cancel()
-	admission, err := daemon.Join(ctx, conf, c.logger(a), func(why error) { a.Note("kith: warning: trying again: %v", why) })
+	admission, err := conf.JoinExplicitly(ctx, c.logger(a), func(why *cluster.InvitationError) { a.Note("kith: warning: trying again: %v", why) })
 	if err != nil {
-		return nil, err
+		return nil, daemon.JoinError(err, conf)
 	}
 	if isNew {
 		if err := c.write(conf); err != nil {
 			return nil, exit.Errorf(exit.Failed, "the certificate is saved; repeat the command, if necessary with --out FILE", "join: %w", err)
 		}
 	}
+	if added := conf.Seeds[configured:]; !isNew && admission.Issued && len(added) > 0 {
+		a.Note("kith: warning: %s exists; add %s to its seeds if those no longer answer", c.Out, strings.Join(added, " and "))
+	}
+	if admission.Replaced != "" {
+		a.Note("kith: the identity of %s was unusable, so this machine has a new key; the old files are kept", admission.Replaced)
+	}
 	if !admission.Issued {
-		a.Note("kith: the invitation was not used, because %s is a valid certificate of this cluster", conf.Cert)
+		a.Note("kith: the invitation was not used, because %s is a certificate of this cluster", conf.Cert)
 	}
 	if admission.Issued && admission.Reusable {
 		a.Note("kith: keep the token: if this machine is off until its certificate expires, it needs kith join or %s again", invitationVariable)
 	}
-	return &joinResult{schema, admission.Name, admission.ID.String(), c.Out, admission.Issued}, nil
+	return &joinResult{schema, admission.Name, admission.ID.String(), c.Out, admission.Issued, admission.Confirmed}, nil
 }
 
 // configuration returns that of an earlier kith join, or a new one.

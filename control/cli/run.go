@@ -253,12 +253,13 @@ func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 	d.Attach(n.app.ctx)
 	time.AfterFunc(time.Second, n.ready) // for scripts that serve no port
 	n.loops.Go(func() {
-		if err := d.Wait(n.lifetime); err != nil {
+		err := d.Wait(n.lifetime)
+		if err != nil {
 			n.mu.Lock()
 			n.failure = err
 			n.mu.Unlock()
 		}
-		if node.Err() == nil {
+		if err != nil || node.Err() == nil {
 			n.end()
 		}
 		<-node.Done()
@@ -338,6 +339,8 @@ func (n *scriptNodes) result(code int, err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrSuperseded):
 		return supersededError(err)
+	case errors.Is(err, cluster.ErrIdentityLost):
+		return daemon.IdentityError(err)
 	case errors.Is(err, fs.ErrNotExist):
 		return exit.With(err, exit.Failed, "the path of the script is relative to the current directory")
 	case err != nil:

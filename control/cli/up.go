@@ -45,7 +45,8 @@ terminal was closed, unless it was started with nohup.
 
 With the key invitation or the variable KITH_INVITATION, a node without a valid certificate first gets one, like
 kith join. An expired certificate is renewed if a signer has renew_expired_days. While the cluster does not answer,
-the command keeps trying, with --while-stdin for a minute.
+the command keeps trying, with --while-stdin for a minute. A node with an invitation replaces an identity that has
+expired, is a copy or is of a replaced CA. If it is revoked, it exits, and only kith join brings it back.
 
 A program that starts its own node passes --while-stdin, so that the node stops with it. With --ignore-signals
 the node also outlasts the signals that a supervisor sends to both, so the program can finish its work.
@@ -55,8 +56,8 @@ As a service of systemd it supports Type=notify, ExecReload=kill -HUP $MAINPID a
 If a certificate is not valid yet, the command waits for the clock. If the files get a new key, it restarts the
 node before the old certificate expires. With --while-stdin it exits in both cases, with 3 and with 1.
 
-The exit code is 3 if the configuration or a certificate is invalid, 7 if the invitation is rejected, and 9 if
-another node with the same key has started.
+The exit code is 3 if the configuration or a certificate is invalid, 7 if the invitation is rejected or its node
+revoked, and 9 if another node with the same key has started.
 
 Example:
 

@@ -72,6 +72,8 @@ func (n *upNode) serve(conf *cluster.Config) error {
 	return cmp.Or(err, n.stdinErr)
 }
 
+func (n *upNode) Preparing(p *daemon.Phase) { p.Go(func() { n.systemd.Wait(p.Context) }) }
+
 func (n *upNode) Waiting(p *daemon.Phase, reason string) {
 	n.joined() // other commands need not wait too
 	n.systemd.Status("Waiting for " + reason)

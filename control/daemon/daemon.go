@@ -27,10 +27,11 @@ var ErrNoCluster = errors.New("daemon: run: the configuration has only an open n
 
 // Run applies every key of a configuration, until ctx is cancelled, kith leave is run or the node is closed. It then
 // lets the calls in progress finish, for at most ten seconds, logs those that have not, and returns nil. It returns
-// an error if the node cannot start, or [cluster.ErrSuperseded].
+// an error if the node cannot start, [cluster.ErrSuperseded], or [cluster.ErrIdentityLost] if a node with an
+// invitation is revoked.
 //
 // Before the start, Run waits for the clock and uses the invitation if necessary. It starts a new node when the
-// certificate files have a new key, or when the certificate has expired and there is an invitation.
+// certificate files have a new key, or when the invitation can replace an unusable identity; see [cluster.Joiner.Prepare].
 //
 // setup receives each node before it starts, so it may be called more than once. It registers handlers, and may set
 // fields such as Logger, which otherwise is slog.Default. It must not start the node, and may be nil. Its error ends Run.

@@ -11,7 +11,7 @@ package daemon
 //	daemon.go      starts and stops the nodes, the local socket and the dashboard
 //	prepare.go     applies the keys that cluster.Config.Node leaves out
 //	forward.go     the key forward
-//	join.go        gets a certificate with an invitation, or for an expired one
+//	join.go        exit codes and hints for a failed join and a lost identity
 //	proxy.go       the proxy of the configuration
 //	nat.go         port mapping
 //	wait.go        waits for the clock, and for a reason to stop or restart
@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -164,8 +165,14 @@ func (d *Daemon) listen(started time.Time) error {
 	return err
 }
 
-// Live reports whether a watchdog should leave the process running.
-func (d *Daemon) Live() bool { return d.Cluster == nil || d.Cluster.Live() || d.Cluster.Err() != nil }
+// Live reports whether a watchdog should leave the process running. It should if members reject the node: one that a
+// restart helps stops by itself, and any other is more useful while it can report its problem.
+func (d *Daemon) Live() bool {
+	isRejected := func(p cluster.NodeProblem) bool {
+		return p.NotReady && (p.Kind == cluster.ProblemCertificate || p.Kind == cluster.ProblemNotJoined)
+	}
+	return d.Cluster == nil || d.Cluster.Live() || d.Cluster.Err() != nil || slices.ContainsFunc(d.Cluster.Problems(), isRejected)
+}
 
 // Reload makes the node use changed certificate files now, and prints the result.
 func (d *Daemon) Reload(ctx context.Context) {

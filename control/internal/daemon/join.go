@@ -2,11 +2,8 @@ package daemon
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"kith/cert"
@@ -18,12 +15,6 @@ import (
 
 // JoinTimeout is how long a join is tried if a person or a program waits for it.
 const JoinTimeout = time.Minute
-
-// Join is [cluster.Config.Join] with exit codes and hints. It calls retrying with each new reason to wait.
-func Join(ctx context.Context, conf *cluster.Config, log *slog.Logger, retrying func(why error)) (*cluster.Admission, error) {
-	admission, err := conf.Join(ctx, log, func(why *cluster.InvitationError) { retrying(why) })
-	return admission, JoinError(err, conf)
-}
 
 // JoinError adds the exit code and the hint to an error of a join. conf is nil if it is not known.
 func JoinError(err error, conf *cluster.Config) error {
@@ -51,8 +42,7 @@ func returnHint(e *cluster.InvitationError, conf *cluster.Config) string {
 	case e.Temporary || e.Reason == cluster.RefusedClock:
 		return joinHint(e)
 	}
-	return "if it has joined with a reusable invitation, run kith join with that token again; otherwise move " + filepath.Dir(conf.Key) +
-		" away, and run the line that kith invite NAME --replace prints on a signer"
+	return "run kith join with a valid token of its fleet, or else the line that kith invite NAME --replace prints on a signer"
 }
 
 func joinHint(e *cluster.InvitationError) string {
@@ -61,8 +51,10 @@ func joinHint(e *cluster.InvitationError) string {
 	switch e.Reason {
 	case cluster.RefusedMalformed:
 		return "copy the whole line that kith invite has printed"
-	case cluster.RefusedExpired, cluster.RefusedCancelled, cluster.RefusedUnknown, cluster.RefusedRevoked:
+	case cluster.RefusedExpired, cluster.RefusedCancelled, cluster.RefusedUnknown:
 		return invite + " creates a new invitation"
+	case cluster.RefusedRevoked:
+		return "a revoked machine does not return by itself; if you trust it, run kith join on it with an unused or reusable token"
 	case cluster.RefusedUsed:
 		return "if that was not you, run kith certs revoke " + name + " in the directory of the CA on " + signer
 	case cluster.RefusedNameTaken:
@@ -96,29 +88,18 @@ func wasInvited(conf *cluster.Config) bool {
 	return invited
 }
 
-// ErrExpired means that the node must be started again, to use its invitation for a new identity.
-var ErrExpired error = exit.Errorf(exit.Failed, "start the node again, or let a service manager do that",
-	"the certificate has expired and was not renewed, so the node needs its invitation again")
-
-// renewalPatience lets a running node ask several times for the renewal of its expired certificate, which would keep
-// its id. It counts from when the expiry is noticed, because the machine may have been suspended.
-const renewalPatience = 30 * time.Second
-
-// An expiry decides when a node gives up its expired certificate.
-type expiry struct{ noticed time.Time }
-
-// isFinal reports whether a certificate that expires at notAfter has been seen as expired for renewalPatience.
-func (e *expiry) isFinal(now, notAfter time.Time) bool {
-	if !now.After(notAfter) {
-		e.noticed = time.Time{}
-		return false
+// IdentityError adds the exit code and the hint to a cluster.ErrIdentityLost. It returns nil for other errors.
+func IdentityError(err error) error {
+	switch {
+	case !errors.Is(err, cluster.ErrIdentityLost):
+		return nil
+	case isRefused(err):
+		return JoinError(err, nil)
 	}
-	e.noticed = cmp.Or(e.noticed, now)
-	return now.Sub(e.noticed) >= renewalPatience
+	return exit.With(err, exit.Failed, "start the node again, or let a service manager do that; it then uses its invitation")
 }
 
-// needsInvitation reports whether the node has an invitation, and has to use it again.
-func (d *Daemon) needsInvitation(e *expiry) bool {
-	leaf, _ := d.Cluster.Certificate()
-	return d.Config.Invitation+d.Config.InvitationFile != "" && leaf != nil && e.isFinal(time.Now(), leaf.NotAfter)
+func isRefused(err error) bool {
+	_, refused := errors.AsType[*cluster.InvitationError](err)
+	return refused
 }

@@ -28,9 +28,9 @@ func TestReturnHint(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, e := range map[string]*cluster.InvitationError{
-		"with that token again; otherwise move pki away": {Reason: cluster.RefusedNotRenewed},
-		"start the signer": {Reason: cluster.RefusedNoSigner, Temporary: true},
-		"set the clock":    {Reason: cluster.RefusedClock},
+		"run kith join with a valid token": {Reason: cluster.RefusedNotRenewed},
+		"start the signer":                 {Reason: cluster.RefusedNoSigner, Temporary: true},
+		"set the clock":                    {Reason: cluster.RefusedClock},
 	} {
 		if got := returnHint(e, conf); !strings.Contains(got, want) {
 			t.Errorf("returnHint(%s) = %q, want %q", e.Reason, got, want)

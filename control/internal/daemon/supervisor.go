@@ -25,6 +25,8 @@ type Supervisor struct {
 
 // An Observer connects a Supervisor to a terminal and a service manager.
 type Observer interface {
+	// Preparing is called before each start. The phase ends when the node has a certificate, or cannot get one.
+	Preparing(p *Phase)
 	// Waiting is called with each new reason why the node cannot start yet.
 	Waiting(p *Phase, reason string)
 	// Started is called when a node is running. The phase ends when it has stopped.
@@ -35,6 +37,7 @@ type Observer interface {
 
 type noObserver struct{}
 
+func (noObserver) Preparing(*Phase)        {}
 func (noObserver) Waiting(*Phase, string)  {}
 func (noObserver) Started(*Phase, *Daemon) {}
 func (noObserver) Stopping(bool)           {}
@@ -74,8 +77,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = s.supervise(ctx, d)
-		if !s.restarts(err) {
+		if restart, err := s.supervise(ctx, d); !restart {
 			return err
 		}
 	}
@@ -93,6 +95,7 @@ func (s *Supervisor) awaitIdentity(ctx context.Context) error {
 	d := &s.Template
 	p, end := beginPhase(ctx)
 	defer end()
+	s.observer().Preparing(p)
 	waitingFor := func(what string) func(error) {
 		return func(why error) {
 			reason := what + ": " + why.Error()
@@ -107,21 +110,29 @@ func (s *Supervisor) awaitIdentity(ctx context.Context) error {
 	} else if err := AwaitClock(ctx, d.Config, waitingFor("the clock")); err != nil {
 		return err
 	}
-	_, err := Join(ctx, d.Config, d.Log, waitingFor("a certificate"))
-	return err
+	admission, err := d.Config.Join(ctx, d.Log, func(why *cluster.InvitationError) { waitingFor("a certificate")(why) })
+	if admission != nil && admission.Replaced != "" {
+		d.note("the identity of %s was unusable, so the node has joined as %s with a new key", admission.Replaced, admission.Name)
+	}
+	return JoinError(err, d.Config)
 }
 
 // supervise waits until a started node should stop, and stops it.
-func (s *Supervisor) supervise(ctx context.Context, d *Daemon) error {
+func (s *Supervisor) supervise(ctx context.Context, d *Daemon) (restart bool, err error) {
 	p, end := beginPhase(ctx)
 	defer end()
 	s.observer().Started(p, d)
-	err := d.Wait(ctx)
-	if s.restarts(err) {
+	err = d.orSuperseded(d.Wait(ctx))
+	restart = s.restarts(err)
+	if restart {
 		d.note("restarting: %v", err)
 	}
-	s.observer().Stopping(s.restarts(err))
+	s.observer().Stopping(restart)
 	d.Stop()
+	return restart, d.orSuperseded(err)
+}
+
+func (d *Daemon) orSuperseded(err error) error {
 	if d.Cluster != nil && errors.Is(d.Cluster.Err(), cluster.ErrSuperseded) {
 		return cluster.ErrSuperseded
 	}
@@ -130,7 +141,14 @@ func (s *Supervisor) supervise(ctx context.Context, d *Daemon) error {
 
 // restarts reports whether another node is started after this error.
 func (s *Supervisor) restarts(err error) bool {
-	return !s.HasParent && (errors.Is(err, ErrNewKey) || errors.Is(err, ErrExpired))
+	switch {
+	case s.HasParent:
+		return false
+	case errors.Is(err, cluster.ErrSuperseded): // with the same key, two processes would replace each other forever
+		newIdentity, invalid := s.Template.Config.CheckInvitation()
+		return newIdentity && invalid == nil
+	}
+	return errors.Is(err, ErrNewKey) || errors.Is(err, cluster.ErrIdentityLost) && !isRefused(err)
 }
 
 // TakeFreePort replaces the default address of a configuration, because it is in use.

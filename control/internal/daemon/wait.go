@@ -54,11 +54,10 @@ var ErrNewKey error = exit.Errorf(exit.Failed, "start the node again, or let a s
 	"the certificate files have a new key, and the old certificate expires soon or is no longer valid")
 
 // Wait returns when the node should stop, because ctx was cancelled, a command has asked it to leave or it was
-// closed. The only errors are ErrNewKey and ErrExpired.
+// closed. The only errors are ErrNewKey and cluster.ErrIdentityLost.
 func (d *Daemon) Wait(ctx context.Context) error {
 	var closed <-chan struct{}
 	var look <-chan time.Time
-	var expired expiry
 	if d.Cluster != nil {
 		closed, look = d.Cluster.Done(), time.After(lookInterval)
 	}
@@ -69,15 +68,12 @@ func (d *Daemon) Wait(ctx context.Context) error {
 		case <-d.Backend.Leaving():
 			return nil
 		case <-closed:
-			return nil
+			return IdentityError(d.Cluster.Err())
 		case <-look:
 			look = time.After(deadline.Align(lookInterval))
 			// Live is much cheaper than Problems.
 			if !d.Cluster.Live() && slices.ContainsFunc(d.Cluster.Problems(), func(p cluster.NodeProblem) bool { return p.Kind == cluster.ProblemNewKey }) {
 				return ErrNewKey
-			}
-			if d.needsInvitation(&expired) {
-				return ErrExpired
 			}
 		}
 	}

@@ -79,6 +79,25 @@ func (n *Notifier) Run(ctx context.Context, status func() string, live func() bo
 	}
 }
 
+// Wait sends a message every waitInterval, each of which gives the start another waitExtension.
+const (
+	waitInterval  = 5 * time.Second
+	waitExtension = time.Minute
+)
+
+// Wait keeps systemd from killing a service that is waiting for something before Ready, at its start or during a
+// reload. It returns when ctx is cancelled.
+func (n *Notifier) Wait(ctx context.Context) {
+	message, pause := "EXTEND_TIMEOUT_USEC="+strconv.FormatInt(waitExtension.Microseconds(), 10), waitInterval
+	if n.watchdog > 0 {
+		message += "\nWATCHDOG=1"
+		pause = min(pause, n.watchdog/4) // half of the time may have passed since the last message of Run
+	}
+	for n.socket != "" && deadline.Sleep(ctx, pause) {
+		n.send(message)
+	}
+}
+
 // feedWatchdog sends a message every half interval, as sd_watchdog_enabled(3) recommends. If live returns
 // false, it asks again soon, because a process that was only suspended continues at once.
 func (n *Notifier) feedWatchdog(ctx context.Context, live func() bool) {

@@ -171,3 +171,19 @@ func TestNotifier_WithoutSystemd(t *testing.T) {
 		t.Errorf("two messages to a missing socket log %q, want one line", &log)
 	}
 }
+
+func TestNotifier_WaitExtendsTheStartAndFeedsTheWatchdog(t *testing.T) {
+	path := socketPath(t)
+	m := listen(t, path)
+	const extend = "EXTEND_TIMEOUT_USEC=60000000"
+	for watchdog, want := range map[time.Duration]string{0: extend, 10 * time.Second: extend + "\nWATCHDOG=1 " + extend + "\nWATCHDOG=1"} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+			defer cancel()
+			(&Notifier{socket: path, watchdog: watchdog, log: discard()}).Wait(ctx)
+		})
+		if got := m.received(); got != want {
+			t.Errorf("with a watchdog of %v, systemd has received %q in 6 s, want %q", watchdog, got, want)
+		}
+	}
+}
