@@ -19,7 +19,8 @@ func TestDocs_Invitations(t *testing.T) {
 	for name, test := range map[string]struct{ transcript, want string }{
 		"readme": {example(t, "README.md#add-a-second-machine"), `(?s)Joined as laptop; 2 members.*pub`},
 		"fleet": {
-			example(t, "docs/CLUSTERS.md#several-machines") + example(t, "docs/INVITATIONS.md#a-fleet"),
+			example(t, "docs/CLUSTERS.md#several-machines") + example(t, "docs/INVITATIONS.md#a-fleet") +
+				example(t, "docs/INVITATIONS.md#replace-a-token"),
 			`(?s)\nlaptop .*\n\w{8} +laptop +used by \w{8} +- +pub\n\w{8} +worker-\* +1 certificate +in 90 days +pub\n`,
 		},
 	} {
