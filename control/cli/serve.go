@@ -42,9 +42,8 @@ Example:
 `
 }
 
-// maxWorkers is how many messages a port can handle at a time: 192, and 12,288 more while its node waits for calls
-// of its own. Each worker holds a connection to the node, so further ones would only use up files and memory.
-const maxWorkers = 192 + 12_288
+// maxWorkers limits the open files and the memory of both processes: each worker holds a connection to the node.
+const maxWorkers = 12_480
 
 func (c *serveCmd) Validate() error {
 	if c.Workers < 0 {
@@ -59,7 +58,7 @@ func (c *serveCmd) Run(a *app) error {
 	}
 	if c.Workers > maxWorkers {
 		c.Workers = maxWorkers
-		a.Note("kith: warning: --workers has no effect above %d, because a port never handles more messages at a time", maxWorkers)
+		a.Note("kith: warning: --workers has no effect above %d, because each worker needs a connection to the node", maxWorkers)
 	}
 	return a.offer("kith: nothing to reload: the program is started for each message", func(ctx context.Context, client *admin.Client, ready func()) error {
 		return c.serve(ctx, a, client, ready)

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/control/internal/backlog"
 	"kith/control/internal/exit"
 	"kith/internal/deadline"
 	"kith/internal/safetext"
@@ -220,10 +221,6 @@ func (p *program) handle(ctx context.Context, j *job) error {
 // maxErrorText is how many bytes of a handler's error a port sends.
 const maxErrorText = 1 << 10
 
-// maxWaiting is how many jobs of a port can wait for a worker; more are rejected as busy. Each
-// occupies one of the node's workers for all ports, so a slow program must not take them all.
-const maxWaiting = 64
-
 var errDetached = errors.New("the program that served this port has ended")
 
 // A servedPort is the node's side of an attachment.
@@ -233,13 +230,13 @@ type servedPort struct {
 	stop          func()          // removes the port from the node; may be called again
 	rejected      <-chan struct{} // closed by rejectWaiting, and with done
 	rejectWaiting func()
+	waiting       backlog.Queue
 	jobs          chan *job       // unbuffered, so that a job is either waiting or taken by a worker
 	canceled      chan uint64     // when it is full, the program only learns about it when it replies
 	done          <-chan struct{} // closed when the request of the attachment is cancelled
 
 	mu      sync.Mutex // protects the fields below
 	lastID  uint64
-	waiting int
 	active  int // calls of handle that have a job
 	closed  bool
 	pending map[uint64]*job // without a reply
@@ -269,13 +266,10 @@ func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) (
 		return nil, err
 	}
 	defer p.endJob(j)
-	err = p.offer(ctx, j)
-	p.mu.Lock()
-	p.waiting--
-	p.mu.Unlock()
-	if err != nil {
+	if err := backlog.Send(ctx, &p.waiting, p.jobs, j, p.rejected); err != nil {
 		return nil, err
 	}
+	defer p.waiting.Done(ctx, time.Now())
 	select {
 	case r := <-j.result:
 		return r.reply, r.err
@@ -293,14 +287,10 @@ func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) (
 func (p *servedPort) newJob(net Network, m *port.Message) (*job, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case p.closed:
+	if p.closed {
 		return nil, port.ErrDraining
-	case p.waiting >= maxWaiting:
-		return nil, port.ErrBusy
 	}
 	p.active++
-	p.waiting++
 	p.lastID++
 	message := *m // copied, because a worker may still read it when the handler has returned
 	message.Data = slices.Clone(m.Data)
@@ -330,18 +320,6 @@ func (p *servedPort) close() {
 	p.closed = true
 }
 
-// offer waits until a worker takes the job.
-func (p *servedPort) offer(ctx context.Context, j *job) error {
-	select {
-	case p.jobs <- j:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-p.rejected:
-		return port.ErrDraining
-	}
-}
-
 // take removes a pending job. It returns nil if no caller waits for it.
 func (p *servedPort) take(id uint64) *job {
 	p.mu.Lock()
@@ -365,7 +343,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	defer reject()
 	p := &servedPort{
 		at: to, mode: mode, rejected: rejected.Done(), rejectWaiting: reject,
-		jobs: make(chan *job), canceled: make(chan uint64, maxWaiting), done: r.Context().Done(),
+		jobs: make(chan *job), canceled: make(chan uint64, backlog.MaxWaiting), done: r.Context().Done(),
 		pending: make(map[uint64]*job),
 	}
 	name := r.URL.Query().Get("name")

@@ -16,9 +16,9 @@ import (
 	"runtime"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"kith/control/internal/backlog"
 	"kith/port"
 )
 
@@ -31,10 +31,6 @@ const (
 	maxStderr = 4 << 10
 	// killDelay is how long the program has to exit after it was asked to.
 	killDelay = 2 * time.Second
-	// maxWaiting is how many messages of a port can wait for a slot; more are rejected as busy.
-	// Each occupies one of the node's workers for all ports, so a slow program must not take them
-	// all.
-	maxWaiting = 64
 )
 
 // A Handler is a port.Handler that runs a program for each message.
@@ -71,6 +67,7 @@ func (h Handler) run(ctx context.Context, m *port.Message) ([]byte, error) {
 			return nil, err
 		}
 		defer h.Slots.release()
+		defer h.Slots.waiting.Done(ctx, time.Now())
 	}
 	stdin, err := newInput(m.Data)
 	if err != nil {
@@ -131,28 +128,14 @@ func DefaultWorkers() int { return 4 * runtime.GOMAXPROCS(0) }
 // Slots limits how many programs run at once. It is safe for concurrent use.
 type Slots struct {
 	used    chan struct{}
-	waiting atomic.Int64
+	waiting backlog.Queue
 }
 
 // NewSlots lets n programs run at once.
 func NewSlots(n int) *Slots { return &Slots{used: make(chan struct{}, n)} }
 
 func (s *Slots) take(ctx context.Context) error {
-	select {
-	case s.used <- struct{}{}:
-		return nil
-	default:
-	}
-	defer s.waiting.Add(-1)
-	if s.waiting.Add(1) > maxWaiting {
-		return port.ErrBusy
-	}
-	select {
-	case s.used <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backlog.Send(ctx, &s.waiting, s.used, struct{}{}, nil)
 }
 
 func (s *Slots) release() { <-s.used }
