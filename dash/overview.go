@@ -153,6 +153,10 @@ type Port struct {
 	P99 float64 `json:"p99,omitempty"`
 	// Callers are the members that call the port, the most frequent first.
 	Callers []Caller `json:"callers,omitempty"`
+	// Busy counts the calls that the port has rejected since it was opened, and Timeouts those that it has not
+	// answered in time.
+	Busy     uint64 `json:"busy,omitempty"`
+	Timeouts uint64 `json:"timeouts,omitempty"`
 }
 
 // A Caller is a member that calls a port.

@@ -24,6 +24,7 @@ Lists the ports that members of the cluster serve. In the open network it only l
 node, because peers do not announce theirs.
 CALLS is how many calls this node has sent to each port for services by name, such as kith call @orders.
 CALLERS are the members that call this node's own ports most, with the number of their calls. -o json has 20.
+BUSY and TIMEOUTS appear if its own ports have rejected calls as busy, or have not answered them in time.
 
 Example:
 
@@ -64,14 +65,30 @@ func callersText(callers []admin.Caller) string {
 	return strings.Join(names, ", ")
 }
 
+// countText leaves out 0, because the counters of other nodes are not known.
+func countText(n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatUint(n, 10)
+}
+
 func portsTable(ports []admin.Port) *output.Table {
 	t := &output.Table{Columns: output.Columns("NODE", "PORT", "NAME", "MODE", "NETWORK", "WHOLE ID", "CALLS", "CALLERS")}
 	t.Columns[4].Wide = !slices.ContainsFunc(ports, func(p admin.Port) bool { return p.Network == admin.NetOpen })
 	t.Columns[5].Wide = true
 	t.Columns[6].Wide = !slices.ContainsFunc(ports, func(p admin.Port) bool { return p.Calls > 0 })
 	t.Columns[7].Wide = !slices.ContainsFunc(ports, func(p admin.Port) bool { return len(p.Callers) > 0 })
+	overloaded := slices.ContainsFunc(ports, func(p admin.Port) bool { return p.Busy+p.Timeouts > 0 })
+	if overloaded {
+		t.Columns = append(t.Columns, output.Columns("BUSY", "TIMEOUTS")...)
+	}
 	for _, p := range ports {
-		t.Row(p.Node, strconv.Itoa(int(p.Number)), p.Name, p.Mode, string(p.Network), p.ID, strconv.FormatUint(p.Calls, 10), callersText(p.Callers))
+		row := []string{p.Node, strconv.Itoa(int(p.Number)), p.Name, p.Mode, string(p.Network), p.ID, strconv.FormatUint(p.Calls, 10), callersText(p.Callers)}
+		if overloaded {
+			row = append(row, countText(p.Busy), countText(p.Timeouts))
+		}
+		t.Row(row...)
 	}
 	if len(ports) == 0 {
 		t.Notes = []string{"There are no ports. kith serve PORT -- PROGRAM serves one"}

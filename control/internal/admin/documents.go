@@ -265,10 +265,11 @@ type Port struct {
 
 // A PortLoad has the fields of port.PortStats that show overload. It is empty for the ports of other nodes.
 type PortLoad struct {
-	Running int    `json:"running,omitempty"`
-	Waiting int    `json:"waiting,omitempty"`
-	Errors  uint64 `json:"errors,omitempty"`
-	Busy    uint64 `json:"busy,omitempty"`
+	Running  int    `json:"running,omitempty"`
+	Waiting  int    `json:"waiting,omitempty"`
+	Errors   uint64 `json:"errors,omitempty"`
+	Busy     uint64 `json:"busy,omitempty"`
+	Timeouts uint64 `json:"timeouts,omitempty"`
 }
 
 // A Caller is a node that calls a port.

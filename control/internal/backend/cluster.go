@@ -353,7 +353,7 @@ func (c *clusterNetwork) ports(peer string) ([]admin.Port, error) {
 }
 
 func portLoad(s *port.PortStats) admin.PortLoad {
-	return admin.PortLoad{Running: s.Running, Waiting: s.Waiting, Errors: s.Errors, Busy: s.Busy}
+	return admin.PortLoad{Running: s.Running, Waiting: s.Waiting, Errors: s.Errors, Busy: s.Busy, Timeouts: s.Timeouts}
 }
 
 func (c *clusterNetwork) callers(number uint16) (all []admin.Caller) {
