@@ -18,6 +18,7 @@ import math
 import os
 import struct
 import tempfile
+import time
 import urllib.parse
 from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
@@ -28,6 +29,7 @@ DO, REQUEST, SEND, MESSAGE, RESULT, ERROR, CANCEL, EVENT, PUBLICATION, ACK = ran
 MAX_PIECE, RESET = 1 << 20, 1 << 31
 MAX_MESSAGE, MAX_REASON = 16 << 20, 4 << 10
 ACK_AFTER = 256 << 10  # a quarter of what the node sends ahead
+MAX_TURN = 0.005  # seconds for which handlers are started in a row
 
 log = logging.getLogger("kith")
 
@@ -162,6 +164,7 @@ class Node:
         self._reader, self._writer, self._out = reader, writer, bytearray()
         self._last_id = 0
         self._closing = False
+        self._turn_end: float | None = None
         self._answers: dict[int, asyncio.Future[bytes]] = {}
         self._events: dict[int, Frames] = {}
         self._topics: dict[str, tuple[int, list[object]]] = {}  # the publish operations, with their unanswered messages
@@ -383,6 +386,17 @@ class Node:
         if queue := self._events.pop(number, None):
             queue.put_nowait(None if self._closing else error)
 
+    def _turn_is_over(self) -> bool:
+        """Reports whether handlers have computed for so long that replies must be sent and cancellations read."""
+        if self._turn_end is None:
+            self._turn_end = time.monotonic() + MAX_TURN
+            asyncio.get_running_loop().call_soon(self._end_turn)
+            return False
+        return time.monotonic() > self._turn_end
+
+    def _end_turn(self) -> None:
+        self._turn_end = None
+
     async def _handle(self, number: int, body: bytes) -> None:
         served, index, timeout, length = struct.unpack_from(">IIIB", body)
         name = 14 + length
@@ -392,6 +406,8 @@ class Node:
             self._send(ERROR, number, b'{"code": "ESHUTDOWN", "message": "the port is being closed"}')
             return
         handler, where, mode = self._handlers[served]
+        while mode == "request" and self._turn_is_over():
+            await asyncio.sleep(0)
         try:
             self._send(RESULT, number, await handler(message) or b"")
         except Exception as error:

@@ -62,6 +62,32 @@ class Test(unittest.IsolatedAsyncioTestCase):
             self.assertEqual((raised.exception.code, raised.exception.app_code), ("EHANDLER", received))
         self.assertEqual([r.error and r.error.app_code async for r in users.request_all(b"7")], [7, 7])
 
+    async def test_close_completes_many_nested_calls(self) -> None:
+        program, arrived, release = await kith.connect(self.a.path), asyncio.Semaphore(0), asyncio.Event()
+
+        async def outer(message: kith.Message) -> bytes:
+            if not message.data:
+                return b""
+            arrived.release()
+            await release.wait()
+            return await inner.request(message.data, timeout=600)
+
+        await program.serve(1, "outer", outer)
+        await program.serve(2, "inner", lambda message: asyncio.sleep(0, message.data.upper()))
+        inner, port = await program.connect("self", 2), await self.b.connect("a", 1)
+        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
+        calls = asyncio.gather(*(port.request(b"x", timeout=600) for _ in range(1000)))
+        for _ in range(1000):
+            await arrived.acquire()
+        closing = asyncio.create_task(program.close())
+        with self.assertRaises(kith.KithError) as raised:
+            while True:
+                await port.request(b"")
+        self.assertTrue(raised.exception.not_run)
+        release.set()
+        self.assertEqual(await calls, [b"X"] * 1000)
+        await closing
+
     async def offer(self, name: str, handler: kith.Handler, mode: str = "request") -> kith.Service:
         """Serves a port at both members, and returns its service at b when that knows both."""
         for node in self.a, self.b:

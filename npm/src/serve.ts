@@ -7,6 +7,7 @@ import { errorsOfCalls, invalid, isExpected, KithError, Refusal } from "./errors
 import { Message } from "./message.js";
 import { bytesOf, type Payload } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
+import { Turns } from "./turns.js";
 
 export interface ServeOptions<M extends Mode = Mode> {
   /** A description for people, by which Node.service finds the port. */
@@ -75,7 +76,8 @@ export class ServedPort {
     served.#session.receive(served.#operation.id, (id, chunk, begin, end) => {
       const message = new Message(chunk, begin, end, () => served.#calls.has(id));
       served.#calls.set(id, message);
-      served.#run(id, message, handle);
+      if (served.mode === "request" && calls.turns.isOver(chunk)) calls.turns.postpone(id, () => served.#run(id, message, handle));
+      else served.#run(id, message, handle);
     });
     try {
       await served.#operation.result;
@@ -176,6 +178,7 @@ export class Calls {
   readonly session: Session;
   readonly open = new Map<number, Message>();
   readonly ports = new Set<ServedPort>();
+  readonly turns = new Turns();
 
   constructor(session: Session) {
     this.session = session;
@@ -205,6 +208,7 @@ export class Calls {
   #cancel(id: number): void {
     const message = this.open.get(id);
     this.open.delete(id);
+    this.turns.cancel(id);
     message?.cancel();
   }
 }
