@@ -74,6 +74,9 @@ func (o *office) start() {
 	r, log := o.rig, slog.New(slog.NewTextHandler(o.rig.log, nil))
 	certs := &cert.Live{Source: must(o.material.Load(time.Now())), Logger: o.dir.Logger}
 	r.check(certs.Start())
+	if o.stepped { // it still takes lists, but does not look at its source every two seconds
+		certs.Close()
+	}
 	lists := NewLists(certs, o.file("node.state.crl"), log)
 	lists.Archive = ArchiveOf(o.dir.CAKeyPath())
 	lists.Restore()
