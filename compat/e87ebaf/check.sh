@@ -499,6 +499,39 @@ check_second_signer() {
 
 has_no_worker() { node_sees "$old_kith" a 'a alive' && node_sees "$old_kith" b 'b alive' && ! grep -h 'worker.* alive' "$work"/states.[ab] >&2; }
 
+# check_fleets replaces a token of the old signer a at the new signer c. A token asks its creator first.
+check_fleets() {
+	local first next first_id next_id
+	enter_member_directory fleets && join old a '"ca_key_file": "pki/ca.key"' && mkdir -p c/pki && cp pki/{ca.pem,ca.key,c.crt,c.key} c/pki || return
+	(cd c && write_member_config c "$(host c):24080" "\"seed_host\": \"$(host a):24080\", \"ca_key_file\": \"pki/ca.key\"") &&
+		start_machine new c -c c.json && await_members a c || return
+	first=$(on old a invite 'db-*' --choose-names --at "$(host a):24080" 2>/dev/null) && first_id=$(invitation_id a 'db-*') || return
+	check 'fleets: a machine joins the old signer' joins old db-0 "$first" db-0 --name db-0
+	wait_until $patience lists c "$first_id.*1 certificate" || return
+	next=$(on new c invite 'db-*' --replace --ephemeral --at "$(host a):24080" 2>/dev/null) && next_id=$(invitation_id c 'db-*' | tail -1) || return
+	check 'fleets: the old signer receives the successor and extends it' eventually on old a invitations extend "$next_id" --expires never
+	check 'fleets: the new signer receives the extension' eventually lists c "$next_id.*never"
+	check 'fleets: the successor inherits a name' joins new db-0-next "$next" db-0 --name db-0
+	check 'fleets: its member is ephemeral' is_ephemeral db-0-next
+	check 'fleets: the first token still works' enrol new db-1 "$first" --name db-1
+	check 'fleets: the new signer cancels it' on new c invitations cancel "$first_id" --revoke
+	check 'fleets: its members are revoked at the old one' eventually lists a "$first_id.*cancelled, 2 certificates, 2 revoked"
+	stop_nodes "$old_kith" c
+	check 'fleets: the old signer alone accepts the successor' joins old db-2 "$next" db-2 --name db-2
+	check 'fleets: it does not ignore --ephemeral' exits 1 on new a invite 'web-*' --ephemeral
+	stop_nodes "$old_kith" a
+	start_machine old c -c c.json || return
+	check 'fleets: the old version reads the invitations of the new one' eventually lists c "$next_id.*1 certificate "
+	check 'fleets: and its cancellations' lists c "$first_id.*cancelled"
+	check 'fleets: no member has violated a protocol' no_violations
+	stop_nodes "$old_kith" c
+}
+
+# lists NODE PATTERN
+lists() { on old "$1" invitations | grep "$2"; }
+
+is_ephemeral() { "$old_kith" certs inspect -o json "$1/pki/node.crt" | grep kith:ephemeral; }
+
 # stored NAME prints a token of the release.
 stored() { cat "tokens/$1.token"; }
 
@@ -551,4 +584,4 @@ check_stored_tokens() {
 	done
 }
 
-main 'clients scripts invitations signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
+main 'clients scripts invitations fleets signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
