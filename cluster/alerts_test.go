@@ -112,7 +112,7 @@ func TestAlerts_WithTheMetricsOfAFleet(t *testing.T) {
 		c := w.provider(token)
 		r.expect(time.Minute)
 		w.pub.stop()
-		r.expect(13*time.Minute+30*time.Second, "KithCertificateExpiresSoon", "KithCertificateExpires")
+		r.expect(13*time.Minute+30*time.Second, "KithEnrolmentAtRisk", "KithCertificateExpiresSoon", "KithCertificateExpires")
 		c.kill()
 		db.kill()
 		r.expect(3*time.Minute, "KithClusterDown")

@@ -72,6 +72,14 @@ groups:
           summary: "A certificate in {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           description: "After that, the other members reject the node. Start a signer, or run kith certs renew NAME."
 
+      - alert: KithEnrolmentAtRisk
+        expr: max by (job) (kith_enrolment_problems) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} has no signer, or an invitation that expires or is unknown"
+          description: "Machines cannot join, now or soon. Run kith status on a signer, or start one."
+
       - alert: KithRevocationListsDiffer
         expr: max by (job) (kith_crl_number) != min by (job) (kith_crl_number)
         for: 10m
