@@ -55,9 +55,9 @@ func (s *revocationSim) configureNode(n *cluster.Node, i int) {
 		if i < simSigners {
 			s.check(os.WriteFile(dir.CAKeyPath(), must(cert.EncodeKey(s.ca.Key)), 0o600))
 		}
-		// The certificate is due after ten of its 15 minutes.
-		issued := time.Now().Add(-10*time.Minute + time.Duration(s.random.IntN(20))*time.Second)
-		must(s.dirs[i%simSigners].Issue(cert.NodeOptions{Name: name, Key: s.all[i].pair.Key, Now: issued, Validity: 15 * time.Minute}))
+		// The certificate is due after 300 of its 450 seconds.
+		issued := time.Now().Add(-5*time.Minute + time.Duration(s.random.IntN(20))*time.Second)
+		must(s.dirs[i%simSigners].Issue(cert.NodeOptions{Name: name, Key: s.all[i].pair.Key, Now: issued, Validity: 450 * time.Second}))
 		s.deliver(i)
 	}
 	dir := s.dirs[i]
