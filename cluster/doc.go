@@ -70,6 +70,7 @@ package cluster
 //	enroll.go               gets a certificate with an invitation
 //	enroll_config.go        does the same for a configuration
 //	enroll_errors.go        why that has failed
+//	enroll_watch.go         notices that a running node has lost its identity
 //	enroll_server.go        accepts new machines, and passes their requests on
 //
 //	Certificates, with internal/pki

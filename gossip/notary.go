@@ -111,3 +111,15 @@ func newChain(id node.ID, der []byte, chain []*x509.Certificate, expires time.Ti
 type revokedError struct{ error }
 
 func (e revokedError) Unwrap() []error { return []error{e.error, wire.ErrRevoked} }
+
+// CertificateLeft returns the smallest share of its lifetime that the certificate of a living member has left,
+// including this node. A lifetime counts as at most 90 days. It is 1 before Start and if Credentials is nil.
+func (g *Gossip) CertificateLeft() float64 {
+	e, err := g.running()
+	if err != nil {
+		return 1
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return max(0, e.m.CertificateLeft(time.Now().Unix()))
+}

@@ -1,9 +1,6 @@
 package gossip
 
-import (
-	"cmp"
-	"time"
-)
+import "cmp"
 
 // A Summary has what is needed to assess the health of a cluster. Its size does not depend on that of the
 // cluster.
@@ -41,16 +38,4 @@ func (g *Gossip) Summary() Summary {
 		}
 	}
 	return s
-}
-
-// CertificateLeft returns the smallest share of its lifetime that the certificate of a living member has left,
-// including this node. A lifetime counts as at most 90 days. It is 1 before Start and if Credentials is nil.
-func (g *Gossip) CertificateLeft() float64 {
-	e, err := g.running()
-	if err != nil {
-		return 1
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return max(0, e.m.CertificateLeft(time.Now().Unix()))
 }

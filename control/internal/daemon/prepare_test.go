@@ -80,7 +80,8 @@ func TestEveryKeyIsApplied(t *testing.T) {
 				t.Errorf("%s starts the forwards %v", set, got)
 			}
 		case strings.HasPrefix(k.Name, "invitation"): // they are applied before the start; invite.txtar has valid ones
-			if _, err := Join(t.Context(), newDaemon(t, set).Config, discard, nil); exit.CodeOf(err) != exit.Usage {
+			s := &Supervisor{Template: *newDaemon(t, set)}
+			if err := s.awaitIdentity(t.Context()); exit.CodeOf(err) != exit.Usage {
 				t.Errorf("%s: Join = %v, want that the token is rejected", set, err)
 			}
 		case k.Name == "proxy_users" && noOwner != nil: // a system other than Linux accepts only "all"

@@ -51,6 +51,7 @@
 //	lag.go        why a starved node waits longer and dials less
 //	self.go       what a node says about itself: updates, refutations, leaving
 //	duplicate.go  two processes with one certificate
+//	ephemeral.go  dead members that are not expected to return
 //	news.go       how news is learned and forwarded
 //	repair.go     how two members compare their tables to find what the news has missed
 //	join.go       how a node joins, and how the parts of a divided cluster find each other
