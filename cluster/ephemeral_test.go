@@ -112,10 +112,12 @@ func TestEphemeral_IdleTrafficAfter100KilledWorkers(t *testing.T) {
 			for _, h := range workers {
 				h.kill()
 			}
-			w.pub.knows(3)
+			w.pub.knows(3) // the others may take longer
 		}
 		early, earlyDials := measure(10 * time.Second)
-		w.pub.wantProblemAfter(0, "")
+		for _, h := range w.hosts[:3] {
+			h.knows(3).wantProblemAfter(0, "")
+		}
 		late, lateDials := measure(8 * time.Minute)
 		t.Logf("bytes a second in sessions: %.0f before, %.0f with %d dials in the next minute, %.0f with %d in the tenth", normal, early, earlyDials, late, lateDials)
 		if earlyDials == 0 || lateDials > 0 || late > 1.25*normal {

@@ -52,6 +52,7 @@
 //	self.go       what a node says about itself: updates, refutations, leaving
 //	duplicate.go  two processes with one certificate
 //	ephemeral.go  dead members that are not expected to return
+//	orphan.go     such members whose death no observer can prove
 //	news.go       how news is learned and forwarded
 //	repair.go     how two members compare their tables to find what the news has missed
 //	join.go       how a node joins, and how the parts of a divided cluster find each other
@@ -167,6 +168,9 @@ type Machine struct {
 	repairs      map[uint64]repair
 	lastRepair   time.Duration // when this node last started one
 	differsSince time.Duration // since when another table has differed without a repair
+
+	// orphan.go
+	orphans []*orphan
 
 	// join.go
 	seeds  []seed
@@ -330,6 +334,7 @@ func (m *Machine) Tick(now time.Duration) {
 	m.checkPause(now)
 	if now >= m.tickAt {
 		m.ageVacancies(now)
+		m.releaseOrphans(now)
 		m.round(now)
 	}
 	if now >= m.evalAt {

@@ -132,6 +132,7 @@ func (m *Machine) onDigests(now time.Duration, p peer, payload []byte) error {
 	}
 	for _, r := range m.living {
 		if d.Parts>>bucketOf(r.short())&1 == 1 && !listed[r.short()] {
+			m.noteMissing(now, r)
 			out.give(r, false)
 		}
 	}

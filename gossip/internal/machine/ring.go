@@ -115,7 +115,7 @@ func (m *Machine) refresh(now time.Duration) {
 	for _, s := range before {
 		s.row.subject = nil
 	}
-	for _, r := range m.findSubjects() {
+	for _, r := range m.withAdopted(m.findSubjects()) {
 		r.subject = m.subjectFor(now, r, before)
 		m.subjects = append(m.subjects, r.subject)
 	}

@@ -191,7 +191,7 @@ func (m *Machine) decide(now time.Duration, r *row, p float64) {
 	case c.observers > 1 && (all || most || othersSilent):
 		m.stats.Verdicts++
 		m.accuse(now, r, c.verdict(r), answerWait, m.self.short(), fromNews)
-	case len(c.votes) >= 1 && p >= 2*m.cfg.Threshold, c.observers == 1 && p >= m.cfg.Threshold:
+	case (len(c.votes) >= 1 || m.hasAdopted(r)) && p >= 2*m.cfg.Threshold, c.observers == 1 && p >= m.cfg.Threshold:
 		m.convictLocally(now, r, c)
 	}
 }
