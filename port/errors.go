@@ -95,6 +95,10 @@ func (e *Error) Error() string { return e.Message }
 
 // expected returns the *Error in a handler's error, or nil.
 func expected(err error) *Error {
+	if err == nil {
+		return nil
+	}
+	defer func() { _ = recover() }() // Unwrap panics if err is a nil pointer, which is an ordinary failure
 	e, _ := errors.AsType[*Error](err)
 	return e
 }

@@ -116,3 +116,14 @@ func TestError_IsNoFailure(t *testing.T) {
 		t.Errorf("%d errors are counted, want only the last call", st.Errors)
 	}
 }
+
+func TestHandler_ReturnsNilPointerAsError(t *testing.T) {
+	m := new(Mux)
+	handle(t, m, 1, Request, func(context.Context, *Message) ([]byte, error) {
+		return nil, (*net.OpError)(nil) // its Unwrap panics
+	})
+	_, err := connectSelf(t, m, 1).Request(t.Context(), nil)
+	if _, ok := errors.AsType[*RemoteError](err); !ok {
+		t.Errorf("Request = %v, want a *RemoteError", err)
+	}
+}
