@@ -46,13 +46,18 @@ func TestProgram_CompletesManyNestedCalls(t *testing.T) {
 	})
 }
 
-// The handler has a pool for 10 calls a second, and skips those whose callers have given up.
+// The handler has a pool for 10 calls a second, which skips those whose callers have given up, or does not.
 func TestProgram_ShedsOverload(t *testing.T) {
 	tier.Integration(t)
+	t.Run("skips", func(t *testing.T) { testOverload(t, "Date.now() >= reply.deadline", 20) })
+	t.Run("ignores deadlines", func(t *testing.T) { testOverload(t, "false", 40) }) // each timeout delays further calls
+}
+
+func testOverload(t *testing.T, skips string, maxFailed int32) {
 	for _, rate := range []int{12, 20, 100} {
 		inVirtualTime(t, func(t *testing.T) {
 			r, b := withPeer(t, `let last = Promise.resolve();
-exports.handle = (reply) => (last = last.then(() => Date.now() >= reply.deadline ? "" : new Promise((resolve) => setTimeout(resolve, 100, "done"))));`, "", unlimitedTurn)
+exports.handle = (reply) => (last = last.then(() => `+skips+` ? "" : new Promise((resolve) => setTimeout(resolve, 100, "done"))));`, "", unlimitedTurn)
 			c, err := b.Connect(t.Context(), r.node.ID(), 1)
 			if err != nil {
 				t.Fatal(err)
@@ -75,7 +80,7 @@ exports.handle = (reply) => (last = last.then(() => Date.now() >= reply.deadline
 				time.Sleep(time.Second / time.Duration(rate))
 			}
 			calls.Wait()
-			if answered.Load() < 160 || failed.Load() > 20 {
+			if answered.Load() < 160 || failed.Load() > maxFailed {
 				t.Errorf("%d calls a second: %d of 200 possible answers, and %d errors other than busy", rate, answered.Load(), failed.Load())
 			}
 		})

@@ -9,7 +9,7 @@ import "time"
 //     answered after any time, or return at their deadline.
 //   - Most handlers continue long after their deadline, which long polls do not.
 //   - A collapse. Requests were answered, and now many more run and none is. Long polls that begin on a quiet
-//     port look the same, so this counts only for timeouts that are too short for them.
+//     port look the same, so this counts only for timeouts that are too short for them, or after a surge.
 type detector struct {
 	late      int           // requests that have finished late; each prompt one halves it
 	lastLate  time.Duration // when
@@ -22,7 +22,8 @@ type detector struct {
 
 	answers    int // up to enough
 	lastAnswer time.Duration
-	atAnswer   float64 // average of Ticket.running for all answered requests
+	atAnswer   float64       // average of Ticket.running for all answered requests
+	duration   time.Duration // their average
 }
 
 const (
@@ -32,8 +33,12 @@ const (
 	memory = 32
 	// instant is the part of its timeout within which an answer has probably bypassed the bottleneck.
 	instant = 16
+	// maxBacklog, in timeouts, bounds the harm of a wrong estimate.
+	maxBacklog = 20
 	// shortestPoll is the timeout below which requests are not expected to be long polls.
 	shortestPoll = 1500 * time.Millisecond
+	// usualPoll is the timeout above which requests that get no answer are most likely long polls.
+	usualPoll = 15 * time.Second
 )
 
 func (d *detector) answered(t Ticket, now time.Duration) {
@@ -42,6 +47,7 @@ func (d *detector) answered(t Ticket, now time.Duration) {
 	d.overruns -= d.overruns / memory
 	d.atAnswer = average(d.atAnswer, float64(t.running))
 	took := now - t.started
+	d.duration = average(d.duration, max(took, 1))
 	if took > t.timeout/2 {
 		d.misses = max(d.misses-1, 0)
 		if took > t.timeout*3/4 || t.started >= d.overtaken {
@@ -77,28 +83,42 @@ func (d *detector) standing(now, timeout time.Duration, running int) bool {
 	return d.late >= enough && now-d.lastLate < timeout*3/4 && float64(running) >= 1.5*d.atPrompt
 }
 
-// fadedOut is the sign of a standing queue at a bottleneck that answers too few requests within one timeout for the
-// usual one: a few answers were late, and then they have stopped.
-func (d *detector) fadedOut(now, timeout time.Duration, running int) bool {
-	few := 2 <= d.late && d.late < enough && d.lastLate == d.lastAnswer
-	grown := d.atPrompt > 0 && float64(running) >= 3*d.atPrompt
-	return few && grown && now-d.lastAnswer > timeout/2
+// provenRate returns the requests per second that the last answers imply, by Little's law. The capacity is no lower.
+func (d *detector) provenRate() float64 { return d.atAnswer / d.duration.Seconds() }
+
+// surged reports whether the answers have just stopped, and requests arrive at twice the proven rate. Long polls that
+// follow quick answers arrive far more slowly. A small pool, or a bottleneck that all requests share at once, gives too
+// few late answers for the sign of a standing queue, and would answer nothing at ten times its capacity.
+func (d *detector) surged(now, timeout time.Duration, running int) bool {
+	if d.answers < 2 || timeout > usualPoll && d.late < 2 {
+		return false
+	}
+	silence := now - d.lastAnswer
+	return timeout/2 < silence && silence < 3*timeout && float64(running) >= 2*d.provenRate()*timeout.Seconds()
 }
 
-// limit returns the first limit for the running requests, or 0 if there is no sign of a queue.
-func (d *detector) limit(now, timeout time.Duration, running int) int {
+// capacity estimates how many requests can be answered within a timeout. It returns 0 if there is no sign of a queue.
+func (d *detector) capacity(now, timeout time.Duration, running int) float64 {
 	collapsed := d.answers == enough && now-d.lastAnswer > timeout && float64(running) >= 2*d.atAnswer
 	switch {
 	case d.misses < 2*enough || running < enough:
 		return 0
 	case d.standing(now, timeout, running):
-		return 1 + int(min(d.rate*timeout.Seconds(), float64(running))*lowUse)
-	case d.fadedOut(now, timeout, running):
-		return 1 + int(d.atPrompt)
+		return min(d.rate*timeout.Seconds(), float64(running))
+	case d.surged(now, timeout, running):
+		return d.provenRate() * timeout.Seconds()
 	case d.overruns > 0.75:
-		return 1 + running/8
+		return float64(running) / 4
 	case collapsed && timeout < shortestPoll:
-		return 1 + int(d.atAnswer*lowUse)
+		return d.atAnswer
 	}
 	return 0
+}
+
+// backlog returns how long the bottleneck needs for the running requests, or 0 if no late answers have just shown its rate.
+func (d *detector) backlog(now, timeout time.Duration, running int) time.Duration {
+	if d.late < 2 || now-d.lastLate > 3*timeout {
+		return 0
+	}
+	return time.Duration(min(float64(running)/d.rate, maxBacklog*timeout.Seconds()) * float64(time.Second))
 }

@@ -12,7 +12,6 @@ import "time"
 type limiter struct {
 	running  int
 	timeout  time.Duration // moving average
-	duration time.Duration // moving average of the requests that were answered in time
 	detector detector
 	// crowdedOut means that a lane with longer timeouts is congested. The queue that it allows may be too long for
 	// this lane, which then must keep its limit although that does not help its own requests.
@@ -27,6 +26,9 @@ type limiter struct {
 	lastUsed   float64 // in the last of them
 	mistakes   int     // limits in a row that have not helped
 	pauseEnd   time.Duration
+	// A handler may return at its deadline and leave its work queued, as those of scripts and attached programs do.
+	// No limit helps until that work is done, so none counts as a mistake before backlogEnd.
+	backlogEnd time.Duration
 }
 
 // A round measures the requests that finish under one limit, for about one timeout. Each is weighted by its duration, so that
@@ -47,6 +49,8 @@ const (
 	maxWasted = 0.2
 	// maxBadRounds lower the limit to as little as a sixteenth before it counts as a mistake.
 	maxBadRounds = 3
+	// backlogMargin allows for the work that was abandoned before the limit, and for what the limit admits.
+	backlogMargin = 3
 	// keepFor is the number of timeouts for which an unused limit is kept, and the first pause after a mistake.
 	keepFor = 5
 	// maxMistakes limits the pause to 320 timeouts.
@@ -55,9 +59,10 @@ const (
 
 func (l *limiter) full() bool { return l.limit > 0 && l.running >= l.limit }
 
-// congested reports whether the requests of the lane seem to queue inside the handler, even if none times out.
+// congested reports whether the requests of the lane seem to queue inside the handler, even if none times out. A queue
+// was short once, whereas long polls that return just before their deadline have always been late.
 func (l *limiter) congested(now time.Duration) bool {
-	return l.limit > 0 || l.detector.standing(now, l.timeout, l.running)
+	return l.limit > 0 || l.detector.atPrompt > 0 && l.detector.standing(now, l.timeout, l.running)
 }
 
 // advance lifts a limit that is not needed, or that is used up by handlers which never return.
@@ -66,7 +71,7 @@ func (l *limiter) advance(now time.Duration) {
 		return
 	}
 	unused := now-l.lastNeeded > keepFor*l.timeout
-	stuck := now-l.lastDone > keepFor*l.timeout && !l.crowdedOut
+	stuck := now-l.lastDone > keepFor*l.timeout
 	if unused || stuck {
 		l.limit = 0
 	}
@@ -91,17 +96,26 @@ func (l *limiter) done(t Ticket, now time.Duration, aborted bool) {
 	case aborted:
 		return
 	default:
-		l.duration = average(l.duration, now-t.started)
 		l.detector.answered(t, now)
 	}
 	switch {
 	case l.limit > 0:
 		l.measure(t, now, timedOut)
 	case timedOut && (now >= l.pauseEnd || l.crowdedOut):
-		l.setLimit(l.detector.limit(now, l.timeout, l.running))
-		l.lastNeeded, l.lowered = now, now
-		l.badRounds = 0
+		l.detect(now)
 	}
+}
+
+// detect sets the first limit if there is a sign of a queue.
+func (l *limiter) detect(now time.Duration) {
+	capacity := l.detector.capacity(now, l.timeout, l.running)
+	if capacity == 0 {
+		return
+	}
+	l.setLimit(1 + int(capacity*lowUse))
+	l.lastNeeded, l.lowered = now, now
+	l.badRounds = 0
+	l.backlogEnd = now + backlogMargin*l.detector.backlog(now, l.timeout, l.running)
 }
 
 func (l *limiter) setLimit(n int) {
@@ -142,6 +156,7 @@ func (l *limiter) adjust(now time.Duration, used, wasted float64) {
 		l.badRounds++
 		l.lowered, l.lastUsed = now, used
 		limit = max(1, limit*min(max(1-wasted, 0.25), 0.75))
+	case now < l.backlogEnd:
 	default:
 		limit = 0
 		l.pauseEnd = now + keepFor*l.timeout<<l.mistakes

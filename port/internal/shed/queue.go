@@ -159,7 +159,7 @@ func (l *lane[T]) sheds(e *entry[T], now time.Duration) bool {
 		l.limiter.lastNeeded = now
 		return true
 	case now < l.end:
-	case waited+l.limiter.duration+short > e.timeout:
+	case waited+l.limiter.detector.duration+short > e.timeout:
 		l.began = now
 	default:
 		return false

@@ -76,8 +76,8 @@ func TestOverload_MixedDeadlines(t *testing.T) {
 		for _, timeout := range []time.Duration{2 * sec, 3 * sec} {
 			short := &flow{rate: load * 100, work: 100 * ms, timeout: sec}
 			long := &flow{rate: load * 100, work: 100 * ms, timeout: timeout}
-			s.run(t, 30*sec, 60*sec, short, long)
-			wantGoodput(t, 70, 30*sec, short, long) // each lane collapses once before it is limited
+			s.run(t, 30*sec, 90*sec, short, long)
+			wantGoodput(t, 70, 60*sec, short, long) // each lane collapses once before it is limited
 		}
 	})
 }
@@ -112,6 +112,33 @@ func TestOverload_SmallPool(t *testing.T) {
 		server{slots: 2, cancelsWait: true, cancelsWork: true}.run(t, 20*sec, 110*sec, f)
 		if f.answered < 160 {
 			t.Errorf("at %v requests a second, %d of 200 possible ones are answered in time", rate, f.answered)
+		}
+	}
+}
+
+func TestOverload_Sudden(t *testing.T) {
+	tier.Integration(t)
+	for name, s := range map[string]server{
+		"pool, cancels wait":  bottlenecks["pool, cancels wait"],
+		"pool, cancels all":   bottlenecks["pool, cancels all"],
+		"pool, abandons work": {slots: slots, abandons: true},
+		"CPU, cancels":        bottlenecks["CPU, cancels"],
+	} {
+		for _, timeout := range []time.Duration{sec, 2 * sec, 10 * sec} {
+			t.Run(fmt.Sprint(name, " within ", timeout), func(t *testing.T) {
+				work := timeout / 5
+				capacity := slots / work.Seconds()
+				flows := []*flow{{rate: 10 * capacity, work: work, timeout: timeout, from: timeout}}
+				if s.shared { // from a cold start it answers no request at all, exactly like long polls
+					flows = append(flows, &flow{rate: capacity / 2, work: work, timeout: timeout, to: timeout})
+				}
+				warm := 5 * timeout
+				if s.abandons {
+					warm = 20 * timeout
+				}
+				s.run(t, warm, warm+10*timeout, flows...)
+				wantGoodput(t, 80, 10*timeout, flows[0])
+			})
 		}
 	}
 }
@@ -155,6 +182,21 @@ func TestNoFalseAlarm(t *testing.T) {
 	}
 }
 
+func TestPollsAfterAnswersAreNoSurge(t *testing.T) {
+	for name, test := range map[string]struct{ work, timeout, pause time.Duration }{
+		"quick answers":  {10 * ms, 5 * sec, 0},
+		"old answers":    {sec, 5 * sec, 15 * sec},
+		"a long timeout": {sec, 20 * sec, 0},
+	} {
+		answers := &flow{burst: 10, work: test.work, timeout: test.timeout}
+		polls := &flow{rate: 50, work: ever, timeout: test.timeout, from: sec + test.pause}
+		server{cancelsWork: true}.run(t, 0, 40*sec, answers, polls)
+		if polls.rejected > 0 {
+			t.Errorf("%s: %d polls are rejected", name, polls.rejected)
+		}
+	}
+}
+
 func TestImpatientCallerHarmsNoOther(t *testing.T) {
 	jobs := &flow{burst: 1000, work: 100 * ms, timeout: 10 * sec}
 	patient := &flow{burst: 2000, work: 100 * ms}
@@ -165,11 +207,21 @@ func TestImpatientCallerHarmsNoOther(t *testing.T) {
 	}
 }
 
-// Short polls after other requests look like a collapse.
+// Short polls after other requests look like a collapse, and polls that return in time like a congested lane.
 func TestMistakenLimitIsLifted(t *testing.T) {
 	polls := &flow{rate: 50, work: ever, timeout: sec, from: sec}
-	server{cancelsWork: true}.run(t, 0, 600*sec, polls, &flow{rate: 50, timeout: sec, to: sec})
+	inTime := &flow{rate: 5, work: 4500 * ms, timeout: 5 * sec}
+	server{cancelsWork: true}.run(t, 0, 600*sec, polls, inTime, &flow{rate: 50, timeout: sec, to: sec})
 	if polls.rejected == 0 || polls.rejected > polls.late/10 {
 		t.Errorf("%d polls are rejected and %d have run, want a few rejections", polls.rejected, polls.late)
+	}
+}
+
+// Only a handler that returns updates crowdedOut.
+func TestHangingHandlersDoNotKeepALimit(t *testing.T) {
+	l := limiter{timeout: sec, limit: 1, running: 1, crowdedOut: true, lastNeeded: 10 * sec}
+	l.advance(10 * sec)
+	if l.full() {
+		t.Error("no request may start, although no handler has returned for ten timeouts")
 	}
 }

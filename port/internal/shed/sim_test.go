@@ -24,6 +24,7 @@ type server struct {
 	shared      bool // all requests share the slots, instead of taking them in order
 	cancelsWait bool // a handler that waits for a slot returns at its deadline
 	cancelsWork bool // so does one that works
+	abandons    bool // every handler returns at its deadline, but its work remains
 	stall       [2]time.Duration
 }
 
@@ -45,6 +46,7 @@ type request struct {
 	flow          *flow
 	arrived, left time.Duration
 	ticket        Ticket
+	returned      bool
 }
 
 type simulation struct {
@@ -53,6 +55,7 @@ type simulation struct {
 	now, warm time.Duration
 	queue     Queue[*request]
 	running   []*request
+	handlers  int // of running, those that have not returned
 }
 
 // run counts in the flows what becomes of their requests between warm and end.
@@ -63,13 +66,14 @@ func (srv server) run(t *testing.T, warm, end time.Duration, flows ...*flow) {
 		for _, f := range flows {
 			s.arrive(f)
 		}
-		for s.queue.Ready() && len(s.running) < cmp.Or(s.workers, 1500) {
+		for s.queue.Ready() && s.handlers < cmp.Or(s.workers, 1500) {
 			r, ticket, start := s.queue.Pop(s.now)
 			if !start {
 				s.reject(r)
 				continue
 			}
 			r.ticket = ticket
+			s.handlers++
 			s.running = append(s.running, r)
 		}
 		s.queue.Expire(s.now, s.reject)
@@ -120,17 +124,23 @@ func (s *simulation) work() {
 			cancels = s.cancelsWait
 		}
 		expired := r.flow.timeout > 0 && s.now >= r.arrived+r.flow.timeout
-		if r.left > 0 && !(expired && cancels) {
-			return false
+		over := r.left <= 0 || expired && cancels
+		if !r.returned && (over || expired && s.abandons) {
+			s.finish(r, expired)
 		}
-		s.queue.Done(r.ticket, s.now, expired)
-		switch {
-		case s.now < s.warm:
-		case expired:
-			r.flow.late++
-		default:
-			r.flow.answered++
-		}
-		return true
+		return over
 	})
+}
+
+func (s *simulation) finish(r *request, expired bool) {
+	r.returned = true
+	s.handlers--
+	s.queue.Done(r.ticket, s.now, expired)
+	switch {
+	case s.now < s.warm:
+	case expired:
+		r.flow.late++
+	default:
+		r.flow.answered++
+	}
 }
