@@ -260,37 +260,43 @@ type dialResult struct {
 //
 // While a relay still takes a node that has crashed for connected, the relayed dial gets no answer. So the
 // node is dialled directly every directAgain, or a node that returns soon would be found late.
+//
+// A relayed dial that has failed slowly may have begun during an outage, so it is repeated for as long as the
+// direct one lasts. Otherwise nodes behind routers would wait up to DialTimeout for a dial that cannot succeed.
 func (c *core) dialBoth(ctx context.Context, n *node.Node) (*Peer, error) {
 	results := make(chan dialResult, 2)
 	c.startDirect(ctx, n, results)
 	timer := time.NewTimer(relayDelay)
 	defer timer.Stop()
 	var direct, relayed error
-	relaying := false
-	for running := 1; running > 0; {
+	var relayBegan time.Time
+	var relayAgain <-chan time.Time
+	for direct == nil || relayed == nil {
 		select {
+		case <-relayAgain:
+			relayBegan = time.Time{}
 		case <-timer.C:
 			if direct != nil {
 				direct = nil
-				running++
 				c.endBackOff(c.directTarget(n))
 				c.startDirect(ctx, n, results)
 			}
 		case r := <-results:
-			running--
 			switch {
 			case r.err == nil:
 				return r.peer, nil
 			case r.relayed:
 				relayed = r.err
+				if time.Since(relayBegan) >= slowDial {
+					relayAgain = time.After(relayDelay)
+				}
 			default:
 				direct = r.err
 				timer.Reset(directAgain)
 			}
 		}
-		if !relaying {
-			relaying = true
-			running++
+		if relayBegan.IsZero() {
+			relayBegan = time.Now()
 			c.startRelayed(ctx, n, results)
 		}
 	}

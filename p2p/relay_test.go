@@ -131,6 +131,49 @@ func TestRelay_UsedWhileThereIsNoDirectWay(t *testing.T) {
 	})
 }
 
+// A lostDial gets no answer to its first dial, like one that begins during an outage.
+type lostDial struct {
+	p2p.Transport
+	takes time.Duration
+	count atomic.Int32
+}
+
+func (d *lostDial) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	if d.count.Add(1) > 1 {
+		return d.Transport.Dial(ctx, n)
+	}
+	time.Sleep(d.takes)
+	return nil, context.DeadlineExceeded
+}
+
+func TestRelay_DialsAgainWhileTheDirectDialWaits(t *testing.T) {
+	for name, test := range map[string]struct {
+		first, limit time.Duration
+		cut, fails   bool
+	}{
+		"the relay is back":            {first: 2 * time.Second, limit: 3 * time.Second},
+		"the dial is not prolonged":    {first: 2 * time.Second, limit: 5 * time.Second, cut: true, fails: true},
+		"a quick failure is an answer": {limit: 5 * time.Second, fails: true},
+	} {
+		relayBubble(t, func(t *testing.T, r *relayRig) {
+			r.direct.Cut("a", "b")
+			if test.cut {
+				r.relay.Cut("a", "b")
+			}
+			a := r.server(t, "a", func(s *p2p.Server) {
+				s.Relay = &lostDial{Transport: s.Relay, takes: test.first}
+				s.DialTimeout = 5 * time.Second
+			})
+			r.server(t, "b", nil)
+			start := time.Now()
+			_, err := a.Dial(t.Context(), at(r.direct, "b"))
+			if took := time.Since(start); (err != nil) != test.fails || took > test.limit {
+				t.Errorf("%s: Dial = %v after %v, want failure = %v within %v", name, err, took, test.fails, test.limit)
+			}
+		})
+	}
+}
+
 // An idle relayed session still sends pings through the relay, so it is closed soon after both sides have
 // switched.
 func TestRelay_ReplacedSessionEndsSoon(t *testing.T) {
