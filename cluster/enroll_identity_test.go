@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -122,6 +123,31 @@ func TestIdentity_MembersThatAreRevokedTogetherStop(t *testing.T) {
 		w.net.heal()
 		a.stopsWith(cluster.ErrIdentityLost, "revoked")
 		b.stopsWith(cluster.ErrIdentityLost, "revoked")
+	})
+}
+
+// Any program at the address of a seed can send a TLS alert, because that needs no certificate.
+func TestIdentity_AnAlertIsNoRevocation(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		h := w.joined(w.pub.invite(named("worker-*")))
+		w.pub.stop()
+		ln := must(w.pub.m.Listen(t.Context(), "tcp", w.pub.addr()))
+		defer ln.Close()
+		go func() {
+			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+				conn.Write([]byte{21, 3, 3, 0, 2, 2, 44}) // certificate_revoked
+				io.Copy(io.Discard, conn)
+				conn.Close()
+			}
+		}()
+		h.start()
+		time.Sleep(30 * time.Second)
+		if err := h.Err(); err != nil || !h.Live() {
+			t.Fatalf("Err = %v, Live = %v; want a node that waits for its seed", err, h.Live())
+		}
+		if err := h.JoinErr(); err == nil || !strings.Contains(err.Error(), "revoked") {
+			t.Errorf("JoinErr = %v, want the alert", err)
+		}
 	})
 }
 

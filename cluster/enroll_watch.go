@@ -12,6 +12,7 @@ import (
 	"kith/gossip"
 	"kith/internal/deadline"
 	"kith/internal/operr"
+	"kith/p2p"
 )
 
 // ErrIdentityLost means that a node with an invitation has stopped, because members no longer accept its certificate.
@@ -102,8 +103,14 @@ func (w *identityWatch) isRevoked() bool {
 	w.problems.Lock()
 	refused := w.problems.refusal != nil
 	w.problems.Unlock()
-	e, ok := errors.AsType[*gossip.JoinError](w.gossip.JoinErr())
-	return (refused || ok && e.Remote && e.Cause == gossip.Revoked) && w.alone()
+	return (refused || rejectsAsRevoked(w.gossip.JoinErr())) && w.alone()
+}
+
+// rejectsAsRevoked reports whether an authenticated peer has rejected this node as revoked. A TLS alert does not
+// count, because any machine at the address of a seed can send one.
+func rejectsAsRevoked(err error) bool {
+	d, ok := errors.AsType[*p2p.DisconnectError](err)
+	return ok && d.Remote && gossip.NewJoinError("", d).Cause == gossip.Revoked
 }
 
 // inquire asks the seeds if this node sees no signer. Members that were revoked together, or that have all missed a new

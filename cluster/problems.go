@@ -110,8 +110,7 @@ func (t *problemTracker) note(e *gossip.Event) {
 // watchRefusals remembers, until the next session begins, that a peer has rejected this node as revoked.
 func (c *core) watchRefusals() {
 	for e := range c.server.Events(c.ctx) {
-		d, ok := errors.AsType[*p2p.DisconnectError](e.Err)
-		if e.Kind == p2p.PeerUp || ok && d.Remote && gossip.NewJoinError("", d).Cause == gossip.Revoked {
+		if e.Kind == p2p.PeerUp || rejectsAsRevoked(e.Err) {
 			c.problems.Lock()
 			c.problems.refusal = e.Err
 			c.problems.Unlock()
