@@ -89,7 +89,7 @@ func (o *Set) AddNode(n *cluster.Node) {
 	}
 	f, ok := source.(*cert.Files)
 	if !ok {
-		f = n.CertFiles()
+		f = &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL} // CertFiles may return substitutes, named after StateFile
 	}
 	c.CA, c.CRL = f.CA, f.CRL
 	c.Cert, c.Key = f.Cert, f.Key

@@ -77,6 +77,29 @@ func TestSet_AddNode(t *testing.T) {
 	}
 }
 
+// An invitation has replaced the identity, once in its directory and once beside the state file.
+func TestSet_ReplacedIdentity(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const substitute = "s/state.e3b0c442" // the hash of an empty certificate
+	want := []string{
+		"ca.key", "ca.state.crl", "keys/a.crt", "keys/a.key", "keys/a.key.new", "keys/a.key.old", "keys/ca.pem", "keys/ca.pem.old",
+		substitute + ".ca.pem", substitute + ".crt", substitute + ".key", substitute + ".key.old",
+	}
+	for _, path := range want {
+		create(t, path)
+	}
+	n := &cluster.Node{CA: "keys/ca.pem", Cert: "keys/a.crt", Key: "keys/a.key", CAKey: "ca.key", StateFile: "s/state"}
+	if got := n.CertFiles().Key; got != substitute+".key" {
+		t.Fatalf("the node uses %s, want the substitute", got)
+	}
+	var own Set
+	own.AddNode(n)
+	got, _, err := (&files.Server{Dir: ".", Private: own.Private}).Protected()
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("Protected = %q, %v, want %q", got, err, want)
+	}
+}
+
 func create(t *testing.T, path string) {
 	t.Helper()
 	if err := os.CopyFS(".", fstest.MapFS{path: {}}); err != nil {
