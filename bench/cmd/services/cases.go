@@ -58,7 +58,10 @@ var groups = []group{
 		{name: report.ServiceSlow, callers: 1000, handler: handler{sleep: 200 * ms}, warm: 400 * ms, time: 800 * ms},
 		{name: report.ServiceEcho, callers: 64, warm: 200 * ms, time: 700 * ms},
 		{name: report.ServiceRate, rate: 1000, warm: 300 * ms, time: 1200 * ms},
-		{name: report.ServiceNodes, callers: 32, nodes: 32, warm: 1000 * ms, time: 800 * ms},
+	}},
+	{3, []string{"kith", "arpc", "grpc"}, []benchCase{
+		// In its first ten seconds, a member is still finding out how the others can reach it.
+		{name: report.ServiceNodes, callers: 32, nodes: 32, warm: 11 * time.Second, time: 2000 * ms},
 	}},
 	farGroup(report.FarOneWay, oneWay, "grpc"),
 	farGroup(report.FarTopic, published, "nats"),
