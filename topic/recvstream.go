@@ -20,7 +20,7 @@ type recvStream struct {
 	reason             Reason // of the last start
 	window, credit     int64
 	extension          bdp.Extension // credit beyond those two, on a long link
-	followedAt         time.Duration // when the first follow was sent, or 0
+	firstFollowAt      time.Duration // when the first follow was sent, or 0
 	confirm            uint64        // the position of an unanswered probe
 
 	// What output has to send.
@@ -53,7 +53,7 @@ func (in *recvStream) position() uint64 { return cmp.Or(in.stream.next, in.to) }
 
 func (in *recvStream) output(out *output, now time.Duration) {
 	if in.follow != nil {
-		in.followedAt = cmp.Or(in.followedAt, now)
+		in.firstFollowAt = cmp.Or(in.firstFollowAt, now)
 		out.put(*in.follow)
 	}
 	if in.sendAck && in.stream != nil {
@@ -238,8 +238,8 @@ func (m *machine) onStart(in *recvStream, r *record, now time.Duration) {
 
 // measureTrip is called for the first start, which answers the first follow and precedes the batches.
 func (in *recvStream) measureTrip(now time.Duration) {
-	if in.followedAt != 0 {
-		rtt := max(now-in.followedAt, 1)
+	if in.firstFollowAt != 0 {
+		rtt := max(now-in.firstFollowAt, 1)
 		in.link.minRTT = min(rtt, cmp.Or(in.link.minRTT, rtt))
 	}
 }
