@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -132,14 +133,17 @@ func TestIdentity_AnAlertIsNoRevocation(t *testing.T) {
 		h := w.joined(w.pub.invite(named("worker-*")))
 		w.pub.stop()
 		ln := must(w.pub.m.Listen(t.Context(), "tcp", w.pub.addr()))
+		var server sync.WaitGroup
+		defer server.Wait()
 		defer ln.Close()
-		go func() {
+		server.Go(func() {
 			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
 				conn.Write([]byte{21, 3, 3, 0, 2, 2, 44}) // certificate_revoked
+				conn.SetReadDeadline(time.Now().Add(time.Second))
 				io.Copy(io.Discard, conn)
 				conn.Close()
 			}
-		}()
+		})
 		h.start()
 		time.Sleep(30 * time.Second)
 		if err := h.Err(); err != nil || !h.Live() {
