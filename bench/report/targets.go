@@ -185,7 +185,7 @@ func ServiceTargets() []Target {
 		ratio(ServiceSlow, load.Rate, kith, grpc).least(0.95),
 		ratio(ServiceEcho, load.CPU, kith, arpc).most(0.55),
 		ratio(ServiceRate, load.CPU, kith, arpc).most(1.05),
-		ratio(ServiceNodes, load.CPU, kith, arpc).most(1.05),
+		ratio(ServiceNodes, load.CPU, kith, arpc).most(1.05).limit("calls cannot share writes, and the time includes the gossip of 33 members"),
 		ratio(FarOneWay, load.Bulk, kith, grpc).least(0.85),
 		ratio(FarTopic, load.Bulk, kith, nats).least(0.85),
 		ratio(FarConn, load.Bulk, kith, tls).least(0.85),
