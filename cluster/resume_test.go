@@ -125,11 +125,8 @@ func TestResume_Outages(t *testing.T) {
 				if carrier == "quic" || long() { // after two minutes, the members have forgotten each other
 					outages[2] = 5 * time.Minute
 				}
+				const limit = 3 * time.Second
 				for _, outage := range outages {
-					limit := 3 * time.Second
-					if outage >= time.Minute { // 2.5 s between two packets to the seed, a pause of up to 1 s, and handshakes
-						limit = 4 * time.Second
-					}
 					u.exchange(func() {
 						u.isolate(u.a, outage)
 						u.net.heal()
