@@ -14,13 +14,23 @@ import (
 // The result shares no memory with b or with the previous contents of v, except that Unmarshal
 // decodes into existing non-nil pointers. An error about b or the type of v is a [*DecodeError]; v
 // then contains what was decoded before it.
-func Unmarshal(b []byte, v any) error {
+func Unmarshal(b []byte, v any) error { return currentDecoding.unmarshal(b, v) }
+
+// A decoding is a set of rules for decoding, with the plans that follow them.
+type decoding struct {
+	legacy bool     // the types of go-ethereum are not special
+	plans  sync.Map // from reflect.Type to *decPlan
+}
+
+var currentDecoding decoding
+
+func (d *decoding) unmarshal(b []byte, v any) error {
 	rv := reflect.ValueOf(v)
 	if rv.Kind() != reflect.Pointer || rv.IsNil() {
 		return &DecodeError{fmt.Sprintf("%T", v), "", errTarget}
 	}
 	t := rv.Type().Elem()
-	plan, err := decPlanOf(t)
+	plan, err := d.planOf(t)
 	if err == nil {
 		b, err = plan.decode(b, rv.UnsafePointer(), 0)
 		if err == nil && len(b) > 0 {
@@ -42,32 +52,34 @@ type decPlan struct {
 	err    error // why the type cannot be decoded
 }
 
-// decPlans maps each reflect.Type that has been decoded to its *decPlan.
-var decPlans sync.Map
-
-func decPlanOf(t reflect.Type) (*decPlan, error) {
-	if got, ok := decPlans.Load(t); ok {
+func (d *decoding) planOf(t reflect.Type) (*decPlan, error) {
+	if got, ok := d.plans.Load(t); ok {
 		plan := got.(*decPlan)
 		return plan, plan.err
 	}
-	plan, err := decPlanner{}.plan(t)
+	plan, err := d.planner().plan(t)
 	if err != nil {
 		plan = &decPlan{err: err}
 	}
-	got, _ := decPlans.LoadOrStore(t, plan)
+	got, _ := d.plans.LoadOrStore(t, plan)
 	plan = got.(*decPlan)
 	return plan, plan.err
 }
 
 // A decPlanner makes the plans of a type and of all types that it contains, like an encPlanner.
-type decPlanner map[reflect.Type]*decPlan
+type decPlanner struct {
+	legacy bool
+	plans  map[reflect.Type]*decPlan
+}
+
+func (d *decoding) planner() decPlanner { return decPlanner{d.legacy, map[reflect.Type]*decPlan{}} }
 
 func (m decPlanner) plan(t reflect.Type) (*decPlan, error) {
-	if plan := m[t]; plan != nil {
+	if plan := m.plans[t]; plan != nil {
 		return plan, nil
 	}
 	plan := new(decPlan)
-	m[t] = plan
+	m.plans[t] = plan
 	return plan, m.fill(plan, t)
 }
 
@@ -75,11 +87,11 @@ func (m decPlanner) fill(plan *decPlan, t reflect.Type) error {
 	switch {
 	case reflect.PointerTo(t).Implements(unmarshalerType):
 		plan.decode = decodeCustom(t)
-	case hasGethDecoding(t):
+	case hasGethDecoding(t) && !m.legacy:
 		return m.geth(plan, t)
 	case t == bigType:
 		plan.decode = decodeBig
-	case isRaw(t):
+	case t == rawType, isRaw(t) && !m.legacy:
 		plan.decode = decodeRaw
 	default:
 		return m.plain(plan, t)
@@ -391,13 +403,13 @@ func (m decPlanner) field(f field) (decField, error) {
 	df := decField{field: f, decode: plan.decode}
 	null := f.null
 	if null == byType {
-		null = nullOf(t)
+		null = m.nullOf(t)
 	}
 	switch {
 	case f.tail:
 		all := decodeElements(f.typ, plan)
 		df.decode = func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) { return nil, all(b, p, depth) }
-	case null != untagged && isUint256(t):
+	case null != untagged && isUint256(t) && !m.legacy:
 		df.decode = decodeTaggedUint256(t, plan)
 	case null == nullString:
 		df.decode = decodeNull(t, plan, emptyString)
@@ -407,6 +419,13 @@ func (m decPlanner) field(f field) (decField, error) {
 		df.decode = func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) { return plan.decode(b, p, depth) }
 	}
 	return df, nil
+}
+
+func (m decPlanner) nullOf(t reflect.Type) null {
+	if m.legacy {
+		return plainNullOf(t)
+	}
+	return nullOf(t)
 }
 
 func decodeStruct(fields []decField) decodeFunc {

@@ -49,7 +49,8 @@
 //
 // Version 0.2.0 ignored these methods. What it wrote is still decoded, if DecodeRLP rejects it and
 // the value passes through EncodeRLP and DecodeRLP unchanged; so is its list of four words for a
-// uint256.Int. Such types therefore have a second encoding, which go-ethereum rejects.
+// uint256.Int. Such types therefore have a second encoding, which go-ethereum rejects. Some bytes
+// are valid in both encodings; [UnmarshalLegacy] always reads them as the old one.
 //
 // # Input from peers
 //

@@ -126,12 +126,23 @@ func isBytes(t reflect.Type) bool {
 }
 
 func nullOf(t reflect.Type) null {
+	switch {
+	case isUint256(t):
+		return nullString
+	case hasEncodingBytes(t):
+		return nullList
+	}
+	return plainNullOf(t)
+}
+
+// plainNullOf is nullOf without regard to the types of go-ethereum.
+func plainNullOf(t reflect.Type) null {
 	switch t.Kind() {
 	case reflect.Bool, reflect.String,
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return nullString
 	}
-	if t == bigType || isUint256(t) || isBytes(t) && !hasEncodingBytes(t) {
+	if t == bigType || isBytes(t) {
 		return nullString
 	}
 	return nullList

@@ -142,7 +142,7 @@ type plainForm struct {
 // plainFormOf returns nil if t has none, such as a struct without exported fields.
 func plainFormOf(t reflect.Type) *plainForm {
 	f := &plainForm{typ: t}
-	if (encPlanner{}).plain(&f.enc, t) != nil || (decPlanner{}).plain(&f.dec, t) != nil {
+	if (encPlanner{}).plain(&f.enc, t) != nil || currentDecoding.planner().plain(&f.dec, t) != nil {
 		return nil
 	}
 	return f
@@ -164,7 +164,7 @@ func orPlainForm(t reflect.Type, decode decodeFunc) decodeFunc {
 		}
 		converted, ok := f.convert(old, decode)
 		if !ok {
-			return b, fmt.Errorf("%w; if Kith 0.2.0 or earlier wrote the data, decode it into a type without methods: type old %v", rejected, t)
+			return b, fmt.Errorf("%w; if Kith 0.2.0 or earlier wrote the data, use UnmarshalLegacy", rejected)
 		}
 		reflect.NewAt(t, p).Elem().Set(converted.Elem())
 		return rest, nil

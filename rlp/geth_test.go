@@ -82,6 +82,17 @@ func TestDecodeRLP(t *testing.T) {
 	}
 }
 
+func TestUnmarshalLegacy(t *testing.T) {
+	stored := unhex(t, "c4c3c20701")
+	var got struct{ All []*percent }
+	if err := Unmarshal(stored, &got); err == nil || !strings.Contains(err.Error(), "use UnmarshalLegacy") {
+		t.Errorf("Unmarshal = %v, want advice", err)
+	}
+	if err := UnmarshalLegacy(stored, &got); err != nil || len(got.All) != 1 || *got.All[0] != (percent{7, 1}) {
+		t.Errorf("UnmarshalLegacy = %v, %v; want all fields", got, err)
+	}
+}
+
 func FuzzDecodeRLP(f *testing.F) {
 	f.Add([]byte("\xc4\x07\xc2\x07\x5d"))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -193,11 +193,27 @@ func TestRLP_ReadsWhatAReleaseWrote(t *testing.T) {
 	}
 	type old types.Receipt
 	b := must(rlp.Marshal(old{Status: 1, GasUsed: 5})) // EncodeRLP omits GasUsed
-	if err := rlp.Unmarshal(b, new(types.Receipt)); err == nil || !strings.Contains(err.Error(), "type old types.Receipt") {
+	if err := rlp.Unmarshal(b, new(types.Receipt)); err == nil || !strings.Contains(err.Error(), "UnmarshalLegacy") {
 		t.Errorf("Unmarshal of a receipt with all fields = %v, want advice", err)
 	}
-	var got old
-	if err := rlp.Unmarshal(b, &got); err != nil || got.GasUsed != 5 {
+	var got types.Receipt
+	if err := rlp.UnmarshalLegacy(b, &got); err != nil || got.GasUsed != 5 {
 		t.Errorf("Unmarshal as advised = %+v, %v", got, err)
+	}
+}
+
+func TestRLP_ReadsAmbiguousDataOfARelease(t *testing.T) {
+	type stored struct {
+		Raw    gethrlp.RawValue
+		Amount *uint256.Int
+		String *uint256.Int `rlp:"nilString"`
+		Nil    *uint256.Int `rlp:"nil"`
+		Grades *[]grade     `rlp:"nil"`
+		Own    rlp.Raw
+	}
+	want := stored{Raw: gethrlp.RawValue{0xc2, 1, 2}, Amount: uint256.NewInt(5), Own: rlp.Raw{0xc1, 9}}
+	var got stored
+	if err := rlp.UnmarshalLegacy(common.FromHex("ce83c20102c40580808080c080c109"), &got); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("UnmarshalLegacy = %+v, %v; want %+v", got, err, want)
 	}
 }
