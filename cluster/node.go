@@ -16,6 +16,7 @@ import (
 	"kith/cluster/internal/pki"
 	"kith/cluster/internal/traversal"
 	"kith/gossip"
+	"kith/internal/buildinfo"
 	"kith/internal/operr"
 	"kith/mtls"
 	"kith/node"
@@ -453,7 +454,7 @@ func (n *Node) newGossip(c *core, signer crypto.Signer, seeds seeds) *gossip.Gos
 	p := withDefaults(n.Profile)
 	return &gossip.Gossip{
 		Key: signer, Generation: c.ref.Generation, Name: c.name, Version: n.version(), Meta: n.Meta, Renewer: c.signer != nil, Marks: c.state.marks(),
-		Seeds: seeds.hosts, DialTimeout: n.dialTimeout(),
+		Seeds: seeds.hosts, DialTimeout: n.dialTimeout(), Kith: buildinfo.Version(),
 		Ports: gossipPorts(c.mux.Ports()), MaxTable: n.Limits.MaxTable, Logger: n.Logger,
 		Heartbeat: p.Heartbeat, Initial: p.Initial, MaxInterval: p.MaxInterval, Window: p.Window, Phi: p.Phi,
 		Grace: p.Grace, Collect: p.Collect, Sync: p.Sync, SeedAmount: p.Seeds, NotSeedAmount: p.Others,

@@ -76,6 +76,8 @@ type Gossip struct {
 	Name string
 	// Version is that of the software. Nodes join only a cluster with the same first number.
 	Version [3]uint16
+	// Kith is published as Member.Kith. A cluster.Node sets it; if it is empty, no problems are published either.
+	Kith string
 	// Addresses are those at which others can dial this node. Nil means the current ones of the
 	// node.Local that Start receives.
 	Addresses []string
@@ -221,7 +223,7 @@ func (g *Gossip) build(self *node.Local) (*engine, error) {
 	rec := wire.Record{
 		ID: id, SPKI: spki, Generation: g.Generation, Name: g.Name, Version: g.Version, Heartbeat: cfg.Heartbeat,
 		Addresses: slices.Clone(g.Addresses), Ports: sortedPorts(g.Ports), Meta: cloneMeta(g.Meta), Renewer: g.Renewer,
-		Joins: flagIf(g.AcceptsJoins, wire.JoinsAccepted),
+		Joins: flagIf(g.AcceptsJoins, wire.JoinsAccepted), Kith: g.Kith,
 	}
 	if g.Addresses == nil {
 		rec.Addresses = self.Node().Hosts

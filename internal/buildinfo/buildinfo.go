@@ -2,18 +2,20 @@
 package buildinfo
 
 import (
+	"cmp"
 	"reflect"
 	"runtime/debug"
 	"strings"
 )
 
-// Version returns the version of this module, which is that of the program only in the command kith.
+// Version returns the version of this module, which is that of the program only in the command kith. It is
+// never empty.
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
 	}
-	return versionIn(info)
+	return cmp.Or(versionIn(info), "(devel)")
 }
 
 func versionIn(info *debug.BuildInfo) string {
@@ -21,7 +23,7 @@ func versionIn(info *debug.BuildInfo) string {
 	module := strings.TrimSuffix(reflect.TypeFor[here]().PkgPath(), "/internal/buildinfo")
 	for _, m := range info.Deps {
 		if m.Path == module {
-			return m.Version
+			return cmp.Or(m.Replace, m).Version // with a replacement, the required version is arbitrary
 		}
 	}
 	return info.Main.Version

@@ -92,6 +92,8 @@ type Port struct {
 //	  10 renewer    empty: the node renews certificates of others; absent if it does not
 //	  11 root       text: the node subscribes to topics with this root; one field for each
 //	  12 joins      1 byte: the Joins flags; absent if 0
+//	  13 kith       text: the version of Kith
+//	  14 problem    see Problem; one field for each
 type Record struct {
 	ID          node.ID
 	SPKI        []byte // the public key; nil if ID is an ed25519 key
@@ -108,6 +110,9 @@ type Record struct {
 	Renewer     bool     // whether the node renews certificates of others
 	Joins       uint8    // a set of the Joins… flags, and those of later versions
 	Roots       []string // of the topics to which the node subscribes
+	// Raw has only as much of Kith and Problems as fits; see appendHealth.
+	Kith     string
+	Problems []Problem
 
 	raw []byte           // see Raw
 	pub crypto.PublicKey // verified to match ID
@@ -141,6 +146,8 @@ const (
 	tagRenewer
 	tagRoot
 	tagJoins
+	tagKith
+	tagProblem
 )
 
 // Raw returns the encoded record: 1 byte signature length, signature, body. It must not be
@@ -258,7 +265,7 @@ func (r *Record) body() []byte {
 	if r.Joins != 0 {
 		b = appendField(b, tagJoins, []byte{r.Joins})
 	}
-	return b
+	return r.appendHealth(b)
 }
 
 // A Head is the beginning of a record, which shows whether the record is new.
@@ -366,6 +373,10 @@ func (r *Record) field(tag uint8, v []byte) error {
 		r.Relays = append(r.Relays, c.Uint64())
 	case tagJoins:
 		r.Joins = c.Uint8()
+	case tagKith:
+		r.Kith = string(atMost(v, maxKith))
+	case tagProblem:
+		r.parseProblem(v)
 	case tagRenewer:
 		r.Renewer = true
 	case tagRoot:
