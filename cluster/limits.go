@@ -9,6 +9,10 @@ import (
 // peers of an open network are not trusted.
 const defaultWorkers = 4096
 
+// defaultCircuits has room for 1,000 members behind routers. They need 5,000 circuits for their heartbeats, and
+// more while they join or call each other.
+const defaultCircuits = 16384
+
 // Limits are the settings of a Node's parts that few programs need to change. Zero selects the default of that
 // part; docs/LIMITS.md has the values. For those of sessions, set [Node.Transport] to a *mtls.Transport.
 type Limits struct {
@@ -23,13 +27,15 @@ type Limits struct {
 	// MaxPeers, MaxPendingPeers and HandshakeTimeout are the fields of p2p.Server.
 	MaxPeers, MaxPendingPeers int
 	HandshakeTimeout          time.Duration
+	// MaxCircuits is the field of relay.Relay, but its default is 16,384.
+	MaxCircuits int
 	// MaxTable is the field of gossip.Gossip: the bytes for the table of members.
 	MaxTable int
 }
 
 func (n *Node) checkLimits() error {
 	l := &n.Limits
-	least := min(n.Workers, l.Queue, l.TopicMaxMessage, l.TopicBuffer, l.MaxPeers, l.MaxPendingPeers, l.MaxTable)
+	least := min(n.Workers, l.Queue, l.TopicMaxMessage, l.TopicBuffer, l.MaxPeers, l.MaxPendingPeers, l.MaxCircuits, l.MaxTable)
 	if least < 0 || min(l.Budget, l.TopicBudget) < 0 || l.HandshakeTimeout < 0 {
 		return errors.New("cluster: start: Workers or a field of Limits is negative")
 	}

@@ -436,7 +436,7 @@ func (n *Node) assemble(c *core) error {
 func (n *Node) assembleTransport(c *core, transport p2p.Transport) {
 	if t, ok := transport.(*mtls.Transport); ok {
 		c.mtls = t
-		c.circuits = &relay.Relay{NoRelay: n.NoRelay, Logger: n.Logger}
+		c.circuits = &relay.Relay{NoRelay: n.NoRelay, MaxCircuits: cmp.Or(n.Limits.MaxCircuits, defaultCircuits), Logger: n.Logger}
 		c.gossip.Credentials = t.Credentials
 	}
 	c.traversal = &traversal.Agent{

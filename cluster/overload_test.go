@@ -49,7 +49,9 @@ func wantPortProblem(t *testing.T, n *cluster.Node, want string) {
 	t.Helper()
 	var got string
 	for _, p := range n.Problems() {
-		got += strings.TrimPrefix(p.Title, "port 2 (work) ")
+		if p.Kind != cluster.ProblemCapacity {
+			got += strings.TrimPrefix(p.Title, "port 2 (work) ")
+		}
 	}
 	if got != want {
 		t.Errorf("the problems are %q, want %q", got, want)

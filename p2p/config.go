@@ -35,9 +35,9 @@ const (
 	defaultName             = "kith"
 )
 
-// maxPendingOnDemand replaces DefaultMaxPendingPeers for accepted connections with Policy OnDemand, because all
-// members of a cluster may call one at the same moment. With 50, 878 of 1,000 were dropped.
-const maxPendingOnDemand = 1024
+// DefaultMaxPendingPeersOnDemand replaces DefaultMaxPendingPeers for accepted connections with Policy OnDemand,
+// because all members of a cluster may call one at the same moment. With 50, 878 of 1,000 were dropped.
+const DefaultMaxPendingPeersOnDemand = 1024
 
 // config has the Server's fields with the defaults filled in.
 type config struct {
@@ -85,7 +85,7 @@ func (s *Server) config() config {
 	}
 	c.maxPending = c.MaxPendingPeers
 	if s.MaxPendingPeers == 0 && s.Policy == OnDemand {
-		c.maxPending = maxPendingOnDemand
+		c.maxPending = DefaultMaxPendingPeersOnDemand
 	}
 	if c.Version == [3]uint16{} {
 		c.Version = [3]uint16{0, 1, 0}

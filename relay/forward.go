@@ -1,6 +1,9 @@
 package relay
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // A circuit connects two other nodes through this one. It also counts while one node still reads what
 // the other one has sent before its end.
@@ -9,13 +12,17 @@ type circuit struct {
 }
 
 const (
-	// maxCircuits bounds the memory of windows: if no node reads, 2048 circuits with two directions
-	// of 32 KiB occupy 128 MiB, besides the budget. An idle circuit takes about 1 KiB.
-	maxCircuits = 2048
-	// maxOpened lets a node reach all members of a cluster of 257 through one relay, and leaves
-	// most of the circuits to others.
-	maxOpened = 256
+	// defaultCircuits bounds the memory of windows: if no node reads, 2048 circuits with two directions
+	// of 32 KiB occupy 128 MiB, besides the budget.
+	defaultCircuits = 2048
+	// minOpened lets a node reach all members of a cluster of 257 through one relay.
+	minOpened = 256
 )
+
+func (r *Relay) maxCircuits() int { return cmp.Or(max(r.MaxCircuits, 0), defaultCircuits) }
+
+// maxOpened is the limit for one node, which leaves most of the circuits to others.
+func (r *Relay) maxOpened() int { return max(minOpened, r.maxCircuits()/8) }
 
 // forward handles the request of a peer for a circuit to another one.
 func (r *Relay) forward(from *link, f *frame) error {
@@ -28,10 +35,10 @@ func (r *Relay) forward(from *link, f *frame) error {
 		reason = NotRelaying
 	case to == nil || to == from || to.gone:
 		reason = NoSession
-	case len(r.circuits) >= maxCircuits:
-		reason, text = Busy, fmt.Sprintf("the relay has %d circuits", maxCircuits)
-	case from.opened >= maxOpened:
-		reason, text = Busy, fmt.Sprintf("this node has opened %d circuits through the relay", maxOpened)
+	case len(r.circuits) >= r.maxCircuits():
+		reason, text = Busy, fmt.Sprintf("the relay has %d circuits", r.maxCircuits())
+	case from.opened >= r.maxOpened():
+		reason, text = Busy, fmt.Sprintf("this node has opened %d circuits through the relay", r.maxOpened())
 	default:
 		r.connect(from, to, f.id)
 		return nil

@@ -20,6 +20,9 @@ import (
 type Relay struct {
 	// NoRelay rejects the circuits of other nodes. This node can still open and accept its own.
 	NoRelay bool
+	// MaxCircuits limits the circuits of other nodes. One node may open an eighth of them, but at least 256.
+	// An idle circuit takes about 1 KiB, and one on which neither end reads up to 64 KiB. Zero or less means 2048.
+	MaxCircuits int
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
 

@@ -129,17 +129,21 @@ func TestLimits_AreNamed(t *testing.T) {
 		fail(a, b, "busy: 128 circuits wait to be accepted")
 		cancel()
 		synctest.Wait()
-		for range maxOpened {
+		for range minOpened {
 			openCircuit(t, a, r, b)
 		}
 		fail(a, b, "busy: this node has opened 256 circuits through the relay")
 		openCircuit(t, w.nodes["c"], r, b) // others still can
 		r.lock()
-		for i := range maxCircuits - len(r.circuits) {
+		for i := range defaultCircuits - len(r.circuits) {
 			r.circuits[&circuit{a: &leg{id: uint32(i)}}] = struct{}{}
 		}
 		r.mu.Unlock()
 		fail(w.nodes["c"], b, "busy: the relay has 2048 circuits")
+		r.lock()
+		r.MaxCircuits = 4096
+		r.mu.Unlock()
+		openCircuit(t, a, r, b) // both limits have risen
 	})
 }
 

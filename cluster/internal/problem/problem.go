@@ -17,6 +17,7 @@ package problem
 //	revocation.go   lists that are not in effect, and members that cannot enforce them
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
+//	capacity.go     limited resources that are nearly used up
 //	topic.go        subscribers that lose messages
 //	invitation.go   reusable invitations that expire or are unknown
 //	signer.go       a cluster that has lost its last signer
@@ -88,7 +89,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, NoSigner, Files, Revocation, Unreachable, Limit, Port, Topic, Invitation, Config}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, NoSigner, Files, Revocation, Unreachable, Limit, Port, Capacity, Topic, Invitation, Config}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []*Problem) {

@@ -48,6 +48,8 @@ type View struct {
 	Topics []topic.Stats
 	// EndingInvitations are the reusable invitations that expire soon, have expired or are lost.
 	EndingInvitations []pki.Terms
+	// Usage has the limited resources of the node.
+	Usage []Usage
 	// Unapplied are the settings of the configuration that have no effect.
 	Unapplied []string
 	// CA and Cert are the paths of certificate files, for commands.
@@ -60,6 +62,7 @@ type Tracker struct {
 	began, before map[string]time.Time // when each condition has begun; before is that of the last View
 	cut           map[node.ID]bool     // the members that are silent because this node is isolated
 	ended         map[node.ID]bool     // dead members whose sessions had been closed
+	shortages     map[string]shortage  // by Usage.Name
 	twins         map[node.ID]*twins
 	newer         *gossip.Event // that a newer generation has replaced this one, or nil
 }
@@ -83,6 +86,7 @@ func (t *Tracker) Update(v *View) []*Problem {
 		p.Since = t.since(p.Title, v.Now)
 		all = append(all, p)
 	}
+	all = t.withShortages(v, all)
 	all = t.withNoSigner(v, all)
 	all = t.withNewKey(v, all)
 	sortProblems(all)

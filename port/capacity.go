@@ -1,0 +1,27 @@
+package port
+
+// WorkersInUse returns how many handlers run, and how many may: in all or at one port, whichever is closer to its
+// limit. The handlers that this node's own calls allow in addition do not count; see Mux.Nested.
+func (m *Mux) WorkersInUse() (used, limit int) {
+	m.setUp()
+	m.mu.Lock()
+	services := make([]*service, 0, len(m.services))
+	for _, s := range m.services {
+		services = append(services, s)
+	}
+	m.mu.Unlock()
+
+	p := &m.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := max(0, p.running-p.nestedLocked(p.maxNested))
+	busiest := 0
+	for _, s := range services {
+		busiest = max(busiest, s.running)
+	}
+	busiest -= p.nestedLocked(p.maxNested * 3 / 4)
+	if float64(busiest)/float64(p.maxPerPort) > float64(all)/float64(p.maxWorkers) {
+		return busiest, p.maxPerPort
+	}
+	return all, p.maxWorkers
+}
