@@ -3,10 +3,9 @@ package port
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
-	"kith/internal/wildcard"
+	"kith/internal/access"
 	"kith/p2p"
 )
 
@@ -26,8 +25,28 @@ const callerEvery = 10 * time.Second
 // within 10 seconds.
 func (m *Mux) SetAllow(number uint16, names []string) {
 	m.setUp()
+	for _, name := range names {
+		if err := access.CheckName(name); err != nil {
+			m.log().Warn("an access rule has a mistake", "port", number, "err", err)
+		}
+	}
+	m.rules.SetPort(number, names)
+}
+
+// sharedRules is implemented by the Membership of package cluster, whose ports and topics have one table.
+type sharedRules interface{ AccessTable() *access.Table }
+
+func (m *Mux) setUpRules() {
+	m.rules = new(access.Table)
+	if shared, ok := m.Membership.(sharedRules); ok {
+		m.rules = shared.AccessTable()
+	}
+	m.rules.Watch("port", m.enforceRules)
+}
+
+// enforceRules closes the streams and connections that the rules no longer admit.
+func (m *Mux) enforceRules() {
 	m.mu.Lock()
-	m.allowed[number] = newRule(names)
 	links := m.linksLocked()
 	m.mu.Unlock()
 	for _, l := range links {
@@ -43,39 +62,51 @@ type Rule struct {
 	// Names are those of the admitted callers, in the form of [Mux.SetAllow].
 	Names []string
 	// Override applies Names instead of what SetAllow has set so far, until it is called for this number again.
-	// Otherwise a caller must be admitted by both.
+	// Otherwise a caller must be admitted by both. A rule for the name of the port applies in either case.
 	Override bool
 }
 
-// A rule has the names that a port admits. It is never modified, and nil admits every caller.
-type rule struct {
-	names    []string
-	override bool // see Rule
-}
-
-func newRule(names []string) *rule { return &rule{names: slices.Clone(names)} }
-
-func (r *rule) admits(caller string) bool {
-	return r == nil || slices.ContainsFunc(r.names, func(pattern string) bool { return wildcard.Match(pattern, caller) })
-}
-
-// admits reports whether a port admits a caller, also after it was removed, because its connections may continue.
-func (m *Mux) admits(s *service, caller string) bool {
-	m.mu.Lock()
-	byNumber := m.allowed[s.number]
-	general := cmp.Or(byNumber, m.allowed[0])
-	m.mu.Unlock()
-	switch {
-	case s.rule == nil || !s.rule.override:
-		return general.admits(caller) && s.rule.admits(caller)
-	case s.overridden == byNumber:
-		return s.rule.admits(caller)
+// refuses reports whether the peer may not call s. A port that was removed may still have connections, and calls
+// that have just found it, so removing its rule afterwards must not admit more callers.
+func (l *link) refuses(s *service) bool {
+	if l.own {
+		return false
 	}
-	return general.admits(caller)
+	caller, p := l.member(), access.Port{Number: s.number, Name: s.name, Listener: s.rule}
+	if !l.mux.rules.Rules().MayCall(caller, p) {
+		return true
+	}
+	last := s.lastRules.Load()
+	return last != nil && !last.MayCall(caller, p)
 }
 
-// refuses reports whether the peer may not call s.
-func (l *link) refuses(s *service) bool { return !l.own && !l.mux.admits(s, l.callerName()) }
+// member returns what the peer has proved.
+func (l *link) member() access.Member { return access.Member{Name: l.callerName()} }
+
+// checkProvider returns an error if the peer may not receive a connection that was dialled for a service.
+func (l *link) checkProvider(service wantedName) error {
+	if service.set && !l.mux.rules.Rules().MayProvide(l.member(), service.name) {
+		return fmt.Errorf("%w: %q is not among the providers of %q", ErrNotAllowed, l.callerName(), service.name)
+	}
+	return nil
+}
+
+// checkAccess resets a connection if the peer is no longer admitted.
+func (cs *connStream) checkAccess() {
+	c, l := cs.conn, cs.link
+	switch {
+	case c.finished():
+	case c.opener:
+		if err := l.checkProvider(c.wanted); err != nil && !c.answer(err) {
+			cs.leave()
+			c.reset(err)
+		}
+	case l.refuses(c.svc):
+		l.mux.countRefused(c.svc)
+		c.svc.logRefusal(l, l.refusal())
+		c.reject(codeNotAllowed, l.refusal())
+	}
+}
 
 // refusesNumber is refuses for a port that need not exist.
 func (l *link) refusesNumber(number uint16) bool {

@@ -32,6 +32,7 @@ type Conn struct {
 	number uint16                     // of the port
 	users  atomic.Int32               // the application and the peer; see release
 	svc    *service                   // the port, if the peer has dialled
+	wanted wantedName                 // the service, if this node has dialled one
 	stream atomic.Pointer[connStream] // changed with mu held
 
 	opened  *frame    // accepts a connection of ListenDeferred; nil for others

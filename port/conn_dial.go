@@ -61,12 +61,12 @@ var tooManyDialled = fmt.Sprintf("%d connections are open on the session", maxCo
 type opening struct {
 	result chan error
 	offer  *offer // nil if the connection is not to be resumed
-	name   wantedName
 }
 
 func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer *offer) (*Conn, error) {
 	c := newConn(l, number, true)
-	cs, o := c.stream.Load(), &opening{make(chan error, 1), offer, nameIn(ctx)}
+	cs, o := c.stream.Load(), &opening{make(chan error, 1), offer}
+	c.wanted = nameIn(ctx)
 	c.opening = o
 	if err := l.addDialled(cs); err != nil {
 		cs.release()
@@ -75,7 +75,8 @@ func (l *link) dial(ctx context.Context, number uint16, generation uint64, offer
 	if offer != nil {
 		defer l.mux.resumer().noteDial(c, offer.token)()
 	}
-	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.Size()), detail: generation, body: o.name.encodeAfter(offer)})
+	l.sendControl(&frame{kind: kindOpen, id: cs.id, port: number, window: uint32(cs.window.Size()), detail: generation, body: c.wanted.encodeAfter(offer)})
+	cs.checkAccess() // a change of the rules may have missed the new connection
 	var err error
 	select {
 	case err = <-o.result:
@@ -152,7 +153,7 @@ func (cs *connStream) onOpened(f *frame) {
 	if c.opening == nil || c.closed || c.state != connOpening {
 		return
 	}
-	if err := c.opening.name.check(string(f.body)); err != nil {
+	if err := c.wanted.check(string(f.body)); err != nil {
 		c.answerLocked(err)
 		return
 	}
@@ -175,9 +176,7 @@ func (cs *connStream) onClose(f *frame) {
 	if c.answer(refusal) || c.stream.Load() != cs {
 		return
 	}
-	if !cs.lastSent.Load() {
-		cs.link.sendControl(&frame{kind: kindLeave, id: cs.id})
-	}
+	cs.leave()
 	switch {
 	case f.code != codeClosed:
 		c.reset(err)
@@ -188,6 +187,13 @@ func (cs *connStream) onClose(f *frame) {
 		c.receipt = f.detail
 		c.mu.Unlock()
 		c.finish(errPeerReset, errPeerClosed)
+	}
+}
+
+// leave notifies the acceptor that the opener no longer uses the connection.
+func (cs *connStream) leave() {
+	if !cs.lastSent.Load() {
+		cs.link.sendControl(&frame{kind: kindLeave, id: cs.id})
 	}
 }
 

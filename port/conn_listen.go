@@ -3,11 +3,11 @@ package port
 import (
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
+	"kith/internal/access"
 	"kith/internal/ring"
 	"kith/internal/safetext"
 )
@@ -32,10 +32,14 @@ func (m *Mux) ListenDeferred(number uint16, name string) (net.Listener, error) {
 // ListenDeferredFor is ListenDeferred for a port with a rule of its own, which applies from the first connection on.
 // The rule belongs to the listener and its connections, so it has no effect on a later port with the same number.
 func (m *Mux) ListenDeferredFor(number uint16, name string, r Rule) (net.Listener, error) {
-	return m.listen(number, name, true, &rule{slices.Clone(r.Names), r.Override})
+	m.setUp()
+	if err := access.CheckExclusions(r.Names...); err != nil {
+		return nil, fmt.Errorf("port: listen %d: %w", number, err)
+	}
+	return m.listen(number, name, true, m.rules.Rules().Listener(number, r.Names, r.Override))
 }
 
-func (m *Mux) listen(number uint16, name string, deferred bool, own *rule) (net.Listener, error) {
+func (m *Mux) listen(number uint16, name string, deferred bool, own *access.Listener) (net.Listener, error) {
 	m.setUp()
 	if err := checkPort(number, name); err != nil {
 		return nil, fmt.Errorf("port: listen %d: %w", number, err)
@@ -300,15 +304,4 @@ func (cs *connStream) onLeave() {
 	case current:
 		c.finish(errPeerReset, errPeerClosed)
 	}
-}
-
-// checkAccess resets an accepted connection if the peer is no longer admitted.
-func (cs *connStream) checkAccess() {
-	c, l := cs.conn, cs.link
-	if c.opener || !l.refuses(c.svc) || c.finished() {
-		return
-	}
-	l.mux.countRefused(c.svc)
-	c.svc.logRefusal(l, l.refusal())
-	c.reject(codeNotAllowed, l.refusal())
 }

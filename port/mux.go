@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/access"
 	"kith/node"
 	"kith/p2p"
 )
@@ -70,6 +71,7 @@ type Mux struct {
 
 	initOnce sync.Once
 	limits   limits
+	rules    *access.Table
 	pool     pool
 	budget   budget
 	sent     outgoing
@@ -85,7 +87,6 @@ type Mux struct {
 	closed    bool
 	done      chan struct{} // closed by Close
 	services  map[uint16]*service
-	allowed   map[uint16]*rule   // see SetAllow
 	quotas    map[node.ID]*quota // of the peers with sessions or connections
 	changed   chan struct{}      // closed and replaced when a port is added or removed
 	links     map[*p2p.Peer]*link
@@ -128,7 +129,6 @@ func (m *Mux) setUp() {
 		m.pool.maxQueue = cmp.Or(max(m.Queue, 0), defaultQueue)
 		m.done = make(chan struct{})
 		m.services = make(map[uint16]*service)
-		m.allowed = make(map[uint16]*rule)
 		m.quotas = make(map[node.ID]*quota)
 		m.changed = make(chan struct{})
 		m.links = make(map[*p2p.Peer]*link)
@@ -136,6 +136,7 @@ func (m *Mux) setUp() {
 		m.linkAdded = make(chan struct{})
 		m.clients = make(map[*Client]struct{})
 		m.absent = make(absentNodes)
+		m.setUpRules()
 	})
 }
 
@@ -167,7 +168,6 @@ func (m *Mux) addService(s *service) error {
 	if other := m.services[s.number]; other != nil {
 		return fmt.Errorf("%w by %q", ErrInUse, other.name)
 	}
-	s.overridden = m.allowed[s.number]
 	m.services[s.number] = s
 	m.notifyLocked()
 	return nil
@@ -263,6 +263,7 @@ func (m *Mux) removeService(s *service) bool {
 	m.mu.Lock()
 	found := m.services[s.number] == s
 	if found {
+		s.lastRules.Store(m.rules.Rules())
 		delete(m.services, s.number)
 		m.notifyLocked()
 	}

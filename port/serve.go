@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/access"
 	"kith/internal/ring"
 	"kith/internal/safetext"
 	"kith/p2p"
@@ -669,11 +670,12 @@ type service struct {
 	reuse   bool        // see ReuseData
 	removed atomic.Bool // by Unhandle
 
+	lastRules atomic.Pointer[access.Rules] // at the time of its removal
+
 	// Only of mode Stream:
 	listener *listener
-	conns    atomic.Int64 // accepted and not released
-	// rule is that of ListenDeferredFor, or nil. With override, it applies while Mux.allowed has overridden for the number.
-	rule, overridden *rule
+	conns    atomic.Int64     // accepted and not released
+	rule     *access.Listener // of ListenDeferredFor, or nil
 
 	leftover atomic.Int64 // the sum of serverStream.leftover
 
