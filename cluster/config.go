@@ -54,6 +54,8 @@ type Config struct {
 	Workers int
 	// Allow is in the form of Node.Allow.
 	Allow map[uint16][]string
+	// AllowServices has the entries "@NAME" of the key allow. It and Providers are in the form of the fields of Node.
+	AllowServices, Providers map[string][]string
 	// AllowTopics is in the form of Node.AllowTopics.
 	AllowTopics map[string]topic.Access
 	// Admin is the path of the local socket through which the command reaches the node. Empty means the

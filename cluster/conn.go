@@ -21,7 +21,8 @@ import (
 // errors of Handle. What Accept returns is a *port.Conn, whose RemoteAddr has the caller's name and id.
 //
 // The session of the two members encrypts and authenticates, so the protocol on it needs no TLS.
-// [Node.Allow] says which members may open connections.
+// [Node.Allow] and [Node.AllowServices] say which members may open connections. For number 0, the listener's Addr
+// has the chosen one.
 func (n *Node) Listen(number uint16, name string) (net.Listener, error) {
 	return n.listen(name, &listener{number: number})
 }
@@ -122,6 +123,9 @@ func (ln *listener) Addr() net.Addr { return port.Addr{Node: ln.node.ID(), Port:
 // a member that is still joining, and at most for DialTimeout. Errors are of type *net.OpError. They wrap a
 // *net.DNSError if no member has a certificate with the name, and otherwise those of Connect.
 //
+// The host may also be NAME.kith, in any letter case. "@NAME" and NAME.service.kith are [Service.Dial], after the
+// node has joined; they need no port, and one that follows them is not used.
+//
 // Dial fits grpc.WithContextDialer. The connection is a *port.Conn; it does not move when the member
 // restarts, but fails with ECONNRESET. With ResumeTimeout it survives outages and changes of address.
 func (n *Node) Dial(ctx context.Context, address string) (net.Conn, error) {
@@ -145,6 +149,13 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	s, err := c.serviceAt(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	if s != nil {
+		return s.dial(ctx)
+	}
 	host, text, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -155,13 +166,13 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.dialTimeout())
 	defer cancel()
-	ref, err := c.awaitName(ctx, host)
+	peer, ref, err := c.awaitHost(ctx, host)
 	if errors.Is(err, gossip.ErrUnknown) {
 		return nil, operr.New(err.Error(), &net.DNSError{UnwrapErr: err, Err: err.Error(), Name: host, IsNotFound: true})
 	} else if err != nil {
 		return nil, err
 	}
-	return c.mux.Dial(ctx, c.dialerFor(host, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
+	return c.mux.Dial(ctx, c.dialerFor(peer, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
 }
 
 func dialError(address string, err error) error {

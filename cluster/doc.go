@@ -57,6 +57,8 @@ package cluster
 //	attempt.go              connects to one of them, and waits while it is overloaded
 //	group.go                calls to all of them, or to one by name
 //	owners.go               which of them owns a key
+//	hostname.go             the names of services and the host names that Dial accepts
+//	access.go               sets, lists and examines the access rules, with kith/internal/access
 //	topics.go               publish and subscribe
 //
 //	Membership

@@ -33,6 +33,7 @@ func FixedService(t *testing.T, n *Node, name string, server *p2p.Server) *Servi
 func fixedService(c *core, name string, offers []gossip.Offer) *Service {
 	s := newService(&Node{state: running, core: c}, name)
 	s.core, s.changed, s.joined = c, make(chan struct{}), true
+	s.rules = s.node.rules.Rules()
 	s.updateLocked(offers)
 	return s
 }

@@ -16,6 +16,7 @@ import (
 	"kith/cluster/internal/pki"
 	"kith/cluster/internal/traversal"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/buildinfo"
 	"kith/internal/operr"
 	"kith/mtls"
@@ -34,7 +35,7 @@ import (
 //     [Node.Close], [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles]
 //     return its parts.
 //   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.ListenDeferredFor],
-//     [Node.SetAllow], [Node.Ports].
+//     [Node.Ports]. [Node.SetAllow] and [Node.ReloadRules] change the access rules, and [Node.Rules] lists them.
 //   - Calling: [Node.Service] calls any member that offers a service, all of them, or the owner of a key, and
 //     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
 //     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.
@@ -128,9 +129,18 @@ type Node struct {
 	// node's calls to itself and Ping are always admitted. If members have no certificates, see
 	// Transport, only "*" admits them. SetAllow changes the lists.
 	Allow map[uint16][]string
+	// AllowServices is like Allow for all ports with a name, in any letter case: {"search": {"web-*"}}. If a port
+	// has entries for both its name and its number, both must admit the caller. Number 0 of Allow applies only if it
+	// has neither.
+	AllowServices map[string][]string
+	// Providers restricts to which members this node sends its calls for a [Service], with names as in Allow:
+	// {"search": {"search-*"}}. "*" is for all services without an entry. Other members that offer the service,
+	// and this node if it is not listed, are ignored and reported as a [ProblemConfig].
+	Providers map[string][]string
 	// AllowTopics restricts who may publish and subscribe, by topic or pattern, with names as in Allow:
 	// {"orders.*": {Publish: {"shop-*"}, Subscribe: {"billing"}}}. The longest match applies. A topic
-	// without an entry, and a nil list, use number 0 of Allow. The first call of Topics reads it.
+	// without an entry, and a nil list, use number 0 of Allow. Start reads it, and so does the first
+	// call of Topics if that comes later.
 	AllowTopics map[string]topic.Access
 	// Protocols are custom protocols. Each runs on every session with a member that has it too. In a
 	// cluster of more than about six members, most pairs have a session only while one calls the other:
@@ -155,6 +165,9 @@ type Node struct {
 	// "forward", "nat", "open", "proxy" and "serve". The node logs them and reports a [ProblemConfig]. A program that
 	// applies one itself removes it; for "lan" and "nat" it is enough to set Finders and NAT.
 	Unapplied []string
+	// ConfigErr, if it is not nil, returns how the stored configuration differs from the running one, which is then
+	// a [ProblemConfig]. It is called about once a second, and must neither block nor call the Node.
+	ConfigErr func() error
 
 	// Transport replaces CA, Cert, Key, CRL, Credentials and SeedName. It can be an in-memory network for
 	// tests, or a *mtls.Transport with other settings. The node uses a copy of the latter, and treats its
@@ -171,10 +184,12 @@ type Node struct {
 	caKeyErr error    // see Config.CAKeyErr
 	rejoin   rejoiner // nil without an invitation
 
+	rules      access.Table
+	configured access.Rules // those that Config.Node has put into the fields
+
 	mu          sync.Mutex // protects the fields below; never held while waiting
 	state       state
-	handlers    map[uint16]handler  // by port number
-	allowed     map[uint16][]string // by SetAllow
+	handlers    map[uint16]handler // by port number
 	services    map[string]*Service
 	topics      topics
 	invitations *Invitations  // nil until Invitations is called
@@ -192,8 +207,9 @@ func (c *Config) Node() *Node {
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
-		Workers: c.Workers, Unapplied: c.unappliedKeys(),
+		AllowServices: c.AllowServices, Providers: c.Providers, Workers: c.Workers, Unapplied: c.unappliedKeys(),
 	}
+	n.configured = c.rules().Clone()
 	n.rejoin = c.rejoiner(n)
 	n.caKeyErr = c.CAKeyErr()
 	if n.caKeyErr != nil {
@@ -380,10 +396,8 @@ func (n *Node) check() error {
 			return fmt.Errorf("cluster: start: protocol %s: the name is taken", q.Cap())
 		}
 	}
-	for pattern := range n.AllowTopics {
-		if err := topic.CheckPattern(pattern); err != nil {
-			return fmt.Errorf("cluster: start: AllowTopics: %w", err)
-		}
+	if err := checkRules(n.fieldRules()); err != nil {
+		return fmt.Errorf("cluster: start: %w", err)
 	}
 	return checkProfile(n.Profile)
 }
@@ -413,6 +427,7 @@ func (n *Node) assemble(c *core) error {
 			c.log.Warn("this seed cannot be another machine", "addr", h, "err", why)
 		}
 	}
+	n.rules.Start(n.fieldRules(), n.configured)
 	c.mux = n.startMux(c, callerName(transport))
 	c.server = &p2p.Server{
 		Name: c.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: c.ref.Generation,

@@ -26,9 +26,11 @@ type handler struct {
 	listener *listener // of mode Stream
 }
 
-// Handle offers a port to the members, before Start or later. The number must be between 1 and
-// 65535; if it is in use, the error wraps port.ErrInUse. The name has at most 64 bytes; the
-// members that offer a port with the same name form a [Service].
+// Handle offers a port to the members, before Start or later. If the number is in use, the error wraps
+// port.ErrInUse. The name has at most 64 bytes; the members that offer a port with the same name form a [Service].
+//
+// Number 0 needs a name. It chooses a number from 49152 that is free and has no access rule so far, which
+// [Node.Ports] returns. [Node.AllowServices] restricts such a port.
 //
 // A node can announce 256 ports, and fewer if their names do not fit into its record of 16 KiB. Further ports
 // can be called by number, but the members keep the last list that fitted, and Problems has a [ProblemLimit].
@@ -45,6 +47,15 @@ func (n *Node) addHandler(number uint16, h handler) error {
 	if n.state == ending {
 		return ErrClosed
 	}
+	if number == 0 {
+		var err error
+		if number, err = n.chooseNumberLocked(h.name); err != nil {
+			return err
+		}
+	}
+	if h.listener != nil {
+		h.listener.number = number
+	}
 	mux := n.mux
 	if mux == nil { // not started: this Mux only checks the arguments
 		mux = new(port.Mux)
@@ -60,6 +71,30 @@ func (n *Node) addHandler(number uint16, h handler) error {
 	}
 	n.handlers[number] = h
 	return nil
+}
+
+// The numbers for ports that are added without one.
+const firstChosen, chosenNumbers = 49152, 16384
+
+// chooseNumberLocked begins at a hash of the name, so that a service usually keeps its number after a restart. It
+// skips numbers with a rule, which is meant for another port and would replace the default.
+func (n *Node) chooseNumberLocked(name string) (uint16, error) {
+	if name == "" {
+		return 0, errors.New("cluster: add port: a port without a name needs a number from 1 to 65535")
+	}
+	hash := hashText(name)
+	for i := range uint64(chosenNumbers) {
+		number := uint16(firstChosen + (hash+i)%chosenNumbers)
+		_, used := n.handlers[number]
+		_, ruled := n.rules.Rules().Ports[number]
+		if !ruled && n.state != running {
+			_, ruled = n.Allow[number]
+		}
+		if !used && !ruled {
+			return number, nil
+		}
+	}
+	return 0, fmt.Errorf("cluster: add port %q: all numbers from %d are taken or have a rule: %w", name, firstChosen, port.ErrInUse)
 }
 
 func (h handler) addTo(mux *port.Mux, number uint16) error {
@@ -103,31 +138,8 @@ func (n *Node) startMux(c *core, callerName func(*p2p.Peer) string) *port.Mux {
 		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(c),
 		Workers: cmp.Or(n.Workers, defaultWorkers), Nested: true, Queue: n.Limits.Queue, Budget: n.Limits.Budget,
 	}
-	for _, allow := range []map[uint16][]string{n.Allow, n.allowed} {
-		for number, names := range allow {
-			n.mux.SetAllow(number, names)
-		}
-	}
-	n.addHandlersLocked(n.mux) // last, because SetAllow would replace the names of a listener
+	n.addHandlersLocked(n.mux)
 	return n.mux
-}
-
-// SetAllow replaces the names of one port in [Node.Allow], also while the node runs, and then at once:
-// callers that are no longer admitted get port.ErrNotAllowed, and their connections are reset. Without
-// names the port accepts no member; "*" admits all. See [port.Mux.SetAllow].
-func (n *Node) SetAllow(number uint16, names []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.allowed == nil {
-		n.allowed = make(map[uint16][]string)
-	}
-	n.allowed[number] = slices.Clone(names)
-	if ln := n.handlers[number].listener; ln != nil && ln.rule != nil && ln.rule.Override {
-		ln.rule = nil // for the Mux of a later Start
-	}
-	if n.mux != nil {
-		n.mux.SetAllow(number, names)
-	}
 }
 
 func (n *Node) addHandlersLocked(mux *port.Mux) {

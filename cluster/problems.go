@@ -59,7 +59,7 @@ const (
 	ProblemInvitation  ProblemKind = problem.Invitation  // a reusable invitation expires soon or is unknown; only at signers
 	ProblemNoSigner    ProblemKind = problem.NoSigner    // the cluster has had a signer, and none is running
 	ProblemLimit       ProblemKind = problem.Limit       // the ports, addresses or certificates of this node are too large to be announced
-	ProblemConfig      ProblemKind = problem.Config      // a setting has no effect
+	ProblemConfig      ProblemKind = problem.Config      // a setting has no effect or a mistake, or a provider is ignored
 )
 
 // A Severity says how urgent a NodeProblem is.
@@ -99,6 +99,7 @@ type problemTracker struct {
 	sync.Mutex // never held while waiting
 	problem.Tracker
 	refusal, unannounced error // see problem.View
+	access               accessNotices
 }
 
 func (t *problemTracker) note(e *gossip.Event) {
@@ -125,6 +126,7 @@ func (c *core) view(now time.Time) *problem.View {
 		Ports: c.history.recentCalls(), CA: c.node.CA, Cert: c.node.Cert, Refusal: c.problems.refusal, PortsErr: c.problems.unannounced,
 	}
 	v.Unapplied = c.node.stillUnapplied()
+	v.Notices = c.configNotices()
 	v.Revocations = c.revocationView()
 	if c.certs != nil {
 		current := c.certs.Current()

@@ -89,21 +89,22 @@ func (s *Service) runningLocked() error {
 	return nil
 }
 
-// refreshLocked compares the providers with the members, if those have changed.
+// refreshLocked compares the providers with the members, if those or the rules have changed.
 func (s *Service) refreshLocked() {
-	if s.changed != nil {
-		select {
-		case <-s.changed:
-		default:
-			return
-		}
+	rules := s.node.rules.Rules()
+	if s.changed != nil && rules == s.rules && !hasFired(s.changed) {
+		return
 	}
 	if s.core == nil {
 		s.core = s.node.latest()
 	}
 	if c := s.core; c != nil {
 		s.changed, s.joined = c.gossip.Changed(), c.gossip.Joined() // first, so that no change is missed
-		s.updateLocked(c.gossip.Offers(s.name))
+		offers := c.gossip.Offers(s.name)
+		admitted := slices.DeleteFunc(offers, func(o gossip.Offer) bool { return c.ignores(rules, s.name, o.Member.ID, o.Name) })
+		s.rules = rules
+		s.ignored = len(offers) - len(admitted)
+		s.updateLocked(admitted)
 	}
 }
 

@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"kith/cluster/internal/balance"
+	"kith/internal/access"
 	"kith/internal/operr"
 	"kith/port"
 )
 
-// A Service calls the members that offer a port with its name, this node included. They are its providers. It
-// is safe for concurrent use. The methods differ in which providers they call:
+// A Service calls the members that offer a port with its name, this node included. They are its providers,
+// unless [Node.Providers] excludes them. It is safe for concurrent use. The methods differ in which providers they call:
 //
 //   - any: [Service.Request], [Service.RequestInto], [Service.Send], [Service.Dial]
 //   - all: [Service.RequestAll], [Service.SendAll]
@@ -40,6 +41,8 @@ type Service struct {
 	mu        sync.Mutex      // protects the fields below; never held while waiting; taken before Node.mu
 	core      *core           // set once, before the first attempt, which may read it without mu
 	changed   <-chan struct{} // closed when the providers and joined are out of date; nil before the first use
+	rules     *access.Rules   // by which the providers were chosen
+	ignored   int             // offers that the rules exclude
 	joined    bool            // see Node.Joined
 	version   uint64          // counts the updates
 	providers []*provider     // sorted by name, id and port
@@ -121,11 +124,17 @@ func (s *Service) Send(ctx context.Context, data []byte) error {
 // because the server behind a port of [Node.ListenDeferred] is down, Dial tries the next one. The connection is
 // a *port.Conn and the error a *net.OpError, as those of [Node.Dial]. See also [WithFailover].
 func (s *Service) Dial(ctx context.Context) (conn net.Conn, err error) {
-	c := call{mode: port.Stream}
-	if err := s.failOver(ctx, &c); err != nil {
+	c, err := s.dial(ctx)
+	if err != nil {
 		return nil, dialError("@"+s.name, err)
 	}
-	return c.conn, nil
+	return c, nil
+}
+
+func (s *Service) dial(ctx context.Context) (*port.Conn, error) {
+	c := call{mode: port.Stream}
+	err := s.failOver(ctx, &c)
+	return c.conn, err
 }
 
 // A call has the arguments and results of a request, a message or a dial, and the providers that it has tried.
@@ -252,6 +261,9 @@ func (s *Service) noProvider(mode port.Mode) error {
 		if !p.takes(mode) {
 			return fmt.Errorf("%w of mode %v; port %d of %q has mode %v", ErrNoProvider, mode, p.port.Number, p.member, port.Mode(p.port.Mode))
 		}
+	}
+	if s.ignored > 0 {
+		return fmt.Errorf("%w; the key providers excludes the members that do", ErrNoProvider)
 	}
 	if why := s.node.JoinErr(); why != nil {
 		return fmt.Errorf("%w; this node has not joined: %v", ErrNoProvider, why)

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"kith/gossip"
-	"kith/internal/wildcard"
+	"kith/internal/access"
 	"kith/node"
 	"kith/p2p"
 	"kith/topic"
@@ -38,9 +38,11 @@ func (n *Node) Topics() *topic.Hub {
 	hub := n.topics.hub.Load()
 	exists := hub != nil
 	if !exists {
-		c := &topicCluster{node: n}
+		c := &topicCluster{node: n, passed: access.Rules{Topics: access.Topics(n.AllowTopics)}.Clone()}
 		if n.core == nil {
 			c.started = make(chan struct{})
+		} else { // the program may have set AllowTopics since Start
+			n.rules.SetTopics(c.passed.Without(n.configured).Topics)
 		}
 		hub = &topic.Hub{
 			Cluster: c, Allow: n.AllowTopics, Logger: n.Logger,
@@ -87,6 +89,7 @@ func (n *Node) closeTopics() {
 type topicCluster struct {
 	node    *Node
 	started chan struct{} // nil if the node had started before
+	passed  access.Rules  // what the node has put into Hub.Allow
 
 	mu    sync.Mutex // orders the changes of the record, and protects roots
 	roots []string
@@ -165,12 +168,11 @@ func (t *topicCluster) Name(peer *p2p.Peer) string {
 }
 
 func (t *topicCluster) Admits(name string) bool {
-	n := t.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	names, restricted := n.allowed[0]
-	if !restricted {
-		names, restricted = n.Allow[0]
-	}
-	return !restricted || slices.ContainsFunc(names, func(pattern string) bool { return wildcard.Match(pattern, name) })
+	return t.node.rules.Rules().AdmitsByDefault(access.Member{Name: name})
+}
+
+// AccessTable makes the hub enforce the rules of the node, with the entries that the program has set in Hub.Allow.
+func (t *topicCluster) AccessTable(allow map[string]access.Topic) *access.Table {
+	t.node.rules.SetTopics(access.Rules{Topics: allow}.Without(t.passed).Topics)
+	return &t.node.rules
 }

@@ -8,7 +8,7 @@
 //
 // value.go converts JSON values, problem.go has the errors and warnings, schema.go writes the JSON
 // schema, and secrets.go keeps secrets out of problems. Keys with rules of their own have a file each:
-// addresses.go, cakey.go, forward.go, invitation.go, proxy.go, resume.go and topics.go.
+// access.go, addresses.go, cakey.go, forward.go, invitation.go, proxy.go, resume.go and topics.go.
 package config
 
 import (

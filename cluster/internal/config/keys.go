@@ -26,6 +26,7 @@ type Config struct {
 	DialTimeout                                           time.Duration
 	Workers                                               int
 	Allow                                                 map[uint16][]string
+	AllowServices, Providers                              map[string][]string
 	AllowTopics                                           map[string]topic.Access
 	Serve                                                 []Serve
 	ResumeTimeout, MaxResumeTimeout                       time.Duration
@@ -444,7 +445,13 @@ var ownKeys = []Key{
 		Name: "allow", Type: "object of lists of texts", Default: "{}", Empty: "every member may call every port",
 		Meaning: "which members may call a port, by the name in their certificate; a port without an entry accepts every member, one with an empty list none",
 		rule:    allowRule,
-		each:    func(r *reader, entries []field) { r.config.Allow = r.allow(entries) },
+		each:    (*reader).allow,
+	},
+	{
+		Name: "providers", Type: "object of lists of texts", Default: "{}", Empty: "every member may provide every service",
+		Meaning: "to which members this node sends its calls for a service, by the name in their certificate; others that offer it are ignored and reported",
+		rule:    providersRule,
+		each:    (*reader).providers,
 	},
 	{
 		Name: "allow_topics", Type: "object of objects", Default: "{}", Empty: `"*" of allow applies to all topics`,
@@ -482,7 +489,7 @@ var ownKeys = []Key{
 }
 
 const (
-	allowRule  = `must be {"port number, or * for all ports that are not listed": [names in certificates, in which * stands for any characters]}`
+	allowRule  = `must be {"port number, @ and the name of a service, or * for all ports that are not listed": [names in certificates, in which * stands for any characters]}`
 	serveRule  = `must be a list of {"port": 1 to 65535, "name": text, "mode": "send", "request" or "unreliable", "command": [program, argument, …]}`
 	exposeRule = `; instead of mode and command, "address": host:port of a TCP service or unix:PATH, or "files": a directory, with "write": true if members may change it`
 	natMeaning = "how to make the port reachable from outside the router: ask the router to forward it, or give the external address of a port that is forwarded already"

@@ -3,10 +3,10 @@ package config
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"kith/internal/access"
 	"kith/internal/endpoint"
 	"kith/internal/secret"
 	"kith/node"
@@ -319,37 +319,13 @@ func openNode(v value, use nodeUse) (n *node.Node, problem string) {
 
 const (
 	// MaxPortName is the gossip's limit for a port's name in bytes.
-	MaxPortName = 64
+	MaxPortName = access.MaxService
 	// maxCertName limits the names of members, each at most a host name.
 	maxCertName = 253
 	certNames   = "names in certificates, each of at most 253 bytes"
 	// maxCommand limits the texts of a served command, with the program.
 	maxCommand = 1000
 )
-
-// allow reads the names for each port, with 0 for all others.
-func (r *reader) allow(entries []field) map[uint16][]string {
-	all := make(map[uint16][]string)
-	for _, e := range entries {
-		text := strings.TrimPrefix(e.key, "allow.")
-		number, err := strconv.ParseUint(text, 10, 16)
-		if valid := err == nil && text == fmt.Sprint(number) && number > 0; !valid && text != "*" {
-			e.key = "allow." + excerpt([]byte(text))
-			r.reject(e, `must be for a port number from 1 to 65535, or for "*"`)
-			continue
-		}
-		if _, ok := all[uint16(number)]; ok {
-			r.reject(e, "is set twice")
-			continue
-		}
-		names, err := value(e.raw).texts(maxEntries, func(s string) (string, error) { return s, rule(len(s) <= maxCertName) })
-		if err != nil {
-			r.reject(e, fmt.Sprintf("must be a list of at most %d %s; [] accepts no member", maxEntries, certNames))
-		}
-		all[uint16(number)] = names
-	}
-	return all
-}
 
 func (r *reader) serve(entries []field, rule string) (all []Serve) {
 	for _, e := range entries {

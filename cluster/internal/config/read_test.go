@@ -131,7 +131,7 @@ func TestFromLayers_ClusterProblems(t *testing.T) {
 		seeds = "must be a list of at most 16 host:port to dial, kith://id@host:port if only that node may answer, or lan for members on the same networks"
 		serve = `must be a list of {"port": 1 to 65535, "name": text, "mode": "send", "request" or "unreliable", "command": [program, argument, …]}; instead of mode and command, "address": host:port of a TCP service or unix:PATH, or "files": a directory, with "write": true if members may change it`
 		nat   = `must be "none", "any", "upnp", "pmp" or "pcp", the last two optionally with the router's address, such as "pmp:192.168.1.1", or "extip:" and the external address`
-		allow = `must be {"port number, or * for all ports that are not listed": [names in certificates, in which * stands for any characters]}`
+		allow = `must be {"port number, @ and the name of a service, or * for all ports that are not listed": [names in certificates, in which * stands for any characters]}`
 		names = "must be a list of at most 256 names in certificates, each of at most 253 bytes; [] accepts no member"
 		args  = "must be a list of at most 1000 texts: the program, then its arguments"
 	)
@@ -160,8 +160,8 @@ func TestFromLayers_ClusterProblems(t *testing.T) {
 		{`"allow": {"80": "a"}`, `line 1: allow.80: "a": ` + names},
 		{`"allow": {"80": null}`, `line 1: allow.80: null: ` + names},
 		{`"allow": {"80": [""]}`, `line 1: allow.80: [""]: ` + names},
-		{`"allow": {"0": []}`, `line 1: allow.0: []: must be for a port number from 1 to 65535, or for "*"`},
-		{`"allow": {"080": []}`, `line 1: allow.080: []: must be for a port number from 1 to 65535, or for "*"`},
+		{`"allow": {"0": []}`, `line 1: allow.0: []: must be for a port number from 1 to 65535, for "@NAME" or for "*"`},
+		{`"allow": {"080": []}`, `line 1: allow.080: []: must be for a port number from 1 to 65535, for "@NAME" or for "*"`},
 		{"\"allow\": {\"80\": [],\n\"80\": [\"a\"]}", `line 2: allow.80: ["a"]: is set twice`},
 		{`"serve": {}`, `line 1: serve: {}: ` + serve},
 		{`"serve": [7]`, `line 1: serve[0]: 7: ` + serve},

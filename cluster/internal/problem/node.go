@@ -31,6 +31,9 @@ func (t *Tracker) node(v *View) (all []*Problem) {
 		all = t.warn(all, v, Config, "settings without an effect: "+safetext.Line(strings.Join(v.Unapplied, ", "), maxText),
 			"The program has created this node with Config.Node, which cannot apply them. Remove them, or run the node with daemon.Run.")
 	}
+	for _, n := range v.Notices {
+		all = t.warn(all, v, Config, n.Title, n.Why, Action{Command: n.Command})
+	}
 	if since := t.unreachableSince(v); v.Now.Sub(since) >= relayTime {
 		all = append(all, &Problem{
 			Kind: Unreachable, Severity: Warning, Since: since, Title: "other members cannot reach " + ownName(v),

@@ -52,6 +52,8 @@ type View struct {
 	Usage []Usage
 	// Unapplied are the settings of the configuration that have no effect.
 	Unapplied []string
+	// Notices are the other problems of the configuration.
+	Notices []Notice
 	// CA and Cert are the paths of certificate files, for commands.
 	CA, Cert string
 }

@@ -31,7 +31,7 @@ var samples = map[string]string{
 	"invitation": `"kith1_"`, "invitation_file": `"secret"`, "invitation_name": `"db-0", "invitation": "kith1_"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
 	"proxy": `"127.0.0.1:10"`, "proxy_users": `["4711"]`,
-	"allow": `{"7": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
+	"allow": `{"7": []}`, "providers": `{"web": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
 	"forward": `[{"listen": "127.0.0.1:0", "to": "b:7"}]`, "resume_timeout": `700`, "max_resume_timeout": `0`, "workers": `9`,
 	"allow_topics": `{"orders.*": {"publish": ["b"]}}`, "open.allow_topics": `{"chat": {"publish": []}}`,
 	"open.key_file": `"other.key"`, "open.listen": `"127.0.0.1:8"`, "open.name": `"x"`, "open.max_peers": `3`,

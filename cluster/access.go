@@ -1,0 +1,213 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"kith/cert"
+	"kith/cluster/internal/problem"
+	"kith/gossip"
+	"kith/internal/access"
+	"kith/node"
+	"kith/topic"
+)
+
+// SetAllow replaces the names of one port in [Node.Allow], also while the node runs, and then at once:
+// callers that are no longer admitted get port.ErrNotAllowed, and their connections are reset. Without
+// names the port accepts no member; "*" admits all. See [port.Mux.SetAllow].
+func (n *Node) SetAllow(number uint16, names []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if ln := n.handlers[number].listener; ln != nil && ln.rule != nil && ln.rule.Override {
+		ln.rule = nil // for the Mux of a later Start
+	}
+	n.rules.SetPort(number, names)
+}
+
+// ReloadRules replaces the access rules that a running node has from [Config.Node], or from an earlier call, by
+// those of conf: the keys allow, allow_topics and providers. All change in one step, and none if there is an error.
+// Members that lose access lose their connections. The rules that the program has set itself, in fields, with SetAllow
+// or for a listener, remain and take precedence.
+func (n *Node) ReloadRules(conf *Config) error {
+	if _, err := n.running(); err != nil {
+		return err
+	}
+	rules := conf.rules()
+	if err := checkRules(rules); err != nil {
+		return fmt.Errorf("cluster: reload: %w", err)
+	}
+	n.rules.Reload(rules)
+	return nil
+}
+
+func (c *Config) rules() access.Rules {
+	return access.Rules{Ports: c.Allow, Services: c.AllowServices, Providers: c.Providers, Topics: access.Topics(c.AllowTopics)}
+}
+
+func (n *Node) fieldRules() access.Rules {
+	return access.Rules{Ports: n.Allow, Services: n.AllowServices, Providers: n.Providers, Topics: access.Topics(n.AllowTopics)}
+}
+
+// AccessTable makes the port.Mux enforce the rules of the node.
+func (h *resumeHelper) AccessTable() *access.Table { return &h.node.rules }
+
+// checkRules rejects the keys that can match nothing.
+func checkRules(r access.Rules) error {
+	for pattern := range r.Topics {
+		if err := topic.CheckPattern(pattern); err != nil {
+			return fmt.Errorf("AllowTopics: %w", err)
+		}
+	}
+	if err := checkServiceKeys(r.Services, access.CheckService); err != nil {
+		return fmt.Errorf("AllowServices: %w", err)
+	}
+	if err := checkServiceKeys(r.Providers, access.CheckProvided); err != nil {
+		return fmt.Errorf("the field Providers: %w", err)
+	}
+	return nil
+}
+
+func checkServiceKeys(lists map[string][]string, check func(string) error) error {
+	seen := make(map[string]bool)
+	for name := range lists {
+		if err := check(name); err != nil {
+			return fmt.Errorf("%q: %w", name, err)
+		}
+		if seen[access.Fold(name)] {
+			return fmt.Errorf("%q is set twice, because letter case does not count", name)
+		}
+		seen[access.Fold(name)] = true
+	}
+	return nil
+}
+
+// An AccessRule is a list of names that a node enforces.
+type AccessRule struct {
+	// Key is its place in a configuration, also if the program has set it: "allow.5432", "allow.@web", "allow.*",
+	// "allow_topics.orders.publish" or "providers.web". That of [Node.ListenDeferredFor] is "listener.5432".
+	Key   string
+	Names []string
+	// Ports are the open ports of this node whose callers must be on the list.
+	Ports []uint16
+}
+
+// Rules returns the current access rules. Before Start, it lacks those of the fields.
+func (n *Node) Rules() []AccessRule {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var all []AccessRule
+	index := make(map[string]int)
+	add := func(r access.Rule) *AccessRule {
+		if _, ok := index[r.Key]; !ok {
+			index[r.Key] = len(all)
+			all = append(all, AccessRule{Key: r.Key, Names: append([]string{}, r.Names...)})
+		}
+		return &all[index[r.Key]]
+	}
+	rules := n.rules.Rules()
+	for _, r := range rules.All() {
+		add(r)
+	}
+	for _, number := range slices.Sorted(maps.Keys(n.handlers)) {
+		h := n.handlers[number]
+		p := access.Port{Number: number, Name: h.name}
+		if ln := h.listener; ln != nil && ln.rule != nil {
+			p.Listener = rules.Listener(number, ln.rule.Names, ln.rule.Override)
+		}
+		for _, r := range rules.For(p) {
+			listed := add(r)
+			listed.Ports = append(listed.Ports, number)
+		}
+	}
+	return all
+}
+
+// certified returns what a member has proved, also if this node has no session with it.
+func (c *core) certified(id node.ID, announced string) access.Member {
+	if c.gossip.Credentials == nil && c.mux.CallerName != nil { // package clustertest
+		return access.Member{Name: announced}
+	}
+	if leaf := c.gossip.Certificate(id); leaf != nil {
+		return access.Member{Name: cert.Name(leaf)}
+	}
+	return access.Member{}
+}
+
+// ignores reports whether a member may not provide a service. It parses no certificate if there is no rule.
+func (c *core) ignores(rules *access.Rules, service string, id node.ID, announced string) bool {
+	return rules.RestrictsProviders(service) && !rules.MayProvide(c.certified(id, announced), service)
+}
+
+// accessNotices keeps what is wrong with the rules until they or the members change.
+type accessNotices struct {
+	rules   *access.Rules
+	changed <-chan struct{} // nil if the members do not matter
+	all     []problem.Notice
+}
+
+// maxIgnored limits the problems about providers, because a member can announce hundreds of services.
+const maxIgnored = 8
+
+// configNotices returns the problems of the configuration, and logs those of the rules when they begin. The caller has
+// locked c.problems.
+func (c *core) configNotices() []problem.Notice {
+	a := &c.problems.access
+	if rules := c.node.rules.Rules(); rules != a.rules || hasFired(a.changed) {
+		before := a.all
+		*a = c.examineRules(rules)
+		for _, n := range a.all {
+			if !slices.Contains(before, n) {
+				c.log.Warn("problem", "what", n.Title, "why", n.Why)
+			}
+		}
+	}
+	if c.node.ConfigErr != nil {
+		if err := c.node.ConfigErr(); err != nil {
+			return append(slices.Clone(a.all), problem.Outdated(err))
+		}
+	}
+	return a.all
+}
+
+func hasFired(changed <-chan struct{}) bool {
+	select {
+	case <-changed:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *core) examineRules(rules *access.Rules) accessNotices {
+	a := accessNotices{rules: rules}
+	for _, m := range rules.Mistakes() {
+		a.all = append(a.all, problem.Mistake(m.Key, m.Err))
+	}
+	if len(rules.Providers) == 0 {
+		return a
+	}
+	a.changed = c.gossip.Changed()
+	ignored := c.ignoredProviders(rules)
+	for _, service := range slices.Sorted(maps.Keys(ignored))[:min(len(ignored), maxIgnored)] {
+		a.all = append(a.all, problem.Ignored(service, strings.Join(slices.Compact(ignored[service]), ", ")))
+	}
+	return a
+}
+
+// ignoredProviders returns the names of the members for each service.
+func (c *core) ignoredProviders(rules *access.Rules) map[string][]string {
+	ignored := make(map[string][]string)
+	for _, m := range c.gossip.Members() {
+		if m.State != gossip.Alive && m.State != gossip.Suspect {
+			continue
+		}
+		for _, p := range m.Ports {
+			if p.Name != "" && c.ignores(rules, p.Name, m.ID, m.Name) {
+				ignored[p.Name] = append(ignored[p.Name], c.nameOf(m.ID))
+			}
+		}
+	}
+	return ignored
+}

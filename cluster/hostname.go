@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"kith/gossip"
+	"kith/internal/hostname"
+	"kith/node"
+)
+
+// serviceAt returns the service that an address of Dial refers to, or nil if it refers to a member.
+func (c *core) serviceAt(ctx context.Context, address string) (*Service, error) {
+	host := address
+	if before, number, err := net.SplitHostPort(address); err == nil && strings.Trim(number, "0123456789") == "" {
+		host = before // net/http always adds a port
+	}
+	name, exact := strings.CutPrefix(host, "@")
+	if !exact {
+		h, err := hostname.Parse(host)
+		if err != nil || !h.Service || h.Localhost {
+			return nil, nil
+		}
+		name = h.Name
+	}
+	if !c.gossip.Joined() {
+		ctx, cancel := context.WithTimeout(ctx, c.node.dialTimeout())
+		defer cancel()
+		_ = c.node.AwaitJoin(ctx) // this node may be a provider itself, and otherwise the error below has the cause
+	}
+	if _, err := c.find(host); host != address && !errors.Is(err, gossip.ErrUnknown) {
+		return nil, nil // a member has this very name
+	}
+	if exact {
+		return c.node.Service(name), nil
+	}
+	return c.serviceNamed(name)
+}
+
+// serviceNamed ignores letter case. It accepts only names that are offered, because the node keeps each Service, and
+// host names often come from outside the program.
+func (c *core) serviceNamed(name string) (*Service, error) {
+	var known []string
+	for _, m := range c.gossip.Members() {
+		for _, p := range m.Ports {
+			known = append(known, p.Name)
+		}
+	}
+	switch found, why := hostname.Match(name, known), c.gossip.JoinErr(); {
+	case len(found) == 1:
+		return c.node.Service(found[0]), nil
+	case len(found) > 1:
+		return nil, ambiguousCase(name, found)
+	case why != nil:
+		return nil, fmt.Errorf("%w; this node has not joined: %v", ErrNoProvider, why)
+	}
+	return nil, ErrNoProvider
+}
+
+// awaitHost is awaitName for a host that may be NAME.kith. It also returns the text under which find knows the member.
+func (c *core) awaitHost(ctx context.Context, host string) (peer string, ref node.Ref, err error) {
+	h, err := hostname.Parse(host)
+	if err != nil || h.Localhost {
+		ref, err = c.awaitName(ctx, host)
+		return host, ref, err
+	}
+	err = noMember(h.Name, "")
+	for members := range c.gossip.Watch(ctx) {
+		if peer, ref, err = c.findHost(members, host, h.Name); !errors.Is(err, gossip.ErrUnknown) {
+			return peer, ref, err
+		}
+	}
+	return "", ref, c.gaveUp(ctx, err)
+}
+
+// findHost prefers a member whose own name ends in .kith. It also considers members that have left, so that the
+// name of one does not lead to another that differs in letter case.
+func (c *core) findHost(members []gossip.Member, host, name string) (string, node.Ref, error) {
+	if ref, err := c.find(host); !errors.Is(err, gossip.ErrUnknown) {
+		return host, ref, err
+	}
+	known := []string{"self"}
+	for _, m := range slices.Concat(members, c.gossip.Past()) {
+		known = append(known, m.Name)
+	}
+	switch found := hostname.Match(name, known); {
+	case len(found) > 1:
+		return "", node.Ref{}, ambiguousCase(name, found)
+	case len(found) == 1:
+		name = found[0]
+	}
+	ref, err := c.find(name)
+	return name, ref, err
+}
+
+func ambiguousCase(name string, found []string) error {
+	return fmt.Errorf("%q can mean any of %q; write the name in its exact letter case", name, found)
+}

@@ -1,0 +1,29 @@
+package problem
+
+import (
+	"fmt"
+
+	"kith/internal/safetext"
+)
+
+// A Notice is a problem of kind Config. Its texts are safe to print.
+type Notice struct{ Title, Why, Command string }
+
+// Mistake describes an access rule that does not do what it seems to.
+func Mistake(key string, err error) Notice {
+	return Notice{"the rule " + safetext.Line(key, maxText) + " has a mistake", sentence(err.Error()), "kith ports self"}
+}
+
+// Ignored describes the members that offer a service although they may not.
+func Ignored(service, members string) Notice {
+	return Notice{
+		fmt.Sprintf("ignored providers of @%s: %s", safetext.Line(service, maxText), safetext.Line(members, maxText)),
+		"The key providers does not list them, so this node sends them no calls for the service. Add them there, or stop their service.",
+		"kith ports",
+	}
+}
+
+// Outdated describes a stored configuration that differs from the running one.
+func Outdated(err error) Notice {
+	return Notice{"the configuration differs from the one in use", sentence(err.Error()), "kith reload"}
+}
