@@ -52,6 +52,8 @@ type Config struct {
 	ResumeTimeout, MaxResumeTimeout time.Duration
 	// Workers is in the form of Node.Workers.
 	Workers int
+	// MaxSessions, MaxHandshakes and MaxCircuits set MaxPeers, MaxPendingPeers and MaxCircuits of Node.Limits.
+	MaxSessions, MaxHandshakes, MaxCircuits int
 	// Allow is in the form of Node.Allow.
 	Allow map[uint16][]string
 	// AllowServices has the entries "@NAME" of the key allow. It and Providers are in the form of the fields of Node.

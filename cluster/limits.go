@@ -3,6 +3,8 @@ package cluster
 import (
 	"errors"
 	"time"
+
+	"kith/p2p"
 )
 
 // defaultWorkers need about 40 MB if the handlers have small stacks. A port.Mux has fewer by itself, because the
@@ -31,6 +33,14 @@ type Limits struct {
 	MaxCircuits int
 	// MaxTable is the field of gossip.Gossip: the bytes for the table of members.
 	MaxTable int
+}
+
+func (c *Config) limits() Limits {
+	l := Limits{MaxPeers: c.MaxSessions, MaxCircuits: c.MaxCircuits}
+	if c.MaxHandshakes != p2p.DefaultMaxPendingPeersOnDemand { // only 0 selects the lower default for dials
+		l.MaxPendingPeers = c.MaxHandshakes
+	}
+	return l
 }
 
 func (n *Node) checkLimits() error {

@@ -207,7 +207,8 @@ func (c *Config) Node() *Node {
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
-		AllowServices: c.AllowServices, Providers: c.Providers, Workers: c.Workers, Unapplied: c.unappliedKeys(),
+		AllowServices: c.AllowServices, Providers: c.Providers,
+		Workers: c.Workers, Limits: c.limits(), Unapplied: c.unappliedKeys(),
 	}
 	n.configured = c.rules().Clone()
 	n.rejoin = c.rejoiner(n)

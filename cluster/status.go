@@ -55,6 +55,9 @@ type Status struct {
 	// ListNumber is the highest number of the revocation lists in use, or 0.
 	ListNumber *big.Int
 
+	// Capacities are the resources that all peers share. One that the node does not use may be missing.
+	Capacities []Capacity
+
 	Stats Stats
 	// Traffic has the bytes of all sessions since Start by carrier, EventCounts the events of members, and
 	// ScriptRestarts how often VMs of scripts were replaced.
@@ -86,6 +89,7 @@ func (n *Node) Status() Status {
 	s.ClockOffset = c.clockOffset()
 	s.FirstExpiry = c.gossip.FirstExpiry()
 	s.CertificateLeft = c.gossip.CertificateLeft()
+	s.Capacities = c.capacities()
 	s.Stats = n.Stats()
 	s.Traffic = c.server.Traffic()
 	s.EventCounts = c.gossip.EventCounts()

@@ -52,6 +52,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.gossip(&now)
 	s.certificates(&now)
 	s.sessions(&now)
+	s.capacities(&now)
 	s.ports(&now)
 	s.topics(&now)
 	s.scripts(&now)

@@ -57,6 +57,8 @@ func TestHandler(t *testing.T) {
 			`kith_member_events_total{kind="joined"} 2`,
 			`kith_member_events_total{kind="left"} 1`,
 			`kith_peers 1`,
+			`kith_capacity_used{capacity="peers"} 1`,
+			`kith_capacity_limit{capacity="peers"} 4096`,
 			`kith_port_calls_total{port="80"} 3`,
 			`kith_port_errors_total{port="80"} 1`,
 			`kith_port_timeouts_total{port="80"} 0`,

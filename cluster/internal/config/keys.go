@@ -25,6 +25,7 @@ type Config struct {
 	Profile                                               Profile
 	DialTimeout                                           time.Duration
 	Workers                                               int
+	MaxSessions, MaxHandshakes, MaxCircuits               int
 	Allow                                                 map[uint16][]string
 	AllowServices, Providers                              map[string][]string
 	AllowTopics                                           map[string]topic.Access
@@ -485,6 +486,21 @@ var ownKeys = []Key{
 		Name: "workers", Type: "whole number", Default: "4096", Min: 1, Max: 1_000_000,
 		Meaning: "how many calls of members are handled at once, of which one port gets three quarters; served programs and the open network have lower limits of their own",
 		at:      func(c *Config) any { return &c.Workers },
+	},
+	{
+		Name: "max_sessions", Type: "whole number", Default: "4096", Min: 1, Max: 1_000_000,
+		Meaning: "with how many members this node may have a session at once",
+		at:      func(c *Config) any { return &c.MaxSessions },
+	},
+	{
+		Name: "max_handshakes", Type: "whole number", Default: "1024", Min: 1, Max: 1_000_000,
+		Meaning: "how many accepted connections may be in their handshake at once",
+		at:      func(c *Config) any { return &c.MaxHandshakes },
+	},
+	{
+		Name: "max_circuits", Type: "whole number", Default: "16384", Min: 1, Max: 1_000_000,
+		Meaning: "how many sessions of other members this node relays at once; an idle member without direct paths needs five",
+		at:      func(c *Config) any { return &c.MaxCircuits },
 	},
 }
 

@@ -33,6 +33,7 @@ var samples = map[string]string{
 	"proxy": `"127.0.0.1:10"`, "proxy_users": `["4711"]`,
 	"allow": `{"7": []}`, "providers": `{"web": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
 	"forward": `[{"listen": "127.0.0.1:0", "to": "b:7"}]`, "resume_timeout": `700`, "max_resume_timeout": `0`, "workers": `9`,
+	"max_sessions": `9`, "max_handshakes": `9`, "max_circuits": `9`,
 	"allow_topics": `{"orders.*": {"publish": ["b"]}}`, "open.allow_topics": `{"chat": {"publish": []}}`,
 	"open.key_file": `"other.key"`, "open.listen": `"127.0.0.1:8"`, "open.name": `"x"`, "open.max_peers": `3`,
 	"open.static_nodes": `[ENODE]`, "open.boot_nodes": `[ENODE]`, "open.trusted_nodes": `[ENODE]`,
