@@ -11,12 +11,17 @@ import (
 	"kith/node"
 )
 
-// An Action is a command for an operator, and where to run it, such as {"systemctl status kith", "on
+// An Action is a command for an operator, and where to run it, such as {"kith status", "on
 // ams-2, 10.0.0.2"}. Where is empty for the machine of this node.
 type Action struct {
 	Command string `json:"command"`
 	Where   string `json:"where,omitempty"`
 }
+
+// ifService qualifies the commands of systemd, because a node may also be part of any program.
+const ifService = ", if it runs as the system service"
+
+func readLog(where string) Action { return Action{"journalctl -u kith -n 50", where + ifService} }
 
 const (
 	maxName = 64  // characters of a member's name

@@ -23,7 +23,7 @@ func (t *Tracker) notJoined(v *View) *Problem {
 	p.Why = joinCauses[e.Cause]
 	switch {
 	case e.Cause == gossip.NoAnswer:
-		p.Do = []Action{{"systemctl status kith", at}, {Command: "kith doctor"}}
+		p.Do = []Action{{"kith status", at}, {Command: "kith doctor"}}
 	case e.Cause == gossip.Revoked && e.Remote && v.Leaf != nil:
 		p.Why, p.Do = "The certificate of this node was revoked. To return, the node needs a new key and a restart.", []Action{replaceKey(v.Leaf)}
 	case (e.Cause == gossip.Revoked || e.Cause == gossip.InvalidCertificate) && !e.Remote:

@@ -144,7 +144,7 @@ func (t *Tracker) cutOff(v *View, c *circle) *Problem {
 		p.Why = fmt.Sprintf("This node hears %s of the %d members that it observes. Their sessions have ended, so either they have failed "+
 			"together or the network of this node has.", countOrNone(len(c.heard)), c.size())
 	}
-	p.Do = append(p.Do, Action{"systemctl status kith", on(first)})
+	p.Do = append(p.Do, Action{"kith status", on(first)})
 	return p
 }
 
@@ -262,11 +262,11 @@ func (t *Tracker) allEnded(members ...*gossip.Member) bool {
 // checkMember returns how to find out why a member does not answer. If its session was closed, its machine
 // works.
 func checkMember(m *gossip.Member, ended bool) []Action {
-	status := Action{"systemctl status kith", on(m)}
+	status := Action{"kith status", on(m)}
 	if a := addressOf(m); a != "" && !ended {
 		return []Action{{Command: "ping -c 3 " + a}, status}
 	}
-	return []Action{status, {"journalctl -u kith -n 50", on(m)}}
+	return []Action{status, readLog(on(m))}
 }
 
 // checkMembers returns one command for each of the first members.

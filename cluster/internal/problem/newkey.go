@@ -33,7 +33,7 @@ func (t *Tracker) withNewKey(v *View, all []*Problem) []*Problem {
 	p := &Problem{
 		Kind: Files, Severity: Warning, Since: t.since(v.unusedTitle(), v.Now), Title: v.unusedTitle(),
 		Why: "They have a different key, so the node needs a restart, which is due at " + date(due) + ". Then kith up restarts it by itself.",
-		Do:  []Action{{Command: "systemctl restart kith"}},
+		Do:  []Action{{"systemctl restart kith", "here" + ifService}},
 	}
 	if v.Cert == "" { // a program with credentials in memory
 		p.Do = nil

@@ -64,14 +64,18 @@ func (c *PortCount) lastError() string {
 	return ", the latest with: " + safetext.Line(c.LastError, maxError)
 }
 
+func portName(number uint16, name string) string {
+	if name == "" {
+		return fmt.Sprintf("port %d", number)
+	}
+	return fmt.Sprintf("port %d (%s)", number, safetext.Line(name, maxName))
+}
+
 // ports reports those that reject calls, those at which more than 5 % of the calls fail, those at which
 // the latest calls have all failed, and those at which many time out.
 func (t *Tracker) ports(v *View) (all []*Problem) {
 	for _, c := range v.Ports {
-		name := fmt.Sprintf("port %d", c.Number)
-		if c.Name != "" {
-			name += fmt.Sprintf(" (%s)", safetext.Line(c.Name, maxName))
-		}
+		name := portName(c.Number, c.Name)
 		p := &Problem{Kind: Port, Do: []Action{{Command: "kith ports self"}}}
 		switch {
 		case c.Busy > 0:
@@ -81,14 +85,14 @@ func (t *Tracker) ports(v *View) (all []*Problem) {
 		case c.Calls >= fewCalls && 20*c.Errors > c.Calls:
 			p.Title = fmt.Sprintf("%s fails %d %% of the calls", name, 100*c.Errors/c.Calls)
 			p.Why = fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, c.Calls, c.lastError())
-			p.Do = append(p.Do, Action{Command: "journalctl -u kith -n 50"})
+			p.Do = append(p.Do, readLog("here"))
 			if 2*c.Errors > c.Calls {
 				p.Severity = Failure
 			}
 		case min(c.Failing, c.Errors) >= manyFailing:
 			p.Title, p.Severity = name+" fails all calls", Failure
 			p.Why = fmt.Sprintf("The last %d calls have failed%s.", c.Failing, c.lastError())
-			p.Do = append(p.Do, Action{Command: "journalctl -u kith -n 50"})
+			p.Do = append(p.Do, readLog("here"))
 		case c.Timeouts >= manyFailing:
 			p.Title = name + " does not answer in time"
 			p.Why = fmt.Sprintf("%d recent calls have reached their deadline. The handler hangs or is too slow, or the callers allow too little time.", c.Timeouts)

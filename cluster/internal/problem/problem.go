@@ -9,6 +9,8 @@ package problem
 //	problem.go      the types, and the order of the list
 //	tracker.go      what is remembered from one View to the next
 //	changes.go      which problems have begun or are solved, for the log
+//	announce.go     what other members learn about them, and when
+//	reported.go     what other members have announced, in words
 //	members.go      other members: dead, suspect, or silent because this node is cut off
 //	node.go         this node
 //	join.go         why it has not joined

@@ -26,7 +26,7 @@ func (t *Tracker) withNoSigner(v *View, all []*Problem) []*Problem {
 	}
 	return t.warn(all, v, NoSigner, title, "No machine can join, and no certificate is renewed; that of this node expires at "+
 		date(v.Leaf.NotAfter)+". Start a member that has the key of the CA, or restore one from a backup.",
-		Action{"systemctl status kith", "on the signer"})
+		Action{"kith status", "on the signer"})
 }
 
 // lifetimeOf returns the time of which a third is left when a certificate is renewed. For a brief certificate, that
