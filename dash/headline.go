@@ -86,7 +86,7 @@ func (v *view) failures() string {
 // capitalized changes the first letter, unless it begins a name.
 func (v *view) capitalized(title string) string {
 	for i := range v.members {
-		if strings.HasPrefix(title, nameOf(&v.members[i])+" ") {
+		if name := nameOf(&v.members[i]); strings.HasPrefix(title, name+" ") || strings.HasPrefix(title, name+", ") {
 			return title
 		}
 	}

@@ -22,7 +22,8 @@ type Overview struct {
 	After    time.Time `json:"after,omitzero"`
 	Node     *Self     `json:"node,omitempty"`
 	Headline *Headline `json:"headline,omitempty"`
-	// Problems are what an operator should know, the most severe first.
+	// Problems are what an operator should know, the most severe first: those of this node, and those that
+	// other members report.
 	Problems []Problem `json:"problems,omitzero"`
 	// Steps say how to add the second member. They are empty if there is one.
 	Steps []Step `json:"steps,omitzero"`
@@ -30,6 +31,10 @@ type Overview struct {
 	// only those that have changed, and Gone has the ids of those that are no longer listed.
 	Members []Member `json:"members,omitzero"`
 	Gone    []string `json:"gone,omitempty"`
+	// Services are at most 500 of those of all members, and MoreServices the number of the others. In a stream,
+	// both are sent together.
+	Services     []Service `json:"services,omitzero"`
+	MoreServices int       `json:"more_services,omitempty"`
 	// Ports are those of this node.
 	Ports []Port `json:"ports,omitzero"`
 	// Links are at most 100 HTTP services of members. They are empty unless the node runs a proxy.
@@ -120,8 +125,13 @@ type Member struct {
 	Started time.Time `json:"started"` // when the node started
 	// Observed reports that this node measures the heartbeats of the member. Others do so for the rest.
 	Observed bool `json:"observed,omitempty"`
-	// Expires is when the member's certificate expires.
+	// Expires is when the member's certificate expires, and Issued when it became valid.
 	Expires time.Time `json:"expires,omitzero"`
+	Issued  time.Time `json:"issued,omitzero"`
+	// Kith is the member's version of Kith. Health is OK, or the severity of the worst problem that it reports about
+	// itself. Each is missing if it is unknown.
+	Kith   string `json:"kith,omitempty"`
+	Health Level  `json:"health,omitempty"`
 
 	Measured
 }

@@ -267,7 +267,7 @@ func TestLatest_ReplacedMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer n.Close()
-		s := &Server{Node: n, shared: snapshots{expires: map[node.ID]time.Time{{1}: start}, expiresAt: time.Now()}}
+		s := &Server{Node: n, shared: snapshots{expires: map[node.ID]validity{{1}: {until: start}}, expiresAt: time.Now()}}
 		s.shared.latest(s)
 		if _, ok := s.shared.expires[n.ID().ID]; !ok {
 			t.Error("the certificate of a new member was not read")

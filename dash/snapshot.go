@@ -33,7 +33,7 @@ type snapshots struct {
 	mu        sync.Mutex // protects the fields below
 	last      *Overview
 	at        time.Time
-	expires   map[node.ID]time.Time
+	expires   map[node.ID]validity
 	expiresAt time.Time // when they were read
 }
 
@@ -48,7 +48,7 @@ func (c *snapshots) latest(s *Server) *Overview {
 	status := s.Node.Status()
 	v := &view{
 		now: now, self: status.Ref, kith: s.Version, members: listed(status.Members, status.Past),
-		problems: status.Problems, history: status.History, ports: status.Ports, topics: status.Topics, sessions: sessions(s.Node),
+		problems: allProblems(&status), history: status.History, ports: status.Ports, topics: status.Topics, sessions: sessions(s.Node),
 		conns: Connections{status.Stats.Ports.WaitingConns, status.Stats.Ports.ResumedConns},
 	}
 	v.proxy = s.proxyPort()
@@ -62,6 +62,13 @@ func (c *snapshots) latest(s *Server) *Overview {
 	}
 	c.last, c.at = v.overview(), now
 	return c.last
+}
+
+// allProblems returns those of the node and of other members. Within a severity, those of the node come first.
+func allProblems(status *cluster.Status) []cluster.NodeProblem {
+	all := slices.Concat(status.Problems, status.MemberProblems())
+	slices.SortStableFunc(all, func(a, b cluster.NodeProblem) int { return cmp.Compare(b.Severity, a.Severity) })
+	return all
 }
 
 // listed returns each member once. Of several generations of a node it keeps the one that is alive, or else the
@@ -99,16 +106,19 @@ func sessions(n *cluster.Node) map[node.ID]p2p.SessionStats {
 	return all
 }
 
-func expiries(n *cluster.Node, own *x509.Certificate, members []gossip.Member) map[node.ID]time.Time {
-	all := make(map[node.ID]time.Time, len(members))
+// A validity has the dates of a certificate.
+type validity struct{ from, until time.Time }
+
+func expiries(n *cluster.Node, own *x509.Certificate, members []gossip.Member) map[node.ID]validity {
+	all := make(map[node.ID]validity, len(members))
 	for i := range members {
 		leaf := own
 		if !members[i].Self {
 			leaf = n.PeerCertificate(members[i].ID)
 		}
-		all[members[i].ID] = time.Time{}
+		all[members[i].ID] = validity{}
 		if leaf != nil {
-			all[members[i].ID] = leaf.NotAfter
+			all[members[i].ID] = validity{leaf.NotBefore, leaf.NotAfter}
 		}
 	}
 	return all
@@ -127,7 +137,7 @@ type view struct {
 	topics   []topic.Stats
 	callers  map[uint16][]cluster.Caller
 	sessions map[node.ID]p2p.SessionStats
-	expires  map[node.ID]time.Time
+	expires  map[node.ID]validity
 	proxy    uint16 // its port, or 0
 }
 
@@ -136,6 +146,7 @@ func (v *view) overview() *Overview {
 		Schema: Schema, Now: millis(v.now), Node: v.node(), Headline: v.headline(), Problems: v.problemList(), Steps: v.steps(),
 		Members: []Member{}, Ports: v.portList(), Events: v.events(), Samples: v.samples(), run: v.self.Generation,
 	}
+	o.Services, o.MoreServices = v.serviceList()
 	o.Links = v.links()
 	o.Connections = new(v.conns)
 	o.Topics = v.topicList()
@@ -174,7 +185,8 @@ func millis(t time.Time) time.Time {
 func (v *view) member(m *gossip.Member) Member {
 	out := Member{
 		ID: m.ID.String(), Name: nameOf(m), State: v.state(m), Since: millis(m.Since), Self: m.Self,
-		Started: time.UnixMilli(int64(m.Generation)).UTC(), Observed: m.Observed, Expires: v.expires[m.ID],
+		Started: time.UnixMilli(int64(m.Generation)).UTC(), Observed: m.Observed, Expires: v.expires[m.ID].until,
+		Issued: v.expires[m.ID].from, Kith: safetext.Line(m.Kith, maxName), Health: healthOf(m),
 	}
 	if len(m.Addresses) > 0 {
 		out.Address = safetext.Line(m.Addresses[0], maxName)
@@ -187,6 +199,16 @@ func (v *view) member(m *gossip.Member) Member {
 		out.BytesIn, out.BytesOut = s.BytesIn, s.BytesOut
 	}
 	return out
+}
+
+func healthOf(m *gossip.Member) Level {
+	if m.Kith == "" || m.State == gossip.Dead || m.State == gossip.Left {
+		return ""
+	}
+	if problems := cluster.ReportedProblems(*m); len(problems) > 0 {
+		return Level(problems[0].Severity.String())
+	}
+	return OK
 }
 
 // state returns the state that the page shows. A node that is cut off does not know whether others are

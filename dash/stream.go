@@ -123,6 +123,9 @@ func (o *Overview) since(old *Overview) *Overview {
 	if sampled || len(o.Ports) != len(old.Ports) {
 		out.Ports = o.Ports
 	}
+	if !reflect.DeepEqual(o.Services, old.Services) || o.MoreServices != old.MoreServices {
+		out.Services, out.MoreServices = o.Services, o.MoreServices
+	}
 	if !slices.Equal(o.Links, old.Links) {
 		out.Links = o.Links
 	}

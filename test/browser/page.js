@@ -99,6 +99,7 @@ test("a healthy cluster", async () => {
   assert.equal(await page.title(), "All 6 members are alive · kith");
   await eventually("the page shows calls", async () => assert.ok(Number(await page.locator("#port-rows .number").first().innerText()) > 0));
   await eventually("the page shows callers", async () => assert.match(await page.locator("#port-rows .row").first().textContent(), /ams-1/));
+  assert.deepEqual(await page.locator("#service-rows .strong").allInnerTexts(), ["@audit", "@orders", "@telemetry"]);
   await check("healthy");
 });
 
@@ -123,7 +124,7 @@ test("one member is killed and one stops", async () => {
   await headline(/^ams-2 is dead, ams-3 does not answer · 4 of 6 members are alive$/, 10_000);
   await headline(/^ams-2 and ams-3 are dead · 4 of 6 members are alive$/, 10_000);
   const commands = await page.locator("#problems code").allInnerTexts();
-  assert.ok(commands.includes("systemctl status kith"), `commands ${commands}`);
+  assert.ok(commands.includes("kith status"), `commands ${commands}`);
   assert.match(await page.title(), /^✕ ams-2/);
   assert.equal(await page.locator("details[open] .name").first().getAttribute("title"), "ams-1");
   await check("dead");
@@ -196,6 +197,19 @@ test("three ports begin to fail at the same time", async () => {
   await headline(/^Port 8080 \(orders\) fails 100 % of the calls/);
   assert.equal(await page.locator("#problems li").count(), 3);
   await check("ports");
+});
+
+test("another member shows these ports, and its certificate for a day is no problem", async () => {
+  cluster.run("certs", "node", "brief", "--days", "1");
+  const other = await cluster.start("brief", {seed: cluster.nodes["ams-1b"]});
+  await page.goto(other.page);
+  await headline(/^ams-1 reports that port \d+ \(\w+\) is failing · 2 of 2 members are alive$/);
+  await eventually("all ports fail", async () => assert.equal(await page.locator(".providers .failure").count(), 3));
+  assert.deepEqual(await page.locator("summary .state").allInnerTexts(), ["failure", "ok"]);
+  assert.equal(await page.locator("#problems li > h2:visible").count(), 3);
+  assert.doesNotMatch(await page.locator("summary .number", {hasText: "23 h"}).getAttribute("class"), /failure|warning/);
+  await check("reported");
+  await cluster.end("brief");
 });
 
 test("a seed that does not respond", async () => {
