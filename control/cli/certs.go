@@ -43,11 +43,23 @@ who controls this member can admit any node.
 
 // authority holds the flags of commands that use an existing CA.
 type authority struct {
-	Dir            string `default:"." help:"Directory of the CA." placeholder:"DIR"`
+	Dir            string `help:"Directory of the CA (default: the working directory, or pki if only that has a CA)." placeholder:"DIR"`
 	PassphraseFile string `help:"File whose first line is the passphrase of ca.key (default: ask if it has one)." placeholder:"FILE"`
 }
 
-func (f *authority) open(a *app) (cert.Dir, error) { return openAuthority(a, f.Dir, f.PassphraseFile) }
+func (f *authority) open(a *app) (cert.Dir, error) {
+	f.Dir = cmp.Or(f.Dir, defaultCADir())
+	return openAuthority(a, f.Dir, f.PassphraseFile)
+}
+
+// defaultCADir chooses between the defaults of kith certs ca and kith init.
+func defaultCADir() string {
+	here, ofInit := cert.Dir{Path: "."}, cert.Dir{Path: "pki"}
+	if !exists(here.CAKeyPath()) && exists(ofInit.CAPath()) {
+		return ofInit.Path
+	}
+	return here.Path
+}
 
 type lifetime struct {
 	Days int `help:"Days until it expires (default: 3650 for a CA, 90 for a node)." placeholder:"N"`

@@ -209,6 +209,9 @@ Example:
 }
 
 func (c *configCheckCmd) Run(a *app) error {
+	if err := c.enterConfigDir(a, &c.File); err != nil {
+		return err
+	}
 	conf, err := c.load(a, c.File)
 	if err != nil {
 		return err

@@ -26,8 +26,8 @@ func (doctorCmd) Help() string {
 	return `
 Looks for what prevents or limits the work of a node, and says how to solve it: its address, certificate and
 revocation list, the seeds, the clock, and the limits of the machine. It also lists the problems that a
-running node has found, for example that other members cannot reach it. It connects only to the seeds, and
-does not join the cluster.
+running node has found, for example that other members cannot reach it, and the versions and problems of
+the other members. It connects only to the seeds, and does not join the cluster.
 
 The exit code is 1 if a check fails.
 
@@ -69,6 +69,9 @@ func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
 		return client.Doctor(a.ctx)
 	}
 	a.warnUnused("with -c", "node")
+	if err := c.enterConfigDir(a, &c.Config); err != nil {
+		return nil, err
+	}
 	conf, err := c.load(a, c.Config)
 	if err != nil {
 		return nil, err

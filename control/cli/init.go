@@ -78,6 +78,9 @@ func (c *initCmd) Run(a *app) error {
 		return exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
 	}
+	if err := anchorPaths(out, &c.Dir, &c.PassphraseFile); err != nil {
+		return err
+	}
 	signer := c.signerLines(out)
 	if _, err := c.configuration(name, signer); err != nil {
 		return err // before any file is created
@@ -156,7 +159,7 @@ func (c *initCmd) signerLines(out string) []string {
 	case c.OfflineCA, c.Passphrase, isOneTime(passphraseFile):
 		return nil
 	case !exists(dir.CAPath()):
-	case old != nil && old.CAKey == dir.CAKeyPath():
+	case old != nil && isSamePath(old.CAKey, dir.CAKeyPath()):
 		passphraseFile, days = old.CAPassphrase, int(old.RenewExpired.Hours()/24)
 	default:
 		return nil

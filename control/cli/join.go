@@ -64,6 +64,9 @@ func (c *joinCmd) Run(a *app) error {
 	if err := c.readToken(a); err != nil {
 		return err
 	}
+	if err := anchorPaths(c.Out, &c.Dir); err != nil {
+		return err
+	}
 	up := &upCmd{Config: c.Out, settings: c.settings(), adminFlag: c.adminFlag, logFlags: c.logFlags}
 	if c.NoUp {
 		a.warnUnused("with --no-up", "admin")
@@ -205,7 +208,7 @@ func (c *joinCmd) configuration(a *app, up *upCmd, isNew bool) (*cluster.Config,
 	files := &cluster.Config{CA: dir.CAPath(), Cert: dir.CertPath("node"), Key: dir.KeyPath("node")}
 	if !isNew {
 		old := readOldConfiguration(c.Out)
-		if old == nil || filepath.Clean(old.Key) != files.Key {
+		if old == nil || !isSamePath(old.Key, files.Key) {
 			return nil, exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(c.Out)+" uses it; for another node, use another directory, or --out and --dir",
 				"join: write %s: file already exists, and is not the configuration of %s", c.Out, files.Key)
 		}

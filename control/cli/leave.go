@@ -13,7 +13,8 @@ type leaveCmd struct{}
 func (leaveCmd) Help() string {
 	return `
 Notifies the other nodes, which then list this one as left, and stops it. The command returns when
-the process of the node has exited.
+the process of the node has exited. The node keeps its certificate, so kith up starts it again; kith certs revoke
+removes a member permanently. kith down is another name for this command.
 
 Example:
 

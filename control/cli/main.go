@@ -37,7 +37,7 @@ type cli struct {
 	Join  joinCmd  `cmd:"" group:"start" ignores:"node" help:"Join a cluster with an invitation, and run the node."`
 	Up    upCmd    `cmd:"" group:"start" ignores:"node" help:"Run a node."`
 	Run   runCmd   `cmd:"" group:"start" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
-	Leave leaveCmd `cmd:"" group:"start" help:"Leave the networks and stop the node."`
+	Leave leaveCmd `cmd:"" group:"start" aliases:"down" help:"Stop the node until the next kith up."`
 
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the status of the node."`
 	Members membersCmd `cmd:"" group:"inspect" help:"List the members of the cluster, or show how others see one of them."`

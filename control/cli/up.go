@@ -17,7 +17,7 @@ import (
 )
 
 type upCmd struct {
-	Config string `short:"c" help:"The configuration, or - for standard input (default: kith.json; with an invitation none is needed)." placeholder:"FILE"`
+	Config string `short:"c" help:"The configuration, or - for standard input (default: kith.json, or the only one of kith init; with an invitation none is needed)." placeholder:"FILE"`
 	settings
 	adminFlag
 	logFlags
@@ -93,6 +93,9 @@ func (c *upCmd) Run(a *app) error {
 		a.ctx = ignoreInterrupts(a.ctx)
 		_ = os.Unsetenv("KITH_IGNORE_SIGNALS") // not for the programs that serve ports; fails only for an invalid name
 	}
+	if err := c.locateConfig(a); err != nil {
+		return err
+	}
 	n := c.newNode(a)
 	defer n.joined()
 	conf, err := c.loadFirst(a)
@@ -102,13 +105,33 @@ func (c *upCmd) Run(a *app) error {
 	return n.serve(conf)
 }
 
-// ownFiles has the file of the configuration. Without one, the next start would read the default.
+// locateConfig chooses the file, if there is one, and the directory at which its paths start.
+func (c *upCmd) locateConfig(a *app) (err error) {
+	switch {
+	case c.Config != "":
+		err = c.enterConfigDir(a, &c.Config, &c.Admin)
+	case exists(daemon.DefaultConfig):
+		c.Config = daemon.DefaultConfig
+	case !c.isInvited(a):
+		c.Config, err = configOfInit()
+	}
+	return err
+}
+
+// isInvited reports whether variables or flags have an invitation.
+func (c *upCmd) isInvited(a *app) bool {
+	invites := func(set string) bool { return strings.HasPrefix(set, "invitation") }
+	return a.invitation != "" || os.Getenv(envName("invitation_file")) != "" || slices.ContainsFunc(c.Set, invites)
+}
+
+// ownFiles has the file of the configuration, and the default, which the next start without -c would prefer.
 func (c *upCmd) ownFiles() *ownfiles.Set {
 	own := new(ownfiles.Set)
 	if c.Config == "-" {
 		own.Withhold("/dev/stdin") // on Linux, it leads to the file that the shell has opened
 	} else {
 		own.AddConfigFile(cmp.Or(c.Config, daemon.DefaultConfig))
+		own.Withhold(daemon.DefaultConfig)
 	}
 	return own
 }
@@ -116,9 +139,6 @@ func (c *upCmd) ownFiles() *ownfiles.Set {
 // loadFirst loads the configuration. If standard input says how long to run, it reads only one JSON value
 // there.
 func (c *upCmd) loadFirst(a *app) (*cluster.Config, error) {
-	if c.Config == "" && exists(daemon.DefaultConfig) {
-		c.Config = daemon.DefaultConfig
-	}
 	if c.Config != "-" || !c.WhileStdin {
 		return c.loadFile(a)
 	}
@@ -134,8 +154,7 @@ func (c *upCmd) loadFile(a *app) (*cluster.Config, error) {
 	if c.Config != "" {
 		return c.load(a, c.Config)
 	}
-	invites := func(set string) bool { return strings.HasPrefix(set, "invitation") }
-	if a.invitation == "" && os.Getenv(envName("invitation_file")) == "" && !slices.ContainsFunc(c.Set, invites) {
+	if !c.isInvited(a) {
 		return nil, exit.Errorf(exit.Usage, "kith init begins a cluster, and kith join joins one; kith up --help",
 			"missing flags: --config=FILE, because there is neither %s nor %s", daemon.DefaultConfig, invitationVariable)
 	}

@@ -188,13 +188,21 @@ func findError(which string, hits, all []candidate) error {
 func list(all []candidate) string {
 	var lines []string
 	for _, c := range all {
-		name := c.status.Name
-		if c.err != nil {
-			name = "(does not answer)"
-		}
-		lines = append(lines, c.client.path+"  "+name)
+		lines = append(lines, c.client.path+"  "+c.describe())
 	}
 	return strings.Join(lines, "\n")
+}
+
+// describe names the CA, because a machine can have the same name in two clusters.
+func (c candidate) describe() string {
+	s := &c.status
+	switch {
+	case c.err != nil:
+		return "(does not answer)"
+	case s.Issuer == "":
+		return s.Name
+	}
+	return fmt.Sprintf("%s  id %.8s, at %s, cluster of %q", s.Name, s.ID, s.Listening, s.Issuer)
 }
 
 // Open creates a client for the node at a path. It does not connect yet.

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kith/control/internal/exit"
+	"kith/internal/safetext"
+)
+
+// configOfInit returns the configuration that kith init has written into the working directory, or "". It is a
+// file NAME.json whose key is NAME.key.
+func configOfInit() (string, error) {
+	files, _ := filepath.Glob("*.json") // fails only for an invalid pattern
+	files = slices.DeleteFunc(files, func(file string) bool {
+		conf := readOldConfiguration(file)
+		return conf == nil || filepath.Base(conf.Key) != strings.TrimSuffix(file, ".json")+".key"
+	})
+	switch len(files) {
+	case 0:
+		return "", nil
+	case 1:
+		return files[0], nil
+	}
+	return "", exit.Errorf(exit.Usage, "kith up -c "+safetext.Quote(files[0]),
+		"missing flags: --config=FILE, because this directory has several configurations: %s", strings.Join(files, ", "))
+}
+
+// enterConfigDir makes the directory of a configuration the working directory if only there the node's key is
+// found. That also covers the paths that only the programs in serve understand. The file and the other paths
+// then become absolute.
+func (s settings) enterConfigDir(a *app, file *string, paths ...*string) error {
+	dir, key := filepath.Dir(*file), s.relativeKey(*file)
+	beside := filepath.Join(dir, key)
+	switch {
+	case key == "" || !exists(beside) || isSamePath(key, beside):
+		return nil
+	case exists(key):
+		a.Note("kith: warning: using %s of the working directory; to use %s, run the command in %s", key, beside, dir)
+		return nil
+	}
+	if err := makeAbsolute(append(paths, file)...); err != nil {
+		return err
+	}
+	if err := os.Chdir(dir); err != nil {
+		return fmt.Errorf("config: %w", err)
+	}
+	a.Note("kith: relative paths start at %s", filepath.Dir(*file))
+	return nil
+}
+
+// relativeKey returns the path of the key if the file alone decides it and it is relative, otherwise "". A file with
+// an invitation can be shared by nodes that each create a key in their own directory.
+func (s settings) relativeKey(file string) string {
+	_, inVariable := os.LookupEnv(envName("key_file"))
+	inFlag := slices.ContainsFunc(s.Set, func(set string) bool { return strings.HasPrefix(set, "key_file=") })
+	conf := readOldConfiguration(file)
+	if inVariable || inFlag || conf == nil || conf.Invitation != "" || conf.InvitationFile != "" || filepath.IsAbs(conf.Key) {
+		return ""
+	}
+	return conf.Key
+}
+
+// anchorPaths makes the paths for a new configuration absolute, unless that is in the working directory. Then
+// enterConfigDir finds the files, and the directory can be moved.
+func anchorPaths(config string, paths ...*string) error {
+	if isSamePath(filepath.Dir(config), ".") {
+		return nil
+	}
+	return makeAbsolute(paths...)
+}
+
+// makeAbsolute skips empty paths and "-".
+func makeAbsolute(paths ...*string) error {
+	for _, path := range paths {
+		if *path == "" || *path == "-" {
+			continue
+		}
+		absolute, err := filepath.Abs(*path)
+		if err != nil {
+			return fmt.Errorf("config: locate %s: %w", *path, err)
+		}
+		*path = absolute
+	}
+	return nil
+}
+
+// isSamePath reports whether two paths lead to one file, which need not exist.
+func isSamePath(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	if errX == nil && errY == nil {
+		return os.SameFile(x, y)
+	}
+	return makeAbsolute(&a, &b) == nil && a == b
+}
