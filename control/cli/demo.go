@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,7 +61,7 @@ func demoTable(color bool) func([]admin.Member) string {
 	return func(members []admin.Member) string {
 		t := membersTable(members, time.Now())
 		for i := range t.Columns {
-			t.Columns[i].Wide = t.Columns[i].Wide || t.Columns[i].Name == "GEN" || t.Columns[i].Name == "CARRIER"
+			t.Columns[i].Wide = t.Columns[i].Wide || slices.Contains([]string{"GEN", "CARRIER", "HEALTH", "KITH", "SERVICES"}, t.Columns[i].Name)
 		}
 		var b strings.Builder
 		p := &output.Printer{Out: &b, Notes: &b, Format: output.Tables, Color: color}

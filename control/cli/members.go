@@ -13,12 +13,13 @@ import (
 	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/internal/safetext"
 )
 
 type membersCmd struct {
 	Node  string   `arg:"" optional:"" complete:"member" help:"Ask the observers of this member: self, a name, or an id or its beginning."`
 	Watch bool     `short:"w" help:"Show the list again after each change, until Ctrl-C; on a terminal every second."`
-	Past  bool     `help:"List members that failed or left in the last 24 hours and are no longer in the list."`
+	Past  bool     `help:"List members that failed or left in the last 24 hours."`
 	State []string `enum:"alive,suspect,dead,left" help:"Only list members in these states (default: all). With dead and left, this includes those of --past." placeholder:"STATE,…"`
 	Sort  string   `enum:"name,state,phi,rtt,seen,cert" default:"name" help:"Order; problems come first." placeholder:"COLUMN"`
 }
@@ -26,6 +27,10 @@ type membersCmd struct {
 func (membersCmd) Help() string {
 	return `
 Lists the members of the cluster as the running node sees them. A star marks the node itself.
+
+HEALTH is the worst problem that a member reports about itself, and KITH its version of Kith. Both are unknown
+for members before 0.3.0. VERSION is the key version of its configuration. A narrow terminal omits columns,
+and -o wide shows all.
 
 PHI is the time since the last heartbeat, divided by the usual interval. After a silence of LIMIT, the
 observers of a member can vote that it has failed. With a NODE, the command shows how each of its
@@ -56,7 +61,7 @@ func (c *membersCmd) Run(a *app, client *admin.Client) error {
 		}
 		return a.Print(doc, func() *output.Table { return observersTable(doc, time.Now()) })
 	case c.Past:
-		doc, err := client.Past(a.ctx)
+		doc, err := pastMembers(a.ctx, client)
 		if err != nil {
 			return err
 		}
@@ -74,11 +79,30 @@ func (c *membersCmd) Run(a *app, client *admin.Client) error {
 	}
 	return show(a, watchFlag{c.Watch}, get, func(doc admin.Members) *output.Table {
 		t := membersTable(doc.Members, time.Now())
+		t.Spare = slices.DeleteFunc(t.Spare, func(column string) bool { return strings.EqualFold(column, c.Sort) })
 		if note := openNote(a, client, len(doc.Members)); note != "" && len(c.State) == 0 {
 			t.Notes = append(t.Notes, note)
 		}
 		return t
 	})
+}
+
+// pastMembers returns the members that have failed or left, the latest first. For its grace period, the node
+// still lists them among the current ones.
+func pastMembers(ctx context.Context, client *admin.Client) (admin.Members, error) {
+	current, err := client.Members(ctx)
+	if err != nil {
+		return current, err
+	}
+	past, err := client.Past(ctx)
+	for _, m := range current.Members {
+		moved := slices.ContainsFunc(past.Members, func(p admin.Member) bool { return p.ID == m.ID }) // between the two requests
+		if !moved && (m.State == "dead" || m.State == "left") {
+			past.Members = append(past.Members, m)
+		}
+	}
+	slices.SortStableFunc(past.Members, func(a, b admin.Member) int { return b.Since.Compare(a.Since) })
+	return past, err
 }
 
 // printChanges prints the list after each change.
@@ -150,10 +174,11 @@ var stateTones = map[string]output.Tone{
 }
 
 func membersTable(members []admin.Member, now time.Time) *output.Table {
-	t := &output.Table{Columns: append(
+	t := &output.Table{Columns: slices.Concat(
 		output.Columns("NODE", "ID", "GEN", "ADDRESS", "STATE", "PHI", "RTT", "CERT", "SEEN", "LIMIT", "CARRIER"),
-		output.WideColumns("SURE", "MEAN", "VERSION", "ADDRESSES", "NETWORK", "WHOLE ID")...,
-	), Spare: []string{"GEN", "CARRIER", "LIMIT", "ID", "CERT", "RTT", "PHI"}}
+		output.WideColumns("SURE", "MEAN", "VERSION", "ADDRESSES", "NETWORK", "WHOLE ID"),
+		output.Columns("HEALTH", "KITH", "SERVICES"), // last, because scripts count the columns
+	), Spare: []string{"GEN", "LIMIT", "PHI", "CARRIER", "ID", "CERT", "RTT", "SEEN", "KITH"}}
 	for _, m := range members {
 		seen := optional(m.Seen, func(at time.Time) string { return formatAge(now.Sub(at)) })
 		if m.Self {
@@ -177,10 +202,26 @@ func membersTable(members []admin.Member, now time.Time) *output.Table {
 			output.Cell{Text: strings.Join(m.Addresses, ",")},
 			output.Cell{Text: string(m.Network)},
 			output.Cell{Text: m.ID},
+			healthCell(&m),
+			output.Cell{Text: cmp.Or(m.Kith, "unknown")},
+			output.Cell{Text: servicesText(m.Ports)},
 		)
 	}
 	t.Notes = membersNotes(members)
 	return t
+}
+
+// servicesText has the names of the first ports, or their numbers.
+func servicesText(ports []admin.OwnPort) string {
+	const listed = 3
+	var names []string
+	for _, p := range ports[:min(len(ports), listed)] {
+		names = append(names, cmp.Or(safetext.Line(p.Name, 64), strconv.Itoa(int(p.Number))))
+	}
+	if len(ports) > listed {
+		names = append(names, fmt.Sprint("+", len(ports)-listed))
+	}
+	return strings.Join(names, ",")
 }
 
 func markSelf(name string, self bool) string {
@@ -200,6 +241,9 @@ func membersNotes(members []admin.Member) []string {
 	var reasons []string
 	for _, m := range members {
 		counts[m.State]++
+		if len(m.Health) > 0 {
+			reasons = append(reasons, m.Health[0].Title)
+		}
 		if text := noDirectText("", m.Relayed); text != "" {
 			reasons = append(reasons, m.Name+": "+text)
 		}

@@ -53,6 +53,18 @@ b: patience x2: wrong verdict 4 min ago
 c: 2 of 2 votes, phi 6.0-6.3, probes 0 of 20; by a, b.  Try: kith members c`)
 }
 
+func TestOlderMemberIsUnknown(t *testing.T) {
+	old := admin.Member{Name: "b", State: "alive", Ports: []admin.OwnPort{{Number: 22}, {Name: "web"}, {Name: "pg"}, {Name: "mail"}}}
+	for want, table := range map[string]*output.Table{
+		"unknown unknown 22,web,pg,+1": membersTable([]admin.Member{old}, noon),
+		"health unknown":               memberStatusTable(&old, noon),
+	} {
+		if got := strings.Join(strings.Fields(table.String()), " "); !strings.HasSuffix(got, want) {
+			t.Errorf("the table is %q, want %q at its end", got, want)
+		}
+	}
+}
+
 func TestPastTable(t *testing.T) {
 	table := pastTable([]admin.Member{
 		{

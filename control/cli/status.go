@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,7 +11,10 @@ import (
 	"kith/control/internal/admin"
 )
 
-type statusCmd struct{ watchFlag }
+type statusCmd struct {
+	Member string `arg:"" optional:"" complete:"member" help:"Show this member instead: a name, or an id or its beginning."`
+	watchFlag
+}
 
 func (statusCmd) Help() string {
 	return `
@@ -18,9 +22,13 @@ Shows the id, the addresses, the ports and the certificate of the running node, 
 last lines say what is wrong with it or its cluster, since when, why, and what to do. The exit code is 0 if
 the node answers; kith health reports with another one that the node is not ready.
 
+With a MEMBER, it shows what that member has announced: its version of Kith, its ports and a summary of its
+problems.
+
 Example:
 
     kith status
+    kith status db
     kith status --watch
     kith --node /run/user/1000/kith/Vmvoecs9.sock status -o yaml
 `
@@ -33,6 +41,9 @@ func (c *statusCmd) Run(a *app) error {
 		return err
 	}
 	defer client.Close()
+	if c.Member != "" {
+		return c.showMember(a, client)
+	}
 	return show(a, c.watchFlag, client.Status, func(s admin.Status) *output.Table { return statusTable(s, time.Now()) })
 }
 
@@ -77,18 +88,21 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 	for _, problem := range s.Problems {
 		t.Cells(output.Cell{Text: "problem"}, output.Cell{Text: problem, Tone: output.Bad})
 	}
-	for i := range s.Health {
-		addProblem(t, &s.Health[i], now)
+	for _, p := range slices.Concat(s.Health, s.MemberProblems) {
+		addProblem(t, &p, now)
 	}
 	return t
 }
 
-func addProblem(t *output.Table, p *admin.Problem, now time.Time) {
-	tone := output.Bad
+func problemTone(p *admin.Problem) output.Tone {
 	if p.Severity == "warning" {
-		tone = output.Warn
+		return output.Warn
 	}
-	t.Cells(output.Cell{Text: "problem"}, output.Cell{Text: p.Title, Tone: tone})
+	return output.Bad
+}
+
+func addProblem(t *output.Table, p *admin.Problem, now time.Time) {
+	t.Cells(output.Cell{Text: "problem"}, output.Cell{Text: p.Title, Tone: problemTone(p)})
 	t.Row("  since", fmt.Sprintf("%s, %s ago", p.Since.Local().Format(time.DateTime), formatDuration(max(now.Sub(p.Since), 0))))
 	t.Row("  why", p.Why)
 	for _, a := range p.Do {

@@ -46,6 +46,8 @@ type Status struct {
 	// Health has everything that an operator should know, the most severe first, also while the node is
 	// ready. It is missing if the node is in no cluster or of an earlier version.
 	Health []Problem `json:"health,omitzero"`
+	// MemberProblems are those that other members report about themselves.
+	MemberProblems []Problem `json:"member_problems,omitempty"`
 	// NotReady has the reasons why callers should not use the node, and is empty if it is ready. It is missing
 	// if the node is of an earlier version.
 	NotReady []string `json:"not_ready,omitzero"`
@@ -142,8 +144,18 @@ type Member struct {
 	Ports      []OwnPort  `json:"ports"`
 	// Meta is the metadata that the member has published, in base64.
 	Meta map[string][]byte `json:"meta"`
+	// Kith is the member's version of Kith, and Health what it reports about itself, the most severe first. Each is
+	// missing if it is unknown.
+	Kith   string    `json:"kith,omitempty"`
+	Health []Problem `json:"health,omitzero"`
 	Relayed
 	Evidence
+}
+
+// MemberStatus is the result of member.
+type MemberStatus struct {
+	Schema int `json:"schema"`
+	Member
 }
 
 // An OwnPort is a port of a Member.

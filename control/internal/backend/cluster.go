@@ -19,6 +19,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/gossip"
+	"kith/internal/safetext"
 	"kith/node"
 	"kith/port"
 )
@@ -167,6 +168,10 @@ func (c *clusterNetwork) members(members []gossip.Member) []admin.Member {
 			Address: c.address(m), Addresses: nonNil(m.Addresses), Version: versionText(m.Version),
 			State: m.State.String(), Since: m.Since, Self: m.Self, Local: m.Local, Revoked: m.Revoked,
 			Why: m.Why(time.Now()), Evidence: evidence(&m.Evidence), Ports: []admin.OwnPort{}, Meta: m.Meta,
+			Kith: safetext.Line(m.Kith, 64),
+		}
+		if m.Kith != "" && isAlive(m) {
+			one.Health = health(cluster.ReportedProblems(*m))
 		}
 		if !m.Self && !math.IsNaN(m.Phi) {
 			one.Phi = new(math.Round(m.Phi*100) / 100)
@@ -269,15 +274,18 @@ func (c *clusterNetwork) observers(ctx context.Context, peer string) (admin.Obse
 	for i := range all {
 		doc.Observers[i] = observer(&all[i])
 	}
-	m, ok := c.node.Member(ref.ID)
-	past := c.node.Past()
-	if i := slices.IndexFunc(past, func(m gossip.Member) bool { return m.ID == ref.ID }); !ok && i >= 0 {
-		m, ok = past[i], true
-	}
-	if ok {
-		doc.Member = &c.members([]gossip.Member{m})[0]
-	}
+	doc.Member = c.member(ref.ID)
 	return doc, nil
+}
+
+// member returns a current or past member, or nil.
+func (c *clusterNetwork) member(id node.ID) *admin.Member {
+	all := slices.Concat(c.node.Members(), c.node.Past())
+	i := slices.IndexFunc(all, func(m gossip.Member) bool { return m.ID == id })
+	if i < 0 {
+		return nil
+	}
+	return &c.members(all[i : i+1])[0]
 }
 
 func observer(o *gossip.Observation) admin.Observer {

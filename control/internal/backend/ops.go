@@ -20,7 +20,8 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 	o := operations{b, s}
 	return []admin.Operation{
 		{Name: "status", Method: "GET", Func: admin.Bind(o.status), Doc: "the document of `kith status -o json`"},
-		{Name: "members", Method: "GET", Func: admin.Bind(o.members), Doc: "the document of `kith members -o json`; with `past`, of the members that have failed or left in the last 24 hours. With `watch` it stays open, and sends the document again after each change"},
+		{Name: "members", Method: "GET", Func: admin.Bind(o.members), Doc: "the document of `kith members -o json`; with `past`, of the members that have failed or left in the last 24 hours and are no longer in that list. With `watch` it stays open, and sends the document again after each change"},
+		{Name: "member", Method: "GET", Func: admin.Bind(o.member), Doc: "the document of `kith status NAME -o json`"},
 		{Name: "events", Method: "GET", Func: admin.Bind(o.events), FrameDefaults: `{"member": true}`, Doc: "the documents of `kith events -o json`; with `member`, each has the member as it is after the event. It stays open. In frames, `member` is the default and the first result is `{}`"},
 		{Name: "observers", Method: "GET", Func: admin.Bind(o.observers), Doc: "the document of `kith members PEER -o json`"},
 		{Name: "peers", Method: "GET", Func: admin.Bind(o.peers), Doc: "the document of `kith peers -o json`"},

@@ -2,7 +2,9 @@ package backend
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 
 	"kith/cert"
 	"kith/cluster"
@@ -16,6 +18,7 @@ func (c *clusterNetwork) addStatus(s *admin.Status) {
 	now := c.node.Status()
 	s.Network, s.ID, s.Generation, s.Listening = admin.NetCluster, now.Ref.ID.String(), now.Ref.Generation, addrText(now.Addr)
 	s.Members, s.Expiring, s.Health, s.NotReady = len(now.Members), now.Expiring, health(now.Problems), []string{}
+	s.MemberProblems = health(now.MemberProblems())
 	s.Connections = &admin.Connections{Waiting: now.Stats.Ports.WaitingConns, Resumed: now.Stats.Ports.ResumedConns}
 	for _, m := range now.Members {
 		if m.State == gossip.Alive {
@@ -39,6 +42,21 @@ func (c *clusterNetwork) addStatus(s *admin.Status) {
 	if why, ok := errors.AsType[*cluster.NotReadyError](now.NotReady); ok {
 		s.NotReady = why.Reasons
 	}
+}
+
+func (o operations) member(_ context.Context, a peerArgs) (admin.MemberStatus, error) {
+	if o.cluster == nil {
+		return admin.MemberStatus{}, notIn(admin.NetCluster)
+	}
+	ref, err := o.cluster.find(a.Peer)
+	if err != nil {
+		return admin.MemberStatus{}, err
+	}
+	m := o.cluster.member(ref.ID)
+	if m == nil || ref.Generation != 0 && ref.Generation != m.Generation {
+		return admin.MemberStatus{}, findError(a.Peer, fmt.Errorf("%w: %s", gossip.ErrUnknown, a.Peer))
+	}
+	return admin.MemberStatus{Schema: admin.Schema, Member: *m}, nil
 }
 
 func health(problems []cluster.NodeProblem) []admin.Problem {

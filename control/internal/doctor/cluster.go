@@ -46,7 +46,7 @@ func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) 
 		slices.Sort(clocks)
 		all = append(all, clock(clocks[len(clocks)/2]))
 	}
-	return append(all, problems(status)...)
+	return slices.Concat(all, problems(status), members(status))
 }
 
 func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {

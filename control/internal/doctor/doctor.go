@@ -2,7 +2,8 @@
 //
 // [Examine] does everything that needs no configuration besides that of the node. The process of the node
 // calls it if there is one, because limits differ between processes. machine.go has the checks of the
-// machine, files.go those of certificates, and cluster.go those that need other members.
+// machine, files.go those of certificates, cluster.go those that need other members, and members.go
+// what those report.
 package doctor
 
 import (
