@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"kith/cluster/internal/balance"
 	"kith/gossip"
+	"kith/internal/balance"
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
 	"kith/internal/operr"

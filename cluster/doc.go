@@ -52,7 +52,7 @@ package cluster
 //	resume.go               how long connections wait for a member
 //	find.go                 finds members by name
 //	await.go                waits for a member that starts later
-//	service.go              calls to any member that offers a service; internal/balance chooses it
+//	service.go              calls to any member that offers a service; kith/internal/balance chooses it
 //	providers.go            keeps the list of those members
 //	attempt.go              connects to one of them, and waits while it is overloaded
 //	group.go                calls to all of them, or to one by name

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"kith/cluster/internal/balance"
 	"kith/gossip"
+	"kith/internal/balance"
 	"kith/node"
 	"kith/port"
 )

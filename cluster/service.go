@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"kith/cluster/internal/balance"
 	"kith/internal/access"
+	"kith/internal/balance"
 	"kith/internal/operr"
 	"kith/port"
 )
