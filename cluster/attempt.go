@@ -41,7 +41,7 @@ func (s *Service) run(ctx context.Context, c *call, a attempt) error {
 	outcome, err := balance.Cancelled, ctx.Err()
 	if err == nil {
 		err = s.reach(ctx, c, a)
-		outcome = outcomeOf(err)
+		outcome = s.judge(ctx, p, c.reply, err)
 	} else {
 		err = notRun("", err)
 	}

@@ -55,6 +55,7 @@ package cluster
 //	service.go              calls to any member that offers a service; kith/internal/balance chooses it
 //	providers.go            keeps the list of those members
 //	attempt.go              connects to one of them, and waits while it is overloaded
+//	inband.go               replies that report a failure, for kithgrpc
 //	group.go                calls to all of them, or to one by name
 //	owners.go               which of them owns a key
 //	hostname.go             the names of services and the host names that Dial accepts

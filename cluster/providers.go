@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"math/rand/v2"
+	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"kith/gossip"
@@ -51,6 +53,9 @@ type provider struct {
 	connecting *connecting  // may be nil
 	used       time.Duration
 	redialled  time.Duration
+
+	addrOnce sync.Once // see Service.addrOf
+	addr     net.Addr
 }
 
 type providerID struct {

@@ -530,6 +530,10 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 		c.respondError(codeBusy, 0, "")
 	case err == ErrDraining: // an orderly stop is no failure
 		c.respondError(codeDraining, 0, "")
+	case c.carriesFailure(reply, err):
+		s.countFailure(err)
+		s.bytesOut.Add(uint64(len(reply)))
+		c.postReply(reply)
 	case err != nil:
 		s.countFailure(err)
 		k, text := handlerCode(err)

@@ -1,0 +1,29 @@
+// Package inband lets a protocol on top of ports report failures inside its replies, as kithgrpc does. The error
+// frame of a port has room for only 1 KiB of text. An ordinary reply has room for anything, but a provider that
+// fails at once would then look idle and healthy: one of three attracted 83 % of the calls.
+package inband
+
+import (
+	"context"
+	"net"
+)
+
+// A Failure is the error of a handler that also returns a reply. The port counts the failure and sends the reply.
+type Failure string
+
+func (f Failure) Error() string { return string(f) }
+
+// A Caller is the context of a call of cluster.Service that can recognize such replies. Contexts that are derived
+// from it have no effect.
+type Caller interface {
+	context.Context
+	// Attempted is called after each attempt with the port.Addr of the provider. The reply is nil after an error.
+	Attempted(provider net.Addr, reply []byte) (failed bool)
+}
+
+// A Call is the context that a port passes to the handler of a request.
+type Call interface {
+	context.Context
+	// Cancel cancels it. Deriving a context for that purpose would start a goroutine and a timer for each call.
+	Cancel()
+}

@@ -1,0 +1,17 @@
+package port
+
+import (
+	"context"
+
+	"kith/internal/inband"
+)
+
+var _ inband.Call = (*serverCall)(nil)
+
+func (c *serverCall) Cancel() { c.cancel(context.Canceled) }
+
+// carriesFailure reports whether the reply of a handler that has failed is sent in place of the error.
+func (c *serverCall) carriesFailure(reply []byte, err error) bool {
+	_, ok := err.(inband.Failure)
+	return ok && len(reply) <= min(c.link.mux.limits.maxMessage, c.stream.maxReply)
+}
