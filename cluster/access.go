@@ -145,6 +145,7 @@ type accessNotices struct {
 	rules   *access.Rules
 	changed <-chan struct{} // nil if the members do not matter
 	all     []problem.Notice
+	ignored []gossip.Offer
 }
 
 // maxIgnored limits the problems about providers, because a member can announce hundreds of services.
@@ -189,23 +190,25 @@ func (c *core) examineRules(rules *access.Rules) accessNotices {
 		return a
 	}
 	a.changed = c.gossip.Changed()
-	ignored := c.ignoredProviders(rules)
+	a.ignored = c.ignoredOffers(rules)
+	ignored := make(map[string][]string) // the names of the members for each service
+	for _, o := range a.ignored {
+		ignored[o.Port.Name] = append(ignored[o.Port.Name], c.nameOf(o.Member.ID))
+	}
 	for _, service := range slices.Sorted(maps.Keys(ignored))[:min(len(ignored), maxIgnored)] {
 		a.all = append(a.all, problem.Ignored(service, strings.Join(slices.Compact(ignored[service]), ", ")))
 	}
 	return a
 }
 
-// ignoredProviders returns the names of the members for each service.
-func (c *core) ignoredProviders(rules *access.Rules) map[string][]string {
-	ignored := make(map[string][]string)
+func (c *core) ignoredOffers(rules *access.Rules) (ignored []gossip.Offer) {
 	for _, m := range c.gossip.Members() {
 		if m.State != gossip.Alive && m.State != gossip.Suspect {
 			continue
 		}
 		for _, p := range m.Ports {
 			if p.Name != "" && c.ignores(rules, p.Name, m.ID, m.Name) {
-				ignored[p.Name] = append(ignored[p.Name], c.nameOf(m.ID))
+				ignored = append(ignored, gossip.Offer{Member: m.Ref(), Name: m.Name, State: m.State, Port: p})
 			}
 		}
 	}
