@@ -136,7 +136,7 @@ func TestDocs_Output(t *testing.T) {
 		t.Run(id, func(t *testing.T) {
 			t.Parallel()
 			command, output, _ := strings.Cut(strings.TrimPrefix(example(t, id), "$ "), "\n")
-			output = strings.ReplaceAll(output, ", 10.0.0.2)", ")") // an address on loopback is not shown
+			output = strings.ReplaceAll(output, ", 10.0.0.2", "") // an address on loopback is not shown
 			want := regexp.QuoteMeta(regexp.MustCompile(`\d[\w.:-]*`).ReplaceAllString(output, "0"))
 			want = strings.NewReplacer("0", `\S+`, "…\n", "(?s:.*)").Replace(want)
 			runExample(t, prepare+mayFail(command+"\n"), regexp.MustCompile(want), false)
