@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # package_test.sh builds the packages of this commit twice, which must give the same bytes, checks the
 # Debian package with lintian, and then uses them on a new Debian system that systemd-nspawn boots: see
-# installed_test.sh, connections_test.sh, quoted_test.sh and containers_test.sh. It has to run as root, and needs
-# micromamba for Kubernetes.
+# installed_test.sh, user_test.sh, connections_test.sh, quoted_test.sh and containers_test.sh. It has to run as root,
+# and needs micromamba for Kubernetes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
@@ -35,6 +35,7 @@ lintian --allow-root --fail-on error,warning "$work/a/dist"/*.deb || fail "linti
 # shellcheck source=/dev/null
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
 mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus,procps,sudo,iproute2,openssl,openssh-server,postgresql \
+	--include=libpam-systemd,dbus-user-session,polkitd,libxml2-utils \
 	--include=busybox-static,curl,nats-server,docker.io,containernetworking-plugins,etcd-server "$suite" "$machine"
 systemctl --root "$machine" --quiet disable postgresql ssh nats-server docker containerd etcd
 echo 127.0.0.1 localhost >"$machine/etc/hosts"
@@ -47,7 +48,7 @@ cat >"$machine/etc/systemd/system/test.service" <<END
 [Service]
 Type=oneshot
 User=root
-ExecStart=/bin/sh -ec 'for t in installed connections quoted containers; do bash /test/tools/\$\${t}_test.sh; done; touch /test/passed'
+ExecStart=/bin/sh -ec 'for t in installed user connections quoted containers; do bash /test/tools/\$\${t}_test.sh; done; touch /test/passed'
 StandardOutput=file:/test/log
 StandardError=inherit
 ExecStopPost=systemctl poweroff --force
