@@ -41,6 +41,12 @@
 //
 // Nothing is durable. An acknowledgement means that the node has a message, not that its program has
 // handled it.
+//
+// # Many topics
+//
+// A member that publishes on more than 32 topics of one root, or on more than 64 roots, closes their streams a
+// minute after the last message, and all nodes forget them. A topic may be used again, but its Seq may then begin
+// again at 1. One gap of unknown size stands for all closed streams of a publisher that match a pattern.
 package topic
 
 // # From Publish to a subscriber
@@ -65,7 +71,8 @@ package topic
 //	publish.go       Publish, batches, and when it waits
 //	subscription.go  Subscribe and Messages
 //	names.go         valid topics and patterns
-//	machine.go       streams, and when they are forgotten
+//	machine.go       streams and timers
+//	sweep.go         the timeouts of streams, and when they are forgotten
 //	log.go           logs, cursors, Buffer and Budget
 //	session.go       the reader and the writer of a session; signatures and Validate
 //	link.go          the state of a session; patterns
@@ -73,6 +80,8 @@ package topic
 //	recvstream.go    the receiving side: start, gaps and credit
 //	flush.go         acknowledgements
 //	members.go       clusters: which members to dial, and failed publishers
+//	retire.go        clusters: when a publisher closes an idle stream
+//	notice.go        clusters: the gap for closed streams that a member has missed
 //	route.go         open networks: announcements and the choice of sources
 //	wire.go          the records; docs/WIRE.md specifies them
 //	stats.go         the counters of each topic

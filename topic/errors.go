@@ -26,6 +26,12 @@ var (
 	ErrRejected = errors.New("message rejected")
 )
 
+// Causes of a FlushError.
+var (
+	errDeclined = operr.New("the stream was declined, because the subscriber has too many or does not allow this publisher", ErrRejected)
+	errExpired  = errors.New("the messages have left the log")
+)
+
 // A Reason is the cause of a gap.
 type Reason uint8
 
@@ -64,7 +70,8 @@ func (r Reason) String() string {
 // A GapError reports that a Subscription has missed messages, at their place in the stream. The
 // iteration continues after it.
 type GapError struct {
-	// Topic, Publisher and From identify the stream, as in a Message.
+	// Topic, Publisher and From identify the stream, as in a Message. If the topics are unknown, Topic is the
+	// pattern of the Subscription. A gap of unknown size may also stand for other topics that match the pattern.
 	Topic, Publisher string
 	From             node.Ref
 	// Count is the number of missed messages. 0 means that it is unknown, and perhaps none.
@@ -93,9 +100,10 @@ func (e *GapError) Is(target error) bool { return target == ErrNotAllowed && e.R
 // A FlushError reports that not all messages have been acknowledged.
 type FlushError struct {
 	// Subscribers are the sorted names of the members that have not acknowledged. It is empty in an open
-	// network, and if the node has not joined its cluster.
+	// network, and if the node has not joined its cluster, or is cut off and knows no subscriber.
 	Subscribers []string
-	// Err is the error of the context, or ErrClosed.
+	// Err is or wraps the error of the context, or ErrClosed. If there was nothing more to wait for, it says why,
+	// and wraps ErrRejected if a subscriber has declined a stream.
 	Err error
 }
 

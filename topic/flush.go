@@ -8,15 +8,17 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"kith/internal/operr"
 )
 
 // Flush waits until the messages published before the call have been acknowledged: in a cluster by the
-// nodes of all known living subscribers, in an open network by one neighbour. It waits for the node to
-// join its cluster. If ctx is cancelled or the Hub is closed first, the error is a *FlushError. After Close it is
-// ErrClosed.
+// nodes of all known living subscribers, in an open network by one neighbour. It waits while the node has not
+// joined its cluster or is cut off from it. If ctx is cancelled or the Hub is closed first, or if a member has
+// declined a stream, the error is a *FlushError. After Close it is ErrClosed.
 func (h *Hub) Flush(ctx context.Context) error { return h.flush(ctx, "*") }
 
-// FlushTopic is like Flush for one topic.
+// FlushTopic is like Flush for one topic. Its cost does not depend on the number of other topics.
 func (h *Hub) FlushTopic(ctx context.Context, topic string) error {
 	if err := CheckTopic(topic); err != nil {
 		return fmt.Errorf("topic: flush: %w", err)
@@ -31,27 +33,28 @@ func (h *Hub) flush(ctx context.Context, pattern string) error {
 	if closed {
 		return ErrClosed
 	}
-	return h.await(ctx, targets)
-}
-
-// await waits until all targets are confirmed.
-func (h *Hub) await(ctx context.Context, targets []flushTarget) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for h.ctx.Err() == nil {
-		for len(targets) > 0 && h.m.isConfirmed(targets[0]) {
-			targets = targets[1:]
-		}
-		if len(targets) == 0 || ctx.Err() != nil {
-			return h.m.flushError(targets, ctx.Err())
-		}
-		h.waitLocked(ctx, nil)
+	if err := h.await(ctx, targets); h.ctx.Err() == nil {
+		return err
 	}
 	// The streams have been removed, but Close has waited for them too.
 	if failed, ok := errors.AsType[*FlushError](h.closeErr); ok {
 		return &FlushError{failed.Subscribers, ErrClosed}
 	}
 	return nil
+}
+
+// await waits until no answer about the targets is outstanding, and returns the result of Flush.
+func (h *Hub) await(ctx context.Context, targets []flushTarget) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var all shortfall
+	for _, target := range targets {
+		for !h.m.isSettled(target) && ctx.Err() == nil && h.ctx.Err() == nil {
+			h.waitLocked(ctx, nil)
+		}
+		all.add(h.m.shortfallOf(target))
+	}
+	return all.err(ctx.Err())
 }
 
 // A flushTarget is a position of a stream of this node, and when it was reached.
@@ -63,6 +66,13 @@ type flushTarget struct {
 
 func (s *stream) flushTarget() flushTarget { return flushTarget{s, s.next, s.last} }
 
+// placeholder returns a target that stands for streams which were retired without all acknowledgements.
+func placeholder(f *shortfall) flushTarget {
+	return flushTarget{stream: &stream{retired: true, shortfall: f}}
+}
+
+func (t flushTarget) isPlaceholder() bool { return t.position == 0 }
+
 // flushTargets asks for the acknowledgement of the streams that match a pattern. In an open network it omits
 // those whose messages have expired, because no neighbour can get them any more.
 func (m *machine) flushTargets(pattern string) (targets []flushTarget) {
@@ -71,6 +81,12 @@ func (m *machine) flushTargets(pattern string) (targets []flushTarget) {
 			s.probe()
 			targets = append(targets, s.flushTarget())
 		}
+	}
+	if pattern == "*" && m.unflushed.failed {
+		targets = append(targets, placeholder(new(m.unflushed)))
+		m.unflushed = shortfall{}
+	} else if f := m.bookmark(pattern).shortfall; f != nil && len(targets) == 0 {
+		targets = append(targets, placeholder(f))
 	}
 	return targets
 }
@@ -102,15 +118,19 @@ func (s *stream) probe() {
 	}
 }
 
-func (m *machine) isConfirmed(target flushTarget) bool {
-	if m.open {
-		return target.stream.acked >= target.position
-	}
-	return m.joined && isEmpty(m.unconfirmed(target))
+// isSettled reports whether there is nothing to wait for.
+func (m *machine) isSettled(target flushTarget) bool {
+	s := target.stream
+	settled := func(o *sendStream) bool { return o.isSettled(target.position) }
+	return s.retired || !m.lacksUnknown(target) && isEmpty(m.lacking(s, target.at, settled))
 }
 
-func (m *machine) unconfirmed(target flushTarget) iter.Seq[*peer] {
-	return m.lacking(target.stream, target.at, func(o *sendStream) bool { return o.hasConfirmed(target.position) })
+// lacksUnknown reports whether a target needs the acknowledgement of a node that this one cannot name.
+func (m *machine) lacksUnknown(target flushTarget) bool {
+	if m.open {
+		return target.stream.acked < target.position
+	}
+	return !m.joined || m.isCutOff() && min(target.at, target.stream.last) >= m.cutOffAt
 }
 
 // lacking yields the living members that may subscribe to a stream and have no sendStream for which ok is true.
@@ -119,14 +139,15 @@ func (m *machine) lacking(s *stream, since time.Duration, ok func(*sendStream) b
 	return func(yield func(*peer) bool) {
 		root := rootOf(s.name)
 		for _, p := range m.peers {
-			lacks := p.alive && p.confirmedAt <= since && p.hasRoot(root)
+			living := p.alive || p.doubtful
+			lacks := living && p.confirmedAt <= since && p.hasRoot(root)
 			for _, l := range p.links {
 				o := l.sendStream(s)
 				if o == nil && l.isSynced() || o != nil && ok(o) {
 					lacks = false
 					break
 				}
-				lacks = lacks || o != nil && (p.alive || !p.listed) // a session can precede the record
+				lacks = lacks || o != nil && (living || !p.listed) // a session can precede the record
 			}
 			if lacks && !yield(p) {
 				return
@@ -142,17 +163,55 @@ func isEmpty[T any](seq iter.Seq[T]) bool {
 	return true
 }
 
-// flushError returns nil if all targets are confirmed.
-func (m *machine) flushError(targets []flushTarget, cause error) error {
-	names, failed := map[string]bool{}, false
-	for _, target := range targets {
-		failed = failed || !m.isConfirmed(target)
-		for p := range m.unconfirmed(target) {
-			names[p.name] = true
-		}
+// A shortfall says which acknowledgements are missing.
+type shortfall struct {
+	failed, declined, cutOff bool
+	subscribers              map[string]bool
+}
+
+// shortfallOf returns nil if a target has been acknowledged.
+func (m *machine) shortfallOf(target flushTarget) *shortfall {
+	s := target.stream
+	if s.retired {
+		return s.shortfall
 	}
-	if !failed {
+	acknowledged := func(o *sendStream) bool { return o.denied || o.acked >= target.position }
+	missing := slices.Collect(m.lacking(s, target.at, acknowledged))
+	if len(missing) == 0 && !m.lacksUnknown(target) {
 		return nil
 	}
-	return &FlushError{slices.Sorted(maps.Keys(names)), cause}
+	f := &shortfall{failed: true, declined: m.isSettled(target), cutOff: m.isCutOff(), subscribers: map[string]bool{}}
+	for _, p := range missing {
+		f.subscribers[p.name] = true
+	}
+	return f
+}
+
+// add adds g, which may be nil.
+func (f *shortfall) add(g *shortfall) {
+	if g == nil {
+		return
+	}
+	if !f.failed {
+		f.failed, f.subscribers = true, map[string]bool{}
+	}
+	f.declined = f.declined || g.declined
+	f.cutOff = f.cutOff || g.cutOff
+	maps.Copy(f.subscribers, g.subscribers)
+}
+
+// err returns the result of Flush. cause is why it has stopped waiting, or nil if it had nothing to wait for.
+func (f *shortfall) err(cause error) error {
+	switch {
+	case !f.failed:
+		return nil
+	case f.cutOff:
+		cause = operr.New("this node has been cut off from its cluster", cause)
+	case cause != nil:
+	case f.declined:
+		cause = errDeclined
+	default:
+		cause = errExpired
+	}
+	return &FlushError{slices.Sorted(maps.Keys(f.subscribers)), cause}
 }

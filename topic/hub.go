@@ -231,6 +231,7 @@ func (h *Hub) loop() {
 		if h.Cluster != nil && h.now()-checked >= sweepEvery/2 {
 			checked = h.now()
 			h.updateIdentities()
+			h.checkRejoined()
 		}
 		h.mu.Lock()
 		now := h.now()
@@ -248,9 +249,31 @@ func (h *Hub) loop() {
 
 func (h *Hub) watch() {
 	for members := range h.Cluster.Watch(h.ctx) {
+		cutOff := h.isCutOff()
 		h.mu.Lock()
+		h.m.setCutOff(cutOff, h.now())
 		h.m.setMembers(members, h.now())
 		h.mu.Unlock()
+	}
+}
+
+func (h *Hub) isCutOff() bool {
+	c, ok := h.Cluster.(interface{ CutOff() bool })
+	return ok && c.CutOff()
+}
+
+// checkRejoined notices contact with a member whose state has not changed, for which Watch yields nothing.
+func (h *Hub) checkRejoined() {
+	h.mu.Lock()
+	since := h.m.cutOffAt
+	h.mu.Unlock()
+	if since == 0 || h.isCutOff() {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.m.cutOffAt == since {
+		h.m.setCutOff(false, h.now())
 	}
 }
 
@@ -357,7 +380,7 @@ func (h *Hub) finish() error {
 		final = h.m.end(h.now())
 		h.mu.Unlock()
 	}
-	if h.await(ctx, final) == nil {
+	if h.await(ctx, final) == nil && !slices.ContainsFunc(targets, flushTarget.isPlaceholder) {
 		return nil
 	}
 	return h.unconfirmed(targets, ctx.Err()) // a subscriber that has only missed the end has lost nothing
@@ -366,5 +389,9 @@ func (h *Hub) finish() error {
 func (h *Hub) unconfirmed(targets []flushTarget, cause error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.m.flushError(targets, cause)
+	var all shortfall
+	for _, target := range targets {
+		all.add(h.m.shortfallOf(target))
+	}
+	return all.err(cause)
 }

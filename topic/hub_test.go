@@ -256,8 +256,11 @@ func TestFlush(t *testing.T) {
 		if err := hub.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) || err.Error() != want {
 			t.Errorf("Flush = %v, want %s", err, want)
 		}
-		if err := hub.Flush(t.Context()); err != nil {
-			t.Errorf("Flush after the death of the subscriber = %v", err)
+		ctx, cancel = context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		const cutOff = "topic: flush: no acknowledgement from sub: this node has been cut off from its cluster"
+		if err := hub.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) || err.Error() != cutOff {
+			t.Errorf("Flush after the death of the only other member = %v, want %s", err, cutOff)
 		}
 	})
 }

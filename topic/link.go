@@ -9,19 +9,24 @@ import (
 	"kith/node"
 )
 
-// A link is the protocol on one session. It queues no records, only the sendStreams and recvStreams that have
-// something to send, so a peer that does not read cannot make it grow.
+// A link is the protocol on one session. Apart from notices it queues no records, only the sendStreams and
+// recvStreams that have something to send, so a peer that does not read cannot make it grow.
 type link struct {
 	peer   *peer
 	id     identity
+	since  time.Duration
 	closed bool
-	wake   signal // output has something
+	posted ring.Queue[record] // of notices
+	wake   signal             // output has something
 
 	// What this node sends.
-	wants                 patternMap[struct{}]
+	wants                 patternMap[string] // the values are the patterns
 	sendStreams           map[uint64]*sendStream
 	sending               ring.Queue[*sendStream]
-	round, asked, answers uint64 // of ask: the latest, the last that was sent, the last that synced has answered
+	round, asked, answers uint64                   // of ask: the latest, the last that was sent, the last that synced has answered
+	awaited               map[*sendStream]struct{} // those that may not be settled
+	reported              absence                  // for which notices have been sent
+	notices               map[uint64]uint64        // the times of those without an answer, by number
 
 	// What this node receives.
 	changes         map[string]bool // patterns to want or unwant; nil until the peer has asked
@@ -42,7 +47,8 @@ const (
 
 // connect adds a link. The caller must call disconnect.
 func (m *machine) connect(ref node.Ref, id identity, now time.Duration) *link {
-	l := &link{id: id, wake: newSignal(), sendStreams: map[uint64]*sendStream{}, recvStreams: map[uint64]*recvStream{}}
+	l := &link{id: id, since: now, wake: newSignal(), sendStreams: map[uint64]*sendStream{}, recvStreams: map[uint64]*recvStream{}}
+	l.awaited, l.notices = map[*sendStream]struct{}{}, map[uint64]uint64{}
 	if m.open {
 		l.peer = &peer{ref: ref, name: id.name}
 		m.tellPatterns(l)
@@ -51,6 +57,8 @@ func (m *machine) connect(ref node.Ref, id identity, now time.Duration) *link {
 		return l
 	} else {
 		l.peer.links, l.peer.name = append(l.peer.links, l), displayName(ref.ID, id.name)
+		l.reported = l.peer.missed
+		m.touchStreamsOf(l.peer)
 		m.ask(l)
 	}
 	m.links = slices.Insert(m.links, rand.IntN(len(m.links)+1), l)
@@ -62,7 +70,14 @@ func (m *machine) disconnect(l *link, now time.Duration) {
 	if l.closed {
 		return
 	}
+	for _, o := range l.sendStreams { // also those with messages since the last probe
+		o.await()
+	}
 	m.noteProgress(l, now)
+	if l.answers > 0 && len(l.peer.links) == 1 {
+		m.setWants(l.peer, l.wants, now)
+	}
+	m.touchStreamsOf(l.peer)
 	l.closed, m.links, l.peer.links = true, without(m.links, l), without(l.peer.links, l)
 	for _, o := range l.sendStreams {
 		m.removeSendStream(o, now)
@@ -76,7 +91,7 @@ func (m *machine) disconnect(l *link, now time.Duration) {
 
 // ask requests the patterns of a member. Only publishers do, so that other sessions stay silent.
 func (m *machine) ask(l *link) {
-	if !m.open && len(m.own) > 0 {
+	if !m.open && len(m.own)+len(m.retired) > 0 {
 		l.round++
 		l.wake.fire()
 	}
@@ -112,7 +127,7 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 	if l.closed {
 		return nil
 	}
-	if l.sending.Len() > maxBacklog || l.replying.Len() > maxBacklog || len(l.recvStreams) > maxBacklog {
+	if max(l.sending.Len(), l.replying.Len(), len(l.recvStreams), l.posted.Len(), len(l.notices)) > maxBacklog {
 		return violation("too many streams, or the answers are not read")
 	}
 	switch r.kind {
@@ -121,6 +136,7 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 		m.tellPatterns(l)
 	case kindSynced:
 		l.answers = r.round
+		m.setWants(l.peer, patternMap[string]{}, now)
 		m.changed.fire()
 	case kindWant:
 		return m.onWant(l, r.name, now)
@@ -137,6 +153,8 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 		}
 		if o := l.sendStreams[r.stream]; o != nil {
 			m.handleSendStream(o, r, now)
+		} else if last, ok := l.notices[r.stream]; ok {
+			l.handleNotice(r, last)
 		}
 		m.changed.fire()
 	default:
@@ -145,6 +163,11 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 		}
 	}
 	return nil
+}
+
+func (l *link) post(r record) {
+	l.posted.Push(r)
+	l.wake.fire()
 }
 
 // An output is what a link sends next: the records, and then the batches.
@@ -169,12 +192,18 @@ func (m *machine) output(l *link, out *output, now time.Duration) {
 		return
 	}
 	l.outputPatterns(out)
+	for l.posted.Len() > 0 && !out.isFull() {
+		out.put(l.posted.Pop())
+	}
 	for l.replying.Len() > 0 && !out.isFull() {
 		l.replying.Pop().output(out, now)
 	}
 	for n := l.sending.Len(); n > 0 && !out.isFull(); n-- { // one turn for each
 		m.outputSendStream(l.sending.Pop(), out, now)
 	}
+	trim(&l.posted)
+	trim(&l.replying)
+	trim(&l.sending)
 	if out.isFull() {
 		l.wake.fire()
 	}

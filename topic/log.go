@@ -53,8 +53,9 @@ type cursor struct {
 	stream     *stream // nil after detach
 	index      int64
 	next       uint64
-	lagging    bool // the log does not wait for it until it has caught up
-	queued     bool // in sub.ready
+	lagging    bool    // the log does not wait for it until it has caught up
+	queued     bool    // in sub.ready
+	after      *cursor // in an earlier stream of the same publisher and topic, which sub reads first; or nil
 	sub        *subscriber
 	sendStream *sendStream
 }
@@ -154,6 +155,7 @@ func (m *machine) take(c *cursor, now time.Duration) *batch {
 		m.seal(s)
 	}
 	c.next = max(c.next, b.end())
+	m.touch(s)
 	m.unblock(s, c, now)
 	return b
 }
@@ -161,6 +163,7 @@ func (m *machine) take(c *cursor, now time.Duration) *batch {
 func (m *machine) detach(c *cursor, now time.Duration) {
 	if s := c.stream; s != nil {
 		c.stream, s.readers = nil, without(s.readers, c)
+		m.touch(s)
 		m.unblock(s, c, now)
 	}
 }
@@ -208,6 +211,7 @@ func (m *machine) addGap(s *stream, count uint64, why Reason, now time.Duration)
 
 // grow accounts for n more bytes, and enforces Buffer and Budget.
 func (m *machine) grow(s *stream, n int, now time.Duration) {
+	m.touch(s)
 	s.total += int64(n)
 	m.resize(s, s.bytes+int64(n))
 	for s.bytes > m.buffer && len(s.entries) > 1 {
@@ -234,6 +238,7 @@ func (m *machine) resize(s *stream, bytes int64) {
 		m.largeLogs++
 	}
 	m.bytes += bytes - s.bytes
+	s.topic.total.Buffered += bytes - s.bytes
 	s.bytes = bytes
 }
 
@@ -246,9 +251,10 @@ func (m *machine) drop(s *stream, now time.Duration) {
 	for _, c := range s.readers {
 		if c.index <= s.base {
 			c.lagging = true
-			s.topic.noteLoss(m.readerOf(c), Slow, now)
+			m.noteLoss(s.topic, m.readerOf(c), Slow, now)
 		}
 	}
+	m.touch(s)
 	s.droppedAt, s.entries[0] = s.entries[0].last, nil
 	s.entries, s.base = s.entries[1:], s.base+1
 	if len(s.entries) == 0 {
@@ -299,7 +305,7 @@ func (m *machine) expire(s *stream, now time.Duration) {
 	for _, c := range s.readers {
 		needed = min(needed, c.index)
 	}
-	for s.base < needed && (!m.open && !s.own || now-s.entries[0].last > retention) {
+	for s.base < needed && (!m.open && !s.own || m.isPast(s, s.entries[0].last+retention, now)) {
 		m.drop(s, now)
 	}
 }

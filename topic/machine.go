@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"container/heap"
 	"maps"
 	"slices"
 	"time"
@@ -23,9 +24,7 @@ type machine struct {
 	numbered   map[uint32]*stream    // both
 	lastNumber uint32
 	epoch      uint64 // for new streams of this node; it rises when one is forgotten
-	topics     map[string]*topicState
-	totals     map[string]*Counters // of the forgotten topics, by Total.Root
-	bytes      int64                // of all logs
+	bytes      int64  // of all logs
 	largeLogs  int
 	extensions bdp.Budget // the half of budget that share leaves for what is in flight
 
@@ -35,7 +34,12 @@ type machine struct {
 	ended           time.Duration // when Close has closed the streams of this node, or 0
 
 	membership
+	retirement
+	statistics
 	announcer
+	agenda   agenda
+	crowded  bool                      // the node is near MaxStreams
+	peak     int                       // the most streams since compact
 	pending  map[*stream]time.Duration // when to review a stream
 	due      time.Duration             // when to call tick
 	sweptAt  time.Duration
@@ -59,6 +63,8 @@ type stream struct {
 	own       bool
 	publisher *peer
 	topic     *topicState
+	visit     time.Duration // see visitAfter; 0 if it is not in the agenda
+	place     int           // in the agenda
 
 	sendStreams []*sendStream
 	followers   int // the sendStreams with a cursor
@@ -70,10 +76,16 @@ type stream struct {
 	checkedAs string        // the name of this node for which Allow was checked
 	expected  time.Duration // until when a full log waits for subscribers that do not follow yet
 	flushTo   uint64        // the position for which acknowledgements are wanted
+	whole     bool          // no stream of its root was retired before it began
+	retired   bool
+	retireBy  time.Duration // until when it waits for absent subscribers, or 0
+	anchorOf  []string      // patterns
+	shortfall *shortfall    // when it was retired
 
 	// Of a stream of another member.
-	denied   bool // this node may not subscribe
-	finished bool // the publisher has closed it, or a gap has reported that it has failed
+	denied   bool          // this node may not subscribe
+	finished bool          // the publisher has closed it, or a gap has reported that it has failed
+	closedAt time.Duration // when the publisher has closed it, or 0
 
 	route // in an open network
 }
@@ -81,32 +93,36 @@ type stream struct {
 // A warning explains why messages do not arrive.
 type warning struct{ text, peer, topic string }
 
-const (
-	sweepEvery = time.Second
-	// restAfter is when an unused stream of an open network closes its sendStreams, and a topic leaves Stats.
-	restAfter = 10 * time.Minute
-)
-
 func newMachine(open bool, born time.Time) *machine {
 	m := &machine{
 		open: open, born: born, buffer: DefaultBuffer, budget: DefaultBudget, wake: newSignal(),
 		streams: map[streamKey]*stream{}, own: map[string]*stream{}, numbered: map[uint32]*stream{},
-		topics: map[string]*topicState{}, totals: map[string]*Counters{}, pending: map[*stream]time.Duration{},
+		pending: map[*stream]time.Duration{},
 	}
 	m.subscribedRoots = map[string]int{}
 	m.peers, m.roots, m.news = map[node.ID]*peer{}, map[string]*root{}, map[*stream]int{}
+	m.topics, m.totals = map[string]*topicState{}, map[string]*Total{}
+	m.anchors, m.retired = map[string]*stream{}, map[string]retiredStream{}
 	return m
+}
+
+func (m *machine) newNumber() uint32 {
+	m.lastNumber++
+	for m.numbered[m.lastNumber] != nil {
+		m.lastNumber++
+	}
+	return m.lastNumber
 }
 
 // newStream adds a stream, which the matching subscriptions read. The caller has checked MaxStreams.
 func (m *machine) newStream(key streamKey, publisher *peer, now time.Duration) *stream {
-	for m.lastNumber++; m.numbered[m.lastNumber] != nil; {
-		m.lastNumber++
-	}
-	s := &stream{streamKey: key, number: m.lastNumber, own: publisher == &m.self, publisher: publisher, topic: m.topic(key.name, now)}
+	s := &stream{streamKey: key, number: m.newNumber(), own: publisher == &m.self, publisher: publisher, topic: m.topic(key.name, now)}
 	s.last = now
 	m.numbered[s.number], s.topic.streams[s] = s, struct{}{}
-	publisher.streams++
+	m.touch(s)
+	if publisher.streams != nil {
+		publisher.streams[s] = struct{}{}
+	}
 	if s.own {
 		m.own[key.name] = s
 	} else {
@@ -117,6 +133,7 @@ func (m *machine) newStream(key streamKey, publisher *peer, now time.Duration) *
 			m.attach(sub, s)
 		}
 	}
+	s.followPredecessors()
 	return s
 }
 
@@ -127,12 +144,11 @@ func (m *machine) forget(s *stream, now time.Duration) {
 	}
 	m.withdraw(s, now)
 	for len(s.readers) > 0 {
-		delete(s.readers[0].sub.cursors, s.readers[0])
-		m.detach(s.readers[0], now)
+		m.evict(s.readers[0], now)
 	}
 	s.entries = nil
 	m.resize(s, 0)
-	s.publisher.streams--
+	delete(s.publisher.streams, s)
 	if s.own {
 		m.epoch++
 		m.releaseRoot(s)
@@ -144,8 +160,9 @@ func (m *machine) forget(s *stream, now time.Duration) {
 	delete(m.pending, s)
 	delete(m.news, s)
 	delete(s.topic.streams, s)
-	if len(s.topic.streams) == 0 && len(m.topics) > MaxStreams {
-		m.forgetTopic(s.topic)
+	m.keepSpare(s.topic)
+	if s.visit != 0 {
+		heap.Remove(&m.agenda, s.place)
 	}
 }
 
@@ -155,12 +172,15 @@ func (m *machine) abandon(s *stream, now time.Duration) {
 	for !m.open && len(s.sendStreams) > 0 {
 		m.removeSendStream(s.sendStreams[0], now)
 	}
+	for _, pattern := range s.anchorOf {
+		delete(m.anchors, pattern)
+	}
 	m.forget(s, now)
 }
 
 // streamsOf returns the streams whose topics match a pattern.
 func (m *machine) streamsOf(pattern string) (list []*stream) {
-	if t := m.topics[pattern]; t != nil {
+	if t := m.topics[pattern]; t != nil && !isWildcard(pattern) {
 		return slices.Collect(maps.Keys(t.streams))
 	}
 	if isWildcard(pattern) {
@@ -221,43 +241,6 @@ func (m *machine) tick(now time.Duration) {
 	if len(m.news) > 0 {
 		m.due = min(m.due, m.announceAt)
 	}
-}
-
-func (m *machine) sweep(now time.Duration) {
-	crowded := len(m.numbered) > MaxStreams-MaxStreams/8
-	for _, s := range m.numbered {
-		m.expire(s, now)
-		if !m.open {
-			m.checkPublisher(s, now)
-		} else if now-s.last > restAfter {
-			m.withdraw(s, now)
-		}
-		if s.isRead() && m.isObsolete(s, crowded, now) {
-			m.forget(s, now)
-		}
-	}
-	if !m.open {
-		m.sweepPeers(now)
-	}
-	m.sweepTopics(now)
-	m.sweptAt = now
-}
-
-// isObsolete reports whether the position of a stream is no longer needed. Positions are kept as long as
-// possible: without one, the next contact reports messages as lost that were delivered.
-func (m *machine) isObsolete(s *stream, crowded bool, now time.Duration) bool {
-	idle := now - s.last
-	switch {
-	case s.own:
-		return crowded && len(s.entries) == 0 && (m.open || m.isConfirmed(s.flushTarget()))
-	case m.open && s.next == 0:
-		return idle > penalty
-	case m.open:
-		return crowded && idle > 2*maxSkew+time.Minute // until then, a batch could be replayed
-	case idle <= retention:
-		return false
-	}
-	return len(s.recvStreams) == 0 && (crowded || s.publisher.superseded || !s.publisher.alive && idle > 24*time.Hour)
 }
 
 // A signal wakes one goroutine.

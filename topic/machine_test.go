@@ -41,8 +41,8 @@ func TestMachine_LimitOfStreams(t *testing.T) {
 	if in := l.replying.Pop(); in.stop != stopForget {
 		t.Error("the declined stream is not requested again when there is room")
 	}
-	if err := publish("0"); err != nil || m.own["0"].epoch == 0 {
-		t.Errorf("publish on a forgotten topic = %v, or its new stream has the old epoch", err)
+	if err := publish("0"); err != nil || m.own["0"].epoch == 0 && m.own["0"].began == 1 {
+		t.Errorf("publish on a forgotten topic = %v, or its new stream repeats a position of the old epoch", err)
 	}
 	if len(m.totals) != MaxRoots+1 {
 		t.Errorf("there are %d totals, want %d", len(m.totals), MaxRoots+1)
@@ -116,5 +116,40 @@ func TestMachine_Extension(t *testing.T) {
 	m.disconnect(l, now)
 	if after := m.extensions.Used(); before == 0 || after != 0 {
 		t.Errorf("%d bytes of the budget are used after the pause and %d after the session, want some and none", before, after)
+	}
+}
+
+func TestMachine_IdleStreamsAreNotVisited(t *testing.T) {
+	m, now := newMachine(false, time.Now()), time.Second
+	m.setMembers(nil, now)
+	s, _ := m.ownStream("t", now)
+	m.publish(s, nil, now)
+	m.tick(now + sweepEvery)
+	if s.visit != now+retention {
+		t.Errorf("the next visit is at %v, want the end of the retention", s.visit)
+	}
+	for i := range 3 {
+		m.tick(2*retention + time.Duration(i)*sweepEvery)
+	}
+	if len(m.agenda) != 0 || m.bytes != 0 || m.own["t"] != s {
+		t.Errorf("%d streams are in the agenda, and the logs have %d bytes", len(m.agenda), m.bytes)
+	}
+}
+
+func TestMachine_StuckReaderTakesNoRoom(t *testing.T) {
+	tier.Integration(t)
+	m, now := newMachine(false, time.Now()), time.Second
+	m.setMembers(nil, now)
+	sub, _ := m.subscribe("t.*", now)
+	for i := range maxWithOthers {
+		s, _ := m.ownStream(fmt.Sprint("t.", i), now)
+		m.publish(s, nil, now)
+	}
+	m.tick(2 * retention)
+	if len(m.numbered)+sub.ready.Len() != 0 || len(sub.unread) != maxUnread+1 {
+		t.Fatalf("%d streams, %d cursors and %d gaps are left", len(m.numbered), sub.ready.Len(), len(sub.unread))
+	}
+	if first, last := sub.unread[0].gap, sub.unread[maxUnread].gap; first.Count != 1 || first.Reason != Slow || last.Count != 0 || last.Topic != "t.*" {
+		t.Errorf("the first gap is %v, and the last %v", first, last)
 	}
 }

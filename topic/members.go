@@ -13,6 +13,9 @@ import (
 )
 
 // Cluster is what a Hub needs of the membership.
+//
+// It may also have the method CutOff() bool, which reports whether the node has lost contact with all other members.
+// The Hub calls it after each result of Watch, and every second while it is true.
 type Cluster interface {
 	p2p.Retrier
 	// Self returns the node with its generation, or zero before it has started.
@@ -39,33 +42,44 @@ type Member struct {
 
 // A peer is one generation of a node.
 type peer struct {
-	ref     node.Ref
-	name    string // safe to print
-	links   []*link
-	streams int
+	ref   node.Ref
+	name  string // safe to print
+	links []*link
 
 	// In a cluster.
 	listed, alive, superseded bool
-	goneAt                    time.Duration // since when it is not alive
+	doubtful                  bool                 // it was declared dead while this node was cut off
+	streams                   map[*stream]struct{} // that it publishes
+	aliveAt                   time.Duration        // since when it is alive
+	goneAt                    time.Duration        // since when it is not alive
 	roots                     []string
-	confirmedAt               time.Duration // when it last had acknowledged all messages of this node
+	confirmedAt               time.Duration      // when it last had acknowledged all messages of this node
+	owedAt                    time.Duration      // when this node last had something for it, or 0
+	wants                     patternMap[string] // of its last session, until the next one has them
+	missed                    absence
 }
 
 // A root is the first part of topics on which this node publishes.
 type root struct {
-	streams int
-	last    time.Duration // of Publish
+	streams    int
+	manyTopics bool          // it has had more than fewTopics streams
+	usedUntil  time.Duration // up to a second after the last Publish
 }
 
 type membership struct {
-	joined bool
-	peers  map[node.ID]*peer // the latest generation of each
-	roots  map[string]*root
-	replan bool // the result of needs may have changed
+	joined     bool
+	cutOffAt   time.Duration     // since when the node is cut off from its cluster, or 0
+	rejoinedAt time.Duration     // when that has last ended
+	peers      map[node.ID]*peer // the latest generation of each
+	roots      map[string]*root
+	replan     bool // the result of needs may have changed
 }
 
 // leaseFor is how long a publisher keeps the sessions with its subscribers after its last message.
-const leaseFor = time.Minute
+const leaseFor = retention + sweepEvery
+
+// settleTime is how long the list of members may be out of date after a partition has healed.
+const settleTime = 10 * time.Second
 
 func displayName(id node.ID, name string) string {
 	return safetext.Line(cmp.Or(name, id.String()), 255)
@@ -83,7 +97,7 @@ func (m *machine) member(ref node.Ref, now time.Duration) *peer {
 	default:
 		m.supersede(old, now)
 	}
-	m.peers[ref.ID] = &peer{ref: ref, goneAt: now}
+	m.peers[ref.ID] = &peer{ref: ref, goneAt: now, streams: map[*stream]struct{}{}, missed: m.missedByUnknown()}
 	return m.peers[ref.ID]
 }
 
@@ -93,17 +107,23 @@ func (m *machine) supersede(p *peer, now time.Duration) {
 	for len(p.links) > 0 {
 		m.disconnect(p.links[0], now)
 	}
-	for _, s := range m.streams {
-		if s.publisher == p {
-			m.checkPublisher(s, now)
-		}
+	m.setWants(p, patternMap[string]{}, now)
+	for s := range p.streams {
+		m.checkPublisher(s, now)
+		m.touch(s)
+	}
+}
+
+func (m *machine) touchStreamsOf(p *peer) {
+	for s := range p.streams {
+		m.touch(s)
 	}
 }
 
 // checkPublisher reports a gap of unknown size if the publisher has failed without closing the stream.
 func (m *machine) checkPublisher(s *stream, now time.Duration) {
 	p := s.publisher
-	if !s.own && !s.finished && !s.denied && len(s.recvStreams) == 0 && (p.superseded || !p.alive && now-p.goneAt >= retention) {
+	if !s.finished && !s.denied && len(s.recvStreams) == 0 && (p.superseded || !p.alive && m.isPast(s, p.goneAt+retention, now)) {
 		s.finished = true
 		m.addGap(s, 0, Ended, now)
 	}
@@ -117,28 +137,97 @@ func (m *machine) setMembers(members []Member, now time.Duration) {
 		}
 	}
 	for _, p := range m.peers {
-		v, wasAlive := listed[p], p.alive
-		p.listed, p.alive = v != nil, v != nil && v.Alive
-		if wasAlive && !p.alive {
-			p.goneAt = now
-		}
+		v := listed[p]
+		p.listed = v != nil
+		m.setAlive(p, v != nil && v.Alive, now)
 		if v == nil {
 			continue
 		}
 		if p.name == "" {
 			p.name = displayName(p.ref.ID, v.Name)
 		}
-		if slices.ContainsFunc(v.Roots, func(r string) bool { return !slices.Contains(p.roots, r) }) {
-			p.confirmedAt = 0
-			for _, l := range p.links { // the record may have overtaken the want
-				m.ask(l)
-			}
-		}
-		p.roots = v.Roots
+		m.setRoots(p, v.Roots)
 	}
 	m.joined = true
 	m.planAgain(now)
 	m.changed.fire()
+}
+
+func (m *machine) setAlive(p *peer, alive bool, now time.Duration) {
+	switch {
+	case alive == p.alive:
+	case alive:
+		p.aliveAt, p.doubtful = now, false
+	default:
+		p.goneAt, p.doubtful = now, m.isCutOff()
+		m.touchStreamsOf(p)
+	}
+	p.alive = alive
+}
+
+func (m *machine) setRoots(p *peer, roots []string) {
+	if slices.Equal(p.roots, roots) {
+		return
+	}
+	if slices.ContainsFunc(roots, func(r string) bool { return !slices.Contains(p.roots, r) }) {
+		p.confirmedAt = 0
+		for _, l := range p.links { // the record may have overtaken the want
+			m.ask(l)
+		}
+	}
+	p.roots, p.owedAt = roots, 0
+	for _, pattern := range roots {
+		p.owedAt = max(p.owedAt, m.lastUse(pattern))
+	}
+}
+
+// lastUse returns when this node has last published on a root that matches a pattern, or 0.
+func (m *machine) lastUse(pattern string) (last time.Duration) {
+	for name, r := range m.retired {
+		if m.mayMatch(pattern, name) {
+			last = max(last, r.last)
+		}
+	}
+	if r := m.roots[pattern]; r != nil {
+		return max(last, r.usedUntil)
+	}
+	if isWildcard(pattern) {
+		for name, r := range m.roots {
+			if matches(pattern, name) {
+				last = max(last, r.usedUntil)
+			}
+		}
+	}
+	return last
+}
+
+// useRoot notes that this node has something for the subscribers of a root. It is called at most once a second.
+func (m *machine) useRoot(s *stream, now time.Duration) {
+	name := rootOf(s.name)
+	s.root.usedUntil = now + time.Second
+	for _, p := range m.peers {
+		if !p.hasRoot(name) {
+			continue
+		}
+		if p.alive && !m.needs(p) {
+			m.planAgain(now)
+		}
+		p.owedAt = max(p.owedAt, s.root.usedUntil)
+	}
+}
+
+func (m *machine) isCutOff() bool { return m.cutOffAt != 0 }
+
+// setCutOff precedes the call of setMembers with the deaths that have the same cause.
+func (m *machine) setCutOff(cutOff bool, now time.Duration) {
+	switch {
+	case cutOff == m.isCutOff():
+	case cutOff:
+		m.cutOffAt = now
+	default:
+		m.cutOffAt, m.rejoinedAt = 0, now
+		m.changed.fire()
+	}
 }
 
 func (m *machine) planAgain(now time.Duration) {
@@ -153,6 +242,16 @@ func (m *machine) claimRoot(s *stream) {
 	}
 	s.root = m.roots[name]
 	s.root.streams++
+	if s.root.streams > fewTopics && !s.root.manyTopics {
+		s.root.manyTopics = true
+		if !m.manyRoots {
+			m.touchAll()
+		}
+	}
+	if len(m.roots) > MaxRoots && !m.manyRoots {
+		m.manyRoots = true
+		m.touchAll()
+	}
 }
 
 func (m *machine) releaseRoot(s *stream) {
@@ -170,37 +269,25 @@ func (p *peer) hasRoot(name string) bool {
 // after the last message on one of its roots. So a member that returns after a long partition gets its gap
 // even if nothing more is published.
 func (m *machine) needs(p *peer) bool {
-	owes := func(r *root) bool { return r != nil && p.confirmedAt < max(r.last+leaseFor, m.ended) }
-	return p.alive && slices.ContainsFunc(p.roots, func(pattern string) bool {
-		if !isWildcard(pattern) {
-			return owes(m.roots[pattern])
-		}
-		for name, r := range m.roots {
-			if owes(r) && matches(pattern, name) {
-				return true
-			}
-		}
-		return false
-	})
+	return p.alive && p.owedAt != 0 && p.confirmedAt < max(p.owedAt+leaseFor, m.ended)
 }
 
 // noteProgress records whether the peer has confirmed everything.
 func (m *machine) noteProgress(l *link, now time.Duration) {
-	for _, o := range l.sendStreams {
-		if !o.hasConfirmed(m.finalTarget(o.of).position) {
+	for o := range l.awaited {
+		if o.declined || !o.isSettled(m.finalTarget(o.of).position) {
 			return
 		}
+		delete(l.awaited, o)
 	}
-	if l.isSynced() {
+	if l.isSynced() && l.peer.missed.streams == 0 {
 		l.peer.confirmedAt = now
 	}
 }
 
 func (m *machine) sweepPeers(now time.Duration) {
-	for _, s := range m.own {
-		s.probe()
-	}
 	for _, l := range m.links {
+		m.settleAbsence(l, now)
 		m.noteProgress(l, now)
 		if l.crowded && len(m.numbered) < maxWithOthers {
 			l.crowded = false
@@ -208,7 +295,12 @@ func (m *machine) sweepPeers(now time.Duration) {
 		}
 	}
 	for id, p := range m.peers {
-		if !p.listed && len(p.links) == 0 && p.streams == 0 {
+		if p.doubtful && !m.isCutOff() && now-m.rejoinedAt > settleTime {
+			p.doubtful = false
+			m.changed.fire()
+		}
+		if !p.listed && !p.doubtful && len(p.links)+len(p.streams) == 0 && now-p.goneAt > retention {
+			m.setWants(p, patternMap[string]{}, now+absentFor)
 			delete(m.peers, id)
 		}
 	}

@@ -55,7 +55,8 @@ func (h *Hub) publish(ctx context.Context, topic string, data []byte) error {
 			return nil
 		}
 		h.waitLocked(ctx, time.After(until-now))
-		s.topic.Waited += h.now() - now
+		waited := h.now() - now
+		s.topic.count(func(c *Counters) { c.Waited += waited })
 	}
 	return ctx.Err()
 }
@@ -84,12 +85,14 @@ func (m *machine) ownStream(topic string, now time.Duration) (*stream, error) {
 }
 
 func (m *machine) newOwnStream(topic string, now time.Duration) *stream {
-	key := streamKey{epoch: m.epoch, name: topic}
+	mark := m.bookmark(topic)
+	key := streamKey{epoch: mark.epoch, name: topic}
 	if m.open {
 		key.origin = m.self.ref
 	}
 	s := m.newStream(key, &m.self, now)
-	s.begin(1, now)
+	s.begin(mark.next, now)
+	s.whole = m.retired[s.topic.total.Root].last == 0
 	s.expected = now + hold
 	m.claimRoot(s)
 	for _, l := range m.links {
@@ -126,13 +129,13 @@ func (m *machine) publish(s *stream, data []byte, now time.Duration) (until time
 		b.put(data)
 		m.add(s, b, now)
 	}
-	s.topic.Published.add(1, len(data))
+	s.topic.count(func(c *Counters) { c.Published.add(1, len(data)) })
+	m.noteUse(s.topic, 1, now)
 	if m.open {
 		m.introduce(s, now)
-	} else if s.root.last == 0 || now-s.root.last > leaseFor/2 {
-		m.planAgain(now)
+	} else if now >= s.root.usedUntil {
+		m.useRoot(s, now)
 	}
-	s.root.last = now
 	return 0
 }
 

@@ -69,6 +69,10 @@ func (in *recvStream) output(out *output, now time.Duration) {
 }
 
 func (m *machine) onOpen(l *link, r *record, now time.Duration) {
+	if r.kind == kindOpen && r.epoch >= noticeEpoch {
+		m.onNotice(l, r, now)
+		return
+	}
 	if old := l.recvStreams[r.stream]; old != nil {
 		m.removeRecvStream(old, 0)
 	}
@@ -98,7 +102,7 @@ func (m *machine) onOpen(l *link, r *record, now time.Duration) {
 	if in.denied && !s.denied {
 		m.addGap(s, 0, NotAllowed, now)
 	}
-	s.denied, s.finished = in.denied, false
+	s.denied, s.finished, s.closedAt = in.denied, false, 0
 	s.releaseAll() // the newer session replaces the older one
 	m.choose(s, now)
 }
@@ -129,7 +133,11 @@ func (m *machine) streamFor(l *link, r *record, now time.Duration) (*stream, sto
 		return nil, stopForget
 	}
 	l.crowded = true
-	m.reportRefused(key, publisher, now)
+	for subs := range m.subs.matching(r.name) {
+		for _, sub := range subs {
+			m.reportWithoutStream(sub, r.name, publisher, Rejected, now)
+		}
+	}
 	return nil, stopDecline
 }
 
@@ -147,6 +155,7 @@ func (m *machine) removeRecvStream(in *recvStream, stop stopMode) {
 	if s := in.stream; s != nil {
 		s.recvStreams = without(s.recvStreams, in)
 		s.sources = without(s.sources, in)
+		m.touch(s)
 		if m.open && stop != 0 { // the publisher's Flush may have no other neighbour to ask
 			in.final = s.next
 		}
@@ -208,7 +217,7 @@ func (m *machine) handleRecvStream(in *recvStream, r *record, now time.Duration)
 	s := in.stream
 	switch {
 	case r.kind == kindEnd && s != nil && !m.open:
-		s.finished = true
+		s.finished, s.closedAt = true, now
 		m.removeRecvStream(in, stopDecline) // which confirms the end
 	case r.kind == kindEnd:
 		m.loseRecvStream(in, 0, now)
@@ -308,7 +317,7 @@ func (m *machine) expects(in *recvStream, b *batch, now time.Duration) bool {
 		return true
 	}
 	if b.first < s.next {
-		s.topic.Duplicates += b.count
+		s.topic.count(func(c *Counters) { c.Duplicates += b.count })
 	}
 	m.grant(s, now)
 	return false
@@ -330,7 +339,8 @@ func (m *machine) accept(in *recvStream, b *batch, parts []*batch, now time.Dura
 	for _, p := range parts {
 		m.add(s, p, now)
 		if p.reason == 0 {
-			s.topic.Received.add(p.count, p.data)
+			s.topic.count(func(c *Counters) { c.Received.add(p.count, p.data) })
+			m.noteUse(s.topic, p.count, now)
 		}
 	}
 	s.confirm()

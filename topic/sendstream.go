@@ -36,8 +36,12 @@ func (o *sendStream) schedule() {
 	}
 }
 
+// await makes noteProgress look at o.
+func (o *sendStream) await() { o.link.awaited[o] = struct{}{} }
+
 func (s *stream) scheduleSendStreams() {
 	for _, o := range s.sendStreams {
+		o.await()
 		o.schedule()
 	}
 }
@@ -45,10 +49,10 @@ func (s *stream) scheduleSendStreams() {
 func (o *sendStream) isFollowed() bool { return o.stream != nil }
 
 // hasAnswered reports whether the peer follows the stream, does not get it, or has it from another source.
-func (o *sendStream) hasAnswered() bool { return o.isFollowed() || o.hasConfirmed(1) }
+func (o *sendStream) hasAnswered() bool { return o.isFollowed() || o.isSettled(1) }
 
-// hasConfirmed reports whether no acknowledgement of the position is outstanding.
-func (o *sendStream) hasConfirmed(position uint64) bool {
+// isSettled reports whether no answer about the position is outstanding. The answer may be that the peer declines.
+func (o *sendStream) isSettled(position uint64) bool {
 	return o.denied || o.declined || o.acked >= position
 }
 
@@ -63,7 +67,10 @@ func (m *machine) onWant(l *link, pattern string, now time.Duration) error {
 	if len(l.wants.values) >= MaxPatterns || m.open && isWildcard(pattern) {
 		return violation("more than %d patterns, or a * in an open network", MaxPatterns)
 	}
-	l.wants.set(pattern, struct{}{})
+	l.wants.set(pattern, pattern)
+	if l.answers == 0 { // later patterns are younger than all retired streams
+		m.notify(l, pattern, now)
+	}
 	for _, s := range m.streamsOf(pattern) {
 		m.offer(l, s, now)
 	}
@@ -75,6 +82,9 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 		return
 	}
 	l.wants.remove(pattern)
+	if s := m.anchors[pattern]; s != nil {
+		m.touch(s)
+	}
 	for _, s := range m.streamsOf(pattern) {
 		if o := l.sendStream(s); o != nil && !l.isSubscribed(s) {
 			m.removeSendStream(o, now)
@@ -102,6 +112,8 @@ func (m *machine) newSendStream(l *link, s *stream, now time.Duration) *sendStre
 	l.sendStreams[uint64(s.number)] = o
 	s.sendStreams = append(s.sendStreams, o)
 	s.expected = now + hold
+	m.touch(s)
+	o.await()
 	o.schedule()
 	return o
 }
@@ -117,6 +129,7 @@ func (m *machine) unfollow(o *sendStream, now time.Duration) {
 func (m *machine) removeSendStream(o *sendStream, now time.Duration) {
 	m.unfollow(o, now)
 	o.removed = true
+	delete(o.link.awaited, o)
 	o.of.sendStreams = without(o.of.sendStreams, o)
 	delete(o.link.sendStreams, uint64(o.of.number))
 }
@@ -141,6 +154,9 @@ func (m *machine) handleSendStream(o *sendStream, r *record, now time.Duration) 
 			m.offer(o.link, s, now)
 		}
 		m.spread(s, now)
+	case r.kind == kindStop && stopMode(r.reason) == stopDecline && o.endSent:
+		m.unfollow(o, now)
+		o.acked = m.finalTarget(s).position
 	case r.kind == kindStop:
 		m.unfollow(o, now)
 		o.declined = stopMode(r.reason) == stopDecline
@@ -213,7 +229,7 @@ func (m *machine) outputSendStream(o *sendStream, out *output, now time.Duration
 		out.put(*o.start)
 	}
 	o.sendOpen, o.sendHave, o.start = false, false, nil
-	if o.probed < s.flushTo && !o.hasConfirmed(s.flushTo) {
+	if o.probed < s.flushTo && !o.isSettled(s.flushTo) {
 		if o.acked >= o.probed {
 			o.probedAt = now
 		}
@@ -241,7 +257,7 @@ func (m *machine) outputBatches(o *sendStream, out *output, now time.Duration) {
 		if b := m.take(&o.cursor, now); b.rec != nil && b.end() > wanted {
 			out.batches, out.size = append(out.batches, sending{b, s}), out.size+len(b.rec)
 			o.credit -= int64(len(b.rec))
-			s.topic.Sent.add(b.count, b.data)
+			s.topic.count(func(c *Counters) { c.Sent.add(b.count, b.data) })
 		}
 	}
 	if done := o.index == s.endIndex(); done && ending || !done && o.credit > 0 {

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"cmp"
+	"container/list"
 	"math"
 	"slices"
 	"time"
@@ -27,16 +28,6 @@ type Counters struct {
 	Lost [NotAllowed + 1]uint64
 	// Waited is the time that Publish has waited for slow readers.
 	Waited time.Duration
-}
-
-func (c *Counters) add(d *Counters) {
-	c.Published, c.Received, c.Sent = c.Published.plus(d.Published), c.Received.plus(d.Received), c.Sent.plus(d.Sent)
-	for why, n := range d.Lost {
-		c.Lost[why] += n
-	}
-	c.Duplicates += d.Duplicates
-	c.Gaps += d.Gaps
-	c.Waited += d.Waited
 }
 
 // Stats describe a topic on this node.
@@ -81,14 +72,37 @@ type Total struct {
 	Buffered int64
 }
 
+// A Summary describes a node that may have very many topics.
+type Summary struct {
+	// Topics are sorted by name, and MoreTopics is the number of those that were left out.
+	Topics     []Stats
+	MoreTopics int
+	// Streams is the number of streams. From StreamLimit on, the node declines those of other nodes.
+	Streams, StreamLimit int
+}
+
 // Stats returns the topics of this node, sorted by name. It omits those that have no subscription here and
-// no message in the last ten minutes.
-func (h *Hub) Stats() []Stats {
+// no message in the last ten minutes, and most of those whose streams have been closed.
+func (h *Hub) Stats() []Stats { return h.Summary(math.MaxInt).Topics }
+
+// Summary is like Stats, but its cost does not depend on the number of topics. It has the n topics that were used
+// last, and besides them up to 100 with a loss in the last five minutes.
+func (h *Hub) Summary(n int) Summary {
 	h.lock()
-	list := h.m.stats(h.now())
+	s := h.m.summary(n, h.now())
 	h.mu.Unlock()
-	slices.SortFunc(list, func(a, b Stats) int { return cmp.Compare(a.Topic, b.Topic) })
-	return list
+	slices.SortFunc(s.Topics, func(a, b Stats) int { return cmp.Compare(a.Topic, b.Topic) })
+	return s
+}
+
+// TopicStats is like Stats for one topic. It reports whether the node knows the topic.
+func (h *Hub) TopicStats(topic string) (Stats, bool) {
+	h.lock()
+	defer h.mu.Unlock()
+	if t := h.m.topics[topic]; t != nil {
+		return h.m.describe(t, h.now()), true
+	}
+	return Stats{}, false
 }
 
 // Totals returns the sums for each root, sorted by name. They suit metrics, because their number is
@@ -96,59 +110,127 @@ func (h *Hub) Stats() []Stats {
 func (h *Hub) Totals() []Total {
 	h.lock()
 	defer h.mu.Unlock()
-	var list []Total
-	for root, c := range h.m.totals {
-		list = append(list, Total{Root: root, Counters: *c})
+	var all []Total
+	for _, total := range h.m.totals {
+		all = append(all, *total)
 	}
-	slices.SortFunc(list, func(a, b Total) int { return cmp.Compare(a.Root, b.Root) })
-	for _, t := range h.m.topics {
-		i, _ := slices.BinarySearchFunc(list, t.root, func(a Total, root string) int { return cmp.Compare(a.Root, root) })
-		list[i].add(&t.Counters)
-		for s := range t.streams {
-			list[i].Buffered += s.bytes
-		}
-	}
-	return list
+	slices.SortFunc(all, func(a, b Total) int { return cmp.Compare(a.Root, b.Root) })
+	return all
+}
+
+const (
+	maxSpare   = 64
+	maxLossy   = 100
+	lossMemory = 5 * time.Minute
+	rateWindow = 10 * time.Second
+	rateStep   = rateWindow / 100 // the rate is at most 1 % too low, and most messages need no math.Exp
+)
+
+type statistics struct {
+	topics map[string]*topicState
+	totals map[string]*Total // by root
+	recent list.List         // of *topicState, the last used first
+
+	// These keep topics that have no stream.
+	spare []*topicState // the latest that have lost their last stream
+	lossy []*topicState // those with a recent loss
 }
 
 // A topicState has the streams and the counters of a topic.
 type topicState struct {
 	Counters
-	name, root string // root is the key in machine.totals
-	streams    map[*stream]struct{}
-	rate       float64
-	counted    uint64        // the messages that rate includes
-	usedAt     time.Duration // when counted has last changed
-	loser      *peer
-	lossReason Reason
-	lossAt     time.Duration
+	name         string
+	total        *Total
+	streams      map[*stream]struct{}
+	element      *list.Element // in recent
+	spare, lossy bool          // whether it is in these lists
+	rate         float64       // at usedAt
+	usedAt       time.Duration // of the last message, to within rateStep
+	loser        *peer
+	lossReason   Reason
+	lossAt       time.Duration
 }
 
+// topic returns the state of a topic. The caller must add a stream or a loss.
 func (m *machine) topic(name string, now time.Duration) *topicState {
-	if m.topics[name] == nil {
-		root := rootOf(name)
-		if m.totals[root] == nil && len(m.totals) >= MaxRoots {
-			root = "*"
-		}
-		m.totals[root] = cmp.Or(m.totals[root], new(Counters))
-		m.topics[name] = &topicState{name: name, root: root, streams: map[*stream]struct{}{}, usedAt: now}
+	if t := m.topics[name]; t != nil {
+		return t
 	}
-	return m.topics[name]
+	root := rootOf(name)
+	if isWildcard(root) || m.totals[root] == nil && len(m.totals) >= MaxRoots {
+		root = "*"
+	}
+	if m.totals[root] == nil {
+		m.totals[root] = &Total{Root: root}
+	}
+	t := &topicState{name: name, total: m.totals[root], streams: map[*stream]struct{}{}, usedAt: now}
+	t.element = m.recent.PushFront(t)
+	m.topics[name] = t
+	return t
 }
 
-func (m *machine) forgetTopic(t *topicState) {
-	m.totals[t.root].add(&t.Counters)
-	delete(m.topics, t.name)
+func (m *machine) forgetIfUnused(t *topicState) {
+	if len(t.streams) == 0 && !t.spare && !t.lossy {
+		m.recent.Remove(t.element)
+		delete(m.topics, t.name)
+	}
 }
 
-func (t *topicState) noteLoss(reader *peer, why Reason, now time.Duration) {
+// keepSpare keeps the counters of a topic for a while after its last stream.
+func (m *machine) keepSpare(t *topicState) {
+	if len(t.streams) > 0 || t.spare {
+		return
+	}
+	if len(m.spare) == maxSpare {
+		m.dropSpare()
+	}
+	t.spare = true
+	m.spare = append(m.spare, t)
+}
+
+func (m *machine) dropSpare() {
+	t := m.spare[0]
+	m.spare = slices.Delete(m.spare, 0, 1)
+	t.spare = false
+	m.forgetIfUnused(t)
+}
+
+// count applies a change to the counters of the topic and to those of its root.
+func (t *topicState) count(change func(*Counters)) {
+	change(&t.Counters)
+	change(&t.total.Counters)
+}
+
+func (m *machine) noteUse(t *topicState, messages uint64, now time.Duration) {
+	if now-t.usedAt >= rateStep {
+		t.rate, t.usedAt = t.rateAt(now), now
+		m.recent.MoveToFront(t.element)
+	}
+	t.rate += float64(messages) / rateWindow.Seconds()
+}
+
+func (t *topicState) rateAt(now time.Duration) float64 {
+	return t.rate * math.Exp(-float64(now-t.usedAt)/float64(rateWindow))
+}
+
+// noteLoss replaces only the newest of too many losses, so that a report about the others stays the same.
+func (m *machine) noteLoss(t *topicState, reader *peer, why Reason, now time.Duration) {
 	t.loser, t.lossReason, t.lossAt = reader, why, now
+	if t.lossy {
+		return
+	}
+	if len(m.lossy) == maxLossy {
+		m.dropLossy(maxLossy - 1)
+	}
+	t.lossy = true
+	m.lossy = append(m.lossy, t)
 }
 
-func (t *topicState) messages() uint64 { return t.Published.Messages + t.Received.Messages }
-
-func (t *topicState) isUnused(now time.Duration) bool {
-	return now-t.usedAt > restAfter && t.counted == t.messages()
+func (m *machine) dropLossy(i int) {
+	t := m.lossy[i]
+	m.lossy = slices.Delete(m.lossy, i, i+1)
+	t.lossy = false
+	m.forgetIfUnused(t)
 }
 
 func (m *machine) readerOf(c *cursor) *peer {
@@ -159,41 +241,63 @@ func (m *machine) readerOf(c *cursor) *peer {
 }
 
 func (m *machine) sweepTopics(now time.Duration) {
-	elapsed := (now - m.sweptAt).Seconds()
-	weight := 1 - math.Exp(-elapsed/10)
-	for _, t := range m.topics {
-		t.rate += weight * (float64(t.messages()-t.counted)/elapsed - t.rate)
-		if t.counted != t.messages() {
-			t.counted, t.usedAt = t.messages(), now
-		}
-		if len(t.streams) == 0 && t.isUnused(now) {
-			m.forgetTopic(t)
+	for len(m.spare) > 0 && (len(m.spare[0].streams) > 0 || now-m.spare[0].usedAt > restAfter) {
+		m.dropSpare()
+	}
+	for i := len(m.lossy) - 1; i >= 0; i-- {
+		if now-m.lossy[i].lossAt > lossMemory {
+			m.dropLossy(i)
 		}
 	}
 }
 
-func (m *machine) stats(now time.Duration) (list []Stats) {
+func (m *machine) summary(n int, now time.Duration) Summary {
+	chosen := slices.Clone(m.lossy)
+	for e := m.recent.Front(); e != nil && len(chosen)-len(m.lossy) < n; e = e.Next() {
+		if t := e.Value.(*topicState); !t.lossy {
+			chosen = append(chosen, t)
+		}
+	}
+	s := Summary{MoreTopics: len(m.topics) - len(chosen), Streams: len(m.numbered), StreamLimit: maxWithOthers}
 	shown := map[string]bool{}
-	for _, t := range m.topics {
-		st := Stats{Topic: t.name, Counters: t.Counters, Rate: t.rate}
+	for _, t := range chosen {
 		for subs := range m.subs.matching(t.name) {
-			st.Subscriptions += len(subs)
 			shown[subs[0].pattern] = true
 		}
-		if t.loser != nil {
-			st.LastLoss = Loss{m.born.Add(t.lossAt), t.loser.name, t.loser == &m.self, t.lossReason}
-		}
-		if st.Subscriptions > 0 || !t.isUnused(now) {
-			m.describeStreams(t, &st, now)
-			list = append(list, st)
+		if st := m.describe(t, now); st.Subscriptions > 0 || now-t.usedAt <= restAfter {
+			s.Topics = append(s.Topics, st)
 		}
 	}
+	if s.MoreTopics > 0 { // the other patterns may match those
+		return s
+	}
+	s.MoreTopics = len(m.subs.values) - len(shown)
 	for pattern, subs := range m.subs.values {
+		if len(s.Topics) >= n {
+			break
+		}
 		if !shown[pattern] {
-			list = append(list, Stats{Topic: pattern, Subscriptions: len(subs)})
+			s.Topics = append(s.Topics, Stats{Topic: pattern, Subscriptions: len(subs)})
+			s.MoreTopics--
 		}
 	}
-	return list
+	return s
+}
+
+func (m *machine) describe(t *topicState, now time.Duration) Stats {
+	st := Stats{Topic: t.name, Counters: t.Counters, Rate: t.rateAt(now)}
+	if isWildcard(t.name) { // it has the gaps of notices
+		st.Subscriptions = len(m.subs.values[t.name])
+	} else {
+		for subs := range m.subs.matching(t.name) {
+			st.Subscriptions += len(subs)
+		}
+	}
+	if t.loser != nil {
+		st.LastLoss = Loss{m.born.Add(t.lossAt), t.loser.name, t.loser == &m.self, t.lossReason}
+	}
+	m.describeStreams(t, &st, now)
+	return st
 }
 
 func (m *machine) describeStreams(t *topicState, st *Stats, now time.Duration) {

@@ -20,7 +20,8 @@ type Message struct {
 	// Publisher is the name in the certificate of the publisher, or its ID if it has none. In an open
 	// network it is the ID in hexadecimal.
 	Publisher string
-	// Seq is the position in the stream: 1, 2, 3 and so on. It is 0 when Publish calls Validate.
+	// Seq is the position in the stream: 1, 2, 3 and so on. It may begin again at 1 after the publisher has
+	// closed an idle stream; see the package comment. It is 0 when Publish calls Validate.
 	Seq uint64
 	// Data is shared between all subscriptions and must not be modified. It may be kept.
 	Data []byte
@@ -142,7 +143,7 @@ func (s *Subscription) putBack(d *delivery) {
 	if !d.isEmpty() {
 		s.hub.mu.Lock()
 		defer s.hub.mu.Unlock()
-		s.sub.unread = append(s.sub.unread, *d)
+		s.sub.unread = slices.Insert(s.sub.unread, 0, *d)
 		s.sub.wake.fire()
 	}
 }
@@ -178,7 +179,7 @@ type subscriber struct {
 	closed  chan struct{}
 }
 
-// maxUnread limits the gaps for streams that exceed MaxStreams.
+// maxUnread limits the gaps that are in no log.
 const maxUnread = 1024
 
 func (sub *subscriber) isClosed() bool {
@@ -235,6 +236,41 @@ func (m *machine) attach(sub *subscriber, s *stream) {
 	s.readers, sub.cursors[c] = append(s.readers, c), struct{}{}
 }
 
+// followPredecessors keeps the order of a topic whose new stream begins before an earlier one has been read.
+func (s *stream) followPredecessors() {
+	for old := range s.topic.streams {
+		if old.publisher != s.publisher || old.epoch >= s.epoch {
+			continue
+		}
+		for _, before := range old.readers {
+			for _, c := range s.readers {
+				if before.queued && before.sub == c.sub && (c.after == nil || c.after.stream.epoch < old.epoch) {
+					c.after = before
+				}
+			}
+		}
+	}
+}
+
+// evict removes the cursor of a subscription from a stream that is forgotten. What it has not read becomes a gap.
+func (m *machine) evict(c *cursor, now time.Duration) {
+	s, sub := c.stream, c.sub
+	if c.queued {
+		sub.report(m.gap(s, s.next-c.next, Slow, now))
+	}
+	delete(sub.cursors, c)
+	m.detach(c, now)
+	c.queued, c.after = false, nil
+	if sub.ready.Len() <= 2*len(sub.cursors) {
+		return
+	}
+	for range sub.ready.Len() { // a stuck reader never removes the evicted ones
+		if c := sub.ready.Pop(); c.queued {
+			sub.ready.Push(c)
+		}
+	}
+}
+
 func (m *machine) unsubscribe(sub *subscriber, now time.Duration) {
 	if sub.isClosed() {
 		return
@@ -278,12 +314,21 @@ func (m *machine) read(sub *subscriber, now time.Duration) (d delivery, more boo
 		sub.unread = slices.Delete(sub.unread, 0, 1)
 	} else if sub.ready.Len() > 0 {
 		d = m.readCursor(sub.ready.Pop(), now)
+		trim(&sub.ready)
 	}
 	return d, len(sub.unread)+sub.ready.Len() > 0
 }
 
 func (m *machine) readCursor(c *cursor, now time.Duration) (d delivery) {
 	s := c.stream
+	if s == nil { // evicted
+		return d
+	}
+	if c.after != nil && c.after.queued {
+		c.sub.ready.Push(c)
+		return d
+	}
+	c.after = nil
 	if lost, fell := c.skipLost(); fell {
 		d = m.gap(s, lost, Slow, now)
 	} else if b := m.take(c, now); b.reason != 0 {
@@ -307,24 +352,28 @@ func (s *stream) message(seq uint64) Message {
 }
 
 func (m *machine) gap(s *stream, count uint64, why Reason, now time.Duration) delivery {
-	s.topic.Gaps++
-	s.topic.Lost[why] += count
-	s.topic.noteLoss(&m.self, why, now)
+	s.topic.count(func(c *Counters) {
+		c.Gaps++
+		c.Lost[why] += count
+	})
+	m.noteLoss(s.topic, &m.self, why, now)
 	return delivery{gap: &GapError{Topic: s.name, Publisher: s.publisher.name, From: s.publisher.ref, Count: count, Reason: why}}
 }
 
-// reportRefused gives the subscriptions a gap for a stream for which the node has no room.
-func (m *machine) reportRefused(key streamKey, publisher *peer, now time.Duration) {
-	s := &stream{streamKey: key, publisher: publisher, topic: m.topic(key.name, now)}
-	for subs := range m.subs.matching(key.name) {
-		for _, sub := range subs {
-			if len(sub.unread) < maxUnread {
-				sub.unread = append(sub.unread, m.gap(s, 0, Rejected, now))
-				sub.wake.fire()
-			}
+// reportWithoutStream gives a subscription a gap of unknown size on a topic or a pattern.
+func (m *machine) reportWithoutStream(sub *subscriber, name string, publisher *peer, why Reason, now time.Duration) {
+	s := &stream{streamKey: streamKey{name: name}, publisher: publisher, topic: m.topic(name, now)}
+	sub.report(m.gap(s, 0, why, now))
+}
+
+// report queues a gap that is in no log. Beyond maxUnread, one gap on the pattern stands for all further ones.
+func (sub *subscriber) report(d delivery) {
+	if n := len(sub.unread); n >= maxUnread {
+		if last := sub.unread[n-1].gap; last != nil && last.Topic == sub.pattern && last.Count == 0 {
+			return
 		}
+		d.gap.Topic, d.gap.Count = sub.pattern, 0
 	}
-	if len(s.topic.streams) == 0 {
-		m.forgetTopic(s.topic)
-	}
+	sub.unread = append(sub.unread, d)
+	sub.wake.fire()
 }

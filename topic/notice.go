@@ -1,0 +1,120 @@
+package topic
+
+import (
+	"strings"
+	"time"
+)
+
+// A notice says that the publisher has retired streams which a member may have missed. The subscriptions that are
+// older than the last of their messages get a gap of unknown size.
+//
+// It has the form of a stream without messages, so that members of version 0.2.0 report the gap too. Its epoch is
+// noticeEpoch plus the time of that message in milliseconds.
+//
+//	publisher             subscriber
+//	open        ──────>
+//	            <──────   follow       only 0.2.0
+//	start, end  ──────>                only 0.2.0
+//	            <──────   stop
+const noticeEpoch = 1 << 61
+
+// An absence describes the retired streams that a member may have missed. It is zero if there are none.
+type absence struct {
+	from, to time.Duration // the earliest and the latest of their last messages
+	streams  uint64
+}
+
+func (a *absence) add(last time.Duration) {
+	if a.streams == 0 || last < a.from {
+		a.from = last
+	}
+	a.to = max(a.to, last)
+	a.streams++
+}
+
+// missedByUnknown returns the absence of a member that this node has not known so far.
+func (m *machine) missedByUnknown() (a absence) {
+	for _, r := range m.retired {
+		a.add(r.last)
+	}
+	return a
+}
+
+// notify sends the notices of l.reported for a pattern.
+func (m *machine) notify(l *link, pattern string, now time.Duration) {
+	if l.reported.streams == 0 || !isWildcard(pattern) && m.hasWholeStream(pattern) {
+		return
+	}
+	for root, r := range m.retired {
+		if r.last < l.reported.from || !m.mayMatch(rootOf(pattern), root) {
+			continue
+		}
+		last := uint64(min(r.last, l.reported.to).Milliseconds())
+		open := record{kind: kindOpen, stream: uint64(m.newNumber()), epoch: noticeEpoch + last, clock: uint64(now.Milliseconds()), name: r.name}
+		if !matches(pattern, r.name) { // a topic that has existed is more likely to pass the access rules
+			open.name = strings.TrimSuffix(pattern, "*")
+		}
+		l.notices[open.stream] = last
+		l.post(open)
+		l.peer.owedAt = max(l.peer.owedAt, now+settleTime) // the member needs a session to forget the streams
+	}
+}
+
+// hasWholeStream reports whether a topic has a stream, and cannot have had an earlier one.
+func (m *machine) hasWholeStream(topic string) bool {
+	s := m.own[topic]
+	return s != nil && s.whole
+}
+
+// mayMatch reports whether a pattern of roots can match one that is counted under a Total.Root.
+func (m *machine) mayMatch(pattern, root string) bool {
+	if root == "*" {
+		return isWildcard(pattern) || m.totals[pattern] == nil
+	}
+	return matches(pattern, root)
+}
+
+// handleNotice processes the answer to a notice about the messages up to the time last.
+func (l *link) handleNotice(r *record, last uint64) {
+	switch r.kind {
+	case kindFollow:
+		start := record{kind: kindStart, stream: r.stream, first: 2, next: 2}
+		if r.clock <= last {
+			start.first = 0
+		}
+		l.post(start)
+		l.post(record{kind: kindEnd, stream: r.stream})
+	case kindStop:
+		delete(l.notices, r.stream)
+	}
+}
+
+// settleAbsence forgets an absence when the member has answered its notices, or sends new ones if it has grown.
+func (m *machine) settleAbsence(l *link, now time.Duration) {
+	p := l.peer
+	switch {
+	case l.answers == 0 || len(l.notices) > 0:
+	case l.reported == p.missed:
+		l.reported, p.missed = absence{}, absence{}
+	default:
+		l.reported = p.missed
+		for pattern := range l.wants.values {
+			m.notify(l, pattern, now)
+		}
+	}
+}
+
+func (m *machine) onNotice(l *link, r *record, now time.Duration) {
+	l.post(record{kind: kindStop, stream: r.stream, reason: uint64(stopDecline)})
+	if !l.id.isIn(m.access(r.name).Publish) {
+		return
+	}
+	age := time.Duration(r.clock-min(r.epoch-noticeEpoch, r.clock)) * time.Millisecond
+	for subs := range m.subs.matching(r.name) {
+		for _, sub := range subs {
+			if sub.since <= now-age+time.Millisecond { // both times of the publisher are rounded down
+				m.reportWithoutStream(sub, sub.pattern, l.peer, Unreachable, now)
+			}
+		}
+	}
+}

@@ -1,0 +1,157 @@
+package topic
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A member of a cluster retires an idle stream of its own: it closes the stream, and both sides forget it. Three
+// things replace what an open stream does for the guarantees:
+//
+//   - A bookmark continues the numbers if the topic is soon used again.
+//   - An anchor is one stream that stays open for each pattern of a subscriber. It gets the gap if this node fails.
+//   - A notice gives a gap to a member that was absent; see notice.go.
+const (
+	// fewTopics is the number of topics up to which a root keeps its streams, and so has exact gaps for each topic.
+	// One such root at each of 1,000 members takes half of the streams of a subscriber.
+	fewTopics = 32
+	// minBookmarks is how many of the latest bookmarks a node has at least. It has up to twice as many, in 100 kB.
+	minBookmarks = 512
+	// retireRetry is the interval at which a stream looks whether its subscribers have returned.
+	retireRetry = 5 * time.Second
+)
+
+type retirement struct {
+	manyRoots bool                     // the node has published on more than MaxRoots roots at a time
+	bookmarks [2]map[string]bookmark   // by topic; the newer ones first
+	anchors   map[string]*stream       // by pattern
+	retired   map[string]retiredStream // the latest for each Total.Root
+	unflushed shortfall                // of the streams that were retired since the last Flush
+}
+
+// A bookmark is where a retired stream continues.
+type bookmark struct {
+	epoch, next uint64
+	shortfall   *shortfall // nil if all was acknowledged
+}
+
+// A retiredStream is a topic and the time of its last message.
+type retiredStream struct {
+	name string
+	last time.Duration
+}
+
+func (m *machine) setBookmark(s *stream) {
+	if len(m.bookmarks[0]) == minBookmarks || m.bookmarks[0] == nil {
+		m.bookmarks = [2]map[string]bookmark{{}, m.bookmarks[0]}
+	}
+	m.bookmarks[0][s.name] = bookmark{s.epoch, s.next, s.shortfall}
+}
+
+// bookmark returns where a new stream on a topic begins.
+func (m *machine) bookmark(topic string) bookmark {
+	return cmp.Or(m.bookmarks[0][topic], m.bookmarks[1][topic], bookmark{epoch: m.epoch, next: 1})
+}
+
+// retireIfIdle waits one more retention for subscribers that are absent, so that a short outage causes no notice.
+func (m *machine) retireIfIdle(s *stream, now time.Duration) {
+	retires := s.root.manyTopics || m.manyRoots || m.crowded
+	if !retires || m.ended != 0 || !m.isIdle(s, now) || m.keepAsAnchor(s) {
+		s.retireBy = 0
+		return
+	}
+	s.retireBy = cmp.Or(s.retireBy, now+retention)
+	var absent []*peer
+	wait := !m.joined || m.isCutOff()
+	for _, p := range m.peers {
+		if m.hasFinished(p, s, now) {
+			continue
+		}
+		absent = append(absent, p)
+		if p.hasRoot(rootOf(s.name)) && (p.alive || now-p.goneAt < retention) {
+			wait = true
+			p.owedAt = max(p.owedAt, now)
+		}
+	}
+	if wait && !m.crowded && now < s.retireBy {
+		m.visitAfter(s, now+retireRetry)
+		return
+	}
+	for _, p := range absent {
+		p.missed.add(s.last)
+	}
+	m.retire(s, now)
+}
+
+// hasFinished reports whether a member has all messages of an idle stream or a gap for them, or does not subscribe.
+func (m *machine) hasFinished(p *peer, s *stream, now time.Duration) bool {
+	for _, l := range p.links {
+		if o := l.sendStream(s); o != nil {
+			return o.isSettled(s.next)
+		}
+		if l.answers > 0 {
+			return true
+		}
+	}
+	return p.alive && now-max(p.aliveAt, m.rejoinedAt) > settleTime && !m.isCutOff() && !p.hasRoot(rootOf(s.name))
+}
+
+func (m *machine) retire(s *stream, now time.Duration) {
+	s.shortfall = m.shortfallOf(s.flushTarget())
+	s.retired = true
+	m.unflushed.add(s.shortfall)
+	m.setBookmark(s)
+	if root := s.topic.total.Root; s.last > m.retired[root].last {
+		m.retired[root] = retiredStream{s.name, s.last}
+	}
+	m.forget(s, now)
+	m.changed.fire()
+}
+
+// keepAsAnchor makes a stream the anchor of the patterns that have none, and reports whether any pattern needs it.
+func (m *machine) keepAsAnchor(s *stream) bool {
+	s.anchorOf = slices.DeleteFunc(s.anchorOf, func(pattern string) bool {
+		unwanted := !m.isWanted(pattern)
+		if unwanted {
+			delete(m.anchors, pattern)
+		}
+		return unwanted
+	})
+	claim := func(wants *patternMap[string]) {
+		for pattern := range wants.matching(s.name) {
+			if m.anchors[pattern] == nil {
+				m.anchors[pattern] = s
+				s.anchorOf = append(s.anchorOf, pattern)
+			}
+		}
+	}
+	for _, o := range s.sendStreams {
+		if o.isFollowed() {
+			claim(&o.link.wants)
+		}
+	}
+	for _, p := range m.peers {
+		claim(&p.wants)
+	}
+	return len(s.anchorOf) > 0
+}
+
+func (m *machine) isWanted(pattern string) bool {
+	for _, p := range m.peers {
+		if p.wants.has(pattern) || slices.ContainsFunc(p.links, func(l *link) bool { return l.wants.has(pattern) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// setWants replaces the patterns that a member had in its last session. Their anchors are reviewed after a time.
+func (m *machine) setWants(p *peer, wants patternMap[string], review time.Duration) {
+	for pattern := range p.wants.values {
+		if s := m.anchors[pattern]; s != nil {
+			m.visitAfter(s, review)
+		}
+	}
+	p.wants = wants
+}
