@@ -39,6 +39,13 @@ func (c *core) usage() []problem.Usage {
 			What: "relay circuits", AtLimit: "members behind routers cannot reach each other", Key: "max_circuits", Field: "Limits.MaxCircuits",
 		})
 	}
+	if hub := c.node.topics.hub.Load(); hub != nil {
+		summary := hub.Summary(0)
+		all = append(all, problem.Usage{
+			Name: "topic_streams", Used: summary.Streams, Limit: summary.StreamLimit,
+			What: "topic streams", AtLimit: "messages on further topics are lost",
+		})
+	}
 	return all
 }
 

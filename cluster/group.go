@@ -29,7 +29,8 @@ type Reply struct {
 //
 // RequestAll waits until this node has joined, but never for a member to return. If it cannot call any member, it
 // yields a single Reply without a Provider, whose Err says why: ErrNoProvider, or one of the errors of
-// [Node.AwaitJoin].
+// [Node.AwaitJoin]. A node that is cut off from all other members cannot know which are alive. It calls the providers
+// that it has, and then yields a Reply without a Provider, whose Err wraps a *port.UnreachableError.
 func (s *Service) RequestAll(ctx context.Context, data []byte) iter.Seq[Reply] {
 	return func(yield func(Reply) bool) {
 		for r := range s.callAll(ctx, port.Request, data) {
@@ -46,6 +47,7 @@ func (s *Service) RequestAll(ctx context.Context, data []byte) iter.Seq[Reply] {
 // SendAll sends a message to every provider, this node and suspect members included. It waits until this node has
 // joined, and returns when the message is on its way to all. Each member handles the messages of one goroutine in
 // order. If the message could not be sent to some, the others still get it, and the error wraps a *SendAllError.
+// So it does on a node that is cut off, where a Reply without a Provider stands for the other members.
 //
 // Nil does not mean that the message has arrived: it is lost if a session closes. A member whose handler is far
 // behind delays SendAll until ctx is cancelled. Use RequestAll for confirmations, or [Node.Topics], whose
@@ -56,7 +58,7 @@ func (s *Service) SendAll(ctx context.Context, data []byte) error {
 		switch {
 		case r.Err == nil:
 			e.Sent++
-		case r.Port == 0: // there is no provider
+		case r.Port == 0 && e.Sent+len(e.Failed) == 0: // there is no provider
 			return s.failed(r.Err)
 		default:
 			e.Failed = append(e.Failed, &r)
@@ -104,8 +106,13 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 			return
 		}
 		all, replies := s.chooseAll(mode)
+		cutOff := s.core.isCutOff()
 		if len(all) == 0 {
-			yield(Reply{Err: s.noProvider(mode)})
+			err := s.noProvider(mode)
+			if cutOff {
+				err = fmt.Errorf("%w; %v", err, errCutOff.Err)
+			}
+			yield(Reply{Err: err})
 			return
 		}
 		var calls sync.WaitGroup
@@ -125,6 +132,9 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 			if !yield(*<-answered) {
 				return
 			}
+		}
+		if cutOff {
+			yield(Reply{Err: errCutOff})
 		}
 	}
 }

@@ -270,6 +270,7 @@ type core struct {
 	mustRestart atomic.Bool // whether there is a ProblemNewKey
 	history     recorder
 	problems    problemTracker
+	isolation   isolation
 	// enroller is nil except at a signer whose program has called Node.Invitations.
 	enroller atomic.Pointer[pki.Enroller]
 	ctx      context.Context // is cancelled when the core stops

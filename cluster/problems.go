@@ -149,7 +149,7 @@ func (c *core) view(now time.Time) *problem.View {
 		v.CAKeyErr = c.signer.Err()
 	}
 	if hub := c.node.topics.hub.Load(); hub != nil {
-		v.Topics = hub.Stats()
+		v.Topics = hub.Summary(0).Topics
 	}
 	if enroller := c.enroller.Load(); enroller != nil {
 		v.EndingInvitations = enroller.Ending(now)
@@ -171,6 +171,7 @@ func (c *core) watchProblems() {
 		if i%int(sampleInterval/lookInterval) == 0 {
 			c.history.add(c.sample(time.Now()))
 		}
+		c.isCutOff() // which must see the dead members before gossip forgets them
 		began, ended := changes.Update(time.Now(), c.findProblems())
 		for _, p := range began {
 			c.logProblem(p)

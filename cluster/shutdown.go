@@ -60,7 +60,7 @@ func (n *Node) flushTopics(ctx context.Context, c *core) error {
 		err := hub.Flush(round)
 		cancel()
 		missing, ok := errors.AsType[*topic.FlushError](err)
-		if !ok || ctx.Err() != nil || n.Err() != nil || !c.hasSessionWith(missing.Subscribers) {
+		if !ok || !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || n.Err() != nil || !c.hasSessionWith(missing.Subscribers) {
 			return err
 		}
 	}

@@ -28,7 +28,9 @@ type Status struct {
 	Joined, Draining bool
 	Members, Past    []gossip.Member
 	Ports            []port.Port
-	// Topics and TopicTotals are the results of Stats and Totals of Node.Topics.
+	// Topics and TopicTotals are the results of Stats and Totals of Node.Topics. Of more than 1,000 topics, Topics has
+	// those of topic.Hub.Summary, and MoreTopics is the number of the others.
+	MoreTopics  int
 	Topics      []topic.Stats
 	TopicTotals []topic.Total
 	// ClockOffset is how far the clocks of other members are ahead of that of this machine: the median of
@@ -67,6 +69,9 @@ type Status struct {
 	History        History
 }
 
+// statusTopics limits the cost of a scrape, which was 0.7 s with 60,000 topics.
+const statusTopics = 1000
+
 // Status returns a snapshot of the node. It does not use the network, but copies the members and the
 // history, so it is not meant for every call. Before Start most fields are zero; after Close the members and
 // counters remain.
@@ -74,7 +79,9 @@ func (n *Node) Status() Status {
 	s := Status{Time: time.Now(), Problems: n.Problems(), Ports: n.Ports(), ListNumber: new(big.Int), ScriptRestarts: n.restarts.counts()}
 	s.NotReady = n.readiness(s.Problems)
 	if hub := n.topics.hub.Load(); hub != nil {
-		s.Topics, s.TopicTotals = hub.Stats(), hub.Totals()
+		summary := hub.Summary(statusTopics)
+		s.Topics, s.MoreTopics = summary.Topics, summary.MoreTopics
+		s.TopicTotals = hub.Totals()
 	}
 	c := n.latest()
 	if c == nil {

@@ -18,7 +18,7 @@ var lossCauses = [...]struct{ title, why, command string }{
 	},
 	topic.Unreachable: {"a publisher was unreachable", "The messages had left the publisher's buffer when the nodes were in contact again.", "kith members"},
 	topic.Ended:       {"a publisher has stopped", "It has failed or restarted, and its last messages may not have arrived.", "kith members"},
-	topic.Rejected:    {"it rejects them", "They are too large for this node, or its program has found them invalid.", "kith topics"},
+	topic.Rejected:    {"it rejects them", "They are too large for this node, it has too many streams, or its program has found them invalid.", "kith topics"},
 	topic.NotAllowed:  {"it is not allowed to subscribe", "The key allow_topics of the publisher, or else allow, must list the subscriber.", "kith topics"},
 }
 
