@@ -71,6 +71,7 @@ package topic
 //	publish.go       Publish, batches, and when it waits
 //	subscription.go  Subscribe and Messages
 //	names.go         valid topics and patterns
+//	access.go        follows the access rules
 //	machine.go       streams and timers
 //	sweep.go         the timeouts of streams, and when they are forgotten
 //	log.go           logs, cursors, Buffer and Budget

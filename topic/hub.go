@@ -185,9 +185,7 @@ func (h *Hub) configure() {
 	m := h.m
 	m.buffer, m.budget = int64(cmp.Or(h.Buffer, DefaultBuffer)), cmp.Or(h.Budget, DefaultBudget)
 	m.extensions.Size = max(m.budget/2, 1)
-	for pattern, a := range h.Allow {
-		m.allow.set(pattern, Access{slices.Clone(a.Publish), slices.Clone(a.Subscribe)})
-	}
+	h.configureRulesLocked()
 	if m.open {
 		m.self.ref = node.Ref{ID: node.V4ID(h.key.Public()), Generation: uint64(time.Now().UnixMilli())}
 		m.self.name = m.self.ref.ID.Hex()

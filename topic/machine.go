@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/access"
 	"kith/internal/bdp"
 	"kith/node"
 )
@@ -16,7 +17,7 @@ type machine struct {
 	open           bool // whether the network is open, and not a cluster
 	born           time.Time
 	buffer, budget int64
-	allow          patternMap[Access]
+	rules          access.Rules
 	self           peer
 
 	streams    map[streamKey]*stream // of other nodes
@@ -191,11 +192,6 @@ func (m *machine) streamsOf(pattern string) (list []*stream) {
 		}
 	}
 	return list
-}
-
-func (m *machine) access(topic string) Access {
-	a, _ := m.allow.longest(topic)
-	return a
 }
 
 // warn keeps at most four warnings for each tick.

@@ -313,8 +313,13 @@ func (m *machine) identify(l *link, id identity, now time.Duration) {
 		return
 	}
 	l.id, l.peer.name = id, displayName(l.peer.ref.ID, id.name)
+	m.enforceRules(l, now)
+}
+
+// enforceRules stops and starts the streams of a peer whose access has changed.
+func (m *machine) enforceRules(l *link, now time.Duration) {
 	for _, o := range l.sendStreams {
-		if o.denied == id.isIn(m.access(o.of.name).Subscribe) {
+		if o.denied == m.rules.MaySubscribe(l.id.member(), o.of.name) {
 			m.removeSendStream(o, now)
 			m.offer(l, o.of, now)
 		}
@@ -326,7 +331,7 @@ func (m *machine) identify(l *link, id identity, now time.Duration) {
 // reopen makes the peer open those streams again that this node has declined or no longer allows.
 func (m *machine) reopen(l *link, now time.Duration) {
 	for _, in := range l.recvStreams {
-		if in.stream == nil || !l.id.isIn(m.access(in.stream.name).Publish) {
+		if in.stream == nil || !m.rules.MayPublish(l.id.member(), in.stream.name) {
 			m.loseRecvStream(in, stopForget, now)
 		}
 	}

@@ -3,12 +3,9 @@ package topic
 import (
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"kith/internal/wildcard"
 )
 
 // CheckTopic returns an error that wraps ErrBadTopic unless name is 1 to MaxTopic bytes of UTF-8
@@ -110,17 +107,4 @@ func (p *patternMap[T]) longest(topic string) (v T, ok bool) {
 func (p *patternMap[T]) covers(topic string) bool {
 	_, ok := p.longest(topic)
 	return ok
-}
-
-// An identity is what access control knows about a node.
-type identity struct {
-	name     string // from its certificate, or its ID in an open network
-	admitted bool   // to topics without a list
-}
-
-func (id identity) isIn(list []string) bool {
-	if list == nil {
-		return id.admitted
-	}
-	return slices.ContainsFunc(list, func(pattern string) bool { return wildcard.Match(pattern, id.name) })
 }

@@ -71,7 +71,7 @@ func (m *machine) ownStream(topic string, now time.Duration) (*stream, error) {
 		return nil, err
 	}
 	// Before a node has started it has no name, and only its subscribers can check it.
-	if m.self.name != "" && !(identity{m.self.name, true}).isIn(m.access(topic).Publish) {
+	if m.self.name != "" && !m.rules.MayPublishOwn(identity{name: m.self.name}.member(), topic) {
 		return nil, fmt.Errorf("%w: %s is not among the publishers of the topic", ErrNotAllowed, m.self.name)
 	}
 	if s == nil {

@@ -118,7 +118,7 @@ func (m *machine) streamFor(l *link, r *record, now time.Duration) (*stream, sto
 	switch {
 	case !m.subs.covers(r.name):
 		return nil, stopForget
-	case !id.isIn(m.access(r.name).Publish) || key.origin.ID == m.self.ref.ID:
+	case !m.rules.MayPublish(id.member(), r.name) || key.origin.ID == m.self.ref.ID:
 		if !m.open {
 			m.warn("a member is not allowed to publish", l.peer, r.name)
 		}

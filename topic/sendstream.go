@@ -99,7 +99,7 @@ func (m *machine) offer(l *link, s *stream, now time.Duration) {
 		m.tell(l, s, now)
 	} else if s.own && l.sendStream(s) == nil && l.isSubscribed(s) {
 		o := m.newSendStream(l, s, now)
-		o.denied = !l.id.isIn(m.access(s.name).Subscribe)
+		o.denied = !m.rules.MaySubscribe(l.id.member(), s.name)
 		if o.denied {
 			m.warn("a member is not allowed to subscribe", l.peer, s.name)
 		}

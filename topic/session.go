@@ -57,7 +57,7 @@ func (h *Hub) identityOf(peer *p2p.Peer) identity {
 		return identity{peer.ID().Hex(), true}
 	}
 	name := h.Cluster.Name(peer)
-	return identity{name, h.Cluster.Admits(name)}
+	return identity{name, h.admits(name)}
 }
 
 func (h *Hub) disconnect(l *link) {

@@ -144,7 +144,7 @@ func (m *machine) isObsolete(s *stream, now time.Duration) bool {
 		return m.isPast(s, s.closedAt+closeTimeout, now)
 	case len(p.links) > 0: // on which it would have opened the stream, had it not closed it during an outage
 		l := p.links[len(p.links)-1]
-		return l.id.isIn(m.access(s.name).Publish) && m.isPast(s, l.since+retention, now)
+		return m.rules.MayPublish(l.id.member(), s.name) && m.isPast(s, l.since+retention, now)
 	}
 	return !p.alive && m.isPast(s, s.last+absentFor, now)
 }
