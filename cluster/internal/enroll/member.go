@@ -206,11 +206,7 @@ func (m *Member) issue(r *invite.Request, request []byte) []byte {
 	if m.Issuer == nil {
 		return invite.Refuse(invite.NoSigner, "", "the member that was asked is no longer a signer").Encode()
 	}
-	leaf, err := m.Issuer.Issue(r, time.Now())
-	var reply []byte
-	if err == nil {
-		reply, err = m.grant(leaf).Seal(request, m.CA().Key)
-	}
+	reply, err := m.sign(r, request)
 	if refusal, ok := errors.AsType[*invite.Refusal](err); ok {
 		return refusal.Encode()
 	}
@@ -219,6 +215,17 @@ func (m *Member) issue(r *invite.Request, request []byte) []byte {
 		return invite.Refuse(invite.Failed, "", "the signer cannot issue the certificate; its log has the reason").Encode()
 	}
 	return reply
+}
+
+func (m *Member) sign(r *invite.Request, request []byte) ([]byte, error) {
+	if r.WantsProof {
+		return invite.SealProof(request, m.CA().Key)
+	}
+	leaf, err := m.Issuer.Issue(r, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return m.grant(leaf).Seal(request, m.CA().Key)
 }
 
 // warn logs at most one failure a minute, because machines keep trying.

@@ -6,6 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math/big"
+	"slices"
+	"strings"
 	"time"
 
 	"kith/cert"
@@ -18,6 +21,7 @@ import (
 const (
 	kindJoin   = 1
 	kindReturn = 2
+	kindProof  = 3
 
 	// forRequest and forReply precede what is signed, so that a signature has no other use.
 	forRequest = "kith-join/1 request\x00"
@@ -28,6 +32,8 @@ const (
 //
 //	1 · invitation key 32 · node key 32 · length 1 · name · length 1 · signer · two signatures, 64 each
 //	2 · length 2 · certificates · signature
+//
+// Kind 3 is like kind 2, and asks for the proof of a revocation instead.
 type Request struct {
 	// Node is the id of the machine, which has proved that it has the key. With an invitation it is an
 	// ed25519 public key.
@@ -40,6 +46,12 @@ type Request struct {
 	Signer string
 	// Expired is the certificate of a machine that returns, followed by its intermediates, or nil.
 	Expired []*x509.Certificate
+	// WantsProof means that Expired is revoked, whatever its dates, and that the reply is that of SealProof.
+	WantsProof bool
+	// Automatic means that no person has asked for this join. Previous is then the serial number of the certificate
+	// that the machine replaces, or nil.
+	Automatic bool
+	Previous  *big.Int
 }
 
 // An Issuer decides the requests that reach a signer. It is called concurrently.
@@ -58,13 +70,45 @@ func (t *Token) Request(key ed25519.PrivateKey, name string) []byte {
 	return append(append(b, ed25519.Sign(invitation, signed)...), ed25519.Sign(key, signed)...)
 }
 
+// automaticMark follows the name of the signer in an automatic request. Version 0.2.0 accepts any text there, and
+// both keys sign it. A new kind of request would need a fallback, which any member could provoke.
+const automaticMark = " auto="
+
+// AutomaticRequest is like Request for a join that no person has asked for. previous is the certificate that the machine
+// replaces, or nil.
+func (t *Token) AutomaticRequest(key ed25519.PrivateKey, name string, previous *x509.Certificate) []byte {
+	if previous == nil && name == "" { // no signer could recognize the machine
+		return t.Request(key, name)
+	}
+	mark := automaticMark
+	if previous != nil {
+		mark += fmt.Sprintf("%.128s", previous.SerialNumber.Text(16)) // RFC 5280 allows 40 digits
+	}
+	marked := *t
+	marked.Signer = t.Signer[:min(len(t.Signer), 255-len(mark))] + mark
+	return marked.Request(key, name)
+}
+
+// parseMark moves what AutomaticRequest has added from Signer to its fields.
+func (r *Request) parseMark() {
+	i := strings.LastIndex(r.Signer, automaticMark)
+	if i < 0 {
+		return
+	}
+	r.Automatic = true
+	r.Previous, _ = new(big.Int).SetString(r.Signer[i+len(automaticMark):], 16) // nil without digits
+	r.Signer = r.Signer[:i]
+}
+
 // ReturnRequest returns the request of a machine whose certificate has expired.
-func ReturnRequest(own *cert.Snapshot) ([]byte, error) {
+func ReturnRequest(own *cert.Snapshot) ([]byte, error) { return showCertificate(kindReturn, own) }
+
+func showCertificate(kind byte, own *cert.Snapshot) ([]byte, error) {
 	chain := own.Chain()
 	if room := joinrules.MaxRequest - 3 - cert.MaxSignature; len(chain) > room {
 		return nil, fmt.Errorf("the certificates have %d bytes, and a request has room for %d", len(chain), room)
 	}
-	b := appendBlock([]byte{kindReturn}, chain)
+	b := appendBlock([]byte{kind}, chain)
 	signature, err := own.Sign(append([]byte(forRequest), b...))
 	return append(b, signature...), err
 }
@@ -72,7 +116,8 @@ func ReturnRequest(own *cert.Snapshot) ([]byte, error) {
 var errRequest = errors.New("malformed request")
 
 // OpenRequest parses a request and verifies its signatures. It also verifies that an expired certificate has
-// no other problem for a member with the given Trust. A nil Refusal means success.
+// no other problem for a member with the given Trust, or that one with WantsProof is revoked. A nil
+// Refusal means success.
 func OpenRequest(b []byte, trust *cert.Trust, now time.Time) (*Request, *Refusal) {
 	r, err := parseRequest(b)
 	if err != nil {
@@ -82,7 +127,14 @@ func OpenRequest(b []byte, trust *cert.Trust, now time.Time) (*Request, *Refusal
 		return r, nil
 	}
 	leaf := r.Expired[0]
-	for _, p := range trust.Problems(r.Expired, now) {
+	problems := trust.Problems(r.Expired, now)
+	if r.WantsProof {
+		if !slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Revoked }) {
+			return nil, Refuse(Unknown, "", "no revocation of the certificate is known")
+		}
+		return r, nil
+	}
+	for _, p := range problems {
 		switch p.Reason {
 		case cert.Expired:
 		case cert.Revoked:
@@ -112,13 +164,14 @@ func parseRequest(b []byte) (*Request, error) {
 		if !ed25519.Verify(r.Invitation[:], signed(), c.Rest()[:ed25519.SignatureSize]) || !ed25519.Verify(r.Node[:], signed(), c.Rest()[ed25519.SignatureSize:]) {
 			return nil, cert.ErrSignature
 		}
+		r.parseMark()
 		return r, nil
-	case kindReturn:
+	case kindReturn, kindProof:
 		chain, id, err := cert.ParseChain(bytes.Clone(c.Bytes16()))
 		if err != nil {
 			return nil, errRequest
 		}
-		return &Request{Node: id, Expired: chain}, cert.VerifySignature(chain[0].PublicKey, signed(), c.Rest())
+		return &Request{Node: id, Expired: chain, WantsProof: kind == kindProof}, cert.VerifySignature(chain[0].PublicKey, signed(), c.Rest())
 	default:
 		return nil, fmt.Errorf("unknown kind %d", kind)
 	}

@@ -36,6 +36,19 @@ func TestOpenRequest_WithAnInvitation(t *testing.T) {
 	}
 }
 
+func TestOpenRequest_Automatic(t *testing.T) {
+	w := newWorld(newCA(cert.Ed25519))
+	for _, previous := range []*x509.Certificate{nil, w.signer.Leaf} {
+		r, refusal := OpenRequest(w.token.AutomaticRequest(w.key, "db-0", previous), w.signer.Trust, time.Now())
+		if refusal != nil || !r.Automatic || r.Signer != "pub" || (r.Previous == nil) != (previous == nil) {
+			t.Fatalf("OpenRequest = %+v, %v", r, refusal)
+		}
+		if previous != nil && r.Previous.Cmp(previous.SerialNumber) != 0 {
+			t.Errorf("Previous = %x, want %x", r.Previous, previous.SerialNumber)
+		}
+	}
+}
+
 func TestOpenRequest_WithAnExpiredCertificate(t *testing.T) {
 	w := newWorld(newCA(cert.Ed25519))
 	for _, kind := range []cert.Kind{cert.Ed25519, cert.P256} {
