@@ -31,6 +31,8 @@ type enrollPolicy struct {
 	invitations map[string]*invitationState // by id
 	successors  []*invitationState          // those that have replaced others, oldest first
 	revisions   map[*issuedCert]*Terms      // saves parsing them after each change
+	bans        bans
+	bansChanged bool // reset by Enroller.saveBans
 
 	recent map[invite.ID][]time.Time // when certificates were issued in the last minute
 }
@@ -44,17 +46,26 @@ type invitationState struct {
 
 func newEnrollPolicy(self node.ID, perMinute int, now time.Time) *enrollPolicy {
 	return &enrollPolicy{
-		self: self, started: now, perMinute: perMinute,
+		self: self, started: now, perMinute: perMinute, bans: make(bans),
 		revisions: make(map[*issuedCert]*Terms), recent: make(map[invite.ID][]time.Time),
 	}
 }
 
 func (p *enrollPolicy) update(g *registry, t *cert.Trust, members []gossip.Member) {
+	before := p.revocations
 	p.revocations = t.RevocationsOf(g.ca)
 	p.members = members
-	if g == p.registry && g.version == p.version {
-		return
+	changed := g != p.registry || g.version != p.version
+	if changed {
+		p.read(g)
 	}
+	if changed || p.revocations != before {
+		p.updateBans()
+	}
+}
+
+// read finds the invitations in a registry.
+func (p *enrollPolicy) read(g *registry) {
 	p.registry = g
 	p.version = g.version
 	certs := make(map[string][]*issuedCert)
@@ -147,15 +158,16 @@ type decision struct {
 	again *x509.Certificate
 
 	name     string
-	serial   *big.Int   // nil for a random one
-	replaced []*big.Int // to revoke first
+	serial   *big.Int      // nil for a random one
+	replaced []*issuedCert // to revoke first
 
 	limited bool // the refusal is due to perMinute
 }
 
-// admit decides the request of a key that has the invitation d, and may ask for a name.
-func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now time.Time) (d decision, refusal *invite.Refusal) {
-	d.name, refusal = nameFor(inv.Terms, key, name)
+// admit decides the request of a machine that has an invitation.
+func (p *enrollPolicy) admit(inv *invitationState, r *invite.Request, now time.Time) (d decision, refusal *invite.Refusal) {
+	key := r.Node
+	d.name, refusal = nameFor(inv.Terms, key, r.Name)
 	if refusal != nil {
 		return d, refusal
 	}
@@ -176,6 +188,8 @@ func (p *enrollPolicy) admit(inv *invitationState, key node.ID, name string, now
 		return d, invite.RefuseUnknown()
 	case now.After(inv.Expires):
 		return d, invite.RefuseExpired(inv.Name, inv.Expires)
+	case p.banned(inv, r):
+		return d, invite.Refuse(invite.Revoked, inv.Name, "an earlier certificate of %s has been revoked", cmp.Or(r.Name, "this machine"))
 	case p.issuedRecently(inv.ID(), now) >= p.perMinute:
 		d.limited = true
 		return d, invite.Refuse(invite.Busy, inv.Name, "%d machines have joined with this invitation in the last minute", p.perMinute)
@@ -285,7 +299,7 @@ func (p *enrollPolicy) livingHolder(name string, key node.ID) (id node.ID, ok bo
 const meetTime = 10 * time.Second
 
 // vacate returns the certificates to revoke so that a key can have a name.
-func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time) (serials []*big.Int, refusal *invite.Refusal) {
+func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time) (_ []*issuedCert, refusal *invite.Refusal) {
 	replaces := func(c *issuedCert) bool { return t.Replace || t.ChooseNames && p.sharesNames(t, c.invitation) }
 	holders := p.holders(name, key)
 	if i := slices.IndexFunc(holders, func(c *issuedCert) bool { return !replaces(c) }); i >= 0 {
@@ -301,9 +315,8 @@ func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time)
 		if !p.gone(c, now) {
 			return nil, invite.Refuse(invite.Busy, name, "the name %s belongs to %s, which may be running", name, node.ID(c.key).Short())
 		}
-		serials = append(serials, c.serial)
 	}
-	return serials, nil
+	return holders, nil
 }
 
 // gone reports whether the holder of a certificate, which is not among the living under its name, has stopped.
@@ -330,15 +343,21 @@ func (p *enrollPolicy) checkName(o Options) error {
 // before they were issued: by a signer that was restored from a backup, stopped, or beyond a network partition.
 func (p *enrollPolicy) recalled() (serials []*big.Int) {
 	for _, inv := range p.invitations {
-		at, cancelled := p.revocations.RevokedAt(inv.cancellation())
-		all := p.revocations.Revoked(inv.recall())
+		if !p.cancelled(inv) {
+			continue
+		}
 		for _, c := range inv.certs {
-			if all || cancelled && c.joined > at.Unix() {
+			if p.recalls(inv, c) {
 				serials = append(serials, c.serial)
 			}
 		}
 	}
 	return p.unrevoked(serials...)
+}
+
+func (p *enrollPolicy) recalls(inv *invitationState, c *issuedCert) bool {
+	at, cancelled := p.revocations.RevokedAt(inv.cancellation())
+	return cancelled && c.joined > at.Unix() || p.revocations.Revoked(inv.recall())
 }
 
 // cancelTime returns the time to record for a cancellation. It is not before any known join, so that members stay
@@ -351,8 +370,8 @@ func (inv *invitationState) cancelTime(now time.Time) time.Time {
 	return time.Unix(at, 0)
 }
 
-func (inv *invitationState) serials() (all []*big.Int) {
-	for _, c := range inv.certs {
+func serialsOf(certs []*issuedCert) (all []*big.Int) {
+	for _, c := range certs {
 		all = append(all, c.serial)
 	}
 	return all
@@ -376,7 +395,7 @@ type Invitation struct {
 }
 
 func (p *enrollPolicy) describe(inv *invitationState) Invitation {
-	v := Invitation{Terms: *inv.Terms, Cancelled: p.cancelled(inv), Certificates: len(inv.certs), Revoked: len(inv.certs) - len(p.unrevoked(inv.serials()...))}
+	v := Invitation{Terms: *inv.Terms, Cancelled: p.cancelled(inv), Certificates: len(inv.certs), Revoked: len(inv.certs) - len(p.unrevoked(serialsOf(inv.certs)...))}
 	if !inv.Reusable() && len(inv.certs) > 0 {
 		v.UsedBy, v.UsedAt = inv.use()
 	}

@@ -39,6 +39,8 @@ type Enroller struct {
 	readOnly     error  // why the last call of lock has no lock
 	fallbackRead digest // the CA for which FallbackJournal has been read
 	revived      signatures
+	bansRead     bool
+	unsavedBans  []byte
 }
 
 // Init prepares the Enroller, without I/O. The caller then runs Loop.
@@ -109,9 +111,12 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 	if err != nil {
 		return nil, err
 	}
+	if err := e.readBans(); err != nil {
+		return nil, err
+	}
 	var d decision
 	refusal := ask(e, func(p *enrollPolicy) (refusal *invite.Refusal) {
-		d, refusal = p.admit(found, r.Node, r.Name, now)
+		d, refusal = p.admit(found, r, now)
 		return refusal
 	})
 	if d.limited && e.warnings.Allow(time.Hour) {
@@ -126,7 +131,7 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 	id := found.ID().String()
 	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), found.subject(d.name, now), d.serial, found.Lifetime, now)
 	if err == nil && (found.Replace || found.ChooseNames) { // also if an earlier attempt has revoked, but not saved
-		err = e.withdraw(ca, now, d.replaced)
+		err = e.handOver(ca, found, d.replaced, now)
 	}
 	if err == nil {
 		err = e.record(c, journal)
@@ -139,6 +144,23 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 	e.Issued.mu.Unlock()
 	e.Issued.Log.Info("certificate issued for an invitation", "peer", r.Node.Short(), "name", d.name, "invitation", id[:8], "replaced", len(d.replaced))
 	return c, nil
+}
+
+// handOver revokes the earlier holders of a name. In a fleet that is routine, so they are not withdrawn: a signer that
+// does not know the next holder would ban the name.
+func (e *Enroller) handOver(ca *cert.CA, inv *invitationState, holders []*issuedCert, now time.Time) error {
+	if !inv.Reusable() || len(holders) == 0 {
+		return e.withdraw(ca, now, serialsOf(holders))
+	}
+	x := e.Issued.Lists
+	list, err := ca.Revoke(x.certs.Current().Trust.List(ca.Cert), now, parseIssued(holders)...) // registry.repair merges other lists
+	if err != nil {
+		return err
+	}
+	if err := x.add(list); err != nil {
+		return err
+	}
+	return e.withdraw(ca, now, nil)
 }
 
 // journalFor returns the journal in which the use of an invitation must be recorded, or "" if any will do.
@@ -286,7 +308,7 @@ func (e *Enroller) Cancel(id string, revoke bool) (Invitation, error) {
 	return e.edit(id, func(ca *cert.CA, found *invitationState) error {
 		serials := []*big.Int{found.cancellation()}
 		if revoke {
-			serials = append(append(serials, found.recall()), found.serials()...)
+			serials = append(append(serials, found.recall()), serialsOf(found.certs)...)
 		}
 		serials = ask(e, func(p *enrollPolicy) []*big.Int { return p.unrevoked(serials...) })
 		if err := e.withdraw(ca, found.cancelTime(time.Now()), serials); err != nil {
@@ -344,7 +366,7 @@ func (e *Enroller) step() {
 		e.Issued.Log.Warn("revoking certificates of a cancelled invitation", "count", len(serials))
 		errSign = e.withdraw(ca, time.Now(), serials)
 	}
-	e.Issued.note(recalling, errSign)
+	e.Issued.note(recalling, cmp.Or(errSign, e.saveBans()))
 }
 
 // tidy leaves the directory of the CA alone in a cluster without invitations.
@@ -354,8 +376,9 @@ func (e *Enroller) tidy(now time.Time) error {
 	}
 	return e.change(func(ca *cert.CA) error {
 		s := e.Issued
+		obsolete := ask(e, func(p *enrollPolicy) map[string]bool { return p.retire(now) })
 		s.mu.Lock()
-		if s.registry.forget(now) {
+		if s.registry.forget(now, obsolete) {
 			s.seen = make(digestSet) // another signer may know an extension of one
 			s.added = true
 		}

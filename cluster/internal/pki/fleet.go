@@ -3,6 +3,7 @@ package pki
 import (
 	"crypto/x509"
 	"encoding/base32"
+	"maps"
 	"strings"
 	"time"
 
@@ -35,20 +36,67 @@ func forgetAt(c *x509.Certificate) int64 {
 	return c.NotAfter.Unix() + keptLifetimes*(c.NotAfter.Unix()-c.NotBefore.Unix())
 }
 
-// forget removes the certificates whose time has come, and reports whether there were any.
-func (g *registry) forget(now time.Time) bool {
-	before := g.version
+const (
+	// keptInvitations is how long an invitation is kept after it has expired or was cancelled, so that a machine is
+	// told the reason, and an expired one can be extended.
+	keptInvitations = 30 * 24 * time.Hour
+	// quarantine is how long a signer does not take a forgotten invitation back. The others forget it within
+	// tidyInterval, unless they know one of its members.
+	quarantine = 24 * time.Hour
+)
+
+// retire returns the ids of the invitations that can no longer matter, and releases what the policy has cached. The
+// latest of a fleet stays, because a successor inherits from it. So does each cancellation, in the revocation list,
+// because a backup may bring its invitation back.
+func (p *enrollPolicy) retire(now time.Time) map[string]bool {
+	clear(p.revisions)
+	for id := range p.recent {
+		if p.issuedRecently(id, now) == 0 {
+			delete(p.recent, id)
+		}
+	}
+	if now.Sub(p.started) < tidyInterval { // a restored signer has yet to meet the members
+		return nil
+	}
+	obsolete := make(map[string]bool)
+	for id, inv := range p.invitations {
+		at, cancelled := p.revocations.RevokedAt(inv.cancellation())
+		ended := now.Sub(inv.Expires) > keptInvitations || cancelled && now.Sub(at) > keptInvitations
+		obsolete[id] = ended && len(inv.certs) == 0 && (!inv.Reusable() || p.successor(inv) != nil)
+	}
+	return obsolete
+}
+
+// forget removes the certificates whose time has come, and the revisions of the obsolete invitations. It reports
+// whether the buckets of other signers must be compared again.
+func (g *registry) forget(now time.Time, obsolete map[string]bool) bool {
+	version, dropped := g.version, len(g.dropped)
+	maps.DeleteFunc(g.dropped, func(_ digest, at time.Time) bool { return now.Sub(at) > quarantine })
 	for i := range g.buckets {
 		b := &g.buckets[i]
 		for id, r := range b.certs {
-			if r.forget != 0 && r.forget < now.Unix() {
-				delete(b.certs, id)
-				b.sum = xor(b.sum, id)
-				g.version++
+			if obsolete[r.invitation] && strings.HasPrefix(r.name, revisionName) {
+				g.dropped[id] = now
+			} else if r.forget == 0 || r.forget >= now.Unix() {
+				continue
 			}
+			delete(b.certs, id)
+			b.sum = xor(b.sum, id)
+			g.version++
 		}
 	}
-	return g.version != before
+	return g.version != version || len(g.dropped) != dropped
+}
+
+// outdated reports whether a file no longer needs a certificate, and returns the extension to keep instead, if there
+// is one. A revision that the registry has never had is that of an earlier CA.
+func (g *registry) outdated(c *x509.Certificate, now time.Time) (instead *issuedCert, outdated bool) {
+	latest := g.known(c)
+	if latest == nil && parseTerms(c) != nil {
+		return nil, !g.dropped[serialID(c)].IsZero() || now.Sub(c.NotAfter) > keptInvitations
+	}
+	at := forgetAt(c)
+	return latest, at != 0 && at < now.Unix()
 }
 
 // known returns the entry with the serial number of a certificate, or nil. In a fleet it is the latest

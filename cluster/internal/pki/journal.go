@@ -134,10 +134,10 @@ func (e *Enroller) pruneFile(path string, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	kept := pruned(data, now, func(c *x509.Certificate) *issuedCert {
+	kept := pruned(data, func(c *x509.Certificate) (*issuedCert, bool) {
 		e.Issued.mu.Lock()
 		defer e.Issued.mu.Unlock()
-		return e.Issued.registry.known(c)
+		return e.Issued.registry.outdated(c, now)
 	})
 	if bytes.Equal(kept, data) {
 		return nil
@@ -150,17 +150,21 @@ func (e *Enroller) pruneFile(path string, now time.Time) error {
 
 // pruned returns a file without the certificates that are due to be forgotten. Those of members that have
 // been extended since are replaced by the latest one. Everything else stays, even if it is damaged.
-func pruned(data []byte, now time.Time, latest func(*x509.Certificate) *issuedCert) (kept []byte) {
+func pruned(data []byte, outdated func(*x509.Certificate) (*issuedCert, bool)) (kept []byte) {
 	written := make(map[*issuedCert]bool)
 	for piece := range bytes.SplitAfterSeq(data, []byte("-----END CERTIFICATE-----\n")) {
 		start := max(bytes.LastIndex(piece, []byte("-----BEGIN ")), 0)
-		c := parseBlock(piece[start:])
-		if c == nil || forgetAt(c) == 0 || forgetAt(c) >= now.Unix() {
+		var r *issuedCert
+		drop := false
+		if c := parseBlock(piece[start:]); c != nil {
+			r, drop = outdated(c)
+		}
+		if !drop {
 			kept = append(kept, piece...)
 			continue
 		}
 		kept = append(kept, piece[:start]...)
-		if r := latest(c); r != nil && !written[r] {
+		if r != nil && !written[r] {
 			written[r] = true
 			kept = append(kept, cert.EncodeCerts(r.parse())...)
 		}

@@ -19,6 +19,8 @@ type registry struct {
 	id      digest      // of ca
 	buckets [256]bucket // by the first byte of the serialID
 	version int         // rises with each change
+	// dropped has the revisions that forget has removed in the last quarantine, and when.
+	dropped map[digest]time.Time
 }
 
 // A bucket is the unit in which signers compare and exchange certificates.
@@ -40,7 +42,9 @@ type issuedCert struct {
 	joined     int64  // see joinedAt
 }
 
-func newRegistry(ca *x509.Certificate) *registry { return &registry{ca: ca, id: identify(ca)} }
+func newRegistry(ca *x509.Certificate) *registry {
+	return &registry{ca: ca, id: identify(ca), dropped: make(map[digest]time.Time)}
+}
 
 func serialID(c *x509.Certificate) digest { return sha256.Sum256([]byte(c.SerialNumber.Text(16))) }
 
@@ -62,7 +66,7 @@ func (g *registry) add(c *x509.Certificate, now time.Time) (isNew bool, err erro
 	id := serialID(c)
 	b := &g.buckets[id[0]]
 	old, forget := b.certs[id], forgetAt(c)
-	if old != nil && slices.Equal(old.der, c.Raw) || forget != 0 && forget < now.Unix() {
+	if old != nil && slices.Equal(old.der, c.Raw) || forget != 0 && forget < now.Unix() || !g.dropped[id].IsZero() {
 		return false, nil
 	}
 	if c.IsCA || !slices.Equal(c.RawIssuer, g.ca.RawSubject) || g.ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil {

@@ -314,10 +314,7 @@ func (x *Lists) save() error {
 	x.saving <- struct{}{}
 	defer func() { <-x.saving }()
 	data := x.certs.Current().Trust.EncodeLedger()
-	err := writeLists(x.path, data)
-	if errArchive := writeLists(x.Archive, data); !isReadOnly(errArchive) { // the invitations are then beside path too
-		err = cmp.Or(err, errArchive)
-	}
+	err := writeBoth(x.path, x.Archive, data)
 	x.mu.Lock()
 	before := x.unsaved
 	x.unsaved = err
@@ -327,6 +324,15 @@ func (x *Lists) save() error {
 	x.mu.Unlock()
 	if err != nil && before == nil {
 		x.log.Warn("cannot keep the revocation list for the next start; set StateFile to a path that can be written", "err", err)
+	}
+	return err
+}
+
+// writeBoth writes a file beside the state file, and its copy beside the key of the CA.
+func writeBoth(path, archive string, data []byte) error {
+	err := writeLists(path, data)
+	if errArchive := writeLists(archive, data); !isReadOnly(errArchive) { // the invitations are then beside path too
+		err = cmp.Or(err, errArchive)
 	}
 	return err
 }

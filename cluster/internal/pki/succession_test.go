@@ -21,7 +21,7 @@ func (o *office) backUp() (restore func()) {
 	return func() {
 		o.restart(func() {
 			o.rig.check(errors.Join(os.RemoveAll(o.dir.Path), os.CopyFS(o.dir.Path, os.DirFS(backup)),
-				os.RemoveAll(o.file("node.state.crl")), os.RemoveAll(o.file("node.state.issued"))))
+				os.RemoveAll(o.file("node.state.crl")), os.RemoveAll(o.file("node.state.revoked")), os.RemoveAll(o.file("node.state.issued"))))
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -60,7 +61,7 @@ func TestFleet_Year(t *testing.T) {
 	tier.Integration(t)
 	withListRig(t, func(r *listRig) {
 		y := newYear(r, seeded.Rand(t, 1))
-		var certs, size [4]int // the peaks of each quarter
+		var peaks [4]yearUsage // of each quarter
 		for y.day = 1; y.day <= 365 && !r.t.Failed(); y.day++ {
 			y.operate()
 			y.disturb()
@@ -70,15 +71,11 @@ func TestFleet_Year(t *testing.T) {
 			y.heal()
 			y.verify()
 			if y.day%7 == 0 {
-				q := (y.day - 1) / 91
-				n, b := y.tidy()
-				certs[q], size[q] = max(certs[q], n), max(size[q], b)
+				y.tidy(&peaks[(y.day-1)/91])
 			}
 		}
-		t.Logf("%v; by quarter, a signer has at most %v certificates and %v bytes", y.events, certs, size)
-		if slices.Max(certs[:]) > certs[0]*3/2 || slices.Max(size[:]) > size[0]*3/2 {
-			t.Error("the signers' memory or files do not level off")
-		}
+		t.Logf("%v; the peaks of the quarters are %+v", y.events, peaks)
+		y.verifyLevel(peaks)
 		for _, event := range []string{"joined", "renewed", "replaced", "joined by hand", "intruded", "partition", "restore", "lost token", "problem"} {
 			if y.events[event] == 0 {
 				t.Errorf("the year has no event %q", event)
@@ -90,9 +87,7 @@ func TestFleet_Year(t *testing.T) {
 func newYear(r *listRig, rng *rand.Rand) *year {
 	y := &year{listRig: r, rng: rng, leaked: make(map[string]bool), events: make(map[string]int)}
 	for i, name := range []string{"a", "b"} {
-		o := r.office(name)
-		o.restart(func() { o.stepped = true })
-		y.signers[i] = o
+		y.signers[i] = r.steppedOffice(name)
 	}
 	workers := &yearFleet{options: Options{Name: "w-*", Ephemeral: true, Expires: 120 * oneDay}}
 	db := &yearFleet{options: Options{Name: "db-*", ChooseNames: true, Expires: 120 * oneDay}}
@@ -105,7 +100,13 @@ func newYear(r *listRig, rng *rand.Rand) *year {
 	y.meet()
 	y.signers[0].revokes("db-0") // it keeps its disk, and receives each new token
 	y.machines[0].entitled = false
+	sleeper := &yearMachine{fleet: workers}
+	y.run(sleeper, false)
+	y.signers[0].revokes(cert.Name(sleeper.leaf))
+	sleeper.offUntil = 230                                                          // it wakes up under the new CA
+	y.machines = append(y.machines, sleeper, &yearMachine{fleet: db, name: "db-0"}) // the second has lost its disk
 	y.pass()
+	y.backUp()
 	return y
 }
 
@@ -280,7 +281,11 @@ func (y *year) run(m *yearMachine, byHand bool) {
 	}
 	switch action := enroll.Decide(m.stored, token, byHand); {
 	case action == enroll.Join || action == enroll.Replace:
-		if leaf, err := o.ask(m.fleet.token, y.newKey(), m.name); err == nil {
+		request := &invite.Request{Invitation: m.fleet.token, Node: y.newKey(), Name: m.name, Automatic: !byHand}
+		if m.leaf != nil && !byHand {
+			request.Previous = m.leaf.SerialNumber
+		}
+		if leaf, err := o.Issue(request, time.Now()); err == nil {
 			m.leaf, m.stored = leaf, enroll.Valid
 			y.events[map[enroll.Action]string{enroll.Join: "joined", enroll.Replace: "replaced"}[action]]++
 		}
@@ -373,16 +378,43 @@ func (y *year) verify() {
 	}
 }
 
-// tidy returns the most certificates that a signer then has in memory, and the most bytes in its files.
-func (y *year) tidy() (certs, size int) {
+// A yearUsage is what a signer keeps.
+type yearUsage struct {
+	certs       int // in memory
+	bytes       int // of all files
+	revocations int // the bytes of the lists and the bans
+}
+
+// tidy raises peak to what each signer then keeps.
+func (y *year) tidy(peak *yearUsage) {
 	for _, o := range y.signers {
 		y.check(o.tidy(time.Now()))
-		n, sum := 0, 0
-		o.Issued.registry.each(func(*issuedCert) { n++ })
+		var u yearUsage
+		o.Issued.registry.each(func(*issuedCert) { u.certs++ })
 		for _, file := range must(os.ReadDir(o.dir.Path)) {
-			sum += int(must(file.Info()).Size())
+			size := int(must(file.Info()).Size())
+			u.bytes += size
+			if ext := filepath.Ext(file.Name()); ext == ".crl" || ext == ".revoked" {
+				u.revocations += size
+			}
 		}
-		certs, size = max(certs, n), max(size, sum)
+		*peak = yearUsage{max(peak.certs, u.certs), max(peak.bytes, u.bytes), max(peak.revocations, u.revocations)}
 	}
-	return certs, size
+}
+
+// verifyLevel compares the last quarter with the second, the first that has a new token.
+func (y *year) verifyLevel(peaks [4]yearUsage) {
+	if peaks[3].certs > peaks[1].certs*11/10 || peaks[3].bytes > peaks[1].bytes*21/20 {
+		y.t.Error("the signers' memory or files do not level off")
+	}
+	for _, o := range y.signers {
+		stored := must(o.journalsOf())
+		for _, f := range y.fleets {
+			for _, token := range f.cancelled[:len(f.cancelled)-1] { // the last one may still have members
+				if stored[token.ID().String()] != "" || o.lookUp(token) != nil {
+					y.t.Errorf("a signer still has the invitation %s", token.ID())
+				}
+			}
+		}
+	}
 }
