@@ -57,8 +57,8 @@ type Joiner struct {
 	// Network makes the connections. Nil means the network of the operating system.
 	Network mtls.Network
 	// Explicit means that a person has asked for this join, as with kith join. The Joiner then checks a stored
-	// certificate with the cluster, and replaces it if it is revoked. Never set it for an automatic start, which would
-	// undo revocations.
+	// certificate with the cluster, and replaces it if it is revoked; it may also request the Name of a revoked
+	// member. Never set it for an automatic start, which would undo revocations.
 	Explicit bool
 }
 
@@ -142,6 +142,7 @@ func (j *Joiner) rejoiner(n *Node) rejoiner {
 		return nil
 	}
 	copied := *j
+	copied.Explicit = false // the person has asked for one join only
 	return func() (*joinJob, error) { return copied.examine(n) }
 }
 
@@ -163,7 +164,7 @@ func (j *joinJob) run(ctx context.Context) (*Admission, error) {
 		return j.result(grant, j.files.Extend(grant))
 	case answer != nil && answer.Temporary && needsAnswer:
 		return nil, j.failure(ctx, answer)
-	case answer != nil:
+	case answer != nil && !answer.Temporary:
 		own.Learn(answer.Reason)
 	}
 	return j.act(ctx, answer)
@@ -173,7 +174,7 @@ func (j *joinJob) run(ctx context.Context) (*Admission, error) {
 func (j *joinJob) act(ctx context.Context, answer *invite.Refusal) (*Admission, error) {
 	switch own, action := j.own, j.action(); {
 	case action == enroll.Join:
-		return j.join(ctx)
+		return j.joinFirst(ctx)
 	case action == enroll.Replace:
 		return j.replace(ctx)
 	case action == enroll.Keep && own.Invalid == nil:
@@ -183,14 +184,21 @@ func (j *joinJob) act(ctx context.Context, answer *invite.Refusal) (*Admission, 
 	case own.Token == enroll.Foreign:
 		return nil, j.otherCA()
 	case own.Stored == enroll.Revoked && j.token != nil:
-		if err := j.files.RememberRevoked(own); err != nil {
-			j.log().Debug("cannot note the revocation; the next start asks again", "err", err)
-		}
+		j.rememberRevoked()
 		return nil, invitationError(refuseRevoked(own.Name), j.token, nil)
 	case answer != nil:
 		return nil, j.failure(ctx, answer)
 	}
 	return nil, j.own.Invalid
+}
+
+func (j *joinJob) rememberRevoked() {
+	if j.Explicit { // it has asked for no proof
+		return
+	}
+	if err := j.files.RememberRevoked(j.own); err != nil {
+		j.log().Debug("cannot note the revocation; the next start asks again", "err", err)
+	}
 }
 
 func (j *joinJob) log() *slog.Logger { return cmp.Or(j.node.Logger, slog.Default()) }
@@ -237,6 +245,15 @@ func (j *joinJob) otherCA() error {
 	return invitationError(invite.Refuse(enroll.OtherCA, "", "%s belongs to another cluster than the invitation", file), j.token, nil)
 }
 
+// joinFirst uses the invitation for a machine that has no identity.
+func (j *joinJob) joinFirst(ctx context.Context) (_ *Admission, err error) {
+	j.files, err = j.files.Writable()
+	if err != nil {
+		return nil, fmt.Errorf("cluster: join: the directory of the certificate or that of the state file must be writable: %w", err)
+	}
+	return j.join(ctx)
+}
+
 // replace uses the invitation for a machine that has an identity.
 func (j *joinJob) replace(ctx context.Context) (*Admission, error) {
 	if _, err := j.files.NewKey(); err != nil {
@@ -281,13 +298,33 @@ func (j *joinJob) certify(ctx context.Context) (*Admission, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: join: %w", err)
 	}
-	c := &enroll.Client{Request: j.token.Request(key, j.Name), Self: node.ID(key.Public().(ed25519.PublicKey)), Anchor: j.token.Trust, Signer: j.token.Signer}
+	c := &enroll.Client{Request: j.request(key), Self: node.ID(key.Public().(ed25519.PublicKey)), Anchor: j.token.Trust, Signer: j.token.Signer}
 	j.complete(c)
+	c.Doubts = func(*invite.Refusal) bool { return !j.Explicit && j.own.Stored != enroll.None }
 	grant, refusal := c.Ask(ctx)
 	if refusal != nil {
 		return nil, invitationError(refusal, j.token, interruption(ctx, refusal))
 	}
 	return j.result(grant, j.files.Install(grant, c.Self, known))
+}
+
+// request lets the signer recognize a revoked machine that does not know of its revocation.
+func (j *joinJob) request(key ed25519.PrivateKey) []byte {
+	switch {
+	case j.Explicit:
+		return j.token.Request(key, j.Name)
+	case j.own.Stored == enroll.None:
+		return j.token.AutomaticRequest(key, j.Name, nil)
+	}
+	return j.token.AutomaticRequest(key, j.Name, j.own.Leaf)
+}
+
+// doubts reports whether an answer to ask would make the start fail on the word of one member.
+func (j *joinJob) doubts(answer *invite.Refusal) bool {
+	own := *j.own
+	own.Learn(answer.Reason)
+	action := enroll.Decide(own.Stored, own.Token, j.Explicit)
+	return !j.Explicit && own.Stored != enroll.Revoked && (action == enroll.Refuse || action == enroll.Renew)
 }
 
 // checkTimeout limits a question without whose answer the node can start.
@@ -301,6 +338,8 @@ func (j *joinJob) ask(ctx context.Context, needsAnswer bool) (*invite.Grant, *in
 		return nil, invite.Refuse(invite.Invalid, "", "%v", err)
 	}
 	c.NextCA = j.own.NextCA
+	c.NeedsProof = !j.Explicit && (j.token != nil || j.own.Invited()) // version 0.2.0 has no proofs, and a person must get past it
+	c.Doubts = j.doubts
 	j.complete(c)
 	if len(c.Hosts) == 0 {
 		return nil, nil

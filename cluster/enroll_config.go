@@ -126,6 +126,6 @@ func (c *Config) token() (string, error) {
 }
 
 func (c *Config) hasCertificate() bool {
-	_, err := os.Stat(c.Cert)
+	_, err := os.Stat(c.Node().CertFiles().Cert)
 	return err == nil
 }

@@ -296,3 +296,32 @@ func TestIdentity_IsReplacedBesideTheStateFileOfAReadOnlyDisk(t *testing.T) {
 		}
 	})
 }
+
+// Nothing can be created below a link that leads nowhere.
+func TestIdentity_IsCreatedBesideTheStateFileOfAReadOnlyDisk(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		for _, name := range []string{"empty", "provided"} {
+			h, token := w.host(), w.pub.invite(named(name))
+			if err := os.Symlink("missing", filepath.Dir(h.files.Cert)); err != nil {
+				t.Skip(err)
+			}
+			if name == "provided" {
+				h.files.CA = w.pki.CAPath()
+				h.files.Key = filepath.Join(t.TempDir(), "node.key")
+				putFile(t, h.files.Key, must(cert.EncodeKey(seeded.Key(t, name))))
+			}
+			if _, err := h.prepare(with(token)); err == nil || !strings.Contains(err.Error(), "must be writable") {
+				t.Errorf("%s: Prepare without a writable directory = %v", name, err)
+			}
+			h.files.StateFile = filepath.Join(t.TempDir(), "state")
+			if first, again := h.join(token), h.join(token); !first.Issued || again.Issued || again.ID != first.ID {
+				t.Errorf("%s: Prepare = %+v, and then %+v; want one identity", name, first, again)
+			}
+			if name == "provided" && !bytes.Equal(getFile(t, h.files.Key), getFile(t, h.files.CertFiles().Key)) {
+				t.Error("the machine has not joined with the key that it was given")
+			}
+			h.start().knows(2).stop()
+			w.pub.knows(1)
+		}
+	})
+}

@@ -17,6 +17,7 @@ type enrollServer struct {
 	member *enroll.Member
 
 	identity   atomic.Uint32                  // an enroll.Stored; see watchIdentity
+	disputed   atomic.Bool                    // peers reject the node as revoked, with or without a proof
 	notRenewed atomic.Pointer[invite.Refusal] // the final answer about the expired certificate
 }
 

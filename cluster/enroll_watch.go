@@ -48,9 +48,9 @@ type rejoiner func() (*joinJob, error)
 // An identityWatch finds out which row of the table of package enroll applies to a running node.
 type identityWatch struct {
 	*core
-	rejoin           rejoiner // nil without an invitation
-	expired, revoked streak
-	inquireAt        time.Time
+	rejoin                     rejoiner // nil without an invitation
+	expired, revoked, rejected streak
+	inquireAt                  time.Time
 }
 
 // watchIdentity makes the node report that it is not live while members reject it. It stops a node with an invitation,
@@ -73,13 +73,20 @@ func (c *core) identityState() enroll.Stored {
 	return cmp.Or(enroll.Stored(c.enrollment.identity.Load()), enroll.Valid)
 }
 
-func (c *core) hasIdentity() bool { return c.identityState() == enroll.Valid }
+func (c *core) hasIdentity() bool {
+	return c.identityState() == enroll.Valid && !c.enrollment.disputed.Load()
+}
 
 func (w *identityWatch) look(now time.Time) enroll.Stored {
 	expired := now.After(w.certs.Current().Leaf.NotAfter)
 	overdue := w.expired.lasts(expired, now, renewalPatience)
 	if !expired {
 		w.enrollment.notRenewed.Store(nil)
+	}
+	disputed := w.rejected.lasts(w.isRejected(), now, revokedPatience)
+	before := w.enrollment.disputed.Swap(disputed)
+	if disputed && !before {
+		w.inquireAt = now
 	}
 	switch refusal := w.enrollment.notRenewed.Load(); {
 	case w.revoked.lasts(w.isRevoked(), now, revokedPatience):
@@ -95,11 +102,13 @@ func (w *identityWatch) look(now time.Time) enroll.Stored {
 	return enroll.Valid
 }
 
-// isRevoked believes a peer only while this node is alone, because any member could make that claim.
 func (w *identityWatch) isRevoked() bool {
-	if w.certs.Err() != nil && enroll.IsRevoked(w.certs.Current()) {
-		return true
-	}
+	return w.certs.Err() != nil && enroll.IsRevoked(w.certs.Current())
+}
+
+// isRejected reports whether this node is alone, and a peer says that it is revoked. Any member could make that claim,
+// so the node keeps running until inquire has a proof.
+func (w *identityWatch) isRejected() bool {
 	w.problems.Lock()
 	refused := w.problems.refusal != nil
 	w.problems.Unlock()
@@ -127,8 +136,8 @@ func (w *identityWatch) inquire() enroll.Stored {
 	if job.token == nil || job.own.Stored == enroll.None || job.own.ID != w.ref.ID {
 		return enroll.Valid
 	}
-	job.onlySeeds = true
-	if _, answer := job.ask(w.ctx, false); answer != nil {
+	job.onlySeeds = !w.enrollment.disputed.Load()
+	if _, answer := job.ask(w.ctx, false); answer != nil && !answer.Temporary {
 		return enroll.Valid.After(answer.Reason)
 	}
 	return enroll.Valid

@@ -60,6 +60,14 @@ pub$ stop; rm pki/pub.key.state; address_pub=127.0.0.1:3
 pub$ kith up -c pub.json &
 ` + example(t, "docs/RECOVERY.md#move-the-signer-to-a-new-address") + startWorker + "worker$ reaches laptop",
 
+		// Nothing can be created below a link that leads nowhere.
+		"read-only disk": `
+worker$ stop; rm -r pki; ln -s missing pki; cp ../token .
+worker$ kith up --set invitation_file=token --set state_file=var/state &
+worker$ reaches laptop; stop; rm token
+worker$ kith up --set invitation_file=token --set state_file=var/state &
+worker$ reaches laptop`,
+
 		// These are the steps of "Replace the CA of a fleet".
 		"new CA": `
 pub$ kith certs ca --dir new && cat new/ca.pem >>pki/ca.pem && scp pki/ca.pem laptop:pki/

@@ -54,8 +54,13 @@ type Client struct {
 	Report func(*invite.Refusal)
 	// NextCA is Identity.NextCA, for a ReturnClient.
 	NextCA invite.Anchor
+	// Doubts reports whether to ask the other hosts after a final rejection, which a member may have invented. Nil
+	// means never.
+	Doubts func(*invite.Refusal) bool
+	// NeedsProof makes the rejection of a ReturnClient as revoked temporary, unless a signer confirms it.
+	NeedsProof bool
 
-	own *x509.Certificate // of a ReturnClient
+	own *cert.Snapshot // of a ReturnClient
 }
 
 // Ask returns a grant whose certificate is valid now. If ctx is cancelled, the rejection is the last temporary one.
@@ -109,7 +114,7 @@ func (c *Client) attempt(ctx context.Context, hosts []string, failures []*invite
 	}
 	ask := func(ctx context.Context, i int) (answer, error) {
 		g, r := c.exchange(ctx, hosts[i])
-		if r != nil && (r.Temporary || slices.Contains(ofOneHost, r.Reason)) {
+		if r != nil && (r.Temporary || slices.Contains(ofOneHost, r.Reason) || c.Doubts != nil && c.Doubts(r)) {
 			failures[i] = r
 			return answer{}, r
 		}
@@ -124,9 +129,14 @@ func (c *Client) attempt(ctx context.Context, hosts []string, failures []*invite
 // ofOneHost are the final reasons that say nothing about the other hosts.
 var ofOneHost = []invite.Reason{OtherCluster, NotAccepted, TooOld, invite.Invalid, invite.Clock}
 
-// summary returns the rejection that says most: a temporary one from a member, else all of them together,
-// which is temporary while a host may still answer.
+// summary returns the rejection that says most: a final one about the request, else a temporary one from a member,
+// else all of them together, which is temporary while a host may still answer.
 func summary(failures []*invite.Refusal) *invite.Refusal {
+	for _, f := range failures {
+		if !f.Temporary && !slices.Contains(ofOneHost, f.Reason) {
+			return f
+		}
+	}
 	all := *failures[0]
 	var texts []string
 	for _, f := range failures {
@@ -161,6 +171,10 @@ func (c *Client) exchange(ctx context.Context, host string) (*invite.Grant, *inv
 	g, r := invite.OpenReply(c.Request, reply, c.Self, c.Anchor)
 	if r == nil {
 		r = checkClock(g.Chain[:1], time.Now())
+	}
+	if r != nil && r.Reason == invite.Revoked && c.NeedsProof && !c.proves(ctx, host, verify) {
+		r.Temporary = true
+		r.Text = host + " says that the certificate has been revoked, but no signer confirms it"
 	}
 	if r != nil && r.Reason == invite.Invalid {
 		r.Text = host + ": " + r.Text

@@ -63,8 +63,8 @@ func Decide(stored Stored, token Relation, explicit bool) Action {
 }
 
 // After returns the state once the cluster has answered the request of a ReturnClient without a certificate. It is s
-// if the answer says nothing about the identity. Only the cluster's acceptance lifts a revocation, because a new CA
-// does not know those of the old one.
+// if the answer says nothing about the identity. Only the cluster's acceptance lifts a revocation, because the signers of
+// a new CA may not know those of the old one.
 func (s Stored) After(answer invite.Reason) Stored {
 	switch {
 	case s == Revoked && answer == Accepted:

@@ -31,7 +31,17 @@ const (
 func ReturnClient(own *cert.Snapshot) (*Client, error) {
 	request, err := invite.ReturnRequest(own)
 	trusted := func([]*x509.Certificate) (*cert.Trust, error) { return own.Trust, nil }
-	return &Client{Request: request, Self: own.ID, Anchor: trusted, own: own.Leaf}, err
+	return &Client{Request: request, Self: own.ID, Anchor: trusted, NeedsProof: true, own: own}, err
+}
+
+// proves reports whether a host gets a signer to confirm that the certificate is revoked.
+func (c *Client) proves(ctx context.Context, host string, verify func([]*x509.Certificate) error) bool {
+	request, err := invite.ProofRequest(c.own)
+	if err != nil {
+		return false
+	}
+	reply, err := mtls.RequestJoin(ctx, c.Network, host, verify, request)
+	return err == nil && invite.IsProof(request, reply, c.own)
 }
 
 // conclude returns Accepted, NewCA or nil for the rejection of a member, which is nil for a grant. Members of all
@@ -40,9 +50,9 @@ func (c *Client) conclude(host string, r *invite.Refusal, hasNextCA bool) *invit
 	is := func(reason invite.Reason) bool { return r != nil && r.Reason == reason }
 	switch {
 	case c.own == nil || is(invite.Revoked):
-	case hasNextCA, is(invite.NotRenewed) && c.NextCA != nil && !isExpired(c.own):
+	case hasNextCA, is(invite.NotRenewed) && c.NextCA != nil && !isExpired(c.own.Leaf):
 		return invite.Refuse(NewCA, "", "%s has a new CA", host)
-	case is(invite.Clock) && !isExpired(c.own):
+	case is(invite.Clock) && !isExpired(c.own.Leaf):
 		return invite.Refuse(Accepted, "", "%s accepts the certificate", host)
 	}
 	return nil
@@ -101,6 +111,7 @@ func (m *Member) extension(ctx context.Context, own *cert.Snapshot, network mtls
 	}
 	if refusal != nil && len(hosts) > 0 {
 		c.Network, c.Hosts = network, hosts
+		c.Doubts = func(r *invite.Refusal) bool { return r.Reason != invite.Revoked && !joinrules.InFleet(own.Leaf) }
 		g, refusal = c.Ask(ctx)
 	}
 	if refusal != nil {

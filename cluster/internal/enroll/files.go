@@ -87,10 +87,8 @@ func (f Files) NewKey() (ed25519.PrivateKey, error) {
 	if paths := unique([]string{filepath.Clean(f.CA), filepath.Clean(f.Cert), filepath.Clean(f.Key)}); len(paths) < 3 {
 		return nil, errors.New("the CA, the certificate and the key need three different files")
 	}
-	for _, file := range []string{f.Key, f.Cert, f.CA} { // before the invitation is used up
-		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-			return nil, err
-		}
+	if err := os.MkdirAll(filepath.Dir(f.Key), 0o700); err != nil {
+		return nil, err
 	}
 	path := f.pendingKey()
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
@@ -181,10 +179,10 @@ func (f Files) installCAs(g *invite.Grant, known []*x509.Certificate) error {
 	if suffices && !f.hasFormerCA(g) {
 		return nil
 	}
-	if !exists(f.nextKey()) && f.substituteCA == "" {
-		return write(f.CA, cert.EncodeCerts(union(g.CAs, known)...))
-	}
 	path := cmp.Or(f.substituteCA, f.CA)
+	if known == nil || !exists(f.nextKey()) && f.substituteCA == "" {
+		return write(path, cert.EncodeCerts(union(g.CAs, known)...))
+	}
 	if err := write(path+".old", cert.EncodeCerts(known...)); err != nil {
 		return err
 	}

@@ -2,26 +2,30 @@ package enroll
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"kith/cert"
+	"kith/internal/atomicfile"
 )
 
-// An identity on a read-only disk cannot be replaced there, so its substitute is kept beside the state file. The names
-// have a hash of the read-only certificate: when the operator provides another one, the substitute is no longer found.
+// An identity on a read-only disk cannot be created or replaced there, so its substitute is kept beside the state file.
+// The names have a hash of the read-only certificate, or of nothing: when the operator provides another one, the
+// substitute is no longer found.
 
 // Substitute returns the files that stand in for those of f. It reports false if there is no other place for them.
 func (f Files) Substitute() (Files, bool) {
-	if f.State == "" || filepath.Dir(f.State) == filepath.Dir(f.Key) {
+	if f.State == "" || f.Cert == "" || filepath.Dir(f.State) == filepath.Dir(f.Key) {
 		return f, false
 	}
-	if info, err := os.Stat(f.Cert); err != nil || !info.Mode().IsRegular() {
+	if info, err := os.Stat(f.Cert); err == nil && !info.Mode().IsRegular() {
 		return f, false
 	}
 	original, err := os.ReadFile(f.Cert)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, false
 	}
 	base := fmt.Sprintf("%s.%.4x", f.State, sha256.Sum256(original))
@@ -39,4 +43,46 @@ func (f Files) InUse() Files {
 		return s
 	}
 	return f
+}
+
+// Writable returns the files for a first identity: f, or else its substitute. That begins with the key of f, if there
+// is one, because it may be revoked.
+func (f Files) Writable() (Files, error) {
+	err := probe(f.Key, f.Cert, f.CA)
+	s, ok := f.Substitute()
+	if err == nil || !ok {
+		return f, err
+	}
+	if err := probe(s.Cert); err != nil {
+		return f, err
+	}
+	if !exists(f.Key) || exists(s.Key) {
+		return s, nil
+	}
+	key, err := os.ReadFile(f.Key)
+	if err != nil {
+		return f, err
+	}
+	return s, atomicfile.Write(s.Key, key, 0o600)
+}
+
+// probe returns an error unless the missing ones of the files can be created.
+func probe(paths ...string) error {
+	for _, path := range paths {
+		if exists(path) {
+			continue
+		}
+		dir := filepath.Dir(path)
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		file, err := os.CreateTemp(dir, ".probe")
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(file.Close(), os.Remove(file.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

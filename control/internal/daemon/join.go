@@ -79,7 +79,7 @@ func joinHint(e *cluster.InvitationError) string {
 
 // wasInvited reports whether the certificate of a configuration came from an invitation.
 func wasInvited(conf *cluster.Config) bool {
-	data, _ := os.ReadFile(conf.Cert) // the error that needs the hint says why it cannot be read
+	data, _ := os.ReadFile(conf.Node().CertFiles().Cert) // the error that needs the hint says why it cannot be read
 	chain, err := cert.DecodeCerts(data)
 	if err != nil {
 		return false

@@ -153,7 +153,7 @@ func searchLAN(n *cluster.Node, conf *cluster.Config) error {
 	if !conf.LAN {
 		return nil
 	}
-	data, err := os.ReadFile(conf.CA)
+	data, err := os.ReadFile(conf.Node().CertFiles().CA)
 	if err != nil {
 		return err
 	}
