@@ -192,7 +192,11 @@ func (c *Config) InCluster() bool { return c.internal().InCluster() }
 // CheckFiles opens the certificate files and reads the key of the open network. Unreadable files,
 // and a file that one key reads and another overwrites, are reported as a *ConfigError. Only Start and
 // CheckStart verify the certificates.
-func (c *Config) CheckFiles() error { return c.internal().CheckFiles() }
+func (c *Config) CheckFiles() error {
+	inUse, files := *c, c.Node().CertFiles()
+	inUse.CA, inUse.Cert, inUse.Key = files.CA, files.Cert, files.Key
+	return inUse.internal().CheckFiles()
+}
 
 // CAKeyErr returns why [Config.Node] leaves out CAKey, or nil. A configuration that kith init has written still
 // starts, with a warning, after ca.key or its passphrase file has been moved away, the key has got a passphrase, or

@@ -112,7 +112,7 @@ func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
 	if err := searchLAN(n, conf); err != nil {
 		return keyError("ca_cert_file", err)
 	}
-	key, err := os.ReadFile(conf.Key)
+	key, err := os.ReadFile(conf.Node().CertFiles().Key)
 	if err == nil && n.NAT == nil { // that of the program comes first
 		n.NAT, err = newNAT(conf.NAT, key)
 	}
