@@ -36,6 +36,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/tcpport"
 )
 
 const (
@@ -99,7 +100,7 @@ func (s *Server) Start() error {
 	if s.http != nil {
 		return errors.New("dash: already started")
 	}
-	ln, err := net.Listen("tcp", cmp.Or(s.Addr, DefaultAddr))
+	ln, err := tcpport.Listen("tcp", cmp.Or(s.Addr, DefaultAddr))
 	if err != nil {
 		return fmt.Errorf("dash: %w", err)
 	}

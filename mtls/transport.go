@@ -12,6 +12,7 @@ import (
 
 	"kith/cert"
 	"kith/internal/bdp"
+	"kith/internal/tcpport"
 	"kith/node"
 	"kith/p2p"
 )
@@ -184,7 +185,7 @@ func (t *Transport) config() (*config, error) {
 		c.log = slog.Default()
 	}
 	if c.network == nil {
-		c.network = &system{Dialer: newDialer()}
+		c.network = &system{Dialer: newDialer(), ListenConfig: net.ListenConfig{Control: tcpport.Exclusive}}
 	}
 	return c, nil
 }

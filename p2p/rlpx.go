@@ -14,6 +14,7 @@ import (
 	"kith/crypto"
 	"kith/internal/dialrace"
 	"kith/internal/retry"
+	"kith/internal/tcpport"
 	"kith/node"
 	"kith/rlpx"
 )
@@ -97,7 +98,7 @@ func dialTCP(ctx context.Context, _ *node.Node, addr string) (net.Conn, error) {
 func (t *rlpxTransport) ID() node.ID { return t.id }
 
 func (t *rlpxTransport) Listen(ctx context.Context, addr string) (Listener, error) {
-	config := net.ListenConfig{KeepAlive: -1} // RLPx has its own pings
+	config := net.ListenConfig{Control: tcpport.Exclusive, KeepAlive: -1} // RLPx has its own pings
 	ln, err := config.Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("rlpx: %w", err)

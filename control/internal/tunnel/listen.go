@@ -15,6 +15,7 @@ import (
 
 	"kith/internal/deadline"
 	"kith/internal/endpoint"
+	"kith/internal/tcpport"
 )
 
 // A Listener accepts connections on all addresses of a host name, or on a Unix socket. It survives errors such as
@@ -116,7 +117,11 @@ func listenTCP(addr netip.Addr, port uint16) (*net.TCPListener, error) {
 	} else if addr.Is6() {
 		network = "tcp6"
 	}
-	return net.ListenTCP(network, net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, port)))
+	s, err := tcpport.Listen(network, net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, port)).String())
+	if err != nil {
+		return nil, err
+	}
+	return s.(*net.TCPListener), nil
 }
 
 func isLocal(addr netip.Addr) bool {
