@@ -165,6 +165,56 @@ func TestChain_DataForAClosedService(t *testing.T) {
 	}
 }
 
+// halfClosed returns a socket with both directions shut down, and with data that its peer has no room for.
+func halfClosed(t *testing.T) (s *socket, peer *net.TCPConn, written int) {
+	skipWithoutAcknowledgements(t)
+	conn, peer := pair(t)
+	s = newSocket(conn, nil)
+	_ = peer.CloseWrite()
+	if _, err := s.Read(make([]byte, 1)); err != io.EOF {
+		t.Fatalf("Read = %v, want EOF", err)
+	}
+	for data, queued := make([]byte, 16<<20), 0; queued < 100_000; {
+		_ = conn.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
+		n, _ := conn.Write(data) // until the buffers are full
+		written += n
+		s.poll(t.Context(), func(fd uintptr) bool {
+			queued = unacknowledged(fd)
+			return true
+		})
+	}
+	if err := s.CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	return s, peer, written
+}
+
+func TestSocket_WaitsForAHalfClosedPeer(t *testing.T) {
+	s, peer, written := halfClosed(t)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := s.Wait(cancelled); err != errStopped {
+		t.Errorf("Wait before the peer has read = %v, want it to wait", err)
+	}
+	if n, err := io.Copy(io.Discard, peer); n != int64(written) || err != nil {
+		t.Errorf("%d of %d bytes have arrived, %v", n, written, err)
+	}
+	if err := s.Wait(t.Context()); err != nil {
+		t.Errorf("Wait = %v, want nil", err)
+	}
+}
+
+// The second Wait finds no error at the socket. On macOS, the first one does not either.
+func TestSocket_HalfClosedPeerResets(t *testing.T) {
+	s, peer, _ := halfClosed(t)
+	Reset(peer, nil)
+	for i := range 2 {
+		if err := s.Wait(t.Context()); err == nil {
+			t.Errorf("Wait %d = nil, although data was lost", i+1)
+		}
+	}
+}
+
 // A reset discards what the system has not sent yet.
 func TestJoin_LongReplyBeforeAReset(t *testing.T) {
 	skipWithoutAcknowledgements(t)

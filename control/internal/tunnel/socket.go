@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/sockerr"
 )
 
 // A socket is a TCP connection at an end of a tunnel. Unlike a net.TCPConn, it never turns a failure into a
@@ -49,6 +50,7 @@ func adopt(c Conn) Conn {
 func newSocket(c systemConn, report func(error)) *socket {
 	s := &socket{systemConn: c, report: report}
 	if s.tcp, _ = c.(*net.TCPConn); s.tcp != nil {
+		allowLateOptions(c)
 		// From now on the system resets the connection when it is closed, also when this process is killed.
 		_ = s.tcp.SetLinger(0) // fails only if the connection is broken, which Read reports
 	}
@@ -102,11 +104,15 @@ func (s *socket) CloseWrite() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endErr = s.systemConn.CloseWrite()
+	if s.tcp == nil && sockerr.Is(s.endErr, syscall.ENOTCONN) {
+		s.endErr = nil // on macOS, the program has merely closed first (soshutdown in XNU)
+	}
 	return s.endErr
 }
 
 // Wait returns when the peer's system has acknowledged all data and the end, or has reset the connection, as
-// it does if data arrives for a program that has closed it. On a Unix socket, the program must have read the data.
+// it does if data arrives for a program that has closed it. On a Unix socket of Linux, the program must have read
+// the data.
 func (s *socket) Wait(ctx context.Context) error {
 	var err error
 	if !s.poll(ctx, func(fd uintptr) (closed bool) {

@@ -3,6 +3,8 @@ package tunnel
 import (
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // unacknowledged returns the number of written bytes that the peer has not acknowledged, or 0 if it is unknown.
@@ -14,3 +16,11 @@ func unacknowledged(fd uintptr) int {
 	}
 	return int(n)
 }
+
+// isClosed reports whether a TCP connection sends nothing more. The state is the first byte of struct tcp_info.
+func isClosed(fd uintptr) bool {
+	state, err := unix.GetsockoptByte(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err != nil || state == unix.BPF_TCP_CLOSE || state == unix.BPF_TCP_TIME_WAIT
+}
+
+func allowLateOptions(syscall.Conn) {}

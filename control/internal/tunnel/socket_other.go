@@ -2,6 +2,8 @@
 
 package tunnel
 
+import "syscall"
+
 // On other systems, data that the system has accepted counts as delivered.
 
 func closedState(uintptr) (closed bool, err error) { return true, nil }
@@ -9,3 +11,5 @@ func closedState(uintptr) (closed bool, err error) { return true, nil }
 func unacknowledged(uintptr) int { return 0 }
 
 func pendingError(uintptr) error { return nil }
+
+func allowLateOptions(syscall.Conn) {}

@@ -4,13 +4,17 @@ package tunnel
 
 import "syscall"
 
-// closedState reports whether a TCP connection is closed, and the error if it was reset. A connection has a
-// peer until both ends have been acknowledged.
+// closedState reports whether a TCP connection is closed, because both ends have been acknowledged or because it was
+// reset, and in that case the error.
 func closedState(fd uintptr) (closed bool, err error) {
-	if _, err := syscall.Getpeername(int(fd)); err == nil {
+	if !isClosed(fd) {
 		return false, nil
 	}
-	return true, pendingError(fd)
+	err = pendingError(fd)
+	if err == nil && unacknowledged(fd) > 0 { // macOS sets no error for a reset after both ends (tcp_input)
+		err = syscall.ECONNRESET
+	}
+	return true, err
 }
 
 // pendingError returns the error of a socket that no call has reported yet.

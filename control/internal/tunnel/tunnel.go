@@ -167,13 +167,26 @@ func (j *joint) passOn(ctx context.Context, f *failure, other Conn) error {
 		}
 	}
 	Reset(f.conn, cause.err)
-	if c, ok := other.(interface {
+	j.drainAndReset(ctx, other, cause.err)
+	return cause.err
+}
+
+func (j *joint) drainAndReset(ctx context.Context, c Conn, reason error) {
+	if d, ok := c.(interface {
 		drain(ctx context.Context, reason string, progress *atomic.Uint64)
 	}); ok {
-		c.drain(ctx, Reason(cause.err), &j.progress)
+		d.drain(ctx, Reason(reason), &j.progress)
 	}
-	Reset(other, cause.err)
-	return cause.err
+	Reset(c, reason)
+}
+
+// DrainAndReset is like [Reset], but the program first receives what has been written, as with [Join].
+func DrainAndReset(ctx context.Context, c Conn, reason error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	j := &joint{abort: abort}
+	defer j.limitStall(&failure{conn: c, err: reason})()
+	j.drainAndReset(ctx, adopt(c), reason)
 }
 
 // limitStall aborts the Join if no data moves for stallLimit, until stop is called.
