@@ -69,9 +69,11 @@ async function socketsIn(directory: string): Promise<string[]> {
 function directories(): string[] {
   const runtime = process.env.XDG_RUNTIME_DIR;
   if (process.platform === "win32") return [join(process.env.LocalAppData ?? tmpdir(), "kith")];
-  const temp = join(process.env.TMPDIR || "/tmp", `kith-${uid}`);
+  const chosen = join(process.env.TMPDIR || "/tmp", `kith-${uid}`);
+  const fixed = `/tmp/kith-${uid}`;
+  const temp = process.platform === "darwin" ? fixed : chosen;
   const own = runtime ? join(runtime, "kith") : temp;
-  return isSeparate() ? [own] : [...new Set([own, join(loginDirectory(), "kith"), temp])];
+  return isSeparate() ? [own] : [...new Set([own, join(loginDirectory(), "kith"), chosen, fixed])];
 }
 
 function loginDirectory(): string {

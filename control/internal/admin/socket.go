@@ -31,10 +31,20 @@ func Dir() string {
 	if dir, err := os.UserCacheDir(); err == nil && runtime.GOOS == "windows" {
 		return filepath.Join(dir, "kith")
 	}
-	return tempDir()
+	return tempDirs(runtime.GOOS)[0]
 }
 
-func tempDir() string { return filepath.Join(os.TempDir(), "kith-"+strconv.Itoa(os.Getuid())) }
+// tempDirs returns the directories for a user without XDG_RUNTIME_DIR, the one for new sockets first. Every shell
+// finds the one in /tmp, whatever its TMPDIR. On macOS it comes first, because that system has no XDG_RUNTIME_DIR and
+// sets TMPDIR only for some processes. Elsewhere, clients of version 0.2.0 expect the other one.
+func tempDirs(system string) []string {
+	name := "kith-" + strconv.Itoa(os.Getuid())
+	chosen, fixed := filepath.Join(os.TempDir(), name), filepath.Join("/tmp", name)
+	if system == "darwin" {
+		return []string{fixed, chosen}
+	}
+	return []string{chosen, fixed}
+}
 
 // dirs returns the directories in which this user's nodes can be, Dir first. A service usually has no
 // XDG_RUNTIME_DIR, but a login shell has, and the last logout deletes that directory. Any other
@@ -44,7 +54,7 @@ func dirs() []string {
 	if isSeparate() {
 		return all
 	}
-	for _, dir := range []string{filepath.Join(loginDir(), "kith"), tempDir()} {
+	for _, dir := range append([]string{filepath.Join(loginDir(), "kith")}, tempDirs(runtime.GOOS)...) {
 		if !slices.Contains(all, dir) {
 			all = append(all, dir)
 		}
