@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"runtime"
 
 	"kith/control/internal/admin"
 )
@@ -34,6 +35,8 @@ func udpBuffers() admin.Check {
 	switch {
 	case err != nil:
 		return failed(name, "cannot open a UDP socket: "+err.Error(), "")
+	case size < minBuffer && runtime.GOOS == "darwin": // sysctl cannot raise the default (sysctl_sb_max in XNU)
+		return ok(name, fmt.Sprintf("%d KiB, the maximum of this system", size>>10))
 	case size < minBuffer:
 		return failed(name, fmt.Sprintf("a socket gets %d KiB instead of %d, and loses packets when many arrive at once", size>>10, minBuffer>>10),
 			bufferHint)

@@ -9,8 +9,7 @@ import (
 )
 
 var bufferHint = map[string]string{
-	"linux":  "sysctl -w net.core.rmem_max=7500000 net.core.wmem_max=7500000, and the same in /etc/sysctl.d/kith.conf",
-	"darwin": "sysctl -w kern.ipc.maxsockbuf=8441037",
+	"linux": "sysctl -w net.core.rmem_max=7500000 net.core.wmem_max=7500000, and the same in /etc/sysctl.d/kith.conf",
 }[runtime.GOOS]
 
 func fileLimit() (uint64, error) {
