@@ -82,6 +82,12 @@ func isOnDrive(text string) bool {
 	return err == nil
 }
 
+// isAtHome reports whether scp would take an argument for a path in the home directory of another machine.
+func isAtHome(text string) bool {
+	at := parsePlace(text)
+	return at.peer != "" && strings.HasPrefix(at.path+"/", "~/")
+}
+
 func (c cpCmd) Validate() error {
 	if c.Source == "" {
 		return errors.New("the source is missing")
@@ -95,6 +101,9 @@ func (c cpCmd) plan() (*files.Copy, error) {
 	paths := append([]string{c.Source}, c.Rest...)
 	if slices.Contains(paths, "") {
 		return nil, errors.New("a path is empty")
+	}
+	if i := slices.IndexFunc(paths, isAtHome); i >= 0 {
+		return nil, fmt.Errorf("%s: a path at a member starts in its exposed directory, not in a home directory; ./~ is the file with this name", paths[i])
 	}
 	first, target := parsePlace(paths[0]), parsePlace(paths[len(paths)-1])
 	switch {
@@ -184,8 +193,15 @@ func (c *cpCmd) dialer(a *app, client *admin.Client, peer string, notify func(tu
 			return err
 		})
 		if e, ok := errors.AsType[*exit.Error](err); ok && e.Code == exit.NotFound {
-			e.Hint += "; kith expose --files DIR on " + peer + " offers a directory"
+			e.Hint += "; " + missingDirectoryHint(peer)
 		}
 		return conn, err
 	}
+}
+
+func missingDirectoryHint(peer string) string {
+	if user, member, found := strings.Cut(peer, "@"); found && user != "" {
+		return "unlike scp, kith cp takes no user: write " + member + ":PATH"
+	}
+	return "kith expose --files DIR on " + peer + " offers a directory"
 }

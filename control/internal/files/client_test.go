@@ -43,6 +43,7 @@ func TestCopy_Targets(t *testing.T) {
 		"several":               {[]string{"f", "d", "dir"}, tree{"dir/f": "F", "dir/d/g": "G"}, ""},
 		"directory, new name":   {[]string{"d", "new"}, tree{"dir": "/", "new/g": "G"}, ""},
 		"directory with slash":  {[]string{"d/", "dir/"}, tree{"dir/d/g": "G"}, ""},
+		"new name with slash":   {[]string{"d", "new/"}, tree{"dir": "/", "new/g": "G"}, ""},
 		"contents":              {[]string{"d/.", "dir"}, tree{"dir/g": "G"}, ""},
 		"contents, new name":    {[]string{"d/.", "new"}, tree{"dir": "/", "new/g": "G"}, ""},
 		"link as source":        {[]string{"l", "dir"}, tree{"dir/l/g": "G"}, ""},
@@ -178,9 +179,9 @@ func TestCopy_AttemptAfterCompletion(t *testing.T) {
 func TestCopy_SourceChanges(t *testing.T) {
 	const size = 1 << 20
 	for name, change := range map[string]func(*os.File) error{
-		"overwritten": func(f *os.File) error { _, err := f.WriteString(random(2, size)); return err },
-		"grows":       func(f *os.File) error { _, err := f.WriteAt([]byte("more"), size); return err },
-		"shrinks":     func(f *os.File) error { return f.Truncate(10) },
+		"overwritten":            func(f *os.File) error { _, err := f.WriteString(random(2, size)); return err },
+		"overwritten and longer": func(f *os.File) error { _, err := f.WriteString(random(2, size+1)); return err },
+		"shrinks":                func(f *os.File) error { return f.Truncate(10) },
 		"time restored": func(f *os.File) error {
 			then := stat(t, f.Name()).ModTime()
 			_, err := f.WriteString(random(2, size))
@@ -206,12 +207,40 @@ func TestCopy_SourceKeepsChanging(t *testing.T) {
 	inBothDirections(t, func(t *testing.T, r *rig) {
 		create(t, r.from, tree{"a": random(1, 1<<20), "b": "B"})
 		create(t, r.to, tree{"a": "old"})
-		f, err := os.OpenFile(filepath.Join(r.from, "a"), os.O_WRONLY|os.O_APPEND, 0)
+		f, err := os.OpenFile(filepath.Join(r.from, "a"), os.O_WRONLY, 0)
 		must(t, err)
 		defer f.Close()
-		r.tap = func(int) error { _, err := f.WriteString("x"); return err }
+		r.tap = func(sent int) error { // as a database does, it grows and changes its header
+			_, err := f.WriteAt(fmt.Append(nil, sent), 0)
+			return errors.Join(err, f.Truncate(int64(1<<20+sent)))
+		}
 		r.want(r.newCopy("a", "b", ""), "error", "a: the file has changed")
 		check(t, r.to, tree{"a": "old", "b": "B"})
+	})
+}
+
+func TestCopy_SourceGrows(t *testing.T) {
+	inBothDirections(t, func(t *testing.T, r *rig) {
+		const size = 300_000
+		create(t, r.from, tree{"log": random(1, size)})
+		f, err := os.OpenFile(filepath.Join(r.from, "log"), os.O_WRONLY|os.O_APPEND, 0)
+		must(t, err)
+		defer f.Close()
+		r.tap = func(int) error { _, err := f.WriteString("line\n"); return err }
+		checkCopy := func(got string) {
+			if len(got) < size || !strings.HasPrefix(read(t, r.from)["log"], got) || !strings.Contains(fmt.Sprint(r.problems), fmt.Sprint("first ", len(got))) {
+				t.Errorf("the copy has %d bytes after %q, want that much of the source", len(got), r.problems)
+			}
+		}
+		r.want(r.newCopy("log", ""), "warning", "log: the file has grown")
+		checkCopy(read(t, r.to)["log"])
+		if !r.upload {
+			var out strings.Builder
+			c := r.newCopy("log", "-")
+			c.Output = &out
+			r.want(c, "warning", "log: the file has grown")
+			checkCopy(out.String())
+		}
 	})
 }
 
@@ -221,7 +250,7 @@ func TestCopy_DirectoryChanges(t *testing.T) {
 		create(t, r.from, tree{"d/a": random(1, 1<<20)})
 		r.at(1<<19, func() { create(t, r.from, tree{"d/new": ""}) })
 		r.want(r.newCopy("d", "copy"), "error", errDirChanged.Error())
-		r.copy("d", "copy")
+		r.copy("d", "copy/")
 		check(t, r.to, tree{"copy/a": random(1, 1<<20), "copy/new": ""})
 	})
 }

@@ -11,14 +11,15 @@ import (
 // A directory is one that is receiving entries.
 type directory struct {
 	slot
-	root *os.Root // nil if its entries are discarded
+	root    *os.Root // nil if its entries are discarded
+	entries ledger
 	// lacks has the owner's permissions that a new directory has only while it is filled.
 	lacks fs.FileMode
 	// claim keeps other copies away from a directory that the command line has named.
 	claim *partial
 }
 
-// enter creates or opens a directory. A new one gets the permissions of its source, less the umask.
+// enter creates or opens a directory.
 func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
 	d := &directory{slot: at}
 	r.dirs = append(r.dirs, d)
@@ -30,14 +31,21 @@ func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
 			return err
 		}
 	}
-	mode := fs.FileMode(m.Mode).Perm()
-	if err = at.dir.Mkdir(at.name, mode|0o700); err == nil {
-		d.lacks = 0o700 &^ mode
-	} else if _, missing := at.dir.Lstat(at.name); missing != nil {
+	if err := at.store(func() error { return d.create(fs.FileMode(m.Mode).Perm()) }); err != nil {
 		return err
 	}
 	d.root, err = r.guard.openDir(at.dir, at.name)
 	return err
+}
+
+// create creates the directory with the permissions of its source, less the umask, unless the name exists.
+func (d *directory) create(mode fs.FileMode) error {
+	if err := d.dir.Mkdir(d.name, mode|0o700); err == nil {
+		d.lacks = 0o700 &^ mode
+	} else if _, missing := d.dir.Lstat(d.name); missing != nil {
+		return err
+	}
+	return nil
 }
 
 func (r *receiver) claim(ctx context.Context, d *directory) error {
@@ -45,7 +53,7 @@ func (r *receiver) claim(ctx context.Context, d *directory) error {
 	if err == nil && !info.IsDir() {
 		return nil // enter reports it
 	}
-	p, failed := openPartial(ctx, d.dir, d.name)
+	p, failed := r.openPartial(ctx, d.slot)
 	if err == nil && errors.Is(failed, fs.ErrPermission) {
 		return nil // the directory may be writable although its parent is not
 	} else if failed != nil {

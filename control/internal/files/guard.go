@@ -236,13 +236,13 @@ func (d exposedDir) Stat(path string) (fs.FileInfo, error) {
 	dirPath, name := filepath.Split(followLinks(d, path))
 	dir, err := d.root.OpenRoot(dirPath + ".") // the dot keeps it from waiting for a pipe
 	if err != nil {
-		return nil, err
+		return nil, explainMissing(filepath.ToSlash(path), err)
 	}
 	defer dir.Close()
 	if err := d.guard.check(dir, name, info, reading); err != nil {
 		return nil, err
 	}
-	return info, missing
+	return info, explainMissing(filepath.ToSlash(path), missing)
 }
 
 // OpenFile opens only regular files, and only for reading.

@@ -88,7 +88,7 @@ func listDir(w *wire, root exposedDir, local string) error {
 	for _, name := range names {
 		info, err := root.guard.lstat(opened, name)
 		if err == nil && !info.IsDir() && !info.Mode().IsRegular() {
-			info, err = root.Stat(filepath.Join(local, name)) // of what a link refers to
+			info, err = root.Stat(local + string(filepath.Separator) + name) // of what a link refers to
 		}
 		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 			continue // it cannot be copied

@@ -69,22 +69,44 @@ func checkName(name string) error {
 	return nil
 }
 
-// localPath converts the path of a request, which has slashes, to that of this system. The server's
-// os.Root checks the symbolic links in it.
+// localPath converts the path of a request, which has slashes, to that of this system. The server's os.Root checks
+// the symbolic links in it. The path is not cleaned: .. after a link is not the lexical parent, and only a
+// directory may be followed by a slash.
 func localPath(p string) (string, error) {
-	clean := path.Clean(p)
-	if clean == "." {
-		return clean, nil
+	if path.IsAbs(p) || strings.HasPrefix(path.Clean(p)+"/", "../") {
+		return "", errOutside
 	}
-	for name := range strings.SplitSeq(clean, "/") {
-		if name == "" || name == ".." {
-			return "", errOutside
-		}
-		if err := checkName(name); err != nil {
+	var names []string
+	needsDir := false
+	for name := range strings.SplitSeq(p, "/") {
+		needsDir = name == "" || name == "." || name == ".."
+		if err := checkName(name); err != nil && !needsDir {
 			return "", err
 		}
+		if name != "" && name != "." {
+			names = append(names, name)
+		}
 	}
-	return filepath.FromSlash(clean), nil
+	if needsDir {
+		names = append(names, ".")
+	}
+	return strings.Join(names, string(filepath.Separator)), nil
+}
+
+// trimSeparators removes the separators at the end of a path, unless it is the root.
+func trimSeparators(path string) string {
+	for len(path) > len(filepath.VolumeName(path))+1 && os.IsPathSeparator(path[len(path)-1]) {
+		path = path[:len(path)-1]
+	}
+	return path
+}
+
+// explainMissing adds to the error for a path at the server that scp would have expanded it.
+func explainMissing(path string, err error) error {
+	if errors.Is(err, fs.ErrNotExist) && strings.ContainsAny(path, `*?[{\`) {
+		return fmt.Errorf("%w; a path at a member has no wildcards or escapes", plain(err))
+	}
+	return err
 }
 
 // joinPath returns the path of an entry for messages.

@@ -10,10 +10,12 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"kith/internal/deadline"
 	"kith/internal/safetext"
+	"kith/internal/sockerr"
 )
 
 // A partial is a file that is being copied. It has a hidden name and mode 0600 until it is complete, so that
@@ -52,7 +54,7 @@ func partialName(name string) string {
 	return "." + strings.ToValidUTF8(safetext.Clip(name, 240), "") + ".part"
 }
 
-// checkReplaceable returns an error if the name is that of anything but a file or a symbolic link.
+// checkReplaceable returns an error if the name is that of anything but a writable file or a symbolic link.
 func checkReplaceable(dir *os.Root, name string) error {
 	info, err := dir.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeSymlink {
@@ -60,7 +62,7 @@ func checkReplaceable(dir *os.Root, name string) error {
 	} else if err != nil {
 		return err
 	}
-	return checkRegular(info)
+	return checkWritable(dir, name, info)
 }
 
 // openPartial is tryPartial, but waits a moment if the file is busy.
@@ -82,6 +84,8 @@ func tryPartial(dir *os.Root, name string) (*partial, error) {
 	err := p.create()
 	if errors.Is(err, fs.ErrExist) {
 		err = p.adopt()
+	} else if sockerr.Is(err, syscall.EACCES) { // not EPERM, with which macOS protects directories such as Documents
+		err = errProtectedDir
 	}
 	if errors.Is(err, errors.ErrUnsupported) { // without locks, only a name of its own is safe
 		p.temp = partialName(rand.Text())
@@ -217,7 +221,7 @@ func (p *partial) commit(path string, mode fs.FileMode, modified time.Time) comm
 		}
 		timeErr := setTime(p.dir, p.temp, modified)
 		modeErr := setPermissions(p, mode)
-		if _, isWarning := errors.AsType[warning](modeErr); modeErr != nil && !isWarning {
+		if modeErr != nil && !isWarning(modeErr) {
 			return modeErr
 		}
 		err := p.dir.Rename(p.temp, p.name)

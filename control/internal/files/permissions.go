@@ -13,6 +13,30 @@ type warning string
 
 func (w warning) Error() string { return string(w) }
 
+func isWarning(err error) bool {
+	_, ok := errors.AsType[warning](err)
+	return ok
+}
+
+const warnHardLinks = warning("the replaced file has other hard links, which keep the old data")
+
+var (
+	errProtectedFile = fmt.Errorf("%w: the existing file is write-protected", fs.ErrPermission)
+	errProtectedDir  = fmt.Errorf("%w: its directory must be writable, because a copy arrives under a temporary name", fs.ErrPermission)
+)
+
+// checkWritable rejects an existing file that cp and scp could not overwrite. A rename would ignore its permissions.
+func checkWritable(dir *os.Root, name string, old fs.FileInfo) error {
+	if err := checkRegular(old); err != nil {
+		return err
+	}
+	protected, err := isWriteProtected(dir, name, old)
+	if protected {
+		return errProtectedFile
+	}
+	return err
+}
+
 // sourceMode returns the permissions that a copy of f may have. They admit no user that f does not.
 func sourceMode(f *os.File, info fs.FileInfo) (fs.FileMode, error) {
 	mode := info.Mode().Perm()
@@ -68,10 +92,14 @@ func setPermissions(p *partial, source fs.FileMode) error {
 		}
 		return warning("the file has replaced a symbolic link; what that referred to is unchanged")
 	}
-	if err := checkRegular(old); err != nil {
+	if err := checkWritable(p.dir, p.name, old); err != nil {
 		return err
 	}
-	return inherit(p, old)
+	err = inherit(p, old)
+	if err == nil && hasOtherNames(old) {
+		return warnHardLinks
+	}
+	return err
 }
 
 // inherit gives a file the access rights of the one that it replaces, or fewer.

@@ -146,12 +146,7 @@ func (s *surveyor) resolveDir(path string) string {
 }
 
 // splitPath is filepath.Split for a path that may end with separators. The name of the root is empty.
-func splitPath(path string) (dir, name string) {
-	for len(path) > len(filepath.VolumeName(path))+1 && os.IsPathSeparator(path[len(path)-1]) {
-		path = path[:len(path)-1]
-	}
-	return filepath.Split(path)
-}
+func splitPath(path string) (dir, name string) { return filepath.Split(trimSeparators(path)) }
 
 // watch returns nil unless the path is that of a directory.
 func (s *surveyor) watch(dir string) *watched {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
@@ -27,6 +26,7 @@ type receiver struct {
 
 	asked    dirStack     // where the questions are
 	dirs     []*directory // where the entries are
+	names    ledger       // of the target
 	received int64        // messages of opFile
 	commits  committer
 }
@@ -102,9 +102,20 @@ func (r *receiver) expects(source string) bool {
 // A slot is where an entry goes.
 type slot struct {
 	dir    *os.Root // nil if the entry is discarded, for a reason that has been reported
+	names  *ledger  // of dir
 	name   string
 	path   string // for messages
 	source string // the entry's name at the sender, if the command line has named it
+}
+
+// store calls create, unless the name leads to an earlier entry of the copy.
+func (at slot) store(create func() error) error { return at.names.store(at.dir, at.name, create) }
+
+// commitFile adds a file to the batch.
+func (r *receiver) commitFile(at slot, c commit) error {
+	finish := c.finish
+	c.finish = func() error { return at.store(finish) }
+	return r.commits.add(c)
 }
 
 func (r *receiver) receiveEntry(ctx context.Context, m message) error {
@@ -128,7 +139,7 @@ func (r *receiver) receiveEntry(ctx context.Context, m message) error {
 	case at.dir == nil:
 		return nil
 	case m.Op == opLink:
-		return r.settle(at.path, createLink(at, string(m.RawPath)))
+		return r.settle(at.path, at.store(func() error { return createLink(at, string(m.RawPath)) }))
 	}
 	return r.settle(at.path, r.keepFile(at, m))
 }
@@ -140,9 +151,9 @@ func (r *receiver) locate(m message) (slot, error) {
 		return slot{}, errUnrequested
 	case depth > 0:
 		parent := r.dirs[depth-1]
-		return slot{dir: parent.root, name: name, path: joinPath(parent.path, name)}, nil
+		return slot{dir: parent.root, names: &parent.entries, name: name, path: joinPath(parent.path, name)}, nil
 	}
-	at := slot{dir: r.target.Root, source: name}
+	at := slot{dir: r.target.Root, names: &r.names, source: name}
 	at.name, at.path = r.target.entry(name)
 	if m.Op != opFile {
 		r.arrived(at)
@@ -156,7 +167,7 @@ func (r *receiver) arrived(at slot) {
 	}
 }
 
-// checkSlot checks that the name is valid here, may be written, and is not another name of an earlier entry.
+// checkSlot checks that the name is valid here, and may be written.
 func (r *receiver) checkSlot(at slot, m message) error {
 	if at.name == Contents && at.source != "" {
 		if m.Op != opDir {
@@ -167,29 +178,19 @@ func (r *receiver) checkSlot(at slot, m message) error {
 	if err := checkName(at.name); err != nil {
 		return err
 	}
-	a, twin := writing, string(m.Twin)
 	if m.Op == opDir {
-		a = entering
+		return r.guard.checkWrite(at.dir, at.name, entering)
 	}
-	if err := r.guard.checkWrite(at.dir, at.name, a); err != nil || checkName(twin) != nil {
-		return err
+	if at.source != "" && r.target.noFile != nil {
+		return r.target.noFile
 	}
-	if err := r.commits.finish(); err != nil { // the twin may not have its name yet
-		return err
-	}
-	first, err1 := at.dir.Lstat(twin)
-	second, err2 := at.dir.Lstat(at.name)
-	if err1 == nil && err2 == nil && os.SameFile(first, second) {
-		return fmt.Errorf("this file system does not distinguish the name from %s", Printable(twin))
-	}
-	return nil
+	return r.guard.checkWrite(at.dir, at.name, writing)
 }
 
 // settle reports the failure of one entry as a problem, and returns the errors that abort the copy.
 func (r *receiver) settle(path string, err error) error {
 	_, isSettled := errors.AsType[*Problem](err)
 	_, isDisk := errors.AsType[*DiskError](err)
-	_, isWarning := errors.AsType[warning](err)
 	switch {
 	case err == nil, isSettled, errors.Is(err, ErrInterrupted), errors.Is(err, context.Canceled):
 		return err
@@ -198,7 +199,7 @@ func (r *receiver) settle(path string, err error) error {
 	case sockerr.Is(err, syscall.ENOSPC), sockerr.Is(err, syscall.EDQUOT), sockerr.Is(err, syscall.EROFS):
 		return &Problem{Path: path, Err: &DiskError{err}} // all other files would fail too
 	}
-	return r.tell(&Problem{Path: path, Err: err, Warning: isWarning})
+	return r.tell(&Problem{Path: path, Err: err, Warning: isWarning(err)})
 }
 
 func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
@@ -207,7 +208,7 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 		return r.discardFile(m)
 	}
 	sum := sha256.New()
-	p, err := r.openPartial(ctx, at, m)
+	p, err := r.prepareFile(ctx, at, m)
 	if err == nil {
 		if err = p.resume(ctx, m.From, sum, r.chunk); err != nil {
 			p.remove()
@@ -227,7 +228,7 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 	switch _, isDisk := errors.AsType[*DiskError](err); {
 	case err == nil:
 		r.arrived(at)
-		return r.commits.add(p.commit(at.path, fs.FileMode(m.Mode), m.Time.time()))
+		return r.commitFile(at, p.commit(at.path, fs.FileMode(m.Mode), m.Time.time()))
 	case isDisk, isBadData(err):
 		p.remove() // it would keep the disk full for the next copy
 		return r.settle(at.path, err)
@@ -239,18 +240,26 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 	return err
 }
 
-// openPartial commits the waiting files first if one of them has the partial file. Long names can share one.
-func (r *receiver) openPartial(ctx context.Context, at slot, m message) (*partial, error) {
+func (r *receiver) prepareFile(ctx context.Context, at slot, m message) (*partial, error) {
 	if m.Stream || m.Size > chunkSize { // the commit checks this too, but after all data has been sent
-		if err := checkReplaceable(at.dir, at.name); err != nil {
+		if err := cmp.Or(at.names.check(at.dir, at.name), checkReplaceable(at.dir, at.name)); err != nil {
 			return nil, err
 		}
 	}
-	p, err := tryPartial(at.dir, at.name)
+	return r.openPartial(ctx, at)
+}
+
+// openPartial commits the waiting files first if one of them has the partial file. Long names can share one.
+func (r *receiver) openPartial(ctx context.Context, at slot) (p *partial, err error) {
+	temp := partialName(at.name)
+	err = at.names.ifFree(at.dir, temp, func() (err error) {
+		p, err = tryPartial(at.dir, at.name)
+		return err
+	})
 	if !errors.Is(err, ErrBusy) {
 		return p, err
 	}
-	if err := r.commits.finish(); err != nil {
+	if err := cmp.Or(r.commits.finish(), at.names.check(at.dir, temp)); err != nil {
 		return nil, err
 	}
 	return openPartial(ctx, at.dir, at.name)
@@ -275,7 +284,7 @@ func (r *receiver) keepFile(at slot, m message) error {
 	}
 	r.progress.Files.Add(1)
 	r.progress.Bytes.Add(info.Size())
-	return r.commits.add(commit{path: at.path, file: f, info: info, close: func() { f.Close() }, finish: func() error {
+	return r.commitFile(at, commit{path: at.path, file: f, info: info, close: func() { f.Close() }, finish: func() error {
 		if !hasName(at.dir, at.name, info) || info.Size() != m.Size {
 			return errMoved
 		} else if info.ModTime().Equal(m.Time.time()) {

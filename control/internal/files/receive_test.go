@@ -122,19 +122,50 @@ func TestReceiver_DistrustsSender(t *testing.T) {
 	}
 }
 
-// A hard link stands in for a file system that ignores case.
+// Whichever names the file system of the test distinguishes, each entry arrives or is reported.
 func TestReceiver_Twins(t *testing.T) {
-	inBothDirections(t, func(t *testing.T, r *rig) {
-		files := tree{"d/README": "1", "d/readme": "22"}
-		create(t, r.from, files)
-		if os.SameFile(stat(t, r.from, "d/README"), stat(t, r.from, "d/readme")) {
-			t.Skip("SKIP twins: the file system ignores case, so the source cannot have both files")
+	for _, names := range [][2]string{{"README", "readme"}, {"cafe\u0301", "caf\u00e9"}, {"STRASSE", "stra\u00dfe"}, {".A.part", "a"}} {
+		for _, sent := range []string{
+			file(names[0], "1") + file(names[1], "2"),
+			file(names[0], "1") + dir(names[1], file("f", "2")),
+			dir(names[0], file("f", "1")) + dir(names[1], file("f", "2")),
+		} {
+			r, problems := download(t, encode(message{Op: opReady}, dir("d", sent), message{Op: opDone}), true)
+			if got := read(t, r.to+"/in/d"); len(got)+strings.Count(problems, "error: ") != 2 {
+				t.Errorf("%+q: the target has %+q after the problems %q", names, got, problems)
+			}
 		}
-		r.copy("d", "")
-		check(t, r.to, files)
-		must(t, os.Remove(r.to+"/d/readme"), os.Link(r.to+"/d/README", r.to+"/d/readme"))
-		r.want(r.newCopy("d", ""), "error", "readme: this file system does not distinguish the name from README")
-	})
+	}
+}
+
+// A rename stands in for a file system that ignores a difference: the second name leads to the first entry, and
+// the directory lists only one of them.
+func TestReceiver_SecondNameOfAnEntry(t *testing.T) {
+	for kind, second := range map[string]tree{"file": {"d/z": "Z"}, "directory": {"d/z/f": "Z"}, "link": {"d/z": "->m"}} {
+		t.Run(kind, func(t *testing.T) {
+			r := newRig(t, true)
+			create(t, r.from, tree{"d/a": "/", "d/m": random(1, 1<<20)})
+			create(t, r.from, second)
+			r.at(1<<19, func() { must(t, os.Rename(r.to+"/d/a", r.to+"/d/z")) })
+			if got := r.attempt(r.newCopy("d", "")); !strings.Contains(got, `error: b:d/z: this file system does not distinguish the name "z" from "a"`) {
+				t.Errorf("the copy has reported %q", got)
+			}
+			check(t, r.to, tree{"d/z": "/", "d/m": random(1, 1<<20)})
+		})
+	}
+}
+
+func TestReceiver_HardLinksAreNoTwins(t *testing.T) {
+	r := newRig(t, true)
+	create(t, r.from, tree{"d/a": "same"})
+	must(t, os.Link(r.from+"/d/a", r.from+"/d/b"))
+	r.copy("d", "")
+	must(t, os.Remove(r.to+"/d/b"), os.Link(r.to+"/d/a", r.to+"/d/b"))
+	r.copy("d", "")
+	must(t, os.Remove(r.from+"/d/b"))
+	create(t, r.from, tree{"d/b": "other"})
+	r.want(r.newCopy("d", ""), "warning", "d/b: "+warnHardLinks.Error())
+	check(t, r.to, tree{"d/a": "same", "d/b": "other"})
 }
 
 func TestReceiver_Links(t *testing.T) {

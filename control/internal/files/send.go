@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -235,7 +236,7 @@ func (s *sender) settle(ctx context.Context, path string, err error) error {
 	case errors.Is(err, ErrInterrupted):
 		return err
 	}
-	return s.tell(&Problem{Path: path, Err: err, Warning: errors.Is(err, errSkipped)})
+	return s.tell(&Problem{Path: path, Err: err, Warning: isWarning(err)})
 }
 
 func (s *sender) enter(e entry) (err error) {
@@ -307,6 +308,7 @@ func (s *sender) sendFile(ctx context.Context, e entry, f *os.File, theirs messa
 	if err != nil {
 		return err
 	}
+	src.mayGrow = true // the protocol of single.go could not carry the notice
 	if err := src.skip(ctx, theirs); err != nil {
 		return err
 	}
@@ -318,7 +320,7 @@ func (s *sender) sendFile(ctx context.Context, e entry, f *os.File, theirs messa
 		m.Op = opSame
 		s.progress.Files.Add(1)
 		s.progress.Bytes.Add(m.Size)
-		return s.write(m)
+		return cmp.Or(s.write(m), src.notice())
 	}
 	mode, err := sourceMode(f, src.info)
 	if err != nil {
@@ -326,7 +328,7 @@ func (s *sender) sendFile(ctx context.Context, e entry, f *os.File, theirs messa
 	}
 	m.Op, m.Mode, m.From = opFile, uint32(mode), src.offset
 	next := func() ([]byte, error) { return src.next(ctx) }
-	return s.sendData(m, next, isSparse(src.info), src.sum.Sum)
+	return cmp.Or(s.sendData(m, next, isSparse(src.info), src.sum.Sum), src.notice())
 }
 
 // sendData sends a message of opFile, and then the chunks from next until that returns an error.

@@ -122,7 +122,7 @@ func (s *Server) answer(ctx context.Context, w *wire, request message) error {
 
 // openTarget opens a target whose checkUnmoved also notices if the exposed directory is moved.
 func (s *Server) openTarget(root exposedDir, path string, place placement, source string) (*target, error) {
-	local, err := localPath(path)
+	local, err := localPath(trimSeparators(path))
 	if err != nil {
 		return nil, &Problem{Path: path, Err: err}
 	}

@@ -43,6 +43,7 @@ type oldCopy struct {
 	warned bool
 	done   int // sources
 	bytes  int64
+	names  ledger // of a download
 }
 
 func (c *Copy) attemptOld(ctx context.Context) error {
@@ -147,11 +148,15 @@ func (c *Copy) get(ctx context.Context, on *side, source string) error {
 	if name == Contents {
 		return &Problem{Path: c.Peer + ":" + source, Err: errOldTree}
 	}
+	if err := c.old.names.check(t.Root, name); err != nil {
+		return &Problem{Path: path, Err: err}
+	}
 	err = on.storeSingle(ctx, t, name, path, partialMode)
 	if errors.Is(err, RemoteError("it is a folder")) { // such a node sends nothing but this text
 		return &Problem{Path: c.Peer + ":" + source, Err: errOldTree}
 	} else if err == nil {
 		c.warnOld(warnOldSender)
+		err = c.old.names.add(t.Root, name)
 	}
 	return c.blame(err, source, path)
 }
@@ -222,7 +227,7 @@ func (s *side) sendSingle(ctx context.Context, f *os.File) error {
 
 // storeSingle receives a file into the target.
 func (s *side) storeSingle(ctx context.Context, t *target, name, path string, mode fs.FileMode) error {
-	if err := cmp.Or(checkName(name), s.guard.checkWrite(t.Root, name, writing), checkReplaceable(t.Root, name)); err != nil {
+	if err := cmp.Or(t.noFile, checkName(name), s.guard.checkWrite(t.Root, name, writing), checkReplaceable(t.Root, name)); err != nil {
 		return err
 	}
 	p, err := openPartial(ctx, t.Root, name)
@@ -251,7 +256,7 @@ func (s *side) commitSingle(t *target, c commit) error {
 	defer c.close()
 	step(nil, []*commit{&c})
 	step([]*commit{&c}, nil)
-	if _, isWarning := errors.AsType[warning](c.err); isWarning {
+	if isWarning(c.err) {
 		s.note(&Problem{Path: c.path, Err: c.err, Warning: true})
 	} else if c.err != nil {
 		return c.err

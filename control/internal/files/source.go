@@ -2,21 +2,28 @@ package files
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"hash"
 	"hash/maphash"
 	"io"
 	"io/fs"
 	"os"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 // settleTime is how long after its last recorded change a file can still change without a new time stamp.
 // Stamps are coarse, and a write through a memory map sets one only if its page is clean, which on Linux
 // takes up to 35 s.
 const settleTime = 2 * time.Minute
+
+// appendTime is how long a source waits for the size to follow a new time stamp, which a write sets first.
+const appendTime = 50 * time.Millisecond
 
 var errChanged = errors.New("the file has changed while it was read")
 
@@ -30,6 +37,9 @@ type source struct {
 	offset int64
 	// check hashes the same bytes for verify. It need not resist an attacker, and is ten times as fast.
 	check maphash.Hash
+	// mayGrow accepts a file that grows, such as a log. Only the size in info is read.
+	mayGrow bool
+	added   int64 // by how much it has grown
 }
 
 // newSource returns a source that reads f from its beginning, with chunk as its buffer.
@@ -55,14 +65,14 @@ func (s *source) skip(ctx context.Context, theirs message) error {
 	return nil
 }
 
-// next returns the next chunk. The error is io.EOF if the file is complete and has not changed.
+// next returns the next chunk. The error is io.EOF if the file is complete and what was read has not changed.
 func (s *source) next(ctx context.Context) ([]byte, error) {
 	left := s.info.Size() - s.offset
 	if left == 0 {
 		return nil, s.verify(ctx)
 	}
 	if s.offset > 0 { // a large file need not be sent to its end in vain
-		if err := s.checkStamps(); err != nil {
+		if err := s.checkStamps(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -76,41 +86,71 @@ func (s *source) next(ctx context.Context) ([]byte, error) {
 	return chunk, nil
 }
 
-// verify returns io.EOF if what was read is what the file contains now. It reads the file again if the time
-// stamps cannot show that.
+// verify returns io.EOF if what was read is what the file contains now, or begins with if it has grown. It reads
+// the file again if the time stamps cannot show that.
 func (s *source) verify(ctx context.Context) error {
-	if s.info.Size() == 0 { // the files in /proc claim to be empty
-		if _, err := s.file.ReadAt(s.chunk[:1], 0); err == nil {
-			return errors.New("the file has data, but its size is 0; copy it from standard input")
-		} else if !errors.Is(err, io.EOF) {
-			return err
-		}
-	}
-	if s.began.Sub(changeTime(s.info)) < settleTime {
-		var again maphash.Hash
-		again.SetSeed(s.check.Seed())
-		if err := hashFile(ctx, &again, s.file, s.offset, s.chunk); err != nil {
-			return err
-		}
-		if again.Sum64() != s.check.Sum64() {
-			return errChanged
-		}
-	}
-	if err := s.checkStamps(); err != nil {
+	if err := cmp.Or(s.checkEmpty(ctx), s.checkStamps(ctx)); err != nil {
 		return err
 	}
-	return io.EOF
+	if s.added == 0 && s.began.Sub(changeTime(s.info)) >= settleTime {
+		return io.EOF
+	}
+	var again maphash.Hash
+	again.SetSeed(s.check.Seed())
+	if err := hashFile(ctx, &again, s.file, s.offset, s.chunk); err != nil {
+		return err
+	}
+	if again.Sum64() != s.check.Sum64() {
+		return errChanged
+	}
+	return cmp.Or(s.checkStamps(ctx), io.EOF)
 }
 
-func (s *source) checkStamps() error {
+// checkEmpty rejects a file that only claims to be empty, as those in /proc do.
+func (s *source) checkEmpty(ctx context.Context) error {
+	if s.info.Size() > 0 {
+		return nil
+	}
+	if _, err := s.file.ReadAt(s.chunk[:1], 0); errors.Is(err, io.EOF) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := s.checkStamps(ctx); err != nil || s.added > 0 {
+		return err
+	}
+	return errors.New("the file has data, but its size is 0; copy it from standard input")
+}
+
+// checkStamps returns errChanged if the size or the time stamps show any change but permitted growth.
+func (s *source) checkStamps(ctx context.Context) error {
+	err := s.compareStamps()
+	if errors.Is(err, errChanged) && s.mayGrow && s.added == 0 && deadline.Sleep(ctx, appendTime) {
+		return s.compareStamps()
+	}
+	return err
+}
+
+func (s *source) compareStamps() error {
 	now, err := s.file.Stat()
 	if err != nil {
 		return err
 	}
-	if now.Size() != s.info.Size() || !now.ModTime().Equal(s.info.ModTime()) || !changeTime(now).Equal(changeTime(s.info)) {
+	switch added := now.Size() - s.info.Size(); {
+	case s.mayGrow && added > 0 && added >= s.added:
+		s.added = added
+	case added != 0, !now.ModTime().Equal(s.info.ModTime()), !changeTime(now).Equal(changeTime(s.info)):
 		return errChanged
 	}
 	return nil
+}
+
+// notice returns a warning if the file has grown.
+func (s *source) notice() error {
+	if s.added == 0 {
+		return nil
+	}
+	return warning(fmt.Sprintf("the file has grown while it was read; the copy has its first %d bytes", s.info.Size()))
 }
 
 // hashFile adds the first size bytes of f to sum. The error is errChanged if f has fewer.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
@@ -69,10 +68,7 @@ const minSyncfs = 32
 // syncFileSystem reports whether it has synced all files with one call. Otherwise each needs its own, which
 // also finds the ones that have failed.
 func syncFileSystem(batch []*commit) bool {
-	isElsewhere := func(c *commit) bool {
-		return c.info.Sys().(*syscall.Stat_t).Dev != batch[0].info.Sys().(*syscall.Stat_t).Dev
-	}
-	if len(batch) < minSyncfs || slices.ContainsFunc(batch, isElsewhere) {
+	if len(batch) < minSyncfs || !onOneDevice(batch) {
 		return false
 	}
 	if fd := int(batch[0].file.Fd()); !isLocal(fd) || unix.Syncfs(fd) != nil {

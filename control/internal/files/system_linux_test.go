@@ -93,9 +93,11 @@ func TestPermissions_Owner(t *testing.T) {
 	create(t, r.from, tree{"a": "newer"})
 	must(t, os.Chmod(r.to+"/a", 0o664), os.Chmod(r.to, 0o777), os.Chmod(r.from, 0o755), os.Chmod(r.from+"/a", 0o644), os.Chmod(filepath.Dir(r.to), 0o755))
 	must(t, syscall.Seteuid(4321))
-	r.want(r.newCopy("a", ""), "warning", "owner or group", "0644")
+	r.want(r.newCopy("a", ""), "error", errProtectedFile.Error())
+	must(t, syscall.Seteuid(0), os.Chmod(r.to+"/a", 0o776), syscall.Seteuid(4321))
+	r.want(r.newCopy("a", ""), "warning", "owner or group", "0766")
 	must(t, syscall.Seteuid(0))
-	checkModes(t, r.to, map[string]fs.FileMode{"a": 0o644})
+	checkModes(t, r.to, map[string]fs.FileMode{"a": 0o766})
 }
 
 // No user gains a permission by becoming a member of another class.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -85,4 +86,35 @@ func copyOwner(f *os.File, from fs.FileInfo) (keptUser, keptGroup bool) {
 	}
 	got := info.Sys().(*syscall.Stat_t)
 	return got.Uid == want.Uid, got.Gid == want.Gid
+}
+
+// A fileID is the same for all names of a file.
+type fileID struct{ device, inode uint64 }
+
+func idOf(info fs.FileInfo) fileID {
+	stat := info.Sys().(*syscall.Stat_t)
+	return fileID{uint64(stat.Dev), uint64(stat.Ino)}
+}
+
+func identify(dir *os.Root, name string) (fileID, error) {
+	info, err := dir.Lstat(name)
+	if err != nil {
+		return fileID{}, err
+	}
+	return idOf(info), nil
+}
+
+func onOneDevice(batch []*commit) bool {
+	return !slices.ContainsFunc(batch, func(c *commit) bool { return idOf(c.info).device != idOf(batch[0].info).device })
+}
+
+// isWriteProtected reports whether the permissions of a file keep this process from writing to it. It does not open
+// the file, which programs that watch it would take for a change.
+func isWriteProtected(dir *os.Root, name string, _ fs.FileInfo) (bool, error) {
+	f, err := dir.OpenFile(".", os.O_RDONLY|noBlock, 0)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	return unix.Faccessat(int(f.Fd()), name, unix.W_OK, unix.AT_EACCESS) == unix.EACCES, nil
 }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/windows"
@@ -44,3 +45,32 @@ func isSparse(fs.FileInfo) bool { return false }
 
 // copyOwner keeps nothing: a new file inherits the access rights of its directory.
 func copyOwner(*os.File, fs.FileInfo) (keptUser, keptGroup bool) { return false, false }
+
+// A fileID is the same for all names of a file in one directory.
+type fileID struct {
+	high, low uint32
+	name      string // in capitals, for an entry that cannot be opened, such as a link
+}
+
+func identify(dir *os.Root, name string) (fileID, error) {
+	info, err := dir.Lstat(name)
+	if err != nil {
+		return fileID{}, err
+	}
+	byName := fileID{name: strings.ToUpper(name)}
+	if !info.IsDir() && !info.Mode().IsRegular() {
+		return byName, nil
+	}
+	f, err := dir.Open(name)
+	if err != nil {
+		return byName, nil
+	}
+	defer f.Close()
+	var file windows.ByHandleFileInformation
+	err = windows.GetFileInformationByHandle(windows.Handle(f.Fd()), &file)
+	return fileID{high: file.FileIndexHigh, low: file.FileIndexLow}, err
+}
+
+func isWriteProtected(_ *os.Root, _ string, info fs.FileInfo) (bool, error) {
+	return info.Mode()&0o200 == 0, nil
+}

@@ -25,6 +25,8 @@ type target struct {
 	place placement
 	name  string // with placeAs
 	path  string // as the user has typed it
+	// noFile is the error for a source that is a file, if the path is a new name with a slash at its end.
+	noFile error
 
 	within *target // the exposed directory, or nil
 }
@@ -32,6 +34,8 @@ type target struct {
 // openTarget opens the target at local in fsys, whose symbolic links it follows, because the user has named
 // them. source is the name of the first source.
 func openTarget(fsys fileSystem, local, path string, place placement, source string) (*target, error) {
+	hasSlash := path != "" && os.IsPathSeparator(path[len(path)-1])
+	local = trimSeparators(local)
 	info, err := fsys.Stat(local)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, &Problem{Path: path, Err: err}
@@ -39,7 +43,7 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 	dir, name := filepath.Split(followLinks(fsys, local))
 	switch {
 	case place != "":
-	case path != "" && os.IsPathSeparator(path[len(path)-1]), err == nil && info.IsDir() && !isUnfinished(fsys, dir, name, source):
+	case err == nil && (info.IsDir() || hasSlash) && !isUnfinished(fsys, dir, name, source):
 		place = placeInto
 	default:
 		place = placeAs
@@ -47,6 +51,8 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 	t := &target{fsys: fsys, dir: cmp.Or(dir, "."), place: place, name: name, path: path}
 	if place != placeAs {
 		t.dir, t.place = local, placeInto
+	} else if hasSlash {
+		t.noFile = cmp.Or(err, errDirectory)
 	}
 	if info, err := fsys.Stat(t.dir); err == nil && !info.IsDir() { // OpenRoot would wait for a pipe
 		return nil, &Problem{Path: path, Err: errNotDir}

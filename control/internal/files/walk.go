@@ -14,7 +14,7 @@ import (
 
 var (
 	errNeedsRecursive = errors.New("it is a directory; kith cp -r copies directories")
-	errSkipped        = errors.New("skipped, because it is a socket, a pipe or a device")
+	errSkipped        = warning("skipped, because it is a socket, a pipe or a device")
 )
 
 // An entry is a step of a walk.
@@ -128,17 +128,4 @@ func reservedNames(names []string) map[string]error {
 		}
 	}
 	return reserved
-}
-
-// A twinFinder finds names that differ only in case, which are one file on macOS and Windows.
-type twinFinder map[string]string
-
-// add returns an earlier twin of the name, or "".
-func (t twinFinder) add(name string) string {
-	key := strings.ToLower(name)
-	twin, found := t[key]
-	if !found {
-		t[key] = name
-	}
-	return twin
 }

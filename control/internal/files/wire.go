@@ -75,7 +75,7 @@ type message struct {
 	Stream bool      `json:"stream,omitempty"` // the size is unknown, and the copy cannot be resumed
 	Mode   uint32    `json:"mode,omitempty"`
 	Time   *unixTime `json:"time,omitempty"`
-	Twin   []byte    `json:"twin,omitempty"` // an earlier name that differs only in case
+	Twin   []byte    `json:"twin,omitempty"` // an earlier name that differs only in case; see twinFinder
 	From   int64     `json:"from,omitempty"` // the receiver has the bytes before
 	Have   int64     `json:"have,omitempty"`
 	Whole  bool      `json:"whole,omitempty"` // Have and Sum are those of a complete file, not of a partial one

@@ -140,8 +140,16 @@ func newFiles(r *round, kind string) *files {
 
 func (f *file) current() []byte { return f.versions[len(f.versions)-1] }
 
+// isVersion reports whether the source has contained data. While it grows, it also has the sizes in between.
 func (f *file) isVersion(data []byte) bool {
-	return slices.ContainsFunc(f.versions, func(v []byte) bool { return bytes.Equal(v, data) })
+	before := f.versions[0]
+	for _, v := range f.versions {
+		if bytes.Equal(v, data) || bytes.HasPrefix(data, before) && bytes.HasPrefix(v, data) {
+			return true
+		}
+		before = v
+	}
+	return false
 }
 
 func (f *file) forgetOldVersions() { f.versions = [][]byte{f.current()} }
