@@ -21,6 +21,10 @@ function serve(request, response) {
   if (request.url === "/stream") {
     response.writeHead(200, {"Content-Type": "text/event-stream"}).write("data: first\n\n");
     finishStream = () => response.end("data: second\n\n");
+  } else if (request.url === "/worker.js") {
+    response.writeHead(200, {"Content-Type": "text/javascript"}).end("onfetch = e => e.respondWith(fetch(e.request));");
+  } else if (request.url === "/docs") { // as nginx does on port 80
+    response.writeHead(301, {Location: `http://${request.headers.host.split(":")[0]}/docs/`}).end();
   } else {
     response.writeHead(200, {"Content-Type": "text/html"}).end(`<h1>${request.method} ${request.headers.host}</h1>`);
   }
@@ -57,7 +61,7 @@ async function sendAll(origin) {
   ]);
 }
 
-const requests = () => received.splice(0).filter(r => r !== "GET /favicon.ico").sort();
+const requests = () => received.splice(0).filter(r => r !== "GET /favicon.ico" && r !== "GET /worker.js").sort();
 
 async function ownPages(page, port) {
   for (const host of ["nas", "3000.nas", "photos.service"]) {
@@ -81,17 +85,58 @@ async function socketsAndStreams(page) {
   await page.getByText("second").waitFor();
 }
 
-async function foreignPages(page, port) {
+/** @type {(page: import("playwright-core").Page, port: string) => Promise<void>} */
+async function pathsAndRedirects(page, port) {
+  await page.goto(`http://nas.localhost:${port}/docs`);
+  assert.equal(page.url(), `http://nas.localhost:${port}/docs/`);
+  requests();
+  await page.goto(`http://nas.localhost:${port}/a%2Fb/100%`);
+  assert.deepEqual(requests(), ["GET /a%2Fb/100%"]);
+}
+
+/**
+ * Opens a page of another site and one of another port. Each sends all kinds of requests, and follows a link.
+ * @type {(page: import("playwright-core").Page, port: string, hasWorker: boolean) => Promise<void>}
+ */
+async function visitFromOutside(page, port, hasWorker) {
   const site = await listen((_, response) => response.writeHead(200, {"Content-Type": "text/html"}).end("<p>another site"));
-  const target = `http://nas.localhost:${port}`;
-  for (const foreign of [`http://${site}/`, `http://3000.nas.localhost:${port}/`]) {
+  const target = `http://nas.localhost:${port}`, otherPort = `http://3000.nas.localhost:${port}/`;
+  for (const foreign of [`http://${site}/`, otherPort]) {
     await page.goto(foreign);
     requests();
     await page.evaluate(sendAll, target);
+    assert.doesNotMatch(await page.frames()[1].content(), /<h1>GET/, `${foreign} shows the page in a frame`);
     await page.evaluate(action => document.body.appendChild(Object.assign(document.createElement("form"), {action, method: "POST"})).submit(), target);
     assert.match(await page.innerText("#cause"), /a page of another site/);
-    assert.deepEqual(requests(), [], foreign);
+    // Only a frame within the same site gets the worker, which makes its request look like that of a link.
+    assert.deepEqual(requests(), hasWorker && foreign === otherPort ? ["GET /frame"] : [], foreign);
+
+    await page.goto(foreign);
+    await page.evaluate(href => document.body.append(Object.assign(document.createElement("a"), {href, text: "link"})), target + "/linked");
+    await page.click("a");
+    await page.waitForURL(target + "/linked");
+    assert.equal(await page.innerText("h1"), `GET nas.localhost:${port}`);
+    const again = await page.reload();
+    assert.deepEqual([again.status(), again.fromServiceWorker()], [200, hasWorker]);
   }
+}
+
+async function foreignPages(page, port) {
+  await visitFromOutside(page, port, false);
+}
+
+/** @type {(page: import("playwright-core").Page, port: string) => Promise<void>} */
+async function serviceWorker(page, port) {
+  await page.goto(`http://nas.localhost:${port}/`);
+  await page.evaluate(async () => {
+    await navigator.serviceWorker.register("/worker.js");
+    await navigator.serviceWorker.ready;
+  });
+  await visitFromOutside(page, port, true);
+  requests();
+  await page.evaluate(sendAll, new URL(page.url()).origin);
+  assert.deepEqual(requests(), ["GET /fetch", "GET /frame", "GET /image", "POST /post", "WebSocket /socket"]);
+  assert.match(await page.frames()[1].content(), /<h1>GET/);
 }
 
 async function failurePages(page, port) {
@@ -134,7 +179,7 @@ async function main() {
     browser = await openBrowser(cluster);
     browser.setDefaultTimeout(120_000);
     const page = await browser.newPage();
-    for (const test of [ownPages, socketsAndStreams, foreignPages, failurePages, dashboardLinks]) {
+    for (const test of [ownPages, socketsAndStreams, pathsAndRedirects, foreignPages, serviceWorker, failurePages, dashboardLinks]) {
       await test(page, port, cluster);
       console.log("ok proxy: " + test.name);
     }

@@ -1,11 +1,15 @@
 package proxy
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"html"
+	"io"
 	"net/http"
+	"strings"
 
 	"kith/cluster/errcode"
 	"kith/control/internal/exit"
@@ -98,21 +102,27 @@ const failurePage = `<!doctype html>
 `
 
 // writeFailure answers a browser with a page, and other clients with text.
-func writeFailure(w http.ResponseWriter, r *http.Request, err error) {
+func writeFailure(w io.Writer, r *http.Request, err error) error {
 	status := classify(err).http
 	cause, hint := describe(err)
-	h := w.Header()
-	h.Set("Cache-Control", "no-store")
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
-	if !wantsHTML(r) {
-		if hint != "" {
-			cause += "\nkith proxy: hint: " + hint
-		}
-		http.Error(w, "kith proxy: "+cause, status)
-		return
+	kind, body := "text/plain", "kith proxy: "+cause+"\n"
+	if wantsHTML(r) {
+		title := "Cannot open " + safetext.Line(r.Host, 80)
+		kind = "text/html"
+		body = fmt.Sprintf(failurePage, html.EscapeString(title), html.EscapeString(cause), html.EscapeString(hint), status)
+	} else if hint != "" {
+		body += "kith proxy: hint: " + hint + "\n"
 	}
-	h.Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(status)
-	title := "Cannot open " + safetext.Line(r.Host, 80)
-	fmt.Fprintf(w, failurePage, html.EscapeString(title), html.EscapeString(cause), html.EscapeString(hint), status)
+	response := http.Response{
+		StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, Request: r, Close: true,
+		Body: io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body)),
+		Header: http.Header{
+			"Cache-Control":           {"no-store"},
+			"Content-Security-Policy": {"default-src 'none'; style-src 'unsafe-inline'"},
+			"Content-Type":            {kind + "; charset=utf-8"},
+			"X-Content-Type-Options":  {"nosniff"},
+		},
+	}
+	out := bufio.NewWriter(w)
+	return cmp.Or(response.Write(out), out.Flush())
 }

@@ -87,7 +87,14 @@ func isForeign(r *http.Request) bool {
 		isLink := r.Method == http.MethodGet && wantsHTML(r)
 		return r.Referer() != "" && !sameOrigin(r.Referer(), r.Host) && !isLink
 	}
-	return r.Method != http.MethodGet || r.Header.Get("Sec-Fetch-Dest") != "document"
+	return r.Method != http.MethodGet || r.Header.Get("Sec-Fetch-Dest") != "document" && !mayBeForeignFrame(r)
+}
+
+// mayBeForeignFrame reports whether a service worker has passed on a navigation from another origin. The request
+// then no longer shows whether it is for a link or a frame, so the response forbids the frame.
+func mayBeForeignFrame(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return site != "same-origin" && site != "none" && r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Sec-Fetch-Dest") == "empty"
 }
 
 func sameOrigin(address, host string) bool {

@@ -9,10 +9,12 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 
 	"kith/control/internal/exit"
 	"kith/gossip"
+	"kith/internal/sockerr"
 	"kith/port"
 )
 
@@ -65,6 +67,51 @@ func TestHTTP_KeepAlive(t *testing.T) {
 	}
 }
 
+// A request that was sent ahead is checked too, also behind a body or an upgrade that the service has declined.
+func TestHTTP_Pipelining(t *testing.T) {
+	for _, first := range []string{
+		request("GET", "/", "a.localhost", "Connection: Upgrade", "Upgrade: websocket"),
+		request("POST", "/", "a.localhost", "Content-Length: 1") + "x",
+		request("POST", "/", "a.localhost", "Transfer-Encoding: chunked") + "1\r\nx\r\n0\r\n\r\n",
+	} {
+		const response = "HTTP/1.1 204 No Content\r\n\r\n"
+		r, accept := newRawRig(t)
+		c := r.send(first + first + "\r\n" + request("GET", "/", "a.localhost", "Origin: http://other.invalid"))
+		service := accept()
+		for range 2 {
+			expect(t, service, first)
+			write(t, service, response)
+		}
+		expect(t, c, response+response+"HTTP/1.1 403")
+		if got, err := io.ReadAll(service); len(got) > 0 || err != nil {
+			t.Errorf("the service reads %q, %v, want the end", got, err)
+		}
+	}
+}
+
+func TestHTTP_AmbiguousRequests(t *testing.T) {
+	r := newRig(t, everyUser, webServer(t, hello))
+	for _, fields := range []string{
+		"Content-Length: 1\r\nContent-Length: 2", "Content-Length: +1", "Content-Length : 1", "Transfer-Encoding: gzip",
+		"Content-Length: 1\r\nTransfer-Encoding: chunked", "Host: b.localhost", "A: b\r\n Origin: c", "A: b\rOrigin: c", "A",
+		"A: " + strings.Repeat("b", maxHeader),
+	} {
+		if response, body := r.do(request("POST", "/", "a.localhost", fields)); response.StatusCode != 400 || r.takeDials() != "" {
+			t.Errorf("%.60q: %s: %s", fields, response.Status, body)
+		}
+	}
+}
+
+func TestHTTP_MemberCannotAnswerForAnother(t *testing.T) {
+	const response = "HTTP/1.1 204 No Content\r\n\r\n"
+	r, accept := newRawRig(t)
+	c := r.send(request("GET", "http://a.kith/", "a.kith"))
+	write(t, accept(), response+response)
+	if got, err := io.ReadAll(c); string(got) != response || err != nil {
+		t.Errorf("the client reads %q, %v, want one response", got, err)
+	}
+}
+
 func TestHTTP_OnlyARunningRequestWaitsForAnOutage(t *testing.T) {
 	for _, running := range []bool{true, false} {
 		r, accept := newRawRig(t)
@@ -87,6 +134,8 @@ func TestHTTP_OnlyARunningRequestWaitsForAnOutage(t *testing.T) {
 			if got, err := io.ReadAll(service); len(got) > 0 || err != nil {
 				t.Errorf("the service reads %q, %v, want the end of the idle connection", got, err)
 			}
+			write(t, c, request("GET", "/", "db1.localhost"))
+			readRequest(t, accept())
 		}
 	}
 }
@@ -122,8 +171,8 @@ func TestHTTP_WebSocket(t *testing.T) {
 	write(t, c, "second")
 	expect(t, service, "second")
 	r.Close() // waits for the connection
-	if _, err := io.ReadAll(service); err != nil {
-		t.Errorf("after Close the service reads %v, want the end", err)
+	if _, err := io.ReadAll(service); !sockerr.Is(err, syscall.ECONNRESET) {
+		t.Errorf("after Close the service reads %v, want a reset", err)
 	}
 }
 
