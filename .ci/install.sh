@@ -22,7 +22,7 @@ declare -A debian=(
 	[x86_64-w64-mingw32-gcc]=gcc-mingw-w64-x86-64-win32
 )
 declare -A npm=([tsc]=typescript@7.0.2 [pyright]=pyright@1.1.414)
-declare -A conda=([vault]=vault=2.0.1)
+declare -A conda=([actionlint]=actionlint=1.7.12 [vault]=vault=2.0.1)
 
 # Debian installs some programs outside the PATH.
 is_installed() {
@@ -57,7 +57,9 @@ if [ ${#from_conda[@]} -gt 0 ]; then
 		echo "$0: Debian has no package for ${from_conda[*]}; install it, or micromamba, which gets it from conda-forge" >&2
 		exit 1
 	fi
-	micromamba create -q -y -p "$dir/conda" -c conda-forge "${from_conda[@]}"
+	action=create
+	[ ! -d "$dir/conda" ] || action=install # create would remove the programs of an earlier stage
+	micromamba "$action" -q -y -p "$dir/conda" -c conda-forge "${from_conda[@]}"
 fi
 if [ ${#from_npm[@]} -gt 0 ]; then
 	npm install --prefix "$dir" --silent --no-audit --no-fund "${from_npm[@]}"
