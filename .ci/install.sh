@@ -22,7 +22,7 @@ declare -A debian=(
 	[x86_64-w64-mingw32-gcc]=gcc-mingw-w64-x86-64-win32
 )
 declare -A npm=([tsc]=typescript@7.0.2 [pyright]=pyright@1.1.414)
-declare -A conda=([actionlint]=actionlint=1.7.12 [vault]=vault=2.0.1)
+declare -A conda=([actionlint]=actionlint=1.7.12 [grpcurl]=grpcurl=1.9.3 [vault]=vault=2.0.1)
 
 # Debian installs some programs outside the PATH.
 is_installed() {
