@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
+	"kith/gossip"
 	"kith/mtls"
 	"kith/port"
 )
@@ -113,6 +115,9 @@ func onlyProvider(t *testing.T, n *cluster.Node, want, ignored string) {
 	}
 	if _, err := s.RequestTo(t.Context(), ignored, nil); !port.NotRun(err) {
 		t.Errorf("RequestTo(%s) = %v, want a refusal", ignored, err)
+	}
+	if got := n.Status().IgnoredOffers; !slices.ContainsFunc(got, func(o gossip.Offer) bool { return o.Port.Name == "web" }) {
+		t.Errorf("IgnoredOffers = %v, want one of web", got)
 	}
 	if got := fmt.Sprint(n.Problems()); !strings.Contains(got, "ignored providers of @web") {
 		t.Errorf("Problems = %s, want the ignored provider", got)

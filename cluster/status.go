@@ -28,6 +28,8 @@ type Status struct {
 	Joined, Draining bool
 	Members, Past    []gossip.Member
 	Ports            []port.Port
+	// IgnoredOffers are the ports of living members that Node.Providers excludes from their service.
+	IgnoredOffers []gossip.Offer
 	// Topics and TopicTotals are the results of Stats and Totals of Node.Topics. Of more than 1,000 topics, Topics has
 	// those of topic.Hub.Summary, and MoreTopics is the number of the others.
 	MoreTopics  int
@@ -93,6 +95,9 @@ func (n *Node) Status() Status {
 	s.Draining = c.draining.Load()
 	s.Members = c.gossip.Members()
 	s.Past = c.gossip.Past()
+	c.problems.Lock()
+	s.IgnoredOffers = c.problems.access.ignored
+	c.problems.Unlock()
 	s.ClockOffset = c.clockOffset()
 	s.FirstExpiry = c.gossip.FirstExpiry()
 	s.CertificateLeft = c.gossip.CertificateLeft()

@@ -7,6 +7,7 @@ import (
 
 	"kith/gossip"
 	"kith/internal/safetext"
+	"kith/node"
 )
 
 // These limit an Overview.
@@ -20,7 +21,7 @@ type Service struct {
 	Name string `json:"name,omitempty"`
 	Port uint16 `json:"port,omitempty"` // only without a name
 	// Providers are at most 20 of the Total, those that are not available first. Available is the number of those
-	// that are alive and report no failure of the port.
+	// with the state Alive.
 	Providers []Provider `json:"providers"`
 	Total     int        `json:"total"`
 	Available int        `json:"available"`
@@ -30,11 +31,17 @@ type Service struct {
 type Provider struct {
 	Member string `json:"member"` // its name
 	Port   uint16 `json:"port"`
-	State  string `json:"state"` // that of the member, or "failing" if it reports that of the port
+	// State is that of the member, "failing" if it reports a failure of the port, or "ignored" if the rules of this
+	// node exclude it.
+	State string `json:"state"`
 }
 
 // serviceList returns the services in the order of their names, and the number of those beyond the limit.
 func (v *view) serviceList() (list []Service, more int) {
+	ignored := make(map[node.ID][]gossip.Port)
+	for _, o := range v.ignored {
+		ignored[o.Member.ID] = append(ignored[o.Member.ID], o.Port)
+	}
 	providers := make(map[gossip.Port][]Provider) // by name or by number
 	for i := range v.members {
 		m := &v.members[i]
@@ -46,7 +53,7 @@ func (v *view) serviceList() (list []Service, more int) {
 			if p.Name == "" {
 				key.Number = p.Number
 			}
-			providers[key] = append(providers[key], Provider{nameOf(m), p.Number, v.providerState(m, p)})
+			providers[key] = append(providers[key], Provider{nameOf(m), p.Number, v.providerState(m, p, ignored[m.ID])})
 		}
 	}
 	keys := slices.SortedFunc(maps.Keys(providers), func(a, b gossip.Port) int {
@@ -59,7 +66,10 @@ func (v *view) serviceList() (list []Service, more int) {
 	return list, len(keys) - len(list)
 }
 
-func (v *view) providerState(m *gossip.Member, offered gossip.Port) string {
+func (v *view) providerState(m *gossip.Member, offered gossip.Port, ignored []gossip.Port) string {
+	if slices.Contains(ignored, offered) {
+		return "ignored"
+	}
 	state := v.state(m)
 	if state == Alive && slices.ContainsFunc(m.Problems, func(p gossip.Problem) bool { return p.Failure && p.Port == offered.Number }) {
 		return "failing"

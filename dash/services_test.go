@@ -20,6 +20,7 @@ func TestOverview_OtherMembers(t *testing.T) {
 	failing.Ports = append(failing.Ports, gossip.Port{Number: 22})
 	failing.Problems = []gossip.Problem{{Kind: "port", Failure: true, Port: 80}}
 	old.Kith = ""
+	v.ignored = []gossip.Offer{{Member: old.Ref(), Port: old.Ports[0]}}
 	v.problems = allProblems(&cluster.Status{
 		Members: v.members, Problems: []cluster.NodeProblem{problem(cluster.ProblemConfig, cluster.Warning, "a warning")},
 	})
@@ -34,7 +35,7 @@ func TestOverview_OtherMembers(t *testing.T) {
 		}
 	}
 	want := []Service{
-		{Name: "web", Total: 4, Available: 2, Providers: []Provider{{"b", 80, "failing"}, {"d", 80, Dead}, {"a", 80, Alive}, {"c", 80, Alive}}},
+		{Name: "web", Total: 4, Available: 1, Providers: []Provider{{"b", 80, "failing"}, {"c", 80, "ignored"}, {"d", 80, Dead}, {"a", 80, Alive}}},
 		{Port: 22, Total: 1, Available: 1, Providers: []Provider{{"b", 22, Alive}}},
 	}
 	if got := o.since(before).Services; !reflect.DeepEqual(got, want) {

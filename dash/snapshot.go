@@ -48,9 +48,11 @@ func (c *snapshots) latest(s *Server) *Overview {
 	status := s.Node.Status()
 	v := &view{
 		now: now, self: status.Ref, kith: s.Version, members: listed(status.Members, status.Past),
-		problems: allProblems(&status), history: status.History, ports: status.Ports, topics: status.Topics, sessions: sessions(s.Node),
+		problems: allProblems(&status), history: status.History, ports: status.Ports, topics: status.Topics,
+		moreTopics: status.MoreTopics, sessions: sessions(s.Node),
 		conns: Connections{status.Stats.Ports.WaitingConns, status.Stats.Ports.ResumedConns},
 	}
+	v.ignored = status.IgnoredOffers
 	v.proxy = s.proxyPort()
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
 	if now.Sub(c.expiresAt) > certificateAge || slices.ContainsFunc(v.members, isNew) {
@@ -126,19 +128,21 @@ func expiries(n *cluster.Node, own *x509.Certificate, members []gossip.Member) m
 
 // A view is what the node knows at a time. Its methods put it into the words of an Overview.
 type view struct {
-	now      time.Time
-	self     node.Ref
-	kith     string
-	members  []gossip.Member
-	problems []cluster.NodeProblem
-	history  cluster.History
-	ports    []port.Port
-	conns    Connections
-	topics   []topic.Stats
-	callers  map[uint16][]cluster.Caller
-	sessions map[node.ID]p2p.SessionStats
-	expires  map[node.ID]validity
-	proxy    uint16 // its port, or 0
+	now        time.Time
+	self       node.Ref
+	kith       string
+	members    []gossip.Member
+	problems   []cluster.NodeProblem
+	ignored    []gossip.Offer
+	history    cluster.History
+	ports      []port.Port
+	conns      Connections
+	topics     []topic.Stats
+	moreTopics int
+	callers    map[uint16][]cluster.Caller
+	sessions   map[node.ID]p2p.SessionStats
+	expires    map[node.ID]validity
+	proxy      uint16 // its port, or 0
 }
 
 func (v *view) overview() *Overview {
@@ -150,7 +154,7 @@ func (v *view) overview() *Overview {
 	o.Links = v.links()
 	o.Connections = new(v.conns)
 	o.Topics = v.topicList()
-	o.MoreTopics = len(v.topics) - len(o.Topics)
+	o.MoreTopics = v.moreTopics + len(v.topics) - len(o.Topics)
 	if n := len(o.Samples); n > 0 {
 		o.sampled = o.Samples[n-1].Time
 	}
