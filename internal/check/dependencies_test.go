@@ -15,7 +15,7 @@ import (
 var notInCluster = map[string]string{
 	"net/http":                 "it belongs in dash and metrics",
 	"github.com/prometheus":    "it belongs in metrics",
-	"google.golang.org/grpc":   "a program can run it over connections",
+	"google.golang.org/grpc":   "it belongs in kithgrpc",
 	"kith/script":              "it is the script engine",
 	"modernc.org":              "it is part of the script engine",
 	"github.com/evanw/esbuild": "it is part of the script engine",

@@ -1,0 +1,33 @@
+// Package kithgrpc runs unchanged gRPC stubs, handlers and interceptors between the members of a cluster.
+//
+// Register services with a [Server], and pass the result of [Dialer.NewClient] to the generated stubs. A name takes
+// the place of the host name, and each call goes to one of the members that offer it. docs/GRPC.md is the guide,
+// and lists what differs from grpc-go over TCP.
+//
+// A Server offers two ports with its name. One accepts connections for grpc-go's own HTTP/2, which carries streams
+// and serves clients in other languages. The other takes unary calls as requests, which is the fast path. The last
+// interceptor of a client chooses between them. Four rules keep the paths equivalent:
+//
+//   - No grpc.ServerOption or grpc.DialOption is accepted. They are opaque, so an interceptor for authorization
+//     among them would guard only HTTP/2.
+//   - No call option is ignored. One that the fast path does not implement sends the call over HTTP/2.
+//   - A client uses the fast path only while all providers have it. Otherwise the first Server among ordinary gRPC
+//     servers would get all calls.
+//   - The codes Unknown, Unimplemented, Internal, Unavailable and DataLoss are failures of the provider, which
+//     clients then avoid.
+package kithgrpc
+
+//	server.go    Server and its lifetime
+//	handle.go    a unary call at the server
+//	json.go      the same for callers without stubs
+//	client.go    Dialer, and the choice of the path
+//	invoke.go    a unary call at the client
+//	resolver.go  the providers of a client
+//	balancer.go  the provider for a call over HTTP/2
+//	envelope.go  the format of requests and replies
+//	metadata.go  which metadata they can carry
+//	codec.go     the encoding of messages
+//	status.go    errors of Kith as a gRPC status
+//	peer.go      the identity of the other side
+//	stats.go     events for stats handlers
+//	calls.go     the calls in progress, for Close

@@ -1,0 +1,274 @@
+package kithgrpc
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+
+	"kith/internal/inband"
+	"kith/port"
+)
+
+// A unaryServer is the handler of the request port. Only calls changes after Start.
+type unaryServer struct {
+	methods   map[string]*method // by full name
+	services  map[string]grpc.ServiceInfo
+	intercept grpc.UnaryServerInterceptor // may be nil
+	observers observers
+	codec     *codec
+	maxRecv   int
+	transport metadata.MD // what HTTP/2 adds to the metadata of a client with this version of grpc-go
+	addr      net.Addr
+	calls     callSet
+}
+
+type method struct {
+	name    string
+	impl    any
+	handler grpc.MethodHandler // nil for a streaming method
+}
+
+// chain returns an interceptor that calls all in order, or nil if there are none.
+func chain(all []grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
+	if len(all) == 0 {
+		return nil
+	}
+	first, rest := all[0], chain(all[1:])
+	if rest == nil {
+		return first
+	}
+	return func(ctx context.Context, in any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (any, error) {
+		return first(ctx, in, info, func(ctx context.Context, in any) (any, error) { return rest(ctx, in, info, h) })
+	}
+}
+
+func (s *unaryServer) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
+	c := &serverCall{server: s, ctx: ctx}
+	c.active.owner = ctx.(inband.Call)
+	if !s.calls.add(&c.active) {
+		return nil, port.ErrDraining
+	}
+	defer s.calls.remove(&c.active)
+	c.peer = peer.Peer{Addr: port.Addr{Node: m.From, Name: m.Caller}, LocalAddr: s.addr, AuthInfo: sessionInfo}
+	if len(m.Data) > 0 && m.Data[0] == '/' {
+		return c.serveJSON(m.Data)
+	}
+	return c.serveEnvelope(m.Data)
+}
+
+// incoming returns the metadata for a handler. It can be shared, because package metadata returns only copies.
+func (s *unaryServer) incoming(r *request) metadata.MD {
+	md := s.transport
+	if r.md != nil {
+		md = r.md
+		maps.Copy(md, s.transport)
+	}
+	if string(r.userAgent) != userAgent {
+		md = with(md, userAgentKey, string(r.userAgent))
+	}
+	return md
+}
+
+// unknown returns the error for a method that is not registered.
+func (s *unaryServer) unknown(name string) error {
+	i := strings.LastIndexByte(name, '/')
+	if i < 1 || name[0] != '/' {
+		return status.Errorf(codes.Unimplemented, "malformed method name: %q", name)
+	}
+	service := name[1:i]
+	if _, ok := s.services[service]; !ok {
+		return status.Errorf(codes.Unimplemented, "unknown service %s", service)
+	}
+	return status.Errorf(codes.Unimplemented, "unknown method %s for service %s", name[i+1:], service)
+}
+
+// A serverCall is a call on the fast path, and its grpc.ServerTransportStream.
+type serverCall struct {
+	server  *unaryServer
+	active  activeCall
+	ctx     context.Context
+	method  string
+	peer    peer.Peer
+	message []byte
+	json    bool
+
+	mu       sync.Mutex // protects the fields below until finished is set
+	reply    reply
+	finished bool
+}
+
+var (
+	errNoEnvelope = &port.Error{Code: useHTTP2, Message: `this port takes gRPC calls; send "/package.Service/Method {JSON}"`}
+	errStreaming  = &port.Error{Code: useHTTP2, Message: "a streaming method needs HTTP/2"}
+	errPanicked   = status.Error(codes.Internal, "kithgrpc: the handler has panicked")
+)
+
+func (c *serverCall) serveEnvelope(data []byte) ([]byte, error) {
+	r, ok := parseRequest(data)
+	if !ok {
+		return nil, errNoEnvelope
+	}
+	m := c.server.methods[string(r.method)]
+	if m != nil && m.handler == nil {
+		return nil, errStreaming
+	}
+	// A reply that fits overwrites the request, which has been decoded by then.
+	encoded, st := c.run(m, &r, data[:0:len(data)])
+	if st == nil {
+		return encoded, nil
+	}
+	if err := c.ctx.Err(); err != nil {
+		return nil, err // the port counts a timeout, and no caller waits for the status
+	}
+	c.reply.status = st
+	encoded, err := c.reply.appendHead(nil)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w; it was %s", err, describe(c.method, st))
+	case blamesProvider(st.Code()):
+		return encoded, inband.Failure(describe(c.method, st))
+	}
+	return encoded, nil
+}
+
+// run returns the encoded reply of a successful call, which may use the memory of room, or else the status. If m is
+// nil, the method is unknown.
+func (c *serverCall) run(m *method, r *request, room []byte) ([]byte, *status.Status) {
+	s := c.server
+	if m == nil {
+		c.begin(string(r.method), r)
+		return nil, c.end(s.unknown(c.method))
+	}
+	c.begin(m.name, r)
+	err := errPanicked
+	if len(s.observers) > 0 {
+		began := time.Now()
+		s.observers.emit(c.ctx, &stats.Begin{BeginTime: began})
+		defer func() {
+			s.observers.emit(c.ctx, &stats.End{BeginTime: began, EndTime: time.Now(), Error: err})
+		}()
+	}
+	out, err := m.handler(m.impl, c.ctx, c.decode, s.intercept)
+	c.finish()
+	if err == nil {
+		room, err = c.encode(room, out)
+	}
+	st := c.end(err)
+	if _, ok := status.FromError(err); !ok {
+		err = st.Err() // for stats.End
+	}
+	return room, st
+}
+
+// begin completes the context of the handler.
+func (c *serverCall) begin(method string, r *request) {
+	c.method, c.message = method, r.message
+	md := c.server.incoming(r)
+	c.ctx = metadata.NewIncomingContext(c.ctx, md)
+	c.ctx = peer.NewContext(c.ctx, &c.peer)
+	if o := c.server.observers; len(o) > 0 {
+		c.ctx = o.tag(c.ctx, &stats.RPCTagInfo{FullMethodName: method})
+		o.emit(c.ctx, &stats.InHeader{FullMethod: method, Header: md.Copy(), RemoteAddr: c.peer.Addr, LocalAddr: c.peer.LocalAddr})
+	}
+	c.ctx = grpc.NewContextWithServerTransportStream(c.ctx, c)
+}
+
+func (c *serverCall) decode(in any) error {
+	err := checkReceived(c.message, c.server.maxRecv)
+	switch {
+	case err != nil:
+	case c.json:
+		err = decodeJSON(c.message, in)
+	default:
+		err = c.server.codec.decode(c.message, in)
+	}
+	if o := c.server.observers; err == nil && len(o) > 0 {
+		o.emit(c.ctx, inPayload(false, in, len(c.message)))
+	}
+	return err
+}
+
+func (c *serverCall) encode(room []byte, out any) (b []byte, err error) {
+	var head []byte
+	if c.json {
+		b, err = encodeJSON(out)
+	} else {
+		success := reply{hasHeader: true, header: c.reply.header, trailer: c.reply.trailer}
+		if head, err = success.appendHead(room); err == nil {
+			b, err = c.server.codec.append(head, out)
+		}
+	}
+	if o := c.server.observers; err == nil && len(o) > 0 {
+		c.flushHeader()
+		o.emit(c.ctx, outPayload(false, out, len(b)-len(head)))
+	}
+	return b, err
+}
+
+// end emits the last metadata and returns the status, which is nil only if err is.
+func (c *serverCall) end(err error) *status.Status {
+	if len(c.reply.header) > 0 {
+		c.flushHeader()
+	}
+	if o := c.server.observers; len(o) > 0 && (err == nil || c.ctx.Err() == nil) {
+		o.emit(c.ctx, &stats.OutTrailer{Trailer: c.reply.trailer.Copy()})
+	}
+	st := handlerStatus(err)
+	if err != nil && st.Code() == codes.OK { // the caller would get an empty message
+		return status.Newf(codes.Internal, "kithgrpc: the handler has returned an error with the code OK: %v", err)
+	}
+	return st
+}
+
+// flushHeader is called where HTTP/2 would send the header, with mu held or after finish.
+func (c *serverCall) flushHeader() {
+	if o := c.server.observers; len(o) > 0 && !c.reply.hasHeader {
+		o.emit(c.ctx, &stats.OutHeader{Header: c.reply.header.Copy()})
+	}
+	c.reply.hasHeader = true
+}
+
+// finish rejects metadata from goroutines that outlive the handler.
+func (c *serverCall) finish() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.finished = true
+}
+
+func (c *serverCall) Method() string                  { return c.method }
+func (c *serverCall) SetHeader(md metadata.MD) error  { return c.addHeader(md, false) }
+func (c *serverCall) SendHeader(md metadata.MD) error { return c.addHeader(md, true) }
+
+func (c *serverCall) addHeader(md metadata.MD, last bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.finished || c.reply.hasHeader {
+		return errHeaderSent
+	}
+	c.reply.header = metadata.Join(c.reply.header, md)
+	if last {
+		c.flushHeader()
+	}
+	return nil
+}
+
+func (c *serverCall) SetTrailer(md metadata.MD) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.finished {
+		return errHeaderSent
+	}
+	c.reply.trailer = metadata.Join(c.reply.trailer, md)
+	return nil
+}

@@ -1,0 +1,264 @@
+package kithgrpc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/stats"
+
+	"kith/cluster"
+	"kith/port"
+)
+
+// A Server offers gRPC services under one name. Set its fields, register the services, and call Start, which reads
+// the fields. The server never modifies them.
+type Server struct {
+	// Node offers the ports. It may start before or after the server.
+	Node *cluster.Node
+	// Name is what clients pass to [Dialer.NewClient]. It takes the place of a host name, and has at most 64 bytes.
+	Name string
+	// Allow has the names of the members that may call, as an entry of cluster.Node.Allow for both ports. Others get
+	// PermissionDenied. A rule of the node for Name applies too. Nil means only the rules of the node, and an empty
+	// list admits no other member.
+	Allow []string
+	// UnaryInterceptors and StreamInterceptors wrap each handler; the first is the outermost.
+	UnaryInterceptors  []grpc.UnaryServerInterceptor
+	StreamInterceptors []grpc.StreamServerInterceptor
+	// StatsHandlers observe each call, for example otelgrpc.NewServerHandler.
+	StatsHandlers []stats.Handler
+	// MaxRecvMsgSize is the size in bytes of the largest message that the server accepts. 0 means 4 MiB.
+	MaxRecvMsgSize int
+
+	mu       sync.Mutex // protects the fields below; never held while waiting
+	services []service
+	running  *running // nil before Start
+	closed   bool
+}
+
+// A service has the arguments of RegisterService.
+type service struct {
+	desc *grpc.ServiceDesc
+	impl any
+}
+
+// running is the state of a server that has started.
+type running struct {
+	node     *cluster.Node
+	number   uint16 // of the request port
+	unary    *unaryServer
+	listener net.Listener
+	http2    *grpc.Server
+	loops    sync.WaitGroup
+	drained  chan struct{} // closed when all handlers have returned
+}
+
+// RegisterService implements grpc.ServiceRegistrar, for generated code. It panics after Start.
+func (s *Server) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running != nil {
+		panic(fmt.Sprintf("kithgrpc: register %s: the server has started", desc.ServiceName))
+	}
+	s.services = append(s.services, service{desc, impl})
+}
+
+// GetServiceInfo describes the registered services, as that of grpc.Server does. reflection.Register needs it.
+func (s *Server) GetServiceInfo() map[string]grpc.ServiceInfo {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	described := s.registerLocked(grpc.NewServer())
+	defer described.Stop()
+	return described.GetServiceInfo()
+}
+
+func (s *Server) registerLocked(to *grpc.Server) *grpc.Server {
+	for _, svc := range s.services {
+		to.RegisterService(svc.desc, svc.impl)
+	}
+	return to
+}
+
+// Start offers the two ports and returns. If it fails, it leaves no port open, and may be called again. The error
+// wraps port.ErrInUse if the node has another port with the name, and net.ErrClosed after Shutdown or Close.
+func (s *Server) Start() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.startLocked(); err != nil {
+		return fmt.Errorf("kithgrpc: start %q: %w", s.Name, err)
+	}
+	return nil
+}
+
+func (s *Server) startLocked() error {
+	switch {
+	case s.closed:
+		return net.ErrClosed
+	case s.running != nil:
+		return errors.New("already started")
+	case s.MaxRecvMsgSize < 0:
+		return errors.New("MaxRecvMsgSize is negative")
+	}
+	if err := checkFields(s.Node, s.Name, s.StatsHandlers); err != nil {
+		return err
+	}
+	if number := s.findPort(); number != 0 {
+		return fmt.Errorf("port %d has the same name: %w", number, port.ErrInUse)
+	}
+	r := &running{node: s.Node, http2: s.registerLocked(grpc.NewServer(s.options()...)), drained: make(chan struct{})}
+	r.unary = s.newUnaryServerLocked(r.http2.GetServiceInfo())
+	if err := s.openPorts(r); err != nil {
+		r.http2.Stop()
+		return err
+	}
+	r.loops.Go(func() { _ = r.http2.Serve(r.listener) }) // fails only if the listener, the server or the node is closed
+	s.running = r
+	return nil
+}
+
+// checkFields checks what a Server and a Dialer have in common.
+func checkFields(n *cluster.Node, name string, handlers []stats.Handler) error {
+	switch {
+	case n == nil:
+		return errors.New("the field Node is nil")
+	case name == "":
+		return errors.New("the name is empty")
+	case strings.HasPrefix(name, "@"):
+		return errors.New("write the name without @")
+	case slices.Contains(handlers, nil):
+		return errors.New("the field StatsHandlers has a nil entry")
+	}
+	return nil
+}
+
+func (s *Server) maxRecv() int { return cmp.Or(s.MaxRecvMsgSize, defaultMaxRecv) }
+
+func (s *Server) options() []grpc.ServerOption {
+	options := []grpc.ServerOption{
+		grpc.Creds(sessionCredentials{serverAddr(s.Name)}), grpc.MaxRecvMsgSize(s.maxRecv()),
+		grpc.ChainUnaryInterceptor(s.UnaryInterceptors...), grpc.ChainStreamInterceptor(s.StreamInterceptors...),
+	}
+	for _, h := range s.StatsHandlers {
+		options = append(options, grpc.StatsHandler(h))
+	}
+	return options
+}
+
+func (s *Server) newUnaryServerLocked(services map[string]grpc.ServiceInfo) *unaryServer {
+	methods := make(map[string]*method)
+	for _, svc := range s.services {
+		prefix := "/" + svc.desc.ServiceName + "/"
+		for _, m := range svc.desc.Streams {
+			methods[prefix+m.StreamName] = &method{name: prefix + m.StreamName}
+		}
+		for _, m := range svc.desc.Methods {
+			methods[prefix+m.MethodName] = &method{prefix + m.MethodName, svc.impl, m.Handler}
+		}
+	}
+	return &unaryServer{
+		methods: methods, services: services, addr: serverAddr(s.Name), codec: registeredCodec(), maxRecv: s.maxRecv(),
+		intercept: chain(s.UnaryInterceptors), observers: slices.Clone(s.StatsHandlers),
+		transport: metadata.Pairs(authorityKey, authority(s.Name), contentTypeKey, contentType, userAgentKey, userAgent),
+	}
+}
+
+// openPorts opens the request port first, because clients take a provider without one for an ordinary server.
+func (s *Server) openPorts(r *running) (err error) {
+	var numbers [2]uint16 // 0 lets the node choose
+	for i := 0; s.Allow != nil && i < len(numbers); i++ {
+		if numbers[i], err = s.restrictedNumber(); err != nil {
+			return err
+		}
+	}
+	if err := s.Node.Handle(numbers[0], s.Name, port.Request, port.ReuseData(r.unary)); err != nil {
+		return err
+	}
+	r.number = s.findPort()
+	if r.listener, err = s.Node.Listen(numbers[1], s.Name); err != nil {
+		s.Node.Unhandle(r.number)
+	}
+	return err
+}
+
+// restrictedNumber returns a free number with Allow as its rule, so that no call arrives before the rule. The node
+// does not choose such a number again.
+func (s *Server) restrictedNumber() (uint16, error) {
+	placeholder, err := s.Node.Listen(0, s.Name)
+	if err != nil {
+		return 0, err
+	}
+	number := placeholder.Addr().(port.Addr).Port
+	s.Node.SetAllow(number, s.Allow)
+	return number, placeholder.Close()
+}
+
+// findPort returns the number of a port with the name, or 0.
+func (s *Server) findPort() uint16 {
+	for _, p := range s.Node.Ports() {
+		if p.Name == s.Name {
+			return p.Number
+		}
+	}
+	return 0
+}
+
+// Shutdown removes the ports, so that new calls go to other providers, and waits for the calls and streams in
+// progress. If ctx is cancelled first, it cancels them and returns without waiting for their handlers; the error then
+// wraps that of ctx. Call it before cluster.Node.Shutdown, which would wait for the idle connections of the clients.
+func (s *Server) Shutdown(ctx context.Context) error {
+	r := s.stop()
+	if r == nil {
+		return nil
+	}
+	select {
+	case <-r.drained:
+		r.loops.Wait()
+		return nil
+	case <-ctx.Done():
+		r.cancel()
+		return fmt.Errorf("kithgrpc: shut down %q: calls were still running: %w", s.Name, ctx.Err())
+	}
+}
+
+// Close removes the ports, cancels the calls in progress, and waits for their handlers. Like Shutdown, it may be called
+// at any time and more than once, but not by a handler. It does not close the node.
+func (s *Server) Close() error {
+	if r := s.stop(); r != nil {
+		r.cancel()
+		r.loops.Wait()
+	}
+	return nil
+}
+
+// stop begins to drain the server, once. It returns nil if the server has not started.
+func (s *Server) stop() *running {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.running
+	if r != nil && !s.closed {
+		_ = r.listener.Close() // Serve has done that if the node is closed
+		r.node.Unhandle(r.number)
+		r.loops.Go(r.drain)
+	}
+	s.closed = true
+	return r
+}
+
+func (r *running) drain() {
+	defer close(r.drained)
+	answered := r.unary.calls.close()
+	r.http2.GracefulStop()
+	<-answered
+}
+
+func (r *running) cancel() {
+	r.unary.calls.cancel()
+	r.http2.Stop()
+}
