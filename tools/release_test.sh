@@ -107,4 +107,13 @@ go mod init example.com/replaced 2>/dev/null
 out=$(eval "${import//HOST/kith.invalid}" 2>&1) || fail "the commands of the README fail: $out"
 out=$(go run . 2>/dev/null) || fail "a program that replaces kith by the main branch fails: $(go run . 2>&1)"
 [ "$out" = a ] || fail "a program that replaces kith by the main branch prints $out, want a"
+
+# Only a program that imports kithgrpc gets gRPC.
+go build -o program .
+go version -m program >modules
+if grep google.golang.org/grpc go.mod go.sum modules; then fail "a program without kithgrpc depends on gRPC"; fi
+sed -i -e 's|"kith/p2p"|&; "kith/kithgrpc"|' -e 's|node.Members()\[0\].Name|(\&kithgrpc.Server{Node: node, Name: "a"}).Start()|' main.go
+out=$(go mod tidy 2>&1) || fail "go mod tidy fails with kithgrpc: $out"
+out=$(go run . 2>/dev/null) || fail "a program with kithgrpc fails: $(go run . 2>&1)"
+[ "$out" = "<nil>" ] || fail "a kithgrpc.Server does not start: $out"
 echo "released, installed, imported and replaced"

@@ -1,4 +1,4 @@
-// Package connections shows how programs use the connections between members: HTTP, gRPC, databases, ssh
+// Package connections shows how programs use the connections between members: HTTP, databases, ssh
 // and copies of files. Each test is an example that runs, with the real servers where they are small.
 //
 //	go test -v ./...
