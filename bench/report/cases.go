@@ -72,6 +72,9 @@ const (
 	FarOneWay    = "far/oneway"
 	FarTopic     = "far/topic"
 	FarConn      = "far/conn"
+
+	// Stubs begins the names of the cases with generated gRPC stubs.
+	Stubs = "stubs/"
 )
 
 // An Overload is a case of cmd/services in which calls arrive at a multiple of the capacity.

@@ -193,6 +193,43 @@ func ServiceTargets() []Target {
 	for _, o := range Overloads() {
 		all = append(all, value(kith, o.Case(), Goodput).least(80), value(kith, o.Case(), Noticed).most(10))
 	}
+	return append(all, stubTargets()...)
+}
+
+func stubTargets() []Target {
+	const (
+		adapter, plain = "kithgrpc", "grpc-go"
+		shared         = "protobuf, deadlines and garbage collection, which both systems need"
+		tracing        = "OpenTelemetry, which costs the same in both systems"
+		twoLayers      = "HTTP/2 inside a connection, which frames and copies the data again"
+	)
+	all := []Target{ratio(Stubs+"unary/64B/64", load.Rate, kith, plain).least(7.3)}
+	for _, row := range []struct {
+		name      string
+		rate, cpu float64 // a CPU time of 0 means no target
+		limit     string
+	}{
+		{"unary/64B/64", 3.8, 0.25, shared},
+		{"traced/64B/64", 2.3, 0.42, tracing},
+		{"unary/64B/1", 2.4, 0.40, tlsAndTCP},
+		{"traced/64B/1", 1.7, 0.55, tracing},
+		{"unary/1KiB/64", 2.7, 0.33, shared},
+		{"unary/1KiB/1", 1.6, 0.60, tlsAndTCP},
+		{"unary/64KiB/64", 2.0, 0.45, tlsAndTCP},
+		{"unary/64KiB/1", 1.3, 0.70, tlsAndTCP},
+		{"burst/8", 0.95, 0, ""},
+		{"burst/32", 0.95, 0, ""},
+		{"slow", 0.95, 0, ""},
+		{"pingpong/64B", 0.75, 0, twoLayers},
+		{"download/64B", 0.75, 0, twoLayers},
+		{"download/1KiB", 0.75, 0, twoLayers},
+		{"download/64KiB", 0.60, 0, twoLayers},
+	} {
+		all = append(all, ratio(Stubs+row.name, load.Rate, adapter, plain).least(row.rate).limit(row.limit))
+		if row.cpu > 0 {
+			all = append(all, ratio(Stubs+row.name, load.CPU, adapter, plain).most(row.cpu).limit(row.limit))
+		}
+	}
 	return all
 }
 

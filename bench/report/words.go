@@ -18,7 +18,7 @@ var subjects = map[string]string{
 	"oneway": "One-way messages", "datagram": "Datagrams", "topic": "Topics",
 	"rlpx": "Open networks", "rlp": "Open networks", "discv4": "Open networks", "discv5": "Open networks",
 	"members": "Members", "idle": "Idle cost", "settled": "Idle cost", "start": "Overload", "link": "Emulated links",
-	"service": "Services", "far": "Services", "overload": "Services",
+	"service": "Services", "far": "Services", "overload": "Services", "stubs": "gRPC stubs",
 	"script": "Scripts", "node": "Node.js", weight.Case: "Program sizes",
 }
 
@@ -42,6 +42,14 @@ var caseWords = [][2]string{
 	{FarOneWay, "one-way messages, 50 ms round trip"},
 	{FarTopic, "a topic, 50 ms round trip"},
 	{FarConn, "a connection, 50 ms round trip"},
+	{`stubs/unary/(\w+)/1`, "$1, one caller"},
+	{`stubs/unary/(\w+)/(\d+)`, "$1, $2 callers"},
+	{`stubs/traced/(\w+)/1`, "$1, one caller, with otelgrpc"},
+	{`stubs/traced/(\w+)/(\d+)`, "$1, $2 callers, with otelgrpc"},
+	{`stubs/burst/(\d+)`, "$1 simultaneous calls, handler of 5 ms"},
+	{`stubs/slow`, "1,000 callers, handler of 100 ms"},
+	{`stubs/pingpong/(\w+)`, "stream, ping-pong with $1"},
+	{`stubs/download/(\w+)`, "stream, download in messages of $1"},
 	{`overload/pool/(.+)`, "$1 times the capacity of a pool"},
 	{`overload/cpu/(.+)`, "$1 times the capacity of the CPU"},
 	{`conn/bulk/1`, "bulk data on one connection"},

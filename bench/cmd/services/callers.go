@@ -80,7 +80,7 @@ func arrivals(ctx context.Context, perSecond float64, f func()) {
 func (e *end) callAndCount(f call) {
 	began := time.Now()
 	must(e.callOnce(f, patience))
-	e.meter.succeeded(1, time.Since(began))
+	e.meter.succeeded(max(1, e.replies), time.Since(began))
 }
 
 // callOverloaded counts a late answer as a failure, even if the system returns it.
@@ -106,7 +106,7 @@ func (e *end) callOnce(f call, timeout time.Duration) error {
 		_, err := f(ctx, payload)
 		return err
 	}
-	request := payload[:requestSize:requestSize]
+	request := e.request()
 	answer, err := f(ctx, request)
 	if err == nil && !bytes.Equal(answer, request) {
 		return fmt.Errorf("the reply of %d bytes differs from the request", len(answer))

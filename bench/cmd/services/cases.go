@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"time"
 
 	"kith/bench/report"
@@ -37,6 +38,10 @@ type benchCase struct {
 	handler handler
 	nodes   int // in the client process, each with its own connection; 0 means 1
 
+	size    int  // of a request and its reply; 0 means requestSize
+	replies int  // to each request on a stream of gRPC stubs; 0 means a unary call
+	traced  bool // with otelgrpc
+
 	callers  int     // each makes one call after the other
 	burst    int     // calls that begin together
 	rate     float64 // random arrivals per second
@@ -67,6 +72,34 @@ var groups = []group{
 	farGroup(report.FarTopic, published, "nats"),
 	farGroup(report.FarConn, streamed, "tls"),
 	{1, []string{"kith", "grpc"}, overloadCases()},
+	stubGroup([]string{"kithgrpc", "grpc-go", "kith"}, benchCase{name: "unary/64B/64", callers: 64}),
+	stubGroup([]string{"kithgrpc", "grpc-go"},
+		benchCase{name: "traced/64B/64", callers: 64, traced: true},
+		benchCase{name: "unary/64B/1", callers: 1},
+		benchCase{name: "traced/64B/1", callers: 1, traced: true},
+		benchCase{name: "unary/1KiB/64", callers: 64, size: 1 << 10},
+		benchCase{name: "unary/1KiB/1", callers: 1, size: 1 << 10},
+		benchCase{name: "unary/64KiB/64", callers: 64, size: 64 << 10},
+		benchCase{name: "unary/64KiB/1", callers: 1, size: 64 << 10},
+		benchCase{name: "burst/8", burst: 8, handler: handler{sleep: 5 * ms}},
+		benchCase{name: "burst/32", burst: 32, handler: handler{sleep: 5 * ms}},
+		benchCase{name: "slow", callers: 1000, handler: handler{sleep: 100 * ms}},
+	),
+	stubGroup([]string{"kithgrpc", "grpc-go"},
+		benchCase{name: "pingpong/64B", callers: 1, replies: 1},
+		benchCase{name: "download/64B", callers: 1, replies: 2000},
+		benchCase{name: "download/1KiB", callers: 1, replies: 1000, size: 1 << 10},
+		benchCase{name: "download/64KiB", callers: 1, replies: 50, size: 64 << 10},
+	),
+}
+
+func stubGroup(systems []string, cases ...benchCase) group {
+	for i := range cases {
+		c := &cases[i]
+		c.name = report.Stubs + c.name
+		c.warm, c.time = 250*ms, 600*ms
+	}
+	return group{5, systems, cases}
 }
 
 func farGroup(name string, k kind, other string) group {
@@ -100,3 +133,8 @@ func caseNamed(name string) benchCase {
 func (c benchCase) far() bool { return c.kind != requests }
 
 func (c benchCase) clients() int { return max(1, c.nodes) }
+
+func (c *benchCase) request() []byte {
+	size := cmp.Or(c.size, requestSize)
+	return payload[:size:size]
+}

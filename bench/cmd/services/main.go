@@ -1,15 +1,15 @@
 //go:build linux
 
-// Command services compares whole nodes with arpc, gRPC and NATS: with handlers that wait, on a long link and
-// under overload. It needs ip (iproute2). Run it as root, in the directory of its module:
+// Command services compares whole nodes with arpc, gRPC and NATS: with handlers that wait, on a long link,
+// under overload and with gRPC stubs. It needs ip (iproute2). Run it as root, in the directory of its module:
 //
-//	go run ./cmd/services                    all cases; takes four minutes
+//	go run ./cmd/services                    all cases; takes nine minutes
 //	go run ./cmd/services -json >run.json    for cmd/page, which publishes the results
 //	go run ./cmd/services -only 'service/rate (kith|arpc)' -rounds 1 -time 3s -profile /tmp/profiles
 //
 // cases.go lists the cases, and handlers.go has their handlers. Each measurement has a sandbox that reaches no
 // other network (lab.go), with a client and a server process (ends.go). callers.go generates the load, meter.go
-// counts it, and kith.go and systems.go have the systems.
+// counts it, and kith.go, systems.go and stubs.go have the systems.
 package main
 
 import (
@@ -103,7 +103,7 @@ func versions() (all []string) {
 	}
 	for _, m := range info.Deps {
 		name := path.Base(strings.TrimSuffix(m.Path, "/v2"))
-		if slices.Contains([]string{"arpc", "grpc", "nats-server", "nats.go"}, name) {
+		if slices.Contains([]string{"arpc", "grpc", "nats-server", "nats.go", "otelgrpc"}, name) {
 			all = append(all, name+" "+m.Version)
 		}
 	}

@@ -109,8 +109,8 @@ func TestGroups_CoverTargetsAndPage(t *testing.T) {
 	}
 	archive := get(report.ReadArchive("../../../" + report.ArchiveFile))
 	files, err := get(archive.Add(run)).Files()
-	if n := strings.Count(string(files["docs/BENCHMARKS.md"]), "\n## Services"); err != nil || n != 3 {
-		t.Errorf("Files = %v, and the page has %d sections on services, want 3", err, n)
+	if n := strings.Count(string(files["docs/BENCHMARKS.md"]), "\n## Services"); err != nil || n != 4 {
+		t.Errorf("Files = %v, and the page has %d sections on services, want 4", err, n)
 	}
 }
 

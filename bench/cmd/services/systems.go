@@ -34,6 +34,9 @@ var systems = map[string]struct {
 	"grpc": {serveGRPC, dialGRPC},
 	"nats": {serveNATS, dialNATS},
 	"tls":  {serveTLS, dialTLS},
+
+	"kithgrpc": {serveKithStubs, dialKithStubs},
+	"grpc-go":  {serveGRPCStubs, dialGRPCStubs},
 }
 
 func tlsConfig(node int) *tls.Config {
