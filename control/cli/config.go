@@ -54,6 +54,14 @@ const (
 
 // parse is like load for a file with this content.
 func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, error) {
+	c, err := s.parseQuietly(a, file, data)
+	if err == nil {
+		printWarnings(a, c)
+	}
+	return c, err
+}
+
+func (s settings) parseQuietly(a *app, file string, data []byte) (*cluster.Config, error) {
 	layers := []cluster.Layer{{Name: file, Data: data}}
 	for _, k := range cluster.Keys() {
 		name := envName(k.Name)
@@ -83,7 +91,6 @@ func (s settings) parse(a *app, file string, data []byte) (*cluster.Config, erro
 	if err != nil {
 		return nil, exit.With(err, exit.Config, configHint(err))
 	}
-	printWarnings(a, c)
 	return c, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/files"
+	"kith/internal/access"
 	"kith/internal/deadline"
 	"kith/internal/endpoint"
 )
@@ -66,6 +67,9 @@ func (c exposeCmd) Validate() error {
 	case c.To != nil && (len(c.To) == 0 || slices.Contains(c.To, "")): // such as an unset variable of the shell
 		return errors.New("--to: a name is empty; '*' admits all members")
 	}
+	if err := access.CheckExclusions(c.To...); err != nil {
+		return fmt.Errorf("--to: %w", err)
+	}
 	_, err := serviceAddress(c.Address, cmp.Or(c.Port, filesPort))
 	return err
 }
@@ -114,6 +118,11 @@ func (c *exposeCmd) Run(a *app) error {
 	e, what, err := c.exposed()
 	if err != nil {
 		return err
+	}
+	for _, name := range c.To {
+		if err := access.CheckName(name); err != nil {
+			a.Note("kith: warning: --to: %v", err)
+		}
 	}
 	return a.offer("kith: nothing to reload", func(ctx context.Context, client *admin.Client, ready func()) error {
 		return keepExposed(ctx, a, client, e, func(p admin.Protection) {

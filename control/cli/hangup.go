@@ -6,8 +6,6 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
-
-	"kith/cluster"
 )
 
 // hangups are the signals SIGHUP of this process. Services are sent one to reload their files. But a
@@ -60,15 +58,4 @@ func hasTerminal() bool {
 		f.Close()
 	}
 	return err == nil
-}
-
-// changedKeys returns the keys that differ between two configurations.
-func changedKeys(old, now *cluster.Config) []string {
-	var changed []string
-	for _, k := range cluster.Keys() {
-		if old.Text(k.Name) != now.Text(k.Name) {
-			changed = append(changed, k.Name)
-		}
-	}
-	return changed
 }

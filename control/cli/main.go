@@ -32,12 +32,13 @@ type cli struct {
 	Node   string        `help:"The node to use: its local socket, name or id (default: the only one that runs)." placeholder:"NODE" env:"KITH_NODE" complete:"node"`
 	Output output.Format `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Format." placeholder:"FORMAT"`
 
-	Demo  demoCmd  `cmd:"" group:"start" ignores:"node,output" help:"Show both kinds of network on this machine."`
-	Init  initCmd  `cmd:"" group:"start" ignores:"node" help:"Create a configuration, with keys and certificates."`
-	Join  joinCmd  `cmd:"" group:"start" ignores:"node" help:"Join a cluster with an invitation, and run the node."`
-	Up    upCmd    `cmd:"" group:"start" ignores:"node" help:"Run a node."`
-	Run   runCmd   `cmd:"" group:"start" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
-	Leave leaveCmd `cmd:"" group:"start" aliases:"down" help:"Stop the node until the next kith up."`
+	Demo   demoCmd   `cmd:"" group:"start" ignores:"node,output" help:"Show both kinds of network on this machine."`
+	Init   initCmd   `cmd:"" group:"start" ignores:"node" help:"Create a configuration, with keys and certificates."`
+	Join   joinCmd   `cmd:"" group:"start" ignores:"node" help:"Join a cluster with an invitation, and run the node."`
+	Up     upCmd     `cmd:"" group:"start" ignores:"node" help:"Run a node."`
+	Run    runCmd    `cmd:"" group:"start" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
+	Reload reloadCmd `cmd:"" group:"start" help:"Apply changed rules, services and forwards without a restart."`
+	Leave  leaveCmd  `cmd:"" group:"start" aliases:"down" help:"Stop the node until the next kith up."`
 
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the status of the node."`
 	Members membersCmd `cmd:"" group:"inspect" help:"List the members of the cluster, or show how others see one of them."`

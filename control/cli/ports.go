@@ -25,6 +25,7 @@ node, because peers do not announce theirs.
 CALLS is how many calls this node has sent to each port for services by name, such as kith call @orders.
 CALLERS are the members that call this node's own ports most, with the number of their calls. -o json has 20.
 BUSY and TIMEOUTS appear if its own ports have rejected calls as busy, or have not answered them in time.
+With self, ALLOW has the lists that a caller must be on, and all access rules of the node follow the table.
 
 Example:
 
@@ -43,7 +44,7 @@ func (c *portsCmd) Run(a *app, client *admin.Client) error {
 		}
 		return doc, err
 	}
-	return show(a, c.watchFlag, get, func(doc admin.Ports) *output.Table { return portsTable(doc.Ports) })
+	return show(a, c.watchFlag, get, func(doc admin.Ports) *output.Table { return withRules(portsTable(doc.Ports), doc) })
 }
 
 // portOrders are the values of --sort except node, by which nodes sort the list.
@@ -92,6 +93,30 @@ func portsTable(ports []admin.Port) *output.Table {
 	}
 	if len(ports) == 0 {
 		t.Notes = []string{"There are no ports. kith serve PORT -- PROGRAM serves one"}
+	}
+	return t
+}
+
+// withRules adds the column ALLOW and a note for each rule, if the node has any.
+func withRules(t *output.Table, doc admin.Ports) *output.Table {
+	if len(doc.Rules) == 0 {
+		return t
+	}
+	lists := make(map[uint16][]string)
+	for _, r := range doc.Rules {
+		names := cmp.Or(printable(strings.Join(r.Names, ", ")), "no member")
+		t.Notes = append(t.Notes, printable(r.Key)+": "+names)
+		for _, number := range r.Ports {
+			lists[number] = append(lists[number], names)
+		}
+	}
+	t.Columns = append(t.Columns, output.Column{Name: "ALLOW"})
+	for i, p := range doc.Ports {
+		allow := "*"
+		if all := lists[p.Number]; p.Network == admin.NetCluster && len(all) > 0 {
+			allow = strings.Join(all, " & ")
+		}
+		t.Rows[i] = append(t.Rows[i], output.Cell{Text: allow})
 	}
 	return t
 }

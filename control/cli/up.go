@@ -39,8 +39,8 @@ line for each event in its networks. Ctrl-C, SIGTERM and kith leave stop it: the
 that it is handling and notifies the other nodes, which takes at most ten seconds. A second Ctrl-C stops it
 at once.
 
-SIGHUP makes it load changed certificates, CAs and revocation lists now instead of within two
-seconds, and say which other changes of the configuration need a restart. It also stops the node if its
+SIGHUP, like kith reload, makes it load changed certificates, access rules, served ports and forwards,
+and say which other changes of the configuration need a restart. It also stops the node if its
 terminal was closed, unless it was started with nohup.
 
 With the key invitation or the variable KITH_INVITATION, a node without a valid certificate first gets one, like

@@ -9,7 +9,6 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,7 +60,7 @@ func (n *upNode) serve(conf *cluster.Config) error {
 	}
 	conf.Admin = cmp.Or(n.cmd.Admin, conf.Admin)
 	s := &daemon.Supervisor{
-		Template:  daemon.Daemon{Config: conf, Log: n.log, Note: n.app.Note, Own: n.cmd.ownFiles()},
+		Template:  daemon.Daemon{Config: conf, Log: n.log, Note: n.app.Note, Own: n.cmd.ownFiles(), Load: n.cmd.loader(n.app)},
 		HasParent: n.cmd.WhileStdin,
 		Observer:  n,
 	}
@@ -156,17 +155,6 @@ func (n *upNode) reload() {
 	n.systemd.Reloading()
 	defer n.systemd.Ready()
 	n.Reload(n.app.ctx)
-	if n.cmd.Config == "-" {
-		return
-	}
-	now, err := n.cmd.loadFile(n.app)
-	if err != nil {
-		n.app.Note("kith: warning: the node keeps its configuration, and would not start again: %v", err)
-		return
-	}
-	if changed := changedKeys(n.Config, now); len(changed) > 0 {
-		n.app.Note("kith: warning: restart the node to use the new values of %s", strings.Join(changed, ", "))
-	}
 }
 
 // supersededBy reports which process has taken over. One on this machine gets the local socket within a

@@ -257,6 +257,7 @@ type Peer struct {
 type Ports struct {
 	Schema int    `json:"schema"`
 	Ports  []Port `json:"ports"`
+	Rules  []Rule `json:"rules,omitempty"` // only if the ports are those of the node itself
 }
 
 // A Port is a service of a node.

@@ -5,7 +5,7 @@
 // open.go implement the interface network: they find peers by name and convert data to the documents of package
 // admin. errors.go adds hints.
 //
-// The other operations are in status.go, expose.go, groups.go, invitations.go, ledger.go (revocation lists)
+// The other operations are in status.go, reload.go, expose.go, groups.go, invitations.go, ledger.go (revocation lists)
 // and proxy.go. hosts.go resolves the host names of members, and clients.go keeps ports open between calls.
 package backend
 
@@ -53,6 +53,8 @@ type Info struct {
 	Started time.Time
 	// Private returns the files that exposed directories protect. Nil means none.
 	Private func() files.Private
+	// File is nil if the node has no configuration file to reload.
+	File ConfigFile
 	// Embedded means that a Go program runs the node. Commands can then narrow its access rules, but not replace them.
 	Embedded bool
 	// NoLeave means that the program would continue without its cluster, so the operation leave is rejected.
@@ -132,6 +134,7 @@ func notIn(net admin.Network) error {
 }
 
 func (b *Backend) Status() admin.Status {
+	b.compareConfig()
 	s := admin.Status{
 		Schema: admin.Schema, Kith: b.info.Kith, PID: os.Getpid(), Started: b.info.Started,
 		Seeds: nonNil(b.info.Seeds), Admin: b.info.Admin, Advertised: []string{}, Ports: []admin.Port{},

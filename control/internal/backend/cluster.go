@@ -45,6 +45,9 @@ func (c *clusterNetwork) leave(ctx context.Context) error {
 }
 
 func (c *clusterNetwork) handle(number uint16, name string, mode port.Mode, h port.Handler) error {
+	if number == 0 {
+		return errNoNumber
+	}
 	return c.node.Handle(number, name, mode, h)
 }
 

@@ -65,7 +65,13 @@ func Expose(
 	}, nil
 }
 
+// errNoNumber keeps the node from choosing a number, which the local socket could not report to the program.
+var errNoNumber = errors.New("port 0: the number must be in the range 1 to 65535")
+
 func listen(n *cluster.Node, e admin.Exposed, embedded bool) (net.Listener, error) {
+	if e.Port == 0 {
+		return nil, errNoNumber
+	}
 	if len(e.Allow) == 0 {
 		return n.ListenDeferred(e.Port, e.Name)
 	}

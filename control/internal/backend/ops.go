@@ -46,6 +46,7 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "extend_invitation", Method: "POST", Func: admin.Bind(o.extendInvitation), Doc: "the same with only this invitation, which now expires after `expires`"},
 		{Name: "cancel_invitation", Method: "POST", Func: admin.Bind(o.cancelInvitation), Doc: "the same with only this invitation, which is cancelled; with `revoke`, its certificates are revoked"},
 		{Name: "proxy", Method: "POST", Func: admin.Bind(o.proxy), Doc: "the `address` of a [proxy](PROXY.md) that runs in the node while the operation stays open. `users` is a list with commas (default: the user of the node), and `resume_timeout` a text such as `10m`, the default. Further documents have a `note` about connections, with `warning` if they have failed"},
+		{Name: "reload", Method: "POST", Func: admin.Bind(o.reload), Doc: "the document of `kith reload -o json`: the keys that were `applied`, and those that need a `restart`"},
 		{Name: "leave", Method: "POST", Func: admin.Bind(o.leave), Doc: "`{}`. The node leaves the cluster and exits"},
 	}
 }
@@ -135,10 +136,11 @@ type portsArgs struct {
 
 func (o operations) ports(_ context.Context, a portsArgs) (admin.Ports, error) {
 	ports, err := o.Ports(a.Net, a.Peer)
-	return admin.Ports{Schema: admin.Schema, Ports: ports}, err
+	return admin.Ports{Schema: admin.Schema, Ports: ports, Rules: o.rules(a.Net, a.Peer)}, err
 }
 
 func (o operations) doctor(ctx context.Context, _ none) (admin.Checks, error) {
+	o.compareConfig()
 	var n *cluster.Node
 	if o.cluster != nil {
 		n = o.cluster.node

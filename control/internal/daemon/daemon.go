@@ -10,6 +10,8 @@ package daemon
 //	supervisor.go  decides when a node starts, and when it starts again
 //	daemon.go      starts and stops the nodes, the local socket and the dashboard
 //	prepare.go     applies the keys that cluster.Config.Node leaves out
+//	reload.go      applies a changed configuration, and reports one that is not applied
+//	serve.go       the key serve
 //	forward.go     the key forward
 //	join.go        exit codes and hints for a failed join and a lost identity
 //	proxy.go       the proxy of the configuration
@@ -48,6 +50,9 @@ type Daemon struct {
 	Own      *ownfiles.Set                    // has the files that Config does not name; may be nil
 	Setup    func(*cluster.Node) error        // called before the node of the cluster starts; may be nil
 	Embedded bool                             // see backend.Info
+	// Load reads Config again, once a second and for each reload. It should return the same pointer while the file is
+	// unchanged. Nil means that there is no file.
+	Load func() (*cluster.Config, error)
 
 	Cluster *cluster.Node // nil if the node is not in a cluster
 	Open    *opennet.Node // nil if the node is not in an open network
@@ -61,6 +66,8 @@ type Daemon struct {
 	dash   *dash.Server       // nil if the node is not in a cluster
 	server *admin.Server      // nil if there is no local socket
 
+	reloader *reloader // nil after Attach
+	served   map[uint16]servedPort
 	forwards []forward
 	proxy    configuredProxy
 }
@@ -79,8 +86,8 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 	if err := d.startDash(ctx); err != nil { // first, so that a node that cannot run does not join
 		return err
 	}
-	for i := range d.forwardEntries() {
-		if err := d.openForward(ctx, i); err != nil {
+	for i, entry := range d.forwardEntries() {
+		if err := d.openForward(ctx, i, entry); err != nil {
 			return err
 		}
 	}
@@ -111,8 +118,8 @@ func (d *Daemon) Attach(ctx context.Context) {
 	if err != nil {
 		d.warn("this node has no dashboard: %v", err)
 	}
-	for i := range d.forwardEntries() {
-		if err := d.openForward(ctx, i); err != nil {
+	for i, entry := range d.forwardEntries() {
+		if err := d.openForward(ctx, i, entry); err != nil {
 			d.warn("this node runs without %v", err)
 		}
 	}
@@ -155,6 +162,9 @@ func (d *Daemon) listen(started time.Time) error {
 	info := backend.Info{Version: d.Config.Version, Kith: buildinfo.Version(), Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
 	info.Embedded = d.Embedded
 	info.Private = d.Own.Private
+	if d.Load != nil {
+		info.File = d
+	}
 	d.Backend = backend.New(d.Cluster, d.Open, info)
 	d.startForwards()
 	d.serveProxy()
@@ -174,20 +184,29 @@ func (d *Daemon) Live() bool {
 	return d.Cluster == nil || d.Cluster.Live() || d.Cluster.Err() != nil || slices.ContainsFunc(d.Cluster.Problems(), isRejected)
 }
 
-// Reload makes the node use changed certificate files now, and prints the result.
+// Reload answers a SIGHUP. It makes the node use changed certificates and a changed configuration file now.
 func (d *Daemon) Reload(ctx context.Context) {
-	if d.Cluster == nil {
+	if d.Load == nil {
+		_ = d.reloadCertificates(ctx) // prints its result
 		return
+	}
+	_, _ = d.ReloadConfig(ctx) // prints its result
+}
+
+func (d *Daemon) reloadCertificates(ctx context.Context) error {
+	if d.Cluster == nil {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if err := d.Cluster.Reload(ctx); err != nil {
 		d.warn("the certificate files were not reloaded: %s", safetext.Line(err.Error(), 4000))
-		return
+		return err
 	}
 	leaf, _ := d.Cluster.Certificate()
 	d.note("reloaded the certificates, CAs and revocation lists; the certificate of %s is valid until %s",
 		safetext.Line(leaf.Subject.CommonName, 64), leaf.NotAfter.Local().Format(time.DateTime))
+	return nil
 }
 
 // A node stops within ten seconds: calls have drainTimeout to finish, and Stop returns after stopTimeout even

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 
 	"kith/cluster"
@@ -17,10 +18,11 @@ import (
 
 // A forward is an entry of the key forward whose socket is open.
 type forward struct {
-	ln   *tunnel.Listener
-	to   admin.Target
-	log  *tunnel.Log
-	wait func() // nil until it has started
+	entry cluster.Forward
+	ln    *tunnel.Listener
+	to    admin.Target
+	log   *tunnel.Log
+	wait  func() // nil until it has started
 }
 
 func forwardKey(i int) string { return fmt.Sprintf("forward[%d].listen", i) }
@@ -58,9 +60,8 @@ func (d *Daemon) forwardEntries() []cluster.Forward {
 }
 
 // openForward opens the socket of an entry. Connections wait there for startForwards.
-func (d *Daemon) openForward(ctx context.Context, i int) error {
-	entry := d.Config.Forward[i]
-	var f forward
+func (d *Daemon) openForward(ctx context.Context, i int, entry cluster.Forward) error {
+	f := forward{entry: entry}
 	local, errLocal := endpoint.ParseLocal(entry.Listen)
 	peer, number, errRemote := endpoint.ParseRemote(entry.To)
 	if err := errors.Join(errLocal, errRemote); err != nil {
@@ -97,14 +98,86 @@ func resumption(c *cluster.Config) admin.Resumption {
 
 func (d *Daemon) startForwards() {
 	for i := range d.forwards {
-		f := &d.forwards[i]
-		f.wait = d.Backend.Forward(context.Background(), f.ln, f.to, f.log)
+		if f := &d.forwards[i]; f.wait == nil {
+			f.wait = d.Backend.Forward(context.Background(), f.ln, f.to, f.log)
+		}
 	}
 }
 
-// closeForwards releases the sockets and resets their connections.
+// replaceForwards opens the sockets of the new entries and closes those of the former ones. After an error,
+// the former ones are open.
+func (d *Daemon) replaceForwards(next *cluster.Config) error {
+	if err := cmp.Or(checkAddresses(next), checkForwards(next)); err != nil {
+		return err
+	}
+	before := d.forwards
+	kept, removed, added := compareForwards(before, next.Forward)
+	d.forwards = slices.Clone(kept)
+	var blocked []int // by the socket of a former entry, so they are opened last
+	for _, i := range added {
+		if slices.ContainsFunc(removed, func(f forward) bool { return f.occupies(next.Forward[i]) }) {
+			blocked = append(blocked, i)
+		} else if err := d.openForward(d.reloader.lifetime, i, next.Forward[i]); err != nil {
+			d.releaseForwards(d.forwards[len(kept):])
+			d.forwards = before
+			return err
+		}
+	}
+	d.releaseForwards(removed)
+	for _, i := range blocked {
+		if err := d.openForward(d.reloader.lifetime, i, next.Forward[i]); err != nil {
+			d.releaseForwards(d.forwards[len(kept):])
+			d.forwards = kept
+			return errors.Join(err, d.reopenForwards(removed))
+		}
+	}
+	return nil
+}
+
+func (d *Daemon) reopenForwards(closed []forward) (err error) {
+	for _, f := range closed {
+		i := slices.IndexFunc(d.reloader.applied.Forward, f.is)
+		err = errors.Join(err, d.openForward(d.reloader.lifetime, i, f.entry))
+	}
+	return err
+}
+
+// compareForwards returns the open forwards that are among the entries, the others, and the indexes of the new entries.
+func compareForwards(open []forward, entries []cluster.Forward) (kept, removed []forward, added []int) {
+	removed = slices.Clone(open)
+	for i, entry := range entries {
+		j := slices.IndexFunc(removed, func(f forward) bool { return f.is(entry) })
+		if j < 0 {
+			added = append(added, i)
+			continue
+		}
+		kept = append(kept, removed[j])
+		removed = slices.Delete(removed, j, j+1)
+	}
+	return kept, removed, added
+}
+
+func (f forward) is(entry cluster.Forward) bool { return reflect.DeepEqual(f.entry, entry) }
+
+// occupies reports whether the socket of f may keep an entry from listening.
+func (f forward) occupies(entry cluster.Forward) bool {
+	a, errA := endpoint.ParseLocal(f.entry.Listen)
+	b, errB := endpoint.ParseLocal(entry.Listen)
+	return errA == nil && errB == nil && a.Port == b.Port && filepath.Base(a.Path) == filepath.Base(b.Path)
+}
+
+// closeForwards waits for a reload in progress, and closes all forwards.
 func (d *Daemon) closeForwards() {
-	for _, f := range d.forwards {
+	if r := d.reloader; r != nil {
+		r.turn <- struct{}{}
+		defer r.release()
+	}
+	d.releaseForwards(d.forwards)
+}
+
+// releaseForwards closes the sockets and resets their connections.
+func (d *Daemon) releaseForwards(all []forward) {
+	for _, f := range all {
 		if err := f.ln.Close(); err != nil {
 			d.Log.Warn("failed to close a forward", "err", err)
 		}

@@ -19,7 +19,6 @@ import (
 	"kith/control/internal/certhint"
 	"kith/control/internal/command"
 	"kith/control/internal/exit"
-	"kith/control/internal/files"
 	"kith/control/internal/opennet"
 	"kith/control/internal/ownfiles"
 	"kith/crypto"
@@ -37,6 +36,8 @@ import (
 func (d *Daemon) prepare() error {
 	lifetime, cancel := context.WithCancel(context.Background())
 	d.cancel = cancel
+	d.reloader = &reloader{lifetime: lifetime, turn: make(chan struct{}, 1), applied: d.Config}
+	d.served = make(map[uint16]servedPort)
 	d.addOwnFiles()
 	if err := checkAddresses(d.Config); err != nil {
 		return err
@@ -53,11 +54,12 @@ func (d *Daemon) prepare() error {
 	if err := d.newNode(); err != nil {
 		return err
 	}
-	prepare := Prepare
-	if d.uncertified {
-		prepare = servePorts
+	if !d.uncertified {
+		if err := prepareWithFiles(d.Cluster, d.Config); err != nil {
+			return err
+		}
 	}
-	if err := prepare(lifetime, d.Cluster, d.Config, d.Own); err != nil {
+	if err := d.openServed(d.Config); err != nil {
 		return err
 	}
 	if err := d.prepareProxy(); err != nil {
@@ -73,6 +75,8 @@ func (d *Daemon) prepare() error {
 func (d *Daemon) newNode() error {
 	d.Cluster = d.Config.Node()
 	d.Cluster.Logger = d.Log
+	d.Cluster.Unapplied = nil
+	d.Cluster.ConfigErr = d.reloader.configErr
 	if d.Setup == nil {
 		return nil
 	}
@@ -101,7 +105,12 @@ func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, ow
 	if err := prepareWithFiles(n, conf); err != nil {
 		return err
 	}
-	return servePorts(lifetime, n, conf, own, sockets...)
+	for i, s := range conf.Serve {
+		if _, err := servePort(lifetime, n, s, own, append(sockets, conf.Admin)...); err != nil {
+			return serveError(i, err)
+		}
+	}
+	return nil
 }
 
 // prepareWithFiles does the part of Prepare that needs the certificates and the key.
@@ -120,31 +129,6 @@ func prepareWithFiles(n *cluster.Node, conf *cluster.Config) error {
 		return keyError("nat", err)
 	}
 	return nil
-}
-
-func servePorts(lifetime context.Context, n *cluster.Node, conf *cluster.Config, own *ownfiles.Set, sockets ...string) (err error) {
-	for i, s := range conf.Serve {
-		if s.Command == nil {
-			err = expose(n, s, own, append(sockets, conf.Admin))
-		} else {
-			err = serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
-		}
-		if err != nil {
-			return keyError(fmt.Sprintf("serve[%d]", i), err)
-		}
-	}
-	return nil
-}
-
-// expose connects a port with a service or a directory until the node stops.
-func expose(n *cluster.Node, s cluster.Serve, own *ownfiles.Set, sockets []string) error {
-	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-	p, _, err := backend.Expose(n, e, backend.Info{Private: own.Private}, sockets...)
-	if err == nil && len(p.Withheld)+len(p.ReadOnly) > 0 {
-		cmp.Or(n.Logger, slog.Default()).Warn("the served directory has files of the node, which are protected from members",
-			"port", s.Port, "dir", s.Files, "withheld", files.Summary(p.Withheld), "read_only", files.Summary(p.ReadOnly))
-	}
-	return err
 }
 
 // searchLAN lets a node find members on the local network, if the configuration asks for that. They announce

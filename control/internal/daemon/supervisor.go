@@ -80,6 +80,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		if restart, err := s.supervise(ctx, d); !restart {
 			return err
 		}
+		s.Template.Config = d.latestConfig()
 	}
 }
 

@@ -71,6 +71,7 @@ func (d *Daemon) Wait(ctx context.Context) error {
 			return IdentityError(d.Cluster.Err())
 		case <-look:
 			look = time.After(deadline.Align(lookInterval))
+			d.CompareConfig()
 			// Live is much cheaper than Problems.
 			if !d.Cluster.Live() && slices.ContainsFunc(d.Cluster.Problems(), func(p cluster.NodeProblem) bool { return p.Kind == cluster.ProblemNewKey }) {
 				return ErrNewKey
