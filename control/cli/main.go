@@ -38,7 +38,8 @@ type cli struct {
 	Up     upCmd     `cmd:"" group:"start" ignores:"node" help:"Run a node."`
 	Run    runCmd    `cmd:"" group:"start" ignores:"node,output" help:"Run a script in JavaScript or TypeScript."`
 	Reload reloadCmd `cmd:"" group:"start" help:"Apply changed rules, services and forwards without a restart."`
-	Leave  leaveCmd  `cmd:"" group:"start" aliases:"down" help:"Stop the node until the next kith up."`
+	Leave  leaveCmd  `cmd:"" group:"start" help:"Stop the node until the next kith up."`
+	Down   leaveCmd  `cmd:"" group:"start" hidden:"" help:"The same as kith leave."`
 
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the status of the node."`
 	Members membersCmd `cmd:"" group:"inspect" help:"List the members of the cluster, or show how others see one of them."`
