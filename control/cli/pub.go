@@ -25,6 +25,7 @@ type pubCmd struct {
 	Message *string `arg:"" optional:"" help:"The message, @FILE, or - for all of standard input (default: one message for each line of standard input)."`
 	topicNet
 	Timeout time.Duration `default:"30s" help:"Time limit for the confirmations after the last message." placeholder:"DURATION"`
+	restartFlag
 }
 
 func (pubCmd) Help() string {
@@ -32,8 +33,9 @@ func (pubCmd) Help() string {
 Publishes a message to all subscribers of a topic, or each line of standard input without its LF or CRLF.
 A message has at most 1 MiB. The command prints nothing, and waits until the nodes of all subscribers have
 confirmed the messages. If some have not, it names them, and the exit code is 8. In a cluster it is no
-error if the topic has no subscribers, or if one is dead or reads so slowly that it gets a gap. In an open
-network, one peer that subscribes must confirm.
+error if the topic has no subscribers, or if one is dead or reads so slowly that it gets a gap, unless this
+node is cut off from all other members. In an open network, one peer that subscribes must confirm.
+If the node restarts while the command reads lines, it continues, and its exit code will be 8.
 
 Example:
 
@@ -49,6 +51,9 @@ func (c *pubCmd) Validate() error {
 }
 
 func (c *pubCmd) Run(a *app, client *admin.Client) error {
+	if c.Message != nil {
+		a.warnUnused("with a message as an argument", "resume-timeout")
+	}
 	before, err := client.Status(a.ctx)
 	if err != nil {
 		return err
@@ -56,7 +61,7 @@ func (c *pubCmd) Run(a *app, client *admin.Client) error {
 	if err := c.awaitSubscribers(a, client); err != nil {
 		return err
 	}
-	if err := c.publish(a, client); err != nil {
+	if err := c.publish(a, client, before.Started); err != nil {
 		return err
 	}
 	if err := client.Flush(a.ctx, c.Net.network(), c.Topic, c.Timeout); err != nil {
@@ -72,7 +77,7 @@ func (c *pubCmd) Run(a *app, client *admin.Client) error {
 // awaitSubscribers lets kith sub & kith pub work without a sleep. Without it, 7 of 30 such messages were published
 // before the subscriber had announced its start. A topic that is in use causes no delay.
 func (c *pubCmd) awaitSubscribers(a *app, client *admin.Client) error {
-	doc, err := client.Topics(a.ctx, c.Net.network())
+	doc, err := client.Topic(a.ctx, c.Net.network(), c.Topic)
 	inUse := func(t admin.Topic) bool {
 		return t.Topic == c.Topic && t.Published > 0 && t.Subscribers+t.Subscriptions > 0
 	}
@@ -83,7 +88,7 @@ func (c *pubCmd) awaitSubscribers(a *app, client *admin.Client) error {
 	return err
 }
 
-func (c *pubCmd) publish(a *app, client *admin.Client) (err error) {
+func (c *pubCmd) publish(a *app, client *admin.Client, started time.Time) (err error) {
 	publish := func(data []byte) error {
 		return client.Publish(a.ctx, c.Net.network(), c.Topic, data, c.Message == nil, c.Timeout)
 	}
@@ -97,7 +102,28 @@ func (c *pubCmd) publish(a *app, client *admin.Client) (err error) {
 	if err := publish(data); err != nil || c.Message != nil {
 		return err
 	}
-	return interruptible(a.ctx, func() error { return publishLines(a.stdin, publish) })
+	resuming := c.resuming(a, client, started, publish)
+	return interruptible(a.ctx, func() error { return publishLines(a.stdin, resuming) })
+}
+
+// resuming makes publish wait for a node that has stopped. It never repeats lines that may have been published.
+func (c *pubCmd) resuming(a *app, client *admin.Client, started time.Time, publish func([]byte) error) func([]byte) error {
+	return func(lines []byte) error {
+		for {
+			err := publish(lines)
+			if !c.resumes(err) {
+				return err
+			}
+			repeat := admin.NotPublished(err)
+			if started, err = c.awaitRestart(a, client, started); err != nil {
+				return err
+			}
+			a.Note("kith: warning: the node has restarted, so the last lines before that may be lost")
+			if !repeat {
+				return nil
+			}
+		}
+	}
 }
 
 // publishLines passes the lines of in to publish: at once, and together with those that have already arrived.

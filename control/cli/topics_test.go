@@ -75,10 +75,10 @@ func TestTopics_Failures(t *testing.T) {
 		kill $pub $sub; ends $pub 130; ends $sub 130
 
 		# The node stops, and starts again.
-		kith pub last <idle & pub=$!
+		kith pub last --resume-timeout 100ms <idle & pub=$!
 		mkfifo idle2; exec 5<>idle2
 		kith pub last <idle2 5>&- & restarted=$!
-		kith sub last >last.out 5>&- & sub=$!
+		kith sub last --resume-timeout 0 >last.out 5>&- & sub=$!
 		until kith topics | grep -q '^last '; do sleep 0.1; done
 		echo one >&4; echo one >&5
 		until [ $(wc -l <last.out) = 2 ]; do sleep 0.1; done
@@ -90,6 +90,30 @@ func TestTopics_Failures(t *testing.T) {
 		regexp.MustCompile(`(?s)^kith: warning: topic: missed \d+ messages of big from a: the subscriber reads too slowly\n.*`+
 			`kith: error: the output is incomplete.*a loses messages of big: it reads too slowly.*\nbig .* \d+ in \d+ gaps?\n.*`+
 			`kith: error: the node has stopped\n.*kith: error: after 1 published line: .*the node has restarted`), false)
+}
+
+func TestTopics_PipesContinueAfterARestart(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	runExample(t, topicShell+`up b; first=$seed; up a
+		has() { until grep -qs "$2" $1; do sleep 0.1; done; }
+		kith --node b sub up --raw >up.out &
+		kith --node a sub down -o json --count 1 >down.out 2>sub.log & sub=$!
+		await a '"subscriptions": 1'; await b '"subscriptions": 1'
+		mkfifo in
+		kith --node a pub up <in 2>pub.log & pub=$!
+		exec 3>in
+		echo one >&3; has up.out one
+		kill $a; has sub.log 'has stopped'
+		echo two >&3; has pub.log 'has stopped' # usually while the node is still closing its topics
+		ends $a 0
+		kith up -c a.json --set "seed_host=$first" >a.log 2>&1 3>&- &
+		has down.out gap
+		kith --node b pub down again; ends $sub 8
+		echo three >&3; exec 3>&-; ends $pub 8
+		has up.out three
+		cat up.out down.out pub.log`,
+		regexp.MustCompile(`(?s)one\ntwo\nthree\n.*"topic":"down".*"count":0.*has restarted.*"text":"again".*lines before that may be lost`), false)
 }
 
 func TestDocs_Topics(t *testing.T) {

@@ -116,7 +116,11 @@ func readError(r *http.Response) error {
 	f := body.Error
 	switch {
 	case err == nil && f.Message != "":
-		return &exit.Error{Code: f.Code, Err: operr.New(WithAppCode(f.Message, f.AppCode), f.cause()), Hint: f.Hint}
+		cause := operr.New(WithAppCode(f.Message, f.AppCode), f.cause())
+		if f.NotRun && f.Code == exit.NoNode { // which has no sentinel that says so
+			cause = &operr.Error{Err: cause, Repeatable: true}
+		}
+		return &exit.Error{Code: f.Code, Err: cause, Hint: f.Hint}
 	case r.StatusCode == http.StatusNotFound:
 		return exit.With(ErrOldNode, exit.Failed, "")
 	}

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"time"
 	"unicode/utf8"
 
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
 	"kith/internal/operr"
+	"kith/port"
 )
 
 // Topics is a list of topics.
@@ -138,6 +140,8 @@ func publishLines(ctx context.Context, to *Remote, lines []byte) (n int, err err
 		if err := to.Send(ctx, TrimLine(line)); err != nil {
 			if n > 0 {
 				err = operr.New(fmt.Sprintf("%s; %d lines of the request were published", operr.Text(err), n), err)
+			} else {
+				err = &operr.Error{Err: err, Repeatable: true}
 			}
 			return n, to.Explain(err)
 		}
@@ -169,6 +173,17 @@ func (c *programConn) openTopic(id uint32, a *topicArgs) error {
 func (c *Client) Topics(ctx context.Context, net Network) (Topics, error) {
 	doc, err := Query[Topics](ctx, c, "topics", url.Values{"net": {string(net)}})
 	return doc, withoutTopics(err)
+}
+
+// Topic is like Topics for one topic. Nodes of version 0.2.0 list the others too.
+func (c *Client) Topic(ctx context.Context, net Network, topic string) (Topics, error) {
+	doc, err := Query[Topics](ctx, c, "topics", topicQuery(net, topic))
+	return doc, withoutTopics(err)
+}
+
+// NotPublished reports whether a call of Publish that has found no running node has certainly published no line.
+func NotPublished(err error) bool {
+	return isRefused(err) || errors.Is(err, os.ErrNotExist) || port.NotRun(err)
 }
 
 // Publish publishes data, or each of its lines.

@@ -41,6 +41,8 @@ func topicError(err error) error {
 	hint := topicHints[class.Socket]
 	if e, ok := errors.AsType[*topic.FlushError](err); ok && len(e.Subscribers) == 0 {
 		hint = "kith peers lists the connected nodes; in an open network, one of them must subscribe to the topic"
+	} else if ok && errors.Is(err, topic.ErrRejected) {
+		hint = "the key allow_topics of the subscriber must list this node as a publisher; kith status there shows whether it has too many streams"
 	}
 	return exit.With(err, exit.Code(class.Exit), hint)
 }
@@ -98,12 +100,12 @@ func (o operations) flush(ctx context.Context, a flushArgs) (none, error) {
 	return none{}, topicError(hub.FlushTopic(ctx, a.Topic))
 }
 
-type subscribeArgs struct {
+type topicArgs struct {
 	Net   admin.Network `json:"net"`
 	Topic string        `json:"topic"`
 }
 
-func (o operations) subscribe(ctx context.Context, a subscribeArgs) (admin.Stream, error) {
+func (o operations) subscribe(ctx context.Context, a topicArgs) (admin.Stream, error) {
 	hub, err := o.hub(a.Net)
 	if err != nil {
 		return nil, err
@@ -138,15 +140,26 @@ func gapOf(e *topic.GapError) admin.Publication {
 	}
 }
 
-func (o operations) topicList(_ context.Context, a peersArgs) (admin.Topics, error) {
+func (o operations) topicList(_ context.Context, a topicArgs) (admin.Topics, error) {
 	doc := admin.Topics{Schema: admin.Schema, Topics: []admin.Topic{}}
 	networks, err := o.networks(a.Net)
 	for _, n := range networks {
-		for _, s := range n.topics().Stats() {
+		for _, s := range topicStats(n.topics(), a.Topic) {
 			doc.Topics = append(doc.Topics, topicOf(n.name(), &s))
 		}
 	}
 	return doc, err
+}
+
+// topicStats returns one topic, or all if the name is empty.
+func topicStats(hub *topic.Hub, name string) []topic.Stats {
+	if name == "" {
+		return hub.Stats()
+	}
+	if s, ok := hub.TopicStats(name); ok {
+		return []topic.Stats{s}
+	}
+	return nil
 }
 
 func topicOf(net admin.Network, s *topic.Stats) admin.Topic {

@@ -74,7 +74,7 @@ func (l *lines) pub(topic string) error {
 	case err := <-ended:
 		return err
 	}
-	failure := l.runCommand(l.socket("a"), l.newInput(l.text, true), nil, "pub", topic, "--timeout", openTimeout)
+	failure := l.runCommand(l.socket("a"), l.newInput(l.text, true), nil, "pub", topic, "--resume-timeout=0", "--timeout", openTimeout)
 	mayLose := failure != nil || l.trigger.disarm() && l.fault.hitsReceiver // a dead subscriber is not waited for
 	if mayLose {
 		cancel()
@@ -104,7 +104,7 @@ func (l *lines) sub(topic string) error {
 		published <- errors.Join(err, b.Publish(ctx, "", topic, l.text, true, maxWait))
 	})
 	out := l.newOutput(false)
-	failure := l.runCommand(l.counting, nil, out, "sub", topic, "--raw", "--count", strconv.Itoa(l.count))
+	failure := l.runCommand(l.counting, nil, out, "sub", topic, "--resume-timeout=0", "--raw", "--count", strconv.Itoa(l.count))
 	cancel()
 	if wrong, err := difference(out.data(), l.text), <-published; failure == nil && wrong != "" {
 		l.falseSuccess("the output has %s: %v", wrong, err)
