@@ -12,6 +12,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/internal/access"
 	"kith/internal/safetext"
 	"kith/topic"
 )
@@ -47,6 +48,9 @@ func (c *subCmd) Validate() error {
 }
 
 func (c *subCmd) Run(a *app) error {
+	if err := access.CheckWildcards(c.Pattern); err != nil {
+		a.Note("kith: warning: %v", err)
+	}
 	if !a.IsTable() {
 		a.warnUnused("with -o "+string(a.Format), "raw")
 	}
