@@ -106,7 +106,7 @@ func (m *machine) settleAbsence(l *link, now time.Duration) {
 
 func (m *machine) onNotice(l *link, r *record, now time.Duration) {
 	l.post(record{kind: kindStop, stream: r.stream, reason: uint64(stopDecline)})
-	if !m.rules.MayPublish(l.id.member(), r.name) {
+	if len(l.peer.streams) == 0 && !m.rules.MayPublish(l.id.member(), r.name) { // the name is only one of many
 		return
 	}
 	age := time.Duration(r.clock-min(r.epoch-noticeEpoch, r.clock)) * time.Millisecond
