@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
-	"kith/internal/tier"
 	"kith/port"
 	"kith/topic"
 )
@@ -105,12 +105,16 @@ func TestCutOff_FlushWaitsForTheReturn(t *testing.T) {
 	})
 }
 
-func TestCutOff_ForMoreThanADay(t *testing.T) {
-	tier.Integration(t)
+// Gossip stops listing the dead after minutes, and forgets them after a day.
+func TestCutOff_Lasts(t *testing.T) {
+	outage := 10 * time.Minute
+	if os.Getenv("KITH_LONG") != "" {
+		outage = 25 * time.Hour
+	}
 	synctest.Test(t, func(t *testing.T) {
 		c := startIsolationGroup(t, 2)
 		c.Kill("n0")
-		time.Sleep(25 * time.Hour)
+		time.Sleep(outage)
 		reachesAll(t, c.Node("n1"), "t", false)
 	})
 }

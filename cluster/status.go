@@ -32,9 +32,9 @@ type Status struct {
 	IgnoredOffers []gossip.Offer
 	// Topics and TopicTotals are the results of Stats and Totals of Node.Topics. Of more than 1,000 topics, Topics has
 	// those of topic.Hub.Summary, and MoreTopics is the number of the others.
-	MoreTopics  int
 	Topics      []topic.Stats
 	TopicTotals []topic.Total
+	MoreTopics  int
 	// ClockOffset is how far the clocks of other members are ahead of that of this machine: the median of
 	// those with a session, to within a few seconds. It is nil if none is known.
 	ClockOffset *time.Duration
