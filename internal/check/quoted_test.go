@@ -65,6 +65,7 @@ var exemptions = []exemption{
 	{"docs/OPERATIONS.md", []string{"ssh -L 24081:127.0.0.1:24081 HOST kith dash --listen 127.0.0.1:24081"}, "it needs a second machine"},
 	{"docs/REVOCATION.md", []string{"go test ./cert -run '^$' -bench Revocations_Memory"}, measures},
 	{"docs/REVOCATION.md", []string{"KITH_INTEGRATION=1 go test ./cluster -v -run Reaches50"}, otherFlags},
+	{"docs/TOPICS.md", []string{"KITH_INTEGRATION=1 go test -v ./topic -run Growth -names 1000000"}, takesLong},
 	{"docs/ROUTERS.md", []string{"go run ./test/routerlab all", "go run ./test/routerlab outage move"}, takesLong},
 	{"npm/README.md", []string{"sh npm/build VERSION all"}, oneSystem},
 	{"npm/README.md", []string{"sh npm/check"}, "it runs the tests of the package"},
