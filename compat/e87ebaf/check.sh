@@ -183,6 +183,46 @@ first_arrives() { on old a pub --net open --timeout 1s chat first && grep first 
 
 rest_arrives() { grep -vx first c-sub.out | cmp - lines >&2; }
 
+# check_names lets the new member b close idle streams. Of its old subscribers, a stays, and c is suspended until the
+# streams are gone. The new member d subscribes to b and to a, which closes none.
+check_names() {
+	local name
+	start_four names || return
+	subscribe a-sub old a 'orders.*' -o json && subscribe c-sub old c 'orders.*' -o json && subscribe d-sub new d 'orders.*' -o json
+	wait_until $patience has_orders b first c || return
+	kill -STOP "${pid[c]}"
+	for name in a b; do publish_orders $name one; done
+	check 'names: a new publisher closes all idle streams but one' wait_until $((2 * patience)) has_streams b 1
+	check 'names: a new subscriber keeps that one, and those of an old publisher' eventually has_streams d 41
+	kill -CONT "${pid[c]}"
+	check 'names: an old subscriber that has missed them gets a gap' eventually grep '"publisher":"b".*"count":0,"reason":"unreachable"' c-sub.out
+	for name in a b; do publish_orders $name two; done
+	for name in a d; do
+		check "names: the ${node_version[$name]} subscriber receives the names again" eventually counts $name '"seq":2,"text":"two"' 80
+		check 'names: without a duplicate' counts $name '"text":"one"' 80
+		check 'names: and without a gap' counts $name '"gap"' 0
+	done
+	check 'names: so does the one that was absent' eventually counts c '"seq":2,"text":"two"' 80
+	check 'names: no member has violated a protocol' no_violations
+	kill_processes TERM {a,c,d}-sub
+	stop_nodes "$old_kith" a b c d
+}
+
+# has_orders PUBLISHER TEXT SUBSCRIBER
+has_orders() { on new "$1" pub "orders.$2" "$2" && grep "$2" "$3-sub.out"; }
+
+# publish_orders NODE TEXT publishes on 40 topics, without waiting for subscribers.
+publish_orders() {
+	local i
+	for i in {1..40}; do printf %s "$2" | probe local "$1.sock" POST "/v1/publish?topic=orders.$i" >/dev/null; done
+}
+
+# has_streams NODE COUNT
+has_streams() { expect "$(metric "$1" 'kith_capacity_used.capacity="topic_streams".')" "$2"; }
+
+# counts SUBSCRIBER PATTERN COUNT
+counts() { expect "$(grep -c "$2" "$1-sub.out")" "$3"; }
+
 # ------------------------------------------------------------------------------------------ groups
 
 # check_groups compares the owners of keys with those that the release has computed, on an old and on a new member.
@@ -584,4 +624,4 @@ check_stored_tokens() {
 	done
 }
 
-main 'clients scripts invitations fleets signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
+main 'names clients scripts invitations fleets signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
