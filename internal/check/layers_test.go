@@ -22,6 +22,7 @@ import (
 // those below its own internal directory, but none of its own layer.
 var layers = map[string]int{
 	"kith/internal/atomicfile":     0,
+	"kith/internal/balance":        0,
 	"kith/internal/bdp":            0,
 	"kith/internal/buildinfo":      0,
 	"kith/internal/cursor":         0,
@@ -32,6 +33,7 @@ var layers = map[string]int{
 	"kith/internal/evict":          0,
 	"kith/internal/feed":           0,
 	"kith/internal/hostname":       0,
+	"kith/internal/inband":         0,
 	"kith/internal/lograte":        0,
 	"kith/internal/loopback":       0,
 	"kith/internal/manual":         0,
@@ -45,9 +47,11 @@ var layers = map[string]int{
 	"kith/internal/seeded":         0,
 	"kith/internal/tier":           0,
 	"kith/internal/sockerr":        0,
+	"kith/internal/tcpport":        0,
 	"kith/internal/textfile":       0,
 	"kith/internal/timetext":       0,
 	"kith/internal/wildcard":       0,
+	"kith/internal/access":         1,
 	"kith/internal/retry":          1,
 	"kith/rlp":                     1,
 	"kith/crypto":                  1,
@@ -70,6 +74,7 @@ var layers = map[string]int{
 	"kith/gossip/sim":              6,
 	"kith/cluster/clustertest":     7,
 	"kith/cluster/errcode":         7,
+	"kith/kithgrpc":                7,
 	"kith/script":                  8,
 	"kith/metrics":                 8,
 	"kith/dash":                    8,
@@ -103,6 +108,7 @@ var exclusive = map[string]string{
 	"modernc.org/libquickjs":       "kith/script",
 	"modernc.org/libc":             "kith/script",
 	"github.com/evanw/esbuild":     "kith/script",
+	"google.golang.org":            "kith/kithgrpc",
 	"github.com/prometheus":        "kith/metrics",
 }
 
