@@ -96,6 +96,16 @@ func TestGhosts_ManyDeaths(t *testing.T) {
 	}
 }
 
+// Most members die together with their observers, so the survivors can prove few of the deaths to each other.
+func TestGhosts_FewSurvivors(t *testing.T) {
+	for seed := range shortOrLong[uint64](1, 30) {
+		for _, survivors := range []int{2, 3, 6} {
+			steps := []Step{{At: 5 * time.Second, Do: Crash, Who: Every(60, survivors, 1)}}
+			run(t, fmt.Sprint(survivors, " survive"), &Scenario{Nodes: 60, Seed: seed + 1, Length: 6 * time.Minute, Steps: steps}, fine)
+		}
+	}
+}
+
 // A node that sleeps while others die and the cluster doubles knows other observers than those that
 // have voted. It must still accept the verdicts.
 func TestPause_WhileClusterDoubles(t *testing.T) {

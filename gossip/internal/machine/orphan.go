@@ -7,7 +7,7 @@ import (
 	"kith/gossip/internal/wire"
 )
 
-// An orphan is an ephemeral member that is alive here, but not in the tables of the partners of repairs. If workers die
+// An orphan is a member that is alive here, but not in the tables of the partners of repairs. If members die
 // together with their observers, the survivors may each reach only a local verdict, which they never send. A node that
 // does not observe such a member then adopts it as a subject until it answers or is dead here too. Otherwise one of
 // three survivors listed 14 of 100 killed workers forever, and the repairs made its idle traffic 40 times as high.
@@ -24,14 +24,18 @@ const (
 
 // noteMissing records that a partner does not list r as living.
 func (m *Machine) noteMissing(now time.Duration, r *row) {
-	if !r.ephemeral() || r == m.self || r.subject != nil {
+	if r == m.self || r.subject != nil {
 		return
 	}
 	switch o := m.orphanOf(r); {
 	case o != nil:
 		o.last = now
 		o.adopted = now-o.first >= adoptAfter*m.cfg.Heartbeat
-		m.dirty = m.dirty || o.adopted
+		if o.adopted {
+			m.dirty = true
+			ping := wire.Probe{Target: r.short(), Origin: m.self.short()}
+			m.send(r.rec.ID, wire.KindPing, ping.Append(nil)) // it sends no heartbeats here, and would become suspect
+		}
 	case len(m.orphans) < maxOrphans:
 		m.orphans = append(m.orphans, &orphan{row: r, first: now, last: now})
 	}

@@ -13,9 +13,6 @@ func TestOrphan_IsObservedUntilItAnswersOrDies(t *testing.T) {
 		j++
 	}
 	r := s.row(0, j)
-	chain := *r.chain
-	chain.Ephemeral = true
-	r.chain = &chain
 
 	now := s.Time(s.Nodes[0])
 	m.orphans = []*orphan{{row: r, first: now, last: now, adopted: true}}
