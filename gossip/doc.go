@@ -33,6 +33,7 @@ package gossip
 //	members.go    the members, as a list and as nodes to dial
 //	summary.go    the counts and the notable members, for health checks
 //	live.go       whether the loop of this node still runs
+//	delta.go      only what has changed, for large clusters
 //	events.go     the events; text.go puts them into words
 //	reach.go      how members are reached, and requests to be dialled
 //	observers.go  asks the observers of a member for their view of it

@@ -96,10 +96,6 @@ func (g *Gossip) Members() []Member {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.membersLocked()
-}
-
-func (e *engine) membersLocked() []Member {
 	now := e.now()
 	list := e.members(now, e.m.Members(now))
 	return sorted(list, func(a, b *Member) int {
@@ -248,22 +244,8 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 // of Phi do not count.
 func (g *Gossip) Watch(ctx context.Context) iter.Seq[[]Member] {
 	return func(yield func([]Member) bool) {
-		e, err := g.running()
-		if err != nil {
-			return
-		}
-		for {
-			e.mu.Lock()
-			members, changed := e.membersLocked(), e.changed
-			e.mu.Unlock()
-			if !yield(members) {
-				return
-			}
-			select {
-			case <-changed:
-			case <-e.ctx.Done():
-				return
-			case <-ctx.Done():
+		for range g.Changes(ctx) {
+			if !yield(g.Members()) {
 				return
 			}
 		}

@@ -25,7 +25,7 @@
 //	       |  |  v                                             |   | DEAD HERE | --> ALIVE: any message
 //	       |  | +---------------------------------+            |   +-----------+     from it
 //	       |  +-| ACCUSED for 0.8 s: forward the  | <----------+
-//	       |    | verdict, notify the member twice|
+//	       |    | verdict; witnesses notify it    |
 //	  its  |    +---------------------------------+
 //	  new  |                 | no message from it
 //	record |                 v
@@ -52,12 +52,13 @@
 //	self.go       what a node says about itself: updates, refutations, leaving
 //	duplicate.go  two processes with one certificate
 //	ephemeral.go  dead members that are not expected to return
-//	orphan.go     such members whose death no observer can prove
+//	orphan.go     members whose death no observer can prove
 //	news.go       how news is learned and forwarded
 //	repair.go     how two members compare their tables to find what the news has missed
 //	join.go       how a node joins, and how the parts of a divided cluster find each other
 //	certify.go    certificates: without them a node is not a member
 //	view.go       what users see: members and events
+//	journal.go    which members have changed, so that users need not read all
 //	inquire.go    asking the observers of a member for their view of it
 //	reach.go      members that others cannot dial: their relays, and requests to be dialled
 //
@@ -147,6 +148,8 @@ type Machine struct {
 	votes    map[uint64]*voteSet
 	accused  []*row                        // those with a pending verdict
 	relayed  map[relayedPing]time.Duration // when each was passed on
+	// lastDoubted is when this node last received a vote against itself.
+	lastDoubted time.Duration
 	// localNonce identifies the pings to members that are dead here only. It changes with each of them.
 	localNonce uint32
 
@@ -212,7 +215,7 @@ func New(cfg Config, self wire.Record, pub crypto.PublicKey, notary Notary, rng 
 	m := &Machine{
 		cfg: cfg, notary: notary, rng: rng,
 		table: table{rows: map[uint64]*row{}, changed: now}, evictionFailed: never,
-		votes: map[uint64]*voteSet{}, relayed: map[relayedPing]time.Duration{},
+		votes: map[uint64]*voteSet{}, relayed: map[relayedPing]time.Duration{}, lastDoubted: never,
 		lastRefutation: never, lastBelieved: never, formerAddresses: map[uint64]string{}, lastDuplicate: never,
 		lastFlush: never, done: map[action]time.Duration{},
 		repairs: map[uint64]repair{}, lastRepair: never, differsSince: unset,

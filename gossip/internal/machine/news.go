@@ -202,8 +202,11 @@ func (m *Machine) storeRecord(now time.Duration, p peer, r *row, rec *wire.Recor
 	case rec.Renews(r.rec):
 		what = forwardRenewal
 	}
+	if t := r.pendingVerdict; t != nil && t.forwarded && len(m.living) > witnesses {
+		what |= forwardBack
+	}
 	m.markAlive(now, r, rec, rec.Incarnation, nil)
-	if w == fromNews {
+	if w == fromNews || what&forwardBack != 0 {
 		m.forward(now, r, what, p.short)
 	}
 	return nil
@@ -281,19 +284,30 @@ func (m *Machine) forward(now time.Duration, r *row, what uint8, from uint64) {
 	m.flushAt = min(m.flushAt, max(now, m.lastFlush+flushEvery))
 }
 
+// flush sends the news to the observers. The refutation of a pending verdict also goes to the subjects, which have
+// sent that verdict: in a one-way partition, their own subjects may never learn of it.
 func (m *Machine) flush(now time.Duration) {
 	m.flushAt, m.lastFlush = unset, now
 	m.refresh(now)
 	known := map[uint64]bool{} // nodes that know some of it already
-	var list []newsItem
+	var list, back []newsItem
 	for _, r := range m.unsent {
 		known[r.from] = true
-		list = append(list, r.newsItems(now)...)
+		items := r.newsItems(now)
+		list = append(list, items...)
+		if r.pending&forwardBack != 0 {
+			back = append(back, items...)
+		}
 		r.pending = 0
 	}
 	clear(m.unsent)
 	m.unsent = m.unsent[:0]
 	m.sendNews(m.observers, list, known)
+	for _, s := range m.subjects {
+		if len(back) > 0 && !slices.Contains(m.observers, s.row) {
+			m.sendAll(s.row, pack(back, s.row.short()))
+		}
+	}
 }
 
 // A newsItem is an entry to forward.

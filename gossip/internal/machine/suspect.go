@@ -279,8 +279,8 @@ func (m *Machine) pingThrough(now time.Duration, s *subject) {
 }
 
 // intermediaries returns three members that can probably reach both the subject and this node: its
-// relays or else our own, the one that has last done so, a random peer, and random members. With random
-// members only, living ones are declared dead 60 times in 20 minutes if one public member is all that
+// relays or else our own, the one that has last done so, two random peers, and random members. With
+// random members only, living ones are declared dead 60 times in 20 minutes if one public member is all that
 // connects 14 behind routers.
 func (m *Machine) intermediaries(s *subject) (list []*row) {
 	r := s.row
@@ -297,7 +297,8 @@ func (m *Machine) intermediaries(s *subject) (list []*row) {
 		add(o)
 	}
 	add(s.through)
-	if peers := m.peers(); len(peers) > 0 {
+	peers := m.peers()
+	for range min(2, len(peers)) { // any other member costs a dial
 		add(peers[m.rng.IntN(len(peers))])
 	}
 	for range 3 - len(list) {

@@ -25,6 +25,7 @@ type table struct {
 	version uint64               // increases with each change visible to users
 	dirty   bool                 // the living members have changed since refresh last ran
 
+	journal   journal
 	vacancies []*vacancy // the latest last
 }
 
@@ -84,6 +85,7 @@ const (
 	forwardProof   // the claim or verdict
 	forwardChain   // the certificates
 	forwardRenewal // the record in short form, for nodes with the previous one
+	forwardBack    // to the subjects as well, see flush
 )
 
 // short returns the first 8 bytes of the id, by which messages name a member.
@@ -180,7 +182,7 @@ func (m *Machine) set(r *row, rec *wire.Record, inc uint32, status wire.Status, 
 	if was == wire.Alive != (status == wire.Alive) {
 		m.dirty = true
 	}
-	m.version++
+	m.touch(rec)
 }
 
 func (t *table) place(r *row) {
@@ -279,7 +281,7 @@ func (m *Machine) collect(now time.Duration) {
 		}
 		if !r.unlisted && now-r.at > m.cfg.Grace {
 			r.unlisted, r.evidence = true, nil
-			m.version++
+			m.touch(r.rec)
 		}
 		if now-r.at <= rememberFor || r.pending != 0 {
 			continue
@@ -293,7 +295,6 @@ func (m *Machine) collect(now time.Duration) {
 	}
 	if gone {
 		m.prune()
-		m.version++
 	}
 }
 
@@ -311,6 +312,7 @@ func (m *Machine) drop(short uint64, r *row) {
 	r.status = 0
 	delete(m.rows, short)
 	delete(m.votes, short)
+	m.touch(r.rec)
 }
 
 func (m *Machine) dropped(r *row) bool { return m.rows[r.short()] != r }
@@ -370,7 +372,6 @@ func (m *Machine) makeRoom(now time.Duration, rows, bytes int) bool {
 		m.drop(r.short(), r)
 	}
 	m.prune()
-	m.version++
 	return true
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // A pendingVerdict is a verdict that this node has reached or received, but not accepted yet, because it may
-// come from across a partition. The accused is notified immediately and again after half the time.
+// come from across a partition. A witness notifies the accused immediately and again after half the time.
 // Any message from it cancels the verdict, and so does news that it is alive.
 //
 // Without the wait, members were wrongly declared dead up to 225 times after a partition of 8 s
@@ -22,6 +22,7 @@ type pendingVerdict struct {
 	wait      time.Duration // how long the accused has to answer
 	notified  time.Duration
 	forwarded bool
+	witness   bool // see isWitness
 }
 
 // entry returns the verdict to forward.
@@ -136,6 +137,7 @@ func (b *voteSet) has(voter *row, v *wire.Vote) bool {
 // accuse makes v the pending verdict on r. A verdict that was reached here or came as news is forwarded
 // immediately, so that all members wait at the same time.
 func (m *Machine) accuse(now time.Duration, r *row, v *wire.Verdict, wait time.Duration, from uint64, w source) {
+	spreads := w == fromNews && wait == answerWait
 	if r.pendingVerdict == nil || r.pendingVerdict.verdict.Incarnation < v.Incarnation || r.pendingVerdict.wait > wait {
 		own, err := wire.ParseVerdict(v.Append(nil)) // a copy, because v may share memory with a message
 		if err != nil || len(m.accused) >= maxPendingVerdicts {
@@ -145,19 +147,40 @@ func (m *Machine) accuse(now time.Duration, r *row, v *wire.Verdict, wait time.D
 			m.accused = append(m.accused, r)
 		}
 		r.pendingVerdict = &pendingVerdict{verdict: own, from: from, at: now, wait: wait}
+		r.pendingVerdict.witness = !spreads || m.isWitness(r)
 		m.notifyAccused(now, r)
 		if m.review(now, r) { // the answer can arrive while the verdict is pending
 			m.requestChains(r.short())
 		}
 	}
-	if w == fromNews && wait == answerWait && !r.pendingVerdict.forwarded {
+	if spreads && !r.pendingVerdict.forwarded {
 		r.pendingVerdict.forwarded = true
 		m.forward(now, r, forwardProof, from)
 	}
 }
 
+// witnesses is about how many members notify an accused one, besides its neighbours.
+const witnesses = 16
+
+// isWitness decides whether this node notifies r of a verdict that all members receive. A notice usually costs a
+// dial, so most members rely on the refutation, which spreads faster than the verdict: see flush.
+func (m *Machine) isWitness(r *row) bool {
+	return r.subject != nil || slices.Contains(m.observers, r) || len(m.living) <= witnesses || m.rng.IntN(len(m.living)) < witnesses
+}
+
+// mayBeUnheard reports whether this node may be in a part of the cluster that receives but cannot send. Verdicts get in
+// there, but too few neighbours pass refutations on, so all are witnesses. Otherwise a third of 200 members
+// considered each other dead 26 times.
+func (m *Machine) mayBeUnheard(now time.Duration) bool {
+	const rounds = 30 // until the other part has declared all dead
+	return now-m.lastDoubted < rounds*m.cfg.Heartbeat
+}
+
 func (m *Machine) notifyAccused(now time.Duration, r *row) {
 	r.pendingVerdict.notified = now
+	if !r.pendingVerdict.witness && !m.mayBeUnheard(now) {
+		return
+	}
 	n := wire.Notice{Generation: r.rec.Generation, Incarnation: r.pendingVerdict.verdict.Incarnation}
 	m.send(r.rec.ID, wire.KindNotice, n.Append(nil))
 }

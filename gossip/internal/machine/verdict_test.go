@@ -356,3 +356,23 @@ func TestVerdict_HighIncarnationIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdict_FewMembersNotifyTheAccused(t *testing.T) {
+	const members, j = 100, 20
+	for _, doubted := range []bool{false, true} {
+		s := newCluster(t, members)
+		observers := indices(s, s.Nodes[j].Machine.observers)
+		verdict := news(wire.EntryVerdict, s.verdict(j, true, observers[:2]...))
+		notices := 0
+		for i, x := range s.Nodes {
+			if doubted {
+				x.Machine.lastDoubted = s.Now
+			}
+			s.deliver(i, observers[0], wire.KindNews, verdict)
+			notices += len(s.sent(i, wire.KindNotice))
+		}
+		if notices < K || (notices > members/2) != doubted {
+			t.Errorf("doubted = %v: %d of %d members notify the accused", doubted, notices, members)
+		}
+	}
+}

@@ -135,6 +135,20 @@ func (m *Machine) Member(now time.Duration, id [32]byte) (Member, bool) {
 	return m.member(now, r), true
 }
 
+// LastKnown returns the member with the given id, if Members or Past would list it.
+func (m *Machine) LastKnown(now time.Duration, id node.ID) (Member, bool) {
+	if r := m.rows[wire.Short(id)]; r != nil && r.rec.ID == id {
+		m.refresh(now)
+		return m.member(now, r), !r.unlisted || now-r.at <= rememberFor
+	}
+	for _, v := range slices.Backward(m.expelled) {
+		if v.Record.ID == id {
+			return *v, now-v.Since <= rememberFor
+		}
+	}
+	return Member{}, false
+}
+
 func (m *Machine) member(now time.Duration, r *row) Member {
 	v := Member{
 		Record: r.rec, Self: r == m.self, Ephemeral: r.ephemeral(), Local: r.local, Incarnation: r.inc,
@@ -256,7 +270,7 @@ func (m *Machine) event(now time.Duration, kind event.Kind, r *row) {
 }
 
 func (m *Machine) emit(e event.Event) {
-	m.version++
+	m.touch(e.Record)
 	m.events = append(m.events, e)
 }
 

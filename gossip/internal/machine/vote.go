@@ -104,6 +104,7 @@ func (m *Machine) onVote(now time.Duration, p peer, payload []byte) error {
 		return nil
 	case r == m.self:
 		if v.Generation == r.rec.Generation {
+			m.lastDoubted = now
 			a := wire.Ack{Target: r.short(), Origin: p.short, Generation: v.Generation}
 			m.send(p.id, wire.KindAck, a.Append(nil))
 		}

@@ -1,0 +1,48 @@
+package machine
+
+import (
+	"time"
+
+	"kith/gossip/internal/event"
+	"kith/gossip/internal/wire"
+	"kith/node"
+)
+
+// journalSize is how many changes a reader may miss before it has to read the whole table.
+const journalSize = 256
+
+// A journal names the members that have changed last.
+type journal struct {
+	latest [journalSize]*wire.Record // a ring
+	count  uint64
+}
+
+// touch records a change that users can see.
+func (t *table) touch(rec *wire.Record) {
+	t.journal.latest[t.journal.count%journalSize] = rec
+	t.journal.count++
+	t.version++
+}
+
+// Delta returns the members that have changed since an earlier call has returned the position from. Those that
+// Members no longer lists are Unknown. If from is 0 or too old, the list is that of Members, and whole is set.
+func (m *Machine) Delta(now time.Duration, from uint64) (list []Member, next uint64, whole bool) {
+	next = m.journal.count
+	if from == 0 || next-from > journalSize {
+		return m.Members(now), next, true
+	}
+	seen := make(map[node.ID]bool)
+	for i := from; i < next; i++ {
+		rec := m.journal.latest[i%journalSize]
+		if seen[rec.ID] {
+			continue
+		}
+		seen[rec.ID] = true
+		v, listed := m.Member(now, rec.ID)
+		if !listed {
+			v = Member{Record: rec, State: event.Unknown, Heard: never}
+		}
+		list = append(list, v)
+	}
+	return list, next, false
+}
