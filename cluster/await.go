@@ -49,7 +49,7 @@ func (c *core) findKnown(ctx context.Context, peer string) (node.ID, error) {
 
 func (c *core) awaitNewMember(ctx context.Context, peer string, number uint16) error {
 	unknown := gossip.ErrUnknown
-	for range c.gossip.Watch(ctx) {
+	for range c.gossip.Changes(ctx) {
 		id, err := c.findKnown(ctx, peer)
 		if err == nil {
 			return c.awaitNewPort(ctx, id, number)
@@ -66,7 +66,7 @@ func (c *core) awaitNewMember(ctx context.Context, peer string, number uint16) e
 func (c *core) awaitNewPort(ctx context.Context, id node.ID, number uint16) error {
 	limited, cancel := context.WithTimeout(ctx, newPortWait)
 	defer cancel()
-	for range c.gossip.Watch(limited) {
+	for range c.gossip.Changes(limited) {
 		m, _ := c.gossip.Member(id)
 		if slices.ContainsFunc(m.Ports, func(p gossip.Port) bool { return p.Number == number }) {
 			return nil

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"kith/cert"
+	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/operr"
 	"kith/internal/safetext"
@@ -61,8 +63,37 @@ func (c *core) find(peer string) (node.Ref, error) {
 	return node.Ref{ID: id}, err
 }
 
+// A nameIndex saves each dial by name a copy of all members.
+type nameIndex struct {
+	sync.Mutex
+	roster.Roster[namedID]
+}
+
+type namedID struct {
+	name string
+	id   node.ID
+}
+
+// namesakes returns the members that claim the name, or one that DNS would consider equal.
+func (c *core) namesakes(name string) (all []gossip.Member) {
+	c.names.Lock()
+	defer c.names.Unlock()
+	for _, n := range c.names.Update(c.gossip, func(m *gossip.Member) (namedID, bool) { return namedID{m.Name, m.ID}, true }) {
+		if !strings.EqualFold(n.name, name) && !strings.EqualFold(n.name, strings.TrimSuffix(name, ".")) {
+			continue
+		}
+		if m, ok := c.gossip.Member(n.id); ok {
+			all = append(all, m)
+		}
+	}
+	slices.SortFunc(all, func(a, b gossip.Member) int { // as in Members, so that errors do not vary
+		return cmp.Or(cmp.Compare(a.Name, b.Name), slices.Compare(a.ID[:], b.ID[:]))
+	})
+	return all
+}
+
 func (c *core) findName(name string) (node.ID, error) {
-	members := c.gossip.Members()
+	members := c.namesakes(name)
 	found, claimed := c.named(members, name)
 	if len(found) == 0 {
 		var former *gossip.Member
@@ -169,11 +200,9 @@ func (c *core) nameOf(id node.ID) string {
 
 // awaitName is like find, but waits for an unknown name.
 func (c *core) awaitName(ctx context.Context, peer string) (node.Ref, error) {
-	ref, err := c.find(peer)
-	if !errors.Is(err, gossip.ErrUnknown) { // without Watch, which copies and sorts the members
-		return ref, err
-	}
-	for range c.gossip.Watch(ctx) {
+	var ref node.Ref
+	var err error
+	for range c.gossip.Changes(ctx) {
 		if ref, err = c.find(peer); !errors.Is(err, gossip.ErrUnknown) {
 			return ref, err
 		}
@@ -232,12 +261,19 @@ func (n *Node) WaitMembers(ctx context.Context, count int) ([]gossip.Member, err
 	if err != nil {
 		return nil, err
 	}
-	var living []gossip.Member
-	for members := range c.gossip.Watch(ctx) {
-		living = slices.DeleteFunc(members, func(m gossip.Member) bool { return rank(m.State) == rank(gossip.Dead) })
-		if len(living) >= count {
+	var known roster.Roster[node.ID]
+	var ids []node.ID
+	for range c.gossip.Changes(ctx) {
+		ids = known.Update(c.gossip, func(m *gossip.Member) (node.ID, bool) { return m.ID, isLiving(m) })
+		if len(ids) < count {
+			continue
+		}
+		living := slices.DeleteFunc(c.gossip.Members(), func(m gossip.Member) bool { return !isLiving(&m) })
+		if len(living) >= count { // one may just have died
 			return living, nil
 		}
 	}
-	return nil, c.gaveUp(ctx, fmt.Errorf("cluster: wait for %d members: %d are there", count, len(living)))
+	return nil, c.gaveUp(ctx, fmt.Errorf("cluster: wait for %d members: %d are there", count, len(ids)))
 }
+
+func isLiving(m *gossip.Member) bool { return m.State == gossip.Alive || m.State == gossip.Suspect }

@@ -69,8 +69,8 @@ func (c *core) awaitHost(ctx context.Context, host string) (peer string, ref nod
 		return host, ref, err
 	}
 	err = noMember(h.Name, "")
-	for members := range c.gossip.Watch(ctx) {
-		if peer, ref, err = c.findHost(members, host, h.Name); !errors.Is(err, gossip.ErrUnknown) {
+	for range c.gossip.Changes(ctx) {
+		if peer, ref, err = c.findHost(host, h.Name); !errors.Is(err, gossip.ErrUnknown) {
 			return peer, ref, err
 		}
 	}
@@ -79,12 +79,12 @@ func (c *core) awaitHost(ctx context.Context, host string) (peer string, ref nod
 
 // findHost prefers a member whose own name ends in .kith. It also considers members that have left, so that the
 // name of one does not lead to another that differs in letter case.
-func (c *core) findHost(members []gossip.Member, host, name string) (string, node.Ref, error) {
+func (c *core) findHost(host, name string) (string, node.Ref, error) {
 	if ref, err := c.find(host); !errors.Is(err, gossip.ErrUnknown) {
 		return host, ref, err
 	}
 	known := []string{"self"}
-	for _, m := range slices.Concat(members, c.gossip.Past()) {
+	for _, m := range slices.Concat(c.namesakes(name), c.gossip.Past()) {
 		known = append(known, m.Name)
 	}
 	switch found := hostname.Match(name, known); {

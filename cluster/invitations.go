@@ -10,6 +10,7 @@ import (
 
 	"kith/cluster/internal/invite"
 	"kith/cluster/internal/pki"
+	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/operr"
 	"kith/node"
@@ -190,7 +191,8 @@ func (v *Invitations) startLocked(c *core) {
 
 func (c *core) newEnroller(v *Invitations) *pki.Enroller {
 	e := &pki.Enroller{
-		Issued: c.issued, FallbackJournal: beside(c.node.statePath(), ".invited"), Members: c.gossip.Members,
+		Issued: c.issued, FallbackJournal: beside(c.node.statePath(), ".invited"),
+		Members:      roster.Shared(c.gossip, func(m *gossip.Member) (gossip.Member, bool) { return *m, true }),
 		RenewExpired: v.RenewExpired, PerMinute: v.JoinsPerMinute,
 	}
 	e.Announce = func() {

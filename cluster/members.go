@@ -74,7 +74,7 @@ func (n *Node) JoinErr() error {
 // so it waits for them until ctx is cancelled; the error then wraps both JoinErr and that of ctx. In all cases the
 // node keeps trying to join. If the node is not running, the error is ErrNotStarted or ErrClosed.
 func (n *Node) AwaitJoin(ctx context.Context) error {
-	for range n.Watch(ctx) { // yields when JoinErr changes too
+	for range n.membership().Changes(ctx) { // yields when JoinErr changes too
 		err := n.JoinErr()
 		if why, ok := errors.AsType[*gossip.JoinError](err); !ok || why.Cause != gossip.NoAnswer {
 			return err
@@ -126,13 +126,8 @@ func (n *Node) WatchMeta(ctx context.Context, id node.ID, key string) iter.Seq[[
 	return func(yield func([]byte) bool) {
 		var last []byte
 		first := true
-		for members := range n.Watch(ctx) {
-			var value []byte
-			for i := range members {
-				if members[i].ID == id {
-					value = members[i].Meta[key]
-				}
-			}
+		for range n.membership().Changes(ctx) {
+			value, _ := n.MetaOf(id, key)
 			if !first && bytes.Equal(value, last) && (value == nil) == (last == nil) {
 				continue
 			}

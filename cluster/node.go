@@ -257,6 +257,7 @@ type core struct {
 	server *p2p.Server
 	mux    *port.Mux
 	gossip *gossip.Gossip
+	names  nameIndex
 	state  *stateKeeper
 	// circuits are the connections through other members. Nil if the user's Transport has no
 	// certificates, with which the two ends could authenticate each other.

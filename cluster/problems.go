@@ -156,7 +156,7 @@ func (c *core) view(now time.Time) *problem.View {
 	}
 	if c.renewal != nil {
 		v.RenewalErr = c.renewal.Err()
-		v.NoSigner = c.signers.isMissing(c.gossip, v.Leaf, now)
+		v.NoSigner = c.signers.isMissing(c.gossip, v.Leaf)
 	}
 	return v
 }

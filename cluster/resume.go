@@ -72,13 +72,7 @@ func (h *resumeHelper) AwaitEnd(ctx context.Context, lost *p2p.Peer) error {
 
 // departure returns nil unless the generation has left or has been replaced.
 func (h *resumeHelper) departure(ref node.Ref) error {
-	m, ok := h.gossip.Member(ref.ID)
-	if !ok {
-		past := h.gossip.Past()
-		if i := slices.IndexFunc(past, func(m gossip.Member) bool { return m.ID == ref.ID }); i >= 0 {
-			m = past[i]
-		}
-	}
+	m, _ := h.gossip.LastKnown(ref.ID)
 	switch {
 	case m.Generation > ref.Generation:
 		return errMemberRestarted

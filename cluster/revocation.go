@@ -92,7 +92,7 @@ func (c *core) listErr() error {
 
 // living returns a member unless it has failed, left or restarted.
 func (c *core) living(ref node.Ref) *gossip.Member {
-	if m, ok := c.gossip.Member(ref.ID); ok && m.Ref() == ref && (m.State == gossip.Alive || m.State == gossip.Suspect) {
+	if m, ok := c.gossip.Member(ref.ID); ok && m.Ref() == ref && isLiving(&m) {
 		return &m
 	}
 	return nil
@@ -101,24 +101,23 @@ func (c *core) living(ref node.Ref) *gossip.Member {
 // changedCertificates returns a function that returns the certificates of this node and of the members
 // whose records have changed since its last call.
 func (c *core) changedCertificates() func() []*x509.Certificate {
-	type version struct {
-		node.Ref
-		incarnation uint32
-	}
-	var known map[version]bool
+	var next uint64
+	due := make(map[node.ID]bool) // a member stays here while it has no valid certificate
 	return func() []*x509.Certificate {
-		all, now := []*x509.Certificate{c.certs.Current().Leaf}, make(map[version]bool)
-		for _, m := range c.gossip.Members() {
-			v := version{m.Ref(), m.Incarnation}
-			now[v] = known[v]
-			if now[v] {
-				continue
-			}
-			if leaf := c.gossip.Certificate(m.ID); leaf != nil {
-				all, now[v] = append(all, leaf), true
+		d := c.gossip.Delta(next)
+		next = d.Next
+		for i := range d.Members {
+			due[d.Members[i].ID] = true
+		}
+		all := []*x509.Certificate{c.certs.Current().Leaf}
+		for id := range due {
+			if _, listed := c.gossip.Member(id); !listed {
+				delete(due, id)
+			} else if leaf := c.gossip.Certificate(id); leaf != nil {
+				all = append(all, leaf)
+				delete(due, id)
 			}
 		}
-		known = now
 		return all
 	}
 }

@@ -2,9 +2,8 @@ package cluster
 
 import (
 	"crypto/x509"
-	"slices"
-	"time"
 
+	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/joinrules"
 	"kith/node"
@@ -12,27 +11,17 @@ import (
 
 // A signerWatch notices that a cluster has lost its last signer. It is not safe for concurrent use.
 type signerWatch struct {
-	last     node.ID // the signer that was found last, or zero
-	searched time.Time
+	living roster.Roster[node.ID]
+	seen   bool // whether there has been one
 }
 
-// signerSearch is how often a node without a known signer copies the list of members to look for one.
-const signerSearch = 10 * time.Second
-
 // isMissing reports whether no signer is alive, although this node has seen one or was invited by one.
-func (w *signerWatch) isMissing(g *gossip.Gossip, own *x509.Certificate, now time.Time) bool {
-	signs := func(m gossip.Member) bool { return m.Renewer && (m.State == gossip.Alive || m.State == gossip.Suspect) }
-	if m, ok := g.Member(w.last); ok && signs(m) {
+func (w *signerWatch) isMissing(g *gossip.Gossip, own *x509.Certificate) bool {
+	signs := func(m *gossip.Member) (node.ID, bool) { return m.ID, m.Renewer && isLiving(m) }
+	if len(w.living.Update(g, signs)) > 0 {
+		w.seen = true
 		return false
 	}
-	if now.Sub(w.searched) >= signerSearch {
-		w.searched = now
-		members := g.Members()
-		if i := slices.IndexFunc(members, signs); i >= 0 {
-			w.last = members[i].ID
-			return false
-		}
-	}
 	_, invited := joinrules.InvitationOf(own)
-	return invited || !w.last.IsZero()
+	return invited || w.seen
 }

@@ -87,7 +87,7 @@ const (
 )
 
 func (c *core) keepState() {
-	for range c.gossip.Watch(c.ctx) {
+	for range c.gossip.Changes(c.ctx) {
 		deadline.Sleep(c.ctx, saveDelay)
 		c.saveState()
 		deadline.Sleep(c.ctx, saveInterval)

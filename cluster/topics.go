@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/node"
@@ -143,14 +144,13 @@ func (t *topicCluster) Watch(ctx context.Context) iter.Seq[[]topic.Member] {
 		if c == nil {
 			return
 		}
-		for members := range c.gossip.Watch(ctx) {
-			others := make([]topic.Member, 0, len(members))
-			for i := range members {
-				if m := &members[i]; !m.Self {
-					others = append(others, topic.Member{Ref: m.Ref(), Name: m.Name, Alive: m.State == gossip.Alive || m.State == gossip.Suspect, Roots: m.Roots})
-				}
-			}
-			if (len(others) > 0 || c.gossip.Joined()) && !yield(others) {
+		var members roster.Roster[topic.Member] // the hub does not keep the slice
+		for range c.gossip.Changes(ctx) {
+			joined := c.gossip.Joined() // first, so that the list is at least as new
+			others := members.Update(c.gossip, func(m *gossip.Member) (topic.Member, bool) {
+				return topic.Member{Ref: m.Ref(), Name: m.Name, Alive: isLiving(m), Roots: m.Roots}, !m.Self
+			})
+			if (len(others) > 0 || joined) && !yield(others) {
 				return
 			}
 		}

@@ -81,7 +81,7 @@ func (a *Agent) ObserveAddrs(inner p2p.Protocol) p2p.Protocol {
 		session := a.observe(peer, datagrams)
 		err := inner.Run(peer, rw)
 		a.mu.Lock()
-		a.observed.end(session, time.Now())
+		a.observed.end(session, time.Now(), isBroken(cmp.Or(peer.Err(), err)))
 		a.mu.Unlock()
 		return err
 	}
@@ -182,11 +182,13 @@ type observation struct {
 	dialled bool           // by this node
 	tcp     bool
 	ended   time.Time // zero during the session
+	broken  bool      // the network has ended it
 
 	source  netip.Addr // from which the system sends to remote, when it was last asked; zero: no route
 	listed  bool       // the member's record has remote
 	doubted bool       // this node may have moved since, so the addresses do not count
 
+	// These are nil after the session, because they keep 65 kB of buffers.
 	peer      *p2p.Peer
 	datagrams p2p.Datagrams // of the session; nil if it has none
 }
@@ -289,10 +291,12 @@ func (o *observedAddrs) addDialled(at, by netip.Addr) {
 }
 
 // end records the end of a session. It has no effect if the member has a newer one.
-func (o *observedAddrs) end(session sessionID, now time.Time) {
+func (o *observedAddrs) end(session sessionID, now time.Time, broken bool) {
 	for _, ob := range o.all {
 		if ob.session == session {
 			ob.ended = now
+			ob.broken = broken
+			ob.peer, ob.datagrams = nil, nil
 		}
 	}
 }

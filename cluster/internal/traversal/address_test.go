@@ -42,7 +42,7 @@ func TestObservedAddrs_Hosts(t *testing.T) {
 		for _, s := range test.sessions {
 			id := o.add(s)
 			if test.endedSince > 0 {
-				o.end(id, now)
+				o.end(id, now, false)
 			}
 		}
 		if got := o.hosts(now.Add(test.endedSince)); !slices.Equal(got, test.want) {
@@ -158,9 +158,9 @@ func TestObservedAddrs_EvictsAndExpires(t *testing.T) {
 		t.Errorf("%d observations are kept, want %d", len(o.all), maxObservations)
 	}
 	o.add(session) // a newer session with the same member
-	o.end(old, now)
+	o.end(old, now, false)
 	for _, ob := range o.all[:maxObservations-2] {
-		o.end(ob.session, now)
+		o.end(ob.session, now, false)
 	}
 	if got := o.hosts(now.Add(observationTTL + 1)); len(got) != 1 || len(o.all) != 2 {
 		t.Errorf("hosts = %v from %d observations, want one address from the two open sessions", got, len(o.all))

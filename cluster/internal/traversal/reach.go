@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/node"
 	"kith/p2p"
@@ -51,7 +52,15 @@ type relaySelector struct {
 	asked     bool      // whether a member was asked to dial this node
 	relays    []*relayLease
 	failed    map[node.ID]time.Time // relays that could not be dialled in the last relayRetry
+
+	offering, addressless roster.Roster[node.ID] // see offersRelay and hasNoAddress
 }
+
+func offersRelay(m *gossip.Member) (node.ID, bool) {
+	return m.ID, !m.Self && m.State == gossip.Alive && m.Reach.Relay
+}
+
+func hasNoAddress(m *gossip.Member) (node.ID, bool) { return m.ID, len(m.Addresses) == 0 }
 
 // A relayLease keeps the session with a relay open.
 type relayLease struct {
@@ -105,7 +114,7 @@ func (a *Agent) reviewReach() {
 
 // announceNews sends to news after each change of the members, until ctx is cancelled.
 func (a *Agent) announceNews(ctx context.Context, news chan<- struct{}) {
-	for range a.Gossip.Watch(ctx) {
+	for range a.Gossip.Changes(ctx) {
 		select {
 		case news <- struct{}{}:
 		default:
@@ -129,7 +138,7 @@ func (s *relaySelector) decide(now time.Time) gossip.Reach {
 	behindRouter := len(a.observed.routers()) > 0
 	a.mu.Unlock()
 	switch {
-	case onOneMachine && !slices.ContainsFunc(a.Gossip.Members(), func(m gossip.Member) bool { return len(m.Addresses) == 0 }):
+	case onOneMachine && len(s.addressless.Update(a.Gossip, hasNoAddress)) == 0:
 		a.unreachable.Store(false)
 		return s.published // all can dial each other
 	case reachable:
@@ -162,7 +171,7 @@ func (s *relaySelector) askForDial() {
 	if s.asked {
 		return
 	}
-	for _, id := range s.candidates(s.agent.Gossip.Members()) {
+	for _, id := range s.candidates() {
 		s.agent.Gossip.RequestDial(id)
 		s.asked = true
 	}
@@ -196,15 +205,14 @@ func (s *relaySelector) chooseRelays() {
 		p := s.agent.Server.Peer(id)
 		return time.Since(at) >= relayRetry || p != nil && !isRelayed(p)
 	})
-	members := s.agent.Gossip.Members()
 	s.release(func(l *relayLease) bool {
-		m := slices.IndexFunc(members, func(m gossip.Member) bool { return m.ID == l.id })
-		return l.lease.Peer().Err() == nil && m >= 0 && members[m].State == gossip.Alive && members[m].Reach.Relay
+		_, offers := offersRelay(s.agent.member(l.id))
+		return offers && l.lease.Peer().Err() == nil
 	})
 	if len(s.relays) == maxRelays {
 		return
 	}
-	for _, id := range s.candidates(members) {
+	for _, id := range s.candidates() {
 		if l := s.agent.leaseRelay(id); l != nil {
 			s.relays = append(s.relays, l)
 		} else {
@@ -214,14 +222,16 @@ func (s *relaySelector) chooseRelays() {
 			break
 		}
 	}
-	// Others use the first one as long as it works.
-	s.sortLeases(members)
+	if len(s.relays) == maxRelays {
+		s.sortLeases()
+	}
 }
 
-func (s *relaySelector) sortLeases(members []gossip.Member) {
+// sortLeases runs once for each new pair of relays. Others use the first one as long as it works.
+func (s *relaySelector) sortLeases() {
 	rtt := make(map[node.ID]time.Duration)
 	users := make(map[node.ID]int)
-	for _, m := range members {
+	for _, m := range s.agent.Gossip.Members() {
 		if len(m.Reach.Relays) > 0 && !m.Self {
 			users[m.Reach.Relays[0]]++
 		}
@@ -240,14 +250,16 @@ func (s *relaySelector) sortLeases(members []gossip.Member) {
 // the order depends on the node, or on what two nodes have in common.
 func sortRelays(of node.ID, relays []node.ID, rtt map[node.ID]time.Duration, users map[node.ID]int) {
 	nearest := time.Duration(math.MaxInt64)
+	lot := make(map[node.ID]uint64, len(relays))
 	for _, r := range relays {
+		lot[r] = mix(of, r)
 		if rtt[r] > 0 {
 			nearest = min(nearest, rtt[r])
 		}
 	}
 	farther := func(r node.ID) time.Duration { return max(rtt[r]-nearest, 0) / nearby }
 	slices.SortStableFunc(relays, func(a, b node.ID) int {
-		return cmp.Or(cmp.Compare(farther(a), farther(b)), cmp.Compare(users[a], users[b]), cmp.Compare(mix(of, a), mix(of, b)))
+		return cmp.Or(cmp.Compare(farther(a), farther(b)), cmp.Compare(users[a], users[b]), cmp.Compare(lot[a], lot[b]))
 	})
 }
 
@@ -268,18 +280,18 @@ const (
 
 // candidates returns members that offer to relay: first those with a session, the nearest first, then
 // others.
-func (s *relaySelector) candidates(members []gossip.Member) (ids []node.ID) {
+func (s *relaySelector) candidates() (ids []node.ID) {
 	rtt := make(map[node.ID]time.Duration)
-	for _, m := range members {
-		_, failed := s.failed[m.ID]
-		used := slices.ContainsFunc(s.relays, func(l *relayLease) bool { return l.id == m.ID })
-		if m.Self || used || failed || m.State != gossip.Alive || !m.Reach.Relay {
+	for _, id := range s.offering.Update(s.agent.Gossip, offersRelay) {
+		_, failed := s.failed[id]
+		used := slices.ContainsFunc(s.relays, func(l *relayLease) bool { return l.id == id })
+		if used || failed {
 			continue
 		}
-		ids = append(ids, m.ID)
-		rtt[m.ID] = time.Hour
-		if p := s.agent.Server.Peer(m.ID); p != nil && p.Relay().IsZero() {
-			rtt[m.ID] = p.Stats().RTT
+		ids = append(ids, id)
+		rtt[id] = time.Hour
+		if p := s.agent.Server.Peer(id); p != nil && p.Relay().IsZero() {
+			rtt[id] = p.Stats().RTT
 		}
 	}
 	sortRelays(s.agent.Self, ids, rtt, nil)

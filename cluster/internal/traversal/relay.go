@@ -199,7 +199,7 @@ const joining = time.Second
 func (t *relayTransport) awaitRelays(ctx context.Context, id node.ID) {
 	ctx, cancel := context.WithTimeout(ctx, joining)
 	defer cancel()
-	for range t.agent.Gossip.Watch(ctx) {
+	for range t.agent.Gossip.Changes(ctx) {
 		m := t.agent.member(id)
 		joins := m.State == gossip.Alive && time.Since(m.Since) < joining
 		if !joins || m.Reach.Relay || len(m.Reach.Relays) > 0 {
@@ -225,9 +225,10 @@ func (t *relayTransport) awaitPunch(ctx context.Context, id node.ID) error {
 }
 
 // relaysFor returns the relays that the node has named, and then others: a node that has just joined has
-// not named any yet.
+// not named any yet. There are none for a dead member that all could dial, because its observers have already tried
+// through others.
 func (t *relayTransport) relaysFor(id node.ID) (relays []node.ID) {
-	if id.IsZero() {
+	if last, _ := t.agent.Gossip.LastKnown(id); id.IsZero() || last.State == gossip.Dead && !last.Local && last.Reach.Relay {
 		return nil
 	}
 	m := t.agent.member(id)
@@ -263,7 +264,13 @@ func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (
 		return nil, err
 	}
 	defer lease.Release() // the traffic of the circuit keeps the session open
-	conn, err := t.agent.Circuits.DialEarly(ctx, through, to)
+	dial := t.agent.Circuits.DialEarly
+	if t.agent.member(to).Reach.Relay {
+		// The relay is a guess, and rarely has a session with the member. In a partition, the key shares of early
+		// handshakes took a quarter of the CPU time.
+		dial = t.agent.Circuits.Dial
+	}
+	conn, err := dial(ctx, through, to)
 	if err != nil {
 		return nil, err
 	}

@@ -215,6 +215,12 @@ func hasAddr(hosts []string, a netip.Addr) bool {
 // has broken it, now or earlier.
 func (a *Agent) startVerify(ob *observation) {
 	peer, session := ob.peer, ob.session
+	if peer == nil {
+		if ob.broken {
+			a.loops.Go(func() { a.redial(ob.by) })
+		}
+		return
+	}
 	a.loops.Go(func() {
 		err := verify(a.ctx, peer)
 		switch {
@@ -222,10 +228,15 @@ func (a *Agent) startVerify(ob *observation) {
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.observed.confirm(session)
-		case errors.Is(err, p2p.DiscReadTimeout), errors.Is(err, p2p.DiscNetworkError):
+		case isBroken(err):
 			a.redial(peer.ID())
 		}
 	})
+}
+
+// isBroken reports whether the network has ended a session.
+func isBroken(err error) bool {
+	return errors.Is(err, p2p.DiscReadTimeout) || errors.Is(err, p2p.DiscNetworkError)
 }
 
 // verify returns nil if the session with the peer works, and otherwise closes it.
