@@ -25,6 +25,7 @@ type simCluster struct {
 	ca        *cert.CA
 	configure func(n *cluster.Node, i int) // changes node i before each start; may be nil
 	routers   []*simRouter                 // node i is behind routers[i]; nil or missing: public
+	quiet     bool                         // new nodes keep no eventLog, which grows with the square of the size
 	all       []*simNode
 }
 
@@ -117,7 +118,7 @@ func (c *simCluster) add() *simNode {
 }
 
 func simAddr(i int) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i + 1)}), 38080)
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i / 254), byte(i%254 + 1)}), 38080)
 }
 
 // restart starts a new generation of the node. The last one must have stopped, or must be killed.
@@ -139,6 +140,9 @@ func (s *simNode) restart() {
 	}
 	if err := s.Start(); err != nil {
 		c.t.Fatal(err)
+	}
+	if c.quiet {
+		return
 	}
 	events, log := s.Events(c.t.Context()), new(eventLog)
 	s.events = log

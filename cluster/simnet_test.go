@@ -100,7 +100,8 @@ func (f *simNet) at(addr netip.Addr) *machine {
 type machine struct {
 	*simNet
 	addr     netip.Addr
-	wildcard bool // listeners do not show addr, so that the node has to find it out
+	wildcard bool         // listeners do not show addr, so that the node has to find it out
+	sent     atomic.Int64 // bytes written to TCP and UDP sockets
 
 	// Protected by simNet.mu.
 	router          *simRouter // nil: on the internet
@@ -322,6 +323,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		took, _ := c.m.transit(c.m.rng(c.local, c.remote))
 		time.AfterFunc(2*took, func() { c.abort(syscall.ECONNRESET) })
 	}
+	c.m.sent.Add(int64(len(b)))
 	return c.out.write(b)
 }
 
@@ -583,6 +585,7 @@ func (s *socket) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
+	s.m.sent.Add(int64(len(b)))
 	addr := to.(*net.UDPAddr).AddrPort()
 	s.mu.Lock()
 	rng := s.rng[addr]
