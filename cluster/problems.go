@@ -164,15 +164,18 @@ func (c *core) view(now time.Time) *problem.View {
 // lookInterval is how often the node looks for problems to log.
 const lookInterval = time.Second
 
-// watchProblems logs each problem when it begins and when it ends, and takes the samples of History.
+// watchProblems logs and announces each problem when it begins and when it ends, and takes the samples of History.
 func (c *core) watchProblems() {
 	var changes problem.Changes
+	var announcer problem.Announcer
 	for i := 0; c.ctx.Err() == nil; i++ {
 		if i%int(sampleInterval/lookInterval) == 0 {
 			c.history.add(c.sample(time.Now()))
 		}
 		c.isCutOff() // which must see the dead members before gossip forgets them
-		began, ended := changes.Update(time.Now(), c.findProblems())
+		all := c.findProblems()
+		c.announceProblems(&announcer, all)
+		began, ended := changes.Update(time.Now(), all)
 		for _, p := range began {
 			c.logProblem(p)
 		}
