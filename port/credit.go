@@ -106,6 +106,7 @@ func (l *link) onPong(f *frame) {
 	now := time.Now()
 	l.mu.Lock()
 	l.flow.RTT.Pong(f.id, now)
+	l.trip.Store(int64(l.flow.RTT.Min()))
 	more := !l.flow.RTT.Settled()
 	l.mu.Unlock()
 	if more {

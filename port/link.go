@@ -57,6 +57,7 @@ type link struct {
 
 	queuedReplyBytes atomic.Int64 // size of the replies in send queues; changed with mu held
 	heldBytes        atomic.Int64 // the part of the budget that this peer's messages use
+	trip             atomic.Int64 // flow.RTT.Min, for the pool
 	datagramState    datagramState
 	own              bool                   // calls of this node to itself
 	caller           atomic.Pointer[string] // name in the certificate of the peer; see findCaller

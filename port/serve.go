@@ -444,7 +444,7 @@ func (c *serverCall) reject(reason string) {
 // run calls the handler and sends the reply, unless the call was cancelled while it waited.
 func (c *serverCall) run(j *job) {
 	s := j.svc
-	j.aborted = true
+	j.outcome = shed.Aborted
 	if !c.state.CompareAndSwap(serverQueued, serverRunning) {
 		return
 	}
@@ -476,19 +476,31 @@ func (c *serverCall) handle(j *job) {
 		cause = c.Err() // a context that is derived from c may have expired first
 	}
 	c.cancel(context.Canceled)
-	j.aborted = cause != nil || err == ErrBusy || err == ErrDraining
-	if cause != nil {
-		left := time.Until(c.deadline)
-		longPoll := (err == nil || expected(err) != nil) && c.awaited() && !shed.Overran(left, c.timeout)
-		if !longPoll {
-			c.countTimeout(left)
-		}
-	}
+	j.outcome = c.outcome(cause, err)
 	if cause == nil || err == nil {
 		c.respond(s, reply, err)
 	} else {
 		c.respondError(contextCode(cause), 0, "")
 	}
+}
+
+// outcome classifies the end of a handler, and counts a timeout. cause is the error of its context.
+func (c *serverCall) outcome(cause, err error) shed.Outcome {
+	if cause == nil {
+		if err == ErrBusy || err == ErrDraining {
+			return shed.Aborted
+		}
+		return shed.Answered
+	}
+	left := time.Until(c.deadline)
+	if (err == nil || expected(err) != nil) && c.awaited() && !shed.Overran(left, c.timeout) {
+		return shed.Polled
+	}
+	if cause == context.DeadlineExceeded { // which job.runHeld causes a round trip early
+		left = 0
+	}
+	c.countTimeout(left)
+	return shed.Aborted
 }
 
 // countTimeout counts a call that was cancelled with this much time left, if its deadline is the reason.

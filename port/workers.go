@@ -108,12 +108,13 @@ func (p *pool) push(works []work, followUp bool) {
 }
 
 func (p *pool) queueLocked(w work, now time.Duration) {
-	var timeout time.Duration
+	var timeout, trip time.Duration
 	if w.call != nil && w.call.timeout > 0 {
 		timeout = max(w.call.deadline.Sub(p.epoch)-now, 1)
+		trip = time.Duration(w.call.link.trip.Load())
 	}
 	p.waiting++
-	w.svc.queue.Push(w, now, timeout)
+	w.svc.queue.Push(w, now, timeout, trip)
 	p.scheduleLocked(w.svc)
 }
 
@@ -274,7 +275,7 @@ func (p *pool) doneLocked(j *job, now time.Duration) {
 	if j.followUp {
 		p.followUps--
 	}
-	s.queue.Done(j.ticket, now, j.aborted)
+	s.queue.Done(j.ticket, now, j.outcome)
 	if j.more {
 		p.queueLocked(work{svc: s, stream: j.stream, followUp: j.stream.link.followsUp()}, now)
 	}
@@ -287,9 +288,9 @@ type job struct {
 	work
 	started  time.Duration // see pool.now
 	ticket   shed.Ticket
-	admitted bool       // otherwise call has waited too long
-	aborted  bool       // call was cancelled, or its handler has declined it
-	datagram inDatagram // used if call and stream are nil
+	admitted bool         // otherwise call has waited too long
+	outcome  shed.Outcome // of call
+	datagram inDatagram   // used if call and stream are nil
 	messages *messageBatch
 	next     int       // the message of messages that is being handled
 	owed     int       // credit to return to the peer
@@ -303,6 +304,8 @@ func (j *job) run() {
 	switch {
 	case j.call != nil && !j.admitted:
 		j.call.reject(overloaded)
+	case j.call != nil && j.ticket.Cutoff() > 0:
+		j.runHeld()
 	case j.call != nil:
 		j.call.run(j)
 	case j.stream != nil:
@@ -311,6 +314,12 @@ func (j *job) run() {
 		j.svc.bytesIn.Add(uint64(len(j.datagram.data)))
 		j.handle(j.datagram.link, j.datagram.data)
 	}
+}
+
+func (j *job) runHeld() {
+	cutoff := time.AfterFunc(j.ticket.Cutoff()-j.started, j.call.expire)
+	defer cutoff.Stop()
+	j.call.run(j)
 }
 
 // runMessages handles the one-way messages of a stream. Their credit is returned as they are

@@ -51,7 +51,7 @@ func (r *Receiver) conditions(w *Window, now time.Time) conditions {
 	contended := r.lastWindow != w && now.Sub(r.lastReturn) < contendedWithin ||
 		w.size > FirstWindow && since < exclusiveAfter
 	return conditions{
-		rtt:       r.RTT.minRTT(),
+		rtt:       r.RTT.Min(),
 		congested: r.RTT.congested(),
 		contended: contended,
 		exclusive: since >= exclusiveAfter,

@@ -53,8 +53,8 @@ func (r *RTTStats) Pong(token uint32, now time.Time) {
 	}
 }
 
-// minRTT returns 0 if the round-trip time is unknown.
-func (r *RTTStats) minRTT() time.Duration {
+// Min returns 0 if the round-trip time is unknown.
+func (r *RTTStats) Min() time.Duration {
 	if r.minima[1] == 0 || r.minima[0] > 0 && r.minima[0] < r.minima[1] {
 		return r.minima[0]
 	}
@@ -69,4 +69,4 @@ func (r *RTTStats) delay(now time.Time) time.Duration {
 	return max(r.latest, now.Sub(r.sent))
 }
 
-func (r *RTTStats) congested() bool { return r.latest > 2*r.minRTT() }
+func (r *RTTStats) congested() bool { return r.latest > 2*r.Min() }

@@ -18,23 +18,23 @@ func TestRTTStats(t *testing.T) {
 		r.Pong(token, now.Add(took))
 		r.Pong(token, now)
 	}
-	if r.minRTT() != 0 || r.congested() {
-		t.Errorf("before the first pong: minRTT %v, congested %v", r.minRTT(), r.congested())
+	if r.Min() != 0 || r.congested() {
+		t.Errorf("before the first pong: Min %v, congested %v", r.Min(), r.congested())
 	}
 	answer(9 * time.Millisecond)
 	answer(2 * time.Millisecond)
 	answer(7 * time.Millisecond)
-	if r.minRTT() != 2*time.Millisecond || !r.congested() {
-		t.Errorf("minRTT %v, congested %v, want 2ms, true", r.minRTT(), r.congested())
+	if r.Min() != 2*time.Millisecond || !r.congested() {
+		t.Errorf("Min %v, congested %v, want 2ms, true", r.Min(), r.congested())
 	}
 	now = now.Add(minSpan)
 	answer(7 * time.Millisecond)
-	if r.minRTT() != 2*time.Millisecond {
-		t.Errorf("minRTT after 5 minutes = %v, want 2ms", r.minRTT())
+	if r.Min() != 2*time.Millisecond {
+		t.Errorf("Min after 5 minutes = %v, want 2ms", r.Min())
 	}
 	now = now.Add(minSpan)
 	answer(8 * time.Millisecond)
-	if r.minRTT() != 7*time.Millisecond || r.congested() {
-		t.Errorf("after 10 minutes: minRTT %v, congested %v, want 7ms, false", r.minRTT(), r.congested())
+	if r.Min() != 7*time.Millisecond || r.congested() {
+		t.Errorf("after 10 minutes: Min %v, congested %v, want 7ms, false", r.Min(), r.congested())
 	}
 }

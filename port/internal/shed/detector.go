@@ -3,13 +3,13 @@ package shed
 import "time"
 
 // A detector finds out whether requests time out because they queue inside the handler. Timeouts alone do not show
-// that: long polls and slow kinds of requests have them too, and a limit would harm these. There are three signs:
+// that: long polls and slow kinds of requests have them too, and a limit would harm these. There are two signs:
 //
 //   - A standing queue. More requests run than before, and all that wait at all are answered late. Long polls are
 //     answered after any time, or return at their deadline.
-//   - Most handlers continue long after their deadline, which long polls do not.
-//   - A collapse. Requests were answered, and now many more run and none is. Long polls that begin on a quiet
-//     port look the same, so this counts only for timeouts that are too short for them, or after a surge.
+//   - Most handlers continue long after their deadline, which long polls do not. They need not have returned yet.
+//
+// If there is no sign although nothing is answered, a trial decides.
 type detector struct {
 	late      int           // requests that have finished late; each prompt one halves it
 	lastLate  time.Duration // when
@@ -18,34 +18,32 @@ type detector struct {
 	atPrompt  float64       // average of Ticket.running for requests that were answered promptly, but not instantly
 	overtaken time.Duration // the latest start of a request that was answered within half of its timeout
 
-	overruns float64 // share of the last few dozen requests
+	overruns float64       // share of the last few dozen requests
+	missed   float64       // the share of those that have timed out
+	due      time.Duration // the deadline of the first request that has joined enough others since one returned on time, or 0
 
-	answers    int // up to enough
-	lastAnswer time.Duration
-	atAnswer   float64       // average of Ticket.running for all answered requests
-	duration   time.Duration // their average
+	failures     int // handlers in a row that have failed at their deadline, up to enough
+	failingSince time.Duration
+
+	duration time.Duration // average of the answered requests
 }
 
 const (
 	// enough is the number of requests that make a sign.
 	enough = 8
+	// shortestQueue is the number of running requests below which there is nothing to limit.
+	shortestQueue = 3
 	// memory is the number of requests over which overruns are averaged.
 	memory = 32
 	// instant is the part of its timeout within which an answer has probably bypassed the bottleneck.
 	instant = 16
 	// maxBacklog, in timeouts, bounds the harm of a wrong estimate.
 	maxBacklog = 20
-	// shortestPoll is the timeout below which requests are not expected to be long polls.
-	shortestPoll = 1500 * time.Millisecond
-	// usualPoll is the timeout above which requests that get no answer are most likely long polls.
-	usualPoll = 15 * time.Second
 )
 
 func (d *detector) answered(t Ticket, now time.Duration) {
-	d.answers = min(d.answers+1, enough)
-	d.lastAnswer = now
+	d.missed -= d.missed / memory
 	d.overruns -= d.overruns / memory
-	d.atAnswer = average(d.atAnswer, float64(t.running))
 	took := now - t.started
 	d.duration = average(d.duration, max(took, 1))
 	if took > t.timeout/2 {
@@ -65,9 +63,43 @@ func (d *detector) answered(t Ticket, now time.Duration) {
 func (d *detector) timedOut(t Ticket, now time.Duration) {
 	d.misses = min(d.misses+2, 2*enough)
 	d.overruns -= d.overruns / memory
-	if Overran(t.deadline-now, t.timeout) && now-t.started > t.timeout/2 {
+	d.missed += (1 - d.missed) / memory
+	if t.overran(now) && now-t.started > t.timeout/2 {
 		d.overruns += 1.0 / memory
 	}
+}
+
+func (d *detector) started(t Ticket) {
+	if d.due == 0 && t.running >= enough {
+		d.due = t.deadline + t.trip
+	}
+}
+
+// returned is called for every handler.
+func (d *detector) returned(t Ticket, now time.Duration, o Outcome, running int) {
+	if running < enough || !t.overran(now) {
+		d.due = 0
+	}
+	switch {
+	case o != Aborted:
+		d.failures = 0
+	case t.timedOut(now, o):
+		if d.failures == 0 {
+			d.failingSince = now
+		}
+		d.failures = min(d.failures+1, enough)
+	}
+}
+
+// overdue reports whether handlers are far beyond their deadline, and none has returned on time since they started.
+// Those that share a processor at ten times its capacity would return only after dozens of timeouts.
+func (d *detector) overdue(now, timeout time.Duration) bool {
+	return d.due != 0 && now-d.due > timeout/2
+}
+
+// failing reports whether handlers have done nothing but fail at their deadline for a while.
+func (d *detector) failing(now, timeout time.Duration, running int) bool {
+	return running >= enough && d.failures == enough && now-d.failingSince > timeout/2
 }
 
 func (d *detector) addLate(t Ticket, now time.Duration) {
@@ -83,34 +115,22 @@ func (d *detector) standing(now, timeout time.Duration, running int) bool {
 	return d.late >= enough && now-d.lastLate < timeout*3/4 && float64(running) >= 1.5*d.atPrompt
 }
 
-// provenRate returns the requests per second that the last answers imply, by Little's law. The capacity is no lower.
-func (d *detector) provenRate() float64 { return d.atAnswer / d.duration.Seconds() }
-
-// surged reports whether the answers have just stopped, and requests arrive at twice the proven rate. Long polls that
-// follow quick answers arrive far more slowly. A small pool, or a bottleneck that all requests share at once, gives too
-// few late answers for the sign of a standing queue, and would answer nothing at ten times its capacity.
-func (d *detector) surged(now, timeout time.Duration, running int) bool {
-	if d.answers < 2 || timeout > usualPoll && d.late < 2 {
-		return false
-	}
-	silence := now - d.lastAnswer
-	return timeout/2 < silence && silence < 3*timeout && float64(running) >= 2*d.provenRate()*timeout.Seconds()
+// faded is standing for a bottleneck that gives too few late answers: it has answered most requests, the last ones
+// late, and now fails all. Without this sign, a pool for five requests per timeout that keeps abandoned work answers none.
+func (d *detector) faded(now time.Duration, running int) bool {
+	recent := (now-d.lastLate).Seconds()*d.rate < 2*enough
+	return d.failures == enough && d.missed < 0.5 && d.late >= 2 && recent && float64(running) >= 1.5*d.atPrompt
 }
 
 // capacity estimates how many requests can be answered within a timeout. It returns 0 if there is no sign of a queue.
 func (d *detector) capacity(now, timeout time.Duration, running int) float64 {
-	collapsed := d.answers == enough && now-d.lastAnswer > timeout && float64(running) >= 2*d.atAnswer
 	switch {
-	case d.misses < 2*enough || running < enough:
+	case d.misses < 2*enough || running < shortestQueue:
 		return 0
-	case d.standing(now, timeout, running):
+	case d.standing(now, timeout, running), d.faded(now, running):
 		return min(d.rate*timeout.Seconds(), float64(running))
-	case d.surged(now, timeout, running):
-		return d.provenRate() * timeout.Seconds()
-	case d.overruns > 0.75:
+	case d.overruns > 0.75 && running >= enough:
 		return float64(running) / 4
-	case collapsed && timeout < shortestPoll:
-		return d.atAnswer
 	}
 	return 0
 }

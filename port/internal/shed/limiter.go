@@ -4,15 +4,16 @@ import "time"
 
 // A limiter limits the running requests of a lane while they queue inside the handler.
 //
-//	          the detector finds a queue
+//	      the detector or a trial finds a queue
 //	no limit ───────────────────────────▶ limit, adjusted after each round
 //	    ▲                                   │
-//	    ├──────it rejects nothing any more──┤
+//	    ├──────it is not reached any more───┤
 //	    └─pause──lowering it does not help──┘
 type limiter struct {
 	running  int
 	timeout  time.Duration // moving average
 	detector detector
+	trial    trial
 	// crowdedOut means that a lane with longer timeouts is congested. The queue that it allows may be too long for
 	// this lane, which then must keep its limit although that does not help its own requests.
 	crowdedOut bool
@@ -20,12 +21,12 @@ type limiter struct {
 	limit      int // 0 if there is none
 	round      round
 	lowered    time.Duration // when; requests that have started before say nothing about the limit
-	lastNeeded time.Duration // when the limit was set, or has last caused a rejection
-	lastDone   time.Duration
-	badRounds  int     // in a row
-	lastUsed   float64 // in the last of them
-	mistakes   int     // limits in a row that have not helped
-	pauseEnd   time.Duration
+	lastNeeded time.Duration // when the limit was set or reached, or has last caused a rejection
+	lastChange time.Duration // when a handler has last started or returned
+	stuck      bool          // the limit may be used up by handlers that never return, so one more may start
+	badRounds  int           // in a row
+	lastUsed   float64       // in the last of them
+	mistakes   backOff       // limits that have not helped
 	// A handler may return at its deadline and leave its work queued, as those of scripts and attached programs do.
 	// No limit helps until that work is done, so none counts as a mistake before backlogEnd.
 	backlogEnd time.Duration
@@ -36,6 +37,7 @@ type limiter struct {
 type round struct {
 	began  time.Duration // when the first request started
 	begun  bool
+	count  int
 	total  float64 // seconds in handlers
 	wasted float64 // of those, for requests that have timed out
 	used   float64 // the weighted sum of duration ÷ timeout
@@ -53,11 +55,13 @@ const (
 	backlogMargin = 3
 	// keepFor is the number of timeouts for which an unused limit is kept, and the first pause after a mistake.
 	keepFor = 5
-	// maxMistakes limits the pause to 320 timeouts.
-	maxMistakes = 6
+	// overdueShare is the part of overdue handlers that can answer in time at ten times the capacity.
+	overdueShare = 16
+	// stuckAfter is the number of timeouts without a change after which a limit counts as stuck.
+	stuckAfter = 2
 )
 
-func (l *limiter) full() bool { return l.limit > 0 && l.running >= l.limit }
+func (l *limiter) full() bool { return l.limit > 0 && l.running >= l.limit && !l.stuck }
 
 // congested reports whether the requests of the lane seem to queue inside the handler, even if none times out. A queue
 // was short once, whereas long polls that return just before their deadline have always been late.
@@ -65,54 +69,88 @@ func (l *limiter) congested(now time.Duration) bool {
 	return l.limit > 0 || l.detector.atPrompt > 0 && l.detector.standing(now, l.timeout, l.running)
 }
 
-// advance lifts a limit that is not needed, or that is used up by handlers which never return.
+// advance makes the decisions that cannot wait until a handler returns.
 func (l *limiter) advance(now time.Duration) {
-	if l.limit == 0 {
-		return
-	}
-	unused := now-l.lastNeeded > keepFor*l.timeout
-	stuck := now-l.lastDone > keepFor*l.timeout
-	if unused || stuck {
-		l.limit = 0
+	switch {
+	case l.limit > 0 && now-l.lastNeeded > keepFor*l.timeout:
+		l.lift()
+	case l.limit > 0:
+		l.stuck = now-l.lastChange > stuckAfter*l.timeout
+	case l.detector.overdue(now, l.timeout) && l.mayLimit(now):
+		l.begin(now, 1+l.running/overdueShare)
+	case l.trial.active() && l.trial.expired(now, l.timeout):
+		l.trial.fail(now, l.timeout)
 	}
 }
 
-func (l *limiter) start(now, deadline, timeout time.Duration) Ticket {
+func (l *limiter) lift() {
+	l.limit = 0
+	l.detector.due = 0
+}
+
+func (l *limiter) mayLimit(now time.Duration) bool { return now >= l.mistakes.end || l.crowdedOut }
+
+func (l *limiter) start(now time.Duration, a arrival) Ticket {
 	l.running++
-	l.timeout = average(l.timeout, timeout)
-	if !l.round.begun {
+	t := Ticket{
+		started: now, deadline: a.arrived + a.timeout, timeout: a.timeout, trip: a.trip,
+		running: l.running, extra: l.limit > 0 && l.running > l.limit,
+	}
+	l.timeout = average(l.timeout, a.timeout)
+	l.lastChange, l.stuck = now, false
+	if l.full() {
+		l.lastNeeded = now
+	}
+	l.detector.started(t)
+	l.trial.start(t.deadline)
+	if !l.round.begun && !t.extra {
 		l.round = round{began: now, begun: true}
 	}
-	return Ticket{now, deadline, timeout, l.running}
+	return t
 }
 
-func (l *limiter) done(t Ticket, now time.Duration, aborted bool) {
+func (l *limiter) done(t Ticket, now time.Duration, o Outcome) {
 	l.running--
-	l.lastDone = now
-	timedOut := TimedOut(t.deadline-now, t.timeout, aborted)
+	l.lastChange = now
+	l.detector.returned(t, now, o, l.running)
+	timedOut := t.timedOut(now, o)
 	switch {
 	case timedOut:
 		l.detector.timedOut(t, now)
-	case aborted:
+	case o != Answered:
 		return
 	default:
 		l.detector.answered(t, now)
 	}
 	switch {
+	case t.extra && !timedOut && l.full(): // the others use nothing that it needs
+		l.lift()
+	case t.extra:
 	case l.limit > 0:
 		l.measure(t, now, timedOut)
-	case timedOut && (now >= l.pauseEnd || l.crowdedOut):
+	case l.trial.active() && l.trial.done(now, l.timeout, timedOut):
+		l.begin(now, l.trial.probes)
+	case timedOut && l.mayLimit(now):
 		l.detect(now)
 	}
 }
 
-// detect sets the first limit if there is a sign of a queue.
+// detect sets the first limit if there is a sign of a queue, or begins a trial.
 func (l *limiter) detect(now time.Duration) {
-	capacity := l.detector.capacity(now, l.timeout, l.running)
-	if capacity == 0 {
-		return
+	switch capacity := l.detector.capacity(now, l.timeout, l.running); {
+	case capacity > 0:
+		l.begin(now, 1+int(capacity*lowUse))
+	case !l.detector.failing(now, l.timeout, l.running):
+	case l.crowdedOut:
+		l.begin(now, 1+l.running/probeShare)
+	case l.trial.mayBegin(now):
+		l.trial.begin(now, l.running)
 	}
-	l.setLimit(1 + int(capacity*lowUse))
+}
+
+func (l *limiter) begin(now time.Duration, limit int) {
+	l.setLimit(limit)
+	l.trial.probes = 0
 	l.lastNeeded, l.lowered = now, now
 	l.badRounds = 0
 	l.backlogEnd = now + backlogMargin*l.detector.backlog(now, l.timeout, l.running)
@@ -129,6 +167,7 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 		return
 	}
 	took := max(now-t.started, 1).Seconds()
+	r.count++
 	r.total += took
 	r.used += took * took / t.timeout.Seconds()
 	if timedOut {
@@ -138,7 +177,8 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	if l.badRounds > 0 && r.wasted < r.total/2 {
 		length *= 2 // at first, only the quicker requests finish
 	}
-	if now-r.began >= length {
+	unsure := r.count < 2*enough && r.wasted == 0 && r.used > lowUse*r.total // one more is a large step for a small limit
+	if now-r.began >= length && !unsure {
 		l.adjust(now, r.used/r.total, r.wasted/r.total)
 	}
 }
@@ -148,7 +188,8 @@ func (l *limiter) adjust(now time.Duration, used, wasted float64) {
 	limit := float64(l.limit)
 	switch {
 	case used <= highUse && wasted <= maxWasted:
-		l.badRounds, l.mistakes = 0, 0
+		l.badRounds = 0
+		l.mistakes, l.trial.failures = backOff{}, backOff{}
 		if l.lastNeeded >= l.round.began && l.limit <= 2*(l.running+1) {
 			limit = 1 + limit*min(max(lowUse/used, 1.03), 4)
 		}
@@ -159,8 +200,7 @@ func (l *limiter) adjust(now time.Duration, used, wasted float64) {
 	case now < l.backlogEnd:
 	default:
 		limit = 0
-		l.pauseEnd = now + keepFor*l.timeout<<l.mistakes
-		l.mistakes = min(l.mistakes+1, maxMistakes)
+		l.mistakes.add(now, l.timeout)
 	}
 	l.setLimit(int(limit))
 }

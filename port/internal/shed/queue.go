@@ -43,21 +43,56 @@ type Queue[T any] struct {
 type lane[T any] struct {
 	class      int // 0 for requests without a deadline
 	waiting    ring.Queue[entry[T]]
+	held       ring.Queue[entry[T]] // by a trial
 	limiter    limiter
 	began, end time.Duration // of the latest episode of short waits
 }
 
 type entry[T any] struct {
-	value            T
-	order            uint64
-	arrived, timeout time.Duration
+	value   T
+	order   uint64
+	wasHeld bool
+	arrival
 }
 
-// A Ticket describes a request that has started. It is zero for one without a deadline.
-type Ticket struct {
-	started, deadline, timeout time.Duration
-	running                    int // requests of its lane at its start, including itself
+type arrival struct {
+	arrived       time.Duration
+	timeout, trip time.Duration // their sum is the caller's timeout
 }
+
+// A Ticket describes a request that has started. Its timeout is 0 if the request is not measured.
+type Ticket struct {
+	started, deadline time.Duration // a reply after the deadline does not reach the caller in time
+	timeout, trip     time.Duration // see arrival
+	running           int           // requests of its lane at its start, including itself
+	extra             bool          // it exceeds a limit that is stuck
+}
+
+// Cutoff returns when to cancel a request that a trial has held, and 0 for others. Its reply would be too late
+// by then, and running for another round trip would spoil the trial.
+func (t Ticket) Cutoff() time.Duration {
+	if t.timeout > 0 {
+		return 0
+	}
+	return t.deadline
+}
+
+func (t Ticket) timedOut(now time.Duration, o Outcome) bool {
+	return TimedOut(t.deadline-now, t.timeout, o != Answered)
+}
+
+func (t Ticket) overran(now time.Duration) bool {
+	return Overran(t.deadline+t.trip-now, t.timeout+t.trip)
+}
+
+// An Outcome is the way in which a handler has ended.
+type Outcome uint8
+
+const (
+	Answered Outcome = iota // before its context was done
+	Polled                  // it has waited for its context and returned no error, as a long poll does
+	Aborted                 // otherwise its context was done, or it has declined the request
+)
 
 // classOf has its boundaries at powers of two milliseconds, which are just above popular timeouts.
 func classOf(timeout time.Duration) int {
@@ -85,13 +120,39 @@ func (q *Queue[T]) lane(timeout time.Duration) *lane[T] {
 // Len returns the number of waiting requests.
 func (q *Queue[T]) Len() int { return q.length }
 
-// Push adds a request. If timeout is 0, it has no deadline, and is neither limited nor rejected.
-func (q *Queue[T]) Push(v T, now, timeout time.Duration) {
+// Push adds a request. If timeout is 0, it has no deadline, and is neither limited nor rejected. trip is the part of
+// the timeout that the network needs. At most half counts, because it is an estimate.
+func (q *Queue[T]) Push(v T, now, timeout, trip time.Duration) {
 	l := q.lane(timeout)
 	l.limiter.advance(now)
-	l.waiting.Push(entry[T]{v, q.pushed, now, timeout})
+	trip = min(trip, timeout/2)
+	e := entry[T]{value: v, order: q.pushed, arrival: arrival{now, timeout - trip, trip}}
 	q.pushed++
 	q.length++
+	if t := &l.limiter.trial; t.active() && l.limiter.running+l.waiting.Len() >= t.probes {
+		l.hold(e)
+		return
+	}
+	l.waiting.Push(e)
+}
+
+func (l *lane[T]) hold(e entry[T]) {
+	e.wasHeld = true
+	l.held.Push(e)
+}
+
+// release lets the held requests start whose deadline is near, or all of them.
+func (l *lane[T]) release(now time.Duration, all bool) {
+	for range l.held.Len() {
+		if e := l.held.Pop(); all || now-e.arrived >= e.timeout-e.timeout/lastMoment {
+			l.waiting.Push(e)
+		} else {
+			l.held.Push(e)
+		}
+	}
+	if l.held.Len() == 0 {
+		l.held = ring.Queue[entry[T]]{}
+	}
 }
 
 // Ready reports whether Pop may be called.
@@ -120,12 +181,17 @@ func (q *Queue[T]) Pop(now time.Duration) (v T, t Ticket, start bool) {
 		return e.value, Ticket{}, true
 	case l.sheds(&e, now):
 		return e.value, Ticket{}, false
+	case e.wasHeld && l.limiter.limit == 0:
+		return e.value, Ticket{deadline: e.arrived + e.timeout}, true
 	}
-	return e.value, l.limiter.start(now, e.arrived+e.timeout, e.timeout), true
+	return e.value, l.limiter.start(now, e.arrival), true
 }
 
-// Remove removes the oldest request without starting it. The Queue must not be empty.
+// Remove removes one of the oldest requests without starting it. The Queue must not be empty.
 func (q *Queue[T]) Remove() T {
+	for _, l := range q.lanes {
+		l.release(0, true)
+	}
 	q.length--
 	return q.oldest(true).waiting.Pop().value
 }
@@ -138,6 +204,7 @@ func (q *Queue[T]) Expire(now time.Duration, reject func(T)) {
 			continue
 		}
 		l.limiter.advance(now)
+		l.release(now, !l.limiter.trial.active())
 		for range l.waiting.Len() {
 			if e := l.waiting.Pop(); l.sheds(&e, now) {
 				q.length--
@@ -158,6 +225,8 @@ func (l *lane[T]) sheds(e *entry[T], now time.Duration) bool {
 	case l.limiter.limit > 0:
 		l.limiter.lastNeeded = now
 		return true
+	case e.wasHeld:
+		return waited > 2*e.timeout // it lacks a worker
 	case now < l.end:
 	case waited+l.limiter.detector.duration+short > e.timeout:
 		l.began = now
@@ -168,20 +237,25 @@ func (l *lane[T]) sheds(e *entry[T], now time.Duration) bool {
 	return true
 }
 
-// Done records that a request has finished. aborted means that its caller has cancelled it, or that its handler has
-// declined it.
-func (q *Queue[T]) Done(t Ticket, now time.Duration, aborted bool) {
+// Done records that a request has finished.
+func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
 	if t.timeout == 0 {
 		return
 	}
-	own := q.lane(t.timeout)
-	own.limiter.crowdedOut = false
+	own := q.lane(t.timeout + t.trip)
+	lim := &own.limiter
+	lim.crowdedOut, lim.trial.joint = false, false
 	for _, l := range q.lanes {
-		if l.class > own.class && l.limiter.congested(now) {
-			own.limiter.crowdedOut = true
+		if l.class > own.class {
+			lim.crowdedOut = lim.crowdedOut || l.limiter.congested(now)
+			lim.trial.joint = lim.trial.joint || l.limiter.trial.active() && !l.limiter.trial.expired(now, l.limiter.timeout)
 		}
 	}
-	own.limiter.done(t, now, aborted)
+	before := lim.trial.active()
+	lim.done(t, now, o)
+	for !before && lim.trial.active() && own.waiting.Len() > 0 { // probes need their whole timeout
+		own.hold(own.waiting.Pop())
+	}
 }
 
 // TimedOut reports whether a request that ends with this much time left has missed its deadline. The cancellation

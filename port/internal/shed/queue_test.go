@@ -70,14 +70,11 @@ func TestOverload_VaryingWork(t *testing.T) {
 func TestOverload_MixedDeadlines(t *testing.T) {
 	tier.Integration(t)
 	underOverload(t, func(t *testing.T, s server, load float64) {
-		if s.shared && s.cancelsWork && load == 10 {
-			return // no request with the long timeout ever finishes, so they cannot be told from long polls
-		}
 		for _, timeout := range []time.Duration{2 * sec, 3 * sec} {
 			short := &flow{rate: load * 100, work: 100 * ms, timeout: sec}
 			long := &flow{rate: load * 100, work: 100 * ms, timeout: timeout}
 			s.run(t, 30*sec, 90*sec, short, long)
-			wantGoodput(t, 70, 60*sec, short, long) // each lane collapses once before it is limited
+			wantGoodput(t, 80, 60*sec, short, long)
 		}
 	})
 }
@@ -129,7 +126,7 @@ func TestOverload_Sudden(t *testing.T) {
 				work := timeout / 5
 				capacity := slots / work.Seconds()
 				flows := []*flow{{rate: 10 * capacity, work: work, timeout: timeout, from: timeout}}
-				if s.shared { // from a cold start it answers no request at all, exactly like long polls
+				if s.shared { // see TestOverload_ColdStart
 					flows = append(flows, &flow{rate: capacity / 2, work: work, timeout: timeout, to: timeout})
 				}
 				warm := 5 * timeout
@@ -140,6 +137,38 @@ func TestOverload_Sudden(t *testing.T) {
 				wantGoodput(t, 80, 10*timeout, flows[0])
 			})
 		}
+	}
+}
+
+// Not one request is answered before the port acts.
+func TestOverload_ColdStart(t *testing.T) {
+	for _, timeout := range []time.Duration{sec, 20 * sec} {
+		f := &flow{rate: 10 * slots * 5 / timeout.Seconds(), work: timeout / 5, timeout: timeout}
+		bottlenecks["CPU, cancels"].run(t, 4*timeout, 10*timeout, f)
+		wantGoodput(t, 80, 6*timeout, f)
+	}
+}
+
+// The bottleneck answers five requests within one timeout, and must first finish those that it has.
+func TestOverload_TinyBottleneckIgnoresDeadlines(t *testing.T) {
+	for _, s := range []server{{slots: 1}, {slots: 1, shared: true}, {slots: 1, abandons: true}} {
+		for _, load := range []float64{1.2, 2, 10} {
+			f := &flow{rate: load * 5, work: 200 * ms, timeout: sec}
+			s.run(t, 50*sec, 250*sec, f)
+			if f.answered < 800 {
+				t.Errorf("%+v at %v: %d of 1000 possible requests are answered in time", s, load, f.answered)
+			}
+		}
+	}
+}
+
+func TestOverload_LongRoundTrip(t *testing.T) {
+	for name, s := range bottlenecks {
+		t.Run(name, func(t *testing.T) {
+			f := &flow{rate: 400, work: 100 * ms, timeout: sec, trip: 400 * ms}
+			s.run(t, 10*sec, 30*sec, f)
+			wantGoodput(t, 80, 20*sec, f)
+		})
 	}
 }
 
@@ -182,9 +211,10 @@ func TestNoFalseAlarm(t *testing.T) {
 	}
 }
 
-func TestPollsAfterAnswersAreNoSurge(t *testing.T) {
+func TestPollsAfterAnswersAreNoOverload(t *testing.T) {
 	for name, test := range map[string]struct{ work, timeout, pause time.Duration }{
 		"quick answers":  {10 * ms, 5 * sec, 0},
+		"slow answers":   {sec, 5 * sec, 0},
 		"old answers":    {sec, 5 * sec, 15 * sec},
 		"a long timeout": {sec, 20 * sec, 0},
 	} {
@@ -207,13 +237,41 @@ func TestImpatientCallerHarmsNoOther(t *testing.T) {
 	}
 }
 
-// Short polls after other requests look like a collapse, and polls that return in time like a congested lane.
+// Polls after late answers look like a queue, and polls that return in time like a congested lane.
 func TestMistakenLimitIsLifted(t *testing.T) {
-	polls := &flow{rate: 50, work: ever, timeout: sec, from: sec}
+	polls := &flow{rate: 50, work: ever, timeout: sec}
 	inTime := &flow{rate: 5, work: 4500 * ms, timeout: 5 * sec}
-	server{cancelsWork: true}.run(t, 0, 600*sec, polls, inTime, &flow{rate: 50, timeout: sec, to: sec})
+	server{cancelsWork: true}.run(t, 0, 600*sec, polls, inTime, &flow{burst: 10, work: 900 * ms, timeout: sec})
 	if polls.rejected == 0 || polls.rejected > polls.late/10 {
 		t.Errorf("%d polls are rejected and %d have run, want a few rejections", polls.rejected, polls.late)
+	}
+}
+
+func TestTrialSparesLongPolls(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		f := &flow{rate: 50, work: ever, timeout: sec, trip: 200 * ms, from: sec, polls: !fails}
+		server{cancelsWork: true}.run(t, 0, 600*sec, f, &flow{rate: 50, timeout: sec, to: sec})
+		if f.rejected > 0 || f.delayed > f.late/30 || !fails && f.delayed > 0 {
+			t.Errorf("%+v, want no rejections, and a few delays only for polls that fail", *f)
+		}
+	}
+}
+
+func TestOldOverrunsDoNotLimitLaterRequests(t *testing.T) {
+	for _, old := range []*flow{{burst: 1, work: ever, timeout: sec}, {burst: 20, work: 2 * sec, timeout: sec}} {
+		f := &flow{burst: 50, rate: 100, work: 400 * ms, timeout: sec, from: 10 * sec}
+		server{}.run(t, 0, 12*sec, old, f)
+		if f.rejected > 0 {
+			t.Errorf("%d requests are rejected after %d overruns", f.rejected, old.burst)
+		}
+	}
+}
+
+func TestRequestsPassHandlersThatNeverReturn(t *testing.T) {
+	f := &flow{rate: 100, work: 100 * ms, timeout: sec, from: 5 * sec}
+	server{}.run(t, 8*sec, 20*sec, f, &flow{rate: 100, work: ever, timeout: sec, to: 5 * sec})
+	if f.rejected+f.late > 0 {
+		t.Errorf("requests still fail after three timeouts: %+v", *f)
 	}
 }
 

@@ -34,11 +34,14 @@ type flow struct {
 	burst         int     // further requests at from
 	from, to      time.Duration
 	work, timeout time.Duration
-	varies        bool // work is the mean of an exponential distribution
-	bypass        bool // it needs no slot
+	varies        bool          // work is the mean of an exponential distribution
+	bypass        bool          // it needs no slot
+	polls         bool          // its handler returns no error at the deadline
+	trip          time.Duration // to the caller and back
 
 	next                     time.Duration
 	answered, rejected, late int
+	delayed                  int           // have not started at once
 	untilRejected            time.Duration // the sum
 }
 
@@ -72,6 +75,9 @@ func (srv server) run(t *testing.T, warm, end time.Duration, flows ...*flow) {
 				s.reject(r)
 				continue
 			}
+			if s.now > r.arrived {
+				r.flow.delayed++
+			}
 			r.ticket = ticket
 			s.handlers++
 			s.running = append(s.running, r)
@@ -96,7 +102,7 @@ func (s *simulation) arrive(f *flow) {
 		if f.varies {
 			r.left = time.Duration(s.rand.ExpFloat64() * float64(f.work))
 		}
-		s.queue.Push(r, s.now, f.timeout)
+		s.queue.Push(r, s.now, f.timeout, f.trip)
 	}
 }
 
@@ -124,6 +130,9 @@ func (s *simulation) work() {
 			cancels = s.cancelsWait
 		}
 		expired := r.flow.timeout > 0 && s.now >= r.arrived+r.flow.timeout
+		if cutoff := r.ticket.Cutoff(); cutoff > 0 {
+			expired = s.now >= cutoff
+		}
 		over := r.left <= 0 || expired && cancels
 		if !r.returned && (over || expired && s.abandons) {
 			s.finish(r, expired)
@@ -135,10 +144,16 @@ func (s *simulation) work() {
 func (s *simulation) finish(r *request, expired bool) {
 	r.returned = true
 	s.handlers--
-	s.queue.Done(r.ticket, s.now, expired)
+	outcome := Answered
+	if expired && r.flow.polls {
+		outcome = Polled
+	} else if expired {
+		outcome = Aborted
+	}
+	s.queue.Done(r.ticket, s.now, outcome)
 	switch {
 	case s.now < s.warm:
-	case expired:
+	case r.flow.timeout > 0 && s.now+r.flow.trip >= r.arrived+r.flow.timeout:
 		r.flow.late++
 	default:
 		r.flow.answered++
