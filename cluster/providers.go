@@ -105,7 +105,7 @@ func (s *Service) refreshLocked() {
 	}
 	if c := s.core; c != nil {
 		s.changed, s.joined = c.gossip.Changed(), c.gossip.Joined() // first, so that no change is missed
-		offers := c.gossip.Offers(s.name)
+		offers := c.offers(s.name)
 		admitted := slices.DeleteFunc(offers, func(o gossip.Offer) bool { return c.ignores(rules, s.name, o.Member.ID, o.Name) })
 		s.rules = rules
 		s.ignored = len(offers) - len(admitted)
@@ -174,10 +174,10 @@ func (s *Service) listLocked() {
 	}
 }
 
-// isLastResort reports whether p is a port of this node during Shutdown. The node has left by then, but the
-// handlers that are still running may need its other services.
+// isLastResort reports whether p is a port of this node during Shutdown or after Withdraw. It is no longer offered,
+// but the handlers that are still running may need it.
 func (s *Service) isLastResort(p *provider) bool {
-	return p.state == gossip.Left && s.core.draining.Load()
+	return p.state == gossip.Left && (s.core.draining.Load() || s.core.hasWithdrawn(p.port))
 }
 
 // lastResortLocked returns nil if there is no such provider for the call.

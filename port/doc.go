@@ -45,6 +45,7 @@ package port
 //
 //	mux.go      the Mux: its fields, Handle and Close
 //	drain.go    finishes accepted work, and the calls that are on their way
+//	withdraw.go does that for one port
 //	mode.go     the modes
 //	name.go     checks that a number still belongs to the wanted service
 //	access.go   which peers may call a port
@@ -53,6 +54,7 @@ package port
 //	move.go     moves Clients from a relayed session to a direct one
 //	stats.go    the counters of each port; callers.go has those of each caller
 //	failure.go  counts and logs failed calls
+//	inband.go   replies that report a failure, for kithgrpc
 //	errors.go   the errors, and their codes in frames
 //
 // Connections have these files:

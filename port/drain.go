@@ -4,50 +4,66 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 // Drain rejects new work with ErrDraining. It returns when all accepted work is done, accepted connections are
 // closed, and the peers have acknowledged that they have their replies and that no call is on its way; or when
-// ctx is cancelled. It gives up on a peer that does not acknowledge within 2 seconds. To close idle HTTP
-// connections, call http.Server.Shutdown before.
+// ctx is cancelled. It gives up on a peer that is silent for 2 seconds, or still sends after 10. To close idle
+// HTTP connections, call http.Server.Shutdown before.
 //
 // This node can still make calls. Its own ports accept them while accepted work is in progress, which may need them.
 func (m *Mux) Drain(ctx context.Context) error {
 	m.setUp()
 	m.draining.Store(true)
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for !m.drained() {
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			if m.idle() { // only acknowledgements are missing
-				return m.flushAdapters(ctx, poll.C)
-			}
-			running, waiting, replies := m.pending()
-			return fmt.Errorf("port: drain: %d running, %d waiting, %d replies not sent, %d connections open: %w",
-				running, waiting, replies, m.openConns(), context.Cause(ctx))
-		}
+	closing := func(st *serverStream) bool { return st.link.draining() }
+	drained := func() bool { return m.drained(closing, m.idle) }
+	if poll(ctx, drained) || m.idle() { // missing acknowledgements are no error
+		return m.flushAdapters(ctx)
 	}
-	return m.flushAdapters(ctx, poll.C)
+	running, waiting, replies := m.pending()
+	return fmt.Errorf("port: drain: %d running, %d waiting, %d replies not sent, %d connections open: %w",
+		running, waiting, replies, m.openConns(), context.Cause(ctx))
 }
 
-// drained takes the next steps of Drain, and reports whether none is left.
-func (m *Mux) drained() bool {
+// poll reports whether done has returned true before ctx was cancelled.
+func poll(ctx context.Context, done func() bool) bool {
+	for !done() {
+		if !deadline.Sleep(ctx, 5*time.Millisecond) {
+			return false
+		}
+	}
+	return true
+}
+
+// drained takes the next steps of draining some streams, and reports whether none is left.
+func (m *Mux) drained(closing func(*serverStream) bool, isIdle func() bool) bool {
 	links := m.currentLinks()
 	for _, l := range links {
-		l.reading.Lock() // so that no stream is being opened, and all accepted requests are in the pool
-		if l.draining() {
-			l.closeServerStreams(nil, codeDraining)
-		}
-		l.reading.Unlock()
+		l.drainStreams(closing)
 	}
-	idle := m.idle()
+	idle := isIdle()
 	all := idle
 	for _, l := range links {
-		all = l.acknowledged(idle) && all
+		all = l.acknowledged(closing, idle) && all
 	}
-	return all && m.idle()
+	return all && isIdle()
+}
+
+func (l *link) drainStreams(closing func(*serverStream) bool) {
+	l.reading.Lock() // so that no stream is being opened, and all accepted requests are in the pool
+	defer l.reading.Unlock()
+	for _, st := range l.serverStreams {
+		switch {
+		case !closing(st):
+		case st.ack == nil:
+			st.ack = &drainAck{closed: time.Now()}
+			l.closeStream(st, codeDraining, 0, "")
+		case st.ack.overdue():
+			st.closed.CompareAndSwap(uint32(codeDraining), uint32(codeNoPort)) // which drops further messages
+		}
+	}
 }
 
 func (m *Mux) idle() bool {
@@ -73,7 +89,7 @@ func (m *Mux) hasAcceptedWork() bool {
 	m.pool.mu.Lock()
 	running := m.pool.running > m.pool.followUps
 	m.pool.mu.Unlock()
-	if running {
+	if running || m.unconfirmed() > 0 {
 		return true
 	}
 	m.mu.Lock()
@@ -86,13 +102,38 @@ func (m *Mux) hasAcceptedWork() bool {
 	return false
 }
 
-// A drainAck finds out whether calls of a peer may still be on their way. After the frames that close the streams,
+// A forwarder is a Handler that passes messages without a reply to another process, and returns before that has
+// handled them.
+type forwarder interface {
+	// UnconfirmedMessages must not wait or call the Mux.
+	UnconfirmedMessages() int
+}
+
+func (m *Mux) unconfirmed() (n int) {
+	add := func(s *service) {
+		if f, ok := s.handler.(forwarder); ok {
+			n += f.UnconfirmedMessages()
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.services {
+		add(s)
+	}
+	for _, w := range m.withdrawals {
+		add(w.offered)
+	}
+	return n
+}
+
+// A drainAck finds out whether calls on a stream may still be on their way. After the frame that closes the stream,
 // the draining side sends pings, which all versions answer. The pong follows what the peer has sent before. Since
 // version 0.3.0, it also says whether a caller is about to send, or still waits for its reply.
 type drainAck struct {
-	asked bool      // a ping is on its way
-	pongs int       // since the last frame of a call
-	since time.Time // when the wait for them began, or zero
+	closed time.Time
+	asked  bool      // the ping that is on its way counts
+	pongs  int       // since the last frame of a call
+	since  time.Time // when the wait for them began, or zero
 }
 
 const (
@@ -103,50 +144,88 @@ const (
 	ackPongs = 2
 	// ackWait is well within the 6 s that "kith up" has for stopping, unlike the 7 s until a silent session is closed.
 	ackWait = 2 * time.Second
+	// lateCalls is how long after the close calls may still arrive, from the buffers of a slow link. A peer that
+	// ignores the close would otherwise prolong the wait forever.
+	lateCalls = 10 * time.Second
 )
 
-func (a *drainAck) restart() { a.pongs, a.since = 0, time.Time{} }
+func (a *drainAck) overdue() bool { return time.Since(a.closed) >= lateCalls }
 
-// note is called for each frame that arrives.
-func (a *drainAck) note(k kind) {
-	if kindRequest <= k && k <= kindRequestMore || kindSend <= k && k <= kindSendMore {
-		a.restart()
+// noteCall is called for each frame of a call. st may be nil.
+func (st *serverStream) noteCall() {
+	if st != nil && st.ack != nil {
+		st.ack.restart()
 	}
 }
 
-// pong returns false if the token is that of another ping.
-func (a *drainAck) pong(token uint32) bool {
-	switch token {
-	case drainToken:
-		a.pongs++
-	case notYetToken:
-		a.pongs = 0
-	default:
-		return false
+func (a *drainAck) restart() {
+	if !a.overdue() {
+		a.pongs, a.since = 0, time.Time{}
 	}
+}
+
+func (a *drainAck) pong(token uint32) {
 	a.asked = false
-	return true
+	if token == drainToken {
+		a.pongs++
+	} else {
+		a.pongs = 0
+	}
 }
 
-// acknowledged reports whether Drain need not wait for the peer. Otherwise it asks the peer, if the Mux is idle.
-func (l *link) acknowledged(idle bool) bool {
-	l.reading.Lock()
-	defer l.reading.Unlock()
-	a := &l.drainAck
+// complete reports whether the wait is over. It counts only while there is no work.
+func (a *drainAck) complete(idle bool) bool {
 	switch {
 	case !idle:
 		a.since = time.Time{}
 		return false
-	case len(l.serverStreams) == 0 || a.pongs >= ackPongs || l.endErr() != nil:
-		return true
 	case a.since.IsZero():
 		a.since = time.Now()
 	}
-	if !a.asked {
-		a.asked = true
-		l.sendControl(&frame{kind: kindPing, id: drainToken})
+	return a.pongs >= ackPongs || time.Since(a.since) >= ackWait
+}
+
+// onDrainPong returns false if the token is that of another ping.
+func (l *link) onDrainPong(token uint32) bool {
+	if !l.drainPing || token != drainToken && token != notYetToken {
+		return false
 	}
-	return time.Since(a.since) >= ackWait
+	l.drainPing = false
+	for _, st := range l.serverStreams {
+		if st.ack != nil && st.ack.asked {
+			st.ack.pong(token)
+		}
+	}
+	return true
+}
+
+// acknowledged reports whether the streams need not wait for the peer. Otherwise it asks the peer, if they are idle.
+func (l *link) acknowledged(closing func(*serverStream) bool, idle bool) bool {
+	l.reading.Lock()
+	defer l.reading.Unlock()
+	all := true
+	for _, st := range l.serverStreams {
+		if closing(st) && (st.ack == nil || !st.ack.complete(idle)) {
+			all = false
+		}
+	}
+	if all || l.endErr() != nil {
+		return true
+	}
+	if idle && !l.drainPing {
+		l.sendDrainPing()
+	}
+	return false
+}
+
+func (l *link) sendDrainPing() {
+	for _, st := range l.serverStreams {
+		if a := st.ack; a != nil {
+			a.asked = !a.since.IsZero() && a.pongs < ackPongs
+		}
+	}
+	l.drainPing = true
+	l.sendControl(&frame{kind: kindPing, id: drainToken})
 }
 
 // pongFor returns the token with which to answer a ping.
@@ -180,18 +259,15 @@ func (l *link) pongFor(token uint32) uint32 {
 
 // flushAdapters waits until the sessions without p2p.Direct have what was sent on them. Closing a session
 // writes what it has, but not what waits in its adapter.
-func (m *Mux) flushAdapters(ctx context.Context, poll <-chan time.Time) error {
+func (m *Mux) flushAdapters(ctx context.Context) error {
 	for _, l := range m.currentLinks() {
 		a, ok := l.direct.(*adapter)
 		if !ok {
 			continue
 		}
-		for left := a.unwritten(); left() > 0; {
-			select {
-			case <-poll:
-			case <-ctx.Done():
-				return fmt.Errorf("port: drain: %d messages to %s not sent: %w", left(), l.peerName, context.Cause(ctx))
-			}
+		left := a.unwritten()
+		if !poll(ctx, func() bool { return left() <= 0 }) {
+			return fmt.Errorf("port: drain: %d messages to %s not sent: %w", left(), l.peerName, context.Cause(ctx))
 		}
 	}
 	return nil
@@ -200,6 +276,7 @@ func (m *Mux) flushAdapters(ctx context.Context, poll <-chan time.Time) error {
 // pending counts the replies last, or it would miss that of a handler that returns meanwhile.
 func (m *Mux) pending() (running, waiting, replies int) {
 	running, waiting = m.pool.load()
+	running += m.unconfirmed()
 	for _, l := range m.currentLinks() {
 		l.mu.Lock()
 		if l.err == nil {

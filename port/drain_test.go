@@ -52,11 +52,11 @@ func TestMux_DrainWaitsForAdapter(t *testing.T) {
 
 // A peer before version 0.3.0 returns the token of every ping, and may send a request just after that.
 func TestDrainAck_CallAfterPong(t *testing.T) {
-	var a drainAck
+	a := drainAck{closed: time.Now()}
 	a.pong(drainToken)
-	a.note(kindRequest)
+	(&serverStream{ack: &a}).noteCall()
 	a.pong(drainToken)
-	if a.pong(1) || a.pongs >= ackPongs {
+	if a.pongs >= ackPongs {
 		t.Errorf("%d pongs count, want 1", a.pongs)
 	}
 }
@@ -127,6 +127,32 @@ func TestMux_DrainAdmitsNestedCalls(t *testing.T) {
 		}
 		if err := m.Drain(withTimeout(t)); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// The peer ignores that its stream is closed, and keeps the handler busy.
+func TestMux_DrainPeerThatKeepsSending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, &p2ptest.Network{Delay: 200 * time.Millisecond}, new(Mux), new(Mux))
+		handle(t, r.b, 1, Send, func(context.Context, *Message) ([]byte, error) {
+			time.Sleep(100 * time.Millisecond)
+			return nil, nil
+		})
+		s := r.connect(t, 1).current.Load()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var sender sync.WaitGroup
+		defer sender.Wait()
+		defer cancel()
+		sender.Go(func() {
+			for ctx.Err() == nil {
+				s.link.direct.TryPost(uint64(kindSend), s.sendHead[:], nil)
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+		began := time.Now()
+		if err := r.b.Drain(ctx); err != nil || time.Since(began) > 12*time.Second {
+			t.Errorf("Drain = %v after %v, want nil within 12s", err, time.Since(began))
 		}
 	})
 }

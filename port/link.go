@@ -73,7 +73,7 @@ type link struct {
 	partialRequests map[uint32]*assembly // large requests that are arriving, by slot
 	stallTimer      *time.Timer          // calls dropStalled; nil until the first large message
 	stallTimerSet   bool
-	drainAck        drainAck
+	drainPing       bool         // one is on its way
 	received        []work       // for the workers, after the current batch
 	arena           arena        // for small requests and unreliable messages
 	slab            []serverCall // unused calls
@@ -274,7 +274,6 @@ func (l *link) receive(k kind, p []byte) error {
 	if err := f.parse(k, p); err != nil {
 		return err
 	}
-	l.drainAck.note(k)
 	switch k { // frames of the caller's side, handled in serve.go, oneway.go and unreliable.go
 	case kindOpen:
 		return l.onOpen(f)
@@ -337,7 +336,7 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 	case kindPing:
 		l.sendControl(&frame{kind: kindPong, id: l.pongFor(f.id)})
 	case kindPong:
-		if !l.drainAck.pong(f.id) {
+		if !l.onDrainPong(f.id) {
 			l.onPong(f)
 		}
 	}

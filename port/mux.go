@@ -95,6 +95,8 @@ type Mux struct {
 	self      *loopback     // nil until the first call to this node itself
 	clients   map[*Client]struct{}
 	absent    absentNodes
+
+	withdrawals []*Withdrawal // that are not closed
 }
 
 // limits are computed from the exported fields by setUp.
@@ -156,6 +158,7 @@ func (m *Mux) Handle(number uint16, name string, mode Mode, h Handler) error {
 	if err := m.addService(&service{mux: m, number: number, name: name, mode: mode, handler: h, reuse: reuse}); err != nil {
 		return fmt.Errorf("port: handle %d %q: %w", number, name, err)
 	}
+	m.supersede(number)
 	return nil
 }
 
@@ -252,7 +255,7 @@ type Message struct {
 func (m *Mux) linksLocked() []*link { return slices.Collect(maps.Keys(m.allLinks)) }
 
 // Unhandle removes a port and reports whether it existed. Running handlers continue; waiting
-// requests are rejected with ErrNoPort. Of a port of mode Stream, it closes the listener.
+// requests are rejected with ErrNoPort. Of a port of mode Stream, it closes the listener. [Mux.Withdraw] loses no call.
 func (m *Mux) Unhandle(number uint16) bool {
 	m.setUp()
 	s := m.service(number)
@@ -267,7 +270,6 @@ func (m *Mux) removeService(s *service) bool {
 		delete(m.services, s.number)
 		m.notifyLocked()
 	}
-	links := m.linksLocked()
 	m.mu.Unlock()
 	if !found {
 		return false
@@ -276,9 +278,7 @@ func (m *Mux) removeService(s *service) bool {
 	if s.listener != nil {
 		s.listener.end()
 	}
-	for _, l := range links {
-		l.closeServerStreams(s, codeNoPort)
-	}
+	s.closeStreams(codeNoPort)
 	return true
 }
 

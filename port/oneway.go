@@ -65,6 +65,7 @@ func (l *link) chargeSend(id uint32, cost int) (*serverStream, error) {
 	if st == nil {
 		return nil, nil
 	}
+	st.noteCall()
 	l.flow.NoteArrival(&st.window)
 	if !st.window.Charge(cost) {
 		return nil, &protocolError{"a message exceeds the credit"}

@@ -36,6 +36,8 @@ type serverStream struct {
 	retained int       // bytes of partial whose credit is returned only when the message has been handled
 	arena    arena     // for small one-way messages; a slow handler must not keep those of others in memory
 
+	ack *drainAck // nil until the stream is drained; protected by link.reading
+
 	blocked  bool  // partial waits for memory from the budget; protected by link.mu
 	withheld int   // credit that is not returned while blocked is set; protected by link.mu
 	wants    int64 // memory that partial waits for; protected by budget.mu
@@ -55,7 +57,7 @@ func (l *link) onOpen(f *frame) error {
 		return &protocolError{"a stream with this id is already open"}
 	}
 	m := l.mux
-	svc := m.service(f.port)
+	svc := l.service(f.port)
 	if c, detail, text := l.checkOpen(f, svc); c != 0 {
 		l.sendClose(f.id, c, detail, text)
 		return nil
@@ -88,7 +90,7 @@ func (l *link) checkOpen(f *frame, svc *service) (c code, detail uint64, text st
 	switch {
 	case f.detail != 0 && self != 0 && f.detail != self:
 		return codeStale, self, ""
-	case l.draining():
+	case l.draining(), svc != nil && svc.withdrawn.Load():
 		return codeDraining, 0, ""
 	case svc == nil:
 		return codeNoPort, 0, ""
@@ -153,10 +155,9 @@ func (l *link) updateLease() {
 	}
 }
 
-// If svc is nil, closeServerStreams closes all streams.
 func (l *link) closeServerStreams(svc *service, c code) {
 	for _, st := range l.openStreams() {
-		if svc == nil || st.svc == svc {
+		if st.svc == svc {
 			l.closeStream(st, c, 0, "")
 		}
 	}
@@ -315,6 +316,7 @@ func (l *link) acceptRequest(f *frame, total int) (*serverCall, error) {
 // because the data is copied or dropped.
 func (l *link) chargeRequest(id uint32, cost int) (*serverStream, error) {
 	st := l.serverStreams[id]
+	st.noteCall()
 	if st == nil || cost == 0 {
 		l.flow.NoteArrival(nil)
 		return st, nil
@@ -678,13 +680,14 @@ func (c *serverCall) cancel(cause error) {
 
 // A service is a port that this node offers.
 type service struct {
-	mux     *Mux
-	number  uint16
-	name    string
-	mode    Mode
-	handler Handler
-	reuse   bool        // see ReuseData
-	removed atomic.Bool // by Unhandle
+	mux       *Mux
+	number    uint16
+	name      string
+	mode      Mode
+	handler   Handler
+	reuse     bool        // see ReuseData
+	removed   atomic.Bool // by Unhandle
+	withdrawn atomic.Bool // it accepts no new streams
 
 	lastRules atomic.Pointer[access.Rules] // at the time of its removal
 
