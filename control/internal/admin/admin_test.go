@@ -120,6 +120,8 @@ func (f *fakeNode) Call(ctx context.Context, to admin.Target, _ port.Mode, data 
 	return h.Handle(ctx, &port.Message{Data: data, Index: 3, From: node.Ref{ID: node.ID{9}, Generation: 7}})
 }
 
+func (*fakeNode) Withdraw(admin.Network, uint16) []*port.Withdrawal { return nil }
+
 func (f *fakeNode) Serve(
 	_ admin.Network, number uint16, _ string, _ port.Mode, handler func(admin.Network) port.Handler,
 ) (stop func(), err error) {

@@ -82,6 +82,7 @@ type programPort struct {
 	id         uint32 // of the operation
 	number     uint16 // of the port
 	terms      portTerms
+	group      *portGroup    // nil unless it serves the port; protected by portGroups.mu
 	failed     uint64        // messages without a reply; only used by the reader of conn
 	unanswered chan struct{} // has an element for each message of mode send or unreliable without an answer
 	answered   chan struct{} // wakes awaitRoom; has room for one

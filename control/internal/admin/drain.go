@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"kith/internal/deadline"
@@ -26,26 +28,82 @@ func await(ctx context.Context, done func() bool) error {
 	return nil
 }
 
+// An openPort is a port of the node that programs serve. It frees its number only once, because a successor may
+// have it afterwards.
+type openPort struct {
+	stop        func() // see Backend.Serve
+	free        sync.Once
+	withdrawals withdrawals
+}
+
+func (o *openPort) withdraw(b Backend, net Network, number uint16) withdrawals {
+	o.free.Do(func() { o.withdrawals = b.Withdraw(net, number) })
+	return o.withdrawals
+}
+
+// abort closes the port at once.
+func (o *openPort) abort() {
+	o.free.Do(o.stop)
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, w := range o.withdrawals {
+		_ = w.Close(ended) // the drain that has withdrawn the port reports what is unfinished
+	}
+}
+
+type withdrawals []*port.Withdrawal
+
+// each takes a step for all at once, so that a silent peer delays it only once.
+func (all withdrawals) each(ctx context.Context, step func(*port.Withdrawal, context.Context) error) error {
+	errs := make([]error, len(all))
+	var steps sync.WaitGroup
+	for i, w := range all {
+		steps.Go(func() { errs[i] = step(w, ctx) })
+	}
+	steps.Wait()
+	return cmp.Or(errs...)
+}
+
 type drainArgs struct {
 	Timeout Timeout `json:"timeout"`
 }
 
-// drain closes the ports of a program without failing a call. They stay open until the program has answered the
-// messages that it has now, because its handlers may call them.
+// drain closes the ports of a program without failing a call.
 func (c *programConn) drain(id uint32, r *drainArgs) error {
 	ports := c.operations.ports()
 	return c.start(c.ctx, id, func(ctx context.Context, _ *operation) (any, error) {
 		ctx, cancel := r.Timeout.Context(ctx, DrainTimeout)
 		defer cancel()
-		for _, p := range ports {
-			p.beginDrain()
-		}
-		_ = c.deliveries.await(ctx) // the second call reports what is left
-		for _, p := range ports {
-			c.server.groups.leave(p)
-		}
-		return struct{}{}, c.deliveries.await(ctx)
+		earlier := c.finishEarlier(ctx, ports)
+		later := c.closePorts(ctx, ports)
+		return struct{}{}, cmp.Or(c.deliveries.await(ctx), earlier, later)
 	})
+}
+
+// finishEarlier waits until the program has answered what was sent before the drain. Its handlers can call all its
+// ports meanwhile.
+func (c *programConn) finishEarlier(ctx context.Context, ports []*programPort) error {
+	var queued withdrawals
+	for _, p := range ports {
+		p.beginDrain()
+		w := c.server.groups.withdraw(p)
+		if p.terms.mode != port.Request { // the program gets no more requests from the queue
+			queued = append(queued, w...)
+		}
+	}
+	if err := queued.each(ctx, (*port.Withdrawal).Wait); err != nil {
+		return err
+	}
+	return c.deliveries.await(ctx)
+}
+
+func (c *programConn) closePorts(ctx context.Context, ports []*programPort) error {
+	var last withdrawals
+	for _, p := range ports {
+		last = append(last, c.server.groups.handOver(p)...)
+		defer c.server.groups.leave(p)
+	}
+	return last.each(ctx, (*port.Withdrawal).Close)
 }
 
 func (p *programPort) beginDrain() {
@@ -135,29 +193,18 @@ func (s *Server) drainAttachment(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), DrainTimeout)
 	defer cancel()
-	half, cancelHalf := context.WithTimeout(ctx, DrainTimeout/2)
-	defer cancelHalf()
-	var lost error
-	if p.mode != port.Request { // closing the port drops the messages that wait in the node
-		lost = await(half, func() bool { return s.isIdle(p.at) })
+	if p.mode == port.Request {
+		defer time.AfterFunc(DrainTimeout/2, p.rejectWaiting).Stop()
 	}
+	lost := p.port.withdraw(s.Backend, p.at.Network, p.at.Port).each(ctx, (*port.Withdrawal).Close)
 	p.close()
 	finished := func() bool { return p.unfinished() == 0 }
-	if await(half, finished) != nil && p.mode == port.Request {
-		p.rejectWaiting()
-	}
 	if err := await(ctx, finished); err != nil {
 		return fmt.Errorf("%d calls have not ended within %v: %w", p.unfinished(), DrainTimeout, err)
 	}
 	if lost != nil {
-		return fmt.Errorf("the port was still busy after %v, so messages may be lost: %w", DrainTimeout/2, lost)
+		return fmt.Errorf("the port was still busy after %v, so messages may be lost: %w", DrainTimeout, lost)
 	}
 	writeJSON(w, struct{}{})
 	return nil
-}
-
-// isIdle reports whether a port of the node has no messages.
-func (s *Server) isIdle(at Target) bool {
-	ports, err := s.Backend.Ports(at.Network, "self")
-	return err != nil || !slices.ContainsFunc(ports, func(p Port) bool { return p.Number == at.Port && p.Running+p.Waiting > 0 })
 }

@@ -227,7 +227,7 @@ var errDetached = errors.New("the program that served this port has ended")
 type servedPort struct {
 	at            Target
 	mode          port.Mode
-	stop          func()          // removes the port from the node; may be called again
+	port          openPort
 	rejected      <-chan struct{} // closed by rejectWaiting, and with done
 	rejectWaiting func()
 	waiting       backlog.Queue
@@ -314,7 +314,7 @@ func (p *servedPort) unfinished() int {
 
 // close frees the port. Its jobs continue.
 func (p *servedPort) close() {
-	p.stop()
+	p.port.abort()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
@@ -353,7 +353,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	p.stop = sync.OnceFunc(stop)
+	p.port.stop = stop
 	defer p.close()
 	id := strconv.FormatUint(s.lastID.Add(1), 10)
 	s.served.Store(id, p)

@@ -19,7 +19,7 @@ import (
 // The programs take turns. Choosing the one with the fewest calls would favour a program that fails at once.
 type portGroup struct {
 	terms    portTerms
-	stop     func()                         // closes the port
+	port     openPort
 	programs atomic.Pointer[[]*programPort] // replaced under portGroups.mu, never modified
 	turn     atomic.Uint32
 }
@@ -33,12 +33,12 @@ type portTerms struct {
 
 // portGroups are the ports that programs serve. The zero value is ready to use.
 type portGroups struct {
-	mu       sync.Mutex // protects byNumber, and orders the opening and closing of a port
-	byNumber map[uint16]*portGroup
+	mu       sync.Mutex            // protects byNumber, and orders the opening and closing of a port
+	byNumber map[uint16]*portGroup // without those that are withdrawn
 }
 
 // join lets p serve a port until leave is called. For the first program it calls open, which returns the
-// function that closes the port. Programs that drain lose the port to a successor that cannot share it with them.
+// function that closes the port.
 func (all *portGroups) join(p *programPort, open func(*portGroup) (func(), error)) (err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -46,24 +46,22 @@ func (all *portGroups) join(p *programPort, open func(*portGroup) (func(), error
 		switch why := g.conflict(p); {
 		case why == "":
 			g.set(append(slices.Clone(g.list()), p))
+			p.group = g
 			return nil
-		case !slices.ContainsFunc(g.list(), (*programPort).isActive):
-			for _, old := range g.list() {
-				all.leaveLocked(old)
-			}
 		case p.terms.share != "":
 			return fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why)
 		}
 	}
 	g := &portGroup{terms: p.terms}
 	g.set([]*programPort{p})
-	if g.stop, err = open(g); err != nil { // fails if the port is in use
+	if g.port.stop, err = open(g); err != nil { // fails if the port is in use
 		return err
 	}
 	if all.byNumber == nil {
 		all.byNumber = make(map[uint16]*portGroup)
 	}
 	all.byNumber[p.number] = g
+	p.group = g
 	return nil
 }
 
@@ -90,17 +88,59 @@ func (all *portGroups) leave(p *programPort) {
 }
 
 func (all *portGroups) leaveLocked(p *programPort) {
-	g := all.byNumber[p.number]
+	g := p.group
 	if g == nil {
 		return
 	}
 	rest := slices.DeleteFunc(slices.Clone(g.list()), func(other *programPort) bool { return other == p })
 	if len(rest) == 0 {
-		g.stop()
-		delete(all.byNumber, p.number)
+		g.port.abort()
+		all.forgetLocked(p)
 	}
 	g.set(rest)
+	all.withdrawLocked(p)
+	p.group = nil
 	p.close()
+}
+
+// forgetLocked frees the number of p for another group, unless one has it already.
+func (all *portGroups) forgetLocked(p *programPort) {
+	if all.byNumber[p.number] == p.group {
+		delete(all.byNumber, p.number)
+	}
+}
+
+// withdraw withdraws the port of p if all its programs drain. Otherwise it returns nil.
+func (all *portGroups) withdraw(p *programPort) withdrawals {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.withdrawLocked(p)
+}
+
+func (all *portGroups) withdrawLocked(p *programPort) withdrawals {
+	if p.group == nil || slices.ContainsFunc(p.group.list(), (*programPort).isActive) {
+		return nil
+	}
+	all.forgetLocked(p)
+	return p.group.port.withdraw(p.conn.server.Backend, "", p.number)
+}
+
+// handOver leaves the port to the other programs. The last one stays, and must close the result.
+func (all *portGroups) handOver(p *programPort) withdrawals {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if p.group != nil && len(p.group.list()) > 1 {
+		all.leaveLocked(p)
+	}
+	return all.withdrawLocked(p)
+}
+
+// UnconfirmedMessages lets a node that stops wait for the programs' handlers of messages without a reply.
+func (g *portGroup) UnconfirmedMessages() (n int) {
+	for _, p := range g.list() {
+		n += len(p.unanswered)
+	}
+	return n
 }
 
 func (g *portGroup) list() []*programPort        { return *g.programs.Load() }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 
 	"kith/cluster"
 	"kith/control/internal/admin"
@@ -156,6 +157,9 @@ func (b *Backend) Listen(number uint16, name string) (net.Listener, error) {
 	if b.cluster == nil {
 		return nil, notIn(admin.NetCluster)
 	}
+	if number == 0 {
+		return nil, serveError(errNoNumber, "kith serve --help")
+	}
 	ln, err := b.cluster.node.Listen(number, name)
 	return ln, serveError(err, "kith serve --help")
 }
@@ -193,15 +197,39 @@ func (b *Backend) Serve(
 	return stop, nil
 }
 
+// Withdraw implements admin.Backend.
+func (b *Backend) Withdraw(net admin.Network, number uint16) (all []*port.Withdrawal) {
+	if b.cluster != nil && net != admin.NetOpen {
+		all = append(all, b.cluster.node.Withdraw(number))
+	}
+	if b.open != nil && net != admin.NetCluster && (net != "" || b.cluster == nil) {
+		all = append(all, b.open.node.Ports.Withdraw(number))
+	}
+	return slices.DeleteFunc(all, func(w *port.Withdrawal) bool { return w == nil })
+}
+
 // Outlive makes h handle messages without a reply in the context lifetime. Their own context is cancelled with the
 // session, so a sender that leaves after its last message would cancel that message.
-func Outlive(lifetime context.Context, h port.Handler) port.Handler {
-	return port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
-		if m.Mode != port.Request {
-			ctx = lifetime
-		}
-		return h.Handle(ctx, m)
-	})
+func Outlive(lifetime context.Context, h port.Handler) port.Handler { return &outliving{lifetime, h} }
+
+type outliving struct {
+	lifetime context.Context
+	handler  port.Handler
+}
+
+func (o *outliving) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
+	if m.Mode != port.Request {
+		ctx = o.lifetime
+	}
+	return o.handler.Handle(ctx, m)
+}
+
+// UnconfirmedMessages passes the question of port.Mux.Drain on to the handler.
+func (o *outliving) UnconfirmedMessages() int {
+	if f, ok := o.handler.(interface{ UnconfirmedMessages() int }); ok {
+		return f.UnconfirmedMessages()
+	}
+	return 0
 }
 
 func serveError(err error, hint string) error {

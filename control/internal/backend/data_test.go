@@ -37,6 +37,7 @@ func startPair(t *testing.T) (a, b *program) {
 type program struct {
 	*framestest.Client
 	socket string
+	node   *cluster.Node
 }
 
 func startMember(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *cluster.Node {
@@ -73,7 +74,7 @@ func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...str
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return &program{c, ln.Addr().String()}
+	return &program{c, ln.Addr().String(), n}
 }
 
 // do runs an operation, which must succeed.

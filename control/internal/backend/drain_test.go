@@ -10,6 +10,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/frames"
+	"kith/p2p/p2ptest"
 	"kith/port"
 )
 
@@ -40,14 +41,29 @@ func holdCall(t *testing.T, a, b *program, calls *sync.WaitGroup) (connect uint3
 	return connect, <-held
 }
 
+// awaitOwners waits until the node of c lists n providers of a service.
+func awaitOwners(t *testing.T, c *program, service string, n int) {
+	t.Helper()
+	for end := time.Now().Add(20 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+		var got admin.Owners
+		_, err := c.Do(t.Context(), `{"do":"owners","service":"`+service+`","key":""}`, &got)
+		if len(got.Owners) == n {
+			return
+		}
+		if time.Now().After(end) {
+			t.Errorf("%s has %d owners, want %d; error: %v", service, len(got.Owners), n, err)
+			return
+		}
+	}
+}
+
 func TestDrain_AdmitsOnlyNestedCalls(t *testing.T) {
 	a, b := startPair(t)
 	var calls sync.WaitGroup
 	serve(t, b, `{"do":"serve","port":8,"name":"inner","mode":"request"}`, upper)
 	outer, reply := holdCall(t, a, b, &calls)
-	for owners := (admin.Owners{}); len(owners.Owners) == 0; {
-		do(t, b, `{"do":"owners","service":"inner","key":""}`, &owners)
-	}
+	awaitOwners(t, a, "outer", 1)
+	awaitOwners(t, b, "inner", 1)
 	calls.Go(func() {
 		defer b.Close()
 		if _, err := b.Do(t.Context(), `{"do":"drain","timeout":600000}`, nil); err != nil {
@@ -59,6 +75,8 @@ func TestDrain_AdmitsOnlyNestedCalls(t *testing.T) {
 		_, err = ask(t, a, outer, "")
 	}
 	wantCode(t, "a new call", err, "ESHUTDOWN", true)
+	awaitOwners(t, a, "outer", 0)
+	awaitOwners(t, b, "inner", 0)
 	next := b.sibling(t)
 	_, err = ask(t, next, do(t, next, `{"do":"connect","peer":"self","port":8}`, nil), "x")
 	wantCode(t, "a call of another program of the node", err, "ESHUTDOWN", true)
@@ -89,7 +107,8 @@ func TestDrain_Timeout(t *testing.T) {
 	calls.Wait()
 }
 
-// The program stops during the first message. In mode send, the others then wait in the node.
+// The program stops during the first message. In mode send, the others then wait in the node. In mode request,
+// it calls its own port.
 func TestDrain_LongPolling(t *testing.T) {
 	for mode, messages := range map[port.Mode]int32{port.Request: 1, port.Send: 20} {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -118,8 +137,11 @@ func TestDrain_LongPolling(t *testing.T) {
 			}
 			drained := errors.New("not called")
 			err := c.Serve(ctx, admin.Service{
-				Port: 7, Mode: mode, Ready: func() { calls.Go(call) }, Drained: func(err error) { drained = err },
-				Handle: func(job context.Context, _ admin.Network, _ *port.Message) ([]byte, error) {
+				Port: 7, Mode: mode, Workers: 2, Ready: func() { calls.Go(call) }, Drained: func(err error) { drained = err },
+				Handle: func(job context.Context, _ admin.Network, m *port.Message) ([]byte, error) {
+					if string(m.Data) == "nested" {
+						return nil, nil
+					}
 					for open := mode == port.Request; open; {
 						stop()
 						doc, err := c.Ports(job, "", "self")
@@ -127,6 +149,9 @@ func TestDrain_LongPolling(t *testing.T) {
 					}
 					<-ctx.Done()
 					handled.Add(1)
+					if mode == port.Request {
+						return c.Call(job, admin.Target{Peer: "self", Port: 7}, []byte("nested"), time.Hour)
+					}
 					return nil, job.Err()
 				},
 			})
@@ -135,5 +160,57 @@ func TestDrain_LongPolling(t *testing.T) {
 				t.Errorf("Serve = %v after %d of %d messages; drain: %v", err, handled.Load(), messages, drained)
 			}
 		})
+	}
+}
+
+const serveJobs = `{"do":"serve","port":7,"name":"jobs","mode":"send"}`
+
+func TestDrain_LateMessages(t *testing.T) {
+	network := &p2ptest.Network{Delay: 10 * time.Millisecond}
+	t.Cleanup(func() { network.Close() })
+	a, b := startNode(t, network, "a"), startNode(t, network, "b", "a:1")
+	var handled atomic.Int32
+	serve(t, b, serveJobs, func(_ *frames.MessageBody, reply func([]byte, error)) {
+		handled.Add(1)
+		reply(nil, nil)
+	})
+	connect := do(t, a, `{"do":"connect","peer":"b","port":7}`, nil)
+	var stopping sync.WaitGroup
+	stopping.Go(func() {
+		defer b.Close()
+		if _, err := b.Do(t.Context(), `{"do":"drain","timeout":600000}`, nil); err != nil {
+			t.Errorf("drain: %v", err)
+		}
+	})
+	var sent int32
+	for a.Send(t.Context(), connect, nil) == nil {
+		sent++
+	}
+	stopping.Wait()
+	if handled.Load() != sent {
+		t.Errorf("%d of %d messages are handled", handled.Load(), sent)
+	}
+}
+
+func TestDrain_NodeWaitsForOneWayHandlers(t *testing.T) {
+	_, b := startPair(t)
+	held := make(chan func([]byte, error), 1)
+	serve(t, b, serveJobs, func(_ *frames.MessageBody, reply func([]byte, error)) { held <- reply })
+	serve(t, b, `{"do":"serve","port":8,"name":"inner","mode":"request"}`, upper)
+	if err := b.Send(t.Context(), do(t, b, `{"do":"connect","peer":"self","port":7}`, nil), nil); err != nil {
+		t.Fatal(err)
+	}
+	reply := <-held
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := b.node.Drain(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Drain = %v while the handler runs, want a timeout", err)
+	}
+	if _, err := ask(t, b, do(t, b, `{"do":"connect","peer":"self","port":8}`, nil), "x"); err != nil {
+		t.Errorf("a nested call: %v", err)
+	}
+	reply(nil, nil)
+	if err := b.node.Drain(t.Context()); err != nil {
+		t.Errorf("Drain = %v", err)
 	}
 }
