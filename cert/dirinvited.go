@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/internal/access"
 	"kith/internal/joinrules"
 )
 
@@ -87,9 +88,13 @@ func (d Dir) quiet() Dir {
 	return d
 }
 
-// checkNotInvited keeps a new certificate from making the name of an invited member ambiguous.
+// checkNotInvited keeps a new certificate from making the name of an invited member ambiguous, and from
+// lifting its limits.
 func (d Dir) checkNotInvited(ca *CA, c *x509.Certificate) error {
 	holders, _, err := d.invited(strings.ToLower(Name(c)), ca.Cert)
+	if limited := filter(holders, func(h *x509.Certificate) bool { return !access.LimitsOf(h).IsZero() }); len(limited) > 0 {
+		return reject(limited[0], Invalid, "has limits, which the new one would lack; replace it with an invitation, or revoke it first")
+	}
 	holders = slices.DeleteFunc(holders, forKeyOf(c))
 	switch {
 	case len(holders) == 0:

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"kith/internal/access"
 	"kith/internal/timetext"
 )
 
@@ -68,6 +69,9 @@ func endText(c *x509.Certificate, now time.Time) string {
 // warningStep returns the index of the last warning that a certificate has reached, or -1.
 func warningStep(c *x509.Certificate, now time.Time) int {
 	step := -1
+	if access.IsFinal(c) && !now.After(c.NotAfter) {
+		return step
+	}
 	for i, w := range warnings {
 		if c.NotAfter.Sub(now) < min(w, term(c)/5) {
 			step = i

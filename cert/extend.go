@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/access"
 	"kith/internal/timetext"
 )
 
@@ -47,8 +48,8 @@ func headStart(c *x509.Certificate) time.Duration {
 }
 
 // Extend returns a certificate that differs from old only in its validity: it has the same lifetime,
-// beginning now, but expires with the CA at the latest. Because the serial number is the same too,
-// a revocation of one is a revocation of both.
+// beginning now, but expires with the CA or a limited membership at the latest. Because the serial number is the
+// same too, a revocation of one is a revocation of both.
 //
 // old must be a certificate of this CA that is valid now, and of whose lifetime at most half is
 // left. The caller checks that it is not revoked.
@@ -73,11 +74,18 @@ func (ca *CA) checkIssued(c *x509.Certificate) error {
 }
 
 func (ca *CA) extend(old *x509.Certificate, now time.Time) (*x509.Certificate, error) {
+	limits := access.LimitsOf(old)
+	switch {
+	case limits.Ended(now):
+		return nil, membershipEnded(old, limits)
+	case access.IsFinal(old):
+		return nil, reject(old, Invalid, "cannot be extended, because the membership ends at %s", timetext.Date(limits.Until))
+	}
 	template := &x509.Certificate{
 		SerialNumber: old.SerialNumber, RawSubject: old.RawSubject, SignatureAlgorithm: old.SignatureAlgorithm, ExtraExtensions: old.Extensions,
 		NotBefore: now.Add(-headStart(old)),
 	}
-	template.NotAfter = template.NotBefore.Add(lifetime(old))
+	template.NotAfter = limits.Cap(template.NotBefore.Add(lifetime(old)))
 	if template.NotAfter.After(ca.Cert.NotAfter) {
 		template.NotAfter = ca.Cert.NotAfter
 	}

@@ -21,6 +21,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"kith/internal/access"
 	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
@@ -200,7 +201,7 @@ func (ca *CA) hostsFor(name string) []string {
 
 // Renew creates a new certificate for the same subject, hosts and key, and so for the same node id.
 // The old one may have expired or be from another CA. Zero values mean the same as in
-// NodeOptions.
+// NodeOptions. A guest keeps its ports and its end date.
 func (ca *CA) Renew(old *x509.Certificate, validity time.Duration, now time.Time) (*x509.Certificate, error) {
 	template := &x509.Certificate{
 		RawSubject:     old.RawSubject,
@@ -227,7 +228,11 @@ func (ca *CA) issue(template *x509.Certificate, pub crypto.PublicKey, validity t
 	if err != nil {
 		return nil, errorf("issue %q: %w", name, err)
 	}
-	template.NotBefore, template.NotAfter = now.Add(-backDate), now.Add(validity)
+	limits := access.LimitsOf(template)
+	if limits.Ended(now) {
+		return nil, membershipEnded(template, limits)
+	}
+	template.NotBefore, template.NotAfter = now.Add(-backDate), limits.Cap(now.Add(validity))
 	if template.NotAfter.After(ca.Cert.NotAfter) {
 		template.NotAfter = ca.Cert.NotAfter
 	}

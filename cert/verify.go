@@ -17,6 +17,7 @@ import (
 
 	"github.com/mr-tron/base58"
 
+	"kith/internal/access"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
 )
@@ -400,10 +401,17 @@ func leafProblems(leaf *x509.Certificate, now time.Time, roles []Role) []*CheckE
 
 // outOfDate returns nil if the dates of a node's certificate are valid.
 func outOfDate(leaf *x509.Certificate, now time.Time) *CheckError {
+	if limits := access.LimitsOf(leaf); limits.Ended(now) { // an earlier version may have extended the validity
+		return membershipEnded(leaf, limits)
+	}
 	if reason, text := dateProblem(leaf, now); reason != "" {
 		return reject(leaf, reason, "%s", text)
 	}
 	return nil
+}
+
+func membershipEnded(leaf *x509.Certificate, limits access.Limits) *CheckError {
+	return reject(leaf, Expired, "expired at %s, the end of its membership; it needs a new invitation", timetext.Date(limits.Until))
 }
 
 // dateProblem returns an empty reason if the dates are valid.
@@ -544,10 +552,10 @@ func ParseChain(der []byte) (chain []*x509.Certificate, id [32]byte, err error) 
 }
 
 // Ends returns when a chain expires: the first certificate, or one that has signed it. Unrelated
-// certificates are ignored. The chain must not be empty.
+// certificates are ignored, and the end of a limited membership counts. The chain must not be empty.
 func Ends(chain []*x509.Certificate) time.Time {
 	last := chain[0]
-	first := last.NotAfter
+	first := access.LimitsOf(last).Cap(last.NotAfter)
 	for _, c := range chain[1:] {
 		if last.CheckSignatureFrom(c) != nil {
 			continue

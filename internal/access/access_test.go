@@ -27,14 +27,14 @@ func TestMayCall(t *testing.T) {
 		port Port
 		want string
 	}{
-		"default":                 {Port{9, "x", nil}, "c"},
-		"number":                  {Port{1, "x", nil}, "ab"},
-		"empty list":              {Port{2, "web", nil}, ""},
-		"name":                    {Port{9, "WEB", nil}, "bc"},
-		"both":                    {Port{1, "web", nil}, "b"},
-		"listener narrows":        {Port{9, "x", r.Listener(9, []string{"a"}, false)}, ""},
-		"override":                {Port{2, "x", r.Listener(2, []string{"a"}, true)}, "a"},
-		"override keeps the name": {Port{2, "web", r.Listener(2, []string{"a", "b"}, true)}, "b"},
+		"default":                 {Port{"", 9, "x", nil}, "c"},
+		"number":                  {Port{"", 1, "x", nil}, "ab"},
+		"empty list":              {Port{"", 2, "web", nil}, ""},
+		"name":                    {Port{"", 9, "WEB", nil}, "bc"},
+		"both":                    {Port{"", 1, "web", nil}, "b"},
+		"listener narrows":        {Port{"", 9, "x", r.Listener(9, []string{"a"}, false)}, ""},
+		"override":                {Port{"", 2, "x", r.Listener(2, []string{"a"}, true)}, "a"},
+		"override keeps the name": {Port{"", 2, "web", r.Listener(2, []string{"a", "b"}, true)}, "b"},
 	} {
 		if got := admitted(func(m Member) bool { return r.MayCall(m, c.port) }); got != c.want {
 			t.Errorf("%s: MayCall admits %q, want %q", name, got, c.want)

@@ -2,7 +2,8 @@
 // subscribe. It does no I/O.
 //
 // The methods of [Rules] decide. A [Table] has the current Rules of a node, which packages port, topic and cluster
-// enforce. mistakes.go finds rules that do not mean what they seem to.
+// enforce. limits.go has the restrictions of guests, which are in their certificates. mistakes.go finds
+// rules that do not mean what they seem to.
 package access
 
 import (
@@ -21,6 +22,8 @@ type Member struct {
 	Name string
 	// NoDefault excludes the member from topics without a list; see topic.Cluster.Admits.
 	NoDefault bool
+	// Limits apply in addition to all lists.
+	Limits Limits
 }
 
 func (m Member) isIn(names []string) bool {
@@ -36,6 +39,7 @@ type Rules struct {
 	Topics    map[string]Topic    // by topic, or by its beginning and *
 
 	revisions map[uint16]uint64 // the number of calls of Table.SetPort
+	own       Limits            // of this node
 }
 
 // A Topic has the lists of a topic. A nil list stands for the default.
@@ -49,6 +53,7 @@ type Rule struct {
 
 // A Port is a port of this node.
 type Port struct {
+	Host     string // the certified name of this node; needed only if the caller is a guest
 	Number   uint16
 	Name     string
 	Listener *Listener // nil if it has no list of its own
@@ -97,9 +102,9 @@ func (r *Rules) eachList(p Port, f func(origin, []string)) {
 	}
 }
 
-// MayCall reports whether all lists that apply to a port admit another member.
+// MayCall reports whether all lists that apply to a port admit another member, and its limits include the port.
 func (r *Rules) MayCall(m Member, p Port) bool {
-	admitted := true
+	admitted := m.Limits.Permits(p.Host, p.Number)
 	r.eachList(p, func(_ origin, names []string) { admitted = admitted && m.isIn(names) })
 	return admitted
 }
@@ -114,7 +119,7 @@ func (r *Rules) providers(service string) (names []string, ok bool) {
 	return names, ok
 }
 
-// RestrictsProviders reports whether MayProvide can be false for a service.
+// RestrictsProviders reports whether a list applies to a service. Guests need none: gossip hides their offers.
 func (r *Rules) RestrictsProviders(service string) bool {
 	_, ok := r.providers(service)
 	return ok
@@ -124,7 +129,7 @@ func (r *Rules) RestrictsProviders(service string) bool {
 // with equal rules must agree on the owners of keys.
 func (r *Rules) MayProvide(m Member, service string) bool {
 	names, restricted := r.providers(service)
-	return !restricted || m.isIn(names)
+	return !m.Limits.IsGuest() && (!restricted || m.isIn(names))
 }
 
 // MayPublish reports whether this node accepts the messages of another member.
@@ -135,7 +140,7 @@ func (r *Rules) MayPublish(m Member, topic string) bool {
 // MayPublishOwn is MayPublish for this node itself, which the default does not restrict.
 func (r *Rules) MayPublishOwn(self Member, topic string) bool {
 	names := r.topic(topic).Publish
-	return names == nil || self.isIn(names)
+	return !r.own.IsGuest() && (names == nil || self.isIn(names))
 }
 
 // MaySubscribe reports whether this node sends its messages to another member.
@@ -175,7 +180,7 @@ func (r *Rules) topic(name string) Topic {
 func (r *Rules) SameForTopics(other *Rules) bool {
 	a, hasA := r.Ports[0]
 	b, hasB := other.Ports[0]
-	return hasA == hasB && slices.Equal(a, b) && reflect.DeepEqual(r.Topics, other.Topics)
+	return hasA == hasB && r.own.Equal(other.own) && slices.Equal(a, b) && reflect.DeepEqual(r.Topics, other.Topics)
 }
 
 // For returns the rules that MayCall applies to a port.

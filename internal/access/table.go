@@ -62,6 +62,11 @@ func (t *Table) SetTopics(topics map[string]Topic) {
 	}
 }
 
+// SetOwn sets the limits of this node, so that it gets an error for what other members would ignore.
+func (t *Table) SetOwn(l Limits) {
+	t.change(func() { t.calls.own = l })
+}
+
 func (t *Table) change(edit func()) {
 	t.mu.Lock()
 	edit()
@@ -71,6 +76,7 @@ func (t *Table) change(edit func()) {
 		Providers: union(t.configured.Providers, t.fields.Providers),
 		Topics:    union(t.configured.Topics, t.fields.Topics, t.calls.Topics),
 		revisions: t.revisions,
+		own:       t.calls.own,
 	})
 	watchers := t.watchers
 	t.mu.Unlock()

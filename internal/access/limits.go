@@ -1,0 +1,173 @@
+package access
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"kith/internal/timetext"
+	"kith/internal/wildcard"
+)
+
+// Limits are the restrictions in a certificate, which every member enforces. The zero value has none.
+type Limits struct {
+	// Only makes the member a guest, which may call only these ports. An entry is MEMBER:PORT, with a name as in
+	// Rules. A malformed one matches nothing.
+	Only []string
+	// Until is the last second of the membership, whatever the validity of the certificate says.
+	Until time.Time
+}
+
+// Limits are organizational units of the subject, which signers of all versions keep when they renew a certificate.
+const (
+	onlyUnit  = "kith:only="  // one entry
+	untilUnit = "kith:until=" // seconds since 1970
+)
+
+// With these limits, an expired certificate and an intermediate still fit into a join request of 4 KiB.
+const (
+	maxOnly   = 16
+	maxMember = 64 // bytes
+)
+
+// LimitsOf returns the limits in a certificate, which may be nil.
+func LimitsOf(c *x509.Certificate) Limits {
+	if c == nil {
+		return Limits{}
+	}
+	return ParseLimits(c.Subject.OrganizationalUnit)
+}
+
+// PeerLimits returns the limits of the peer of a p2p.Session. They do not change during the session.
+func PeerLimits(session any) Limits {
+	if s, ok := session.(interface{ PeerLimits() Limits }); ok {
+		return s.PeerLimits()
+	}
+	return Limits{}
+}
+
+// ParseLimits reverses Units, and skips other units. The earliest date counts, and a malformed one has passed.
+func ParseLimits(units []string) (l Limits) {
+	for _, unit := range units {
+		if entry, ok := strings.CutPrefix(unit, onlyUnit); ok {
+			l.Only = append(l.Only, entry)
+		}
+		if text, ok := strings.CutPrefix(unit, untilUnit); ok {
+			seconds, err := strconv.ParseUint(text, 10, 37) // a year of four digits
+			if err != nil {
+				seconds = 0
+			}
+			l.Until = l.Cap(time.Unix(int64(seconds), 0).UTC())
+		}
+	}
+	slices.Sort(l.Only) // DER sorts by length first
+	return l
+}
+
+// Units returns the limits as organizational units.
+func (l Limits) Units() (units []string) {
+	for _, entry := range l.Only {
+		units = append(units, onlyUnit+entry)
+	}
+	if !l.Until.IsZero() {
+		units = append(units, untilUnit+strconv.FormatInt(l.Until.Unix(), 10))
+	}
+	return units
+}
+
+// CheckOnly returns an error unless each entry for Limits.Only means what it seems to.
+func CheckOnly(entries []string) error {
+	if len(entries) > maxOnly {
+		return fmt.Errorf("a guest can have %d ports, not %d; PREFIX-*:PORT covers several members", maxOnly, len(entries))
+	}
+	for _, entry := range entries {
+		member, _, ok := splitEntry(entry)
+		plain := member == strings.TrimSpace(member) && !strings.ContainsFunc(member, unicode.IsControl)
+		switch {
+		case !ok || !plain || len(member) > maxMember: // cut, because it may be a token
+			return fmt.Errorf("%.16q is not MEMBER:PORT, with a name of at most %d bytes and a number from 1 to 65535, as in db:80,db:443", entry, maxMember)
+		case member == "self" || member[0] == '@' || strings.HasSuffix(member, ".kith"):
+			return fmt.Errorf("%q needs the name in a member's certificate, or PREFIX-*, before the port", entry)
+		}
+		if err := CheckName(member); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func splitEntry(entry string) (member string, port uint16, ok bool) {
+	i := strings.LastIndexByte(entry, ':')
+	number, err := strconv.ParseUint(entry[i+1:], 10, 16)
+	if i <= 0 || err != nil || number == 0 {
+		return "", 0, false
+	}
+	return entry[:i], uint16(number), true
+}
+
+// IsZero reports whether there are no limits.
+func (l Limits) IsZero() bool { return !l.IsGuest() && l.Until.IsZero() }
+
+// Equal compares two results of ParseLimits.
+func (l Limits) Equal(other Limits) bool {
+	return slices.Equal(l.Only, other.Only) && l.Until.Equal(other.Until)
+}
+
+// IsGuest reports whether the member may only call certain ports. It then provides no service, uses no topic or
+// custom protocol, and is neither relay nor signer.
+func (l Limits) IsGuest() bool { return len(l.Only) > 0 }
+
+// Permits reports whether the limits include a port of the member with a certified name.
+func (l Limits) Permits(host string, port uint16) bool {
+	return !l.IsGuest() || slices.ContainsFunc(l.Only, func(entry string) bool {
+		member, number, ok := splitEntry(entry)
+		return ok && number == port && wildcard.Match(member, host)
+	})
+}
+
+// guestProtocols are the built-in protocols that a guest needs to remain a member and to reach its ports. One that
+// is added later is closed to guests until it is listed here.
+var guestProtocols = []string{"gossip", "port", "relay", "kith-renewal", "kith-crl"}
+
+// GuestsMayRun reports whether a built-in protocol runs on a session with a guest. No custom protocol does.
+func GuestsMayRun(builtin string) bool { return slices.Contains(guestProtocols, builtin) }
+
+// Ended reports whether the date has passed.
+func (l Limits) Ended(now time.Time) bool { return !l.Until.IsZero() && now.After(l.Until) }
+
+// Cap returns t, or the date if that is earlier.
+func (l Limits) Cap(t time.Time) time.Time {
+	if l.Ended(t) {
+		return l.Until
+	}
+	return t
+}
+
+// IsFinal reports whether a certificate lasts until its member's date. It is not renewed, and its expiry is no problem.
+func IsFinal(c *x509.Certificate) bool { return LimitsOf(c).Ended(c.NotAfter.Add(time.Second)) }
+
+// Inherit returns the limits of a member that replaces another one: each that l does not set stays as it was.
+func (l Limits) Inherit(replaced Limits) Limits {
+	if !l.IsGuest() {
+		l.Only = replaced.Only
+	}
+	l.Until = cmp.Or(l.Until, replaced.Until)
+	return l
+}
+
+// String returns a text such as "only db:80, until 2030-06-01T12:00:00Z".
+func (l Limits) String() string {
+	var parts []string
+	if l.IsGuest() {
+		parts = append(parts, "only "+strings.Join(l.Only, ","))
+	}
+	if !l.Until.IsZero() {
+		parts = append(parts, "until "+timetext.Date(l.Until))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,57 @@
+package access
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestLimits_NarrowAllRules(t *testing.T) {
+	bob := Member{Name: "bob", Limits: Limits{Only: []string{"db:80", "web-*:443", "db:22", "junk"}}}
+	r := Rules{Ports: map[uint16][]string{22: {"ops"}, 443: {"bob"}}, Providers: map[string][]string{"*": {"bob"}}}
+	for p, want := range map[Port]bool{
+		{Host: "db", Number: 80}: true, {Host: "DB", Number: 80}: true, {Host: "web-1", Number: 443}: true,
+		{Host: "db", Number: 443}: false, {Host: "db2", Number: 80}: false, {Host: "db", Number: 22}: false, {Number: 80}: false,
+	} {
+		if got := r.MayCall(bob, p); got != want {
+			t.Errorf("MayCall(%+v) = %v, want %v", p, got, want)
+		}
+	}
+	if r.MayProvide(bob, "web") {
+		t.Error("a list of providers admits a guest")
+	}
+}
+
+func TestLimits_FailClosed(t *testing.T) {
+	for _, unit := range []string{"only=", "only=db", "only=db:80/udp", "until=", "until=-62135596800", "until=99999999999999"} {
+		if l := ParseLimits([]string{"kith:" + unit, "kith:until=2000"}); l.Permits("db", 80) && !l.Ended(time.Unix(1000, 0)) {
+			t.Errorf("%s admits", unit)
+		}
+	}
+}
+
+func TestCheckOnly(t *testing.T) {
+	for _, entry := range []string{
+		"", "db", "80", ":80", "db:0", "db:65536", "db:*", " db:80", "@web:80", "self:80", "db.kith:80", "!db:80", "tag:db:80", "db:80,db:81",
+		strings.Repeat("x", maxMember+1) + ":80",
+	} {
+		if CheckOnly([]string{"db:80", entry}) == nil {
+			t.Errorf("CheckOnly accepts %q", entry)
+		}
+	}
+	most := slices.Repeat([]string{"web-*:65535"}, maxOnly)
+	if err, errMore := CheckOnly(most), CheckOnly(append(most, "db:1")); err != nil || errMore == nil {
+		t.Errorf("CheckOnly = %v at the limit and %v above it", err, errMore)
+	}
+}
+
+func FuzzParseLimits(f *testing.F) {
+	f.Add("kith:only=db:80\nkith:until=1900000000\nkith:ephemeral\nkith:only=\nkith:until=x")
+	f.Fuzz(func(t *testing.T, text string) {
+		l := ParseLimits(strings.Split(text, "\n"))
+		if again := ParseLimits(l.Units()); !again.Equal(l) || again.Permits("db", 80) != l.Permits("db", 80) {
+			t.Errorf("%v is read back as %v", l, again)
+		}
+	})
+}
