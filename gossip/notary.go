@@ -10,6 +10,7 @@ import (
 
 	"kith/cert"
 	"kith/gossip/internal/wire"
+	"kith/internal/access"
 	"kith/internal/joinrules"
 	"kith/node"
 )
@@ -101,9 +102,15 @@ func newChain(id node.ID, der []byte, chain []*x509.Certificate, expires time.Ti
 	if err != nil {
 		return nil, err
 	}
-	first := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.NotAfter.Equal(expires) })
+	first := max(0, slices.IndexFunc(chain, func(c *x509.Certificate) bool { return c.NotAfter.Equal(expires) }))
 	c.Begins = c.Ends - 3*(c.Ends-cert.ExtendAt(chain[first]).Unix()) // NotBefore would include the backdating
 	c.Ephemeral = joinrules.IsEphemeral(chain[0])
+	limits := access.LimitsOf(chain[0])
+	c.Final = expires.Equal(limits.Until)
+	c.Guest = limits.IsGuest()
+	if c.Guest {
+		c.GuestName = cert.Name(chain[0])
+	}
 	return c, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"kith/cert"
+	"kith/internal/access"
 	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
@@ -41,6 +42,7 @@ type session struct {
 	secret  [attachSecret]byte // known only to the two ends of a session over TCP
 
 	chain      []*x509.Certificate // the peer's certificates; see setChain
+	limits     access.Limits       // in all of its certificates; never changes
 	verifiedBy *cert.Snapshot      // the credentials that last verified the peer; used by the timer only
 	verifyAt   time.Time           // when to verify the peer again; used by the timer only
 	renewal    renewal
@@ -97,6 +99,9 @@ func newSession(t *Transport, cfg *config, conn carrier, dialled bool, chain []*
 		t: t, cfg: cfg, conn: conn, dialled: dialled, chain: chain, remote: remote, local: local, peer: peer, peerNow: peer,
 		began: time.Now(), done: make(chan struct{}),
 		log: cfg.log.With("peer", remote.Short()),
+	}
+	if len(chain) > 0 {
+		s.limits = access.LimitsOf(chain[0])
 	}
 	if peer.IsValid() {
 		s.log = s.log.With("addr", peer.String())

@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"kith/cert"
+	"kith/internal/access"
 	"kith/internal/operr"
 	"kith/internal/safetext"
 	"kith/node"
@@ -209,6 +210,9 @@ func (s *session) PeerCertificate() *x509.Certificate {
 	return s.chain[0]
 }
 
+// PeerLimits is for access.PeerLimits.
+func (s *session) PeerLimits() access.Limits { return s.limits }
+
 // Only the session's timer calls setChain, so the timer may read s.chain without the mutex.
 func (s *session) setChain(chain []*x509.Certificate) {
 	s.mu.Lock()
@@ -292,13 +296,14 @@ func (s *session) applyRenewal(current *cert.Snapshot, now time.Time) bool {
 	return true
 }
 
-// parseChain returns nil if the certificates are malformed or have another key than the session.
+// parseChain returns nil if the certificates are malformed or have another key than the session. Other limits need a
+// new session too, because they have decided which protocols run.
 func (s *session) parseChain(b []byte) []*x509.Certificate {
 	if len(b) == 0 {
 		return nil
 	}
 	chain, id, err := cert.ParseChain(b)
-	if err != nil || id != s.remote {
+	if err != nil || id != s.remote || !access.LimitsOf(chain[0]).Equal(s.limits) {
 		return nil
 	}
 	return chain

@@ -73,6 +73,9 @@ func (l *link) refuses(s *service) bool {
 		return false
 	}
 	caller, p := l.member(), access.Port{Number: s.number, Name: s.name, Listener: s.rule}
+	if caller.Limits.IsGuest() && l.mux.CallerName != nil {
+		p.Host = l.mux.CallerName(nil)
+	}
 	if !l.mux.rules.Rules().MayCall(caller, p) {
 		return true
 	}
@@ -81,7 +84,13 @@ func (l *link) refuses(s *service) bool {
 }
 
 // member returns what the peer has proved.
-func (l *link) member() access.Member { return access.Member{Name: l.callerName()} }
+func (l *link) member() access.Member {
+	m := access.Member{Name: l.callerName()}
+	if l.remote != nil {
+		m.Limits = access.PeerLimits(l.remote.Session())
+	}
+	return m
+}
 
 // checkProvider returns an error if the peer may not receive a connection that was dialled for a service.
 func (l *link) checkProvider(service wantedName) error {
@@ -120,8 +129,8 @@ func (l *link) callerName() string {
 	return ""
 }
 
-// findCaller looks up the name of the peer, nil for this node itself. It reports whether the name
-// has changed.
+// findCaller looks up the name of the peer, nil for this node itself. It reports whether its access may
+// have changed, which for a guest also depends on the name of this node.
 func (l *link) findCaller(peer *p2p.Peer) (changed bool) {
 	if l.mux.CallerName == nil {
 		return false
@@ -131,7 +140,7 @@ func (l *link) findCaller(peer *p2p.Peer) (changed bool) {
 	if changed {
 		l.caller.Store(&name)
 	}
-	return changed
+	return changed || l.member().Limits.IsGuest()
 }
 
 // closeRefused closes the streams that the peer may no longer use.
@@ -164,6 +173,9 @@ func (m *Mux) countRefused(s *service) {
 
 // refusal is the text for a caller that is not admitted.
 func (l *link) refusal() string {
+	if m := l.member(); m.Limits.IsGuest() {
+		return fmt.Sprintf("the port does not admit the guest %q (%v)", m.Name, m.Limits)
+	}
 	if name := l.callerName(); name != "" {
 		return fmt.Sprintf("the port does not admit %q", name)
 	}

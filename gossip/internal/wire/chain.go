@@ -22,6 +22,9 @@ type Chain struct {
 	Ends      int64 // when the first certificate expires, in seconds since 1970
 	Begins    int64 // when the lifetime of that certificate has begun
 	Ephemeral bool  // the member is not expected to return after a failure
+	Final     bool  // the membership is meant to end at Ends
+	Guest     bool
+	GuestName string // the certified name of a guest
 
 	body []byte
 }
@@ -37,8 +40,12 @@ func NewChain(id node.ID, der []byte, ends int64) (*Chain, error) {
 // longestLifetime is in seconds. A tenth of a lifetime of years would not be urgent.
 const longestLifetime = 90 * 24 * 3600
 
-// Left returns the share of the lifetime that is left at a time, which is negative after the expiry.
+// Left returns the share of the lifetime that is left at a time, which is negative after the expiry. It is 1 if no
+// renewal is expected.
 func (c *Chain) Left(unix int64) float64 {
+	if c.Final {
+		return 1
+	}
 	return float64(c.Ends-unix) / float64(min(max(c.Ends-c.Begins, 1), longestLifetime))
 }
 
