@@ -15,6 +15,7 @@ import (
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/safetext"
 	"kith/node"
 )
@@ -76,7 +77,9 @@ func (l lifetime) Validate() error {
 
 // warnIfShorter warns if a certificate expires earlier than --days says. Less than a day does not count.
 func (l lifetime) warnIfShorter(a *app, name string, c *x509.Certificate) {
-	if time.Until(c.NotAfter) < l.validity()-24*time.Hour {
+	if access.IsFinal(c) {
+		a.Note("The certificate of %s keeps its limits: %v", name, access.LimitsOf(c))
+	} else if time.Until(c.NotAfter) < l.validity()-24*time.Hour {
 		a.Note("kith: warning: the certificate of %s expires with its CA on %s, not after %s",
 			name, c.NotAfter.Format(time.DateOnly), plural(l.Days, "day"))
 	}

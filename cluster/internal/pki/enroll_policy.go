@@ -12,6 +12,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/invite"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/joinrules"
 	"kith/internal/timetext"
 	"kith/node"
@@ -160,6 +161,7 @@ type decision struct {
 	name     string
 	serial   *big.Int      // nil for a random one
 	replaced []*issuedCert // to revoke first
+	limits   access.Limits
 
 	limited bool // the refusal is due to perMinute
 }
@@ -195,6 +197,10 @@ func (p *enrollPolicy) admit(inv *invitationState, r *invite.Request, now time.T
 		return d, invite.Refuse(invite.Busy, inv.Name, "%d machines have joined with this invitation in the last minute", p.perMinute)
 	}
 	d.replaced, refusal = p.vacate(inv.Terms, d.name, key, now)
+	d.limits = inheritLimits(inv.Limits, d.replaced) // a guest may have joined since the invitation was made
+	if d.limits.Ended(now) {
+		return d, invite.RefuseExpired(inv.Name, d.limits.Until)
+	}
 	return d, refusal
 }
 
@@ -461,6 +467,8 @@ func (p *enrollPolicy) extended(inv *invitationState, expires time.Time) (Terms,
 		return t, failure(ErrInvalidInvitation, "this signer knows only its members; replace it")
 	case !inv.Reusable() && len(inv.certs) > 0:
 		return t, failure(ErrInvalidInvitation, "it has been used")
+	case inv.Limits.Ended(expires):
+		return t, failure(ErrInvalidInvitation, "the membership ends at %s", timetext.Date(inv.Limits.Until))
 	case inv.Endless() && !expires.Equal(inv.Expires):
 		return t, failure(ErrInvalidInvitation, "it never expires; to stop its use, cancel it")
 	case expires.Before(inv.Expires):

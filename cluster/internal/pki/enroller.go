@@ -129,7 +129,7 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 		return d.again, nil
 	}
 	id := found.ID().String()
-	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), found.subject(d.name, now), d.serial, found.Lifetime, now)
+	c, err := ca.Certify(ed25519.PublicKey(r.Node[:]), found.subject(d.name, d.limits, now), d.serial, found.Lifetime, now)
 	if err == nil && (found.Replace || found.ChooseNames) { // also if an earlier attempt has revoked, but not saved
 		err = e.handOver(ca, found, d.replaced, now)
 	}
@@ -226,7 +226,7 @@ func (e *Enroller) Create(o Options, key invite.Key) (v Invitation, err error) {
 			if o.Replace && o.Reusable() {
 				return p.inherit(&v.Terms, o)
 			}
-			return p.checkName(o)
+			return cmp.Or(p.checkName(o), p.limit(&v.Terms, o.Force))
 		})
 		if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster/internal/invite"
+	"kith/internal/access"
 	"kith/internal/timetext"
 )
 
@@ -20,6 +21,8 @@ func checkReturn(old *x509.Certificate, r *cert.Revocations, limit time.Duration
 	switch {
 	case r.Revoked(old.SerialNumber):
 		return invite.Refuse(invite.Revoked, name, "the certificate of %s has been revoked", name)
+	case access.LimitsOf(old).Ended(now):
+		return invite.Refuse(invite.NotRenewed, name, "the membership of %s has ended at %s", name, timetext.Date(access.LimitsOf(old).Until))
 	case forgetAt(old) != 0: // it may have been forgotten, and so have escaped a revocation
 		return invite.Refuse(invite.NotRenewed, name, "the certificate has expired, and a member of a fleet must use its invitation again")
 	case limit <= 0:

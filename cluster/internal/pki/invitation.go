@@ -19,6 +19,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster/internal/invite"
+	"kith/internal/access"
 	"kith/internal/joinrules"
 	"kith/internal/operr"
 	"kith/node"
@@ -56,6 +57,9 @@ type Options struct {
 	Expires, Lifetime    time.Duration
 	Replace, ChooseNames bool
 	Ephemeral            bool
+	Only                 []string
+	Until                time.Duration
+	Force                bool
 }
 
 // Reusable reports whether the name is a pattern.
@@ -64,6 +68,7 @@ func (o Options) Reusable() bool { return strings.HasSuffix(o.Name, "*") }
 // Check returns an ErrInvalidInvitation if the options are invalid.
 func (o Options) Check() error {
 	prefix, isPattern := strings.CutSuffix(o.Name, "-*")
+	errLimits := o.checkLimits()
 	why := ""
 	switch {
 	case isPattern && !joinrules.ValidName(prefix+"-"+strings.Repeat("x", suffixSize)):
@@ -78,6 +83,8 @@ func (o Options) Check() error {
 		why = "certificates need a lifetime of at least a minute"
 	case o.ChooseNames && !isPattern:
 		why = "names can be chosen only with a reusable invitation, PREFIX-*"
+	case errLimits != nil:
+		why = errLimits.Error()
 	default:
 		return nil
 	}
@@ -91,6 +98,7 @@ type Terms struct {
 	Lifetime             time.Duration
 	Replace, ChooseNames bool
 	Ephemeral            bool
+	Limits               access.Limits
 	Creator              string
 	CreatorID            node.ID
 	// Fleets is empty unless the invitation has replaced others. It has the ids of the first of them, in order.
@@ -109,7 +117,7 @@ func newTerms(o Options, key invite.Key, creator *cert.Snapshot, now time.Time) 
 	}
 	return Terms{
 		Name: o.Name, Created: now, Expires: expiry(now, cmp.Or(o.Expires, expires)), Lifetime: cmp.Or(o.Lifetime, lifetime),
-		Replace: o.Replace && !o.Reusable(), ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral,
+		Replace: o.Replace && !o.Reusable(), ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral, Limits: o.limits(now),
 		Creator: creator.Name, CreatorID: creator.ID, hash: sha256.Sum256(key[:]),
 	}
 }
@@ -139,9 +147,9 @@ func joinedAt(c *x509.Certificate) int64 {
 }
 
 // subject returns that of the certificate of a member that joins now.
-func (t *Terms) subject(name string, now time.Time) pkix.Name {
+func (t *Terms) subject(name string, limits access.Limits, now time.Time) pkix.Name {
 	joined := joinedUnit + strconv.FormatInt(now.Unix(), 10)
-	subject := pkix.Name{CommonName: name, SerialNumber: t.ID().String(), OrganizationalUnit: []string{joined}}
+	subject := pkix.Name{CommonName: name, SerialNumber: t.ID().String(), OrganizationalUnit: append(limits.Units(), joined)}
 	if t.Ephemeral {
 		subject.OrganizationalUnit = append(subject.OrganizationalUnit, joinrules.Ephemeral)
 	}
@@ -165,10 +173,21 @@ func (t *Terms) recall() *big.Int {
 //	key       the SHA-256 of the invitation key in place of an ed25519 key, so there is no private key
 //	validity  until the invitation expires
 //	URI       kith-invitation:NAME?by=…&created=…&id=…&lifetime=…, fleet=… for each of Fleets, and the flags that are set
+//
+// With Limits, the URI has limitedScheme and limit=… for each unit. A signer of version 0.2.0 then does not know the
+// invitation, instead of admitting a full member.
 const (
 	revisionName   = "invitation "
 	revisionScheme = "kith-invitation"
+	limitedScheme  = revisionScheme + "-limited"
 )
+
+func (t *Terms) scheme() string {
+	if t.Limits.IsZero() {
+		return revisionScheme
+	}
+	return limitedScheme
+}
 
 // flags returns the terms that are true or false, by their names in a revision.
 func (t *Terms) flags() map[string]*bool {
@@ -187,7 +206,7 @@ func combine(revisions []*Terms) *Terms {
 // sign returns a new revision.
 func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 	fields := url.Values{
-		"by": {t.Creator}, "id": {t.CreatorID.String()}, "fleet": t.Fleets,
+		"by": {t.Creator}, "id": {t.CreatorID.String()}, "fleet": t.Fleets, "limit": t.Limits.Units(),
 		"created": {strconv.FormatInt(t.Created.UnixMilli(), 10)}, "lifetime": {strconv.FormatInt(int64(t.Lifetime/time.Second), 10)},
 	}
 	for name, set := range t.flags() {
@@ -198,7 +217,7 @@ func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 	id := t.ID().String()
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		Subject: pkix.Name{CommonName: revisionName + id[:8], SerialNumber: id}, NotBefore: t.Created, NotAfter: t.Expires,
-		URIs: []*url.URL{{Scheme: revisionScheme, Opaque: t.Name, RawQuery: fields.Encode()}},
+		URIs: []*url.URL{{Scheme: t.scheme(), Opaque: t.Name, RawQuery: fields.Encode()}},
 	}, ca.Cert, ed25519.PublicKey(t.hash[:]), ca.Key)
 	if err != nil {
 		return nil, fmt.Errorf("sign the invitation: %w", err)
@@ -208,7 +227,7 @@ func (t *Terms) sign(ca *cert.CA) (*x509.Certificate, error) {
 
 // parseTerms returns nil unless a certificate is a revision.
 func parseTerms(c *x509.Certificate) *Terms {
-	if len(c.URIs) != 1 || c.URIs[0].Scheme != revisionScheme {
+	if len(c.URIs) != 1 {
 		return nil
 	}
 	fields := c.URIs[0].Query()
@@ -217,7 +236,10 @@ func parseTerms(c *x509.Certificate) *Terms {
 	lifetime, errLifetime := time.ParseDuration(fields.Get("lifetime") + "s")
 	t := &Terms{
 		Name: c.URIs[0].Opaque, Created: time.UnixMilli(created), Expires: c.NotAfter, Lifetime: lifetime,
-		Creator: fields.Get("by"), CreatorID: creator, Fleets: fields["fleet"], hash: keyOf(c),
+		Creator: fields.Get("by"), CreatorID: creator, Fleets: fields["fleet"], Limits: access.ParseLimits(fields["limit"]), hash: keyOf(c),
+	}
+	if c.URIs[0].Scheme != t.scheme() {
+		return nil
 	}
 	for name, set := range t.flags() {
 		*set = fields.Has(name)

@@ -14,6 +14,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/links"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/lograte"
 	"kith/internal/safetext"
 	"kith/node"
@@ -109,6 +110,9 @@ func (x *Renewal) Loop(ctx context.Context) {
 		changed := x.certs.Changed()
 		leaf := x.certs.Current().Leaf
 		wait := time.Until(dueAt(leaf, x.self))
+		if access.IsFinal(leaf) {
+			wait = lastRetry
+		}
 		if wait <= 0 {
 			err := x.renew(ctx)
 			x.note(err)

@@ -188,7 +188,7 @@ func TestDir_KnowsInvitedMembers(t *testing.T) {
 		twins := cert.Ledger{}
 		for range 2 {
 			terms, key := testTerms(Options{Name: "twin"}), newKey()
-			twins.Certs = append(twins.Certs, must(r.ca.Certify(ed25519.PublicKey(key[:]), terms.subject("twin", time.Now()), nil, 0, time.Now())))
+			twins.Certs = append(twins.Certs, must(r.ca.Certify(ed25519.PublicKey(key[:]), terms.subject("twin", terms.Limits, time.Now()), nil, 0, time.Now())))
 		}
 		if _, err := a.dir.With(twins).Renew("twin", 0); cert.ReasonOf(err) != cert.Invalid {
 			t.Errorf("Renew of a name with two keys = %v, want a rejection", err)

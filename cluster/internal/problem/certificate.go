@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/access"
 	"kith/internal/joinrules"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
@@ -35,6 +36,12 @@ func (t *Tracker) certificate(v *View) *Problem {
 		p.Since, p.Title = t.since("early", v.Now), "the certificate is not valid yet, so other members reject this node"
 		p.Why = "It is valid from " + date(v.Leaf.NotBefore) + ". The clock of this machine is probably wrong."
 		p.Do = []Action{{Command: "date -u"}, {Command: "timedatectl status"}}
+	case access.LimitsOf(v.Leaf).Ended(v.Now):
+		p.Since, p.Title = access.LimitsOf(v.Leaf).Until, "the membership has ended, so other members reject this node"
+		p.Why = "Its invitation has set the end to " + date(p.Since) + ". To return, the node needs a new invitation."
+		p.Do = []Action{replaceKey(v.Leaf)}
+	case access.IsFinal(v.Leaf):
+		return nil
 	case left <= 0:
 		p.Since, p.Title = v.Leaf.NotAfter, "the certificate has expired, so other members reject this node"
 		p.Why = "It was valid until " + date(v.Leaf.NotAfter) + "."

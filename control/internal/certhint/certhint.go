@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/internal/access"
 	"kith/internal/safetext"
 )
 
@@ -88,6 +89,9 @@ func Renew(f *cert.Files) string {
 	n := inspect(f)
 	if len(n.chain) == 0 {
 		return ""
+	}
+	if access.IsFinal(n.chain[0]) {
+		return "the membership ends with this certificate; ask for a new invitation"
 	}
 	limits := func(ca *x509.Certificate) bool {
 		return !ca.NotAfter.After(n.chain[0].NotAfter) || ca.NotAfter.Before(time.Now())

@@ -16,6 +16,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
 )
@@ -38,8 +39,9 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	}
 	left := time.Until(now.Leaf.NotAfter)
 	until := now.Leaf.NotAfter.Local().Format(time.DateTime)
-	renewed := isRenewed(status)
-	if left < soon && !renewed {
+	final := access.IsFinal(now.Leaf)
+	renewed := isRenewed(status) && !final
+	if left < soon && !renewed && !final {
 		found := fmt.Sprintf("expires in %s, at %s; other members then reject this node", timetext.Rough(left), until)
 		if err := status.RenewalErr; err != nil {
 			found += "; it is not renewed: " + safetext.Line(err.Error(), maxText)
