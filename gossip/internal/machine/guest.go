@@ -1,0 +1,28 @@
+package machine
+
+import (
+	"slices"
+
+	"kith/gossip/internal/wire"
+)
+
+func (r *row) guest() bool { return r.chain != nil && r.chain.Guest }
+
+// believed returns the record without what the member's certificate does not let it announce. So no user of the list
+// of members takes a guest for a provider, subscriber, relay or signer. The record itself is forwarded unchanged.
+func (r *row) believed() *wire.Record {
+	if !r.guest() {
+		return r.rec
+	}
+	rec := *r.rec
+	rec.Name = r.chain.GuestName
+	rec.Roots = nil
+	rec.Renewer = false
+	rec.Joins = 0
+	rec.Reach &^= wire.ReachRelay
+	rec.Ports = slices.Clone(rec.Ports)
+	for i := range rec.Ports {
+		rec.Ports[i].Name = ""
+	}
+	return &rec
+}
