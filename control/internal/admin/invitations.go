@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/access"
 )
 
 // An Invitation is what a signer knows about one. It has no secret.
@@ -30,7 +31,17 @@ type Invitation struct {
 	// Certificates counts those that the signer remembers, including the Revoked ones.
 	Certificates int `json:"certificates"`
 	Revoked      int `json:"revoked"`
+	MemberLimits
 }
+
+// MemberLimits are the ports of a guest, as MEMBER:PORT, and the end of a membership.
+type MemberLimits struct {
+	Only  []string  `json:"only,omitempty"`
+	Until time.Time `json:"until,omitzero"`
+}
+
+// LimitsText is empty if there are none.
+func (l MemberLimits) LimitsText() string { return access.Limits(l).String() }
 
 // Invitations is the result of kith invitations. After extend and cancel it has only the one that has changed.
 type Invitations struct {
