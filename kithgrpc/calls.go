@@ -1,8 +1,12 @@
 package kithgrpc
 
-import "sync"
+import (
+	"sync"
 
-// A callSet has the calls in progress on the fast path, so that Close can cancel them. It allocates nothing for a
+	"kith/internal/inband"
+)
+
+// A callSet has the calls in progress on the fast path, so that a Server can cancel them. It allocates nothing for a
 // call. The zero callSet is open.
 type callSet struct {
 	mu      sync.Mutex // protects the fields below and activeCall.index
@@ -11,7 +15,7 @@ type callSet struct {
 }
 
 type activeCall struct {
-	owner interface{ Cancel() }
+	inband.Call
 	index int
 }
 
@@ -59,6 +63,6 @@ func (s *callSet) cancel() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.calls {
-		c.owner.Cancel()
+		c.Cancel()
 	}
 }

@@ -97,8 +97,8 @@ type channel struct {
 	observers observers
 	codec     *codec
 
-	fast  atomic.Bool // there are providers, and all have the fast path
-	calls callSet
+	fast  atomic.Bool     // there are providers, and all have the fast path
+	ctx   context.Context // is cancelled when the client is closed
 	stop  context.CancelFunc
 	loops sync.WaitGroup
 }

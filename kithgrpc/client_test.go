@@ -212,6 +212,39 @@ func TestClient_CloseCancelsCalls(t *testing.T) {
 	}, "a")
 }
 
+func TestClient_CloseCancelsDial(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.serve("a", echo)
+		conn := l.dial(kithgrpc.Dialer{})
+		l.Network.Crash("a")
+		var closing sync.WaitGroup
+		defer closing.Wait()
+		closing.Go(func() {
+			time.Sleep(100 * time.Millisecond)
+			conn.Close()
+		})
+		began := time.Now()
+		l.expect(conn, codes.Canceled)
+		if took := time.Since(began); took != 100*time.Millisecond {
+			l.Errorf("the call returns after %v, want 100ms", took)
+		}
+	}, "a")
+}
+
+func TestClient_FollowsRuleForProviders(t *testing.T) {
+	onBothPaths(t, func(l *lab) {
+		l.serveNames(three[:2])
+		conn := l.dial(kithgrpc.Dialer{})
+		for i, wait := range []time.Duration{time.Millisecond, 11 * time.Second} {
+			l.check(l.Node("client").ReloadRules(&cluster.Config{Providers: map[string][]string{name: {three[i]}}}))
+			time.Sleep(wait)
+			if count := l.tally(conn, 2, 5); count[three[i]] != 10 {
+				l.Errorf("10 calls were answered by %v, want only %s", count, three[i])
+			}
+		}
+	}, three[:2]...)
+}
+
 func TestClient_LargeMessages(t *testing.T) {
 	inLab(t, func(l *lab) {
 		large := strings.Repeat("x", maxMessage)

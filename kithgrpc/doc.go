@@ -22,6 +22,7 @@ package kithgrpc
 //	json.go      the same for callers without stubs
 //	client.go    Dialer, and the choice of the path
 //	invoke.go    a unary call at the client
+//	context.go   how closing the client cancels it
 //	resolver.go  the providers of a client
 //	balancer.go  the provider for a call over HTTP/2
 //	envelope.go  the format of requests and replies
@@ -30,4 +31,4 @@ package kithgrpc
 //	status.go    errors of Kith as a gRPC status
 //	peer.go      the identity of the other side
 //	stats.go     events for stats handlers
-//	calls.go     the calls in progress, for Close
+//	calls.go     the calls in progress at a server

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"kith/internal/inband"
+	"kith/node"
 	"kith/port"
 )
 
@@ -54,13 +55,11 @@ func chain(all []grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
 }
 
 func (s *unaryServer) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
-	c := &serverCall{server: s, ctx: ctx}
-	c.active.owner = ctx.(inband.Call)
-	if !s.calls.add(&c.active) {
+	c := &serverCall{activeCall: activeCall{Call: ctx.(inband.Call)}, server: s, from: m.From, caller: m.Caller}
+	if !s.calls.add(&c.activeCall) {
 		return nil, port.ErrDraining
 	}
-	defer s.calls.remove(&c.active)
-	c.peer = peer.Peer{Addr: port.Addr{Node: m.From, Name: m.Caller}, LocalAddr: s.addr, AuthInfo: sessionInfo}
+	defer s.calls.remove(&c.activeCall)
 	if len(m.Data) > 0 && m.Data[0] == '/' {
 		return c.serveJSON(m.Data)
 	}
@@ -75,7 +74,7 @@ func (s *unaryServer) incoming(r *request) metadata.MD {
 		maps.Copy(md, s.transport)
 	}
 	if string(r.userAgent) != userAgent {
-		md = with(md, userAgentKey, string(r.userAgent))
+		md = with(md.Copy(), userAgentKey, string(r.userAgent))
 	}
 	return md
 }
@@ -93,15 +92,20 @@ func (s *unaryServer) unknown(name string) error {
 	return status.Errorf(codes.Unimplemented, "unknown method %s for service %s", name[i+1:], service)
 }
 
-// A serverCall is a call on the fast path, and its grpc.ServerTransportStream.
+// A serverCall is a call on the fast path, its context and its grpc.ServerTransportStream.
 type serverCall struct {
+	activeCall
 	server  *unaryServer
-	active  activeCall
-	ctx     context.Context
+	ctx     context.Context // the call itself, with the tags of the stats handlers
+	from    node.Ref
+	caller  string
 	method  string
-	peer    peer.Peer
+	md      metadata.MD
 	message []byte
 	json    bool
+
+	once   sync.Once
+	values context.Context // see Value
 
 	mu       sync.Mutex // protects the fields below until finished is set
 	reply    reply
@@ -173,16 +177,28 @@ func (c *serverCall) run(m *method, r *request, room []byte) ([]byte, *status.St
 
 // begin completes the context of the handler.
 func (c *serverCall) begin(method string, r *request) {
-	c.method, c.message = method, r.message
-	md := c.server.incoming(r)
-	c.ctx = metadata.NewIncomingContext(c.ctx, md)
-	c.ctx = peer.NewContext(c.ctx, &c.peer)
+	c.ctx = c
+	c.method, c.md, c.message = method, c.server.incoming(r), r.message
 	if o := c.server.observers; len(o) > 0 {
-		c.ctx = o.tag(c.ctx, &stats.RPCTagInfo{FullMethodName: method})
-		o.emit(c.ctx, &stats.InHeader{FullMethod: method, Header: md.Copy(), RemoteAddr: c.peer.Addr, LocalAddr: c.peer.LocalAddr})
+		p, _ := peer.FromContext(c)
+		c.ctx = o.tag(c, &stats.RPCTagInfo{FullMethodName: method})
+		o.emit(c.ctx, &stats.InHeader{FullMethod: method, Header: c.md.Copy(), RemoteAddr: p.Addr, LocalAddr: p.LocalAddr})
 	}
-	c.ctx = grpc.NewContextWithServerTransportStream(c.ctx, c)
 }
+
+// Value adds the values of grpc-go at its first call, which saves five allocations if a handler needs none.
+func (c *serverCall) Value(key any) any {
+	c.once.Do(func() {
+		addr := port.Addr{Node: c.from, Name: c.caller}
+		ctx := peer.NewContext(c.Call, &peer.Peer{Addr: addr, LocalAddr: c.server.addr, AuthInfo: sessionInfo})
+		ctx = metadata.NewIncomingContext(ctx, c.md)
+		c.values = grpc.NewContextWithServerTransportStream(ctx, c)
+	})
+	return c.values.Value(key)
+}
+
+// String keeps the metadata, which may be secret, out of a log that prints the context.
+func (c *serverCall) String() string { return "kithgrpc call of " + c.method }
 
 func (c *serverCall) decode(in any) error {
 	err := checkReceived(c.message, c.server.maxRecv)

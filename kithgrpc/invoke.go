@@ -16,33 +16,20 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
-	"kith/internal/inband"
 	"kith/port"
 )
 
-// A clientCall is a call on the fast path, and the context of its request.
+// A clientCall is a call on the fast path.
 type clientCall struct {
-	context.Context
 	callOptions
 	channel *channel
-	active  activeCall
-	cancel  context.CancelFunc
 	method  string
-	md      metadata.MD
+	md      metadata.MD // a copy; may be nil
 
 	provider net.Addr // of the last attempt; nil if there was none
 	reply    reply
 	answered bool // reply is set
 	repeat   bool // the call has not run, and HTTP/2 may do better
-}
-
-var _ inband.Caller = (*clientCall)(nil)
-
-func (c *clientCall) Cancel() { c.cancel() }
-
-func (c *clientCall) Attempted(provider net.Addr, reply []byte) bool {
-	c.provider = provider
-	return isFailure(reply)
 }
 
 // invoke makes the call between the first and the last event for the stats handlers.
@@ -138,24 +125,20 @@ func (c *clientCall) authorize(ctx context.Context) (metadata.MD, error) {
 // request sets buf.reply, or returns a status.
 func (c *clientCall) request(ctx context.Context, buf *buffer) (err error) {
 	ch := c.channel
-	c.Context, c.cancel = context.WithCancel(ctx)
-	defer c.cancel()
-	c.active.owner = c
-	if !ch.calls.add(&c.active) {
-		return errClientClosed
-	}
-	defer ch.calls.remove(&c.active)
+	requesting := &requestContext{Context: ctx, channel: ch}
+	defer requesting.release()
 	if key, ok := ctx.Value(routeKey{}).(string); ok {
-		buf.reply, err = ch.service.RequestKey(c, key, buf.request)
+		buf.reply, err = ch.service.RequestKey(requesting, key, buf.request)
 	} else {
-		buf.reply, err = ch.service.RequestInto(c, buf.request, buf.reply[:0])
+		buf.reply, err = ch.service.RequestInto(requesting, buf.request, buf.reply[:0])
 	}
+	c.provider = requesting.provider
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return status.FromContextError(ctx.Err()).Err()
-	case c.Err() != nil:
+	case ch.ctx.Err() != nil:
 		return errClientClosed
 	}
 	c.repeat = c.suitsHTTP2(err)
@@ -204,13 +187,13 @@ func (c *clientCall) header() metadata.MD {
 	if !c.reply.hasHeader {
 		return nil
 	}
-	return with(c.reply.header, contentTypeKey, contentType)
+	return with(c.reply.header.Copy(), contentTypeKey, contentType)
 }
 
 // trailer returns a copy. Over HTTP/2, it has the content type if there was no header.
 func (c *clientCall) trailer() metadata.MD {
 	if c.answered && !c.reply.hasHeader {
-		return with(c.reply.trailer, contentTypeKey, contentType)
+		return with(c.reply.trailer.Copy(), contentTypeKey, contentType)
 	}
 	return c.reply.trailer.Copy()
 }

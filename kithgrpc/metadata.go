@@ -84,9 +84,11 @@ func suitsRequest(md metadata.MD) bool {
 	return pairs <= maxPairs/2 && size <= maxHead/2
 }
 
-// with returns a copy of md in which a key has one value.
+// with sets a key of md, which may be nil.
 func with(md metadata.MD, key, value string) metadata.MD {
-	md = md.Copy()
+	if md == nil {
+		md = make(metadata.MD)
+	}
 	md[key] = []string{value}
 	return md
 }

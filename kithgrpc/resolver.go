@@ -42,10 +42,9 @@ func (*channel) ResolveNow(resolver.ResolveNowOptions) {}
 
 // Build is called once, because the client is never idle.
 func (ch *channel) Build(_ resolver.Target, conn resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+	ch.ctx, ch.stop = context.WithCancel(context.Background())
 	ch.fast.Store(ch.resolve().fast) // for the first call
-	ctx, stop := context.WithCancel(context.Background())
-	ch.stop = stop
-	ch.loops.Go(func() { ch.watch(ctx, conn) })
+	ch.loops.Go(func() { ch.watch(ch.ctx, conn) })
 	return ch, nil
 }
 
@@ -54,7 +53,6 @@ func (ch *channel) Close() {
 	ch.stop()
 	ch.loops.Wait()
 	ch.fast.Store(false)
-	ch.calls.cancel()
 }
 
 // watch returns when the client or the node is closed. Calls over HTTP/2 wait for the first view.

@@ -33,6 +33,14 @@ func TestServer_Allow(t *testing.T) {
 	}
 }
 
+func TestServer_AllowKeepsRuleForName(t *testing.T) {
+	onBothPaths(t, func(l *lab) {
+		l.check(l.Node("a").ReloadRules(&cluster.Config{AllowServices: map[string][]string{name: {"other"}}}))
+		l.start("a", &kithgrpc.Server{Allow: []string{"client"}}, echo)
+		l.expect(l.dial(kithgrpc.Dialer{}), codes.PermissionDenied)
+	}, "a")
+}
+
 func TestServer_Shutdown(t *testing.T) {
 	for want, h := range map[codes.Code]handler{codes.OK: answer("", 3*time.Second), codes.Unavailable: hang} {
 		onBothPaths(t, func(l *lab) {

@@ -15,3 +15,20 @@ func (c *serverCall) carriesFailure(reply []byte, err error) bool {
 	_, ok := err.(inband.Failure)
 	return ok && len(reply) <= min(c.link.mux.limits.maxMessage, c.stream.maxReply)
 }
+
+// await waits for the answer, and returns false if ctx is cancelled first.
+func (c *clientCall) await(ctx context.Context) bool {
+	var done, closed <-chan struct{}
+	if caller, ok := ctx.(inband.Caller); ok {
+		done, closed = caller.Sources()
+	} else {
+		done = ctx.Done()
+	}
+	select {
+	case <-c.answered:
+		return true
+	case <-done:
+	case <-closed:
+	}
+	return false
+}

@@ -168,12 +168,7 @@ func (s *clientStream) request(ctx context.Context, index uint32, data, room []b
 	if l.lead != nil {
 		l.lead.Lead(c)
 	}
-	canceled := false
-	select {
-	case <-c.answered:
-	case <-ctx.Done():
-		canceled = true
-	}
+	canceled := !c.await(ctx)
 	begun, sent := posted, posted
 	if !posted { // the peer may answer before it has received the whole request
 		begun, sent = l.withdraw(&c.queued)

@@ -19,6 +19,8 @@ type Caller interface {
 	context.Context
 	// Attempted is called after each attempt with the port.Addr of the provider. The reply is nil after an error.
 	Attempted(provider net.Addr, reply []byte) (failed bool)
+	// Sources returns the two channels that Done merges. Waiting for them is cheaper.
+	Sources() (_, _ <-chan struct{})
 }
 
 // A Call is the context that a port passes to the handler of a request.
