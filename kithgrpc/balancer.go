@@ -1,5 +1,7 @@
 package kithgrpc
 
+//lint:file-ignore SA1019 NewSubConn is deprecated only for several addresses.
+
 import (
 	"cmp"
 	"errors"

@@ -75,7 +75,7 @@ func (d *Dialer) newClient(name string) (*grpc.ClientConn, error) {
 		grpc.WithChainStreamInterceptor(d.StreamInterceptors...), grpc.WithDefaultCallOptions(d.CallOptions...),
 	}
 	for _, h := range d.StatsHandlers {
-		options = append(options, grpc.WithStatsHandler(h))
+		options = append(options, grpc.WithStatsHandler(naming{h}))
 	}
 	return grpc.NewClient(scheme+":///"+ch.authority, options...)
 }

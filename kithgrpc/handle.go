@@ -66,12 +66,16 @@ func (s *unaryServer) Handle(ctx context.Context, m *port.Message) ([]byte, erro
 	return c.serveEnvelope(m.Data)
 }
 
-// incoming returns the metadata for a handler. It can be shared, because package metadata returns only copies.
+// incoming returns the metadata for a handler.
 func (s *unaryServer) incoming(r *request) metadata.MD {
-	md := s.transport
-	if r.md != nil {
-		md = r.md
+	md := r.md
+	switch {
+	case md != nil:
 		maps.Copy(md, s.transport)
+	case len(s.observers) > 0:
+		md = s.transport.Copy()
+	default:
+		md = s.transport // package metadata returns only copies
 	}
 	if string(r.userAgent) != userAgent {
 		md = with(md.Copy(), userAgentKey, string(r.userAgent))
@@ -103,6 +107,7 @@ type serverCall struct {
 	md      metadata.MD
 	message []byte
 	json    bool
+	events  *events // nil without stats handlers
 
 	once   sync.Once
 	values context.Context // see Value
@@ -158,9 +163,9 @@ func (c *serverCall) run(m *method, r *request, room []byte) ([]byte, *status.St
 	err := errPanicked
 	if len(s.observers) > 0 {
 		began := time.Now()
-		s.observers.emit(c.ctx, &stats.Begin{BeginTime: began})
+		s.observers.emit(c.ctx, put(&c.events.begin, stats.Begin{BeginTime: began}))
 		defer func() {
-			s.observers.emit(c.ctx, &stats.End{BeginTime: began, EndTime: time.Now(), Error: err})
+			s.observers.emit(c.ctx, put(&c.events.end, stats.End{BeginTime: began, EndTime: time.Now(), Error: err}))
 		}()
 	}
 	out, err := m.handler(m.impl, c.ctx, c.decode, s.intercept)
@@ -180,9 +185,10 @@ func (c *serverCall) begin(method string, r *request) {
 	c.ctx = c
 	c.method, c.md, c.message = method, c.server.incoming(r), r.message
 	if o := c.server.observers; len(o) > 0 {
+		c.events = new(events)
 		p, _ := peer.FromContext(c)
-		c.ctx = o.tag(c, &stats.RPCTagInfo{FullMethodName: method})
-		o.emit(c.ctx, &stats.InHeader{FullMethod: method, Header: c.md.Copy(), RemoteAddr: p.Addr, LocalAddr: p.LocalAddr})
+		c.ctx = o.tag(c, put(&c.events.tag, stats.RPCTagInfo{FullMethodName: method}))
+		o.emit(c.ctx, put(&c.events.inHeader, stats.InHeader{FullMethod: method, Header: c.md, RemoteAddr: p.Addr, LocalAddr: p.LocalAddr}))
 	}
 }
 
@@ -210,7 +216,7 @@ func (c *serverCall) decode(in any) error {
 		err = c.server.codec.decode(c.message, in)
 	}
 	if o := c.server.observers; err == nil && len(o) > 0 {
-		o.emit(c.ctx, inPayload(false, in, len(c.message)))
+		o.emit(c.ctx, put(&c.events.in, inPayload(false, in, len(c.message))))
 	}
 	return err
 }
@@ -227,7 +233,7 @@ func (c *serverCall) encode(room []byte, out any) (b []byte, err error) {
 	}
 	if o := c.server.observers; err == nil && len(o) > 0 {
 		c.flushHeader()
-		o.emit(c.ctx, outPayload(false, out, len(b)-len(head)))
+		o.emit(c.ctx, put(&c.events.out, outPayload(false, out, len(b)-len(head))))
 	}
 	return b, err
 }
@@ -238,7 +244,7 @@ func (c *serverCall) end(err error) *status.Status {
 		c.flushHeader()
 	}
 	if o := c.server.observers; len(o) > 0 && (err == nil || c.ctx.Err() == nil) {
-		o.emit(c.ctx, &stats.OutTrailer{Trailer: c.reply.trailer.Copy()})
+		o.emit(c.ctx, put(&c.events.outTrailer, stats.OutTrailer{Trailer: c.reply.trailer}))
 	}
 	st := handlerStatus(err)
 	if err != nil && st.Code() == codes.OK { // the caller would get an empty message
@@ -250,7 +256,7 @@ func (c *serverCall) end(err error) *status.Status {
 // flushHeader is called where HTTP/2 would send the header, with mu held or after finish.
 func (c *serverCall) flushHeader() {
 	if o := c.server.observers; len(o) > 0 && !c.reply.hasHeader {
-		o.emit(c.ctx, &stats.OutHeader{Header: c.reply.header.Copy()})
+		o.emit(c.ctx, put(&c.events.outHeader, stats.OutHeader{Header: c.reply.header}))
 	}
 	c.reply.hasHeader = true
 }

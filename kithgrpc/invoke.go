@@ -1,5 +1,7 @@
 package kithgrpc
 
+//lint:file-ignore SA1019 grpc-go still sets End.Trailer, so stats handlers may read it.
+
 import (
 	"context"
 	"errors"
@@ -25,10 +27,10 @@ type clientCall struct {
 	channel *channel
 	method  string
 	md      metadata.MD // a copy; may be nil
+	events  *events     // nil without stats handlers
 
 	provider net.Addr // of the last attempt; nil if there was none
 	reply    reply
-	answered bool // reply is set
 	repeat   bool // the call has not run, and HTTP/2 may do better
 }
 
@@ -38,19 +40,23 @@ func (c *clientCall) invoke(ctx context.Context, in, out any) error {
 	if len(o) == 0 {
 		return c.exchange(ctx, in, out)
 	}
+	c.events = new(events)
 	began := time.Now()
-	ctx = o.tag(ctx, &stats.RPCTagInfo{FullMethodName: c.method, FailFast: !c.waitForReady})
+	ctx = o.tag(ctx, put(&c.events.tag, stats.RPCTagInfo{FullMethodName: c.method, FailFast: !c.waitForReady}))
 	c.md, _ = metadata.FromOutgoingContext(ctx) // now with the trace context
-	o.emit(ctx, &stats.Begin{Client: true, BeginTime: began, FailFast: !c.waitForReady})
+	o.emit(ctx, put(&c.events.begin, stats.Begin{Client: true, BeginTime: began, FailFast: !c.waitForReady}))
 	err := c.exchange(ctx, in, out)
-	o.emit(ctx, &stats.End{Client: true, BeginTime: began, EndTime: time.Now(), Trailer: c.trailer(), Error: err})
+	o.emit(ctx, put(&c.events.end, stats.End{Client: true, BeginTime: began, EndTime: time.Now(), Trailer: c.reply.trailer, Error: err}))
 	return err
 }
 
-// A buffer has the memory of one call. Its parts are separate, because a request may be repeated.
-type buffer struct{ request, reply []byte }
+// A buffer has the memory of one call.
+type buffer struct {
+	request, reply []byte      // separate, because a request may be repeated
+	plainHeader    metadata.MD // for a handler that sets none; read-only
+}
 
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
+var buffers = sync.Pool{New: func() any { return &buffer{plainHeader: metadata.Pairs(contentTypeKey, contentType)} }}
 
 // maxPooled keeps small calls from holding on to the memory of a rare large one.
 const maxPooled = 4 << 20
@@ -71,20 +77,20 @@ func (c *clientCall) exchange(ctx context.Context, in, out any) error {
 	ch := c.channel
 	var sent *stats.OutPayload
 	if len(ch.observers) > 0 {
-		sent = outPayload(true, in, size)
+		sent = put(&c.events.out, outPayload(true, in, size))
 	}
 	err = c.request(ctx, buf)
 	if sent != nil && c.provider != nil { // only now is the provider known
-		ch.observers.emit(ctx, &stats.OutHeader{
+		ch.observers.emit(ctx, put(&c.events.outHeader, stats.OutHeader{
 			Client: true, FullMethod: c.method, Authority: ch.authority, Header: with(c.md, userAgentKey, userAgent),
-			RemoteAddr: c.provider, LocalAddr: ch.addr,
-		})
+			RemoteAddr: named(c.provider), LocalAddr: ch.addr,
+		}))
 		ch.observers.emit(ctx, sent)
 	}
 	if err != nil {
 		return err
 	}
-	return c.receive(ctx, buf.reply, out)
+	return c.receive(ctx, buf, out)
 }
 
 // encode sets buf.request, and returns the size of the message.
@@ -157,12 +163,20 @@ func (c *clientCall) suitsHTTP2(err error) bool {
 	return c.waitForReady || errors.Is(err, port.ErrTooLarge) || errors.Is(err, port.ErrNoPort)
 }
 
-func (c *clientCall) receive(ctx context.Context, data []byte, out any) error {
-	r, ok := parseReply(data)
+func (c *clientCall) receive(ctx context.Context, buf *buffer, out any) error {
+	r, ok := parseReply(buf.reply)
 	if !ok {
 		return errInvalidReply
 	}
-	c.reply, c.answered = r, true
+	switch { // HTTP/2 has the content type in its first metadata
+	case !r.hasHeader:
+		r.header, r.trailer = nil, with(r.trailer, contentTypeKey, contentType)
+	case r.header == nil:
+		r.header = buf.plainHeader
+	default:
+		r.header.Set(contentTypeKey, contentType)
+	}
+	c.reply = r
 	err := r.status.Err()
 	if err == nil {
 		err = checkReceived(r.message, c.maxRecv)
@@ -172,30 +186,14 @@ func (c *clientCall) receive(ctx context.Context, data []byte, out any) error {
 	}
 	if o := c.channel.observers; len(o) > 0 {
 		if r.hasHeader {
-			o.emit(ctx, &stats.InHeader{Client: true, Header: c.header()})
+			o.emit(ctx, put(&c.events.inHeader, stats.InHeader{Client: true, Header: r.header}))
 		}
 		if err == nil {
-			o.emit(ctx, inPayload(true, out, len(r.message)))
+			o.emit(ctx, put(&c.events.in, inPayload(true, out, len(r.message))))
 		}
-		o.emit(ctx, &stats.InTrailer{Client: true, Trailer: c.trailer()})
+		o.emit(ctx, put(&c.events.inTrailer, stats.InTrailer{Client: true, Trailer: r.trailer}))
 	}
 	return err
-}
-
-// header returns a copy, or nil if the server has sent none.
-func (c *clientCall) header() metadata.MD {
-	if !c.reply.hasHeader {
-		return nil
-	}
-	return with(c.reply.header.Copy(), contentTypeKey, contentType)
-}
-
-// trailer returns a copy. Over HTTP/2, it has the content type if there was no header.
-func (c *clientCall) trailer() metadata.MD {
-	if c.answered && !c.reply.hasHeader {
-		return with(c.reply.trailer.Copy(), contentTypeKey, contentType)
-	}
-	return c.reply.trailer.Copy()
 }
 
 // report applies the options that receive the results of a call. Those of grpc.OnFinish come last.
@@ -203,9 +201,12 @@ func (c *clientCall) report(options []grpc.CallOption, err error) {
 	for _, option := range options {
 		switch v := option.(type) {
 		case grpc.HeaderCallOption:
-			*v.HeaderAddr = c.header()
+			*v.HeaderAddr = nil
+			if c.reply.hasHeader {
+				*v.HeaderAddr = c.reply.header.Copy()
+			}
 		case grpc.TrailerCallOption:
-			*v.TrailerAddr = c.trailer()
+			*v.TrailerAddr = c.reply.trailer.Copy()
 		case grpc.PeerCallOption:
 			if c.provider != nil {
 				*v.PeerAddr = peer.Peer{Addr: c.provider, LocalAddr: c.channel.addr, AuthInfo: sessionInfo}

@@ -268,7 +268,7 @@ func (o observer) HandleRPC(ctx context.Context, event stats.RPCStats) {
 	case *stats.Begin:
 		fields = []any{e.FailFast, e.IsClientStream, e.IsServerStream, e.BeginTime.IsZero()}
 	case *stats.OutHeader:
-		fields = []any{e.FullMethod, e.Authority, e.Header, describePeer(&peer.Peer{Addr: e.RemoteAddr, LocalAddr: e.LocalAddr})}
+		fields = []any{e.FullMethod, e.Authority, e.Header, e.RemoteAddr, e.LocalAddr}
 	case *stats.InHeader:
 		fields, read = []any{e.FullMethod, e.Header, e.RemoteAddr, e.LocalAddr}, true
 	case *stats.OutPayload:

@@ -31,12 +31,20 @@ type sessionCredentials struct {
 	server net.Addr // nil at a client
 }
 
-// A serverAddr is the local address of a Server on both paths. otelgrpc makes that a label of its metrics, which
-// would otherwise have a series for each id and port.
+// A serverAddr is what stats handlers see as the address of a server, so that spans have names instead of ids: that
+// of the service at a Server, and that of the member at a client.
 type serverAddr string
 
 func (serverAddr) Network() string  { return scheme }
 func (a serverAddr) String() string { return string(a) }
+
+// named converts the port.Addr of a provider.
+func named(provider net.Addr) net.Addr {
+	if addr, _ := provider.(port.Addr); addr.Name != "" {
+		return serverAddr(addr.Name)
+	}
+	return provider
+}
 
 type serverConn struct {
 	net.Conn
