@@ -439,6 +439,9 @@ func (n *Node) assemble(c *core) error {
 	}
 	c.gossip = n.newGossip(c, signer, seeds)
 	n.assembleTransport(c, transport)
+	if err := c.obeyLimits(); err != nil {
+		return err
+	}
 	c.gossip.Dialer = &seedDialer{c.server, c.ref.ID, seeds.pinned, c.traversal.Trust}
 	c.server.Discovery = append([]p2p.Discovery{c.gossip}, n.Finders...)
 	c.setProtocols(n.topicProtocol())

@@ -29,15 +29,18 @@ const (
 func (c *core) setProtocols(topics p2p.Protocol) {
 	custom := slices.Clone(c.node.Protocols)
 	later := slices.Concat(c.revocationProtocols(), c.renewalProtocol(), c.enrollProtocol(), c.unlessCustom(topics))
+	names := &protocolNames{custom: custom}
 	if c.circuits != nil {
-		names := &protocolNames{custom: custom, relay: c.circuits.Protocol()}
+		names.relay = c.circuits.Protocol()
 		later = append(later, names.offers()...)
-		c.server.Substitute = names.resolve
 	}
 	for i := range later {
 		later[i].Leased = true
 	}
 	c.server.Protocols = slices.Concat(custom, []p2p.Protocol{c.traversal.ObserveAddrs(c.gossip.Protocol()), c.mux.Protocol()}, later)
+	if c.circuits != nil {
+		c.restrictProtocols(c.server.Protocols[len(custom):], names)
+	}
 }
 
 // unlessCustom returns p, or nothing if a custom protocol has its name.
@@ -74,11 +77,15 @@ func (n *protocolNames) resolve(s p2p.Session, theirs p2p.Hello, shared p2p.Prot
 	case shared.Name == customRelayName:
 		return n.customOrIgnored(p2p.Cap{Name: relayName, Version: shared.Version})
 	case shared.Cap() == n.relay.Cap(), shared.Name == relayName && offersCustomRelay(theirs):
-		builtin := n.relay
-		builtin.Name = builtinPrefix + relayName // so that Peer.Runs("relay") is about the custom protocol
-		return builtin
+		return n.renamedRelay()
 	}
 	return shared
+}
+
+func (n *protocolNames) renamedRelay() p2p.Protocol {
+	builtin := n.relay
+	builtin.Name = builtinPrefix + relayName // so that Peer.Runs("relay") is about the custom protocol
+	return builtin
 }
 
 func (n *protocolNames) index(c p2p.Cap) int {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"log/slog"
 	"slices"
@@ -108,6 +109,9 @@ func (t *topicCluster) Announce(roots []string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if c := t.node.latest(); c != nil {
+		if len(roots) > 0 && c.ownLimits().IsGuest() {
+			return fmt.Errorf("%w: a guest uses no topics", topic.ErrNotAllowed)
+		}
 		// After Leave there is no record, but the sessions still work.
 		if err := c.gossip.SetRoots(roots); err != nil && !errors.Is(err, gossip.ErrClosed) {
 			return err

@@ -1,0 +1,60 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+
+	"kith/internal/access"
+	"kith/p2p"
+)
+
+// Package access decides what a guest may do, and these places enforce it at the other members:
+//
+//	its ports                            port/access.go
+//	topics and other protocols           restrictProtocols
+//	its services, roots and other roles  gossip/internal/machine/guest.go
+//	circuits through it                  internal/traversal/relay.go
+//	its date                             cert/verify.go
+
+// ownLimits returns those in the certificate of this node.
+func (c *core) ownLimits() access.Limits {
+	if c.certs == nil {
+		return access.Limits{}
+	}
+	return access.LimitsOf(c.certs.Current().Leaf)
+}
+
+// obeyLimits keeps the node of a guest from trying what the members would ignore.
+func (c *core) obeyLimits() error {
+	limits := c.ownLimits()
+	c.node.rules.SetOwn(limits)
+	if !limits.IsGuest() {
+		return nil
+	}
+	if c.signer != nil {
+		return errors.New("cluster: start: the certificate is that of a guest, which cannot be a signer; remove CAKey")
+	}
+	c.circuits.NoRelay = true
+	c.traversal.NoRelay = true
+	return nil
+}
+
+// restrictProtocols makes sessions with a guest drop the messages of all protocols that it may not run. It selects
+// among the built-in ones, because a custom protocol can have the same name.
+func (c *core) restrictProtocols(builtin []p2p.Protocol, names *protocolNames) {
+	c.server.Substitute = func(s p2p.Session, theirs p2p.Hello, shared p2p.Protocol) p2p.Protocol {
+		if !access.PeerLimits(s).IsGuest() && !c.ownLimits().IsGuest() {
+			return names.resolve(s, theirs, shared)
+		}
+		i := slices.IndexFunc(builtin, func(p p2p.Protocol) bool { return p.Cap() == shared.Cap() })
+		switch permitted := access.GuestsMayRun(shared.Name); {
+		case permitted && i >= 0:
+			return builtin[i]
+		case permitted && shared.Cap() == names.relay.Cap():
+			return names.renamedRelay()
+		}
+		dropped := ignored(p2p.Cap{Name: builtinPrefix + "ignored", Version: shared.Version})
+		dropped.Leased = true
+		return dropped
+	}
+}
