@@ -13,6 +13,7 @@ import (
 
 	"kith/cert"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/deadline"
 	"kith/internal/sockerr"
 	"kith/mtls"
@@ -52,6 +53,9 @@ func (h *resumeHelper) AwaitEnd(ctx context.Context, lost *p2p.Peer) error {
 	for round := 0; ; round++ {
 		if err := h.departure(lost.Ref()); err != nil {
 			return err
+		}
+		if access.PeerLimits(lost.Session()).Ended(time.Now()) {
+			return errMemberLapsed
 		}
 		if h.certs != nil && h.certs.Current() != verified { // the member may have been forgotten as dead
 			verified = h.certs.Current()

@@ -53,6 +53,9 @@ type Member struct {
 	// Ephemeral reports that the member is not expected to return after a failure, as its certificate says. It is
 	// no longer dialled three minutes after its death.
 	Ephemeral bool
+	// Guest reports that the member's certificate limits it to certain ports. Whatever it announces, it is listed with
+	// its certified name, without names of ports, without Roots, and as neither relay nor signer.
+	Guest bool
 	// Kith is the version of Kith that the member runs, and Problems is what it reports about itself. If Kith is
 	// empty, both are unknown: the member is older than 0.3.0, or its record is full. The texts are not verified.
 	Kith     string
@@ -227,7 +230,7 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 		ID: rec.ID, Generation: rec.Generation, Name: rec.Name, Addresses: rec.Addresses, Version: rec.Version, Heartbeat: rec.Heartbeat,
 		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, Roots: rec.Roots, Kith: rec.Kith, Problems: rec.Problems,
 		AcceptsJoins: rec.Joins&wire.JoinsAccepted != 0, AnswersJoins: rec.Joins&wire.JoinsAnswered != 0, Ephemeral: v.Ephemeral,
-		State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
+		Guest: v.Guest, State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
 		Phi: v.Phi, Observed: v.Observed, Mean: v.Mean, Since: e.start.Add(v.Since), Evidence: e.evidence(&v.Evidence),
 	}
 	if v.Self {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
 	"kith/mtls"
@@ -264,6 +265,9 @@ func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (
 		return nil, err
 	}
 	defer lease.Release() // the traffic of the circuit keeps the session open
+	if !mayRelay(lease.Peer()) {
+		return nil, fmt.Errorf("cluster: dial %s: %s is a guest: %w", to.Short(), through.Short(), errNoRelay)
+	}
 	dial := t.agent.Circuits.DialEarly
 	if t.agent.member(to).Reach.Relay {
 		// The relay is a guess, and rarely has a session with the member. In a partition, the key shares of early
@@ -277,6 +281,9 @@ func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (
 	return t.agent.MTLS.Client(ctx, conn, to)
 }
 
+// mayRelay reports whether circuits may run through a peer, which is nil if its session has ended.
+func mayRelay(p *p2p.Peer) bool { return p != nil && !access.PeerLimits(p.Session()).IsGuest() }
+
 // Listen accepts the sessions that others open through relays.
 func (t *relayTransport) Listen(context.Context, string) (p2p.Listener, error) {
 	return &relayListener{t}, nil
@@ -289,6 +296,10 @@ func (l *relayListener) Accept() (p2p.Pending, error) {
 		conn, err := l.t.agent.Circuits.Accept()
 		if err != nil {
 			return nil, err
+		}
+		if through := conn.(interface{ Relay() node.ID }).Relay(); !mayRelay(l.t.agent.Server.Peer(through)) {
+			conn.Close()
+			continue
 		}
 		if p, err := l.t.agent.MTLS.Server(conn); err == nil {
 			return p, nil

@@ -51,6 +51,7 @@
 //	lag.go        why a starved node waits longer and dials less
 //	self.go       what a node says about itself: updates, refutations, leaving
 //	duplicate.go  two processes with one certificate
+//	guest.go      what a guest cannot announce
 //	ephemeral.go  dead members that are not expected to return
 //	orphan.go     members whose death no observer can prove
 //	news.go       how news is learned and forwarded

@@ -18,6 +18,7 @@ type Member struct {
 	State       event.State
 	Self        bool
 	Ephemeral   bool
+	Guest       bool
 	Local       bool // dead in the view of this node only
 	Lapsed      bool // left because it has no valid certificate
 	Revoked     bool // Lapsed because of a revocation
@@ -67,7 +68,7 @@ func (m *Machine) Offers(now time.Duration, name string) iter.Seq2[Member, wire.
 				continue
 			}
 			for _, p := range r.rec.Ports {
-				if p.Name != name {
+				if p.Name != name || r.guest() {
 					continue
 				}
 				v := m.member(now, r)
@@ -151,7 +152,7 @@ func (m *Machine) LastKnown(now time.Duration, id node.ID) (Member, bool) {
 
 func (m *Machine) member(now time.Duration, r *row) Member {
 	v := Member{
-		Record: r.rec, Self: r == m.self, Ephemeral: r.ephemeral(), Local: r.local, Incarnation: r.inc,
+		Record: r.believed(), Guest: r.guest(), Self: r == m.self, Ephemeral: r.ephemeral(), Local: r.local, Incarnation: r.inc,
 		Phi: math.NaN(), Since: r.at, Heard: r.heard,
 	}
 	switch r.state() {
