@@ -85,6 +85,7 @@ package cluster
 //
 //	Monitoring
 //	status.go               the snapshot, and the answers of the probes
+//	capacity.go             the limited resources that all peers share
 //	problems.go             what is wrong, with internal/problem
 //	history.go              the last events and samples
 //	path.go                 whether a session is direct, and why not
