@@ -1,5 +1,5 @@
 // Finds the nodes that run on this machine, in the same places as the command kith.
-import { lstat, readdir } from "node:fs/promises";
+import { lstat, readdir, realpath } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { KithError } from "./errors.js";
@@ -48,7 +48,8 @@ async function running(problems: string[]): Promise<Status[]> {
     return [];
   };
   const answering = async (paths: string[]) => (await Promise.all(paths.map((path) => statusAt(path).catch(note)))).flat();
-  const lists = await Promise.all(directories().map((directory) => socketsIn(directory).catch(note)));
+  const searched = [...directories(), ...(await linkedDirectories().catch(note))];
+  const lists = await Promise.all(searched.map((directory) => socketsIn(directory).catch(note)));
   const found = await answering(lists.flat());
   return found.length > 0 || isSeparate() ? found : answering([serviceSocket]);
 }
@@ -58,22 +59,38 @@ async function statusAt(path: string): Promise<Status> {
 }
 
 /** Rejects a directory in which another user could have put a socket, as the command does. */
-async function socketsIn(directory: string): Promise<string[]> {
+async function filesIn(directory: string, names: RegExp): Promise<string[]> {
   const { uid: owner, mode } = await lstat(directory);
   if (uid !== undefined && owner !== uid) throw new Error(`${directory} belongs to another user`);
   if (uid !== undefined && (mode & 0o077) !== 0) throw new Error(`other users can access ${directory}; run chmod 700 on it`);
   const files = await readdir(directory);
-  return files.filter((f) => /^[^.].*\.(sock|token)$/.test(f)).map((f) => join(directory, f));
+  return files.filter((f) => names.test(f)).map((f) => join(directory, f));
+}
+
+function socketsIn(directory: string): Promise<string[]> {
+  return filesIn(directory, /^[^.].*\.(sock|token)$/);
+}
+
+/** Returns the directories of nodes with another TMPDIR, which leave links in a fixed one on macOS. */
+async function linkedDirectories(): Promise<string[]> {
+  if (process.platform !== "darwin" || isSeparate()) return [];
+  const shared = `/tmp/kith-${uid}`;
+  const known = await realPaths(directories());
+  const linked = await realPaths([shared, ...(await filesIn(shared, /\.link$/))]);
+  return [...new Set(linked)].filter((directory) => !known.includes(directory));
+}
+
+/** Omits the paths that do not exist. */
+async function realPaths(paths: string[]): Promise<string[]> {
+  return (await Promise.all(paths.map((path) => realpath(path).catch((): [] => [])))).flat();
 }
 
 function directories(): string[] {
   const runtime = process.env.XDG_RUNTIME_DIR;
   if (process.platform === "win32") return [join(process.env.LocalAppData ?? tmpdir(), "kith")];
-  const chosen = join(process.env.TMPDIR || "/tmp", `kith-${uid}`);
-  const fixed = `/tmp/kith-${uid}`;
-  const temp = process.platform === "darwin" ? fixed : chosen;
+  const temp = join(process.env.TMPDIR || "/tmp", `kith-${uid}`);
   const own = runtime ? join(runtime, "kith") : temp;
-  return isSeparate() ? [own] : [...new Set([own, join(loginDirectory(), "kith"), chosen, fixed])];
+  return isSeparate() ? [own] : [...new Set([own, join(loginDirectory(), "kith"), temp])];
 }
 
 function loginDirectory(): string {

@@ -145,6 +145,7 @@ func (l *listener) use(s *socket) error {
 
 // keep creates the socket again whenever its file has disappeared, until ctx is cancelled.
 func (l *listener) keep(ctx context.Context, log *slog.Logger) {
+	l.link(log)
 	var since time.Time // since when there is no file
 	warned := false
 	for wait := retryInterval; ; {
@@ -161,6 +162,7 @@ func (l *listener) keep(ctx context.Context, log *slog.Logger) {
 		}
 		err := l.open(ctx)
 		if err == nil {
+			l.link(log)
 			continue
 		}
 		if wait = retryInterval; since.IsZero() {
@@ -170,6 +172,16 @@ func (l *listener) keep(ctx context.Context, log *slog.Logger) {
 			warned = true
 			log.Warn("commands cannot reach this process; trying again", "err", err)
 		}
+	}
+}
+
+// link calls linkDir, unless the user has chosen the path.
+func (l *listener) link(log *slog.Logger) {
+	if l.abs != "" {
+		return
+	}
+	if err := linkDir(); err != nil {
+		log.Warn("commands with another TMPDIR cannot find this process", "err", err)
 	}
 }
 

@@ -31,20 +31,10 @@ func Dir() string {
 	if dir, err := os.UserCacheDir(); err == nil && runtime.GOOS == "windows" {
 		return filepath.Join(dir, "kith")
 	}
-	return tempDirs(runtime.GOOS)[0]
+	return tempDir()
 }
 
-// tempDirs returns the directories for a user without XDG_RUNTIME_DIR, the one for new sockets first. Every shell
-// finds the one in /tmp, whatever its TMPDIR. On macOS it comes first, because that system has no XDG_RUNTIME_DIR and
-// sets TMPDIR only for some processes. Elsewhere, clients of version 0.2.0 expect the other one.
-func tempDirs(system string) []string {
-	name := "kith-" + strconv.Itoa(os.Getuid())
-	chosen, fixed := filepath.Join(os.TempDir(), name), filepath.Join("/tmp", name)
-	if system == "darwin" {
-		return []string{fixed, chosen}
-	}
-	return []string{chosen, fixed}
-}
+func tempDir() string { return filepath.Join(os.TempDir(), "kith-"+strconv.Itoa(os.Getuid())) }
 
 // dirs returns the directories in which this user's nodes can be, Dir first. A service usually has no
 // XDG_RUNTIME_DIR, but a login shell has, and the last logout deletes that directory. Any other
@@ -54,7 +44,7 @@ func dirs() []string {
 	if isSeparate() {
 		return all
 	}
-	for _, dir := range append([]string{filepath.Join(loginDir(), "kith")}, tempDirs(runtime.GOOS)...) {
+	for _, dir := range []string{filepath.Join(loginDir(), "kith"), tempDir()} {
 		if !slices.Contains(all, dir) {
 			all = append(all, dir)
 		}
@@ -63,7 +53,7 @@ func dirs() []string {
 }
 
 // SocketDirs returns the directories in which nodes of this user create sockets and token files by default.
-func SocketDirs() []string { return dirs() }
+func SocketDirs() []string { return searchedDirs() }
 
 func loginDir() string { return filepath.Join("/run/user", strconv.Itoa(os.Getuid())) }
 
@@ -122,11 +112,11 @@ func checkPrivate(dir string) error {
 	return nil
 }
 
-// sockets returns all sockets and token files in dirs, even if no process listens. The error is that
+// sockets returns all sockets and token files in searchedDirs, even if no process listens. The error is that
 // of Dir; the other directories may belong to another user.
 func sockets() ([]string, error) {
 	var all []string
-	for i, dir := range dirs() {
+	for i, dir := range searchedDirs() {
 		some, err := socketsIn(dir)
 		if err != nil && i == 0 {
 			return nil, err
@@ -178,7 +168,7 @@ func IsNodeSocket(path string, sockets ...string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(dirs(), func(dir string) bool { return resolve(dir) == filepath.Dir(path) })
+	return slices.ContainsFunc(searchedDirs(), func(dir string) bool { return resolve(dir) == filepath.Dir(path) })
 }
 
 // CheckUnreserved returns an error if a forward must not listen at path, because commands would take the member

@@ -42,18 +42,7 @@ func TestSocket_RemoveFileOfAnotherRun(t *testing.T) {
 	}
 }
 
-func TestDirs_AnotherTMPDIR(t *testing.T) {
-	t.Setenv("XDG_RUNTIME_DIR", "")
-	t.Setenv("TMPDIR", "/var/folders/one")
-	ofNode := tempDirs("darwin")[0]
-	t.Setenv("TMPDIR", "/var/folders/two")
-	if got := dirs(); !isSeparate() && (!slices.Contains(got, ofNode) || !slices.Contains(got, "/var/folders/two/"+filepath.Base(ofNode))) {
-		t.Errorf("dirs = %v, want %s and one in TMPDIR", got, ofNode)
-	}
-}
-
 func TestDirs(t *testing.T) {
-	t.Setenv("TMPDIR", "/tmp")
 	uid := strconv.Itoa(os.Getuid())
 	login, temp := "/run/user/"+uid+"/kith", filepath.Join(os.TempDir(), "kith-"+uid)
 	for _, c := range []struct {
