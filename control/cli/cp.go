@@ -82,12 +82,6 @@ func isOnDrive(text string) bool {
 	return err == nil
 }
 
-// isAtHome reports whether scp would take an argument for a path in the home directory of another machine.
-func isAtHome(text string) bool {
-	at := parsePlace(text)
-	return at.peer != "" && strings.HasPrefix(at.path+"/", "~/")
-}
-
 func (c cpCmd) Validate() error {
 	if c.Source == "" {
 		return errors.New("the source is missing")
@@ -101,9 +95,6 @@ func (c cpCmd) plan() (*files.Copy, error) {
 	paths := append([]string{c.Source}, c.Rest...)
 	if slices.Contains(paths, "") {
 		return nil, errors.New("a path is empty")
-	}
-	if i := slices.IndexFunc(paths, isAtHome); i >= 0 {
-		return nil, fmt.Errorf("%s: a path at a member starts in its exposed directory, not in a home directory; ./~ is the file with this name", paths[i])
 	}
 	first, target := parsePlace(paths[0]), parsePlace(paths[len(paths)-1])
 	switch {

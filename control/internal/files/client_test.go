@@ -363,3 +363,16 @@ func TestCopy_Output(t *testing.T) {
 	r.want(output("a", io.Discard), "failure: b:a: the file has changed")
 	check(t, r.to, nil)
 }
+
+func TestCopy_TildeMustExist(t *testing.T) {
+	r := newRig(t, true)
+	create(t, r.from, tree{"a": "first", "b": "second"})
+	for _, target := range []string{"~", "~/", "~/a"} {
+		if report := r.attempt(r.newCopy("a", target)); !strings.Contains(report, "not in a home directory") {
+			t.Errorf("the copy to %s has reported %q", target, report)
+		}
+	}
+	r.copy("a", "./~")
+	r.copy("b", "~")
+	check(t, r.to, tree{"~": "second"})
+}

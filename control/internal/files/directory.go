@@ -134,7 +134,7 @@ func createLink(at slot, to string) error {
 	if old, err := at.dir.Readlink(at.name); err == nil && old == to {
 		return nil
 	}
-	if err := checkReplaceable(at.dir, at.name); err != nil {
+	if err := checkReplaceableBy(at.dir, at.name, fs.ModeSymlink); err != nil {
 		return err
 	}
 	temp := partialName(rand.Text())

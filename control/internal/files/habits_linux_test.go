@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"kith/internal/tier"
 )
@@ -146,5 +147,26 @@ func TestHabits_ReadOnlyTreeTwice(t *testing.T) {
 	}
 	if o := copyWith(t, "kith", true, again, "d", ""); o.report != "" {
 		t.Errorf("the second copy has reported %q", o.report)
+	}
+}
+
+// Git sets the time of an object that it needs again, and replaces its read-only commit graph.
+func TestHabits_ReadOnlyFilesChange(t *testing.T) {
+	tier.Integration(t)
+	needRoot(t)
+	for _, data := range []string{"first", "second", random(1, chunkSize+1)} {
+		prepare := func(r *rig) {
+			modes := map[string]fs.FileMode{"d/f": 0o444}
+			createWithModes(t, r.from, "first", modes)
+			r.copy("d", "")
+			must(t, os.Remove(r.from+"/d/f"))
+			createWithModes(t, r.from, data, modes)
+			must(t, os.Chtimes(r.from+"/d/f", time.Time{}, time.Unix(1e9, 0)))
+		}
+		for _, upload := range []bool{true, false} {
+			if o := copyWith(t, "kith", upload, prepare, "d", ""); o.report != "" || !strings.HasPrefix(o.files["d/f"], data+" -r-") {
+				t.Errorf("upload=%v: the second copy has reported %q and left %.20q", upload, o.report, o.files["d/f"])
+			}
+		}
 	}
 }

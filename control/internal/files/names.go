@@ -101,9 +101,15 @@ func trimSeparators(path string) string {
 	return path
 }
 
+var errNoHome = errors.New("a path at a member starts in its exposed directory, not in a home directory")
+
 // explainMissing adds to the error for a path at the server that scp would have expanded it.
 func explainMissing(path string, err error) error {
-	if errors.Is(err, fs.ErrNotExist) && strings.ContainsAny(path, `*?[{\`) {
+	switch {
+	case !errors.Is(err, fs.ErrNotExist):
+	case strings.HasPrefix(path+"/", "~/"):
+		return fmt.Errorf("%w; %w", plain(err), errNoHome)
+	case strings.ContainsAny(path, `*?[{\`):
 		return fmt.Errorf("%w; a path at a member has no wildcards or escapes", plain(err))
 	}
 	return err

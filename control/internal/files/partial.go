@@ -56,13 +56,18 @@ func partialName(name string) string {
 
 // checkReplaceable returns an error if the name is that of anything but a writable file or a symbolic link.
 func checkReplaceable(dir *os.Root, name string) error {
+	return checkReplaceableBy(dir, name, partialMode)
+}
+
+// checkReplaceableBy is checkReplaceable for a source that may be read-only.
+func checkReplaceableBy(dir *os.Root, name string, source fs.FileMode) error {
 	info, err := dir.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeSymlink {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	return checkWritable(dir, name, info)
+	return checkWritable(dir, name, info, source)
 }
 
 // openPartial is tryPartial, but waits a moment if the file is busy.

@@ -26,9 +26,13 @@ var (
 )
 
 // checkWritable rejects an existing file that cp and scp could not overwrite. A rename would ignore its permissions.
-func checkWritable(dir *os.Root, name string, old fs.FileInfo) error {
+// A read-only source may replace a read-only file, because that is what an earlier copy of it leaves.
+func checkWritable(dir *os.Root, name string, old fs.FileInfo, source fs.FileMode) error {
 	if err := checkRegular(old); err != nil {
 		return err
+	}
+	if (old.Mode()|source)&0o200 == 0 {
+		return nil
 	}
 	protected, err := isWriteProtected(dir, name, old)
 	if protected {
@@ -92,7 +96,7 @@ func setPermissions(p *partial, source fs.FileMode) error {
 		}
 		return warning("the file has replaced a symbolic link; what that referred to is unchanged")
 	}
-	if err := checkWritable(p.dir, p.name, old); err != nil {
+	if err := checkWritable(p.dir, p.name, old, source); err != nil {
 		return err
 	}
 	err = inherit(p, old)

@@ -242,7 +242,7 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 
 func (r *receiver) prepareFile(ctx context.Context, at slot, m message) (*partial, error) {
 	if m.Stream || m.Size > chunkSize { // the commit checks this too, but after all data has been sent
-		if err := cmp.Or(at.names.check(at.dir, at.name), checkReplaceable(at.dir, at.name)); err != nil {
+		if err := cmp.Or(at.names.check(at.dir, at.name), checkReplaceableBy(at.dir, at.name, fs.FileMode(m.Mode))); err != nil {
 			return nil, err
 		}
 	}

@@ -37,7 +37,8 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 	hasSlash := path != "" && os.IsPathSeparator(path[len(path)-1])
 	local = trimSeparators(local)
 	info, err := fsys.Stat(local)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	meansHome := errors.Is(err, errNoHome) && trimSeparators(path) == "~" // only ./~ creates a file with this name
+	if meansHome || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, &Problem{Path: path, Err: err}
 	}
 	dir, name := filepath.Split(followLinks(fsys, local))
@@ -56,6 +57,8 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 	}
 	if info, err := fsys.Stat(t.dir); err == nil && !info.IsDir() { // OpenRoot would wait for a pipe
 		return nil, &Problem{Path: path, Err: errNotDir}
+	} else if errors.Is(err, fs.ErrNotExist) { // with the hint of explainMissing
+		return nil, &Problem{Path: path, Err: err}
 	}
 	if t.Root, err = fsys.OpenRoot(t.dir); err != nil {
 		return nil, &Problem{Path: path, Err: err}
