@@ -32,7 +32,7 @@ func newExchange() *exchange {
 // parse rejects a request in which the service could find other fields than the guards, or a second request.
 func (x *exchange) parse(h head) (err error) {
 	x.head = h
-	if slices.ContainsFunc(h, func(line string) bool { return strings.ContainsAny(withoutBreak(line), "\r\x00") }) {
+	if slices.ContainsFunc(h, hasControl) {
 		return syntaxError("the header has a control character")
 	}
 	if err := cmp.Or(x.parseFields(), x.parseFirstLine()); err != nil {
@@ -49,11 +49,10 @@ func (x *exchange) parse(h head) (err error) {
 
 func (x *exchange) parseFields() error {
 	for _, line := range x.head.fields() {
-		name, value := splitField(line)
-		if name == "" || strings.ContainsFunc(line[:strings.IndexAny(line, ":\n")+1], func(r rune) bool { return r <= ' ' || r > '~' }) {
+		if lacksName(line) {
 			return syntaxError("a line of the header is not NAME: VALUE")
 		}
-		x.Header.Add(name, value)
+		x.Header.Add(splitField(line))
 	}
 	if len(x.Header["Host"]) > 1 {
 		return syntaxError("it has more than one Host")
@@ -105,6 +104,8 @@ func (x *exchange) forService() head {
 		switch name, _ := splitField(line); {
 		case name == "forwarded", strings.HasPrefix(name, "x-forwarded-"): // services trust them from loopback
 		case forProxy && (name == "host" || name == "proxy-connection" || name == "proxy-authorization"):
+		case (name == "if-none-match" || name == "if-modified-since") && mayBeForeignFrame(x.Request):
+			// In a 304, the policy that forClient adds would replace the page's own in the cache.
 		default:
 			h = append(h, line)
 		}
@@ -135,6 +136,9 @@ func (x *exchange) forClient(h head, status int) head {
 		if name, value := splitField(line); name == "location" && status/100 == 3 {
 			h[i] = strings.Replace(line, value, x.restorePort(value), 1)
 		}
+	}
+	if x.URL.IsAbs() && !x.upgraded && !h.hasClearEnd(status) {
+		h = slices.Insert(h, 1, "Connection: close\r\n") // or the client could take the rest for another member's response
 	}
 	if mayBeForeignFrame(x.Request) {
 		return slices.Insert(h, len(h)-1, "Content-Security-Policy: frame-ancestors 'self'\r\n")

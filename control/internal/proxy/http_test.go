@@ -256,3 +256,35 @@ func TestFailures_TextStaysText(t *testing.T) {
 		t.Errorf("the page for a host with markup:\n%s", page)
 	}
 }
+
+func TestHTTP_AmbiguousResponseIsTheLast(t *testing.T) {
+	const last = "Connection: close\r\n"
+	for _, test := range []struct{ first, fields, added string }{
+		{"HTTP/1.1 200 OK", "Transfer-Encoding: chunked", ""},
+		{"HTTP/1.0 200", "Content-Length: 9", ""},
+		{"HTTP/1.1 200 OK", "Content-Length : 0", last},
+		{"HTTP/1.1 200 OK", "A: b\rContent-Length: 0", last},
+		{"HTTP/1.1 200 OK", "Transfer-Encoding: identity\r\nContent-Length: 0", last},
+		{"HTTP/1.1 200 OK", "Transfer-Encoding: chunked, gzip", last},
+		{"HTTP/1.0 200 OK", "Transfer-Encoding: chunked", last},
+		{"HTTP/1.1 205 Reset", "Content-Length: 9", last},
+		{"HTTP/1.1 +204 None", "Content-Length: 9", last},
+	} {
+		r, accept := newRawRig(t)
+		c := r.send(request("GET", "http://a.kith/", "a.kith"))
+		write(t, accept(), test.first+"\r\n"+test.fields+"\r\n\r\n")
+		expect(t, c, test.first+"\r\n"+test.added+test.fields+"\r\n\r\n")
+	}
+}
+
+func TestHTTP_CachedPageKeepsItsPolicy(t *testing.T) {
+	for dest, want := range map[string]string{"document": "ab", "empty": ""} {
+		r, accept := newRawRig(t)
+		r.send(request("GET", "/", "a.localhost", "If-None-Match: a", "If-Modified-Since: b",
+			"Sec-Fetch-Site: cross-site", "Sec-Fetch-Mode: navigate", "Sec-Fetch-Dest: "+dest))
+		got := readRequest(t, accept()).Header
+		if got.Get("If-None-Match")+got.Get("If-Modified-Since") != want {
+			t.Errorf("%s: the service has received %v", dest, got)
+		}
+	}
+}

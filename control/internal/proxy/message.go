@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,6 +50,28 @@ func splitField(line string) (name, value string) {
 
 func withoutBreak(line string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r")
+}
+
+func hasControl(line string) bool { return strings.ContainsAny(withoutBreak(line), "\r\x00") }
+
+func lacksName(line string) bool {
+	name, _, found := strings.Cut(line, ":")
+	return !found || name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r > '~' })
+}
+
+// hasClearEnd reports whether the head of a response leaves clients no choice about where it ends.
+func (h head) hasClearEnd(status int) bool {
+	version, rest, _ := strings.Cut(withoutBreak(h[0]), " ")
+	codings, lengths := h.list("transfer-encoding"), h.list("content-length")
+	switch {
+	case !strings.HasPrefix(rest+" ", strconv.Itoa(status)+" "), version != "HTTP/1.1" && version != "HTTP/1.0":
+		return false
+	case slices.ContainsFunc(h, hasControl), slices.ContainsFunc(h.fields(), lacksName):
+		return false
+	case status == http.StatusResetContent: // it must have no body, so a client need not read one
+		return codings == nil && slices.Equal(lengths, []string{"0"})
+	}
+	return codings == nil || version == "HTTP/1.1" && lengths == nil && slices.Equal(codings, []string{"chunked"})
 }
 
 // list returns the elements of all fields with a name, which are separated by commas.
