@@ -32,8 +32,8 @@ func (c *core) serviceAt(ctx context.Context, address string) (*Service, error) 
 		defer cancel()
 		_ = c.node.AwaitJoin(ctx) // this node may be a provider itself, and otherwise the error below has the cause
 	}
-	if _, err := c.find(host); host != address && !errors.Is(err, gossip.ErrUnknown) {
-		return nil, nil // a member has this very name
+	if host != address && c.hidesService(host, name) {
+		return nil, nil
 	}
 	if exact {
 		return c.node.Service(name), nil
@@ -41,16 +41,42 @@ func (c *core) serviceAt(ctx context.Context, address string) (*Service, error) 
 	return c.serviceNamed(name)
 }
 
+// hidesService reports whether a member has the very name that would refer to a service. With a list of providers it
+// has no priority, because it would get the connections without being on the list.
+func (c *core) hidesService(host, service string) bool {
+	if c.node.rules.Rules().RestrictsProviders(service) {
+		return false
+	}
+	_, err := c.find(host)
+	return !errors.Is(err, gossip.ErrUnknown)
+}
+
+// spellings returns the offered names that differ from name at most in letter case. Those of ignored providers count
+// only if there are no others, so that they cannot make a service unreachable.
+func (c *core) spellings(name string) []string {
+	rules := c.node.rules.Rules()
+	var admitted, ignored []string
+	for _, m := range c.gossip.Members() {
+		for _, p := range m.Ports {
+			switch {
+			case !strings.EqualFold(p.Name, name):
+			case c.ignores(rules, p.Name, m.ID, m.Name):
+				ignored = append(ignored, p.Name)
+			default:
+				admitted = append(admitted, p.Name)
+			}
+		}
+	}
+	if admitted == nil {
+		return ignored
+	}
+	return admitted
+}
+
 // serviceNamed ignores letter case. It accepts only names that are offered, because the node keeps each Service, and
 // host names often come from outside the program.
 func (c *core) serviceNamed(name string) (*Service, error) {
-	var known []string
-	for _, m := range c.gossip.Members() {
-		for _, p := range m.Ports {
-			known = append(known, p.Name)
-		}
-	}
-	switch found, why := hostname.Match(name, known), c.gossip.JoinErr(); {
+	switch found, why := hostname.Match(name, c.spellings(name)), c.gossip.JoinErr(); {
 	case len(found) == 1:
 		return c.node.Service(found[0]), nil
 	case len(found) > 1:

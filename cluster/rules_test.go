@@ -93,6 +93,27 @@ func TestDial_NamesAndAllowServices(t *testing.T) {
 	})
 }
 
+func TestDial_IgnoredProviderCannotTakeName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var number uint16
+		c := clustertest.Start(t, func(n *cluster.Node) {
+			n.Providers = map[string][]string{"web": {"a"}}
+			number = offerWeb(t, n, n.Name)
+			if n.Name == "a" {
+				return
+			}
+			if _, err := n.Listen(0, "WEB"); err != nil {
+				t.Fatal(err)
+			}
+		}, "a", "web.service.kith")
+		for _, address := range []string{fmt.Sprint("web.service.kith:", number), "WEB.service.kith", "Web.service.kith"} {
+			if _, got, err := dialWeb(t, c.Node("a"), address); got != "a" {
+				t.Errorf("Dial(%s) reaches %q, %v; want a", address, got, err)
+			}
+		}
+	})
+}
+
 // onlyProvider checks every way to reach the service web.
 func onlyProvider(t *testing.T, n *cluster.Node, want, ignored string) {
 	t.Helper()
