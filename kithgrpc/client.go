@@ -59,6 +59,9 @@ func (d *Dialer) newClient(name string) (*grpc.ClientConn, error) {
 	if err := checkFields(d.Node, name, d.StatsHandlers); err != nil {
 		return nil, err
 	}
+	if hasNil(d.UnaryInterceptors) || hasNil(d.StreamInterceptors) {
+		return nil, errNilInterceptor
+	}
 	if err := d.Node.JoinErr(); errors.Is(err, cluster.ErrNotStarted) || errors.Is(err, cluster.ErrClosed) {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"kith/cluster"
+	"kith/internal/access"
 	"kith/port"
 )
 
@@ -105,6 +107,13 @@ func (s *Server) startLocked() error {
 		return errors.New("already started")
 	case s.MaxRecvMsgSize < 0:
 		return errors.New("MaxRecvMsgSize is negative")
+	case hasNil(s.UnaryInterceptors), hasNil(s.StreamInterceptors):
+		return errNilInterceptor
+	}
+	for _, name := range s.Allow {
+		if err := access.CheckName(name); err != nil {
+			return fmt.Errorf("the field Allow: %w", err)
+		}
 	}
 	if err := checkFields(s.Node, s.Name, s.StatsHandlers); err != nil {
 		return err
@@ -136,6 +145,13 @@ func checkFields(n *cluster.Node, name string, handlers []stats.Handler) error {
 		return errors.New("the field StatsHandlers has a nil entry")
 	}
 	return nil
+}
+
+var errNilInterceptor = errors.New("an interceptor is nil")
+
+// hasNil finds an interceptor that was never assigned, which may be the one for authorization.
+func hasNil[F any](functions []F) bool {
+	return slices.ContainsFunc(functions, func(f F) bool { return reflect.ValueOf(f).IsNil() })
 }
 
 func (s *Server) maxRecv() int { return cmp.Or(s.MaxRecvMsgSize, defaultMaxRecv) }

@@ -84,6 +84,9 @@ func TestServer_Start(t *testing.T) {
 		"without @":         {Node: n, Name: "@test"},
 		"at most 64":        {Node: n, Name: strings.Repeat("x", 65)},
 		"MaxRecvMsgSize":    {Node: n, Name: name, MaxRecvMsgSize: -1},
+		"an interceptor is": {Node: n, Name: name, UnaryInterceptors: []grpc.UnaryServerInterceptor{nil}},
+		"excludes no":       {Node: n, Name: name, Allow: []string{"*", "!bob"}},
+		"is one name":       {Node: n, Name: name, Allow: []string{"a,b"}},
 		"StatsHandlers has": {Node: n, Name: name, StatsHandlers: []stats.Handler{nil}},
 	} {
 		if err := s.Start(); !strings.Contains(fmt.Sprint(err), want) || len(n.Ports()) > 0 {
