@@ -3,6 +3,7 @@ package port
 import (
 	"context"
 
+	"kith/internal/access"
 	"kith/internal/inband"
 )
 
@@ -31,4 +32,14 @@ func (c *clientCall) await(ctx context.Context) bool {
 	case <-closed:
 	}
 	return false
+}
+
+func (r reusing) Callers() inband.List { return inband.ListOf(r.Handler) }
+
+// ruleOf returns nil if the handler has no list of its own.
+func (m *Mux) ruleOf(number uint16, h Handler) *access.Listener {
+	if names := inband.ListOf(h); names != nil {
+		return m.rules.Rules().Listener(number, names, false)
+	}
+	return nil
 }

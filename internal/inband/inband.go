@@ -29,3 +29,14 @@ type Call interface {
 	// Cancel cancels it. Deriving a context for that purpose would start a goroutine and a timer for each call.
 	Cancel()
 }
+
+// A List has the names of the members that may call a port, in addition to the rules of the node. Nil means all.
+type List []string
+
+// ListOf returns the list that the handler of a port carries, or nil. It ends with the port, as that of a listener does.
+func ListOf(handler any) List {
+	if h, ok := handler.(interface{ Callers() List }); ok {
+		return h.Callers()
+	}
+	return nil
+}
