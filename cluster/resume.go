@@ -95,11 +95,10 @@ func revoked(now *cert.Snapshot, p *p2p.Peer) bool {
 	return ok && cert.ReasonOf(now.Trust.Verify([]*x509.Certificate{s.PeerCertificate()}, time.Now())) == cert.Revoked
 }
 
-// stopped returns an error if the session was reset and the member's own address refuses connections. A reset
-// alone proves nothing, because routers send them too. After a timeout the address proves nothing either: this
-// node may be on another network.
+// stopped returns an error if the session was reset and the member's port on this machine is closed. A refusal
+// that has crossed a network proves nothing, because firewalls, captive portals and proxies send them too.
 func (h *resumeHelper) stopped(ctx context.Context, lost *p2p.Peer) error {
-	address := h.ownAddress(lost)
+	address := h.loopbackListener(lost)
 	if address == "" || !errors.Is(lost.Session().Err(), p2p.DiscNetworkError) {
 		return nil
 	}
@@ -129,19 +128,17 @@ func (h *resumeHelper) knock(ctx context.Context, address string) error {
 	return conn.Close()
 }
 
-// ownAddress returns the address of a peer if it is known to accept TCP there, or "". A router in front of a
-// member refuses connections too.
-func (h *resumeHelper) ownAddress(p *p2p.Peer) string {
-	switch {
-	case !p.Relay().IsZero() || p.Stats().Carrier == "quic":
+// loopbackListener returns the loopback address at which a peer accepts TCP, or "".
+func (h *resumeHelper) loopbackListener(p *p2p.Peer) string {
+	if !p.Relay().IsZero() || p.Stats().Carrier == "quic" || !p.RemoteAddr().Addr().IsLoopback() {
 		return ""
-	case !p.Inbound():
+	}
+	if !p.Inbound() {
 		return p.RemoteAddr().String()
 	}
 	m, _ := h.gossip.Member(p.ID())
 	hosts := p.Node().Hosts // its address in the session, with the port of its listener
-	noRouter := len(m.Reach.Relays) == 0 && (len(m.Addresses) == 1 || p.RemoteAddr().Addr().IsLoopback())
-	if len(hosts) == 1 && slices.Contains(m.Addresses, hosts[0]) && (m.Reach.Relay || noRouter) {
+	if len(hosts) == 1 && slices.Contains(m.Addresses, hosts[0]) && len(m.Reach.Relays) == 0 {
 		return hosts[0]
 	}
 	return ""

@@ -187,6 +187,7 @@ func TestResume_ResetByRouter(t *testing.T) {
 	})
 }
 
+// A firewall can send the same refusals as the machine of a killed member, so the connection waits.
 func TestResume_Killed(t *testing.T) {
 	for _, killed := range []int{0, 1} { // n1 has dialled the session
 		for _, opener := range []int{0, 1} {
@@ -199,7 +200,11 @@ func TestResume_Killed(t *testing.T) {
 				ends[opener] = must(c.all[opener].Dial(t.Context(), acceptor.name+":80"))
 				ends[1-opener] = must(ln.Accept())
 				c.all[killed].m.kill()
-				(&tunnel{simCluster: c}).wantReset(ends[1-killed], time.Second, "the member has stopped")
+				began := time.Now()
+				(&tunnel{simCluster: c}).wantReset(ends[1-killed], 2*time.Minute, "")
+				if took := time.Since(began); took < time.Minute {
+					t.Errorf("the connection is reset after %v, want it to wait for a minute", took)
+				}
 			})
 		}
 	}

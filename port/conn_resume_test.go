@@ -191,13 +191,25 @@ func TestResume_ClosedWhileWaiting(t *testing.T) {
 	})
 }
 
+// A firewall can send the same refusals as the machine of a killed peer.
+func TestResume_WaitsDespiteRefusals(t *testing.T) {
+	withOutageRig(t, func(t *testing.T, r *outageRig) {
+		r.net.Kill("b")
+		began := time.Now()
+		r.near.SetReadDeadline(began.Add(2 * time.Minute))
+		wantReadErr(t, r.near, syscall.ECONNRESET)
+		if took := time.Since(began); took < time.Minute {
+			t.Errorf("reset after %v, want it to wait for a minute", took)
+		}
+	})
+}
+
 func TestResume_PeerStops(t *testing.T) {
 	for name, test := range map[string]struct {
 		stop  func(r *outageRig)
 		want  error
 		limit time.Duration
 	}{
-		"killed":          {func(r *outageRig) { r.net.Kill("b") }, syscall.ECONNREFUSED, time.Second},
 		"closed":          {func(r *outageRig) { r.srvB.Close() }, p2p.DiscQuitting, time.Second},
 		"lost access":     {func(r *outageRig) { r.cut(); r.b.SetAllow(80, nil); r.net.Heal() }, ErrNotAllowed, 8 * time.Second},
 		"same generation": {func(r *outageRig) { r.restartB(0) }, errForgotten, 8 * time.Second},

@@ -343,9 +343,10 @@ func (m *Mux) linkWith(id node.ID) (*link, <-chan struct{}) {
 
 // redial dials a node until ctx is cancelled, or until an error shows that waiting is pointless.
 func (m *Mux) redial(ctx context.Context, d p2p.Dialer, n *node.Node, lost *link) error {
-	// A reset alone proves nothing, because routers send them too. A refusal does if the address has just
-	// accepted this node; later, it may belong to another machine. A Membership knows the addresses better.
-	reset := m.Membership == nil && !lost.remote.Inbound() && len(n.Hosts) == 1 && errors.Is(lost.endErr(), p2p.DiscNetworkError)
+	// A refusal that has crossed a network proves nothing, because firewalls send them too. One from this machine
+	// does if the port has just accepted this node. A Membership knows the addresses better.
+	dialledLocally := !lost.remote.Inbound() && lost.remote.RemoteAddr().Addr().IsLoopback()
+	reset := m.Membership == nil && dialledLocally && len(n.Hosts) == 1 && errors.Is(lost.endErr(), p2p.DiscNetworkError)
 	backoff := retry.Backoff{First: firstRedial, Max: lastRedial}
 	began := time.Now()
 	for {
