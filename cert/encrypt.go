@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"kith/internal/pkcs8"
 	"kith/internal/safetext"
 )
@@ -58,12 +60,26 @@ func decryptKey(b *pem.Block, passphrase string) (crypto.Signer, error) {
 	}
 	der, err := pkcs8.Decrypt(b.Bytes, passphrase)
 	if errors.Is(err, pkcs8.ErrPassphrase) {
-		return nil, errorf("%w", ErrPassphrase)
+		return nil, wrongPassphrase(b.Bytes, passphrase)
 	}
 	if err != nil {
 		return nil, errorf("encrypted key: %w", err)
 	}
 	return parseKey(&pem.Block{Type: blockKey, Bytes: der}, "")
+}
+
+// wrongPassphrase finds out whether only the Unicode form is wrong, which a person cannot see. The other form is
+// not accepted, because other programs would not open the key with it.
+func wrongPassphrase(encrypted []byte, passphrase string) error {
+	for form, name := range map[norm.Form]string{norm.NFC: "composed characters (NFC)", norm.NFD: "decomposed characters (NFD)"} {
+		if form.IsNormalString(passphrase) {
+			continue
+		}
+		if _, err := pkcs8.Decrypt(encrypted, form.String(passphrase)); err == nil {
+			return errorf("%w: it is the right text in another Unicode form; the key needs %s", ErrPassphrase, name)
+		}
+	}
+	return errorf("%w", ErrPassphrase)
 }
 
 // unsupportedMethod returns nil unless the encryption of b is valid but not implemented. The traditional
