@@ -252,7 +252,7 @@ func (z Zone) Names(domain string) map[string]string {
 // ParseZone returns the records of the only list in a zone file, or in the result of Names as JSON,
 // and ignores all others. If the data does not name the domain, domain is empty. Zone.List verifies
 // the records. Errors wrap ErrNoRoot, come from encoding/json, or name a line with unbalanced
-// parentheses.
+// parentheses or at which the file is truncated.
 func ParseZone(data []byte) (z Zone, domain string, err error) {
 	names := make(map[string]string)
 	if text := string(data); strings.HasPrefix(strings.TrimSpace(text), "{") {

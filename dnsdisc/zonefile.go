@@ -47,6 +47,7 @@ type zoneEntry struct {
 	line     int  // the number of the first
 	indented bool // it has the name of the previous entry
 	open     int  // parentheses that are not closed yet
+	inQuotes bool // the last quoted word is not closed
 	words    []word
 }
 
@@ -72,6 +73,9 @@ func splitEntries(data string) (entries []zoneEntry, err error) {
 			entries = append(entries, e)
 		}
 	}
+	if e.inQuotes {
+		return nil, fmt.Errorf("line %d: the file is truncated: it ends within quotes", number)
+	}
 	if e.open > 0 {
 		return nil, fmt.Errorf("line %d: a parenthesis is not closed", e.line)
 	}
@@ -94,6 +98,7 @@ func (e *zoneEntry) addLine(line string) bool {
 		case '"':
 			w.text, line = cutWord(line[1:], `"`)
 			w.quoted = true
+			e.inQuotes = line == ""
 			e.words = append(e.words, w)
 			line = strings.TrimPrefix(line, `"`)
 		default:

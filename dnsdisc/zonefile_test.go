@@ -31,6 +31,7 @@ func TestParseZone_UnbalancedParentheses(t *testing.T) {
 	for text, want := range map[string]string{
 		"a A 10.0.0.1\nb TXT ( \"enr:\"\nc TXT \"enr:\"\n": "line 2: a parenthesis is not closed",
 		"a TXT (\n\"enr:\" ) ) (\n":                        "line 2: a parenthesis is closed that was not opened",
+		"a A 10.0.0.1\nb TXT \"enr:":                       "line 2: the file is truncated: it ends within quotes",
 	} {
 		if _, _, err := ParseZone([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ParseZone(%q) = %v, want %q", text, err, want)

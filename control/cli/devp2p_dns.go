@@ -329,7 +329,19 @@ func (c *dnsVerifyCmd) read(a *app) (dnsdisc.Zone, *dnsdisc.List, string, error)
 		key = &c.URL.Key
 	}
 	l, err := z.List(key)
-	return z, l, domain, dnsError(err)
+	return z, l, domain, zoneFileError(c.List, err)
+}
+
+// zoneFileError is dnsError for a file, for which no DNS server is to blame.
+func zoneFileError(file string, err error) error {
+	const hint = "copy the whole file again, or create it with kith devp2p dns tree"
+	switch {
+	case errors.Is(err, dnsdisc.ErrMissing):
+		return exit.Errorf(exit.Partly, hint, "%s is truncated, or records were removed: %w", file, err)
+	case errors.Is(err, dnsdisc.ErrBadEntry):
+		return exit.Errorf(exit.Failed, hint, "%s is truncated, or a record was changed: %w", file, err)
+	}
+	return dnsError(err)
 }
 
 type dnsSyncCmd struct {

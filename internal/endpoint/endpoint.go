@@ -20,8 +20,20 @@ func Unix(address string) (path string, ok bool) {
 	return path, true
 }
 
-// RejectPath keeps a path or a URL from being taken for a host name.
+// ErrUDP is the error for an address for which IsUDP is true.
+var ErrUDP = errors.New("must be a TCP address, because UDP is not supported; for a host named udp, use its full name or IP address")
+
+// IsUDP reports whether an address asks for UDP as other programs write it: udp:53 or 53/udp.
+func IsUDP(address string) bool {
+	address = strings.ToLower(address)
+	return strings.HasPrefix(address, "udp:") || strings.HasSuffix(address, "/udp") && !strings.HasPrefix(address, UnixPrefix)
+}
+
+// RejectPath keeps a path, a URL or the name of a protocol from being taken for a host name.
 func RejectPath(address string) error {
+	if IsUDP(address) {
+		return ErrUDP
+	}
 	if strings.ContainsAny(address, `/\`) || strings.HasSuffix(address, ".sock") || address == UnixPrefix {
 		return errors.New("must be a TCP port, or HOST:PORT; Unix sockets are written unix:PATH")
 	}

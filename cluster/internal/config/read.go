@@ -401,6 +401,9 @@ func (s *Serve) store(key string, v value) (rule string) {
 	case "name":
 		rule = fmt.Sprintf("must be a text of at most %d bytes", MaxPortName)
 		s.Name, ok = v.text()
+		if i := strings.IndexAny(s.Name, notPlain); i >= 0 {
+			return fmt.Sprintf("must not contain a control character or invalid text, but has %U", []rune(s.Name[i:])[0])
+		}
 		ok = ok && len(s.Name) <= MaxPortName || v.null()
 	case "mode":
 		rule = `must be "send", "request" or "unreliable", or 1, 2 or 3`
@@ -411,6 +414,9 @@ func (s *Serve) store(key string, v value) (rule string) {
 	case "address":
 		rule = "must be host:port of a TCP service, such as localhost:5432, or unix:PATH"
 		text, isText := v.text()
+		if endpoint.IsUDP(text) {
+			return endpoint.ErrUDP.Error()
+		}
 		address, err := node.CleanHost(text)
 		if _, isUnix := endpoint.Unix(text); isUnix {
 			address, err = path(text)

@@ -60,7 +60,9 @@ func (v value) text() (string, bool) {
 	return s, ok && isPlain(s)
 }
 
-func isPlain(s string) bool { return len(s) <= 4096 && !strings.ContainsAny(s, "\x00\r\n\ufeff\ufffd") }
+func isPlain(s string) bool { return len(s) <= 4096 && !strings.ContainsAny(s, notPlain) }
+
+const notPlain = "\x00\r\n\ufeff\ufffd"
 
 // command returns a program and its arguments, which may be empty or contain white space.
 func (v value) command(most int) ([]string, bool) {
