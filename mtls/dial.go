@@ -63,8 +63,8 @@ func (t *Transport) dial(ctx context.Context, n *node.Node, punch bool) (p2p.Ses
 	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.dial)
 	defer cancel()
-	addrs, lookupErr := lookUp(ctx, n.Hosts, cfg.tcpWait)
-	if len(addrs) == 0 {
+	routes, lookupErr := cfg.routes(ctx, n.Hosts)
+	if len(routes) == 0 {
 		return nil, lookupErr
 	}
 	turn, done := t.newTurn(n.ID)
@@ -73,7 +73,7 @@ func (t *Transport) dial(ctx context.Context, n *node.Node, punch bool) (p2p.Ses
 	if n.ID.IsZero() {
 		d.peer.name = cfg.seedName
 	}
-	s, err := dialrace.Every(ctx, d.delay(), addrs, d.dial, discard)
+	s, err := dialrace.Every(ctx, d.delay(), routes, d.dialRoute, discard)
 	if err == nil {
 		return s, nil
 	}

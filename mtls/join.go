@@ -271,6 +271,9 @@ func RequestJoin(ctx context.Context, network Network, host string, verify func(
 }
 
 func connectJoin(ctx context.Context, network Network, host string) (net.Conn, error) {
+	if isProxied(network, host) {
+		return network.DialContext(ctx, "tcp", host)
+	}
 	cfg := &config{network: network, tcpWait: defaultDial}
 	if network == nil {
 		cfg.network = &system{Dialer: newDialer()}

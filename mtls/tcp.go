@@ -21,7 +21,11 @@ import (
 func (t *Transport) connectTCP(ctx context.Context, cfg *config, addr netip.AddrPort) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.tcpWait)
 	defer cancel()
-	conn, err := cfg.network.DialContext(ctx, "tcp", addr.String())
+	network := cfg.network
+	if p, ok := network.(*proxyNetwork); ok { // config.routes has decided, by the name if there was one
+		network = &p.system
+	}
+	conn, err := network.DialContext(ctx, "tcp", addr.String())
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err // the caller adds the address
 	}

@@ -1,0 +1,153 @@
+package mtls
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"kith/internal/deadline"
+	"kith/internal/httpproxy"
+	"kith/internal/tcpport"
+)
+
+// HTTPProxy returns a Network that makes TCP connections through an HTTP proxy, with CONNECT. The proxy resolves
+// host names. IP addresses on the networks of this machine are dialled directly. A proxy carries no UDP, so set
+// Transport.NoQUIC too.
+//
+// The setting is "http://USER:PASSWORD@HOST:PORT", in which the credentials are optional, or "env" for the
+// variables HTTPS_PROXY or HTTP_PROXY, and NO_PROXY. The result is nil if the setting is empty or the environment
+// names no proxy. No error contains the password.
+func HTTPProxy(setting string) (Network, error) {
+	p, err := httpproxy.Find(setting)
+	if err != nil {
+		return nil, fmt.Errorf("mtls: HTTP proxy: %w", err)
+	}
+	if p == nil {
+		return nil, nil
+	}
+	return &proxyNetwork{system{Dialer: newDialer(), ListenConfig: net.ListenConfig{Control: tcpport.Exclusive}}, p}, nil
+}
+
+type proxyNetwork struct {
+	system
+	proxy *httpproxy.Proxy
+}
+
+// isProxied reports whether a proxy connects to "host:port". The name must then not be looked up, because a
+// network that enforces a proxy often has no name server for the outside.
+func isProxied(network Network, address string) bool {
+	n, ok := network.(*proxyNetwork)
+	if !ok || n.proxy.Exempts(address) {
+		return false
+	}
+	at, err := netip.ParseAddrPort(address)
+	return err != nil || !ownNetworks().contain(at.Addr())
+}
+
+// proxyWait limits the answer of a proxy if the context has no earlier deadline.
+const proxyWait = 30 * time.Second
+
+func (n *proxyNetwork) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if !strings.HasPrefix(network, "tcp") || !isProxied(n, address) {
+		return n.system.DialContext(ctx, network, address)
+	}
+	conn, err := n.tunnel(ctx, address)
+	if err != nil {
+		return nil, fmt.Errorf("HTTP proxy %s: %w", n.proxy.Addr, withoutAddrs(err))
+	}
+	return conn, nil
+}
+
+func (n *proxyNetwork) tunnel(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := n.system.DialContext(ctx, "tcp", n.proxy.Addr)
+	if err != nil {
+		return nil, err
+	}
+	if err := deadline.Call(ctx, proxyWait, conn, func() error { return n.proxy.Connect(conn, address) }); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	remote, _ := netip.ParseAddrPort(address) // zero for a name, whose address only the proxy knows
+	return &proxiedConn{conn.(*net.TCPConn), remote}, nil
+}
+
+// Source lets a node notice a new address as it does without a proxy; see Transport.Source.
+func (n *proxyNetwork) Source(ctx context.Context, to netip.AddrPort) netip.Addr {
+	if !to.IsValid() {
+		return netip.Addr{}
+	}
+	return new(Transport).Source(ctx, to)
+}
+
+// A proxiedConn hides the address of the proxy, which the peer would otherwise learn as its own.
+type proxiedConn struct {
+	*net.TCPConn
+	remote netip.AddrPort
+}
+
+func (c *proxiedConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
+
+// LocalAddr is unknown with a proxy on this machine. A loopback address would mean that the peer is here too, and
+// that the node needs no relay.
+func (c *proxiedConn) LocalAddr() net.Addr {
+	if local := c.TCPConn.LocalAddr(); !addrPort(local).Addr().IsLoopback() {
+		return local
+	}
+	return new(net.TCPAddr)
+}
+
+// A route is an address that is dialled directly, or else a "host:port" for the proxy.
+type route struct {
+	direct  netip.AddrPort
+	proxied string
+}
+
+// routes is like lookUp, and adds the hosts that are left to a proxy.
+func (c *config) routes(ctx context.Context, hosts []string) (all []route, err error) {
+	var direct []string
+	var proxied []route
+	for _, h := range hosts {
+		if !c.noTCP && isProxied(c.network, h) {
+			proxied = append(proxied, route{proxied: h})
+		} else {
+			direct = append(direct, h)
+		}
+	}
+	addrs, err := lookUp(ctx, direct, c.tcpWait)
+	for _, a := range addrs {
+		all = append(all, route{direct: a})
+	}
+	proxied, _ = splitAtLimit(proxied)
+	return append(all, proxied...), err
+}
+
+func (d *dialler) dialRoute(ctx context.Context, r route) (*session, error) {
+	if r.proxied == "" {
+		return d.dial(ctx, r.direct)
+	}
+	var s *session
+	conn, err := d.cfg.network.DialContext(ctx, "tcp", r.proxied)
+	if err == nil {
+		s, err = d.handshake(ctx, conn)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("mtls: dial %s: %w", r.proxied, err)
+	}
+	return s, nil
+}
+
+// handshake closes conn if it fails.
+func (d *dialler) handshake(ctx context.Context, conn net.Conn) (*session, error) {
+	held := d.t.awaitTurn(ctx, d.cfg, d.turn)
+	s, err := d.t.handshakeTCP(ctx, d.cfg, conn, d.peer)
+	if err != nil {
+		conn.Close()
+	}
+	if err != nil || held != d.turn { // as in race.dialTCP
+		held.release()
+	}
+	return s, err
+}
