@@ -32,6 +32,8 @@ func (n *Node) checkIdentity() error {
 	switch files := n.CA + n.Cert + n.Key + n.CRL; {
 	case n.Transport != nil && (files+n.SeedName != "" || n.Credentials != nil):
 		return errors.New("cluster: start: Transport replaces CA, Cert, Key, CRL, Credentials and SeedName: set one or the other")
+	case n.Transport != nil && n.HTTPProxy != "":
+		return errProxyAndTransport
 	case n.Credentials != nil && files != "":
 		return errors.New("cluster: start: Credentials replaces CA, Cert, Key and CRL: set one or the other")
 	case n.Transport != nil && n.source() == nil && n.Signer == nil:
@@ -66,9 +68,9 @@ func (n *Node) identify(c *core) (p2p.Transport, crypto.Signer, error) {
 		key = now.TLS.PrivateKey.(crypto.Signer) // Live.Start has checked the type
 	}
 	c.name = cmp.Or(n.Name, now.Name)
-	t := &mtls.Transport{SeedName: n.SeedName, DialTimeout: n.dialTimeout(), Logger: n.Logger}
-	if own, ok := n.Transport.(*mtls.Transport); ok {
-		t = own.Clone()
+	t, err := n.newTransport()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cluster: start: %w", err)
 	}
 	t.Credentials = c.certs
 	return t, key, nil

@@ -42,6 +42,8 @@ type Config struct {
 	Advertise []string
 	// NAT is in the form of nat.Parse, whose result can be assigned to Node.NAT.
 	NAT string
+	// HTTPProxy is the key http_proxy. It may contain a password.
+	HTTPProxy string
 	// NoRelay is the opposite of the key relay.
 	NoRelay     bool
 	Version     [3]uint16

@@ -54,7 +54,7 @@ type Joiner struct {
 	// Retrying is called with each temporary failure that lasts for a second and differs from the last one.
 	// If it is nil, they are logged to the Logger of the node.
 	Retrying func(*InvitationError)
-	// Network makes the connections. Nil means the network of the operating system.
+	// Network makes the connections. Nil means the HTTPProxy of the node, or the network of the operating system.
 	Network mtls.Network
 	// Explicit means that a person has asked for this join, as with kith join. The Joiner then checks a stored
 	// certificate with the cluster, and replaces it if it is revoked; it may also request the Name of a revoked
@@ -111,6 +111,7 @@ type joinJob struct {
 	*Joiner
 	node      *Node
 	files     enroll.Files
+	proxy     mtls.Network  // of the node; may be nil
 	token     *invite.Token // nil without an invitation
 	own       *enroll.Identity
 	renamed   bool // the identity counts as a copy only because it has another name than the requested one
@@ -124,6 +125,10 @@ func (j *Joiner) examine(n *Node) (_ *joinJob, err error) {
 		if err := job.check(); err != nil {
 			return nil, err
 		}
+	}
+	job.proxy, err = mtls.HTTPProxy(n.HTTPProxy)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: join: %w", err)
 	}
 	job.own, err = job.files.Examine(job.token)
 	if err != nil {
@@ -383,7 +388,7 @@ func (j *joinJob) complete(c *enroll.Client) {
 	if !j.onlySeeds {
 		c.Hosts = append(c.Hosts, knownHosts(j.files.State)...)
 	}
-	c.Network = j.Network
+	c.Network = cmp.Or(j.Network, j.proxy)
 	c.Retry = func(*invite.Refusal) bool { return true }
 	c.Report = func(r *invite.Refusal) {
 		if j.Retrying != nil {

@@ -81,6 +81,10 @@ type Node struct {
 	// NoRelay means that this node relays for no other members. By default it connects members that
 	// cannot reach each other directly, if they can dial it; it cannot read what they send.
 	NoRelay bool
+	// HTTPProxy is the proxy through which the node dials members outside of its own networks:
+	// "http://USER:PASSWORD@HOST:PORT", or "env" for that of the environment; see [mtls.HTTPProxy]. The node
+	// then uses no UDP. Empty means no proxy, whatever the environment says.
+	HTTPProxy string
 	// Seeds are members through which to join: "host:port", or "kith://id@host:port" if only the node
 	// with that id may answer. Host names are resolved at every dial. The node's own address is
 	// allowed. The first node of a cluster needs no seeds.
@@ -204,7 +208,7 @@ type Node struct {
 func (c *Config) Node() *Node {
 	n := &Node{
 		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
-		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay,
+		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay, HTTPProxy: c.HTTPProxy,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
 		AllowServices: c.AllowServices, Providers: c.Providers,

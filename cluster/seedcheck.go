@@ -44,7 +44,12 @@ func (n *Node) CheckSeeds(ctx context.Context) ([]SeedCheck, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: check seeds: %w", err)
 	}
-	t := &mtls.Transport{Credentials: now, SeedName: n.SeedName, DialTimeout: n.dialTimeout(), Logger: slog.New(slog.DiscardHandler)}
+	t, err := n.newTransport()
+	if err != nil {
+		return nil, fmt.Errorf("cluster: check seeds: %w", err)
+	}
+	t.Credentials = now
+	t.Logger = slog.New(slog.DiscardHandler)
 	checks := make([]SeedCheck, len(seeds.hosts))
 	var dials sync.WaitGroup
 	for i, host := range seeds.hosts {

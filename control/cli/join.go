@@ -17,6 +17,7 @@ import (
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
 	"kith/internal/atomicfile"
+	"kith/internal/httpproxy"
 	"kith/internal/safetext"
 	"kith/internal/sockerr"
 	"kith/internal/textfile"
@@ -32,6 +33,8 @@ type joinCmd struct {
 	Listen string   `help:"Address for TCP and UDP (default: 0.0.0.0:24080, or a free port if that is in use)." placeholder:"ADDRESS"`
 	Name   string   `help:"The name to request, if the invitation has --choose-names (default: the invitation decides)." placeholder:"NAME"`
 	NoUp   bool     `help:"Only write the files, and do not run the node."`
+
+	HTTPProxy string `name:"http-proxy" help:"Reach the cluster through an HTTP proxy: http://HOST:PORT, or env for that of HTTPS_PROXY." placeholder:"URL"`
 	adminFlag
 	logFlags
 }
@@ -57,6 +60,9 @@ Example:
 }
 
 func (c *joinCmd) Validate() error {
+	if err := httpproxy.Check(c.HTTPProxy); err != nil {
+		return fmt.Errorf("--http-proxy %w", err)
+	}
 	return (&initCmd{Dir: c.Dir, Out: c.Out, Name: c.Name, Listen: c.Listen}).Validate()
 }
 
@@ -96,7 +102,7 @@ func (c *joinCmd) Run(a *app) error {
 
 // settings returns the flags that override variables and an existing configuration.
 func (c *joinCmd) settings() (s settings) {
-	for _, set := range [][2]string{{"local_host", c.Listen}, {"invitation_name", c.Name}} {
+	for _, set := range [][2]string{{"local_host", c.Listen}, {"invitation_name", c.Name}, {"http_proxy", c.HTTPProxy}} {
 		if set[1] != "" {
 			s.Set = append(s.Set, set[0]+"="+quoteJSON(set[1]))
 		}
@@ -215,6 +221,9 @@ func (c *joinCmd) configuration(a *app, up *upCmd, isNew bool) (*cluster.Config,
 		if c.Listen != "" && c.Listen != old.ListenAddr {
 			a.Note("kith: warning: %s exists, and keeps the address %s for the next start", c.Out, old.ListenAddr)
 		}
+		if c.HTTPProxy != "" && c.HTTPProxy != old.HTTPProxy {
+			a.Note("kith: warning: %s exists; set its key http_proxy for the next start", c.Out)
+		}
 		return up.load(a, c.Out)
 	}
 	conf, err := up.parse(a, c.Out, jsonObject(fileLines(files)))
@@ -236,11 +245,18 @@ const maxSeeds = 16
 
 // write creates the configuration as a whole or not at all, so that a killed command can be repeated.
 func (c *joinCmd) write(conf *cluster.Config) error {
-	text := jsonObject(append(fileLines(conf), jsonLine("local_host", conf.ListenAddr), jsonLine("seeds", conf.Seeds[:min(len(conf.Seeds), maxSeeds)])))
+	lines := append(fileLines(conf), jsonLine("local_host", conf.ListenAddr), jsonLine("seeds", conf.Seeds[:min(len(conf.Seeds), maxSeeds)]))
+	if c.HTTPProxy != "" {
+		lines = append(lines, jsonLine("http_proxy", c.HTTPProxy))
+	}
+	mode := os.FileMode(0o644)
+	if strings.Contains(c.HTTPProxy, "@") { // it has a password
+		mode = 0o600
+	}
 	if err := os.MkdirAll(filepath.Dir(c.Out), 0o755); err != nil {
 		return err
 	}
-	if err := atomicfile.Create(c.Out, text, 0o644); err != nil {
+	if err := atomicfile.Create(c.Out, jsonObject(lines), mode); err != nil {
 		return fmt.Errorf("write %s: %w", c.Out, err)
 	}
 	return nil

@@ -85,9 +85,9 @@ func inDirectory(path string) bool {
 	return strings.Trim(dir, `/\`) != "" && exists(dir)
 }
 
-// Hide replaces the private keys and invitations in a text, such as an error that quotes an argument.
+// Hide replaces the private keys, invitations and passwords of URLs in a text, such as an error that quotes an argument.
 // They may be truncated or escaped.
-func Hide(text string) string { return hideInvitations(hideKeys(text)) }
+func Hide(text string) string { return hidePasswords(hideInvitations(hideKeys(text))) }
 
 func hideKeys(text string) string { return hideBase64(hidePEM(text)) }
 

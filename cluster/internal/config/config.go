@@ -96,6 +96,9 @@ func (c *Config) Text(key string) string {
 	if key == "invitation" && c.has(key) {
 		return `"` + secret.Hidden + `"`
 	}
+	if at := strings.LastIndex(c.HTTPProxy, "@"); key == "http_proxy" && at >= 0 {
+		return fmt.Sprintf("%q", "http://"+secret.Hidden+c.HTTPProxy[at:])
+	}
 	if f, ok := c.find(key); ok {
 		return string(f.raw)
 	}

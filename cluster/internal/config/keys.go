@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/httpproxy"
 	"kith/node"
 	"kith/topic"
 )
@@ -18,7 +19,7 @@ type Config struct {
 	CA, Cert, Key, CAKey, CAPassphrase, CRL, StateFile    string
 	ListenAddr, SeedName, NAT, Admin, Dash, DashTokenFile string
 	Seeds, Advertise, DashHosts                           []string
-	Proxy                                                 string
+	HTTPProxy, Proxy                                      string
 	ProxyUsers                                            []string
 	LAN, NoRelay                                          bool
 	Version                                               [3]uint16
@@ -343,6 +344,13 @@ var ownKeys = []Key{
 			relay, ok := decode[bool](v)
 			return put(&c.NoRelay, !relay, rule(ok))
 		},
+	},
+	{
+		Name: "http_proxy", Type: "text", Default: `""`, Empty: "members are dialled directly, whatever the environment says",
+		Meaning: "the HTTP proxy through which this node dials members outside of its own networks; env means that of HTTPS_PROXY or HTTP_PROXY, with NO_PROXY",
+		rule:    httpproxy.Rule,
+		at:      func(c *Config) any { return &c.HTTPProxy },
+		clean:   func(s string) (string, error) { return s, rule(httpproxy.Check(s) == nil) },
 	},
 	{
 		Name: "ca_key_file", Type: "text", Default: `""`, Empty: "this node only has its own certificate renewed, by a member with the key",

@@ -36,6 +36,8 @@ func (f field) isSecret() bool {
 		return secret.Path(text) == secret.Hidden
 	case f.key == "dash_token_file":
 		return !isText || secret.IsToken(text)
+	case strings.HasSuffix(strings.ToLower(f.key), "proxy") && strings.Contains(string(f.raw), "@"):
+		return true
 	case namesSecret(f.key), f.isKey(), f.key == "invitation", secret.HasInvitation(string(f.raw)):
 		return true
 	}

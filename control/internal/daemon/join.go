@@ -9,6 +9,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/exit"
+	"kith/internal/httpproxy"
 	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
@@ -30,7 +31,22 @@ func JoinError(err error, conf *cluster.Config) error {
 	case isLoad:
 		return exit.With(err, exit.Config, cmp.Or(returnHint(e, conf), certHint(err, conf)))
 	}
-	return exit.With(err, exit.CodeOf(err), joinHint(e))
+	return exit.With(err, exit.CodeOf(err), cmp.Or(httpProxyHint(e, conf), joinHint(e)))
+}
+
+// httpProxyHint is for a machine that reaches no member and has an HTTP proxy, in use or not.
+func httpProxyHint(e *cluster.InvitationError, conf *cluster.Config) string {
+	switch variable := httpproxy.Variable(); {
+	case conf == nil || e.Reason != cluster.RefusedUnreachable && e.Reason != cluster.RefusedOtherCluster:
+		return ""
+	case conf.HTTPProxy == httpproxy.Env && variable == "":
+		return "no proxy was used, because HTTPS_PROXY is not set; " + joinHint(e)
+	case conf.HTTPProxy != "":
+		return "the HTTP proxy must accept the password, allow CONNECT to that address, often only on port 443, and not inspect TLS"
+	case variable != "":
+		return variable + ` is set, but is used only with kith join --http-proxy env, or "http_proxy": "env" in the configuration; without a proxy, ` + joinHint(e)
+	}
+	return ""
 }
 
 // returnHint is for an invited node whose expired certificate was not renewed. The CA's directory has no file for it,
