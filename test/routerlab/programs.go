@@ -94,7 +94,7 @@ const (
 )
 
 func startSSHD(on *member) {
-	shell(`ssh-keygen -q -t ed25519 -N '' -f key`)
+	shell(`test -e key || ssh-keygen -q -t ed25519 -N '' -f key`)
 	on.background("sshd", fmt.Sprintf(`exec %s "$(command -v sshd)" -De -f /dev/null -h "$PWD/key" -o ListenAddress=127.0.0.1:%d \
 		-o "AuthorizedKeysFile=$PWD/key.pub" -o StrictModes=no -o PidFile=none -o LoginGraceTime=0`, asUser, sshPort))
 }

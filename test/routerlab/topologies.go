@@ -103,6 +103,7 @@ var topologies = append([]topology{
 	{name: "switch", about: "two homes; the direct path is blocked for a while", sites: homes(2, home), test: testPathChanges},
 	{name: "invite", about: "two homes join with invitations of the public member", sites: homes(2, home), test: testInvitations},
 	{name: "signer", about: "the same with the signer in a third home", sites: homes(3, home), test: testHiddenSigner},
+	{name: "proxy", about: "an office whose only way out is tinyproxy, which restarts", sites: []site{{members: "S"}, {members: "A A2", router: proxyOnly}, {members: "B", router: home}}, test: testProxy},
 	{name: "hour", about: "14 homes for an hour", sites: homes(14, home), test: testHour, long: true},
 }, survivalTopologies()...)
 
