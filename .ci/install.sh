@@ -19,6 +19,7 @@ declare -A debian=(
 	[ssh]=openssh-client
 	[sshd]=openssh-server
 	[systemd-nspawn]=systemd-container
+	[tinyproxy]=tinyproxy-bin
 	[x86_64-w64-mingw32-gcc]=gcc-mingw-w64-x86-64-win32
 )
 declare -A npm=([tsc]=typescript@7.0.2 [pyright]=pyright@1.1.414)
