@@ -156,20 +156,21 @@ const maxIgnored = 8
 func (c *core) configNotices() []problem.Notice {
 	a := &c.problems.access
 	if rules := c.node.rules.Rules(); rules != a.rules || hasFired(a.changed) {
-		before := a.all
 		*a = c.examineRules(rules)
-		for _, n := range a.all {
-			if !slices.Contains(before, n) {
-				c.log.Warn("problem", "what", n.Title, "why", n.Why)
-			}
+	}
+	all := slices.Concat(a.all, c.guestNotices())
+	for _, n := range all {
+		if !slices.Contains(c.problems.logged, n) {
+			c.log.Warn("problem", "what", n.Title, "why", n.Why)
 		}
 	}
+	c.problems.logged = all
 	if c.node.ConfigErr != nil {
 		if err := c.node.ConfigErr(); err != nil {
-			return append(slices.Clone(a.all), problem.Outdated(err))
+			return append(slices.Clone(all), problem.Outdated(err))
 		}
 	}
-	return a.all
+	return all
 }
 
 func hasFired(changed <-chan struct{}) bool {

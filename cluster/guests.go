@@ -3,9 +3,15 @@ package cluster
 import (
 	"errors"
 	"slices"
+	"time"
 
+	"kith/cluster/internal/pki"
+	"kith/cluster/internal/problem"
+	"kith/cluster/internal/roster"
+	"kith/gossip"
 	"kith/internal/access"
 	"kith/p2p"
+	"kith/port"
 )
 
 // Package access decides what a guest may do, and these places enforce it at the other members:
@@ -57,4 +63,28 @@ func (c *core) restrictProtocols(builtin []p2p.Protocol, names *protocolNames) {
 		dropped.Leased = true
 		return dropped
 	}
+}
+
+// A guestWatch has the names of the members that matter for guestNotices.
+type guestWatch struct{ older, guests roster.Roster[string] }
+
+// guestNotices returns where limits are not enforced, or at a guest, what has no effect. The caller has locked
+// c.problems.
+func (c *core) guestNotices() []problem.Notice {
+	if c.ownLimits().IsGuest() {
+		if len(c.node.Protocols) > 0 || slices.ContainsFunc(c.mux.Ports(), func(p port.Port) bool { return p.Name != "" }) {
+			return []problem.Notice{problem.GuestOffers()}
+		}
+		return nil
+	}
+	w := &c.problems.guests
+	older := w.older.Update(c.gossip, pki.Older)
+	if len(older) == 0 {
+		return nil
+	}
+	guests := w.guests.Update(c.gossip, func(m *gossip.Member) (string, bool) { return m.Name, m.Guest && m.State != gossip.Left })
+	if enroller := c.enroller.Load(); len(guests) > 0 || enroller != nil && enroller.HasLimited(time.Now()) {
+		return []problem.Notice{problem.Unenforced(pki.ListNames(older))}
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"kith/cluster/internal/invite"
@@ -67,6 +68,17 @@ type InvitationOptions struct {
 	// Ephemeral marks the members as replaceable, such as containers. One that has failed is soon no longer
 	// reported or dialled, but may still return. A signer of version 0.2.0 admits ordinary members instead.
 	Ephemeral bool
+	// Only makes the member a guest, which every member admits to these ports at most: 1 to 16 entries such as
+	// "db:80" or "web-*:443". A guest provides no service, uses no topic or custom protocol, and is neither relay nor
+	// signer. Nil means a full member.
+	Only []string
+	// Until is the time from now after which members reject the new one and close its connections. 0 means never.
+	//
+	// Only and Until are in the certificate, and need a Name that is no pattern. With Replace, each that is not set
+	// is that of the earlier holder.
+	Until time.Duration
+	// Force creates the invitation despite [ErrOlderMembers].
+	Force bool
 }
 
 // NeverExpires is the time until an invitation expires that works until it is cancelled.
@@ -96,6 +108,9 @@ type Invitation struct {
 	Ephemeral bool
 	// ReplacedBy is the ID of its latest successor that is not cancelled, or empty.
 	ReplacedBy string
+	// Only and Until are the limits of the member. Each is zero if it has none.
+	Only  []string
+	Until time.Time
 }
 
 // An InvitationState reports whether an invitation works, or why not.
@@ -138,6 +153,9 @@ var (
 	// ErrNameTaken means that another key has the name in any letter case, as a member or in a certificate that
 	// is not revoked.
 	ErrNameTaken = pki.ErrNameTaken
+	// ErrOlderMembers means that living members would not enforce InvitationOptions.Only and Until, because they
+	// are older than 0.3.0. The message names them.
+	ErrOlderMembers = pki.ErrOlderMembers
 	// ErrNoJoinAddress means that InvitationOptions.At is empty, and that no member can be dialled by a new machine.
 	ErrNoJoinAddress error = &operr.Error{Op: "cluster", Err: errors.New("no member that accepts joins has an address")}
 )
@@ -178,7 +196,7 @@ func (v *Invitations) attachLocked(c *core) {
 	} else if v.RenewExpired > 0 {
 		c.log.Warn("renew_expired_days has no effect at a member without the key of the CA")
 	}
-	c.serveJoins(issuer, v.NoJoins)
+	c.serveJoins(issuer, v.NoJoins || c.ownLimits().IsGuest())
 }
 
 // startLocked is called once, as soon as the node runs and has the handle.
@@ -249,9 +267,12 @@ func (v *Invitations) signer(change bool) (*core, *pki.Enroller, error) {
 
 // Create makes an invitation, and returns when it is on the disk. A node that is still joining its cluster
 // first waits for the members, at most for Node.DialTimeout. The error may wrap ErrInvalidInvitation,
-// ErrNameTaken or ErrNoJoinAddress.
+// ErrNameTaken, ErrOlderMembers or ErrNoJoinAddress.
 func (v *Invitations) Create(ctx context.Context, o InvitationOptions) (*Token, error) {
-	terms := pki.Options{Name: o.Name, Expires: o.Expires, Lifetime: o.Lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral}
+	terms := pki.Options{
+		Name: o.Name, Expires: o.Expires, Lifetime: o.Lifetime, Replace: o.Replace, ChooseNames: o.ChooseNames, Ephemeral: o.Ephemeral,
+		Only: o.Only, Until: o.Until, Force: o.Force,
+	}
 	if err := terms.Check(); err != nil {
 		return nil, operr.Rename("cluster: create an invitation", err) // without the name, which may be a token
 	}
@@ -349,7 +370,7 @@ func describeInvitation(v *pki.Invitation) Invitation {
 		ID: v.ID().String(), Name: v.Name, State: InvitationOpen, Reusable: v.Reusable(), ChooseNames: v.ChooseNames,
 		Created: v.Created, Lifetime: v.Lifetime, Creator: v.Creator, CreatorID: v.CreatorID, UsedBy: v.UsedBy, UsedAt: v.UsedAt,
 		Certificates: v.Certificates, Revoked: v.Revoked, Ephemeral: v.Ephemeral,
-		Replace: v.Replace || len(v.Fleets) > 0, ReplacedBy: v.ReplacedBy,
+		Replace: v.Replace || len(v.Fleets) > 0, ReplacedBy: v.ReplacedBy, Only: slices.Clone(v.Limits.Only), Until: v.Limits.Until,
 	}
 	if !v.Endless() {
 		d.Expires = v.Expires

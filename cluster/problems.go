@@ -101,6 +101,8 @@ type problemTracker struct {
 	problem.Tracker
 	refusal, unannounced error // see problem.View
 	access               accessNotices
+	guests               guestWatch
+	logged               []problem.Notice // by configNotices
 }
 
 func (t *problemTracker) note(e *gossip.Event) {

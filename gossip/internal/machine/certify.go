@@ -112,6 +112,9 @@ func (m *Machine) learnChain(now time.Duration, p peer, body []byte, w source) e
 		m.countWasted(now, p)
 		return nil
 	}
+	if chain.Guest != r.guest() {
+		m.touch(r.rec)
+	}
 	m.setChain(r, chain)
 	if w == fromNews {
 		m.forward(now, r, forwardChain, p.short)
@@ -280,7 +283,7 @@ func (m *Machine) expel(now time.Duration, r *row, revoked bool) {
 		m.expelled = slices.DeleteFunc(m.expelled, func(o *Member) bool { return o.Record.ID == r.rec.ID })
 		m.expelled = m.expelled[max(0, len(m.expelled)+1-maxExpelled):]
 		m.expelled = append(m.expelled, &Member{
-			Record: r.rec, State: event.Left, Ephemeral: r.ephemeral(),
+			Record: r.believed(), Guest: r.guest(), State: event.Left, Ephemeral: r.ephemeral(),
 			Lapsed: true, Revoked: revoked, Incarnation: r.inc, Phi: math.NaN(), Since: now, Heard: r.heard,
 		})
 	}

@@ -58,7 +58,7 @@ func (t *table) fade(r *row) {
 }
 
 func serviceNames(r *row) (names []string) {
-	for _, p := range r.rec.Ports {
+	for _, p := range r.believed().Ports {
 		if p.Name != "" {
 			names = append(names, p.Name)
 		}
@@ -69,7 +69,7 @@ func serviceNames(r *row) (names []string) {
 func (m *Machine) offeredServices() map[string]bool {
 	offered := make(map[string]bool)
 	for _, r := range m.living {
-		for _, p := range r.rec.Ports {
+		for _, p := range r.believed().Ports {
 			offered[p.Name] = true
 		}
 	}

@@ -1,0 +1,228 @@
+package cluster_test
+
+import (
+	"crypto"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kith/cert"
+	"kith/cluster"
+	"kith/gossip"
+	"kith/internal/access"
+	"kith/mtls"
+	"kith/node"
+	"kith/p2p"
+	"kith/port"
+	"kith/relay"
+	"kith/topic"
+)
+
+// TestEveryRoute in package control/internal/daemon has the guests that ignore refusals.
+
+func guestOptions(until time.Duration) cluster.InvitationOptions {
+	return cluster.InvitationOptions{Name: "bob", Only: []string{"pub:80"}, Until: until}
+}
+
+// invited returns a machine that has joined, but does not run.
+func (w *joinWorld) invited(o cluster.InvitationOptions) *joinHost {
+	h := w.host()
+	h.join(w.pub.invite(o))
+	return h
+}
+
+func (h *joinHost) stored() *cert.Snapshot { return must(h.files.CertFiles().Load()) }
+
+// bare runs some protocols with the certificate of a machine, instead of a node. g may be nil.
+func (h *joinHost) bare(g *gossip.Gossip, protocols ...p2p.Protocol) *p2p.Server {
+	own := h.stored()
+	s := &p2p.Server{
+		Transport: &mtls.Transport{Credentials: own, Network: h.m, Logger: discard()}, ListenAddr: h.addr(),
+		Policy: p2p.OnDemand, Version: [3]uint16{0, 1, 0}, Epoch: 1, Protocols: protocols, Logger: discard(),
+	}
+	if g != nil {
+		g.Key, g.Credentials = own.TLS.PrivateKey.(crypto.Signer), own
+		g.Generation, g.Version = s.Epoch, s.Version
+		g.Dialer, g.Seeds = s, []string{h.w.pub.addr()}
+		g.Logger = discard()
+		s.Discovery = []p2p.Discovery{g}
+		s.Protocols = append(s.Protocols, g.Protocol())
+	}
+	if err := s.Start(); err != nil {
+		h.w.t.Fatal(err)
+	}
+	h.w.t.Cleanup(func() { s.Close() })
+	return s
+}
+
+func (h *joinHost) reports(title string) bool {
+	return slices.ContainsFunc(h.Problems(), func(p cluster.NodeProblem) bool { return strings.Contains(p.Title, title) })
+}
+
+func TestGuest_EndsAtItsDate(t *testing.T) {
+	for _, outage := range []bool{false, true} {
+		withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+			ln := must(w.pub.signs(time.Hour).start().Listen(80, "web"))
+			o := guestOptions(2 * time.Minute)
+			o.Lifetime = time.Minute
+			bob := w.invited(o).start().knows(2)
+			limits := access.LimitsOf(bob.stored().Leaf)
+			defer must(bob.Dial(port.WithResumeTimeout(t.Context(), time.Hour), "pub:80")).Close()
+			conn := must(ln.Accept())
+			defer conn.Close()
+
+			time.Sleep(time.Until(limits.Until) - 9*time.Second)
+			if leaf := bob.stored().Leaf; !access.LimitsOf(leaf).Equal(limits) || !leaf.NotAfter.Equal(limits.Until) {
+				t.Errorf("the renewed certificate has %v and expires at %v, want %v", access.LimitsOf(leaf), leaf.NotAfter, limits)
+			}
+			if s := bob.Status(); s.Problems != nil || s.RenewalErr != nil || s.CertificateLeft < 0.9 {
+				t.Errorf("the planned end raises an alarm: %v, %v, %v", s.Problems, s.RenewalErr, s.CertificateLeft)
+			}
+			if outage {
+				w.net.partition([]*machine{w.pub.m}, []*machine{bob.m})
+			}
+			conn.SetDeadline(time.Now().Add(time.Minute))
+			_, err := io.ReadAll(conn)
+			if late := time.Since(limits.Until); err == nil || late < 0 || late > 3*time.Second {
+				t.Errorf("the connection ends %v after the date with %v, want a reset within 3s", late, err)
+			}
+			if !bob.reports("membership has ended") && !errors.Is(bob.Err(), cluster.ErrIdentityLost) {
+				t.Errorf("the guest reports %v", bob.Problems())
+			}
+			w.net.heal()
+			time.Sleep(time.Minute) // in which it asks for a renewal
+			if _, err := bob.Dial(t.Context(), "pub:80"); err == nil || time.Now().Before(must(cert.DecodeCerts(getFile(t, bob.files.Cert)))[0].NotAfter) {
+				t.Errorf("the guest has returned after the date; Dial = %v", err)
+			}
+			if got := w.pub.Problems(); !outage && got != nil {
+				t.Errorf("the signer reports %v", got)
+			}
+		})
+	}
+}
+
+func TestGuest_KnowsItsLimits(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		all := []*joinHost{w.pub, w.invited(guestOptions(0)).start()}
+		for i := range 4 {
+			all = append(all, w.member(fmt.Sprint("web-", i), 0).start())
+		}
+		for _, h := range all {
+			if err := h.Handle(80, "web", port.Request, echo); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(5 * time.Second)
+		bob := all[1]
+		for range 20 {
+			if _, err := bob.Service("web").Request(t.Context(), nil); err != nil {
+				t.Fatalf("one of five providers admits the guest, but Request = %v", err)
+			}
+		}
+		_, errCall := bob.ConnectTo(t.Context(), "web-0", 80)
+		_, errSub := bob.Topics().Subscribe("t")
+		errPub := bob.Topics().Publish(t.Context(), "t", nil)
+		if !errors.Is(errCall, port.ErrNotAllowed) || !errors.Is(errSub, topic.ErrNotAllowed) || !errors.Is(errPub, topic.ErrNotAllowed) {
+			t.Errorf("ConnectTo = %v, Subscribe = %v, Publish = %v, want ErrNotAllowed", errCall, errSub, errPub)
+		}
+		if !bob.reports("members ignore the services") {
+			t.Errorf("the guest reports %v, want its service", bob.Problems())
+		}
+		if err := errors.Join(w.pub.Topics().Publish(t.Context(), "t", nil), w.pub.Topics().Flush(t.Context())); err != nil {
+			t.Errorf("a publisher waits for the guest: %v", err)
+		}
+	})
+}
+
+func TestGuest_ClaimsRolesInVain(t *testing.T) {
+	for _, o := range []cluster.InvitationOptions{named("bob"), guestOptions(0)} {
+		withSigner(t, func(t *testing.T, w *joinWorld) {
+			bob, carol := w.invited(o), w.member("carol", 0)
+			g := &gossip.Gossip{Name: "db", Renewer: true, AcceptsJoins: true, Ports: []gossip.Port{{Number: 80, Name: "web"}}}
+			bob.bare(g, new(relay.Relay).Protocol(), p2p.Protocol{Name: "kith-issued", Version: 1, Length: 16, Run: func(p *p2p.Peer, _ p2p.MsgReadWriter) error {
+				<-p.Done()
+				return nil
+			}})
+			if err := errors.Join(g.SetAnswersJoins(true), g.SetRoots([]string{"t"}), g.SetReach(gossip.Reach{Relay: true})); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+			m, _ := w.pub.knows(2).Member(bob.stored().ID)
+			circuits := new(relay.Relay)
+			defer circuits.Close()
+			caller := carol.bare(nil, circuits.Protocol())
+			defer must(caller.Dial(t.Context(), &node.Node{ID: m.ID, Hosts: []string{bob.addr()}})).Release()
+			session, err := caller.Transport.(*mtls.Transport).Client(t.Context(), must(circuits.DialEarly(t.Context(), m.ID, w.pub.ID().ID)), w.pub.ID().ID)
+			if err == nil {
+				session.Close(p2p.DiscRequested)
+			}
+			for claim, believed := range map[string]bool{
+				"full member": !m.Guest, "name": m.Name == "db", "service": m.Ports[0].Name != "", "roots": m.Roots != nil,
+				"renewer": m.Renewer, "answers joins": m.AnswersJoins, "accepts joins": m.AcceptsJoins,
+				"signer's protocol": w.pub.Server().Peer(m.ID).Runs("kith-issued"), "relay": m.Reach.Relay, "circuit": err == nil,
+			} {
+				if believed != (o.Only == nil) {
+					t.Errorf("with the ports %v, %s: %v", o.Only, claim, believed)
+				}
+			}
+		})
+	}
+}
+
+func TestGuest_IsReplacedWithItsLimits(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		replace := cluster.InvitationOptions{Name: "bob", Replace: true}
+		early := w.pub.invite(replace)
+		o := guestOptions(time.Minute)
+		for i := range 15 { // the largest certificate
+			o.Only = append(o.Only, fmt.Sprintf("%064d:65535", i))
+		}
+		want := access.LimitsOf(w.invited(o).stored().Leaf)
+		for _, token := range []*cluster.Token{early, w.pub.invite(replace)} {
+			time.Sleep(15 * time.Second)
+			h := w.host()
+			h.join(token)
+			if got := access.LimitsOf(h.stored().Leaf); !got.Equal(want) || len(got.Only) != 16 {
+				t.Errorf("the replacement has %v, want %v", got, want)
+			}
+		}
+		time.Sleep(time.Minute)
+		if _, err := w.pub.Invitations().Create(t.Context(), replace); !errors.Is(err, cluster.ErrInvalidInvitation) {
+			t.Errorf("after the date, Create = %v, want ErrInvalidInvitation", err)
+		}
+		replace.Until = time.Hour
+		if got := access.LimitsOf(w.invited(replace).stored().Leaf); !slices.Equal(got.Only, want.Only) || !got.Until.After(want.Until) {
+			t.Errorf("with a new date, the replacement has %v", got)
+		}
+	})
+}
+
+func TestGuest_AndOlderMembers(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		const title = "not enforced by old"
+		db := w.member("db", 0).start()
+		bob := w.invited(guestOptions(time.Minute))
+		w.member("old", 0).bare(&gossip.Gossip{Name: "old"})
+		if !w.pub.knows(3).reports(title) || !w.pub.log.has(title) || db.knows(3).reports(title) {
+			t.Errorf("while the guest is absent, the signer reports %v and the member %v", w.pub.Problems(), db.Problems())
+		}
+		bob.start()
+		if !db.knows(4).reports(title) {
+			t.Errorf("the member reports %v", db.Problems())
+		}
+		time.Sleep(90 * time.Second)
+		if w.pub.reports(title) || db.reports(title) {
+			t.Errorf("the problem outlasts the guest, which is %v and %v", state(w.pub.Node, bob.Node), state(db.Node, bob.Node))
+		}
+		o := cluster.InvitationOptions{Name: "eve", Only: []string{"db:80"}}
+		if _, err := w.pub.Invitations().Create(t.Context(), o); !errors.Is(err, cluster.ErrOlderMembers) || !strings.HasSuffix(err.Error(), ": old") {
+			t.Errorf("Create = %v, want ErrOlderMembers with the name", err)
+		}
+		o.Force = true
+		w.pub.invite(o)
+	})
+}
