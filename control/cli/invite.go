@@ -24,6 +24,18 @@ type inviteCmd struct {
 	Replace     bool         `help:"Revoke the earlier member with this name when the new one joins. For PREFIX-*: make a new token for the same fleet."`
 	ChooseNames bool         `help:"Let machines choose a name that begins with PREFIX, with the key invitation_name."`
 	Ephemeral   bool         `help:"The members are replaceable, such as containers: a dead one is soon no longer reported or dialled."`
+	Only        []string     `sep:"none" help:"Invite a guest, which can use only these ports; separate several with commas." placeholder:"MEMBER:PORT"`
+	Until       admin.Period `help:"End the membership this long from now: 12h or 14d." placeholder:"DURATION"`
+	Force       bool         `help:"Invite although older members would not enforce the limits."`
+}
+
+func (c *inviteCmd) limited() bool { return c.Only != nil || c.Until != 0 }
+
+func (c *inviteCmd) Validate() error {
+	if c.Force && !c.limited() && !c.Replace {
+		return errors.New("--force needs --only, --until or --replace")
+	}
+	return nil
 }
 
 func (inviteCmd) Help() string {
@@ -37,34 +49,49 @@ PREFIX-mgbo3x5z. It is printed as the variable KITH_INVITATION, with which kith 
 With --replace, the token for 'PREFIX-*' inherits the names and options of the earlier ones, except --expires and
 --at. Those keep working, so cancel them when all machines have the new one.
 
+--only and --until are written into the certificate, so every member enforces them. A guest provides no service
+and uses no topic, but sees the list of members. --replace keeps each limit that you do not set again.
+
 Anyone who reads the line can use it. kith invitations shows who has, and cancels it.
 
 Example:
 
     kith invite laptop
+    kith invite bob --only db:80 --until 14d
     kith invite laptop --replace --at seed.example.com:24080
     kith invite 'worker-*' --ephemeral --expires never > worker.env
     kith invite 'worker-*' --replace > worker.env
 `
 }
 
-func (c *inviteCmd) Run(a *app, client *admin.Client) error {
+func (c *inviteCmd) arguments() url.Values {
 	at, _ := json.Marshal(c.At) // never fails for texts
 	args := url.Values{
 		"name": {c.Name}, "at": {string(at)}, "ephemeral": {strconv.FormatBool(c.Ephemeral)},
-		"replace": {strconv.FormatBool(c.Replace)}, "choose_names": {strconv.FormatBool(c.ChooseNames)},
+		"replace": {strconv.FormatBool(c.Replace)}, "choose_names": {strconv.FormatBool(c.ChooseNames)}, "force": {strconv.FormatBool(c.Force)},
 	}
-	for name, p := range map[string]admin.Period{"expires": c.Expires, "lifetime": c.Lifetime} {
+	for name, p := range map[string]admin.Period{"expires": c.Expires, "lifetime": c.Lifetime, "until": c.Until} {
 		if p != 0 {
 			args.Set(name, p.String())
 		}
 	}
-	t, err := askSigner[admin.Token](a, client, "POST", "invite", args)
+	if c.Only != nil { // split here, because the parser would take an empty text for no limit
+		only, _ := json.Marshal(strings.Split(strings.Join(c.Only, ","), ","))
+		args.Set("only", string(only))
+	}
+	return args
+}
+
+func (c *inviteCmd) Run(a *app, client *admin.Client) error {
+	t, err := askSigner[admin.Token](a, client, "POST", "invite", c.arguments())
 	if err != nil {
 		return err
 	}
 	if c.Ephemeral && !t.Ephemeral { // its token is not printed, so the invitation cannot be used
 		return exit.Errorf(exit.Failed, "restart the node with this version of kith", "the running node is too old for --ephemeral")
+	}
+	if c.limited() && t.LimitsText() == "" {
+		return exit.Errorf(exit.Failed, "restart the node with this version of kith", "the running node is too old for --only and --until")
 	}
 	if !a.IsTable() {
 		return a.Print(t, nil)
@@ -74,6 +101,9 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 		return err
 	}
 	a.Note("%s", note)
+	if limits := t.LimitsText(); limits != "" {
+		a.Note("Limits of %s: %s.", t.Name, limits)
+	}
 	if t.Reusable && t.Replace {
 		a.Note("Earlier tokens of this fleet are not affected. When all machines have this one, cancel them; kith invitations lists their ids.")
 	}
@@ -239,6 +269,9 @@ func invitationState(v *admin.Invitation) string {
 	}
 	if v.ReplacedBy != "" && v.State != "cancelled" {
 		state += ", replaced by " + abbreviate(v.ReplacedBy)
+	}
+	if limits := v.LimitsText(); limits != "" {
+		state += ", " + limits
 	}
 	return state
 }

@@ -29,6 +29,7 @@ func memberStatusTable(m *admin.Member, now time.Time) *output.Table {
 	t.Row("kith", cmp.Or(m.Kith, "unknown"))
 	t.Row("advertised", joinOrNone(m.Addresses))
 	t.Field("certificate", optional(m.DaysLeft, formatDaysLeft))
+	t.Field("limits", m.LimitsText())
 	for _, p := range m.Ports {
 		t.Row("port", fmt.Sprintf("%d %q mode=%s", p.Number, p.Name, p.Mode))
 	}

@@ -148,6 +148,7 @@ type Member struct {
 	// missing if it is unknown.
 	Kith   string    `json:"kith,omitempty"`
 	Health []Problem `json:"health,omitzero"`
+	MemberLimits
 	Relayed
 	Evidence
 }

@@ -19,6 +19,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/port"
@@ -190,6 +191,7 @@ func (c *clusterNetwork) members(members []gossip.Member) []admin.Member {
 		}
 		one.Carrier, one.Relayed = c.path(m.ID)
 		if leaf := c.certificate(m); leaf != nil {
+			one.MemberLimits = admin.MemberLimits(access.LimitsOf(leaf))
 			one.DaysLeft = new(cert.Inspect(leaf, time.Now()).DaysLeft)
 		}
 		if one.Meta == nil {

@@ -19,6 +19,9 @@ type inviteArgs struct {
 	Replace     bool         `json:"replace"`
 	ChooseNames bool         `json:"choose_names"`
 	Ephemeral   bool         `json:"ephemeral"`
+	Only        []string     `json:"only"`
+	Until       admin.Period `json:"until"`
+	Force       bool         `json:"force"`
 }
 
 func (o operations) invite(ctx context.Context, a inviteArgs) (admin.Token, error) {
@@ -28,6 +31,7 @@ func (o operations) invite(ctx context.Context, a inviteArgs) (admin.Token, erro
 	t, err := o.cluster.node.Invitations().Create(ctx, cluster.InvitationOptions{
 		Name: a.Name, Expires: time.Duration(a.Expires), Lifetime: time.Duration(a.Lifetime),
 		At: a.At, Replace: a.Replace, ChooseNames: a.ChooseNames, Ephemeral: a.Ephemeral,
+		Only: a.Only, Until: time.Duration(a.Until), Force: a.Force,
 	})
 	switch {
 	case errors.Is(err, cluster.ErrNameTaken) && a.Replace:
@@ -82,6 +86,8 @@ func invitationError(err error) error {
 		hint = "run this on a member that has ca.key, and the key ca_key_file in its configuration"
 	case errors.Is(err, cluster.ErrUnknownInvitation):
 		hint = "kith invitations lists their ids"
+	case errors.Is(err, cluster.ErrOlderMembers):
+		hint = "upgrade them; or restrict them with the key allow, and add --force"
 	case errors.Is(err, cluster.ErrNoJoinAddress):
 		hint = "--at HOST:PORT names a member that the new machine can dial"
 	}
@@ -100,7 +106,7 @@ func invitationOf(v *cluster.Invitation) admin.Invitation {
 	doc := admin.Invitation{
 		ID: v.ID, Name: v.Name, State: string(v.State), Reusable: v.Reusable, Replace: v.Replace, ChooseNames: v.ChooseNames,
 		Created: v.Created.UTC(), Lifetime: v.Lifetime.Seconds(), Creator: v.Creator, Certificates: v.Certificates, Revoked: v.Revoked,
-		Ephemeral: v.Ephemeral, ReplacedBy: v.ReplacedBy,
+		Ephemeral: v.Ephemeral, ReplacedBy: v.ReplacedBy, MemberLimits: admin.MemberLimits{Only: v.Only, Until: v.Until.UTC()},
 	}
 	if !v.Expires.IsZero() {
 		doc.Expires = new(v.Expires.UTC())
