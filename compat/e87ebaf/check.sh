@@ -567,6 +567,33 @@ check_fleets() {
 	stop_nodes "$old_kith" c
 }
 
+# check_guests lets the old member b join a cluster with a guest, and then downgrades the signer a.
+check_guests() {
+	local bob eve signer='"ca_key_file": "pki/ca.key"'
+	local ports='"serve": [{"port": 1, "mode": "request", "command": ["cat"]}, {"port": 2, "mode": "request", "command": ["cat"]}]'
+	enter_member_directory guests && join new a "$signer, $ports" || return
+	bob=$(on new a invite bob --only a:1,b:1 --until 1h --at "$(host a):24080" 2>/dev/null) || return
+	enrol old bob "$bob" >/dev/null 2>&1 && start_machine old bob && join old b "$ports" && await_port bob b 1 || return
+	check 'guests: an old guest calls its port at a new member' on old bob call a 1 hello
+	check 'guests: but no other port' exits 7 on old bob call a 2 hello
+	check 'guests: an old member accepts its certificate' on old bob call b 1 hello
+	check 'guests: the signer reports the old members' eventually grep 'not enforced by b, bob' a.log
+	check 'guests: they prevent another guest' exits 7 on new a invite eve --only a:1
+	check 'guests: the error names them' says 'limits: b, bob$'
+	eve=$(on new a invite eve --only a:1 --force --at "$(host a):24080" 2>/dev/null) || return
+	stop_nodes "$old_kith" bob
+	cp bob/pki/node.crt pki/bob.crt && "$old_kith" certs renew bob --dir pki >/dev/null 2>&1 && cp pki/bob.crt bob/pki/node.crt || return
+	start_machine new bob && await_port bob a 2 || return
+	check 'guests: a renewal by the old version keeps the limits' exits 7 on new bob call a 2 hello
+	check 'guests: a new guest calls an old member' eventually on new bob call b 1 hello
+	check 'guests: no member has violated a protocol' no_violations
+	stop_nodes "$old_kith" bob b a
+	join old a "$signer" || return
+	check 'guests: an old signer does not ignore --only' exits 1 on new a invite other --only a:1
+	check 'guests: nor does it admit a guest as a full member' is_refused new "$eve" invitation
+	stop_nodes "$old_kith" a
+}
+
 # lists NODE PATTERN
 lists() { on old "$1" invitations | grep "$2"; }
 
@@ -624,4 +651,4 @@ check_stored_tokens() {
 	done
 }
 
-main 'names clients scripts invitations fleets signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
+main 'names clients scripts invitations fleets guests signer json cli groups topics partial resumption connections cp renewal data programs wire' 'signer json groups data cli' "$@"
