@@ -116,6 +116,20 @@ func TestTopics_PipesContinueAfterARestart(t *testing.T) {
 		regexp.MustCompile(`(?s)one\ntwo\nthree\n.*"topic":"down".*"count":0.*has restarted.*"text":"again".*lines before that may be lost`), false)
 }
 
+func TestSub_WarnsAboutForeignWildcards(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	runExample(t, topicShell+`up a
+		try() {
+			kith sub "$1" --count 1 --raw 2>&1 & sub=$!
+			await a "\"topic\": \"${1%%[./]*}"
+			kith pub "$2" arrived; ends $sub 0
+		}
+		try 'nats.>' 'nats.>'; try 'mqtt/+/x' 'mqtt/+/x'; try 'c++.*' c++.x`,
+		regexp.MustCompile(`^kith: warning: > in .*; write "nats\.\*"\narrived\n`+
+			`kith: warning: \+ in .*; write "mqtt/\*"\narrived\narrived\n$`), false)
+}
+
 func TestDocs_Topics(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
