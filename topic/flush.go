@@ -33,7 +33,11 @@ func (h *Hub) flush(ctx context.Context, pattern string) error {
 	if closed {
 		return ErrClosed
 	}
-	if err := h.await(ctx, targets); h.ctx.Err() == nil {
+	err := h.await(ctx, targets)
+	if pattern == "*" && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		h.keepUnflushed(targets)
+	}
+	if h.ctx.Err() == nil {
 		return err
 	}
 	// The streams have been removed, but Close has waited for them too.
@@ -41,6 +45,16 @@ func (h *Hub) flush(ctx context.Context, pattern string) error {
 		return &FlushError{failed.Subscribers, ErrClosed}
 	}
 	return nil
+}
+
+// keepUnflushed leaves the losses of retired streams to the next Flush. A caller that tries again after a timeout
+// would otherwise take them for acknowledged.
+func (h *Hub) keepUnflushed(targets []flushTarget) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if i := slices.IndexFunc(targets, flushTarget.isPlaceholder); i >= 0 {
+		h.m.unflushed.add(targets[i].stream.shortfall)
+	}
 }
 
 // await waits until no answer about the targets is outstanding, and returns the result of Flush.
