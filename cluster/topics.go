@@ -180,3 +180,9 @@ func (t *topicCluster) AccessTable(allow map[string]access.Topic) *access.Table 
 	t.node.rules.SetTopics(access.Rules{Topics: allow}.Without(t.passed).Topics)
 	return &t.node.rules
 }
+
+// IsLegacy is the optional method of topic.Cluster.
+func (t *topicCluster) IsLegacy(id node.ID) bool {
+	m, ok := t.node.latest().gossip.Member(id) // the ID is from Watch, so the node has started
+	return ok && m.Kith == ""
+}

@@ -153,3 +153,19 @@ func TestMachine_StuckReaderTakesNoRoom(t *testing.T) {
 		t.Errorf("the first gap is %v, and the last %v", first, last)
 	}
 }
+
+func TestMachine_LegacyBookmarksAreReleased(t *testing.T) {
+	m, now := newMachine(false, time.Now()), time.Second
+	m.member(node.Ref{ID: node.ID{1}}, now).legacy = true
+	m.tick(now)
+	for i := range 3 * minBookmarks {
+		m.setBookmark(&stream{streamKey: streamKey{name: fmt.Sprint(i)}, log: log{next: 7}})
+	}
+	for _, want := range []uint64{7, 1} {
+		now += absentFor
+		m.tick(now)
+		if got := m.bookmark("0").next; got != want {
+			t.Errorf("after %v, the topic continues at %d, want %d", now, got, want)
+		}
+	}
+}

@@ -9,49 +9,29 @@ import (
 // A member of a cluster retires an idle stream of its own: it closes the stream, and both sides forget it. Three
 // things replace what an open stream does for the guarantees:
 //
-//   - A bookmark continues the numbers if the topic is soon used again.
+//   - A bookmark continues the numbers if the topic is soon used again; see bookmark.go.
 //   - An anchor is one stream that stays open for each pattern of a subscriber. It gets the gap if this node fails.
 //   - A notice gives a gap to a member that was absent; see notice.go.
 const (
 	// fewTopics is the number of topics up to which a root keeps its streams, and so has exact gaps for each topic.
 	// One such root at each of 1,000 members takes half of the streams of a subscriber.
 	fewTopics = 32
-	// minBookmarks is how many of the latest bookmarks a node has at least. It has up to twice as many, in 100 kB.
-	minBookmarks = 512
 	// retireRetry is the interval at which a stream looks whether its subscribers have returned.
 	retireRetry = 5 * time.Second
 )
 
 type retirement struct {
+	bookmarks
 	manyRoots bool                     // the node has published on more than MaxRoots roots at a time
-	bookmarks [2]map[string]bookmark   // by topic; the newer ones first
 	anchors   map[string]*stream       // by pattern
 	retired   map[string]retiredStream // the latest for each Total.Root
 	unflushed shortfall                // of the streams that were retired since the last Flush
-}
-
-// A bookmark is where a retired stream continues.
-type bookmark struct {
-	epoch, next uint64
-	shortfall   *shortfall // nil if all was acknowledged
 }
 
 // A retiredStream is a topic and the time of its last message.
 type retiredStream struct {
 	name string
 	last time.Duration
-}
-
-func (m *machine) setBookmark(s *stream) {
-	if len(m.bookmarks[0]) == minBookmarks || m.bookmarks[0] == nil {
-		m.bookmarks = [2]map[string]bookmark{{}, m.bookmarks[0]}
-	}
-	m.bookmarks[0][s.name] = bookmark{s.epoch, s.next, s.shortfall}
-}
-
-// bookmark returns where a new stream on a topic begins.
-func (m *machine) bookmark(topic string) bookmark {
-	return cmp.Or(m.bookmarks[0][topic], m.bookmarks[1][topic], bookmark{epoch: m.epoch, next: 1})
 }
 
 // retireIfIdle waits one more retention for subscribers that are absent, so that a short outage causes no notice.

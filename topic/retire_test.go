@@ -14,6 +14,7 @@ import (
 	"kith/cluster"
 	"kith/internal/seeded"
 	"kith/internal/tier"
+	"kith/node"
 	"kith/topic"
 )
 
@@ -101,6 +102,25 @@ func TestRetire_NameIsUsedAgain(t *testing.T) {
 	}
 }
 
+type legacyCluster struct{ topic.Cluster }
+
+func (legacyCluster) IsLegacy(node.ID) bool { return true }
+
+// A subscriber of 0.2.0 keeps the order only while the numbers continue.
+func TestRetire_NumbersContinueForALegacySubscriber(t *testing.T) {
+	inPair(t, func(n *cluster.Node) { n.Topics().Cluster = legacyCluster{n.Topics().Cluster} }, func(t *testing.T, p pair) {
+		sub := p.afterOrders()
+		p.publish("orders.again", "a")
+		time.Sleep(2 * time.Second)
+		p.publishOrders(40, 1100)
+		time.Sleep(retired)
+		p.publish("orders.again", "b")
+		if got := p.messagesOn(sub, "orders.again"); got != "1a2b" {
+			t.Errorf("the messages are %s, want 1a2b", got)
+		}
+	})
+}
+
 func TestRetire_NumbersContinueAtASubscriberThatHasForgotten(t *testing.T) {
 	inPair(t, nil, func(t *testing.T, p pair) {
 		sub := p.afterOrders()
@@ -168,6 +188,26 @@ func TestRetire_NoticeAfterALongOutage(t *testing.T) {
 		}
 		if !slices.ContainsFunc(p.Node("sub").Problems(), func(p cluster.NodeProblem) bool { return p.Kind == cluster.ProblemTopic }) {
 			t.Error("the loss is not a problem of the subscriber")
+		}
+	})
+}
+
+func TestFlush_TimeoutDoesNotHideALoss(t *testing.T) {
+	inPair(t, nil, func(t *testing.T, p pair) {
+		p.afterOrders()
+		p.Network.Cut("pub", "sub")
+		p.publishOrders(40, 1)
+		time.Sleep(2 * retired)
+		p.publishOrders(41, 1)
+		hub := p.Node("pub").Topics()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := hub.Flush(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("Flush = %v, want a timeout", err)
+		}
+		p.Network.Heal()
+		if hub.Flush(t.Context()) == nil {
+			t.Error("the next Flush succeeds, although a message is lost")
 		}
 	})
 }

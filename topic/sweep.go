@@ -85,6 +85,7 @@ func (m *machine) sweep(now time.Duration) {
 	}
 	if !m.open {
 		m.sweepPeers(now)
+		m.sweepBookmarks(now)
 	}
 	m.sweepTopics(now)
 	if len(m.numbered) < m.peak/4 {
