@@ -111,8 +111,7 @@ func (cs *connStream) checkAccess() {
 			c.reset(err)
 		}
 	case l.refuses(c.svc):
-		l.mux.countRefused(c.svc)
-		c.svc.logRefusal(l, l.refusal())
+		l.countRefused(c.svc)
 		c.reject(codeNotAllowed, l.refusal())
 	}
 }
@@ -162,13 +161,19 @@ func (l *link) refuseAssembled(c *serverCall) {
 	c.recycleRequest()
 	c.releaseBudget()
 	c.freeSlot()
-	l.mux.countRefused(c.stream.svc)
+	l.countRefused(c.stream.svc)
 	l.refuseRequest(c.id, codeNotAllowed, 0, l.refusal())
 }
 
-func (m *Mux) countRefused(s *service) {
-	m.refused.Add(1)
+// countRefused counts and records a call or connection that the rules do not admit.
+func (l *link) countRefused(s *service) {
+	l.mux.refused.Add(1)
 	s.refused.Add(1)
+	if s.mode == Stream {
+		s.logRefusal(l, l.refusal())
+	} else {
+		l.recordRefusal(s, l.refusal())
+	}
 }
 
 // refusal is the text for a caller that is not admitted.

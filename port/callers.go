@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kith/internal/accesslog"
 	"kith/node"
 )
 
@@ -46,7 +47,8 @@ type callers struct {
 
 // A caller is counted by the readers of its sessions and by workers.
 type caller struct {
-	calls atomic.Uint64
+	calls      atomic.Uint64
+	unrecorded accesslog.Counter
 
 	// Protected by callers.mu.
 	ref     node.Ref

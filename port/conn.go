@@ -60,6 +60,7 @@ type Conn struct {
 	writeErr error
 	readBy   connDeadline
 	writeBy  connDeadline
+	recorded time.Time // when it was accepted, until the access log has its end
 }
 
 // A connState describes whether a connection can reach the peer:
@@ -334,6 +335,7 @@ func (c *Conn) endWrite(n int) {
 	c.mu.Lock()
 	c.written += uint64(n)
 	c.writing = false
+	c.recordClosedLocked()
 	c.writable.Broadcast()
 	c.mu.Unlock()
 }
@@ -501,6 +503,7 @@ func (c *Conn) finish(readErr, writeErr error) {
 		return
 	}
 	c.state = connFinished
+	c.recordClosedLocked()
 	c.readErr, c.writeErr = cmp.Or(c.readErr, readErr), writeErr
 	if c.resume != nil {
 		c.endResumptionLocked()

@@ -255,6 +255,7 @@ func (c *Conn) sendOpened(opened *frame) {
 	l, awaited := c.link(), c.state == connOpening
 	if awaited {
 		c.state = connOpen
+		c.recordAcceptedLocked()
 	}
 	c.mu.Unlock()
 	if awaited {
@@ -280,6 +281,7 @@ func (c *Conn) refuse(why code, text string) {
 			text = strings.TrimPrefix(text, ErrBusy.Error()+": ")
 		}
 		if !c.finished() {
+			c.link().recordRefusal(c.svc, text)
 			c.reject(why, safetext.Clip(text, maxErrorText))
 		}
 	})

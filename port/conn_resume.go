@@ -393,6 +393,7 @@ func (c *Conn) switchStreamLocked(cs *connStream) (old *connStream) {
 // onResume continues an accepted connection on l.
 func (c *Conn) onResume(l *link, f *resumeFrame) {
 	if l.refuses(c.svc) { // by the name in its new certificate
+		l.countRefused(c.svc)
 		l.sendClose(f.stream, codeNotAllowed, 0, l.refusal())
 		c.finish(errPeerReset, errPeerClosed)
 		return

@@ -21,7 +21,7 @@
 //
 // A port accepts requests ([Request]), messages in order ([Send]), or short messages that
 // may be lost ([Unreliable]). For connections that carry bytes ([Stream]), use [Mux.Listen] and
-// [Mux.Dial]. [Mux.SetAllow] limits which peers may call a port. A slow handler or a large
+// [Mux.Dial]. [Mux.SetAllow] limits which peers may call a port; accesslog.go records those that do. A slow handler or a large
 // message delays only its own callers, on every transport.
 package port
 

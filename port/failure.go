@@ -61,6 +61,7 @@ func (c *Conn) Fail(err error) {
 // logRefusal logs a connection that the Mux has rejected. Any node of an open network can cause that, so it is
 // a warning only if the peer has a certificate.
 func (s *service) logRefusal(l *link, reason string) {
+	l.recordRefusal(s, reason)
 	s.logConn(l, l.callerName() != "", "connection refused", reason)
 }
 

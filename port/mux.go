@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/internal/access"
+	"kith/internal/accesslog"
 	"kith/node"
 	"kith/p2p"
 )
@@ -83,6 +84,8 @@ type Mux struct {
 	resumed  atomic.Uint64
 	loops    sync.WaitGroup // all goroutines except the workers; Go is called only with mu held and closed false
 
+	accessLog *accesslog.Log // may be nil; set by setUp
+
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	closed    bool
 	done      chan struct{} // closed by Close
@@ -139,6 +142,9 @@ func (m *Mux) setUp() {
 		m.clients = make(map[*Client]struct{})
 		m.absent = make(absentNodes)
 		m.setUpRules()
+		if shared, ok := m.Membership.(sharedLog); ok {
+			m.accessLog = shared.AccessLog()
+		}
 	})
 }
 

@@ -77,7 +77,7 @@ func (l *link) chargeSend(id uint32, cost int) (*serverStream, error) {
 func (l *link) acceptsSend(st *serverStream) bool {
 	switch code(st.closed.Load()) {
 	case codeNotAllowed:
-		l.mux.countRefused(st.svc)
+		l.countRefused(st.svc)
 		return false
 	case codeNoPort:
 		st.svc.drops.Add(1)
@@ -158,7 +158,7 @@ func (l *link) addSendFragment(st *serverStream, p []byte) error {
 func (l *link) finishSend(st *serverStream) {
 	a, cost := st.partial, st.retained+overhead
 	if !a.discard && code(st.closed.Load()) == codeNotAllowed { // since the first fragment
-		l.mux.countRefused(st.svc)
+		l.countRefused(st.svc)
 		l.abortSend(st)
 		return
 	}

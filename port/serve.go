@@ -74,6 +74,7 @@ func (l *link) onOpen(f *frame) error {
 	l.mu.Unlock()
 	l.updateLease()
 	if l.refuses(svc) { // SetAllow may have missed the new stream
+		l.countRefused(svc)
 		l.closeStream(st, codeNotAllowed, 0, l.refusal())
 		return nil
 	}
@@ -97,10 +98,7 @@ func (l *link) checkOpen(f *frame, svc *service) (c code, detail uint64, text st
 	case (svc.mode == Stream) != (f.max == 0):
 		return codeWrongMode, uint64(svc.mode), ""
 	case l.refuses(svc):
-		l.mux.countRefused(svc)
-		if svc.mode == Stream {
-			svc.logRefusal(l, l.refusal())
-		}
+		l.countRefused(svc)
 		return codeNotAllowed, 0, l.refusal()
 	case svc.leftover.Load() >= maxLeftover:
 		return codeBusy, 0, tooMuchLeftover
@@ -338,7 +336,7 @@ func (l *link) checkRequest(st *serverStream, total int) (c code, detail uint64,
 	limits := l.mux.limits
 	switch {
 	case st.closed.Load() == uint32(codeNotAllowed):
-		l.mux.countRefused(st.svc)
+		l.countRefused(st.svc)
 		return codeNotAllowed, 0, l.refusal()
 	case st.closed.Load() != 0 && st.closed.Load() != uint32(codeDraining):
 		return code(st.closed.Load()), 0, ""
@@ -366,7 +364,7 @@ func (l *link) newCall(st *serverStream, entry *atomic.Pointer[serverCall], f *f
 	}
 	c := &l.slab[0]
 	l.slab = l.slab[1:]
-	st.caller.calls.Add(1)
+	st.countCalls(1)
 	c.link, c.stream, c.slot, c.id, c.index = l, st, entry, f.id, f.index
 	if total > maxSmall {
 		c.heldBytes.Store(int64(total))

@@ -183,10 +183,13 @@ func (l *link) takeDatagram(st *serverStream, data []byte) {
 	switch {
 	case st == nil:
 		l.mux.strays.Add(1)
+	case code(st.closed.Load()) == codeNotAllowed:
+		st.svc.drops.Add(1)
+		l.recordRefusal(st.svc, l.refusal())
 	case st.svc.mode != Unreliable || st.closed.Load() != 0 || len(data) > MaxUnreliable:
 		st.svc.drops.Add(1)
 	default:
-		st.caller.calls.Add(1)
+		st.countCalls(1)
 		l.mux.pool.pushDatagram(st.svc, inDatagram{l, data})
 	}
 }

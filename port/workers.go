@@ -329,7 +329,7 @@ func (j *job) runMessages() {
 	if j.messages == nil {
 		j.messages = st.take()
 		s.bytesIn.Add(uint64(j.messages.bytes))
-		st.caller.calls.Add(uint64(len(j.messages.items)))
+		st.countCalls(uint64(len(j.messages.items)))
 	}
 	l, b := st.link, j.messages
 	for ; j.next < len(b.items); j.next++ {
