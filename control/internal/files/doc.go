@@ -12,7 +12,7 @@ package files
 //	list.go         List
 //	single.go       the protocol for one file, which is all that version 0.1.0 implements
 //	stream.go       standard input and output
-//	report.go       progress and problems
+//	report.go       progress and problems; record.go has the entry for the access log
 //	names.go        valid names, and how they are opened
 //	private.go      finds the files that a Server protects,
 //	guard.go        and decides about each entry that a caller reads or writes

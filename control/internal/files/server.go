@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"kith/control/internal/tunnel"
+	"kith/internal/accesslog"
 	"kith/internal/safetext"
 )
 
@@ -28,6 +30,8 @@ type Server struct {
 	Private func() Private
 	// Warn, unless it is nil, receives the warnings that a caller is too old to show.
 	Warn func(*Problem)
+	// Record, unless it is nil, receives an entry for each copy and listing, which lacks the caller and the port.
+	Record func(conn io.Closer, e accesslog.Entry)
 }
 
 // Check reports whether the directory can be opened now.
@@ -77,7 +81,11 @@ func (s *Server) serve(ctx context.Context, conn io.ReadWriteCloser) error {
 	w := newWire(conn, "")
 	request, err := w.read()
 	if err == nil {
-		err = s.answer(ctx, w, request)
+		r := &record{request: request, began: time.Now()}
+		err = s.answer(ctx, w, r)
+		if e := r.entry(err); s.Record != nil && e.Event != "" {
+			s.Record(conn, e)
+		}
 	}
 	if err != nil && ctx.Err() == nil {
 		w.fail(err)
@@ -85,7 +93,8 @@ func (s *Server) serve(ctx context.Context, conn io.ReadWriteCloser) error {
 	return err
 }
 
-func (s *Server) answer(ctx context.Context, w *wire, request message) error {
+func (s *Server) answer(ctx context.Context, w *wire, r *record) error {
+	request := r.request
 	switch request.Op {
 	case opUpload, opDownload, opListBytes:
 		if err := w.send(message{Op: opReady}); err != nil {
@@ -100,14 +109,14 @@ func (s *Server) answer(ctx context.Context, w *wire, request message) error {
 		return &DiskError{fmt.Errorf("the exposed directory cannot be opened: %w", plain(err))}
 	}
 	defer dir.Close()
-	on := newSide(w, new(Progress), func(*Problem) {}) // the caller shows them
+	on := newSide(w, &r.progress, r.note) // the caller shows the problems
 	on.guard = newGuard(s.Private)
 	root := exposedDir{dir, on.guard}
 	switch request.Op {
 	case opUpload:
-		return s.serveUpload(ctx, on, root, request)
+		return s.serveUpload(ctx, on, root, r)
 	case opDownload:
-		return serveDownload(ctx, on, root, request)
+		return serveDownload(ctx, on, root, r)
 	case opList:
 		return serveList(w, root, request.Path)
 	case opListBytes:
@@ -115,7 +124,7 @@ func (s *Server) answer(ctx context.Context, w *wire, request message) error {
 	case opGet:
 		return serveGet(ctx, on, root, request)
 	case opPut:
-		return s.servePut(ctx, on, root, request)
+		return s.servePut(ctx, on, root, r)
 	}
 	return fmt.Errorf("unknown operation %q", safetext.Line(request.Op, 20))
 }
@@ -133,19 +142,25 @@ func (s *Server) openTarget(root exposedDir, path string, place placement, sourc
 	return t, err
 }
 
-func (s *Server) serveUpload(ctx context.Context, on *side, root exposedDir, request message) error {
+func (s *Server) serveUpload(ctx context.Context, on *side, root exposedDir, r *record) error {
+	request := r.request
 	t, err := s.openTarget(root, string(request.RawPath), request.Place, string(request.RawName))
 	if err != nil {
 		return err
 	}
 	defer t.Close()
+	if len(request.RawName) > 0 {
+		_, path := t.entry(string(request.RawName))
+		r.paths = []string{path}
+	}
 	if err := on.send(message{Op: opStart, Place: t.place}); err != nil {
 		return err
 	}
 	return (&receiver{side: on, target: t, recursive: true}).run(ctx)
 }
 
-func serveDownload(ctx context.Context, on *side, root exposedDir, request message) error {
+func serveDownload(ctx context.Context, on *side, root exposedDir, r *record) error {
+	request := r.request
 	var sources []entry
 	for size := 0; int64(len(sources)) < request.Count; {
 		m, err := on.read()
@@ -161,6 +176,7 @@ func serveDownload(ctx context.Context, on *side, root exposedDir, request messa
 		}
 		e.name = SourceName(e.path)
 		sources = append(sources, e)
+		r.paths = append(r.paths, e.path)
 	}
 	return sendTree(ctx, on, root, sources, request.Recursive)
 }

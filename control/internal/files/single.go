@@ -175,13 +175,15 @@ func serveGet(ctx context.Context, on *side, root exposedDir, request message) e
 }
 
 // servePut creates a file with the permissions that such a caller expects, although its source may have fewer.
-func (s *Server) servePut(ctx context.Context, on *side, root exposedDir, request message) error {
+func (s *Server) servePut(ctx context.Context, on *side, root exposedDir, r *record) error {
+	request := r.request
 	t, err := s.openTarget(root, request.Path, "", request.Name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
 	name, path := t.entry(request.Name)
+	r.paths = []string{path}
 	_, missing := t.Lstat(name)
 	if s.Warn != nil {
 		on.report = s.Warn
