@@ -161,7 +161,8 @@ func (m *Mux) Handle(number uint16, name string, mode Mode, h Handler) error {
 	if err := checkHandler(number, name, mode, h); err != nil {
 		return fmt.Errorf("port: handle %d: %w", number, err)
 	}
-	if err := m.addService(&service{mux: m, number: number, name: name, mode: mode, handler: h, reuse: reuse}); err != nil {
+	s := &service{mux: m, number: number, name: name, mode: mode, handler: h, reuse: reuse, rule: m.ruleOf(number, h)}
+	if err := m.addService(s); err != nil {
 		return fmt.Errorf("port: handle %d %q: %w", number, name, err)
 	}
 	m.supersede(number)
