@@ -29,6 +29,8 @@ type Config struct {
 	Invitation, InvitationFile, InvitationName string
 	// NoJoins is the opposite of the key accept_joins.
 	NoJoins bool
+	// AccessLog is [Node.AccessLog].
+	AccessLog string
 	// CRL and StateFile are paths. Empty means no revocation list, and the default state file.
 	CRL, StateFile string
 	ListenAddr     string

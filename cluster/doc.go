@@ -60,6 +60,7 @@ package cluster
 //	owners.go               which of them owns a key
 //	hostname.go             the names of services and the host names that Dial accepts
 //	access.go               sets, lists and examines the access rules, with kith/internal/access
+//	accesslog.go            the access log, with kith/internal/accesslog
 //	isolation.go            whether the node is cut off, for operations on all members
 //	topics.go               publish and subscribe
 //

@@ -17,6 +17,7 @@ import (
 	"kith/cluster/internal/traversal"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/accesslog"
 	"kith/internal/buildinfo"
 	"kith/internal/operr"
 	"kith/mtls"
@@ -45,6 +46,7 @@ import (
 //   - Monitoring: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats] and [Node.Certificate]
 //     return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes. [Node.Observers],
 //     [Node.Path], [Node.Callers] and [Node.CheckSeeds] examine one member, port or seed.
+//     [Node.RecordAccess] and [Node.FlushAccessLog] write to the access log.
 //     [Node.CountScriptRestart] is for package script.
 //
 // A new capability adds one method that returns a handle, as Service does.
@@ -146,6 +148,14 @@ type Node struct {
 	// without an entry, and a nil list, use number 0 of Allow. Start reads it, and so does the first
 	// call of Topics if that comes later.
 	AllowTopics map[string]topic.Access
+	// AccessLog is the path of a file that gets a line of JSON for each [AccessEvent]. At 10 MB it replaces the
+	// file with ".1" appended. While it cannot be written, calls continue, the node has a [ProblemConfig], and
+	// the lost lines are counted. Each node needs its own file. Empty means none.
+	AccessLog string
+	// OnAccess, unless it is nil, receives the same events, also without a file. One goroutine calls it, and no call
+	// of a member waits for it. While 8192 events wait, further ones are lost and counted, for the file too.
+	// It must not call Close, Shutdown or FlushAccessLog, which wait for it.
+	OnAccess func(AccessEvent)
 	// Protocols are custom protocols. Each runs on every session with a member that has it too. In a
 	// cluster of more than about six members, most pairs have a session only while one calls the other:
 	// set p2p.Protocol.Everyone for a protocol that must run with all members. The names "gossip" and
@@ -211,7 +221,7 @@ func (c *Config) Node() *Node {
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay, HTTPProxy: c.HTTPProxy,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
-		AllowServices: c.AllowServices, Providers: c.Providers,
+		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.AccessLog,
 		Workers: c.Workers, Limits: c.limits(), Unapplied: c.unappliedKeys(),
 	}
 	n.configured = c.rules().Clone()
@@ -276,6 +286,7 @@ type core struct {
 	history     recorder
 	problems    problemTracker
 	isolation   isolation
+	accessLog   *accesslog.Log // nil without Node.AccessLog and Node.OnAccess
 	// enroller is nil except at a signer whose program has called Node.Invitations.
 	enroller atomic.Pointer[pki.Enroller]
 	ctx      context.Context // is cancelled when the core stops
@@ -344,6 +355,7 @@ func (n *Node) begin() (*core, error) {
 			c.mux.Close()
 		}
 		c.loops.Wait()
+		c.closeAccessLog()
 		c.closeCredentials()
 		return nil, err
 	}
@@ -435,6 +447,7 @@ func (n *Node) assemble(c *core) error {
 		}
 	}
 	n.rules.Start(n.fieldRules(), n.configured)
+	c.startAccessLog()
 	c.mux = n.startMux(c, callerName(transport))
 	c.server = &p2p.Server{
 		Name: c.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: c.ref.Generation,
@@ -534,6 +547,7 @@ func (c *core) close() {
 		c.log.Warn("a handler has not returned", "err", err)
 	}
 	c.loops.Wait()
+	c.closeAccessLog()
 	c.saveState()
 	c.closeCredentials()
 	c.log.Info("closed", "took", time.Since(began))

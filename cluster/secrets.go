@@ -17,6 +17,8 @@ func (n *Node) checkSecrets() error {
 		problem = &cert.FileError{File: "CAKey", Err: secret.ErrKey}
 	case secret.HasKey(n.StateFile):
 		problem = &cert.FileError{File: "StateFile", Err: secret.ErrKey}
+	case secret.HasKey(n.AccessLog):
+		problem = &cert.FileError{File: "AccessLog", Err: secret.ErrKey}
 	case n.CAPassphrase != "" && secret.Path(n.CAPassphrase) == secret.Hidden:
 		problem = &cert.FileError{File: "CAPassphrase", Err: fmt.Errorf("%w; %s", fs.ErrNotExist, secret.NotPassphrase)}
 	default:

@@ -147,7 +147,7 @@ func (c *Config) CheckFiles() error {
 	}
 	read := []keyPath{{"ca_cert_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}, {"ca_key_file", c.CAKey}, {"ca_passphrase_file", c.CAPassphrase}, {"crl_file", c.CRL}}
 	// A node moves a state file with other content aside, so a shared file would be lost.
-	written := []keyPath{{"state_file", c.StateFile}, {"admin", c.Admin}}
+	written := []keyPath{{"state_file", c.StateFile}, {"admin", c.Admin}, {"access_log", c.AccessLog}}
 	if c.Open != nil {
 		written = append(written, keyPath{"open.key_file", c.Open.KeyFile}, keyPath{"open.nodes_file", c.Open.NodesFile})
 	}

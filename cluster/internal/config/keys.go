@@ -29,6 +29,7 @@ type Config struct {
 	MaxSessions, MaxHandshakes, MaxCircuits               int
 	Allow                                                 map[uint16][]string
 	AllowServices, Providers                              map[string][]string
+	AccessLog                                             string
 	AllowTopics                                           map[string]topic.Access
 	Serve                                                 []Serve
 	ResumeTimeout, MaxResumeTimeout                       time.Duration
@@ -413,6 +414,12 @@ var ownKeys = []Key{
 		Meaning: "the file that keeps, for the next start, the last generation, in case the clock is set back, and members through which to join if the seeds have failed",
 		rule:    "must be the path of a file that this node may write",
 		at:      func(c *Config) any { return &c.StateFile }, clean: path,
+	},
+	{
+		Name: "access_log", Type: "text", Default: `""`, Empty: "no access log",
+		Meaning: "the file that records which members have used the ports of this node, for kith log; with the previous file, it has at most 20 MB",
+		rule:    "must be the path of a file that this node may write",
+		at:      func(c *Config) any { return &c.AccessLog }, clean: path,
 	},
 	{
 		Name: "admin", Type: "text", Default: `""`, Empty: "kith/<short id>.sock in XDG_RUNTIME_DIR",

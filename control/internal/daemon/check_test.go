@@ -61,6 +61,7 @@ func TestCheck_RejectsWhatCannotStart(t *testing.T) {
 		{`"ca_key_file": "short"`, "short"},
 		{`"ca_key_file": "ca.key", "ca_passphrase_file": "empty"`, "empty"},
 		{`"state_file": "./a.key"`, `state_file: "./a.key": must not be the file of key_file`},
+		{`"access_log": "a.key"`, "must not be the file of key_file"},
 		{`"state_file": "x", "admin": "x"`, "must not be the file of state_file"},
 		{`"admin": "short"`, "there is another file"},
 		{`"admin": "other"`, "there is another file"},

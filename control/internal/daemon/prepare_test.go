@@ -26,7 +26,7 @@ var samples = map[string]string{
 	"unlive_node_grace_period": `90000`, "connect_timeout": `700`, "version": `[2, 0, 0]`, "seed_amount": `2`,
 	"not_seed_amount": `2`, "sync_timeout": `700`, "heartbeat_interval": `700`, "collect_interval": `700`,
 	"profile": `"seed"`, "nat": `"extip:192.0.2.1"`, "relay": `false`, "http_proxy": `"env"`,
-	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`,
+	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`, "access_log": `"log"`,
 	"renew_expired_days": `7`, "joins_per_minute": `600`, "accept_joins": `false`,
 	"invitation": `"kith1_"`, "invitation_file": `"secret"`, "invitation_name": `"db-0", "invitation": "kith1_"`,
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,

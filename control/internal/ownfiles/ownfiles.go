@@ -60,7 +60,7 @@ func (o *Set) AddConfigFile(path string) { o.add(withheld|configuration, path) }
 // AddConfig adds the files that a configuration names. Those that a node derives from them, such as KEY.state, have
 // names that [files.Private] includes.
 func (o *Set) AddConfig(c *cluster.Config) {
-	o.Withhold(c.CA, c.Cert, c.Key, c.CAKey, c.CAPassphrase, c.CRL, c.StateFile, c.InvitationFile, c.DashTokenFile, c.Admin)
+	o.Withhold(c.CA, c.Cert, c.Key, c.CAKey, c.CAPassphrase, c.CRL, c.StateFile, c.AccessLog, c.InvitationFile, c.DashTokenFile, c.Admin)
 	o.Withhold(admin.SocketDirs()...)
 	for _, path := range []string{c.CA, c.Cert, c.Key} {
 		dir := cert.Dir{Path: filepath.Dir(path)}
@@ -82,7 +82,7 @@ func (o *Set) AddConfig(c *cluster.Config) {
 
 // AddNode adds the files that the fields of a node name, also through its Credentials or Transport.
 func (o *Set) AddNode(n *cluster.Node) {
-	c := &cluster.Config{CAKey: n.CAKey, CAPassphrase: n.CAPassphrase, StateFile: n.StateFile}
+	c := &cluster.Config{CAKey: n.CAKey, CAPassphrase: n.CAPassphrase, StateFile: n.StateFile, AccessLog: n.AccessLog}
 	source := n.Credentials
 	if t, ok := n.Transport.(*mtls.Transport); ok {
 		source = t.Credentials

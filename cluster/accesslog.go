@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"kith/internal/accesslog"
+)
+
+// An AccessEvent is an entry of the access log; see [Node.AccessLog] and [Node.OnAccess]. Its JSON is a line of the
+// file. The texts are safe to print. Event is one of these, and later versions may add others:
+//
+//	accepted  a connection has begun
+//	closed    it has ended, after Duration, BytesIn and BytesOut
+//	refused   Count connections or calls were rejected, or have lost their access, for Reason
+//	requests  Count requests or messages have arrived in the last Duration, at most a minute
+//	download  kith cp has read Count files of Path in an exposed directory; Reason has the first failure
+//	upload    the same for files that it has written
+//	list      it has listed Path
+//	lost      Count entries are missing, for Reason
+type AccessEvent struct {
+	Time     time.Time     `json:"time"`
+	Event    string        `json:"event"`
+	Member   string        `json:"member,omitempty"` // the name in the caller's certificate
+	ID       string        `json:"id,omitempty"`     // of the caller
+	Port     uint16        `json:"port,omitempty"`
+	Service  string        `json:"service,omitempty"` // the name of the port
+	Count    uint64        `json:"count,omitempty"`
+	BytesIn  uint64        `json:"bytes_in,omitempty"` // from the caller
+	BytesOut uint64        `json:"bytes_out,omitempty"`
+	Duration time.Duration `json:"duration_ns,omitempty"`
+	Path     string        `json:"path,omitempty"`
+	Reason   string        `json:"reason,omitempty"`
+}
+
+// RecordAccess adds an entry to the access log, such as the document that a handler has delivered. Event must
+// not be empty, and a zero Time means now. It never waits, and does nothing unless the node runs with an access log.
+func (n *Node) RecordAccess(e AccessEvent) {
+	if c := n.latest(); c != nil && c.accessLog != nil {
+		c.accessLog.Record(accesslog.Entry(e))
+	}
+}
+
+// FlushAccessLog waits until the file and OnAccess have all entries so far, with the requests of the current
+// minute. It fails if the file cannot be written. Close also flushes the log.
+func (n *Node) FlushAccessLog(ctx context.Context) error {
+	if c := n.latest(); c != nil && c.accessLog != nil {
+		if err := c.accessLog.Flush(ctx); err != nil {
+			return fmt.Errorf("cluster: access log: %w", err)
+		}
+	}
+	return nil
+}
+
+// AccessLog makes the port.Mux record its callers.
+func (h *resumeHelper) AccessLog() *accesslog.Log { return h.accessLog }
+
+func (c *core) startAccessLog() {
+	path, callback := c.node.AccessLog, c.node.OnAccess
+	if path == "" && callback == nil {
+		return
+	}
+	c.accessLog = &accesslog.Log{Path: path, Logger: c.log}
+	if callback != nil {
+		c.accessLog.Callback = func(e accesslog.Entry) { callback(AccessEvent(e)) }
+	}
+	c.accessLog.Start()
+}
+
+func (c *core) closeAccessLog() {
+	if c.accessLog != nil {
+		c.accessLog.Close()
+	}
+}
