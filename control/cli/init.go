@@ -195,6 +195,7 @@ func (c *initCmd) configuration(name string, signer []string) ([]byte, error) {
 		jsonLine("ca_cert_file", dir.CAPath()),
 		jsonLine("cert_file", dir.CertPath(name)),
 		jsonLine("key_file", dir.KeyPath(name)),
+		accessLogLine(dir.KeyPath(name)),
 		jsonLine("local_host", c.Listen),
 		c.seedLine(),
 	}

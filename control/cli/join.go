@@ -245,7 +245,7 @@ const maxSeeds = 16
 
 // write creates the configuration as a whole or not at all, so that a killed command can be repeated.
 func (c *joinCmd) write(conf *cluster.Config) error {
-	lines := append(fileLines(conf), jsonLine("local_host", conf.ListenAddr), jsonLine("seeds", conf.Seeds[:min(len(conf.Seeds), maxSeeds)]))
+	lines := append(fileLines(conf), accessLogLine(conf.Key), jsonLine("local_host", conf.ListenAddr), jsonLine("seeds", conf.Seeds[:min(len(conf.Seeds), maxSeeds)]))
 	if c.HTTPProxy != "" {
 		lines = append(lines, jsonLine("http_proxy", c.HTTPProxy))
 	}

@@ -46,6 +46,7 @@ type cli struct {
 	Ports   portsCmd   `cmd:"" group:"inspect" help:"List the services of the nodes."`
 	Dash    dashCmd    `cmd:"" group:"inspect" help:"Open the dashboard of the node."`
 	Events  eventsCmd  `cmd:"" group:"inspect" help:"Show what happens in the networks."`
+	Log     logCmd     `cmd:"" group:"inspect" help:"Show which members have used the ports of the node."`
 	Peers   peersCmd   `cmd:"" group:"inspect" help:"List the connected nodes."`
 	Ping    pingCmd    `cmd:"" group:"inspect" help:"Measure the round trip time to a peer."`
 	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Find out what is wrong with a node, and how to solve it."`

@@ -39,6 +39,7 @@ func Expose(
 		server := &files.Server{Dir: e.Folder, Write: e.Write, Private: info.Private, Warn: func(p *files.Problem) {
 			cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
 		}}
+		server.Record = recordCopies(n, e)
 		if err := server.Check(); err != nil {
 			return p, nil, exit.With(err, exit.Failed, "")
 		}

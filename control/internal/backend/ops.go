@@ -41,11 +41,12 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "call_key", Method: "POST", Func: admin.BindCall(o.callKey), Doc: "`{\"data\": \"BASE64\"}`, the reply of the member that owns the key"},
 		{Name: "call_to", Method: "POST", Func: admin.BindCall(o.callTo), Doc: "the same from one member, without waiting for it if it is absent"},
 		{Name: "owners", Method: "GET", Func: admin.Bind(o.owners), Doc: "`owners`, the members in the order in which they own the key, each with `name`, `id`, `generation` and `port`. It is empty until the node has joined"},
-		{Name: "invite", Method: "POST", Func: admin.Bind(o.invite), Doc: "the document of `kith invite -o json`. `expires` and `lifetime` are texts such as `12h`, `90d` or `never`, and `at` is a JSON array"},
+		{Name: "invite", Method: "POST", Func: admin.Bind(o.invite), Doc: "the document of `kith invite -o json`. `expires`, `lifetime` and `until` are texts such as `12h`, `90d` or `never`, and `at` and `only` are JSON arrays. A node of version 0.2.0 ignores `only` and `until`, so check that the result has them"},
 		{Name: "invitations", Method: "GET", Func: admin.Bind(o.invitations), Doc: "the document of `kith invitations -o json`"},
 		{Name: "extend_invitation", Method: "POST", Func: admin.Bind(o.extendInvitation), Doc: "the same with only this invitation, which now expires after `expires`"},
 		{Name: "cancel_invitation", Method: "POST", Func: admin.Bind(o.cancelInvitation), Doc: "the same with only this invitation, which is cancelled; with `revoke`, its certificates are revoked"},
 		{Name: "proxy", Method: "POST", Func: admin.Bind(o.proxy), Doc: "the `address` of a [proxy](PROXY.md) that runs in the node while the operation stays open. `users` is a list with commas (default: the user of the node), and `resume_timeout` a text such as `10m`, the default. Further documents have a `note` about connections, with `warning` if they have failed"},
+		{Name: "access_log", Method: "POST", Func: admin.Bind(o.accessLog), Doc: "the `path` of the [access log](ACCESS-LOG.md), which is empty if there is none. The node first writes all entries, or returns why it cannot in `error`"},
 		{Name: "reload", Method: "POST", Func: admin.Bind(o.reload), Doc: "the document of `kith reload -o json`: the keys that were `applied`, and those that need a `restart`"},
 		{Name: "leave", Method: "POST", Func: admin.Bind(o.leave), Doc: "`{}`. The node leaves the cluster and exits"},
 	}

@@ -1,0 +1,44 @@
+package backend
+
+import (
+	"context"
+	"io"
+	"net"
+	"path/filepath"
+	"time"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/internal/accesslog"
+	"kith/port"
+)
+
+// logFlushTimeout lets kith log show the older entries although a callback blocks.
+const logFlushTimeout = 3 * time.Second
+
+func (o operations) accessLog(ctx context.Context, _ none) (doc admin.AccessLog, err error) {
+	if o.cluster == nil {
+		return doc, notIn(admin.NetCluster)
+	}
+	n := o.cluster.node
+	if n.AccessLog == "" {
+		return doc, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, logFlushTimeout)
+	defer cancel()
+	if err := n.FlushAccessLog(ctx); err != nil {
+		doc.Error = err.Error()
+	}
+	doc.Path, err = filepath.Abs(n.AccessLog)
+	return doc, err
+}
+
+// recordCopies returns the function for files.Server.Record, for connections that a port of n has accepted.
+func recordCopies(n *cluster.Node, at admin.Exposed) func(io.Closer, accesslog.Entry) {
+	return func(conn io.Closer, e accesslog.Entry) {
+		caller := conn.(net.Conn).RemoteAddr().(port.Addr)
+		e.Member, e.ID = caller.Name, caller.Node.ID.String()
+		e.Port, e.Service = at.Port, at.Name
+		n.RecordAccess(cluster.AccessEvent(e))
+	}
+}
