@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"kith/cluster/internal/problem"
 	"kith/internal/accesslog"
 )
 
@@ -72,4 +73,13 @@ func (c *core) closeAccessLog() {
 	if c.accessLog != nil {
 		c.accessLog.Close()
 	}
+}
+
+func (c *core) accessLogNotices() []problem.Notice {
+	if c.accessLog != nil {
+		if err := c.accessLog.Err(); err != nil {
+			return []problem.Notice{problem.Unlogged(err)}
+		}
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,6 +63,9 @@ func TestAccessLog(t *testing.T) {
 		db.SetAllow(0, nil)
 		db.RecordAccess(cluster.AccessEvent{Event: "read", Member: "a\nb", Service: "own"})
 
+		if all := db.Problems(); !slices.ContainsFunc(all, func(p cluster.NodeProblem) bool { return strings.Contains(p.Title, "access log") }) {
+			t.Errorf("Problems = %+v, want one about the access log", all)
+		}
 		db.Close()
 		want := []string{
 			"accepted ann web 0 0/0", "refused bob web 1 0/0", "refused bob send 1 0/0", "refused ann web 1 0/0", "closed ann web 0 3/4",

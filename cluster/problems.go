@@ -130,6 +130,7 @@ func (c *core) view(now time.Time) *problem.View {
 	}
 	v.Unapplied = c.node.stillUnapplied()
 	v.Notices = c.configNotices()
+	v.Notices = append(c.accessLogNotices(), v.Notices...)
 	v.Usage = c.usage()
 	v.Revocations = c.revocationView()
 	if c.certs != nil {

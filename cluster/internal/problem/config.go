@@ -23,6 +23,11 @@ func Ignored(service, members string) Notice {
 	}
 }
 
+// Unlogged describes an access log that cannot be written.
+func Unlogged(err error) Notice {
+	return Notice{"the access log cannot be written", sentence(err.Error()) + " Calls continue unrecorded. Free space on the disk, or correct access_log.", "kith log"}
+}
+
 // Outdated describes a stored configuration that differs from the running one.
 func Outdated(err error) Notice {
 	return Notice{"the configuration differs from the one in use", sentence(err.Error()), "kith reload"}
