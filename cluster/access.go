@@ -10,6 +10,7 @@ import (
 	"kith/cluster/internal/problem"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/inband"
 	"kith/node"
 	"kith/topic"
 )
@@ -115,6 +116,8 @@ func (n *Node) Rules() []AccessRule {
 		p := access.Port{Number: number, Name: h.name}
 		if ln := h.listener; ln != nil && ln.rule != nil {
 			p.Listener = rules.Listener(number, ln.rule.Names, ln.rule.Override)
+		} else if names := inband.ListOf(h.handler); names != nil {
+			p.Listener = rules.Listener(number, names, false)
 		}
 		for _, r := range rules.For(p) {
 			listed := add(r)
