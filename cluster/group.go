@@ -106,7 +106,7 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 			return
 		}
 		all, replies := s.chooseAll(mode)
-		cutOff := s.core.isCutOff()
+		cutOff := s.core.mayMissLivingMembers()
 		if len(all) == 0 {
 			err := s.noProvider(mode)
 			if cutOff {

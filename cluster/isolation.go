@@ -19,6 +19,7 @@ type isolation struct {
 	mu    sync.Mutex      // protects the fields below; never held while waiting
 	until <-chan struct{} // if it is not nil, the node is not cut off before it is closed
 	lost  node.ID         // a permanent member that the node misses since it is cut off, or zero
+	seen  time.Time       // when it was last found to be cut off
 }
 
 // isCutOff reports whether the node hears no member, and has declared one dead without a second opinion. Then an
@@ -38,12 +39,28 @@ func (c *core) isCutOff() bool {
 	changed := c.gossip.Changed() // first, so that no change is missed
 	notable := c.gossip.Summary().Notable
 	if !slices.ContainsFunc(notable, isHeard) && c.missesMemberLocked(notable) {
-		state.until = nil
+		state.until, state.seen = nil, time.Now()
 		return true
 	}
 	state.until, state.lost = changed, node.ID{}
 	return false
 }
+
+// returnTime is the time in which the members agree after a partition.
+const returnTime = 10 * time.Second
+
+// mayMissLivingMembers reports whether the node is cut off, or has just returned and not found all members yet.
+func (c *core) mayMissLivingMembers() bool {
+	if c.isCutOff() {
+		return true
+	}
+	c.isolation.mu.Lock()
+	returning := time.Since(c.isolation.seen) < returnTime
+	c.isolation.mu.Unlock()
+	return returning && slices.ContainsFunc(c.gossip.Summary().Notable, isDeadHereOnly)
+}
+
+func isDeadHereOnly(m gossip.Member) bool { return m.State == gossip.Dead && m.Local }
 
 func isHeard(m gossip.Member) bool {
 	return m.State == gossip.Alive && m.Observed && time.Since(m.LastSeen) < m.Limits[1]/2
@@ -54,7 +71,7 @@ func isHeard(m gossip.Member) bool {
 func (c *core) missesMemberLocked(notable []gossip.Member) (misses bool) {
 	state := &c.isolation
 	for i := range notable {
-		if m := &notable[i]; m.State == gossip.Dead && m.Local {
+		if m := &notable[i]; isDeadHereOnly(*m) {
 			misses = true
 			if !m.Ephemeral && len(c.node.Seeds) > 0 {
 				state.lost = m.ID

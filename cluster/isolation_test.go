@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -102,6 +103,29 @@ func TestCutOff_FlushWaitsForTheReturn(t *testing.T) {
 		c.Wait()
 		time.Sleep(10 * time.Second)
 		reachesAll(t, c.Node("n1"), "t", true)
+	})
+}
+
+func TestCutOff_NoSuccessBeforeAllAreFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 8
+		c := startIsolationGroup(t, size)
+		c.Network.SetDelay(10*time.Millisecond, 0)
+		c.Network.SetDelay(100*time.Millisecond, 0, "n7")
+		c.Network.Partition([]string{"n1"})
+		time.Sleep(40 * time.Second)
+		c.Network.Heal()
+		for healed := time.Now(); time.Since(healed) < time.Minute; time.Sleep(time.Millisecond) {
+			replies := slices.Collect(c.Node("n1").Service("ask").RequestAll(t.Context(), nil))
+			if slices.ContainsFunc(replies, func(r cluster.Reply) bool { return r.Err != nil }) {
+				continue
+			}
+			if len(replies) != size {
+				t.Errorf("RequestAll succeeds with %d of %d members", len(replies), size)
+			}
+			return
+		}
+		t.Error("RequestAll still fails a minute after the partition")
 	})
 }
 
