@@ -31,8 +31,12 @@ type unaryServer struct {
 	maxRecv   int
 	transport metadata.MD // what HTTP/2 adds to the metadata of a client with this version of grpc-go
 	addr      net.Addr
+	callers   inband.List
 	calls     callSet
 }
+
+// Callers makes the port enforce Server.Allow.
+func (s *unaryServer) Callers() inband.List { return s.callers }
 
 type method struct {
 	name    string

@@ -27,9 +27,9 @@ type Server struct {
 	Node *cluster.Node
 	// Name is what clients pass to [Dialer.NewClient]. It takes the place of a host name, and has at most 64 bytes.
 	Name string
-	// Allow has the names of the members that may call, as an entry of cluster.Node.Allow for both ports. Others get
-	// PermissionDenied. A rule of the node for Name applies too. Nil means only the rules of the node, and an empty
-	// list admits no other member.
+	// Allow has the names of the members that may call, in the form of cluster.Node.Allow. Others get PermissionDenied.
+	// It narrows the rules of the node, including their default, and ends with the server. Nil means only the rules
+	// of the node, and an empty list admits no other member.
 	Allow []string
 	// UnaryInterceptors and StreamInterceptors wrap each handler; the first is the outermost.
 	UnaryInterceptors  []grpc.UnaryServerInterceptor
@@ -180,39 +180,28 @@ func (s *Server) newUnaryServerLocked(services map[string]grpc.ServiceInfo) *una
 	}
 	return &unaryServer{
 		methods: methods, services: services, addr: serverAddr(s.Name), codec: registeredCodec(), maxRecv: s.maxRecv(),
-		intercept: chain(s.UnaryInterceptors), observers: slices.Clone(s.StatsHandlers),
+		intercept: chain(s.UnaryInterceptors), observers: slices.Clone(s.StatsHandlers), callers: slices.Clone(s.Allow),
 		transport: metadata.Pairs(authorityKey, authority(s.Name), contentTypeKey, contentType, userAgentKey, userAgent),
 	}
 }
 
 // openPorts opens the request port first, because clients take a provider without one for an ordinary server.
 func (s *Server) openPorts(r *running) (err error) {
-	var numbers [2]uint16 // 0 lets the node choose
-	for i := 0; s.Allow != nil && i < len(numbers); i++ {
-		if numbers[i], err = s.restrictedNumber(); err != nil {
-			return err
-		}
-	}
-	if err := s.Node.Handle(numbers[0], s.Name, port.Request, port.ReuseData(r.unary)); err != nil {
+	if err := s.Node.Handle(0, s.Name, port.Request, port.ReuseData(r.unary)); err != nil {
 		return err
 	}
 	r.number = s.findPort()
-	if r.listener, err = s.Node.Listen(numbers[1], s.Name); err != nil {
+	if r.listener, err = s.listen(); err != nil {
 		s.Node.Unhandle(r.number)
 	}
 	return err
 }
 
-// restrictedNumber returns a free number with Allow as its rule, so that no call arrives before the rule. The node
-// does not choose such a number again.
-func (s *Server) restrictedNumber() (uint16, error) {
-	placeholder, err := s.Node.Listen(0, s.Name)
-	if err != nil {
-		return 0, err
+func (s *Server) listen() (net.Listener, error) {
+	if s.Allow == nil {
+		return s.Node.Listen(0, s.Name)
 	}
-	number := placeholder.Addr().(port.Addr).Port
-	s.Node.SetAllow(number, s.Allow)
-	return number, placeholder.Close()
+	return s.Node.ListenDeferredFor(0, s.Name, port.Rule{Names: s.Allow}) // grpc-go uses each connection at once
 }
 
 // findPort returns the number of a port with the name, or 0.

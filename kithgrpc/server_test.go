@@ -41,6 +41,28 @@ func TestServer_AllowKeepsRuleForName(t *testing.T) {
 	}, "a")
 }
 
+func TestServer_AllowEndsWithServer(t *testing.T) {
+	inLab(t, func(l *lab) {
+		s := l.start("a", &kithgrpc.Server{Allow: []string{"client"}}, echo)
+		if rules := s.Node.Rules(); len(rules) != 2 {
+			l.Errorf("the node has the rules %v, want one for each port", rules)
+		}
+		l.check(s.Close())
+		if rules := s.Node.Rules(); len(rules) > 0 {
+			l.Errorf("Close leaves the rules %v", rules)
+		}
+	}, "a")
+}
+
+func TestServer_AllowKeepsLaterRuleForNumber(t *testing.T) {
+	onBothPaths(t, func(l *lab) {
+		n := l.start("a", &kithgrpc.Server{Allow: []string{"client"}}, echo).Node
+		ports := n.Ports()
+		l.check(n.ReloadRules(&cluster.Config{Allow: map[uint16][]string{ports[0].Number: {}, ports[1].Number: {}}}))
+		l.expect(l.dial(kithgrpc.Dialer{}), codes.PermissionDenied)
+	}, "a")
+}
+
 func TestServer_Shutdown(t *testing.T) {
 	for want, h := range map[codes.Code]handler{codes.OK: answer("", 3*time.Second), codes.Unavailable: hang} {
 		onBothPaths(t, func(l *lab) {
