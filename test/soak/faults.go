@@ -8,6 +8,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -45,7 +46,11 @@ var faults = []fault{
 		return s.restart(m, syscall.SIGKILL, 0)
 	}},
 	{"revocation and join", isGuest, (*soak).replace},
+	{"overload", anyMember, (*soak).overload},
+	{"reload", anyMember, (*soak).reload},
 }
+
+func isSelected(f fault) bool { return strings.Contains(f.name, *only) }
 
 // A step is an entry of the schedule.
 type step struct {
@@ -92,6 +97,9 @@ func (s *soak) injectFaults() error {
 	for st := range schedule(*seed, s.members, *longest) {
 		if time.Since(start) >= *length {
 			break
+		}
+		if !isSelected(st.fault) {
+			continue
 		}
 		if err := s.runStep(st); err != nil {
 			return fmt.Errorf("%v: %w", st, err)

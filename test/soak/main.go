@@ -4,6 +4,7 @@
 //
 //	go run ./test/soak -time 1h -seed 1
 //	go run ./test/soak -time 2m -pause 0s -longest 15s    # a dense schedule
+//	go run ./test/soak -time 1m -only load                # only overload and reloads
 //
 // Five "kith up" processes exchange numbered records with checksums: each pair over connections and in requests,
 // and all of them on topics. A reset, an error or a gap is a reported loss, and is only counted. The test fails if
@@ -11,6 +12,9 @@
 //   - a record is wrong, duplicated, out of order, or lost without a report;
 //   - an open connection is reset although neither of its members was stopped or revoked;
 //   - any kind of traffic between any two members does not continue after a fault;
+//   - an overloaded port does not reject the excess and answer the rest, or runs a call that it has rejected;
+//   - a reloaded rule does not apply at once, or an invalid file changes it;
+//   - the streams of short-lived topics stay open;
 //   - a node exits by itself;
 //   - the memory or the file descriptors of a node that is never stopped grow.
 //
@@ -21,6 +25,7 @@
 //   - soak.go has the steps of a run, and faults.go the faults and their schedule
 //   - network.go creates the machines, and member.go runs their nodes
 //   - connections.go, requests.go and topics.go send the records of record.go and check what arrives
+//   - jobs.go does so on short-lived topics; overload.go and reload.go are faults with checks of their own
 //   - resources.go measures memory and file descriptors, and judges their trend
 package main
 
@@ -46,6 +51,7 @@ import (
 var (
 	length   = flag.Duration("time", time.Hour, "how long to inject faults")
 	seed     = flag.Uint64("seed", 1, "selects the schedule of faults")
+	only     = flag.String("only", "", "inject only the faults whose name contains this `text`")
 	pause    = flag.Duration("pause", 5*time.Second, "time between a recovery and the next fault")
 	longest  = flag.Duration("longest", 90*time.Second, "duration of the longest fault")
 	patience = flag.Duration("patience", 5*time.Minute, "how long a recovery may take")
@@ -70,6 +76,9 @@ func main() {
 func runOutside() error {
 	if flag.Parse(); flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	}
+	if !slices.ContainsFunc(faults, isSelected) {
+		return fmt.Errorf("-only: no fault has %q in its name", *only)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

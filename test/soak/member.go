@@ -55,6 +55,8 @@ type generation struct {
 	callers     atomic.Int64  // long connections that other members have open to this node
 	published   atomic.Uint64 // the last message that the node has accepted
 	inbox       inbox
+	lastJob     atomic.Uint64 // is set before the job is published
+	jobs        *jobInbox     // nil unless the member is permanent
 }
 
 func (g *generation) String() string { return fmt.Sprintf("%s#%d", g.member.name, g.number) }
@@ -100,7 +102,7 @@ func (s *soak) join(m *member) error {
 	})
 }
 
-// start starts a new generation of the member, with its services and its subscription.
+// start starts a new generation of the member, with its services and its subscriptions.
 func (s *soak) start(m *member) (err error) {
 	g := &generation{member: m, exited: make(chan struct{})}
 	g.sending, g.stopSending = context.WithCancel(s.ctx)
@@ -126,7 +128,10 @@ func (s *soak) start(m *member) (err error) {
 	g.ref = fmt.Sprintf("%s/%d", st.ID, st.Generation)
 	s.mu.Unlock()
 	s.journal.Printf("%v runs as %s", g, g.ref)
-	return errors.Join(s.serveRequests(g), s.subscribe(g))
+	return errors.Join(
+		s.serveRequests(g, requestPort, s.answer), s.serveRequests(g, narrowPort, s.answerNarrow),
+		s.subscribe(g), s.subscribeToJobs(g),
+	)
 }
 
 func (s *soak) launch(g *generation) error {
@@ -139,7 +144,8 @@ func (s *soak) launch(g *generation) error {
 	if err := os.MkdirAll(filepath.Dir(m.socket()), 0o700); err != nil {
 		return err
 	}
-	cmd := m.command(append([]string{"up", "--admin", m.socket(), "--log-level", "info"}, s.tunnelFlags(m)...)...)
+	args := []string{"up", "--admin", m.socket(), "--log-level", "info", "--set", "dash=" + metricsAddr}
+	cmd := m.command(append(args, s.tunnelFlags(m)...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(cmd.Env, "GODEBUG=gctrace=1") // if memory grows, the log shows whether the live heap does
 	if err := cmd.Start(); err != nil {

@@ -107,18 +107,24 @@ const (
 	frameMessage = 4
 	frameResult  = 5
 	frameError   = 6
+	frameCancel  = 7
 )
 
-// serveRequests serves requestPort until the node exits. A program in the key serve would cost a process per call.
-func (s *soak) serveRequests(g *generation) error {
+// serveRequests serves a port until the node exits. A program in the key serve would cost a process per call.
+func (s *soak) serveRequests(g *generation, port int, answer func(*generation, io.ReadWriter) error) error {
 	upgrade := http.Header{"Connection": {"Upgrade"}, "Upgrade": {"kith-messages/1"}}
 	body, err := g.open(context.Background(), "POST", "messages", nil, upgrade)
 	if err != nil {
 		return err
 	}
+	conn := body.(io.ReadWriter)
+	serve := fmt.Appendf(nil, `{"do": "serve", "port": %d, "name": "echo-%[1]d", "mode": "request"}`, port)
+	if err := writeFrame(conn, frameDo, 1, serve); err != nil {
+		return errors.Join(err, body.Close())
+	}
 	go func() {
 		defer body.Close()
-		if err := s.answer(g, body.(io.ReadWriter)); errors.Is(err, errViolation) || !g.retired.Load() {
+		if err := answer(g, conn); errors.Is(err, errViolation) || !g.retired.Load() {
 			s.fail("handler of %v: %v", g, err)
 		}
 	}()
@@ -126,29 +132,34 @@ func (s *soak) serveRequests(g *generation) error {
 }
 
 func (s *soak) answer(g *generation, conn io.ReadWriter) error {
-	serve := fmt.Appendf(nil, `{"do": "serve", "port": %d, "name": "echo", "mode": "request"}`, requestPort)
-	if err := writeFrame(conn, frameDo, 1, serve); err != nil {
-		return err
-	}
+	return s.readCalls(g, conn, func(kind byte, id uint32, data []byte) error {
+		if kind == frameCancel {
+			return nil
+		}
+		time.Sleep(rand.N(200 * time.Millisecond)) // lets faults hit calls in progress
+		return writeFrame(conn, frameResult, id, data)
+	})
+}
+
+// readCalls enters the messages of a served port in the ledger, and passes them and their cancellations to handle.
+func (s *soak) readCalls(g *generation, conn io.Reader, handle func(kind byte, id uint32, data []byte) error) error {
 	for {
 		kind, id, body, err := readFrame(conn)
 		if err != nil {
 			return err
 		}
-		if kind == frameError {
-			return fmt.Errorf("serve: %s", body)
+		switch kind {
+		case frameError:
+			err = fmt.Errorf("serve: %s", body)
+		case frameCancel:
+			err = handle(kind, id, nil)
+		case frameMessage:
+			body = body[12:]             // the operation, the index and the timeout
+			body = body[1+int(body[0]):] // the sender
+			body = body[1+int(body[0]):] // its name
+			err = errors.Join(s.calls.handle(body, g.member.name), handle(kind, id, body))
 		}
-		if kind != frameMessage {
-			continue
-		}
-		body = body[12:]             // the operation, the index and the timeout
-		body = body[1+int(body[0]):] // the sender
-		body = body[1+int(body[0]):] // its name
-		if err := s.calls.handle(body, g.member.name); err != nil {
-			return err
-		}
-		time.Sleep(rand.N(200 * time.Millisecond)) // lets faults hit calls in progress
-		if err := writeFrame(conn, frameResult, id, body); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -120,7 +120,7 @@ func (s *soak) judgeResources() (err error) {
 	s.count("connections: resumptions at permanent members", resumed)
 	if !enough {
 		s.note("The trend is NOT JUDGED: it needs %d faults.", minSamples)
-	} else if resumed == 0 {
+	} else if resumed == 0 && *only == "" {
 		err = errors.Join(err, errors.New("no connection was resumed, so the faults have had no effect"))
 	}
 	return err

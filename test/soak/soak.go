@@ -10,6 +10,7 @@ import (
 	"log"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -45,14 +46,16 @@ const (
 	shortConnections = "short connections"
 	requests         = "requests"
 	topics           = "topics"
+	jobs             = "short-lived topics"
 )
 
-// The mean pauses of each sender. They keep the whole test at about 15 % of one core, so it can run beside other work.
+// The mean pauses of each sender. They keep the whole test at about a quarter of one core, so it can run beside other work.
 const (
 	recordPause  = 3 * time.Second // on a long connection
 	connectPause = 8 * time.Second
 	requestPause = 4 * time.Second
 	publishPause = 2 * time.Second
+	jobPause     = 3 * time.Second
 )
 
 func newSoak(journal io.Writer) *soak {
@@ -64,7 +67,7 @@ func newSoak(journal io.Writer) *soak {
 
 func (s *soak) run() result {
 	start := time.Now()
-	for _, step := range []func() error{s.buildNetwork, s.startCluster, s.injectFaults, s.drain, s.judgeResources} {
+	for _, step := range []func() error{s.buildNetwork, s.startCluster, s.injectFaults, s.drain, s.awaitClosedJobs, s.judgeResources} {
 		if err := step(); err != nil && !errors.Is(err, context.Canceled) {
 			s.fail("%v", err)
 		}
@@ -106,13 +109,18 @@ func (s *soak) startCluster() error {
 
 func (s *soak) startTraffic(g *generation) {
 	g.senders.Go(func() { s.publish(g) })
-	for _, to := range s.members {
-		if to != g.member {
-			g.senders.Go(func() { s.connect(g, to, longConnections) })
-			g.senders.Go(func() { s.connect(g, to, shortConnections) })
-			g.senders.Go(func() { s.request(g, to) })
-		}
+	if g.member.permanent {
+		g.senders.Go(func() { s.publishJobs(g) })
 	}
+	for _, to := range s.others(g.member) {
+		g.senders.Go(func() { s.connect(g, to, longConnections) })
+		g.senders.Go(func() { s.connect(g, to, shortConnections) })
+		g.senders.Go(func() { s.request(g, to) })
+	}
+}
+
+func (s *soak) others(m *member) []*member {
+	return slices.DeleteFunc(slices.Clone(s.members), func(other *member) bool { return other == m })
 }
 
 // awaitRecovery begins a new round, and waits until a record of that round has passed through every flow.
@@ -135,10 +143,11 @@ func (s *soak) awaitRecovery() error {
 
 // stalled returns the flows that have not reached the round.
 func stalled(members []*member, progress map[flow]uint64, round uint64) (flows []flow) {
-	for _, kind := range []string{longConnections, shortConnections, requests, topics} {
+	for _, kind := range []string{longConnections, shortConnections, requests, topics, jobs} {
 		for _, from := range members {
 			for _, to := range members {
-				if f := (flow{kind, from.name, to.name}); from != to && progress[f] < round {
+				exists := from != to && (kind != jobs || from.permanent && to.permanent)
+				if f := (flow{kind, from.name, to.name}); exists && progress[f] < round {
 					flows = append(flows, f)
 				}
 			}
@@ -159,6 +168,9 @@ func (s *soak) drain() error {
 		}
 	}
 	if err := s.await("messages are missing without a gap", s.missingMessages); err != nil {
+		return err
+	}
+	if err := s.await("jobs are missing without a gap", s.missingJobs); err != nil {
 		return err
 	}
 	return s.await("connections stay open", func() error {

@@ -160,6 +160,40 @@ func TestPosition(t *testing.T) {
 	}
 }
 
+func TestJobInbox(t *testing.T) {
+	in, g := newJobInbox(), &generation{member: &member{name: "a"}}
+	g.lastJob.Store(2)
+	wantViolation(t, "unknown gap", in.gap(g, "job.*", 0), false)
+	g.lastJob.Store(5)
+	wantViolation(t, "message after an unknown gap", in.settle("job.a.2"), false)
+	wantViolation(t, "message", in.settle("job.a.5"), false)
+	wantViolation(t, "duplicate", in.settle("job.a.5"), true)
+	wantViolation(t, "exact gap", in.gap(g, "job.a.4", 1), false)
+	wantViolation(t, "message that was counted as lost", in.settle("job.a.4"), true)
+	wantViolation(t, "gap too large", in.gap(g, "job.a.3", 2), true)
+	if got := in.missing(g); !slices.Equal(got, []string{"job.a.3"}) {
+		t.Errorf("missing = %v, want job.a.3", got)
+	}
+}
+
+func TestSheds(t *testing.T) {
+	for _, test := range []struct {
+		name          string
+		replies, busy int // the other calls time out
+		want          bool
+	}{
+		{"at capacity", 30, 55, true},
+		{"collapse", 2, 0, false},
+		{"timeouts instead of rejections", 30, 10, false},
+		{"nearly all rejected", 5, 85, false},
+		{"no overload", 90, 0, false},
+	} {
+		if got := sheds(map[string]int{answered: test.replies, "EBUSY": test.busy}); got != test.want {
+			t.Errorf("%s: sheds = %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
 func TestStalled(t *testing.T) {
 	members, progress := newMembers(), map[flow]uint64{}
 	for _, f := range stalled(members, progress, 1) {
@@ -167,8 +201,8 @@ func TestStalled(t *testing.T) {
 	}
 	late := flow{topics, "phone", "home"}
 	progress[late] = 1
-	if got := stalled(members, progress, 2); len(progress) != 4*5*4 || !slices.Equal(got, []flow{late}) {
-		t.Errorf("stalled = %v of %d flows, want %v of 80", got, len(progress), late)
+	if got := stalled(members, progress, 2); len(progress) != 4*5*4+3*2 || !slices.Equal(got, []flow{late}) {
+		t.Errorf("stalled = %v of %d flows, want %v of 86", got, len(progress), late)
 	}
 }
 

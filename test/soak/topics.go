@@ -78,13 +78,18 @@ func (s *soak) subscribe(g *generation) error {
 			g.inbox.positions[p] = &position{next: p.published.Load() + 2}
 		}
 	}
-	go func() {
-		defer body.Close()
-		if err := s.readPublications(g, body); errors.Is(err, errViolation) || !g.retired.Load() {
-			s.fail("subscription of %v: %v", g, err)
-		}
-	}()
+	go s.follow(g, body, s.receive)
 	return nil
+}
+
+// A receiver checks a message or a gap that has arrived at g.
+type receiver func(g, publisher *generation, p publication) error
+
+func (s *soak) follow(g *generation, body io.ReadCloser, receive receiver) {
+	defer body.Close()
+	if err := s.readPublications(g, body, receive); errors.Is(err, errViolation) || !g.retired.Load() {
+		s.fail("subscription of %v: %v", g, err)
+	}
 }
 
 // A publication is a line of "kith sub -o json". The checksum makes Text rare, but not impossible.
@@ -99,7 +104,7 @@ type publication struct {
 	Error *nodeError
 }
 
-func (s *soak) readPublications(g *generation, body io.Reader) error {
+func (s *soak) readPublications(g *generation, body io.Reader, receive receiver) error {
 	for lines := json.NewDecoder(body); ; {
 		var p publication
 		if err := lines.Decode(&p); err != nil {
@@ -112,16 +117,19 @@ func (s *soak) readPublications(g *generation, body io.Reader) error {
 		all := s.generations
 		i := slices.IndexFunc(all, func(g *generation) bool { return g.ref == p.From })
 		s.mu.Unlock()
-		if i < 0 || p.Topic != "soak."+all[i].member.name {
+		if i < 0 {
 			return violation("%s does not publish on %s", p.From, p.Topic)
 		}
-		if err := s.receive(g, all[i], p); err != nil {
+		if err := receive(g, all[i], p); err != nil {
 			return fmt.Errorf("stream of %v: %w", all[i], err)
 		}
 	}
 }
 
 func (s *soak) receive(g, publisher *generation, p publication) error {
+	if p.Topic != "soak."+publisher.member.name {
+		return violation("it does not publish on %s: %+v", p.Topic, p.Gap)
+	}
 	g.inbox.mu.Lock()
 	defer g.inbox.mu.Unlock()
 	at := g.inbox.at(publisher)
