@@ -15,6 +15,7 @@ import (
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/deadline"
+	"kith/internal/retry"
 	"kith/internal/sockerr"
 	"kith/mtls"
 	"kith/node"
@@ -158,7 +159,7 @@ func (s *Service) limitResumption(ctx context.Context, p *provider) context.Cont
 	if ctx.Value(failoverKey{}) == nil {
 		return ctx
 	}
-	return port.WithResumeLimit(ctx, func(ctx context.Context) error { return s.awaitReplacement(ctx, p.ref) })
+	return retry.WithLimit(ctx, func(ctx context.Context) error { return s.awaitReplacement(ctx, p.ref) })
 }
 
 var errMemberReplaced = errors.New("the member has failed, and another one offers the service")

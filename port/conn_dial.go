@@ -17,8 +17,7 @@ import (
 // Dial opens a connection to a port of mode [Stream] of node n, with the arguments and errors of
 // Connect, in a *net.OpError. If the node is absent, the first call fails at once and later ones wait for
 // it, see Patience. If a port of [Mux.ListenDeferred] rejects the connection, the error is ECONNREFUSED and
-// has a *RemoteError with the reason. [WithName], [WithResumeTimeout], [WithResumeLimit] and [WithResumeEvents] add
-// options to ctx.
+// has a *RemoteError with the reason. [WithName], [WithResumeTimeout] and [WithResumeEvents] add options to ctx.
 func (m *Mux) Dial(ctx context.Context, d p2p.Dialer, n *node.Node, generation uint64, number uint16) (*Conn, error) {
 	m.setUp()
 	ctx, cancel := context.WithTimeout(ctx, connectWait+max(m.Patience, 0))

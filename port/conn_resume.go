@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"kith/internal/retry"
 	"kith/p2p"
 )
 
@@ -46,7 +47,6 @@ type ResumeEvent struct {
 type (
 	resumeTimeoutKey struct{}
 	resumeEventsKey  struct{}
-	resumeLimitKey   struct{}
 )
 
 // WithResumeTimeout returns a context for [Mux.Dial] that replaces Mux.ResumeTimeout for the connection. 0 turns
@@ -60,13 +60,6 @@ func WithResumeTimeout(ctx context.Context, timeout time.Duration) context.Conte
 // one connection are made in order, and it does not proceed until f returns.
 func WithResumeEvents(ctx context.Context, f func(ResumeEvent)) context.Context {
 	return context.WithValue(ctx, resumeEventsKey{}, f)
-}
-
-// WithResumeLimit returns a context for [Mux.Dial] that lets the connection give up before its resume timeout. Each
-// time it begins to wait, it calls limit in a new goroutine, and is reset if that returns an error. When the
-// connection no longer waits, the context of limit is cancelled; limit must then return, and its result is ignored.
-func WithResumeLimit(ctx context.Context, limit func(context.Context) error) context.Context {
-	return context.WithValue(ctx, resumeLimitKey{}, limit)
 }
 
 // ResumeTimeout returns how long the connection waits for a new session, as both sides have agreed. It is 0 if
@@ -112,7 +105,7 @@ func (c *Client) offerResumption(ctx context.Context, l *link) *offer {
 		return nil
 	}
 	events, _ := ctx.Value(resumeEventsKey{}).(func(ResumeEvent))
-	limit, _ := ctx.Value(resumeLimitKey{}).(func(context.Context) error)
+	limit := retry.LimitOf(ctx)
 	return &offer{token: rand.Uint64(), timeout: wireTimeout(timeout), dialer: c.dialer, node: c.node, events: events, limit: limit}
 }
 
@@ -298,7 +291,7 @@ func (c *Conn) awaitSession() error {
 	}
 }
 
-// startLimit runs the function of WithResumeLimit, if there is one, until stop is called.
+// startLimit runs the retry.Limit, if there is one, until stop is called.
 func (c *Conn) startLimit() (limited <-chan error, stop func()) {
 	limit := c.resume.limit
 	if limit == nil {

@@ -24,7 +24,7 @@ func isPeerGone(err error) bool {
 
 // badArgument reports an argument that the author of a script must correct.
 func badArgument(format string, args ...any) error {
-	return operr.New(fmt.Sprintf(format, args...), errcode.ErrInvalid)
+	return operr.New(fmt.Sprintf(format, args...), operr.ErrInvalid)
 }
 
 // within makes a call with a timeout.

@@ -20,6 +20,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/operr"
 	"kith/internal/sockerr"
 	"kith/p2p"
 	"kith/port"
@@ -34,13 +35,6 @@ type Class struct {
 	// NotRun means that no handler has received the message, so that it may be sent again.
 	NotRun bool
 }
-
-var (
-	// ErrInvalid is the cause of an error in the arguments of an operation.
-	ErrInvalid = errors.New("invalid argument")
-	// ErrNotOpen is the cause of a message that was not sent because its sender had closed the port.
-	ErrNotOpen = errors.New("not open")
-)
 
 const timeoutExit, partlyExit = 5, 8
 
@@ -87,8 +81,8 @@ var table = []row{
 	{Class{"EHOSTUNREACH", "ERR_NOT_CONNECTED", timeoutExit, false}, nil, has[*port.UnreachableError], "the member cannot be reached"},
 	{Class{"ETIMEDOUT", "ERR_TIMEOUT", timeoutExit, false}, nil, isTimeout, "no answer within the timeout"},
 	{Class{"ECLOSED", "ERR_CLOSED", 1, false}, nil, isClosed, "the session with the member is closed"},
-	{Class{"ECLOSED", "ERR_CLOSED", 1, true}, ErrNotOpen, nil, "the `connect` operation has finished"},
-	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, ErrInvalid, nil, "the operation is invalid"},
+	{Class{"ECLOSED", "ERR_CLOSED", 1, true}, operr.ErrNotOpen, nil, "the `connect` operation has finished"},
+	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, operr.ErrInvalid, nil, "the operation is invalid"},
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, true}, topic.ErrBadTopic, nil, "the topic or pattern is invalid"},
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, true}, topic.ErrRejected, nil, "the node's validation rejects the message"},
 	{Class{"EINVAL", "ERR_INVALID_ARG_VALUE", 2, false}, cluster.ErrInvalidInvitation, nil, "the name or an option of an invitation is invalid"},

@@ -47,8 +47,8 @@ func TestOf(t *testing.T) {
 		{context.Canceled, "{ECLOSED ERR_CLOSED 1 false}"},
 		{port.ErrClosed, "{ECLOSED ERR_CLOSED 1 false}"},
 		{cluster.ErrClosed, "{ECLOSED ERR_CLOSED 1 true}"},
-		{errcode.ErrNotOpen, "{ECLOSED ERR_CLOSED 1 true}"},
-		{errcode.ErrInvalid, "{EINVAL ERR_INVALID_ARG_VALUE 2 false}"},
+		{operr.ErrNotOpen, "{ECLOSED ERR_CLOSED 1 true}"},
+		{operr.ErrInvalid, "{EINVAL ERR_INVALID_ARG_VALUE 2 false}"},
 		{syscall.EADDRINUSE, "{EFAILED EADDRINUSE 1 false}"},
 		{syscall.EADDRNOTAVAIL, "{EFAILED EADDRNOTAVAIL 1 false}"},
 		{fs.ErrPermission, "{EFAILED EACCES 1 false}"},
@@ -76,7 +76,7 @@ func TestOf(t *testing.T) {
 		{expired, "{ECONNREFUSED ERR_REFUSED 1 false}"},
 		{late(gossip.ErrUnknown), "{ENOMEMBER ERR_UNKNOWN_MEMBER 5 true}"},
 		{&operr.Error{Err: late(port.ErrDraining), Repeatable: true}, "{ESHUTDOWN ERR_LEAVING 5 true}"},
-		{errors.Join(errcode.ErrInvalid, net.ErrClosed), "{ECLOSED ERR_CLOSED 1 false}"},
+		{errors.Join(operr.ErrInvalid, net.ErrClosed), "{ECLOSED ERR_CLOSED 1 false}"},
 	} {
 		if got := fmt.Sprint(errcode.Of(c.err)); got != c.want {
 			t.Errorf("Of(%#v) = %s, want %s", c.err, got, c.want)

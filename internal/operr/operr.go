@@ -16,6 +16,13 @@ import (
 	"strings"
 )
 
+var (
+	// ErrInvalid is the cause of an error in the arguments of an operation.
+	ErrInvalid = errors.New("invalid argument")
+	// ErrNotOpen is the cause of a message that was not sent because its sender had closed the port.
+	ErrNotOpen = errors.New("not open")
+)
+
 // An Error is the failure of an operation.
 type Error struct {
 	Op  string // may be empty

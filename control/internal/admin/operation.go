@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 
-	"kith/cluster/errcode"
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
 	"kith/internal/operr"
@@ -81,7 +80,7 @@ func (o *operations) beginCall(id uint32, op *operation, connect uint32) (*remot
 	return via.remote, nil
 }
 
-var errNotConnected = operr.New("the message names no successful connect operation that is still open", errcode.ErrNotOpen)
+var errNotConnected = operr.New("the message names no successful connect operation that is still open", operr.ErrNotOpen)
 
 // setRemote lets calls use a remote until its operation is cancelled. It returns false if that has happened.
 func (o *operations) setRemote(id uint32, op *operation, r *remote) bool {

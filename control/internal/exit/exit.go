@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"kith/cluster/errcode"
+	"kith/internal/operr"
 	"kith/internal/safetext"
 	"kith/internal/secret"
 )
@@ -65,7 +66,7 @@ func (e *Error) Error() string { return e.Err.Error() }
 func (e *Error) Unwrap() error { return e.Err }
 
 // Is gives an error of the command line the class of other invalid arguments.
-func (e *Error) Is(target error) bool { return e.Code == Usage && target == errcode.ErrInvalid }
+func (e *Error) Is(target error) bool { return e.Code == Usage && target == operr.ErrInvalid }
 
 // Silent is an error that only sets the exit code: Report prints nothing. It is used when the cause
 // has been printed already, for example by a script.
