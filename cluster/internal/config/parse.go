@@ -135,7 +135,7 @@ func (p *parser) fields() (all []field) {
 		} else {
 			f.key, ok = p.key()
 		}
-		if ok && namesSecret(f.key) {
+		if namesSecret(f.key) {
 			p.secretLine = p.line
 		}
 		if ok {
@@ -158,11 +158,15 @@ func (p *parser) key() (name string, ok bool) {
 	}
 	if json.Unmarshal(word, &key) != nil {
 		key = string(bytes.Trim(word, "'"))
+		if line == p.secretLine && strings.Contains(key, "@") { // PASSWORD@HOST:PORT would become an unknown key
+			p.reject(line, "", "", "special characters in the password of a URL must be written as %XX")
+			return "", false
+		}
 		p.reject(line, excerpt(word), "", "a key must be a text in double quotes")
 	}
 	if p.next() != ':' {
 		p.reject(line, excerpt([]byte(key)), "", "a colon and a value must follow")
-		return "", false
+		return key, false
 	}
 	p.skip(1)
 	switch p.next() {

@@ -107,3 +107,17 @@ func explicit(c *config.Config) string {
 	}
 	return "{" + strings.Join(outer, ",") + "}"
 }
+
+func TestParse_HidesProxyPassword(t *testing.T) {
+	for _, text := range []string{
+		`{"http_proxy": "http://ann:sesame"sesame@proxy:3128"}`,
+		`{"http_proxy": "http://ann:sesame"}`,
+		`{"http_proxy" "ann:sesame@proxy:3128"}`,
+		`{"http_proxy": ann:sesame,sesame@proxy:3128}`,
+		`{"https_proxy": "CORP\ann:sesame@proxy:3128"}`,
+	} {
+		if _, err := config.FromLayers(config.Layer{Data: []byte(text)}); err == nil || strings.Contains(err.Error(), "sesame") {
+			t.Errorf("%s: %v, want an error without the password", text, err)
+		}
+	}
+}

@@ -10,10 +10,11 @@ import (
 // Users write keys, passphrases and tokens where the paths of their files belong, or invent a key such
 // as "ca_passphrase" for them. No Problem may quote these.
 
-// namesSecret reports whether the value of a key, which may be misspelt, can be a passphrase or a token.
+// namesSecret reports whether the value of a key, which may be misspelt, can have a password or a token.
 func namesSecret(key string) bool {
 	key = strings.ToLower(key)
-	return strings.Contains(key, "pass") || strings.Contains(key, "token") || strings.Contains(key, "secret")
+	isProxy := strings.HasPrefix(key, "http") && strings.HasSuffix(key, "proxy")
+	return isProxy || strings.Contains(key, "pass") || strings.Contains(key, "token") || strings.Contains(key, "secret")
 }
 
 // isKey reports whether a field that should have a path has the contents of a file.
