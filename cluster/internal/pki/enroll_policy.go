@@ -197,7 +197,7 @@ func (p *enrollPolicy) admit(inv *invitationState, r *invite.Request, now time.T
 		return d, invite.Refuse(invite.Busy, inv.Name, "%d machines have joined with this invitation in the last minute", p.perMinute)
 	}
 	d.replaced, refusal = p.vacate(inv.Terms, d.name, key, now)
-	d.limits = inheritLimits(inv.Limits, d.replaced) // a guest may have joined since the invitation was made
+	d.limits = p.limitsFor(inv.Terms, d.replaced)
 	if d.limits.Ended(now) {
 		return d, invite.RefuseExpired(inv.Name, d.limits.Until)
 	}

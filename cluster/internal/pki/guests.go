@@ -46,6 +46,19 @@ func inheritLimits(l access.Limits, replaced []*issuedCert) access.Limits {
 	return l
 }
 
+// limitsFor returns the limits of a machine that uses an invitation now. A guest may have got the name since the
+// invitation was made. It counts even if it is revoked, because an attempt that failed later may have done that.
+func (p *enrollPolicy) limitsFor(t *Terms, replaced []*issuedCert) access.Limits {
+	if t.Replace && len(replaced) == 0 {
+		p.registry.each(func(c *issuedCert) {
+			if strings.EqualFold(c.name, t.Name) && c.issuedAt().Unix() >= t.Created.Unix() {
+				replaced = append(replaced, c)
+			}
+		})
+	}
+	return inheritLimits(t.Limits, replaced)
+}
+
 // limit completes the limits of a new invitation, and checks that all members would enforce them.
 func (p *enrollPolicy) limit(t *Terms, force bool) error {
 	if t.Replace {
