@@ -161,7 +161,8 @@ func TestGuest_ClaimsRolesInVain(t *testing.T) {
 				session.Close(p2p.DiscRequested)
 			}
 			for claim, believed := range map[string]bool{
-				"full member": !m.Guest, "name": m.Name == "db", "service": m.Ports[0].Name != "", "roots": m.Roots != nil,
+				"name in events": w.pub.log.has("name=db"),
+				"full member":    !m.Guest, "name": m.Name == "db", "service": m.Ports[0].Name != "", "roots": m.Roots != nil,
 				"renewer": m.Renewer, "answers joins": m.AnswersJoins, "accepts joins": m.AcceptsJoins,
 				"signer's protocol": w.pub.Server().Peer(m.ID).Runs("kith-issued"), "relay": m.Reach.Relay, "circuit": err == nil,
 			} {
@@ -224,5 +225,39 @@ func TestGuest_AndOlderMembers(t *testing.T) {
 		}
 		o.Force = true
 		w.pub.invite(o)
+	})
+}
+
+func TestGuest_CannotStopAMember(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		var peers []*p2p.Server
+		for _, o := range []cluster.InvitationOptions{guestOptions(0), {Name: "eve", Only: []string{"pub:80"}}, named("db")} {
+			peers = append(peers, w.invited(o).bare(&gossip.Gossip{Name: o.Name}))
+		}
+		time.Sleep(5 * time.Second)
+		id := w.pub.knows(4).ID().ID
+		for i, want := range []error{nil, nil, cluster.ErrSuperseded} { // the only other full member is believed
+			peers[i].Peer(id).Disconnect(p2p.DiscSuperseded)
+			time.Sleep(time.Second)
+			if err := w.pub.Err(); !errors.Is(err, want) {
+				t.Fatalf("after %d reports of a newer generation, Err = %v, want %v", i+1, err, want)
+			}
+		}
+	})
+}
+
+// A replacement that fails after it has revoked the guest leaves the same state.
+func TestGuest_RevokedPassesOnItsLimits(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		replace := cluster.InvitationOptions{Name: "bob", Replace: true}
+		early := w.pub.invite(replace)
+		w.invited(guestOptions(0))
+		w.revoke("bob")
+		time.Sleep(15 * time.Second)
+		h := w.host()
+		h.join(early)
+		if !access.LimitsOf(h.stored().Leaf).IsGuest() {
+			t.Error("the replacement of a guest is a full member")
+		}
 	})
 }

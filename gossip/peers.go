@@ -10,6 +10,7 @@ import (
 
 	"kith/gossip/internal/machine"
 	"kith/gossip/internal/wire"
+	"kith/internal/access"
 	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
@@ -137,7 +138,9 @@ func (e *engine) detach(s *session, err error) {
 		}
 		l.session = nil
 		e.returnLeaseLocked(l)
-		e.checkSupersededLocked(now, s.peer.ID(), err)
+		if !access.PeerLimits(s.peer.Session()).IsGuest() { // the table lacks a peer that has not joined
+			e.checkSupersededLocked(now, s.peer.ID(), err)
+		}
 		logDenial = e.checkDeniedLocked(now, s.peer.ID(), err)
 		if s.peer.Relay().IsZero() && suggestsFailure(err) {
 			e.m.Closed(now, s.peer.Ref())
@@ -162,14 +165,14 @@ func suggestsFailure(err error) bool {
 }
 
 // checkSupersededLocked stops the machine if peers report a newer generation with this node's key. One peer
-// may lie, so it takes two, unless there is only one other member.
+// may lie, so it takes two, unless there is only one other full member. The peer must not be a guest.
 func (e *engine) checkSupersededLocked(now time.Duration, peer node.ID, err error) {
 	d, ok := errors.AsType[*p2p.DisconnectError](err)
 	if !ok || !d.Remote || d.Reason != p2p.DiscSuperseded {
 		return
 	}
 	e.supersededBy[peer] = true
-	if len(e.supersededBy) >= min(2, e.m.Count()-1) {
+	if len(e.supersededBy) >= min(2, e.m.OtherFullMembers()) {
 		e.m.GiveWay(now)
 	}
 }
@@ -411,7 +414,9 @@ func (e *engine) connect(l *link) bool {
 			return
 		}
 		e.count.DialFailures++
-		e.checkSupersededLocked(now, l.id, err)
+		if e.m.IsFullMember(l.id) {
+			e.checkSupersededLocked(now, l.id, err)
+		}
 		l.dialFailed = true
 		if connected = l.session != nil; !connected { // the node may have dialled this one
 			l.clearLocked(e)

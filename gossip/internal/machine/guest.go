@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"kith/gossip/internal/wire"
+	"kith/node"
 )
 
 func (r *row) guest() bool { return r.chain != nil && r.chain.Guest }
@@ -25,4 +26,20 @@ func (r *row) believed() *wire.Record {
 		rec.Ports[i].Name = ""
 	}
 	return &rec
+}
+
+// IsFullMember reports whether a node, living or dead, is known not to be a guest.
+func (m *Machine) IsFullMember(id node.ID) bool {
+	r := m.rows[wire.Short(id)]
+	return !m.lacksChain(r) && r.rec.ID == id && !r.guest()
+}
+
+// OtherFullMembers returns the number of living members without guests and this node.
+func (m *Machine) OtherFullMembers() (n int) {
+	for _, r := range m.living {
+		if r != m.self && !r.guest() {
+			n++
+		}
+	}
+	return n
 }

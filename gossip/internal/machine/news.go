@@ -231,7 +231,7 @@ func (m *Machine) markAlive(now time.Duration, r *row, rec *wire.Record, inc uin
 		m.emit(e)
 	}
 	back := m.eventAbout(now, event.Returned, r)
-	back.Record, back.Relief, back.Silence = rec, event.Refuted, now-r.at
+	back.Relief, back.Silence = event.Refuted, now-r.at
 	if r.evidence != nil {
 		back.Votes = r.evidence.Votes
 	}
@@ -239,6 +239,7 @@ func (m *Machine) markAlive(now time.Duration, r *row, rec *wire.Record, inc uin
 		m.endSuspicion(now, r, relief{how: event.Refuted})
 	}
 	m.set(r, rec, inc, wire.Alive, claim, now)
+	back.Record = r.believed()
 	m.changed = now
 	m.clearSuspicion(r)
 	if s := r.subject; s != nil {

@@ -263,7 +263,7 @@ func (m *Machine) Silence(id node.ID) time.Duration {
 }
 
 func (m *Machine) eventAbout(now time.Duration, kind event.Kind, r *row) event.Event {
-	return event.Event{Kind: kind, At: now, Record: r.rec}
+	return event.Event{Kind: kind, At: now, Record: r.believed()}
 }
 
 func (m *Machine) event(now time.Duration, kind event.Kind, r *row) {
@@ -357,7 +357,7 @@ func (m *Machine) addObservation(now time.Duration, r *row, e *event.Evidence) {
 	}
 	e.Silence, e.Limits, e.Closed, e.Pings = s.win.Silence(now), m.limits(s), s.closed, s.pings
 	for _, o := range s.relays {
-		e.Through = append(e.Through, cmp.Or(o.rec.Name, o.rec.ID.Short()))
+		e.Through = append(e.Through, cmp.Or(o.believed().Name, o.rec.ID.Short()))
 	}
 }
 
@@ -368,7 +368,7 @@ func (m *Machine) limits(s *subject) [2]time.Duration {
 }
 
 func voterOf(r *row, v *wire.Vote) event.Vote {
-	return event.Vote{ID: r.rec.ID, Generation: r.rec.Generation, Name: r.rec.Name, Phi: float64(v.Phi) / 100, Hard: v.Hard}
+	return event.Vote{ID: r.rec.ID, Generation: r.rec.Generation, Name: r.believed().Name, Phi: float64(v.Phi) / 100, Hard: v.Hard}
 }
 
 func (m *Machine) voters(v *wire.Verdict) (list []event.Vote) {
