@@ -17,7 +17,7 @@ type Delta struct {
 }
 
 // Delta returns the changes since the call whose Next was from. Its cost depends on their number, not on the size
-// of the cluster. The result is Whole if from is 0, or more than 256 changes ago. It is zero before Start.
+// of the cluster. The result is Whole if from is 0, or more than 1,024 changes ago. It is zero before Start.
 func (g *Gossip) Delta(from uint64) Delta {
 	e, err := g.running()
 	if err != nil {

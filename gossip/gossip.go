@@ -235,7 +235,7 @@ func (g *Gossip) build(self *node.Local) (*engine, error) {
 		links: map[node.ID]*link{}, seeds: map[string]*seed{}, supersededBy: map[node.ID]bool{}, changed: make(chan struct{}),
 	}
 	e.ctx, e.stop = context.WithCancel(context.Background())
-	cfg.Peers, cfg.DialBack = e.peersLocked, e.dialBackLocked
+	cfg.Peers, cfg.IsPeer, cfg.DialBack = e.peersLocked, e.isPeerLocked, e.dialBackLocked
 	rng := rand.New(rand.NewPCG(binary.BigEndian.Uint64(id[:]), g.Generation))
 	e.m, err = machine.New(cfg, rec, g.Key.Public(), &notary{key: g.Key, credentials: g.Credentials}, rng, 0)
 	if err == nil {

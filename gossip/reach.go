@@ -83,3 +83,8 @@ func (e *engine) peersLocked() (list []node.ID) {
 	}
 	return list
 }
+
+func (e *engine) isPeerLocked(id node.ID) bool {
+	l := e.links[id]
+	return l != nil && l.session != nil
+}

@@ -91,6 +91,9 @@ func (m *Machine) onJoin(now time.Duration, p peer, payload []byte) error {
 	if err != nil {
 		return err
 	}
+	// A member that knows more than its neighbours returns from a partition, and has the other rows as dead ones.
+	// The seed would send the table to each member of that part.
+	returns := p.row != nil && p.row.rec.Generation == p.gen && j.Count > 2*K+1
 	for _, e := range j.Entries {
 		stale, err := m.learnOrRefuse(now, p, e, fromNews)
 		if err != nil {
@@ -103,7 +106,7 @@ func (m *Machine) onJoin(now time.Duration, p peer, payload []byte) error {
 	} else if !m.mayRepeat(now, joinEvery*9/10, action{served, p.short, p.gen}) {
 		return nil
 	}
-	if int(j.Count)*2 > len(m.living) && j.Count > 1 {
+	if returns || int(j.Count)*2 > len(m.living) && j.Count > 1 {
 		// It has most of the table already, and the next repair costs less.
 		m.sendTable(now, p, nil)
 		return nil
@@ -168,6 +171,10 @@ func (m *Machine) onTable(now time.Duration, p peer, payload []byte) error {
 // unsettledFor is for how many rounds after a repair this node expects that it has missed more news.
 const unsettledFor = 10
 
+// seedCallers is about how many members contact a seed in one round. Each may cost it a handshake, so the number
+// must not grow with the cluster.
+const seedCallers = 8
+
 // sendHellos now and then sends the hash of our table to dead members, and asks seeds that are not
 // members for theirs, so that the parts of a divided cluster find each other again. Seeds get more if
 // this node is isolated or at least half of the cluster is dead.
@@ -176,15 +183,20 @@ const unsettledFor = 10
 // them, and each hello to another member costs a handshake: in a cluster of 100, these sessions were
 // three quarters of the idle traffic.
 func (m *Machine) sendHellos(now time.Duration, b []byte) {
-	urgent := len(m.dead) >= len(m.living) || m.isolated(now)
-	unsettled := urgent || now-m.lastRepair < unsettledFor*m.cfg.Heartbeat
+	divided, isolated := len(m.dead) >= len(m.living), m.isolated(now)
+	unsettled := divided || isolated || now-m.lastRepair < unsettledFor*m.cfg.Heartbeat
 	for range m.cfg.NotSeedAmount {
 		if r := m.randomMember(); r != nil && m.rng.Float64() < 0.1 && unsettled && m.isNear(r) {
 			m.send(r.rec.ID, wire.KindHello, b)
 		}
 	}
+	callers := seedCallers
+	if divided {
+		callers *= 2
+	}
+	all := isolated || divided && len(m.living) <= callers
 	for range m.cfg.SeedAmount {
-		if urgent || m.rng.Float64() < 8/float64(len(m.living)) {
+		if all || m.rng.Float64() < float64(callers)/float64(len(m.living)) {
 			m.sendSeedHello(b, unsettled)
 		}
 	}

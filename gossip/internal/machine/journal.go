@@ -8,8 +8,9 @@ import (
 	"kith/node"
 )
 
-// journalSize is how many changes a reader may miss before it has to read the whole table.
-const journalSize = 256
+// journalSize is how many changes a reader may miss before it has to read the whole table. Some read once a
+// second, and a member that joins behind a router causes about eight.
+const journalSize = 1024
 
 // A journal names the members that have changed last.
 type journal struct {

@@ -98,6 +98,8 @@ type Config struct {
 	MaxTable      int           // limit of the table in bytes, see row.weight
 	// Peers returns the nodes with which there is a session. Nil means that this is not known.
 	Peers func() []node.ID
+	// IsPeer reports whether Peers would list a node. Nil means that the list is searched.
+	IsPeer func(node.ID) bool
 	// DialBack starts a dial of a node that has requested it, and returns at once. Nil means none.
 	DialBack func(rec *wire.Record)
 }

@@ -52,7 +52,7 @@ func (m *Machine) RequestDial(now time.Duration, id node.ID) {
 		return
 	}
 	through := []*row{r}
-	if !slices.Contains(m.peers(), r) {
+	if !m.isPeer(r) {
 		through = m.connectedWith(now, r)
 	}
 	q := wire.Probe{Target: r.short(), Origin: m.self.short()}
@@ -97,6 +97,15 @@ func (m *Machine) peers() (list []*row) {
 	return list
 }
 
+// isPeer reports whether peers would list r, which may be nil. A relay asks that for each dial between two of its
+// members, and has a session with all of them.
+func (m *Machine) isPeer(r *row) bool {
+	if m.cfg.IsPeer == nil {
+		return slices.Contains(m.peers(), r)
+	}
+	return r != nil && r != m.self && r.status == wire.Alive && m.cfg.IsPeer(r.rec.ID)
+}
+
 // relaysOf returns the living members that relay for r, except this node.
 func (m *Machine) relaysOf(r *row) (list []*row) {
 	for _, short := range r.rec.Relays {
@@ -132,7 +141,7 @@ func (m *Machine) onDial(now time.Duration, p peer, payload []byte) error {
 		if m.cfg.DialBack != nil && m.mayRepeat(now, dialBackEvery*9/10, action{dialled, q.Origin, 0}) {
 			m.cfg.DialBack(origin.rec)
 		}
-	case origin == p.row && slices.Contains(m.peers(), target):
+	case origin == p.row && m.isPeer(target):
 		m.send(target.rec.ID, wire.KindDial, q.Append(nil))
 	}
 	return nil
