@@ -108,16 +108,20 @@ func (c *simCluster) phase(name string, f func()) (most float64) {
 	f()
 	after := c.spent()
 	var sum float64
+	var busiest int
 	for i := range after.bytes {
-		sum += after.bytes[i] - before.bytes[i]
-		most = max(most, after.bytes[i]-before.bytes[i])
+		sent := after.bytes[i] - before.bytes[i]
+		sum += sent
+		if sent > most {
+			most, busiest = sent, i
+		}
 	}
 	var memory runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&memory)
 	n := float64(len(c.all))
-	c.t.Logf("%-9s %5.1f s: %7.2f ms of CPU, %6.1f dials, %7.1f kB (at most %.0f), then %.1f MB of heap", name, time.Since(began).Seconds(),
-		(after.cpu-before.cpu).Seconds()*1e3/n, (after.dials-before.dials)/n, sum/1e3/n, most/1e3, float64(memory.HeapAlloc)/1e6/n)
+	c.t.Logf("%-9s %5.1f s: %7.2f ms of CPU, %6.1f dials, %7.1f kB (at most %.0f, by n%d), then %.1f MB of heap", name, time.Since(began).Seconds(),
+		(after.cpu-before.cpu).Seconds()*1e3/n, (after.dials-before.dials)/n, sum/1e3/n, most/1e3, busiest, float64(memory.HeapAlloc)/1e6/n)
 	return most
 }
 

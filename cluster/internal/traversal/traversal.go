@@ -54,6 +54,7 @@ type Agent struct {
 	moves       atomic.Uint64 // calls of moved
 	unmapped    atomic.Bool   // whether the log says that the router does not forward the port
 	unreachable atomic.Bool
+	seeksDead   atomic.Bool // whether a dial of a dead member may be trying QUIC, see limitQUIC
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	observed  observedAddrs
