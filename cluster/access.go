@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -206,15 +207,13 @@ func (c *core) examineRules(rules *access.Rules) accessNotices {
 }
 
 func (c *core) ignoredOffers(rules *access.Rules) (ignored []gossip.Offer) {
-	for _, m := range c.gossip.Members() {
-		if m.State != gossip.Alive && m.State != gossip.Suspect {
-			continue
-		}
-		for _, p := range m.Ports {
-			if p.Name != "" && c.ignores(rules, p.Name, m.ID, m.Name) {
-				ignored = append(ignored, gossip.Offer{Member: m.Ref(), Name: m.Name, State: m.State, Port: p})
-			}
+	for _, o := range c.offersOf(rules.RestrictsProviders) {
+		if (o.State == gossip.Alive || o.State == gossip.Suspect) && c.ignores(rules, o.Port.Name, o.Member.ID, o.Name) {
+			ignored = append(ignored, o)
 		}
 	}
+	slices.SortStableFunc(ignored, func(a, b gossip.Offer) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), slices.Compare(a.Member.ID[:], b.Member.ID[:]))
+	})
 	return ignored
 }

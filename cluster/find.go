@@ -67,6 +67,7 @@ func (c *core) find(peer string) (node.Ref, error) {
 type nameIndex struct {
 	sync.Mutex
 	roster.Roster[namedID]
+	offers roster.Roster[[]gossip.Offer]
 }
 
 type namedID struct {
@@ -90,6 +91,29 @@ func (c *core) namesakes(name string) (all []gossip.Member) {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), slices.Compare(a.ID[:], b.ID[:]))
 	})
 	return all
+}
+
+// offersOf returns the named ports for whose name match is true, also those of dead members, in no order.
+func (c *core) offersOf(match func(service string) bool) (all []gossip.Offer) {
+	c.names.Lock()
+	defer c.names.Unlock()
+	for _, offers := range c.names.offers.Update(c.gossip, namedPorts) {
+		for i := range offers {
+			if match(offers[i].Port.Name) {
+				all = append(all, offers[i])
+			}
+		}
+	}
+	return all
+}
+
+func namedPorts(m *gossip.Member) (offers []gossip.Offer, found bool) {
+	for _, p := range m.Ports {
+		if p.Name != "" {
+			offers = append(offers, gossip.Offer{Member: m.Ref(), Name: m.Name, State: m.State, Port: p})
+		}
+	}
+	return offers, offers != nil
 }
 
 func (c *core) findName(name string) (node.ID, error) {

@@ -56,15 +56,13 @@ func (c *core) hidesService(host, service string) bool {
 func (c *core) spellings(name string) []string {
 	rules := c.node.rules.Rules()
 	var admitted, ignored []string
-	for _, m := range c.gossip.Members() {
-		for _, p := range m.Ports {
-			switch {
-			case !strings.EqualFold(p.Name, name):
-			case c.ignores(rules, p.Name, m.ID, m.Name):
-				ignored = append(ignored, p.Name)
-			default:
-				admitted = append(admitted, p.Name)
-			}
+	for _, o := range c.offersOf(func(service string) bool { return strings.EqualFold(service, name) }) {
+		switch {
+		case slices.Contains(admitted, o.Port.Name): // saves parsing a certificate
+		case c.ignores(rules, o.Port.Name, o.Member.ID, o.Name):
+			ignored = append(ignored, o.Port.Name)
+		default:
+			admitted = append(admitted, o.Port.Name)
 		}
 	}
 	if admitted == nil {

@@ -53,6 +53,7 @@ package port
 //	direct.go   calls to the node itself, and sessions without p2p.Direct
 //	move.go     moves Clients from a relayed session to a direct one
 //	stats.go    the counters of each port; callers.go has those of each caller
+//	capacity.go how many of the workers are in use
 //	failure.go  counts and logs failed calls
 //	inband.go   replies that report a failure, for kithgrpc
 //	errors.go   the errors, and their codes in frames
