@@ -70,6 +70,7 @@ package cluster
 //	duplicate.go            detects another process with the same certificate
 //
 //	Enrolment of new machines, with internal/enroll and internal/invite
+//	guests.go               confines guests, and reports members that would not
 //	invitations.go          creates, lists and cancels invitations at a signer
 //	invitations_address.go  the addresses in their tokens
 //	enroll.go               gets a certificate with an invitation

@@ -20,6 +20,7 @@ package pki
 //	enroll_policy.go  which machine gets which certificate; no I/O
 //	enroller.go       answers those machines, and creates, extends and cancels invitations
 //	journal.go        the files to which it writes
+//	guests.go         the limits of invitations, and how replacements inherit them
 //	fleet.go          derived names and serial numbers, and forgetting the members of fleets and invitations
 //	bans.go           the revoked machines that must not return by themselves
 //	succession.go     invitations that replace others, and those of which only the members are known
