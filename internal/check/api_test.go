@@ -17,7 +17,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write testdata/api.txt and the packages in docs/REFERENCE.md")
+var update = flag.Bool("update", false, "write testdata/api.txt")
 
 // The exported API of all packages is recorded in testdata/api.txt, so that a diff shows
 // every change. go test ./internal/check -run API -update writes the file.

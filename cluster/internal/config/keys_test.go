@@ -191,40 +191,64 @@ func TestKeys_Documentation(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s has no %s and %s", name, begin, end)
 	}
-	checkGolden(t, name, head+begin+keyTables()+end+tail)
+	checkGolden(t, name, head+begin+keyTables(t)+end+tail)
 }
 
-func keyTables() string {
+// tasks groups the keys of a cluster for the documentation.
+var tasks = []struct{ title, keys string }{
+	{"Identify the node", "ca_cert_file cert_file key_file invitation invitation_file invitation_name crl_file state_file"},
+	{"Reach the cluster", "local_host seeds seed_host seed_host_name advertise nat relay http_proxy connect_timeout version"},
+	{"Offer and use services", "serve forward proxy proxy_users resume_timeout max_resume_timeout"},
+	{"Restrict access", "allow providers allow_topics"},
+	{"Monitor the node", "dash dash_token_file dash_hosts access_log admin"},
+	{"Admit members and renew certificates", "ca_key_file ca_passphrase_file renew_expired_days joins_per_minute accept_joins"},
+	{"Raise a capacity", "workers max_sessions max_handshakes max_circuits"},
+	{"Tune failure detection", "profile heartbeat_interval phi_threshold initial_interval max_interval sampling_window_size " +
+		"unlive_node_grace_period collect_interval seed_amount not_seed_amount sync_timeout"},
+}
+
+// keyTables fails unless each key of a cluster belongs to exactly one task.
+func keyTables(t *testing.T) string {
+	t.Helper()
+	const head = "\n### %s\n\n| key | default | what it is |\n|---|---|---|\n"
 	var b strings.Builder
-	title := ""
-	for _, k := range config.Keys() {
-		group := "Other keys"
-		switch {
-		case k.Seed:
-			group = "P2PNat keys"
-		case k.Open:
-			group = "The section `open`"
+	rest := slices.Clone(config.Keys())
+	for _, task := range tasks {
+		fmt.Fprintf(&b, head, task.title)
+		for name := range strings.FieldsSeq(task.keys) {
+			i := slices.IndexFunc(rest, func(k config.Key) bool { return k.Name == name })
+			if i < 0 {
+				t.Fatalf("tasks has the unknown or repeated key %s", name)
+			}
+			b.WriteString(keyRow(rest[i]))
+			rest = slices.Delete(rest, i, i+1)
 		}
-		if group != title {
-			title = group
-			fmt.Fprintf(&b, "\n### %s\n\n| key | default | what it is |\n|---|---|---|\n", title)
+	}
+	fmt.Fprintf(&b, head, "Join an open network")
+	for _, k := range rest {
+		if !k.Open {
+			t.Fatalf("tasks lacks the key %s", k.Name)
 		}
-		def := "required"
-		switch {
-		case k.Fast != "":
-			def = fmt.Sprintf("`%s`, fast `%s`", k.Default, k.Fast)
-		case k.Default != "":
-			def = "`" + k.Default + "`"
-		}
-		if k.Unit != "" {
-			def += " " + k.Unit
-		}
-		if k.Timing {
-			def += " (t)"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", k.Name, def, k.Meaning)
+		b.WriteString(keyRow(k))
 	}
 	return b.String() + "\n"
+}
+
+func keyRow(k config.Key) string {
+	def := "required"
+	switch {
+	case k.Fast != "":
+		def = fmt.Sprintf("`%s`, fast `%s`", k.Default, k.Fast)
+	case k.Default != "":
+		def = "`" + k.Default + "`"
+	}
+	if k.Unit != "" {
+		def += " " + k.Unit
+	}
+	if k.Timing {
+		def += " (t)"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", k.Name, def, k.Meaning)
 }
 
 // Every configuration in the documentation is valid. Some examples are only a part of one, and shorten the
