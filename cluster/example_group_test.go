@@ -13,7 +13,7 @@ import (
 	"kith/port"
 )
 
-// The functions of this file are in docs/GROUPS.md.
+// The first functions of this file are in docs/GROUPS.md and docs/GO.md.
 
 // versions asks every member for its version.
 func versions(ctx context.Context, n *cluster.Node) (lines []string) {

@@ -28,7 +28,7 @@ import (
 // that have capacity. It avoids those that have just failed, timed out or rejected a call. Of more than 32
 // providers, a node uses a random subset of that size. A call that certainly did not run is repeated elsewhere,
 // but after port.ErrBusy only within a budget; port.NotRun reports whether a failed call may be repeated. Such a
-// call does not wait until the node has joined; see [Node.AwaitJoin]. docs/CLUSTERS.md has the rules.
+// call does not wait until the node has joined; see [Node.AwaitJoin]. docs/GROUPS.md has the rules.
 //
 // If the only provider for a call is alive but too busy to accept a session, the call waits for up to three times
 // Node.DialTimeout, and then fails with port.ErrBusy. During [Node.Shutdown], the node's own ports get the calls
