@@ -61,7 +61,7 @@ until_state ActiveState active
 echo "restarted by the watchdog"
 
 before=$(state MainPID)
-example docs/OPERATIONS.md#upgrade
+example docs/UPGRADING.md#upgrade-a-cluster
 until_state StatusText "The only member"
 [ "$(state MainPID)" != "$before" ] || fail "the old version still runs"
 kith status | grep -q 'kith v1.3.0-rc.1' || fail "the new version does not run"

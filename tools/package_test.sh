@@ -40,7 +40,7 @@ mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus,procps,sudo,iproute
 systemctl --root "$machine" --quiet disable postgresql ssh nats-server docker containerd etcd
 echo 127.0.0.1 localhost >"$machine/etc/hosts"
 cp -a "$work/a" "$machine/test"
-cp "$work/other/dist"/*.deb "$machine/test/dist/kith_1.3.0_$arch.deb"
+cp "$work/other/dist"/*.deb "$machine/test/dist/kith_VERSION_$arch.deb"
 CGO_ENABLED=0 go build -o "$machine/test/" ./internal/manual/example
 micromamba create --yes --quiet --prefix "$machine/test/kubernetes" --channel conda-forge \
 	kubernetes-{server,node,client}=1.34.3 coredns=1.8.4

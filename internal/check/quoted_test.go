@@ -61,7 +61,7 @@ var exemptions = []exemption{
 	{"docs/LIMITS.md", []string{"KITH_INTEGRATION=1 KITH_LONG=1 go test ./gossip/sim"}, takesLong},
 	{"docs/MEMBERSHIP.md", []string{"KITH_INTEGRATION=1 go test -v ./cluster", "KITH_INTEGRATION=1 go test -v ./gossip/sim"}, otherFlags},
 	{"docs/OPEN-NETWORKS.md", []string{"avahi-browse -r _kith._tcp"}, "it needs the daemon of Avahi"},
-	{"docs/OPERATIONS.md", []string{"apt install --allow-downgrades"}, "it needs the package of an earlier version"},
+	{"docs/UPGRADING.md", []string{"apt install --allow-downgrades"}, "it needs the package of an earlier version"},
 	{"docs/OPERATIONS.md", []string{"ssh -L 24081:127.0.0.1:24081 HOST kith dash --listen 127.0.0.1:24081"}, "it needs a second machine"},
 	{"docs/REVOCATION.md", []string{"go test ./cert -run '^$' -bench Revocations_Memory"}, measures},
 	{"docs/REVOCATION.md", []string{"KITH_INTEGRATION=1 go test ./cluster -v -run Reaches50"}, otherFlags},
