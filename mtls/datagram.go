@@ -23,7 +23,7 @@ import (
 // about twice the CPU time.
 //
 // Packing, padding and pacing deliver 1.6 times as many datagrams of 64 bytes per second as
-// quic-go's own datagrams, and 1.1 times as many of 1 KiB (docs/BENCHMARKS.md).
+// quic-go's own datagrams, and 1.1 times as many of 1 KiB (bench/RESULTS.md).
 //
 // If the network loses a pack, all its datagrams are lost, and neither side counts them.
 // SessionStats.DatagramsDropped counts those that SendDatagram rejects, because the queue is full

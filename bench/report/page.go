@@ -22,22 +22,33 @@ var templates embed.FS
 // if a sentence needs a figure that the archive lacks, or makes a claim that the figures contradict.
 func (a Archive) Files() (map[string][]byte, error) {
 	p := &page{archive: a, files: map[string][]byte{}}
-	all, err := template.New("").Funcs(template.FuncMap{
-		"has": p.has, "value": p.value, "times": p.times, "percent": p.percent, "claim": p.claim,
-		"grid": p.grid, "list": p.list, "chart": p.chart, "source": p.source, "runs": p.runs,
-		"score": p.score, "missed": p.missed, "targets": p.targets,
-	}).ParseFS(templates, "*.tmpl")
+	for _, f := range [][2]string{
+		{"benchmarks.md.tmpl", "docs/BENCHMARKS.md"},
+		{"results.md.tmpl", "bench/RESULTS.md"},
+		{"readme.md.tmpl", "bench/README.md"},
+	} {
+		text, err := p.execute(f[0])
+		if err != nil {
+			return nil, err
+		}
+		p.files[f[1]] = text
+	}
+	return p.files, nil
+}
+
+// Readme returns the main README with new text between the marks of its figures. It fails as Files does.
+func (a Archive) Readme(old []byte) ([]byte, error) {
+	const begin, end = "<!-- figures: generated from bench/report/figures.md.tmpl -->", "<!-- /figures -->"
+	head, rest, _ := bytes.Cut(old, []byte(begin))
+	_, tail, ok := bytes.Cut(rest, []byte(end))
+	if !ok {
+		return nil, fmt.Errorf("README.md lacks %s or %s", begin, end)
+	}
+	figures, err := (&page{archive: a}).execute("figures.md.tmpl")
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range [][2]string{{"benchmarks.md.tmpl", "docs/BENCHMARKS.md"}, {"readme.md.tmpl", "bench/README.md"}} {
-		var b bytes.Buffer
-		if err := all.ExecuteTemplate(&b, f[0], nil); err != nil {
-			return nil, err
-		}
-		p.files[f[1]] = b.Bytes()
-	}
-	return p.files, nil
+	return slices.Concat(head, []byte(begin+"\n"), figures, []byte(end), tail), nil
 }
 
 // A page is the state of the templates while they run.
@@ -45,6 +56,20 @@ type page struct {
 	archive Archive
 	files   map[string][]byte
 	used    []int // the runs that have supplied figures since the last call of source
+}
+
+func (p *page) execute(name string) ([]byte, error) {
+	t, err := template.New(name).Funcs(template.FuncMap{
+		"has": p.has, "value": p.value, "times": p.times, "percent": p.percent, "claim": p.claim,
+		"grid": p.grid, "list": p.list, "chart": p.chart, "source": p.source, "origin": p.origin, "runs": p.runs,
+		"score": p.score, "missed": p.missed, "targets": p.targets,
+	}).ParseFS(templates, name)
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	err = t.Execute(&b, nil)
+	return b.Bytes(), err
 }
 
 func (p *page) has(name string) bool { return len(p.archive.runOf(name).Results) > 0 }
@@ -203,6 +228,17 @@ func (p *page) source() string {
 		runs = "runs " + strings.Join(names[:last], ", ") + " and " + names[last]
 	}
 	return "These figures come from [" + runs + "](#runs)."
+}
+
+// origin describes the runs of all figures so far, for a page without a table of runs.
+func (p *page) origin() string {
+	var runs []string
+	for i, run := range p.archive {
+		if slices.Contains(p.used, i) {
+			runs = append(runs, fmt.Sprintf("one run of version %s on %s", run.Kith, run.Machine))
+		}
+	}
+	return strings.Join(runs, ", and ")
 }
 
 // runs describes each run, with its failures, and the versions of the other systems.

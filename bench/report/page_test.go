@@ -60,9 +60,42 @@ func TestFiles_AreCurrent(t *testing.T) {
 			}
 		}
 	}
-	text, _, _ := strings.Cut(string(files["docs/BENCHMARKS.md"]), "\n## Runs\n") // commands may name cases
-	if names := regexp.MustCompile(`\w+/\d+(B|KiB|MiB)\S*|\w+_(us|ms|s)\b`).FindAllString(text, -1); names != nil {
-		t.Errorf("the page contains the internal names %q", names)
+	for _, name := range []string{"docs/BENCHMARKS.md", "bench/RESULTS.md"} {
+		text, _, _ := strings.Cut(string(files[name]), "\n## Runs\n") // commands may name cases
+		if names := regexp.MustCompile(`\w+/\d+(B|KiB|MiB)\S*|\w+_(us|ms|s)\b`).FindAllString(text, -1); names != nil {
+			t.Errorf("%s contains the internal names %q", name, names)
+		}
+	}
+}
+
+func TestReadme(t *testing.T) {
+	old, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := published(t)
+	if got, err := a.Readme(old); err != nil || !bytes.Equal(got, old) {
+		t.Errorf("README.md is out of date (%v); run in bench: go run ./cmd/page", err)
+	}
+	if _, err := a.Readme([]byte("# Kith\n")); err == nil {
+		t.Error("Readme accepts a page without marks")
+	}
+	if _, err := rerun(t, a, ServiceEcho, load.Rate, 1).Readme(old); err == nil {
+		t.Error("Readme accepts results that contradict its text")
+	}
+
+	run := &Report{Machine: "another machine"}
+	for _, name := range []string{"stubs/unary/64B/64", "stubs/download/64KiB"} {
+		for system, rate := range map[string]float64{"kithgrpc": 123, "grpc-go": 456} {
+			run.Results = append(run.Results, Result{System: system, Case: name, Values: load.Values{load.Rate: rate}})
+		}
+	}
+	if a, err = a.Add(run); err != nil {
+		t.Fatal(err)
+	}
+	got, err := a.Readme(old)
+	if err != nil || bytes.Count(got, []byte("| 123 | - | 456 |\n")) != 2 || !bytes.Contains(got, []byte(run.Machine)) {
+		t.Errorf("Readme = %v, want two rows and the machine of the new run:\n%s", err, got)
 	}
 }
 

@@ -3,7 +3,7 @@
 // A [Plan] measures every case of every system once per round, so that a temporary slowdown of the
 // machine affects all systems. A [Report] holds the results of one run, and [Report.Check] compares
 // them with the [Targets]. The [Archive] keeps the latest results of each case, and [Archive.Files]
-// turns them into docs/BENCHMARKS.md, its charts and bench/README.md.
+// turns them into docs/BENCHMARKS.md, its charts, bench/RESULTS.md and bench/README.md.
 package report
 
 import (

@@ -41,32 +41,20 @@ type exemption struct {
 
 const (
 	measures   = "it measures, which needs an idle machine"
-	otherFlags = "CI runs these tests, but with other flags"
 	takesLong  = "it takes too long for CI, which runs a part of it"
 	oneSystem  = "CI builds only the packages for its own system"
 )
 
 var exemptions = []exemption{
 	{"CONTRIBUTING.md", nil, "these commands run the tests"},
+	{"bench/RESULTS.md", nil, measures},
 	{"deploy/README.md", []string{"systemctl edit kith"}, "it starts an editor"},
 	{"deploy/README.md", []string{"tools/package VERSION", "tools/package --maintainer 'Operations <ops@example.com>' VERSION"}, oneSystem},
 	{"docs/BENCHMARKS.md", nil, measures},
-	{"docs/FILES.md", []string{"go run ./cmd/cp -rounds 4"}, measures},
-	{"docs/GROUPS.md", []string{"go test ./cluster -run '^$' -bench Owners"}, measures},
-	{"docs/GROUPS.md", []string{
-		"go -C examples/raft test -v -run LeaderIsKilled -count 100",
-		"go test -v ./cluster -run OneOfFiveIsKilled",
-		"go test -v ./cluster -run RequestAll_OneRoundTrip -group 100",
-	}, otherFlags},
 	{"docs/LIMITS.md", []string{"KITH_INTEGRATION=1 KITH_LONG=1 go test ./gossip/sim"}, takesLong},
-	{"docs/MEMBERSHIP.md", []string{"KITH_INTEGRATION=1 go test -v ./cluster", "KITH_INTEGRATION=1 go test -v ./gossip/sim"}, otherFlags},
 	{"docs/OPEN-NETWORKS.md", []string{"avahi-browse -r _kith._tcp"}, "it needs the daemon of Avahi"},
 	{"docs/UPGRADING.md", []string{"apt install --allow-downgrades"}, "it needs the package of an earlier version"},
 	{"docs/OPERATIONS.md", []string{"ssh -L 24081:127.0.0.1:24081 HOST kith dash --listen 127.0.0.1:24081"}, "it needs a second machine"},
-	{"docs/REVOCATION.md", []string{"go test ./cert -run '^$' -bench Revocations_Memory"}, measures},
-	{"docs/REVOCATION.md", []string{"KITH_INTEGRATION=1 go test ./cluster -v -run Reaches50"}, otherFlags},
-	{"docs/TOPICS.md", []string{"KITH_INTEGRATION=1 go test -v ./topic -run Growth -names 1000000"}, takesLong},
-	{"docs/ROUTERS.md", []string{"go run ./test/routerlab all", "go run ./test/routerlab outage move"}, takesLong},
 	{"npm/README.md", []string{"sh npm/build VERSION all"}, oneSystem},
 	{"npm/README.md", []string{"sh npm/check"}, "it runs the tests of the package"},
 }

@@ -5,7 +5,7 @@
 //	go run ./cmd/page -note 'The machine was busy.' run.json
 //
 // Each file replaces the earlier results of its cases in results.json. From these results, the command
-// writes docs/BENCHMARKS.md, docs/charts and README.md.
+// writes docs/BENCHMARKS.md, docs/charts, bench/RESULTS.md, bench/README.md and the figures of the main README.
 package main
 
 import (
@@ -53,7 +53,7 @@ func publish(root string, runs []string, note string) error {
 	if err := write(root, report.ArchiveFile, data); err != nil {
 		return err
 	}
-	files, err := archive.Files()
+	files, err := pages(root, archive)
 	if err != nil {
 		return fmt.Errorf("%w\nthe results are saved; correct the template in bench/report, then run: go run ./cmd/page", err)
 	}
@@ -63,6 +63,20 @@ func publish(root string, runs []string, note string) error {
 		}
 	}
 	return nil
+}
+
+// pages returns all generated files, including the main README.
+func pages(root string, archive report.Archive) (map[string][]byte, error) {
+	files, err := archive.Files()
+	if err != nil {
+		return nil, err
+	}
+	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		return nil, err
+	}
+	files["README.md"], err = archive.Readme(readme)
+	return files, err
 }
 
 func write(root, name string, data []byte) error {

@@ -23,7 +23,11 @@ func publishRates(t *testing.T, kith, grpc float64) (root string, err error) {
 	if err := run.JSON(&b, nil); err != nil {
 		t.Fatal(err)
 	}
-	for name, data := range map[string][]byte{"run.json": b.Bytes(), report.ArchiveFile: []byte(read(t, "../../..", report.ArchiveFile))} {
+	for name, data := range map[string][]byte{
+		"run.json":         b.Bytes(),
+		"README.md":        []byte(read(t, "../../..", "README.md")),
+		report.ArchiveFile: []byte(read(t, "../../..", report.ArchiveFile)),
+	} {
 		if err := write(root, name, data); err != nil {
 			t.Fatal(err)
 		}
