@@ -30,7 +30,8 @@ func findUser(ctx context.Context, n *cluster.Node, user string) (address string
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	reply, err := n.Service("users").Request(ctx, []byte(user))
-	if answer, ok := errors.AsType[*port.Error](err); ok && answer.Code == 404 {
+	var answer *port.Error
+	if errors.As(err, &answer) && answer.Code == 404 {
 		return "", false, nil
 	}
 	return string(reply), err == nil, err
