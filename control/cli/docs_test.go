@@ -284,6 +284,7 @@ func TestDocs_CommandLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	word := regexp.MustCompile(`'[^']*'|\S+`)
 	found := 0
 	for _, page := range pages {
 		if page.Path == "docs/BENCHMARKS.md" || page.Path == "docs/WIRE.md" { // other names begin with kith there
@@ -300,7 +301,7 @@ func TestDocs_CommandLines(t *testing.T) {
 		found += len(commands)
 		for _, m := range commands {
 			line := commandEnd.ReplaceAllString(exampleValues.Replace(m[1]), "")
-			if _, err := parser.Parse(strings.Fields(line)[1:]); err != nil && unknown.MatchString(err.Error()) {
+			if _, err := parser.Parse(word.FindAllString(line, -1)[1:]); err != nil && unknown.MatchString(err.Error()) {
 				t.Errorf("%s: %s: %v", page.Path, line, err)
 			}
 		}
