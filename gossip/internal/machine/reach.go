@@ -109,7 +109,7 @@ func (m *Machine) isPeer(r *row) bool {
 // relaysOf returns the living members that relay for r, except this node.
 func (m *Machine) relaysOf(r *row) (list []*row) {
 	for _, short := range r.rec.Relays {
-		if o := m.rows[short]; o != nil && o != m.self && o != r && o.status == wire.Alive && o.rec.Reach&wire.ReachRelay != 0 {
+		if o := m.rows[short]; o != nil && o != m.self && o != r && o.status == wire.Alive && o.rec.Reach&wire.ReachRelay != 0 && !o.guest() {
 			list = append(list, o)
 		}
 	}
