@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
+	"strings"
 	"time"
 
 	"kith/cluster/internal/invite"
@@ -108,8 +108,9 @@ type Invitation struct {
 	Ephemeral bool
 	// ReplacedBy is the ID of its latest successor that is not cancelled, or empty.
 	ReplacedBy string
-	// Only and Until are the limits of the member. Each is zero if it has none.
-	Only  []string
+	// Only and Until are the limits of the member. Each is zero if it has none. Only has commas between its
+	// entries, so that an Invitation is comparable.
+	Only  string
 	Until time.Time
 }
 
@@ -370,7 +371,7 @@ func describeInvitation(v *pki.Invitation) Invitation {
 		ID: v.ID().String(), Name: v.Name, State: InvitationOpen, Reusable: v.Reusable(), ChooseNames: v.ChooseNames,
 		Created: v.Created, Lifetime: v.Lifetime, Creator: v.Creator, CreatorID: v.CreatorID, UsedBy: v.UsedBy, UsedAt: v.UsedAt,
 		Certificates: v.Certificates, Revoked: v.Revoked, Ephemeral: v.Ephemeral,
-		Replace: v.Replace || len(v.Fleets) > 0, ReplacedBy: v.ReplacedBy, Only: slices.Clone(v.Limits.Only), Until: v.Limits.Until,
+		Replace: v.Replace || len(v.Fleets) > 0, ReplacedBy: v.ReplacedBy, Only: strings.Join(v.Limits.Only, ","), Until: v.Limits.Until,
 	}
 	if !v.Endless() {
 		d.Expires = v.Expires

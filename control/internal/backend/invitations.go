@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"kith/cluster"
@@ -106,7 +107,7 @@ func invitationOf(v *cluster.Invitation) admin.Invitation {
 	doc := admin.Invitation{
 		ID: v.ID, Name: v.Name, State: string(v.State), Reusable: v.Reusable, Replace: v.Replace, ChooseNames: v.ChooseNames,
 		Created: v.Created.UTC(), Lifetime: v.Lifetime.Seconds(), Creator: v.Creator, Certificates: v.Certificates, Revoked: v.Revoked,
-		Ephemeral: v.Ephemeral, ReplacedBy: v.ReplacedBy, MemberLimits: admin.MemberLimits{Only: v.Only, Until: v.Until.UTC()},
+		Ephemeral: v.Ephemeral, ReplacedBy: v.ReplacedBy, MemberLimits: limitsOf(v.Only, v.Until),
 	}
 	if !v.Expires.IsZero() {
 		doc.Expires = new(v.Expires.UTC())
@@ -115,4 +116,12 @@ func invitationOf(v *cluster.Invitation) admin.Invitation {
 		doc.UsedBy, doc.UsedAt = v.UsedBy.String(), v.UsedAt.UTC()
 	}
 	return doc
+}
+
+func limitsOf(only string, until time.Time) admin.MemberLimits {
+	limits := admin.MemberLimits{Until: until.UTC()}
+	if only != "" {
+		limits.Only = strings.Split(only, ",")
+	}
+	return limits
 }
