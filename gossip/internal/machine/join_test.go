@@ -176,7 +176,8 @@ func TestHello_Frequency(t *testing.T) {
 		{name: "stable"},
 		{name: "after a repair", repaired: true, members: 100, seed: 160},
 		{name: "some are dead", dead: 10, gone: 244},
-		{name: "half are dead", dead: 25, members: 100, seed: rounds, gone: rounds * 25 / 26},
+		{name: "half are dead", dead: 25, members: 100, seed: rounds * 16 / 25, gone: rounds * 25 / 26},
+		{name: "most are dead", dead: 40, members: 100, seed: rounds, gone: rounds},
 		{name: "isolated", alone: true, members: 100, seed: rounds},
 	} {
 		s := newCluster(t, n)
