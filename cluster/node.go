@@ -36,7 +36,8 @@ import (
 //     [Node.Close], [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles]
 //     return its parts.
 //   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.ListenDeferredFor],
-//     [Node.Ports]. [Node.SetAllow] and [Node.ReloadRules] change the access rules, and [Node.Rules] lists them.
+//     [Node.Withdraw], [Node.Ports]. [Node.SetAllow] and [Node.ReloadRules] change the access rules, and
+//     [Node.Rules] lists them.
 //   - Calling: [Node.Service] calls any member that offers a service, all of them, or the owner of a key, and
 //     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
 //     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.
