@@ -53,29 +53,10 @@ func (t *punchingTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session
 	}
 }
 
-// limitQUIC lets only one dial of a dead member at a time try QUIC, if TCP is known to work at both ends. In a
-// partition such a dial starts every second, and an unanswered QUIC handshake sends over 10 kB.
-func (a *Agent) limitQUIC(ctx context.Context, id node.ID) (_ context.Context, done func()) {
-	switch {
-	case !a.isDeadAndPublic(id) || !a.dialsOverTCP():
-		return ctx, func() {}
-	case a.seeksDead.CompareAndSwap(false, true):
-		return ctx, func() { a.seeksDead.Store(false) }
-	}
-	return dialrace.WithTCPSufficient(ctx), func() {}
-}
-
 // isDeadAndPublic reports whether there is a verdict on a member that others could dial over TCP.
 func (a *Agent) isDeadAndPublic(id node.ID) bool {
 	last, _ := a.Gossip.LastKnown(id)
 	return last.State == gossip.Dead && !last.Local && last.Reach.Relay
-}
-
-// dialsOverTCP reports whether this node has an open session that it has dialled over TCP.
-func (a *Agent) dialsOverTCP() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.ContainsFunc(a.observed.all, func(ob *observation) bool { return ob.dialled && ob.tcp && ob.ended.IsZero() })
 }
 
 var errOutdated = errors.New("an address has changed")

@@ -10,6 +10,7 @@ package traversal
 //	portmap.go    maps the port on the router
 //	reach.go      decides whether the node relays or needs relays
 //	relay.go      hole punching, and sessions through relays
+//	fallback.go   which dials also try QUIC
 //	nodirect.go   why a session is not direct
 //	roam.go       notices a new address or the end of a sleep
 //
@@ -54,7 +55,8 @@ type Agent struct {
 	moves       atomic.Uint64 // calls of moved
 	unmapped    atomic.Bool   // whether the log says that the router does not forward the port
 	unreachable atomic.Bool
-	seeksDead   atomic.Bool // whether a dial of a dead member may be trying QUIC, see limitQUIC
+	seeksDead   atomic.Bool  // whether a dial of a dead member may be trying QUIC, see limitQUIC
+	stalled     atomic.Int32 // see countIfStalled
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	observed  observedAddrs
