@@ -22,7 +22,7 @@ const (
 func TestEnvelope_Format(t *testing.T) {
 	md, message := metadata.Pairs("k", "v"), []byte{8, 7}
 	if got, ok := parseRequest([]byte(sampleRequest)); !ok || !reflect.DeepEqual(got, request{[]byte("/S/M"), []byte("go"), md, message}) {
-		t.Errorf("parseRequest = %q, %v", got, ok)
+		t.Errorf("parseRequest = %+v, %v", got, ok)
 	}
 	for want, r := range map[string]reply{
 		sampleReply:   {hasHeader: true, message: message},
@@ -80,7 +80,7 @@ func FuzzParseRequest(f *testing.F) {
 		again, ok := parseRequest(append(head, r.message...))
 		r.userAgent = []byte(userAgent)
 		if !ok || !reflect.DeepEqual(again, r) {
-			t.Errorf("encoding and parsing %q gives %q, %v", r, again, err)
+			t.Errorf("encoding and parsing %+v gives %+v, %v", r, again, err)
 		}
 	})
 }

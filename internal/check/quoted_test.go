@@ -40,9 +40,9 @@ type exemption struct {
 }
 
 const (
-	measures   = "it measures, which needs an idle machine"
-	takesLong  = "it takes too long for CI, which runs a part of it"
-	oneSystem  = "CI builds only the packages for its own system"
+	measures  = "it measures, which needs an idle machine"
+	takesLong = "it takes too long for CI, which runs a part of it"
+	oneSystem = "CI builds only the packages for its own system"
 )
 
 var exemptions = []exemption{
