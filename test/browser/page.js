@@ -209,6 +209,7 @@ test("another member shows these ports, and its certificate for a day is no prob
   assert.equal(await page.locator("#problems li > h2:visible").count(), 3);
   assert.doesNotMatch(await page.locator("summary .number", {hasText: "23 h"}).getAttribute("class"), /failure|warning/);
   await check("reported");
+  await page.goto("about:blank"); // or it would complain about the end of its node
   await cluster.end("brief");
 });
 
