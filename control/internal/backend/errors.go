@@ -14,6 +14,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
+	"kith/internal/access"
 	"kith/internal/operr"
 	"kith/port"
 )
@@ -33,13 +34,17 @@ func (b *Backend) callError(to admin.Target, err error) error {
 // allowHint says how a port can admit this node.
 func (c *clusterNetwork) allowHint(to admin.Target) string {
 	name, where := "the name in this node's certificate", "the configuration of "+to.Peer
+	var guest string
 	if leaf, _ := c.node.Certificate(); leaf != nil {
 		name = strconv.Quote(cert.Name(leaf)) + ", " + name
+		if access.LimitsOf(leaf).IsGuest() {
+			guest = "a guest needs a new invitation for further ports; for one that it has, "
+		}
 	}
 	if _, ok := to.Service(); ok {
 		where = "the configurations of the members that offer it"
 	}
-	return fmt.Sprintf("the key allow in %s must list %s", where, name)
+	return guest + fmt.Sprintf("the key allow in %s must list %s", where, name)
 }
 
 func pingError(to admin.Target, err error) error {

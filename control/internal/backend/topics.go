@@ -49,7 +49,7 @@ func topicError(err error) error {
 
 var topicHints = map[string]string{
 	"EMSGSIZE":     "split the data into several messages",
-	"ENOTALLOWED":  "the key allow_topics in the configuration of this node must list it as a publisher",
+	"ENOTALLOWED":  "the key allow_topics in the configuration of this node must list it as a publisher; a guest cannot use topics",
 	"EUNCONFIRMED": "kith topics shows the slowest reader, and kith members whether it is alive; --timeout waits longer",
 }
 
