@@ -159,7 +159,7 @@ async function dashboardLinks(page, port, cluster) {
   await page.goto(cluster.nodes.laptop.page);
   await eventually("the links", async () => assert.deepEqual(await page.locator("#links .row > *").allInnerTexts(), ["NAS", "photos", "NAS:3000", HOSTILE]));
   await accessible(page, "proxy-links");
-  const [opened] = await Promise.all([page.context().waitForEvent("page"), page.click("text=NAS:3000")]);
+  const [opened] = await Promise.all([page.context().waitForEvent("page"), page.click("#links >> text=NAS:3000")]);
   assert.equal(await opened.innerText("h1"), `GET 3000.nas.localhost:${port}`);
   await opened.close();
   await cluster.end("proxy laptop");
