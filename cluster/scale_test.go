@@ -26,7 +26,6 @@ var scaleMembers = flag.Int("scale.members", 10, "the size of the clusters of Te
 
 // withLargeCluster starts 25 members a second. With relayed, all but the first are behind routers without UDP.
 func withLargeCluster(t *testing.T, relayed bool, f func(t *testing.T, c *simCluster)) {
-	tier.Integration(t)
 	configure := func(n *cluster.Node, i int) {
 		n.Handle(1, "echo", port.Request, echo)
 		n.Transport.(*mtls.Transport).NoQUIC = relayed && i > 0 // saves time: the router would drop the packets
@@ -126,6 +125,7 @@ func (c *simCluster) phase(name string, f func()) (most float64) {
 }
 
 func TestScale_Relay(t *testing.T) {
+	tier.Integration(t)
 	withLargeCluster(t, true, func(t *testing.T, c *simCluster) {
 		devices := c.all[1:]
 		c.phase("100 calls", func() {
@@ -145,6 +145,7 @@ func TestScale_Relay(t *testing.T) {
 }
 
 func TestScale_Partition(t *testing.T) {
+	tier.Integration(t)
 	withLargeCluster(t, false, func(t *testing.T, c *simCluster) {
 		var half []*machine
 		for _, s := range c.all[len(c.all)/2:] {

@@ -30,7 +30,6 @@ type outcome struct {
 }
 
 func needCopiers(t *testing.T) {
-	tier.Integration(t)
 	needRoot(t)
 	for _, program := range []string{"cp", "scp", sftpServer} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -100,6 +99,7 @@ func compare(t *testing.T, prepare func(*rig), refusal string, paths ...string) 
 func hasStaleFile(files tree) bool { return !strings.HasPrefix(files["d/sub/f"], "current") }
 
 func TestHabits_Paths(t *testing.T) {
+	tier.Integration(t)
 	needCopiers(t)
 	prepare := func(r *rig) {
 		create(r.t, r.from, tree{"f": "F", "d/f": "inner", "d/.hidden": "H", "d/sub/g": "G", "deep": "->d/sub", "lf": "->f"})
@@ -117,6 +117,7 @@ func TestHabits_Paths(t *testing.T) {
 }
 
 func TestHabits_RepeatedCopies(t *testing.T) {
+	tier.Integration(t)
 	needCopiers(t)
 	for _, dirMode := range []fs.FileMode{0o755, 0o700, 0o555, 0o333, 0o644, 0o775 | fs.ModeSetgid, 0o777 | fs.ModeSticky} {
 		for _, fileMode := range []fs.FileMode{0o666, 0o600, 0o755, 0o444, 0o200, 0} {
@@ -135,6 +136,7 @@ func TestHabits_RepeatedCopies(t *testing.T) {
 
 // The module cache of Go and the objects of git are such trees.
 func TestHabits_ReadOnlyTreeTwice(t *testing.T) {
+	tier.Integration(t)
 	needCopiers(t)
 	prepare := func(r *rig) {
 		createWithModes(t, r.from, "current", map[string]fs.FileMode{"d/sub/f": 0o444})
