@@ -88,6 +88,10 @@ func (c *core) startSources() {
 		return
 	}
 	c.warnAboutSplit()
+	if len(c.cfg.BootstrapNodes) > 0 && !c.cfg.hasSources() {
+		// A program for go-ethereum expects its boot nodes to start discovery. Others may intend this, so it is no warning.
+		c.cfg.log.Info("the boot nodes are dialled, but no further nodes are found; for that, set Discovery (discover)")
+	}
 	for _, n := range c.cfg.BootstrapNodes {
 		c.warnAboutHosts(n)
 	}

@@ -158,6 +158,27 @@ func TestLog_EnodeAndMisuse(t *testing.T) {
 	}
 }
 
+func TestLog_BootNodesWithoutDiscovery(t *testing.T) {
+	for _, tt := range []struct{ boot, discovery, want bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+		bubble(t, func(t *testing.T, nw *p2ptest.Network) {
+			var log strings.Builder
+			server(t, nw, "a", func(s *p2p.Server) {
+				s.Policy = p2p.Fill
+				s.Logger = slog.New(slog.NewTextHandler(&log, nil))
+				if tt.boot {
+					s.BootstrapNodes = []*node.Node{at(nw, "b")}
+				}
+				if tt.discovery {
+					s.Protocols[0].DialCandidates = func(context.Context) iter.Seq[*node.Node] { return nil }
+				}
+			}).Close()
+			if strings.Contains(log.String(), "set Discovery") != tt.want {
+				t.Errorf("%+v: the log is %q", tt, &log)
+			}
+		})
+	}
+}
+
 func TestAddPeer_EndsTheBackOff(t *testing.T) {
 	for _, moved := range []bool{false, true} {
 		bubble(t, func(t *testing.T, nw *p2ptest.Network) {
