@@ -15,6 +15,15 @@
 //     servers would get all calls.
 //   - The codes Unknown, Unimplemented, Internal, Unavailable and DataLoss are failures of the provider, which
 //     clients then avoid.
+//
+// # Stats handlers
+//
+// On the fast path, the events differ from those of grpc-go:
+//
+//   - The client's OutHeader and OutPayload follow the reply, when the provider is known. SentTime is correct.
+//   - The WireLength of headers and trailers is 0.
+//   - The metadata in an event is not a copy. It belongs to the call, and must not be modified.
+//   - If a request turns out to need HTTP/2, stats handlers see two attempts, and interceptors one call.
 package kithgrpc
 
 //	server.go    Server and its lifetime
