@@ -110,16 +110,6 @@ func Of(err error) Class {
 	return class
 }
 
-// Cause returns the sentinel that a code of the local socket stands for, or nil if it has several causes.
-func Cause(socket string) error {
-	for _, row := range table {
-		if row.Socket == socket {
-			return row.cause
-		}
-	}
-	return nil
-}
-
 func has[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok

@@ -86,11 +86,3 @@ func TestOf(t *testing.T) {
 		}
 	}
 }
-
-func TestCause(t *testing.T) {
-	for code, want := range map[string]error{"EBUSY": port.ErrBusy, "ECONNREFUSED": p2p.DiscRefused, "ECLOSED": nil, "EFAILED": nil, "": nil} {
-		if got := errcode.Cause(code); got != want {
-			t.Errorf("Cause(%q) = %v, want %v", code, got, want)
-		}
-	}
-}

@@ -13,8 +13,10 @@ import (
 
 	"kith/cluster/errcode"
 	"kith/control/internal/exit"
+	"kith/gossip"
 	"kith/internal/operr"
 	"kith/internal/sockerr"
+	"kith/p2p"
 	"kith/port"
 )
 
@@ -36,6 +38,22 @@ func describe(err error) frameError {
 	return e
 }
 
+// sentinels are the errors that errors.Is still recognizes on the other side of the socket. Each has another code.
+var sentinels = []error{
+	gossip.ErrUnknown, p2p.DiscRefused, operr.ErrInvalid, port.ErrNoPort, port.ErrWrongMode, port.ErrNotAllowed,
+	port.ErrInUse, port.ErrTooLarge, port.ErrBusy, port.ErrDraining, port.ErrStale,
+}
+
+// sentinelOf returns the error that a code stands for, or nil.
+func sentinelOf(code string) error {
+	for _, err := range sentinels {
+		if errcode.Of(err).Socket == code {
+			return err
+		}
+	}
+	return nil
+}
+
 // readFrameError returns the error of a program that serves a port. Some codes reach the caller as such.
 func readFrameError(body []byte) error {
 	var e struct {
@@ -46,7 +64,7 @@ func readFrameError(body []byte) error {
 		return errors.New("the program has sent an invalid error")
 	}
 	if slices.Contains([]string{"EBUSY", "ENOTALLOWED", "ESHUTDOWN"}, e.Code) {
-		return errcode.Cause(e.Code)
+		return sentinelOf(e.Code)
 	}
 	return handlerError(cmp.Or(e.Message, e.Code, "failed"), string(e.AppCode))
 }
@@ -83,7 +101,7 @@ func (f *failure) cause() error {
 	if f.AppCode != nil {
 		return errors.Join(&port.Error{Code: *f.AppCode, Message: f.Message}, &port.RemoteError{Message: f.Message})
 	}
-	return errcode.Cause(f.Name)
+	return sentinelOf(f.Name)
 }
 
 type failureBody struct {
