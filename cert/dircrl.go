@@ -81,7 +81,8 @@ func (d Dir) revocations(ca *CA) (t *Trust, isCopy bool, err error) {
 }
 
 // CheckRevoked returns a *CheckError if a list in the directory or from With revokes a certificate that ca has issued.
-// That includes the lists that nodes keep there. It needs no private key, and ignores damaged lists.
+// That includes the lists that nodes keep there. It needs no private key, and ignores damaged lists. Use it to check a
+// certificate before deploying it: signers do not write their revocations to ca.crl.
 func (d Dir) CheckRevoked(ca, c *x509.Certificate) error {
 	t, err := d.readLists(ca)
 	if err != nil {

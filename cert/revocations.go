@@ -72,7 +72,8 @@ func (r *Revocations) Revoked(serial *big.Int) bool {
 	return found
 }
 
-// RevokedAt is like Revoked, and also returns since when.
+// RevokedAt is like Revoked, and also returns since when. Unlike [Trust.List], it covers all lists of the CA,
+// as an audit needs.
 func (r *Revocations) RevokedAt(serial *big.Int) (time.Time, bool) {
 	e, found := r.find(serialKey(serial))
 	return time.Unix(e.at, 0), found

@@ -44,7 +44,7 @@ func (n *Node) RecordAccess(e AccessEvent) {
 }
 
 // FlushAccessLog waits until the file and OnAccess have all entries so far, with the requests of the current
-// minute. It fails if the file cannot be written. Close also flushes the log.
+// minute. It fails if the file cannot be written. Close also flushes the log. Call it before reading the file.
 func (n *Node) FlushAccessLog(ctx context.Context) error {
 	if c := n.latest(); c != nil && c.accessLog != nil {
 		if err := c.accessLog.Flush(ctx); err != nil {

@@ -28,7 +28,8 @@ func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*Invi
 	return c.join(ctx, log, Joiner{Retrying: retrying})
 }
 
-// JoinExplicitly is [Config.Join] with [Joiner.Explicit], for a join that a person has asked for.
+// JoinExplicitly is [Config.Join] with [Joiner.Explicit], for a join that a person has asked for. It is for programs
+// with a command like kith join, and never for an automatic start.
 func (c *Config) JoinExplicitly(ctx context.Context, log *slog.Logger, retrying func(*InvitationError)) (*Admission, error) {
 	return c.join(ctx, log, Joiner{Retrying: retrying, Explicit: true})
 }

@@ -28,7 +28,8 @@ type Status struct {
 	Joined, Draining bool
 	Members, Past    []gossip.Member
 	Ports            []port.Port
-	// IgnoredOffers are the ports of living members that Node.Providers excludes from their service.
+	// IgnoredOffers are the ports of living members that Node.Providers excludes from their service. A list of
+	// providers that is made from Members must leave them out.
 	IgnoredOffers []gossip.Offer
 	// Topics and TopicTotals are the results of Stats and Totals of Node.Topics. Of more than 1,000 topics, Topics has
 	// those of topic.Hub.Summary, and MoreTopics is the number of the others.

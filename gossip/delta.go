@@ -18,6 +18,7 @@ type Delta struct {
 
 // Delta returns the changes since the call whose Next was from. Its cost depends on their number, not on the size
 // of the cluster. The result is Whole if from is 0, or more than 1,024 changes ago. It is zero before Start.
+// With [Gossip.Changes], it keeps an index of the members current, such as a hash ring.
 func (g *Gossip) Delta(from uint64) Delta {
 	e, err := g.running()
 	if err != nil {
@@ -30,7 +31,8 @@ func (g *Gossip) Delta(from uint64) Delta {
 	return Delta{Members: e.members(now, list), Whole: whole, Next: next}
 }
 
-// Changes yields whenever Watch would, but does not copy the members.
+// Changes yields whenever Watch would, but does not copy the members. Use it to wait for a condition, or to
+// call Delta. Unlike a loop over Changed, it ends when the Gossip is closed.
 func (g *Gossip) Changes(ctx context.Context) func(yield func() bool) {
 	return func(yield func() bool) {
 		e, err := g.running()
@@ -49,7 +51,8 @@ func (g *Gossip) Changes(ctx context.Context) func(yield func() bool) {
 	}
 }
 
-// LastKnown is like Member, but also finds those that Past would list.
+// LastKnown is like Member, but also finds those that Past would list. It tells a program why a peer is no longer
+// a member, and where it was, without a copy of that list.
 func (g *Gossip) LastKnown(id node.ID) (Member, bool) {
 	e, err := g.running()
 	if err != nil {

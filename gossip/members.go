@@ -116,6 +116,7 @@ type Offer struct {
 
 // Offers returns the ports with a name, in no order: those of the members that are alive or suspect, and those of
 // this node even if it has left. Unlike Members, it neither copies nor sorts the whole table. It is nil before Start.
+// A custom load balancer finds the providers of a service with it.
 func (g *Gossip) Offers(name string) (all []Offer) {
 	e, err := g.running()
 	if err != nil {

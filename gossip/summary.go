@@ -16,7 +16,7 @@ type Summary struct {
 	// usually a *LimitError, or nil.
 	Unpublished error
 	// LostServices has the names of the ports that no member offers since ephemeral members have died, each with the
-	// last of those members.
+	// last of those members. A health check needs it, because Dead soon stops counting them.
 	LostServices map[string]Member
 }
 

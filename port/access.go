@@ -63,6 +63,7 @@ type Rule struct {
 	Names []string
 	// Override applies Names instead of what SetAllow has set so far, until it is called for this number again.
 	// Otherwise a caller must be admitted by both. A rule for the name of the port applies in either case.
+	// Set it to admit a caller only while the listener is open, without changing and restoring the other rules.
 	Override bool
 }
 

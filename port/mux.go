@@ -29,7 +29,8 @@ type Mux struct {
 	// that handlers can call each other. Any other value is a fixed limit: if handlers that call each
 	// other have used it up, the requests that wait are rejected with ErrBusy after 5 to 10 seconds.
 	Workers int
-	// Nested allows the additional handlers for calls in progress although Workers is set.
+	// Nested allows the additional handlers for calls in progress although Workers is set. Set it if handlers
+	// call each other and need another number of workers than the default.
 	Nested bool
 	// Queue is the number of requests that may wait at each port. Further ones are rejected with
 	// ErrBusy. 0 means 16384. Requests with a deadline are also rejected if they would not be answered in time.

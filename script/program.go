@@ -55,7 +55,8 @@ type Program struct {
 	Opened func(n *cluster.Node, p Port)
 	// Failed is called with the error of each failed startP2P.
 	Failed func(err error)
-	// Loading is called with the path of each script or module before it is read, from any goroutine.
+	// Loading is called with the path of each script or module before it is read, from any goroutine. A program that
+	// also serves files can use it to withhold the sources, which may contain secrets.
 	Loading func(path string)
 
 	ran atomic.Bool

@@ -86,7 +86,7 @@ type Summary struct {
 func (h *Hub) Stats() []Stats { return h.Summary(math.MaxInt).Topics }
 
 // Summary is like Stats, but its cost does not depend on the number of topics. It has the n topics that were used
-// last, and besides them up to 100 with a loss in the last five minutes.
+// last, and besides them up to 100 with a loss in the last five minutes. Use it for periodic monitoring.
 func (h *Hub) Summary(n int) Summary {
 	h.lock()
 	s := h.m.summary(n, h.now())
