@@ -82,6 +82,12 @@ func measureIfSandboxed() {
 }
 
 func (s *settings) run(ctx context.Context) error {
+	if s.json {
+		// A missing program must be noticed now, when no results can be lost.
+		if _, err := findVersions(ctx); err != nil {
+			return err
+		}
+	}
 	dir, err := os.MkdirTemp("", "wan")
 	if err != nil {
 		return err
@@ -160,16 +166,24 @@ func (s *settings) show(ctx context.Context, results map[string][]float64) error
 const printVersions = `ssh=$(ssh -V 2>&1); nebula=$(nebula -version); linux=$(uname -r)
 printf '%s\nnebula %s\nLinux %s' "${ssh%% *}" "${nebula##* }" "${linux%%-*}"`
 
-func writeJSON(ctx context.Context, results map[string][]float64) error {
-	versions, err := exec.CommandContext(ctx, "bash", "-ec", printVersions).Output()
+func findVersions(ctx context.Context) ([]string, error) {
+	out, err := exec.CommandContext(ctx, "bash", "-ec", printVersions).Output()
 	if err != nil {
-		return fmt.Errorf("find the versions of ssh and nebula: %w", err)
+		return nil, fmt.Errorf("find the versions of ssh and nebula, which must be installed: %w", err)
+	}
+	return strings.Split(string(out), "\n"), nil
+}
+
+func writeJSON(ctx context.Context, results map[string][]float64) error {
+	versions, err := findVersions(ctx)
+	if err != nil {
+		return err
 	}
 	run, err := report.New()
 	if err != nil {
 		return err
 	}
-	run.Versions, run.Results = strings.Split(string(versions), "\n"), byRound(results)
+	run.Versions, run.Results = versions, byRound(results)
 	return run.JSON(os.Stdout, nil)
 }
 
