@@ -118,9 +118,6 @@ func (s *Server) startLocked() error {
 	if err := checkFields(s.Node, s.Name, s.StatsHandlers); err != nil {
 		return err
 	}
-	if number := s.findPort(); number != 0 {
-		return fmt.Errorf("port %d has the same name: %w", number, port.ErrInUse)
-	}
 	r := &running{node: s.Node, http2: s.registerLocked(grpc.NewServer(s.options()...)), drained: make(chan struct{})}
 	r.unary = s.newUnaryServerLocked(r.http2.GetServiceInfo())
 	if err := s.openPorts(r); err != nil {
@@ -185,8 +182,16 @@ func (s *Server) newUnaryServerLocked(services map[string]grpc.ServiceInfo) *una
 	}
 }
 
+// opening lets one server at a time check its name and take it, because a node allows several ports with one name.
+var opening sync.Mutex
+
 // openPorts opens the request port first, because clients take a provider without one for an ordinary server.
 func (s *Server) openPorts(r *running) (err error) {
+	opening.Lock()
+	defer opening.Unlock()
+	if number := s.findPort(); number != 0 {
+		return fmt.Errorf("port %d has the same name: %w", number, port.ErrInUse)
+	}
 	if err := s.Node.Handle(0, s.Name, port.Request, port.ReuseData(r.unary)); err != nil {
 		return err
 	}

@@ -130,6 +130,31 @@ func TestServer_Start(t *testing.T) {
 	}
 }
 
+func TestServer_ConcurrentStartsWithOneName(t *testing.T) {
+	for range 100 {
+		n := new(cluster.Node)
+		var servers [8]kithgrpc.Server
+		var starting sync.WaitGroup
+		for i := range servers {
+			s := &servers[i]
+			s.Node, s.Name = n, name
+			starting.Go(func() {
+				if err := s.Start(); err != nil && !errors.Is(err, port.ErrInUse) {
+					t.Errorf("Start = %v, want nil or ErrInUse", err)
+				}
+			})
+		}
+		starting.Wait()
+		opened := len(n.Ports())
+		for i := range servers {
+			servers[i].Close()
+		}
+		if left := len(n.Ports()); opened != 2 || left != 0 {
+			t.Fatalf("the servers open %d ports and leave %d, want the two of one server and none", opened, left)
+		}
+	}
+}
+
 // An interceptor guards every path, also if it is set after RegisterService.
 func TestServer_InterceptorsGuardAllPaths(t *testing.T) {
 	inLab(t, func(l *lab) {
