@@ -28,6 +28,9 @@ const leaveTimeout = time.Second
 // too, so give ctx a deadline, and first stop the servers that accept them, for example with
 // http.Server.Shutdown.
 //
+// A call that only this node can answer, as of [Service.RequestTo] or [Service.RequestAll], either completes or
+// fails without having run.
+//
 // The node is closed when Shutdown returns. Like Close, it may be called at any time and more than once, but not
 // by a handler.
 func (n *Node) Shutdown(ctx context.Context) error {

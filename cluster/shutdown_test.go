@@ -61,6 +61,33 @@ func TestShutdown_DoesNotStallCallers(t *testing.T) {
 	})
 }
 
+// A member that has not run the request must not be missing from replies that all report success.
+func TestShutdown_RequestAllNamesTheStoppingMember(t *testing.T) {
+	inGroup(t, "a b", nil, func(t *testing.T, c *clustertest.Cluster) {
+		a, b := c.Node("a"), c.Node("b")
+		askAll(t, t.Context(), a)
+		c.Network.SetDelay(25*time.Millisecond, 0)
+		var all sync.WaitGroup
+		all.Go(func() {
+			if err := b.Shutdown(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(20 * time.Millisecond) // the news is still on its way
+		replies := slices.Collect(a.Service("who").RequestAll(t.Context(), nil))
+		all.Wait()
+		if len(replies) != 2 || replies[0].Err != nil {
+			t.Fatalf("RequestAll = %+v, want the answer of a and a reply for b", replies)
+		}
+		if r := replies[1]; r.Name != "b" || !errors.Is(r.Err, port.ErrDraining) || !port.NotRun(r.Err) {
+			t.Errorf("the reply of %q has the error %v, want ErrDraining of b for a call that has not run", r.Name, r.Err)
+		}
+		if answered, failed := askAll(t, t.Context(), a); answered != "a" || failed != "" {
+			t.Errorf("afterwards, %q answer and %q fail, want only an answer of a", answered, failed)
+		}
+	})
+}
+
 func TestShutdown_IdleConnection(t *testing.T) {
 	inGroup(t, "a b", nil, func(t *testing.T, c *clustertest.Cluster) {
 		ln, err := c.Node("b").Listen(4, "raft")
