@@ -145,6 +145,9 @@ func (r *routeRig) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// patience is the number of attempts for a text that must arrive: a minute, for a busy machine.
+const patience = 3000
+
 // passes repeats an attempt until its text has arrived.
 func (r *routeRig) passes(try attempt, text string, times int) (ok bool) {
 	for i := 0; i < times && !ok; i++ {
@@ -158,7 +161,7 @@ func (r *routeRig) passes(try attempt, text string, times int) (ok bool) {
 }
 
 func (r *routeRig) wantOpen(try attempt) {
-	if !r.passes(try, "permitted", 200) {
+	if !r.passes(try, "permitted", patience) {
 		r.t.Fatal("the route is closed, want it open")
 	}
 }
@@ -312,7 +315,7 @@ func (r *routeRig) resumed() attempt {
 // awaitPong returns when a has handled the earlier frames.
 func (r *routeRig) awaitPong(write frameWriter, number uint32) {
 	const framePing = 19
-	if !r.passes(func(token []byte) { write(framePing, token) }, fmt.Sprintf("%04d", number), 200) {
+	if !r.passes(func(token []byte) { write(framePing, token) }, fmt.Sprintf("%04d", number), patience) {
 		r.t.Fatal("no answer to a ping")
 	}
 }
