@@ -122,7 +122,7 @@ func run(args []string) exit.Code {
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return exit.Interrupted
 	}
-	return exit.Report(os.Stderr, err)
+	return exit.Report(os.Stderr, hidePasswords(err, args))
 }
 
 // printCodes ends standard error with the lines that programs read.

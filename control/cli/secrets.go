@@ -3,10 +3,13 @@ package cli
 import (
 	"encoding/json"
 	"errors"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/alecthomas/kong"
 
+	"kith/control/internal/exit"
 	"kith/internal/secret"
 )
 
@@ -34,6 +37,30 @@ func hidePassphrase(err error, args []string) error {
 		}
 	}
 	return err
+}
+
+// passwordArgument matches USER:PASSWORD@HOST, also as the value of a flag. secret.Hide recognizes a password only
+// after a scheme, because in other texts this form can be a file of a member.
+var passwordArgument = regexp.MustCompile(`^[^:/"]*:(/?[^/].*)@`)
+
+// hidePasswords removes the passwords of the arguments from a usage error, which may quote them.
+func hidePasswords(err error, args []string) error {
+	if _, silent := errors.AsType[exit.Silent](err); silent || exit.CodeOf(err) != exit.Usage {
+		return err
+	}
+	var pairs []string
+	for _, arg := range args {
+		if m := passwordArgument.FindStringSubmatch(arg); m != nil {
+			quoted := strconv.Quote(m[1])
+			pairs = append(pairs, m[1]+"@", secret.Hidden+"@", quoted[1:len(quoted)-1]+"@", secret.Hidden+"@")
+		}
+	}
+	var hint string
+	if e, ok := errors.AsType[*exit.Error](err); ok {
+		hint = e.Hint
+	}
+	hide := strings.NewReplacer(pairs...).Replace
+	return exit.Errorf(exit.Usage, hide(hint), "%s", hide(err.Error()))
 }
 
 // withoutSecrets returns the value of a key of a configuration for kith config show.
