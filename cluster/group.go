@@ -105,8 +105,9 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 			yield(Reply{Err: operr.Cause(err)})
 			return
 		}
-		all, replies := s.chooseAll(mode)
 		cutOff := s.core.mayMissLivingMembers()
+		all, replies := s.chooseAll(mode)
+		cutOff = cutOff || s.core.mayMissLivingMembers() // members can return or die during the choice
 		if len(all) == 0 {
 			err := s.noProvider(mode)
 			if cutOff {
