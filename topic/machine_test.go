@@ -154,6 +154,24 @@ func TestMachine_StuckReaderTakesNoRoom(t *testing.T) {
 	}
 }
 
+// A publisher that never restarts may only be cut off, so its position is kept, but not forever.
+func TestMachine_AbsentPublisherIsReleased(t *testing.T) {
+	m, now := newMachine(false, time.Now()), time.Second
+	m.setMembers(nil, now)
+	sub, _ := m.subscribe("t", now)
+	l := m.connect(node.Ref{ID: node.ID{1}}, identity{"peer", true}, now)
+	m.onOpen(l, &record{kind: kindOpen, stream: 7, name: "t"}, now)
+	m.disconnect(l, now)
+	for _, want := range []int{1, 1, 0} {
+		now += absentFor * 2 / 3
+		m.tick(now)
+		m.read(sub, now)
+		if len(m.streams) != want || len(m.peers) != want {
+			t.Errorf("after %v there are %d streams and %d peers, want %d", now, len(m.streams), len(m.peers), want)
+		}
+	}
+}
+
 func TestMachine_LegacyBookmarksAreReleased(t *testing.T) {
 	m, now := newMachine(false, time.Now()), time.Second
 	m.member(node.Ref{ID: node.ID{1}}, now).legacy = true

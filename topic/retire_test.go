@@ -147,6 +147,21 @@ func TestRetire_AnchorReportsAFailure(t *testing.T) {
 	}
 }
 
+func TestRetire_KilledGenerationsLeaveNoStreams(t *testing.T) {
+	inPair(t, nil, func(t *testing.T, p pair) {
+		sub := p.subscribe("t")
+		for _, down := range []time.Duration{0, 20 * time.Second, 3 * retired} {
+			p.publish("t", "x")
+			p.expect(sub, 5*time.Second, "x")
+			p.Kill("pub")
+			time.Sleep(down)
+			p.Restart("pub")
+			p.expect(sub, retired, "(0 ended)")
+			p.expectStreams(0, 0)
+		}
+	})
+}
+
 func TestRetire_AnchorEndsWithItsPattern(t *testing.T) {
 	inPair(t, nil, func(t *testing.T, p pair) {
 		p.afterOrders().Close()
