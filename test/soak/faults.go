@@ -126,6 +126,9 @@ func (s *soak) runStep(st step) error {
 	if !deadline.Sleep(s.ctx, *pause) {
 		return s.ctx.Err()
 	}
+	if err := s.awaitJobs(); err != nil {
+		return err
+	}
 	return s.sample()
 }
 

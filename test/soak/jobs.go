@@ -107,6 +107,9 @@ func (s *soak) receiveJob(g, publisher *generation, p publication) error {
 	return g.jobs.settle(p.Topic)
 }
 
+// awaitJobs runs after each fault, because a gap of unknown size in a later one would excuse all earlier losses.
+func (s *soak) awaitJobs() error { return s.await("jobs are missing without a gap", s.missingJobs) }
+
 func (s *soak) missingJobs() (err error) {
 	for _, m := range s.permanent() {
 		for _, publisher := range s.permanent() {
@@ -118,13 +121,18 @@ func (s *soak) missingJobs() (err error) {
 	return err
 }
 
-// awaitClosedJobs takes about a minute. A node may keep the stream of each generation in topics.go, and the one
-// that each publisher of jobs leaves open for the pattern.
+// awaitClosedJobs takes about a minute. A node may keep the stream that each publisher of jobs leaves open for the
+// pattern, and one of topics.go for each ID: that of a revoked ID stays for a day, but none of an earlier generation.
 func (s *soak) awaitClosedJobs() error {
-	limit := len(s.generations) + len(s.permanent())
+	ids := map[string]bool{}
+	for _, g := range s.generations {
+		id, _, _ := strings.Cut(g.ref, "/")
+		ids[id] = true
+	}
+	limit := len(ids) + len(s.permanent())
 	for _, m := range s.permanent() {
 		var open int
-		err := s.await(m.name+" keeps the streams of jobs", func() (err error) {
+		err := s.await(m.name+" keeps finished streams", func() (err error) {
 			open, err = m.topicStreams(s.ctx)
 			if err == nil && open > limit {
 				return fmt.Errorf("it has %d streams, want at most %d", open, limit)

@@ -14,7 +14,7 @@
 //   - any kind of traffic between any two members does not continue after a fault;
 //   - an overloaded port does not reject the excess and answer the rest, or runs a call that it has rejected;
 //   - a reloaded rule does not apply at once, or an invalid file changes it;
-//   - the streams of short-lived topics stay open;
+//   - the streams of short-lived topics or of earlier generations stay open;
 //   - a node exits by itself;
 //   - the memory or the file descriptors of a node that is never stopped grow.
 //

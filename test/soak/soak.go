@@ -170,7 +170,7 @@ func (s *soak) drain() error {
 	if err := s.await("messages are missing without a gap", s.missingMessages); err != nil {
 		return err
 	}
-	if err := s.await("jobs are missing without a gap", s.missingJobs); err != nil {
+	if err := s.awaitJobs(); err != nil {
 		return err
 	}
 	return s.await("connections stay open", func() error {
