@@ -182,7 +182,8 @@ type Node struct {
 	// applies one itself removes it; for "lan" and "nat" it is enough to set Finders and NAT.
 	Unapplied []string
 	// ConfigErr, if it is not nil, returns how the stored configuration differs from the running one, which is then
-	// a [ProblemConfig]. It is called about once a second, and must neither block nor call the Node.
+	// a [ProblemConfig]. It is called about once a second, and must neither block nor call the Node. A program that
+	// reloads its configuration sets it, so that operators see a failed reload.
 	ConfigErr func() error
 
 	// Transport replaces CA, Cert, Key, CRL, Credentials and SeedName. It can be an in-memory network for
