@@ -19,7 +19,7 @@ func (m *Mux) Drain(ctx context.Context) error {
 	m.draining.Store(true)
 	closing := func(st *serverStream) bool { return st.link.draining() }
 	drained := func() bool { return m.drained(closing, m.idle) }
-	if poll(ctx, drained) || m.idle() { // missing acknowledgements are no error
+	if deadline.Poll(ctx, drainPoll, drained) == nil || m.idle() { // missing acknowledgements are no error
 		return m.flushAdapters(ctx)
 	}
 	running, waiting, replies := m.pending()
@@ -27,15 +27,8 @@ func (m *Mux) Drain(ctx context.Context) error {
 		running, waiting, replies, m.openConns(), context.Cause(ctx))
 }
 
-// poll reports whether done has returned true before ctx was cancelled.
-func poll(ctx context.Context, done func() bool) bool {
-	for !done() {
-		if !deadline.Sleep(ctx, 5*time.Millisecond) {
-			return false
-		}
-	}
-	return true
-}
+// drainPoll is the interval between the steps of draining.
+const drainPoll = 5 * time.Millisecond
 
 // drained takes the next steps of draining some streams, and reports whether none is left.
 func (m *Mux) drained(closing func(*serverStream) bool, isIdle func() bool) bool {
@@ -266,7 +259,7 @@ func (m *Mux) flushAdapters(ctx context.Context) error {
 			continue
 		}
 		left := a.unwritten()
-		if !poll(ctx, func() bool { return left() <= 0 }) {
+		if deadline.Poll(ctx, drainPoll, func() bool { return left() <= 0 }) != nil {
 			return fmt.Errorf("port: drain: %d messages to %s not sent: %w", left(), l.peerName, context.Cause(ctx))
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"kith/internal/deadline"
 )
 
 // A Withdrawal is a port that is no longer offered, but still completes its calls. It is safe for concurrent use.
@@ -144,7 +146,7 @@ func (s *service) drain(ctx context.Context) error {
 	drained := func() bool {
 		return s.mux.drained(func(st *serverStream) bool { return st.svc == s }, idle) || s.mode != Send && idle()
 	}
-	if poll(ctx, drained) || idle() {
+	if deadline.Poll(ctx, drainPoll, drained) == nil || idle() {
 		return nil
 	}
 	return fmt.Errorf("port: withdraw %d: calls are still running or waiting: %w", s.number, context.Cause(ctx))

@@ -17,16 +17,8 @@ import (
 // DrainTimeout is how long a program that stops waits for its calls. A node that stops waits as long.
 const DrainTimeout = 6 * time.Second
 
-// await polls done, so that calls cost nothing more while no program stops. It returns the error of ctx.
-func await(ctx context.Context, done func() bool) error {
-	for !done() {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		deadline.Sleep(ctx, 5*time.Millisecond)
-	}
-	return nil
-}
+// drainPoll is the interval at which a drain looks at the calls, so that they cost nothing more while no program stops.
+const drainPoll = 5 * time.Millisecond
 
 // An openPort is a port of the node that programs serve. It frees its number only once, because a successor may
 // have it afterwards.
@@ -172,7 +164,7 @@ func (d *deliveries) await(ctx context.Context) error {
 	d.mu.Lock()
 	ids := slices.Collect(maps.Keys(d.waiting))
 	d.mu.Unlock()
-	err := await(ctx, func() bool {
+	err := deadline.Poll(ctx, drainPoll, func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		ids = slices.DeleteFunc(ids, func(id uint32) bool { return d.waiting[id] == delivery{} })
@@ -199,7 +191,7 @@ func (s *Server) drainAttachment(w http.ResponseWriter, r *http.Request) error {
 	lost := p.port.withdraw(s.Backend, p.at.Network, p.at.Port).each(ctx, (*port.Withdrawal).Close)
 	p.close()
 	finished := func() bool { return p.unfinished() == 0 }
-	if err := await(ctx, finished); err != nil {
+	if err := deadline.Poll(ctx, drainPoll, finished); err != nil {
 		return fmt.Errorf("%d calls have not ended within %v: %w", p.unfinished(), DrainTimeout, err)
 	}
 	if lost != nil {
