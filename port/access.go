@@ -46,10 +46,7 @@ func (m *Mux) setUpRules() {
 
 // enforceRules closes the streams and connections that the rules no longer admit.
 func (m *Mux) enforceRules() {
-	m.mu.Lock()
-	links := m.linksLocked()
-	m.mu.Unlock()
-	for _, l := range links {
+	for _, l := range m.currentLinks() {
 		l.closeRefused()
 	}
 	if r := m.resuming.Load(); r != nil {

@@ -5,13 +5,7 @@ package port
 // ratio to raise Workers before calls have to wait.
 func (m *Mux) WorkersInUse() (used, limit int) {
 	m.setUp()
-	m.mu.Lock()
-	services := make([]*service, 0, len(m.services))
-	for _, s := range m.services {
-		services = append(services, s)
-	}
-	m.mu.Unlock()
-
+	services := m.currentServices()
 	p := &m.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -260,6 +260,12 @@ type Message struct {
 	Mode Mode
 }
 
+func (m *Mux) currentServices() []*service {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.services))
+}
+
 func (m *Mux) linksLocked() []*link { return slices.Collect(maps.Keys(m.allLinks)) }
 
 // Unhandle removes a port and reports whether it existed. Running handlers continue; waiting

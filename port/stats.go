@@ -210,13 +210,8 @@ func (o *outgoing) count(what *atomic.Uint64, n int) {
 // Ports returns the offered ports, sorted by number.
 func (m *Mux) Ports() []Port {
 	m.setUp()
-	m.mu.Lock()
-	ports := make([]Port, 0, len(m.services))
-	services := make([]*service, 0, len(m.services))
-	for _, s := range m.services {
-		services = append(services, s)
-	}
-	m.mu.Unlock()
+	services := m.currentServices()
+	ports := make([]Port, 0, len(services))
 	slices.SortFunc(services, func(a, b *service) int { return cmp.Compare(a.number, b.number) })
 	for _, s := range services {
 		ports = append(ports, Port{s.number, s.name, s.mode, s.stats()})
