@@ -48,18 +48,15 @@ func (c *core) findKnown(ctx context.Context, peer string) (node.ID, error) {
 }
 
 func (c *core) awaitNewMember(ctx context.Context, peer string, number uint16) error {
-	unknown := gossip.ErrUnknown
-	for range c.gossip.Changes(ctx) {
-		id, err := c.findKnown(ctx, peer)
-		if err == nil {
-			return c.awaitNewPort(ctx, id, number)
-		}
-		if !errors.Is(err, gossip.ErrUnknown) {
-			return err
-		}
-		unknown = err
+	var id node.ID
+	err := c.awaitKnown(ctx, func() (err error) {
+		id, err = c.findKnown(ctx, peer)
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	return c.gaveUp(ctx, unknown)
+	return c.awaitNewPort(ctx, id, number)
 }
 
 // awaitNewPort does not fail after newPortWait, because a member may have more ports than it can announce.

@@ -223,15 +223,24 @@ func (c *core) nameOf(id node.ID) string {
 }
 
 // awaitName is like find, but waits for an unknown name.
-func (c *core) awaitName(ctx context.Context, peer string) (node.Ref, error) {
-	var ref node.Ref
-	var err error
+func (c *core) awaitName(ctx context.Context, peer string) (ref node.Ref, err error) {
+	err = c.awaitKnown(ctx, func() (err error) {
+		ref, err = c.find(peer)
+		return err
+	})
+	return ref, err
+}
+
+// awaitKnown repeats a search after each change of the members, while it fails with gossip.ErrUnknown.
+func (c *core) awaitKnown(ctx context.Context, search func() error) error {
+	err := gossip.ErrUnknown
 	for range c.gossip.Changes(ctx) {
-		if ref, err = c.find(peer); !errors.Is(err, gossip.ErrUnknown) {
-			return ref, err
+		err = search()
+		if !errors.Is(err, gossip.ErrUnknown) {
+			return err
 		}
 	}
-	return node.Ref{}, c.gaveUp(ctx, err)
+	return c.gaveUp(ctx, err)
 }
 
 // gaveUp adds to err why the wait for a member has stopped, and why this node has not joined.

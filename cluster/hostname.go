@@ -92,13 +92,11 @@ func (c *core) awaitHost(ctx context.Context, host string) (peer string, ref nod
 		ref, err = c.awaitName(ctx, host)
 		return host, ref, err
 	}
-	err = noMember(h.Name, "")
-	for range c.gossip.Changes(ctx) {
-		if peer, ref, err = c.findHost(host, h.Name); !errors.Is(err, gossip.ErrUnknown) {
-			return peer, ref, err
-		}
-	}
-	return "", ref, c.gaveUp(ctx, err)
+	err = c.awaitKnown(ctx, func() (err error) {
+		peer, ref, err = c.findHost(host, h.Name)
+		return err
+	})
+	return peer, ref, err
 }
 
 // findHost prefers a member whose own name ends in .kith. It also considers members that have left, so that the
