@@ -246,6 +246,29 @@ func TestGuest_CannotStopAMember(t *testing.T) {
 	})
 }
 
+func TestGuest_WithoutCertificateIsReplacedWithItsLimits(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		replacedByGuest := func() bool {
+			time.Sleep(15 * time.Second)
+			h := w.invited(cluster.InvitationOptions{Name: "bob", Replace: true})
+			w.revoke("bob")
+			time.Sleep(15 * time.Second)
+			return access.LimitsOf(h.stored().Leaf).IsGuest()
+		}
+		w.pub.invite(guestOptions(0))
+		if !replacedByGuest() {
+			t.Error("the replacement of a guest that has not joined is a full member")
+		}
+		if !replacedByGuest() {
+			t.Error("the replacement of a revoked guest is a full member")
+		}
+		w.pub.invite(cluster.InvitationOptions{Name: "bob"})
+		if replacedByGuest() {
+			t.Error("the replacement is a guest, although the latest invitation has no limits")
+		}
+	})
+}
+
 // A replacement that fails after it has revoked the guest leaves the same state.
 func TestGuest_RevokedPassesOnItsLimits(t *testing.T) {
 	withSigner(t, func(t *testing.T, w *joinWorld) {

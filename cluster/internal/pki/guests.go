@@ -59,10 +59,25 @@ func (p *enrollPolicy) limitsFor(t *Terms, replaced []*issuedCert) access.Limits
 	return inheritLimits(t.Limits, replaced)
 }
 
+// limitsOfName returns the limits that a replacement inherits. If no certificate holds the name, they are those of
+// its latest invitation, so that a guest that has not joined or was revoked does not become a full member.
+func (p *enrollPolicy) limitsOfName(name string) access.Limits {
+	if holders := p.holders(name, node.ID{}); len(holders) > 0 {
+		return inheritLimits(access.Limits{}, holders)
+	}
+	latest := new(Terms)
+	for _, inv := range p.invitations {
+		if inv.Name == name && olderFirst(latest, inv.Terms) < 0 {
+			latest = inv.Terms
+		}
+	}
+	return latest.Limits
+}
+
 // limit completes the limits of a new invitation, and checks that all members would enforce them.
 func (p *enrollPolicy) limit(t *Terms, force bool) error {
 	if t.Replace {
-		t.Limits = inheritLimits(t.Limits, p.holders(t.Name, node.ID{}))
+		t.Limits = t.Limits.Inherit(p.limitsOfName(t.Name))
 	}
 	if t.Limits.Ended(t.Created) {
 		return failure(ErrInvalidInvitation, "the membership of %s has ended at %s, so its replacement needs a new date", t.Name, timetext.Date(t.Limits.Until))
