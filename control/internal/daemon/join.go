@@ -68,7 +68,7 @@ func joinHint(e *cluster.InvitationError) string {
 	case cluster.RefusedMalformed:
 		return "copy the whole line that kith invite has printed"
 	case cluster.RefusedExpired, cluster.RefusedCancelled, cluster.RefusedUnknown:
-		return invite + " creates a new invitation"
+		return invite + " creates a new invitation; repeat the flags of the old one, such as --only or --ephemeral"
 	case cluster.RefusedRevoked:
 		return "a revoked machine does not return by itself; if you trust it, run kith join on it with an unused or reusable token"
 	case cluster.RefusedUsed:
