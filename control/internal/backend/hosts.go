@@ -22,17 +22,24 @@ import (
 const joinWait = 3 * time.Second
 
 // expandHost replaces a peer such as db1.kith or web.service.kith by the member or service. It leaves other peers
-// unchanged, and so a member whose own name ends in .kith.
+// unchanged, and so a member whose own name ends in .kith, unless that would bypass a list of providers.
 func (b *Backend) expandHost(ctx context.Context, to admin.Target) (_ admin.Target, err error) {
 	host, err := hostname.Parse(to.Peer)
 	if err != nil || host.Localhost || b.cluster == nil || to.Network == admin.NetOpen {
 		return to, nil
 	}
-	if _, err := b.cluster.node.Find(to.Peer); !errors.Is(err, gossip.ErrUnknown) {
+	restricted := host.Service && b.cluster.restrictsProviders(host.Name)
+	if _, err := b.cluster.node.Find(to.Peer); !restricted && !errors.Is(err, gossip.ErrUnknown) {
 		return to, nil
 	}
 	to.Peer, err = b.cluster.resolve(ctx, host)
 	return to, err
+}
+
+func (c *clusterNetwork) restrictsProviders(service string) bool {
+	return slices.ContainsFunc(c.node.Rules(), func(r cluster.AccessRule) bool {
+		return r.Key == "providers.*" || strings.EqualFold(r.Key, "providers."+service)
+	})
 }
 
 // resolve returns the Peer of an admin.Target for a host name.
@@ -85,7 +92,7 @@ func (c *clusterNetwork) serviceNamed(name string) (string, error) {
 			}
 		}
 	}
-	switch found := hostname.Match(name, known); len(found) {
+	switch found := hostname.Match(name, c.admittedSpellings(name, known)); len(found) {
 	case 0:
 		err := operr.New(fmt.Sprintf("no member offers a service %q of mode stream", name), cluster.ErrNoProvider)
 		return "", exit.With(err, exit.NotFound, "kith ports lists the services and their modes")
@@ -94,6 +101,23 @@ func (c *clusterNetwork) serviceNamed(name string) (string, error) {
 	default:
 		return "", ambiguousCase(name, found)
 	}
+}
+
+// admittedSpellings leaves out the spellings of a service that only ignored providers offer, unless there are no
+// others. They would make the service unreachable.
+func (c *clusterNetwork) admittedSpellings(name string, offered []string) (admitted []string) {
+	if !c.restrictsProviders(name) {
+		return offered
+	}
+	for _, s := range offered {
+		if strings.EqualFold(s, name) && !slices.Contains(admitted, s) && len(c.node.Service(s).Providers()) > 0 {
+			admitted = append(admitted, s)
+		}
+	}
+	if admitted == nil {
+		return offered
+	}
+	return admitted
 }
 
 func ambiguousCase(name string, found []string) error {

@@ -81,3 +81,29 @@ func TestConnect_HostNameBeforeTheJoin(t *testing.T) {
 		conn.Close()
 	})
 }
+
+func TestConnect_HostNameReachesOnlyListedProviders(t *testing.T) {
+	for _, key := range []string{"Web", "*"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.Start(t, func(n *cluster.Node) {
+				n.Providers = map[string][]string{key: {"b"}}
+				if _, err := n.Listen(80, map[string]string{"b": "Web", "c": "web"}[n.Name]); err != nil {
+					t.Fatal(err)
+				}
+			}, "a", "b", "c", "Web.service.kith")
+			b := New(c.Node("a"), nil, Info{})
+			t.Cleanup(b.Close)
+			for _, peer := range []string{"Web.service.kith", "web.service.kith", "WEB.service.kith"} {
+				conn, err := b.Connect(t.Context(), admin.Target{Peer: peer, Port: 80})
+				if err != nil {
+					t.Errorf("providers.%s: Connect(%s): %v", key, peer, err)
+					continue
+				}
+				if got := conn.(*port.Conn).RemoteAddr().(port.Addr).Name; got != "b" {
+					t.Errorf("providers.%s: Connect(%s) has reached %s, want b", key, peer, got)
+				}
+				conn.Close()
+			}
+		})
+	}
+}
