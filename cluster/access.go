@@ -163,9 +163,6 @@ func (c *core) configNotices() []problem.Notice {
 		*a = c.examineRules(rules)
 	}
 	all := slices.Concat(a.all, c.guestNotices())
-	if c.node.hasLateTopicRules() {
-		all = append(all, problem.LateTopicRules())
-	}
 	for _, n := range all {
 		if !slices.Contains(c.problems.logged, n) {
 			c.log.Warn("problem", "what", n.Title, "why", n.Why)

@@ -147,8 +147,7 @@ type Node struct {
 	// AllowTopics restricts who may publish and subscribe, by topic or pattern, with names as in Allow:
 	// {"orders.*": {Publish: {"shop-*"}, Subscribe: {"billing"}}}. The longest match applies. A topic
 	// without an entry, and a nil list, use number 0 of Allow. Start reads it, and so does the first
-	// call of Topics if that comes later. A map that is assigned after both has no effect, and is
-	// reported as a [ProblemConfig]; use [Node.ReloadRules].
+	// call of Topics if that comes later.
 	AllowTopics map[string]topic.Access
 	// AccessLog is the path of a file that gets a line of JSON for each [AccessEvent]. At 10 MB it replaces the
 	// file with ".1" appended. While it cannot be written, calls continue, the node has a [ProblemConfig], and
@@ -450,7 +449,6 @@ func (n *Node) assemble(c *core) error {
 		}
 	}
 	n.rules.Start(n.fieldRules(), n.configured)
-	n.topics.allow.Store(n.AllowTopics)
 	c.startAccessLog()
 	c.mux = n.startMux(c, callerName(transport))
 	c.server = &p2p.Server{

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,23 +67,8 @@ func TestAllowTopics_InAnyOrder(t *testing.T) {
 			if got := receivers(); got != "b" {
 				t.Errorf("with a rule that is set %s, %q receive the message, want b", name, got)
 			}
-			if problems := c.Node("a").Problems(); len(problems) > 0 {
-				t.Errorf("with a rule that is set %s, the problems are %v", name, problems)
-			}
 		})
 	}
-}
-
-func TestAllowTopics_TooLateIsAProblem(t *testing.T) {
-	inGroup(t, "a", nil, func(t *testing.T, c *clustertest.Cluster) {
-		n := c.Node("a")
-		synctest.Wait()
-		n.Topics()
-		n.AllowTopics = map[string]topic.Access{"pay": {Subscribe: []string{"b"}}}
-		if got := n.Problems(); len(got) != 1 || got[0].Kind != cluster.ProblemConfig || !strings.Contains(got[0].Title, "AllowTopics") {
-			t.Errorf("Problems = %v, want one that names AllowTopics", got)
-		}
-	})
 }
 
 func TestAllowTopics_Reload(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,8 +24,6 @@ type topics struct {
 	hub     atomic.Pointer[topic.Hub] // nil until Node.Topics is called; read without Node.mu
 	created chan struct{}             // closed when hub is set; see createdLocked
 	started chan struct{}             // closed by Start; nil without a hub that waits for it
-
-	allow atomic.Value // the map in Node.AllowTopics when it was last read; set before hub
 }
 
 func (t *topics) createdLocked() chan struct{} {
@@ -53,7 +50,6 @@ func (n *Node) Topics() *topic.Hub {
 			Cluster: c, Allow: n.AllowTopics, Logger: n.Logger,
 			MaxMessage: n.Limits.TopicMaxMessage, Buffer: n.Limits.TopicBuffer, Budget: n.Limits.TopicBudget,
 		}
-		n.topics.allow.Store(n.AllowTopics)
 		n.topics.hub.Store(hub)
 		n.topics.started = c.started
 		close(n.topics.createdLocked())
@@ -64,15 +60,6 @@ func (n *Node) Topics() *topic.Hub {
 		n.closeTopics()
 	}
 	return hub
-}
-
-// hasLateTopicRules reports whether the program has assigned AllowTopics after both Start and Topics have read it.
-// It does not look into the map, which would crash a program that is writing to it.
-func (n *Node) hasLateTopicRules() bool {
-	if n.topics.hub.Load() == nil {
-		return false
-	}
-	return reflect.ValueOf(n.AllowTopics).Pointer() != reflect.ValueOf(n.topics.allow.Load()).Pointer()
 }
 
 // topicProtocol is offered on every session, because the hub may be created later. Until then it sends

@@ -14,15 +14,6 @@ func Mistake(key string, err error) Notice {
 	return Notice{"the rule " + safetext.Line(key, maxText) + " has a mistake", sentence(err.Error()), "kith ports self"}
 }
 
-// LateTopicRules describes rules that a program has set after the node has read them.
-func LateTopicRules() Notice {
-	return Notice{
-		"the rules in AllowTopics are not enforced",
-		"The program has set the field after both Start and Topics. Set it before Start, or call ReloadRules.",
-		"kith ports self",
-	}
-}
-
 // Ignored describes the members that offer a service although they may not.
 func Ignored(service, members string) Notice {
 	return Notice{
