@@ -27,6 +27,9 @@ type Reply struct {
 // cancelled, those that are missing have its error. Leaving the loop cancels the other calls. Each loop over
 // the result calls the providers again.
 //
+// No provider can answer for another. So one that is stopping has a Reply with an error until this node learns
+// that it has left: usually port.ErrDraining, and port.NotRun reports true for it.
+//
 // RequestAll waits until this node has joined, but never for a member to return. If it cannot call any member, it
 // yields a single Reply without a Provider, whose Err says why: ErrNoProvider, or one of the errors of
 // [Node.AwaitJoin]. A node that is cut off from all other members cannot know which are alive. It calls the providers
