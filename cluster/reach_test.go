@@ -1,8 +1,10 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"kith/cluster"
 	"kith/internal/seeded"
 	"kith/internal/tier"
+	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -208,4 +211,36 @@ func TestReach_FirstReply(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A lateTCP machine gets no answer to the TCP connections that it begins before a time.
+type lateTCP struct {
+	*machine
+	worksFrom time.Time
+}
+
+func (m *lateTCP) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if network == "tcp" && time.Now().Before(m.worksFrom) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return m.machine.DialContext(ctx, network, address)
+}
+
+// A session over QUIC does not prove that a node can be dialled from outside, so the node has to ask for a proof.
+func TestReach_FirstOutsiderConnectsOverQUIC(t *testing.T) {
+	delayTCP := func(n *cluster.Node, i int) {
+		if tr := n.Transport.(*mtls.Transport); i == 2 {
+			tr.Network = &lateTCP{tr.Network.(*machine), time.Now().Add(5 * time.Second)}
+		}
+	}
+	withSimCluster(t, 1, 2, delayTCP, func(t *testing.T, c *simCluster) {
+		time.Sleep(15 * time.Second)
+		c.routers = []*simRouter{2: c.net.route("203.0.113.1", portRestricted)}
+		outsider := c.add()
+		time.Sleep(20 * time.Second)
+		if m, _ := outsider.Member(outsider.ID().ID); len(m.Reach.Relays) == 0 {
+			t.Error("no member relays for the one behind a router")
+		}
+	})
 }

@@ -445,6 +445,16 @@ func (o *observedAddrs) provesReachable(d dialledAddr) bool {
 	return (used || !live) && (d.elsewhere || !outside)
 }
 
+// outsiders returns the members on other networks that have an open session with this node.
+func (o *observedAddrs) outsiders() (ids []node.ID) {
+	for _, ob := range o.all {
+		if ob.ended.IsZero() && !sameNetwork(ob.local, ob.remote) {
+			ids = append(ids, ob.by)
+		}
+	}
+	return ids
+}
+
 // onOneMachine reports whether all members with a session are on this machine.
 func (o *observedAddrs) onOneMachine() bool {
 	return !slices.ContainsFunc(o.all, func(ob *observation) bool { return !ob.local.IsLoopback() })

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -40,6 +41,8 @@ const (
 	// reachGrace is how long a node without a router waits for others to dial it before it names
 	// relays. Members of a public cluster dial each other within a second of joining.
 	reachGrace = 2 * time.Second
+	// askInterval is the pause of askOutsider. A member ignores a second request within 5 s.
+	askInterval = 10 * time.Second
 	// maxRelays is the number of relays: when one fails, calls use the other.
 	maxRelays = 2
 )
@@ -50,6 +53,7 @@ type relaySelector struct {
 	published gossip.Reach
 	since     time.Time // when this node has had its first session
 	asked     bool      // whether a member was asked to dial this node
+	askAgain  time.Time // when askOutsider may send its next request
 	relays    []*relayLease
 	failed    map[node.ID]time.Time // relays that could not be dialled in the last relayRetry
 
@@ -150,6 +154,9 @@ func (s *relaySelector) decide(now time.Time) gossip.Reach {
 	case s.since.IsZero():
 		s.since = now
 	}
+	if !behindRouter && len(s.relays) == 0 {
+		s.askOutsider(now)
+	}
 	if now.Sub(s.since) < reachGrace && !behindRouter {
 		s.askForDial()
 		return s.published
@@ -174,6 +181,20 @@ func (s *relaySelector) askForDial() {
 	for _, id := range s.candidates() {
 		s.agent.Gossip.RequestDial(id)
 		s.asked = true
+	}
+}
+
+// askOutsider asks a member on another network to dial a node that only its neighbours have dialled. Otherwise
+// all relays of a data centre would stop for good if the first member from outside happened to connect over QUIC.
+func (s *relaySelector) askOutsider(now time.Time) {
+	a := s.agent
+	a.mu.Lock()
+	dialled := len(a.observed.dialled) > 0
+	ids := a.observed.outsiders()
+	a.mu.Unlock()
+	if dialled && len(ids) > 0 && !now.Before(s.askAgain) {
+		s.askAgain = now.Add(askInterval)
+		a.Gossip.RequestDial(ids[rand.N(len(ids))])
 	}
 }
 
