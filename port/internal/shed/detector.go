@@ -12,6 +12,7 @@ import "time"
 // If there is no sign although nothing is answered, a trial decides.
 type detector struct {
 	late      int           // requests that have finished late; each prompt one halves it
+	streak    int           // late answers since the last prompt one, however far apart
 	lastLate  time.Duration // when
 	rate      float64       // requests per second that the late ones imply, by Little's law
 	misses    int           // rises with timeouts, and falls with late answers
@@ -56,6 +57,7 @@ func (d *detector) answered(t Ticket, now time.Duration) {
 	d.overtaken = max(d.overtaken, t.started)
 	if took > t.timeout/instant {
 		d.late /= 2
+		d.streak = 0
 		d.atPrompt = average(d.atPrompt, float64(t.running))
 	}
 }
@@ -107,6 +109,7 @@ func (d *detector) addLate(t Ticket, now time.Duration) {
 		d.late, d.rate = 0, 0
 	}
 	d.late = min(d.late+1, 2*enough)
+	d.streak = min(d.streak+1, enough)
 	d.lastLate = now
 	d.rate = average(d.rate, float64(t.running)/(now-t.started).Seconds())
 }
@@ -117,9 +120,11 @@ func (d *detector) standing(now, timeout time.Duration, running int) bool {
 
 // faded is standing for a bottleneck that gives too few late answers: it has answered most requests, the last ones
 // late, and now fails all. Without this sign, a pool for five requests per timeout that keeps abandoned work answers none.
+// The more answers in a row were late, the more requests may have been missed meanwhile: from a half to four fifths.
 func (d *detector) faded(now time.Duration, running int) bool {
 	recent := (now-d.lastLate).Seconds()*d.rate < 2*enough
-	return d.failures == enough && d.missed < 0.5 && d.late >= 2 && recent && float64(running) >= 1.5*d.atPrompt
+	slowed := d.streak >= 2 && d.missed < float64(d.streak)/float64(d.streak+2)
+	return d.failures == enough && slowed && recent && float64(running) >= 1.5*d.atPrompt
 }
 
 // capacity estimates how many requests can be answered within a timeout. It returns 0 if there is no sign of a queue.
@@ -137,7 +142,7 @@ func (d *detector) capacity(now, timeout time.Duration, running int) float64 {
 
 // backlog returns how long the bottleneck needs for the running requests, or 0 if no late answers have just shown its rate.
 func (d *detector) backlog(now, timeout time.Duration, running int) time.Duration {
-	if d.late < 2 || now-d.lastLate > 3*timeout {
+	if max(d.late, d.streak) < 2 || now-d.lastLate > 3*timeout {
 		return 0
 	}
 	return time.Duration(min(float64(running)/d.rate, maxBacklog*timeout.Seconds()) * float64(time.Second))

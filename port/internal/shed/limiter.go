@@ -7,7 +7,7 @@ import "time"
 //	      the detector or a trial finds a queue
 //	no limit ───────────────────────────▶ limit, adjusted after each round
 //	    ▲                                   │
-//	    ├──────it is not reached any more───┤
+//	    ├────less than half of it is used───┤
 //	    └─pause──lowering it does not help──┘
 type limiter struct {
 	running  int
@@ -22,6 +22,7 @@ type limiter struct {
 	round      round
 	lowered    time.Duration // when; requests that have started before say nothing about the limit
 	lastNeeded time.Duration // when the limit was set or reached, or has last caused a rejection
+	lastBusy   time.Duration // when half of it was last in use
 	lastChange time.Duration // when a handler has last started or returned
 	stuck      bool          // the limit may be used up by handlers that never return, so one more may start
 	badRounds  int           // in a row
@@ -35,13 +36,18 @@ type limiter struct {
 // A round measures the requests that finish under one limit, for about one timeout. Each is weighted by its duration, so that
 // quick answers, as from a cache, do not hide those that wait.
 type round struct {
-	began  time.Duration // when the first request started
-	begun  bool
-	count  int
-	total  float64 // seconds in handlers
-	wasted float64 // of those, for requests that have timed out
-	used   float64 // the weighted sum of duration ÷ timeout
+	began   time.Duration // when the first request started
+	begun   bool
+	count   int
+	total   float64 // seconds in handlers
+	wasted  float64 // of those, for requests that have timed out
+	used    float64 // the weighted sum of duration ÷ timeout
+	running float64 // the weighted sum of Ticket.running
 }
+
+// useAt estimates the part of their timeout that requests would use if the limit were always reached. Their
+// actual use would raise a limit that is seldom reached too far: a tiny pool would answer 85 % instead of 89 %.
+func (r *round) useAt(limit int) float64 { return r.used / r.running * float64(limit) }
 
 const (
 	// The limit grows quickly until requests use lowUse of their timeout, and then slowly until highUse.
@@ -54,6 +60,8 @@ const (
 	// backlogMargin allows for the work that was abandoned before the limit, and for what the limit admits.
 	backlogMargin = 3
 	// keepFor is the number of timeouts for which an unused limit is kept, and the first pause after a mistake.
+	// A limit is in use from one half. If it had to be reached, overload with two timeouts would return again and
+	// again, and as little as 76 % of the capacity would be answered, instead of 94 %.
 	keepFor = 5
 	// overdueShare is the part of overdue handlers that can answer in time at ten times the capacity.
 	overdueShare = 16
@@ -72,7 +80,7 @@ func (l *limiter) congested(now time.Duration) bool {
 // advance makes the decisions that cannot wait until a handler returns.
 func (l *limiter) advance(now time.Duration) {
 	switch {
-	case l.limit > 0 && now-l.lastNeeded > keepFor*l.timeout:
+	case l.limit > 0 && now-max(l.lastNeeded, l.lastBusy) > keepFor*l.timeout:
 		l.lift()
 	case l.limit > 0:
 		l.stuck = now-l.lastChange > stuckAfter*l.timeout
@@ -100,6 +108,9 @@ func (l *limiter) start(now time.Duration, a arrival) Ticket {
 	l.lastChange, l.stuck = now, false
 	if l.full() {
 		l.lastNeeded = now
+	}
+	if 2*l.running >= l.limit {
+		l.lastBusy = now
 	}
 	l.detector.started(t)
 	l.trial.start(t.deadline)
@@ -170,6 +181,7 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	r.count++
 	r.total += took
 	r.used += took * took / t.timeout.Seconds()
+	r.running += took * float64(t.running)
 	if timedOut {
 		r.wasted += took
 	}
@@ -177,7 +189,7 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	if l.badRounds > 0 && r.wasted < r.total/2 {
 		length *= 2 // at first, only the quicker requests finish
 	}
-	unsure := r.count < 2*enough && r.wasted == 0 && r.used > lowUse*r.total // one more is a large step for a small limit
+	unsure := r.count < 2*enough && r.wasted == 0 && r.useAt(l.limit) > lowUse // one more is a large step for a small limit
 	if now-r.began >= length && !unsure {
 		l.adjust(now, r.used/r.total, r.wasted/r.total)
 	}
@@ -190,8 +202,9 @@ func (l *limiter) adjust(now time.Duration, used, wasted float64) {
 	case used <= highUse && wasted <= maxWasted:
 		l.badRounds = 0
 		l.mistakes, l.trial.failures = backOff{}, backOff{}
-		if l.lastNeeded >= l.round.began && l.limit <= 2*(l.running+1) {
-			limit = 1 + limit*min(max(lowUse/used, 1.03), 4)
+		needed := l.lastNeeded >= l.round.began && l.limit <= 2*(l.running+1)
+		if atLimit := l.round.useAt(l.limit); needed && atLimit <= highUse {
+			limit = 1 + limit*min(max(lowUse/atLimit, 1.03), 4)
 		}
 	case l.badRounds+1 < maxBadRounds || used < 0.9*l.lastUsed || l.crowdedOut:
 		l.badRounds++

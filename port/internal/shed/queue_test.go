@@ -162,6 +162,26 @@ func TestOverload_TinyBottleneckIgnoresDeadlines(t *testing.T) {
 	}
 }
 
+// Just above its capacity, the queue of a tiny bottleneck grows and shrinks by chance, so one run shows little.
+func TestOverload_TinyBottleneckWithManyArrivalPatterns(t *testing.T) {
+	tier.Integration(t)
+	for variant := range uint64(40) {
+		f := &flow{rate: 6, work: 200 * ms, timeout: sec}
+		server{slots: 1, abandons: true, variant: variant}.run(t, 50*sec, 250*sec, f)
+		if f.answered < 800 {
+			t.Errorf("variant %d: %d of 1000 possible requests are answered in time", variant, f.answered)
+		}
+	}
+}
+
+// The requests with the long timeout fit only as long as the others are rejected.
+func TestOverload_DoesNotReturnWhileLoadLasts(t *testing.T) {
+	short := &flow{rate: 200, work: 100 * ms, timeout: sec}
+	long := &flow{rate: 200, work: 100 * ms, timeout: 3 * sec}
+	bottlenecks["CPU"].run(t, 30*sec, 210*sec, short, long)
+	wantGoodput(t, 90, 180*sec, short, long)
+}
+
 func TestOverload_LongRoundTrip(t *testing.T) {
 	for name, s := range bottlenecks {
 		t.Run(name, func(t *testing.T) {

@@ -26,6 +26,7 @@ type server struct {
 	cancelsWork bool // so does one that works
 	abandons    bool // every handler returns at its deadline, but its work remains
 	stall       [2]time.Duration
+	variant     uint64 // selects other random arrivals
 }
 
 // A flow is one kind of requests, with random arrivals.
@@ -63,7 +64,7 @@ type simulation struct {
 
 // run counts in the flows what becomes of their requests between warm and end.
 func (srv server) run(t *testing.T, warm, end time.Duration, flows ...*flow) {
-	s := &simulation{server: srv, rand: seeded.Rand(t, 1), warm: warm}
+	s := &simulation{server: srv, rand: seeded.Rand(t, 1+srv.variant), warm: warm}
 	for ; s.now < end; s.now += step {
 		s.work()
 		for _, f := range flows {
@@ -114,7 +115,8 @@ func (s *simulation) reject(r *request) {
 }
 
 func (s *simulation) work() {
-	free, all := s.slots, len(s.running)
+	free := s.slots
+	share := min(step, step*time.Duration(s.slots)/time.Duration(max(len(s.running), 1)))
 	s.running = slices.DeleteFunc(s.running, func(r *request) bool {
 		cancels := s.cancelsWork
 		switch {
@@ -122,7 +124,7 @@ func (s *simulation) work() {
 		case s.slots == 0 || r.flow.bypass:
 			r.left -= step
 		case s.shared:
-			r.left -= min(step, step*time.Duration(s.slots)/time.Duration(all))
+			r.left -= share
 		case free > 0:
 			free--
 			r.left -= step
