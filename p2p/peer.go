@@ -186,7 +186,8 @@ func (p *Peer) Replaced() <-chan struct{} { return p.get().replaced }
 // Stats returns the counters of the session.
 func (p *Peer) Stats() SessionStats { return p.get().session.Stats() }
 
-// Done returns a channel that is closed when the peer has been disconnected.
+// Done returns a channel that is closed when the peer has been disconnected. If the other side ends the session, that
+// happens when a Run function returns, so one that reads no messages must wait for the Done of [Peer.Session].
 func (p *Peer) Done() <-chan struct{} { return p.get().done }
 
 // Err returns the reason why the peer was disconnected, or nil while it is connected.

@@ -6,7 +6,7 @@
 //			greet.Run = func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 //				go rw.WriteMsg(p2p.Msg{Payload: []byte("hello")})
 //				p2ptest.ExpectMsg(t, rw, 0, []byte("hello"))
-//				<-peer.Done()
+//				<-peer.Session().Done()
 //				return nil
 //			}
 //			net := &p2ptest.Network{Delay: 50 * time.Millisecond, Loss: 0.2}
