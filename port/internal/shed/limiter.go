@@ -7,7 +7,7 @@ import "time"
 //	      the detector or a trial finds a queue
 //	no limit ───────────────────────────▶ limit, adjusted after each round
 //	    ▲                                   │
-//	    ├────less than half of it is used───┤
+//	    ├──────it is not needed any more────┤
 //	    └─pause──lowering it does not help──┘
 type limiter struct {
 	running  int
@@ -43,11 +43,27 @@ type round struct {
 	wasted  float64 // of those, for requests that have timed out
 	used    float64 // the weighted sum of duration ÷ timeout
 	running float64 // the weighted sum of Ticket.running
+	longest float64 // the largest duration ÷ timeout
+	peak    int     // the largest Ticket.running
 }
 
 // useAt estimates the part of their timeout that requests would use if the limit were always reached. Their
 // actual use would raise a limit that is seldom reached too far: a tiny pool would answer 85 % instead of 89 %.
-func (r *round) useAt(limit int) float64 { return r.used / r.running * float64(limit) }
+func (r *round) useAt(limit int) float64 {
+	each := r.used / r.running
+	each = min(each, r.longest/float64(r.peak)) // the first requests of a batch take as long as the last
+	return each * float64(limit)
+}
+
+// unsure reports whether more requests must be measured before the limit grows. One more is a large step for a small limit.
+func (r *round) unsure(limit int) bool {
+	if r.good() && r.useAt(limit) > highUse {
+		return r.count < 8*enough
+	}
+	return r.count < 2*enough && r.wasted == 0 && r.useAt(limit) > lowUse
+}
+
+func (r *round) good() bool { return r.used <= highUse*r.total && r.wasted <= maxWasted*r.total }
 
 const (
 	// The limit grows quickly until requests use lowUse of their timeout, and then slowly until highUse.
@@ -60,9 +76,10 @@ const (
 	// backlogMargin allows for the work that was abandoned before the limit, and for what the limit admits.
 	backlogMargin = 3
 	// keepFor is the number of timeouts for which an unused limit is kept, and the first pause after a mistake.
-	// A limit is in use from one half. If it had to be reached, overload with two timeouts would return again and
-	// again, and as little as 76 % of the capacity would be answered, instead of 94 %.
 	keepFor = 5
+	// keepBusyFor is the number of timeouts for which a limit is kept that is half used, but not reached. Otherwise an
+	// overload with two timeouts would return again and again, and 87 % of the capacity would be answered, not 96 %.
+	keepBusyFor = 120
 	// overdueShare is the part of overdue handlers that can answer in time at ten times the capacity.
 	overdueShare = 16
 	// stuckAfter is the number of timeouts without a change after which a limit counts as stuck.
@@ -109,7 +126,7 @@ func (l *limiter) start(now time.Duration, a arrival) Ticket {
 	if l.full() {
 		l.lastNeeded = now
 	}
-	if 2*l.running >= l.limit {
+	if 2*l.running >= l.limit && now-l.lastNeeded < keepBusyFor*l.timeout {
 		l.lastBusy = now
 	}
 	l.detector.started(t)
@@ -181,6 +198,8 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	r.count++
 	r.total += took
 	r.used += took * took / t.timeout.Seconds()
+	r.longest = max(r.longest, took/t.timeout.Seconds())
+	r.peak = max(r.peak, t.running)
 	r.running += took * float64(t.running)
 	if timedOut {
 		r.wasted += took
@@ -189,8 +208,7 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	if l.badRounds > 0 && r.wasted < r.total/2 {
 		length *= 2 // at first, only the quicker requests finish
 	}
-	unsure := r.count < 2*enough && r.wasted == 0 && r.useAt(l.limit) > lowUse // one more is a large step for a small limit
-	if now-r.began >= length && !unsure {
+	if now-r.began >= length && !r.unsure(l.limit) {
 		l.adjust(now, r.used/r.total, r.wasted/r.total)
 	}
 }
@@ -199,12 +217,11 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 func (l *limiter) adjust(now time.Duration, used, wasted float64) {
 	limit := float64(l.limit)
 	switch {
-	case used <= highUse && wasted <= maxWasted:
+	case l.round.good():
 		l.badRounds = 0
 		l.mistakes, l.trial.failures = backOff{}, backOff{}
-		needed := l.lastNeeded >= l.round.began && l.limit <= 2*(l.running+1)
-		if atLimit := l.round.useAt(l.limit); needed && atLimit <= highUse {
-			limit = 1 + limit*min(max(lowUse/atLimit, 1.03), 4)
+		if l.lastNeeded >= l.round.began && l.limit <= 2*(l.running+1) {
+			limit = 1 + limit*min(max(lowUse/l.round.useAt(l.limit), 1.03), 4)
 		}
 	case l.badRounds+1 < maxBadRounds || used < 0.9*l.lastUsed || l.crowdedOut:
 		l.badRounds++

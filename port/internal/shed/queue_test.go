@@ -303,3 +303,34 @@ func TestHangingHandlersDoNotKeepALimit(t *testing.T) {
 		t.Error("no request may start, although no handler has returned for ten timeouts")
 	}
 }
+
+// Requests of a batch take equally long, although few others run when the first ones start.
+func TestLimitGrowsUnderBatches(t *testing.T) {
+	for _, took := range []time.Duration{400 * ms, 700 * ms} {
+		l := limiter{timeout: sec, limit: 20}
+		var batch []Ticket
+		for now := sec; now < 200*sec; now += 2 * sec {
+			l.advance(now)
+			for batch = nil; len(batch) < 100 && !l.full(); {
+				batch = append(batch, l.start(now, arrival{arrived: now, timeout: sec}))
+			}
+			for _, ticket := range batch {
+				l.done(ticket, now+took, Answered)
+			}
+		}
+		if len(batch) < 100 {
+			t.Errorf("only %d of 100 requests of %v may start", len(batch), took)
+		}
+	}
+}
+
+func TestLimitThatIsNeverReachedIsLifted(t *testing.T) {
+	l := limiter{timeout: sec, limit: 2}
+	for now := sec; now < (keepBusyFor+2*keepFor)*sec; now += sec {
+		l.advance(now)
+		l.done(l.start(now, arrival{arrived: now, timeout: sec}), now+100*ms, Answered)
+	}
+	if l.limit != 0 {
+		t.Errorf("the limit is still %d", l.limit)
+	}
+}
