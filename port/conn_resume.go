@@ -343,6 +343,9 @@ func (c *Conn) resumeOn(l *link) error {
 		l.sendControl(resumeFrame{step: stepRecall, token: r.token}.encode(false))
 		return nil
 	}
+	if err := l.checkProvider(c.wanted); err != nil { // its certificate may have been replaced
+		return err
+	}
 	cs := newConnStream(c, l)
 	if err := l.addDialled(cs); err != nil {
 		cs.release()

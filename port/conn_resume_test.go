@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/internal/access"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -645,5 +647,20 @@ func TestResume_NothingPassesAFailedLink(t *testing.T) {
 		if got := p.send(); len(got) > 0 {
 			t.Errorf("the peer receives %+v", got)
 		}
+	})
+}
+
+func TestResume_ProviderHasAnotherName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var name atomic.Value
+		name.Store("web-1")
+		a := &Mux{ResumeTimeout: time.Minute, CallerName: func(*p2p.Peer) string { return name.Load().(string) }}
+		r := &outageRig{rig: newRig(t, &p2ptest.Network{Delay: 10 * time.Millisecond}, a, new(Mux))}
+		near, _ := r.open(t, WithName(t.Context(), "web"), listen(t, r.b, 80))
+		a.rules.Reload(access.Rules{Providers: map[string][]string{"web": {"web-*"}}})
+		r.cut()
+		name.Store("laptop")
+		r.net.Heal()
+		wantReadErr(t, near, syscall.ECONNRESET)
 	})
 }
