@@ -104,7 +104,14 @@ func resolve(path string) string {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		return target
 	}
-	return path // opening it reports the error
+	target, err := os.Readlink(path) // the target may not exist yet, or have been moved
+	switch {
+	case err != nil:
+		return path // opening it reports the error
+	case filepath.IsAbs(target):
+		return target
+	}
+	return filepath.Join(resolve(filepath.Dir(path)), target)
 }
 
 // Read passes the entries of a log to each, beginning with those of the previous file, until each fails. It returns

@@ -129,6 +129,16 @@ func TestFile_Rotates(t *testing.T) {
 	}
 }
 
+func TestFile_CreatesTheTargetOfALink(t *testing.T) {
+	dir := t.TempDir()
+	f := &file{path: filepath.Join(dir, "link"), maxSize: maxSize}
+	must(t, os.Symlink("target", f.path))
+	must(t, f.write([]Entry{{Event: Accepted}}))
+	if all, _ := readAll(t, filepath.Join(dir, "target")); len(all) != 1 {
+		t.Errorf("the target has %+v, want one entry", all)
+	}
+}
+
 func TestFile_ContinuesAfterIncompleteLine(t *testing.T) {
 	f := &file{path: filepath.Join(t.TempDir(), "log"), maxSize: maxSize}
 	must(t, os.WriteFile(f.path, []byte(`{"time":"20`), 0o600))
