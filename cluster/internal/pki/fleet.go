@@ -46,8 +46,8 @@ const (
 )
 
 // retire returns the ids of the invitations that can no longer matter, and releases what the policy has cached. The
-// latest of a fleet stays, because a successor inherits from it. So does each cancellation, in the revocation list,
-// because a backup may bring its invitation back.
+// latest of a fleet or a guest stays, because a successor inherits from it. So does each cancellation, in the
+// revocation list, because a backup may bring its invitation back.
 func (p *enrollPolicy) retire(now time.Time) map[string]bool {
 	clear(p.revisions)
 	for id := range p.recent {
@@ -58,11 +58,12 @@ func (p *enrollPolicy) retire(now time.Time) map[string]bool {
 	if now.Sub(p.started) < tidyInterval { // a restored signer has yet to meet the members
 		return nil
 	}
+	inheritable := p.inheritable()
 	obsolete := make(map[string]bool)
 	for id, inv := range p.invitations {
 		at, cancelled := p.revocations.RevokedAt(inv.cancellation())
 		ended := now.Sub(inv.Expires) > keptInvitations || cancelled && now.Sub(at) > keptInvitations
-		obsolete[id] = ended && len(inv.certs) == 0 && (!inv.Reusable() || p.successor(inv) != nil)
+		obsolete[id] = ended && len(inv.certs) == 0 && !inheritable[inv] && (!inv.Reusable() || p.successor(inv) != nil)
 	}
 	return obsolete
 }

@@ -60,18 +60,50 @@ func (p *enrollPolicy) limitsFor(t *Terms, replaced []*issuedCert) access.Limits
 }
 
 // limitsOfName returns the limits that a replacement inherits. If no certificate holds the name, they are those of
-// its latest invitation, so that a guest that has not joined or was revoked does not become a full member.
+// its latest invitation, so that a guest that has not joined or was revoked does not become a full member. An
+// invitation that was cancelled unused removes no limit of an earlier one.
 func (p *enrollPolicy) limitsOfName(name string) access.Limits {
 	if holders := p.holders(name, node.ID{}); len(holders) > 0 {
 		return inheritLimits(access.Limits{}, holders)
 	}
-	latest := new(Terms)
-	for _, inv := range p.invitations {
-		if inv.Name == name && olderFirst(latest, inv.Terms) < 0 {
-			latest = inv.Terms
+	var l access.Limits
+	for _, inv := range p.histories()[name] {
+		l = l.Inherit(inv.Limits)
+		if len(inv.certs) > 0 || !p.cancelled(inv) {
+			break
 		}
 	}
-	return latest.Limits
+	return l
+}
+
+// histories returns the invitations for each name, latest first.
+func (p *enrollPolicy) histories() map[string][]*invitationState {
+	byName := make(map[string][]*invitationState)
+	for _, inv := range p.invitations {
+		byName[inv.Name] = append(byName[inv.Name], inv)
+	}
+	for _, history := range byName {
+		slices.SortFunc(history, func(a, b *invitationState) int { return olderFirst(b.Terms, a.Terms) })
+	}
+	return byName
+}
+
+// inheritable returns the unused invitations that limitsOfName may need: for each name, the latest with ports and the
+// latest with a date, unless a later one was used.
+func (p *enrollPolicy) inheritable() map[*invitationState]bool {
+	needed := make(map[*invitationState]bool)
+	for _, history := range p.histories() {
+		var later access.Limits
+		for _, inv := range history {
+			if len(inv.certs) > 0 {
+				break
+			}
+			l := later.Inherit(inv.Limits)
+			needed[inv] = l.IsGuest() != later.IsGuest() || !l.Until.Equal(later.Until)
+			later = l
+		}
+	}
+	return needed
 }
 
 // limit completes the limits of a new invitation, and checks that all members would enforce them.
