@@ -89,8 +89,9 @@ type Admission struct {
 //   - one of another cluster: it fails with RefusedOtherCA
 //
 // docs/INVITATIONS.md has the whole table. The files of a replaced identity get the suffix ".old". A certificate with
-// other problems is a *cert.LoadError. After a crash, the same call completes the join with the same identity. Prepare
-// tries again after temporary failures until ctx is cancelled. With an invitation, n stops like a node of [Join].
+// other problems is a *cert.LoadError. After a crash, the same call completes the join with the same identity; it needs
+// Explicit if the signer has already revoked the old certificate to free its name. Prepare tries again after temporary
+// failures until ctx is cancelled. With an invitation, n stops like a node of [Join].
 //
 // Without an invitation, the result is nil, nil unless the certificate has expired. If that did not come from an
 // invitation, Prepare waits neither for seeds nor for signers, because the cluster may not extend certificates.
@@ -166,13 +167,33 @@ func (j *joinJob) run(ctx context.Context) (*Admission, error) {
 	grant, answer := j.ask(ctx, needsAnswer)
 	switch {
 	case grant != nil && own.Token != enroll.Foreign:
-		return j.result(grant, j.files.Extend(grant))
+		return j.extend(ctx, grant)
 	case answer != nil && answer.Temporary && needsAnswer:
 		return nil, j.failure(ctx, answer)
 	case answer != nil && !answer.Temporary:
 		own.Learn(answer.Reason)
 	}
 	return j.act(ctx, answer)
+}
+
+// extend stores a renewed certificate. It then examines the files again, because only a valid one can count as a clone's.
+func (j *joinJob) extend(ctx context.Context, grant *invite.Grant) (*Admission, error) {
+	renewed, err := j.result(grant, j.files.Extend(grant))
+	if err != nil {
+		return nil, err
+	}
+	next, err := j.examine(j.node)
+	if err != nil {
+		return nil, err
+	}
+	if !next.renamed {
+		return renewed, nil
+	}
+	a, err := next.replace(ctx)
+	if err == nil && !a.Issued { // it keeps its name
+		return renewed, nil
+	}
+	return a, err
 }
 
 // act does what the table says. answer is the result of ask, or nil.

@@ -325,3 +325,46 @@ func TestIdentity_IsCreatedBesideTheStateFileOfAReadOnlyDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestIdentity_AnExpiredCloneGetsTheRequestedName(t *testing.T) {
+	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		w.pub.signs(24 * time.Hour).start()
+		token, wait := w.shortLived("db")
+		db := w.joined(token)
+		image, misnamed, revoked := db.clone(), db.clone(), db.clone()
+		wait(2 * time.Hour)
+		db.join(token)
+		db.start().knows(2)
+		next := w.pub.invite(named("db2"))
+		if a, err := misnamed.prepare(cluster.Joiner{Invitation: next.Text, Name: "admin"}); err != nil || a.Name != "db" || !a.Issued {
+			t.Errorf("Prepare with a name that is not allowed = %+v, %v; want the renewed identity", a, err)
+		}
+		if a, err := image.prepare(cluster.Joiner{Invitation: next.Text, Name: "db2"}); err != nil || a.Name != "db2" || a.Replaced != "db" {
+			t.Fatalf("Prepare = %+v, %v; want db2 instead of db", a, err)
+		}
+		image.start().knows(3)
+		if err := db.Err(); err != nil {
+			t.Errorf("the original has stopped: %v", err)
+		}
+		w.cancel(token, true)
+		revoked.refused(cluster.Joiner{Invitation: w.pub.invite(named("db3")).Text, Name: "db3"}, cluster.RefusedRevoked)
+	})
+}
+
+// The signer has revoked the old certificate to free the name. A pending key does not prove that this was the
+// reason, because every failed attempt leaves one.
+func TestIdentity_AnInterruptedHandOverIsCompletedExplicitly(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		token, wait := w.shortLived("db")
+		h := w.joined(token)
+		crashed := h.clone()
+		wait(2 * time.Hour)
+		next := w.pub.invite(cluster.InvitationOptions{Name: "db", Replace: true})
+		issued := h.join(next)
+		putFile(t, crashed.files.Key+".new", getFile(t, h.files.Key))
+		crashed.refused(with(next), cluster.RefusedRevoked)
+		if a, err := crashed.prepare(explicitly(next)); err != nil || a.ID != issued.ID {
+			t.Errorf("Prepare = %+v, %v; want the identity %s", a, err, issued.ID.Short())
+		}
+	})
+}
