@@ -245,7 +245,7 @@ func (m *Member) grant(leaf *x509.Certificate) *invite.Grant {
 func seedsOf(signers []gossip.Member) (seeds []string) {
 	isPublic := func(host string) bool {
 		a, err := netip.ParseAddrPort(host)
-		return err == nil && a.Addr().IsGlobalUnicast() && !a.Addr().IsPrivate()
+		return err == nil && node.Public(a.Addr())
 	}
 	for _, s := range signers {
 		if i := slices.IndexFunc(s.Addresses, isPublic); i >= 0 && s.Reach.Relay && len(seeds) < invite.MaxAddresses {

@@ -137,3 +137,11 @@ func FuzzRun(f *testing.F) {
 		})
 	})
 }
+
+func TestSeedsOf_AreOnlyPublicAddresses(t *testing.T) {
+	signer := gossip.Member{Addresses: []string{"10.0.0.1:1", "100.64.0.1:1", "192.0.2.1:1"}}
+	signer.Reach.Relay = true
+	if got := seedsOf([]gossip.Member{signer}); len(got) != 1 || got[0] != "192.0.2.1:1" {
+		t.Errorf("seedsOf(%q) = %q, want the last address", signer.Addresses, got)
+	}
+}
