@@ -82,8 +82,8 @@ func (c *Config) CheckInvitation() (pending bool, err error) {
 	if token == "" {
 		return false, err
 	}
-	if _, err := invite.ParseToken(token); err != nil {
-		return false, &InvitationError{Reason: RefusedMalformed, Err: err}
+	if _, err := parseInvitation(token); err != nil {
+		return false, err
 	}
 	job, err := c.rejoiner(c.Node())() // Start reports what is wrong with the files
 	return !c.hasCertificate() || err == nil && job.action() == enroll.Replace && !job.renamed, nil

@@ -29,12 +29,8 @@ func (c *core) isCutOff() bool {
 	state := &c.isolation
 	state.mu.Lock()
 	defer state.mu.Unlock()
-	if state.until != nil {
-		select {
-		case <-state.until:
-		default:
-			return false
-		}
+	if state.until != nil && !hasFired(state.until) {
+		return false
 	}
 	changed := c.gossip.Changed() // first, so that no change is missed
 	notable := c.gossip.Summary().Notable

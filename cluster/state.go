@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/cluster/internal/enroll"
+	"kith/cluster/internal/invite"
 	"kith/cluster/internal/statefile"
 	"kith/gossip"
 	"kith/internal/deadline"
@@ -127,7 +128,7 @@ func (c *core) noteIdentity(s *statefile.State) {
 		return
 	}
 	if issuers := c.certs.Current().Issuers(); len(issuers) > 0 {
-		s.AddCA(enroll.Fingerprint(issuers[len(issuers)-1]))
+		s.AddCA(invite.FingerprintOf(issuers[len(issuers)-1]))
 	}
 	switch {
 	case c.identityState() == enroll.Revoked:
@@ -144,14 +145,7 @@ func (c *core) isPastEphemeral(n *node.Node) bool {
 	return !listed && joinrules.IsEphemeral(c.gossip.Certificate(n.ID))
 }
 
-func (c *core) superseded() bool {
-	select {
-	case <-c.gossip.Superseded():
-		return true
-	default:
-		return false
-	}
-}
+func (c *core) superseded() bool { return hasFired(c.gossip.Superseded()) }
 
 // peersToKeep returns the members through which to join after a restart. First come live members,
 // sorted by a hash so that nodes of a large cluster keep different ones and find each other if all

@@ -199,7 +199,9 @@ func (f Files) hasFormerCA(g *invite.Grant) bool {
 		return false
 	}
 	issuers := old.Issuers()
-	isRoot := func(ca *x509.Certificate) bool { return Fingerprint(ca) == Fingerprint(issuers[len(issuers)-1]) }
+	isRoot := func(ca *x509.Certificate) bool {
+		return invite.FingerprintOf(ca) == invite.FingerprintOf(issuers[len(issuers)-1])
+	}
 	return len(issuers) > 0 && !slices.ContainsFunc(g.CAs, isRoot)
 }
 

@@ -2,7 +2,6 @@ package enroll
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"io/fs"
@@ -131,15 +130,10 @@ func IsRevoked(own *cert.Snapshot) bool {
 	return slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Revoked })
 }
 
-// Fingerprint returns the name that tokens have for a CA.
-func Fingerprint(ca *x509.Certificate) invite.Fingerprint {
-	return sha256.Sum256(ca.RawSubjectPublicKeyInfo)
-}
-
 // relate sets Token and NextCA. earlier are the CAs that have issued certificates of this machine.
 func (own *Identity) relate(token *invite.Token, earlier []invite.Fingerprint) {
 	has := func(cas []*x509.Certificate, f invite.Fingerprint) bool {
-		return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return Fingerprint(ca) == f })
+		return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return invite.FingerprintOf(ca) == f })
 	}
 	trusted, issuers := own.Trust.Authorities(), own.Issuers()
 	token.CAs = slices.DeleteFunc(token.CAs, func(f invite.Fingerprint) bool { return slices.Contains(earlier, f) && !has(trusted, f) })

@@ -97,17 +97,18 @@ func fingerprints(s *cert.Snapshot) (all []Fingerprint) {
 	own := s.Issuers()
 	roots := slices.DeleteFunc(s.Trust.Authorities(), func(c *x509.Certificate) bool { return !bytes.Equal(c.RawSubject, c.RawIssuer) })
 	for _, c := range slices.Concat(own[max(len(own)-1, 0):], roots) {
-		if f := fingerprintOf(c); len(all) < maxCAs && !slices.Contains(all, f) {
+		if f := FingerprintOf(c); len(all) < maxCAs && !slices.Contains(all, f) {
 			all = append(all, f)
 		}
 	}
 	return all
 }
 
-func fingerprintOf(c *x509.Certificate) Fingerprint { return sha256.Sum256(c.RawSubjectPublicKeyInfo) }
+// FingerprintOf returns the name that tokens have for a CA.
+func FingerprintOf(c *x509.Certificate) Fingerprint { return sha256.Sum256(c.RawSubjectPublicKeyInfo) }
 
 // Names reports whether the token has the fingerprint of a CA.
-func (t *Token) Names(ca *x509.Certificate) bool { return slices.Contains(t.CAs, fingerprintOf(ca)) }
+func (t *Token) Names(ca *x509.Certificate) bool { return slices.Contains(t.CAs, FingerprintOf(ca)) }
 
 // Trust returns a Trust with those of the certificates that the token names. It fails if there is none.
 func (t *Token) Trust(certs []*x509.Certificate) (*cert.Trust, error) {

@@ -115,7 +115,7 @@ func TestNewToken_NamesBothCAsWhileOneReplacesTheOther(t *testing.T) {
 	pair := must(next.Issue(cert.NodeOptions{Name: "pub"}))
 	signer := must(cert.Material{CA: cert.EncodeCerts(old.Cert, next.Cert), Cert: cert.EncodeCerts(pair.Cert), Key: must(cert.EncodeKey(pair.Key))}.Parse())
 	token := must(NewToken(signer, false, []string{"pub.example:24080"}))
-	if want := []Fingerprint{fingerprintOf(next.Cert), fingerprintOf(old.Cert)}; !slices.Equal(token.CAs, want) {
+	if want := []Fingerprint{FingerprintOf(next.Cert), FingerprintOf(old.Cert)}; !slices.Equal(token.CAs, want) {
 		t.Errorf("CAs = %x, want %x", token.CAs, want)
 	}
 	if other := must(NewToken(signer, false, token.Addresses)); other.Key() == token.Key() {
