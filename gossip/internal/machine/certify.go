@@ -112,10 +112,11 @@ func (m *Machine) learnChain(now time.Duration, p peer, body []byte, w source) e
 		m.countWasted(now, p)
 		return nil
 	}
-	if chain.Guest != r.guest() {
-		m.touch(r.rec)
-	}
+	wasGuest := r.guest()
 	m.setChain(r, chain)
+	if r.guest() != wasGuest {
+		m.touch(r)
+	}
 	if w == fromNews {
 		m.forward(now, r, forwardChain, p.short)
 	}

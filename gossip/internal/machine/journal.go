@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"kith/gossip/internal/event"
@@ -14,13 +15,21 @@ const journalSize = 1024
 
 // A journal names the members that have changed last.
 type journal struct {
-	latest [journalSize]*wire.Record // a ring
+	latest [journalSize]journalEntry // a ring
 	count  uint64
 }
 
+// A journalEntry is what Delta says about a member that is no longer listed.
+type journalEntry struct {
+	believed *wire.Record
+	guest    bool
+}
+
 // touch records a change that users can see.
-func (t *table) touch(rec *wire.Record) {
-	t.journal.latest[t.journal.count%journalSize] = rec
+func (t *table) touch(r *row) { t.addToJournal(journalEntry{r.believed(), r.guest()}) }
+
+func (t *table) addToJournal(e journalEntry) {
+	t.journal.latest[t.journal.count%journalSize] = e
 	t.journal.count++
 	t.version++
 }
@@ -33,17 +42,19 @@ func (m *Machine) Delta(now time.Duration, from uint64) (list []Member, next uin
 		return m.Members(now), next, true
 	}
 	seen := make(map[node.ID]bool)
-	for i := from; i < next; i++ {
-		rec := m.journal.latest[i%journalSize]
+	for i := next; i > from; i-- { // the latest entry of a member counts
+		e := m.journal.latest[(i-1)%journalSize]
+		rec := e.believed
 		if seen[rec.ID] {
 			continue
 		}
 		seen[rec.ID] = true
 		v, listed := m.Member(now, rec.ID)
 		if !listed {
-			v = Member{Record: rec, State: event.Unknown, Heard: never}
+			v = Member{Record: rec, Guest: e.guest, State: event.Unknown, Heard: never}
 		}
 		list = append(list, v)
 	}
+	slices.Reverse(list)
 	return list, next, false
 }

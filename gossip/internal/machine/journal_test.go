@@ -44,9 +44,39 @@ func TestDelta_FollowsMembers(t *testing.T) {
 	}
 
 	for range journalSize + 1 {
-		x.Machine.touch(x.Machine.self.rec)
+		x.Machine.touch(x.Machine.self)
 	}
 	if list, _, whole := x.Machine.Delta(s.Time(x), next); !whole || len(list) != 5 {
 		t.Errorf("a late reader gets %d members and whole = %v, want all 5", len(list), whole)
+	}
+}
+
+func TestDelta_FormerGuestKeepsItsCertifiedName(t *testing.T) {
+	for _, expelled := range []bool{false, true} {
+		s := newCluster(t, 4)
+		x := s.Nodes[0]
+		m := x.Machine
+		r := m.rows[wire.Short(s.Nodes[1].ID)]
+		chain, err := wire.NewChain(r.rec.ID, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, next, _ := m.Delta(s.Time(x), 0)
+		m.set(r, r.rec, r.inc, wire.Left, nil, s.Time(x))
+		chain.Guest, chain.GuestName = true, "visitor"
+		m.setChain(r, chain)
+		later := s.Time(x) + m.cfg.Grace + time.Second
+		if expelled {
+			m.expel(later, r, true)
+		} else {
+			m.collect(later)
+		}
+		list, _, _ := m.Delta(later, next)
+		if len(list) != 1 {
+			t.Fatalf("Delta has %d members, want 1", len(list))
+		}
+		if v := list[0]; v.State != event.Unknown || !v.Guest || v.Record.Name != "visitor" {
+			t.Errorf("expelled = %v: %q is %v with Guest = %v, want the unknown guest visitor", expelled, v.Record.Name, v.State, v.Guest)
+		}
 	}
 }

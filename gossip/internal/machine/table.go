@@ -182,7 +182,7 @@ func (m *Machine) set(r *row, rec *wire.Record, inc uint32, status wire.Status, 
 	if was == wire.Alive != (status == wire.Alive) {
 		m.dirty = true
 	}
-	m.touch(rec)
+	m.touch(r)
 }
 
 func (t *table) place(r *row) {
@@ -281,7 +281,7 @@ func (m *Machine) collect(now time.Duration) {
 		}
 		if !r.unlisted && now-r.at > m.cfg.Grace {
 			r.unlisted, r.evidence = true, nil
-			m.touch(r.rec)
+			m.touch(r)
 		}
 		if now-r.at <= rememberFor || r.pending != 0 {
 			continue
@@ -312,7 +312,7 @@ func (m *Machine) drop(short uint64, r *row) {
 	r.status = 0
 	delete(m.rows, short)
 	delete(m.votes, short)
-	m.touch(r.rec)
+	m.touch(r)
 }
 
 func (m *Machine) dropped(r *row) bool { return m.rows[r.short()] != r }

@@ -271,7 +271,8 @@ func (m *Machine) event(now time.Duration, kind event.Kind, r *row) {
 }
 
 func (m *Machine) emit(e event.Event) {
-	m.touch(e.Record)
+	r := m.rows[wire.Short(e.Record.ID)]
+	m.addToJournal(journalEntry{e.Record, r != nil && r.guest()})
 	m.events = append(m.events, e)
 }
 
