@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/dialrace"
 	"kith/internal/httpproxy"
 	"kith/internal/tcpport"
 )
@@ -149,5 +150,5 @@ func (d *dialler) handshake(ctx context.Context, conn net.Conn) (*session, error
 	if err != nil || held != d.turn { // as in race.dialTCP
 		held.release()
 	}
-	return s, err
+	return s, dialrace.AfterConnect(err) // a proxy confirms CONNECT when it has reached the node
 }
