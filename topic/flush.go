@@ -40,11 +40,25 @@ func (h *Hub) flush(ctx context.Context, pattern string) error {
 	if h.ctx.Err() == nil {
 		return err
 	}
-	// The streams have been removed, but Close has waited for them too.
-	if failed, ok := errors.AsType[*FlushError](h.closeErr); ok {
-		return &FlushError{failed.Subscribers, ErrClosed}
+	return h.resultAfterClose(targets)
+}
+
+// resultAfterClose returns the result of a Flush that Close has overtaken. Close has waited for the open streams
+// and removed them, but does not know the losses of retired streams that a Flush has taken.
+func (h *Hub) resultAfterClose(targets []flushTarget) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var lost shortfall
+	for _, target := range targets {
+		lost.add(target.stream.shortfall)
 	}
-	return nil
+	failed, ok := errors.AsType[*FlushError](h.closeErr)
+	if !ok {
+		return lost.err(ErrClosed)
+	}
+	names := slices.AppendSeq(slices.Clone(failed.Subscribers), maps.Keys(lost.subscribers))
+	slices.Sort(names)
+	return &FlushError{slices.Compact(names), ErrClosed}
 }
 
 // keepUnflushed leaves the losses of retired streams to the next Flush. A caller that tries again after a timeout

@@ -227,6 +227,34 @@ func TestFlush_TimeoutDoesNotHideALoss(t *testing.T) {
 	})
 }
 
+// An overtakenContext closes a Hub when its user begins to wait, and delays that user until Close has returned.
+type overtakenContext struct {
+	context.Context
+	hub *topic.Hub
+}
+
+func (c overtakenContext) Done() <-chan struct{} {
+	c.hub.Close()
+	return c.Context.Done()
+}
+
+func TestFlush_CloseDoesNotHideALoss(t *testing.T) {
+	inPair(t, nil, func(t *testing.T, p pair) {
+		p.afterOrders()
+		p.Network.Cut("pub", "sub")
+		p.publishOrders(40, 1)
+		time.Sleep(2 * retired)
+		p.Network.Heal()
+		time.Sleep(retired)
+		p.publishOrders(41, 1)
+		hub := p.Node("pub").Topics()
+		err := hub.Flush(overtakenContext{t.Context(), hub})
+		if e, ok := errors.AsType[*topic.FlushError](err); !ok || !slices.Equal(e.Subscribers, []string{"sub"}) {
+			t.Errorf("Flush = %v and Close = %v, although sub has lost a message", err, hub.Close())
+		}
+	})
+}
+
 func TestFlush_DeclinedIsNotAcknowledged(t *testing.T) {
 	inPair(t, func(n *cluster.Node) {
 		if n.Name == "sub" {
