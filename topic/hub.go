@@ -360,6 +360,9 @@ func (h *Hub) Close() error {
 		h.loops.Wait()
 		h.mu.Lock()
 		defer h.mu.Unlock()
+		for _, p := range h.m.peers {
+			p.anchors = patternMap[anchor]{}
+		}
 		for _, s := range h.m.own {
 			h.m.abandon(s, h.now())
 		}

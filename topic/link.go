@@ -75,6 +75,7 @@ func (m *machine) disconnect(l *link, now time.Duration) {
 	}
 	m.noteProgress(l, now)
 	if l.answers > 0 && len(l.peer.links) == 1 {
+		l.claimAnchors()
 		m.setWants(l.peer, l.wants, now)
 	}
 	m.touchStreamsOf(l.peer)

@@ -80,7 +80,6 @@ type stream struct {
 	whole     bool          // no stream of its root was retired before it began
 	retired   bool
 	retireBy  time.Duration // until when it waits for absent subscribers, or 0
-	anchorOf  []string      // patterns
 	shortfall *shortfall    // when it was retired
 
 	// Of a stream of another member.
@@ -103,7 +102,7 @@ func newMachine(open bool, born time.Time) *machine {
 	m.subscribedRoots = map[string]int{}
 	m.peers, m.roots, m.news = map[node.ID]*peer{}, map[string]*root{}, map[*stream]int{}
 	m.topics, m.totals = map[string]*topicState{}, map[string]*Total{}
-	m.anchors, m.retired = map[string]*stream{}, map[string]retiredStream{}
+	m.retired = map[string]retiredStream{}
 	return m
 }
 
@@ -172,9 +171,6 @@ func (m *machine) forget(s *stream, now time.Duration) {
 func (m *machine) abandon(s *stream, now time.Duration) {
 	for !m.open && len(s.sendStreams) > 0 {
 		m.removeSendStream(s.sendStreams[0], now)
-	}
-	for _, pattern := range s.anchorOf {
-		delete(m.anchors, pattern)
 	}
 	m.forget(s, now)
 }

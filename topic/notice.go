@@ -106,13 +106,11 @@ func (m *machine) settleAbsence(l *link, now time.Duration) {
 
 func (m *machine) onNotice(l *link, r *record, now time.Duration) {
 	l.post(record{kind: kindStop, stream: r.stream, reason: uint64(stopDecline)})
-	if len(l.peer.streams) == 0 && !m.rules.MayPublish(l.id.member(), r.name) { // the name is only one of many
-		return
-	}
 	age := time.Duration(r.clock-min(r.epoch-noticeEpoch, r.clock)) * time.Millisecond
 	for subs := range m.subs.matching(r.name) {
 		for _, sub := range subs {
-			if sub.since <= now-age+time.Millisecond { // both times of the publisher are rounded down
+			older := sub.since <= now-age+time.Millisecond                  // both times of the publisher are rounded down
+			if older && m.rules.MayPublishAny(l.id.member(), sub.pattern) { // r.name is only one of many
 				m.reportWithoutStream(sub, sub.pattern, l.peer, Unreachable, now)
 			}
 		}

@@ -2,7 +2,6 @@ package topic
 
 import (
 	"cmp"
-	"slices"
 	"time"
 )
 
@@ -10,7 +9,7 @@ import (
 // things replace what an open stream does for the guarantees:
 //
 //   - A bookmark continues the numbers if the topic is soon used again; see bookmark.go.
-//   - An anchor is one stream that stays open for each pattern of a subscriber. It gets the gap if this node fails.
+//   - An anchor stays open, and gets the gap if this node fails; see anchor.go.
 //   - A notice gives a gap to a member that was absent; see notice.go.
 const (
 	// fewTopics is the number of topics up to which a root keeps its streams, and so has exact gaps for each topic.
@@ -23,7 +22,6 @@ const (
 type retirement struct {
 	bookmarks
 	manyRoots bool                     // the node has published on more than MaxRoots roots at a time
-	anchors   map[string]*stream       // by pattern
 	retired   map[string]retiredStream // the latest for each Total.Root
 	unflushed shortfall                // of the streams that were retired since the last Flush
 }
@@ -87,51 +85,4 @@ func (m *machine) retire(s *stream, now time.Duration) {
 	}
 	m.forget(s, now)
 	m.changed.fire()
-}
-
-// keepAsAnchor makes a stream the anchor of the patterns that have none, and reports whether any pattern needs it.
-func (m *machine) keepAsAnchor(s *stream) bool {
-	s.anchorOf = slices.DeleteFunc(s.anchorOf, func(pattern string) bool {
-		unwanted := !m.isWanted(pattern)
-		if unwanted {
-			delete(m.anchors, pattern)
-		}
-		return unwanted
-	})
-	claim := func(wants *patternMap[string]) {
-		for pattern := range wants.matching(s.name) {
-			if m.anchors[pattern] == nil {
-				m.anchors[pattern] = s
-				s.anchorOf = append(s.anchorOf, pattern)
-			}
-		}
-	}
-	for _, o := range s.sendStreams {
-		if o.isFollowed() {
-			claim(&o.link.wants)
-		}
-	}
-	for _, p := range m.peers {
-		claim(&p.wants)
-	}
-	return len(s.anchorOf) > 0
-}
-
-func (m *machine) isWanted(pattern string) bool {
-	for _, p := range m.peers {
-		if p.wants.has(pattern) || slices.ContainsFunc(p.links, func(l *link) bool { return l.wants.has(pattern) }) {
-			return true
-		}
-	}
-	return false
-}
-
-// setWants replaces the patterns that a member had in its last session. Their anchors are reviewed after a time.
-func (m *machine) setWants(p *peer, wants patternMap[string], review time.Duration) {
-	for pattern := range p.wants.values {
-		if s := m.anchors[pattern]; s != nil {
-			m.visitAfter(s, review)
-		}
-	}
-	p.wants = wants
 }

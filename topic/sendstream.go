@@ -82,9 +82,7 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 		return
 	}
 	l.wants.remove(pattern)
-	if s := m.anchors[pattern]; s != nil {
-		m.touch(s)
-	}
+	m.releaseAnchor(l.peer, pattern, now)
 	for _, s := range m.streamsOf(pattern) {
 		if o := l.sendStream(s); o != nil && !l.isSubscribed(s) {
 			m.removeSendStream(o, now)
@@ -147,6 +145,9 @@ func (m *machine) withdraw(s *stream, now time.Duration) {
 
 func (m *machine) handleSendStream(o *sendStream, r *record, now time.Duration) {
 	s := o.of
+	if !m.open && r.kind != kindAck { // the stream may become an anchor, or cease to be one
+		m.touch(s)
+	}
 	switch {
 	case r.kind == kindStop && stopMode(r.reason) == stopForget:
 		m.removeSendStream(o, now)

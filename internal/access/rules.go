@@ -137,6 +137,21 @@ func (r *Rules) MayPublish(m Member, topic string) bool {
 	return r.admits(m, r.topic(topic).Publish)
 }
 
+// MayPublishAny reports whether MayPublish is true for any topic that matches a pattern.
+func (r *Rules) MayPublishAny(m Member, pattern string) bool {
+	if r.MayPublish(m, pattern) { // with a *, it finds the list of the topics that have no longer match
+		return true
+	}
+	if prefix, wild := strings.CutSuffix(pattern, "*"); wild {
+		for key, t := range r.Topics {
+			if strings.HasPrefix(key, prefix) && r.admits(m, t.Publish) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // MayPublishOwn is MayPublish for this node itself, which the default does not restrict.
 func (r *Rules) MayPublishOwn(self Member, topic string) bool {
 	names := r.topic(topic).Publish
