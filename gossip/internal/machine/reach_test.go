@@ -125,7 +125,8 @@ func TestOnDial_PassedOn(t *testing.T) {
 func TestOnLost(t *testing.T) {
 	s := newRouted(t, 15, 3)
 	x := s.Nodes[7]
-	o := s.ByID[x.Machine.observers[0].rec.ID].Index
+	isReporter := func(i int) bool { return i < 3 || i == 12 }
+	o := slices.DeleteFunc(indices(s, x.Machine.observers), isReporter)[0]
 	l := wire.Lost{Subject: wire.Short(x.ID), Generation: x.Generation}
 	for from, want := range map[int]bool{7 % 3: true, 8 % 3: true, 9 % 3: false, 12: false} {
 		s.row(o, 7).subject.closed = false

@@ -30,7 +30,11 @@ func TestLeave_BeforeTableArrives(t *testing.T) {
 		s.Crash(x.Index, true)
 		s.Run(20 * time.Second)
 		s.Boot(x.Index)
-		s.within(time.Second, "accepted by the seed", func() bool { return x.Machine.seeds[0].id != node.ID{} })
+		for end := s.Now + time.Second; x.Machine.seeds[0].id == (node.ID{}); s.Run(100 * time.Microsecond) {
+			if s.Now > end {
+				t.Fatal("the seed has not accepted the node within a second")
+			}
+		}
 		if x.Machine.Joined() {
 			t.Fatal("the table has already arrived")
 		}

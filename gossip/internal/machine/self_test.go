@@ -28,6 +28,7 @@ func TestUpdate_ErrorNamesLimit(t *testing.T) {
 func TestLeave_SendsNothingMore(t *testing.T) {
 	s := newCluster(t, 10)
 	m := s.Nodes[4].Machine
+	m.seeds = nil // a seed would get the leave even without a session
 	partners := len(m.Partners(s.Now))
 	m.Take()
 	m.Leave(s.Now)

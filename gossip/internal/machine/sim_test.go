@@ -158,11 +158,17 @@ func indices(s *sim, rows []*row) (list []int) {
 	return list
 }
 
-// advance lets time pass for one node only.
+// advance lets time pass for one node only. Its rounds begin on time: after late ones it would consider
+// itself starved, and extend its timeouts.
 func (s *sim) advance(at int, d time.Duration) {
+	m := s.Nodes[at].Machine
 	for end := s.Now + d; s.Now < end; {
-		s.Now += min(flushEvery, end-s.Now)
-		s.Nodes[at].Machine.Tick(s.Now)
+		next := min(s.Now+flushEvery, end)
+		if m.tickAt > s.Now {
+			next = min(next, m.tickAt)
+		}
+		s.Now = next
+		m.Tick(s.Now)
 	}
 }
 
@@ -325,10 +331,10 @@ func (s *sim) reader(j int) (at int, observers []int) {
 	return at, observers
 }
 
-// forwarder returns a node that does not observe j, and its K observers.
+// forwarder returns a node that does not observe j, and its K observers, among which is not j.
 func (s *sim) forwarder(j int) (at int, observers []int) {
 	at = slices.IndexFunc(s.Nodes, func(x *simNode) bool {
-		return x.Index != j && len(x.Machine.observers) == K && s.row(x.Index, j).subject == nil
+		return x.Index != j && len(x.Machine.observers) == K && s.row(x.Index, j).subject == nil && s.row(j, x.Index).subject == nil
 	})
 	return at, indices(s, s.Nodes[at].Machine.observers)
 }

@@ -50,6 +50,7 @@ func roughly(got, want float64) bool { return got >= want && got < want+0.2 }
 // observer votes, and from t on its votes are hard. They also go to the accused.
 func TestCheckSubject_FromSilenceToVote(t *testing.T) {
 	s, j, observers := clusterWithObservers(t)
+	s.Run(s.Nodes[observers[0]].Machine.tickAt - s.Now) // so that watch begins each round on time
 	sent := s.watch(observers[0], j, 12*time.Second, true)
 	pings, requests, votes := ofKind(sent, wire.KindPing), ofKind(sent, wire.KindPingRequest), ofKind(sent, wire.KindVote)
 	if len(pings) < 10 || !roughly(pings[0].phi, 4) || pings[1].after-pings[0].after != 500*time.Millisecond {
@@ -100,6 +101,7 @@ func TestHeartbeat_NeedsNoAnswer(t *testing.T) {
 func TestClosed_PingsAtOnce(t *testing.T) {
 	s, j, observers := clusterWithObservers(t)
 	m := s.Nodes[observers[0]].Machine
+	s.Run(m.tickAt - s.Now + time.Millisecond) // a round between the pings would shift the checks
 	m.Take()
 	m.Closed(s.Now, s.Nodes[j].Ref())
 	out, _ := m.Take()

@@ -232,6 +232,9 @@ func (s *sim) deliverVerdictOn(j int) (at int, r *row) {
 func TestPendingVerdict_Silence(t *testing.T) {
 	s := newCluster(t, 50)
 	const j = 20
+	for _, x := range s.Nodes {
+		x.Machine.lastDoubted = s.Now // otherwise chance decides who notifies the accused
+	}
 	at, r := s.deliverVerdictOn(j)
 	out, _ := s.Nodes[at].Machine.Take()
 	count := func(kind wire.Kind) (n int) {
