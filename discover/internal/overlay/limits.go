@@ -90,11 +90,9 @@ type byteBudget struct {
 // that were sent there before.
 func (l *Loop) CreditReceived(now time.Time, bytes int) {
 	g := &l.byteBudget
-	if g.excess > 0 {
-		g.excess = max(g.excess-now.Sub(g.at).Seconds()*excessPerSecond, 0)
-	}
+	// Credit is not saved beyond this packet, or a forger could spend that of honest nodes.
+	g.excess = max(g.excess-now.Sub(g.at).Seconds()*excessPerSecond, 0) - float64(bytes)
 	g.at = now
-	g.excess = max(g.excess-float64(bytes), -maxExcess)
 }
 
 // AllowSend reports whether so many bytes may be sent to an unproved address, and counts them.

@@ -10,7 +10,7 @@ import (
 	"kith/crypto"
 	"kith/discover/internal/overlay"
 	"kith/discover/internal/table"
-	"kith/discover/internal/v4"
+	v4 "kith/discover/internal/v4"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/rlp"
@@ -319,7 +319,12 @@ func TestResponses_FewVerifications(t *testing.T) {
 	h.Do(func(now time.Time) {
 		h.Machine.Record(now, s.self, func(time.Time, *node.Record, error) {})
 	})
-	w.Run(300 * time.Millisecond) // it may prove its address again first
+	for range 100 { // it may prove its address again first
+		if n := len(s.packets); n > 0 && s.packets[n-1].Kind == v4.RecordRequestKind {
+			break
+		}
+		w.Run(10 * time.Millisecond)
+	}
 	flood("records", &v4.RecordResponse{Request: last(v4.RecordRequestKind), Record: []byte{0xc0}})
 }
 
