@@ -31,6 +31,7 @@ func (m *Mux) Withdraw(number uint16) *Withdrawal {
 		return nil
 	}
 	w := newWithdrawal(s)
+	s.lastRules.Store(m.rules.Rules()) // for a stream that is being opened
 	s.withdrawn.Store(true)
 	m.withdrawals = append(m.withdrawals, w)
 	delete(m.services, number)
