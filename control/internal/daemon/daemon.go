@@ -68,6 +68,7 @@ type Daemon struct {
 
 	reloader *reloader // nil after Attach
 	served   map[uint16]servedPort
+	draining sync.WaitGroup // the ports that a reload has withdrawn
 	forwards []forward
 	proxy    configuredProxy
 }
@@ -209,12 +210,9 @@ func (d *Daemon) reloadCertificates(ctx context.Context) error {
 	return nil
 }
 
-// A node stops within ten seconds: calls have drainTimeout to finish, and Stop returns after stopTimeout even
+// A node stops within ten seconds: calls have admin.DrainTimeout to finish, and Stop returns after stopTimeout even
 // if something hangs.
-const (
-	drainTimeout = 6 * time.Second
-	stopTimeout  = 9500 * time.Millisecond
-)
+const stopTimeout = 9500 * time.Millisecond
 
 // Stop lets the calls in progress finish, and then closes what Start has started.
 func (d *Daemon) Stop() {
@@ -225,7 +223,7 @@ func (d *Daemon) Stop() {
 	go func() { // if a step hangs, this goroutine runs until the process exits
 		defer close(done)
 		if err := d.shutdown(); err != nil {
-			d.warn("some calls or connections have not ended within %v: %s", drainTimeout, safetext.Line(err.Error(), 4000))
+			d.warn("some calls or connections have not ended within %v: %s", admin.DrainTimeout, safetext.Line(err.Error(), 4000))
 		}
 		d.Close()
 	}()
@@ -239,7 +237,7 @@ func (d *Daemon) Stop() {
 
 // shutdown leaves the cluster, and waits until the calls in both networks have finished.
 func (d *Daemon) shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), admin.DrainTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, d.cancelPrograms)() // Shutdown then closes the node
 	inCluster := d.Cluster != nil && d.Cluster.Err() == nil
@@ -274,7 +272,8 @@ func (d *Daemon) cancelPrograms() {
 // Close closes everything without waiting for calls.
 func (d *Daemon) Close() {
 	d.cancelPrograms()
-	d.closeForwards()
+	d.closeForwards() // also waits for a reload
+	d.draining.Wait()
 	d.closeProxy()
 	if d.dash != nil {
 		_ = d.dash.Close() // always returns nil

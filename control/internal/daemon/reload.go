@@ -72,13 +72,24 @@ func (d *Daemon) changedKeys(now *cluster.Config) (live, restart []string) {
 	live, restart = []string{}, []string{}
 	for _, k := range cluster.Keys() {
 		switch fields := liveKeys[k.Name]; {
-		case fields == nil && compact(d.Config.Text(k.Name)) != compact(now.Text(k.Name)):
+		case fields == nil && valueOf(d.Config, k.Name) != valueOf(now, k.Name):
 			restart = append(restart, k.Name)
 		case d.Cluster != nil && slices.ContainsFunc(fields, differs):
 			live = append(live, k.Name)
 		}
 	}
 	return live, restart
+}
+
+// valueOf returns the value of a key for a comparison. Unlike Config.Text, it includes secrets.
+func valueOf(c *cluster.Config, key string) string {
+	switch key {
+	case "invitation":
+		return c.Invitation
+	case "http_proxy":
+		return c.HTTPProxy
+	}
+	return compact(c.Text(key))
 }
 
 // compact removes the layout of a JSON text.

@@ -7,15 +7,18 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/exit"
+	"kith/internal/deadline"
 	"kith/internal/tier"
 	"kith/port"
 )
@@ -153,6 +156,55 @@ func TestReload_InvalidFileChangesNothing(t *testing.T) {
 		if r.problem() == "" || !isMissing("g.sock") {
 			t.Errorf("%s: there is no problem, or a new socket remains", keys)
 		}
+	}
+}
+
+func TestReload_HandlesAcceptedMessages(t *testing.T) {
+	tier.Integration(t)
+	if runtime.GOOS == "windows" {
+		t.Skip("the handler needs sh")
+	}
+	const entry = `"serve": [{"port": 1, "mode": "send", "command": ["sh", "-c", %q]}]`
+	r := newReloadRig(t, fmt.Sprintf(entry, "cat >> old; until [ -e go ]; do sleep 0.02; done"))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	await := func(file, want string) {
+		t.Helper()
+		var got []byte
+		if deadline.Poll(ctx, 5*time.Millisecond, func() bool {
+			got, _ = os.ReadFile(file) // it is missing at first
+			return string(got) == want
+		}) != nil {
+			t.Fatalf("the %s program has received %q, want %q", file, got, want)
+		}
+	}
+	send := func(from *cluster.Node, messages ...string) {
+		client, err := from.ConnectTo(ctx, "a", 1)
+		must(t, err)
+		t.Cleanup(func() { client.Close() })
+		for _, m := range messages {
+			must(t, client.Send(ctx, []byte(m)))
+		}
+	}
+	send(r.b, "1", "2", "3")
+	await("old", "1")
+	must(t, r.reload(fmt.Sprintf(entry, "cat >> new")))
+	must(t, os.WriteFile("go", nil, 0o600))
+	await("old", "123")
+	send(r.c, "4")
+	await("new", "4")
+}
+
+func TestReload_NoticesChangedSecrets(t *testing.T) {
+	old, err := parse(`"http_proxy": "http://u:old@127.0.0.1:1"`)
+	must(t, err)
+	old.Invitation = "old"
+	now := *old
+	now.Invitation, now.HTTPProxy = "new", "http://u:new@127.0.0.1:1"
+	_, restart := (&Daemon{Config: old}).changedKeys(&now)
+	slices.Sort(restart)
+	if want := []string{"http_proxy", "invitation"}; !slices.Equal(restart, want) {
+		t.Errorf("the keys %q need a restart, want %q", restart, want)
 	}
 }
 

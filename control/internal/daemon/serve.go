@@ -64,10 +64,30 @@ func (d *Daemon) openServed(conf *cluster.Config) (first error) {
 func (d *Daemon) closeServed(entries []cluster.Serve) {
 	for number, p := range d.served {
 		if !slices.ContainsFunc(entries, p.is) {
-			p.stop()
+			d.closePort(p)
 			delete(d.served, number)
 		}
 	}
+}
+
+// closePort frees the number at once. Accepted one-way messages are still handled, because their senders would not
+// learn of a loss.
+func (d *Daemon) closePort(p servedPort) {
+	var w *port.Withdrawal
+	if p.entry.Mode == port.Send {
+		w = d.Cluster.Withdraw(p.entry.Port)
+	}
+	if w == nil {
+		p.stop()
+		return
+	}
+	d.draining.Go(func() {
+		ctx, cancel := context.WithTimeout(d.reloader.lifetime, admin.DrainTimeout)
+		defer cancel()
+		if err := w.Close(ctx); err != nil {
+			d.warn("messages for the previous program of port %d may be lost: %v", p.entry.Port, err)
+		}
+	})
 }
 
 // checkServed returns why openServed would fail after closeServed. It opens the new entries at a node that never starts.
