@@ -23,6 +23,8 @@ type receiver struct {
 	// missing has the names of the requested sources, and is true for those that have not arrived. It is
 	// nil in an upload, where the sender chooses them.
 	missing map[string]bool
+	// onTarget, unless it is nil, receives the path at which each source is to be stored.
+	onTarget func(path string)
 
 	asked    dirStack     // where the questions are
 	dirs     []*directory // where the entries are
@@ -155,6 +157,9 @@ func (r *receiver) locate(m message) (slot, error) {
 	}
 	at := slot{dir: r.target.Root, names: &r.names, source: name}
 	at.name, at.path = r.target.entry(name)
+	if r.onTarget != nil {
+		r.onTarget(at.path)
+	}
 	if m.Op != opFile {
 		r.arrived(at)
 	}

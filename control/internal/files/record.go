@@ -2,6 +2,7 @@ package files
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,8 @@ type record struct {
 	request  message
 	began    time.Time
 	paths    []string // if they are more exact than that of the request
+	targets  []string // the first that an upload has really sent, which need not be what it has announced
+	total    int      // of targets, including those that are left out
 	progress Progress
 	failure  atomic.Pointer[Problem] // the first one
 }
@@ -29,11 +32,21 @@ func (r *record) note(p *Problem) {
 	}
 }
 
+func (r *record) addTarget(path string) {
+	if slices.Contains(r.targets, path) { // a file that changes is sent again
+		return
+	}
+	r.total++
+	if len(r.targets) < maxSummarized {
+		r.targets = append(r.targets, path)
+	}
+}
+
 // entry describes a request that has ended with err.
 func (r *record) entry(err error) accesslog.Entry {
 	e := accesslog.Entry{
 		Event: events[r.request.Op], Count: uint64(r.progress.Files.Load()), Duration: time.Since(r.began),
-		Path: cmp.Or(Summary(r.paths), Printable(string(r.request.RawPath)), Printable(r.request.Path), "."),
+		Path: cmp.Or(summarize(r.targets, r.total), Summary(r.paths), Printable(string(r.request.RawPath)), Printable(r.request.Path), "."),
 	}
 	if moved := uint64(r.progress.Moved.Load()); e.Event == accesslog.Upload {
 		e.BytesIn = moved

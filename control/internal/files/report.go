@@ -29,15 +29,19 @@ func Printable(name string) string {
 	return strconv.Quote(name)
 }
 
+const maxSummarized = 20
+
 // Summary returns the first of these paths as one line.
-func Summary(paths []string) string {
-	const most = 20
+func Summary(paths []string) string { return summarize(paths, len(paths)) }
+
+// summarize needs only the first maxSummarized of total paths.
+func summarize(paths []string, total int) string {
 	var shown []string
-	for _, path := range paths[:min(len(paths), most)] {
+	for _, path := range paths[:min(len(paths), maxSummarized)] {
 		shown = append(shown, Printable(path))
 	}
-	if len(paths) > most {
-		shown = append(shown, "and "+strconv.Itoa(len(paths)-most)+" more")
+	if total > maxSummarized {
+		shown = append(shown, "and "+strconv.Itoa(total-maxSummarized)+" more")
 	}
 	return strings.Join(shown, ", ")
 }

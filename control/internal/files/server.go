@@ -156,7 +156,7 @@ func (s *Server) serveUpload(ctx context.Context, on *side, root exposedDir, r *
 	if err := on.send(message{Op: opStart, Place: t.place}); err != nil {
 		return err
 	}
-	return (&receiver{side: on, target: t, recursive: true}).run(ctx)
+	return (&receiver{side: on, target: t, recursive: true, onTarget: r.addTarget}).run(ctx)
 }
 
 func serveDownload(ctx context.Context, on *side, root exposedDir, r *record) error {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"kith/internal/accesslog"
 	"kith/internal/tier"
 )
 
@@ -54,6 +55,28 @@ func TestServer_ReadOnly(t *testing.T) {
 	r.want(r.newCopy("a", ""), "failure", "--write")
 	r.want(r.newOldCopy("a", ""), "error", "--write")
 	check(t, r.to, nil)
+}
+
+func TestServer_RecordsTargetsOfUpload(t *testing.T) {
+	r := newRig(t, true)
+	var got string
+	r.server.Record = func(_ io.Closer, e accesslog.Entry) { got = e.Path }
+	many := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
+	for _, name := range many {
+		create(t, r.from, tree{name: name})
+	}
+	create(t, r.from, tree{"dir/x": "X"})
+	for _, sources := range [][]string{{"a"}, {"a", "dir"}, many} {
+		r.copy(append(sources, "")...)
+		if want := Summary(sources); got != want {
+			t.Errorf("the entry has the path %q, want %q", got, want)
+		}
+	}
+	lie := encode(message{Op: opUpload, RawName: []byte("announced")}, file("written", "x"), message{Op: opDone})
+	must(t, r.server.serve(t.Context(), playback{bytes.NewReader(lie), io.Discard}))
+	if got != "written" {
+		t.Errorf("the entry has the path %q, want that of the written file", got)
+	}
 }
 
 type halfCloser struct{ playback }
