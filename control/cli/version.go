@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"kith/control/cli/internal/output"
+	"kith/internal/buildinfo"
 	"kith/script"
 )
 
@@ -70,24 +71,24 @@ var licenses = map[string]string{
 	"modernc.org/memory":                  "BSD-3-Clause",
 }
 
-// build returns the program's version and commit, if known, and its modules.
-func build() (version, commit string, modules []*debug.Module) {
+// build returns the program's commit, if known, and its modules.
+func build() (commit string, modules []*debug.Module) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return "unknown", "", nil
+		return "", nil
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" {
 			commit = s.Value
 		}
 	}
-	return info.Main.Version, commit, info.Deps
+	return commit, info.Deps
 }
 
 func (c *versionCmd) Run(a *app) error {
-	version, commit, modules := build()
+	commit, modules := build()
 	doc := versionDoc{
-		Schema: schema, Version: version, Commit: commit, License: "Apache-2.0",
+		Schema: schema, Version: buildinfo.Version(), Commit: commit, License: "Apache-2.0",
 		Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH,
 	}
 	if !c.Licenses {

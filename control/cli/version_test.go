@@ -5,7 +5,7 @@ import (
 )
 
 func TestLicenses(t *testing.T) {
-	_, _, deps := build()
+	_, deps := build()
 	testsOnly := map[string]bool{
 		"github.com/rogpeppe/go-internal": true, "go.uber.org/goleak": true,
 		"golang.org/x/tools": true, "golang.org/x/mod": true, "pgregory.net/rapid": true,

@@ -78,8 +78,6 @@ type Backend interface {
 	) (stop func(), err error)
 	// Withdraw begins to close a port of Serve in each of its networks. It replaces the call of stop.
 	Withdraw(net Network, number uint16) []*port.Withdrawal
-	// Ports returns the ports of a peer.
-	Ports(net Network, peer string) ([]Port, error)
 	// CheckRoom returns an error if the node could not announce a further port to the members of its cluster.
 	CheckRoom(net Network, number uint16, name string) error
 	// Listen serves a port of mode stream.

@@ -98,8 +98,6 @@ func (f *fakeNode) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Ta
 	return loop.Wait
 }
 
-func (f *fakeNode) Ports(admin.Network, string) ([]admin.Port, error) { return nil, nil }
-
 func (f *fakeNode) CheckRoom(admin.Network, uint16, string) error { return nil }
 
 func (f *fakeNode) Expose(e admin.Exposed) (p admin.Protection, stop func(), err error) {
