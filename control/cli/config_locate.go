@@ -1,24 +1,37 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
 	"kith/internal/safetext"
 )
 
 // configOfInit returns the configuration that kith init has written into the working directory, or "". It is a
-// file NAME.json whose key is NAME.key.
+// file NAME.json whose key is NAME.key. Among several, it prefers those whose key exists.
 func configOfInit() (string, error) {
-	files, _ := filepath.Glob("*.json") // fails only for an invalid pattern
-	files = slices.DeleteFunc(files, func(file string) bool {
+	all, _ := filepath.Glob("*.json") // fails only for an invalid pattern
+	var files, withKey []string
+	for _, file := range all {
 		conf := readOldConfiguration(file)
-		return conf == nil || filepath.Base(conf.Key) != strings.TrimSuffix(file, ".json")+".key"
-	})
+		if conf == nil || filepath.Base(conf.Key) != strings.TrimSuffix(file, ".json")+".key" {
+			continue
+		}
+		files = append(files, file)
+		if exists(conf.Key) {
+			withKey = append(withKey, file)
+		}
+	}
+	if len(withKey) > 0 {
+		files = withKey
+	}
 	switch len(files) {
 	case 0:
 		return "", nil
@@ -50,6 +63,23 @@ func (s settings) enterConfigDir(a *app, file *string, paths ...*string) error {
 	}
 	a.Note("kith: relative paths start at %s", filepath.Dir(*file))
 	return nil
+}
+
+// preferredPaths returns the absolute paths at which a new file would give the next start in the working directory
+// another identity and CA. Call it before enterConfigDir, for which the key alone decides.
+func (s settings) preferredPaths(file string) ([]string, error) {
+	key := s.relativeKey(file)
+	if key == "" {
+		return nil, nil
+	}
+	dir, err := os.Getwd()
+	if errors.Is(err, fs.ErrNotExist) { // a deleted directory gets no files
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("config: locate %s: %w", key, err)
+	}
+	dir += string(filepath.Separator) // filepath.Join would resolve .. without regard to links
+	return []string{dir + key, dir + daemon.DefaultConfig}, nil
 }
 
 // relativeKey returns the path of the key if the file alone decides it and it is relative, otherwise "". A file with

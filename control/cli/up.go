@@ -23,6 +23,8 @@ type upCmd struct {
 	logFlags
 	WhileStdin    bool `help:"Leave when standard input ends. With -c -, it begins with the configuration."`
 	IgnoreSignals bool `help:"With --while-stdin: keep running after SIGINT, SIGTERM and SIGQUIT." env:"KITH_IGNORE_SIGNALS"`
+
+	preferred []string // see preferredPaths
 }
 
 func (c *upCmd) Validate() error {
@@ -109,6 +111,9 @@ func (c *upCmd) Run(a *app) error {
 func (c *upCmd) locateConfig(a *app) (err error) {
 	switch {
 	case c.Config != "":
+		if c.preferred, err = c.preferredPaths(c.Config); err != nil {
+			return err
+		}
 		err = c.enterConfigDir(a, &c.Config, &c.Admin)
 	case exists(daemon.DefaultConfig):
 		c.Config = daemon.DefaultConfig
@@ -124,7 +129,7 @@ func (c *upCmd) isInvited(a *app) bool {
 	return a.invitation != "" || os.Getenv(envName("invitation_file")) != "" || slices.ContainsFunc(c.Set, invites)
 }
 
-// ownFiles has the file of the configuration, and the default, which the next start without -c would prefer.
+// ownFiles has the file of the configuration, and the files that the next start would prefer.
 func (c *upCmd) ownFiles() *ownfiles.Set {
 	own := new(ownfiles.Set)
 	if c.Config == "-" {
@@ -132,6 +137,7 @@ func (c *upCmd) ownFiles() *ownfiles.Set {
 	} else {
 		own.AddConfigFile(cmp.Or(c.Config, daemon.DefaultConfig))
 		own.Withhold(daemon.DefaultConfig)
+		own.Withhold(c.preferred...)
 	}
 	return own
 }
