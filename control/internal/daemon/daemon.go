@@ -68,7 +68,6 @@ type Daemon struct {
 
 	reloader *reloader // nil after Attach
 	served   map[uint16]servedPort
-	draining sync.WaitGroup // the ports that a reload has withdrawn
 	forwards []forward
 	proxy    configuredProxy
 }
@@ -273,7 +272,9 @@ func (d *Daemon) cancelPrograms() {
 func (d *Daemon) Close() {
 	d.cancelPrograms()
 	d.closeForwards() // also waits for a reload
-	d.draining.Wait()
+	if d.reloader != nil {
+		d.reloader.draining.Wait()
+	}
 	d.closeProxy()
 	if d.dash != nil {
 		_ = d.dash.Close() // always returns nil

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"kith/cluster"
@@ -20,6 +21,7 @@ import (
 type reloader struct {
 	lifetime context.Context       // cancelled when the daemon closes
 	outdated atomic.Pointer[error] // see cluster.Node.ConfigErr
+	draining sync.WaitGroup        // the ports that a reload has withdrawn
 
 	turn     chan struct{}   // its holder may use the fields below, Daemon.served and Daemon.forwards
 	applied  *cluster.Config // has the values in use for liveKeys

@@ -81,7 +81,7 @@ func (d *Daemon) closePort(p servedPort) {
 		p.stop()
 		return
 	}
-	d.draining.Go(func() {
+	d.reloader.draining.Go(func() {
 		ctx, cancel := context.WithTimeout(d.reloader.lifetime, admin.DrainTimeout)
 		defer cancel()
 		if err := w.Close(ctx); err != nil {
