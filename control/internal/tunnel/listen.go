@@ -121,7 +121,11 @@ func listenTCP(addr netip.Addr, port uint16) (*net.TCPListener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.(*net.TCPListener), nil
+	ln := s.(*net.TCPListener)
+	if err := resetFromAccept(ln); err != nil {
+		return nil, errors.Join(fmt.Errorf("listen on %v: set SO_LINGER: %w", ln.Addr(), err), ln.Close())
+	}
+	return ln, nil
 }
 
 func isLocal(addr netip.Addr) bool {

@@ -35,3 +35,5 @@ func allowLateOptions(c syscall.Conn) {
 		_ = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_NP_EXTENSIONS, setOptShut)
 	})
 }
+
+func resetFromAccept(syscall.Conn) error { return nil }

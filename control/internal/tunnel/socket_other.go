@@ -13,3 +13,5 @@ func unacknowledged(uintptr) int { return 0 }
 func pendingError(uintptr) error { return nil }
 
 func allowLateOptions(syscall.Conn) {}
+
+func resetFromAccept(syscall.Conn) error { return nil }
