@@ -90,8 +90,9 @@ type byteBudget struct {
 // that were sent there before.
 func (l *Loop) CreditReceived(now time.Time, bytes int) {
 	g := &l.byteBudget
+	passed := max(now.Sub(g.at), 0) // the clock may have been set back
 	// Credit is not saved beyond this packet, or a forger could spend that of honest nodes.
-	g.excess = max(g.excess-now.Sub(g.at).Seconds()*excessPerSecond, 0) - float64(bytes)
+	g.excess = max(g.excess-passed.Seconds()*excessPerSecond, 0) - float64(bytes)
 	g.at = now
 }
 
