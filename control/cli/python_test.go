@@ -13,7 +13,7 @@ const pythonDir = "../../examples/python"
 // The client in Python shows that the protocol of docs/LOCAL.md is complete.
 func TestPython(t *testing.T) {
 	tier.Integration(t)
-	t.Parallel()
+	// It is not parallel: a program must complete 1,000 calls while it drains, and 15 other tests can starve it.
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip("SKIP python: no python3")

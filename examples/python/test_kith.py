@@ -143,6 +143,7 @@ class Test(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(raised.exception.code, "ECLOSED")
 
     async def test_topics(self) -> None:
+        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
         messages = await self.a.subscribe("größe.*")
         sent = [f"{i:1000}".encode() for i in range(2000)]  # more than the node sends without an ack
         await asyncio.gather(*(self.b.publish("größe.1", data) for data in sent))
