@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kith/cluster"
 	"kith/control/internal/admin"
@@ -103,6 +104,9 @@ func compact(text string) string {
 	return out.String()
 }
 
+// compareWait is long enough for another comparison to end. A reload can take seconds, and must not hold up the status.
+const compareWait = 500 * time.Millisecond
+
 // CompareConfig implements backend.ConfigFile.
 func (d *Daemon) CompareConfig() {
 	if d.Load == nil {
@@ -114,7 +118,7 @@ func (d *Daemon) CompareConfig() {
 		if now, err := d.Load(); err != nil || now != d.reloader.compared {
 			d.compare(now, err)
 		}
-	default: // the holder compares
+	case <-time.After(compareWait): // a reload compares when it ends
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kith/cert"
@@ -303,5 +304,21 @@ func repeat(t *testing.T, steps map[string]func() error) (awaitRound func()) {
 		for _, done := range progress {
 			<-done
 		}
+	}
+}
+
+// The periodic comparison may have read the file before an edit, so a status must not rely on its result.
+func TestCompareConfig_WaitsBrieflyForItsTurn(t *testing.T) {
+	for held, compares := range map[time.Duration]bool{100 * time.Millisecond: true, time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			d := &Daemon{reloader: &reloader{turn: make(chan struct{}, 1)}}
+			d.Load = func() (*cluster.Config, error) { return nil, os.ErrNotExist }
+			d.reloader.turn <- struct{}{}
+			time.AfterFunc(held, d.reloader.release)
+			d.CompareConfig()
+			if err := d.reloader.configErr(); errors.Is(err, os.ErrNotExist) != compares {
+				t.Errorf("if the turn is held for %v, the problem is %v; want a problem: %t", held, err, compares)
+			}
+		})
 	}
 }
