@@ -85,7 +85,7 @@ func TestReadme(t *testing.T) {
 	}
 
 	run := &Report{Machine: "another machine"}
-	for _, name := range []string{"stubs/unary/64B/64", "stubs/download/64KiB"} {
+	for _, name := range []string{"stubs/unary/64B/64", "stubs/download/64B"} {
 		for system, rate := range map[string]float64{"kithgrpc": 123, "grpc-go": 456} {
 			run.Results = append(run.Results, Result{System: system, Case: name, Values: load.Values{load.Rate: rate}})
 		}
