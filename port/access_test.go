@@ -65,6 +65,32 @@ func TestSetAllow_AllModes(t *testing.T) {
 	}
 }
 
+// A link finds a port first and checks its rules afterwards, so the port can be replaced in between.
+func TestSetAllow_DoesNotWidenRemovedPort(t *testing.T) {
+	for _, withdraw := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			name := "web"
+			b := &Mux{CallerName: named(&name)}
+			r := newRig(t, &p2ptest.Network{}, new(Mux), b)
+			answer := func(context.Context, *Message) ([]byte, error) { return nil, nil }
+			b.SetAllow(80, []string{"db"})
+			handle(t, b, 80, Request, answer)
+			removed := b.service(80)
+			if withdraw {
+				defer b.Withdraw(80).Close(t.Context())
+			} else {
+				b.Unhandle(80)
+			}
+			b.SetAllow(80, []string{"web"})
+			handle(t, b, 80, Request, answer)
+			r.connect(t, 80)
+			if !b.currentLinks()[0].refuses(removed) {
+				t.Errorf("withdrawn %v: the removed port admits a caller by the rule of its successor", withdraw)
+			}
+		})
+	}
+}
+
 // The names for number 0 apply to ports without their own, and neither applies to the node itself.
 func TestSetAllow_OtherPorts(t *testing.T) {
 	name := "web"
