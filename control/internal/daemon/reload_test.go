@@ -30,14 +30,21 @@ type reloadRig struct {
 	t    *testing.T
 	keys string // ECHO stands for the address of an echo service
 	b, c *cluster.Node
+
+	notes chan string // the first ones that the daemon has printed
 }
 
 func newReloadRig(t *testing.T, keys string) *reloadRig {
 	_, err := enter(t).Issue(cert.NodeOptions{Name: "c"})
 	must(t, err)
 	fill := strings.NewReplacer("ECHO", fmt.Sprintf("%q", echoService(t)))
-	r := &reloadRig{Daemon: newDaemon(t, fill.Replace(keys)), t: t, keys: keys}
-	r.Note = func(string, ...any) {}
+	r := &reloadRig{Daemon: newDaemon(t, fill.Replace(keys)), t: t, keys: keys, notes: make(chan string, 64)}
+	r.Note = func(format string, args ...any) {
+		select {
+		case r.notes <- fmt.Sprintf(format, args...):
+		default:
+		}
+	}
 	r.Load = func() (*cluster.Config, error) { return parse(fill.Replace(r.keys)) }
 	must(t, r.Start(t.Context()))
 	r.b, r.c = r.member("b"), r.member("c")
@@ -194,6 +201,33 @@ func TestReload_HandlesAcceptedMessages(t *testing.T) {
 	await("old", "123")
 	send(r.c, "4")
 	await("new", "4")
+}
+
+func TestReload_WarnsOfUnhandledMessages(t *testing.T) {
+	tier.Integration(t)
+	if runtime.GOOS == "windows" {
+		t.Skip("the handler needs sh")
+	}
+	r := newReloadRig(t, `"serve": [{"port": 1, "mode": "send", "command": ["sh", "-c", "touch started; exec sleep 600"]}]`)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	client, err := r.b.ConnectTo(ctx, "a", 1)
+	must(t, err)
+	defer client.Close()
+	must(t, client.Send(ctx, []byte("runs")))
+	must(t, client.Send(ctx, []byte("waits")))
+	must(t, deadline.Poll(ctx, 5*time.Millisecond, func() bool {
+		_, err := os.Stat("started")
+		return err == nil
+	}))
+	must(t, r.reload(`"serve": []`))
+	for note := ""; !strings.Contains(note, "port 1 may be lost"); {
+		select {
+		case note = <-r.notes:
+		case <-ctx.Done():
+			t.Fatal("the daemon has not warned of the message that its program never received")
+		}
+	}
 }
 
 func TestReload_NoticesChangedSecrets(t *testing.T) {
