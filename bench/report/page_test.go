@@ -109,7 +109,7 @@ func TestDescribeCase_KnowsAllCases(t *testing.T) {
 
 // A partial run changes the conclusions and the tables, and the page names it as their source.
 func TestFiles_FollowNewResults(t *testing.T) {
-	a := rerun(t, published(t), "2p/echo/64B/64", load.Rate, 98_700_000)
+	a := rerun(t, published(t), ServiceEcho, load.Rate, 98_700_000)
 	files, err := a.Files()
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +125,7 @@ func TestFiles_FollowNewResults(t *testing.T) {
 }
 
 func TestFiles_RejectFalseConclusion(t *testing.T) {
-	_, err := rerun(t, published(t), "2p/echo/64B/64", load.Rate, 1).Files()
+	_, err := rerun(t, published(t), ServiceEcho, load.Rate, 1).Files()
 	if err == nil || !regexp.MustCompile(`benchmarks.md.tmpl:\d+.*must be rewritten`).MatchString(err.Error()) {
 		t.Errorf("Files with a Kith that is slower than gRPC = %v, want an error that names the line", err)
 	}

@@ -397,7 +397,7 @@ func scriptTargets() []Target {
 func sizeTargets() []Target {
 	return []Target{
 		value("kith/p2p", weight.Case, weight.MB).most(5),
-		value("kith/p2p", weight.Case, weight.Others).most(10),
+		value("kith/p2p", weight.Case, weight.Others).most(10).limit("the five packages that convert international host names (IDNA)"),
 		value("cmd/kith", weight.Case, weight.Modules).most(18).limit("the Prometheus client and its dependencies"),
 	}
 }
