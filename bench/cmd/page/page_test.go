@@ -16,8 +16,9 @@ func publishRates(t *testing.T, kith, grpc float64) (root string, err error) {
 	t.Helper()
 	root = t.TempDir()
 	run := report.Report{Command: "go run ./cmd/bench", Date: "2026-01-02", Results: []report.Result{
-		{System: "kith", Case: "2p/echo/64B/64", Values: load.Values{load.Rate: kith}},
-		{System: "grpc", Case: "2p/echo/64B/64", Values: load.Values{load.Rate: grpc}},
+		{System: "kith", Case: report.ServiceEcho, Values: load.Values{load.Rate: kith, load.CPU: 1}},
+		{System: "arpc", Case: report.ServiceEcho, Values: load.Values{load.Rate: 2 * grpc, load.CPU: 2}},
+		{System: "grpc", Case: report.ServiceEcho, Values: load.Values{load.Rate: grpc, load.CPU: 4}},
 	}}
 	var b bytes.Buffer
 	if err := run.JSON(&b, nil); err != nil {

@@ -98,6 +98,9 @@ func TestGroups_CoverTargetsAndPage(t *testing.T) {
 		for _, c := range g.cases {
 			for i, system := range g.systems {
 				s := sample{Succeeded: 1, Bytes: 1, Cores: float64(1 + i), P50: ms, Noticed: 1}
+				if c.name == report.ServiceEcho && system == "kith" {
+					s.Succeeded = 4 // the page claims a lead in this case
+				}
 				run.Results = append(run.Results, report.Result{System: system, Case: c.name, Values: get(c.values(s, s, 1))})
 			}
 		}
