@@ -39,7 +39,8 @@ type Observation struct {
 	Phi      float64
 	Mean     time.Duration
 	// Loss is the estimated share of the member's heartbeats that are lost, from 0 to 1: it compares
-	// Mean with the interval of the member.
+	// Mean with the interval of the member. TCP sends lost packets again, so a session without datagrams
+	// shows only severe loss. The estimate starts again when a dead member returns.
 	Loss float64
 	// LastSeen is when the observer last received anything from the member, by this node's clock, or zero.
 	LastSeen time.Time

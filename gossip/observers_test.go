@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kith/gossip"
@@ -37,16 +38,14 @@ func TestObservers(t *testing.T) {
 			t.Errorf("the answers took %v on a LAN", took)
 		}
 
-		r.net.SetLoss(0.5, "n3")
-		time.Sleep(5 * time.Minute) // enough heartbeats for an estimate
 		r.net.Cut("n0", "n2")
 		began = time.Now()
 		by := ask()
 		if o := by["n2"]; o.Answered || time.Since(began) != 2*time.Second {
 			t.Errorf("answer of n2, which cannot be reached = %+v after %v", o, time.Since(began))
 		}
-		if o := by["n1"]; o.Loss < 0.1 || o.Loss > 0.7 {
-			t.Errorf("answer of n1 about n3, half of whose messages are lost = %+v", o)
+		if o := by["n1"]; !o.Answered {
+			t.Errorf("answer of n1, which can be reached = %+v", o)
 		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -56,6 +55,28 @@ func TestObservers(t *testing.T) {
 		}
 		if _, err := r.nodes[0].g.Observers(t.Context(), node.ID{7}); !errors.Is(err, gossip.ErrUnknown) {
 			t.Errorf("Observers of an unknown node = %v, want ErrUnknown", err)
+		}
+	})
+}
+
+// The link fails for one second in four. Random loss would sometimes last long enough for a verdict, after which
+// the estimate starts again.
+func TestObservers_EstimateLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{t: t, net: lan(t)}
+		defer r.close()
+		r.startWithDatagrams("n0", "n1")
+		r.within(5*time.Second, "start", r.allSeeAlive(2))
+		for range 100 {
+			time.Sleep(3 * time.Second)
+			r.net.Block("n1", "n0")
+			time.Sleep(time.Second)
+			r.net.Heal()
+		}
+		g := r.node("n1").g
+		all, err := g.Observers(t.Context(), g.Self().ID)
+		if err != nil || len(all) != 1 || all[0].Loss < 0.2 || all[0].Loss > 0.3 {
+			t.Errorf("Observers = %+v, %v; want one, with a loss of about 0.25", all, err)
 		}
 	})
 }

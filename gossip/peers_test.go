@@ -141,23 +141,7 @@ func TestHeartbeats_AsDatagrams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, net: lan(t)}
 		defer r.close()
-		opener := p2p.Protocol{Name: "opener", Version: 1, Length: 1, Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
-			if !p.Inbound() {
-				if err := rw.(p2p.Datagrams).OpenDatagrams(t.Context()); err != nil {
-					t.Error(err)
-				}
-			}
-			_, err := rw.ReadMsg()
-			return err
-		}}
-		for _, name := range []string{"n0", "n1"} {
-			x := r.make(name)
-			x.srv.Protocols = append(x.srv.Protocols, opener)
-			if err := x.srv.Start(); err != nil {
-				t.Fatal(err)
-			}
-			r.nodes = append(r.nodes, x)
-		}
+		r.startWithDatagrams("n0", "n1")
 		time.Sleep(time.Minute)
 		if s := r.nodes[0].srv.Peers()[0].Stats(); s.DatagramsIn < 50 || s.DatagramsOut < 50 {
 			t.Errorf("%d datagrams in and %d out in a minute, want one each second", s.DatagramsIn, s.DatagramsOut)

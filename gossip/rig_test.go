@@ -88,6 +88,28 @@ func (r *rig) start(name string) *member {
 	return x
 }
 
+// startWithDatagrams starts nodes with another protocol, which opens datagrams on each session.
+func (r *rig) startWithDatagrams(names ...string) {
+	r.t.Helper()
+	opener := p2p.Protocol{Name: "opener", Version: 1, Length: 1, Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+		if !p.Inbound() {
+			if err := rw.(p2p.Datagrams).OpenDatagrams(r.t.Context()); err != nil {
+				r.t.Error(err)
+			}
+		}
+		_, err := rw.ReadMsg()
+		return err
+	}}
+	for _, name := range names {
+		x := r.make(name)
+		x.srv.Protocols = append(x.srv.Protocols, opener)
+		if err := x.srv.Start(); err != nil {
+			r.t.Fatal(err)
+		}
+		r.nodes = append(r.nodes, x)
+	}
+}
+
 func (r *rig) node(name string) *member {
 	for _, x := range r.nodes {
 		if x.name == name {
