@@ -79,21 +79,28 @@ func TestAccept_SlowLoris(t *testing.T) {
 		bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 			b := server(t, nw, "b", func(s *p2p.Server) { s.Policy, s.MaxPendingPeers = p2p.Fill, 50 })
 			ctx, stop := context.WithCancel(t.Context())
-			var all sync.WaitGroup
+			var all, dials sync.WaitGroup
 			for i := range sockets {
 				name := "10.9.0.1" // private, so that it is not throttled
 				if from > 1 {
 					name = publicAddr(i)
 				}
 				nw.Transport(name)
+				dials.Add(1)
 				all.Go(func() {
-					if s, err := nw.Transport(name).Dial(ctx, at(nw, "b")); err == nil {
+					s, err := nw.Transport(name).Dial(ctx, at(nw, "b"))
+					dials.Done()
+					if err == nil {
 						<-ctx.Done()
 						s.Close(nil)
 					}
 				})
 			}
+			dials.Wait() // those that find the listener's backlog full can take over a second
 			time.Sleep(time.Second)
+			if n := b.Handshakes(); n != 50 {
+				t.Errorf("from %d addresses: %d handshakes are pending, want 50", from, n)
+			}
 			began := time.Now()
 			_, err := server(t, nw, "honest", fill).Dial(t.Context(), at(nw, "b"))
 			if took := time.Since(began); err != nil || took > time.Second {
