@@ -58,7 +58,7 @@ func TestHostile_MemoryIsLimited(t *testing.T) {
 	}{
 		{"members with votes", maxVoteSets, func(i int) { m.votesOn(s.Now, rowOf(i)) }, func() int { return len(m.votes) }},
 		{"votes about one member", wire.MaxVotes, func(i int) { m.votesOn(s.Now, rowOf(0)).add(receivedVote{voter: rowOf(i)}) }, func() int { return len(m.votesOn(s.Now, rowOf(0)).votes) }},
-		{"repairs", maxRepairs, func(i int) { m.expect(s.Now, outsider(i), repair{at: s.Now}) }, func() int { return len(m.repairs) }},
+		{"repairs", maxRepairs, func(i int) { m.expect(s.Now, outsider(i), deltaStep) }, func() int { return len(m.repairs) }},
 		{"pending verdicts", maxPendingVerdicts, func(i int) { m.accuse(s.Now, rowOf(i), &wire.Verdict{}, answerWait, 0, fromRepair) }, func() int { return len(m.accused) }},
 		{"actions", maxActions, func(i int) { m.mayRepeat(s.Now, time.Second, action{to: uint64(i)}) }, func() int { return len(m.done) }},
 		{"peers with invalid certificates", maxWastedPeers, func(i int) { _, _ = m.verifyChain(s.Now, outsider(i), node.ID{}, nil) }, func() int { return len(m.wasted) }},

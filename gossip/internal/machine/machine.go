@@ -171,9 +171,9 @@ type Machine struct {
 	done      map[action]time.Duration
 
 	// repair.go
-	repairs      map[uint64]repair
-	lastRepair   time.Duration // when this node last started one
-	differsSince time.Duration // since when another table has differed without a repair
+	repairs      map[expectation]time.Duration // since when
+	lastRepair   time.Duration                 // when this node last started one
+	differsSince time.Duration                 // since when another table has differed without a repair
 
 	// orphan.go
 	orphans []*orphan
@@ -221,7 +221,7 @@ func New(cfg Config, self wire.Record, pub crypto.PublicKey, notary Notary, rng 
 		votes: map[uint64]*voteSet{}, relayed: map[relayedPing]time.Duration{}, lastDoubted: never,
 		lastRefutation: never, lastBelieved: never, formerAddresses: map[uint64]string{}, lastDuplicate: never,
 		lastFlush: never, done: map[action]time.Duration{},
-		repairs: map[uint64]repair{}, lastRepair: never, differsSince: unset,
+		repairs: map[expectation]time.Duration{}, lastRepair: never, differsSince: unset,
 		joined:   len(cfg.Seeds) == 0,
 		wasted:   map[uint64]wastedChecks{},
 		lastTick: now,

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -15,14 +16,23 @@ import (
 //	       Delta    ------------->           rows that are newer here, and requests for others
 //	               <-------------  Delta     the requested rows, and newer deaths; this completes the repair
 
-// A repair is the next message that this node expects from a partner.
-type repair struct {
-	next  wire.Kind // KindDigests or KindDelta
-	final bool      // the Delta that completes the repair
-	at    time.Duration
+// A repairStep is a message of a repair that answers the previous one.
+type repairStep uint8
+
+const (
+	digestsStep repairStep = iota
+	deltaStep
+	finalDeltaStep
+)
+
+// An expectation is an answer that this node has requested. Each step has its own, because repairs with one partner
+// overlap if both start one at the same time, or if the link is slow.
+type expectation struct {
+	partner uint64
+	step    repairStep
 }
 
-// maxRepairs limits the unfinished repairs. Other partners get no answer.
+// maxRepairs limits the unfinished repairs. Further ones get no answer.
 const maxRepairs = 64
 
 // maxDigests is about how many rows one repair covers, so that the digests fit into a message. In a
@@ -50,39 +60,35 @@ func (m *Machine) compare(now time.Duration, p peer, root uint64) {
 	if busy || now-m.lastRepair < m.cfg.Heartbeat/2 {
 		return
 	}
-	if m.expect(now, p, repair{next: wire.KindDigests, at: now}) {
+	if m.expect(now, p, digestsStep) {
 		m.lastRepair, m.differsSince = now, unset
 		m.stats.Repairs++
 		m.send(p.id, wire.KindBuckets, m.buckets.Append(make([]byte, 0, 512)))
 	}
 }
 
-// expect records which message p may send next, and returns false if there are too many repairs.
-func (m *Machine) expect(now time.Duration, p peer, r repair) bool {
-	if _, ok := m.repairs[p.short]; !ok && len(m.repairs) >= maxRepairs {
-		for s, old := range m.repairs {
-			if now-old.at > m.cfg.SyncTimeout {
-				delete(m.repairs, s)
-			}
-		}
+// expect records that p may send a step, and returns false if there are too many repairs.
+func (m *Machine) expect(now time.Duration, p peer, step repairStep) bool {
+	e := expectation{p.short, step}
+	if _, ok := m.repairs[e]; !ok && len(m.repairs) >= maxRepairs {
+		maps.DeleteFunc(m.repairs, func(_ expectation, at time.Duration) bool { return now-at > m.cfg.SyncTimeout })
 		if len(m.repairs) >= maxRepairs {
 			return false
 		}
 	}
-	m.repairs[p.short] = r
+	m.repairs[e] = now
 	return true
 }
 
-// expected reports whether this node has requested a message of this kind from p. Each request
-// allows one.
-func (m *Machine) expected(now time.Duration, p peer, kind wire.Kind) (r repair, ok bool) {
-	r, ok = m.repairs[p.short]
-	if !ok || r.next != kind || now-r.at > m.cfg.SyncTimeout {
+// expected reports whether this node has requested a step from p. Each request allows one message.
+func (m *Machine) expected(now time.Duration, p peer, step repairStep) bool {
+	e := expectation{p.short, step}
+	if at, ok := m.repairs[e]; !ok || now-at > m.cfg.SyncTimeout {
 		m.stats.Unasked++
-		return r, false
+		return false
 	}
-	delete(m.repairs, p.short)
-	return r, true
+	delete(m.repairs, e)
+	return true
 }
 
 // onBuckets answers the hashes of a partner with the digests of the rows that may differ.
@@ -91,7 +97,7 @@ func (m *Machine) onBuckets(now time.Duration, p peer, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if r, ok := m.repairs[p.short]; ok && r.next == wire.KindDelta && now-r.at < m.cfg.Heartbeat/4 {
+	if at, ok := m.repairs[expectation{p.short, deltaStep}]; ok && now-at < m.cfg.Heartbeat/4 {
 		return nil
 	}
 	var d wire.Digests
@@ -103,7 +109,7 @@ func (m *Machine) onBuckets(now time.Duration, p peer, payload []byte) error {
 			rows += m.counts[b]
 		}
 	}
-	if d.Parts == 0 || !m.expect(now, p, repair{next: wire.KindDelta, at: now}) {
+	if d.Parts == 0 || !m.expect(now, p, deltaStep) {
 		return nil
 	}
 	d.Rows = make([]wire.Digest, 0, rows)
@@ -121,7 +127,7 @@ func (m *Machine) onDigests(now time.Duration, p peer, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := m.expected(now, p, wire.KindDigests); !ok {
+	if !m.expected(now, p, digestsStep) {
 		return nil
 	}
 	out := reply{m: m, to: p.row, now: now, space: maxBatch}
@@ -136,7 +142,7 @@ func (m *Machine) onDigests(now time.Duration, p peer, payload []byte) error {
 			out.give(r, false)
 		}
 	}
-	if m.expect(now, p, repair{next: wire.KindDelta, final: true, at: now}) {
+	if m.expect(now, p, finalDeltaStep) {
 		m.send(p.id, wire.KindDelta, out.delta.Append(nil))
 	}
 	return nil
@@ -200,8 +206,11 @@ func (m *Machine) onDelta(now time.Duration, p peer, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	expected, ok := m.expected(now, p, wire.KindDelta)
-	if !ok {
+	step := deltaStep
+	if d.Final {
+		step = finalDeltaStep
+	}
+	if !m.expected(now, p, step) {
 		return nil
 	}
 	out := reply{m: m, to: p.row, now: now, space: maxBatch, delta: wire.Delta{Final: true}}
@@ -221,7 +230,7 @@ func (m *Machine) onDelta(now time.Duration, p peer, payload []byte) error {
 			m.requestRow(now, p, r.short())
 		}
 	}
-	if expected.final {
+	if d.Final {
 		return nil
 	}
 	for i, s := range slices.Concat(d.Wants.Rows, d.Wants.New) {

@@ -43,22 +43,38 @@ func TestRepair_Start(t *testing.T) {
 // repair lets node a start a repair with b, and returns the messages of both except heartbeats.
 // Other nodes get none.
 func (s *sim) repair(a, b int) (sent []sentMessage) {
-	x, y := s.Nodes[a], s.Nodes[b]
-	x.Machine.changed, x.Machine.lastRepair = never, never
-	x.Machine.Take()
-	y.Machine.Take()
-	s.deliver(a, b, wire.KindHello, y.Machine.heartbeat())
-	for more := true; more; {
-		more = false
-		for _, way := range [][2]*simNode{{x, y}, {y, x}} {
-			out, _ := way[0].Machine.Take()
-			for _, o := range slices.Clone(out) {
-				sent = append(sent, sentMessage{Send: o})
-				if o.To == way[1].ID {
-					s.deliver(way[1].Index, way[0].Index, o.Kind, o.Payload)
-					more = true
-				}
-			}
+	s.Nodes[a].Machine.Take()
+	s.Nodes[b].Machine.Take()
+	s.startRepair(a, b)
+	for {
+		more := s.crossMessages(a, b)
+		if len(more) == 0 {
+			return sent
+		}
+		sent = append(sent, more...)
+	}
+}
+
+func (s *sim) startRepair(at, partner int) {
+	m := s.Nodes[at].Machine
+	m.changed, m.lastRepair = never, never
+	s.deliver(at, partner, wire.KindHello, s.Nodes[partner].Machine.heartbeat())
+}
+
+// crossMessages returns the waiting messages of two nodes, and delivers those for each other.
+func (s *sim) crossMessages(a, b int) (sent []sentMessage) {
+	for _, from := range []int{a, b} {
+		out, _ := s.Nodes[from].Machine.Take()
+		for _, o := range out {
+			sent = append(sent, sentMessage{Send: o})
+		}
+	}
+	for _, o := range sent {
+		switch o.To {
+		case s.Nodes[a].ID:
+			s.deliver(a, b, o.Kind, o.Payload)
+		case s.Nodes[b].ID:
+			s.deliver(b, a, o.Kind, o.Payload)
 		}
 	}
 	return sent
@@ -104,6 +120,36 @@ func TestRepair_BothDirections(t *testing.T) {
 	}
 }
 
+// Members whose heartbeats coincide start their repairs at the same time, and on a slow link a member starts the
+// next one before the last has finished.
+func TestRepair_Overlapping(t *testing.T) {
+	const a, b = 1, 2
+	for name, starters := range map[string][6][]int{ // who starts one before each step; the last two fetch certificates
+		"both at once":               {{a, b}},
+		"the partner a little later": {{a}, {b}},
+		"the same member again":      {{a}, nil, {a}},
+	} {
+		s := newCluster(t, 10)
+		for _, at := range []int{a, b} {
+			if err := s.Nodes[at].Machine.learnAll(s.Now, chainAndRecord(invented(t, at, 0))); err != nil {
+				t.Fatal(err)
+			}
+			s.Nodes[at].Machine.Take()
+		}
+		for _, now := range starters {
+			for _, at := range now {
+				s.startRepair(at, a+b-at)
+			}
+			s.crossMessages(a, b)
+		}
+		for _, at := range []int{a, b} {
+			if m := s.Nodes[at].Machine; m.Count() != 12 || m.Stats().Unasked != 0 {
+				t.Errorf("%s: n%d has %d members and has ignored %d answers; want 12, 0", name, at, m.Count(), m.Stats().Unasked)
+			}
+		}
+	}
+}
+
 // Each repair covers another part, because there may be rows that one of the two never accepts.
 func TestRepair_CoversPartOfLargeTable(t *testing.T) {
 	s := newCluster(t, 3)
@@ -143,12 +189,12 @@ func TestRepair_UnrequestedDataIsIgnored(t *testing.T) {
 	table, delta := wire.Table{Entries: list}, wire.Delta{Entries: list}
 	s.deliver(1, 2, wire.KindTable, table.Append(nil))
 	s.deliver(1, 2, wire.KindDelta, delta.Append(nil))
-	m.expect(s.Now-m.cfg.SyncTimeout-1, peer{short: wire.Short(s.Nodes[2].ID)}, repair{next: wire.KindDelta, at: s.Now - m.cfg.SyncTimeout - 1})
+	m.expect(s.Now-m.cfg.SyncTimeout-1, peer{short: wire.Short(s.Nodes[2].ID)}, deltaStep)
 	s.deliver(1, 2, wire.KindDelta, delta.Append(nil))
 	if m.Count() != 10 || m.Stats().Unasked != 3 {
 		t.Errorf("%d members, %d rejected; want 10, 3", m.Count(), m.Stats().Unasked)
 	}
-	m.expect(s.Now, peer{short: wire.Short(s.Nodes[2].ID)}, repair{next: wire.KindDelta, at: s.Now})
+	m.expect(s.Now, peer{short: wire.Short(s.Nodes[2].ID)}, deltaStep)
 	if s.deliver(1, 2, wire.KindDelta, delta.Append(nil)); m.Count() != 11 {
 		t.Error("requested data is ignored")
 	}
