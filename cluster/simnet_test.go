@@ -75,19 +75,45 @@ func (f *simNet) passes(from, to *machine) bool {
 	return !from.crashed && !to.crashed && f.groups[from.addr] == f.groups[to.addr] && !f.blocks[[2]*machine{from, to}]
 }
 
-func (f *simNet) rng(from, to netip.AddrPort) *rand.Rand {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %v %v", f.seed, from, to))
-	return rand.New(rand.NewPCG(binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])))
+// A simPath decides what happens to the packets from one address to another.
+type simPath struct { // protected by simNet.mu
+	rand *rand.Rand
+	due  float64 // a packet is lost when this reaches 1
 }
 
-func (f *simNet) transit(rng *rand.Rand) (took time.Duration, lost bool) {
+func (f *simNet) newPath(from, to netip.AddrPort) *simPath {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %v %v", f.seed, from, to))
+	return &simPath{
+		rand: rand.New(rand.NewPCG(binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:]))),
+		due:  float64(sum[16]) / 256,
+	}
+}
+
+// loses reports whether the next packet is lost. Losses are evenly spaced: a share of 0.2 is every fifth packet.
+//
+// Independent losses can stall a connection for any time, and the order of goroutines decides which messages they
+// hit: a member saw a reachable one dead in 3 of 1,750 partitions with one seed. They are left to the long tests, and
+// to gossip/sim, whose runs are exactly repeatable.
+func (p *simPath) loses(share float64) bool {
+	if long() {
+		return p.rand.Float64() < share
+	}
+	p.due += share
+	if p.due < 1 {
+		return false
+	}
+	p.due--
+	return true
+}
+
+func (f *simNet) transit(path *simPath) (took time.Duration, lost bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	took = f.delay
 	if f.jitter > 0 {
-		took += time.Duration(rng.Int64N(int64(f.jitter)))
+		took += time.Duration(path.rand.Int64N(int64(f.jitter)))
 	}
-	return took, f.loss > 0 && rng.Float64() < f.loss
+	return took, f.loss > 0 && path.loses(f.loss)
 }
 
 func (f *simNet) at(addr netip.Addr) *machine {
@@ -180,12 +206,12 @@ func (m *machine) DialContext(ctx context.Context, network, address string) (net
 	if network == "udp" {
 		return newProbe(m, from, to), nil
 	}
-	rng := m.rng(from, to)
+	path := m.newPath(from, to)
 	for again := time.Second; ; again *= 2 {
 		if m.gone() {
 			return nil, syscall.ENETDOWN
 		}
-		c, wait, err := m.tryConnect(from, to, rng)
+		c, wait, err := m.tryConnect(from, to, path)
 		if c == nil && err == nil {
 			wait = again
 		}
@@ -203,9 +229,9 @@ func (m *machine) DialContext(ctx context.Context, network, address string) (net
 
 // tryConnect tries once. The caller learns the result after wait. Neither a connection nor an error
 // means no answer.
-func (m *machine) tryConnect(from, to netip.AddrPort, rng *rand.Rand) (c net.Conn, wait time.Duration, err error) {
-	there, lost := m.transit(rng)
-	back, lostToo := m.transit(rng)
+func (m *machine) tryConnect(from, to netip.AddrPort, path *simPath) (c net.Conn, wait time.Duration, err error) {
+	there, lost := m.transit(path)
+	back, lostToo := m.transit(path)
 	peer, port, refused := m.enter(m, from, to, false)
 	if lost || lostToo || !refused && (peer == nil || !m.passes(m, peer) || !m.passes(peer, m)) {
 		return nil, 0, nil
@@ -301,7 +327,7 @@ type conn struct {
 }
 
 func connect(m, peer *machine, from, to netip.AddrPort) (near, far *conn) {
-	there, back := newStream(m, peer, m.rng(from, to)), newStream(peer, m, m.rng(to, from))
+	there, back := newStream(m, peer, m.newPath(from, to)), newStream(peer, m, m.newPath(to, from))
 	near, far = &conn{m: m, peer: peer, in: back, out: there, local: from, remote: to}, &conn{m: peer, peer: m, in: there, out: back, local: to, remote: from}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -320,7 +346,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		c.abort(syscall.ECONNRESET) // the restarted machine does not know the connection
 	}
 	if c.resets.Swap(false) {
-		took, _ := c.m.transit(c.m.rng(c.local, c.remote))
+		took, _ := c.m.transit(c.m.newPath(c.local, c.remote))
 		time.AfterFunc(2*took, func() { c.abort(syscall.ECONNRESET) })
 	}
 	c.m.sent.Add(int64(len(b)))
@@ -373,7 +399,7 @@ const (
 // A stream is one direction of a TCP connection.
 type stream struct {
 	from, to *machine
-	rng      *rand.Rand
+	path     *simPath
 	cut      atomic.Bool // nothing arrives any more
 
 	mu       sync.Mutex    // protects the fields below
@@ -394,8 +420,8 @@ type segment struct {
 	tries int
 }
 
-func newStream(from, to *machine, rng *rand.Rand) *stream {
-	return &stream{from: from, to: to, rng: rng, change: make(chan struct{})}
+func newStream(from, to *machine, path *simPath) *stream {
+	return &stream{from: from, to: to, path: path, change: make(chan struct{})}
 }
 
 func (h *stream) changedLocked() {
@@ -404,10 +430,10 @@ func (h *stream) changedLocked() {
 }
 
 func (h *stream) send(data []byte, end error) {
-	took, lost := h.from.transit(h.rng)
+	took, lost := h.from.transit(h.path)
 	for n := 0; lost && n < 6; n++ {
 		var more time.Duration
-		more, lost = h.from.transit(h.rng)
+		more, lost = h.from.transit(h.path)
 		took += retransmit<<n + more
 	}
 	h.mu.Lock()
@@ -531,7 +557,7 @@ func (m *machine) ListenPacket(_ context.Context, _, address string) (net.Packet
 	}
 	s := &socket{
 		m: m, addr: netip.AddrPortFrom(m.addr, m.assignPort(addr.Port())), queue: make(chan packet, 1024), done: make(chan struct{}),
-		rng: make(map[netip.AddrPort]*rand.Rand), change: make(chan struct{}),
+		paths: make(map[netip.AddrPort]*simPath), change: make(chan struct{}),
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -551,7 +577,7 @@ type socket struct {
 	once  sync.Once
 
 	mu     sync.Mutex // protects the fields below
-	rng    map[netip.AddrPort]*rand.Rand
+	paths  map[netip.AddrPort]*simPath
 	readBy time.Time
 	change chan struct{} // closed and replaced when readBy changes
 }
@@ -588,12 +614,12 @@ func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	s.m.sent.Add(int64(len(b)))
 	addr := to.(*net.UDPAddr).AddrPort()
 	s.mu.Lock()
-	rng := s.rng[addr]
-	if rng == nil {
-		rng = s.m.rng(s.addr, addr)
-		s.rng[addr] = rng
+	path := s.paths[addr]
+	if path == nil {
+		path = s.m.newPath(s.addr, addr)
+		s.paths[addr] = path
 	}
-	took, lost := s.m.transit(rng)
+	took, lost := s.m.transit(path)
 	s.mu.Unlock()
 	from, ok := s.m.leave(s.addr, addr)
 	if lost || !ok || s.m.gone() {
@@ -666,7 +692,7 @@ func newProbe(m *machine, from, to netip.AddrPort) *probe {
 }
 
 func (p *probe) Write(b []byte) (int, error) {
-	took, lost := p.m.transit(p.m.rng(p.from, p.to))
+	took, lost := p.m.transit(p.m.newPath(p.from, p.to))
 	time.AfterFunc(2*took, func() {
 		from, ok := p.m.leave(p.from, p.to)
 		peer, port, refused := p.m.enter(p.m, from, p.to, true)
