@@ -136,8 +136,8 @@ func TestRepair_Overlapping(t *testing.T) {
 			}
 			s.Nodes[at].Machine.Take()
 		}
-		for _, now := range starters {
-			for _, at := range now {
+		for _, starting := range starters {
+			for _, at := range starting {
 				s.startRepair(at, a+b-at)
 			}
 			s.crossMessages(a, b)
@@ -197,6 +197,29 @@ func TestRepair_UnrequestedDataIsIgnored(t *testing.T) {
 	m.expect(s.Now, peer{short: wire.Short(s.Nodes[2].ID)}, deltaStep)
 	if s.deliver(1, 2, wire.KindDelta, delta.Append(nil)); m.Count() != 11 {
 		t.Error("requested data is ignored")
+	}
+}
+
+// A request allows one delta: not one of the other step, and not a second one. A truncated one does not use it up.
+func TestRepair_AcceptsOneAnswer(t *testing.T) {
+	for step, final := range map[repairStep]bool{deltaStep: false, finalDeltaStep: true} {
+		s := newCluster(t, 10)
+		m, partner := s.Nodes[1].Machine, peer{short: wire.Short(s.Nodes[2].ID)}
+		delta := func(member int, final bool) []byte {
+			d := wire.Delta{Final: final, Entries: chainAndRecord(invented(t, member, 0))}
+			return d.Append(nil)
+		}
+		m.expect(s.Now, partner, step)
+		answer := delta(1, final)
+		if err := m.onDelta(s.Now, partner, answer[:len(answer)-1]); err == nil {
+			t.Errorf("final %v: a truncated delta is accepted", final)
+		}
+		for _, payload := range [][]byte{delta(2, !final), answer, delta(3, final)} {
+			s.deliver(1, 2, wire.KindDelta, payload)
+		}
+		if known := m.Lookup(invented(t, 1, 0).ID) != nil; !known || m.Count() != 11 {
+			t.Errorf("final %v: %d members, that of the answer is known: %v; want 11, true", final, m.Count(), known)
+		}
 	}
 }
 
