@@ -253,25 +253,9 @@ func TestMembership_OneWayPartition(t *testing.T) {
 	})
 }
 
-// isolate checks how soon the cluster recovers from a partition. With packet loss, the limit is for the median of
-// three partitions: one in a few hundred exceeds it, if the dials are between two attempts and then lose packets.
+// isolate separates some nodes from the rest for a while. No node may see one of its own side dead
+// during the partition, nor any other dead afterwards.
 func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration time.Duration, split func(away, rest []*machine)) {
-	t.Helper()
-	times := []time.Duration{c.isolateOnce(t, away, duration, split)}
-	for lossy && len(times) < 3 {
-		time.Sleep(time.Minute)
-		times = append(times, c.isolateOnce(t, away, duration, split))
-	}
-	t.Log(times)
-	slices.Sort(times)
-	if median, most := times[len(times)/2], limit(lossy, 4*time.Second, 6*time.Second); median > most {
-		t.Errorf("the cluster has recovered after %v, want at most %v", median, most)
-	}
-}
-
-// isolateOnce separates some nodes from the rest for a while, and returns how long the recovery took. No node may see
-// one of its own side dead during the partition, nor any other dead afterwards.
-func (c *simCluster) isolateOnce(t *testing.T, away []*simNode, duration time.Duration, split func(away, rest []*machine)) time.Duration {
 	t.Helper()
 	isAway := make(map[string]bool)
 	var there, here []*machine
@@ -292,7 +276,7 @@ func (c *simCluster) isolateOnce(t *testing.T, away []*simNode, duration time.Du
 		}
 	}
 	c.net.heal()
-	return c.settled(12*time.Second, "no node sees another dead after the partition", c.noneDead)
+	t.Log(c.settled(limit(lossy, 4*time.Second, 6*time.Second), "no node sees another dead after the partition", c.noneDead))
 }
 
 // A node with a longer heartbeat interval does not count as dead.

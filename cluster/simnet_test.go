@@ -92,10 +92,10 @@ func (f *simNet) newPath(from, to netip.AddrPort) *simPath {
 // loses reports whether the next packet is lost. Losses are evenly spaced: a share of 0.2 is every fifth packet.
 //
 // Independent losses can stall a connection for any time, and the order of goroutines decides which messages they
-// hit: a member saw a reachable one dead in 3 of 1,750 partitions with one seed. They are left to the long tests, and
-// to gossip/sim, whose runs are exactly repeatable.
+// hit: a member saw a reachable one dead in 3 of 1,750 partitions with one seed. They are left to the long tests, to
+// the search with new seeds, and to gossip/sim, whose runs are exactly repeatable.
 func (p *simPath) loses(share float64) bool {
-	if long() {
+	if long() || os.Getenv("KITH_SEED") != "" {
 		return p.rand.Float64() < share
 	}
 	p.due += share
