@@ -49,11 +49,11 @@ package mtls
 // goroutines take the place of both (leader.go).
 //
 // The other files in reading order: transport.go has the configuration; dial.go and listen.go make
-// connections, using tcp.go and quic.go; hedge.go limits their handshakes; tls.go verifies the peer's
-// certificate; hello.go exchanges the first frames; session.go starts and closes a session;
-// keepalive.go pings it; verify.go tests it after a change of the network; end.go closes a single
-// protocol; frame.go defines the wire format; join.go answers machines without a certificate, which
-// get no session.
+// connections, using tcp.go and quic.go; race.go chooses between the two; hedge.go limits their
+// handshakes; tls.go verifies the peer's certificate; hello.go exchanges the first frames; session.go
+// starts and closes a session; keepalive.go pings it; verify.go tests it after a change of the network;
+// end.go closes a single protocol; frame.go defines the wire format; join.go answers machines without
+// a certificate, which get no session.
 //
 // datagram_open.go opens the connection for datagrams, datagram.go packs them, and datagram_watch.go
 // notices when they no longer arrive.

@@ -18,7 +18,6 @@ import (
 
 // A path is a Network between two nodes with virtual time.
 type path struct {
-	t      *testing.T
 	udp    *udpNet
 	rtt    time.Duration
 	resend time.Duration // how much later TCP connects, after a lost packet; forever: it never does
@@ -26,6 +25,31 @@ type path struct {
 	refuse bool          // TCP is refused
 	to     *Transport    // accepts TCP connections
 	loops  sync.WaitGroup
+
+	outage   time.Duration // TCP connects that begin in this time after open get no answer
+	opened   time.Time
+	connects int // over TCP
+}
+
+// open returns a Transport at one end of the path, and the node at the other.
+func (p *path) open(t *testing.T) (*Transport, *node.Node) {
+	w := newWorld(t)
+	a, b := w.transport("a"), w.transport("b")
+	u := newUDPNet(t)
+	u.latency = p.rtt/2 + time.Millisecond/2 // QUIC connects a little later
+	from, at := u.socket(a), u.socket(b)
+	_, stop := u.serve(b, at)
+	p.udp, p.to, p.opened = u, b, time.Now()
+	a.Network = p
+	t.Cleanup(func() {
+		stop()
+		from.stop()
+		a.release(from)
+		b.release(at)
+		p.loops.Wait()
+		u.net.Close()
+	})
+	return a, &node.Node{ID: b.ID(), Hosts: []string{at.local.String()}}
 }
 
 const forever = 1000 * time.Hour
@@ -34,8 +58,13 @@ func (p *path) DialContext(ctx context.Context, network, address string) (net.Co
 	if network == "udp" {
 		return &udpConn{local: &net.UDPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1}, closed: make(chan struct{})}, nil
 	}
+	p.connects++
+	wait := p.rtt + p.resend
+	if time.Since(p.opened) < p.outage {
+		wait = forever
+	}
 	select {
-	case <-time.After(p.rtt + p.resend):
+	case <-time.After(wait):
 	case <-ctx.Done():
 		return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
 	}
@@ -126,27 +155,22 @@ func TestDial_PrefersTCP(t *testing.T) {
 		{"TCP is refused", &path{rtt: 20 * ms, refuse: true}, true, false, "quic", 50 * ms},
 		{"the node is down", &path{rtt: 20 * ms, refuse: true}, false, false, "", 600 * ms},
 		{"all is dropped", &path{rtt: 20 * ms, resend: forever}, false, false, "", 5 * time.Second},
+		{"an outage of 1.5 s", &path{rtt: 20 * ms, outage: 1500 * ms}, false, false, "tcp", 2040 * ms},
+		{"an outage of 3.5 s", &path{rtt: 20 * ms, outage: 3500 * ms}, false, false, "tcp", 4040 * ms},
+		{"the node is down after an outage", &path{rtt: 20 * ms, outage: 1500 * ms, refuse: true}, false, false, "", 2600 * ms},
 		{"punch, TCP is dropped", &path{rtt: 200 * ms, resend: forever}, true, true, "quic", 205 * ms},
 		{"punch, TCP works", &path{rtt: 200 * ms}, true, true, "tcp", 400 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				a, b := w.transport("a"), w.transport("b")
-				u := newUDPNet(t)
-				u.latency = tt.path.rtt/2 + ms/2 // QUIC connects a little later
-				from, at := u.socket(a), u.socket(b)
-				u.blocked.Store(!tt.udp)
-				_, stop := u.serve(b, at)
-				p := tt.path
-				p.t, p.udp, p.to = t, u, b
-				a.Network = p
+				a, n := tt.path.open(t)
+				tt.path.udp.blocked.Store(!tt.udp)
 				dial := a.Dial
 				if tt.punch {
 					dial = a.Punch
 				}
 				start := time.Now()
-				s, err := dial(t.Context(), &node.Node{ID: b.ID(), Hosts: []string{at.local.String()}})
+				s, err := dial(t.Context(), n)
 				took := time.Since(start)
 				if err != nil && tt.carrier != "" || err == nil && s.Stats().Carrier != tt.carrier || took > tt.within {
 					t.Errorf("Dial() = %v after %v, want %q within %v", err, took, tt.carrier, tt.within)
@@ -154,16 +178,58 @@ func TestDial_PrefersTCP(t *testing.T) {
 				if err == nil {
 					t.Logf("%v after %v", s.Stats().Carrier, took)
 					s.Close(nil)
-				} else if t.Log(err, took); p.refuse && !strings.Contains(err.Error(), "connection refused") {
+				} else if t.Log(err, took); tt.path.refuse && !strings.Contains(err.Error(), "connection refused") {
 					t.Errorf("Dial() = %v, want the cause", err)
 				}
-				stop()
-				from.stop()
-				a.release(from)
-				b.release(at)
-				p.loops.Wait()
-				u.net.Close()
 			})
 		})
 	}
+}
+
+func TestDial_RepeatsTCPOnlyWhileQUICWaits(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		path     *path
+		noQUIC   bool
+		punch    bool
+		connects int
+		text     string
+	}{
+		{"all is dropped", &path{resend: forever}, false, false, 3, "i/o timeout; on QUIC: no answer"},
+		{"TCP is refused", &path{refuse: true}, false, false, 1, "connection refused; on QUIC: no answer"},
+		{"without QUIC", &path{resend: forever}, true, false, 1, "i/o timeout"},
+		{"punch", &path{resend: forever}, false, true, 1, "i/o timeout; on QUIC: "},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a, n := tt.path.open(t)
+				a.NoQUIC = tt.noQUIC
+				tt.path.udp.blocked.Store(true)
+				_, err := a.dial(t.Context(), n, tt.punch)
+				if err == nil || !strings.Contains(err.Error(), tt.text) || tt.path.connects != tt.connects {
+					t.Errorf("Dial() = %v after %d connects, want %q after %d", err, tt.path.connects, tt.text, tt.connects)
+				}
+			})
+		})
+	}
+}
+
+// The deadline of a dial also applies to the hello that follows it, which takes a round trip.
+func TestDial_WaitForTCPLeavesTimeForTheHello(t *testing.T) {
+	const rtt = 50 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		p := &path{rtt: rtt, resend: forever}
+		a, n := p.open(t)
+		end := time.Now().Add(time.Second)
+		ctx, cancel := context.WithDeadline(t.Context(), end)
+		defer cancel()
+		s, err := a.Dial(ctx, n)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close(nil)
+		if left := time.Until(end); left < rtt {
+			t.Errorf("Dial() returned %v before its deadline, want at least %v", left, rtt)
+		}
+	})
 }

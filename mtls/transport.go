@@ -39,9 +39,9 @@ type Transport struct {
 	Logger *slog.Logger
 	// DialTimeout limits Dial, with all addresses of a node. Zero means 5 seconds.
 	DialTimeout time.Duration
-	// TCPWait limits the TCP connection to an address, and the lookup of host names. If QUIC is
-	// ready, TCP has half of it to connect and half of it for the TLS handshake before the session
-	// uses QUIC. Zero means 2 seconds.
+	// TCPWait limits an attempt to connect over TCP, and the lookup of host names. Dial repeats the
+	// attempt while QUIC has no answer either. If QUIC is ready, TCP has half of TCPWait to connect and
+	// half of it for the TLS handshake before the session uses QUIC. Zero means 2 seconds.
 	TCPWait time.Duration
 	// HandshakeTimeout limits the TLS handshake, the exchange of hellos, and each attempt to open
 	// datagrams. Zero means 5 seconds.
