@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,26 +12,17 @@ import (
 
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
+	"kith/control/internal/ownfiles"
 	"kith/internal/safetext"
 )
 
-// configOfInit returns the configuration that kith init has written into the working directory, or "". It is a
-// file NAME.json whose key is NAME.key. Among several, it prefers those whose key exists.
+// configOfInit returns the configuration that kith init has written into the working directory, or "".
 func configOfInit() (string, error) {
-	all, _ := filepath.Glob("*.json") // fails only for an invalid pattern
-	var files, withKey []string
-	for _, file := range all {
-		conf := readOldConfiguration(file)
-		if conf == nil || filepath.Base(conf.Key) != strings.TrimSuffix(file, ".json")+".key" {
-			continue
+	var files []string
+	for _, c := range ownfiles.InitConfigs(".") {
+		if conf := readOldConfiguration(c.File); conf != nil && isSamePath(conf.Key, c.Key) {
+			files = append(files, c.File)
 		}
-		files = append(files, file)
-		if exists(conf.Key) {
-			withKey = append(withKey, file)
-		}
-	}
-	if len(withKey) > 0 {
-		files = withKey
 	}
 	switch len(files) {
 	case 0:
@@ -65,21 +57,34 @@ func (s settings) enterConfigDir(a *app, file *string, paths ...*string) error {
 	return nil
 }
 
-// preferredPaths returns the absolute paths at which a new file would give the next start in the working directory
-// another identity and CA. Call it before enterConfigDir, for which the key alone decides.
-func (s settings) preferredPaths(file string) ([]string, error) {
+// A startPlace is where a new file would give the next start another configuration, identity or CA.
+type startPlace struct {
+	dir string // the working directory before enterConfigDir, or "" if that will not leave it
+	key string // the path in it that enterConfigDir prefers
+}
+
+// startPlace must be called before enterConfigDir, for which the key alone decides.
+func (s settings) startPlace(file string) (startPlace, error) {
 	key := s.relativeKey(file)
 	if key == "" {
-		return nil, nil
+		return startPlace{}, nil
 	}
 	dir, err := os.Getwd()
 	if errors.Is(err, fs.ErrNotExist) { // a deleted directory gets no files
-		return nil, nil
+		return startPlace{}, nil
 	} else if err != nil {
-		return nil, fmt.Errorf("config: locate %s: %w", key, err)
+		return startPlace{}, fmt.Errorf("config: locate %s: %w", key, err)
 	}
-	dir += string(filepath.Separator) // filepath.Join would resolve .. without regard to links
-	return []string{dir + key, dir + daemon.DefaultConfig}, nil
+	return startPlace{dir: dir, key: dir + string(filepath.Separator) + key}, nil // filepath.Join would resolve .. without regard to links
+}
+
+// withhold adds the files that the next start would prefer, there and in the present working directory.
+func (p startPlace) withhold(own *ownfiles.Set) {
+	own.Withhold(p.key)
+	for _, dir := range []string{".", cmp.Or(p.dir, ".")} {
+		own.Withhold(filepath.Join(dir, daemon.DefaultConfig))
+		own.AddStartDir(dir)
+	}
 }
 
 // relativeKey returns the path of the key if the file alone decides it and it is relative, otherwise "". A file with

@@ -24,7 +24,7 @@ type upCmd struct {
 	WhileStdin    bool `help:"Leave when standard input ends. With -c -, it begins with the configuration."`
 	IgnoreSignals bool `help:"With --while-stdin: keep running after SIGINT, SIGTERM and SIGQUIT." env:"KITH_IGNORE_SIGNALS"`
 
-	preferred []string // see preferredPaths
+	started startPlace
 }
 
 func (c *upCmd) Validate() error {
@@ -111,7 +111,7 @@ func (c *upCmd) Run(a *app) error {
 func (c *upCmd) locateConfig(a *app) (err error) {
 	switch {
 	case c.Config != "":
-		if c.preferred, err = c.preferredPaths(c.Config); err != nil {
+		if c.started, err = c.startPlace(c.Config); err != nil {
 			return err
 		}
 		err = c.enterConfigDir(a, &c.Config, &c.Admin)
@@ -136,8 +136,7 @@ func (c *upCmd) ownFiles() *ownfiles.Set {
 		own.Withhold("/dev/stdin") // on Linux, it leads to the file that the shell has opened
 	} else {
 		own.AddConfigFile(cmp.Or(c.Config, daemon.DefaultConfig))
-		own.Withhold(daemon.DefaultConfig)
-		own.Withhold(c.preferred...)
+		c.started.withhold(own)
 	}
 	return own
 }

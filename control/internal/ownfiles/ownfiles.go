@@ -33,6 +33,7 @@ const (
 	configuration // of a file that is also withheld
 	signerDir     // has the key of a signer's CA
 	certDir       // has certificates, and may get the key of the CA at any time
+	startDir      // see AddStartDir
 )
 
 // caFiles are the names of the files in a [cert.Dir].
@@ -128,6 +129,9 @@ func (o *Set) Private() (p files.Private) {
 		}
 		if r&signerDir != 0 || r&certDir != 0 && mayHaveCAKey(path) {
 			p.Withheld = append(p.Withheld, filesOfCA(path, roles)...)
+		}
+		if r&startDir != 0 {
+			p.Withheld = append(p.Withheld, filesOfInit(path)...)
 		}
 	}
 	return p
