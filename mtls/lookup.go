@@ -2,22 +2,16 @@ package mtls
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"kith/internal/dialrace"
-	"kith/internal/operr"
 )
-
-// maxAddresses limits the addresses of a node that a dial tries. The error names the others.
-const maxAddresses = 16
 
 // lookUp converts "host:port" texts to addresses in the order in which to dial them, with an error
 // for those that fail. limit applies to all names together, so that a silent name server leaves time
@@ -42,7 +36,7 @@ func lookUp(ctx context.Context, hosts []string, limit time.Duration) ([]netip.A
 	}
 	failed := dialrace.Errors(slices.DeleteFunc(errs, func(err error) bool { return err == nil }))
 	if len(skipped) > 0 {
-		failed = append(failed, fmt.Errorf("mtls: more than %d addresses; not tried: %s", maxAddresses, strings.Join(skipped, ", ")))
+		failed = append(failed, fmt.Errorf("mtls: more than %d addresses; not tried: %s", dialrace.MaxAddresses, strings.Join(skipped, ", ")))
 	}
 	if len(failed) == 0 {
 		return addrs, nil
@@ -51,32 +45,14 @@ func lookUp(ctx context.Context, hosts []string, limit time.Duration) ([]netip.A
 }
 
 func splitAtLimit[T any](list []T) (first, rest []T) {
-	n := min(len(list), maxAddresses)
+	n := min(len(list), dialrace.MaxAddresses)
 	return list[:n:n], list[n:len(list):len(list)]
 }
 
 func lookUpHost(ctx context.Context, hostport string) ([]netip.AddrPort, error) {
-	host, portText, err := net.SplitHostPort(hostport)
+	addrs, err := dialrace.LookUp(ctx, hostport)
 	if err != nil {
 		return nil, fmt.Errorf("mtls: look up %s: %w", hostport, err)
-	}
-	port, err := strconv.ParseUint(portText, 10, 16)
-	if err != nil {
-		return nil, fmt.Errorf("mtls: look up %s: port %q is not a number from 0 to 65535", hostport, portText)
-	}
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), uint16(port))}, nil
-	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsTimeout {
-		err = operr.New("the name server does not answer", err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("mtls: look up %s: %w", hostport, err)
-	}
-	addrs := make([]netip.AddrPort, len(ips))
-	for i, ip := range ips {
-		addrs[i] = netip.AddrPortFrom(ip.Unmap(), uint16(port))
 	}
 	return addrs, nil
 }
@@ -96,29 +72,7 @@ func dialOrder(addrs []netip.AddrPort, own networks) []netip.AddrPort {
 			far = append(far, a)
 		}
 	}
-	return slices.Concat(alternate(near), alternate(far), guesses)
-}
-
-// alternate orders addresses so that IPv6 and IPv4 take turns (RFC 8305, section 4), because often
-// all addresses of one family do not work. The first one remains the first.
-func alternate(addrs []netip.AddrPort) []netip.AddrPort {
-	var families [2][]netip.AddrPort
-	for _, a := range addrs {
-		family := 0
-		if a.Addr().Is4() != addrs[0].Addr().Is4() {
-			family = 1
-		}
-		families[family] = append(families[family], a)
-	}
-	mixed := make([]netip.AddrPort, 0, len(addrs))
-	for i := range addrs {
-		for _, f := range families {
-			if i < len(f) {
-				mixed = append(mixed, f[i])
-			}
-		}
-	}
-	return mixed
+	return slices.Concat(dialrace.Alternate(near), dialrace.Alternate(far), guesses)
 }
 
 func lacksZone(a netip.AddrPort) bool {

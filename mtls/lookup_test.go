@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kith/internal/dialrace"
 )
 
 func TestLookUp(t *testing.T) {
@@ -23,15 +25,15 @@ func TestLookUp(t *testing.T) {
 // The error names the addresses above the limit.
 func TestLookUp_TooManyAddresses(t *testing.T) {
 	var hosts []string
-	for i := range maxAddresses + 2 {
+	for i := range dialrace.MaxAddresses + 2 {
 		hosts = append(hosts, fmt.Sprintf("10.0.0.%d:1", i))
 	}
-	got, err := lookUp(t.Context(), hosts[:maxAddresses], time.Second)
-	if len(got) != maxAddresses || err != nil {
+	got, err := lookUp(t.Context(), hosts[:dialrace.MaxAddresses], time.Second)
+	if len(got) != dialrace.MaxAddresses || err != nil {
 		t.Errorf("lookUp() = %v, %v, want all", got, err)
 	}
 	got, err = lookUp(t.Context(), hosts, time.Second)
-	if len(got) != maxAddresses || err == nil || !strings.HasSuffix(err.Error(), "more than 16 addresses; not tried: 10.0.0.16:1, 10.0.0.17:1") {
+	if len(got) != dialrace.MaxAddresses || err == nil || !strings.HasSuffix(err.Error(), "more than 16 addresses; not tried: 10.0.0.16:1, 10.0.0.17:1") {
 		t.Errorf("lookUp() = %v, %v, want the last two named", got, err)
 	}
 }

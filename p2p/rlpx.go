@@ -126,28 +126,22 @@ func (t *rlpxTransport) Dial(ctx context.Context, n *node.Node) (Session, error)
 	}, closeSession)
 }
 
-// maxAddresses is how many addresses of one name are tried. Further ones are ignored.
-const maxAddresses = 16
-
-// Some addresses of a name may belong to other nodes.
+// dialHost races the addresses of a name, because some of them may belong to other nodes.
 func (t *rlpxTransport) dialHost(ctx context.Context, host string, remote *node.Node) (Session, error) {
-	name, port, err := net.SplitHostPort(host)
+	name, _, err := net.SplitHostPort(host)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := netip.ParseAddr(name); err == nil || t.passNames {
 		return t.connect(ctx, host, remote)
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+	addrs, err := dialrace.LookUp(ctx, host)
 	if err != nil {
 		return nil, err
 	}
-	var addrs []string
-	for _, ip := range ips[:min(len(ips), maxAddresses)] {
-		addrs = append(addrs, net.JoinHostPort(ip.Unmap().String(), port))
-	}
-	return dialrace.Dial(ctx, addrs, func(ctx context.Context, addr string) (Session, error) {
-		return t.connect(ctx, addr, remote)
+	addrs = dialrace.Alternate(addrs)[:min(len(addrs), dialrace.MaxAddresses)]
+	return dialrace.Dial(ctx, addrs, func(ctx context.Context, addr netip.AddrPort) (Session, error) {
+		return t.connect(ctx, addr.String(), remote)
 	}, closeSession)
 }
 

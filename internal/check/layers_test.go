@@ -27,7 +27,7 @@ var layers = map[string]int{
 	"kith/internal/buildinfo":      0,
 	"kith/internal/cursor":         0,
 	"kith/internal/deadline":       0,
-	"kith/internal/dialrace":       0,
+	"kith/internal/dialrace":       1,
 	"kith/internal/disconnect":     0,
 	"kith/internal/endpoint":       0,
 	"kith/internal/evict":          0,
