@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -48,6 +49,13 @@ func OpenClients(s *Service) (n int) {
 		}
 	}
 	return n
+}
+
+// PauseIsolationChecks makes every check for isolation wait until resume is called. That stops virtual time.
+func PauseIsolationChecks(n *Node) (resume func()) {
+	mu := &n.latest().isolation.mu
+	mu.Lock()
+	return sync.OnceFunc(mu.Unlock)
 }
 
 // MarkDraining takes the first step of Shutdown.

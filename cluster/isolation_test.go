@@ -13,9 +13,20 @@ import (
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
+	"kith/internal/tier"
 	"kith/port"
 	"kith/topic"
 )
+
+func offerIsolationServices(t *testing.T) func(*cluster.Node) {
+	nothing := port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) { return nil, nil })
+	return func(n *cluster.Node) {
+		n.Logger = slog.New(slog.DiscardHandler)
+		if err := errors.Join(n.Handle(1, "ask", port.Request, nothing), n.Handle(2, "tell", port.Send, nothing)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
 
 // startIsolationGroup starts members that all offer two services. Only n0 subscribes to a topic.
 func startIsolationGroup(t *testing.T, size int) *clustertest.Cluster {
@@ -23,13 +34,7 @@ func startIsolationGroup(t *testing.T, size int) *clustertest.Cluster {
 	for i := range size {
 		names = append(names, fmt.Sprint("n", i))
 	}
-	nothing := port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) { return nil, nil })
-	c := clustertest.Start(t, func(n *cluster.Node) {
-		n.Logger = slog.New(slog.DiscardHandler)
-		if err := errors.Join(n.Handle(1, "ask", port.Request, nothing), n.Handle(2, "tell", port.Send, nothing)); err != nil {
-			t.Fatal(err)
-		}
-	}, names...)
+	c := clustertest.Start(t, offerIsolationServices(t), names...)
 	if _, err := c.Node("n0").Topics().Subscribe("t"); err != nil {
 		t.Fatal(err)
 	}
@@ -127,6 +132,27 @@ func TestCutOff_NoSuccessBeforeAllAreFound(t *testing.T) {
 		}
 		t.Error("RequestAll still fails a minute after the partition")
 	})
+}
+
+// A call that has chosen its providers before the member returns must not conclude afterwards that none is missing.
+func TestCutOff_MemberReturnsDuringACall(t *testing.T) {
+	tier.Integration(t) // it needs real time
+	t.Parallel()
+	c := clustertest.Start(t, offerIsolationServices(t), "n0", "n1")
+	n := c.Node("n1")
+	c.Kill("n0")
+	c.Wait()
+	resume := cluster.PauseIsolationChecks(n)
+	defer resume()
+	done := make(chan []cluster.Reply, 1)
+	go func() { done <- slices.Collect(n.Service("ask").RequestAll(t.Context(), nil)) }()
+	c.Restart("n0")
+	c.Wait()
+	resume()
+	replies := <-done
+	if len(replies) < 2 && !slices.ContainsFunc(replies, func(r cluster.Reply) bool { return r.Err != nil }) {
+		t.Errorf("RequestAll succeeds with %d of 2 members", len(replies))
+	}
 }
 
 // Gossip stops listing the dead after minutes, and forgets them after a day.
