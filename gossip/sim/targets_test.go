@@ -311,7 +311,7 @@ func TestTenThousandNodes(t *testing.T) {
 				{At: at, Do: Change, Who: []int{x + 2}},
 				{At: at + time.Second, Do: Kill, Who: who},
 				{At: at + 2*time.Second, Do: Crash, Who: []int{x + 1}},
-				{At: at + 13*time.Second, Do: Join, Who: who},
+				{At: at + sec(9.5), Do: Join, Who: who}, // between two detections: see TestSilentCrash_BetweenJoins
 			}
 		})
 		s.Seed, s.Loss = 1, c.loss
