@@ -168,6 +168,7 @@ func TestMembership_FastRestart(t *testing.T) {
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		old := s.Node
+		defer old.Close() // after a failure, its goroutines would make synctest panic
 		s.m.kill()
 		time.Sleep(100 * time.Millisecond)
 		s.restart()

@@ -215,3 +215,19 @@ func TestHello_Frequency(t *testing.T) {
 		}
 	}
 }
+
+// The members that have heard of a joining node send it heartbeats. So it can get the table from them if the seed's
+// answer is held up, but it has not joined until that arrives.
+func TestJoin_TableOfSeedIsLate(t *testing.T) {
+	s := newCluster(t, 50)
+	seed, x := s.Nodes[0], s.Nodes[9]
+	s.Cut = func(from, to *simNode) bool { return from == seed && to == x }
+	s.Run(s.Max) // until its earlier messages have arrived
+	m := s.Boot(x.Index).Machine
+	s.within(2*time.Second, "it knows another member", func() bool { return len(m.living) > 1 })
+	oneRepair := 4 * s.Max
+	s.within(oneRepair, "it knows all members", func() bool { return len(m.living) == len(s.Nodes) })
+	if m.Joined() {
+		t.Error("joined, although no seed has sent its table")
+	}
+}

@@ -57,10 +57,10 @@ func (m *Machine) onBeat(now time.Duration, p peer, kind wire.Kind, payload []by
 	}
 	r := p.row
 	switch {
-	case r == nil:
+	case r == nil && m.joined:
 		m.requestOwnRecord(now, p)
 		return nil
-	case p.gen > r.rec.Generation:
+	case r == nil || p.gen > r.rec.Generation:
 		m.requestOwnRecord(now, p)
 	case p.gen < r.rec.Generation:
 		m.sendLimited(now, r, p, wire.KindNews, wire.AppendEntries(nil, r.entries(now)))
