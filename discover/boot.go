@@ -11,6 +11,7 @@ import (
 
 	"kith/discover/internal/table"
 	"kith/internal/deadline"
+	"kith/internal/dialrace"
 	"kith/node"
 )
 
@@ -22,7 +23,10 @@ const (
 	maxNamePause   = time.Minute
 )
 
-func (e *engine) bootstrap(nodes []*node.Node, lookup func(string) []netip.Addr) {
+// A lookupFunc returns the addresses of "host:port".
+type lookupFunc func(hostport string) []netip.AddrPort
+
+func (e *engine) bootstrap(nodes []*node.Node, lookup lookupFunc) {
 	var boot []table.Contact
 	for _, n := range nodes {
 		for _, c := range contacts(n, lookup) {
@@ -39,16 +43,14 @@ func (e *engine) bootstrap(nodes []*node.Node, lookup func(string) []netip.Addr)
 }
 
 // contacts returns a Contact for each address of a node that lookup can resolve.
-func contacts(n *node.Node, lookup func(host string) []netip.Addr) []table.Contact {
+func contacts(n *node.Node, lookup lookupFunc) []table.Contact {
+	if n.PublicKey() == nil {
+		return nil
+	}
 	var all []table.Contact
 	for _, hostport := range n.UDPHosts() {
-		host, text, err := net.SplitHostPort(hostport)
-		port, bad := strconv.ParseUint(text, 10, 16)
-		if err != nil || bad != nil || n.PublicKey() == nil {
-			continue
-		}
-		for _, a := range lookup(host) {
-			c := table.Contact{ID: n.ID, Key: n.PublicKey(), Addr: netip.AddrPortFrom(a.Unmap(), uint16(port))}
+		for _, addr := range lookup(hostport) {
+			c := table.Contact{ID: n.ID, Key: n.PublicKey(), Addr: addr}
 			if n.Record != nil && n.Record.Signed() {
 				c.Record = n.Record
 			}
@@ -64,24 +66,21 @@ func contacts(n *node.Node, lookup func(host string) []netip.Addr) []table.Conta
 }
 
 // parseIP resolves only IP addresses.
-func parseIP(host string) []netip.Addr {
-	if a, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{a}
+func parseIP(hostport string) []netip.AddrPort {
+	if a, err := netip.ParseAddrPort(hostport); err == nil {
+		return []netip.AddrPort{netip.AddrPortFrom(a.Addr().Unmap(), a.Port())}
 	}
 	return nil
 }
 
-// lookupIP returns a function that also resolves names, and stores the last error in why.
-func lookupIP(ctx context.Context, why *error) func(host string) []netip.Addr {
-	return func(host string) []netip.Addr {
-		if all := parseIP(host); all != nil {
-			return all
-		}
+// lookupIP returns a lookupFunc that also resolves names, and calls failed for each error.
+func lookupIP(ctx context.Context, failed func(hostport string, err error)) lookupFunc {
+	return func(hostport string) []netip.AddrPort {
 		ctx, stop := context.WithTimeout(ctx, nameTimeout)
 		defer stop()
-		all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		all, err := dialrace.LookUp(ctx, hostport)
 		if err != nil {
-			*why = err
+			failed(hostport, err)
 		}
 		return all
 	}
@@ -99,11 +98,18 @@ func hasNames(nodes []*node.Node) bool {
 }
 
 // lookupBoot looks up the names of the boot nodes. It repeats this while a table contains no live
-// node, because the address of a name may have changed.
+// node, because the address of a name may have changed. It logs the first failure of each name.
 func (e *engine) lookupBoot(nodes []*node.Node) {
+	logged := make(map[string]bool)
+	lookup := lookupIP(e.ctx, func(hostport string, err error) {
+		if !logged[hostport] && e.ctx.Err() == nil {
+			logged[hostport] = true
+			e.log.Warn("cannot look up a boot node", "addr", hostport, "err", err)
+		}
+	})
 	for pause := firstNamePause; ; pause = min(2*pause, maxNamePause) {
 		if e.isolated() {
-			e.bootstrap(nodes, lookupIP(e.ctx, new(error))) // ignore the error: the next attempt may succeed
+			e.bootstrap(nodes, lookup)
 		}
 		if !deadline.Sleep(e.ctx, pause) {
 			return

@@ -276,8 +276,8 @@ func TestStart_PortInUse(t *testing.T) {
 	}
 }
 
-// The DNS server of this test never answers.
-func TestPing_ContextLimitsNameLookup(t *testing.T) {
+// withSilentNameServer runs f on virtual time, with a DNS server that never answers.
+func withSilentNameServer(t *testing.T, f func(t *testing.T)) {
 	// Package net creates a channel at the first lookup, which must not belong to this synctest
 	// bubble, because later tests use it too.
 	_, _ = net.LookupHost("localhost")
@@ -288,6 +288,13 @@ func TestPing_ContextLimitsNameLookup(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}}
+		f(t)
+		time.Sleep(time.Minute) // until abandoned lookups have ended
+	})
+}
+
+func TestPing_ContextLimitsNameLookup(t *testing.T) {
+	withSilentNameServer(t, func(t *testing.T) {
 		d, _ := start(t, newMemNet(t), 1, "10.0.0.1:30303")
 		ctx, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
@@ -296,7 +303,25 @@ func TestPing_ContextLimitsNameLookup(t *testing.T) {
 		if took := time.Since(began); took != time.Second || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Ping = %v after %v, want context.DeadlineExceeded after 1s", err, took)
 		}
-		time.Sleep(nameTimeout)
+	})
+}
+
+// The lookup is repeated many times, but logged once. One that Close interrupts has not failed.
+func TestDiscovery_WarnsOfUnresolvedBootNode(t *testing.T) {
+	withSilentNameServer(t, func(t *testing.T) {
+		for runs, want := range map[time.Duration]int{time.Second: 0, 10 * time.Minute: 1} {
+			var log bytes.Buffer
+			d := New(node.NewV4(key(t, 2).Public(), "node.example:30303"))
+			d.Conn, d.Logger = newMemNet(t).listen("10.0.0.1:30303"), slog.New(slog.NewTextHandler(&log, nil))
+			if err := d.Start(node.NewLocalV4(key(t, 1))); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(runs)
+			d.Close()
+			if got := strings.Count(log.String(), `msg="cannot look up a boot node" addr=node.example:30303`); got != want {
+				t.Errorf("after %v: %d warnings, want %d:\n%s", runs, got, want, &log)
+			}
+		}
 	})
 }
 

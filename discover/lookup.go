@@ -148,7 +148,8 @@ func (e *engine) contactOf(ctx context.Context, n *node.Node) (table.Contact, er
 	defer stop()
 	defer context.AfterFunc(e.ctx, stop)()
 	var why error
-	for _, c := range contacts(n, lookupIP(asking, &why)) {
+	lookup := lookupIP(asking, func(_ string, err error) { why = err })
+	for _, c := range contacts(n, lookup) {
 		if e.loop.Allowed(c.Addr.Addr()) {
 			return c, nil
 		}
