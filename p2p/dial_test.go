@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -485,14 +487,44 @@ func TestDial_TriesAllAddressesOfAName(t *testing.T) {
 	_, port, _ := strings.Cut(n.Hosts[0], ":")
 	startRLPx(t, 3, func(s *p2p.Server) { s.ListenAddr = "127.0.0.2:" + port })
 	n.Hosts = []string{"nodes.example.:" + port}
-	nameServer(t, [4]byte{127, 0, 0, 1}, [4]byte{127, 0, 0, 2}, [4]byte{127, 0, 0, 3})
+	nameServer(t, netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.3"))
 	if _, err := startRLPx(t, 1, nil).Dial(withTimeout(t), n); err != nil {
 		t.Errorf("Dial = %v", err)
 	}
 }
 
+// Often all addresses of one family do not work, so they must not fill the 16 places of a dial.
+func TestDial_AlternatesIPv6AndIPv4(t *testing.T) {
+	networks := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/24"), netip.MustParsePrefix("2001:db8::/64")}
+	var addrs []netip.Addr
+	for _, network := range networks {
+		addr := network.Addr()
+		for range 16 {
+			addr = addr.Next()
+			addrs = append(addrs, addr)
+		}
+	}
+	nameServer(t, addrs...)
+	var v4, v6 atomic.Int32
+	s := startRLPx(t, 1, func(s *p2p.Server) {
+		s.NetRestrict = networks // otherwise DialConn gets the name
+		s.DialConn = func(_ context.Context, _ *node.Node, addr string) (net.Conn, error) {
+			if netip.MustParseAddrPort(addr).Addr().Is4() {
+				v4.Add(1)
+			} else {
+				v6.Add(1)
+			}
+			return nil, errors.New("no route")
+		}
+	})
+	_, err := s.Dial(withTimeout(t), node.NewV4(rlpxKey(t, 2).Public(), "nodes.example.:30303"))
+	if err == nil || v4.Load() != 8 || v6.Load() != 8 {
+		t.Errorf("Dial = %v after %d IPv4 and %d IPv6 addresses, want an error after 8 of each", err, v4.Load(), v6.Load())
+	}
+}
+
 // nameServer makes the default resolver return these addresses for every name.
-func nameServer(t *testing.T, addrs ...[4]byte) {
+func nameServer(t *testing.T, addrs ...netip.Addr) {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -523,20 +555,19 @@ func nameServer(t *testing.T, addrs ...[4]byte) {
 }
 
 // answer responds to a DNS query (RFC 1035, section 4.1).
-func answer(query []byte, addrs [][4]byte) []byte {
-	const typeA = 1
+func answer(query []byte, addrs []netip.Addr) []byte {
+	bits := map[uint16]int{1: 32, 28: 128} // of the types A and AAAA
 	end := 12
 	for query[end] != 0 { // the labels of the name
 		end += 1 + int(query[end])
 	}
 	end += 5
-	if binary.BigEndian.Uint16(query[end-4:]) != typeA {
-		addrs = nil
-	}
+	kind := binary.BigEndian.Uint16(query[end-4:])
+	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return a.BitLen() != bits[kind] })
 	out := append([]byte{query[0], query[1], 0x81, 0x80, 0, 1, 0, byte(len(addrs)), 0, 0, 0, 0}, query[12:end]...)
 	for _, a := range addrs {
-		out = append(out, 0xc0, 12, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4)
-		out = append(out, a[:]...)
+		out = append(out, 0xc0, 12, 0, byte(kind), 0, 1, 0, 0, 0, 0, 0, byte(a.BitLen()/8))
+		out = append(out, a.AsSlice()...)
 	}
 	return out
 }
