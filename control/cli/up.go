@@ -17,7 +17,7 @@ import (
 )
 
 type upCmd struct {
-	Config string `short:"c" help:"The configuration, or - for standard input (default: kith.json, or the only one of kith init; with an invitation none is needed)." placeholder:"FILE"`
+	Config string `short:"c" help:"The configuration, or - for standard input (default: kith.json, or the only NAME.json with the key pki/NAME.key; with an invitation none is needed)." placeholder:"FILE"`
 	settings
 	adminFlag
 	logFlags
