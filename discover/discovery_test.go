@@ -309,17 +309,17 @@ func TestPing_ContextLimitsNameLookup(t *testing.T) {
 // The lookup is repeated many times, but logged once. One that Close interrupts has not failed.
 func TestDiscovery_WarnsOfUnresolvedBootNode(t *testing.T) {
 	withSilentNameServer(t, func(t *testing.T) {
-		for runs, want := range map[time.Duration]int{time.Second: 0, 10 * time.Minute: 1} {
+		for lifetime, want := range map[time.Duration]int{time.Second: 0, 10 * time.Minute: 1} {
 			var log bytes.Buffer
 			d := New(node.NewV4(key(t, 2).Public(), "node.example:30303"))
 			d.Conn, d.Logger = newMemNet(t).listen("10.0.0.1:30303"), slog.New(slog.NewTextHandler(&log, nil))
 			if err := d.Start(node.NewLocalV4(key(t, 1))); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(runs)
+			time.Sleep(lifetime)
 			d.Close()
 			if got := strings.Count(log.String(), `msg="cannot look up a boot node" addr=node.example:30303`); got != want {
-				t.Errorf("after %v: %d warnings, want %d:\n%s", runs, got, want, &log)
+				t.Errorf("after %v: %d warnings, want %d:\n%s", lifetime, got, want, &log)
 			}
 		}
 	})

@@ -230,4 +230,6 @@ func TestJoin_TableOfSeedIsLate(t *testing.T) {
 	if m.Joined() {
 		t.Error("joined, although no seed has sent its table")
 	}
+	s.Cut = nil
+	s.within(joinEvery+2*s.Max, "it joins when the seed's table arrives", m.Joined)
 }

@@ -51,8 +51,8 @@ const quietFor = 500 * time.Millisecond
 // tables will soon be equal anyway, so it waits, but for ten heartbeats at most: under constant
 // change no repair would ever start.
 //
-// A node that has not joined does not wait, because news never brings it the table. With 20 % loss, the seed's answer
-// can take seconds: 13 of 2,000 joins then took more than 2 s, and 4 do with this rule.
+// A node that has not joined does not wait, because news does not contain the whole table, and the seed's answer can
+// be late. With 20 % loss, this reduces the joins that take more than 2 s from 13 to 4 in 2,000.
 func (m *Machine) compare(now time.Duration, p peer, root uint64) {
 	if root == m.root {
 		m.differsSince = unset

@@ -9,25 +9,28 @@ import (
 	"kith/internal/tier"
 )
 
-// A node compares its table when it differs from a peer's, but not while news is arriving, and at
-// most twice in a heartbeat.
+// A node compares its table when it differs from a peer's, at most twice in a heartbeat. Once it has joined, it
+// waits while news is arriving.
 func TestRepair_Start(t *testing.T) {
 	const long = time.Minute
 	for _, c := range []struct {
 		name                       string
 		changed, differs, compared time.Duration // how long ago
-		same                       bool
+		same, joining              bool
 		want                       int
 	}{
 		{name: "equal tables", changed: long, compared: long, same: true, want: 0},
 		{name: "different tables", changed: long, compared: long, want: 1},
 		{name: "news is arriving", changed: quietFor - 1, compared: long, want: 0},
 		{name: "news has been arriving for ten heartbeats", differs: 10 * time.Second, compared: long, want: 1},
+		{name: "news is arriving at a joining node", joining: true, compared: long, want: 1},
+		{name: "a joining node has just compared", joining: true, compared: time.Second/2 - 1, want: 0},
 		{name: "just compared", changed: long, compared: time.Second/2 - 1, want: 0},
 	} {
 		s := newCluster(t, 50)
 		m := s.Nodes[1].Machine
 		m.changed, m.differsSince, m.lastRepair = s.Now-c.changed, s.Now-c.differs, s.Now-c.compared
+		m.joined = !c.joining
 		b := wire.Beat{Root: m.root}
 		if !c.same {
 			b.Root++

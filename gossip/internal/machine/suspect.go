@@ -57,10 +57,12 @@ func (m *Machine) onBeat(now time.Duration, p peer, kind wire.Kind, payload []by
 	}
 	r := p.row
 	switch {
-	case r == nil && m.joined:
+	case r == nil:
 		m.requestOwnRecord(now, p)
-		return nil
-	case r == nil || p.gen > r.rec.Generation:
+		if m.joined { // a joining node knows no member yet with which it could compare its table
+			return nil
+		}
+	case p.gen > r.rec.Generation:
 		m.requestOwnRecord(now, p)
 	case p.gen < r.rec.Generation:
 		m.sendLimited(now, r, p, wire.KindNews, wire.AppendEntries(nil, r.entries(now)))
