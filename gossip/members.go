@@ -24,7 +24,7 @@ type State = event.State
 // The states of a member.
 const (
 	Alive   State = event.Alive
-	Suspect State = event.Suspect // its heartbeats are missing, or observers vote against it
+	Suspect State = event.Suspect // this node misses its heartbeats, or has lost its session
 	Dead    State = event.Dead    // by a verdict of its observers, or see Member.Local
 	Left    State = event.Left    // it has left the cluster
 	Unknown State = event.Unknown // the node is not a member

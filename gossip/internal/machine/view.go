@@ -307,12 +307,13 @@ type relief struct {
 
 // clearSuspects clears the suspicion of members that send again or are no longer voted on.
 func (m *Machine) clearSuspects(now time.Duration) {
+	m.expireVotes(now)
 	m.suspects = slices.DeleteFunc(m.suspects, func(r *row) bool {
 		if !r.suspect || r.status != wire.Alive {
 			return true
 		}
-		s := r.subject
-		if s != nil && s.rounds > 0 || m.votedOn(now, r) {
+		pinged := r.subject != nil && r.subject.rounds > 0
+		if pinged || (m.votedOn(now, r) && !m.hears(now, r)) {
 			return false
 		}
 		m.endSuspicion(now, r, relief{})

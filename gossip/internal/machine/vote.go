@@ -3,6 +3,7 @@ package machine
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -133,11 +134,26 @@ func (m *Machine) onVote(now time.Duration, p peer, payload []byte) error {
 	if b := m.votesOn(now, r); b != nil {
 		b.add(receivedVote{p.row, v, now})
 	}
-	m.markSuspect(now, r)
-	if r.subject != nil {
+	if m.misses(now, r) {
+		m.markSuspect(now, r)
 		m.decide(now, r, 0)
 	}
 	return nil
+}
+
+// misses reports whether this node observes r and does not hear it. Only then do votes make r suspect here, because
+// a member with a bad link votes against all its subjects. Otherwise one that was offline for 6.5 s in every 30
+// kept a healthy server suspect for 12 % of the time.
+func (m *Machine) misses(now time.Duration, r *row) bool {
+	return r.subject != nil && !m.hears(now, r)
+}
+
+// expireVotes deletes the outdated votes that have caused no suspicion. The others end with theirs.
+func (m *Machine) expireVotes(now time.Duration) {
+	maps.DeleteFunc(m.votes, func(short uint64, _ *voteSet) bool {
+		r := m.rows[short]
+		return r == nil || (!r.suspect && !m.votedOn(now, r))
+	})
 }
 
 // A tally counts the valid votes on a member at one moment.
