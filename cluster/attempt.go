@@ -27,12 +27,13 @@ type attempt struct {
 	balance.Attempt[*provider]
 	client  *port.Client // nil if the provider had none
 	patient bool         // no other provider can take the call, so it waits for one that is overloaded
+	suspect bool         // the provider was suspect at the beginning
 }
 
 // beginLocked counts a call, which keeps the client open until Service.run returns.
 func (p *provider) beginLocked(patient bool, now time.Duration) attempt {
 	p.calls++
-	return attempt{p.backend.Begin(now), p.client, patient}
+	return attempt{p.backend.Begin(now), p.client, patient, p.state == gossip.Suspect}
 }
 
 // run makes an attempt. The error names the provider.

@@ -112,7 +112,7 @@ func (s *Service) callAll(ctx context.Context, mode port.Mode, data []byte) iter
 		all, replies := s.chooseAll(mode)
 		cutOff = cutOff || s.core.mayMissLivingMembers() // members can return or die during the choice
 		if len(all) == 0 {
-			err := s.noProvider(mode)
+			err := s.noProvider(mode, nil)
 			if cutOff {
 				err = fmt.Errorf("%w; %v", err, errCutOff.Err)
 			}
@@ -159,7 +159,7 @@ func (s *Service) chooseAll(mode port.Mode) (all []attempt, replies []Reply) {
 	}
 	add((*provider).living)
 	if len(all) == 0 {
-		add(s.isLastResort)
+		add(s.isRetiring)
 	}
 	return all, replies
 }
@@ -203,7 +203,7 @@ func (s *Service) chooseNamed(peer string) (attempt, error) {
 		return attempt{}, notRun("", err)
 	}
 	i := slices.IndexFunc(s.providers, func(p *provider) bool {
-		return p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref) && p.takes(port.Request) && (p.living() || s.isLastResort(p))
+		return p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref) && p.takes(port.Request) && (p.living() || s.isRetiring(p))
 	})
 	if i < 0 {
 		return attempt{}, notRun(fmt.Sprintf("member %q", peer), s.whyNoProvider(ref))

@@ -71,10 +71,25 @@ func (c *core) spellings(name string) []string {
 	return admitted
 }
 
-// serviceNamed ignores letter case. It accepts only names that are offered, because the node keeps each Service, and
-// host names often come from outside the program.
+// lostServices returns the names of the ports of dead members. Their Services say which providers have died.
+func (c *core) lostServices() (names []string) {
+	for _, m := range c.deadMembers() {
+		for _, p := range m.Ports {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// serviceNamed ignores letter case. It accepts only names that are or were offered, because the node keeps each
+// Service for a while, and host names often come from outside the program.
 func (c *core) serviceNamed(name string) (*Service, error) {
-	switch found, why := hostname.Match(name, c.spellings(name)), c.gossip.JoinErr(); {
+	found := hostname.Match(name, c.spellings(name))
+	if len(found) == 0 {
+		lost := hostname.Match(name, c.lostServices())
+		found = lost[:min(len(lost), 1)] // none has a provider, so the spelling does not matter
+	}
+	switch why := c.gossip.JoinErr(); {
 	case len(found) == 1:
 		return c.node.Service(found[0]), nil
 	case len(found) > 1:

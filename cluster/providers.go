@@ -24,18 +24,22 @@ type Provider struct {
 }
 
 // Providers returns the ports that offer the service now, sorted by the name of the member. Those of suspect
-// members are left out.
+// members are listed only if no other member offers the service in their mode.
 func (s *Service) Providers() []Provider {
 	s.mu.Lock()
 	defer s.unlock()
 	s.refreshLocked()
 	all := make([]Provider, 0, len(s.providers))
 	for _, p := range s.providers {
-		if p.state == gossip.Alive {
+		if p.state == gossip.Alive || (p.state == gossip.Suspect && !s.hasSubstituteLocked(p)) {
 			all = append(all, p.describe())
 		}
 	}
 	return all
+}
+
+func (s *Service) hasSubstituteLocked(p *provider) bool {
+	return slices.ContainsFunc(s.providers, func(q *provider) bool { return q.state == gossip.Alive && q.port.Mode == p.port.Mode })
 }
 
 // A provider is a port of a member with the name of the service. Service.mu protects the fields that change.
@@ -116,6 +120,7 @@ func (s *Service) refreshLocked() {
 // updateLocked keeps the providers that are still there, with their clients and counters.
 func (s *Service) updateLocked(offers []gossip.Offer) {
 	clear(s.foundAs)
+	s.deaths = nil
 	s.version++
 	changed := false
 	for _, o := range offers {
@@ -174,18 +179,29 @@ func (s *Service) listLocked() {
 	}
 }
 
-// isLastResort reports whether p is a port of this node during Shutdown or after Withdraw. It is no longer offered,
+// isRetiring reports whether p is a port of this node during Shutdown or after Withdraw. It is no longer offered,
 // but the handlers that are still running may need it.
-func (s *Service) isLastResort(p *provider) bool {
+func (s *Service) isRetiring(p *provider) bool {
 	return p.state == gossip.Left && (s.core.draining.Load() || s.core.hasWithdrawn(p.port))
 }
 
-// lastResortLocked returns nil if there is no such provider for the call.
-func (s *Service) lastResortLocked(c *call) *provider {
+// lastResortLocked returns the provider for a call that no member in the state Alive can take, or nil. A port of this
+// node comes before the suspects, because it certainly answers.
+func (s *Service) lastResortLocked(c *call) (suspect *provider) {
 	for _, p := range s.providers {
-		if s.isLastResort(p) && p.takes(c.mode) && !c.Tried(&p.backend) {
+		switch {
+		case !p.takes(c.mode) || c.Tried(&p.backend):
+		case s.isRetiring(p):
 			return p
+		case p.state != gossip.Suspect || c.metBusy:
+		case suspect == nil || compareLoad(p, suspect) < 0:
+			suspect = p
 		}
 	}
-	return nil
+	return suspect
+}
+
+// compareLoad spreads the calls during an outage of this node, in which all providers are suspect.
+func compareLoad(p, q *provider) int {
+	return cmp.Or(cmp.Compare(p.backend.Running(), q.backend.Running()), cmp.Compare(p.used, q.used))
 }

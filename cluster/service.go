@@ -30,6 +30,9 @@ import (
 // but after port.ErrBusy only within a budget; port.NotRun reports whether a failed call may be repeated. Such a
 // call does not wait until the node has joined; see [Node.AwaitJoin]. docs/GROUPS.md has the rules.
 //
+// A provider that this node no longer hears is suspect, and gets only the calls that no other one can take. What
+// other members suspect does not matter.
+//
 // If the only provider for a call is alive but too busy to accept a session, the call waits for up to three times
 // Node.DialTimeout, and then fails with port.ErrBusy. During [Node.Shutdown], the node's own ports get the calls
 // for which there is no other provider.
@@ -49,6 +52,7 @@ type Service struct {
 	byID      map[providerID]*provider
 	owners    []owner
 	foundAs   map[string]*provider // the results of Node.Find since the last update
+	deaths    map[port.Mode]string // the results of describeDeaths since the last update
 	pools     map[port.Mode]*balance.Pool[*provider]
 	sweeping  bool           // sweepLoop is running
 	unused    []*port.Client // to be closed by unlock
@@ -65,9 +69,6 @@ func newService(n *Node, name string) *Service {
 
 // now reads only the monotonic clock, whereas time.Now reads two.
 func (s *Service) now() time.Duration { return time.Since(s.epoch) }
-
-// ErrNoProvider means that no living member offers the service with the right mode.
-var ErrNoProvider = fmt.Errorf("no member offers it: %w", port.ErrNoPort)
 
 // Service returns the service with this name. It is the same one for each call, so that all callers
 // share its view of the members.
@@ -147,6 +148,10 @@ type call struct {
 	data  []byte
 	reply []byte // before the call, the argument of RequestInto
 	conn  *port.Conn
+
+	// metBusy keeps the call from suspects: port.ErrBusy comes at once and may be repeated, whereas a call to a
+	// machine without power fails after seconds and may have run.
+	metBusy bool
 }
 
 // use sends the request or message.
@@ -164,23 +169,28 @@ func (c *call) use(ctx context.Context, client *port.Client) (err error) {
 
 // failOver tries one provider after the other, until the call may have run or should not be repeated.
 func (s *Service) failOver(ctx context.Context, c *call) error {
-	var failed error
+	var failed, unreached error // the latter of a suspect, which must not hide the answer of another provider
 	for {
 		a, err := s.begin(c)
 		switch {
 		case err != nil:
 			return err
 		case a.Backend == nil && failed == nil:
-			return s.failed(s.noProvider(c.mode))
+			return s.failed(s.noProvider(c.mode, unreached))
 		case a.Backend == nil:
 			return s.failed(failed)
 		}
-		failed = s.run(ctx, c, a)
-		if failed == nil {
+		err = s.run(ctx, c, a)
+		if err == nil {
 			return nil
 		}
-		if !port.NotRun(failed) || ctx.Err() != nil || !s.retry(c, outcomeOf(failed)) {
-			return s.failed(failed)
+		if !port.NotRun(err) || ctx.Err() != nil || !s.retry(c, outcomeOf(err)) {
+			return s.failed(err)
+		}
+		if a.suspect && !c.keyed && outcomeOf(err) == balance.Absent {
+			unreached = err
+		} else {
+			failed = err
 		}
 		c.Add(a.Backend)
 	}
@@ -192,6 +202,7 @@ func (s *Service) retry(c *call, o balance.Outcome) bool {
 	if c.keyed {
 		return o == balance.Absent
 	}
+	c.metBusy = c.metBusy || o == balance.Busy
 	s.mu.Lock()
 	defer s.unlock()
 	return s.poolLocked(c.mode).Retry(&c.Call, o)
@@ -250,23 +261,4 @@ func (s *Service) measure(ctx context.Context, p *provider) {
 // failed names the service in the error of a call.
 func (s *Service) failed(err error) error {
 	return &operr.Error{Op: fmt.Sprintf("cluster: service %q", s.name), Err: err, Repeatable: port.NotRun(err)}
-}
-
-// noProvider returns ErrNoProvider, with the mode of a port that has the name but takes other calls, or with the
-// reason why this node knows no members.
-func (s *Service) noProvider(mode port.Mode) error {
-	s.mu.Lock()
-	defer s.unlock()
-	for _, p := range s.providers {
-		if !p.takes(mode) {
-			return fmt.Errorf("%w of mode %v; port %d of %q has mode %v", ErrNoProvider, mode, p.port.Number, p.member, port.Mode(p.port.Mode))
-		}
-	}
-	if s.ignored > 0 {
-		return fmt.Errorf("%w; the key providers excludes the members that do", ErrNoProvider)
-	}
-	if why := s.node.JoinErr(); why != nil {
-		return fmt.Errorf("%w; this node has not joined: %v", ErrNoProvider, why)
-	}
-	return ErrNoProvider
 }

@@ -81,19 +81,16 @@ func (c *clusterNetwork) memberNamed(name string) (string, error) {
 	return name, findError(name, err)
 }
 
-// serviceNamed accepts only names that a member offers. The node keeps each cluster.Service that it has used, and a
+// serviceNamed accepts only names that are or were offered. The node keeps each cluster.Service for a while, and a
 // web page can ask for any number of names.
 func (c *clusterNetwork) serviceNamed(name string) (string, error) {
-	var known []string
-	for _, m := range c.node.Members() {
-		for _, p := range m.Ports {
-			if isAlive(&m) && port.Mode(p.Mode) == port.Stream {
-				known = append(known, p.Name)
-			}
-		}
-	}
-	switch found := hostname.Match(name, c.admittedSpellings(name, known)); len(found) {
+	members := c.node.Members()
+	switch found := hostname.Match(name, c.admittedSpellings(name, streamNames(members, isAlive))); len(found) {
 	case 0:
+		isDead := func(m *gossip.Member) bool { return m.State == gossip.Dead }
+		if lost := hostname.Match(name, streamNames(append(members, c.node.Past()...), isDead)); len(lost) > 0 {
+			return "@" + lost[0], nil // its error says which providers have died
+		}
 		err := operr.New(fmt.Sprintf("no member offers a service %q of mode stream", name), cluster.ErrNoProvider)
 		return "", exit.With(err, exit.NotFound, "kith ports lists the services and their modes")
 	case 1:
@@ -101,6 +98,18 @@ func (c *clusterNetwork) serviceNamed(name string) (string, error) {
 	default:
 		return "", ambiguousCase(name, found)
 	}
+}
+
+// streamNames returns the names of the ports at which the selected members accept connections.
+func streamNames(members []gossip.Member, selected func(*gossip.Member) bool) (names []string) {
+	for i := range members {
+		for _, p := range members[i].Ports {
+			if selected(&members[i]) && port.Mode(p.Mode) == port.Stream {
+				names = append(names, p.Name)
+			}
+		}
+	}
+	return names
 }
 
 // admittedSpellings leaves out the spellings of a service that only ignored providers offer, unless there are no

@@ -71,6 +71,20 @@ func TestConnect_HostNameOfDeadMemberIsNotAnother(t *testing.T) {
 	})
 }
 
+func TestConnect_HostNameReportsDeadProviders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, b := startNamed(t, "b", "db")
+		c.Kill("db")
+		for _, wait := range []time.Duration{10 * time.Second, 2 * time.Minute} {
+			time.Sleep(wait)
+			_, err := b.Connect(t.Context(), admin.Target{Peer: "DB.service.kith", Port: 80})
+			if exit.CodeOf(err) != exit.NotFound || !strings.Contains(err.Error(), `"db" has been dead since `) {
+				t.Errorf("Connect after %v = %v, want the dead provider", wait, err)
+			}
+		}
+	})
+}
+
 func TestConnect_HostNameBeforeTheJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := startNamed(t, "b")
