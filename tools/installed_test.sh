@@ -9,7 +9,7 @@ as_kith() { runuser -u kith -- "$@"; }
 state() { systemctl show kith --value -p "$1"; }
 until_state() { eventually prints "^$2\$" state "$1"; }
 
-dpkg -i kith_0.3.0_*.deb
+dpkg -i kith_0.4.0_*.deb
 [ "$(state ActiveState)" = inactive ] || fail "the service runs before it has a configuration"
 [ "$(state UnitFileState)" = disabled ] || fail "the service is enabled before it has a configuration"
 systemd-analyze verify kith.service || fail "the unit is invalid"

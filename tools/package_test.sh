@@ -13,9 +13,9 @@ fail() {
 	exit 1
 }
 
-if out=$(tools/package 0.3.0 2>&1); then fail "tools/package accepts the version 0.3.0"; fi
-[[ $out == *"must be like v0.3.0"* ]] || fail "tools/package 0.3.0: $out"
-if out=$(tools/package --maintainer Operations v0.3.0 2>&1); then fail "tools/package accepts a maintainer without an address"; fi
+if out=$(tools/package 0.4.0 2>&1); then fail "tools/package accepts the version 0.4.0"; fi
+[[ $out == *"must be like v0.4.0"* ]] || fail "tools/package 0.4.0: $out"
+if out=$(tools/package --maintainer Operations v0.4.0 2>&1); then fail "tools/package accepts a maintainer without an address"; fi
 [[ $out == *"the maintainer must be like"* ]] || fail "tools/package --maintainer Operations: $out"
 
 # The second build is in another directory, with other settings.
@@ -23,8 +23,8 @@ arch=$(go env GOARCH)
 target=linux/$arch
 git clone -q --no-local . "$work/a" 2>/dev/null
 git clone -q --no-local . "$work/other" 2>/dev/null
-"$work/a/tools/package" v0.3.0 "$target" >"$work/a.sums"
-(umask 077 && TZ=Asia/Tokyo GOAMD64=v3 "$work/other/tools/package" v0.3.0 "$target") >"$work/other.sums"
+"$work/a/tools/package" v0.4.0 "$target" >"$work/a.sums"
+(umask 077 && TZ=Asia/Tokyo GOAMD64=v3 "$work/other/tools/package" v0.4.0 "$target") >"$work/other.sums"
 diff "$work/a.sums" "$work/other.sums" || fail "two builds differ"
 maintainer='Build & Release <packages@example.com>'
 "$work/other/tools/package" --maintainer "$maintainer" v1.3.0-rc.1 "$target" >/dev/null

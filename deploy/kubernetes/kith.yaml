@@ -71,7 +71,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kith
-          image: kith:0.3.0
+          image: kith:0.4.0
           args: [up, -c, kith.json]
           workingDir: /etc/kith
           env:
