@@ -133,16 +133,30 @@ func (r *resumer) find(peer node.Ref, key connKey) *Conn {
 	return nil
 }
 
-// checkAccess covers the connections that wait, which no link has.
-func (r *resumer) checkAccess() {
-	var conns []*Conn
+func (r *resumer) currentConns() (conns []*Conn) {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	for _, p := range r.peers {
 		conns = slices.AppendSeq(conns, maps.Values(p.conns))
 	}
-	r.mu.Unlock()
-	for _, c := range conns {
+	return conns
+}
+
+// checkAccess covers the connections that wait, which no link has.
+func (r *resumer) checkAccess() {
+	for _, c := range r.currentConns() {
 		c.stream.Load().checkAccess()
+	}
+}
+
+func (s *service) ResetWaiting() {
+	for _, c := range s.mux.resumer().currentConns() {
+		if c.opener || c.svc.name != s.name || !c.svc.removed.Load() {
+			continue
+		}
+		if _, cause := c.waitingFor(nil); cause != nil { // a move from a relay has none
+			c.giveUp(cause)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package port
 
 import (
 	"context"
+	"errors"
 
 	"kith/internal/access"
 	"kith/internal/inband"
@@ -11,10 +12,29 @@ var _ inband.Call = (*serverCall)(nil)
 
 func (c *serverCall) Cancel() { c.cancel(context.Canceled) }
 
-// carriesFailure reports whether the reply of a handler that has failed is sent in place of the error.
-func (c *serverCall) carriesFailure(reply []byte, err error) bool {
-	_, ok := err.(inband.Failure)
-	return ok && len(reply) <= min(c.link.mux.limits.maxMessage, c.stream.maxReply)
+func (s *service) attach() {
+	if h, ok := s.handler.(inband.Attacher); ok {
+		h.Attach(s)
+	}
+}
+
+// carriesError reports whether the reply of a handler is sent in place of its error.
+func (c *serverCall) carriesError(reply []byte, err error) bool {
+	switch err.(type) {
+	case inband.Failure, inband.Overload:
+		return len(reply) <= min(c.link.mux.limits.maxMessage, c.stream.maxReply)
+	}
+	return false
+}
+
+// countCarried counts an error that travels inside a reply.
+func (s *service) countCarried(err error) {
+	switch _, failed := err.(inband.Failure); {
+	case failed:
+		s.countFailure(err)
+	case errors.Is(err, ErrBusy):
+		s.busy.Add(1)
+	}
 }
 
 // await waits for the answer, and returns false if ctx is cancelled first.

@@ -468,14 +468,21 @@ func (l *link) fail(err error) {
 	l.reading.Lock() // the reader may be copying a reply to the memory of a caller
 	l.clientCalls.close(err)
 	l.reading.Unlock()
+	for c := range l.unansweredCalls {
+		c.cancel(context.Canceled)
+	}
+}
+
+// unansweredCalls yields the requests of the peer whose answer has not been sent completely.
+func (l *link) unansweredCalls(yield func(*serverCall) bool) {
 	for i := range l.serverCalls {
 		seg := l.serverCalls[i].Load()
 		if seg == nil {
-			break
+			continue
 		}
 		for j := range seg {
-			if c := seg[j].Load(); c != nil {
-				c.cancel(context.Canceled)
+			if c := seg[j].Load(); c != nil && !yield(c) {
+				return
 			}
 		}
 	}

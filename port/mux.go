@@ -166,6 +166,7 @@ func (m *Mux) Handle(number uint16, name string, mode Mode, h Handler) error {
 	if err := m.addService(s); err != nil {
 		return fmt.Errorf("port: handle %d %q: %w", number, name, err)
 	}
+	s.attach()
 	m.supersede(number)
 	return nil
 }

@@ -196,6 +196,8 @@ type serverCall struct {
 	buf       *buffer      // contains data if it is large
 
 	timedOut atomic.Bool // it has been counted
+	claimed  atomic.Bool // by the first to answer it while it runs: its worker or abort
+	turn     chan turn   // only of an external call that waits, see external.go
 
 	timeout  time.Duration // 0 if there is no deadline
 	deadline time.Time
@@ -437,6 +439,10 @@ func (c *serverCall) reject(reason string) {
 	if reason == portBlocked && s.blocked.CompareAndSwap(false, true) {
 		s.mux.log().Warn("rejecting requests", "port", s.number, "err", reason)
 	}
+	if c.turn != nil {
+		c.turn <- turn{rejection: reason}
+		return
+	}
 	c.releaseBudget()
 	c.respondError(codeBusy, 0, reason)
 }
@@ -542,8 +548,8 @@ func (c *serverCall) respond(s *service, reply []byte, err error) {
 		c.respondError(codeBusy, 0, "")
 	case err == ErrDraining: // an orderly stop is no failure
 		c.respondError(codeDraining, 0, "")
-	case c.carriesFailure(reply, err):
-		s.countFailure(err)
+	case c.carriesError(reply, err):
+		s.countCarried(err)
 		s.bytesOut.Add(uint64(len(reply)))
 		c.postReply(reply)
 	case err != nil:
@@ -574,6 +580,9 @@ func handlerCode(err error) (k code, text string) {
 const maxErrorText = 1 << 10
 
 func (c *serverCall) postReply(reply []byte) {
+	if c.claimed.Swap(true) {
+		return
+	}
 	l, n := c.link, len(reply)
 	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&c.stream.queue, n) {
 		c.freeSlot()
@@ -598,6 +607,9 @@ func (c *serverCall) postReply(reply []byte) {
 }
 
 func (c *serverCall) respondError(k code, detail uint64, text string) {
+	if c.claimed.Swap(true) {
+		return
+	}
 	l := c.link
 	k, detail = k.encode(detail)
 	f := frame{kind: kindError, id: c.id, code: k, detail: detail}
@@ -686,6 +698,7 @@ type service struct {
 	reuse     bool        // see ReuseData
 	removed   atomic.Bool // by Unhandle
 	withdrawn atomic.Bool // it accepts no new streams
+	aborted   atomic.Bool // see Abort
 
 	lastRules atomic.Pointer[access.Rules] // at the time of its removal
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"kith/internal/deadline"
 )
@@ -156,8 +157,67 @@ func (s *service) drain(ctx context.Context) error {
 func (s *service) unfinished() int {
 	s.mux.pool.mu.Lock()
 	defer s.mux.pool.mu.Unlock()
-	if s.mux.pool.closed { // no worker takes the rest
+	if s.mux.pool.closed || s.aborted.Load() { // the rest will not run
 		return s.running
 	}
 	return s.running + s.queue.Len() + s.datagrams.Len()
+}
+
+func (s *service) Flush() {
+	idle := func() bool { return s.unfinished() == 0 && !s.hasUnansweredCalls() }
+	for !s.mux.drained(func(st *serverStream) bool { return st.svc == s }, idle) {
+		if s.aborted.Load() && s.unfinished() == 0 {
+			return
+		}
+		time.Sleep(drainPoll)
+	}
+}
+
+func (s *service) hasUnansweredCalls() bool {
+	for _, l := range s.mux.currentLinks() {
+		for c := range l.unansweredCalls {
+			if c.stream.svc == s && l.endErr() == nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *service) Abort() {
+	s.mux.mu.Lock()
+	withdrawals := slices.Clone(s.mux.withdrawals)
+	s.mux.mu.Unlock()
+	for _, w := range withdrawals {
+		if w.offered == s {
+			w.remove()
+			w.local.abortCalls()
+		}
+	}
+	s.abortCalls()
+}
+
+// abortCalls is for a port that has been removed, so no handler starts after it.
+func (s *service) abortCalls() {
+	s.aborted.Store(true)
+	for _, l := range s.mux.currentLinks() {
+		for c := range l.unansweredCalls {
+			if c.stream.svc == s {
+				c.abort()
+			}
+		}
+	}
+}
+
+// abort answers a call that waits or runs. The memory of a running one stays with its handler.
+func (c *serverCall) abort() {
+	switch {
+	case c.state.CompareAndSwap(serverQueued, serverRunning):
+		c.releaseBudget()
+		c.respondError(codeNoPort, 0, "")
+	case c.state.Load() == serverRunning && !c.claimed.Swap(true):
+		c.cancel(context.Canceled)
+		c.freeSlot()
+		c.link.refuseRequest(c.id, codeCanceled, 0, "")
+	}
 }

@@ -304,6 +304,8 @@ func (j *job) run() {
 	switch {
 	case j.call != nil && !j.admitted:
 		j.call.reject(overloaded)
+	case j.call != nil && j.call.turn != nil:
+		j.passTurn()
 	case j.call != nil && j.ticket.Cutoff() > 0:
 		j.runHeld()
 	case j.call != nil:

@@ -13,6 +13,15 @@ type Failure string
 
 func (f Failure) Error() string { return string(f) }
 
+// An Overload is the error of a handler whose reply reports a timeout or a rejection. The port learns from the cause,
+// and sends the reply. It counts no failure.
+type Overload struct {
+	Cause error // matches context.DeadlineExceeded or port.ErrBusy
+}
+
+func (o Overload) Error() string { return o.Cause.Error() }
+func (o Overload) Unwrap() error { return o.Cause }
+
 // A Caller is the context of a call of cluster.Service that can recognize such replies. Contexts that are derived
 // from it have no effect.
 type Caller interface {
@@ -29,6 +38,25 @@ type Call interface {
 	// Cancel cancels it. Deriving a context for that purpose would start a goroutine and a timer for each call.
 	Cancel()
 }
+
+// A Port is a port for requests, as its handler sees it. A protocol that also accepts connections under the same name
+// uses it to treat both alike.
+type Port interface {
+	// Admit calls run for a call that has arrived inside conn, a *port.Conn, when a request with the deadline of ctx
+	// could start. It returns the error of run, or else that of ctx or one that wraps port.ErrBusy.
+	Admit(ctx context.Context, conn net.Conn, run func(context.Context) error) error
+	// Flush waits until the handlers of a port that is no longer offered have returned, and the callers have their
+	// replies. It does not wait for replies after Abort.
+	Flush()
+	// Abort cancels the calls of a port that is no longer offered, and answers them without waiting for their handlers.
+	Abort()
+	// ResetWaiting resets the connections that wait for a session, if their listener has this name and is closed.
+	ResetWaiting()
+}
+
+// An Attacher is a handler that needs its Port. Only the last one counts, because a node that has not started
+// makes temporary ones.
+type Attacher interface{ Attach(Port) }
 
 // A List has the names of the members that may call a port, in addition to the rules of the node. Nil means all.
 type List []string

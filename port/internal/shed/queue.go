@@ -136,6 +136,19 @@ func (q *Queue[T]) Push(v T, now, timeout, trip time.Duration) {
 	l.waiting.Push(e)
 }
 
+// TryStart starts a request with a deadline that needs no worker, so that only the limit of its lane can delay it.
+// If the result is true, the caller runs it and then calls Done. Otherwise it calls Push.
+func (q *Queue[T]) TryStart(now, timeout, trip time.Duration) (Ticket, bool) {
+	l := q.lane(timeout)
+	l.limiter.advance(now)
+	othersFirst := l.limiter.limit > 0 && l.waiting.Len() > 0
+	if othersFirst || l.limiter.full() || l.limiter.trial.active() {
+		return Ticket{}, false
+	}
+	trip = min(trip, timeout/2)
+	return l.limiter.start(now, arrival{now, timeout - trip, trip}), true
+}
+
 func (l *lane[T]) hold(e entry[T]) {
 	e.wasHeld = true
 	l.held.Push(e)

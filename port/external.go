@@ -1,0 +1,113 @@
+package port
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"kith/port/internal/shed"
+)
+
+// An external call has arrived inside a connection, as those of HTTP/2 do, but uses the same bottlenecks as the
+// requests of a port. So it shares their queue and their limit. It has a goroutine of its own and needs no worker,
+// and the port counts only its rejection.
+
+// A turn ends the wait of an external call.
+type turn struct {
+	ticket    shed.Ticket
+	rejection string // the reason, or "" if the call may start
+}
+
+func (s *service) Admit(ctx context.Context, conn net.Conn, run func(context.Context) error) error {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return s.runExternal(ctx, run)
+	}
+	c := &serverCall{link: conn.(*Conn).link(), stream: &serverStream{svc: s}, deadline: deadline, timeout: max(time.Until(deadline), 1)}
+	c.timedOut.Store(true) // PortStats.Timeouts is a share of PortStats.Calls
+	ticket, err := c.awaitTurn(ctx)
+	if err != nil {
+		return err
+	}
+	outcome := shed.Aborted
+	defer func() { s.mux.pool.endExternal(s, ticket, outcome) }() // also after runtime.Goexit
+	err = s.runExternal(externalContext{ctx, c}, run)
+	outcome = c.outcome(ctx.Err(), err)
+	return err
+}
+
+func (s *service) runExternal(ctx context.Context, run func(context.Context) error) error {
+	err := run(ctx)
+	if errors.Is(err, ErrBusy) {
+		s.busy.Add(1)
+	}
+	return err
+}
+
+// awaitTurn returns when an external call may start.
+func (c *serverCall) awaitTurn(ctx context.Context) (shed.Ticket, error) {
+	p := &c.link.mux.pool
+	if ticket, ok := p.startExternal(c); ok {
+		return ticket, nil
+	}
+	c.turn = make(chan turn, 1)
+	p.push([]work{{svc: c.stream.svc, call: c}}, false)
+	var t turn
+	select {
+	case t = <-c.turn:
+	case <-ctx.Done():
+		if c.state.CompareAndSwap(serverQueued, serverAnswered) {
+			return shed.Ticket{}, ctx.Err()
+		}
+		t = <-c.turn
+	}
+	if t.rejection != "" {
+		return shed.Ticket{}, fmt.Errorf("%w: %s", ErrBusy, t.rejection)
+	}
+	return t.ticket, nil
+}
+
+// startExternal returns false if the call has to wait in the queue.
+func (p *pool) startExternal(c *serverCall) (shed.Ticket, bool) {
+	now, trip := p.now(), time.Duration(c.link.trip.Load())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return c.stream.svc.queue.TryStart(now, c.timeout, trip)
+}
+
+// passTurn gives the ticket of a job to its external call, unless that has stopped waiting.
+func (j *job) passTurn() {
+	j.outcome = shed.Aborted
+	if j.call.state.CompareAndSwap(serverQueued, serverRunning) {
+		j.call.turn <- turn{ticket: j.ticket}
+		j.ticket = shed.Ticket{}
+	}
+}
+
+func (p *pool) endExternal(s *service, t shed.Ticket, o shed.Outcome) {
+	now := p.now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s.queue.Done(t, now, o)
+	p.scheduleLocked(s)
+	p.wakeLocked()
+}
+
+// An externalContext notes whether the handler waits for it, for serverCall.awaited.
+type externalContext struct {
+	context.Context
+	call *serverCall
+}
+
+func (e externalContext) Done() <-chan struct{} {
+	e.call.mu.Lock()
+	defer e.call.mu.Unlock()
+	if e.call.done == nil {
+		e.call.done = make(chan struct{})
+	}
+	return e.Context.Done()
+}
+
+func (e externalContext) String() string { return fmt.Sprint(e.Context) }
