@@ -52,6 +52,8 @@ func (n *Node) fieldRules() access.Rules {
 	return access.Rules{Ports: n.Allow, Services: n.AllowServices, Providers: n.Providers, Topics: access.Topics(n.AllowTopics)}
 }
 
+var _ access.PortSource = (*resumeHelper)(nil)
+
 // AccessTable makes the port.Mux enforce the rules of the node.
 func (h *resumeHelper) AccessTable() *access.Table { return &h.node.rules }
 

@@ -54,6 +54,8 @@ func (n *Node) FlushAccessLog(ctx context.Context) error {
 	return nil
 }
 
+var _ accesslog.Source = (*resumeHelper)(nil)
+
 // AccessLog makes the port.Mux record its callers.
 func (h *resumeHelper) AccessLog() *accesslog.Log { return h.accessLog }
 

@@ -14,6 +14,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/pki"
+	"kith/internal/access"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -171,15 +172,9 @@ func (n *Node) PeerCertificate(id node.ID) *x509.Certificate {
 	return c.gossip.Certificate(id)
 }
 
-// A namingTransport has no certificates, but knows the names of the nodes that it authenticates, as that of
-// package clustertest does.
-type namingTransport interface {
-	CallerName(*p2p.Peer) string
-}
-
 // callerName returns a port.Mux.CallerName for a transport, or nil if it proves no names.
 func callerName(transport p2p.Transport) func(*p2p.Peer) string {
-	if t, ok := transport.(namingTransport); ok {
+	if t, ok := transport.(access.NamingTransport[*p2p.Peer]); ok {
 		return t.CallerName
 	}
 	t, ok := transport.(*mtls.Transport)

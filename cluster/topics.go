@@ -14,6 +14,7 @@ import (
 	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/optional"
 	"kith/node"
 	"kith/p2p"
 	"kith/topic"
@@ -174,6 +175,12 @@ func (t *topicCluster) Name(peer *p2p.Peer) string {
 func (t *topicCluster) Admits(name string) bool {
 	return t.node.rules.Rules().AdmitsByDefault(access.Member{Name: name})
 }
+
+var (
+	_ access.TopicSource                = (*topicCluster)(nil)
+	_ optional.IsolationReporter        = (*topicCluster)(nil)
+	_ optional.VersionReporter[node.ID] = (*topicCluster)(nil)
+)
 
 // AccessTable makes the hub enforce the rules of the node, with the entries that the program has set in Hub.Allow.
 func (t *topicCluster) AccessTable(allow map[string]access.Topic) *access.Table {

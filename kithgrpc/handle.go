@@ -35,6 +35,8 @@ type unaryServer struct {
 	calls     callSet
 }
 
+var _ inband.Restricted = (*unaryServer)(nil)
+
 // Callers makes the port enforce Server.Allow.
 func (s *unaryServer) Callers() inband.List { return s.callers }
 

@@ -210,7 +210,8 @@ func (s *session) PeerCertificate() *x509.Certificate {
 	return s.chain[0]
 }
 
-// PeerLimits is for access.PeerLimits.
+var _ access.LimitedSession = (*session)(nil)
+
 func (s *session) PeerLimits() access.Limits { return s.limits }
 
 // Only the session's timer calls setChain, so the timer may read s.chain without the mutex.

@@ -33,12 +33,9 @@ func (m *Mux) SetAllow(number uint16, names []string) {
 	m.rules.SetPort(number, names)
 }
 
-// sharedRules is implemented by the Membership of package cluster, whose ports and topics have one table.
-type sharedRules interface{ AccessTable() *access.Table }
-
 func (m *Mux) setUpRules() {
 	m.rules = new(access.Table)
-	if shared, ok := m.Membership.(sharedRules); ok {
+	if shared, ok := m.Membership.(access.PortSource); ok {
 		m.rules = shared.AccessTable()
 	}
 	m.rules.Watch("port", m.enforceRules)

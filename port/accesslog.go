@@ -6,9 +6,6 @@ import (
 	"kith/internal/accesslog"
 )
 
-// sharedLog is implemented by the Membership of package cluster. The result is nil if the node has no access log.
-type sharedLog interface{ AccessLog() *accesslog.Log }
-
 func (l *link) callerOf(s *service) accesslog.Caller {
 	return accesslog.Caller{Member: l.callerName(), ID: l.peer.ID.String(), Port: s.number, Service: s.name}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/optional"
 )
 
 // Drain rejects new work with ErrDraining. It returns when all accepted work is done, accepted connections are
@@ -95,16 +96,9 @@ func (m *Mux) hasAcceptedWork() bool {
 	return false
 }
 
-// A forwarder is a Handler that passes messages without a reply to another process, and returns before that has
-// handled them.
-type forwarder interface {
-	// UnconfirmedMessages must not wait or call the Mux.
-	UnconfirmedMessages() int
-}
-
 func (m *Mux) unconfirmed() (n int) {
 	add := func(s *service) {
-		if f, ok := s.handler.(forwarder); ok {
+		if f, ok := s.handler.(optional.Forwarder); ok {
 			n += f.UnconfirmedMessages()
 		}
 	}

@@ -54,6 +54,8 @@ func (c *clientCall) await(ctx context.Context) bool {
 	return false
 }
 
+var _ inband.Restricted = reusing{}
+
 func (r reusing) Callers() inband.List { return inband.ListOf(r.Handler) }
 
 // ruleOf returns nil if the handler has no list of its own.

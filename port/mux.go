@@ -143,7 +143,7 @@ func (m *Mux) setUp() {
 		m.clients = make(map[*Client]struct{})
 		m.absent = make(absentNodes)
 		m.setUpRules()
-		if shared, ok := m.Membership.(sharedLog); ok {
+		if shared, ok := m.Membership.(accesslog.Source); ok {
 			m.accessLog = shared.AccessLog()
 		}
 	})

@@ -16,21 +16,16 @@ func (id identity) member() access.Member {
 	return access.Member{Name: id.name, NoDefault: !id.admitted}
 }
 
-// sharedRules is implemented by the Cluster of package cluster, whose ports and topics have one table.
-type sharedRules interface {
-	AccessTable(allow map[string]access.Topic) *access.Table
-}
-
 // admits does not ask a Cluster whose table has the default, so that the default changes together with the lists.
 func (h *Hub) admits(name string) bool {
-	_, shared := h.Cluster.(sharedRules)
+	_, shared := h.Cluster.(access.TopicSource)
 	return shared || h.Cluster.Admits(name)
 }
 
 // configureRulesLocked reads Allow.
 func (h *Hub) configureRulesLocked() {
 	own := access.Rules{Topics: access.Topics(h.Allow)}.Clone()
-	shared, ok := h.Cluster.(sharedRules)
+	shared, ok := h.Cluster.(access.TopicSource)
 	if !ok {
 		h.m.rules = own
 		for _, m := range own.Mistakes() {

@@ -14,6 +14,7 @@ import (
 
 	"kith/crypto"
 	"kith/internal/deadline"
+	"kith/internal/optional"
 	"kith/internal/retry"
 	"kith/node"
 	"kith/p2p"
@@ -261,7 +262,7 @@ func (h *Hub) watch() {
 }
 
 func (h *Hub) checkVersion(p *peer) {
-	if c, ok := h.Cluster.(interface{ IsLegacy(node.ID) bool }); ok && c.IsLegacy(p.ref.ID) {
+	if c, ok := h.Cluster.(optional.VersionReporter[node.ID]); ok && c.IsLegacy(p.ref.ID) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		p.legacy = true
@@ -269,7 +270,7 @@ func (h *Hub) checkVersion(p *peer) {
 }
 
 func (h *Hub) isCutOff() bool {
-	c, ok := h.Cluster.(interface{ CutOff() bool })
+	c, ok := h.Cluster.(optional.IsolationReporter)
 	return ok && c.CutOff()
 }
 

@@ -27,6 +27,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -210,6 +211,8 @@ type transport struct {
 	*p2ptest.Transport
 	names map[node.ID]string
 }
+
+var _ access.NamingTransport[*p2p.Peer] = transport{}
 
 // CallerName returns the name of a peer, or for nil that of the member itself.
 func (t transport) CallerName(p *p2p.Peer) string {

@@ -45,7 +45,7 @@ func LimitsOf(c *x509.Certificate) Limits {
 
 // PeerLimits returns the limits of the peer of a p2p.Session. They do not change during the session.
 func PeerLimits(session any) Limits {
-	if s, ok := session.(interface{ PeerLimits() Limits }); ok {
+	if s, ok := session.(LimitedSession); ok {
 		return s.PeerLimits()
 	}
 	return Limits{}

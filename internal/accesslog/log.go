@@ -14,6 +14,12 @@ const (
 	pause = 200 * time.Millisecond
 )
 
+// A Source is a port.Membership in whose log the Mux records its callers.
+type Source interface {
+	// AccessLog returns nil if the node has no access log.
+	AccessLog() *Log
+}
+
 // A Log is an access log. Set its fields and call Start before any other method. It is safe for concurrent use.
 type Log struct {
 	// Path is that of the file. Empty means no file.

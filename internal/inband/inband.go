@@ -61,9 +61,15 @@ type Attacher interface{ Attach(Port) }
 // A List has the names of the members that may call a port, in addition to the rules of the node. Nil means all.
 type List []string
 
+// A Restricted is a port.Handler that carries a list. A handler without the method has no list, so each
+// implementation must declare that it is one, which makes a mismatch a compile error.
+type Restricted interface {
+	Callers() List
+}
+
 // ListOf returns the list that the handler of a port carries, or nil. It ends with the port, as that of a listener does.
 func ListOf(handler any) List {
-	if h, ok := handler.(interface{ Callers() List }); ok {
+	if h, ok := handler.(Restricted); ok {
 		return h.Callers()
 	}
 	return nil

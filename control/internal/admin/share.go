@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/optional"
 	"kith/port"
 )
 
@@ -134,6 +135,8 @@ func (all *portGroups) handOver(p *programPort) withdrawals {
 	}
 	return all.withdrawLocked(p)
 }
+
+var _ optional.Forwarder = (*portGroup)(nil)
 
 // UnconfirmedMessages lets a node that stops wait for the programs' handlers of messages without a reply.
 func (g *portGroup) UnconfirmedMessages() (n int) {

@@ -12,6 +12,7 @@ import (
 	"kith/control/internal/tunnel"
 	"kith/gossip"
 	"kith/internal/operr"
+	"kith/internal/optional"
 	"kith/port"
 )
 
@@ -224,9 +225,11 @@ func (o *outliving) Handle(ctx context.Context, m *port.Message) ([]byte, error)
 	return o.handler.Handle(ctx, m)
 }
 
+var _ optional.Forwarder = (*outliving)(nil)
+
 // UnconfirmedMessages passes the question of port.Mux.Drain on to the handler.
 func (o *outliving) UnconfirmedMessages() int {
-	if f, ok := o.handler.(interface{ UnconfirmedMessages() int }); ok {
+	if f, ok := o.handler.(optional.Forwarder); ok {
 		return f.UnconfirmedMessages()
 	}
 	return 0

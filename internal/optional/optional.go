@@ -1,0 +1,22 @@
+// Package optional names the methods that one package looks for in a value of another, by a type assertion. Each
+// implementation has a declaration such as "var _ optional.Forwarder = (*T)(nil)", so that a mismatch is a compile
+// error instead of a missing feature. Packages access, accesslog and inband declare those that use their types.
+package optional
+
+// A Forwarder is a port.Handler that passes messages without a reply to another process, and returns before that has
+// handled them.
+type Forwarder interface {
+	// UnconfirmedMessages must not wait or call the Mux.
+	UnconfirmedMessages() int
+}
+
+// An IsolationReporter is a topic.Cluster that knows whether this node has lost contact with the other members.
+type IsolationReporter interface {
+	CutOff() bool
+}
+
+// A VersionReporter is a topic.Cluster that knows whether a member may run version 0.2.0. ID is node.ID, which this
+// package cannot import.
+type VersionReporter[ID any] interface {
+	IsLegacy(ID) bool
+}
