@@ -15,9 +15,9 @@ import (
 	"kith/internal/access"
 	"kith/internal/ring"
 	"kith/internal/safetext"
+	"kith/internal/shed"
 	"kith/p2p"
 	"kith/port/internal/flow"
-	"kith/port/internal/shed"
 )
 
 // A serverStream is a port of this node that the peer has open. The peer has a clientStream for it.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kith/internal/ring"
-	"kith/port/internal/shed"
+	"kith/internal/shed"
 )
 
 // A pool runs the handlers of all ports on a limited number of goroutines.
