@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"kith/internal/timetext"
 	"kith/internal/wildcard"
@@ -16,8 +17,8 @@ import (
 
 // Limits are the restrictions in a certificate, which every member enforces. The zero value has none.
 type Limits struct {
-	// Only makes the member a guest, which may call only these ports. An entry is MEMBER:PORT, with a name as in
-	// Rules. A malformed one matches nothing.
+	// Only makes the member a guest, which may call only these ports. An entry is MEMBER:PORT or MEMBER:@NAME, with a
+	// member as in Rules. A malformed one matches nothing.
 	Only []string
 	// Until is the last second of the membership, whatever the validity of the certificate says.
 	Until time.Time
@@ -31,8 +32,9 @@ const (
 
 // With these limits, an expired certificate and an intermediate still fit into a join request of 4 KiB.
 const (
-	maxOnly   = 16
-	maxMember = 64 // bytes
+	maxOnly     = 16
+	maxMember   = 64                                    // bytes
+	maxOnlySize = maxOnly * (maxMember + len(":65535")) // bytes of all entries
 )
 
 // LimitsOf returns the limits in a certificate, which may be nil.
@@ -85,29 +87,50 @@ func CheckOnly(entries []string) error {
 	if len(entries) > maxOnly {
 		return fmt.Errorf("a guest can have %d ports, not %d; PREFIX-*:PORT covers several members", maxOnly, len(entries))
 	}
+	size := 0
 	for _, entry := range entries {
-		member, _, ok := splitEntry(entry)
-		plain := member == strings.TrimSpace(member) && !strings.ContainsFunc(member, unicode.IsControl)
-		switch {
-		case !ok || !plain || len(member) > maxMember: // cut, because it may be a token
-			return fmt.Errorf("%.16q is not MEMBER:PORT, with a name of at most %d bytes and a number from 1 to 65535, as in db:80,db:443", entry, maxMember)
-		case member == "self" || member[0] == '@' || strings.HasSuffix(member, ".kith"):
-			return fmt.Errorf("%q needs the name in a member's certificate, or PREFIX-*, before the port", entry)
-		}
-		if err := CheckName(member); err != nil {
+		if err := checkEntry(entry); err != nil {
 			return err
 		}
+		size += len(entry)
+	}
+	if size > maxOnlySize {
+		return fmt.Errorf("the ports of a guest can have %d bytes together, not %d; PREFIX-*:PORT covers several members", maxOnlySize, size)
 	}
 	return nil
 }
 
-func splitEntry(entry string) (member string, port uint16, ok bool) {
-	i := strings.LastIndexByte(entry, ':')
-	number, err := strconv.ParseUint(entry[i+1:], 10, 16)
-	if i <= 0 || err != nil || number == 0 {
-		return "", 0, false
+func checkEntry(entry string) error {
+	p, ok := ParseEntry(entry)
+	switch {
+	case !ok || !isPlain(p.Host) || !isPlain(p.Name) || len(p.Host) > maxMember: // cut, because it may be a token
+		return fmt.Errorf("%.16q is not MEMBER:PORT or MEMBER:@NAME, with a name of at most %d bytes and a number from 1 to 65535, as in db:80,db:443", entry, maxMember)
+	case p.Host == "self" || p.Host[0] == '@' || strings.HasSuffix(p.Host, ".kith"):
+		return fmt.Errorf("%q needs the name in a member's certificate, or PREFIX-*, before the port", entry)
+	case strings.Contains(p.Host, ":@"):
+		return fmt.Errorf("%q needs either a service or a number, and the name of the service cannot have a colon", entry)
+	case p.Name != "":
+		return cmp.Or(CheckName(p.Host), CheckService(p.Name))
 	}
-	return entry[:i], uint16(number), true
+	return CheckName(p.Host)
+}
+
+func isPlain(name string) bool {
+	return utf8.ValidString(name) && name == strings.TrimSpace(name) && !strings.ContainsFunc(name, unicode.IsControl)
+}
+
+// ParseEntry parses an entry of Limits.Only. The result has a pattern as its Host, and either a Number or a Name. For
+// version 0.3.0 an entry with a name is malformed, so it matches nothing there.
+func ParseEntry(entry string) (p Port, ok bool) {
+	i := strings.LastIndexByte(entry, ':')
+	if i <= 0 {
+		return p, false
+	}
+	if name, named := strings.CutPrefix(entry[i+1:], "@"); named {
+		return Port{Host: entry[:i], Name: name}, name != ""
+	}
+	number, err := strconv.ParseUint(entry[i+1:], 10, 16)
+	return Port{Host: entry[:i], Number: uint16(number)}, err == nil && number != 0
 }
 
 // IsZero reports whether there are no limits.
@@ -122,12 +145,46 @@ func (l Limits) Equal(other Limits) bool {
 // custom protocol, and is neither relay nor signer.
 func (l Limits) IsGuest() bool { return len(l.Only) > 0 }
 
-// Permits reports whether the limits include a port of the member with a certified name.
-func (l Limits) Permits(host string, port uint16) bool {
+// Permits reports whether the limits include a port.
+func (l Limits) Permits(p Port) bool {
 	return !l.IsGuest() || slices.ContainsFunc(l.Only, func(entry string) bool {
-		member, number, ok := splitEntry(entry)
-		return ok && number == port && wildcard.Match(member, host)
+		granted, ok := ParseEntry(entry)
+		if !ok || !wildcard.Match(granted.Host, p.Host) {
+			return false
+		}
+		if granted.Name != "" {
+			return Fold(granted.Name) == Fold(p.Name)
+		}
+		return granted.Number == p.Number
 	})
+}
+
+// Covers reports whether l permits all that other does, for at least as long, whichever numbers the services have.
+func (l Limits) Covers(other Limits) bool { return l.coversPorts(other) && l.coversDate(other) }
+
+func (l Limits) coversPorts(other Limits) bool {
+	if !other.IsGuest() {
+		return !l.IsGuest()
+	}
+	return !slices.ContainsFunc(other.Only, func(entry string) bool {
+		p, ok := ParseEntry(entry)
+		return ok && !l.Permits(p) // only a * matches the * in its Host
+	})
+}
+
+func (l Limits) coversDate(other Limits) bool {
+	return l.Until.IsZero() || (!other.Until.IsZero() && !l.Ended(other.Until))
+}
+
+// Narrow returns l with each limit of other that permits nothing more.
+func (l Limits) Narrow(other Limits) Limits {
+	if l.coversPorts(other) {
+		l.Only = other.Only
+	}
+	if l.coversDate(other) {
+		l.Until = other.Until
+	}
+	return l
 }
 
 // guestProtocols are the built-in protocols that a guest needs to remain a member and to reach its ports. One that

@@ -59,6 +59,9 @@ type Port struct {
 	Listener *Listener // nil if it has no list of its own
 }
 
+// FirstChosen is the lowest number that a node chooses for a port that is added without one.
+const FirstChosen = 49152
+
 // A Listener is a list that belongs to one listener and its connections.
 type Listener struct {
 	names    []string
@@ -104,7 +107,7 @@ func (r *Rules) eachList(p Port, f func(origin, []string)) {
 
 // MayCall reports whether all lists that apply to a port admit another member, and its limits include the port.
 func (r *Rules) MayCall(m Member, p Port) bool {
-	admitted := m.Limits.Permits(p.Host, p.Number)
+	admitted := m.Limits.Permits(p)
 	r.eachList(p, func(_ origin, names []string) { admitted = admitted && m.isIn(names) })
 	return admitted
 }
