@@ -58,7 +58,8 @@ type Joiner struct {
 	Network mtls.Network
 	// Explicit means that a person has asked for this join, as with kith join. The Joiner then checks a stored
 	// certificate with the cluster, and replaces it if it is revoked; it may also request the Name of a revoked
-	// member. Never set it for an automatic start, which would undo revocations.
+	// member. An invitation with Replace for the machine's own name replaces even a valid certificate, so that its
+	// limits apply. Never set it for an automatic start, which would undo revocations.
 	Explicit bool
 }
 
@@ -74,15 +75,18 @@ type Admission struct {
 	Seeds []string
 	// Confirmed reports whether the cluster has just issued or accepted the certificate.
 	Confirmed bool
-	// Replaced is the name of the unusable identity that this one replaces, or empty.
+	// Replaced is the name of the identity that this one replaces, or empty.
 	Replaced string
+	// Unused says why an explicit join has kept a valid identity although it had another single-use invitation.
+	// Otherwise it is nil.
+	Unused error
 }
 
 // Prepare makes sure that the files CA, Cert and Key of a node that has not started have a valid certificate. It
 // does not modify the exported fields of n. What it does depends on the certificate that it finds:
 //
 //   - none: it creates a key, unless there is one, and uses the invitation
-//   - a valid one: nothing
+//   - a valid one: nothing, unless Explicit is set and the invitation replaces it
 //   - an expired one: it asks the cluster to extend it, see [Invitations], and otherwise replaces the identity
 //   - a copy of another machine's, or one of a CA that the cluster has replaced: it replaces the identity
 //   - a revoked one: it fails with RefusedRevoked, unless Explicit is set
@@ -117,6 +121,7 @@ type joinJob struct {
 	own       *enroll.Identity
 	renamed   bool // the identity counts as a copy only because it has another name than the requested one
 	onlySeeds bool // the members in the state file are not asked
+	optional  bool // the machine keeps its identity if no signer answers
 }
 
 // examine reads the token and the files. It opens no socket.
@@ -187,7 +192,7 @@ func (j *joinJob) extend(ctx context.Context, grant *invite.Grant) (*Admission, 
 		return nil, err
 	}
 	if !next.renamed {
-		return renewed, nil
+		return next.offerReplacement(ctx, renewed)
 	}
 	a, err := next.replace(ctx)
 	if err == nil && !a.Issued { // it keeps its name
@@ -206,7 +211,7 @@ func (j *joinJob) act(ctx context.Context, answer *invite.Refusal) (*Admission, 
 	case action == enroll.Keep && own.Invalid == nil:
 		a := j.admission(own.Snapshot, nil)
 		a.Confirmed = answer != nil && answer.Reason == enroll.Accepted
-		return a, nil
+		return j.offerReplacement(ctx, a)
 	case own.Token == enroll.Foreign:
 		return nil, j.otherCA()
 	case own.Stored == enroll.Revoked && j.token != nil:
@@ -303,6 +308,37 @@ func (j *joinJob) replace(ctx context.Context) (*Admission, error) {
 	return a, nil
 }
 
+// offerReplacement uses the invitation if it replaces the valid identity of this machine, and otherwise returns kept.
+// It requests the machine's own name, so that an invitation for another one is not used up.
+func (j *joinJob) offerReplacement(ctx context.Context, kept *Admission) (*Admission, error) {
+	if !enroll.MayBeReplacement(j.own.Token, kept.Reusable, j.Explicit) || !joinrules.ValidName(kept.Name) {
+		return kept, nil
+	}
+	j.Joiner = new(*j.Joiner) // the original belongs to the caller
+	j.Name = kept.Name
+	j.optional = true
+	interrupted := j.files.HasNextKey()
+	a, err := j.replace(ctx)
+	e, refused := errors.AsType[*InvitationError](err)
+	if !refused {
+		return a, err
+	}
+	switch e.Reason {
+	case RefusedBadName, RefusedUsed: // it is another machine's, or an earlier one of this machine
+		if !interrupted { // otherwise a certificate may be waiting for that key
+			if err := j.files.RemoveNextKey(); err != nil {
+				return nil, fmt.Errorf("cluster: join: %w", err)
+			}
+		}
+	case RefusedExpired, RefusedCancelled, RefusedNameTaken, RefusedRevoked, RefusedBusy, RefusedFailed:
+		return nil, err
+	default: // no signer has said whom it invites
+		kept.Confirmed = false
+	}
+	kept.Unused = e.Err
+	return kept, nil
+}
+
 // join uses the invitation. A key without a certificate can be revoked too, if the certificate was deleted or never arrived.
 func (j *joinJob) join(ctx context.Context) (*Admission, error) {
 	a, err := j.certify(ctx)
@@ -328,6 +364,12 @@ func (j *joinJob) certify(ctx context.Context) (*Admission, error) {
 	c := &enroll.Client{Request: j.request(key), Self: node.ID(key.Public().(ed25519.PublicKey)), Anchor: j.token.Trust, Signer: j.token.Signer}
 	j.complete(c)
 	c.Doubts = func(*invite.Refusal) bool { return !j.Explicit && j.own.Stored != enroll.None }
+	if j.optional {
+		began := time.Now()
+		c.Retry = func(r *invite.Refusal) bool {
+			return isBusy(r) || (r.Reason == invite.NoSigner && time.Since(began) < checkTimeout)
+		}
+	}
 	grant, refusal := c.Ask(ctx)
 	if refusal != nil {
 		return nil, invitationError(refusal, j.token, interruption(ctx, refusal))
@@ -372,7 +414,7 @@ func (j *joinJob) ask(ctx context.Context, needsAnswer bool) (*invite.Grant, *in
 		return nil, nil
 	}
 	if !needsAnswer || !j.own.Invited() && j.token == nil {
-		c.Retry = func(r *invite.Refusal) bool { return r.Reason == invite.Busy || r.Reason == invite.Failed }
+		c.Retry = isBusy
 	}
 	if !needsAnswer {
 		var cancel context.CancelFunc
@@ -382,6 +424,9 @@ func (j *joinJob) ask(ctx context.Context, needsAnswer bool) (*invite.Grant, *in
 	}
 	return c.Ask(ctx)
 }
+
+// isBusy reports whether the cluster has answered, and is worth asking again.
+func isBusy(r *invite.Refusal) bool { return r.Reason == invite.Busy || r.Reason == invite.Failed }
 
 // failure returns the error for a result of ask. The files are no part of it if the token will replace them.
 func (j *joinJob) failure(ctx context.Context, answer *invite.Refusal) error {

@@ -46,7 +46,8 @@ gets a certificate for it, writes the configuration and runs the node like kith 
 machine. If the cluster does not answer, it tries again for a minute.
 
 You can repeat the command, for example after it was interrupted: it keeps a valid certificate and an existing
-configuration. It replaces an identity that is revoked or otherwise unusable, and keeps its files as *.old.
+configuration. It replaces an identity that is revoked or otherwise unusable, or for which the token was made
+with --replace, and keeps its files as *.old.
 Other users of this machine can see a command line, so pass a reusable token on standard input.
 
 The exit code is 2 if the token is incomplete, 7 if the invitation is rejected, 5 if the cluster or its signer
@@ -197,9 +198,11 @@ func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
 		a.Note("kith: warning: %s exists; add %s to its seeds if those no longer answer", c.Out, strings.Join(added, " and "))
 	}
 	if admission.Replaced != "" {
-		a.Note("kith: the identity of %s was unusable, so this machine has a new key; the old files are kept", admission.Replaced)
+		a.Note("kith: the identity of %s was replaced, so this machine has a new key; the old files are kept", admission.Replaced)
 	}
-	if !admission.Issued {
+	if admission.Unused != nil {
+		a.Note("kith: warning: the invitation was not used, so %s keeps its identity and any limits: %v", admission.Name, admission.Unused)
+	} else if !admission.Issued {
 		a.Note("kith: the invitation was not used, because %s is a certificate of this cluster", conf.Cert)
 	}
 	if admission.Issued && admission.Reusable {

@@ -62,6 +62,13 @@ func Decide(stored Stored, token Relation, explicit bool) Action {
 	return table[stored][token]
 }
 
+// MayBeReplacement reports whether a machine that would keep its identity first offers the token for its own name. A
+// token does not show whom it invites, so only the signer can tell whether it is a replacement, which may have other
+// limits.
+func MayBeReplacement(token Relation, reusable, explicit bool) bool {
+	return explicit && token == Usable && !reusable
+}
+
 // After returns the state once the cluster has answered the request of a ReturnClient without a certificate. It is s
 // if the answer says nothing about the identity. Only the cluster's acceptance lifts a revocation, because the signers of
 // a new CA may not know those of the old one.

@@ -106,6 +106,17 @@ func (f Files) pendingKey() string {
 	return f.Key
 }
 
+// HasNextKey reports whether a replacement has been begun.
+func (f Files) HasNextKey() bool { return exists(f.nextKey()) }
+
+// RemoveNextKey undoes NewKey for a machine that keeps its identity.
+func (f Files) RemoveNextKey() error {
+	if !f.HasNextKey() {
+		return nil
+	}
+	return os.Remove(f.nextKey())
+}
+
 // DiscardKey makes NewKey return another key.
 func (f Files) DiscardKey() error { return setAside(f.pendingKey()) }
 

@@ -74,7 +74,7 @@ func joinHint(e *cluster.InvitationError) string {
 	case cluster.RefusedUsed:
 		return "if that was not you, run kith certs revoke " + name + " in the directory of the CA on " + signer
 	case cluster.RefusedNameTaken:
-		return invite + " --replace creates an invitation that revokes the earlier member"
+		return invite + " --replace creates an invitation that revokes the earlier member; if you have one, stop that member and repeat this command"
 	case cluster.RefusedBadName:
 		return "a name can be requested only with an invitation from kith invite 'PREFIX-*' --choose-names"
 	case cluster.RefusedOtherCluster, cluster.RefusedUnreachable:
