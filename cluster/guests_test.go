@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -282,5 +283,84 @@ func TestGuest_RevokedPassesOnItsLimits(t *testing.T) {
 		if !access.LimitsOf(h.stored().Leaf).IsGuest() {
 			t.Error("the replacement of a guest is a full member")
 		}
+	})
+}
+
+func replacement(only ...string) cluster.InvitationOptions {
+	return cluster.InvitationOptions{Name: "bob", Replace: true, Only: only}
+}
+
+func (h *joinHost) hasPorts(want ...string) {
+	h.w.t.Helper()
+	if got := access.LimitsOf(h.stored().Leaf).Only; !slices.Equal(got, want) {
+		h.w.t.Errorf("the certificate has the ports %q, want %q", got, want)
+	}
+}
+
+func TestGuest_JoinsWithItsReplacement(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		first := w.pub.invite(guestOptions(0))
+		bob := w.joined(first)
+		next, cancelled := w.pub.invite(replacement("pub:81")), w.pub.invite(replacement("pub:82"))
+		w.cancel(cancelled, false)
+		bob.refused(explicitly(cancelled), cluster.RefusedCancelled)
+		bob.join(next) // an automatic start
+		bob.start().knows(2).refused(explicitly(next), cluster.RefusedNameTaken)
+		bob.stop()
+		w.pub.stop()
+		if a, err := bob.prepare(explicitly(next)); err != nil || a.Confirmed || a.Unused == nil {
+			t.Errorf("Prepare without a signer = %+v, %v; want an unconfirmed identity, and the reason", a, err)
+		}
+		bob.hasPorts("pub:80")
+		w.pub.start()
+		bob.replaces(explicitly(next)).hasPorts("pub:81")
+
+		other := w.pub.invite(named("eve"))
+		for _, token := range []*cluster.Token{next, first, other, w.pub.invite(named("worker-*"))} {
+			if a, err := bob.prepare(explicitly(token)); err != nil || a.Issued || !a.Confirmed {
+				t.Errorf("Prepare with the %v = %+v, %v; want the stored identity", token, a, err)
+			}
+		}
+		if _, err := os.Stat(bob.files.Key + ".new"); err == nil {
+			t.Error("a join that has changed nothing leaves a key")
+		}
+		w.joined(other)
+		bob.start().knows(2)
+	})
+}
+
+func TestGuest_IsReplacedAlthoughItCouldBeRenewed(t *testing.T) {
+	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		w.pub.signs(24 * time.Hour).start()
+		token, wait := w.shortLived("bob")
+		bob := w.joined(token)
+		wait(2 * time.Hour)
+		must(bob.prepare(explicitly(w.pub.invite(replacement("pub:80")))))
+		bob.hasPorts("pub:80")
+	})
+}
+
+func TestGuest_WarningsOfInvitations(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		warns := func(o cluster.InvitationOptions, want ...string) *cluster.Token {
+			t.Helper()
+			time.Sleep(time.Second)
+			token := w.pub.invite(o)
+			if !slices.EqualFunc(token.Warnings, want, strings.Contains) {
+				t.Errorf("Create(%+v) warns %q, want %q", o, token.Warnings, want)
+			}
+			return token
+		}
+		w.cancel(warns(replacement(), "full member"), false)
+		warns(cluster.InvitationOptions{Name: "eve", Replace: true, Until: time.Hour}, "full member")
+		warns(cluster.InvitationOptions{Name: "ann", Only: []string{"db:64683"}}, "db:@NAME")
+		w.invited(named("db"))
+		warns(cluster.InvitationOptions{Name: "db", Replace: true})
+		w.joined(warns(replacement("pub:80", "pub:81")))
+		w.cancel(warns(cluster.InvitationOptions{Name: "bob", Replace: true, Until: time.Hour}, "old limits"), false)
+		wide := warns(replacement("*:80", "pub:81"))
+		warns(replacement("pub:80"), "old limits of bob (only pub:80,pub:81) apply until", wide.ID[:8])
+		w.cancel(wide, false)
+		warns(replacement(), "does not keep those limits")
 	})
 }

@@ -69,13 +69,13 @@ type InvitationOptions struct {
 	// reported or dialled, but may still return. A signer of version 0.2.0 admits ordinary members instead.
 	Ephemeral bool
 	// Only makes the member a guest, which every member admits to these ports at most: 1 to 16 entries such as
-	// "db:80" or "web-*:443". A guest provides no service, uses no topic or custom protocol, and is neither relay nor
-	// signer. Nil means a full member.
+	// "db:80", "web-*:443" or "db:@search", which covers all ports of db with that name. A guest provides no service,
+	// uses no topic or custom protocol, and is neither relay nor signer. Nil means a full member.
 	Only []string
 	// Until is the time from now after which members reject the new one and close its connections. 0 means never.
 	//
 	// Only and Until are in the certificate, and need a Name that is no pattern. With Replace, each that is not set
-	// is that of the earlier holder.
+	// is that of the earlier holder, also under an earlier CA. See [Token.Warnings].
 	Until time.Duration
 	// Force creates the invitation despite [ErrOlderMembers].
 	Force bool
@@ -135,6 +135,9 @@ type Token struct {
 	// reached from the internet.
 	Addresses []string
 	Private   bool
+	// Warnings are sentences for the person who invites. They say how the member can get more than the options
+	// suggest, for example because Replace has found no guest to replace. The node logs them too.
+	Warnings []string
 }
 
 // String returns the name and the id, so that a log does not reveal the secret.
@@ -308,6 +311,7 @@ func (v *Invitations) create(ctx context.Context, o pki.Options, at []string) (*
 		return nil, err
 	}
 	t.Invitation = describeInvitation(&made)
+	t.Warnings = made.Warnings
 	t.Text = secret.Encode()
 	t.Addresses = secret.Addresses
 	return t, nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ type inviteCmd struct {
 	Replace     bool         `help:"Revoke the earlier member with this name when the new one joins. For PREFIX-*: make a new token for the same fleet."`
 	ChooseNames bool         `help:"Let machines choose a name that begins with PREFIX, with the key invitation_name."`
 	Ephemeral   bool         `help:"The members are replaceable, such as containers: a dead one is soon no longer reported or dialled."`
-	Only        []string     `sep:"none" help:"Invite a guest, which can use only these ports; separate several with commas." placeholder:"MEMBER:PORT"`
+	Only        []string     `sep:"none" help:"Invite a guest, which can use only these ports, such as db:80,db:@search." placeholder:"MEMBER:PORT"`
 	Until       admin.Period `help:"End the membership this long from now: 12h or 14d." placeholder:"DURATION"`
 	Force       bool         `help:"Invite although older members would not enforce the limits."`
 }
@@ -50,7 +51,8 @@ With --replace, the token for 'PREFIX-*' inherits the names and options of the e
 --at. Those keep working, so cancel them when all machines have the new one.
 
 --only and --until are written into the certificate, so every member enforces them. A guest provides no service
-and uses no topic, but sees the list of members. --replace keeps each limit that you do not set again.
+and uses no topic, but sees the list of members. --replace keeps each limit that you do not set again, and warns
+if it finds nothing to replace. The old limits apply until the guest runs the new line or is revoked.
 
 Anyone who reads the line can use it. kith invitations shows who has, and cancels it.
 
@@ -93,6 +95,9 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 	if c.limited() && t.LimitsText() == "" {
 		return exit.Errorf(exit.Failed, "restart the node with this version of kith", "the running node is too old for --only and --until")
 	}
+	for _, w := range t.Warnings {
+		a.Note("kith: warning: %s", w)
+	}
 	if !a.IsTable() {
 		return a.Print(t, nil)
 	}
@@ -101,8 +106,8 @@ func (c *inviteCmd) Run(a *app, client *admin.Client) error {
 		return err
 	}
 	a.Note("%s", note)
-	if limits := t.LimitsText(); limits != "" {
-		a.Note("Limits of %s: %s.", t.Name, limits)
+	if limits := t.LimitsText(); limits != "" || (t.Replace && !t.Reusable) {
+		a.Note("Limits of %s: %s.", t.Name, cmp.Or(limits, "none"))
 	}
 	if t.Reusable && t.Replace {
 		a.Note("Earlier tokens of this fleet are not affected. When all machines have this one, cancel them; kith invitations lists their ids.")

@@ -398,6 +398,8 @@ type Invitation struct {
 	UsedAt time.Time
 	// Certificates is the number of certificates, and Revoked how many of them are revoked.
 	Certificates, Revoked int
+	// Warnings are set only by Enroller.Create.
+	Warnings []string
 }
 
 func (p *enrollPolicy) describe(inv *invitationState) Invitation {

@@ -12,6 +12,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/invite"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/deadline"
 	"kith/internal/lograte"
 )
@@ -221,13 +222,9 @@ func (e *Enroller) withdraw(ca *cert.CA, at time.Time, serials []*big.Int) error
 // Create records an invitation with options that Check has accepted.
 func (e *Enroller) Create(o Options, key invite.Key) (v Invitation, err error) {
 	v.Terms = newTerms(o, key, e.Issued.Lists.certs.Current(), time.Now())
-	err = e.change(func(ca *cert.CA) error {
-		err := ask(e, func(p *enrollPolicy) error {
-			if o.Replace && o.Reusable() {
-				return p.inherit(&v.Terms, o)
-			}
-			return cmp.Or(p.checkName(o), p.limit(&v.Terms, o.Force))
-		})
+	var warnings []string
+	err = e.change(func(ca *cert.CA) (err error) {
+		warnings, err = e.complete(&v.Terms, o)
 		if err != nil {
 			return err
 		}
@@ -238,7 +235,31 @@ func (e *Enroller) Create(o Options, key invite.Key) (v Invitation, err error) {
 	}
 	e.Announce()
 	e.Issued.Log.Info("invitation created", "invitation", v.ID().String()[:8], "name", v.Name, "until", v.Expires)
-	return e.describe(v.ID().String())
+	for _, w := range warnings {
+		e.Issued.Log.Warn("an invitation needs attention", "invitation", v.ID().String()[:8], "why", w)
+	}
+	v, err = e.describe(v.ID().String())
+	v.Warnings = warnings
+	return v, err
+}
+
+// complete adds to new terms what they inherit, and checks them. The caller has the turn.
+func (e *Enroller) complete(t *Terms, o Options) (warnings []string, err error) {
+	if o.Replace && o.Reusable() {
+		return nil, ask(e, func(p *enrollPolicy) error { return p.inherit(t, o) })
+	}
+	var recorded access.Limits
+	if o.Replace {
+		recorded, err = e.recordedLimits(o.Name)
+		if err != nil {
+			return nil, err
+		}
+	}
+	asked := t.Limits
+	if err := ask(e, func(p *enrollPolicy) error { return cmp.Or(p.checkName(o), p.limit(t, recorded, o.Force)) }); err != nil {
+		return nil, err
+	}
+	return ask(e, func(p *enrollPolicy) []string { return p.warnings(t, asked) }), nil
 }
 
 func (e *Enroller) publish(ca *cert.CA, t *Terms, journal string) error {

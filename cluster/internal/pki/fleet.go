@@ -90,11 +90,12 @@ func (g *registry) forget(now time.Time, obsolete map[string]bool) bool {
 }
 
 // outdated reports whether a file no longer needs a certificate, and returns the extension to keep instead, if there
-// is one. A revision that the registry has never had is that of an earlier CA.
+// is one. A revision that the registry has never had is that of an earlier CA; recordedLimits needs it if it has limits.
 func (g *registry) outdated(c *x509.Certificate, now time.Time) (instead *issuedCert, outdated bool) {
 	latest := g.known(c)
-	if latest == nil && parseTerms(c) != nil {
-		return nil, !g.dropped[serialID(c)].IsZero() || now.Sub(c.NotAfter) > keptInvitations
+	if t := parseTerms(c); latest == nil && t != nil {
+		unneeded := t.Limits.IsZero() && now.Sub(c.NotAfter) > keptInvitations
+		return nil, unneeded || !g.dropped[serialID(c)].IsZero()
 	}
 	at := forgetAt(c)
 	return latest, at != 0 && at < now.Unix()

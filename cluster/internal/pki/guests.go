@@ -2,12 +2,14 @@ package pki
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"kith/cert"
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/safetext"
@@ -61,8 +63,9 @@ func (p *enrollPolicy) limitsFor(t *Terms, replaced []*issuedCert) access.Limits
 
 // limitsOfName returns the limits that a replacement inherits. If no certificate holds the name, they are those of
 // its latest invitation, so that a guest that has not joined or was revoked does not become a full member. An
-// invitation that was cancelled unused removes no limit of an earlier one.
-func (p *enrollPolicy) limitsOfName(name string) access.Limits {
+// invitation that was cancelled unused removes no limit of an earlier one. Without such an invitation, which ends with
+// its CA, the result of recordedLimits counts.
+func (p *enrollPolicy) limitsOfName(name string, recorded access.Limits) access.Limits {
 	if holders := p.holders(name, node.ID{}); len(holders) > 0 {
 		return inheritLimits(access.Limits{}, holders)
 	}
@@ -70,7 +73,46 @@ func (p *enrollPolicy) limitsOfName(name string) access.Limits {
 	for _, inv := range p.histories()[name] {
 		l = l.Inherit(inv.Limits)
 		if len(inv.certs) > 0 || !p.cancelled(inv) {
-			break
+			return l
+		}
+	}
+	return l.Inherit(recorded)
+}
+
+// recordedLimits returns the limits of a name in the files of the signer, which also have the certificates and
+// invitations of earlier CAs. These can no longer be verified, but a false one could only restrict a replacement that
+// would otherwise be a full member. The caller has the turn.
+func (e *Enroller) recordedLimits(name string) (access.Limits, error) {
+	var records []*x509.Certificate
+	for _, path := range []string{e.Issued.Source, e.Issued.Path, e.FallbackJournal} {
+		found, err := searchFile(path, name)
+		if err != nil {
+			return access.Limits{}, fmt.Errorf("find the limits of %s: %w", name, err)
+		}
+		records = append(records, found...)
+	}
+	return latestLimits(name, records), nil
+}
+
+// latestLimits returns the limits of the last machine that has got a name. A later invitation can only narrow them,
+// because its cancellation would have ended with its CA.
+func latestLimits(name string, records []*x509.Certificate) (l access.Limits) {
+	var latest int64
+	for _, c := range records {
+		if cert.Name(c) != name {
+			continue
+		}
+		since := cmp.Or(joinedAt(c), c.NotBefore.Add(backDate).Unix())
+		if since > latest {
+			latest = since
+			l = access.LimitsOf(c)
+		} else if since == latest {
+			l = l.Narrow(access.LimitsOf(c))
+		}
+	}
+	for _, c := range slices.Backward(records) {
+		if t := parseTerms(c); t != nil && t.Name == name && t.Created.Unix() >= latest {
+			l = l.Narrow(t.Limits)
 		}
 	}
 	return l
@@ -107,9 +149,9 @@ func (p *enrollPolicy) inheritable() map[*invitationState]bool {
 }
 
 // limit completes the limits of a new invitation, and checks that all members would enforce them.
-func (p *enrollPolicy) limit(t *Terms, force bool) error {
+func (p *enrollPolicy) limit(t *Terms, recorded access.Limits, force bool) error {
 	if t.Replace {
-		t.Limits = t.Limits.Inherit(p.limitsOfName(t.Name))
+		t.Limits = t.Limits.Inherit(p.limitsOfName(t.Name, recorded))
 	}
 	if t.Limits.Ended(t.Created) {
 		return failure(ErrInvalidInvitation, "the membership of %s has ended at %s, so its replacement needs a new date", t.Name, timetext.Date(t.Limits.Until))
@@ -128,6 +170,47 @@ func (p *enrollPolicy) limit(t *Terms, force bool) error {
 		return failure(ErrOlderMembers, "these members announce no version from 0.3.0, and would not enforce the limits: %s", ListNames(older))
 	}
 	return nil
+}
+
+// warnings returns the ways in which the member of a new invitation can get more than its creator may expect. asked
+// are the limits in the options.
+func (p *enrollPolicy) warnings(t *Terms, asked access.Limits) (all []string) {
+	if t.Reusable() {
+		return nil
+	}
+	holders := p.holders(t.Name, node.ID{})
+	if t.Replace && len(holders) == 0 && !t.Limits.IsGuest() {
+		all = append(all, fmt.Sprintf("this signer knows no member %s to replace, so this invites a full member; "+
+			"if that is not meant, cancel the invitation %.8s", t.Name, t.ID()))
+	}
+	if old := inheritLimits(access.Limits{}, holders); len(holders) > 0 && !t.Limits.Covers(old) {
+		all = append(all, fmt.Sprintf("the old limits of %s (%s) apply until it joins with this invitation or is revoked",
+			t.Name, cmp.Or(old.String(), "none")))
+	}
+	for _, entry := range t.Limits.Only {
+		if granted, _ := access.ParseEntry(entry); granted.Number >= access.FirstChosen {
+			all = append(all, fmt.Sprintf("if the member has chosen the number in %s, another service can have it after a restart; "+
+				"%s:@NAME stays with the service", entry, granted.Host))
+		}
+	}
+	return append(all, p.conflicts(t, asked)...)
+}
+
+// conflicts describes the unused invitations that contradict the limits of a new one.
+func (p *enrollPolicy) conflicts(t *Terms, asked access.Limits) (all []string) {
+	for i, inv := range p.histories()[t.Name] {
+		if len(inv.certs) > 0 || p.cancelled(inv) {
+			continue
+		}
+		limits := cmp.Or(inv.Limits.String(), "no limits")
+		if !t.Created.After(inv.Expires) && !t.Limits.Covers(inv.Limits) {
+			all = append(all, fmt.Sprintf("the invitation %.8s for %s (%s) still works unless you cancel it", inv.ID(), t.Name, limits))
+		}
+		if i == 0 && t.Replace && !asked.Inherit(inv.Limits).Covers(t.Limits) {
+			all = append(all, fmt.Sprintf("%s has not used the invitation %.8s (%s), so this one does not keep those limits", t.Name, inv.ID(), limits))
+		}
+	}
+	return all
 }
 
 // Older returns the name of a living member that may not enforce limits, because it announces no version.

@@ -1,9 +1,13 @@
 package pki
 
 import (
+	"os"
 	"slices"
 	"testing"
 	"time"
+
+	"kith/cert"
+	"kith/cluster/internal/invite"
 )
 
 func TestEnroller_AReplacementKeepsTheLimitsOfAnUnusedInvitation(t *testing.T) {
@@ -48,4 +52,38 @@ func TestEnroller_AReplacementKeepsTheLimitsOfAnUnusedInvitation(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestEnroller_LimitsOutlastTheCA(t *testing.T) {
+	withListRig(t, func(r *listRig) {
+		a := r.steppedOffice("a")
+		narrow, wide := []string{"db:80"}, []string{"db:80", "db:81"}
+		invite := func(name string, only []string) invite.Key {
+			time.Sleep(time.Minute)
+			return a.invite(Options{Name: name, Only: only, Replace: true})
+		}
+		invite("unused", narrow)
+		for _, name := range []string{"joined", "widened", "cancelled"} {
+			a.admits(invite(name, narrow), newKey(), "")
+		}
+		a.admits(invite("widened", wide), newKey(), "")
+		must(a.Cancel(invite("cancelled", wide).ID().String(), false))
+		a.admits(invite("narrowed", wide), newKey(), "")
+		invite("narrowed", narrow)
+		a.stop()
+
+		r.ca = must(cert.Dir{Path: r.t.TempDir()}.CreateCA(cert.CAOptions{}))
+		b := r.steppedOffice("b")
+		r.check(appendTo(b.Issued.Source, must(os.ReadFile(a.Issued.Source))))
+		b.invite(Options{Name: "other"})
+		time.Sleep(keptInvitations + oneDay)
+		r.check(b.tidy(time.Now()))
+		for name, want := range map[string][]string{
+			"unused": narrow, "joined": narrow, "widened": wide, "cancelled": narrow, "narrowed": narrow, "join": nil,
+		} {
+			if got := b.about(b.invite(Options{Name: name, Replace: true})).Limits.Only; !slices.Equal(got, want) {
+				t.Errorf("the replacement of %s has the ports %q, want %q", name, got, want)
+			}
+		}
+	})
 }

@@ -90,20 +90,35 @@ func appendTo(path string, data []byte) error {
 func (e *Enroller) journalsOf() (map[string]string, error) {
 	journals := make(map[string]string)
 	for _, path := range []string{e.Issued.Source, e.FallbackJournal} {
-		data, err := os.ReadFile(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		found, err := searchFile(path, revisionScheme)
+		if err != nil {
 			return nil, err
 		}
-		for b, rest := pem.Decode(data); b != nil; b, rest = pem.Decode(rest) {
-			if !bytes.Contains(b.Bytes, []byte(revisionScheme)) { // there can be 100,000 others
-				continue
-			}
-			if c, err := x509.ParseCertificate(b.Bytes); err == nil && parseTerms(c) != nil && journals[c.Subject.SerialNumber] == "" {
+		for _, c := range found {
+			if parseTerms(c) != nil && journals[c.Subject.SerialNumber] == "" {
 				journals[c.Subject.SerialNumber] = path
 			}
 		}
 	}
 	return journals, nil
+}
+
+// searchFile returns the certificates that contain a text. It parses no others, of which there can be 100,000. The
+// file may be missing.
+func searchFile(path, text string) (found []*x509.Certificate, err error) {
+	data, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for b, rest := pem.Decode(data); b != nil; b, rest = pem.Decode(rest) {
+		if !bytes.Contains(b.Bytes, []byte(text)) {
+			continue
+		}
+		if c, err := x509.ParseCertificate(b.Bytes); err == nil {
+			found = append(found, c)
+		}
+	}
+	return found, nil
 }
 
 // prune removes from the files what the registry has forgotten. The caller has the lock.

@@ -34,7 +34,7 @@ type Invitation struct {
 	MemberLimits
 }
 
-// MemberLimits are the ports of a guest, as MEMBER:PORT, and the end of a membership.
+// MemberLimits are the ports of a guest, as MEMBER:PORT or MEMBER:@NAME, and the end of a membership.
 type MemberLimits struct {
 	Only  []string  `json:"only,omitempty"`
 	Until time.Time `json:"until,omitzero"`
@@ -56,6 +56,8 @@ type Token struct {
 	Invitation
 	Addresses []string `json:"addresses"` // which the new machine dials
 	Private   bool     `json:"private"`   // the node has chosen them, and none is public
+	// Warnings say how the member can get more than the arguments suggest.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // A Period is an argument such as 30m, 12h, 90d or never. It is 0 if it is missing.

@@ -42,7 +42,9 @@ func (o operations) invite(ctx context.Context, a inviteArgs) (admin.Token, erro
 	case err != nil:
 		return admin.Token{}, invitationError(err)
 	}
-	return admin.Token{Schema: admin.Schema, Token: t.Text, Invitation: invitationOf(&t.Invitation), Addresses: t.Addresses, Private: t.Private}, nil
+	return admin.Token{
+		Schema: admin.Schema, Token: t.Text, Invitation: invitationOf(&t.Invitation), Addresses: t.Addresses, Private: t.Private, Warnings: t.Warnings,
+	}, nil
 }
 
 func (o operations) invitations(context.Context, none) (admin.Invitations, error) {
