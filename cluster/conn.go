@@ -11,7 +11,9 @@ import (
 
 	"kith/cluster/internal/config"
 	"kith/gossip"
+	"kith/internal/inband"
 	"kith/internal/operr"
+	"kith/internal/retry"
 	"kith/node"
 	"kith/port"
 )
@@ -172,7 +174,22 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	ctx = n.limitForBalancer(ctx, ref)
 	return c.mux.Dial(ctx, c.dialerFor(peer, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
+}
+
+// limitForBalancer applies the rule of WithFailover to a dial by a caller that chooses the provider itself.
+func (n *Node) limitForBalancer(ctx context.Context, provider node.Ref) context.Context {
+	b, ok := inband.BalancerOf(ctx)
+	if !ok {
+		return ctx
+	}
+	return retry.WithLimit(ctx, func(ctx context.Context) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(b.Lifetime, cancel)()
+		return n.Service(b.Service).awaitReplacement(ctx, provider)
+	})
 }
 
 func dialError(address string, err error) error {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"kith/cluster"
+	"kith/gossip"
 	"kith/internal/balance"
 	"kith/port"
 )
@@ -33,10 +35,14 @@ func (balancerBuilder) Build(conn balancer.ClientConn, _ balancer.BuildOptions) 
 
 // A connPool is the balancer and the picker for the calls over HTTP/2. It connects to balance.Subset providers, and
 // to the owners of keys when a call needs them. Among the open connections, it chooses as cluster.Service does,
-// but does not measure distances.
+// but does not measure distances. Suspect providers are the last resort.
 type connPool struct {
 	conn  balancer.ClientConn
 	epoch time.Time
+
+	updating sync.Mutex // keeps the updates in order, and protects closed; taken before mu
+	closed   bool
+	closing  sync.WaitGroup // see removeLocked
 
 	mu        sync.Mutex // protects the fields below and the endpoints; never held while waiting
 	view      *view
@@ -45,7 +51,12 @@ type connPool struct {
 	err       error // what Pick returns if ready is empty
 }
 
+// endpointKey is the attribute of an address that takes its endpoint to channel.dial.
+type endpointKey struct{}
+
 type endpoint struct {
+	pool    *connPool
+	target  target
 	backend balance.Backend[*endpoint]
 	conn    balancer.SubConn
 	state   connectivity.State
@@ -63,46 +74,88 @@ func (p *connPool) UpdateClientConnState(s balancer.ClientConnState) (err error)
 	return err
 }
 
-// The resolver reports its errors in the view, the pool is never idle, and grpc-go closes the connections.
+// The resolver reports its errors in the view, and the pool is never idle.
 func (*connPool) ResolverError(error)                                        {}
 func (*connPool) UpdateSubConnState(balancer.SubConn, balancer.SubConnState) {}
 func (*connPool) ExitIdle()                                                  {}
-func (*connPool) Close()                                                     {}
 
-// update makes a change, and lets the waiting calls pick again. grpc-go serializes the calls of update.
+func (p *connPool) Close() {
+	p.updating.Lock()
+	p.closed = true
+	p.updating.Unlock()
+	p.closing.Wait()
+}
+
+// update makes a change, and lets the waiting calls pick again.
 func (p *connPool) update(change func()) {
+	p.updating.Lock()
+	defer p.updating.Unlock()
+	if p.closed {
+		return
+	}
 	p.mu.Lock()
 	change()
-	p.connectLocked()
-	state := p.assessLocked()
+	p.err = nil
+	state := p.useLocked(gossip.Alive)
+	if state == connectivity.TransientFailure {
+		state = p.useLocked(gossip.Suspect)
+	}
+	p.err = cmp.Or(p.err, p.view.noProvider)
 	p.mu.Unlock()
 	p.conn.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
 }
 
-func (p *connPool) applyLocked(v *view) (err error) {
+func (p *connPool) applyLocked(v *view) error {
 	p.view = v
 	for t, e := range p.endpoints {
-		if _, ok := v.alive[t]; !ok {
-			delete(p.endpoints, t)
-			p.setReadyLocked(e, false)
-			e.conn.Shutdown() // its streams continue
+		if _, ok := v.states[t]; !ok {
+			p.removeLocked(e)
 		}
 	}
-	for t := range v.alive {
+	for t := range v.states {
 		if p.endpoints[t] != nil {
 			continue
 		}
-		e := new(endpoint)
-		e.backend.Value = e
-		listener := func(s balancer.SubConnState) { p.update(func() { e.setState(s) }) }
-		address := resolver.Address{Addr: fmt.Sprintf("%s:%d", t.member, t.port)}
-		e.conn, err = p.conn.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{StateListener: listener})
-		if err != nil { // the client is closing
+		if err := p.addLocked(t); err != nil {
 			return err
 		}
-		p.endpoints[t] = e
 	}
 	return nil
+}
+
+// addLocked fails only if the client is closing.
+func (p *connPool) addLocked(t target) (err error) {
+	e := &endpoint{pool: p, target: t}
+	e.backend.Value = e
+	listener := func(s balancer.SubConnState) { p.update(func() { e.setState(s) }) }
+	address := resolver.Address{Addr: fmt.Sprintf("%s:%d", t.member, t.port), Attributes: attributes.New(endpointKey{}, e)}
+	e.conn, err = p.conn.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{StateListener: listener})
+	if err == nil {
+		p.endpoints[t] = e
+	}
+	return err
+}
+
+// removeLocked closes the connection of an endpoint after its last stream.
+func (p *connPool) removeLocked(e *endpoint) {
+	delete(p.endpoints, e.target)
+	p.setReadyLocked(e, false)
+	p.closing.Go(e.conn.Shutdown) // which takes 5 s if the connection waits for a session
+}
+
+// onResumeEvent leaves a connection that waits for a session to its streams. New calls need a new connection, so
+// they find out whether the provider is reachable, and can turn to another one.
+func (e *endpoint) onResumeEvent(event port.ResumeEvent) {
+	p := e.pool
+	p.update(func() {
+		if !event.Waiting || p.endpoints[e.target] != e {
+			return
+		}
+		p.removeLocked(e)
+		if p.addLocked(e.target) == nil {
+			p.endpoints[e.target].want()
+		}
+	})
 }
 
 func (e *endpoint) setState(s balancer.SubConnState) {
@@ -125,31 +178,34 @@ func (e *endpoint) want() {
 }
 
 // connectLocked fills the subset, in the random order of the map. Providers that fail do not count.
-func (p *connPool) connectLocked() {
+func (p *connPool) connectLocked(state gossip.State) {
 	missing := balance.Subset
 	for t, e := range p.endpoints {
-		if e.wanted && e.err == nil && p.view.alive[t] {
+		if e.wanted && e.err == nil && p.view.states[t] == state {
 			missing--
 		}
 	}
 	for t, e := range p.endpoints {
-		if missing > 0 && !e.wanted && p.view.alive[t] {
+		if missing > 0 && !e.wanted && p.view.states[t] == state {
 			missing--
 			e.want()
 		}
 	}
 }
 
-// assessLocked updates ready and err, and returns the state of the client.
-func (p *connPool) assessLocked() connectivity.State {
+// useLocked gives the calls to the providers that are in a state. It updates ready and err, and returns the state
+// of the client.
+func (p *connPool) useLocked(state gossip.State) connectivity.State {
+	p.connectLocked(state)
 	var ready, connecting bool
-	p.err = p.view.noProvider
 	for t, e := range p.endpoints {
-		alive := p.view.alive[t]
-		p.setReadyLocked(e, alive && e.state == connectivity.Ready)
-		ready = ready || e.inPool
-		connecting = connecting || alive && e.err == nil
-		p.err = cmp.Or(e.err, p.err)
+		used := p.view.states[t] == state
+		p.setReadyLocked(e, used && e.state == connectivity.Ready)
+		if used {
+			ready = ready || e.inPool
+			connecting = connecting || e.err == nil
+			p.err = cmp.Or(p.err, e.err)
+		}
 	}
 	switch {
 	case ready:

@@ -1,6 +1,7 @@
 package kithgrpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"kith/cluster"
+	"kith/internal/inband"
 	"kith/port"
 )
 
@@ -44,6 +46,9 @@ var reconnect = grpc.ConnectParams{
 // ordinary gRPC server behind cluster.Node.Listen or "kith expose". It does not wait for them: calls fail with
 // Unavailable while there is none, unless they have the option grpc.WaitForReady. While the node is joining, they
 // wait for up to its DialTimeout.
+//
+// Streams survive an outage of up to a minute, or the node's ResumeTimeout if that is set. They end a few seconds
+// after their provider is declared dead if another one answers.
 //
 // The caller must close the client, which cancels its calls.
 func (d *Dialer) NewClient(name string) (*grpc.ClientConn, error) {
@@ -106,8 +111,19 @@ type channel struct {
 	loops sync.WaitGroup
 }
 
+// defaultResumeTimeout is how long streams wait in an outage. It also is how long a server keeps the streams of a
+// client that was killed or has lost power.
+const defaultResumeTimeout = time.Minute
+
+// dial asks for resumption, which also moves the connection from a relay to a direct session.
 func (ch *channel) dial(ctx context.Context, address string) (net.Conn, error) {
-	return ch.node.Dial(port.WithName(ctx, ch.service.Name()), address)
+	ctx = port.WithName(ctx, ch.service.Name())
+	ctx = port.WithResumeTimeout(ctx, cmp.Or(ch.node.ResumeTimeout, defaultResumeTimeout))
+	ctx = inband.WithBalancer(ctx, inband.Balancer{Service: ch.service.Name(), Lifetime: ch.ctx})
+	if e, ok := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(*endpoint); ok {
+		ctx = port.WithResumeEvents(ctx, e.onResumeEvent)
+	}
+	return ch.node.Dial(ctx, address)
 }
 
 // intercept leaves every call to grpc-go that is unusual or certain to fail, so that it has the usual result.

@@ -6,13 +6,14 @@
 //
 // A Server offers two ports with its name. One accepts connections for grpc-go's own HTTP/2, which carries streams
 // and serves clients in other languages. The other takes unary calls as requests, which is the fast path. The last
-// interceptor of a client chooses between them. Four rules keep the paths equivalent:
+// interceptor of a client chooses between them. Five rules keep the paths equivalent:
 //
 //   - No grpc.ServerOption or grpc.DialOption is accepted. They are opaque, so an interceptor for authorization
 //     among them would guard only HTTP/2.
 //   - No call option is ignored. One that the fast path does not implement sends the call over HTTP/2.
 //   - A client uses the fast path only while all providers have it. Otherwise the first Server among ordinary gRPC
 //     servers would get all calls.
+//   - Unary calls with a deadline share one queue and one limit, whichever path they take.
 //   - The codes Unknown, Unimplemented, Internal, Unavailable and DataLoss are failures of the provider, which
 //     clients then avoid.
 //
@@ -27,6 +28,8 @@
 package kithgrpc
 
 //	server.go    Server and its lifetime
+//	drain.go     how it stops
+//	admit.go     load shedding for both paths
 //	handle.go    a unary call at the server
 //	json.go      the same for callers without stubs
 //	client.go    Dialer, and the choice of the path
@@ -40,4 +43,3 @@ package kithgrpc
 //	status.go    errors of Kith as a gRPC status
 //	peer.go      the identity of the other side
 //	stats.go     events for stats handlers
-//	calls.go     the calls in progress at a server

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,7 +22,7 @@ import (
 	"kith/port"
 )
 
-// A unaryServer is the handler of the request port. Only calls changes after Start.
+// A unaryServer is the handler of the request port. Only attached changes after Start.
 type unaryServer struct {
 	methods   map[string]*method // by full name
 	services  map[string]grpc.ServiceInfo
@@ -32,10 +33,16 @@ type unaryServer struct {
 	transport metadata.MD // what HTTP/2 adds to the metadata of a client with this version of grpc-go
 	addr      net.Addr
 	callers   inband.List
-	calls     callSet
+	attached  atomic.Value // see port
 }
 
-var _ inband.Restricted = (*unaryServer)(nil)
+var (
+	_ inband.Restricted = (*unaryServer)(nil)
+	_ inband.Attacher   = (*unaryServer)(nil)
+)
+
+func (s *unaryServer) Attach(p inband.Port) { s.attached.Store(p) }
+func (s *unaryServer) port() inband.Port    { return s.attached.Load().(inband.Port) }
 
 // Callers makes the port enforce Server.Allow.
 func (s *unaryServer) Callers() inband.List { return s.callers }
@@ -61,11 +68,7 @@ func chain(all []grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
 }
 
 func (s *unaryServer) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
-	c := &serverCall{activeCall: activeCall{Call: ctx.(inband.Call)}, server: s, from: m.From, caller: m.Caller}
-	if !s.calls.add(&c.activeCall) {
-		return nil, port.ErrDraining
-	}
-	defer s.calls.remove(&c.activeCall)
+	c := &serverCall{Context: ctx, server: s, from: m.From, caller: m.Caller}
 	if len(m.Data) > 0 && m.Data[0] == '/' {
 		return c.serveJSON(m.Data)
 	}
@@ -104,7 +107,8 @@ func (s *unaryServer) unknown(name string) error {
 
 // A serverCall is a call on the fast path, its context and its grpc.ServerTransportStream.
 type serverCall struct {
-	activeCall
+	context.Context // of the request
+
 	server  *unaryServer
 	ctx     context.Context // the call itself, with the tags of the stats handlers
 	from    node.Ref
@@ -114,6 +118,7 @@ type serverCall struct {
 	message []byte
 	json    bool
 	events  *events // nil without stats handlers
+	cause   error   // of the handler, see portError
 
 	once   sync.Once
 	values context.Context // see Value
@@ -151,6 +156,8 @@ func (c *serverCall) serveEnvelope(data []byte) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w; it was %s", err, describe(c.method, st))
+	case isOverload(c.cause):
+		return encoded, inband.Overload{Cause: c.cause}
 	case blamesProvider(st.Code()):
 		return encoded, inband.Failure(describe(c.method, st))
 	}
@@ -176,6 +183,8 @@ func (c *serverCall) run(m *method, r *request, room []byte) ([]byte, *status.St
 	}
 	out, err := m.handler(m.impl, c.ctx, c.decode, s.intercept)
 	c.finish()
+	c.cause = portError(err)
+	err = convertBusy(err)
 	if err == nil {
 		room, err = c.encode(room, out)
 	}
@@ -202,7 +211,7 @@ func (c *serverCall) begin(method string, r *request) {
 func (c *serverCall) Value(key any) any {
 	c.once.Do(func() {
 		addr := port.Addr{Node: c.from, Name: c.caller}
-		ctx := peer.NewContext(c.Call, &peer.Peer{Addr: addr, LocalAddr: c.server.addr, AuthInfo: sessionInfo})
+		ctx := peer.NewContext(c.Context, &peer.Peer{Addr: addr, LocalAddr: c.server.addr, AuthInfo: sessionInfo})
 		ctx = metadata.NewIncomingContext(ctx, c.md)
 		c.values = grpc.NewContextWithServerTransportStream(ctx, c)
 	})

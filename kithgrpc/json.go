@@ -34,7 +34,11 @@ func (c *serverCall) serveJSON(data []byte) ([]byte, error) {
 	case m != nil && blamesProvider(st.Code()):
 		return nil, errors.New(describe(c.method, st))
 	}
-	return nil, &port.Error{Code: uint32(st.Code()), Message: describe(c.method, st)}
+	answer := &port.Error{Code: uint32(st.Code()), Message: describe(c.method, st)}
+	if isOverload(c.cause) {
+		return nil, errors.Join(answer, c.cause)
+	}
+	return nil, answer
 }
 
 func decodeJSON(data []byte, m any) error {

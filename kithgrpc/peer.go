@@ -51,7 +51,23 @@ type serverConn struct {
 	local net.Addr
 }
 
-func (c serverConn) LocalAddr() net.Addr { return c.local }
+func (c serverConn) LocalAddr() net.Addr { return connAddr{c.local, c.Conn} }
+
+// A connAddr takes the connection of a call to the interceptors, to which grpc-go passes only its addresses.
+type connAddr struct {
+	net.Addr
+	conn net.Conn // nil on the fast path
+}
+
+// connOf returns the connection of a call over HTTP/2, or nil if a stats handler has replaced its peer.
+func connOf(ctx context.Context) net.Conn {
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return nil
+	}
+	addr, _ := p.LocalAddr.(connAddr)
+	return addr.conn
+}
 
 type authInfo struct{ credentials.CommonAuthInfo }
 

@@ -3,6 +3,7 @@ package kithgrpc
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/port"
 )
@@ -19,9 +21,9 @@ import (
 // A view has the providers of a service at one time. The resolver passes it to the balancer, and never modifies it.
 type view struct {
 	service    *cluster.Service
-	alive      map[target]bool     // false for those of suspect members
-	ports      map[node.Ref]uint16 // of the first target of each provider; 0 if it has none
-	fast       bool                // see channel
+	states     map[target]gossip.State // of the members
+	ports      map[node.Ref]uint16     // of the first target of each provider; 0 if it has none
+	fast       bool                    // see channel
 	noProvider error
 }
 
@@ -79,8 +81,8 @@ func (ch *channel) watch(ctx context.Context, conn resolver.ClientConn) {
 
 func (ch *channel) newView(why error) *view {
 	return &view{
-		service: ch.service, alive: make(map[target]bool), ports: make(map[node.Ref]uint16),
-		noProvider: fmt.Errorf("kithgrpc: service %q: %w", ch.service.Name(), why),
+		service: ch.service, states: make(map[target]gossip.State), ports: make(map[node.Ref]uint16),
+		noProvider: ch.failed(why),
 	}
 }
 
@@ -99,12 +101,30 @@ func (ch *channel) resolve() *view {
 				requests = true
 			case mode == port.Stream:
 				first = cmp.Or(first, p.Number)
-				v.alive[target{m.Ref(), p.Number}] = m.State == gossip.Alive
+				v.states[target{m.Ref(), p.Number}] = m.State
 			}
 		}
 		v.ports[provider.Member] = first
 		allFast = allFast && (requests || first == 0)
 	}
-	v.fast = allFast && len(v.alive) > 0
+	v.fast = allFast && len(v.states) > 0
+	if len(v.states) == 0 {
+		v.noProvider = cmp.Or(ch.explainAbsence(), v.noProvider)
+	}
 	return v
+}
+
+// explainAbsence returns the error of the Service for a dial without a provider, which names those that have died.
+// It returns nil if a provider has just appeared; the cancelled context keeps the Service from dialling that.
+func (ch *channel) explainAbsence() error {
+	ctx, cancel := context.WithCancel(ch.ctx)
+	cancel()
+	if _, err := ch.service.Dial(ctx); errors.Is(err, cluster.ErrNoProvider) {
+		return ch.failed(operr.Cause(errors.Unwrap(err)))
+	}
+	return nil
+}
+
+func (ch *channel) failed(why error) error {
+	return fmt.Errorf("kithgrpc: service %q: %w", ch.service.Name(), why)
 }

@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/stats"
 
@@ -59,7 +61,7 @@ type running struct {
 	listener net.Listener
 	http2    *grpc.Server
 	loops    sync.WaitGroup
-	drained  chan struct{} // closed when all handlers have returned
+	drained  chan struct{} // closed when all handlers have returned, and the replies are delivered
 }
 
 // RegisterService implements grpc.ServiceRegistrar, for generated code. It panics after Start.
@@ -118,8 +120,9 @@ func (s *Server) startLocked() error {
 	if err := checkFields(s.Node, s.Name, s.StatsHandlers); err != nil {
 		return err
 	}
-	r := &running{node: s.Node, http2: s.registerLocked(grpc.NewServer(s.options()...)), drained: make(chan struct{})}
-	r.unary = s.newUnaryServerLocked(r.http2.GetServiceInfo())
+	r := &running{node: s.Node, unary: s.newUnaryServerLocked(), drained: make(chan struct{})}
+	r.http2 = s.registerLocked(grpc.NewServer(s.options(r.unary)...))
+	r.unary.services = r.http2.GetServiceInfo()
 	if err := s.openPorts(r); err != nil {
 		r.http2.Stop()
 		return err
@@ -153,9 +156,14 @@ func hasNil[F any](functions []F) bool {
 
 func (s *Server) maxRecv() int { return cmp.Or(s.MaxRecvMsgSize, defaultMaxRecv) }
 
-func (s *Server) options() []grpc.ServerOption {
+// anyPings admits the keepalive of every client. By default, grpc-go closes the connection of one that pings more
+// often than every five minutes, and a Server has no option to change that.
+var anyPings = keepalive.EnforcementPolicy{MinTime: time.Nanosecond, PermitWithoutStream: true}
+
+func (s *Server) options(unary *unaryServer) []grpc.ServerOption {
 	options := []grpc.ServerOption{
-		grpc.Creds(sessionCredentials{serverAddr(s.Name)}), grpc.MaxRecvMsgSize(s.maxRecv()),
+		grpc.Creds(sessionCredentials{serverAddr(s.Name)}), grpc.MaxRecvMsgSize(s.maxRecv()), grpc.KeepaliveEnforcementPolicy(anyPings),
+		grpc.ChainUnaryInterceptor(unary.admit), grpc.ChainStreamInterceptor(convertStreamError),
 		grpc.ChainUnaryInterceptor(s.UnaryInterceptors...), grpc.ChainStreamInterceptor(s.StreamInterceptors...),
 	}
 	for _, h := range s.StatsHandlers {
@@ -164,7 +172,7 @@ func (s *Server) options() []grpc.ServerOption {
 	return options
 }
 
-func (s *Server) newUnaryServerLocked(services map[string]grpc.ServiceInfo) *unaryServer {
+func (s *Server) newUnaryServerLocked() *unaryServer {
 	methods := make(map[string]*method)
 	for _, svc := range s.services {
 		prefix := "/" + svc.desc.ServiceName + "/"
@@ -176,7 +184,7 @@ func (s *Server) newUnaryServerLocked(services map[string]grpc.ServiceInfo) *una
 		}
 	}
 	return &unaryServer{
-		methods: methods, services: services, addr: serverAddr(s.Name), codec: registeredCodec(), maxRecv: s.maxRecv(),
+		methods: methods, addr: connAddr{Addr: serverAddr(s.Name)}, codec: registeredCodec(), maxRecv: s.maxRecv(),
 		intercept: chain(s.UnaryInterceptors), observers: slices.Clone(s.StatsHandlers), callers: slices.Clone(s.Allow),
 		transport: metadata.Pairs(authorityKey, authority(s.Name), contentTypeKey, contentType, userAgentKey, userAgent),
 	}
@@ -219,9 +227,11 @@ func (s *Server) findPort() uint16 {
 	return 0
 }
 
-// Shutdown removes the ports, so that new calls go to other providers, and waits for the calls and streams in
-// progress. If ctx is cancelled first, it cancels them and returns without waiting for their handlers; the error then
-// wraps that of ctx. Call it before cluster.Node.Shutdown, which would wait for the idle connections of the clients.
+// Shutdown removes the ports, so that new calls go to other providers, and waits until the calls and streams in
+// progress have ended and their replies are delivered. It does not wait for a client that has lost its session. If
+// ctx is cancelled first, the calls fail with Unavailable, and Shutdown returns without waiting for their handlers;
+// the error then wraps that of ctx. Call it before cluster.Node.Shutdown, which would wait for the idle connections
+// of the clients.
 func (s *Server) Shutdown(ctx context.Context) error {
 	r := s.stop()
 	if r == nil {
@@ -232,16 +242,17 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		r.loops.Wait()
 		return nil
 	case <-ctx.Done():
-		r.cancel()
+		r.abort()
 		return fmt.Errorf("kithgrpc: shut down %q: calls were still running: %w", s.Name, ctx.Err())
 	}
 }
 
-// Close removes the ports, cancels the calls in progress, and waits for their handlers. Like Shutdown, it may be called
-// at any time and more than once, but not by a handler. It does not close the node.
+// Close removes the ports and cancels the calls in progress, which fail with Unavailable at once. Unlike
+// grpc.Server.Stop, it then waits for their handlers. Like Shutdown, it may be called at any time and more than once,
+// but not by a handler. It does not close the node.
 func (s *Server) Close() error {
 	if r := s.stop(); r != nil {
-		r.cancel()
+		r.abort()
 		r.loops.Wait()
 	}
 	return nil
@@ -253,22 +264,8 @@ func (s *Server) stop() *running {
 	defer s.mu.Unlock()
 	r := s.running
 	if r != nil && !s.closed {
-		_ = r.listener.Close() // Serve has done that if the node is closed
-		r.node.Unhandle(r.number)
-		r.loops.Go(r.drain)
+		r.withdraw()
 	}
 	s.closed = true
 	return r
-}
-
-func (r *running) drain() {
-	defer close(r.drained)
-	answered := r.unary.calls.close()
-	r.http2.GracefulStop()
-	<-answered
-}
-
-func (r *running) cancel() {
-	r.unary.calls.cancel()
-	r.http2.Stop()
 }

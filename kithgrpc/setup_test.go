@@ -91,10 +91,15 @@ type lab struct {
 const maxMessage = 256 << 10
 
 func inLab(t *testing.T, test func(*lab), providers ...string) {
+	inLabWith(t, func(*cluster.Node) {}, test, providers...)
+}
+
+func inLabWith(t *testing.T, configure func(*cluster.Node), test func(*lab), providers ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		setup := func(n *cluster.Node) {
 			n.Logger = slog.New(slog.DiscardHandler)
 			n.MaxMessage = maxMessage
+			configure(n)
 		}
 		test(&lab{t, clustertest.Start(t, setup, append([]string{"client"}, providers...)...), fastPath})
 	})

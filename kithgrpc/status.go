@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"time"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"kith/internal/safetext"
 	"kith/port"
@@ -49,12 +53,33 @@ func portStatus(err error) error {
 		return status.FromContextError(context.DeadlineExceeded).Err()
 	case errors.Is(err, port.ErrNotAllowed):
 		code = codes.PermissionDenied
-	case errors.Is(err, port.ErrTooLarge), errors.Is(err, port.ErrBusy):
+	case errors.Is(err, port.ErrBusy):
+		return busyStatus(err)
+	case errors.Is(err, port.ErrTooLarge):
 		code = codes.ResourceExhausted
 	case remote: // a panic, or a port of another protocol
 		code = codes.Internal
 	}
 	return status.Error(code, err.Error())
+}
+
+// retryDelay is as long as the balancer avoids a provider after a rejection.
+const retryDelay = 250 * time.Millisecond
+
+// busyStatus converts a rejection. Without RetryInfo, clients such as the OTLP exporter take ResourceExhausted
+// as final, and drop their data.
+func busyStatus(err error) error {
+	st := status.New(codes.ResourceExhausted, strings.ToValidUTF8(err.Error(), "\ufffd"))
+	st, _ = st.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(retryDelay)}) // fails only for the code OK
+	return st.Err()
+}
+
+// convertBusy converts the error of a handler if it is a rejection without a status, which would become Unknown.
+func convertBusy(err error) error {
+	if errors.Is(portError(err), port.ErrBusy) {
+		return busyStatus(err)
+	}
+	return err
 }
 
 // credentialsStatus converts an error of per-call credentials. gRFC A54 reserves some codes for handlers.

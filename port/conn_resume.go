@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"kith/internal/retry"
@@ -90,6 +91,7 @@ type resumption struct {
 	attempt     uint32 // of the latest resume frame
 	peerHas     uint64 // bytes that had arrived at the peer when the current stream began
 
+	impatient atomic.Bool   // it still moves from a relay, but is reset if its session is lost
 	continued bool          // it has been resumed since the last loss
 	cause     error         // why the session was lost; nil unless the connection counts in Mux.waiting
 	wake      chan struct{} // wakes the goroutine of recover; nil if it does not run
@@ -264,6 +266,9 @@ func (c *Conn) awaitSession() error {
 				c.report(ResumeEvent{Waited: time.Since(began)})
 			}
 			return nil
+		}
+		if cause != nil && r.impatient.Load() {
+			return cause
 		}
 		if reported == nil && cause != nil {
 			reported = cause

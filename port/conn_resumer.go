@@ -149,13 +149,13 @@ func (r *resumer) checkAccess() {
 	}
 }
 
-func (s *service) ResetWaiting() {
+func (s *service) EndResumption() {
 	for _, c := range s.mux.resumer().currentConns() {
-		if c.opener || c.svc.name != s.name || !c.svc.removed.Load() {
-			continue
-		}
-		if _, cause := c.waitingFor(nil); cause != nil { // a move from a relay has none
-			c.giveUp(cause)
+		if !c.opener && c.svc.name == s.name && c.svc.removed.Load() {
+			c.mu.Lock()
+			c.resume.impatient.Store(true)
+			signal(c.resume.wake)
+			c.mu.Unlock()
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"kith/port/internal/shed"
+	"kith/internal/shed"
 )
 
 // An external call has arrived inside a connection, as those of HTTP/2 do, but uses the same bottlenecks as the
@@ -25,7 +25,7 @@ func (s *service) Admit(ctx context.Context, conn net.Conn, run func(context.Con
 	if !ok {
 		return s.runExternal(ctx, run)
 	}
-	c := &serverCall{link: conn.(*Conn).link(), stream: &serverStream{svc: s}, deadline: deadline, timeout: max(time.Until(deadline), 1)}
+	c := &serverCall{link: linkOf(conn), stream: &serverStream{svc: s}, deadline: deadline, timeout: max(time.Until(deadline), 1)}
 	c.timedOut.Store(true) // PortStats.Timeouts is a share of PortStats.Calls
 	ticket, err := c.awaitTurn(ctx)
 	if err != nil {
@@ -38,6 +38,14 @@ func (s *service) Admit(ctx context.Context, conn net.Conn, run func(context.Con
 	return err
 }
 
+// linkOf returns the link of a connection, or an empty one. An external call needs only its round trip.
+func linkOf(conn net.Conn) *link {
+	if c, ok := conn.(*Conn); ok {
+		return c.link()
+	}
+	return new(link)
+}
+
 func (s *service) runExternal(ctx context.Context, run func(context.Context) error) error {
 	err := run(ctx)
 	if errors.Is(err, ErrBusy) {
@@ -48,7 +56,7 @@ func (s *service) runExternal(ctx context.Context, run func(context.Context) err
 
 // awaitTurn returns when an external call may start.
 func (c *serverCall) awaitTurn(ctx context.Context) (shed.Ticket, error) {
-	p := &c.link.mux.pool
+	p := &c.stream.svc.mux.pool
 	if ticket, ok := p.startExternal(c); ok {
 		return ticket, nil
 	}

@@ -8,10 +8,6 @@ import (
 	"kith/internal/inband"
 )
 
-var _ inband.Call = (*serverCall)(nil)
-
-func (c *serverCall) Cancel() { c.cancel(context.Canceled) }
-
 func (s *service) attach() {
 	if h, ok := s.handler.(inband.Attacher); ok {
 		h.Attach(s)

@@ -1,6 +1,8 @@
-// Package inband lets a protocol on top of ports report failures inside its replies, as kithgrpc does. The error
-// frame of a port has room for only 1 KiB of text. An ordinary reply has room for anything, but a provider that
-// fails at once would then look idle and healthy: one of three attracted 83 % of the calls.
+// Package inband has what a protocol on top of ports, such as that of kithgrpc, needs beyond their public API.
+//
+// Above all, it can report failures inside its replies. The error frame of a port has room for only 1 KiB of text.
+// An ordinary reply has room for anything, but a provider that fails at once would then look idle and healthy: one
+// of three attracted 83 % of the calls.
 package inband
 
 import (
@@ -32,17 +34,30 @@ type Caller interface {
 	Sources() (_, _ <-chan struct{})
 }
 
-// A Call is the context that a port passes to the handler of a request.
-type Call interface {
-	context.Context
-	// Cancel cancels it. Deriving a context for that purpose would start a goroutine and a timer for each call.
-	Cancel()
+// A Balancer chooses among the providers of a service itself, and dials them with cluster.Node.Dial. Its connections
+// wait for a session as with cluster.WithFailover, but not beyond its lifetime.
+type Balancer struct {
+	Service  string
+	Lifetime context.Context
+}
+
+type balancerKey struct{}
+
+// WithBalancer returns the context for a dial by b.
+func WithBalancer(ctx context.Context, b Balancer) context.Context {
+	return context.WithValue(ctx, balancerKey{}, b)
+}
+
+// BalancerOf returns the argument of WithBalancer.
+func BalancerOf(ctx context.Context) (Balancer, bool) {
+	b, ok := ctx.Value(balancerKey{}).(Balancer)
+	return b, ok
 }
 
 // A Port is a port for requests, as its handler sees it. A protocol that also accepts connections under the same name
 // uses it to treat both alike.
 type Port interface {
-	// Admit calls run for a call that has arrived inside conn, a *port.Conn, when a request with the deadline of ctx
+	// Admit calls run for a call that has arrived inside conn, which may be nil, when a request with the deadline of ctx
 	// could start. It returns the error of run, or else that of ctx or one that wraps port.ErrBusy.
 	Admit(ctx context.Context, conn net.Conn, run func(context.Context) error) error
 	// Flush waits until the handlers of a port that is no longer offered have returned, and the callers have their
@@ -50,8 +65,8 @@ type Port interface {
 	Flush()
 	// Abort cancels the calls of a port that is no longer offered, and answers them without waiting for their handlers.
 	Abort()
-	// ResetWaiting resets the connections that wait for a session, if their listener has this name and is closed.
-	ResetWaiting()
+	// EndResumption keeps connections from waiting for a lost session, if their listener has this name and is closed.
+	EndResumption()
 }
 
 // An Attacher is a handler that needs its Port. Only the last one counts, because a node that has not started
