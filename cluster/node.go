@@ -206,7 +206,7 @@ type Node struct {
 	mu          sync.Mutex // protects the fields below; never held while waiting
 	state       state
 	handlers    map[uint16]handler // by port number
-	services    map[string]*Service
+	services    registry           // has its own lock
 	topics      topics
 	invitations *Invitations  // nil until Invitations is called
 	mux         *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed
@@ -365,6 +365,7 @@ func (n *Node) begin() (*core, error) {
 	c.loops.Go(func() { c.followEvents(events) })
 	c.loops.Go(c.watchProblems)
 	c.loops.Go(c.watchRefusals)
+	c.loops.Go(c.releaseServices)
 	rejoin := n.rejoin
 	c.loops.Go(func() { c.watchIdentity(rejoin) })
 	c.startRevocation()

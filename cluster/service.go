@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -69,29 +66,6 @@ func newService(n *Node, name string) *Service {
 
 // now reads only the monotonic clock, whereas time.Now reads two.
 func (s *Service) now() time.Duration { return time.Since(s.epoch) }
-
-// Service returns the service with this name. It is the same one for each call, so that all callers
-// share its view of the members.
-func (n *Node) Service(name string) *Service {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	s := n.services[name]
-	if s == nil {
-		s = newService(n, name)
-		if n.services == nil {
-			n.services = make(map[string]*Service)
-		}
-		n.services[name] = s
-	}
-	return s
-}
-
-// Services returns the services that this node has used, sorted by name.
-func (n *Node) Services() []*Service {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.SortedFunc(maps.Values(n.services), func(a, b *Service) int { return cmp.Compare(a.name, b.name) })
-}
 
 // Name returns the name of the service.
 func (s *Service) Name() string { return s.name }
