@@ -29,12 +29,26 @@ type simNet struct {
 	routers       map[netip.Addr]*simRouter
 	groups        map[netip.Addr]int   // machines reach only their own group; nil: all
 	blocks        map[[2]*machine]bool // from, to
+	impaired      map[netip.Addr]impairment
+}
+
+// An impairment applies to all packets from and to one machine.
+type impairment struct {
+	loss      float64
+	heldUntil time.Time // packets wait until then, as for a process that is paused
+}
+
+func (m *machine) impair(with impairment) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.impaired[m.addr] = with
 }
 
 func newSimNet(seed uint64) *simNet {
 	return &simNet{
 		seed: seed, delay: time.Millisecond, jitter: 4 * time.Millisecond,
 		machines: make(map[netip.Addr]*machine), blocks: make(map[[2]*machine]bool),
+		impaired: make(map[netip.Addr]impairment),
 	}
 }
 
@@ -77,6 +91,7 @@ func (f *simNet) passes(from, to *machine) bool {
 
 // A simPath decides what happens to the packets from one address to another.
 type simPath struct { // protected by simNet.mu
+	ends [2]netip.Addr
 	rand *rand.Rand
 	due  float64 // a packet is lost when this reaches 1
 }
@@ -84,6 +99,7 @@ type simPath struct { // protected by simNet.mu
 func (f *simNet) newPath(from, to netip.AddrPort) *simPath {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %v %v", f.seed, from, to))
 	return &simPath{
+		ends: [2]netip.Addr{from.Addr(), to.Addr()},
 		rand: rand.New(rand.NewPCG(binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:]))),
 		due:  float64(sum[16]) / 256,
 	}
@@ -113,7 +129,12 @@ func (f *simNet) transit(path *simPath) (took time.Duration, lost bool) {
 	if f.jitter > 0 {
 		took += time.Duration(path.rand.Int64N(int64(f.jitter)))
 	}
-	return took, f.loss > 0 && path.loses(f.loss)
+	loss := f.loss
+	for _, end := range path.ends {
+		loss = max(loss, f.impaired[end].loss)
+		took = max(took, time.Until(f.impaired[end].heldUntil))
+	}
+	return took, loss > 0 && path.loses(loss)
 }
 
 func (f *simNet) at(addr netip.Addr) *machine {
