@@ -10,6 +10,7 @@ import (
 
 	"kith/cluster/internal/config"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/internal/operr"
 	"kith/node"
 	"kith/p2p"
@@ -30,7 +31,8 @@ type handler struct {
 // port.ErrInUse. The name has at most 64 bytes; the members that offer a port with the same name form a [Service].
 //
 // Number 0 needs a name. It chooses a number from 49152 that is free and has no access rule so far, which
-// [Node.Ports] returns. [Node.AllowServices] restricts such a port.
+// [Node.Ports] returns. [Node.AllowServices] restricts such a port. It also obeys the rules for the free numbers that
+// it may have had before a restart, until another port has that number or [Node.SetAllow] is called for its own.
 //
 // A node can announce 256 ports, and fewer if their names do not fit into its record of 16 KiB. Further ports
 // can be called by number, but the members keep the last list that fitted, and Problems has a [ProblemLimit].
@@ -47,7 +49,8 @@ func (n *Node) addHandler(number uint16, h handler) error {
 	if n.state == ending {
 		return ErrClosed
 	}
-	if number == 0 {
+	fixed := number != 0
+	if !fixed {
 		var err error
 		if number, err = n.chooseNumberLocked(h.name); err != nil {
 			return err
@@ -70,31 +73,35 @@ func (n *Node) addHandler(number uint16, h handler) error {
 		n.handlers = make(map[uint16]handler)
 	}
 	n.handlers[number] = h
+	if fixed {
+		n.rules.Claim(number)
+	}
 	return nil
 }
 
-// The numbers for ports that are added without one.
-const firstChosen, chosenNumbers = 49152, 16384
-
-// chooseNumberLocked begins at a hash of the name, so that a service usually keeps its number after a restart. It
-// skips numbers with a rule, which is meant for another port and would replace the default.
+// chooseNumberLocked begins at a hash of the name, so that a service usually keeps its number after a restart.
 func (n *Node) chooseNumberLocked(name string) (uint16, error) {
 	if name == "" {
 		return 0, errors.New("cluster: add port: a port without a name needs a number from 1 to 65535")
 	}
-	hash := hashText(name)
-	for i := range uint64(chosenNumbers) {
-		number := uint16(firstChosen + (hash+i)%chosenNumbers)
-		_, used := n.handlers[number]
-		_, ruled := n.rules.Rules().Ports[number]
-		if !ruled && n.state != running {
-			_, ruled = n.Allow[number]
-		}
-		if !used && !ruled {
-			return number, nil
-		}
+	used := func(number uint16) bool {
+		_, ok := n.handlers[number]
+		return ok
 	}
-	return 0, fmt.Errorf("cluster: add port %q: all numbers from %d are taken or have a rule: %w", name, firstChosen, port.ErrInUse)
+	number, former := access.Choose(hashText(name), used, n.hasRuleLocked)
+	if number == 0 {
+		return 0, fmt.Errorf("cluster: add port %q: all numbers from %d are taken or have a rule: %w", name, access.FirstChosen, port.ErrInUse)
+	}
+	n.rules.SetChosen(number, former)
+	return number, nil
+}
+
+func (n *Node) hasRuleLocked(number uint16) bool {
+	_, ruled := n.rules.Rules().Ports[number]
+	if !ruled && n.state != running {
+		_, ruled = n.Allow[number]
+	}
+	return ruled
 }
 
 func (h handler) addTo(mux *port.Mux, number uint16) error {

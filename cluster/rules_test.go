@@ -64,6 +64,41 @@ func TestListen_ChoosesNumberWithoutRule(t *testing.T) {
 	}
 }
 
+func TestListen_ObeysTheRuleOfItsFormerNumber(t *testing.T) {
+	before := new(cluster.Node)
+	defer before.Close()
+	former := offerWeb(t, before, "")
+	for name, release := range map[string]func(a *cluster.Node, number uint16){
+		"another port takes the number": func(a *cluster.Node, _ uint16) { must(a.Listen(former, "")) },
+		"the program sets a list":       func(a *cluster.Node, number uint16) { a.SetAllow(number, []string{"b", "c"}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var number uint16
+			c := clustertest.Start(t, func(n *cluster.Node) {
+				if n.Name == "a" {
+					n.Allow = map[uint16][]string{former: {"b", "d"}, 0: {"b", "c"}}
+					number = offerWeb(t, n, "a")
+				}
+			}, "a", "b", "c", "d")
+			admitted := func() (names string) {
+				for _, caller := range []string{"b", "c", "d"} {
+					if _, _, err := dialWeb(t, c.Node(caller), "@web"); err == nil {
+						names += caller
+					}
+				}
+				return names
+			}
+			if got := admitted(); got != "b" {
+				t.Errorf("the port admits %q, want only b, which is on both lists", got)
+			}
+			release(c.Node("a"), number)
+			if got := admitted(); got != "bc" {
+				t.Errorf("after %s, the port admits %q, want b and c", name, got)
+			}
+		})
+	}
+}
+
 func TestDial_NamesAndAllowServices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var number uint16

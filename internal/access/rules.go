@@ -3,7 +3,8 @@
 //
 // The methods of [Rules] decide. A [Table] has the current Rules of a node, which packages port, topic and cluster
 // enforce. limits.go has the restrictions of guests, which are in their certificates. mistakes.go finds
-// rules that do not mean what they seem to.
+// rules that do not mean what they seem to, and drift.go those that do not fit the ports. chosen.go keeps the rules
+// of ports whose numbers change.
 package access
 
 import (
@@ -38,8 +39,10 @@ type Rules struct {
 	Providers map[string][]string // by the name of the service; "*" is the default
 	Topics    map[string]Topic    // by topic, or by its beginning and *
 
-	revisions map[uint16]uint64 // the number of calls of Table.SetPort
-	own       Limits            // of this node
+	revisions map[uint16]uint64   // the number of calls of Table.SetPort
+	own       Limits              // of this node
+	chosen    map[uint16][]uint16 // for each chosen number, those that its port may have had before a restart
+	skipped   []string            // the keys whose change Table.Reload could not apply
 }
 
 // A Topic has the lists of a topic. A nil list stands for the default.
@@ -58,9 +61,6 @@ type Port struct {
 	Name     string
 	Listener *Listener // nil if it has no list of its own
 }
-
-// FirstChosen is the lowest number that a node chooses for a port that is added without one.
-const FirstChosen = 49152
 
 // A Listener is a list that belongs to one listener and its connections.
 type Listener struct {
@@ -82,33 +82,37 @@ const (
 	byListener origin = iota
 	byNumber
 	byName
-	byDefault
 )
 
-// eachList calls f with the lists that apply to a port.
-func (r *Rules) eachList(p Port, f func(origin, []string)) {
+// eachList calls f with the lists that apply to a port, and the number under which each is stored.
+func (r *Rules) eachList(p Port, f func(o origin, number uint16, names []string)) {
 	l := p.Listener
 	overridden := l != nil && l.override && l.revision == r.revisions[p.Number]
 	if overridden || l != nil && !l.override {
-		f(byListener, l.names)
+		f(byListener, p.Number, l.names)
 	}
 	names, hasNumber := r.Ports[p.Number]
 	if hasNumber && !overridden {
-		f(byNumber, names)
+		f(byNumber, p.Number, names)
+	}
+	for _, former := range r.chosen[p.Number] {
+		if names, ok := r.Ports[former]; ok && !overridden {
+			f(byNumber, former, names)
+		}
 	}
 	names, hasName := r.Services[Fold(p.Name)]
 	if hasName {
-		f(byName, names)
+		f(byName, 0, names)
 	}
 	if names, ok := r.Ports[0]; ok && !overridden && !hasNumber && !hasName {
-		f(byDefault, names)
+		f(byNumber, 0, names)
 	}
 }
 
 // MayCall reports whether all lists that apply to a port admit another member, and its limits include the port.
 func (r *Rules) MayCall(m Member, p Port) bool {
 	admitted := m.Limits.Permits(p)
-	r.eachList(p, func(_ origin, names []string) { admitted = admitted && m.isIn(names) })
+	r.eachList(p, func(_ origin, _ uint16, names []string) { admitted = admitted && m.isIn(names) })
 	return admitted
 }
 
@@ -203,13 +207,14 @@ func (r *Rules) SameForTopics(other *Rules) bool {
 
 // For returns the rules that MayCall applies to a port.
 func (r *Rules) For(p Port) (all []Rule) {
-	keys := [...]string{
-		byListener: "listener." + strconv.Itoa(int(p.Number)),
-		byNumber:   portKey(p.Number),
-		byName:     "allow.@" + Fold(p.Name),
-		byDefault:  portKey(0),
-	}
-	r.eachList(p, func(o origin, names []string) { all = append(all, Rule{keys[o], names}) })
+	r.eachList(p, func(o origin, number uint16, names []string) {
+		keys := [...]string{
+			byListener: "listener." + strconv.Itoa(int(number)),
+			byNumber:   portKey(number),
+			byName:     "allow.@" + Fold(p.Name),
+		}
+		all = append(all, Rule{keys[o], names})
+	})
 	return all
 }
 

@@ -18,6 +18,9 @@ type Table struct {
 	// An entry of a later layer replaces that of an earlier one with the same key.
 	configured, fields, calls Rules
 	revisions                 map[uint16]uint64
+	chosen                    map[uint16][]uint16
+	initial                   Rules // of the configuration at Start
+	reloaded                  bool
 	watchers                  map[string]func()
 }
 
@@ -38,13 +41,17 @@ func (t *Table) Watch(owner string, enforce func()) {
 func (t *Table) Start(fields, configured Rules) {
 	t.change(func() {
 		t.configured = fields.Clone()
-		t.fields = t.configured.Without(configured.Clone())
+		t.initial = configured.Clone()
+		t.fields = t.configured.Without(t.initial)
 	})
 }
 
 // Reload replaces the rules of the configuration.
 func (t *Table) Reload(configured Rules) {
-	t.change(func() { t.configured = configured.Clone() })
+	t.change(func() {
+		t.configured = configured.Clone()
+		t.reloaded = true
+	})
 }
 
 // SetPort sets the list for a number. It outlasts Start and Reload.
@@ -52,6 +59,8 @@ func (t *Table) SetPort(number uint16, names []string) {
 	t.change(func() {
 		t.calls.Ports = union(t.calls.Ports, map[uint16][]string{number: slices.Clone(names)})
 		t.revisions = union(t.revisions, map[uint16]uint64{number: t.revisions[number] + 1})
+		t.chosen = union(t.chosen)
+		delete(t.chosen, number) // the program knows the number, so its rule cannot be left behind
 	})
 }
 
@@ -70,14 +79,19 @@ func (t *Table) SetOwn(l Limits) {
 func (t *Table) change(edit func()) {
 	t.mu.Lock()
 	edit()
-	t.current.Store(&Rules{
+	r := &Rules{
 		Ports:     union(t.configured.Ports, t.fields.Ports, t.calls.Ports),
 		Services:  union(t.configured.Services, t.fields.Services),
 		Providers: union(t.configured.Providers, t.fields.Providers),
 		Topics:    union(t.configured.Topics, t.fields.Topics, t.calls.Topics),
 		revisions: t.revisions,
 		own:       t.calls.own,
-	})
+		chosen:    t.chosen,
+	}
+	if t.reloaded {
+		r.skipped = skippedKeys(&t.initial, &t.configured, r)
+	}
+	t.current.Store(r)
 	watchers := t.watchers
 	t.mu.Unlock()
 	for _, enforce := range watchers {

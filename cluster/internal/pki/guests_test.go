@@ -72,7 +72,7 @@ func TestEnroller_LimitsOutlastTheCA(t *testing.T) {
 		invite("narrowed", narrow)
 		a.stop()
 
-		r.ca = must(cert.Dir{Path: r.t.TempDir()}.CreateCA(cert.CAOptions{}))
+		r.ca = must(cert.CreateCA(cert.CAOptions{}))
 		b := r.steppedOffice("b")
 		r.check(appendTo(b.Issued.Source, must(os.ReadFile(a.Issued.Source))))
 		b.invite(Options{Name: "other"})
