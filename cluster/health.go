@@ -9,10 +9,10 @@ import (
 	"kith/gossip"
 )
 
-// MemberProblems returns the [ReportedProblems] of all other members. They are not in Problems, and do not affect
-// whether this node is ready.
+// MemberProblems returns the [ReportedProblems] of all other members except guests. They are not in Problems, and do
+// not affect whether this node is ready.
 func (s *Status) MemberProblems() []NodeProblem {
-	return ReportedProblems(slices.DeleteFunc(slices.Clone(s.Members), func(m gossip.Member) bool { return m.Self })...)
+	return ReportedProblems(slices.DeleteFunc(slices.Clone(s.Members), func(m gossip.Member) bool { return m.Self || m.Guest })...)
 }
 
 // ReportedProblems describes what living members have announced about themselves, the most severe first. Equal

@@ -56,7 +56,8 @@ func (c *core) mayMissLivingMembers() bool {
 	return returning && slices.ContainsFunc(c.gossip.Summary().Notable, isDeadHereOnly)
 }
 
-func isDeadHereOnly(m gossip.Member) bool { return m.State == gossip.Dead && m.Local }
+// isDeadHereOnly leaves out guests, which have no service or subscription that an operation could miss.
+func isDeadHereOnly(m gossip.Member) bool { return m.State == gossip.Dead && m.Local && !m.Guest }
 
 func isHeard(m gossip.Member) bool {
 	return m.State == gossip.Alive && m.Observed && time.Since(m.LastSeen) < m.Limits[1]/2

@@ -144,7 +144,7 @@ func (n *Node) WatchMeta(ctx context.Context, id node.ID, key string) iter.Seq[[
 func (c *core) followEvents(events iter.Seq[gossip.Event]) {
 	for e := range events {
 		c.history.addEvent(e)
-		c.problems.note(&e)
+		c.noteEvent(&e)
 		if e.Kind == gossip.Joined {
 			c.traversal.AddNewcomer(e.ID)
 		}

@@ -103,12 +103,20 @@ type problemTracker struct {
 	access               accessNotices
 	guests               guestWatch
 	logged               []problem.Notice // by configNotices
+	suspicions           uint64           // see Status
 }
 
-func (t *problemTracker) note(e *gossip.Event) {
-	t.Lock()
-	defer t.Unlock()
-	t.Event(e)
+// noteEvent passes an event to the tracker, unless it is about another node that is a guest.
+func (c *core) noteEvent(e *gossip.Event) {
+	if m, _ := c.gossip.LastKnown(e.ID); m.Guest && !m.Self {
+		return
+	}
+	c.problems.Lock()
+	defer c.problems.Unlock()
+	c.problems.Event(e)
+	if e.Kind == gossip.Suspected && !e.Again {
+		c.problems.suspicions++
+	}
 }
 
 // watchRefusals remembers, until the next session begins, that a peer has rejected this node as revoked.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -120,6 +121,9 @@ func clockOf(s p2p.Session, epoch uint64, now time.Time) *time.Duration {
 func (c *core) clockOffset() *time.Duration {
 	var all []time.Duration
 	for _, p := range c.server.Peers() {
+		if access.PeerLimits(p.Session()).IsGuest() {
+			continue
+		}
 		if offset := clockOf(p.Session(), p.Ref().Generation, time.Now()); offset != nil {
 			all = append(all, *offset)
 		}

@@ -37,7 +37,7 @@ type Status struct {
 	TopicTotals []topic.Total
 	MoreTopics  int
 	// ClockOffset is how far the clocks of other members are ahead of that of this machine: the median of
-	// those with a session, to within a few seconds. It is nil if none is known.
+	// those with a session, except guests, to within a few seconds. It is nil if none is known.
 	ClockOffset *time.Duration
 
 	// Certificate is the one in use, or nil if the node has none. CertificateErr is the reason why changed
@@ -52,7 +52,7 @@ type Status struct {
 	// Expiring is what expires soon or has expired of Certificate, the CAs and the revocation lists.
 	Expiring []cert.Expiring
 	// FirstExpiry is when the first certificate of a living member expires, including that of this node.
-	// It is zero if members have no certificates.
+	// Those of guests do not count. It is zero if members have no certificates.
 	FirstExpiry time.Time
 	// CertificateLeft is the smallest share of its lifetime that one of these certificates has left, from 0 to 1.
 	// A lifetime counts as at most 90 days.
@@ -70,6 +70,8 @@ type Status struct {
 	EventCounts    map[gossip.EventKind]uint64
 	ScriptRestarts map[ScriptRestart]uint64
 	History        History
+	// Suspicions is how often this node has begun to suspect a member that is not a guest.
+	Suspicions uint64
 }
 
 // statusTopics limits the cost of a scrape, which was 0.7 s with 60,000 topics.
@@ -98,6 +100,7 @@ func (n *Node) Status() Status {
 	s.Past = c.gossip.Past()
 	c.problems.Lock()
 	s.IgnoredOffers = c.problems.access.ignored
+	s.Suspicions = c.problems.suspicions
 	c.problems.Unlock()
 	s.ClockOffset = c.clockOffset()
 	s.FirstExpiry = c.gossip.FirstExpiry()

@@ -29,6 +29,8 @@ func (v *view) headline() *Headline {
 		}
 	case all == 1:
 		h.Level, h.Text, h.Rest = Info, v.node().Name+" is the only member", "at "+v.address()
+	case slices.ContainsFunc(v.members, func(m gossip.Member) bool { return m.Guest && m.State == gossip.Dead }):
+		h.Text, h.Rest = fmt.Sprintf("%d of %d members are alive", alive, all), "guests may be offline"
 	default:
 		h.Text = fmt.Sprintf("All %d members are alive", all)
 	}
@@ -94,9 +96,10 @@ func (v *view) capitalized(title string) string {
 	return string(unicode.ToUpper(first)) + title[size:]
 }
 
+// names leaves out guests, whose absence is no failure.
 func (v *view) names(state string) (names []string) {
 	for i := range v.members {
-		if m := &v.members[i]; v.state(m) == state {
+		if m := &v.members[i]; v.state(m) == state && !m.Guest {
 			names = append(names, nameOf(m))
 		}
 	}

@@ -109,3 +109,16 @@ func TestOverview_HostileName(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadline_OfflineGuest(t *testing.T) {
+	v := viewOf(gossip.Alive, gossip.Dead, gossip.Alive)
+	v.members[1].Guest = true
+	if got, want := *v.headline(), (Headline{OK, "2 of 3 members are alive", "guests may be offline"}); got != want {
+		t.Errorf("headline = %v, want %v", got, want)
+	}
+	v.members[2].State = gossip.Dead
+	v.problems = []cluster.NodeProblem{problem(cluster.ProblemDead, cluster.Failure, "c is dead")}
+	if got := v.headline().Text; got != "c is dead" {
+		t.Errorf("headline = %q, want only the full member", got)
+	}
+}

@@ -192,8 +192,8 @@ func (g *Gossip) Certificate(id node.ID) *x509.Certificate {
 	return chain[0]
 }
 
-// FirstExpiry returns when the first certificate of a living member expires, including this node. It is
-// zero before Start and if Credentials is nil.
+// FirstExpiry returns when the first certificate of a living member expires, including this node but no other
+// guest. It is zero before Start and if Credentials is nil.
 func (g *Gossip) FirstExpiry() time.Time {
 	e, err := g.running()
 	if err != nil {
@@ -383,7 +383,7 @@ type Mark struct {
 
 // Gone returns a Mark of each member that has died or left in the last 24 hours, the latest first,
 // with at most the given number of bytes in all, for the Gossip.Marks of the next generation. It omits
-// dead members that are ephemeral, or dead in the view of this node only.
+// dead members that are ephemeral or guests, or dead in the view of this node only.
 // Gone also works after Close. Before Start it
 // returns nil.
 func (g *Gossip) Gone(most int) []Mark {

@@ -120,8 +120,9 @@ type revokedError struct{ error }
 func (e revokedError) Unwrap() []error { return []error{e.error, wire.ErrRevoked} }
 
 // CertificateLeft returns the smallest share of its lifetime that the certificate of a living member has left,
-// including this node. A lifetime counts as at most 90 days. It is 1 before Start and if Credentials is nil.
-// Unlike FirstExpiry, it allows one threshold for alerts about short-lived and long-lived certificates.
+// including this node but no other guest. A lifetime counts as at most 90 days. It is 1 before Start and if
+// Credentials is nil. Unlike FirstExpiry, it allows one threshold for alerts about short-lived and long-lived
+// certificates.
 func (g *Gossip) CertificateLeft() float64 {
 	e, err := g.running()
 	if err != nil {

@@ -9,20 +9,22 @@ import (
 
 var (
 	members = describe("members", "Members that this node knows, including itself, by state.", "state")
-	missing = describe("members_missing", "Members that have died in the last 24 hours and have not returned. Ephemeral ones count for 20 s, or while their service has no provider.")
+	full    = describe("full_members", "Members that are alive and are not guests.")
+	missing = describe("members_missing", "Members that have died in the last 24 hours and have not returned. Ephemeral ones count for 20 s, or while their service has no provider. Guests do not count.")
 	joined  = describe("joined", "Whether the node has joined the cluster.")
 	cutOff  = describe("cut_off", "Whether the node hears few or none of the members that it observes.")
-	loss    = describe("heartbeat_loss_ratio", "Estimated share of lost heartbeats, of the observed member with the highest.")
+	loss    = describe("heartbeat_loss_ratio", "Estimated share of lost heartbeats, of the observed member with the highest. Guests do not count.")
 	events  = describe("member_events_total", "Events of members, by kind.", "kind")
 
 	refutations = describe("refutations_total", "Verdicts that this node is dead, and that it has refuted.")
+	suspicions  = describe("suspicions_total", "Times that this node has begun to suspect a member that is not a guest.")
 	pauses      = describe("pauses_total", "Times that the process stopped for more than two heartbeats.")
 	lag         = describe("lag_seconds", "How long the node has recently had to wait for a processor, up to 1. From 0.05 on it counts as starved.")
 	gossipBytes = describe("gossip_bytes_total", "Bytes of gossip messages, by direction.", "direction")
 	rejected    = describe("gossip_rejected_total", "Messages, records and nodes that were rejected, by reason.", "reason")
 
-	expiry     = describe("certificate_expiry_timestamp_seconds", "When the certificate of this node expires, and when the first one of all living members does.", "whose")
-	remaining  = describe("certificate_remaining_ratio", "Smallest share of its lifetime, counted as at most 90 days, that the certificate of a living member has left.")
+	expiry     = describe("certificate_expiry_timestamp_seconds", "When the certificate of this node expires, and when the first one of all living members does, except guests.", "whose")
+	remaining  = describe("certificate_remaining_ratio", "Smallest share of its lifetime, counted as at most 90 days, that the certificate of a living member has left. Guests do not count.")
 	revocation = describe("revocation_problems", "Problems of kind revocation: lists that are not in effect, and groups of members that cannot enforce them.")
 	enrolment  = describe("enrolment_problems", "Problems of kinds no-signer and invitation, which keep machines from joining now or soon.")
 	listNumber = describe("crl_number", "Number of the newest revocation list that the node uses, or 0.")
@@ -30,9 +32,16 @@ var (
 
 func (s sink) members(now *cluster.Status) {
 	count, worst := make(map[gossip.State]int), 0.0
+	fullMembers := 0
 	for i := range now.Members {
 		m := &now.Members[i]
 		count[m.State]++
+		if m.Guest {
+			continue
+		}
+		if m.State == gossip.Alive {
+			fullMembers++
+		}
 		if m.Observed && m.Heartbeat > 0 && m.Mean > m.Heartbeat {
 			worst = max(worst, 1-m.Heartbeat.Seconds()/m.Mean.Seconds())
 		}
@@ -40,6 +49,8 @@ func (s sink) members(now *cluster.Status) {
 	for _, state := range []gossip.State{gossip.Alive, gossip.Suspect, gossip.Dead, gossip.Left} {
 		s.gauge(members, float64(count[state]), state.String())
 	}
+	s.gauge(full, float64(fullMembers))
+	s.counter(suspicions, now.Suspicions)
 	s.gauge(joined, flag(now.Joined))
 	s.gauge(loss, worst)
 	for kind, n := range now.EventCounts {

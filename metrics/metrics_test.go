@@ -51,6 +51,8 @@ func TestHandler(t *testing.T) {
 		for _, line := range []string{
 			`kith_members{state="alive"} 2`,
 			`kith_members{state="left"} 1`,
+			`kith_full_members 2`,
+			`kith_suspicions_total 0`,
 			`kith_members_missing 0`,
 			`kith_joined 1`,
 			`kith_cut_off 0`,

@@ -19,8 +19,12 @@ groups:
           summary: "{{ $labels.instance }} is cut off from {{ $labels.job }}"
           description: "The node hears few or none of the members that it observes. Check its network, then run kith status there."
 
+      # Members may disagree about guests. Those before 0.4.0 do not count the full members.
       - alert: KithMembersDiffer
-        expr: max by (job) (kith_members{state="alive"}) != min by (job) (kith_members{state="alive"})
+        expr: >-
+          max by (job) (kith_members{state="alive"}) != min by (job) (kith_members{state="alive"})
+          unless (max by (job) (kith_full_members) == min by (job) (kith_full_members)
+          and count by (job) (kith_full_members) == count by (job) (kith_members{state="alive"}))
         for: 1m # joins take a second, and divided clusters reunite within seconds
         labels: {severity: page}
         annotations:
@@ -35,8 +39,12 @@ groups:
           summary: "{{ $labels.instance }} has not joined {{ $labels.job }}"
           description: "Run kith status on this node: it names the seed and its error."
 
+      # If no full member has missed another one, the verdicts came from guests with bad links.
       - alert: KithWrongVerdicts
-        expr: increase(kith_refutations_total[10m]) >= 2
+        expr: >-
+          increase(kith_refutations_total[10m]) >= 2
+          unless on (job) (sum by (job) (increase(kith_suspicions_total[10m])) == 0
+          and count by (job) (kith_suspicions_total) == count by (job) (kith_refutations_total))
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} was repeatedly considered dead, but is alive"

@@ -66,12 +66,14 @@ func lostServices(v *View) *Problem {
 }
 
 // divide separates the members that are dead for certain from those that are only silent. If this node
-// receives from any member, its network works, and the members whose sessions were closed are dead.
+// receives from any member, its network works, and the members whose sessions were closed are dead. That holds for a
+// guest too, but its silence means nothing.
 func (t *Tracker) divide(v *View) (c circle, dead []*gossip.Member) {
 	for i := range v.Cluster.Notable {
 		m := &v.Cluster.Notable[i]
 		switch {
 		case m.Self:
+		case m.Guest && (m.State == gossip.Dead || isSilent(m)):
 		case m.State == gossip.Dead && !m.Local && !t.cut[m.ID]:
 			dead = append(dead, m)
 		case m.State == gossip.Dead || isSilent(m):
@@ -96,7 +98,9 @@ func (t *Tracker) divide(v *View) (c circle, dead []*gossip.Member) {
 func (t *Tracker) suspects(v *View, dead []*gossip.Member) (list []*gossip.Member) {
 	for i := range v.Cluster.Notable {
 		m := &v.Cluster.Notable[i]
-		if m.State == gossip.Suspect && (len(m.Votes) > 0 || m.Closed) || m.State == gossip.Dead && m.Local && !slices.Contains(dead, m) {
+		doubted := m.State == gossip.Suspect && (len(m.Votes) > 0 || m.Closed)
+		unconfirmed := m.State == gossip.Dead && m.Local && !slices.Contains(dead, m)
+		if !m.Guest && (doubted || unconfirmed) {
 			list = append(list, m)
 		}
 	}

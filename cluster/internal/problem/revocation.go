@@ -77,14 +77,14 @@ func gapText(err error) [2]string {
 	return [2]string{"the revocation lists of %s are ignored", "Such a member has sent an invalid one: " + sentence(err.Error())}
 }
 
-// gaps reports the members with the same reason together.
+// gaps reports the members with the same reason together. Guests are left out.
 func (t *Tracker) gaps(v *View) (all []*Problem) {
 	r, groups := &v.Revocations, make(map[[2]string][]*gossip.Member)
 	since := func(text [2]string, ref node.Ref) time.Time { return t.since(fmt.Sprint(text[0], ref), v.Now) }
 	for _, gap := range append(slices.Clip(r.Unenforced), r.Rejected...) {
 		m, text := r.Living(gap.Member), gapText(gap.Err)
 		listed := func(other *gossip.Member) bool { return other.ID == m.ID }
-		if m != nil && v.Now.Sub(since(text, gap.Member)) >= mergeTime && !slices.ContainsFunc(groups[text], listed) {
+		if m != nil && !m.Guest && v.Now.Sub(since(text, gap.Member)) >= mergeTime && !slices.ContainsFunc(groups[text], listed) {
 			groups[text] = append(groups[text], m)
 		}
 	}

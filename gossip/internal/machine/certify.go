@@ -299,7 +299,7 @@ func (m *Machine) expel(now time.Duration, r *row, revoked bool) {
 func (m *Machine) CertificateLeft(unix int64) float64 {
 	least := 1.0
 	for _, r := range m.living {
-		if r.chain != nil {
+		if m.watchesExpiry(r) {
 			least = min(least, r.chain.Left(unix))
 		}
 	}

@@ -9,6 +9,9 @@ import (
 
 func (r *row) guest() bool { return r.chain != nil && r.chain.Guest }
 
+// watchesExpiry reports whether r has certificates whose expiry concerns the operator of this node.
+func (m *Machine) watchesExpiry(r *row) bool { return r.chain != nil && (r == m.self || !r.guest()) }
+
 // believed returns the record without what the member's certificate does not let it announce. So no user of the list
 // of members takes a guest for a provider, subscriber, relay or signer. The record itself is forwarded unchanged.
 func (r *row) believed() *wire.Record {

@@ -384,11 +384,11 @@ type Mark struct {
 
 // Marks returns the members that have died or left in the last 24 hours, the latest first, with at
 // most the given number of bytes in all. Members that are dead here only are left out, and so are dead
-// ephemeral ones: a Mark has no certificate, so they would return as permanent.
+// ephemeral ones and guests: a Mark has no certificate, so they would return as permanent, full members.
 func (m *Machine) Marks(now time.Duration, most int) []Mark {
 	var gone []*row
 	for _, r := range m.rows {
-		if r.status == wire.Dead && r.ephemeral() {
+		if r.status == wire.Dead && (r.ephemeral() || r.guest()) {
 			continue
 		}
 		if r.status != wire.Alive && r != m.self && !r.local && r.proof != nil && now-r.at <= rememberFor {
