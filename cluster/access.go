@@ -31,7 +31,8 @@ func (n *Node) SetAllow(number uint16, names []string) {
 // ReloadRules replaces the access rules that a running node has from [Config.Node], or from an earlier call, by
 // those of conf: the keys allow, allow_topics and providers. All change in one step, and none if there is an error.
 // Members that lose access lose their connections. The rules that the program has set itself, in fields, with SetAllow
-// or for a listener, remain and take precedence.
+// or for a listener, remain and take precedence. That includes a configured list which it has extended; if conf changes
+// such a list, the node reports a [ProblemRules].
 func (n *Node) ReloadRules(conf *Config) error {
 	if _, err := n.running(); err != nil {
 		return err
@@ -114,6 +115,17 @@ func (n *Node) Rules() []AccessRule {
 	for _, r := range rules.All() {
 		add(r)
 	}
+	for _, p := range n.accessPortsLocked(rules) {
+		for _, r := range rules.For(p) {
+			listed := add(r)
+			listed.Ports = append(listed.Ports, p.Number)
+		}
+	}
+	return all
+}
+
+// accessPortsLocked returns the open ports in the order of their numbers.
+func (n *Node) accessPortsLocked(rules *access.Rules) (all []access.Port) {
 	for _, number := range slices.Sorted(maps.Keys(n.handlers)) {
 		h := n.handlers[number]
 		p := access.Port{Number: number, Name: h.name}
@@ -122,12 +134,17 @@ func (n *Node) Rules() []AccessRule {
 		} else if names := inband.ListOf(h.handler); names != nil {
 			p.Listener = rules.Listener(number, names, false)
 		}
-		for _, r := range rules.For(p) {
-			listed := add(r)
-			listed.Ports = append(listed.Ports, number)
-		}
+		all = append(all, p)
 	}
 	return all
+}
+
+// ruleDrifts returns the rules that do not fit the open ports.
+func (n *Node) ruleDrifts() []access.Drift {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	rules := n.rules.Rules()
+	return rules.Drifts(n.accessPortsLocked(rules))
 }
 
 // certified returns what a member has proved, also if this node has no session with it.

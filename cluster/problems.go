@@ -60,6 +60,7 @@ const (
 	ProblemNoSigner    ProblemKind = problem.NoSigner    // the cluster has had a signer, and none is running
 	ProblemLimit       ProblemKind = problem.Limit       // the ports, addresses or certificates of this node are too large to be announced
 	ProblemConfig      ProblemKind = problem.Config      // a setting has no effect or a mistake, or a provider is ignored
+	ProblemRules       ProblemKind = problem.Rules       // an access rule may not restrict what it was written for
 	ProblemCapacity    ProblemKind = problem.Capacity    // 80 % of a [Capacity] of this node are in use
 )
 
@@ -139,6 +140,7 @@ func (c *core) view(now time.Time) *problem.View {
 	v.Unapplied = c.node.stillUnapplied()
 	v.Notices = c.configNotices()
 	v.Notices = append(c.accessLogNotices(), v.Notices...)
+	v.Drifts = c.node.ruleDrifts()
 	v.Usage = c.usage()
 	v.Revocations = c.revocationView()
 	if c.certs != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
@@ -231,4 +232,32 @@ func TestProviders_AnnouncedNameDoesNotCount(t *testing.T) {
 	start(t, c)
 	eventually(t, socketTimeout, "a knows both", func() bool { return alive(a) == 3 })
 	onlyProvider(t, a, "b", c.ID().String())
+}
+
+func TestProblems_RulesThatDoNotFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.Start(t, func(n *cluster.Node) {
+			cluster.ConfigureRules(n, &cluster.Config{Allow: map[uint16][]string{22: {"bob"}}})
+			n.Allow[22] = append(n.Allow[22], "ops")
+		}, "a", "b")
+		a := c.Node("a")
+		reports := func(want ...string) {
+			t.Helper()
+			got := a.Problems()
+			for _, text := range want {
+				if len(got) != len(want) || !strings.Contains(fmt.Sprint(got), text) {
+					t.Errorf("Problems = %v, want %q", got, want)
+				}
+			}
+		}
+		number := offerWeb(t, a, "a")
+		reports("allow.22 matches no port")
+		must(a.Listen(22, ""))
+		reloadRules(t, a, cluster.Config{Allow: map[uint16][]string{22: {}, number: {"b"}}})
+		reports("allow.22 was not reloaded", "depends on a chosen number")
+		time.Sleep(10 * time.Second)
+		if s := c.Node("b").Status(); s.Problems != nil || len(s.MemberProblems()) > 0 {
+			t.Errorf("a member without ports reports %v and %v", s.Problems, s.MemberProblems())
+		}
+	})
 }

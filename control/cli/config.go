@@ -236,7 +236,7 @@ func (c *configCheckCmd) Run(a *app) error {
 	for _, w := range conf.Warnings {
 		doc.Warnings = append(doc.Warnings, w.String())
 	}
-	for _, w := range warnings {
+	for _, w := range append(warnings, daemon.RuleWarnings(conf)...) {
 		fmt.Fprintf(a.stderr, "kith: warning: %s\n", w)
 		doc.Warnings = append(doc.Warnings, w)
 	}

@@ -56,7 +56,8 @@ func sameSummary(a, b gossip.Problem) bool {
 }
 
 // firstHand has the kinds that each node finds out for itself. It neither announces them nor believes others.
-var firstHand = []Kind{Dead, Suspect, CutOff, Alone, NotJoined, NoSigner}
+// Rules is among them because it can be intended, and an announced problem fails kith doctor at every member.
+var firstHand = []Kind{Dead, Suspect, CutOff, Alone, NotJoined, NoSigner, Rules}
 
 // isOwn reports whether a problem is about this node, and others can learn of it. If problems about other members
 // were announced, one failure would change the records of all.

@@ -67,7 +67,7 @@ func same(a, b *Problem) bool {
 		return false
 	case a.Kind == Revocation: // several can begin at the same time; only the names of members in a title change
 		return a.Title == b.Title || len(a.Members) > 0 && a.Why == b.Why
-	case a.Kind == Capacity:
+	case a.Kind == Capacity || a.Kind == Rules:
 		return a.Title == b.Title
 	case a.Kind == Port: // several can begin at the same time; each title begins with "port" and the number
 		return strings.Fields(a.Title)[1] == strings.Fields(b.Title)[1]

@@ -34,6 +34,9 @@ func (t *Tracker) node(v *View) (all []*Problem) {
 	for _, n := range v.Notices {
 		all = t.warn(all, v, Config, n.Title, n.Why, Action{Command: n.Command})
 	}
+	for _, d := range v.Drifts {
+		all = t.warn(all, v, Rules, d.Title, d.Why, Action{Command: "kith ports self"})
+	}
 	if since := t.unreachableSince(v); v.Now.Sub(since) >= relayTime {
 		all = append(all, &Problem{
 			Kind: Unreachable, Severity: Warning, Since: since, Title: "other members cannot reach " + ownName(v),

@@ -68,6 +68,7 @@ const (
 	Invitation  Kind = "invitation"
 	Limit       Kind = "limit"
 	Config      Kind = "configuration"
+	Rules       Kind = "rules"
 )
 
 // A Severity says how urgent a Problem is.
@@ -91,7 +92,7 @@ func (s Severity) String() string {
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, NoSigner, Files, Revocation, Unreachable, Limit, Port, Capacity, Topic, Invitation, Config}
+var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, NoSigner, Files, Revocation, Unreachable, Limit, Port, Capacity, Topic, Invitation, Config, Rules}
 
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []*Problem) {

@@ -8,6 +8,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/pki"
 	"kith/gossip"
+	"kith/internal/access"
 	"kith/node"
 	"kith/topic"
 )
@@ -54,6 +55,8 @@ type View struct {
 	Unapplied []string
 	// Notices are the other problems of the configuration.
 	Notices []Notice
+	// Drifts are the access rules that do not fit the ports.
+	Drifts []access.Drift
 	// CA and Cert are the paths of certificate files, for commands.
 	CA, Cert string
 }

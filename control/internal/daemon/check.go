@@ -17,6 +17,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
+	"kith/internal/access"
 	"kith/internal/endpoint"
 	"kith/internal/operr"
 )
@@ -53,6 +54,32 @@ func Check(conf *cluster.Config) (*cert.Snapshot, error) {
 		return nil, exit.With(err, exit.Config, "")
 	}
 	return now, nil
+}
+
+// RuleWarnings describes the access rules of a configuration that do not fit the ports in its key serve.
+func RuleWarnings(conf *cluster.Config) (all []string) {
+	var ports []access.Port
+	for _, s := range conf.Serve {
+		ports = append(ports, access.Port{Number: s.Port, Name: s.Name})
+	}
+	rules := access.Rules{Ports: conf.Allow, Services: conf.AllowServices, Providers: conf.Providers}.Clone()
+	for _, d := range rules.Drifts(ports) {
+		all = append(all, d.String())
+	}
+	return all
+}
+
+// ruleWarnings is RuleWarnings for the running node, which also knows the ports of commands.
+func (d *Daemon) ruleWarnings() (all []string) {
+	if d.Cluster == nil {
+		return nil
+	}
+	for _, p := range d.Cluster.Problems() {
+		if p.Kind == cluster.ProblemRules {
+			all = append(all, access.Drift{Title: p.Title, Why: p.Why}.String())
+		}
+	}
+	return all
 }
 
 // checkFiles lists all problems of the files of a configuration.

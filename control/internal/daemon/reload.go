@@ -147,6 +147,7 @@ func (d *Daemon) ReloadConfig(ctx context.Context) (admin.Reloaded, error) {
 	if certErr != nil {
 		doc.CertificateError = safetext.Line(certErr.Error(), 4000)
 	}
+	doc.Warnings = append(doc.Warnings, d.ruleWarnings()...)
 	for _, w := range doc.Warnings {
 		d.warn("%s", w)
 	}

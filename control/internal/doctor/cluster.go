@@ -105,6 +105,8 @@ func problems(status *cluster.Status) []admin.Check {
 		reached = reached && !p.NotReady && p.Kind != cluster.ProblemCutOff && p.Kind != cluster.ProblemAlone
 		switch p.Kind {
 		case cluster.ProblemCertificate, cluster.ProblemNotJoined, cluster.ProblemRevocation: // they have checks of their own
+		case cluster.ProblemRules: // it can be intended
+			all = append(all, ok(string(p.Kind), "warning: "+p.Title+". "+p.Why))
 		case cluster.ProblemUnreachable:
 			all, reached = append(all, failedBy("reachable", &p)), false
 		default:
