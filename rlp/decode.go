@@ -18,8 +18,9 @@ func Unmarshal(b []byte, v any) error { return currentDecoding.unmarshal(b, v) }
 
 // A decoding is a set of rules for decoding, with the plans that follow them.
 type decoding struct {
-	legacy bool     // the types of go-ethereum are not special
-	plans  sync.Map // from reflect.Type to *decPlan
+	legacy  bool     // the types of go-ethereum are not special
+	checked bool     // with legacy: their DecodeRLP must still accept each value
+	plans   sync.Map // from reflect.Type to *decPlan
 }
 
 var currentDecoding decoding
@@ -68,11 +69,13 @@ func (d *decoding) planOf(t reflect.Type) (*decPlan, error) {
 
 // A decPlanner makes the plans of a type and of all types that it contains, like an encPlanner.
 type decPlanner struct {
-	legacy bool
-	plans  map[reflect.Type]*decPlan
+	legacy, checked bool
+	plans           map[reflect.Type]*decPlan
 }
 
-func (d *decoding) planner() decPlanner { return decPlanner{d.legacy, map[reflect.Type]*decPlan{}} }
+func (d *decoding) planner() decPlanner {
+	return decPlanner{d.legacy, d.checked, map[reflect.Type]*decPlan{}}
+}
 
 func (m decPlanner) plan(t reflect.Type) (*decPlan, error) {
 	if plan := m.plans[t]; plan != nil {
@@ -87,6 +90,10 @@ func (m decPlanner) fill(plan *decPlan, t reflect.Type) error {
 	switch {
 	case reflect.PointerTo(t).Implements(unmarshalerType):
 		plan.decode = decodeCustom(t)
+	case !m.legacy && isExtension(t):
+		return m.extension(plan, t)
+	case m.checked && hasGethDecoding(t) && promotionPath(t, decodeRLPIn) == nil:
+		return m.plainChecked(plan, t)
 	case hasGethDecoding(t) && !m.legacy:
 		return m.geth(plan, t)
 	case t == bigType:

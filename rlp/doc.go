@@ -52,6 +52,13 @@
 // uint256.Int. Such types therefore have a second encoding, which go-ethereum rejects. Some bytes
 // are valid in both encodings; [UnmarshalLegacy] always reads them as the old one.
 //
+// A struct that embeds such a type inherits its EncodeRLP, so go-ethereum omits the other fields. This
+// package encodes the struct and everything in it by their fields, as version 0.2.0 did. Decoded values
+// must be acceptable to their DecodeRLP, but fields that it would compute come from the input. The
+// inherited method is used, and the other fields are omitted, if the struct declares DecodeRLP, or if
+// exported fields cannot represent it, as with a transaction or a block. Give the embedded field a name
+// to get all fields, and the same bytes as in go-ethereum.
+//
 // # Input from peers
 //
 // Only the canonical encoding of a value is accepted: the shortest sizes, and integers without
@@ -63,4 +70,5 @@ package rlp
 
 // encode.go and decode.go make a plan for each type when it is first used: functions that know the
 // offsets of its fields. fields.go reads the struct tags, and append.go and split.go implement the
-// format. geth.go has the types of go-ethereum.
+// format. geth.go has the types of go-ethereum, embedded.go the structs that embed them, and legacy.go
+// the encoding that ignores their methods.

@@ -112,7 +112,7 @@ func encPlanOf(t reflect.Type) (*encPlan, error) {
 	}
 	got, ok := encPlans.Load(t)
 	if !ok {
-		plan, err := encPlanner{}.plan(t)
+		plan, err := newEncPlanner().plan(t)
 		if err != nil {
 			plan = &encPlan{typ: t, err: err}
 		}
@@ -125,30 +125,46 @@ func encPlanOf(t reflect.Type) (*encPlan, error) {
 
 // An encPlanner makes the plans of a type and all types in it. It also holds incomplete plans, for
 // types that contain themselves.
-type encPlanner map[reflect.Type]*encPlan
+type encPlanner struct {
+	legacy bool // the types of go-ethereum are not special
+	plans  map[reflect.Type]*encPlan
+}
+
+func newEncPlanner() encPlanner { return encPlanner{plans: map[reflect.Type]*encPlan{}} }
 
 func (m encPlanner) plan(t reflect.Type) (*encPlan, error) {
-	if plan := m[t]; plan != nil {
+	if plan := m.plans[t]; plan != nil {
 		return plan, nil
 	}
 	plan := &encPlan{typ: t, min: 1, null: emptyList}
-	if nullOf(t) == nullString {
+	if m.nullOf(t) == nullString {
 		plan.null = emptyString
 	}
-	m[t] = plan
+	m.plans[t] = plan
 	return plan, m.fill(plan, t)
+}
+
+func (m encPlanner) nullOf(t reflect.Type) null {
+	if m.legacy {
+		return plainNullOf(t)
+	}
+	return nullOf(t)
 }
 
 func (m encPlanner) fill(plan *encPlan, t reflect.Type) error {
 	switch {
 	case reflect.PointerTo(t).Implements(appenderType):
 		plan.encode = encodeCustom(t, callAppendRLP)
+	case t == bigType:
+		plan.encode = encodeBig
+	case m.legacy:
+		return m.fillLegacy(plan, t)
+	case isExtension(t):
+		return newLegacyEncPlanner().structure(plan, t)
 	case hasEncodeRLP(t):
 		plan.encode = encodeCustom(t, callEncodeRLP)
 	case hasEncodingBytes(t):
 		return m.byKind(plan, t)
-	case t == bigType:
-		plan.encode = encodeBig
 	case isRaw(t):
 		plan.encode = encodeRaw
 	default:
@@ -449,7 +465,7 @@ func (m encPlanner) field(f field) (encField, error) {
 	switch {
 	case f.tail:
 		ef.encode = encodeTail(f.typ, plan)
-	case f.null == byType, f.null != untagged && isUint256(t):
+	case f.null == byType, f.null != untagged && isUint256(t) && !m.legacy:
 		ef.encode = encodePointer(plan, plan.null)
 	case f.null == nullString:
 		ef.encode = encodePointer(plan, emptyString)

@@ -28,7 +28,7 @@ var gethEncoderType = reflect.TypeFor[gethEncoder]()
 func hasEncodeRLP(t reflect.Type) bool { return reflect.PointerTo(t).Implements(gethEncoderType) }
 
 func decodeRLPOf(t reflect.Type) (reflect.Method, bool) {
-	return reflect.PointerTo(t).MethodByName("DecodeRLP")
+	return decodeRLPIn(reflect.PointerTo(t))
 }
 
 func hasDecodeRLP(t reflect.Type) bool {
@@ -84,11 +84,13 @@ func decodeByMethod(t reflect.Type, method reflect.Method) (decodeFunc, error) {
 		f.NumOut() != 1 || f.Out(0) != reflect.TypeFor[error]() {
 		return nil, &TypeError{t, "has a DecodeRLP that does not take go-ethereum's *rlp.Stream; implement Unmarshaler"}
 	}
+	embedded := promotionPath(t, decodeRLPIn)
 	return func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		raw, rest, err := check(b, depth)
 		if err != nil {
 			return b, err
 		}
+		allocateReceiver(p, embedded)
 		unread := bytes.NewReader(raw)
 		stream := reflect.New(f.In(1).Elem())
 		stream.Interface().(gethStream).Reset(unread, uint64(len(raw)))
@@ -142,7 +144,7 @@ type plainForm struct {
 // plainFormOf returns nil if t has none, such as a struct without exported fields.
 func plainFormOf(t reflect.Type) *plainForm {
 	f := &plainForm{typ: t}
-	if (encPlanner{}).plain(&f.enc, t) != nil || currentDecoding.planner().plain(&f.dec, t) != nil {
+	if newEncPlanner().plain(&f.enc, t) != nil || currentDecoding.planner().plain(&f.dec, t) != nil {
 		return nil
 	}
 	return f

@@ -1,5 +1,10 @@
 package rlp
 
+import (
+	"reflect"
+	"unsafe"
+)
+
 // UnmarshalLegacy is like [Unmarshal], but decodes what Kith 0.2.0 and earlier wrote. Those versions did not
 // know the types of go-ethereum: at every depth, they encoded such a type by its exported fields or
 // its elements. For all other types, the two functions are the same.
@@ -8,3 +13,37 @@ package rlp
 func UnmarshalLegacy(b []byte, v any) error { return legacyDecoding.unmarshal(b, v) }
 
 var legacyDecoding = decoding{legacy: true}
+
+func newLegacyEncPlanner() encPlanner {
+	return encPlanner{legacy: true, plans: map[reflect.Type]*encPlan{}}
+}
+
+// fillLegacy makes the plan that version 0.2.0 had for a type that is neither an Appender nor a big.Int.
+func (m encPlanner) fillLegacy(plan *encPlan, t reflect.Type) error {
+	switch {
+	case t == rawType:
+		plan.encode = encodeRaw
+	case t.Kind() == reflect.Interface:
+		plan.encode = encodeLegacyInterface(t)
+	default:
+		return m.plain(plan, t)
+	}
+	return nil
+}
+
+// encodeLegacyInterface makes a plan for each value. Only an interface inside an extension needs it.
+func encodeLegacyInterface(t reflect.Type) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+	return func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
+		v := reflect.NewAt(t, p).Elem().Elem()
+		if !v.IsValid() {
+			return append(dst, emptyList), nil
+		}
+		plan, err := newLegacyEncPlanner().plan(v.Type())
+		if err != nil {
+			return dst, err
+		}
+		addressable := reflect.New(v.Type())
+		addressable.Elem().Set(v)
+		return plan.encode(dst, addressable.UnsafePointer(), depth)
+	}
+}
