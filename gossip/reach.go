@@ -18,6 +18,10 @@ type Reach struct {
 	// PortPerPeer means that the node's router uses a different outside port for each peer, and NoUDP
 	// that it lets no UDP out. Then direct dials rarely succeed.
 	PortPerPeer, NoUDP bool
+	// Paces means that the node sends less to members with a longer heartbeat interval, if they have it too. Of its
+	// observers, the slowest minority gets heartbeats at their own interval. As a relay, it must keep their sessions
+	// open while they rest. Members of a cluster set it since version 0.4.0.
+	Paces bool
 }
 
 // SetReach publishes how others reach this node. Members of earlier versions ignore it.
@@ -27,6 +31,7 @@ func (g *Gossip) SetReach(r Reach) error {
 		relays[i] = wire.Short(id)
 	}
 	flags := flagIf(r.Relay, wire.ReachRelay) | flagIf(r.PortPerPeer, wire.ReachPortPerPeer) | flagIf(r.NoUDP, wire.ReachNoUDP)
+	flags |= flagIf(r.Paces, wire.ReachPaces)
 	return g.update("set reach", func(rec *wire.Record) { rec.Reach, rec.Relays = flags, relays })
 }
 
@@ -39,7 +44,7 @@ func flagIf(set bool, flag uint8) uint8 {
 
 func (e *engine) reachLocked(rec *wire.Record) Reach {
 	return Reach{
-		Relay: rec.Reach&wire.ReachRelay != 0, Relays: e.m.Relays(rec),
+		Relay: rec.Reach&wire.ReachRelay != 0, Relays: e.m.Relays(rec), Paces: rec.Reach&wire.ReachPaces != 0,
 		PortPerPeer: rec.Reach&wire.ReachPortPerPeer != 0, NoUDP: rec.Reach&wire.ReachNoUDP != 0,
 	}
 }

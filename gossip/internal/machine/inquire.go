@@ -103,7 +103,7 @@ func (m *Machine) report(now time.Duration, r *row) wire.Report {
 	}
 	heard := r.heard
 	if s := r.subject; s != nil {
-		out.Observes, out.Phi, out.Mean = true, centi(m.phi(now, s)), s.win.Mean(&s.rhythm)
+		out.Observes, out.Phi, out.Mean = true, centi(m.phi(now, s)), s.meanInterval()
 		heard = max(heard, s.win.Heard())
 		if s.rounds > 0 {
 			out.Probes = uint16(min(s.pings+len(s.relays), 1<<16-1))

@@ -177,13 +177,13 @@ const seedCallers = 8
 
 // sendHellos now and then sends the hash of our table to dead members, and asks seeds that are not
 // members for theirs, so that the parts of a divided cluster find each other again. Seeds get more if
-// this node is isolated or at least half of the cluster is dead.
+// this node is isolated or the cluster seems divided.
 //
 // Living members get hellos only then, and after a repair. Heartbeats carry the same hash and link all of
 // them, and each hello to another member costs a handshake: in a cluster of 100, these sessions were
 // three quarters of the idle traffic.
 func (m *Machine) sendHellos(now time.Duration, b []byte) {
-	divided, isolated := len(m.dead) >= len(m.living), m.isolated(now)
+	divided, isolated := m.divided(), m.isolated(now)
 	unsettled := divided || isolated || now-m.lastRepair < unsettledFor*m.cfg.Heartbeat
 	for range m.cfg.NotSeedAmount {
 		if r := m.randomMember(); r != nil && m.rng.Float64() < 0.1 && unsettled && m.isNear(r) {
@@ -201,10 +201,35 @@ func (m *Machine) sendHellos(now time.Duration, b []byte) {
 		}
 	}
 	if d := len(m.dead); d > 0 && m.rng.Float64() < float64(d)/float64(len(m.living)+1) {
-		if r := m.dead[m.rng.IntN(d)]; now-r.at <= rememberFor || m.rng.IntN(10) == 0 {
+		r := m.dead[m.rng.IntN(d)]
+		unlikely := now-r.at > rememberFor || (m.absent(r) && !unsettled)
+		if !unlikely || m.rng.IntN(10) == 0 {
 			m.send(r.rec.ID, wire.KindHello, b)
 		}
 	}
+}
+
+// absent reports whether r has died or left, although one of its relays is alive. It is then probably switched off,
+// and will dial that relay or a seed when it returns.
+func (m *Machine) absent(r *row) bool {
+	return r.status != wire.Alive && slices.ContainsFunc(r.rec.Relays, func(short uint64) bool {
+		relay := m.rows[short]
+		return relay != nil && relay.status == wire.Alive
+	})
+}
+
+// divided reports whether at least half of the cluster is dead, without counting absent members.
+func (m *Machine) divided() bool {
+	missing := len(m.dead)
+	for _, r := range m.dead {
+		if missing < len(m.living) {
+			break
+		}
+		if m.absent(r) {
+			missing--
+		}
+	}
+	return missing >= len(m.living)
 }
 
 // isNear reports whether a hello to r is cheap. A session with a member that others cannot dial costs 13
@@ -214,7 +239,7 @@ func (m *Machine) isNear(r *row) bool {
 }
 
 // sendSeedHello sends a hello to a random seed if this node is unsettled. A seed that is not a living
-// member is asked for its table in any case, unless AddSeed has added it and it was ephemeral.
+// member is asked for its table in any case, unless AddSeed has added it and it was ephemeral or is absent.
 func (m *Machine) sendSeedHello(b []byte, unsettled bool) {
 	if len(m.seeds) == 0 || !m.joined {
 		return
@@ -230,6 +255,9 @@ func (m *Machine) sendSeedHello(b []byte, unsettled bool) {
 	}
 	if i >= len(m.cfg.Seeds) && r != nil && r.ephemeral() && m.lastTick-r.at >= fadedAfter {
 		m.seeds = slices.Delete(m.seeds, i, i+1)
+		return
+	}
+	if i >= len(m.cfg.Seeds) && r != nil && m.absent(r) && !unsettled {
 		return
 	}
 	m.out = append(m.out, wire.Send{Host: s.host, Kind: wire.KindJoin, Payload: m.joinMessage(m.lastTick)})

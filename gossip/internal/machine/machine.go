@@ -46,6 +46,7 @@
 //	table.go      the rows: what is known about each member, and for how long it is kept
 //	ring.go       which members observe each other
 //	suspect.go    heartbeats, phi and pings: from ALIVE to SUSPECT
+//	pace.go       which observers get fewer heartbeats
 //	vote.go       how the observers of a suspect reach a verdict: from SUSPECT to ACCUSED
 //	verdict.go    how a verdict is verified, and why it waits: from ACCUSED to DEAD
 //	lag.go        why a starved node waits longer and dials less
@@ -195,6 +196,7 @@ type Machine struct {
 
 	lag lag
 
+	rounds   uint64        // so far
 	lastTick time.Duration // the last round; a longer gap is a pause, see checkPause
 	// When each is due.
 	tickAt, evalAt, flushAt, joinAt, collectAt, reviewAt, removalAt time.Duration
@@ -370,8 +372,11 @@ func (m *Machine) round(now time.Duration) {
 	m.refresh(now)
 	b := m.heartbeat()
 	for _, o := range m.observers {
-		m.send(o.rec.ID, wire.KindHeartbeat, b)
+		if m.rounds%uint64(m.stride(m.self, o)) == 0 {
+			m.send(o.rec.ID, wire.KindHeartbeat, b)
+		}
 	}
+	m.rounds++
 	m.sendHellos(now, b)
 	m.clearSuspects(now)
 	m.evaluate(now)

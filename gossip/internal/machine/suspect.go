@@ -15,6 +15,7 @@ import (
 type subject struct {
 	row    *row
 	gen    uint64 // the generation that the window describes
+	stride int    // see Machine.stride
 	rhythm phi.Rhythm
 	win    phi.Window
 	closed bool // its session was closed or it is shutting down: counts as a phi of t
@@ -35,13 +36,16 @@ type subject struct {
 }
 
 func (m *Machine) newSubject(now time.Duration, r *row) *subject {
-	return &subject{row: r, gen: r.rec.Generation, rhythm: m.rhythm(r), win: phi.Open(now), probedAt: never, votedAt: never}
+	return &subject{
+		row: r, gen: r.rec.Generation, stride: m.stride(r, m.self), rhythm: m.rhythm(r), win: phi.Open(now),
+		probedAt: never, votedAt: never,
+	}
 }
 
-// rhythm returns the heartbeat interval that the record of r announces.
+// rhythm returns the interval at which r sends heartbeats to this node, according to the records.
 func (m *Machine) rhythm(r *row) phi.Rhythm {
 	own := m.cfg.Rhythm
-	beat := r.rec.Heartbeat
+	beat := r.rec.Heartbeat * time.Duration(m.stride(r, m.self))
 	if beat == 0 {
 		return own
 	}
@@ -154,7 +158,11 @@ func (m *Machine) evaluate(now time.Duration) {
 		if s.gen != r.rec.Generation { // it has restarted
 			*s = *m.newSubject(now, r)
 		}
+		m.updateStride(now, s)
 		p := m.phi(now, s)
+		if s.stride > 1 && !s.closed && m.votedSinceHeard(r) {
+			p *= float64(s.stride) // the others need the vote of a spared observer if one of them has failed too
+		}
 		if p < evalPhi {
 			s.rounds = 0
 			continue
@@ -191,9 +199,9 @@ func (m *Machine) checkSubject(now time.Duration, s *subject, p float64) {
 
 // roundsBeforeVote returns how many rounds of pings a subject may leave unanswered. If no other member
 // can dial it, it has to open a new session itself after one has broken: for that it has 1.5 s, instead
-// of 0.5 s, before the vote.
+// of 0.5 s, before the vote. A spared observer also pings for longer, because it may have missed no heartbeat.
 func (m *Machine) roundsBeforeVote(s *subject) int {
-	if s.closed && len(s.row.rec.Relays) > 0 {
+	if (s.closed && len(s.row.rec.Relays) > 0) || (!s.closed && s.stride > 1) {
 		return 4
 	}
 	return 2

@@ -123,6 +123,7 @@ const (
 	ReachRelay       = 1 << iota // the node relays for others
 	ReachPortPerPeer             // its router uses a different outside port for each peer
 	ReachNoUDP                   // no UDP gets out
+	ReachPaces                   // it sends less to members with a longer heartbeat interval, and expects that of others
 )
 
 // Flags of Record.Joins.
