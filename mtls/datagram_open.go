@@ -36,6 +36,8 @@ const (
 	// doubles the delay, up to maxRetry.
 	firstRetry = 5 * time.Second
 	maxRetry   = 2 * time.Minute
+	// quietRetries times the quiet time of a session extends maxRetry. Where UDP is blocked, each attempt sends 12 kB.
+	quietRetries = 80
 )
 
 var (
@@ -240,7 +242,7 @@ func (d *datagrams) changeLocked() {
 }
 
 func (d *datagrams) scheduleRetryLocked() {
-	d.delay = min(max(2*d.delay, firstRetry), maxRetry)
+	d.delay = min(max(2*d.delay, firstRetry), max(maxRetry, quietRetries*d.s.cfg.quiet))
 	d.retryAt = time.Now().Add(d.delay)
 }
 

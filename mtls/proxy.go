@@ -11,7 +11,6 @@ import (
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
 	"kith/internal/httpproxy"
-	"kith/internal/tcpport"
 )
 
 // HTTPProxy returns a Network that makes TCP connections through an HTTP proxy, with CONNECT. The proxy resolves
@@ -29,7 +28,7 @@ func HTTPProxy(setting string) (Network, error) {
 	if p == nil {
 		return nil, nil
 	}
-	return &proxyNetwork{system{Dialer: newDialer(), ListenConfig: net.ListenConfig{Control: tcpport.Exclusive}}, p}, nil
+	return &proxyNetwork{*newSystem(), p}, nil
 }
 
 type proxyNetwork struct {

@@ -335,8 +335,8 @@ func (t *Transport) quicConfig(cfg *config, streams int64, onlyDatagrams bool) *
 		InitialPacketSize:              1200,
 		DisablePathMTUDiscovery:        !onlyDatagrams,
 		HandshakeIdleTimeout:           cfg.handshake,
-		KeepAlivePeriod:                cfg.deadAfter / 3,
-		MaxIdleTimeout:                 idle,
+		KeepAlivePeriod:                max(cfg.deadAfter/3, cfg.quiet),
+		MaxIdleTimeout:                 max(idle, 2*cfg.quiet), // quic-go sends a keep-alive after half of it
 		InitialStreamReceiveWindow:     firstQUICWindow,
 		MaxStreamReceiveWindow:         maxQUICWindow,
 		InitialConnectionReceiveWindow: firstQUICWindow,
@@ -430,7 +430,9 @@ func (t *Transport) listenQUIC(cfg *config, sock *socket) (*quic.Listener, error
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return serverTLS(cfg.credentials.Current()), nil
 	}
-	conf := t.quicConfig(cfg, 1, false)
+	patient := *cfg
+	patient.quiet = dialrace.MaxQuiet // the shorter timeout applies, so the dialling side chooses
+	conf := t.quicConfig(&patient, 1, false)
 	larger := *conf
 	larger.DisablePathMTUDiscovery = false
 	conf.GetConfigForClient = func(info *quic.ClientInfo) (*quic.Config, error) {

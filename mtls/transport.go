@@ -12,6 +12,7 @@ import (
 
 	"kith/cert"
 	"kith/internal/bdp"
+	"kith/internal/dialrace"
 	"kith/internal/tcpport"
 	"kith/node"
 	"kith/p2p"
@@ -123,6 +124,14 @@ type system struct {
 	net.ListenConfig
 }
 
+// newSystem delays the keep-alives of TCP, which Go would send after 15 s, between the pings of a resting session.
+func newSystem() *system {
+	s := &system{Dialer: newDialer(), ListenConfig: net.ListenConfig{Control: tcpport.Exclusive}}
+	s.Dialer.KeepAlive = dialrace.MaxQuiet
+	s.ListenConfig.KeepAlive = dialrace.MaxQuiet
+	return s
+}
+
 // ID returns the ID of our certificate, or zero if no credentials are loaded.
 func (t *Transport) ID() node.ID {
 	if t.Credentials == nil {
@@ -150,7 +159,8 @@ type config struct {
 	maxMessage  int
 	maxWindow   int
 
-	maxExtension int // of a window beyond maxWindow
+	maxExtension int           // of a window beyond maxWindow
+	quiet        time.Duration // see dialrace.WithQuiet; 0 on the accepting side
 }
 
 func (t *Transport) config() (*config, error) {
@@ -185,7 +195,7 @@ func (t *Transport) config() (*config, error) {
 		c.log = slog.Default()
 	}
 	if c.network == nil {
-		c.network = &system{Dialer: newDialer(), ListenConfig: net.ListenConfig{Control: tcpport.Exclusive}}
+		c.network = newSystem()
 	}
 	return c, nil
 }

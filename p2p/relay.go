@@ -337,13 +337,14 @@ func (c *core) startRelayed(ctx context.Context, n *node.Node, results chan<- di
 // seekDirect dials a relayed peer directly until that succeeds or its session closes: at directDials,
 // then every directEvery, and when addresses of either side have changed.
 func (c *core) seekDirect(p *Peer) {
-	tried := ""
+	tried, triedAt := "", time.Now()
 	for {
 		due := time.NewTimer(untilDirectDial(time.Since(p.since)))
 		for waiting := true; waiting; {
 			select {
 			case <-due.C:
-				waiting = false
+				waiting = c.postponesDirect(p, time.Since(triedAt))
+				due.Reset(directEvery)
 			case <-p.seek:
 				waiting = c.addresses(c.directNode(p)) == tried
 			case <-p.replaced:
@@ -360,10 +361,23 @@ func (c *core) seekDirect(p *Peer) {
 		l, err := c.dial(ctx, n, c.directTarget(n))
 		l.Release()
 		stop()
+		triedAt = time.Now()
 		if err != nil {
 			c.cfg.log.Debug("direct dial failed", "peer", nodeText(n), "err", err)
 		}
 	}
+}
+
+// postponesDirect reports whether a periodic direct dial is omitted, because the session rests and the Relay asks
+// for a longer pause than there has been.
+func (c *core) postponesDirect(p *Peer, pause time.Duration) bool {
+	r, ok := c.cfg.Relay.(interface{ DirectEvery(node.ID) time.Duration })
+	if !ok || pause < directEvery || pause >= r.DirectEvery(p.ID()) {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return p.rest.resting
 }
 
 // untilDirectDial returns the time until the next direct dial of a peer that has connected age ago.
