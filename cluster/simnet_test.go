@@ -149,6 +149,7 @@ type machine struct {
 	addr     netip.Addr
 	wildcard bool         // listeners do not show addr, so that the node has to find it out
 	sent     atomic.Int64 // bytes written to TCP and UDP sockets
+	meter    meter
 
 	// Protected by simNet.mu.
 	router          *simRouter // nil: on the internet
@@ -158,6 +159,27 @@ type machine struct {
 	listeners       map[uint16]*listener
 	sockets         map[uint16]*socket
 	open            map[*conn]bool
+}
+
+// A meter counts the bytes of a machine with the headers of IPv4, UDP and TCP with timestamps.
+type meter struct{ sent, received atomic.Int64 }
+
+const (
+	udpHeaders = 28
+	tcpHeaders = 52
+	synSize    = 60
+	maxSegment = 1448
+)
+
+// countTCP counts a write of n bytes. It assumes that no acknowledgement travels with data.
+func (m *meter) countTCP(peer *meter, n int) {
+	segments := (n + maxSegment - 1) / maxSegment
+	data := int64(n + segments*tcpHeaders)
+	acks := int64((segments + 1) / 2 * tcpHeaders)
+	m.sent.Add(data)
+	peer.received.Add(data)
+	peer.sent.Add(acks)
+	m.received.Add(acks)
 }
 
 func (f *simNet) boot(addr netip.Addr) *machine {
@@ -251,6 +273,7 @@ func (m *machine) DialContext(ctx context.Context, network, address string) (net
 // tryConnect tries once. The caller learns the result after wait. Neither a connection nor an error
 // means no answer.
 func (m *machine) tryConnect(from, to netip.AddrPort, path *simPath) (c net.Conn, wait time.Duration, err error) {
+	m.meter.sent.Add(synSize)
 	there, lost := m.transit(path)
 	back, lostToo := m.transit(path)
 	peer, port, refused := m.enter(m, from, to, false)
@@ -371,6 +394,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		time.AfterFunc(2*took, func() { c.abort(syscall.ECONNRESET) })
 	}
 	c.m.sent.Add(int64(len(b)))
+	c.m.meter.countTCP(&c.peer.meter, len(b))
 	return c.out.write(b)
 }
 
@@ -633,6 +657,7 @@ func (s *socket) ReadFrom(b []byte) (int, net.Addr, error) {
 
 func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	s.m.sent.Add(int64(len(b)))
+	s.m.meter.sent.Add(int64(udpHeaders + len(b)))
 	addr := to.(*net.UDPAddr).AddrPort()
 	s.mu.Lock()
 	path := s.paths[addr]
@@ -649,6 +674,7 @@ func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	p := packet{from, append([]byte(nil), b...)}
 	time.AfterFunc(took, func() {
 		if peer, port, _ := s.m.enter(s.m, from, addr, true); peer != nil && s.m.passes(s.m, peer) {
+			peer.meter.received.Add(int64(udpHeaders + len(p.data)))
 			peer.receive(port, p)
 		}
 	})

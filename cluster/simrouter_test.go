@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"time"
 )
 
 // A simRouter is a home router in a simNet. Machines behind it reach the outside with its address, and
@@ -15,6 +16,8 @@ type simRouter struct {
 	// refuses: it answers packets that it does not let in. Others drop them silently.
 	refuses bool
 	forward map[uint16]*machine // TCP and UDP ports
+	// udpTimeout is how long after its last packet to a peer it lets that peer in. 0 means forever.
+	udpTimeout time.Duration
 
 	// Protected by simNet.mu.
 	last uint16 // the last outside port that was assigned
@@ -38,7 +41,13 @@ type natFlow struct {
 
 type natPort struct {
 	inside    netip.AddrPort
-	contacted map[netip.AddrPort]bool
+	contacted map[netip.AddrPort]time.Time
+}
+
+func (r *simRouter) letsIn(p *natPort, from netip.AddrPort) bool {
+	at, contacted := p.contacted[from]
+	expired := r.udpTimeout > 0 && time.Since(at) > r.udpTimeout
+	return r.kind == fullCone || (contacted && !expired)
 }
 
 // route adds a router to the network.
@@ -84,9 +93,9 @@ func (m *machine) leave(from, to netip.AddrPort) (netip.AddrPort, bool) {
 			port = r.last
 		}
 		r.out[flow] = port
-		r.in[port] = &natPort{from, make(map[netip.AddrPort]bool)}
+		r.in[port] = &natPort{from, make(map[netip.AddrPort]time.Time)}
 	}
-	r.in[port].contacted[to] = true
+	r.in[port].contacted[to] = time.Now()
 	return netip.AddrPortFrom(r.addr, port), true
 }
 
@@ -99,7 +108,7 @@ func (f *simNet) enter(from *machine, seenAs, to netip.AddrPort, udp bool) (m *m
 		if m := r.forward[to.Port()]; m != nil {
 			return m, to.Port(), false
 		}
-		if p := r.in[to.Port()]; udp && p != nil && f.machines[p.inside.Addr()].router == r && (r.kind == fullCone || p.contacted[seenAs]) {
+		if p := r.in[to.Port()]; udp && p != nil && f.machines[p.inside.Addr()].router == r && r.letsIn(p, seenAs) {
 			return f.machines[p.inside.Addr()], p.inside.Port(), false
 		}
 		return nil, 0, r.refuses

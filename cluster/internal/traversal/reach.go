@@ -83,6 +83,7 @@ func (l *relayLease) noUDP() bool {
 func (a *Agent) maintainReach() {
 	s := &relaySelector{agent: a, failed: make(map[node.ID]time.Time)}
 	defer s.release(nil)
+	clients := &clientKeeper{agent: a}
 	first, cancel := context.WithTimeout(a.ctx, firstTime)
 	defer cancel()
 	news := make(chan struct{}, 1)
@@ -93,6 +94,7 @@ func (a *Agent) maintainReach() {
 				s.published = next
 			}
 		}
+		clients.update()
 		if first.Err() != nil || s.published.Relay || len(s.published.Relays) == maxRelays {
 			select {
 			case <-a.review:
@@ -127,7 +129,7 @@ func (a *Agent) announceNews(ctx context.Context, news chan<- struct{}) {
 }
 
 func equalReach(a, b gossip.Reach) bool {
-	return slices.Equal(a.Relays, b.Relays) && a.Relay == b.Relay && a.PortPerPeer == b.PortPerPeer && a.NoUDP == b.NoUDP
+	return slices.Equal(a.Relays, b.Relays) && a.Relay == b.Relay && a.PortPerPeer == b.PortPerPeer && a.NoUDP == b.NoUDP && a.Paces == b.Paces
 }
 
 // decide returns what to publish now.
@@ -148,7 +150,7 @@ func (s *relaySelector) decide(now time.Time) gossip.Reach {
 	case reachable:
 		a.unreachable.Store(false)
 		s.release(nil)
-		return gossip.Reach{Relay: !a.NoRelay}
+		return gossip.Reach{Relay: !a.NoRelay, Paces: true}
 	case !sessions:
 		return s.published
 	case s.since.IsZero():
@@ -164,7 +166,7 @@ func (s *relaySelector) decide(now time.Time) gossip.Reach {
 	s.chooseRelays()
 	a.unreachable.Store(len(s.relays) == 0)
 	s.learnPort(now)
-	next := gossip.Reach{PortPerPeer: portPerPeer, NoUDP: len(s.relays) > 0}
+	next := gossip.Reach{PortPerPeer: portPerPeer, NoUDP: len(s.relays) > 0, Paces: true}
 	for _, l := range s.relays {
 		next.Relays = append(next.Relays, l.id)
 		next.NoUDP = next.NoUDP && l.noUDP()
@@ -223,8 +225,7 @@ func (a *Agent) readOutsidePorts() {
 // chooseRelays keeps the relays that still work, and adds the nearest others.
 func (s *relaySelector) chooseRelays() {
 	maps.DeleteFunc(s.failed, func(id node.ID, at time.Time) bool {
-		p := s.agent.Server.Peer(id)
-		return time.Since(at) >= relayRetry || p != nil && !isRelayed(p)
+		return time.Since(at) >= relayRetry || s.agent.hasDirect(id)
 	})
 	s.release(func(l *relayLease) bool {
 		_, offers := offersRelay(s.agent.member(l.id))
@@ -328,6 +329,7 @@ func (a *Agent) leaseRelay(id node.ID) *relayLease {
 		a.Log.Debug("cannot use a relay", "peer", id.Short(), "err", err)
 		return nil
 	}
+	a.restWithRelay(id, lease)
 	return &relayLease{id: id, lease: lease}
 }
 

@@ -28,12 +28,31 @@ type punchingTransport struct {
 // round trips or not at all, and each second costs 4 kB.
 const punchTime = 2 * time.Second
 
-// Dial starts again when there is a better way to the member. All callers share a dial, so one that waits
-// at an old address would keep them from the new one.
+// Dial tries only the ways that are worth their traffic.
 func (t *punchingTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
-	defer t.agent.markDialling(n.ID)()
-	ctx, done := t.agent.limitQUIC(ctx, n.ID)
+	a := t.agent
+	defer a.markDialling(n.ID)()
+	ctx = dialrace.WithQuiet(ctx, quietTime(a.slowerHeartbeat(n.ID)))
+	if a.isAbsent(n.ID) && !a.isSeed(n) {
+		if s, err := t.dialAbsent(ctx, n); err != errReturned {
+			return s, err
+		}
+		if hosts := a.member(n.ID).Addresses; len(hosts) > 0 {
+			n = &node.Node{ID: n.ID, Scheme: n.Scheme, Hosts: hosts}
+		}
+	}
+	ctx, done := a.limitQUIC(ctx, a.expectedAt(n))
 	defer done()
+	s, err := t.dialLatest(ctx, n)
+	if err == nil && n.ID.IsZero() {
+		a.recordAnswer(n, s.Remote())
+	}
+	return s, err
+}
+
+// dialLatest starts again when there is a better way to the member. All callers share a dial, so one that waits
+// at an old address would keep them from the new one.
+func (t *punchingTransport) dialLatest(ctx context.Context, n *node.Node) (p2p.Session, error) {
 	for {
 		m := t.agent.member(n.ID)
 		if m.State == gossip.Unknown {
@@ -187,6 +206,9 @@ func (a *Agent) markDialling(id node.ID) (done func()) {
 
 // dial tries the relays of the node, and then members with which this node has a session.
 func (t *relayTransport) dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	if t.agent.isAbsent(n.ID) {
+		return t.askRelays(ctx, n.ID)
+	}
 	t.awaitRelays(ctx, n.ID)
 	relays := t.relaysFor(n.ID)
 	if len(relays) == 0 {

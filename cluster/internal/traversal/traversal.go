@@ -11,6 +11,8 @@ package traversal
 //	reach.go      decides whether the node relays or needs relays
 //	relay.go      hole punching, and sessions through relays
 //	fallback.go   which dials also try QUIC
+//	absent.go     dials of dead members behind routers
+//	pace.go       what a long heartbeat interval slows
 //	nodirect.go   why a session is not direct
 //	roam.go       notices a new address or the end of a sleep
 //
@@ -63,6 +65,8 @@ type Agent struct {
 	observing bool                      // whether to advertise the observed addresses
 	newcomers map[node.ID]time.Time     // see AddNewcomer
 	dialling  map[node.ID]chan struct{} // see markDialling
+	answers   map[string]node.ID        // see recordAnswer
+	futileAt  time.Time                 // see takeFutileDial
 }
 
 // Init prepares the Agent. With MTLS it sets Server.Transport, Server.Relay and Gossip.DialBack.
@@ -75,6 +79,7 @@ func (a *Agent) Init(ctx context.Context, loops *sync.WaitGroup) {
 	a.review = make(chan struct{}, 1)
 	a.newcomers = make(map[node.ID]time.Time)
 	a.dialling = make(map[node.ID]chan struct{})
+	a.answers = make(map[string]node.ID)
 	if a.MTLS != nil {
 		a.Server.Transport = &punchingTransport{a.MTLS, a}
 		a.Server.Relay = &relayTransport{a}
