@@ -69,6 +69,9 @@ func (l *lab) startOne(m *member) {
 	}
 	config := fmt.Sprintf(`{"ca_cert_file": "pki/ca.pem", "cert_file": "pki/%[1]s.crt", "key_file": "pki/%[1]s.key",
 	"local_host": "0.0.0.0:%d", "seeds": [%s], "serve": `+services+"}", m.name, m.port(), seeds)
+	if m.site.metered {
+		config = "{" + meteredKeys + ", " + config[1:]
+	}
 	must(os.WriteFile(m.name+".json", []byte(config), 0o644))
 	command := "../bin/kith"
 	if m.site.old {

@@ -29,6 +29,7 @@ type site struct {
 	delay   time.Duration
 	loss    int  // percent of the packets in each direction, lost after delay
 	old     bool // the members are those of the release
+	metered bool // the members have meteredKeys
 }
 
 // A router connects a site to the Internet.
@@ -104,6 +105,7 @@ var topologies = append([]topology{
 	{name: "invite", about: "two homes join with invitations of the public member", sites: homes(2, home), test: testInvitations},
 	{name: "signer", about: "the same with the signer in a third home", sites: homes(3, home), test: testHiddenSigner},
 	{name: "proxy", about: "an office whose only way out is tinyproxy, which restarts", sites: []site{{members: "S"}, {members: "A A2", router: proxyOnly}, {members: "B", router: home}}, test: testProxy},
+	{name: "metered", about: "a home and a mobile network with the setting for metered links, and three other homes", sites: meteredSites(), test: testMetered, long: true},
 	{name: "hour", about: "14 homes for an hour", sites: homes(14, home), test: testHour, long: true},
 }, survivalTopologies()...)
 
