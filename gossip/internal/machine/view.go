@@ -179,7 +179,7 @@ func (m *Machine) member(now time.Duration, r *row) Member {
 		v.Phi = highestPhi(v.Votes)
 	}
 	if s := r.subject; s != nil {
-		v.Phi, v.Observed, v.Mean, v.Limits = m.phi(now, s), true, s.win.Mean(&s.rhythm), m.limits(s)
+		v.Phi, v.Observed, v.Mean, v.Limits = m.phi(now, s), true, s.meanInterval(), m.limits(s)
 	}
 	return v
 }
@@ -216,7 +216,7 @@ func (m *Machine) Chain(id [32]byte) []byte {
 // if there are no certificates.
 func (m *Machine) FirstExpiry() (ends int64) {
 	for _, r := range m.living {
-		if m.watchesExpiry(r) && (ends == 0 || r.chain.Ends < ends) {
+		if r.chain != nil && (ends == 0 || r.chain.Ends < ends) {
 			ends = r.chain.Ends
 		}
 	}
@@ -239,15 +239,22 @@ func (m *Machine) Partners(now time.Duration) []*wire.Record {
 }
 
 // observerSilence is how long a session with an observer may be silent. The observer receives heartbeats
-// on it, so it notices a broken path and dials again.
-const observerSilence = time.Minute
+// on it, so it notices a broken path and dials again. It is at least observerRounds heartbeats of the slower one.
+const (
+	observerSilence = time.Minute
+	observerRounds  = 12
+)
 
 // Silence returns how long the session with one of the Partners may receive nothing before its transport
 // should test it: for a subject two heartbeats. While a subject is suspect it is 0, as soon as usual,
 // because this node may be the one that is cut off, and observers may be unable to dial it. A
 // starved node would only have to open a session again after closing it, and waits as for an observer.
 func (m *Machine) Silence(id node.ID) time.Duration {
-	silence := observerSilence
+	slower := m.cfg.Heartbeat
+	if r := m.rows[wire.Short(id)]; r != nil {
+		slower = max(slower, r.rec.Heartbeat)
+	}
+	silence := max(observerSilence, observerRounds*slower)
 	if m.starved() {
 		return silence
 	}
@@ -256,7 +263,7 @@ func (m *Machine) Silence(id node.ID) time.Duration {
 			return 0
 		}
 		if s.row.rec.ID == id {
-			silence = min(silence, 2*s.rhythm.Heartbeat)
+			silence = min(silence, 2*m.rhythm(s.row).Heartbeat)
 		}
 	}
 	return silence
@@ -365,7 +372,7 @@ func (m *Machine) addObservation(now time.Duration, r *row, e *event.Evidence) {
 
 // limits returns the silences after which this node may vote against s, and after which it is sure.
 func (m *Machine) limits(s *subject) [2]time.Duration {
-	sure := float64(s.win.Mean(&s.rhythm)) * m.cfg.Threshold
+	sure := float64(s.meanInterval()) * m.cfg.Threshold
 	return [2]time.Duration{time.Duration(0.75 * sure), time.Duration(sure)}
 }
 
