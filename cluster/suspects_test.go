@@ -130,6 +130,20 @@ func TestSuspect_GetsNoCallThatAnotherCanTake(t *testing.T) {
 	})
 }
 
+func TestSuspect_DoesNotDelayARejection(t *testing.T) {
+	setup := func(n *cluster.Node) {
+		busy := func(context.Context, *port.Message) ([]byte, error) { return nil, port.ErrBusy }
+		must(0, n.Handle(2, "busy", port.Request, port.HandlerFunc(busy)))
+	}
+	inGroup(t, "a b", setup, func(t *testing.T, c *clustertest.Cluster) {
+		c.Network.Partition([]string{"a"}, []string{"b"})
+		awaitState(t, c, "a", "b", gossip.Suspect)
+		if _, err := c.Node("a").Service("busy").Request(timeLimit(t, time.Second), nil); !errors.Is(err, port.ErrBusy) {
+			t.Errorf("Request = %v, want the ErrBusy of the provider that answers", err)
+		}
+	})
+}
+
 func TestSuspect_VotesOfABystanderMoveNoCalls(t *testing.T) {
 	withWork(t, "web db laptop", func(t *testing.T, c *clustertest.Cluster) {
 		for i := range 900 {
