@@ -159,7 +159,7 @@ func (c *serverCall) serveEnvelope(data []byte) ([]byte, error) {
 	case isOverload(c.cause):
 		return encoded, inband.Overload{Cause: c.cause}
 	case blamesProvider(st.Code()):
-		return encoded, inband.Failure(describe(c.method, st))
+		return encoded, inband.Failure{Text: describe(c.method, st), Cause: c.cause}
 	}
 	return encoded, nil
 }

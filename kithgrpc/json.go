@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/protoadapt"
 
+	"kith/internal/operr"
 	"kith/port"
 )
 
@@ -32,7 +33,7 @@ func (c *serverCall) serveJSON(data []byte) ([]byte, error) {
 	case st == nil:
 		return encoded, nil
 	case m != nil && blamesProvider(st.Code()):
-		return nil, errors.New(describe(c.method, st))
+		return nil, operr.New(describe(c.method, st), c.cause)
 	}
 	answer := &port.Error{Code: uint32(st.Code()), Message: describe(c.method, st)}
 	if isOverload(c.cause) {

@@ -11,9 +11,13 @@ import (
 )
 
 // A Failure is the error of a handler that also returns a reply. The port counts the failure and sends the reply.
-type Failure string
+type Failure struct {
+	Text  string
+	Cause error // from which the port learns of a timeout; may be nil
+}
 
-func (f Failure) Error() string { return string(f) }
+func (f Failure) Error() string { return f.Text }
+func (f Failure) Unwrap() error { return f.Cause }
 
 // An Overload is the error of a handler whose reply reports a timeout or a rejection. The port learns from the cause,
 // and sends the reply. It counts no failure.
