@@ -115,7 +115,7 @@ type Forward = config.Forward
 
 // A Layer is one source of a configuration, such as a file, the environment or flags:
 //
-//	Name string // appears in problems; may be empty
+//	Name string // appears in problems; the path of the file, if there is one; may be empty
 //	Data []byte // a JSON object, which may contain comments
 type Layer = config.Layer
 
@@ -151,7 +151,8 @@ type ConfigError = config.ConfigError
 func FromJSON(data []byte) (*Config, error) { return FromLayers(Layer{Data: data}) }
 
 // FromLayers reads a configuration from several layers. Later layers replace keys of earlier ones.
-// The error is a *ConfigError with all problems.
+// The error is a *ConfigError with all problems. If the Name of a layer is the path of its file, a generated
+// configuration finds its files from any working directory after they have been moved together.
 func FromLayers(layers ...Layer) (*Config, error) {
 	c, err := config.FromLayers(layers...)
 	if err != nil {
@@ -192,6 +193,10 @@ func (c *Config) Origin(key string) string { return c.internal().Origin(key) }
 
 // InCluster reports whether the node is in a cluster. Otherwise it is in an open network only.
 func (c *Config) InCluster() bool { return c.internal().InCluster() }
+
+// Paths returns the paths of the node's own files that the keys name, and those at which a new file would replace
+// its key at the next start. The files need not exist. A program that serves files should withhold them.
+func (c *Config) Paths() []string { return c.internal().Paths() }
 
 // CheckFiles opens the certificate files and reads the key of the open network. Unreadable files,
 // and a file that one key reads and another overwrites, are reported as a *ConfigError. Only Start and

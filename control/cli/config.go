@@ -96,7 +96,8 @@ func (s settings) parseQuietly(a *app, file string, data []byte) (*cluster.Confi
 
 // checkSetting rejects a value that is not UTF-8. It quotes no key, passphrase or token.
 func checkSetting(name, key, text string) error {
-	isSecret := key == "ca_passphrase_file" || key == "dash_token_file" || key == "invitation" || secret.IsKey(strings.TrimPrefix(text, key+"="))
+	value := strings.TrimPrefix(text, key+"=")
+	isSecret := keyNamed(key).Hides(value) || secret.IsKey(value)
 	if isSecret && !utf8.ValidString(text) {
 		return fmt.Errorf("%s: the value of %s is not valid UTF-8; %s", name, key, configIsText)
 	}
@@ -153,13 +154,16 @@ func envName(key string) string {
 }
 
 // typeOf returns the type of a key, or an empty string if there is no such key.
-func typeOf(key string) string {
+func typeOf(key string) string { return keyNamed(key).Type }
+
+// keyNamed returns the zero Key if there is no such key.
+func keyNamed(name string) cluster.Key {
 	for _, k := range cluster.Keys() {
-		if k.Name == key {
-			return k.Type
+		if k.Name == name {
+			return k
 		}
 	}
-	return ""
+	return cluster.Key{}
 }
 
 // configHint names the command that explains the first invalid key.

@@ -66,8 +66,7 @@ func hidePasswords(err error, args []string) error {
 // withoutSecrets returns the value of a key of a configuration for kith config show.
 func withoutSecrets(key, value string) string {
 	var text string
-	if json.Unmarshal([]byte(value), &text) == nil && text != "" &&
-		(key == "ca_passphrase_file" && secret.Path(text) == secret.Hidden || key == "dash_token_file" && secret.IsToken(text)) {
+	if json.Unmarshal([]byte(value), &text) == nil && keyNamed(key).Hides(text) {
 		return quoteJSON(secret.Hidden)
 	}
 	hidden := secret.Hide(value) // such as an argument of a served command

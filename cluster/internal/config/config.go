@@ -7,22 +7,17 @@
 // and the suggestions for misspelt keys are made from that table. CONTRIBUTING.md says how to add a key.
 //
 // value.go converts JSON values, problem.go has the errors and warnings, schema.go writes the JSON
-// schema, and secrets.go keeps secrets out of problems. Keys with rules of their own have a file each:
+// schema, and secrets.go keeps secrets out of problems. paths.go checks the files that keys name, and
+// relocate.go finds them after a move. Keys with rules of their own have a file each:
 // access.go, addresses.go, cakey.go, forward.go, invitation.go, proxy.go, resume.go and topics.go.
 package config
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"kith/crypto"
 	"kith/internal/secret"
 	"kith/node"
 	"kith/port"
@@ -131,66 +126,3 @@ func (c *Config) Origin(key string) string {
 // InCluster reports whether the node is in a cluster. Only a configuration with the section "open"
 // may have no certificates.
 func (c *Config) InCluster() bool { return c.CA != "" }
-
-// CheckFiles implements cluster.Config.CheckFiles.
-func (c *Config) CheckFiles() error {
-	failed := new(ConfigError)
-	reject := func(key, rule string, err error) {
-		if pe, ok := errors.AsType[*fs.PathError](err); ok {
-			err = pe.Err // the path is in the problem already
-		}
-		f, _ := c.find(key)
-		if rule += err.Error(); key == "ca_passphrase_file" && f.isSecret() {
-			rule += "; " + secret.NotPassphrase
-		}
-		failed.Problems = append(failed.Problems, Problem{f.origin, f.line, key, f.shown(), rule})
-	}
-	read := []keyPath{{"ca_cert_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}, {"ca_key_file", c.CAKey}, {"ca_passphrase_file", c.CAPassphrase}, {"crl_file", c.CRL}}
-	// A node moves a state file with other content aside, so a shared file would be lost.
-	written := []keyPath{{"state_file", c.StateFile}, {"admin", c.Admin}, {"access_log", c.AccessLog}}
-	if c.Open != nil {
-		written = append(written, keyPath{"open.key_file", c.Open.KeyFile}, keyPath{"open.nodes_file", c.Open.NodesFile})
-	}
-	taken := append(slices.Clone(read), keyPath{"dash_token_file", c.DashTokenFile})
-	for _, f := range written {
-		if i := slices.IndexFunc(taken, f.sameFile); i >= 0 {
-			reject(f.key, "must not be the file of ", errors.New(taken[i].key))
-		}
-		taken = append(taken, f)
-	}
-	noSigner := c.CAKeyErr() != nil
-	for _, f := range read {
-		if f.path == "" || noSigner && (f.key == "ca_key_file" || f.key == "ca_passphrase_file") {
-			continue
-		}
-		if file, err := os.Open(f.path); err != nil {
-			if strings.HasPrefix(f.path, "~") {
-				err = errors.New("write the whole path, because only a shell replaces ~")
-			}
-			reject(f.key, "cannot be opened: ", err)
-		} else {
-			file.Close()
-		}
-	}
-	if c.Open != nil && c.Open.KeyFile != "" {
-		if _, err := crypto.LoadKey(c.Open.KeyFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			reject("open.key_file", "cannot be read: ", err)
-		}
-	}
-	if len(failed.Problems) > 0 {
-		return failed
-	}
-	return nil
-}
-
-// A keyPath is a key and the file that it names, if any.
-type keyPath struct{ key, path string }
-
-func (a keyPath) sameFile(b keyPath) bool {
-	x, errX := os.Stat(a.path)
-	y, errY := os.Stat(b.path)
-	if errX == nil && errY == nil {
-		return os.SameFile(x, y) && x.Mode().IsRegular()
-	}
-	return a.path != "" && filepath.Clean(a.path) == filepath.Clean(b.path)
-}

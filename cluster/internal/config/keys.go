@@ -45,6 +45,8 @@ type Config struct {
 	fields   []field // what was set, by first appearance
 	profile  string  // "fast" or "seed"
 	seedHost string
+	// preferredKeys are the missing files that relocate would have chosen as key_file.
+	preferredKeys []string
 }
 
 // A Key describes one key of a configuration.
@@ -78,6 +80,10 @@ type Key struct {
 	Meaning string
 
 	rule string
+	// file is set, together with at, if the value is a path.
+	file fileUse
+	// secret is the kind of secret that the file has, or that the value is.
+	secret secretKind
 
 	// Exactly one of at, set and each is not nil. It stores a value.
 
@@ -186,6 +192,9 @@ func complete(keys []Key) []Key {
 		k.Seed = i < len(p2pNatKeys)
 		k.Open = strings.HasPrefix(k.Name, openPrefix)
 		k.Null = cmp.Or(k.Null, "as if missing")
+		if k.file != noFile {
+			k.clean = path
+		}
 		switch {
 		case k.rule == resumeRule:
 			k.Type, k.Unit, k.Min, k.Max, k.Zero = "whole number", "ms", minResume, maxResume, "no resumption"
@@ -199,7 +208,7 @@ func complete(keys []Key) []Key {
 			k.Zero = cmp.Or(k.Zero, refused)
 			k.rule = fmt.Sprintf("must be a %s from %v to %v", k.Type, k.Min, k.Max)
 		case k.Required:
-			k.Type, k.Empty, k.Null, k.rule, k.clean = "text", refused, refused, "must be the path of a PEM file", path
+			k.Type, k.Empty, k.Null, k.rule = "text", refused, refused, "must be the path of a PEM file"
 		}
 	}
 	return keys
@@ -209,17 +218,17 @@ var p2pNatKeys = []Key{
 	{
 		Name: "ca_cert_file", Required: true,
 		Meaning: "PEM file with CA certificates; nodes with a certificate from one of these CAs may join",
-		at:      func(c *Config) any { return &c.CA },
+		at:      func(c *Config) any { return &c.CA }, file: read,
 	},
 	{
 		Name: "cert_file", Required: true,
 		Meaning: "PEM file with this node's certificate, followed by any intermediate certificates",
-		at:      func(c *Config) any { return &c.Cert },
+		at:      func(c *Config) any { return &c.Cert }, file: read,
 	},
 	{
 		Name: "key_file", Required: true,
 		Meaning: "PEM file with the private key of cert_file",
-		at:      func(c *Config) any { return &c.Key },
+		at:      func(c *Config) any { return &c.Key }, file: read, secret: privateKey,
 	},
 	{
 		Name: "local_host", Type: "text", Default: `"0.0.0.0:8080"`, Empty: refused,
@@ -357,13 +366,13 @@ var ownKeys = []Key{
 		Name: "ca_key_file", Type: "text", Default: `""`, Empty: "this node only has its own certificate renewed, by a member with the key",
 		Meaning: "PEM file with the private key of a CA in ca_cert_file; with it, this node renews the certificates of all members before they expire",
 		rule:    "must be the path of a PEM file",
-		at:      func(c *Config) any { return &c.CAKey }, clean: path,
+		at:      func(c *Config) any { return &c.CAKey }, file: readBySigner, secret: privateKey,
 	},
 	{
 		Name: "ca_passphrase_file", Type: "text", Default: `""`, Empty: "the key has no passphrase",
 		Meaning: "the file whose first line is the passphrase of ca_key_file",
 		rule:    "must be the path of a file",
-		at:      func(c *Config) any { return &c.CAPassphrase }, clean: path,
+		at:      func(c *Config) any { return &c.CAPassphrase }, file: readBySigner, secret: passphrase,
 	},
 	{
 		Name: "renew_expired_days", Type: "whole number", Default: "0", Max: maxExpiredDays, Zero: "expired certificates are not renewed",
@@ -379,13 +388,13 @@ var ownKeys = []Key{
 		Name: "invitation", Type: "text", Default: `""`, Empty: "the certificate files must exist",
 		Meaning: "a token of kith invite, with which this node gets its certificate unless it has a valid one; the three files then default to pki/ca.pem, pki/node.crt and pki/node.key, and local_host to 0.0.0.0:24080",
 		rule:    "must be the token that kith invite has printed",
-		set:     setInvitation,
+		set:     setInvitation, secret: invitation,
 	},
 	{
 		Name: "invitation_file", Type: "text", Default: `""`, Empty: "only invitation",
 		Meaning: "the file that contains the token, instead of invitation",
 		rule:    "must be the path of a file",
-		at:      func(c *Config) any { return &c.InvitationFile }, clean: path,
+		at:      func(c *Config) any { return &c.InvitationFile }, file: readIfPresent, secret: invitation,
 	},
 	{
 		Name: "invitation_name", Type: "text", Default: `""`, Empty: "the invitation determines the name",
@@ -407,25 +416,25 @@ var ownKeys = []Key{
 		Name: "crl_file", Type: "text", Default: `""`, Empty: "ca.crl next to ca_cert_file, if there is one",
 		Meaning: "PEM file with a list of revoked certificates",
 		rule:    "must be the path of a PEM file",
-		at:      func(c *Config) any { return &c.CRL }, clean: path,
+		at:      func(c *Config) any { return &c.CRL }, file: read,
 	},
 	{
 		Name: "state_file", Type: "text", Default: `""`, Empty: "key_file with .state after it",
 		Meaning: "the file that keeps, for the next start, the last generation, in case the clock is set back, and members through which to join if the seeds have failed",
 		rule:    "must be the path of a file that this node may write",
-		at:      func(c *Config) any { return &c.StateFile }, clean: path,
+		at:      func(c *Config) any { return &c.StateFile }, file: written,
 	},
 	{
 		Name: "access_log", Type: "text", Default: `""`, Empty: "no access log",
 		Meaning: "the file that records which members have used the ports of this node, for kith log; with the previous file, it has at most 20 MB",
 		rule:    "must be the path of a file that this node may write",
-		at:      func(c *Config) any { return &c.AccessLog }, clean: path,
+		at:      func(c *Config) any { return &c.AccessLog }, file: written,
 	},
 	{
 		Name: "admin", Type: "text", Default: `""`, Empty: "kith/<short id>.sock in XDG_RUNTIME_DIR",
 		Meaning: "the socket through which the command reaches the node; a Go program needs daemon.Run for it",
 		rule:    "must be the path of a socket to create",
-		at:      func(c *Config) any { return &c.Admin }, clean: path,
+		at:      func(c *Config) any { return &c.Admin }, file: written,
 	},
 	{
 		Name: "dash", Type: "text", Default: `""`, Empty: "no page and no probes over HTTP",
@@ -437,7 +446,7 @@ var ownKeys = []Key{
 		Name: "dash_token_file", Type: "text", Default: `""`, Empty: "no token: only programs on this machine can use dash",
 		Meaning: "the file with the token that dash requires, at least 16 characters; a missing file is created",
 		rule:    "must be the path of a file",
-		at:      func(c *Config) any { return &c.DashTokenFile }, clean: path,
+		at:      func(c *Config) any { return &c.DashTokenFile }, file: readIfPresent, secret: token,
 	},
 	{
 		Name: "dash_hosts", Type: "list of texts", Default: "[]", Empty: "only addresses of this machine",
@@ -517,6 +526,12 @@ var ownKeys = []Key{
 		Meaning: "how many sessions of other members this node relays at once; an idle member without direct paths needs five",
 		at:      func(c *Config) any { return &c.MaxCircuits },
 	},
+	{
+		Name: originalPath, Type: "text", Default: `""`, Empty: "absolute paths are used as they are written",
+		Meaning: "where kith init or kith join has written this configuration; if it is moved together with key_file, the absolute paths of its files follow",
+		rule:    "must be an absolute path",
+		set:     checkOriginalPath,
+	},
 }
 
 const (
@@ -534,7 +549,7 @@ var openKeys = []Key{
 		Name: "open.key_file", Type: "text", Default: `""`, Empty: "a new key, and so a new identity, at each start",
 		Meaning: "the file with this node's secp256k1 key, as created by kith devp2p key",
 		rule:    "must be the path of a file with a key of 64 hex digits; a missing file is created",
-		at:      func(c *Config) any { return &c.Open.KeyFile }, clean: path,
+		at:      func(c *Config) any { return &c.Open.KeyFile }, file: written, secret: privateKey,
 	},
 	{
 		Name: "open.listen", Type: "text", Default: `"0.0.0.0:30303"`, Empty: "do not listen: this node only dials",
@@ -576,7 +591,7 @@ var openKeys = []Key{
 		Name: "open.nodes_file", Type: "text", Default: `""`, Empty: "nodes are not kept",
 		Meaning: "the file that keeps good nodes for the next start",
 		rule:    "must be the path of a file; a missing file is created",
-		at:      func(c *Config) any { return &c.Open.NodesFile }, clean: path,
+		at:      func(c *Config) any { return &c.Open.NodesFile }, file: written,
 	},
 	{
 		Name: "open.nat", Type: "text", Default: `"none"`, Empty: refused,

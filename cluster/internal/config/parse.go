@@ -14,10 +14,11 @@ import (
 
 // A field is one value of a configuration, as written.
 type field struct {
-	origin string // name of the layer
-	line   int
-	key    string // with its place: "phi_threshold", "open.listen", "serve[0].port"
-	raw    []byte // not empty; not checked yet, may not even be JSON
+	origin   string // name of the layer
+	line     int
+	key      string // with its place: "phi_threshold", "open.listen", "serve[0].port"
+	raw      []byte // not empty; not checked yet, may not even be JSON
+	declared *Key   // the row of the key; nil until merge has found it
 }
 
 // maxConfig limits the bytes of a layer.

@@ -15,7 +15,7 @@ import (
 
 // A Layer is one source of a configuration: a file, the environment, flags.
 type Layer struct {
-	// Name is for problems and Config.Origin. It may be empty.
+	// Name is for problems and Config.Origin, and the path of the layer's file if it has one. It may be empty.
 	Name string
 	// Data is a JSON object, which may contain // and /* */ comments.
 	Data []byte
@@ -25,7 +25,9 @@ type Layer struct {
 func FromLayers(layers ...Layer) (*Config, error) {
 	r := &reader{config: new(Config)}
 	for _, l := range layers {
-		r.merge(r.parse(l), "")
+		fields := r.parse(l)
+		r.relocate(l, fields)
+		r.merge(fields, "")
 	}
 	r.config.applyInvitedDefaults()
 	r.defaults()
@@ -82,6 +84,7 @@ func (r *reader) merge(fields []field, prefix string) {
 			r.unknown(f)
 			continue
 		}
+		f.declared = k
 		if line, ok := first[f.key]; ok {
 			r.reject(f, fmt.Sprintf("is set twice; the first time on line %d", line))
 			continue
@@ -175,7 +178,7 @@ func (r *reader) value(k *Key, f field) {
 		r.reject(f, k.rule) // the cause may quote the value
 	case err != nil:
 		r.reject(f, cause(f.raw, err, k.rule))
-	case k.Name == "dash_token_file" && f.isSecret():
+	case k.secret == token && f.isSecret():
 		r.warn(f, "looks like a token, but is used as the name of the file that has the token")
 	}
 }
@@ -228,7 +231,9 @@ func (r *reader) crossRules() {
 			key, rule = other, otherRule
 			f, _ = r.config.find(key)
 		}
-		r.reject(field{f.origin, f.line, key, []byte(r.config.Text(key))}, rule)
+		f.key = key
+		f.raw = []byte(r.config.Text(key))
+		r.reject(f, rule)
 	}
 	c, p := r.config, r.config.Profile
 	ms := func(d time.Duration) int64 { return d.Milliseconds() }

@@ -67,6 +67,7 @@ func TestEveryKeyIsApplied(t *testing.T) {
 			set = `"open": {` + set + `}`
 		}
 		switch {
+		case k.Name == "original_path": // it changes other keys while the file is read
 		case !ok:
 			t.Errorf("the key %s has no value in samples", k.Name)
 		case k.Name == "admin": // it is applied only when the socket is opened

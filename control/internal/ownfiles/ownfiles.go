@@ -61,7 +61,7 @@ func (o *Set) AddConfigFile(path string) { o.add(withheld|configuration, path) }
 // AddConfig adds the files that a configuration names. Those that a node derives from them, such as KEY.state, have
 // names that [files.Private] includes.
 func (o *Set) AddConfig(c *cluster.Config) {
-	o.Withhold(c.CA, c.Cert, c.Key, c.CAKey, c.CAPassphrase, c.CRL, c.StateFile, c.AccessLog, c.InvitationFile, c.DashTokenFile, c.Admin)
+	o.Withhold(c.Paths()...)
 	o.Withhold(admin.SocketDirs()...)
 	for _, path := range []string{c.CA, c.Cert, c.Key} {
 		dir := cert.Dir{Path: filepath.Dir(path)}
@@ -76,7 +76,6 @@ func (o *Set) AddConfig(c *cluster.Config) {
 	}
 	o.addCommands(c.Serve)
 	if c.Open != nil {
-		o.Withhold(c.Open.KeyFile, c.Open.NodesFile)
 		o.addCommands(c.Open.Serve)
 	}
 }
