@@ -13,7 +13,12 @@ import (
 var (
 	errWithheld = errors.New("withheld, because it belongs to the keys, state or configuration of the node")
 	errFixed    = errors.New("it cannot be written, because the node depends on it")
+	errCAKey    = errors.New("withheld, because ca.key is the name of the key of a CA")
 )
+
+// everywhere has the names that are withheld in every directory. The node cannot know where its operator keeps the
+// next CA or a copy of the present one, and kith certs would take an uploaded ca.key for the operator's.
+var everywhere = watched{withheld: []string{"ca.key"}}
 
 // A guard keeps one connection away from the private files. A nil guard, that of a client, allows everything.
 //
@@ -116,6 +121,8 @@ func (v *view) byName(name string, a access) error {
 	switch {
 	case v.names.withholds(name):
 		return errWithheld
+	case !v.isWithheld && everywhere.withholds(name): // byIdentity decides about a withheld directory
+		return errCAKey
 	case a != reading && v.names.fixes(name):
 		return errFixed
 	}
@@ -242,11 +249,17 @@ func (d exposedDir) Stat(path string) (fs.FileInfo, error) {
 	if err := d.guard.check(dir, name, info, reading); err != nil {
 		return nil, err
 	}
+	if err := d.checkLinkName(path); err != nil {
+		return nil, err
+	}
 	return info, explainMissing(filepath.ToSlash(path), missing)
 }
 
 // OpenFile opens only regular files, and only for reading.
 func (d exposedDir) OpenFile(path string, _ int, _ fs.FileMode) (*os.File, error) {
+	if err := d.checkLinkName(path); err != nil {
+		return nil, err
+	}
 	dir := d.root
 	dirPath, name := filepath.Split(followLinks(d, path))
 	if dirPath != "" {
@@ -258,4 +271,12 @@ func (d exposedDir) OpenFile(path string, _ int, _ fs.FileMode) (*os.File, error
 	}
 	f, _, err := d.guard.openEntry(dir, name)
 	return f, err
+}
+
+// checkLinkName rejects a ca.key that is a link to a file of another name, which is all that the guard sees.
+func (d exposedDir) checkLinkName(path string) error {
+	if d.guard != nil && everywhere.withholds(filepath.Base(path)) && followLinks(d, path) != path {
+		return errCAKey
+	}
+	return nil
 }

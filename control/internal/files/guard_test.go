@@ -60,6 +60,37 @@ func TestGuard_DirectRequests(t *testing.T) {
 	})
 }
 
+func TestGuard_CAKeyInAnyDirectory(t *testing.T) {
+	inBothDirections(t, func(t *testing.T, r *rig) {
+		r.server.Private = func() Private { return Private{} }
+		create(t, r.server.Dir, tree{"a/b/ca.key": secret, "link": "->a/b/ca.key", "c/ca.key": "->root", "c/root": "root"})
+		create(t, r.from, tree{"new": "new"})
+		before := read(t, r.to)
+		for _, path := range []string{"ca.key", "a/b/ca.key", "a/CA.Key", "a/ca.key.bak", "a/.ca.key.123", "link", "c/ca.key"} {
+			paths := []string{path, "copy"}
+			if r.upload {
+				paths = []string{"new", path}
+			}
+			r.want(r.newCopy(paths...), errCAKey.Error())
+			r.want(r.newOldCopy(paths...), errCAKey.Error())
+		}
+		check(t, r.to, before)
+	})
+}
+
+func TestGuard_CAKeyInATree(t *testing.T) {
+	inBothDirections(t, func(t *testing.T, r *rig) {
+		r.server.Private = func() Private { return Private{} }
+		public := tree{"a/ca.pem": "public", "a/africa.key": "public", "a/ca.keynote": "public"}
+		create(t, r.from, public)
+		create(t, r.from, tree{"a/ca.key": secret})
+		if got := r.attempt(r.newCopy(".", "")); !strings.Contains(got, errCAKey.Error()) {
+			t.Errorf("the copy has reported %q, want that ca.key is withheld", got)
+		}
+		check(t, r.to, public)
+	})
+}
+
 func TestGuard_Tree(t *testing.T) {
 	r := privateRig(t, false)
 	c := r.newCopy(".", "")
@@ -241,6 +272,13 @@ func TestFoldName(t *testing.T) {
 		{"pass.conﬁg", "paß.config", "PAſS.config"},
 		{"한.key", "\u1112\u1161\u11ab.key"},
 		{"éé", "e\u0301e\u0301"},
+		{"ключи", "КЛЮЧИ"},
+		{"отчёт", "ОТЧЕ\u0308Т"},
+		{"報告"},
+		{"写真"},
+		{"pki", "pkı"},
+		{"\xe4.key", "\xe4.KEY"},
+		{"\xf6.key"},
 	} {
 		groups[foldName(same[0])] = true
 		for _, name := range same {
@@ -249,7 +287,7 @@ func TestFoldName(t *testing.T) {
 			}
 		}
 	}
-	if len(groups) != 7 {
+	if len(groups) != 14 {
 		t.Errorf("different names have the same result: %q", slices.Collect(maps.Keys(groups)))
 	}
 }

@@ -12,10 +12,13 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
 )
 
 // Private has the paths of the files that a Server protects. They need not exist. Callers cannot replace any
-// directory or symbolic link that leads to one of them.
+// directory or symbolic link that leads to one of them. Besides them, the name ca.key is withheld in every directory.
 type Private struct {
 	// Withheld can be neither read nor written, and a directory includes everything in it. NAME also stands for
 	// NAME.* and .NAME.*, which are the names of temporary files and backups. *.EXT stands for any NAME.EXT.
@@ -263,7 +266,7 @@ func (w *watched) withholds(name string) bool {
 		if extension, isPattern := strings.CutPrefix(withheld, "*"); isPattern {
 			return strings.Contains(name, extension+".")
 		}
-		return isDerived(name, withheld) || name[0] == '.' && isDerived(name[1:], withheld)
+		return isDerived(name, withheld) || (name[0] == '.' && isDerived(name[1:], withheld))
 	})
 }
 
@@ -273,35 +276,31 @@ func isDerived(name, base string) bool {
 	return ok && strings.HasPrefix(rest, ".")
 }
 
-// asciiForms are the characters that become ASCII by full case folding or canonical decomposition (CaseFolding.txt
-// and UnicodeData.txt), and not by strings.ToLower.
-var asciiForms = strings.NewReplacer(
-	"ß", "ss", "ſ", "s", "ı", "i", "ﬀ", "ff", "ﬁ", "fi", "ﬂ", "fl", "ﬃ", "ffi", "ﬄ", "ffl", "ﬅ", "st", "ﬆ", "st", "\u037e", ";", "\u1fef", "`",
-)
-
-// foldName returns the same text for names that some file system treats as one, and for a few more: without tables
-// for Unicode normalization, each run of characters outside ASCII, or with combining marks, becomes one slash.
+// foldName returns the same text for names that some file system treats as one. A part between dots that is not
+// UTF-8 keeps its bytes, which would otherwise all become U+FFFD.
 func foldName(name string) string {
-	if !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }) {
+	isASCII := !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf })
+	if isASCII {
 		return strings.ToLower(name)
 	}
-	name = strings.ReplaceAll(name, "İ", "I\u0307") // ToLower would drop the dot
-	var folded []byte
-	for _, r := range asciiForms.Replace(strings.ToLower(name)) {
-		switch {
-		case r < utf8.RuneSelf:
-			folded = append(folded, byte(r))
-			continue
-		case unicode.Is(unicode.Cf, r): // HFS+ ignores these
-			continue
-		case unicode.IsMark(r) && len(folded) > 0:
-			folded = folded[:len(folded)-1]
-		}
-		if len(folded) == 0 || folded[len(folded)-1] != '/' {
-			folded = append(folded, '/')
+	parts := strings.Split(name, ".")
+	for i, part := range parts {
+		if utf8.ValidString(part) {
+			parts[i] = foldText(part)
 		}
 	}
-	return string(folded)
+	return strings.Join(parts, ".")
+}
+
+// foldText is the canonical caseless form of Unicode, with the additions of two file systems.
+func foldText(text string) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Cf, r) { // HFS+ ignores these
+			return -1
+		}
+		return unicode.ToUpper(r) // NTFS compares in upper case
+	}, norm.NFD.String(text))
+	return norm.NFD.String(cases.Fold().String(text))
 }
 
 func has(files []found, info fs.FileInfo) bool {
