@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,8 +51,27 @@ type authority struct {
 }
 
 func (f *authority) open(a *app) (cert.Dir, error) {
+	if f.isAmbiguous() {
+		a.Note("kith: warning: using the CA of the working directory; --dir pki chooses the other one")
+	}
 	f.Dir = cmp.Or(f.Dir, defaultCADir())
 	return openAuthority(a, f.Dir, f.PassphraseFile)
+}
+
+// isAmbiguous reports whether there is no --dir, and its two defaults have different CAs.
+func (f *authority) isAmbiguous() bool {
+	here, ofInit := cert.Dir{Path: "."}, cert.Dir{Path: "pki"}
+	if f.Dir != "" || !exists(here.CAKeyPath()) || !exists(ofInit.CAPath()) {
+		return false
+	}
+	// An unreadable file has no CAs, and so differs from a valid one.
+	ours, _ := readPEM(here.CAPath(), cert.DecodeCerts)
+	theirs, _ := readPEM(ofInit.CAPath(), cert.DecodeCerts)
+	return !slices.EqualFunc(ours, theirs, haveSameKey)
+}
+
+func haveSameKey(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
 }
 
 // defaultCADir chooses between the defaults of kith certs ca and kith init.

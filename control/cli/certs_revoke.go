@@ -1,9 +1,15 @@
 package cli
 
 import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"kith/cert"
 	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
 )
@@ -22,6 +28,9 @@ it to all others. On the machine of the CA, a member that uses the same director
 If a node of this CA runs on this machine, its revocations are added to the list, and a name may also be
 that of a member whose certificate was issued elsewhere. Revocations made at different machines merge.
 
+Without --dir, nothing is revoked if the CA is in doubt: if the working directory and pki have different CAs,
+or if the nodes on this machine know a name only as that of a member with another CA.
+
 Then back up the directory: with an older ca.crl or issued.pem not every certificate can be revoked.
 
 Example:
@@ -31,7 +40,7 @@ Example:
 }
 
 func (c *certsRevokeCmd) Run(a *app) error {
-	dir, err := c.open(a)
+	dir, err := c.openIntended(a)
 	if err != nil {
 		return err
 	}
@@ -52,4 +61,70 @@ func (c *certsRevokeCmd) Run(a *app) error {
 		t.Notes = []string{"Next: copy " + doc.File + " next to the ca.pem of one member, unless one uses this directory; the others receive it"}
 		return t
 	})
+}
+
+// openIntended does not guess the CA, because a revocation by the wrong one succeeds and leaves the member in its
+// cluster. With --dir, the user has decided, and a doubt is only a warning.
+func (c *certsRevokeCmd) openIntended(a *app) (cert.Dir, error) {
+	if c.isAmbiguous() {
+		return cert.Dir{}, exit.Errorf(exit.Usage, "add --dir pki for the CA of kith init, or --dir . for the other one",
+			"missing flags: --dir=DIR, because the working directory and pki have different CAs")
+	}
+	isChosen := c.Dir != ""
+	dir, err := c.open(a)
+	if err != nil {
+		return dir, err
+	}
+	ca, err := dir.CA()
+	if err != nil {
+		return dir, exit.With(err, exit.Config, certhint.Revoke(err, dir))
+	}
+	for _, name := range membersOfOtherCAs(a, ca.Cert, c.Names) {
+		doubt := fmt.Sprintf("the member %s that the nodes on this machine know has no certificate signed with %s", name, dir.CAKeyPath())
+		if !isChosen {
+			return dir, exit.Errorf(exit.Usage, "--dir names the directory of the CA that has issued its certificate",
+				"missing flags: --dir=DIR, because %s", doubt)
+		}
+		a.Note("kith: warning: %s, so it may remain a member", doubt)
+	}
+	warnOfOtherIssuers(a, dir, ca.Cert, c.Names)
+	return dir, nil
+}
+
+// membersOfOtherCAs returns the names that running nodes list as members, provided that none of these nodes knows
+// the CA. A node that cannot answer proves nothing, and consult warns of it.
+func membersOfOtherCAs(a *app, ca *x509.Certificate, names []string) (found []string) {
+	var listed []admin.Member
+	for _, running := range admin.Running(a.ctx) {
+		var known cert.Ledger
+		if consultNode(a, running.Admin, []*x509.Certificate{ca}, append(slices.Clip(names), running.Name), &known) != nil {
+			continue
+		}
+		if len(known.Certs)+len(known.Lists) > 0 {
+			return nil
+		}
+		client := admin.Open(running.Admin)
+		present, _ := client.Members(a.ctx) // a node of an open network has none
+		past, _ := client.Past(a.ctx)
+		client.Close()
+		listed = slices.Concat(listed, present.Members, past.Members)
+	}
+	for _, name := range names {
+		if slices.ContainsFunc(listed, func(m admin.Member) bool { return m.Name == name }) {
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+// warnOfOtherIssuers covers the replacement of a CA, during which members trust two, and each revokes only its own
+// certificates.
+func warnOfOtherIssuers(a *app, dir cert.Dir, ca *x509.Certificate, names []string) {
+	trusted, _ := readPEM(dir.CAPath(), cert.DecodeCerts) // dir.CA has read it
+	for _, other := range trusted {
+		if !haveSameKey(other, ca) && ca.CheckSignatureFrom(other) != nil {
+			a.Note("kith: warning: %s also has the CA %q; if that has issued a certificate to %s, revoke it there too",
+				dir.CAPath(), cert.Name(other), strings.Join(names, " or "))
+		}
+	}
 }
