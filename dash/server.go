@@ -18,7 +18,8 @@
 //	GET /livez, /readyz                  the probes
 package dash
 
-// guard.go decides which requests are answered. overview.go describes the data, snapshot.go collects it from
+// guard.go decides which requests are answered, and token.go replaces their token.
+// overview.go describes the data, snapshot.go collects it from
 // the node, and stream.go sends its changes. probes.go answers the probes, and page.html is the whole page.
 
 import (
@@ -63,7 +64,7 @@ type Server struct {
 	// Addr is the "host:port" to listen on. Port 0 picks a free port. Empty means DefaultAddr.
 	Addr string
 	// Token is a secret that callers must know, except for the page without data and for short answers
-	// of the probes. It may be empty only if Addr is a loopback address.
+	// of the probes. It may be empty only if Addr is a loopback address. See also ReplaceToken.
 	Token string
 	// Hosts are names at which the page may be used, besides localhost and the address of the listener.
 	// Other names are rejected: a foreign page could have its own name resolved to this machine, and
@@ -78,6 +79,7 @@ type Server struct {
 
 	streams atomic.Int32 // open ones
 	shared  snapshots
+	grant   atomic.Pointer[grant] // nil before Start; replaced while mu is held
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
 	http   *http.Server
@@ -104,14 +106,15 @@ func (s *Server) Start() error {
 	if err != nil {
 		return fmt.Errorf("dash: %w", err)
 	}
-	if ip := ln.Addr().(*net.TCPAddr).IP; s.Token == "" && !ip.IsLoopback() {
+	if err := checkToken(s.Token, ln.Addr()); err != nil {
 		ln.Close()
-		return fmt.Errorf("%w: %v", ErrNoToken, ln.Addr())
+		return err
 	}
+	s.grant.Store(newGrant(guard{token: s.Token, hosts: s.Hosts, next: s.Handler()}))
 	ctx, stop := context.WithCancel(context.Background())
 	s.listen, s.stop, s.loop = ln, stop, new(sync.WaitGroup)
 	s.http = &http.Server{
-		Handler:           &guard{token: s.Token, hosts: s.Hosts, next: s.Handler()},
+		Handler:           http.HandlerFunc(s.serveGuarded),
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       30 * time.Second,
 		MaxHeaderBytes:    16 << 10,
@@ -173,8 +176,8 @@ func (s *Server) URL() string {
 		host = loopback
 	}
 	page := "http://" + net.JoinHostPort(host.String(), fmt.Sprint(at.Port())) + "/"
-	if s.Token != "" {
-		page += "#" + url.Values{"token": {s.Token}}.Encode()
+	if token := s.grant.Load().guard.token; token != "" {
+		page += "#" + url.Values{"token": {token}}.Encode()
 	}
 	return page
 }

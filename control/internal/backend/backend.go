@@ -55,6 +55,8 @@ type Info struct {
 	Private func() files.Private
 	// File is nil if the node has no configuration file to reload.
 	File ConfigFile
+	// ReloadToken, unless it is nil, reads the token of the dashboard again. A File does that itself.
+	ReloadToken func() (changed bool, err error)
 	// Embedded means that a Go program runs the node. Commands can then narrow its access rules, but not replace them.
 	Embedded bool
 	// NoLeave means that the program would continue without its cluster, so the operation leave is rejected.

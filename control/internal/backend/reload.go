@@ -19,13 +19,25 @@ func (o operations) reload(ctx context.Context, _ none) (admin.Reloaded, error) 
 	if o.info.File != nil {
 		return o.info.File.ReloadConfig(ctx)
 	}
+	var hasNewToken bool
+	var tokenErr error
+	if o.info.ReloadToken != nil {
+		hasNewToken, tokenErr = o.info.ReloadToken()
+	}
 	if o.cluster != nil {
 		if err := o.cluster.node.Reload(ctx); err != nil {
 			return admin.Reloaded{}, exit.With(err, exit.Config, "")
 		}
 	}
+	if tokenErr != nil {
+		return admin.Reloaded{}, tokenErr
+	}
+	reloaded := "certificates"
+	if hasNewToken {
+		reloaded += " and the token of the dashboard"
+	}
 	return admin.Reloaded{}, exit.Errorf(exit.Partly, "restart the node to change its settings",
-		"reload: the node was not started with kith up -c FILE, so it reloads only certificates")
+		"reload: the node was not started with kith up -c FILE, so it reloads only %s", reloaded)
 }
 
 // compareConfig lets a command that follows an edit of the file see the problem at once.

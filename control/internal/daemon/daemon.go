@@ -11,6 +11,7 @@ package daemon
 //	daemon.go      starts and stops the nodes, the local socket and the dashboard
 //	prepare.go     applies the keys that cluster.Config.Node leaves out
 //	reload.go      applies a changed configuration, and reports one that is not applied
+//	dashtoken.go   reloads the token of the dashboard
 //	serve.go       the key serve
 //	forward.go     the key forward
 //	join.go        exit codes and hints for a failed join and a lost identity
@@ -162,6 +163,7 @@ func (d *Daemon) listen(started time.Time) error {
 	info := backend.Info{Version: d.Config.Version, Kith: buildinfo.Version(), Seeds: d.Config.Seeds, Admin: d.Socket, Started: started}
 	info.Embedded = d.Embedded
 	info.Private = d.Own.Private
+	info.ReloadToken = d.reloadDashToken
 	if d.Load != nil {
 		info.File = d
 	}
@@ -184,10 +186,11 @@ func (d *Daemon) Live() bool {
 	return d.Cluster == nil || d.Cluster.Live() || d.Cluster.Err() != nil || slices.ContainsFunc(d.Cluster.Problems(), isRejected)
 }
 
-// Reload answers a SIGHUP. It makes the node use changed certificates and a changed configuration file now.
+// Reload answers a SIGHUP. It makes the node read its certificates, its configuration and the dashboard's token again.
 func (d *Daemon) Reload(ctx context.Context) {
 	if d.Load == nil {
 		_ = d.reloadCertificates(ctx) // prints its result
+		_, _ = d.reloadDashToken()    // so does this
 		return
 	}
 	_, _ = d.ReloadConfig(ctx) // prints its result
