@@ -14,6 +14,7 @@ import (
 const recoveryShell = `
 address_pub=127.0.0.1:1 address_pub2=127.0.0.1:2
 scp() { cp -p "$(sed -E "s,^([a-z0-9]+):,$top/\1/," <<<"$1")" "$(sed -E "s,^([a-z0-9]+):,$top/\1/," <<<"$2")"; }
+ssh() { mkdir -p "$top/$1" && (cd "$top/$1" && sh -c "${*:2}"); }
 await() { until "${@:2}" 2>&1 | grep -E "$1"; do sleep 0.3; done; }
 reaches() { until kith ping "$1" -n 1; do sleep 0.3; done; }
 stop() { local pid; pid=$(cat .pid); kith leave; wait "$pid"; }
