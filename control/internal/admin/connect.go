@@ -114,7 +114,9 @@ func peerHeaders(peer tunnel.Conn) string {
 
 // join turns the connection of a request into one with peer. It returns when that is closed.
 func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn, notices *tunnel.NoticeQueue) error {
-	conn, in, err := s.takeOver(w, streamProtocol, "Kith-Confirm: 1\r\n"+peerHeaders(peer))
+	counted, header, remove := s.conns.add(peer)
+	defer remove()
+	conn, in, err := s.takeOver(w, streamProtocol, "Kith-Confirm: 1\r\n"+header+peerHeaders(peer))
 	if err != nil {
 		tunnel.Reset(peer, err)
 		return err
@@ -123,7 +125,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn, 
 	stream := tunnel.NewStream(conn, in)
 	stream.SendNotices(notices)
 	defer notices.Close()
-	_ = tunnel.Join(r.Context(), stream, peer) // both sides have seen the error
+	_ = tunnel.Join(r.Context(), stream, counted) // both sides have seen the error
 	return nil
 }
 

@@ -19,6 +19,7 @@ var FrameOperations = []Operation{
 	{Name: "connect", Func: bindFrame((*programConn).connect), Doc: "`id`, `port`, `name`, `mode` and `max_message` of the port; request and send use the id of this operation. The peer may join within the timeout (default: 5 s). The peer `@NAME` is a service, which needs no `port` and ignores one. Its calls are distributed among all members that offer it. It stays open; `cancel` lets calls in progress finish"},
 	{Name: "serve", Func: bindFrame((*programConn).servePort), Doc: "`{}` when members can use the port. The mode is `request`, `send`, `unreliable` or `stream`. It stays open. When the node has read `cancel`, it sends no further message, and the port can be served again. With `share`, [several programs](#share-a-port) can serve it"},
 	{Name: "drain", Func: bindFrame((*programConn).drain), Doc: "`{}` when all ports of the program are closed and it has answered their messages, so that it can [stop](#stop-a-program). Otherwise `ETIMEDOUT` after the timeout (default: 6 s)"},
+	{Name: "written", Func: bindFrame((*programConn).written), Doc: "an object with an entry for each of these [connections](#connections) that is still open, by its number: the `bytes` that the node has passed on to the peer, and whether the data has `ended`"},
 	{Name: "publish", Func: bindFrame((*programConn).openTopic), Doc: "`name`, `mode` and `max_message`, as for a port of mode `send`. Each send with the id of this operation publishes a message on the [topic](#topics), and may follow without waiting for this result. It stays open"},
 }
 

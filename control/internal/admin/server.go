@@ -52,6 +52,7 @@ type Server struct {
 
 	groups     portGroups
 	room       portRoom
+	conns      countedConns
 	unaccepted sync.Map // *unaccepted by its token
 }
 

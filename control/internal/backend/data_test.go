@@ -3,6 +3,7 @@ package backend_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"kith/cluster"
 	"kith/control/internal/admin"
@@ -22,6 +24,7 @@ import (
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
 	"kith/control/internal/tunnel"
+	"kith/internal/deadline"
 	"kith/p2p/p2ptest"
 )
 
@@ -307,6 +310,38 @@ func (p *program) stream(t *testing.T, request string) (*tunnel.Stream, http.Hea
 	t.Cleanup(func() { conn.Close() })
 	in, header, err := framestest.Upgrade(conn, request, "kith-stream", "")
 	return tunnel.NewStream(conn, in), header, err
+}
+
+func TestMessages_Written(t *testing.T) {
+	a, b := startPair(t)
+	tokens := make(chan string, 1)
+	serve(t, b, `{"do":"serve","port":7,"name":"sink","mode":"stream"}`, func(m *frames.MessageBody, _ func([]byte, error)) { tokens <- string(m.Data) })
+	conn, header, err := a.stream(t, "connect?peer=b&port=7&wait=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	peer, _, err := b.stream(t, "accept?connection="+<-tokens)
+	if err != nil {
+		t.Fatal(err)
+	}
+	number := header.Get("Kith-Connection")
+	await := func(step error, want string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var got json.RawMessage
+		err := deadline.Poll(ctx, time.Millisecond, func() bool {
+			do(t, a, `{"do":"written","connections":[`+number+`,999]}`, &got)
+			return string(got) == want
+		})
+		if err := errors.Join(step, err); err != nil {
+			t.Fatalf("written = %s, want %s: %v", got, want, err)
+		}
+	}
+	_, err = conn.Write([]byte("hello"))
+	await(err, `{"`+number+`":{"bytes":5,"ended":false}}`)
+	await(conn.CloseWrite(), `{"`+number+`":{"bytes":5,"ended":true}}`)
+	await(peer.CloseWrite(), `{}`)
 }
 
 func TestMessages_Connections(t *testing.T) {

@@ -35,6 +35,7 @@ func (b *Backend) Operations(s *admin.Server) []admin.Operation {
 		{Name: "get", Method: "GET", Func: admin.Bind(o.get), InOrder: true, Doc: "`{\"value\": \"BASE64\"}`, or `{}` if the member has not set the key"},
 		{Name: "topics", Method: "GET", Func: admin.Bind(o.topicList), Doc: "the document of `kith topics -o json`"},
 		{Name: "subscribe", Method: "GET", Func: admin.Bind(o.subscribe), Paced: true, Doc: "the documents of `kith sub TOPIC -o json`. It stays open. In frames, the result is `{}`, and [messages and gaps](#topics) follow"},
+		{Name: "arrived", Method: "POST", Func: admin.Bind(o.arrived), Doc: "`{}` when the nodes of these members have received what this node has sent to them so far. Each line of `peers` is a member or `@NAME`; those without a session are skipped. The default timeout is 6 s"},
 		{Name: "flush", Method: "POST", Func: admin.Bind(o.flush), Doc: "`{}` when the nodes of all subscribers have confirmed what was published on the topic, or without one on all topics. Otherwise `EUNCONFIRMED`, at the latest after the timeout (default: 30 s)"},
 		{Name: "call_all", Method: "POST", Func: admin.BindCall(o.callAll), Doc: "a document for each member that offers the [service](#calls-to-groups), as its reply arrives: `name`, `id`, `generation`, `port`, and either `data` or `error`. In frames they are events, and the result `{}` follows the last one"},
 		{Name: "send_all", Method: "POST", Func: admin.Bind(o.sendAll), Doc: "`{}` when the message is on its way to all members that offer the service"},

@@ -1,0 +1,27 @@
+package backend
+
+import (
+	"context"
+	"strings"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/arrival"
+)
+
+type arrivedArgs struct {
+	Peers   string        `json:"peers"`
+	Timeout admin.Timeout `json:"timeout"`
+}
+
+func (o operations) arrived(ctx context.Context, a arrivedArgs) (none, error) {
+	switch {
+	case o.cluster == nil:
+		return none{}, exit.Errorf(exit.Usage, "", "arrived: this node is not in a cluster")
+	case a.Peers == "":
+		return none{}, exit.Errorf(exit.Usage, "", "arrived: the peers are missing")
+	}
+	ctx, cancel := a.Timeout.Context(ctx, admin.DrainTimeout)
+	defer cancel()
+	return none{}, arrival.Await(ctx, o.cluster.node, strings.Split(a.Peers, "\n"))
+}
