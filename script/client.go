@@ -16,7 +16,8 @@ import (
 type client struct {
 	endpointBase
 	port     *port.Client
-	inFlight sync.WaitGroup // sends and requests; no new ones start once the script has closed the client
+	peer     string         // its ID
+	inFlight sync.WaitGroup // requests; no new ones start once the script has closed the client
 }
 
 func (c *client) release() { _ = c.port.Close() } // never fails
@@ -24,6 +25,7 @@ func (c *client) release() { _ = c.port.Close() } // never fails
 func (c *client) close() {
 	c.owner.run.removeEndpoint(c)
 	c.owner.run.spawn(func() {
+		<-c.outbox.flushed()
 		c.inFlight.Wait()
 		c.release()
 	})
@@ -82,7 +84,7 @@ func (v *vm) connect(a args) (js.Value, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &client{endpointBase: endpointBase{instance: t.instance, owner: v}, port: p}
+		c := &client{endpointBase: endpointBase{instance: t.instance, owner: v}, port: p, peer: p.Peer().ID.String()}
 		if err := v.run.keepEndpoint(c); err != nil {
 			c.release()
 			return nil, err
@@ -145,18 +147,7 @@ func (v *vm) send(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	done, err := v.beginPromise(a.float(0))
-	if err != nil {
-		return js.Value{}, err
-	}
-	c.inFlight.Add(1)
-	o := outgoing{len(data), func(ctx context.Context) error {
-		defer c.inFlight.Done()
-		return c.port.Send(ctx, data)
-	}, done}
-	if err := c.outbox.add(v.run, o); err != nil {
-		c.inFlight.Done()
-		done(nil, err)
-	}
+	send := func(ctx context.Context) error { return c.port.Send(ctx, data) }
+	v.postMessage(a.float(0), c.instance.backlog.current(c.peer), &c.outbox, outgoing{size: len(data), send: send})
 	return js.Value{}, nil
 }

@@ -26,12 +26,15 @@ type connection struct {
 	endpointBase
 	stream  *port.Conn
 	from    port.Addr // the peer
+	peer    string    // its ID
 	port    uint16
 	reading atomic.Bool
 	full    bool    // the last chunk was; belongs to the Read in progress
 	served  callRef // of the handler; zero if the script has dialled
 	ended   bool    // by end; belongs to the VM's goroutine
 	state   atomic.Int32
+
+	progressed atomic.Bool // data was sent since linger has last looked
 }
 
 // The states of a connection. When it is no longer open, reads return the end, and writes fail. Only the
@@ -58,11 +61,11 @@ func newConnection(in *instance, owner *vm, conn net.Conn) *connection {
 	stream := conn.(*port.Conn) // as cluster.Node documents
 	from := stream.RemoteAddr().(port.Addr)
 	number := cmp.Or(from.Port, stream.LocalAddr().(port.Addr).Port) // the end that has dialled has none
-	return &connection{endpointBase: endpointBase{instance: in, owner: owner}, stream: stream, from: from, port: number}
+	return &connection{endpointBase: endpointBase{instance: in, owner: owner}, stream: stream, from: from, peer: from.Node.ID.String(), port: number}
 }
 
-// lingerTimeout is how long a connection that the script has closed may take to send what was written
-// before. It is that of VMs that are replaced.
+// lingerTimeout is how long a connection that the script has closed may take to send the next piece of what was
+// written before. It is that of VMs that are replaced.
 const lingerTimeout = retireTimeout
 
 // release closes the connection at once. Unless it is finishing and everything is sent, the peer receives
@@ -92,14 +95,24 @@ func (c *connection) close() {
 // finish sends what waits in the outbox and then the end.
 func (c *connection) finish() {
 	c.stop(connFinishing)
-	limit := time.NewTimer(lingerTimeout)
-	defer limit.Stop()
-	select {
-	case <-c.outbox.flushed():
-	case <-limit.C:
-	}
+	c.linger()
 	c.owner.run.removeEndpoint(c)
 	c.release()
+}
+
+// linger returns when the outbox is empty, or has made no progress during a whole lingerTimeout.
+func (c *connection) linger() {
+	c.progressed.Store(false)
+	for {
+		select {
+		case <-c.outbox.flushed():
+			return
+		case <-time.After(lingerTimeout):
+		}
+		if !c.progressed.Swap(false) {
+			return
+		}
+	}
 }
 
 // stop changes the state of an open connection, and makes a Read that is waiting return. It reports
@@ -228,15 +241,21 @@ func (v *vm) write(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	return v.transmit(a, len(data), func(c *connection) error {
-		_, err := c.stream.Write(data)
-		return c.failed("write to", err)
+	return v.transmit(a, len(data), func(c *connection, progress func(int)) error {
+		for rest := data; ; {
+			n, err := c.stream.Write(rest[:min(len(rest), maxChunk)]) // in pieces, so that a large write shows progress
+			progress(n)
+			rest = rest[n:]
+			if err != nil || len(rest) == 0 {
+				return c.failed("write to", err)
+			}
+		}
 	})
 }
 
 // endWriting implements end: the peer receives the end of the data, but can still send.
 func (v *vm) endWriting(a args) (js.Value, error) {
-	out, err := v.transmit(a, 0, func(c *connection) error { return c.failed("write to", c.stream.CloseWrite()) })
+	out, err := v.transmit(a, 0, func(c *connection, _ func(int)) error { return c.failed("write to", c.stream.CloseWrite()) })
 	if c, open := v.endpoint(a, 1).(*connection); open && err == nil {
 		c.ended = true
 	}
@@ -244,7 +263,7 @@ func (v *vm) endWriting(a args) (js.Value, error) {
 }
 
 // transmit calls send after the earlier writes and settles the promise with its error.
-func (v *vm) transmit(a args, size int, send func(*connection) error) (js.Value, error) {
+func (v *vm) transmit(a args, size int, send func(c *connection, progress func(bytes int)) error) (js.Value, error) {
 	c, err := v.connection(a, 1)
 	if err != nil {
 		return js.Value{}, err
@@ -252,13 +271,22 @@ func (v *vm) transmit(a args, size int, send func(*connection) error) (js.Value,
 	if c.ended {
 		return js.Value{}, operr.New("write after end", syscall.EPIPE)
 	}
-	done, err := v.beginPromise(a.float(0))
-	if err != nil {
-		return js.Value{}, err
+	t, left := c.instance.backlog.current(c.peer), size
+	t.writes.Add(1)
+	t.bytes.Add(int64(size))
+	progress := func(n int) {
+		left -= n
+		t.bytes.Add(-int64(n))
+		c.progressed.Store(true)
 	}
-	if err := c.outbox.add(v.run, outgoing{size, func(context.Context) error { return send(c) }, done}); err != nil {
-		done(nil, err)
-	}
+	v.post(a.float(0), &c.outbox, outgoing{
+		size: size,
+		send: func(context.Context) error { return send(c, progress) },
+		done: func(error) {
+			t.bytes.Add(-int64(left))
+			t.writes.Add(-1)
+		},
+	})
 	return js.Value{}, nil
 }
 

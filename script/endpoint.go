@@ -1,7 +1,6 @@
 package script
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -144,24 +143,4 @@ func (v *vm) closeEndpoint(a args) (js.Value, error) {
 		e.close()
 	}
 	return js.Value{}, nil
-}
-
-// flushTimeout is how long p2p.close waits for messages that were sent before it.
-const flushTimeout = time.Second
-
-// flush waits until a node and its endpoints have sent their queues.
-func (r *runner) flush(ctx context.Context, in *instance) {
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
-	defer cancel()
-	queues := []*outbox{&in.published}
-	for _, e := range r.endpointsWhere(func(e endpoint) bool { return e.base().instance == in }) {
-		queues = append(queues, &e.base().outbox)
-	}
-	for _, q := range queues {
-		select {
-		case <-q.flushed():
-		case <-ctx.Done():
-			return
-		}
-	}
 }

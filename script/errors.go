@@ -45,6 +45,18 @@ func (g *rateLimit) allow() (suppressed int, ok bool) {
 	return suppressed, true
 }
 
+// reportSuppressed prints the number of the last errors, which no later message will mention.
+func (v *vm) reportSuppressed() {
+	g := &v.failures
+	g.mu.Lock()
+	n := g.suppressed
+	g.suppressed = 0
+	g.mu.Unlock()
+	if n > 0 {
+		v.run.print("%d errors were not printed\n", n)
+	}
+}
+
 // uncaught prints an uncaught error. In the main script it also terminates the program, as in Node.js.
 // Errors of send and write are exempt, because scripts need not wait for their promises. Those that
 // appear while the program exits are ignored, because its exit has caused them.

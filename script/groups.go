@@ -10,9 +10,13 @@ import (
 
 // The functions of this file have the first arguments of callService.
 
+// sendAll keeps no order, because a member that is stuck would then delay each message to the others by 10 s.
 func (v *vm) sendAll(a args) (js.Value, error) {
-	return v.callService(a, "sendAll", func(ctx context.Context, s *cluster.Service, data []byte) (result, error) {
-		return within(ctx, requestTimeout, func(ctx context.Context) (result, error) { return nil, s.SendAll(ctx, data) })
+	return v.postToService(a, "sendAll", func(s *cluster.Service, data []byte) outgoing {
+		return outgoing{size: len(data), unordered: true, send: func(ctx context.Context) error {
+			_, err := within(ctx, requestTimeout, func(ctx context.Context) (result, error) { return nil, s.SendAll(ctx, data) })
+			return err
+		}}
 	})
 }
 

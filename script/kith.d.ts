@@ -220,7 +220,10 @@ declare module "native/js_p2p.js" {
     once<E extends keyof P2PEvents>(event: E, listener: (this: P2PNat, what: P2PEvents[E]) => void): this;
     off<E extends keyof P2PEvents>(event: E, listener: (this: P2PNat, what: P2PEvents[E]) => void): this;
 
-    /** Completes the current calls, leaves the cluster and closes the node. */
+    /**
+     * Waits for the sends, writes and publications that were begun; after 6 s without progress it prints what
+     * remains. Then it completes the current calls, leaves the cluster and closes the node.
+     */
     close(): Promise<void>;
 
     /** Closes the node at the end of a block with `await using`. */
@@ -240,7 +243,8 @@ declare module "native/js_p2p.js" {
 
     /**
      * Sends a message to a port of mode 1 or 3. The promise resolves when the message was accepted for
-     * sending, which takes longer if the peer is slow. You need not wait for it.
+     * sending, which takes longer if the peer is slow. You need not wait for it: up to 128 MiB are
+     * queued, and a failure that you ignore is printed.
      */
     send(payload: Payload): Promise<void>;
 

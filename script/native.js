@@ -25,7 +25,66 @@
     return promise;
   }
 
+  // post is async for sends, writes and publications, of which a loop can begin more than the heap has room for
+  // promises and stacks. Beyond maxTraced calls in progress, it returns a Receipt.
+  const maxTraced = 1024;
+
+  function post(start, isSend = true) {
+    if (pending.size < maxTraced) return async(start, isSend);
+    const index = receipts++;
+    const pageNumber = Math.floor(index / pageSize);
+    if (index % pageSize === 0) pages.set(pageNumber, { open: pageSize, results: new Array(pageSize).fill(), isSend: new Uint8Array(pageSize) });
+    const page = pages.get(pageNumber);
+    try {
+      start(-1 - index);
+      page.isSend[index % pageSize] = isSend;
+    } catch (e) {
+      settleReceipt(index, true, e);
+    }
+    return new Receipt(page.results, index % pageSize);
+  }
+
+  // The results of receipts are in pages, which are forgotten when they are complete. Go knows them by negative numbers.
+  const pageSize = 256;
+  const pages = new Map();
+  const succeeded = { promise: Promise.resolve(), resolve() {} };
+  let receipts = 0;
+
+  // A Receipt acts as a promise, but creates one only when the script asks for the result or the call fails. One that
+  // the script ignores is freed at once, and leaves only its place in a page.
+  class Receipt {
+    #results;
+    #at;
+
+    constructor(results, at) {
+      this.#results = results;
+      this.#at = at;
+    }
+
+    then(resolved, rejected) {
+      this.#results[this.#at] ??= Promise.withResolvers();
+      return this.#results[this.#at].promise.then(resolved, rejected);
+    }
+  }
+
+  Object.setPrototypeOf(Receipt.prototype, Promise.prototype); // for catch, finally and instanceof
+
+  function settleReceipt(index, failed, error) {
+    const pageNumber = Math.floor(index / pageSize);
+    const page = pages.get(pageNumber);
+    const at = index % pageSize;
+    if (--page.open === 0) pages.delete(pageNumber);
+    if (failed && page.isSend[at]) sendErrors.add(error);
+    page.results[at] ??= failed ? Promise.withResolvers() : succeeded;
+    if (failed) page.results[at].reject(error);
+    else page.results[at].resolve();
+  }
+
   function settle(number, failed, value) {
+    if (number < 0) {
+      settleReceipt(-1 - number, failed, value);
+      return;
+    }
     const call = pending.get(number);
     if (call === undefined) return;
     pending.delete(number);
@@ -108,7 +167,7 @@
     }
 
     publish(topic, payload) {
-      return async((call) => host.publish(call, this.#node, topic, payload));
+      return post((call) => host.publish(call, this.#node, topic, payload), false);
     }
 
     async flush(options) {
@@ -219,7 +278,7 @@
     }
 
     send(payload) {
-      return async((call) => host.send(call, this.#client, payload), true);
+      return post((call) => host.send(call, this.#client, payload));
     }
 
     // The index is not enumerable, so that the reply is printed, compared and encoded like any Uint8Array.
@@ -345,12 +404,12 @@
     }
 
     write(data) {
-      return async((call) => host.write(call, this.#conn, data), true);
+      return post((call) => host.write(call, this.#conn, data));
     }
 
     async end(data) {
       const written = data === undefined ? undefined : this.write(data);
-      await Promise.all([written, async((call) => host.endWriting(call, this.#conn), true)]);
+      await Promise.all([written, post((call) => host.endWriting(call, this.#conn))]);
       this.#close(writing);
     }
 
@@ -401,7 +460,7 @@
     }
 
     send(payload) {
-      return async((call) => host.sendService(call, this.#node, this.#name, payload), true);
+      return post((call) => host.sendService(call, this.#node, this.#name, payload));
     }
 
     request(payload, timeout) {
@@ -433,7 +492,7 @@
     }
 
     sendAll(payload) {
-      return async((call) => host.sendAll(call, this.#node, this.#name, payload), true);
+      return post((call) => host.sendAll(call, this.#node, this.#name, payload));
     }
 
     requestKey(key, payload, timeout) {

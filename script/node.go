@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -27,6 +28,8 @@ type instance struct {
 	ended     chan struct{} // closed after the script has received the close event
 	draining  atomic.Bool   // no handler receives a connection any longer
 	published outbox        // messages for topics
+	services  sync.Map      // *outbox by serviceOp
+	backlog   backlog       // of these outboxes and those of the endpoints
 	hold      *host.Hold    // keeps the program alive; protected by runner.mu
 }
 
@@ -186,14 +189,23 @@ func (v *vm) closeNode(a args) (js.Value, error) {
 	}
 	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) {
 		if in != nil {
-			v.run.flush(ctx, in)
-			v.run.drain(ctx, in)
-			v.run.endConnections(in, true)
-			_ = in.node.Close() // never fails
-			<-in.ended
+			v.run.shutDown(ctx, in)
 		}
 		return nil, nil
 	})
+}
+
+func (r *runner) shutDown(ctx context.Context, in *instance) {
+	flushed := r.flush(ctx, in)
+	draining, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	r.drain(draining, in)
+	if flushed && in.backlog.grown() {
+		r.flush(ctx, in) // what the last handlers have sent
+	}
+	r.endConnections(in, true)
+	_ = in.node.Shutdown(draining) // waits for subscribers; the node logs those that are behind, and drain has logged the calls
+	<-in.ended
 }
 
 func (v *vm) startPort(a args) (js.Value, error) {

@@ -5,70 +5,90 @@ import (
 	"fmt"
 	"sync"
 
+	"kith/internal/ring"
 	"kith/port"
 )
 
-// An outbox sends what a script passes to a client or a connection, in the order of the calls. Its
-// goroutine exists while there is anything to send. The zero outbox is ready to use.
+// An outbox sends what a script passes to a client, a service, a connection or the topics, in the order of the
+// calls. Its goroutines exist while there is anything to send. The zero outbox is ready to use.
 type outbox struct {
-	mu          sync.Mutex // protects the fields below; never held while waiting
-	queue       []outgoing
-	queuedBytes int
-	sending     bool          // sendAll is running
-	idle        chan struct{} // closed when the queue is empty; nil unless flushed was called
+	mu      sync.Mutex // protects the fields below; never held while waiting
+	queue   ring.Queue[outgoing]
+	count   int // of the messages that wait or are being sent
+	bytes   int // of their data
+	senders int
+	idle    chan struct{} // closed when count is 0; nil unless flushed was called
 }
 
+// An outgoing is a message or a write.
 type outgoing struct {
-	size int
-	send func(context.Context) error
-	done settleFunc
+	size      int
+	unordered bool // it need not wait for the earlier ones
+	send      func(context.Context) error
+	done      func(error)
 }
 
+// The npm package has the same limits.
 const (
-	// maxQueued and maxQueuedBytes limit an outbox. Beyond them, add returns port.ErrBusy.
-	maxQueued      = 16 << 10
-	maxQueuedBytes = 64 << 20
+	// maxQueued limits the bytes of an outbox. Beyond it, add returns port.ErrBusy.
+	maxQueued = 128 << 20
+	// queueOverhead is added to the size of each message, for the memory that tracks it.
+	queueOverhead = 512
+	// maxSenders is the number of unordered messages that an outbox sends at once.
+	maxSenders = 1024
 )
 
 func (b *outbox) add(r *runner, o outgoing) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.queue) >= maxQueued || b.queuedBytes+o.size > maxQueuedBytes {
-		return fmt.Errorf("%w: %d messages of %d bytes wait to be sent", port.ErrBusy, len(b.queue), b.queuedBytes)
+	if b.bytes+o.size+(b.count+1)*queueOverhead > maxQueued {
+		return fmt.Errorf("%w: %d messages of %d bytes wait to be sent", port.ErrBusy, b.count, b.bytes)
 	}
-	if !b.sending && !r.spawn(func() { b.sendAll(r.ctx) }) {
-		return errEnded
+	if b.senders == 0 || (o.unordered && b.senders < maxSenders) {
+		if !r.spawn(func() { b.run(r.ctx) }) {
+			return errEnded
+		}
+		b.senders++
 	}
-	b.sending = true
-	b.queue = append(b.queue, o)
-	b.queuedBytes += o.size
+	b.queue.Push(o)
+	b.count++
+	b.bytes += o.size
 	return nil
 }
 
-// sendAll returns when the queue is empty.
-func (b *outbox) sendAll(ctx context.Context) {
-	for {
-		b.mu.Lock()
-		all := b.queue
-		b.queue = nil
-		if b.sending = len(all) > 0; !b.sending && b.idle != nil {
-			close(b.idle)
-			b.idle = nil
-		}
-		b.mu.Unlock()
-		if len(all) == 0 {
-			return
-		}
-		for _, o := range all {
-			o.done(nil, o.send(ctx))
-			b.mu.Lock()
-			b.queuedBytes -= o.size
-			b.mu.Unlock()
-		}
+// run sends messages until the queue is empty.
+func (b *outbox) run(ctx context.Context) {
+	for o, ok := b.next(); ok; o, ok = b.next() {
+		err := o.send(ctx)
+		b.remove(o.size)
+		o.done(err)
 	}
 }
 
-// flushed returns a channel that is closed when the queue is empty.
+// next takes a message from the queue. If there is none, the sender has to exit.
+func (b *outbox) next() (o outgoing, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.queue.Len() > 0 {
+		return b.queue.Pop(), true
+	}
+	b.senders--
+	b.queue = ring.Queue[outgoing]{} // releases the memory of a burst
+	return o, false
+}
+
+func (b *outbox) remove(size int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.count--
+	b.bytes -= size
+	if b.count == 0 && b.idle != nil {
+		close(b.idle)
+		b.idle = nil
+	}
+}
+
+// flushed returns a channel that is closed when the outbox is empty.
 func (b *outbox) flushed() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -76,7 +96,7 @@ func (b *outbox) flushed() <-chan struct{} {
 		b.idle = make(chan struct{})
 	}
 	idle := b.idle
-	if !b.sending {
+	if b.count == 0 {
 		close(idle)
 		b.idle = nil
 	}

@@ -106,7 +106,7 @@ type Port struct {
 
 // Run runs the script until no node, timer or promise is active, it calls process.exit, it has an
 // uncaught error, or ctx is cancelled. In the last case, the script's listeners for SIGINT are called
-// (SIGTERM if that signal cancelled ctx). If there are none, the nodes complete their calls (8 s at most) and
+// (SIGTERM if that signal cancelled ctx). If there are none, the nodes complete their calls and sends (8 s at most) and
 // leave the cluster (2 s at most).
 //
 // The code is the exit status for the process. Uncaught exceptions are printed to Stderr. The error
@@ -348,7 +348,12 @@ func (r *runner) interrupted(ctx context.Context, done <-chan error) (int, error
 		}
 	}
 	r.signalled.Store(true)
-	r.eachNode(func(in *instance) { r.drain(context.Background(), in) })
+	r.eachNode(func(in *instance) {
+		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+		defer cancel()
+		r.drain(ctx, in)
+		r.flush(ctx, in)
+	})
 	return r.exitStatus(0)
 }
 
@@ -418,8 +423,6 @@ func (r *runner) countRestart(why error) {
 func (r *runner) drain(ctx context.Context, in *instance) {
 	in.draining.Store(true)
 	r.endConnections(in, false)
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
-	defer cancel()
 	leaving, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
 	var left sync.WaitGroup

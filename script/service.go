@@ -37,23 +37,45 @@ func (v *vm) dialService(a args) (js.Value, error) {
 	return js.Value{}, v.dialled(a, in, func(ctx context.Context) (net.Conn, error) { return within(ctx, limit, s.Dial) })
 }
 
+// sendService keeps the order for a single provider. Among several there is no order to keep, and one that is stuck
+// must not delay the messages for the others.
 func (v *vm) sendService(a args) (js.Value, error) {
-	return v.callService(a, "send", func(ctx context.Context, s *cluster.Service, data []byte) (result, error) {
-		return nil, s.Send(ctx, data)
+	return v.postToService(a, "send", func(s *cluster.Service, data []byte) outgoing {
+		send := func(ctx context.Context) error { return s.Send(ctx, data) }
+		return outgoing{size: len(data), unordered: len(s.Providers()) > 1, send: send}
 	})
+}
+
+// A serviceOp is the key of an outbox: send or sendAll of a service.
+type serviceOp struct{ service, op string }
+
+// postToService queues a message for a service. It has the arguments of callService.
+func (v *vm) postToService(a args, op string, message func(*cluster.Service, []byte) outgoing) (js.Value, error) {
+	in, s, data, err := v.serviceArgs(a, op)
+	if err != nil {
+		return js.Value{}, err
+	}
+	b, _ := in.services.LoadOrStore(serviceOp{s.Name(), op}, new(outbox))
+	v.postMessage(a.float(0), in.backlog.current("@"+s.Name()), b.(*outbox), message(s, data))
+	return js.Value{}, nil
 }
 
 // callService makes a call to a service of cluster.Node.Service. The arguments are the number of the
 // promise, the node, the name of the service and the payload.
 func (v *vm) callService(a args, op string, call func(context.Context, *cluster.Service, []byte) (result, error)) (js.Value, error) {
-	in, err := v.instance(a, 1)
+	_, s, data, err := v.serviceArgs(a, op)
 	if err != nil {
 		return js.Value{}, err
 	}
-	data, err := a.payload(3, op+": payload")
-	if err != nil {
-		return js.Value{}, err
-	}
-	s := in.node.Service(a.at(2).String())
 	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) { return call(ctx, s, data) })
+}
+
+func (v *vm) serviceArgs(a args, op string) (in *instance, s *cluster.Service, data []byte, err error) {
+	if in, err = v.instance(a, 1); err != nil {
+		return nil, nil, nil, err
+	}
+	if data, err = a.payload(3, op+": payload"); err != nil {
+		return nil, nil, nil, err
+	}
+	return in, in.node.Service(a.at(2).String()), data, nil
 }

@@ -26,14 +26,8 @@ func (v *vm) publish(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	done, err := v.beginPromise(a.float(0))
-	if err != nil {
-		return js.Value{}, err
-	}
 	send := func(ctx context.Context) error { return in.node.Topics().Publish(ctx, name, data) }
-	if err := in.published.add(v.run, outgoing{len(data), send, done}); err != nil {
-		done(nil, err)
-	}
+	v.postMessage(a.float(0), in.backlog.current(""), &in.published, outgoing{size: len(data), send: send})
 	return js.Value{}, nil
 }
 
@@ -60,7 +54,7 @@ func (v *vm) flushTopics(a args) (js.Value, error) {
 		return js.Value{}, err
 	}
 	turn := make(chan struct{})
-	mark := outgoing{send: func(context.Context) error { return nil }, done: func(result, error) { close(turn) }}
+	mark := outgoing{send: func(context.Context) error { return nil }, done: func(error) { close(turn) }}
 	if err := in.published.add(v.run, mark); err != nil {
 		return js.Value{}, err
 	}

@@ -28,6 +28,8 @@ type vm struct {
 	maxMemory int64         // Limits.Memory
 	failures  rateLimit     // limits the errors that are printed
 	pending   atomic.Int64  // promises that beginPromise created and that are not settled
+	// unsent counts the sends and writes of the current engine that are in progress.
+	unsent atomic.Pointer[atomic.Int64]
 
 	// The fields below belong to the VM's goroutine. install sets them for each new engine.
 	engine            *js.VM
@@ -90,6 +92,7 @@ func (r *runner) newVM(slot *vmSlot) (*vm, error) {
 	limits := r.p.Limits.withDefaults()
 	v.calls.vm, v.calls.max, v.maxTurn = v, limits.Queue, limits.Turn
 	v.maxMemory = limits.Memory
+	v.unsent.Store(new(atomic.Int64))
 	name := "main"
 	if slot != nil {
 		name = fmt.Sprintf("vm %d", slot.id)
@@ -200,6 +203,7 @@ func (v *vm) reset(*host.VM) error {
 	if err := v.host.Do(context.Background(), v.install); err != nil { // runs immediately, because this is the VM's goroutine
 		return err
 	}
+	v.reportUnsent()
 	v.run.countRestart(v.host.RestartReason())
 	v.calls.failAll(fmt.Errorf("the script %s and was restarted", stopText(v.host.RestartReason())), false)
 	v.run.releaseEndpointsOf(v)
@@ -293,5 +297,7 @@ func (v *vm) close() {
 	_ = v.host.Close() // nothing can be done about an error
 	v.calls.failAll(errEnded, true)
 	v.calls.stop()
+	v.reportUnsent()
+	v.reportSuppressed()
 	v.run.releaseEndpointsOf(v)
 }

@@ -1,11 +1,13 @@
 package script
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/script/internal/host"
 	"kith/script/internal/js"
 )
@@ -156,14 +158,14 @@ func (v *vm) loadAll(pids []*pid) error {
 	})
 }
 
-// closeWhenIdle closes a replaced VM when its calls are complete, or after retireTimeout.
+// closeWhenIdle closes a replaced VM when its calls and sends are complete, or after retireTimeout.
 func (v *vm) closeWhenIdle(idle <-chan struct{}) {
-	limit := time.NewTimer(retireTimeout)
-	defer limit.Stop()
+	ctx, cancel := context.WithTimeout(v.run.ctx, retireTimeout)
+	defer cancel()
 	select {
 	case <-idle:
-	case <-limit.C:
-	case <-v.run.ctx.Done():
+	case <-ctx.Done():
 	}
+	_ = deadline.Poll(ctx, flushPoll, func() bool { return v.unsent.Load().Load() == 0 }) // close reports the rest
 	v.close()
 }

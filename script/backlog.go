@@ -1,0 +1,154 @@
+package script
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kith/internal/arrival"
+	"kith/internal/deadline"
+	"kith/script/internal/js"
+)
+
+// A backlog counts what waits in all outboxes of a node. Each flush begins a new tally, so that a script that keeps
+// sending cannot prolong it. The zero backlog is ready to use.
+type backlog struct {
+	mu      sync.Mutex // protects the fields below
+	latest  *tally     // nil until something is sent
+	earlier []*tally
+	peers   map[string]bool // all destinations so far, for arrival.Await
+}
+
+// A tally counts what is still unsent of the calls between two flushes.
+type tally struct {
+	messages atomic.Int64
+	writes   atomic.Int64 // including the ends of connections
+	bytes    atomic.Int64 // of the writes
+}
+
+// A remainder is the sum of tallies.
+type remainder struct{ messages, writes, bytes int64 }
+
+// current returns the tally for a call to peer that begins now. Publications have no peer.
+func (b *backlog) current(peer string) *tally {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.latest == nil {
+		b.latest = new(tally)
+	}
+	if b.peers == nil {
+		b.peers = make(map[string]bool)
+	}
+	if peer != "" {
+		b.peers[peer] = true
+	}
+	return b.latest
+}
+
+// begun returns the tallies and the destinations of the calls so far. Later calls are not added to them.
+func (b *backlog) begun() (tallies []*tally, peers []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.latest != nil {
+		b.earlier = append(b.earlier, b.latest)
+		b.latest = nil
+	}
+	return b.earlier, slices.Collect(maps.Keys(b.peers))
+}
+
+// grown reports whether a call has begun since the last flush did.
+func (b *backlog) grown() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.latest != nil
+}
+
+func remainderOf(tallies []*tally) (sum remainder) {
+	for _, t := range tallies {
+		sum.messages += t.messages.Load()
+		sum.writes += t.writes.Load()
+		sum.bytes += t.bytes.Load()
+	}
+	return sum
+}
+
+const (
+	// stallTimeout is how long a flush waits without progress.
+	stallTimeout = 6 * time.Second
+	// flushPoll is the interval at which it reads the tallies, so that a send need not wake anything.
+	flushPoll = 5 * time.Millisecond
+)
+
+// flush waits for the sends and writes that a node has begun. If it gives up, it prints what remains and returns false.
+func (r *runner) flush(ctx context.Context, in *instance) bool {
+	tallies, peers := in.backlog.begun()
+	return r.awaitSent(ctx, tallies) && r.awaitArrival(ctx, in, peers)
+}
+
+func (r *runner) awaitArrival(ctx context.Context, in *instance, peers []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	err := arrival.Await(ctx, in.node, peers)
+	if err == nil || in.node.Err() != nil { // another call of close may have finished first
+		return true
+	}
+	r.print("Not sent: close: %v\n", err)
+	return false
+}
+
+func (r *runner) awaitSent(ctx context.Context, tallies []*tally) bool {
+	left, progressed := remainderOf(tallies), time.Now()
+	for left != (remainder{}) {
+		if time.Since(progressed) >= stallTimeout {
+			r.print("Not sent: close has given up after %.0f s without progress; %d messages and %d bytes of connections remain\n",
+				stallTimeout.Seconds(), left.messages, left.bytes)
+			return false
+		}
+		if !deadline.Sleep(ctx, flushPoll) {
+			return false // the program is exiting, and reportUnsent follows
+		}
+		if now := remainderOf(tallies); now != left {
+			left, progressed = now, time.Now()
+		}
+	}
+	return true
+}
+
+// postMessage is post for a message of a client, a service or a topic.
+func (v *vm) postMessage(promise float64, t *tally, b *outbox, o outgoing) {
+	t.messages.Add(1)
+	o.done = func(error) { t.messages.Add(-1) }
+	v.post(promise, b, o)
+}
+
+// post adds o to an outbox, and settles the promise with this number when it is sent or has failed. It calls o.done
+// also if the outbox is full. That limit takes the place of maxPending.
+func (v *vm) post(promise float64, b *outbox, o outgoing) {
+	hold, unsent, done := v.host.Hold(), v.unsent.Load(), o.done
+	unsent.Add(1)
+	o.done = func(err error) {
+		if err == nil {
+			unsent.Add(-1)
+		}
+		hold.Finish(func(engine *js.VM) {
+			if err != nil && !v.run.isEnding() { // a failure counts until the script can see it
+				unsent.Add(-1)
+			}
+			v.settle(engine, promise, nil, err)
+		})
+		done(err)
+	}
+	if err := b.add(v.run, o); err != nil {
+		o.done(err)
+	}
+}
+
+// reportUnsent prints the number of sends whose result the script will not learn, because its engine has stopped.
+func (v *vm) reportUnsent() {
+	if n := v.unsent.Swap(new(atomic.Int64)).Load(); n > 0 {
+		v.run.print("Not sent: the script has stopped while %d sends or writes were in progress\n", n)
+	}
+}

@@ -1,0 +1,136 @@
+package script_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"kith/internal/tier"
+	"kith/p2p/p2ptest"
+)
+
+// A sendCase is an entry of testdata/sends/cases.json. The tests of the npm package run the same ones.
+type sendCase struct {
+	Count    int
+	Stdout   string // of the sender
+	Stderr   string // a regular expression; without one, the sender prints nothing
+	Received string // the output of the receiver
+}
+
+func TestSends(t *testing.T) {
+	text, err := os.ReadFile("testdata/sends/cases.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases map[string]sendCase
+	if err := json.Unmarshal(text, &cases); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			tier.Slow(t)
+			if c.Count > 5000 {
+				tier.Integration(t)
+			}
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) { c.check(t, net, name) })
+		})
+	}
+}
+
+func (c sendCase) check(t *testing.T, net *p2ptest.Network, name string) {
+	const file, config = "testdata/sends/programs.js", `{"ca_cert_file": "ca", "cert_file": "crt", "key_file": "key"}`
+	a := runProgram(t, net, "a", file, withArgs("receiver", name, config))
+	a.waitStderr("ready")
+	b := runProgram(t, net, "b", file, withArgs("sender", name, config))
+	b.expect(0, c.Stdout)
+	want := regexp.MustCompile(cmp.Or(c.Stderr, "^$"))
+	if got := strings.TrimPrefix(b.err.String(), "sending\n"); !want.MatchString(got) {
+		t.Errorf("stderr = %q, want a match of %s", got, want)
+	}
+	a.waitStdout(c.Received)
+	if got := a.out.String(); got != c.Received {
+		t.Errorf("the receiver has printed %.200q, want %q", got, c.Received)
+	}
+}
+
+// sink is a script that takes its argument in milliseconds for each message, and prints a dot.
+const sink = preamble + `start().then((p2p) => p2p.start_port(1, "sink", 1, async () => {
+  await new Promise((r) => setTimeout(r, +process.argv[2]));
+  process.stdout.write(".");
+}))`
+
+// The sender is 3 s behind when it is stopped, and close also has to ignore the messages that follow it.
+func TestSends_WhileStopping(t *testing.T) {
+	for name, stop := range map[string]string{
+		"signal": "",
+		"close":  `const more = setInterval(() => c.send(data).catch(() => {}), 20); await p2p.close(); clearInterval(more)`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+				dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  const c = await p2p.connect("a", 1), data = new Uint8Array(32 << 10);
+  for (let i = 0; i < 100; i++) c.send(data);
+  console.log("begun");`+stop+`})`)
+				a := runProgram(t, net, "a", dir+"/sink.js", withArgs("30"))
+				a.waitStarted(1)
+				b := runProgram(t, net, "b", dir+"/main.js", unlimitedTurn)
+				b.waitStdout("begun")
+				if name == "signal" {
+					b.interrupt()
+				}
+				b.expect(0, "begun\n")
+				a.waitStdout(strings.Repeat(".", 100))
+			})
+		})
+	}
+}
+
+func TestSends_StuckProviderDelaysNoOther(t *testing.T) {
+	for _, method := range []string{"send", "sendAll"} {
+		t.Run(method, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+				dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  for (let i = 0; i < 100; i++) {
+    await new Promise((r) => setTimeout(r, i === 0 ? 1000 : 20));
+    p2p.service("sink")[process.argv[2]](new Uint8Array(64 << 10));
+  }
+})`)
+				a := runProgram(t, net, "a", dir+"/sink.js", withArgs("0"))
+				a.waitStarted(1)
+				runProgram(t, net, "b", dir+"/sink.js", withArgs("600000")).waitStarted(1)
+				runProgram(t, net, "c", dir+"/main.js", withArgs(method))
+				time.Sleep(7 * time.Second)
+				if got := len(a.out.String()); got < 50 {
+					t.Errorf("the healthy provider has %d of 100 messages, want at least half", got)
+				}
+			})
+		})
+	}
+}
+
+// All messages fit into the window, so their promises resolve long before they arrive.
+func TestSends_SlowLink(t *testing.T) {
+	for bandwidth, stderr := range map[int]string{40_000: "^$", 10_000: "^Not sent: close: the last data may not have arrived: .*ping"} {
+		withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+			net.Bandwidth = bandwidth
+			dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  const c = await p2p.connect("a", 1);
+  for (let i = 0; i < 200; i++) await c.send(new Uint8Array(1000));
+  await p2p.close();
+})`)
+			a := runProgram(t, net, "a", dir+"/sink.js", withArgs("0"))
+			a.waitStarted(1)
+			b := runProgram(t, net, "b", dir+"/main.js", unlimitedTurn)
+			b.expect(0, "")
+			if got := b.err.String(); !regexp.MustCompile(stderr).MatchString(got) {
+				t.Errorf("at %d bytes a second, stderr = %q, want a match of %s", bandwidth, got, stderr)
+			} else if n := len(a.out.String()); got == "" && n != 200 {
+				t.Errorf("at %d bytes a second, %d of 200 messages have arrived when the sender exits", bandwidth, n)
+			}
+		})
+	}
+}
