@@ -1,5 +1,6 @@
 import { invalid, KithError } from "./errors.js";
 import { Type } from "./frames.js";
+import { maxDelay, noRoom } from "./outbox.js";
 import { bytesOf, type Payload } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
 
@@ -21,9 +22,6 @@ export interface RequestOptions extends CallOptions {
 /** The default timeout of the lookup of a port, in milliseconds. */
 export const connectTimeout = 5000;
 
-/** setTimeout takes a longer delay for 1 ms. */
-const maxDelay = 2 ** 31 - 1;
-
 /** A connection to a port of a member, or to all ports with the same name. */
 export class Client {
   readonly peer: string;
@@ -32,6 +30,7 @@ export class Client {
   readonly mode: Mode;
   readonly #session: Session;
   readonly #operation: OpenOperation;
+  readonly #destination: string;
   #closed = false;
 
   private constructor(session: Session, operation: OpenOperation, info: { id?: string; port?: number; name: string; mode?: Mode }) {
@@ -41,6 +40,7 @@ export class Client {
     this.port = info.port ?? 0;
     this.name = info.name;
     this.mode = info.mode ?? "request";
+    this.#destination = info.id === undefined ? `@${info.name}` : idOf(info.id);
   }
 
   /** Connects to a port of a member. The node waits until there is one with this name or id, at most for the timeout. */
@@ -63,14 +63,19 @@ export class Client {
     return this.#session.call(Type.request, bytes, signal, this.#operation.id, checkNumber(index, 0xffffffff, "request: index"), ms);
   }
 
-  /** Without a timeout, it waits as long as the receiver has no room for the message. */
-  async send(data: Payload, signal?: AbortSignal, timeout?: number): Promise<void> {
+  /** Throws errors of the arguments, and otherwise sends the message after the earlier ones. */
+  send(data: Payload): Promise<void> {
     this.#check();
-    const bytes = bytesOf(data, "send");
-    if (!timeout) return void (await this.#session.call(Type.send, bytes, signal, this.#operation.id));
-    const late = () => new KithError("ETIMEDOUT", `send: the receiver had no room within ${timeout} ms`);
-    await within(timeout, late, signal, (both) => this.send(bytes, both));
+    return this.#session.backlog.send(this, bytesOf(data, "send"), this.transmit);
   }
+
+  /** Passes a message of an outbox to the node. Without a timeout, it waits as long as the receiver has no room. */
+  readonly transmit = (bytes: string | Uint8Array, signal?: AbortSignal, timeout?: number): Promise<unknown> => {
+    this.#session.backlog.addPeer(this.#destination);
+    if (!timeout) return this.#session.call(Type.send, bytes, signal, this.#operation.id);
+    const late = () => noRoom(timeout);
+    return within(timeout, late, signal, (both) => this.transmit(bytes, both));
+  };
 
   #check(): void {
     if (this.#closed) throw new KithError("ECLOSED", "the client is closed", { notRun: true });
@@ -79,8 +84,13 @@ export class Client {
   /** Releases the port. Calls in progress are completed. */
   close(): void {
     this.#closed = true;
-    this.#operation.cancel();
+    this.#session.backlog.afterQueue(this, this.#operation.cancel);
   }
+}
+
+/** Returns the id of a node without its generation. */
+export function idOf(peer: string): string {
+  return peer.split("/")[0];
 }
 
 /** Calls work with a signal that is also aborted after the timeout, for waits that the node does not limit. */

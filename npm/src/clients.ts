@@ -1,6 +1,6 @@
 import { type CallOptions, Client, checkTimeout, connectTimeout, type RequestOptions, within } from "./client.js";
 import { KithError } from "./errors.js";
-import type { Payload } from "./payload.js";
+import { bytesOf, copyOf, type Payload } from "./payload.js";
 import type { Session } from "./session.js";
 
 /** How many ports a node keeps open for later calls. */
@@ -26,22 +26,39 @@ export class Clients {
     try {
       if (known instanceof Client) return await known.request(data, options);
       const begin = Date.now();
+      const copy = copyOf(bytesOf(data, "request: payload"));
       const client = await this.#connect(key, peer, port, options);
-      return await client.request(data, { ...options, timeout: timeLeft(options.timeout, begin) });
+      return await client.request(copy, { ...options, timeout: timeLeft(options.timeout, begin) });
     } catch (e) {
       throw this.#failed(key, e);
     }
   }
 
-  async send(peer: string, port: number, data: Payload, options: CallOptions): Promise<void> {
+  async send(peer: string, port: number, data: Payload, { timeout, signal }: CallOptions): Promise<void> {
     const key = `${peer}:${port}`;
+    const begin = Date.now();
+    const transmit = (bytes: string | Uint8Array) => this.#transmit(key, peer, port, bytes, { signal, timeout: timeLeft(timeout, begin) });
     try {
-      const begin = Date.now();
-      const client = await this.#connect(key, peer, port, options);
-      await client.send(data, options.signal, timeLeft(options.timeout, begin));
+      await this.#session.backlog.send(`send ${key}`, bytesOf(data, "send"), transmit, { signal, timeout: checkTimeout(timeout, "send") });
     } catch (e) {
       throw this.#failed(key, e);
     }
+  }
+
+  async #transmit(key: string, peer: string, port: number, bytes: string | Uint8Array, options: CallOptions): Promise<unknown> {
+    const { signal, timeout } = options;
+    const known = this.#open.get(key);
+    if (known instanceof Client) return known.transmit(bytes, signal, timeout);
+    const begin = Date.now();
+    const copy = copyOf(bytes);
+    let wanted = true;
+    const connected = this.#connect(key, peer, port, options).catch((e) => {
+      wanted = false;
+      throw e;
+    });
+    // The callbacks of the lookup itself run in the order of the calls, before any later message finds the client.
+    const lookup = this.#open.get(key) as Promise<Client>;
+    return Promise.all([connected, lookup.then((client) => wanted && client.transmit(copy, signal, timeLeft(timeout, begin)))]);
   }
 
   #connect(key: string, peer: string, port: number, { timeout, signal }: CallOptions): Promise<Client> {
@@ -87,7 +104,8 @@ export class Clients {
   }
 }
 
-function timeLeft(timeout: number | undefined, begin: number): number | undefined {
+/** Returns what is left of a timeout that has begun at a time of Date.now. */
+export function timeLeft(timeout: number | undefined, begin: number): number | undefined {
   return checkTimeout(timeout, "call") && Math.max(1, (timeout as number) - (Date.now() - begin));
 }
 

@@ -1,8 +1,10 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
-import { type CallOptions, checkNumber, checkTimeout } from "./client.js";
+import { type CallOptions, checkNumber, checkTimeout, idOf } from "./client.js";
 import { KithError } from "./errors.js";
 import { type Upgraded, upgrade } from "./local.js";
+import type { Session } from "./session.js";
+import type { Position } from "./uploads.js";
 
 // A connection has a local socket of its own, with the flow control of that socket. Each piece of data follows its length:
 //
@@ -32,10 +34,13 @@ export class Connection extends Duplex {
   /** The name in its certificate. */
   readonly peerName: string;
   readonly port: number;
+  /** This and the other internal properties make it an Upload. @internal */
+  readonly number: number | undefined;
   readonly #socket: Socket;
   readonly #confirms: boolean; // nodes of earlier versions do not
   #rest: Buffer = Buffer.alloc(0); // what has arrived of a length or a reason
   #left = 0; // of the current piece
+  #sent = 0; // bytes of completed writes
   #receivedEnd = false;
   #sentEnd = false;
   #confirmed = false;
@@ -50,6 +55,7 @@ export class Connection extends Duplex {
     this.peer = String(headers["kith-peer"]);
     this.peerName = decodeURIComponent(String(headers["kith-name"]));
     this.port = Number(headers["kith-port"]);
+    this.number = Number(headers["kith-connection"]) || undefined;
     this.#confirms = headers["kith-confirm"] === "1";
     this.#socket = socket;
     socket.on("data", (chunk) => this.#receive(chunk));
@@ -64,6 +70,22 @@ export class Connection extends Duplex {
   /** Whether the other side or a node has broken the connection. @internal */
   get lost(): boolean {
     return this.#failure !== undefined;
+  }
+
+  /** @internal */
+  get written(): Position {
+    return this.destroyed ? this.inSocket : { bytes: this.#sent + this.writableLength, ended: this.writableEnded };
+  }
+
+  /** @internal */
+  get inSocket(): Position {
+    return { bytes: this.#sent, ended: this.#sentEnd };
+  }
+
+  /** @internal */
+  get over(): boolean {
+    const inNode = this.#sentEnd && this.number !== undefined; // the node still reads a socket that was closed after the end
+    return this.lost || this.#confirmed || (this.destroyed && !inNode);
   }
 
   override _read(): void {
@@ -149,7 +171,11 @@ export class Connection extends Duplex {
     for (const { chunk } of chunks) {
       for (let at = 0; at < chunk.length; at += maxPiece) this.#piece(chunk.subarray(at, at + maxPiece));
     }
-    this.#socket.write("", (e) => (e ? this.#fail(e.message) : this.#written()));
+    this.#socket.write("", (e) => {
+      if (e) return this.#fail(e.message);
+      for (const { chunk } of chunks) this.#sent += chunk.length;
+      this.#written();
+    });
     this.#socket.uncork();
   }
 
@@ -186,14 +212,21 @@ export class Connection extends Duplex {
 }
 
 /** Opens a connection to a port of a member, or with the port 0 to a service `@NAME`. */
-export async function dial(path: string, peer: string, port: number, options: CallOptions): Promise<Connection> {
+export async function dial(session: Session, peer: string, port: number, options: CallOptions): Promise<Connection> {
   const timeout = checkTimeout(options.timeout, "dial") || 5000;
   const query = new URLSearchParams({ peer, timeout: `${timeout}ms`, wait: "1" });
   if (port !== 0) query.set("port", String(checkNumber(port, 0xffff, "dial: port", 1)));
-  return new Connection(await upgrade(path, `/v1/connect?${query}`, protocol, options.signal));
+  return open(session, `/v1/connect?${query}`, options.signal);
 }
 
 /** Accepts a connection, whose token the node has sent. */
-export async function accept(path: string, token: string): Promise<Connection> {
-  return new Connection(await upgrade(path, `/v1/accept?${new URLSearchParams({ connection: token })}`, protocol));
+export function accept(session: Session, token: string): Promise<Connection> {
+  return open(session, `/v1/accept?${new URLSearchParams({ connection: token })}`);
+}
+
+async function open(session: Session, request: string, signal?: AbortSignal): Promise<Connection> {
+  const connection = new Connection(await upgrade(session.path, request, protocol, signal));
+  session.backlog.uploads.add(connection);
+  session.backlog.addPeer(idOf(connection.peer));
+  return connection;
 }

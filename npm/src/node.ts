@@ -185,7 +185,7 @@ export class Node extends EventEmitter<NodeEvents> {
 
   /** Opens a connection to a port of the mode stream, or of `kith expose`. The default timeout is 5 s. */
   dial(peer: string, port: number, options: CallOptions = {}): Promise<Connection> {
-    return dial(this.path, peer, port, options);
+    return dial(this.#session, peer, port, options);
   }
 
   /** Returns all ports of members that have this name together, to call any of them, all, or the owner of a key. */
@@ -220,21 +220,36 @@ export class Node extends EventEmitter<NodeEvents> {
     return Client.connect(this.#session, peer, port, timeout);
   }
 
-  /** Stops the node, also if another program or thread has started it. @internal */
-  async leave(): Promise<void> {
-    this.#topics.unsubscribe();
-    if (this.#process === undefined && !this.#closed) await this.#session.do({ do: "leave" });
-    await this.close();
+  /** Waits for the sends and writes so far, and resolves to false if it has given up. @internal */
+  flushBacklog(): Promise<boolean> {
+    return this.#session.backlog.flush();
   }
 
-  /** Completes the calls that this program handles. A node that it has started then leaves the cluster; any other continues. */
+  /** Stops the node, also if another program or thread has started it, but not before others is resolved. @internal */
+  async leave(others: Promise<void>): Promise<void> {
+    this.#topics.unsubscribe();
+    await Promise.all([this.flushBacklog(), others]);
+    if (this.#process === undefined && !this.#closed) await this.#session.do({ do: "leave" });
+    await this.#stop(false);
+  }
+
+  /**
+   * Waits for the sends, writes and publications that were begun; after 6 s without progress it prints what remains. Then it
+   * completes the calls that this program handles. A node that the program has started leaves the cluster; any other continues.
+   */
   async close(): Promise<void> {
+    this.#topics.unsubscribe();
+    const flushed = await this.flushBacklog();
+    await this.#stop(flushed && this.#process === undefined);
+  }
+
+  async #stop(flushAgain: boolean): Promise<void> {
     try {
-      this.#topics.unsubscribe();
-      await this.#topics.published();
       await (this.#process?.stop() ?? this.#calls.drain());
+      if (flushAgain) await this.flushBacklog(); // what the last handlers have sent
     } finally {
       this.#session.close();
+      await setTimeout(0); // the remaining sends report their failures before the program can exit
     }
   }
 

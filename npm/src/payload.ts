@@ -11,6 +11,16 @@ export function bytesOf(data: Payload, what: string): string | Uint8Array {
   throw invalid(`${what}: ${typeName(data)}: want an ArrayBuffer, a view of one or a string`);
 }
 
+/** Returns the number of bytes that are sent for data. */
+export function sizeOf(data: string | Uint8Array): number {
+  return typeof data === "string" ? Buffer.byteLength(data) : data.length;
+}
+
+/** Returns data that the program can no longer change. */
+export function copyOf(data: string | Uint8Array): string | Uint8Array {
+  return typeof data === "string" ? data : new Uint8Array(data);
+}
+
 /** Describes a value of the wrong type for an error message. */
 export function typeName(x: unknown): string {
   if (x === null || x === undefined) return String(x);

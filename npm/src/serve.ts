@@ -128,7 +128,7 @@ export class ServedPort {
   /** Returns a handler of messages that announce connections. */
   #connected(handler: ConnectionHandler): Handler {
     return async (message) => {
-      const connection = await accept(this.#session.path, message.data.toString());
+      const connection = await accept(this.#session, message.data.toString());
       void this.#converse(connection, handler);
     };
   }
@@ -225,13 +225,18 @@ export function report(where: string, e: unknown): void {
   printed = Math.max(0, printed - (now - since) / 1000);
   since = now;
   if (printed >= maxBurst) {
-    omitted++;
+    if (omitted++ === 0) process.once("exit", reportOmitted);
     return;
   }
-  if (omitted > 0) console.error(`${omitted} errors were not printed`);
+  reportOmitted();
   printed++;
-  omitted = 0;
   console.error(`${where}: ${inspect(e)}`);
+}
+
+function reportOmitted(): void {
+  if (omitted > 0) console.error(`${omitted} errors were not printed`);
+  omitted = 0;
+  process.off("exit", reportOmitted);
 }
 
 /** Checks what is passed to serve. */

@@ -1,4 +1,5 @@
 import { type CallOptions, checkTimeout, type RequestOptions } from "./client.js";
+import { timeLeft } from "./clients.js";
 import type { Connection } from "./connection.js";
 import { callError, type ErrorDocument, invalid, KithError } from "./errors.js";
 import type { Node } from "./node.js";
@@ -62,12 +63,20 @@ export function openService(node: Node, session: Session, service: string): Serv
   });
   const reply = async (call: object, { signal }: CallOptions) =>
     Buffer.from((await session.do<{ data: string }>(call, signal)).data, "base64");
+  const sendAll = async (data: Payload, { timeout, signal }: CallOptions = {}) => {
+    const begin = Date.now();
+    const transmit = async (bytes: Payload) =>
+      session.do(operation("send_all", "sendAll", bytes, { timeout: timeLeft(timeout, begin) }), signal);
+    const options = { signal, timeout: checkTimeout(timeout, "sendAll") };
+    session.backlog.addPeer(peer);
+    await session.backlog.send(`sendAll ${service}`, bytesOf(data, "sendAll: payload"), transmit, options);
+  };
   return {
     request: (data, options = {}) => node.request(peer, 0, data, options),
     send: (data, options = {}) => node.send(peer, 0, data, options),
     dial: (options = {}) => node.dial(peer, 0, options),
     requestAll: (data, options = {}) => requestAll(session, operation("call_all", "requestAll", data, options), options.signal),
-    sendAll: async (data, options = {}) => void (await session.do(operation("send_all", "sendAll", data, options), options.signal)),
+    sendAll,
     requestKey: async (key, data, options = {}) =>
       reply({ ...operation("call_key", "requestKey", data, options), key: checkText(key, "requestKey: key") }, options),
     requestTo: async (to, data, options = {}) =>

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { Backlog } from "./backlog.js";
 import { callError, KithError, parseError } from "./errors.js";
 import { Decoder, Encoder, Type } from "./frames.js";
 import { upgrade } from "./local.js";
@@ -34,6 +35,8 @@ export class Session {
   readonly ended: Promise<KithError>;
   /** Called when a caller no longer waits for the answer to a message. */
   onCancel: (id: number) => void = () => {};
+  /** Messages without a reply pass through it, so that a burst stays within the limits of the session. */
+  readonly backlog: Backlog = new Backlog(this);
 
   readonly #socket: Socket;
   readonly #out = new Encoder();
@@ -221,6 +224,7 @@ export class Session {
     for (const operation of this.#operations.values()) operation.reject(why);
     this.#operations.clear();
     this.#receivers.clear();
+    this.backlog.abandon(new KithError("ECLOSED", why.message, { notRun: true }));
     this.#hasEnded(why);
   }
 }

@@ -197,7 +197,14 @@ export class Topics {
 
   async publish(topic: string, data: Payload): Promise<void> {
     checkName(topic, "publish: topic");
-    const bytes = bytesOf(data, "publish: payload");
+    try {
+      await this.#session.backlog.send(this, bytesOf(data, "publish: payload"), (bytes) => this.#transmit(topic, bytes));
+    } catch (e) {
+      throw explained(e);
+    }
+  }
+
+  async #transmit(topic: string, bytes: string | Uint8Array): Promise<void> {
     const target = this.#targets.get(topic) ?? { operation: this.#session.open({ do: "publish", topic }), waiting: 0 };
     this.#targets.set(topic, target);
     target.waiting++;
@@ -207,8 +214,6 @@ export class Topics {
       target.last = Promise.allSettled([target.last, sent]).then(() => {});
       await target.operation.result; // its error explains that of the message
       await sent;
-    } catch (e) {
-      throw explained(e);
     } finally {
       if (--target.waiting === 0) {
         this.#targets.delete(topic);
@@ -218,7 +223,8 @@ export class Topics {
   }
 
   /** Resolves when the node has answered the messages so far. */
-  async published(): Promise<void> {
+  async #published(): Promise<void> {
+    await new Promise<void>((resolve) => this.#session.backlog.afterQueue(this, resolve));
     await Promise.all([...this.#targets.values()].map((target) => target.last));
   }
 
@@ -226,7 +232,7 @@ export class Topics {
     if (typeof options !== "object") throw invalid(`flush: options: ${typeName(options)}: want an object`);
     const { timeout, signal } = options;
     const operation = { do: "flush", timeout: checkTimeout(timeout, "flush") };
-    await this.published();
+    await this.#published();
     await this.#session.do(operation, signal).catch((e) => Promise.reject(explained(e)));
   }
 

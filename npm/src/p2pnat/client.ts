@@ -41,7 +41,7 @@ export class P2PClientNat {
 
   /** Sends a message to a port of mode 1 or 3. The promise resolves when it is on its way, and may be ignored. */
   send(payload: Payload): Promise<void> {
-    return ignorable(translated(() => this.#client.send(payload)));
+    return ignorable(() => this.#client.send(payload));
   }
 
   /** Sends a request to a port of mode 2. The reply has the index as a property. The default timeout is 10000 ms. */

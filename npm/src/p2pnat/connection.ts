@@ -1,16 +1,15 @@
 import { addAbortSignal } from "node:stream";
 import { finished } from "node:stream/promises";
 import { inspect } from "node:util";
+import { countUnsent } from "../backlog.js";
 import type { Connection } from "../connection.js";
 import { KithError } from "../errors.js";
+import { checkRoom } from "../outbox.js";
 import { bytesOf, type Payload } from "../payload.js";
 import { ignorable, translated } from "./errors.js";
 import type { P2PNat } from "./nat.js";
 
 const maxChunk = 64 << 10;
-
-/** How many bytes may wait to be written. */
-const maxWaiting = 64 << 20;
 
 /** A connection that carries bytes in both directions, with the methods of `kith run`. */
 export class P2PConnection implements AsyncIterable<Uint8Array> {
@@ -22,6 +21,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   readonly #connection: Connection;
   #reading = true;
   #closed = false;
+  #writes = 0; // in progress
 
   /** @internal */
   constructor(connection: Connection, p2p: P2PNat, signal?: AbortSignal) {
@@ -58,7 +58,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
 
   /** Sends data. The promise resolves when it is on its way. */
   write(data: Payload): Promise<void> {
-    return ignorable(translated(async () => this.#write(data)));
+    return ignorable(() => this.#write(data));
   }
 
   #write(data: Payload): Promise<void> {
@@ -66,18 +66,30 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     const bytes = Buffer.from(bytesOf(data, "write: data") as Uint8Array); // a copy
     if (this.#closed) throw new KithError("ECLOSED", "the connection is closed");
     if (stream.errored) throw stream.errored;
-    if (stream.writableLength > maxWaiting) throw new KithError("EBUSY", `${stream.writableLength} bytes wait to be sent`);
-    return new Promise((resolve, reject) => stream.write(bytes, (e) => (e ? reject(e) : resolve())));
+    // The stream would fail, and drop the earlier writes.
+    if (stream.writableEnded) throw Object.assign(new Error("write after end"), { code: "EPIPE" });
+    checkRoom(this.#writes, stream.writableLength, bytes.length);
+    this.#count(1);
+    return new Promise((resolve, reject) =>
+      stream.write(bytes, (e) => {
+        this.#count(-1);
+        if (e) reject(e);
+        else resolve();
+      }),
+    );
+  }
+
+  #count(change: number): void {
+    this.#writes += change;
+    countUnsent(change);
   }
 
   /** Sends the end of the data, after the data that is passed. */
   end(data?: Payload): Promise<void> {
     const written = data === undefined ? undefined : this.write(data);
-    return ignorable(
-      translated(async () => {
-        await Promise.all([written, finished(this.#connection.end(), { readable: false, cleanup: true })]);
-      }),
-    );
+    return ignorable(async () => {
+      await Promise.all([written, finished(this.#connection.end(), { readable: false, cleanup: true })]);
+    });
   }
 
   /** Closes both directions. Data that was written before still arrives. */

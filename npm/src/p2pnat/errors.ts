@@ -1,4 +1,5 @@
 import { type ErrorCode, errorsOfCalls, KithError } from "../errors.js";
+import { report } from "../serve.js";
 import { type Gap, GapError } from "../topics.js";
 
 /** The codes of P2PNat. Others are the same in both APIs, and EFAILED has none. */
@@ -55,8 +56,49 @@ export async function translated<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Makes a promise that the caller may ignore: a failure then does not end the program. */
-export function ignorable<T>(promise: Promise<T>): Promise<T> {
-  promise.catch(() => {});
-  return promise;
+/** A promise that knows whether the program has asked for its result. For a subclass, await calls then too. */
+class Receipt extends Promise<void> {
+  #asked = false;
+
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
+
+  static of(result: Promise<void>): Receipt {
+    const receipt: Receipt = new Receipt((resolve, reject) => {
+      result.then(resolve, (e) => {
+        receipt.#reportIfIgnored();
+        reject(natError(e));
+      });
+    });
+    return receipt;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise
+  override then<A = void, B = never>(
+    resolved?: ((value: undefined) => A | PromiseLike<A>) | null,
+    rejected?: ((e: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.#asked = true;
+    return super.then(resolved as () => A, rejected);
+  }
+
+  /** Prints the failure unless the program has asked for it after the microtasks, when Node.js would call it unhandled. */
+  #reportIfIgnored(): void {
+    super.then(undefined, (e) => process.nextTick(() => this.#asked || report("Not sent", e)));
+  }
+}
+
+/** Is like translated, but the caller may ignore the promise. A failure is then printed, and does not end the program. */
+export function ignorable(work: () => Promise<void>): Promise<void> {
+  return Receipt.of(attempt(work));
+}
+
+/** It is not async, because a suspended function would keep the payload of each message that waits. */
+function attempt(work: () => Promise<void>): Promise<void> {
+  try {
+    return work();
+  } catch (e) {
+    return Promise.reject(e);
+  }
 }

@@ -13,6 +13,7 @@ import { P2PClientNat } from "./client.js";
 import type { P2PConfig } from "./config.js";
 import { P2PConnection } from "./connection.js";
 import { natError, translated } from "./errors.js";
+import { flushThreads, ownNodes } from "./flush.js";
 import { natMember, type P2PMember } from "./members.js";
 import { modeNumbers } from "./modes.js";
 import { noteOpened, noteStarted } from "./notes.js";
@@ -52,9 +53,11 @@ export class P2PNat {
     this.#node = node;
     node.setMaxListeners(0);
     running.add(this);
+    ownNodes.add(node);
     void node.ended.then(() => {
       this.#closed = true;
       running.delete(this);
+      ownNodes.delete(node);
     });
   }
 
@@ -206,9 +209,9 @@ export class P2PNat {
     return this;
   }
 
-  /** Completes the current calls, leaves the cluster and stops the node. */
+  /** Waits for the sends and writes that were begun, completes the current calls, leaves the cluster and stops the node. */
   async close(): Promise<void> {
-    await this.#node.leave();
+    await this.#node.leave(flushThreads(this.#node.path));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

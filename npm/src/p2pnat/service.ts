@@ -28,7 +28,7 @@ export class P2PServiceNat {
 
   /** Sends a message to one of the ports of mode 1. The promise may be ignored. */
   send(payload: Payload): Promise<void> {
-    return ignorable(translated(() => this.#service.send(payload)));
+    return ignorable(() => this.#service.send(payload));
   }
 
   /** Sends a request to one of the ports of mode 2. The default timeout is 10000 ms. */
@@ -47,7 +47,7 @@ export class P2PServiceNat {
 
   /** Sends a message to all ports of mode 1. The promise may be ignored. */
   sendAll(payload: Payload): Promise<void> {
-    return ignorable(translated(() => this.#service.sendAll(payload)));
+    return ignorable(() => this.#service.sendAll(payload));
   }
 
   /** Calls the first of owners, or the next if that is absent. The handler does not receive the key. */

@@ -1,6 +1,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
 import { workerPath } from "../installation.js";
 import { report } from "../serve.js";
+import { answerFlush, type FlushRequest, neighbours } from "./flush.js";
 import type { Served, Service } from "./serve.js";
 
 /** How long a file may take to load. */
@@ -35,9 +36,16 @@ export class Thread {
 
   #start(): Worker {
     const worker = new Worker(workerPath());
-    worker.on("message", (code: number) => process.exit(code)); // it has called process.exit
+    neighbours.add(worker);
+    worker.on("message", (message: number | FlushRequest) => {
+      if (typeof message === "number") process.exit(message); // it has called process.exit
+      void answerFlush(message, worker);
+    });
     worker.on("error", (e) => console.error("Uncaught", e)); // exit follows
-    worker.on("exit", () => void this.#restart());
+    worker.on("exit", () => {
+      neighbours.delete(worker);
+      void this.#restart();
+    });
     worker.unref(); // after the listeners, which undo it. The node keeps the program running
     return worker;
   }

@@ -3,6 +3,7 @@ import { pathToFileURL } from "node:url";
 import { parentPort } from "node:worker_threads";
 import { Node } from "../node.js";
 import { report } from "../serve.js";
+import { answerFlush, type FlushRequest, neighbours } from "./flush.js";
 import { P2PNat } from "./nat.js";
 import type { NatHandler } from "./reply.js";
 import { type ConnectionHandler, type Served, serve } from "./serve.js";
@@ -52,7 +53,7 @@ async function open(p: Port): Promise<void> {
   ports.set(keyOf(p), await serve(node, p2p, p.service, handler as NatHandler | ConnectionHandler, label));
 }
 
-parentPort?.on("message", async ({ task, answer, done }: Request) => {
+async function answerTask({ task, answer, done }: Request): Promise<void> {
   const result: Answer = {};
   try {
     await run(task);
@@ -64,7 +65,13 @@ parentPort?.on("message", async ({ task, answer, done }: Request) => {
   answer.close();
   if (done) Atomics.store(done, 0, 1);
   if (done) Atomics.notify(done, 0);
-});
+}
+
+const parent = parentPort;
+if (parent !== null) {
+  neighbours.add(parent);
+  parent.on("message", (request: Request | FlushRequest) => ("flush" in request ? answerFlush(request, parent) : answerTask(request)));
+}
 
 // As in `kith run`, an error outside of a call does not end the thread, and process.exit ends the program.
 process.on("uncaughtException", (e) => report("Uncaught", e));

@@ -1,0 +1,156 @@
+import { setTimeout } from "node:timers/promises";
+import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+import type { KithError } from "./errors.js";
+import { Outbox, type Transmit, type WaitOptions, Window } from "./outbox.js";
+import type { Session } from "./session.js";
+import { Uploads } from "./uploads.js";
+
+/** How many milliseconds a flush waits without progress, and how often it looks. */
+export const stallTimeout = 6000;
+const pollInterval = 10;
+
+/** A longer pause between two looks means that this program was busy, which says nothing about the receiver. */
+const maxPause = 500;
+
+/** Counts what is still unsent of the calls between two flushes, so that a program that keeps sending cannot prolong one. */
+interface Tally {
+  messages: number;
+}
+
+/** What a program has sent or written, and its node has not passed on yet. */
+export class Backlog {
+  readonly uploads: Uploads;
+  readonly #session: Session;
+  readonly #peers = new Set<string>();
+  readonly #window = new Window();
+  readonly #outboxes = new Map<unknown, Outbox>(); // by destination, unless they are empty
+  #latest: Tally = { messages: 0 };
+  #earlier: Tally[] = [];
+
+  constructor(session: Session) {
+    this.#session = session;
+    this.uploads = new Uploads((connections) => session.do({ do: "written", connections }));
+  }
+
+  /** Records a member, or a service `@NAME`, that a flush has to ask whether the data has arrived. */
+  addPeer(peer: string): void {
+    this.#peers.add(peer);
+  }
+
+  /** Calls transmit after the earlier messages for the same destination, and settles like its promise. */
+  send(destination: unknown, data: string | Uint8Array, transmit: Transmit, { signal, timeout }: WaitOptions = {}): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const tally = this.#latest;
+      const sent = () => {
+        count(tally, -1);
+        resolve();
+      };
+      const failed = (e: unknown) => {
+        count(tally, -1);
+        reject(e);
+      };
+      this.#outbox(destination).add({ data, transmit, signal, timeout, resolve: sent, reject: failed });
+      count(tally, 1);
+    });
+  }
+
+  #outbox(destination: unknown): Outbox {
+    const outbox = this.#outboxes.get(destination) ?? new Outbox(this.#window, () => this.#outboxes.delete(destination));
+    this.#outboxes.set(destination, outbox);
+    return outbox;
+  }
+
+  /** Calls next when the messages so far for a destination are in the session. */
+  afterQueue(destination: unknown, next: () => void): void {
+    const outbox = this.#outboxes.get(destination);
+    if (outbox === undefined) next();
+    else outbox.afterQueue(next);
+  }
+
+  /** Fails the messages that wait, because the session has ended. */
+  abandon(reason: Error): void {
+    for (const outbox of this.#outboxes.values()) outbox.abandon(reason);
+    this.uploads.clear();
+    this.#peers.clear();
+  }
+
+  /** Waits for the sends and writes so far. If it gives up, it prints what remains and resolves to false. */
+  async flush(): Promise<boolean> {
+    return (await this.#awaitSent()) && this.#awaitArrival();
+  }
+
+  /** On a slow link, the node has accepted more than it could deliver while it stops. */
+  async #awaitArrival(): Promise<boolean> {
+    if (this.#peers.size === 0) return true;
+    const operation = { do: "arrived", peers: [...this.#peers].join("\n"), timeout: stallTimeout };
+    try {
+      await this.#session.do(operation, AbortSignal.timeout(2 * stallTimeout)); // the node itself may hang
+      return true;
+    } catch (e) {
+      const { code, message } = e as KithError;
+      // Nodes before version 0.4.0 lack the operation, and another call of close may have finished first.
+      if (code === "EINVAL" || this.#peers.size === 0) return true;
+      console.error(`Not sent: close: ${message}`);
+      return false;
+    }
+  }
+
+  async #awaitSent(): Promise<boolean> {
+    const messagesLeft = this.#begun();
+    const uploadsLeft = this.uploads.begun();
+    let least = Number.POSITIVE_INFINITY;
+    for (let stalled = 0; ; stalled += await pause()) {
+      const messages = messagesLeft();
+      const { bytes, ends } = uploadsLeft();
+      const left = messages + bytes + ends;
+      if (left === 0) return true;
+      if (left < least) [least, stalled] = [left, 0];
+      if (stalled >= stallTimeout) {
+        const rest = `${messages} messages and ${bytes} bytes of connections remain`;
+        console.error(`Not sent: close has given up after ${stallTimeout / 1000} s without progress; ${rest}`);
+        return false;
+      }
+      void this.uploads.refresh();
+    }
+  }
+
+  /** Returns a function that counts how many of the messages so far are still unsent. */
+  #begun(): () => number {
+    const tallies = [...this.#earlier, this.#latest].filter((tally) => tally.messages > 0);
+    this.#earlier = tallies;
+    this.#latest = { messages: 0 };
+    return () => tallies.reduce((sum, tally) => sum + tally.messages, 0);
+  }
+}
+
+/** Waits until the next look, and resolves to the time that counts towards stallTimeout. */
+async function pause(): Promise<number> {
+  const began = performance.now();
+  await setTimeout(pollInterval);
+  return Math.min(performance.now() - began, maxPause);
+}
+
+function count(tally: Tally, change: number): void {
+  tally.messages += change;
+  countUnsent(change);
+}
+
+/** Counts a send or write that begins or is settled. Those that are in progress when the program exits are reported. */
+export function countUnsent(change: number): void {
+  Atomics.add(unsent, 0, change);
+}
+
+/** Threads inherit the counter, because they are stopped without an event when the program exits. */
+const unsentKey = "kith-p2p unsent";
+const unsent = (getEnvironmentData(unsentKey) as Int32Array | undefined) ?? reportAtExit();
+
+function reportAtExit(): Int32Array {
+  const counter = new Int32Array(new SharedArrayBuffer(4));
+  setEnvironmentData(unsentKey, counter);
+  process.on("exit", () => {
+    const n = Atomics.load(counter, 0);
+    if (n > 0) console.error(`Not sent: the script has stopped while ${n} sends or writes were in progress`);
+  });
+  return counter;
+}

@@ -1,0 +1,187 @@
+import { callError, KithError } from "./errors.js";
+import { copyOf, sizeOf } from "./payload.js";
+
+/** How many bytes may wait for one destination, and what is added for each message. `kith run` has the same limit. */
+const maxQueued = 128 << 20;
+const overhead = 512;
+
+/** Throws EBUSY unless a further message fits beside those that wait. */
+export function checkRoom(count: number, bytes: number, size: number): void {
+  if (bytes + size + (count + 1) * overhead <= maxQueued) return;
+  throw callError({ code: "EBUSY", message: `busy: ${count} messages of ${bytes} bytes wait to be sent`, not_run: true });
+}
+
+/** A session takes 16,384 operations and 64 MiB. If each message weighs at least their ratio, one sum covers both. */
+const minWeight = 4 << 10;
+
+/** The weight of the messages in the session: of one destination, which is 1,024 small ones, and of all. */
+const ownWindow = 4 << 20;
+const sharedWindow = 16 << 20;
+
+/** Up to this weight a destination may start its first message, so that stuck ones do not block it. The rest is for requests. */
+const maxWeight = 48 << 20;
+
+/** Passes a message to the session. It must have copied the data when it returns, and must not throw. */
+export type Transmit = (data: string | Uint8Array) => Promise<unknown>;
+
+/** These limit the wait in an outbox. Afterwards, Transmit has to apply them. */
+export interface WaitOptions {
+  signal?: AbortSignal | undefined;
+  timeout?: number | undefined;
+}
+
+/** A message and the functions that receive its result. */
+export interface Outgoing extends WaitOptions {
+  data: string | Uint8Array;
+  transmit: Transmit;
+  resolve(): void;
+  reject(e: unknown): void;
+}
+
+/** An element of a queue, which is a linked list because a signal or a timeout can remove any. */
+interface Waiting {
+  readonly message: Outgoing;
+  readonly size: number;
+  previous: Waiting | undefined;
+  next: Waiting | undefined;
+  timer?: NodeJS.Timeout;
+  afterwards?: (() => void)[];
+}
+
+/** The part of a session that all outboxes share. */
+export class Window {
+  weight = 0;
+  /** The outboxes that wait without a message in the session, whose answer would wake them. */
+  readonly blocked = new Set<Outbox>();
+}
+
+/** The messages for one destination. They enter the session in order, and no faster than the node takes them. */
+export class Outbox {
+  readonly #window: Window;
+  readonly #onEmpty: () => void;
+  readonly #bySignal = new Map<AbortSignal, Set<Waiting>>(); // a listener for each message would take quadratic time
+  #first: Waiting | undefined;
+  #last: Waiting | undefined;
+  #count = 0; // of the messages that wait or are in the session
+  #bytes = 0;
+  #weight = 0; // of those in the session
+
+  constructor(window: Window, onEmpty: () => void) {
+    this.#window = window;
+    this.#onEmpty = onEmpty;
+  }
+
+  /** Throws if the outbox is full. */
+  add(message: Outgoing): void {
+    const size = sizeOf(message.data);
+    if (this.#count > 0) checkRoom(this.#count, this.#bytes, size); // a single one that is too large gets EMSGSIZE
+    this.#count++;
+    this.#bytes += size;
+    if (this.#first === undefined && this.#fits(size)) void this.#transmit(message, size);
+    else this.#enqueue(message, size);
+  }
+
+  /** Calls next when the messages so far have left the queue. They must have no WaitOptions. */
+  afterQueue(next: () => void): void {
+    if (this.#last === undefined) next();
+    else this.#last.afterwards = [...(this.#last.afterwards ?? []), next];
+  }
+
+  /** Fails the messages that wait. */
+  abandon(reason: Error): void {
+    while (this.#first !== undefined) this.#drop(this.#first, reason);
+  }
+
+  #fits(size: number): boolean {
+    const weight = Math.max(size, minWeight);
+    const total = this.#window.weight + weight;
+    if (this.#weight === 0) return this.#window.weight === 0 || total <= maxWeight;
+    return this.#weight + weight <= ownWindow && total <= sharedWindow;
+  }
+
+  async #transmit(message: Outgoing, size: number): Promise<void> {
+    const weight = Math.max(size, minWeight);
+    this.#weight += weight;
+    this.#window.weight += weight;
+    await message.transmit(message.data).then(message.resolve, message.reject);
+    this.#weight -= weight;
+    this.#window.weight -= weight;
+    this.#forget(size);
+    for (const other of this.#window.blocked) {
+      if (this.#window.weight + minWeight > maxWeight) break;
+      other.#advance();
+    }
+    this.#advance();
+  }
+
+  /** Transmits the messages for which the session has room. */
+  #advance(): void {
+    for (let first = this.#first; first !== undefined && this.#fits(first.size); first = this.#first) {
+      void this.#transmit(first.message, first.size);
+      this.#unlink(first);
+    }
+    if (this.#first !== undefined && this.#weight === 0) this.#window.blocked.add(this);
+    else this.#window.blocked.delete(this);
+  }
+
+  #enqueue(message: Outgoing, size: number): void {
+    message.data = copyOf(message.data);
+    const waiting: Waiting = { message, size, previous: this.#last, next: undefined };
+    if (this.#last === undefined) this.#first = waiting;
+    else this.#last.next = waiting;
+    this.#last = waiting;
+    const { signal, timeout } = message;
+    if (timeout) waiting.timer = setTimeout(() => this.#cancel([waiting], noRoom(timeout)), Math.min(timeout, maxDelay));
+    if (signal) this.#bySignal.set(signal, (this.#bySignal.get(signal) ?? new Set<Waiting>()).add(waiting));
+    signal?.addEventListener("abort", this.#aborted); // only the first call adds it
+    this.#advance();
+  }
+
+  readonly #aborted = (event: Event) => {
+    const signal = event.target as AbortSignal;
+    this.#cancel(this.#bySignal.get(signal) ?? [], signal.reason);
+  };
+
+  #cancel(all: Iterable<Waiting>, reason: unknown): void {
+    for (const waiting of all) this.#drop(waiting, reason);
+    this.#advance();
+  }
+
+  #drop(waiting: Waiting, reason: unknown): void {
+    this.#unlink(waiting);
+    this.#forget(waiting.size);
+    waiting.message.reject(reason);
+  }
+
+  #unlink(waiting: Waiting): void {
+    const { previous, next, message } = waiting;
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+    clearTimeout(waiting.timer);
+    if (message.signal) this.#unwatch(message.signal, waiting);
+    for (const call of waiting.afterwards ?? []) call();
+  }
+
+  #unwatch(signal: AbortSignal, waiting: Waiting): void {
+    const all = this.#bySignal.get(signal) as Set<Waiting>;
+    all.delete(waiting);
+    if (all.size > 0) return;
+    this.#bySignal.delete(signal);
+    signal.removeEventListener("abort", this.#aborted);
+  }
+
+  #forget(size: number): void {
+    this.#bytes -= size;
+    if (--this.#count === 0) this.#onEmpty();
+  }
+}
+
+/** setTimeout takes a longer delay for 1 ms. */
+export const maxDelay = 2 ** 31 - 1;
+
+/** Returns the error of a send whose timeout has passed. */
+export function noRoom(timeout: number): KithError {
+  return new KithError("ETIMEDOUT", `send: the receiver had no room within ${timeout} ms`);
+}

@@ -1,0 +1,99 @@
+const assert = require("node:assert/strict");
+const { EventEmitter, getEventListeners, once } = require("node:events");
+const { buffer } = require("node:stream/consumers");
+const { test } = require("node:test");
+const { binaryPath, Node } = require("kith-p2p");
+const { burst } = require("../../script/testdata/sends/burst.js");
+const cases = require("../../script/testdata/sends/cases.json");
+const { config, start } = require("./cluster.js");
+
+const programs = require.resolve("../../script/testdata/sends/programs.js");
+const runtimes = {
+  "kith run": [binaryPath(), "run", "--turn", "10m"],
+  "Node.js": [process.execPath, "--require", require.resolve("kith-p2p/register")],
+};
+
+// The tests of package script run the same cases with kith run, in virtual time. Its first one is repeated over real sockets.
+const runs = [["kith run", Object.keys(cases)[0]], ...Object.keys(cases).map((name) => ["Node.js", name])];
+
+for (const [sender, name] of runs) {
+  test(`${sender}: ${name}`, async (t) => {
+    const { stdout = "", stderr = "^$", received = "" } = cases[name];
+    const run = ([command, ...args], role, keys) => start(t, command, [...args, programs, role, name, JSON.stringify(keys)]);
+    const a = run(runtimes["kith run"], "receiver", config("a"));
+    await a.until(/ready at \S+\n/);
+    const [, address] = /ready at (\S+)/.exec(a.output.err);
+    const b = run(runtimes[sender], "sender", config("b", { address }));
+    assert.equal(await b.exited, 0, b.output.err);
+    assert.equal(b.output.out, stdout);
+    assert.match(b.output.err.split("sending\n")[1].replace(/^port 1 .*\n/, ""), new RegExp(stderr));
+    await a.until(new RegExp(received));
+    assert.equal(a.output.out, received);
+  });
+}
+
+/**
+ * Starts a receiver, and a sender that has started its node or is attached to it.
+ * @param {import("node:test").TestContext} t
+ */
+async function receiverAndSender(t, attached = false) {
+  const receiver = await Node.start(config("ann"));
+  const owner = await Node.start(config("bob", receiver));
+  t.after(() => Promise.all([receiver.close(), owner.close()]));
+  return [receiver, attached ? await Node.attach(owner.path) : owner];
+}
+
+for (const attached of [false, true]) {
+  test(`close of ${attached ? "an attached" : "a started"} Node waits for sends and writes`, async (t) => {
+    const [receiver, sender] = await receiverAndSender(t, attached);
+    const count = 20_000;
+    const events = new EventEmitter();
+    const arrived = Promise.all([once(events, "upload"), once(events, "messages")]);
+    const numbers = [];
+    await receiver.serve(1, { name: "sink", mode: "send" }, (m) => {
+      if (numbers.push(m.data.readUInt32BE()) === count) events.emit("messages");
+    });
+    await receiver.serve(2, { name: "upload", mode: "stream" }, async (c) => {
+      c.write("accepted");
+      events.emit("upload", await buffer(c).catch(String));
+    });
+    const connection = await sender.dial("ann", 2, { timeout: 600_000 });
+    connection.on("error", () => {}); // the node may stop before the other direction has ended
+    await once(connection, "data");
+    connection.end(Buffer.alloc(8 << 20));
+    burst(count, 64, (data, i) => sender.send("ann", 1, data, i % 100 === 0 ? { signal: new AbortController().signal } : {}));
+    await sender.close();
+    const [[upload]] = await arrived;
+    assert.equal(upload.length, 8 << 20);
+    assert.ok(numbers.every((number, i) => number === i));
+  });
+}
+
+test("a signal or a timeout removes a message that waits in the program", async (t) => {
+  const [receiver, sender] = await receiverAndSender(t);
+  const events = new EventEmitter();
+  const [released, first] = [once(events, "release"), once(events, "text")];
+  await receiver.serve(1, { name: "stuck", mode: "send" }, async (m) => {
+    if (m.data.length < 100) events.emit("text", String(m.data));
+    await released;
+  });
+  burst(100, 1 << 20, (data) => sender.send("ann", 1, data));
+  const abort = new AbortController();
+  const aborted = [1, 2].map(() => assert.rejects(sender.send("ann", 1, "aborted", { signal: abort.signal }), { name: "AbortError" }));
+  const late = assert.rejects(sender.send("ann", 1, "late", { timeout: 1 }), { code: "ETIMEDOUT" });
+  sender.send("ann", 1, "kept");
+  abort.abort();
+  await Promise.all([late, ...aborted]);
+  assert.deepEqual(getEventListeners(abort.signal, "abort"), []);
+  events.emit("release");
+  assert.deepEqual(await first, ["kept"]);
+});
+
+test("the first request to a port copies its data at once", async (t) => {
+  const [receiver, sender] = await receiverAndSender(t);
+  await receiver.serve(1, { name: "echo" }, (m) => m.data);
+  const data = Buffer.from("kept");
+  const reply = sender.request("ann", 1, data, { timeout: 600_000 });
+  data.fill(0);
+  assert.equal(String(await reply), "kept");
+});
