@@ -108,7 +108,7 @@ var exclusive = map[string]string{
 	"gitlab.com/yawning/secp256k1": "kith/crypto",
 	"github.com/golang/snappy":     "kith/rlpx kith/gossip",
 	"golang.org/x/net":             "kith/lan kith/node",
-	"golang.org/x/text":            "kith/cert",
+	"golang.org/x/text":            "kith/cert kith/control",
 	"golang.org/x/term":            "kith/control/cli",
 	"modernc.org/libquickjs":       "kith/script",
 	"modernc.org/libc":             "kith/script",
