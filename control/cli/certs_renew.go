@@ -37,7 +37,7 @@ Example:
 
     kith certs renew a b c --dir pki
     kith certs renew ca --dir pki
-    kith certs renew a b c --dir pki-new --from pki
+    kith certs renew a b c --dir pki/new --from pki
 `
 }
 

@@ -61,8 +61,8 @@ Example:
     kith invite laptop
     kith invite bob --only db:80 --until 14d
     kith invite laptop --replace --at seed.example.com:24080
-    kith invite 'worker-*' --ephemeral --expires never > worker.env
-    kith invite 'worker-*' --replace > worker.env
+    kith invite 'worker-*' --ephemeral --expires never > pki/worker.env
+    kith invite 'worker-*' --replace > pki/worker.env
 `
 }
 
