@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
@@ -99,13 +100,21 @@ func (s settings) relativeKey(file string) string {
 	return conf.Key
 }
 
-// anchorPaths makes the paths for a new configuration absolute, unless that is in the working directory. Then
-// enterConfigDir finds the files, and the directory can be moved.
-func anchorPaths(config string, paths ...*string) error {
+// anchorPaths makes the paths for a new configuration absolute, unless that is in the working directory, where
+// enterConfigDir finds the files. It returns the lines that let the configuration be moved all the same. A
+// directory of keys that the user has given as an absolute path stays where it is.
+func anchorPaths(config string, keyDir *string, others ...*string) (lines []string, err error) {
 	if isSamePath(filepath.Dir(config), ".") {
-		return nil
+		return nil, nil
 	}
-	return makeAbsolute(paths...)
+	isFixed := filepath.IsAbs(*keyDir)
+	if err := makeAbsolute(append(others, keyDir, &config)...); err != nil {
+		return nil, err
+	}
+	if isFixed || !utf8.ValidString(config) { // a configuration can only contain text
+		return nil, nil
+	}
+	return []string{jsonLine("original_path", config)}, nil
 }
 
 // makeAbsolute skips empty paths and "-".

@@ -78,11 +78,12 @@ func (c *initCmd) Run(a *app) error {
 		return exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
 	}
-	if err := anchorPaths(out, &c.Dir, &c.PassphraseFile); err != nil {
+	anchor, err := anchorPaths(out, &c.Dir, &c.PassphraseFile)
+	if err != nil {
 		return err
 	}
 	signer := c.signerLines(out)
-	if _, err := c.configuration(name, signer); err != nil {
+	if _, err := c.configuration(name, signer, anchor); err != nil {
 		return err // before any file is created
 	}
 	if err := checkCertificateSize(cert.NodeOptions{Name: name, Hosts: c.Host}); err != nil {
@@ -92,7 +93,7 @@ func (c *initCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	conf, err := c.configuration(name, signer)
+	conf, err := c.configuration(name, signer, anchor)
 	if err != nil {
 		return err
 	}
@@ -177,7 +178,7 @@ func readOldConfiguration(path string) *cluster.Config {
 		return nil
 	}
 	data, _ := readFile(path, maxFile)
-	conf, _ := cluster.FromJSON(data)
+	conf, _ := cluster.FromLayers(cluster.Layer{Name: path, Data: data})
 	return conf
 }
 
@@ -189,7 +190,7 @@ func isOneTime(file string) bool {
 		file == "-" || file == "/dev/stdin" || strings.HasPrefix(file, "/dev/fd/") || strings.HasPrefix(file, "/proc/"))
 }
 
-func (c *initCmd) configuration(name string, signer []string) ([]byte, error) {
+func (c *initCmd) configuration(name string, signer, anchor []string) ([]byte, error) {
 	dir := cert.Dir{Path: c.Dir}
 	lines := []string{
 		jsonLine("ca_cert_file", dir.CAPath()),
@@ -202,7 +203,8 @@ func (c *initCmd) configuration(name string, signer []string) ([]byte, error) {
 	if exists(dir.CRLPath()) { // otherwise the node uses the file as soon as it exists
 		lines = slices.Insert(lines, 3, jsonLine("crl_file", dir.CRLPath()))
 	}
-	text := jsonObject(slices.Insert(lines, 3, signer...))
+	lines = slices.Insert(lines, 3, signer...)
+	text := jsonObject(append(lines, anchor...))
 	if _, err := cluster.FromJSON(text); err != nil {
 		return nil, exit.With(err, exit.Config, "kith init --help")
 	}

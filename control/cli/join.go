@@ -37,6 +37,8 @@ type joinCmd struct {
 	HTTPProxy string `name:"http-proxy" help:"Reach the cluster through an HTTP proxy: http://HOST:PORT, or env for that of HTTPS_PROXY." placeholder:"URL"`
 	adminFlag
 	logFlags
+
+	anchor []string // the result of anchorPaths
 }
 
 func (joinCmd) Help() string {
@@ -71,9 +73,11 @@ func (c *joinCmd) Run(a *app) error {
 	if err := c.readToken(a); err != nil {
 		return err
 	}
-	if err := anchorPaths(c.Out, &c.Dir); err != nil {
+	anchor, err := anchorPaths(c.Out, &c.Dir)
+	if err != nil {
 		return err
 	}
+	c.anchor = anchor
 	up := &upCmd{Config: c.Out, settings: c.settings(), adminFlag: c.adminFlag, logFlags: c.logFlags}
 	if c.NoUp {
 		a.warnUnused("with --no-up", "admin")
@@ -252,6 +256,7 @@ func (c *joinCmd) write(conf *cluster.Config) error {
 	if c.HTTPProxy != "" {
 		lines = append(lines, jsonLine("http_proxy", c.HTTPProxy))
 	}
+	lines = append(lines, c.anchor...)
 	mode := os.FileMode(0o644)
 	if strings.Contains(c.HTTPProxy, "@") { // it has a password
 		mode = 0o600
