@@ -17,10 +17,11 @@ func (reloadCmd) Help() string {
 	return `
 Makes the node of kith up read its certificates and its configuration file again, as SIGHUP does. It applies the
 keys allow, allow_topics, providers, serve and forward. Unchanged entries keep their connections, and members
-that lose access lose theirs. The ports and lists of kith expose and kith serve remain.
+that lose access lose theirs. The ports and lists of kith expose and kith serve remain. A new token in
+dash_token_file replaces that of the dashboard.
 
 If the file is invalid, no setting changes and the exit code is 3. It is 8 if other keys have changed, which
-need a restart, or if the certificate files are invalid.
+need a restart, or if the certificate files or the token are invalid.
 
 Example:
 
@@ -52,6 +53,9 @@ func (reloadCmd) Run(a *app, client *admin.Client) error {
 	}
 	if doc.CertificateError != "" {
 		missing = append(missing, "the certificate files were not reloaded: "+doc.CertificateError)
+	}
+	if doc.TokenError != "" {
+		missing = append(missing, doc.TokenError)
 	}
 	if err != nil || missing == nil {
 		return err

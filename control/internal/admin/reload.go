@@ -10,6 +10,8 @@ type Reloaded struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// CertificateError is why the certificate files were not reloaded.
 	CertificateError string `json:"certificateError,omitempty"`
+	// TokenError is why the dashboard keeps its previous token.
+	TokenError string `json:"tokenError,omitempty"`
 }
 
 // A Rule is an access rule that the node enforces; see cluster.AccessRule.

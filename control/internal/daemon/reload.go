@@ -135,10 +135,11 @@ func (d *Daemon) compare(now *cluster.Config, err error) {
 	d.reloader.outdated.Store(&err)
 }
 
-// ReloadConfig reloads the certificates, applies liveKeys from the result of Load, and prints what it has done.
-// After an error, no setting has changed, unless its exit code is Partly.
+// ReloadConfig reloads the certificates and the dashboard's token, applies liveKeys from the result of Load, and
+// prints what it has done. After an error, no setting has changed, unless its exit code is Partly.
 func (d *Daemon) ReloadConfig(ctx context.Context) (admin.Reloaded, error) {
 	certErr := d.reloadCertificates(ctx)
+	hasNewToken, tokenErr := d.reloadDashToken()
 	doc, err := d.reloadFile(ctx)
 	if err != nil {
 		d.warn("%s", safetext.Line(err.Error(), 4000))
@@ -156,6 +157,12 @@ func (d *Daemon) ReloadConfig(ctx context.Context) (admin.Reloaded, error) {
 	}
 	if len(doc.Restart) > 0 {
 		d.warn("restart the node to use the new values of %s", strings.Join(doc.Restart, ", "))
+	}
+	if hasNewToken {
+		doc.Applied = append(doc.Applied, "dash_token_file")
+	}
+	if tokenErr != nil {
+		doc.TokenError = safetext.Line(tokenErr.Error(), 4000)
 	}
 	return doc, nil
 }
