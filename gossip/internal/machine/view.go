@@ -216,7 +216,7 @@ func (m *Machine) Chain(id [32]byte) []byte {
 // if there are no certificates.
 func (m *Machine) FirstExpiry() (ends int64) {
 	for _, r := range m.living {
-		if r.chain != nil && (ends == 0 || r.chain.Ends < ends) {
+		if m.watchesExpiry(r) && (ends == 0 || r.chain.Ends < ends) {
 			ends = r.chain.Ends
 		}
 	}
