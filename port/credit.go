@@ -76,8 +76,13 @@ func (l *link) initConnWindow(w *flow.Window) {
 // returnCredit records that n bytes are consumed. When enough has accumulated, the peer gets the credit in a
 // frame of kind k.
 func (l *link) returnCredit(w *flow.Window, k kind, stream uint32, n int) {
+	l.consume(w, k, stream, n, false)
+}
+
+// consume is returnCredit, but does not wait for more if the credit is overdue.
+func (l *link) consume(w *flow.Window, k kind, stream uint32, n int, overdue bool) {
 	l.mu.Lock()
-	due := w.Consume(n)
+	due := w.Consume(n) || overdue
 	if !due || l.err != nil { // without reading the clock
 		l.mu.Unlock()
 		return

@@ -104,3 +104,21 @@ func TestSend_WaitsForStuckHandler(t *testing.T) {
 		})
 	}
 }
+
+func TestSend_SlowHandlerShowsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, new(p2ptest.Network), new(Mux), new(Mux))
+		handle(t, r.b, 1, Send, func(context.Context, *Message) ([]byte, error) {
+			time.Sleep(50 * time.Millisecond)
+			return nil, nil
+		})
+		defer time.Sleep(5 * time.Minute) // for the rest of the window
+		c := r.connect(t, 1)
+		for i := range 10_000 {
+			began := time.Now()
+			if err := c.Send(t.Context(), make([]byte, 64)); err != nil || time.Since(began) > 4*time.Second {
+				t.Fatalf("Send of message %d = %v after %v, want nil within 4s", i, err, time.Since(began))
+			}
+		}
+	})
+}

@@ -292,12 +292,13 @@ type job struct {
 	outcome  shed.Outcome // of call
 	datagram inDatagram   // used if call and stream are nil
 	messages *messageBatch
-	next     int       // the message of messages that is being handled
-	owed     int       // credit to return to the peer
-	more     bool      // stream has more messages by now
-	lap      lap       // kept by the worker
-	slab     []Message // unused ones; kept by the worker
-	reused   Message   // the argument of every handler, with ReuseData
+	next     int           // the message of messages that is being handled
+	owed     int           // credit to return to the peer
+	credited time.Duration // lap.began of the first message, or of the last one whose credit was overdue
+	more     bool          // stream has more messages by now
+	lap      lap           // kept by the worker
+	slab     []Message     // unused ones; kept by the worker
+	reused   Message       // the argument of every handler, with ReuseData
 }
 
 func (j *job) run() {
@@ -352,11 +353,22 @@ func (j *job) handled() {
 	it.large.recycle()
 	it.data, it.large = nil, nil
 	j.owed += it.cost
-	if j.owed >= firstSendWindow/4 {
-		j.stream.returnCredit(j.owed)
+	if j.next == 0 {
+		j.credited = j.lap.began
+	}
+	overdue := j.lap.began-j.credited >= creditInterval
+	if overdue || j.owed >= firstSendWindow/4 {
+		l.consume(&j.stream.window, kindCredit, j.stream.id, j.owed, overdue)
 		j.owed = 0
 	}
+	if overdue {
+		j.credited = j.lap.began
+	}
 }
+
+// creditInterval is how often a slow handler returns credit, so that the sender can tell it from a stuck one. Half a
+// window of 64-byte messages takes 10 s at 10 ms each, and close in JavaScript gives up after 6 s without progress.
+const creditInterval = time.Second
 
 func (j *job) handle(l *link, data []byte) {
 	s := j.svc
