@@ -54,6 +54,8 @@ package cluster
 //	await.go                waits for a member that starts later
 //	service.go              calls to any member that offers a service; kith/internal/balance chooses it
 //	providers.go            keeps the list of those members
+//	noprovider.go           explains why there is none
+//	registry.go             keeps one Service for each name, and releases unused ones
 //	attempt.go              connects to one of them, and waits while it is overloaded
 //	inband.go               replies that report a failure, for kithgrpc
 //	group.go                calls to all of them, or to one by name
