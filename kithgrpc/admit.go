@@ -3,6 +3,7 @@ package kithgrpc
 import (
 	"context"
 	"errors"
+	"os"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -31,19 +32,25 @@ func convertStreamError(impl any, stream grpc.ServerStream, _ *grpc.StreamServer
 	return convertBusy(h(impl, stream))
 }
 
+var errHandlerFailed = errors.New("the handler has failed")
+
 // portError returns what load shedding learns from the error of a handler. A status takes precedence over what it
-// wraps, as it does for the caller.
+// wraps, as it does for the caller. The port never gets the error itself, because it would send a port.Error in it
+// in place of the reply.
 func portError(err error) error {
-	switch st, ok := status.FromError(err); {
-	case !ok:
-		return err
+	switch st, isStatus := status.FromError(err); {
+	case err == nil:
+		return nil
 	case st.Code() == codes.DeadlineExceeded:
 		return context.DeadlineExceeded
-	default:
-		return st.Err()
+	case isStatus:
+	case errors.Is(err, port.ErrBusy):
+		return port.ErrBusy
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return context.DeadlineExceeded
 	}
+	return errHandlerFailed
 }
 
-func isOverload(err error) bool {
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, port.ErrBusy)
-}
+// isOverload takes the result of portError.
+func isOverload(cause error) bool { return cause == context.DeadlineExceeded || cause == port.ErrBusy }

@@ -156,10 +156,10 @@ func (c *serverCall) serveEnvelope(data []byte) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w; it was %s", err, describe(c.method, st))
-	case isOverload(c.cause):
-		return encoded, inband.Overload{Cause: c.cause}
 	case blamesProvider(st.Code()):
 		return encoded, inband.Failure{Text: describe(c.method, st), Cause: c.cause}
+	case isOverload(c.cause):
+		return encoded, inband.Overload{Cause: c.cause}
 	}
 	return encoded, nil
 }

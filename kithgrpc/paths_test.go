@@ -99,6 +99,7 @@ func comparisons() map[string]comparison {
 		"plain error":     {code: codes.Unknown, handler: fail(errors.New("two\nlines, 100%"))},
 		"invalid UTF-8":   {code: codes.Aborted, handler: fail(status.Error(codes.Aborted, "a\xff\xfeb"))},
 		"context error":   {code: codes.DeadlineExceeded, handler: fail(context.DeadlineExceeded)},
+		"coded error":     {code: codes.Unknown, handler: fail(&port.Error{Code: 256})},
 		"error of a port": {code: codes.ResourceExhausted, handler: fail(port.ErrBusy)},
 		"deadline":        {code: codes.DeadlineExceeded, handler: hangLonger},
 		"cancel":          {code: codes.Canceled, handler: hangLonger, cancel: true},
