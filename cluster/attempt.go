@@ -72,8 +72,10 @@ func (s *Service) end(a attempt, outcome balance.Outcome, err error) {
 
 func outcomeOf(err error) balance.Outcome {
 	switch {
-	case err == nil, has[*port.Error](err):
+	case err == nil:
 		return balance.Answered
+	case has[*port.Error](err):
+		return balance.Declined
 	case has[*port.RemoteError](err):
 		return balance.Failed
 	case errors.Is(err, port.ErrBusy):

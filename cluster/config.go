@@ -56,6 +56,8 @@ type Config struct {
 	ResumeTimeout, MaxResumeTimeout time.Duration
 	// Workers is in the form of Node.Workers.
 	Workers int
+	// NoAdaptiveLimit is in the form of Node.NoAdaptiveLimit. It is true if the key adaptive_limit is false.
+	NoAdaptiveLimit bool
 	// MaxSessions, MaxHandshakes and MaxCircuits set MaxPeers, MaxPendingPeers and MaxCircuits of Node.Limits.
 	MaxSessions, MaxHandshakes, MaxCircuits int
 	// Allow is in the form of Node.Allow.

@@ -9,13 +9,16 @@ import (
 	"kith/port"
 )
 
-// judge returns the outcome of an attempt. An [inband.Caller] decides whether a reply is a failure.
+// judge returns the outcome of an attempt. An [inband.Caller] decides whether a reply is an error.
 func (s *Service) judge(ctx context.Context, p *provider, reply []byte, err error) balance.Outcome {
 	if err != nil {
 		reply = nil
 	}
-	if caller, ok := ctx.(inband.Caller); ok && caller.Attempted(s.addrOf(p), reply) && err == nil {
-		return balance.Failed
+	if caller, ok := ctx.(inband.Caller); ok {
+		outcome := caller.Attempted(s.addrOf(p), reply)
+		if err == nil {
+			return outcome
+		}
 	}
 	return outcomeOf(err)
 }

@@ -123,6 +123,9 @@ type Node struct {
 	// Workers is the number of handlers that may run at once, of which a port gets three quarters. 0 means 4096.
 	// Each call of this node that is in progress allows one more, so that handlers can call each other.
 	Workers int
+	// NoAdaptiveLimit turns off the concurrency limit that a port infers when its handlers stop answering in time.
+	// Requests are then rejected only while they wait for a worker or in a [port.Limit].
+	NoAdaptiveLimit bool
 	// Limits has the sizes of queues and budgets.
 	Limits Limits
 	// ReuseData lets the node reuse the memory of a port.Message when its handler has returned. It
@@ -224,7 +227,7 @@ func (c *Config) Node() *Node {
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
 		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.AccessLog,
-		Workers: c.Workers, Limits: c.limits(), Unapplied: c.unappliedKeys(),
+		Workers: c.Workers, NoAdaptiveLimit: c.NoAdaptiveLimit, Limits: c.limits(), Unapplied: c.unappliedKeys(),
 	}
 	n.configured = c.rules().Clone()
 	n.rejoin = c.rejoiner(n)

@@ -144,6 +144,7 @@ func (n *Node) startMux(c *core, callerName func(*p2p.Peer) string) *port.Mux {
 		Self: c.ref, MaxMessage: n.MaxMessage, ReuseData: n.ReuseData, Patience: n.dialTimeout(), CallerName: callerName, Logger: n.Logger,
 		ResumeTimeout: n.ResumeTimeout, MaxResumeTimeout: n.MaxResumeTimeout, Membership: (*resumeHelper)(c),
 		Workers: cmp.Or(n.Workers, defaultWorkers), Nested: true, Queue: n.Limits.Queue, Budget: n.Limits.Budget,
+		NoAdaptiveLimit: n.NoAdaptiveLimit,
 	}
 	n.addHandlersLocked(n.mux)
 	return n.mux

@@ -162,7 +162,7 @@ func compareProviders(p, q *provider) int {
 func (s *Service) poolLocked(mode port.Mode) *balance.Pool[*provider] {
 	pool := s.pools[mode]
 	if pool == nil {
-		pool = new(balance.Pool[*provider])
+		pool = &balance.Pool[*provider]{OneWay: mode == port.Send}
 		s.pools[mode] = pool
 	}
 	return pool

@@ -21,9 +21,9 @@ import (
 //   - the owner of a key: [Service.RequestKey], [Service.Owners]
 //   - one by name: [Service.RequestTo]
 //
-// A call to any provider goes to the one with the fewest calls of this Service in progress, among the nearest ones
-// that have capacity. It avoids those that have just failed, timed out or rejected a call. Of more than 32
-// providers, a node uses a random subset of that size. A call that certainly did not run is repeated elsewhere,
+// A call to any provider goes to the one with the fewest calls of this Service in progress. It avoids those that
+// have just failed, hung or rejected a call, and distant ones if calls are quick. Of more than 32 providers, a node
+// uses a random subset, which grows with its work. A call that certainly did not run is repeated elsewhere,
 // but after port.ErrBusy only within a budget; port.NotRun reports whether a failed call may be repeated. Such a
 // call does not wait until the node has joined; see [Node.AwaitJoin]. docs/GROUPS.md has the rules.
 //
@@ -90,7 +90,7 @@ func (s *Service) RequestInto(ctx context.Context, data, reply []byte) ([]byte, 
 	return c.reply, err
 }
 
-// Send sends a message to one of the members. It returns when the message is on its way.
+// Send sends a message to one of the members, which all take turns. It returns when the message is on its way.
 func (s *Service) Send(ctx context.Context, data []byte) error {
 	return s.failOver(ctx, &call{mode: port.Send, data: data})
 }

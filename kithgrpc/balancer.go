@@ -33,7 +33,7 @@ func (balancerBuilder) Build(conn balancer.ClientConn, _ balancer.BuildOptions) 
 	return &connPool{conn: conn, epoch: time.Now(), endpoints: make(map[target]*endpoint)}
 }
 
-// A connPool is the balancer and the picker for the calls over HTTP/2. It connects to balance.Subset providers, and
+// A connPool is the balancer and the picker for the calls over HTTP/2. It connects to a subset of the providers, and
 // to the owners of keys when a call needs them. Among the open connections, it chooses as cluster.Service does,
 // but does not measure distances. Suspect providers are the last resort.
 type connPool struct {
@@ -47,6 +47,7 @@ type connPool struct {
 	mu        sync.Mutex // protects the fields below and the endpoints; never held while waiting
 	view      *view
 	endpoints map[target]*endpoint
+	subset    int // the size for which connections were last opened
 	ready     balance.Pool[*endpoint]
 	err       error // what Pick returns if ready is empty
 }
@@ -179,7 +180,8 @@ func (e *endpoint) want() {
 
 // connectLocked fills the subset, in the random order of the map. Providers that fail do not count.
 func (p *connPool) connectLocked(state gossip.State) {
-	missing := balance.Subset
+	p.subset = p.ready.Wanted()
+	missing := p.subset
 	for t, e := range p.endpoints {
 		if e.wanted && e.err == nil && p.view.states[t] == state {
 			missing--
@@ -238,6 +240,9 @@ func (p *connPool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	if err != nil {
 		return balancer.PickResult{}, err
 	}
+	if p.ready.Wanted() > p.subset && p.subset < len(p.endpoints) {
+		p.connectLocked(gossip.Alive)
+	}
 	attempt := e.backend.Begin(now)
 	return balancer.PickResult{SubConn: e.conn, Done: func(done balancer.DoneInfo) {
 		p.mu.Lock()
@@ -293,6 +298,8 @@ func outcomeOf(done balancer.DoneInfo) balance.Outcome {
 		return balance.TimedOut
 	case blamesProvider(code):
 		return balance.Failed
+	case code != codes.OK:
+		return balance.Declined
 	}
 	return balance.Answered
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 
+	"kith/internal/balance"
 	"kith/internal/inband"
 )
 
@@ -28,9 +29,9 @@ type mergedContext struct {
 
 var _ inband.Caller = (*requestContext)(nil)
 
-func (c *requestContext) Attempted(provider net.Addr, reply []byte) bool {
+func (c *requestContext) Attempted(provider net.Addr, reply []byte) balance.Outcome {
 	c.provider = provider
-	return isFailure(reply)
+	return replyOutcome(reply)
 }
 
 func (c *requestContext) Sources() (_, _ <-chan struct{}) {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"kith/internal/balance"
 	"kith/internal/cursor"
 )
 
@@ -127,8 +128,21 @@ func parseReply(b []byte) (r reply, ok bool) {
 	return r, !c.Failed()
 }
 
-// isFailure reports whether an encoded reply blames its provider.
-func isFailure(b []byte) bool { return len(b) < 2 || b[0] != version || b[1]&flagFailed != 0 }
+// replyOutcome returns what an encoded reply shows about its provider.
+func replyOutcome(b []byte) balance.Outcome {
+	c := openEnvelope(b)
+	flags := c.Uint8()
+	skipMetadata(&c)
+	skipMetadata(&c)
+	hasStatus := len(c.BytesVarint()) > 0
+	switch {
+	case c.Failed(), flags&flagFailed != 0:
+		return balance.Failed
+	case hasStatus:
+		return balance.Declined
+	}
+	return balance.Answered
+}
 
 // openEnvelope returns a cursor behind the version, which fails after maxHead bytes.
 func openEnvelope(b []byte) cursor.Cursor {
@@ -189,4 +203,10 @@ func readMetadata(c *cursor.Cursor, s syntax) (md metadata.MD) {
 	}
 	c.Fail()
 	return nil
+}
+
+func skipMetadata(c *cursor.Cursor) {
+	for len(c.BytesVarint()) > 0 {
+		c.BytesVarint()
+	}
 }

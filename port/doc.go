@@ -49,6 +49,8 @@ package port
 //	mode.go     the modes
 //	name.go     checks that a number still belongs to the wanted service
 //	access.go   which peers may call a port
+//	limit.go    the explicit limit that a handler puts around its bottleneck
+//	external.go lets calls inside connections share the queue of a port, for kithgrpc
 //	nested.go   keeps handlers that call each other from deadlocking
 //	direct.go   calls to the node itself, and sessions without p2p.Direct
 //	move.go     moves Clients from a relayed session to a direct one

@@ -82,14 +82,14 @@ func (n *movingNode) request(id uint64, size int, took time.Duration) {
 	checkBytes(n.t, "reply", reply, data)
 }
 
-// A gate is like a sync.RWMutex that lets virtual time pass while a goroutine waits.
-type gate struct {
+// A barrier is like a sync.RWMutex that lets virtual time pass while a goroutine waits.
+type barrier struct {
 	sync.Cond
 	users  int
 	closed bool
 }
 
-func (g *gate) use(f func()) {
+func (g *barrier) use(f func()) {
 	g.L.Lock()
 	for g.closed {
 		g.Wait()
@@ -103,8 +103,8 @@ func (g *gate) use(f func()) {
 	g.Broadcast()
 }
 
-// set closes the gate and waits until it is not in use, or opens it.
-func (g *gate) set(closed bool) {
+// set closes the barrier and waits until it is not in use, or opens it.
+func (g *barrier) set(closed bool) {
 	g.L.Lock()
 	defer g.L.Unlock()
 	g.closed = closed
@@ -139,7 +139,7 @@ func moveBackAndForth(t *testing.T, seed uint64) {
 	a.connect(direct.Transport("b"))
 	b.connect(direct.Transport("a"))
 
-	shortCalls := &gate{Cond: sync.Cond{L: new(sync.Mutex)}} // those that may use the direct session
+	shortCalls := &barrier{Cond: sync.Cond{L: new(sync.Mutex)}} // those that may use the direct session
 	var callers, long sync.WaitGroup
 	var ids, sent uint64
 	var mu sync.Mutex

@@ -35,6 +35,9 @@ type Mux struct {
 	// Queue is the number of requests that may wait at each port. Further ones are rejected with
 	// ErrBusy. 0 means 16384. Requests with a deadline are also rejected if they would not be answered in time.
 	Queue int
+	// NoAdaptiveLimit turns off the concurrency limit that a port infers when its handlers stop answering in time.
+	// Requests are then rejected only while they wait for a worker or in a [Limit].
+	NoAdaptiveLimit bool
 	// MaxMessage is the size, in bytes, of the largest request, one-way message or reply that this
 	// node accepts, and of the largest reply that it sends. The peer limits the requests and
 	// messages that this node sends. 0 means 16 MiB; the maximum is 1 GiB.
@@ -163,6 +166,7 @@ func (m *Mux) Handle(number uint16, name string, mode Mode, h Handler) error {
 		return fmt.Errorf("port: handle %d: %w", number, err)
 	}
 	s := &service{mux: m, number: number, name: name, mode: mode, handler: h, reuse: reuse, rule: m.ruleOf(number, h)}
+	s.queue.NoLimit = m.NoAdaptiveLimit
 	if err := m.addService(s); err != nil {
 		return fmt.Errorf("port: handle %d %q: %w", number, name, err)
 	}

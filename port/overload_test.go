@@ -2,6 +2,7 @@ package port
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,8 +16,8 @@ import (
 
 // answersOf calls a handler 100 times a second with a timeout of one second. It returns the number of answers to the
 // calls of the last 10 of 16 seconds.
-func answersOf(t *testing.T, trip time.Duration, h HandlerFunc) int32 {
-	r := newRig(t, &p2ptest.Network{Delay: trip / 2}, new(Mux), new(Mux))
+func answersOf(t *testing.T, server *Mux, trip time.Duration, h HandlerFunc) int32 {
+	r := newRig(t, &p2ptest.Network{Delay: trip / 2}, new(Mux), server)
 	handle(t, r.b, 1, Request, h)
 	c := r.connect(t, 1)
 	var answered atomic.Int32
@@ -42,7 +43,7 @@ func TestOverload_SharedBottleneck(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const slice = 20 * time.Millisecond
 			var running atomic.Int64
-			got := answersOf(t, trip, func(ctx context.Context, _ *Message) ([]byte, error) {
+			got := answersOf(t, new(Mux), trip, func(ctx context.Context, _ *Message) ([]byte, error) {
 				running.Add(1)
 				defer running.Add(-1)
 				for left := 200 * time.Millisecond; left > 0 && deadline.Sleep(ctx, slice); {
@@ -60,7 +61,7 @@ func TestOverload_SharedBottleneck(t *testing.T) {
 func TestOverload_LongPollsStartAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var prompt atomic.Int32
-		answersOf(t, 0, func(ctx context.Context, _ *Message) ([]byte, error) {
+		answersOf(t, new(Mux), 0, func(ctx context.Context, _ *Message) ([]byte, error) {
 			if end, _ := ctx.Deadline(); time.Until(end) >= time.Second {
 				prompt.Add(1)
 			}
@@ -71,4 +72,28 @@ func TestOverload_LongPollsStartAtOnce(t *testing.T) {
 			t.Errorf("%d of 1600 polls have started at once", prompt.Load())
 		}
 	})
+}
+
+// The handlers wait for a pool that answers 50 requests a second, and give up before their callers do.
+func TestOverload_OwnTimeout(t *testing.T) {
+	tier.Slow(t)
+	for _, off := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			pool := make(chan struct{}, 5)
+			got := answersOf(t, &Mux{NoAdaptiveLimit: off}, 0, func(ctx context.Context, _ *Message) ([]byte, error) {
+				ctx, cancel := context.WithTimeout(ctx, 805*time.Millisecond)
+				defer cancel()
+				select {
+				case pool <- struct{}{}:
+					deadline.Sleep(ctx, 100*time.Millisecond)
+					<-pool
+				case <-ctx.Done():
+				}
+				return nil, errors.Join(ctx.Err())
+			})
+			if limited := got >= 400; limited == off {
+				t.Errorf("with NoAdaptiveLimit = %v, %d of 500 possible requests are answered", off, got)
+			}
+		})
+	}
 }

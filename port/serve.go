@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -493,10 +494,7 @@ func (c *serverCall) handle(j *job) {
 // outcome classifies the end of a handler, and counts a timeout. cause is the error of its context.
 func (c *serverCall) outcome(cause, err error) shed.Outcome {
 	if cause == nil {
-		if err == ErrBusy || err == ErrDraining {
-			return shed.Aborted
-		}
-		return shed.Answered
+		return earlyOutcome(err)
 	}
 	left := time.Until(c.deadline)
 	if (err == nil || expected(err) != nil) && c.awaited() && !shed.Overran(left, c.timeout) {
@@ -507,6 +505,21 @@ func (c *serverCall) outcome(cause, err error) shed.Outcome {
 	}
 	c.countTimeout(left)
 	return shed.Aborted
+}
+
+// earlyOutcome classifies the result of a handler whose context is not done.
+func earlyOutcome(err error) shed.Outcome {
+	if err == nil {
+		return shed.Answered
+	}
+	defer func() { _ = recover() }() // see expected
+	switch {
+	case errors.Is(err, ErrBusy), err == ErrDraining:
+		return shed.Aborted
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return shed.Expired
+	}
+	return shed.Answered
 }
 
 // countTimeout counts a call that was cancelled with this much time left, if its deadline is the reason.

@@ -45,6 +45,7 @@ func (m *Mux) Withdraw(number uint16) *Withdrawal {
 func newWithdrawal(s *service) *Withdrawal {
 	completed := make(chan struct{})
 	local := &service{mux: s.mux, number: s.number, name: s.name, mode: s.mode, handler: s.handler, reuse: s.reuse}
+	local.queue.NoLimit = s.mux.NoAdaptiveLimit
 	if s.mode == Send {
 		local.handler = HandlerFunc(func(ctx context.Context, m *Message) ([]byte, error) {
 			select {

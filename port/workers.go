@@ -47,8 +47,8 @@ type pool struct {
 }
 
 const (
-	maxIdle = 32                    // idle workers to keep
-	tick    = 10 * time.Millisecond // interval at which the pool looks at work that cannot start
+	maxIdle = 32        // idle workers to keep
+	tick    = shed.Tick // interval at which the pool looks at work that cannot start
 	// A worker that is on its way for longer than lateAfter shows that all processors are busy. Each further
 	// worker that computes would then delay the readers and writers of the sessions by a time slice of 10 ms.
 	// So the late one first lets these run, and workers that finish meanwhile leave the next job to it.

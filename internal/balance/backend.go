@@ -6,20 +6,23 @@ import "time"
 type Backend[T any] struct {
 	Value T
 
-	running    int           // calls in progress
-	mean       time.Duration // of recent calls, without the distance
-	unanswered int           // calls begun since the last answer
-	stalled    time.Duration // when unanswered reached minQueue
+	running    int     // calls in progress
+	turn       uint64  // Pool.picks when it was last picked
+	errors     float64 // the share of its recent calls that have ended with any error
+	quickError bool    // the last one has taken less time than an answer
 
 	capacity  int           // calls in progress after the last rejection
+	penalty   int           // for exceeding it
 	fullUntil time.Duration // until then, capacity applies
 
+	answered time.Duration // when it has last answered
 	failures int           // since the last answer
 	failed   time.Duration // when pause was last raised
 	pause    time.Duration // between two probes
 	probe    time.Duration // until then, the failures count as load
 
 	roundTrips
+	handlerTime
 }
 
 // An Outcome is what an attempt shows about its backend.
@@ -27,8 +30,9 @@ type Outcome uint8
 
 // The outcomes of an attempt.
 const (
-	Answered  Outcome = iota // with a reply or an expected error
-	Cancelled                // by the caller, or by the loss of a session; it shows nothing
+	Answered  Outcome = iota // with a reply
+	Declined                 // with an expected error
+	Cancelled                // by the caller, or by the loss of a session
 	Failed                   // the handler has failed
 	TimedOut                 // the deadline has passed
 	Busy                     // rejected for lack of capacity
@@ -49,9 +53,15 @@ const (
 	// unhealthyAfter failures in a row, distant backends are better than a near one. With 1 % of errors, that
 	// happens by chance once in a million calls.
 	unhealthyAfter = 3
-	// maxFailures and fullPenalty keep the load within 32 bits.
-	maxFailures = 24
-	fullPenalty = 1 << 30
+	// errorMemory is the number of calls over which the share of errors is averaged.
+	errorMemory = 64
+	// busyPenalty is small, because a burst would otherwise go only to the backends that have not just rejected the
+	// end of the last one. Bursts at the capacity of four backends then lose 46 % of their successes.
+	busyPenalty = 4
+	// maxFailures and the penalties keep the load within 32 bits.
+	maxFailures   = 24
+	turnPenalty   = 1 << 16
+	absentPenalty = 1 << 30
 )
 
 // Running returns the number of calls in progress.
@@ -65,7 +75,7 @@ func (b *Backend[T]) load(now time.Duration) int {
 		load += 1 << (b.failures - 1)
 	}
 	if b.full(now) {
-		load += fullPenalty
+		load += b.penalty
 	}
 	return load
 }
@@ -80,25 +90,26 @@ func (b *Backend[T]) healthy(now time.Duration) bool {
 	return !b.full(now) && (b.failures < unhealthyAfter || now >= b.probe)
 }
 
+// errs reports whether b returns clearly more errors than the best backend. Errors that all return, such as for
+// unknown keys, say nothing about any of them.
+func (p *Pool[T]) errs(b *Backend[T]) bool { return b.errors > 2*p.fewestErrors+0.02 }
+
 // An Attempt is a call in progress at one backend.
 type Attempt[T any] struct {
 	Backend *Backend[T]
 	began   time.Duration
-	alone   bool // the backend had no other call
+	running int // calls of the backend, including this one
 }
+
+// took returns the time of the attempt without the distance.
+func (a Attempt[T]) took(now time.Duration) time.Duration { return max(now-a.began-a.Backend.rtt, 1) }
 
 // Begin counts a call until [Pool.End]. The backend need not be the result of Pick, or be in a Pool.
 func (b *Backend[T]) Begin(now time.Duration) Attempt[T] {
-	if b.running == 0 {
-		b.unanswered = 0
-	}
 	b.running++
-	b.unanswered++
-	if b.unanswered == minQueue {
-		b.stalled = now
-	}
+	b.begun(now, b.running)
 	b.probe = now + b.pause // one call is enough to find out whether it has recovered
-	return Attempt[T]{b, now, b.running == 1}
+	return Attempt[T]{b, now, b.running}
 }
 
 // End records the outcome of an attempt.
@@ -108,18 +119,65 @@ func (p *Pool[T]) End(a Attempt[T], o Outcome, now time.Duration) {
 	p.budget.earn(now)
 	switch o {
 	case Answered:
-		b.failures, b.pause = 0, 0
-		b.unanswered = 0
-		p.addSample(a, now)
+		b.errors -= b.errors / errorMemory
+		p.answered(a, now)
+	case Declined:
+		p.countError(a, now)
+		p.answered(a, now)
+	case Cancelled:
+		if a.took(now) > b.mean { // the call would have taken at least as long
+			p.addSample(a, now)
+			p.widen()
+		}
 	case Failed:
-		a.fail(firstPause, now)
+		p.countError(a, now)
+		if b.errors > 2*p.fewestErrors {
+			a.fail(firstPause, now)
+		}
 	case TimedOut:
-		a.fail(max(firstPause, now-a.began), now)
+		p.timedOut(a, now)
 	case Busy:
-		b.capacity, b.fullUntil = b.running, now+fullFor
+		b.reject(b.running, busyPenalty, now)
+		p.widen()
 	case Rejected, Absent:
-		b.capacity, b.fullUntil = 0, now+fullFor
+		b.reject(0, absentPenalty, now)
 	}
+}
+
+func (p *Pool[T]) answered(a Attempt[T], now time.Duration) {
+	b := a.Backend
+	if b.failures > 0 {
+		b.mean = 0 // it describes the fault
+	}
+	b.answered = now
+	p.lastAnswer = now
+	b.failures, b.pause = 0, 0
+	p.usual = average(p.usual, a.took(now))
+	p.addSample(a, now)
+}
+
+func (b *Backend[T]) reject(capacity, penalty int, now time.Duration) {
+	b.capacity = capacity
+	b.penalty = penalty
+	b.fullUntil = now + fullFor
+}
+
+// timedOut blames a backend only if it hangs while others answer with time to spare. Otherwise all have paused or are
+// overloaded, and moving its calls would overload the next one.
+func (p *Pool[T]) timedOut(a Attempt[T], now time.Duration) {
+	b, took := a.Backend, now-a.began
+	othersAnswer := p.lastAnswer >= b.failed && a.took(now) > 2*p.usual
+	if othersAnswer && a.began >= b.answered {
+		a.fail(max(firstPause, took), now)
+	}
+	p.addSample(a, now)
+	p.widen()
+}
+
+func (p *Pool[T]) countError(a Attempt[T], now time.Duration) {
+	b := a.Backend
+	b.errors += (1 - b.errors) / errorMemory
+	b.quickError = p.usual == 0 || a.took(now) <= p.usual
 }
 
 // fail raises the pause only once for calls that fail together, as they do in a short outage.

@@ -1,17 +1,20 @@
 package balance
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
 
 const (
-	// Backends are equally near up to sameSite plus 1.5 times the shortest round trip. That covers the node
-	// itself, the zones of a region, and the noise of a busy machine.
+	// Backends are equally near up to sameSite plus 1.5 times the shortest round trip, even for instant calls.
+	// That covers the node itself, the zones of a region, and the noise of a busy machine.
 	sameSite = 10 * time.Millisecond
 	// minQueue is the smallest number of calls in progress that counts as a queue, so that one or two long polls
 	// send no calls to another continent.
 	minQueue = 3
+	// No call counts as longer than maxSample times the greatest distance, so that one long poll is soon forgotten.
+	maxSample = 8
 
 	// Pings is the number of round trips in one measurement. A single one may have waited for a processor.
 	Pings = 3
@@ -41,6 +44,9 @@ func (r *roundTrips) AddRoundTrip(d time.Duration) {
 // Measure is called with each result of Pick. It returns a backend that the caller should ping in the background,
 // or nil. It looks beyond the picked backend only if the subset has distant ones, which get no calls.
 func (p *Pool[T]) Measure(picked *Backend[T], now time.Duration) *Backend[T] {
+	if p.OneWay {
+		return nil
+	}
 	b := picked
 	if now < b.due && p.farthest > sameSite {
 		p.survey = (p.survey + 1) % len(p.subset())
@@ -62,55 +68,61 @@ func (p *Pool[T]) distance(b *Backend[T]) time.Duration {
 	return b.rtt
 }
 
-// nearLimit updates p.farthest, and returns the greatest distance that counts as near for a call.
+// nearLimit returns the greatest distance that counts as near for a call. A detour matters only if a call to some
+// reliable backend takes less time than that, so long or queued work spreads over all backends.
 func (p *Pool[T]) nearLimit(c *Call[T], now time.Duration) time.Duration {
-	nearest, farthest := forever, time.Duration(0)
+	limit := forever
+	if p.farthest <= sameSite || p.usual == 0 {
+		return limit
+	}
 	for _, b := range p.subset() {
-		farthest = max(farthest, b.rtt)
-		if b.rtt < nearest && b.samples != nil && b.healthy(now) && !c.Tried(b) {
-			nearest = b.rtt
+		if b.samples != nil && b.healthy(now) && !p.errs(b) && !c.Tried(b) {
+			limit = min(limit, b.rtt*3/2+sameSite+2*p.expected(b, now))
 		}
 	}
-	p.farthest = farthest
-	if nearest == forever {
-		return forever
+	return limit
+}
+
+// A handlerTime says how long the calls of a backend take without the distance.
+type handlerTime struct {
+	mean        time.Duration // a moving average
+	concurrency float64       // the calls in progress at which it was measured
+	unanswered  int           // calls begun since the last sample
+	stalled     time.Duration // when unanswered reached minQueue
+}
+
+func (h *handlerTime) begun(now time.Duration, running int) {
+	h.unanswered = min(h.unanswered+1, running)
+	if h.unanswered <= minQueue {
+		h.stalled = now
 	}
-	return nearest + nearest/2 + sameSite
 }
 
-// delay estimates how long a call to b takes besides its handler.
-func (p *Pool[T]) delay(b *Backend[T], now time.Duration) time.Duration {
-	return p.distance(b) + p.queueing(b, now)
-}
-
-// queueing estimates how long a call waits at b. Calls without a deadline are neither rejected nor time out, so
-// only this shows that b has no capacity left.
-func (p *Pool[T]) queueing(b *Backend[T], now time.Duration) time.Duration {
+// expected estimates the time of the next call. Calls far beyond the usual number may have to wait, and calls that
+// hang give no sample.
+func (p *Pool[T]) expected(b *Backend[T], now time.Duration) time.Duration {
+	mean := cmp.Or(b.mean, p.usual)
 	if b.running < minQueue {
-		return 0
+		return mean
 	}
-	took := b.mean
+	crowding := max(float64(b.running)/(b.concurrency+minQueue), 1)
+	took := time.Duration(float64(mean) * crowding)
 	if b.unanswered >= minQueue {
 		took = max(took, now-b.stalled-b.rtt)
 	}
-	return max(took-p.unloaded, 0)
+	return took
 }
 
-// addSample records the time of an answer. If p.unloaded is too low, calls go to an idle distant backend, whose
-// answers raise it.
 func (p *Pool[T]) addSample(a Attempt[T], now time.Duration) {
 	b := a.Backend
-	took := max(now-a.began-b.rtt, 1)
+	took := min(a.took(now), maxSample*max(p.farthest, sameSite))
 	b.mean = average(b.mean, took)
-	if a.alone {
-		p.unloaded = average(p.unloaded, took)
-	} else {
-		p.unloaded = min(p.unloaded, b.mean)
-	}
+	b.concurrency = average(b.concurrency, float64(a.running))
+	b.unanswered = 0
 }
 
 // average is a moving average with the weight that TCP uses for round trips (RFC 6298). A mean of 0 has no samples.
-func average(mean, sample time.Duration) time.Duration {
+func average[T time.Duration | float64](mean, sample T) T {
 	if mean == 0 {
 		return sample
 	}

@@ -1,8 +1,8 @@
 // Package balance decides which provider of a service gets a call. It has no clock, socket, goroutine or source
 // of random numbers. Callers serialize their calls, and pass the time since a fixed moment.
 //
-// [Pool.Pick] chooses the backend with the fewest calls in progress among the nearest healthy ones of a random
-// subset. [Pool.End] learns from the outcome.
+// [Pool.Pick] chooses the backend with the fewest calls in progress among those of a random subset that are near
+// enough. [Pool.End] learns from the outcome. Package loadsim compares that with the least busy of all backends.
 package balance
 
 //	pool.go      the subset, and the choice of a backend
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// Subset is the number of backends that share the calls. A session costs about 150 kB.
+	// Subset is the number of backends that share a few calls. A session costs about 150 kB.
 	Subset = 32
 	// rotateEvery is how often a distant or unhealthy backend of the subset is replaced. The session with it
 	// lasts another three minutes, so this adds about six sessions.
@@ -28,13 +28,23 @@ const (
 
 // A Pool has the backends that can take the same calls. The zero Pool is empty.
 type Pool[T any] struct {
-	all      []*Backend[T] // in random order; the first ones are the subset
-	next     int           // where the search begins, so that equal backends take turns
-	survey   int           // see Measure
-	rotated  time.Duration
-	farthest time.Duration // the greatest distance in the subset, as of the last Pick
-	unloaded time.Duration // mean time of the handler for a call that has a backend to itself
-	budget   budget
+	// OneWay is for messages, whose end the caller does not see. Each may be a long job, so all backends take turns,
+	// whatever their number and distance.
+	OneWay bool
+
+	all        []*Backend[T] // in random order; the first ones are the subset
+	wanted     int           // see Wanted
+	usual      time.Duration // the average time of an answer
+	lastAnswer time.Duration
+	next       int // where the search begins, so that equal backends take turns
+	picks      uint64
+	survey     int // see Measure
+	rotated    time.Duration
+	budget     budget
+
+	// These describe the subset as of the last Pick.
+	farthest     time.Duration
+	fewestErrors float64
 }
 
 // Add inserts a backend at a position that depends on a random number. Each backend is therefore equally likely
@@ -52,32 +62,65 @@ func (p *Pool[T]) Remove(b *Backend[T]) {
 	p.all = slices.Delete(p.all, last, last+1)
 }
 
-func (p *Pool[T]) subset() []*Backend[T] { return p.all[:min(len(p.all), Subset)] }
+// Wanted returns how many backends should share the calls. There are two for each call in progress, because other
+// callers may keep some of them busy.
+func (p *Pool[T]) Wanted() int {
+	if p.OneWay {
+		return len(p.all)
+	}
+	return max(Subset, p.wanted)
+}
+
+// widen adds a backend to a subset that has been overloaded, perhaps by other callers.
+func (p *Pool[T]) widen() {
+	if p.Wanted() <= len(p.all) {
+		p.wanted = p.Wanted() + 1
+	}
+}
+
+func (p *Pool[T]) subset() []*Backend[T] { return p.all[:min(len(p.all), p.Wanted())] }
 
 // Pick returns the backend for the next attempt of a call, or nil if the call has tried all.
 func (p *Pool[T]) Pick(c *Call[T], now time.Duration) *Backend[T] {
-	p.rotate(now)
-	limit := p.nearLimit(c, now)
-	i := p.leastLoaded(c, now, func(b *Backend[T]) bool { return p.distance(b) <= limit })
+	if !p.OneWay {
+		p.rotate(now)
+		p.review()
+	}
+	i := p.leastLoaded(c, now, p.nearLimit(c, now))
 	if i < 0 {
 		return p.recruit(c)
 	}
-	if near := p.all[i]; p.farthest > limit && p.queueing(near, now) > 0 {
-		delay := p.delay(near, now)
-		i = p.leastLoaded(c, now, func(b *Backend[T]) bool { return p.delay(b, now) <= delay })
-	}
 	p.next = i + 1
+	p.picks++
+	p.all[i].turn = p.picks
 	return p.all[i]
 }
 
-// leastLoaded returns an index into the subset, or -1 if the call has tried all eligible backends.
-func (p *Pool[T]) leastLoaded(c *Call[T], now time.Duration, eligible func(*Backend[T]) bool) int {
+// review updates what the Pool knows about the subset as a whole.
+func (p *Pool[T]) review() {
+	running, farthest, fewestErrors := 0, time.Duration(0), 1.0
+	for _, b := range p.subset() {
+		running += b.running
+		farthest = max(farthest, b.rtt)
+		fewestErrors = min(fewestErrors, b.errors)
+	}
+	p.wanted = max(p.wanted, 2*running)
+	p.farthest = farthest
+	p.fewestErrors = fewestErrors
+}
+
+// leastLoaded returns an index into the subset, or -1 if the call has tried all backends within the distance.
+func (p *Pool[T]) leastLoaded(c *Call[T], now, distance time.Duration) int {
 	subset := p.subset()
 	best, least := -1, math.MaxInt
 	for n := 0; n < len(subset) && least > 0; n++ {
 		i := (p.next + n) % len(subset)
 		b := subset[i]
-		if load := b.load(now); load < least && eligible(b) && !c.Tried(b) {
+		load := b.load(now)
+		if b.quickError && p.errs(b) && p.picks+1-b.turn < uint64(len(subset)) { // quick errors make it look idle, so it waits for its turn
+			load += turnPenalty
+		}
+		if load < least && p.distance(b) <= distance && !c.Tried(b) {
 			best, least = i, load
 		}
 	}
@@ -90,20 +133,24 @@ func (p *Pool[T]) recruit(c *Call[T]) *Backend[T] {
 	if from < 0 {
 		return nil
 	}
-	to := p.next % Subset
+	to := p.next % len(p.subset())
 	p.next++
 	p.replace(to, from)
 	return p.all[to]
 }
 
 // rotate replaces the worst backend of the subset from time to time, unless all are near and healthy. So a caller
-// finds better ones that the random choice has missed.
+// finds better ones that the random choice has missed. It also lets the subset shrink.
 func (p *Pool[T]) rotate(now time.Duration) {
-	if len(p.all) <= Subset || now-p.rotated < rotateEvery {
+	if now-p.rotated < rotateEvery {
 		return
 	}
+	p.wanted = min(p.wanted, 2*len(p.all)) * 7 / 8
 	p.rotated = now
-	worst, most := -1, sameSite
+	if len(p.all) <= p.Wanted() {
+		return
+	}
+	worst, most := -1, sameSite+p.usual/2
 	for i, b := range p.subset() {
 		d := b.rtt
 		if !b.healthy(now) {
@@ -114,7 +161,7 @@ func (p *Pool[T]) rotate(now time.Duration) {
 		}
 	}
 	if worst >= 0 {
-		p.replace(worst, Subset)
+		p.replace(worst, p.Wanted())
 	}
 }
 

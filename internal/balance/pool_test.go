@@ -23,12 +23,13 @@ type server struct {
 // A sim sends calls to servers at fixed intervals.
 type sim struct {
 	Pool[*server]
-	rng     *rand.Rand
-	servers []*server
-	work    func() time.Duration
-	now     time.Duration
-	ends    []end // sorted by time
-	slowest time.Duration
+	rng      *rand.Rand
+	servers  []*server
+	work     func() time.Duration
+	now      time.Duration
+	ends     []end   // sorted by time
+	declines float64 // the share of calls that every server declines
+	slowest  time.Duration
 }
 
 type end struct {
@@ -57,7 +58,11 @@ func (s *sim) run(calls int, every time.Duration) (counts []int) {
 		s.now += every
 		for len(s.ends) > 0 && s.ends[0].at <= s.now {
 			e := s.ends[0]
-			s.End(e.attempt, e.attempt.Backend.Value.outcome, e.at)
+			outcome := e.attempt.Backend.Value.outcome
+			if s.rng.Float64() < s.declines {
+				outcome = Declined
+			}
+			s.End(e.attempt, outcome, e.at)
 			s.ends = s.ends[1:]
 		}
 		s.call()
@@ -81,8 +86,11 @@ func (s *sim) call() {
 		done += max(v.workers[0]-s.now, 0)
 		v.workers = append(v.workers[1:], done)
 	}
-	if v.outcome == TimedOut {
+	switch v.outcome {
+	case TimedOut:
 		done = s.now + time.Second
+	case Declined:
+		done = s.now
 	}
 	v.calls++
 	done += v.rtt
@@ -151,14 +159,55 @@ func TestPick_LeavesANearServerWithoutCapacity(t *testing.T) {
 	}
 }
 
-// Distant servers are no help if a shared database has become slow.
-func TestPick_StaysNearIfAllAreSlow(t *testing.T) {
+func TestPick_DistanceMattersOnlyForQuickCalls(t *testing.T) {
 	s := newSim(seeded.Rand(t, 1), 2*ms, 80*ms)
-	s.run(1000, ms)
-	s.work = func() time.Duration { return 300 * ms }
-	s.run(2000, ms)
-	if got := s.run(2000, ms); got[0] < 1900 {
-		t.Errorf("the shares are %v, want 95 %% for the near server", got)
+	for _, step := range []struct {
+		work        time.Duration
+		least, most int // of 1000 calls
+	}{{5 * ms, 950, 1000}, {300 * ms, 450, 600}, {5 * ms, 950, 1000}} {
+		s.work = func() time.Duration { return step.work }
+		if got := s.run(1000, 100*ms); got[0] < step.least || got[0] > step.most {
+			t.Errorf("with calls of %v, the shares are %v; want %d to %d for the first", step.work, got, step.least, step.most)
+		}
+	}
+}
+
+func TestPick_CommonErrorsStayNear(t *testing.T) {
+	for _, share := range []float64{0.01, 0.03, 0.3} {
+		s := newSim(seeded.Rand(t, 1), 2*ms, 80*ms, 200*ms)
+		s.declines = share
+		if got := s.run(20000, 100*ms); got[0] < 18000 {
+			t.Errorf("if all servers decline %v of the calls, the shares are %v; want 90 %% for the first", share, got)
+		}
+	}
+}
+
+func TestPick_QuickErrorsAttractNoCalls(t *testing.T) {
+	for _, others := range []time.Duration{ms, 200 * ms} {
+		s := newSim(seeded.Rand(t, 1), ms, others, others)
+		s.servers[0].outcome = Declined
+		if got := s.run(3000, 3*ms); got[0] > 1050 {
+			t.Errorf("with other servers at %v, the shares are %v; want a third for the first", others, got)
+		}
+	}
+}
+
+func TestPick_OneWayUsesAll(t *testing.T) {
+	s := newSim(seeded.Rand(t, 1), append(equal(50), 200*ms)...)
+	s.OneWay = true
+	if got := s.run(510, time.Second); slices.Min(got) != 10 {
+		t.Errorf("the shares are %v, want 10 each", got)
+	}
+}
+
+func TestSubset_FollowsTheWork(t *testing.T) {
+	s := newSim(seeded.Rand(t, 1), equal(96)...)
+	if got := s.run(96, 0); slices.Max(got) != 1 {
+		t.Errorf("96 calls at once have the shares %v, want one each", got)
+	}
+	s.run(600, time.Second)
+	if got := s.Wanted(); got != Subset {
+		t.Errorf("after ten minutes of single calls, the subset has %d servers", got)
 	}
 }
 
@@ -184,7 +233,7 @@ func TestPick_FollowsChanges(t *testing.T) {
 func TestPick_BusyServerDoesNotRunEmpty(t *testing.T) {
 	s := newSim(seeded.Rand(t, 1))
 	busy, other := s.add(0), s.add(0)
-	for range 10 {
+	for range busyPenalty {
 		other.Begin(0)
 	}
 	accepted := busy.Begin(0)

@@ -8,6 +8,8 @@ package inband
 import (
 	"context"
 	"net"
+
+	"kith/internal/balance"
 )
 
 // A Failure is the error of a handler that also returns a reply. The port counts the failure and sends the reply.
@@ -33,7 +35,7 @@ func (o Overload) Unwrap() error { return o.Cause }
 type Caller interface {
 	context.Context
 	// Attempted is called after each attempt with the port.Addr of the provider. The reply is nil after an error.
-	Attempted(provider net.Addr, reply []byte) (failed bool)
+	Attempted(provider net.Addr, reply []byte) balance.Outcome
 	// Sources returns the two channels that Done merges. Waiting for them is cheaper.
 	Sources() (_, _ <-chan struct{})
 }

@@ -26,6 +26,7 @@ type Config struct {
 	Profile                                               Profile
 	DialTimeout                                           time.Duration
 	Workers                                               int
+	NoAdaptiveLimit                                       bool
 	MaxSessions, MaxHandshakes, MaxCircuits               int
 	Allow                                                 map[uint16][]string
 	AllowServices, Providers                              map[string][]string
@@ -510,6 +511,15 @@ var ownKeys = []Key{
 		Name: "workers", Type: "whole number", Default: "4096", Min: 1, Max: 1_000_000,
 		Meaning: "how many calls of members are handled at once, of which one port gets three quarters; served programs and the open network have lower limits of their own",
 		at:      func(c *Config) any { return &c.Workers },
+	},
+	{
+		Name: "adaptive_limit", Type: "boolean", Default: "true",
+		Meaning: "whether a port of the cluster limits its running calls, and rejects the others, when its handlers stop answering in time",
+		rule:    "must be true or false, without quotes",
+		set: func(c *Config, v value) error {
+			adaptive, ok := decode[bool](v)
+			return put(&c.NoAdaptiveLimit, !adaptive, rule(ok))
+		},
 	},
 	{
 		Name: "max_sessions", Type: "whole number", Default: "4096", Min: 1, Max: 1_000_000,

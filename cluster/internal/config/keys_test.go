@@ -202,7 +202,7 @@ var tasks = []struct{ title, keys string }{
 	{"Restrict access", "allow providers allow_topics"},
 	{"Monitor the node", "dash dash_token_file dash_hosts access_log admin"},
 	{"Admit members and renew certificates", "ca_key_file ca_passphrase_file renew_expired_days joins_per_minute accept_joins"},
-	{"Raise a capacity", "workers max_sessions max_handshakes max_circuits"},
+	{"Raise a capacity", "workers adaptive_limit max_sessions max_handshakes max_circuits"},
 	{"Tune failure detection", "profile heartbeat_interval phi_threshold initial_interval max_interval sampling_window_size " +
 		"unlive_node_grace_period collect_interval seed_amount not_seed_amount sync_timeout"},
 }

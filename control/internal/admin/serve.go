@@ -15,10 +15,12 @@ import (
 	"sync"
 	"time"
 
-	"kith/control/internal/backlog"
+	"kith/control/internal/command"
 	"kith/control/internal/exit"
 	"kith/internal/deadline"
+	"kith/internal/gate"
 	"kith/internal/safetext"
+	"kith/internal/shed"
 	"kith/node"
 	"kith/port"
 )
@@ -228,9 +230,9 @@ type servedPort struct {
 	at            Target
 	mode          port.Mode
 	port          openPort
-	rejected      <-chan struct{} // closed by rejectWaiting, and with done
+	rejected      context.Context // cancelled by rejectWaiting, and with done
 	rejectWaiting func()
-	waiting       backlog.Queue
+	workers       *gate.Gate      // has a place for each worker that waits for a job
 	jobs          chan *job       // unbuffered, so that a job is either waiting or taken by a worker
 	canceled      chan uint64     // when it is full, the program only learns about it when it replies
 	done          <-chan struct{} // closed when the request of the attachment is cancelled
@@ -266,10 +268,11 @@ func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) (
 		return nil, err
 	}
 	defer p.endJob(j)
-	if err := backlog.Send(ctx, &p.waiting, p.jobs, j, p.rejected); err != nil {
+	ticket, err := p.handOver(ctx, j)
+	if err != nil {
 		return nil, err
 	}
-	defer p.waiting.Done(ctx, time.Now())
+	defer p.workers.Done(ctx, ticket)
 	select {
 	case r := <-j.result:
 		return r.reply, r.err
@@ -282,6 +285,27 @@ func (p *servedPort) handle(ctx context.Context, net Network, m *port.Message) (
 	case <-p.done:
 		return nil, errDetached
 	}
+}
+
+// handOver waits until a worker has taken j.
+func (p *servedPort) handOver(ctx context.Context, j *job) (shed.Ticket, error) {
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(p.rejected, stop)()
+	ticket, err := p.workers.Take(waiting)
+	switch {
+	case err == port.ErrBusy:
+		return ticket, err
+	case err == nil:
+		select {
+		case p.jobs <- j:
+			return ticket, nil
+		case <-waiting.Done():
+			p.workers.Done(waiting, ticket)
+			p.workers.Add(1)
+		}
+	}
+	return shed.Ticket{}, cmp.Or(ctx.Err(), port.ErrDraining)
 }
 
 func (p *servedPort) newJob(net Network, m *port.Message) (*job, error) {
@@ -342,8 +366,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	rejected, reject := context.WithCancel(r.Context())
 	defer reject()
 	p := &servedPort{
-		at: to, mode: mode, rejected: rejected.Done(), rejectWaiting: reject,
-		jobs: make(chan *job), canceled: make(chan uint64, backlog.MaxWaiting), done: r.Context().Done(),
+		at: to, mode: mode, rejected: rejected, rejectWaiting: reject, workers: gate.New(0, command.MaxWaiting, port.ErrBusy),
+		jobs: make(chan *job), canceled: make(chan uint64, command.MaxWaiting), done: r.Context().Done(),
 		pending: make(map[uint64]*job),
 	}
 	name := r.URL.Query().Get("name")
@@ -386,6 +410,7 @@ func (s *Server) nextJob(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	p.workers.Add(1)
 	select {
 	case j := <-p.jobs:
 		h := w.Header()
@@ -401,6 +426,7 @@ func (s *Server) nextJob(w http.ResponseWriter, r *http.Request) error {
 	case <-p.done:
 		return errNotAttached
 	case <-r.Context().Done():
+		p.workers.Add(-1)
 	}
 	return nil
 }

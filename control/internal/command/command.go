@@ -18,7 +18,6 @@ import (
 	"sync"
 	"time"
 
-	"kith/control/internal/backlog"
 	"kith/port"
 )
 
@@ -39,7 +38,7 @@ type Handler struct {
 	Args []string
 	// Slots limits how many programs run at once. Nil means no limit, for callers that have their
 	// own.
-	Slots *Slots
+	Slots *port.Limit
 	// Network is the value of KITH_NETWORK: "open", or "cluster" if it is empty.
 	Network string
 	// Losses receives the failures of messages without a reply. It may be nil.
@@ -54,21 +53,25 @@ func (h Handler) Check() error {
 
 // Handle runs the program. If that fails, the error is the last line of standard error.
 func (h Handler) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
-	reply, err := h.run(ctx, m)
+	reply, err := h.runInSlot(ctx, m)
 	if err != nil && m.Mode != port.Request && h.Losses != nil {
 		h.Losses.add(m, err)
 	}
 	return reply, err
 }
 
-func (h Handler) run(ctx context.Context, m *port.Message) ([]byte, error) {
-	if h.Slots != nil {
-		if err := h.Slots.take(ctx); err != nil {
-			return nil, err
-		}
-		defer h.Slots.release()
-		defer h.Slots.waiting.Done(ctx, time.Now())
+func (h Handler) runInSlot(ctx context.Context, m *port.Message) (reply []byte, err error) {
+	if h.Slots == nil {
+		return h.run(ctx, m)
 	}
+	err = h.Slots.Do(ctx, func() (err error) {
+		reply, err = h.run(ctx, m)
+		return err
+	})
+	return reply, err
+}
+
+func (h Handler) run(ctx context.Context, m *port.Message) ([]byte, error) {
 	stdin, err := newInput(m.Data)
 	if err != nil {
 		return nil, err
@@ -125,20 +128,12 @@ func (h Handler) environment(m *port.Message) []string {
 // DefaultWorkers is how many programs of a port run at once by default.
 func DefaultWorkers() int { return 4 * runtime.GOMAXPROCS(0) }
 
-// Slots limits how many programs run at once. It is safe for concurrent use.
-type Slots struct {
-	used    chan struct{}
-	waiting backlog.Queue
-}
+// MaxWaiting messages can wait for a served program. Each occupies one of the node's workers for all ports, so a slow
+// program must not take them all.
+const MaxWaiting = 64
 
 // NewSlots lets n programs run at once.
-func NewSlots(n int) *Slots { return &Slots{used: make(chan struct{}, n)} }
-
-func (s *Slots) take(ctx context.Context) error {
-	return backlog.Send(ctx, &s.waiting, s.used, struct{}{}, nil)
-}
-
-func (s *Slots) release() { <-s.used }
+func NewSlots(n int) *port.Limit { return &port.Limit{Max: n, Queue: MaxWaiting} }
 
 // A limitedBuffer fails when more than limit bytes are written.
 type limitedBuffer struct {

@@ -104,7 +104,9 @@ func TestCheck(t *testing.T) {
 func TestSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := command.NewSlots(1)
-		release := command.Hold(s)
+		release := make(chan error)
+		go s.Do(t.Context(), func() error { return <-release })
+		synctest.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
 		results := make(chan error, 100)
 		for range 70 {
@@ -128,7 +130,7 @@ func TestSlots(t *testing.T) {
 				t.Errorf("Handle = %v, want canceled", err)
 			}
 		}
-		release()
+		close(release)
 	})
 }
 

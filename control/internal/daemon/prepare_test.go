@@ -32,7 +32,7 @@ var samples = map[string]string{
 	"admin": `"a.sock"`, "dash": `"127.0.0.1:6"`, "dash_token_file": `"secret"`, "dash_hosts": `["kith.example"]`,
 	"proxy": `"127.0.0.1:10"`, "proxy_users": `["4711"]`,
 	"allow": `{"7": []}`, "providers": `{"web": []}`, "serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
-	"forward": `[{"listen": "127.0.0.1:0", "to": "b:7"}]`, "resume_timeout": `700`, "max_resume_timeout": `0`, "workers": `9`,
+	"forward": `[{"listen": "127.0.0.1:0", "to": "b:7"}]`, "resume_timeout": `700`, "max_resume_timeout": `0`, "workers": `9`, "adaptive_limit": `false`,
 	"max_sessions": `9`, "max_handshakes": `9`, "max_circuits": `9`,
 	"allow_topics": `{"orders.*": {"publish": ["b"]}}`, "open.allow_topics": `{"chat": {"publish": []}}`,
 	"open.key_file": `"other.key"`, "open.listen": `"127.0.0.1:8"`, "open.name": `"x"`, "open.max_peers": `3`,

@@ -1,0 +1,156 @@
+// Package gate lets goroutines wait for one of a few places, under the queue rule of package shed. It implements
+// port.Limit, and the queue of a served program, whose places come and go with its workers.
+package gate
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"kith/internal/shed"
+)
+
+// A Gate hands out places in the order of arrival. It is safe for concurrent use.
+type Gate struct {
+	maxWaiting int
+	busy       error
+	epoch      time.Time
+
+	mu      sync.Mutex // protects the fields below; never held while waiting
+	free    int        // may be negative
+	queue   shed.Queue[*waiter]
+	waiting int // of queue, those that have not given up
+	timed   int // of these, those with a deadline
+	ticking bool
+}
+
+type waiter struct {
+	decided chan struct{} // closed when ticket or err is set
+	ticket  shed.Ticket
+	err     error
+	timed   bool
+	gone    bool // it no longer waits
+}
+
+// New returns a Gate that rejects with the error busy.
+func New(places, maxWaiting int, busy error) *Gate {
+	g := &Gate{maxWaiting: maxWaiting, busy: busy, epoch: time.Now(), free: places}
+	g.queue.NoLimit = true
+	return g
+}
+
+// Add adds free places, or removes them if n is negative.
+func (g *Gate) Add(n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.free += n
+	g.admitLocked()
+}
+
+// Take waits for a place. The error is that of ctx or the rejection. After a success, call Done when the work has
+// ended, and Add when the place is free again.
+func (g *Gate) Take(ctx context.Context) (shed.Ticket, error) {
+	if err := ctx.Err(); err != nil {
+		return shed.Ticket{}, err
+	}
+	w := g.enter(ctx)
+	if w == nil {
+		return shed.Ticket{}, g.busy
+	}
+	select {
+	case <-w.decided: // asking for ctx.Done can start a timer
+		return w.ticket, w.err
+	default:
+	}
+	select {
+	case <-w.decided:
+	case <-ctx.Done():
+		g.giveUp(w, ctx.Err())
+	}
+	return w.ticket, w.err
+}
+
+// Done records the end of the work for which Take was called with ctx.
+func (g *Gate) Done(ctx context.Context, t shed.Ticket) {
+	outcome := shed.Answered
+	if ctx.Err() != nil {
+		outcome = shed.Aborted
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.queue.Done(t, time.Since(g.epoch), outcome)
+}
+
+// enter returns nil if the queue is full.
+func (g *Gate) enter(ctx context.Context) *waiter {
+	var timeout time.Duration
+	end, timed := ctx.Deadline()
+	if timed {
+		timeout = max(time.Until(end), 1)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.waiting >= g.maxWaiting {
+		return nil
+	}
+	if g.queue.Len()-g.waiting > g.maxWaiting {
+		g.queue.DeleteFunc(func(w *waiter) bool { return w.gone })
+	}
+	w := &waiter{decided: make(chan struct{}), timed: timed}
+	g.countLocked(w, 1)
+	g.queue.Push(w, time.Since(g.epoch), timeout, 0)
+	g.admitLocked()
+	return w
+}
+
+func (g *Gate) countLocked(w *waiter, n int) {
+	g.waiting += n
+	if w.timed {
+		g.timed += n
+	}
+}
+
+func (g *Gate) giveUp(w *waiter, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.decideLocked(w, err)
+}
+
+// decideLocked keeps the first decision.
+func (g *Gate) decideLocked(w *waiter, err error) {
+	if w.gone {
+		return
+	}
+	w.gone = true
+	w.err = err
+	g.countLocked(w, -1)
+	close(w.decided)
+}
+
+func (g *Gate) admitLocked() {
+	now := time.Since(g.epoch)
+	for g.free > 0 && g.queue.Ready() {
+		switch w, ticket, start := g.queue.Pop(now); {
+		case !start:
+			g.decideLocked(w, g.busy)
+		case w.gone:
+			g.queue.Done(ticket, now, shed.Aborted)
+		default:
+			g.free--
+			w.ticket = ticket
+			g.decideLocked(w, nil)
+		}
+	}
+	if g.timed > 0 && !g.ticking {
+		g.ticking = true
+		time.AfterFunc(shed.Tick, g.tick)
+	}
+}
+
+func (g *Gate) tick() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ticking = false
+	g.queue.Expire(time.Since(g.epoch), func(w *waiter) { g.decideLocked(w, g.busy) })
+	g.admitLocked()
+}

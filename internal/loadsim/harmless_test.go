@@ -1,0 +1,73 @@
+package loadsim
+
+import (
+	"testing"
+	"time"
+
+	"kith/internal/seeded"
+	"kith/internal/tier"
+)
+
+// The generated test tolerates a few harmed workloads. These must not be among them.
+func TestHarmless(t *testing.T) {
+	tier.Slow(t)
+	quick := flow{Name: "quick", Rate: 20, Work: 5 * ms, Timeout: sec, Bypass: true}
+	slow := flow{Name: "slow", Rate: 50, Work: 600 * ms, Sigma: 0.1, Timeout: sec}
+	pause, homes := span{5 * sec, 7 * sec}, []provider{{Trip: 2 * ms}, {Trip: 20 * ms}, {Trip: 20 * ms}, {Trip: 20 * ms}}
+	for name, w := range map[string]workload{
+		"an overloaded method":   {Service: service{Slots: 10}, Flows: []flow{slow, quick}},
+		"a method that hangs":    {Service: service{Reaction: continues}, Flows: []flow{{Rate: 80, Work: 5 * sec, Timeout: sec}, quick}},
+		"a pause":                {Service: service{Slowed: pause}, Flows: []flow{slow}},
+		"an ignored pause":       {Service: service{Slowed: span{5 * sec, 15 * sec}, Reaction: continues}, Flows: []flow{slow}},
+		"a slow dependency":      {Service: service{Slowed: span{5 * sec, 15 * sec}, Speed: 0.6}, Flows: []flow{slow}},
+		"an impatient caller":    {Flows: []flow{slow, {Rate: 50, Work: 600 * ms, Timeout: 550 * ms}}},
+		"handlers never return":  {Service: service{Reaction: continues}, Flows: []flow{{Rate: 100, Work: ever, Timeout: sec, During: pause}, slow}},
+		"one burst is too large": {Service: service{Workers: 10}, Flows: []flow{{Burst: 60, Every: sec, Work: 100 * ms, Timeout: 2 * sec}, {Burst: 300, Work: 100 * ms, Timeout: 2 * sec}}},
+		"distant workers":        {Service: service{Slots: 1}, Providers: homes, Callers: 12, Flows: []flow{{Loops: 12, Work: 200 * ms, Timeout: 5 * sec}}},
+		"one-way jobs":           {Providers: homes, Flows: []flow{{Rate: 10, Work: 200 * ms, Timeout: 5 * sec, OneWay: true}}},
+		"many workers":           {Service: service{Slots: 1}, Providers: make([]provider, 96), Flows: []flow{{Loops: 96, Work: sec, Timeout: 5 * sec}}},
+	} {
+		w.Seed = seeded.Seed(t, 1)
+		w.Counted.To = 60 * sec
+		c := compare(w)
+		for _, h := range harms {
+			if found := h.find(c); found != nil {
+				t.Errorf("%s: %v", name, found)
+			}
+		}
+	}
+}
+
+// Polls fail with the plain policy too, so a comparison does not notice their rejection.
+func TestHarmless_LongPolls(t *testing.T) {
+	tier.Slow(t)
+	for _, earlier := range []time.Duration{10 * ms, 200 * ms, ever} {
+		for _, fail := range []bool{false, true} {
+			polls := flow{Rate: 50, Work: ever, Timeout: sec, During: span{From: sec}, Polls: !fail}
+			w := workload{Seed: seeded.Seed(t, 1), Flows: []flow{polls, {Burst: 3, Work: earlier, Timeout: sec}}, Counted: span{To: 600 * sec}}
+			if r := w.run(kith)[0]; r.rejected > 0 || r.delayed > r.calls/20 || (!fail && r.delayed > 0) {
+				t.Errorf("after work of %v, %d of %d polls are rejected and %d delayed; want only a few delays if they fail (%v)", earlier, r.rejected, r.calls, r.delayed, fail)
+			}
+		}
+	}
+}
+
+func TestHarmless_PollsWithEvents(t *testing.T) {
+	tier.Slow(t)
+	for _, rate := range []float64{3, 30, 100} {
+		for _, wait := range []time.Duration{sec, 3 * sec, 10 * sec} {
+			w := workload{Seed: seeded.Seed(t, 1), Flows: []flow{{Rate: rate, Work: wait, Sigma: 1.5, Timeout: sec}}, Counted: span{To: 200 * sec}}
+			if r := w.run(kith)[0]; r.rejected > 0 {
+				t.Errorf("with events after about %v, %d of %d polls are rejected", wait, r.rejected, r.calls)
+			}
+		}
+	}
+}
+
+func TestHarmless_QuickMethodEndsALimit(t *testing.T) {
+	quick := flow{Rate: 50, Work: 5 * ms, Timeout: sec, Bypass: true, During: span{From: 10 * sec}}
+	w := workload{Seed: seeded.Seed(t, 1), Service: bottlenecks["pool"], Flows: append(overload(2, 100*ms), quick), Counted: span{To: 20 * sec}}
+	if r := w.run(kith)[0]; r.rejected == 0 || r.lastRejected > 12*sec {
+		t.Errorf("%d calls are rejected until %v, want a limit until the quick calls begin", r.rejected, r.lastRejected)
+	}
+}

@@ -1,0 +1,168 @@
+package loadsim
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"kith/internal/seeded"
+	"kith/internal/tier"
+)
+
+const slots = 20
+
+var bottlenecks = map[string]service{
+	"workers":               {Workers: slots, Reaction: continues},
+	"pool":                  {Slots: slots},
+	"pool, stops waiting":   {Slots: slots, Reaction: stopsWaiting},
+	"pool, continues":       {Slots: slots, Reaction: continues, Workers: 1000},
+	"processors":            {Slots: slots, Shared: true},
+	"processors, continues": {Slots: slots, Shared: true, Reaction: continues, Workers: 1000},
+}
+
+var (
+	queues = []string{"workers", "pool", "pool, stops waiting", "pool, continues"}
+	all    = slices.Sorted(maps.Keys(bottlenecks))
+)
+
+func underOverload(t *testing.T, names []string, test func(t *testing.T, s service, load float64)) {
+	tier.Integration(t)
+	for _, name := range names {
+		for _, load := range []float64{1.2, 2, 10} {
+			t.Run(fmt.Sprint(name, " at ", load), func(t *testing.T) { test(t, bottlenecks[name], load) })
+		}
+	}
+}
+
+// wantGoodput expects 80 % of the capacity for flows with the work of the first one.
+func wantGoodput(t *testing.T, w workload) []result {
+	t.Helper()
+	w.Seed = seeded.Seed(t, w.Seed)
+	places, f := w.Service.Slots, w.Flows[0]
+	if places == 0 {
+		places = w.Service.Workers
+	}
+	capacity := float64(places) * float64(w.Counted.To-w.Counted.From) / float64(f.Work) / math.Exp(f.Sigma*f.Sigma/2)
+	results := w.run(kith)
+	if percent := 100 * float64(successes(results)) / capacity; percent < 80 {
+		t.Errorf("with work of %v, %.0f %% of the capacity are answered in time, want 80", f.Work, percent)
+	}
+	return results
+}
+
+// overload begins after a second with a light load.
+func overload(load float64, work time.Duration) []flow {
+	return []flow{
+		{Rate: load * slots / work.Seconds(), Work: work, Timeout: sec, During: span{From: sec}},
+		{Rate: 50, Work: work, Timeout: sec, During: span{To: sec}},
+	}
+}
+
+func TestOverload(t *testing.T) {
+	underOverload(t, all, func(t *testing.T, s service, load float64) {
+		for _, work := range []time.Duration{50 * ms, 200 * ms} {
+			r := wantGoodput(t, workload{Service: s, Flows: overload(load, work), Counted: span{20 * sec, 40 * sec}})[0]
+			late := r.calls - r.successes() - r.rejected
+			if wait := r.untilRejected / time.Duration(max(r.rejected, 1)); wait > 350*ms || late > r.rejected {
+				t.Errorf("%d requests time out, and %d are rejected after %v", late, r.rejected, wait)
+			}
+		}
+	})
+}
+
+// Shared processors are missing. They answer short work promptly, which looks like a method that does not use them.
+func TestOverload_VaryingWork(t *testing.T) {
+	underOverload(t, queues, func(t *testing.T, s service, load float64) {
+		const sigma = 0.8
+		f := flow{Rate: load * 200, Work: scale(100*ms, math.Exp(-sigma*sigma/2)), Sigma: sigma, Timeout: sec}
+		wantGoodput(t, workload{Service: s, Flows: []flow{f}, Counted: span{20 * sec, 40 * sec}})
+	})
+}
+
+func TestOverload_MixedDeadlines(t *testing.T) {
+	underOverload(t, all, func(t *testing.T, s service, load float64) {
+		for _, timeout := range []time.Duration{2 * sec, 3 * sec} {
+			flows := []flow{{Rate: load * 100, Work: 100 * ms, Timeout: sec}, {Rate: load * 100, Work: 100 * ms, Timeout: timeout}}
+			wantGoodput(t, workload{Service: s, Flows: flows, Counted: span{30 * sec, 90 * sec}})
+		}
+	})
+}
+
+func TestOverload_AfterAPause(t *testing.T) {
+	underOverload(t, all, func(t *testing.T, s service, load float64) {
+		s.Slowed = span{10 * sec, 20 * sec}
+		wantGoodput(t, workload{Service: s, Flows: overload(load, 100*ms), Counted: span{40 * sec, 50 * sec}})
+	})
+}
+
+func TestOverload_LongRoundTrip(t *testing.T) {
+	underOverload(t, all, func(t *testing.T, s service, load float64) {
+		wantGoodput(t, workload{Service: s, Providers: []provider{{Trip: 400 * ms}}, Flows: overload(load, 100*ms), Counted: span{20 * sec, 40 * sec}})
+	})
+}
+
+func TestOverload_Recovery(t *testing.T) {
+	underOverload(t, all, func(t *testing.T, s service, load float64) {
+		flows := append(overload(load, 100*ms),
+			flow{Name: "steady", Rate: 100, Work: 100 * ms, Timeout: sec, During: span{From: 20 * sec}},
+			flow{Name: "burst", Burst: 140, Work: 100 * ms, Timeout: sec, During: span{From: 23 * sec}},
+		)
+		flows[0].During.To = 20 * sec
+		flows[2].During.To = 22 * sec
+		w := workload{Seed: seeded.Seed(t, 1), Service: s, Flows: flows, Counted: span{21 * sec, 30 * sec}}
+		for i, r := range w.run(kith) {
+			if r.successes() < r.calls {
+				t.Errorf("after the overload, %d of %d calls of %q succeed", r.successes(), r.calls, flows[i].Name)
+			}
+		}
+	})
+}
+
+func TestOverload_OwnTimeout(t *testing.T) {
+	for _, own := range []time.Duration{400 * ms, 800 * ms} {
+		flows := overload(2, 100*ms)
+		flows[0].OwnTimeout = own
+		wantGoodput(t, workload{Service: bottlenecks["pool"], Flows: flows, Counted: span{10 * sec, 30 * sec}})
+	}
+}
+
+// With shared processors, not one request is answered before the port acts.
+func TestOverload_ColdStart(t *testing.T) {
+	for _, name := range []string{"pool", "pool, stops waiting", "processors"} {
+		for _, timeout := range []time.Duration{sec, 20 * sec} {
+			t.Run(fmt.Sprint(name, " within ", timeout), func(t *testing.T) {
+				f := flow{Rate: 10 * slots * 5 / timeout.Seconds(), Work: timeout / 5, Timeout: timeout}
+				wantGoodput(t, workload{Service: bottlenecks[name], Flows: []flow{f}, Counted: span{4 * timeout, 10 * timeout}})
+			})
+		}
+	}
+}
+
+func TestOverload_AbandonedWork(t *testing.T) {
+	wantGoodput(t, workload{Service: service{Slots: slots, Reaction: abandons}, Flows: overload(10, 200*ms), Counted: span{25 * sec, 35 * sec}})
+}
+
+func TestOverload_SmallPool(t *testing.T) {
+	for _, rate := range []float64{6, 20} {
+		f := flow{Burst: 5, Rate: rate, Work: 900 * ms, Timeout: 3 * sec}
+		wantGoodput(t, workload{Service: service{Slots: 2}, Flows: []flow{f}, Counted: span{20 * sec, 110 * sec}})
+	}
+}
+
+// The bottleneck answers five requests within one timeout, and must first finish those that it has.
+func TestOverload_TinyBottleneckIgnoresDeadlines(t *testing.T) {
+	for _, s := range []service{{Reaction: continues}, {Reaction: abandons}} {
+		s.Slots = 1
+		for _, load := range []float64{1.2, 2, 10} {
+			t.Run(fmt.Sprintf("%s at %v", s.Reaction, load), func(t *testing.T) {
+				f := flow{Rate: load * 5, Work: 200 * ms, Timeout: sec}
+				for seed := range uint64(3) {
+					wantGoodput(t, workload{Seed: seed, Service: s, Flows: []flow{f}, Counted: span{50 * sec, 250 * sec}})
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package port
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"kith/internal/gate"
+)
+
+// A Limit keeps a bottleneck, such as a pool of database connections, at its capacity under overload. Handlers put
+// it around the work that needs the bottleneck, so their other calls are never rejected for it. Any number of ports
+// and gRPC methods can share one Limit.
+//
+// Calls wait in the order of their arrival, for as long as they can finish before the deadline of their context.
+// While many wait in vain, they wait only for a tenth of their timeout. Calls without a deadline are rejected only if
+// the queue is full.
+//
+// Set the fields before the first use, and do not copy a Limit afterwards. It is safe for concurrent use.
+type Limit struct {
+	// Max is the number of calls that may run at once. It must be at least 1.
+	Max int
+	// Queue is the number of calls that may wait. Each occupies one of the workers of its port. 0 means 1024.
+	Queue int
+
+	once sync.Once
+	gate *gate.Gate
+}
+
+const defaultLimitQueue = 1024
+
+// ErrInvalidLimit means that the fields of a [Limit] are out of range.
+var ErrInvalidLimit = errors.New("invalid limit")
+
+// Do waits for a place, calls work, and returns its error. If work is not called, the error is [ErrBusy], that of
+// ctx, or [ErrInvalidLimit].
+//
+// A handler that returns ErrBusy unchanged tells the caller that the request has not run, and another provider may
+// get it. So call Do before the handler changes anything, or else wrap the error.
+func (l *Limit) Do(ctx context.Context, work func() error) error {
+	if l.Max < 1 || l.Queue < 0 {
+		return fmt.Errorf("port: %w: Max is %d and must be at least 1; Queue is %d and must be at least 0", ErrInvalidLimit, l.Max, l.Queue)
+	}
+	l.once.Do(func() { l.gate = gate.New(l.Max, cmp.Or(l.Queue, defaultLimitQueue), ErrBusy) })
+	ticket, err := l.gate.Take(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.gate.Add(1)
+	defer l.gate.Done(ctx, ticket)
+	return work()
+}

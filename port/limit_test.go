@@ -1,0 +1,164 @@
+package port
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/internal/deadline"
+	"kith/internal/tier"
+	"kith/p2p/p2ptest"
+)
+
+func sleepWithin(ctx context.Context, l *Limit, d time.Duration) error {
+	return l.Do(ctx, func() error {
+		deadline.Sleep(ctx, d)
+		return ctx.Err()
+	})
+}
+
+// Two places need a second for each call.
+func TestLimit_SlowWork(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		calls          int
+		pause, timeout time.Duration
+		answers        int // at least
+	}{
+		{"a burst that can be answered in time", 18, 0, 10 * time.Second, 18},
+		{"1.2 times the capacity", 144, 417 * time.Millisecond, 3 * time.Second, 96},
+		{"twice the capacity", 240, 251 * time.Millisecond, 3 * time.Second, 108},
+		{"ten times the capacity", 1200, 51 * time.Millisecond, 3 * time.Second, 108},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			limit := &Limit{Max: 2}
+			var calls sync.WaitGroup
+			var mu sync.Mutex
+			count, took := make(map[error]int), make(map[error]time.Duration)
+			for range c.calls {
+				calls.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+					defer cancel()
+					began := time.Now()
+					err := sleepWithin(ctx, limit, time.Second)
+					mu.Lock()
+					defer mu.Unlock()
+					count[err]++
+					took[err] += time.Since(began)
+				})
+				time.Sleep(c.pause)
+			}
+			calls.Wait()
+			busy := took[ErrBusy] / time.Duration(max(count[ErrBusy], 1))
+			slow := count[ErrBusy] > c.calls/5 && busy > c.timeout/3 // while most calls succeed, all may wait long
+			if count[nil] < c.answers || count[context.DeadlineExceeded] > 0 || slow {
+				t.Errorf("%s: results %v, rejected after %v; want %d answers and no timeout", c.name, count, busy, c.answers)
+			}
+		})
+	}
+}
+
+// For 20 s, a pool for 50 queries a second gets 100. Another 20 calls a second take as long, but do not use it.
+func TestLimit_OverloadsThatCannotBeInferred(t *testing.T) {
+	tier.Slow(t)
+	const work, never = 100 * time.Millisecond, time.Hour
+	for name, test := range map[string]struct {
+		timeout, own, cancel, trip time.Duration
+	}{
+		"another method":       {time.Second, never, never, 0},
+		"a distant caller":     {time.Second, never, never, 200 * time.Millisecond},
+		"a timeout of its own": {time.Second, 800 * time.Millisecond, never, 0},
+		"callers cancel":       {5 * time.Second, never, time.Second, 0},
+		"callers cancel early": {time.Minute, never, time.Second, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, pool := newRig(t, &p2ptest.Network{Delay: test.trip / 2}, new(Mux), new(Mux)), &Limit{Max: 5}
+			handle(t, r.b, 1, Request, func(ctx context.Context, m *Message) ([]byte, error) {
+				if m.Index == 1 {
+					time.Sleep(work)
+					return nil, nil
+				}
+				ctx, cancel := context.WithTimeout(ctx, test.own)
+				defer cancel()
+				return nil, sleepWithin(ctx, pool, work)
+			})
+			c := r.connect(t, 1)
+			var answers [2]atomic.Int32
+			var calls sync.WaitGroup
+			for i := range uint32(2400) {
+				calls.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
+					defer cancel()
+					defer time.AfterFunc(test.cancel, cancel).Stop()
+					method := i % 6 / 5
+					if _, err := c.RequestIndex(ctx, method, nil); err == nil {
+						answers[method].Add(1)
+					}
+				})
+				time.Sleep(time.Second / 120)
+			}
+			calls.Wait()
+			queries, others := answers[0].Load(), answers[1].Load()
+			t.Logf("%s: %d of 1000 possible queries and %d of 400 other calls succeed", name, queries, others)
+			if queries < 800 || others < 400 {
+				t.Errorf("%s: want 800 queries and all other calls", name)
+			}
+		})
+	}
+}
+
+func TestLimit_CancelledCallsMakeRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit, results := &Limit{Max: 1, Queue: 2}, make(chan error)
+		call := func(ctx context.Context) {
+			go func() { results <- sleepWithin(ctx, limit, time.Hour) }()
+			synctest.Wait()
+		}
+		want := func(err error) {
+			t.Helper()
+			if got := <-results; got != err {
+				t.Fatalf("Do = %v, want %v", got, err)
+			}
+		}
+		began := time.Now()
+		call(t.Context())
+		call(t.Context())
+		for range 10 {
+			ctx, cancel := context.WithCancel(t.Context())
+			call(ctx)
+			call(ctx)
+			want(ErrBusy)
+			cancel()
+			want(context.Canceled)
+		}
+		want(nil)
+		want(nil)
+		if took := time.Since(began); took != 2*time.Hour {
+			t.Errorf("two calls of an hour took %v, want one after the other", took)
+		}
+	})
+}
+
+func TestLimit_PanicFreesThePlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := &Limit{Max: 1}
+		defer func() {
+			if v, err := recover(), sleepWithin(t.Context(), limit, 1); v != "bug" || err != nil {
+				t.Errorf("after the panic %v, Do = %v", v, err)
+			}
+		}()
+		limit.Do(t.Context(), func() error { panic("bug") })
+	})
+}
+
+func TestLimit_InvalidFields(t *testing.T) {
+	for _, l := range []*Limit{{}, {Max: -1}, {Max: 1, Queue: -1}} {
+		if err := sleepWithin(t.Context(), l, 0); !errors.Is(err, ErrInvalidLimit) {
+			t.Errorf("with Max %d and Queue %d, Do = %v", l.Max, l.Queue, err)
+		}
+	}
+}
