@@ -1,4 +1,4 @@
-# shellcheck shell=bash source-path=SCRIPTDIR
+# shellcheck shell=bash source-path=SCRIPTDIR source-path=SCRIPTDIR/..
 # The checks of mixed clusters that apply to 0.2.0 and to every later release. RELEASE/check.sh loads this file instead
 # of common.sh, and names the parts that it wants.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
@@ -284,10 +284,13 @@ check_second_signer() {
 		start_machine "$signer" c -c c.json && on old a invitations -o json >before.json || return
 	check "invitations: a $signer signer receives the records of a $other one" eventually lists_same c
 	id=$(invitation_id c 'worker-*')
+	untrack worker # since 0.3.0, it exits by itself a few seconds after its revocation
 	check 'invitations: it cancels a fleet and revokes its members' on "$signer" c invitations cancel "$id" --revoke
 	check "invitations: the $other members reject them" eventually has_no_worker
 	check "invitations: the $other signer rejects the token" is_refused "$other" "${token[worker-*]}" cancelled
-	stop_nodes "$old_kith" c worker
+	on old worker leave >/dev/null 2>&1
+	wait "${pid[worker]}" || grep -q 'lost its identity' worker.log || fail "worker has failed: $(tail -2 worker.log | tr '\n' ';')"
+	stop_nodes "$old_kith" c
 }
 
 has_no_worker() { node_sees "$old_kith" a 'a alive' && node_sees "$old_kith" b 'b alive' && ! grep -h 'worker.* alive' "$work"/states.[ab] >&2; }

@@ -31,7 +31,8 @@ check_wire() {
 		cluster/internal/invite/testdata/vectors.txt control/internal/files/testdata/upload.txt
 }
 
-check_clients() { compare_clients npm/test/load.test.js; }
+# The release's tests of drain are left out, because they must finish within its 6 s.
+check_clients() { compare_clients --test-name-pattern='expected error' npm/test/node.test.js; }
 
 # check_grpc lets the old program a and the new program b call each other. Rules and the certificates of guests can
 # contain the port numbers that the release has chosen for a name, so b must get the same.
