@@ -20,6 +20,8 @@ package relay
 //
 //	relay.go       Relay: Dial, Accept and Close
 //	forward.go     at the relay: which circuits it accepts, and their statistics
+//	address.go     at the relay of an open network: what the nodes of an IP address use together
+//	rate.go        at such a relay: data waits for the rate of its address and for the total rate
 //	conn.go        the ends of a circuit
 //	leg.go         the part of a circuit on one session, at its ends and at the relay alike
 //	link.go        a session: receives messages, and decides what is sent next
@@ -40,4 +42,4 @@ package relay
 //	meter.go     measures what a link carries, for both
 //
 // No goroutine belongs to this package: the sessions call it when messages have arrived and when
-// there is room to send.
+// there is room to send, and timers when a rate allows more.

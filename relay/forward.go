@@ -3,12 +3,14 @@ package relay
 import (
 	"cmp"
 	"fmt"
+	"time"
 )
 
 // A circuit connects two other nodes through this one. It also counts while one node still reads what
 // the other one has sent before its end.
 type circuit struct {
-	a, b *leg // of the node that has opened it, and of the other one
+	a, b       *leg      // of the node that has opened it, and of the other one
+	halfClosed time.Time // when the first of them was closed
 }
 
 const (
@@ -37,8 +39,14 @@ func (r *Relay) forward(from *link, f *frame) error {
 		reason = NoSession
 	case len(r.circuits) >= r.maxCircuits():
 		reason, text = Busy, fmt.Sprintf("the relay has %d circuits", r.maxCircuits())
+		r.countLimited(totalCircuits, r.maxCircuits(), from)
 	case from.opened >= r.maxOpened():
 		reason, text = Busy, fmt.Sprintf("this node has opened %d circuits through the relay", r.maxOpened())
+		r.countLimited(circuitsPerNode, r.maxOpened(), from)
+	case r.CircuitsPerAddress > 0 && len(from.address.opened) >= r.CircuitsPerAddress:
+		reason, text = Busy, fmt.Sprintf("the nodes at this address have opened %d circuits through the relay", r.CircuitsPerAddress)
+		r.countLimited(circuitsPerAddress, r.CircuitsPerAddress, from)
+		from.address.reclaim(time.Now())
 	default:
 		r.connect(from, to, f.id)
 		return nil
@@ -48,14 +56,26 @@ func (r *Relay) forward(from *link, f *frame) error {
 	return from.reject(f.id, reason, text)
 }
 
+func (r *Relay) countLimited(l limit, value int, from *link) {
+	if from.address != nil {
+		r.stats.Limited++
+		r.warn(l, value, from.address)
+	}
+}
+
 func (r *Relay) connect(from, to *link, id uint32) {
 	a, b := from.add(id), to.addOwn(kindIncoming, from.id)
 	a.next, b.next = b, a
-	c := &circuit{a, b}
+	c := &circuit{a: a, b: b}
 	a.circuit, b.circuit = c, c
 	r.circuits[c] = struct{}{}
 	from.opened++
 	r.stats.Total++
+	if from.address != nil {
+		from.address.opened[c] = struct{}{}
+		from.address.users++
+		to.address.users++
+	}
 }
 
 // close is called when both legs are closed.
@@ -65,6 +85,11 @@ func (c *circuit) close() {
 	c.a.link.opened--
 	c.a.in.close(&r.budget)
 	c.b.in.close(&r.budget)
+	if from := c.a.link.address; from != nil {
+		delete(from.opened, c)
+		r.releaseAddress(from)
+		r.releaseAddress(c.b.link.address)
+	}
 }
 
 // Stats counts the circuits of a Relay.
@@ -74,6 +99,10 @@ type Stats struct {
 	Total     uint64 `json:"total"`     // circuits that this node has forwarded, including the open ones
 	Rejected  uint64 `json:"rejected"`  // circuits of other nodes that this one did not forward
 	Bytes     uint64 `json:"bytes"`     // forwarded, in both directions
+
+	// These are counted only if CircuitsPerAddress, RatePerAddress or MaxRate is set.
+	Limited uint64 `json:"limited,omitzero"` // those of Rejected that exceeded a limit
+	Delayed uint64 `json:"delayed,omitzero"` // bytes that had to wait for a rate
 }
 
 // Stats returns the current values.

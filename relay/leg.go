@@ -3,6 +3,7 @@ package relay
 import (
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"kith/node"
@@ -29,6 +30,7 @@ type leg struct {
 	in window // for what the peer sends
 
 	out    queue // for the peer; at the relay, the window of next limits it
+	held   int   // bytes at the end of out that wait for a rate
 	credit int   // what the peer accepts
 
 	due      uint32  // a bit for each kind to send
@@ -68,7 +70,7 @@ const atEnd = 1<<kindFinish | 1<<kindEnd // these follow the data
 
 func (g *leg) hasControl() bool { return g.due&^atEnd != 0 || g.due != 0 && g.out.size == 0 }
 
-func (g *leg) hasData() bool { return g.out.size > 0 && g.credit > 0 }
+func (g *leg) hasData() bool { return g.out.size > g.held && g.credit > 0 }
 
 // sendControl returns false if there is no room.
 func (g *leg) sendControl(put func(code uint64, head, body []byte) bool) bool {
@@ -82,7 +84,7 @@ func (g *leg) sendControl(put func(code uint64, head, body []byte) bool) bool {
 
 // sendData sends one message. It returns false if there is no room.
 func (g *leg) sendData(put func(code uint64, head, body []byte) bool) bool {
-	b := g.out.next(min(g.credit, g.link.maxData))
+	b := g.out.next(min(g.credit, g.link.maxData, g.out.size-g.held))
 	if len(b) == 0 { // the circuit has closed since it was waiting
 		return true
 	}
@@ -215,6 +217,7 @@ func (g *leg) deliver(data []byte) {
 	}
 	if g.next.due&atEnd == 0 && !g.next.gone {
 		g.next.out.write(data)
+		g.link.relay.hold(g.next, len(data))
 		g.next.wake()
 	}
 }
@@ -247,8 +250,21 @@ func (g *leg) end(reason Reason, text string) {
 
 // cut is like end, but discards the data.
 func (g *leg) cut(reason Reason, text string) {
-	g.out.clear()
+	if g.out.size > 0 {
+		g.due &^= atEnd // the peer must not take what it has received for everything
+	}
+	g.discard()
 	g.end(reason, text)
+}
+
+// discard drops the data that waits to be sent.
+func (g *leg) discard() {
+	g.out.clear()
+	if g.held > 0 {
+		a := g.next.link.address
+		a.held = slices.DeleteFunc(a.held, func(other *leg) bool { return other == g })
+		g.held = 0
+	}
 }
 
 // protocolError closes a circuit on which the peer has violated the protocol.
@@ -291,9 +307,13 @@ func (g *leg) forget() {
 		return
 	}
 	g.gone, g.due = true, 0
-	g.out.clear()
+	g.discard()
 	g.link.remove(g)
-	if g.circuit != nil && g.next.gone {
+	switch {
+	case g.circuit == nil:
+	case g.next.gone:
 		g.circuit.close()
+	default:
+		g.circuit.halfClosed = time.Now()
 	}
 }

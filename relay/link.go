@@ -10,7 +10,7 @@ import (
 	"kith/p2p"
 )
 
-// A link is the session with a peer. Relay.mu protects the fields below legs.
+// A link is the session with a peer. Relay.mu protects address and the fields below it.
 type link struct {
 	relay          *Relay
 	id             node.ID
@@ -19,6 +19,7 @@ type link struct {
 	maxData        int        // in a message
 	protocolErrors chan error // the first error for which the session has to be closed
 
+	address   *address // of the peer when the session began; nil unless the Relay limits addresses
 	legs      map[uint32]*leg
 	control   []*leg     // have messages to send other than data
 	senders   roundRobin // have data to send
@@ -79,6 +80,9 @@ func discard(r p2p.MsgReader) error {
 func (r *Relay) addLink(l *link) {
 	r.lock()
 	defer r.mu.Unlock()
+	if r.limitsAddresses() {
+		l.address = r.useAddress(l.peer.RemoteAddr().Addr())
+	}
 	r.links[l.id] = l // a later session with the node replaces the earlier one
 	close(r.linkAdded)
 	r.linkAdded = make(chan struct{})
@@ -93,6 +97,9 @@ func (r *Relay) removeLink(l *link) {
 	l.gone = true
 	for _, g := range l.legs {
 		g.lost()
+	}
+	if l.address != nil {
+		r.releaseAddress(l.address)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -23,6 +24,15 @@ type Relay struct {
 	// MaxCircuits limits the circuits of other nodes. One node may open an eighth of them, but at least 256.
 	// An idle circuit takes about 1 KiB, and one on which neither end reads up to 64 KiB. Zero or less means 2048.
 	MaxCircuits int
+	// CircuitsPerAddress limits the circuits that all nodes of an IPv4 address or IPv6 /64 open through this
+	// one. It is for open networks, where keys cost nothing. Zero or less means no limit.
+	CircuitsPerAddress int
+	// RatePerAddress limits the bytes per second that the nodes of such an address send through this one, and
+	// MaxRate those of all addresses, which take turns. Further data is delayed. Zero or less means no limit.
+	//
+	// If one of these three limits is set, the Relay logs a warning about each limit that is reached, at most
+	// every 10 minutes.
+	RatePerAddress, MaxRate int
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
 
@@ -36,6 +46,11 @@ type Relay struct {
 	stats     Stats // without the number of circuits
 	own       int   // conns that are not closed
 	closed    bool
+
+	addresses map[netip.Prefix]*address
+	turns     []*address // have data that waits only for MaxRate
+	rate      bucket     // of MaxRate
+	warnings  map[limit]*warning
 }
 
 const (
@@ -56,6 +71,8 @@ func (r *Relay) lock() {
 		r.links = make(map[node.ID]*link)
 		r.linkAdded = make(chan struct{})
 		r.circuits = make(map[*circuit]struct{})
+		r.addresses = make(map[netip.Prefix]*address)
+		r.warnings = make(map[limit]*warning)
 		r.arrived.L = &r.mu
 		r.budget.spare = totalBudget
 	}
@@ -201,5 +218,6 @@ func (r *Relay) Close() error {
 			g.quit()
 		}
 	}
+	r.stopAlarms()
 	return nil
 }

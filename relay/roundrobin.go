@@ -3,7 +3,8 @@ package relay
 import "slices"
 
 // A roundRobin decides which circuit sends next on a session: the nodes that send through this one take
-// turns, and so do the circuits of each. A node does not get more by opening more circuits.
+// turns, and so do the circuits of each. A node does not get more by opening more circuits. If the Relay limits
+// addresses, the nodes of an address count as one.
 type roundRobin struct{ sources []source }
 
 // A source is a node, and its circuits that have something to send.
@@ -12,12 +13,19 @@ type source struct {
 	legs []*leg
 }
 
+func (s source) includes(l *link) bool {
+	if s.link == nil || l == nil || l.address == nil {
+		return s.link == l
+	}
+	return s.link.address == l.address
+}
+
 func (r *roundRobin) add(g *leg) {
 	var from *link
 	if g.next != nil {
 		from = g.next.link
 	}
-	i := slices.IndexFunc(r.sources, func(s source) bool { return s.link == from })
+	i := slices.IndexFunc(r.sources, func(s source) bool { return s.includes(from) })
 	if i < 0 {
 		i = len(r.sources)
 		r.sources = append(r.sources, source{link: from})
