@@ -3,6 +3,7 @@ package kithgrpc_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -46,6 +47,7 @@ func hasRetryInfo(err error) bool {
 // A flow makes calls at a fixed rate.
 type flow struct {
 	path               grpc.CallOption
+	message            string
 	perSecond          int
 	timeout            time.Duration // 0 for no deadline
 	answered, rejected atomic.Int64
@@ -57,7 +59,7 @@ func (f *flow) call(ctx context.Context, conn *grpc.ClientConn) {
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
-	switch _, err := call(ctx, conn, f.path); {
+	switch err := conn.Invoke(ctx, unaryMethod, &text{Value: f.message}, new(text), f.path); {
 	case err == nil:
 		f.answered.Add(1)
 	case hasRetryInfo(err):
@@ -139,4 +141,57 @@ func TestOverload_HandlerRejects(t *testing.T) {
 			}
 		}, "a", "b")
 	}
+}
+
+func TestOverload_HandlersOwnTimeoutCounts(t *testing.T) {
+	tier.Integration(t)
+	for _, timeout := range []error{context.DeadlineExceeded, os.ErrDeadlineExceeded, status.Error(codes.DeadlineExceeded, "slow")} {
+		onBothPaths(t, func(l *lab) {
+			query := database()
+			l.serve("a", func(ctx context.Context, in string) (string, error) {
+				ctx, cancel := context.WithTimeout(ctx, 400*time.Millisecond)
+				defer cancel()
+				if _, err := query(ctx, in); err != nil || ctx.Err() != nil {
+					return "", timeout
+				}
+				return "", nil
+			})
+			f := &flow{path: l.path, perSecond: 200, timeout: 500 * time.Millisecond}
+			l.run(l.dial(kithgrpc.Dialer{}), 10, f)
+			if got := f.answered.Load(); got < 700 {
+				l.Errorf("with %v, %d calls are answered, want most of the capacity of 1000", timeout, got)
+			}
+		}, "a")
+	}
+}
+
+// besideCache answers the message "cached" at once, and passes others to h.
+func besideCache(h handler) handler {
+	return func(ctx context.Context, in string) (string, error) {
+		if in == "cached" {
+			return in, nil
+		}
+		return h(ctx, in)
+	}
+}
+
+func TestOverload_ExplicitLimit(t *testing.T) {
+	tier.Slow(t)
+	onBothPaths(t, func(l *lab) {
+		query, limit := database(), &port.Limit{Max: 5}
+		l.serve("a", besideCache(func(ctx context.Context, in string) (out string, err error) {
+			err = limit.Do(ctx, func() (err error) {
+				out, err = query(ctx, in)
+				return err
+			})
+			return out, err
+		}))
+		slow := &flow{path: l.path, perSecond: 200, timeout: time.Second}
+		quick := &flow{path: l.path, perSecond: 50, timeout: time.Second, message: "cached"}
+		l.run(l.dial(kithgrpc.Dialer{}), 5, slow, quick)
+		if slow.answered.Load() < 450 || slow.rejected.Load() < 400 || quick.answered.Load() != 250 {
+			l.Errorf("%d slow calls are answered and %d rejected, want about 500 each; %d of 250 quick ones are answered",
+				slow.answered.Load(), slow.rejected.Load(), quick.answered.Load())
+		}
+	}, "a")
 }
