@@ -202,20 +202,23 @@ func (s *service) Abort() {
 func (s *service) abortCalls() {
 	s.aborted.Store(true)
 	for _, l := range s.mux.currentLinks() {
+		l.reading.Lock() // so that no call is being set up
 		for c := range l.unansweredCalls {
 			if c.stream.svc == s {
 				c.abort()
 			}
 		}
+		l.reading.Unlock()
 	}
 }
 
 // abort answers a call that waits or runs. The memory of a running one stays with its handler.
 func (c *serverCall) abort() {
 	switch {
-	case c.state.CompareAndSwap(serverQueued, serverRunning):
+	case c.state.CompareAndSwap(serverQueued, serverAnswered):
 		c.releaseBudget()
-		c.respondError(codeNoPort, 0, "")
+		c.freeSlot()
+		c.link.refuseRequest(c.id, codeNoPort, 0, "")
 	case c.state.Load() == serverRunning && !c.claimed.Swap(true):
 		c.cancel(context.Canceled)
 		c.freeSlot()
