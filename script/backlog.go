@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kith/internal/arrival"
+	"kith/cluster/arrival"
 	"kith/internal/deadline"
 	"kith/script/internal/js"
 )

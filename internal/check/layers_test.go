@@ -80,7 +80,7 @@ var layers = map[string]int{
 	"kith/gossip/sim":              6,
 	"kith/cluster/clustertest":     7,
 	"kith/cluster/errcode":         7,
-	"kith/internal/arrival":        7,
+	"kith/cluster/arrival":         7,
 	"kith/kithgrpc":                7,
 	"kith/script":                  8,
 	"kith/metrics":                 8,
