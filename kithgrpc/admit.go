@@ -15,9 +15,12 @@ import (
 // admit is the outermost interceptor of unary calls over HTTP/2. It puts them under the load shedding of the request
 // port. Otherwise they would fill a bottleneck, and the calls of both paths would time out.
 func (s *unaryServer) admit(ctx context.Context, in any, _ *grpc.UnaryServerInfo, h grpc.UnaryHandler) (out any, err error) {
+	name, _ := grpc.Method(ctx)
+	m := s.methods[name]
 	ran := false
-	rejection := s.port().Admit(ctx, connOf(ctx), func(ctx context.Context) error {
+	rejection := s.port().Admit(ctx, connOf(ctx), s.isQuick(m), func(ctx context.Context) error {
 		ran = true
+		defer s.measure(ctx, m, s.now())
 		out, err = h(ctx, in)
 		return portError(err)
 	})

@@ -1,6 +1,7 @@
 package kithgrpc_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -48,6 +49,7 @@ func hasRetryInfo(err error) bool {
 type flow struct {
 	path               grpc.CallOption
 	message            string
+	method             string // "" for unaryMethod
 	perSecond          int
 	timeout            time.Duration // 0 for no deadline
 	answered, rejected atomic.Int64
@@ -59,7 +61,7 @@ func (f *flow) call(ctx context.Context, conn *grpc.ClientConn) {
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
-	switch err := conn.Invoke(ctx, unaryMethod, &text{Value: f.message}, new(text), f.path); {
+	switch err := conn.Invoke(ctx, cmp.Or(f.method, unaryMethod), &text{Value: f.message}, new(text), f.path); {
 	case err == nil:
 		f.answered.Add(1)
 	case hasRetryInfo(err):
@@ -194,4 +196,31 @@ func TestOverload_ExplicitLimit(t *testing.T) {
 				slow.answered.Load(), slow.rejected.Load(), quick.answered.Load())
 		}
 	}, "a")
+}
+
+func TestOverload_QuickMethodBesideSlowOnes(t *testing.T) {
+	tier.Integration(t)
+	for _, mix := range []struct{ methods, slow, quick int }{{1, 120, 51}, {1, 200, 1}, {1, 500, 21}, {20, 200, 21}} {
+		onBothPaths(t, func(l *lab) {
+			quick := &flow{path: l.path, perSecond: mix.quick, timeout: time.Second}
+			flows := []*flow{quick}
+			desc := &grpc.ServiceDesc{ServiceName: "test.Slow", HandlerType: (*any)(nil)}
+			for i := range mix.methods {
+				desc.Methods = append(desc.Methods, grpc.MethodDesc{MethodName: fmt.Sprint(i), Handler: serveUnary})
+				flows = append(flows, &flow{path: l.path, method: fmt.Sprint("/test.Slow/", i), perSecond: mix.slow / mix.methods, timeout: time.Second})
+			}
+			s := new(kithgrpc.Server)
+			s.RegisterService(desc, database())
+			l.start("a", s, echo)
+			l.run(l.dial(kithgrpc.Dialer{}), 10, flows...)
+			var slow int64
+			for _, f := range flows[1:] {
+				slow += f.answered.Load()
+			}
+			l.Logf("%+v: %d slow and %d quick calls are answered", mix, slow, quick.answered.Load())
+			if slow < 750 || int(quick.answered.Load()) != 10*mix.quick {
+				l.Error("want most of the capacity of 1000, and all quick calls")
+			}
+		}, "a")
+	}
 }

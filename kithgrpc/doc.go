@@ -30,6 +30,7 @@ package kithgrpc
 //	server.go    Server and its lifetime
 //	drain.go     how it stops
 //	admit.go     load shedding for both paths
+//	quick.go     which methods it judges separately
 //	handle.go    a unary call at the server
 //	json.go      the same for callers without stubs
 //	client.go    Dialer, and the choice of the path

@@ -22,7 +22,7 @@ import (
 	"kith/port"
 )
 
-// A unaryServer is the handler of the request port. Only attached changes after Start.
+// A unaryServer is the handler of the request port. Only attached and the slownesses change after Start.
 type unaryServer struct {
 	methods   map[string]*method // by full name
 	services  map[string]grpc.ServiceInfo
@@ -34,10 +34,13 @@ type unaryServer struct {
 	addr      net.Addr
 	callers   inband.List
 	attached  atomic.Value // see port
+	epoch     time.Time
+	slow      slowness
 }
 
 var (
 	_ inband.Restricted = (*unaryServer)(nil)
+	_ inband.Sorter     = (*unaryServer)(nil)
 	_ inband.Attacher   = (*unaryServer)(nil)
 )
 
@@ -51,6 +54,7 @@ type method struct {
 	name    string
 	impl    any
 	handler grpc.MethodHandler // nil for a streaming method
+	slow    slowness
 }
 
 // chain returns an interceptor that calls all in order, or nil if there are none.
@@ -69,7 +73,7 @@ func chain(all []grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
 
 func (s *unaryServer) Handle(ctx context.Context, m *port.Message) ([]byte, error) {
 	c := &serverCall{Context: ctx, server: s, from: m.From, caller: m.Caller}
-	if len(m.Data) > 0 && m.Data[0] == '/' {
+	if isJSON(m.Data) {
 		return c.serveJSON(m.Data)
 	}
 	return c.serveEnvelope(m.Data)
@@ -173,6 +177,7 @@ func (c *serverCall) run(m *method, r *request, room []byte) ([]byte, *status.St
 		return nil, c.end(s.unknown(c.method))
 	}
 	c.begin(m.name, r)
+	defer s.measure(c.Context, m, s.now())
 	err := errPanicked
 	if len(s.observers) > 0 {
 		began := time.Now()

@@ -14,12 +14,19 @@ import (
 	"kith/port"
 )
 
-// serveJSON answers "/package.Service/Method JSON". A mistake of the caller is no failure of the port.
-func (c *serverCall) serveJSON(data []byte) ([]byte, error) {
+func isJSON(data []byte) bool { return len(data) > 0 && data[0] == '/' }
+
+func splitJSON(data []byte) request {
 	r := request{method: data}
 	if i := bytes.IndexAny(data, " \t\r\n{"); i >= 0 {
 		r.method, r.message = data[:i], bytes.TrimSpace(data[i:])
 	}
+	return r
+}
+
+// serveJSON answers "/package.Service/Method JSON". A mistake of the caller is no failure of the port.
+func (c *serverCall) serveJSON(data []byte) ([]byte, error) {
+	r := splitJSON(data)
 	if len(r.message) == 0 {
 		r.message = []byte("{}")
 	}

@@ -180,11 +180,11 @@ func (s *Server) newUnaryServerLocked() *unaryServer {
 			methods[prefix+m.StreamName] = &method{name: prefix + m.StreamName}
 		}
 		for _, m := range svc.desc.Methods {
-			methods[prefix+m.MethodName] = &method{prefix + m.MethodName, svc.impl, m.Handler}
+			methods[prefix+m.MethodName] = &method{name: prefix + m.MethodName, impl: svc.impl, handler: m.Handler}
 		}
 	}
 	return &unaryServer{
-		methods: methods, addr: connAddr{Addr: serverAddr(s.Name)}, codec: registeredCodec(), maxRecv: s.maxRecv(),
+		methods: methods, epoch: time.Now(), addr: connAddr{Addr: serverAddr(s.Name)}, codec: registeredCodec(), maxRecv: s.maxRecv(),
 		intercept: chain(s.UnaryInterceptors), observers: slices.Clone(s.StatsHandlers), callers: slices.Clone(s.Allow),
 		transport: metadata.Pairs(authorityKey, authority(s.Name), contentTypeKey, contentType, userAgentKey, userAgent),
 	}

@@ -20,12 +20,13 @@ type turn struct {
 	rejection string // the reason, or "" if the call may start
 }
 
-func (s *service) Admit(ctx context.Context, conn net.Conn, run func(context.Context) error) error {
+func (s *service) Admit(ctx context.Context, conn net.Conn, quick bool, run func(context.Context) error) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return s.runExternal(ctx, run)
 	}
 	c := &serverCall{link: linkOf(conn), stream: &serverStream{svc: s}, deadline: deadline, timeout: max(time.Until(deadline), 1)}
+	c.quick = quick
 	c.timedOut.Store(true) // PortStats.Timeouts is a share of PortStats.Calls
 	ticket, err := c.awaitTurn(ctx)
 	if err != nil {
@@ -82,7 +83,7 @@ func (p *pool) startExternal(c *serverCall) (shed.Ticket, bool) {
 	now, trip := p.now(), time.Duration(c.link.trip.Load())
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return c.stream.svc.queue.TryStart(now, c.timeout, trip)
+	return c.stream.svc.queue.TryStart(now, c.timeout, trip, c.quick)
 }
 
 // passTurn gives the ticket of a job to its external call, unless that has stopped waiting.

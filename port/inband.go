@@ -14,6 +14,15 @@ func (s *service) attach() {
 	}
 }
 
+// isQuick is for a call that enters the queue.
+func (c *serverCall) isQuick() bool {
+	if c.turn != nil {
+		return c.quick
+	}
+	sorter, ok := c.stream.svc.handler.(inband.Sorter)
+	return ok && sorter.Quick(c.data)
+}
+
 // carriesError reports whether the reply of a handler is sent in place of its error.
 func (c *serverCall) carriesError(reply []byte, err error) bool {
 	switch err.(type) {

@@ -199,6 +199,7 @@ type serverCall struct {
 	timedOut atomic.Bool // it has been counted
 	claimed  atomic.Bool // by the first to answer it while it runs: its worker or abort
 	turn     chan turn   // only of an external call that waits, see external.go
+	quick    bool        // only of an external call, see inband.Sorter
 
 	timeout  time.Duration // 0 if there is no deadline
 	deadline time.Time

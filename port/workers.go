@@ -114,7 +114,11 @@ func (p *pool) queueLocked(w work, now time.Duration) {
 		trip = time.Duration(w.call.link.trip.Load())
 	}
 	p.waiting++
-	w.svc.queue.Push(w, now, timeout, trip)
+	if timeout > 0 && w.call.isQuick() {
+		w.svc.queue.PushQuick(w, now, timeout, trip)
+	} else {
+		w.svc.queue.Push(w, now, timeout, trip)
+	}
 	p.scheduleLocked(w.svc)
 }
 

@@ -64,8 +64,9 @@ func BalancerOf(ctx context.Context) (Balancer, bool) {
 // uses it to treat both alike.
 type Port interface {
 	// Admit calls run for a call that has arrived inside conn, which may be nil, when a request with the deadline of ctx
-	// could start. It returns the error of run, or else that of ctx or one that wraps port.ErrBusy.
-	Admit(ctx context.Context, conn net.Conn, run func(context.Context) error) error
+	// could start. It returns the error of run, or else that of ctx or one that wraps port.ErrBusy. For quick,
+	// see Sorter.
+	Admit(ctx context.Context, conn net.Conn, quick bool, run func(context.Context) error) error
 	// Flush waits until the handlers of a port that is no longer offered have returned, and the callers have their
 	// replies. It does not wait for replies after Abort.
 	Flush()
@@ -73,6 +74,12 @@ type Port interface {
 	Abort()
 	// EndResumption keeps connections from waiting for a lost session, if their listener has this name and is closed.
 	EndResumption()
+}
+
+// A Sorter is a handler that knows which requests do not wait where others do. Load shedding judges them separately.
+type Sorter interface {
+	// Quick must not wait, because the port holds a lock.
+	Quick(request []byte) bool
 }
 
 // An Attacher is a handler that needs its Port. Only the last one counts, because a node that has not started

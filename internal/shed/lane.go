@@ -24,7 +24,8 @@ const (
 // A lane has the requests whose timeouts are within a factor of two. Lanes are judged separately, so that neither
 // long polls nor a caller with impossible deadlines cause the rejection of other requests.
 type lane[T any] struct {
-	class   int // 0 for requests without a deadline
+	class   int  // 0 for requests without a deadline
+	quick   bool // see Queue.PushQuick
 	waiting ring.Queue[entry[T]]
 	held    ring.Queue[entry[T]] // by a trial
 	limiter limiter

@@ -32,17 +32,17 @@ func classOf(timeout time.Duration) int {
 	return 1 + bits.Len64(uint64(timeout.Milliseconds()))
 }
 
-func (q *Queue[T]) lane(timeout time.Duration) *lane[T] {
+func (q *Queue[T]) lane(timeout time.Duration, quick bool) *lane[T] {
 	class := classOf(timeout)
 	for _, l := range q.lanes {
 		if l.waiting.Len() == 0 && l.waiting.Cap() > keptEntries {
 			l.waiting = ring.Queue[entry[T]]{}
 		}
-		if l.class == class {
+		if l.class == class && l.quick == quick {
 			return l
 		}
 	}
-	l := &lane[T]{class: class}
+	l := &lane[T]{class: class, quick: quick}
 	q.lanes = append(q.lanes, l)
 	return l
 }
@@ -53,21 +53,31 @@ func (q *Queue[T]) Len() int { return q.length }
 // Push adds a request. If timeout is 0, it has no deadline, and is neither limited nor rejected. trip is the part of
 // the timeout that the network needs.
 func (q *Queue[T]) Push(v T, now, timeout, trip time.Duration) {
+	q.push(v, newArrival(now, timeout, trip, false))
+}
+
+// PushQuick is Push for a request that is known not to wait where others do. Such requests have lanes of their own,
+// so that they neither prevent a limit for the others nor suffer from it.
+func (q *Queue[T]) PushQuick(v T, now, timeout, trip time.Duration) {
+	q.push(v, newArrival(now, timeout, trip, true))
+}
+
+func (q *Queue[T]) push(v T, a arrival) {
 	q.pushed++
 	q.length++
-	q.lane(timeout).push(entry[T]{value: v, order: q.pushed, arrival: newArrival(now, timeout, trip)})
+	q.lane(a.timeout+a.trip, a.quick).push(entry[T]{value: v, order: q.pushed, arrival: a})
 }
 
 // TryStart starts a request with a deadline that needs no worker, so that only the limit of its lane can delay it.
-// If the result is true, the caller runs it and then calls Done. Otherwise it calls Push.
-func (q *Queue[T]) TryStart(now, timeout, trip time.Duration) (Ticket, bool) {
-	l := q.lane(timeout)
+// If the result is true, the caller runs it and then calls Done. Otherwise it calls Push or PushQuick.
+func (q *Queue[T]) TryStart(now, timeout, trip time.Duration, quick bool) (Ticket, bool) {
+	l := q.lane(timeout, quick)
 	l.limiter.expire(now)
 	othersFirst := l.limiter.active() && l.waiting.Len() > 0
 	if othersFirst || l.limiter.full() {
 		return Ticket{}, false
 	}
-	return l.limiter.start(now, newArrival(now, timeout, trip)), true
+	return l.limiter.start(now, newArrival(now, timeout, trip, quick)), true
 }
 
 // Ready reports whether Pop may be called.
@@ -149,7 +159,7 @@ func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
 	if t.running == 0 {
 		return
 	}
-	l := q.lane(t.timeout + t.trip)
+	l := q.lane(t.timeout+t.trip, t.quick)
 	l.done(t, now, o)
 	if timedOut := l.limiter.done(t, now, o); timedOut && !q.NoLimit {
 		l.limiter.onTimeout(now, t.overran(now), q.crowdsOut(l, now))
@@ -161,7 +171,7 @@ func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
 func (q *Queue[T]) crowdsOut(l *lane[T], now time.Duration) bool {
 	for _, other := range q.lanes {
 		other.limiter.expire(now)
-		if other.class > l.class && other.limiter.active() {
+		if other.class > l.class && other.quick == l.quick && other.limiter.active() {
 			return true
 		}
 	}

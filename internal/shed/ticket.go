@@ -5,12 +5,13 @@ import "time"
 type arrival struct {
 	arrived       time.Duration
 	timeout, trip time.Duration // their sum is the caller's timeout
+	quick         bool          // see Queue.PushQuick
 }
 
 // newArrival deducts at most half of the timeout for the round trip, because that is an estimate.
-func newArrival(now, timeout, trip time.Duration) arrival {
+func newArrival(now, timeout, trip time.Duration, quick bool) arrival {
 	trip = min(trip, timeout/2)
-	return arrival{now, timeout - trip, trip}
+	return arrival{now, timeout - trip, trip, quick}
 }
 
 // A reply after the deadline does not reach the caller in time.
