@@ -63,9 +63,13 @@ func (c *core) establish(ctx context.Context, n *conn) (*Peer, error) {
 	ours.ListenPort = c.portFor(ours.You.Addr())
 	var protos []Protocol
 	var received uint64
+	began := time.Now()
 	theirs, err := n.session.Hello(ctx, ours, func(theirs Hello) (err error) {
 		received = n.session.Stats().BytesIn
 		protos, err = c.decide(ctx, n, theirs)
+		if n.inbound && errors.Is(err, DiscAlreadyConnected) && c.displace(ctx, n.session.Remote(), theirs.Epoch, began) {
+			protos, err = c.decide(ctx, n, theirs)
+		}
 		return err
 	})
 	if err != nil {
@@ -125,6 +129,36 @@ func (c *core) decide(ctx context.Context, n *conn, theirs Hello) ([]Protocol, e
 		c.closeReplaced(old, reason)
 	}
 	return shared(c.cfg.Protocols, theirs.Caps), nil
+}
+
+// A verifier is a Session that can test its path at once, and closes itself if that has failed.
+type verifier interface {
+	Verify(ctx context.Context) error
+}
+
+// displaceAge is how much older than a connection a session may be, although the peer has dialled the connection
+// before it knew of the session.
+const displaceAge = time.Second
+
+// displace is called when a connection that was accepted at the given time would be rejected as a duplicate. A node
+// dials only if it has no session, so the one here has probably lost its path. displace verifies it, and reports
+// whether it has closed. Otherwise the node would be locked out until the timeout, which is 30 s over RLPx.
+func (c *core) displace(ctx context.Context, id node.ID, epoch uint64, accepted time.Time) (closed bool) {
+	var older []Session
+	c.mu.Lock()
+	for _, o := range []*conn{c.conns[id], c.relayed[id]} {
+		// A check such as that of kith doctor has another epoch, and says nothing about the session.
+		if o != nil && o.stage == open && o.epoch == epoch && accepted.Sub(o.peer.since) > displaceAge {
+			older = append(older, o.session)
+		}
+	}
+	c.mu.Unlock()
+	for _, s := range older {
+		if v, ok := s.(verifier); ok && v.Verify(ctx) != nil {
+			closed = true
+		}
+	}
+	return closed && ctx.Err() == nil
 }
 
 // checkAdmitted returns the error of Server.Admit, with a DiscReason.

@@ -1,8 +1,13 @@
 package rlpx
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"sync/atomic"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 const (
@@ -113,4 +118,50 @@ func (s *Session) pong() {
 		s.out.pongs = min(s.out.pongs+1, maxPongs)
 		s.startWriterLocked()
 	}
+}
+
+const (
+	// verifyWait, with the round trips, lets TCP repeat a lost ping or pong twice. After maxVerifyWait, a
+	// connection that waits for the result is still within handshakeTime.
+	verifyWait    = time.Second
+	maxVerifyWait = 3 * time.Second
+	// verifyStep is how often Verify looks for an answer. It counts steps, so that a pause of this process is not
+	// taken for silence of the peer.
+	verifyStep = 20 * time.Millisecond
+)
+
+// Verify finds out whether the path of an open session still works. It sends a ping, and returns nil as soon as
+// anything arrives, or if a full channel keeps the session from reading. After a second and three round trips, at
+// most 3 s, it closes the session with ReadTimeout. The error is that of the session or of ctx.
+//
+// A congested link can fail this test too, so call Verify only if there is evidence that the peer has moved.
+func (s *Session) Verify(ctx context.Context) error {
+	before := s.Stats()
+	if !s.ping() {
+		return cmp.Or(s.cause(), errors.New("rlpx: verify: the session is not open"))
+	}
+	limit := min(verifyWait+3*before.RTT, maxVerifyWait)
+	for left := limit; left > 0 && s.cause() == nil; left -= verifyStep {
+		if !deadline.Sleep(ctx, verifyStep) {
+			return ctx.Err()
+		}
+		answered := s.conn.bytesIn.Load() > before.BytesIn || s.alive.blocked.Load()
+		if answered && s.cause() == nil {
+			return nil
+		}
+	}
+	s.fail(&DisconnectError{Reason: ReadTimeout, Text: "no answer to a ping within " + limit.Round(time.Millisecond).String()})
+	<-s.done
+	return s.cause()
+}
+
+// ping sends an additional ping. It returns false before Open.
+func (s *Session) ping() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.opened && s.writeErrLocked() == nil {
+		s.out.ping = true
+		s.startWriterLocked()
+	}
+	return s.opened
 }

@@ -264,3 +264,19 @@ func TestPing_FullChannelIsNotSilence(t *testing.T) {
 		closeBoth(a, b)
 	})
 }
+
+// A session that does not read cannot receive the pong, which is no fault of the path.
+func TestVerify_FullChannel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b, _, bs := sessionPair(t)
+		defer closeBoth(a, b)
+		go func() {
+			for m := (Msg{Payload: noise(1000)}); bs[0].WriteMsg(m) == nil; {
+			}
+		}()
+		synctest.Wait()
+		if err := a.Verify(t.Context()); err != nil || !a.alive.blocked.Load() {
+			t.Errorf("Verify = %v, want nil while the channel is full", err)
+		}
+	})
+}
