@@ -89,8 +89,13 @@ type Datagrams interface {
 // decodes it into a variable of the same type.
 func Send(w MsgWriter, code uint64, v any) error {
 	err := encodeAndWrite(w, code, v)
-	if ch, ok := w.(*watchedChannel); ok && err != nil {
+	if err == nil {
+		return nil
+	}
+	if ch, ok := w.(*watchedChannel); ok {
 		ch.core.warnAboutMisuse(ch.proto, err)
+	} else {
+		warnOnce("send", v, err)
 	}
 	return err
 }
@@ -113,12 +118,14 @@ func SendItems(w MsgWriter, code uint64, items ...any) error {
 }
 
 // Decode decodes the whole payload, which must be RLP, into the variable that v points to. If one
-// side uses SendItems and the other a plain value, the error says how to fix it.
+// side uses SendItems and the other a plain value, the error says how to fix it. A type that can never be decoded
+// is also logged once to slog.Default, because a Msg does not know its Server.
 func (m Msg) Decode(v any) error {
 	err := rlp.Unmarshal(m.Payload, v)
 	if err == nil {
 		return nil
 	}
+	warnOnce("decode", v, err)
 	if hint := sendItemsHint(err); hint != "" {
 		return fmt.Errorf("p2p: decode message %d: %w; %s", m.Code, err, hint)
 	}
