@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"kith/node"
@@ -107,9 +108,11 @@ func (c *core) runPlanLocked() {
 		c.sources[i].ask <- struct{}{} // never blocks: the plan asks again only after an answer
 	}
 	if l := do.log; l != nil { // in a goroutine, because the log's handler may call the Server
-		c.loops.Go(func() {
-			c.cfg.log.Info("looking for peers", "peers", l.peers, "tried", l.tried, "filtered", l.filtered, "static", l.static)
-		})
+		attrs := []any{"peers", l.peers, "tried", l.tried, "filtered", l.filtered, "static", l.static}
+		if l.peers == 0 || c.plan.lastErr != nil {
+			attrs = append(attrs, "err", c.plan.whyAlone(l))
+		}
+		c.loops.Go(func() { c.cfg.log.Info("looking for peers", attrs...) })
 	}
 	c.setPlanTimerLocked(do.again, now)
 }
@@ -179,12 +182,31 @@ func (c *core) dialFound(n *node.Node) {
 	if err == nil {
 		l.Release()
 	} else {
-		c.cfg.log.Debug("dial failed", "peer", nodeText(n), "err", err)
+		c.autodialFailed(n, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plan.dialled(targetOf(n), err, time.Now())
 	c.runPlanLocked()
+}
+
+// autodialFailed reports the error of a dial that has no caller. A server that searches includes it in "looking for
+// peers", and a cluster has its own warnings. Any other server logs it while it has no peer.
+func (c *core) autodialFailed(n *node.Node, err error) {
+	c.cfg.log.Debug("dial failed", "peer", nodeText(n), "err", err)
+	if errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) {
+		return
+	}
+	c.mu.Lock()
+	c.plan.lastErr = fmt.Errorf("dial %s: %w", nodeText(n), err)
+	unexplained := !c.plan.searching && len(c.conns)+len(c.relayed) == 0
+	c.mu.Unlock()
+	if !unexplained || c.peerLogLevel() > slog.LevelDebug {
+		return
+	}
+	if attempts := c.countLog(nodeText(n), err.Error()); attempts > 0 {
+		c.cfg.log.Info("no peers: cannot connect to a node", "peer", nodeText(n), "err", err, "attempts", attempts)
+	}
 }
 
 // A staticDial is the running dial of a static node, and then the lease on its session.
@@ -201,7 +223,7 @@ func (c *core) dialStaticLocked(n *node.Node) {
 		defer stop()
 		l, err := c.dial(ctx, n, targetOf(n))
 		if err != nil {
-			c.cfg.log.Debug("dial failed", "peer", nodeText(n), "err", err)
+			c.autodialFailed(n, err)
 		}
 		if !c.keepLease(targetOf(n), d, l) && l != nil {
 			l.Release()

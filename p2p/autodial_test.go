@@ -531,11 +531,15 @@ func TestAutodial_LogsTheSearchForPeers(t *testing.T) {
 		var lines []string
 		for line := range strings.Lines(log.String()) {
 			_, line, _ = strings.Cut(line, " ")
+			line, why, _ := strings.Cut(line, " err=")
+			if !strings.Contains(why, "dial "+at(nw, "nobody").Short()) {
+				t.Errorf("the reason is %q, want the failed dial", why)
+			}
 			lines = append(lines, line)
 		}
 		want := []string{
-			"level=INFO msg=\"looking for peers\" who=a peers=0 tried=1 filtered=0 static=0\n",
-			"level=INFO msg=\"looking for peers\" who=a peers=1 tried=1 filtered=0 static=0\n",
+			"level=INFO msg=\"looking for peers\" who=a peers=0 tried=1 filtered=0 static=0",
+			"level=INFO msg=\"looking for peers\" who=a peers=1 tried=1 filtered=0 static=0",
 		}
 		if fmt.Sprint(lines) != fmt.Sprint(want) {
 			t.Errorf("the log contains\n%s\nwant\n%s", lines, want)
@@ -557,4 +561,37 @@ func TestAddPeer_WarnsOfAddressesForListening(t *testing.T) {
 			t.Errorf("AddPeer(%v) = %v, and logs %q; want a warning", n, err, log.String())
 		}
 	})
+}
+
+func TestAutodial_LogsWhyThereIsNoPeer(t *testing.T) {
+	finding := func(s *p2p.Server, n *node.Node) {
+		s.Discovery = []p2p.Discovery{discoveryFunc(func(context.Context) *node.Node { return n })}
+	}
+	for name, test := range map[string]struct {
+		edit  func(s *p2p.Server, full *node.Node)
+		want  string
+		lines int
+	}{
+		"static": {func(s *p2p.Server, n *node.Node) { s.StaticNodes = []*node.Node{n} }, "too many peers", 1},
+		"boot":   {func(s *p2p.Server, n *node.Node) { s.BootstrapNodes = []*node.Node{n} }, "too many peers", 1},
+		"found":  {finding, "too many peers", 5},
+		"none":   {func(s *p2p.Server, _ *node.Node) { finding(s, nil) }, "no node was found", 5},
+		"filtered": {func(s *p2p.Server, n *node.Node) {
+			finding(s, n)
+			s.Filter = func(*node.Node) bool { return false }
+		}, "Filter or Accepts", 5},
+	} {
+		bubble(t, func(t *testing.T, nw *p2ptest.Network) {
+			var log logBuffer
+			full := server(t, nw, "full", func(s *p2p.Server) { s.Admit = func(node.ID) error { return p2p.DiscTooManyPeers } })
+			server(t, nw, "a", func(s *p2p.Server) {
+				s.Policy, s.Logger = p2p.Fill, log.logger(slog.LevelInfo)
+				test.edit(s, full.Self())
+			})
+			time.Sleep(55 * time.Second)
+			if strings.Count(log.String(), test.want) != test.lines {
+				t.Errorf("%s: want %q %d times in the log:\n%s", name, test.want, test.lines, &log)
+			}
+		})
+	}
 }

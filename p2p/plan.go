@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -37,6 +38,7 @@ type plan struct {
 	fewSince time.Time // since when there are few peers; zero: there are enough
 	logged   time.Time // when the last search was logged
 	search   searchStats
+	lastErr  error // of the last dial that has failed, or dialled session that has closed
 }
 
 // peerCounts is what a plan needs to know about the peers.
@@ -100,6 +102,20 @@ func (p *plan) nextLog(now time.Time, v peerCounts, do *todo) {
 		due = now.Add(searchLogInterval)
 	}
 	do.callAgain(due)
+}
+
+// whyAlone explains a search that has led to few peers or none. The last error may be older than the search, because a
+// node that has rejected us is backed off for minutes.
+func (p *plan) whyAlone(search *searchStats) string {
+	switch {
+	case p.lastErr != nil:
+		return p.lastErr.Error()
+	case search.tried > 0 || len(p.dialling) > 0:
+		return "no node has answered yet"
+	case search.filtered > 0:
+		return "Filter or Accepts has rejected all nodes that were found"
+	}
+	return "no node was found that can be dialled"
 }
 
 type staticNode struct {
@@ -374,6 +390,9 @@ func (p *plan) dialled(t target, err error, now time.Time) {
 // left is called when a dialled peer has disconnected. After a long session it may be dialled again
 // at once, if the connection was lost and neither side has closed it.
 func (p *plan) left(t target, err error, stayed time.Duration, now time.Time) {
+	if err != nil {
+		p.lastErr = fmt.Errorf("the last session has closed: %w", err)
+	}
 	var reason DiscReason
 	lost := !errors.As(err, &reason) || reason == DiscNetworkError || reason == DiscReadTimeout
 	switch {
