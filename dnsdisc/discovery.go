@@ -54,6 +54,7 @@ type Discovery struct {
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
 	finder *finder    // nil before Start
+	index  *index     // likewise
 	closed bool
 }
 
@@ -93,6 +94,7 @@ func (d *Discovery) Start(*node.Local) error {
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	d.finder = f
+	d.index = newIndex(f, urls)
 	return nil
 }
 
@@ -118,7 +120,7 @@ func (d *Discovery) Nodes(ctx context.Context) iter.Seq[*node.Node] {
 	}
 }
 
-// Close cancels all calls of Nodes. It may be called repeatedly, at any time.
+// Close cancels all calls of Nodes and Resolve. It may be called repeatedly, at any time.
 func (d *Discovery) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -136,7 +138,7 @@ type finder struct {
 	stop context.CancelFunc
 
 	busy   chan struct{} // holds a token while a caller uses the fields below
-	client client
+	client *client
 	walk   *walk
 }
 
@@ -196,18 +198,24 @@ const lookupTimeout = 5 * time.Second
 // A client sends DNS queries at a limited rate.
 type client struct {
 	resolver Resolver
+	mu       sync.Mutex // protects limit
 	limit    limiter
 }
 
-func (d *Discovery) newClient() client {
-	c := client{resolver: d.Resolver, limit: limiter{interval: time.Second / time.Duration(cmp.Or(d.Rate, DefaultRate))}}
+func (d *Discovery) newClient() *client {
+	c := &client{resolver: d.Resolver, limit: limiter{interval: time.Second / time.Duration(cmp.Or(d.Rate, DefaultRate))}}
 	if c.resolver == nil {
 		c.resolver = net.DefaultResolver
 	}
 	return c
 }
 
-func (c *client) wait(ctx context.Context) { deadline.Sleep(ctx, c.limit.take(time.Now())) }
+func (c *client) wait(ctx context.Context) {
+	c.mu.Lock()
+	pause := c.limit.take(time.Now())
+	c.mu.Unlock()
+	deadline.Sleep(ctx, pause)
+}
 
 // lookup returns the TXT records of a name, and how long the query took.
 func (c *client) lookup(ctx context.Context, name string) (texts []string, took time.Duration, err error) {

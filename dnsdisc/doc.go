@@ -19,6 +19,7 @@ package dnsdisc
 // The files in reading order:
 //
 //	discovery.go  Discovery, which looks up names while a caller waits for nodes
+//	resolve.go    Discovery.Resolve, which reads lists until it meets a node
 //	walk.go       decides which name to look up next; does no I/O and has no clock
 //	tree.go       the format of URLs and records
 //	fetch.go      Discovery.Fetch, which downloads a whole list

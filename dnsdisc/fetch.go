@@ -38,7 +38,7 @@ func (d *Discovery) Fetch(ctx context.Context, url string, progress func(done, k
 
 // A fetch is the state of one call of Fetch.
 type fetch struct {
-	client   client
+	client   *client
 	list     *list
 	zone     Zone
 	seen     map[hash]bool

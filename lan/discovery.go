@@ -22,6 +22,9 @@ import (
 // ErrClosed is returned after Close. It matches net.ErrClosed.
 var ErrClosed = fmt.Errorf("lan: closed: %w", net.ErrClosed)
 
+// ErrNotFound is returned by Resolve for a node that is not announced.
+var ErrNotFound = errors.New("not found on the local network")
+
 // A Discovery finds the nodes on our local networks, and announces this one if it accepts
 // connections. The zero value is ready to use. Start reads the fields; the Discovery never modifies
 // them. All methods may be called concurrently, in any order.
@@ -85,6 +88,24 @@ func (d *Discovery) Nodes(ctx context.Context) iter.Seq[*node.Node] {
 	}
 }
 
+// Resolve returns the node id with the addresses at which it was announced. If there are none yet, it sends a
+// query, at most one in 10 s, and waits up to 1.5 s for the node.
+func (d *Discovery) Resolve(ctx context.Context, id node.ID) (*node.Node, error) {
+	d.mu.Lock()
+	e, closed := d.engine, d.closed
+	d.mu.Unlock()
+	switch {
+	case closed:
+		return nil, ErrClosed
+	case e == nil:
+		return nil, errors.New("lan: resolve: not started")
+	}
+	return e.resolve(ctx, id)
+}
+
+// Partial returns true, which tells a p2p.Server that Resolve knows only a part of the network.
+func (d *Discovery) Partial() bool { return true }
+
 // Close announces that this node leaves, and waits until all goroutines have returned. It may be
 // called repeatedly, at any time.
 func (d *Discovery) Close() error {
@@ -115,7 +136,7 @@ type engine struct {
 	ctx        context.Context // is cancelled when the Discovery is closed
 	stop       context.CancelFunc
 	loops      sync.WaitGroup
-	queried    chan struct{} // holds a token after a query, which may require an earlier announcement
+	queried    chan struct{} // holds a token when a message may be due earlier, because of a query
 	sockets    []*socket     // used only by sendLoop
 
 	mu    sync.Mutex // protects the fields below; never held while waiting
@@ -345,10 +366,14 @@ func (e *engine) receive(s *socket, b []byte, from netip.AddrPort) {
 		e.found = make(chan struct{})
 	}
 	if m.query != nil {
-		select {
-		case e.queried <- struct{}{}:
-		default:
-		}
+		e.wakeSender()
+	}
+}
+
+func (e *engine) wakeSender() {
+	select {
+	case e.queried <- struct{}{}:
+	default:
 	}
 }
 
@@ -394,6 +419,30 @@ func (e *engine) find(ctx context.Context) *node.Node {
 			return nil
 		}
 	}
+}
+
+// resolve looks for a node once in each gatherDelay, which mostly lets it see both of its IP versions.
+func (e *engine) resolve(ctx context.Context, id node.ID) (*node.Node, error) {
+	for waited := time.Duration(0); e.ctx.Err() == nil; waited += gatherDelay {
+		if n := e.getOrAsk(id); n != nil {
+			return n, nil
+		}
+		if waited >= resolveTime || !deadline.Sleep(ctx, gatherDelay) {
+			return nil, fmt.Errorf("lan: resolve %s: %w", e.self.Node().Scheme.Short(id), cmp.Or(ctx.Err(), ErrNotFound))
+		}
+	}
+	return nil, ErrClosed
+}
+
+func (e *engine) getOrAsk(id node.ID) *node.Node {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	n := e.mdns.get(id, time.Now())
+	if n == nil {
+		e.mdns.ask(time.Now())
+		e.wakeSender()
+	}
+	return n
 }
 
 // openNode returns the announced node of an open network, or nil if its record is invalid.

@@ -137,3 +137,21 @@ func Example() {
 	}
 	defer srv.Close()
 }
+
+func TestResolve_DialByIDAfterStart(t *testing.T) {
+	var servers []*p2p.Server
+	for range 2 {
+		srv := &p2p.Server{
+			PrivateKey: newKey(t), ListenAddr: "127.0.0.1:0", Policy: p2p.OnDemand, Logger: slog.New(slog.DiscardHandler),
+			Discovery: []p2p.Discovery{&lan.Discovery{Interfaces: loopback(t)}},
+		}
+		if err := srv.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { srv.Close() })
+		servers = append(servers, srv)
+	}
+	if _, err := servers[1].Dial(t.Context(), &node.Node{ID: servers[0].Self().ID}); err != nil {
+		t.Errorf("Dial = %v", err)
+	}
+}

@@ -37,6 +37,10 @@ const (
 	// pollInterval replaces maxQueryInterval for a node that cannot receive the announcements of
 	// new nodes.
 	pollInterval = time.Minute
+	// askInterval is the minimum time between the queries that Resolve causes, which many nodes may answer.
+	askInterval = 10 * time.Second
+	// resolveTime is longer than a node may delay its response: announceInterval and maxDelay.
+	resolveTime = 1500 * time.Millisecond
 )
 
 // An mdns is the state of multicast DNS: when to send messages, and which nodes have been found.
@@ -49,6 +53,7 @@ type mdns struct {
 
 	polling       bool // some announcements cannot be received
 	nextQuery     time.Time
+	asked         time.Time     // when ask has last brought a query forward
 	queryInterval time.Duration // between nextQuery and the one after it
 	nextAnnounce  time.Time     // zero: when there is a query
 	lastAnnounce  time.Time
@@ -83,6 +88,14 @@ func (m *mdns) restart(now time.Time) {
 	m.nextQuery, m.queryInterval = now.Add(m.delay()), minQueryInterval
 	m.repeats = announceCount
 	m.announceAt(now.Add(m.delay()))
+}
+
+// ask brings the next query forward, because a node is missing.
+func (m *mdns) ask(now time.Time) {
+	if now.Sub(m.asked) >= askInterval && m.nextQuery.Sub(now) > minQueryInterval {
+		m.asked = now
+		m.nextQuery = now.Add(m.delay())
+	}
 }
 
 // The random delay prevents collisions between the responses of several nodes.
@@ -289,7 +302,20 @@ func (m *mdns) take(now time.Time) (*node.Node, time.Time) {
 		return nil, next.due
 	}
 	next.due = now.Add(nodeInterval)
-	n := next.node
-	n.Hosts = next.hosts()
-	return &n, time.Time{}
+	return next.withHosts(), time.Time{}
+}
+
+// get returns the node id, or nil if it is not present.
+func (m *mdns) get(id node.ID, now time.Time) *node.Node {
+	m.expire(now)
+	if n := m.neighbours[id]; n != nil {
+		return n.withHosts()
+	}
+	return nil
+}
+
+func (n *neighbour) withHosts() *node.Node {
+	found := n.node
+	found.Hosts = n.hosts()
+	return &found
 }

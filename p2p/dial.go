@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"syscall"
 	"time"
@@ -38,7 +37,8 @@ var _ Retrier = (*Server)(nil)
 // half a minute; with Policy OnDemand up to two minutes, or one second if n is an address without
 // an ID. Retry cancels that. A node that has rejected our certificate as revoked is backed off
 // for 5 s up to a minute, despite Retry. Meanwhile Dial returns a BackOffError with the last error. If n
-// has no Hosts, Dial asks the Discovery; if that finds none, the node is not backed off.
+// has no Hosts, Dial asks the Discovery; if that finds none, the node is not backed off. It also asks, for
+// up to 5 s, if n cannot be reached at its Hosts, because the node may have moved.
 //
 // The error is a DiscReason that the peer sent, an error of the transport or of ctx, ErrNoDial if
 // there is no session to share, or ErrClosed. A dial takes at most DialTimeout, whatever ctx says.
@@ -209,6 +209,7 @@ func (c *core) attemptLocked(d *sharedDial, resolve bool) {
 		return
 	}
 	c.count.dials++
+	follow := !resolve && c.mayHaveMovedLocked(d)
 	c.loops.Go(func() {
 		ctx, cancel := context.WithTimeout(d.ctx, c.cfg.DialTimeout)
 		defer cancel()
@@ -221,7 +222,10 @@ func (c *core) attemptLocked(d *sharedDial, resolve bool) {
 		n, err := c.resolve(ctx, n)
 		resolved := err == nil
 		var peer *Peer
-		if resolved {
+		switch {
+		case resolved && follow:
+			peer, err = c.connectOrFollow(ctx, n)
+		case resolved:
 			peer, err = c.connect(ctx, n, false)
 		}
 		if err != nil && d.ctx.Err() == nil {
@@ -328,40 +332,6 @@ func (c *core) cancel(d *sharedDial, reason error) {
 		delete(c.dials, d.target) // the next caller starts a new dial
 	}
 	d.stop()
-}
-
-var errOtherNode = errors.New("the discovery returned a different node")
-
-func (c *core) resolve(ctx context.Context, n *node.Node) (*node.Node, error) {
-	if len(n.Hosts) > 0 {
-		for _, h := range n.Hosts {
-			if _, _, err := net.SplitHostPort(h); err != nil {
-				return nil, err
-			}
-		}
-		return n, nil
-	}
-	err := ErrNoAddress
-	if n.ID.IsZero() {
-		return nil, err
-	}
-	for _, d := range c.cfg.Discovery {
-		r, ok := d.(Resolver)
-		if !ok {
-			continue
-		}
-		found, rerr := r.Resolve(ctx, n.ID)
-		if rerr == nil && found != nil && found.ID != n.ID {
-			rerr = errOtherNode
-		}
-		if rerr == nil && found != nil && len(found.Hosts) > 0 {
-			return found, nil
-		}
-		if rerr != nil {
-			err = rerr
-		}
-	}
-	return nil, err
 }
 
 // connect may return the peer of a duplicate connection, which another dial or the node itself has

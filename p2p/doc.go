@@ -30,6 +30,7 @@ package p2p
 //
 //	server.go     the Server: its fields, Start and Close
 //	dial.go       Server.Dial; callers that want the same node share one dial
+//	resolve.go    finds the address of a node that has none, or has moved
 //	accept.go     inbound connections, limited in number; throttle.go limits them per address
 //	admit.go      dialled and accepted connections: hello, limits, duplicate connections
 //	relay.go      a second transport for nodes without a direct way, and the change between both

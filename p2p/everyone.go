@@ -14,7 +14,7 @@ import (
 )
 
 // everyone connects this node to all nodes that run a protocol with Everyone, in a cluster. It asks
-// only a Discovery that is also a Resolver, because that knows the members. Each member has a
+// only a Discovery that is also a Resolver and not partial, because that knows the members. Each member has a
 // goroutine, which dials it, waits for the end of the session and dials it again.
 type everyone struct {
 	core *core
@@ -45,7 +45,7 @@ func (c *core) meetEveryone() {
 	}
 	e := &everyone{core: c, nodes: make(map[node.ID]*node.Node)}
 	for _, d := range c.cfg.Discovery {
-		if _, ok := d.(Resolver); ok {
+		if _, ok := d.(Resolver); ok && !isPartial(d) {
 			c.loops.Go(func() {
 				for n := range d.Nodes(c.ctx) {
 					e.found(n)
