@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"kith/cert"
-	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/operr"
+	"kith/internal/roster"
 	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"

@@ -7,9 +7,9 @@ import (
 
 	"kith/cluster/internal/pki"
 	"kith/cluster/internal/problem"
-	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/roster"
 	"kith/p2p"
 	"kith/port"
 )

@@ -11,9 +11,9 @@ import (
 
 	"kith/cluster/internal/invite"
 	"kith/cluster/internal/pki"
-	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/operr"
+	"kith/internal/roster"
 	"kith/node"
 )
 

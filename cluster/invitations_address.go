@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"kith/cluster/internal/invite"
-	"kith/cluster/internal/traversal"
 	"kith/gossip"
 	"kith/internal/joinrules"
+	"kith/internal/traversal"
 	"kith/node"
 )
 

@@ -14,12 +14,12 @@ import (
 
 	"kith/cert"
 	"kith/cluster/internal/pki"
-	"kith/cluster/internal/traversal"
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/accesslog"
 	"kith/internal/buildinfo"
 	"kith/internal/operr"
+	"kith/internal/traversal"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -485,10 +485,14 @@ func (n *Node) assembleTransport(c *core, transport p2p.Transport) {
 	}
 	c.traversal = &traversal.Agent{
 		Self: c.ref.ID, Server: c.server, Gossip: c.gossip, Log: c.log, MTLS: c.mtls, Circuits: c.circuits,
-		Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay,
+		Seeds: c.gossip.Seeds, Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay,
 		DialTimeout: n.dialTimeout(), Heartbeat: withDefaults(n.Profile).Heartbeat,
 	}
 	c.traversal.Init(c.ctx, &c.loops)
+	if c.mtls != nil {
+		c.server.Transport, c.server.Relay = c.traversal.Transports()
+		c.gossip.DialBack = c.traversal.DialBack
+	}
 	if c.mtls == nil || !c.mtls.NoTCP {
 		c.server.Transport = &selfTransport{Transport: c.server.Transport, onTCP: c.traversal.RecordDialled}
 	}

@@ -3,9 +3,9 @@ package cluster
 import (
 	"crypto/x509"
 
-	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/joinrules"
+	"kith/internal/roster"
 	"kith/node"
 )
 

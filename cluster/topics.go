@@ -11,10 +11,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/optional"
+	"kith/internal/roster"
 	"kith/node"
 	"kith/p2p"
 	"kith/topic"

@@ -123,11 +123,11 @@ func (t *Transport) dialConn(ctx context.Context, sock *socket, addr net.Addr, t
 }
 
 func (t *Transport) openQUIC(ctx context.Context, cfg *config, sock *socket, addr net.Addr, peer expectedPeer, onlyDatagrams bool) (*quic.Conn, *quic.Stream, error) {
-	conn, err := t.dialConn(ctx, sock, addr, clientTLS(cfg.credentials.Current()), t.quicConfig(cfg, -1, onlyDatagrams))
+	conn, err := t.dialConn(ctx, sock, addr, clientTLS(cfg.credentials), t.quicConfig(cfg, -1, onlyDatagrams))
 	if err != nil {
 		return nil, nil, describeError(err)
 	}
-	if err := peer.check(conn.ConnectionState().TLS.PeerCertificates[0]); err != nil {
+	if err := peer.check(cfg.credentials, conn.ConnectionState().TLS.PeerCertificates[0]); err != nil {
 		conn.CloseWithError(quic.ApplicationErrorCode(p2p.DiscUnexpectedIdentity), otherNode)
 		return nil, nil, err
 	}
@@ -199,7 +199,7 @@ func (l *listener) identify(conn *quic.Conn) {
 // readFirstFrame returns nil if the connection now belongs to an existing session.
 func (l *listener) readFirstFrame(conn *quic.Conn) (p2p.Pending, error) {
 	chain := conn.ConnectionState().TLS.PeerCertificates
-	if err := verifyClient(l.cfg.credentials.Current(), chain); err != nil {
+	if err := verifyClient(l.cfg.credentials, l.cfg.credentials.Current(), chain); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.handshake)
@@ -258,7 +258,7 @@ func (p *quicPending) Close() error {
 // The peer of conn has been verified. The session releases sock when it has closed the connection.
 func (t *Transport) newQUICSession(cfg *config, conn *quic.Conn, stream *quic.Stream, dialled bool, sock *socket) (*session, error) {
 	chain := conn.ConnectionState().TLS.PeerCertificates
-	id, err := cert.ID(chain[0].PublicKey)
+	id, err := peerID(cfg.credentials, chain[0])
 	if err != nil {
 		return nil, err
 	}

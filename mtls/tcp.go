@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kith/cert"
 	"kith/internal/deadline"
 	"kith/node"
 	"kith/p2p"
@@ -38,12 +37,12 @@ func (t *Transport) handshakeTCP(ctx context.Context, cfg *config, conn net.Conn
 		return nil, err
 	}
 	defer t.markDialling(addrPort(conn.LocalAddr()))()
-	c := newTCPCarrier(conn, true, clientTLS(cfg.credentials.Current()))
+	c := newTCPCarrier(conn, true, clientTLS(cfg.credentials))
 	if err := deadline.Call(ctx, cfg.handshake, conn, c.Handshake); err != nil {
 		c.lingerAfter(ctx, err)
 		return nil, describeError(err)
 	}
-	if err := peer.check(c.ConnectionState().PeerCertificates[0]); err != nil {
+	if err := peer.check(cfg.credentials, c.ConnectionState().PeerCertificates[0]); err != nil {
 		c.reject(kindDisconnect, disconnectPayload(p2p.DiscUnexpectedIdentity, otherNode))
 		return nil, err
 	}
@@ -57,7 +56,7 @@ func (t *Transport) newTCPSession(cfg *config, c *tcpCarrier, dialled bool) (*se
 	if state.NegotiatedProtocol != alpn {
 		return nil, fmt.Errorf("peer does not support %s", alpn)
 	}
-	id, err := cert.ID(chain[0].PublicKey)
+	id, err := peerID(cfg.credentials, chain[0])
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +88,12 @@ func (p *tcpPending) OverTCP() netip.Addr { return addrPort(p.conn.LocalAddr()).
 // Handshake verifies the client after the TLS handshake, so that it can send the reason for a
 // rejection.
 func (p *tcpPending) Handshake(ctx context.Context) (p2p.Session, error) {
-	s, err := p.handshake(ctx)
+	return p.handshakeAfter(ctx, nil)
+}
+
+// handshakeAfter is Handshake for a connection whose first bytes have been read.
+func (p *tcpPending) handshakeAfter(ctx context.Context, first []byte) (p2p.Session, error) {
+	s, err := p.handshake(ctx, first)
 	if err != nil {
 		if err != errJoin { // which has taken the connection
 			p.conn.Close()
@@ -99,10 +103,11 @@ func (p *tcpPending) Handshake(ctx context.Context) (p2p.Session, error) {
 	return s, nil
 }
 
-func (p *tcpPending) handshake(ctx context.Context) (*session, error) {
+func (p *tcpPending) handshake(ctx context.Context, first []byte) (*session, error) {
 	now := p.cfg.credentials.Current()
 	var join joinAttempt
 	c := newTCPCarrier(p.conn, false, p.acceptTLS(now, &join))
+	c.raw.unread = first
 	c.raw.unverified = true
 	err := deadline.Call(ctx, p.cfg.handshake, p.conn, c.Handshake)
 	c.raw.unverified = false
@@ -123,7 +128,7 @@ func (p *tcpPending) handshake(ctx context.Context) (*session, error) {
 		}
 		return nil, err
 	}
-	if err := verifyClient(now, c.ConnectionState().PeerCertificates); err != nil {
+	if err := verifyClient(p.cfg.credentials, now, c.ConnectionState().PeerCertificates); err != nil {
 		c.reject(kindRefused, []byte(truncate(rejectionText(err))))
 		return nil, err
 	}
@@ -271,6 +276,7 @@ type corkedConn struct {
 	net.Conn
 	in, out    atomic.Uint64      // bytes
 	tryWrite   func(b []byte) int // see newTryWrite
+	unread     []byte             // see sniffingPending
 	unverified bool               // an accepted handshake is running, see maxHandshakeBytes
 
 	// mu is held while writing, so that TLS records leave in the order of their encryption.
@@ -295,6 +301,12 @@ var errLongHandshake = fmt.Errorf("the handshake has more than %d bytes", maxHan
 func (c *corkedConn) Read(b []byte) (int, error) {
 	if c.unverified && c.in.Load() > maxHandshakeBytes {
 		return 0, errLongHandshake
+	}
+	if len(c.unread) > 0 {
+		n := copy(b, c.unread)
+		c.unread = c.unread[n:]
+		c.in.Add(uint64(n))
+		return n, nil
 	}
 	n, err := c.Conn.Read(b)
 	c.in.Add(uint64(n))

@@ -49,11 +49,12 @@ func serverTLS(now *cert.Snapshot) *tls.Config {
 // clientTLS verifies the server during the handshake, before our certificate is sent. Whether it is
 // the node that we look for is checked afterwards, because crypto/tls always sends the alert "bad
 // certificate", and then two sites with the same private addresses seem to have bad certificates.
-func clientTLS(now *cert.Snapshot) *tls.Config {
+func clientTLS(credentials cert.Source) *tls.Config {
+	now := credentials.Current()
 	c := baseTLS(now)
 	c.InsecureSkipVerify = true // VerifyConnection does the whole verification
 	c.VerifyConnection = func(state tls.ConnectionState) error {
-		if err := verifyServer(now, state.PeerCertificates); err != nil {
+		if err := verifyServer(credentials, now, state.PeerCertificates); err != nil {
 			return &verifyError{err}
 		}
 		return nil
@@ -67,11 +68,11 @@ type expectedPeer struct {
 	name string  // empty: any name
 }
 
-func verifyServer(now *cert.Snapshot, chain []*x509.Certificate) error {
-	if err := now.Check(chain, cert.Server, time.Now()); err != nil {
+func verifyServer(credentials cert.Source, now *cert.Snapshot, chain []*x509.Certificate) error {
+	if err := checkChain(credentials, now, chain, cert.Server); err != nil {
 		return err
 	}
-	id, err := cert.ID(chain[0].PublicKey)
+	id, err := peerID(credentials, chain[0])
 	if err == nil && id == now.ID {
 		return p2p.DiscSelf
 	}
@@ -79,8 +80,8 @@ func verifyServer(now *cert.Snapshot, chain []*x509.Certificate) error {
 }
 
 // check returns an error if the valid certificate of a server belongs to another node.
-func (p expectedPeer) check(server *x509.Certificate) error {
-	id, err := cert.ID(server.PublicKey)
+func (p expectedPeer) check(credentials cert.Source, server *x509.Certificate) error {
+	id, err := peerID(credentials, server)
 	switch {
 	case err != nil:
 		return err
@@ -88,6 +89,8 @@ func (p expectedPeer) check(server *x509.Certificate) error {
 		if err := cert.CheckName(server, p.name); err != nil {
 			return &verifyError{fmt.Errorf("wrong seed name: %w: %w", err, p2p.DiscUnexpectedIdentity)}
 		}
+	case !p.id.IsZero() && id != p.id && isBound(credentials):
+		return &verifyError{fmt.Errorf("%w: %s answered, wanted %s", p2p.DiscUnexpectedIdentity, node.V4.Short(id), node.V4.Short(p.id))}
 	case !p.id.IsZero() && id != p.id:
 		text := fmt.Sprintf("%v: %s (%s) answered, wanted %s", p2p.DiscUnexpectedIdentity, node.ID(id).Short(), cert.Name(server), p.id.Short())
 		return &verifyError{operr.New(text, p2p.DiscUnexpectedIdentity)}
@@ -98,11 +101,11 @@ func (p expectedPeer) check(server *x509.Certificate) error {
 // otherNode is what the accepting side gets if check fails.
 const otherNode = "looked for another node at this address"
 
-func verifyClient(now *cert.Snapshot, chain []*x509.Certificate) error {
-	if err := now.Check(chain, cert.Client, time.Now()); err != nil {
+func verifyClient(credentials cert.Source, now *cert.Snapshot, chain []*x509.Certificate) error {
+	if err := checkChain(credentials, now, chain, cert.Client); err != nil {
 		return identified(now, chain, err)
 	}
-	_, err := cert.ID(chain[0].PublicKey)
+	_, err := peerID(credentials, chain[0])
 	return err
 }
 
@@ -228,6 +231,9 @@ const verifyEvery = time.Hour
 // stillValid verifies the peer again if the credentials have changed, the peer has sent a new
 // certificate, or one of its chain has expired. The session's timer calls it.
 func (s *session) stillValid(now time.Time) error {
+	if isBound(s.cfg.credentials) {
+		return nil // a binding neither expires nor changes
+	}
 	current := s.cfg.credentials.Current()
 	s.sendRenewal(current)
 	if !s.applyRenewal(current, now) && current == s.verifiedBy && now.Before(s.verifyAt) {

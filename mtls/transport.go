@@ -95,6 +95,9 @@ const logInterval = time.Hour
 // mayLog reports whether a problem was not logged in the last logInterval. Callers use a few
 // constant texts, and the names of protocols.
 func (t *Transport) mayLog(problem string) bool {
+	if isBound(t.Credentials) {
+		return false // any node can be a peer
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()

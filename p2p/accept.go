@@ -73,7 +73,7 @@ func (c *core) accept(h *handshake, p Pending, relayed bool) {
 // a cluster must learn of a member with the wrong certificate.
 func (c *core) countRefusedLocked(from netip.Addr, authenticated bool, err error) (warn bool) {
 	c.count.refused++
-	if c.cfg.Policy != OnDemand || c.closing {
+	if c.cfg.expectsStrangers() || c.closing {
 		return false
 	}
 	harmless := authenticated && isHarmless(err) || errors.Is(err, DiscSelf) || errors.Is(err, DiscRequested)
@@ -133,7 +133,7 @@ func (c *core) reserve(addr netip.Addr, relayed bool) (*handshake, error) {
 		c.count.restricted++
 		return nil, ErrRestricted
 	}
-	preferred := c.cfg.Policy == Fill && c.preferred[addr.Unmap()]
+	preferred := c.cfg.expectsStrangers() && c.preferred[addr.Unmap()]
 	if err := c.throttle.check(addr, now); err != nil && !preferred {
 		c.count.throttled++
 		return nil, err
@@ -143,7 +143,7 @@ func (c *core) reserve(addr netip.Addr, relayed bool) (*handshake, error) {
 		c.count.pendingFull++
 		return nil, fmt.Errorf("%w: MaxPendingPeers is %d", ErrPendingLimit, c.cfg.maxPending)
 	}
-	if c.cfg.Policy == Fill {
+	if c.cfg.expectsStrangers() {
 		c.throttle.connected(addr, now)
 	}
 	h.ctx, h.stop = context.WithTimeout(c.ctx, c.cfg.HandshakeTimeout)
@@ -214,7 +214,7 @@ func (c *core) victimLocked(h *handshake, perAddr map[netip.Addr]int) *handshake
 		return worst
 	case h.since.Sub(oldest.since) >= slowHandshake, h.preferred && perAddr[h.from] == 0:
 		return oldest
-	case c.cfg.Policy == Fill && perAddr[h.from] == 0:
+	case c.cfg.expectsStrangers() && perAddr[h.from] == 0:
 		return all[rand.N(len(all))]
 	}
 	return nil

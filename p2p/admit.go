@@ -23,6 +23,7 @@ type conn struct {
 	inbound bool
 	epoch   uint64 // of the peer; 0 while greeting
 	stage   stage
+	offered []Protocol // in our hello
 	peer    *Peer      // set when open
 	node    *node.Node // the dialled node; nil if inbound
 	claimed time.Time  // when claim permitted our hello; zero if inbound
@@ -59,7 +60,8 @@ func (c *conn) dialledBy(self node.ID) node.ID {
 
 // establish exchanges hellos, lets admit decide, and starts the protocols.
 func (c *core) establish(ctx context.Context, n *conn) (*Peer, error) {
-	ours := Hello{Name: c.cfg.Name, Version: c.cfg.Version, Caps: caps(c.cfg.Protocols), Epoch: c.cfg.Epoch, You: n.session.RemoteAddr()}
+	n.offered = c.cfg.offered(n.session)
+	ours := Hello{Name: c.cfg.Name, Version: c.cfg.Version, Caps: caps(n.offered), Epoch: c.cfg.Epoch, You: n.session.RemoteAddr()}
 	ours.ListenPort = c.portFor(ours.You.Addr())
 	var protos []Protocol
 	var received uint64
@@ -128,7 +130,7 @@ func (c *core) decide(ctx context.Context, n *conn, theirs Hello) ([]Protocol, e
 	default:
 		c.closeReplaced(old, reason)
 	}
-	return shared(c.cfg.Protocols, theirs.Caps), nil
+	return shared(n.offered, theirs.Caps), nil
 }
 
 // A verifier is a Session that can test its path at once, and closes itself if that has failed.
@@ -163,7 +165,7 @@ func (c *core) displace(ctx context.Context, id node.ID, epoch uint64, accepted 
 
 // checkAdmitted returns the error of Server.Admit, with a DiscReason.
 func (c *config) checkAdmitted(id node.ID) error {
-	if c.Admit == nil {
+	if c.Admit == nil || c.isRelay(id) {
 		return nil
 	}
 	err := c.Admit(id)
@@ -209,7 +211,7 @@ func (c *core) admit(n *conn, theirs Hello) (old *conn, err error) {
 		return nil, DiscQuitting
 	case id == c.local.ID():
 		return nil, DiscSelf
-	case len(c.cfg.Protocols) > 0 && len(shared(c.cfg.Protocols, theirs.Caps)) == 0:
+	case c.cfg.isUseless(n, theirs.Caps):
 		return nil, fmt.Errorf("%w; offered: %s", DiscUselessPeer, capText(theirs.Caps))
 	}
 	if err := compareBeside(n, c.beside(n), theirs.Epoch); err != nil {
@@ -217,7 +219,7 @@ func (c *core) admit(n *conn, theirs Hello) (old *conn, err error) {
 	}
 	old = c.slot(n)[id]
 	if old == nil || old == n || old.ending() {
-		return old, c.checkLimitsLocked(id, n, old)
+		return old, c.takeSlotLocked(id, n, old)
 	}
 	return old, c.compare(n, old, theirs.Epoch)
 }

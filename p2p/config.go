@@ -42,6 +42,8 @@ const DefaultMaxPendingPeersOnDemand = 1024
 // config has the Server's fields with the defaults filled in.
 type config struct {
 	*serverFields
+	server     *Server
+	mesh       *meshParts // nil without Mesh
 	log        *slog.Logger
 	maxPending int // accepted connections in their handshake
 }
@@ -50,10 +52,11 @@ type config struct {
 type serverFields Server
 
 func (s *Server) config() config {
-	c := config{log: s.Logger, serverFields: &serverFields{
+	c := config{server: s, log: s.Logger, serverFields: &serverFields{
 		Name:             cmp.Or(s.Name, defaultName),
 		Version:          s.Version,
 		PrivateKey:       s.PrivateKey,
+		Mesh:             s.Mesh,
 		Transport:        s.Transport,
 		Relay:            s.Relay,
 		ListenAddr:       s.ListenAddr,

@@ -80,7 +80,7 @@ type source struct {
 
 func (c *config) hasSources() bool {
 	return c.Policy == Fill && !c.NoDial &&
-		(len(c.Discovery) > 0 || slices.ContainsFunc(c.Protocols, func(p Protocol) bool { return p.DialCandidates != nil }))
+		(len(c.finders()) > 0 || slices.ContainsFunc(c.Protocols, func(p Protocol) bool { return p.DialCandidates != nil }))
 }
 
 func (c *core) startSources() {
@@ -95,7 +95,7 @@ func (c *core) startSources() {
 	for _, n := range c.cfg.BootstrapNodes {
 		c.warnAboutHosts(n)
 	}
-	for _, d := range c.cfg.Discovery {
+	for _, d := range c.cfg.finders() {
 		c.sources = append(c.sources, source{d.Nodes, c.cfg.Protocols, make(chan struct{}, 1), false})
 	}
 	for i, p := range c.cfg.Protocols {
@@ -110,7 +110,7 @@ func (c *core) startSources() {
 		c.plan.sources[i] = new(sourceState)
 		c.loops.Go(func() { c.readSource(i) })
 	}
-	c.plan.isPeer = func(id node.ID) bool { return c.conns[id] != nil }
+	c.plan.isPeer = func(id node.ID) bool { return c.conns[id] != nil || (c.cfg.mesh != nil && c.relayed[id] != nil) }
 	c.plan.searching = c.cfg.hasSources()
 	if len(c.cfg.BootstrapNodes) > 0 {
 		c.plan.addBootNodes(c.cfg.BootstrapNodes)

@@ -17,3 +17,6 @@ func (c *config) identify() error {
 
 // setAttributes has nothing to do, because only a node with a PrivateKey has a record.
 func (c *core) setAttributes() error { return nil }
+
+// warnAboutHello has nothing to do without RLPx.
+func (c *config) warnAboutHello() {}

@@ -89,17 +89,28 @@ func (p *Peer) Node() *node.Node {
 	if p.dialled != nil {
 		n := *p.dialled
 		n.ID, n.Scheme, n.Hosts = p.ID(), p.core.scheme, slices.Clone(n.Hosts)
-		n.Key = n.PublicKey()
+		n.Key = cmp.Or(n.PublicKey(), p.remoteKey())
 		return &n
 	}
-	n := &node.Node{ID: p.ID(), Scheme: p.core.scheme}
-	if s, ok := p.session.(interface{ RemoteKey() *crypto.PublicKey }); ok { // over RLPx
-		n.Key = s.RemoteKey()
-	}
+	n := &node.Node{ID: p.ID(), Scheme: p.core.scheme, Key: p.remoteKey()}
 	if p.hello.ListenPort != 0 && p.RemoteAddr().IsValid() {
 		n.Hosts = []string{netip.AddrPortFrom(p.RemoteAddr().Addr(), p.hello.ListenPort).String()}
 	}
 	return n
+}
+
+// A keyedSession is one of RLPx.
+type keyedSession interface{ RemoteKey() *crypto.PublicKey }
+
+// remoteKey returns the key that the peer has proved, or nil in a cluster.
+func (p *Peer) remoteKey() *crypto.PublicKey {
+	if s, ok := p.session.(keyedSession); ok {
+		return s.RemoteKey()
+	}
+	if m := p.core.cfg.mesh; m != nil {
+		return m.Key(p)
+	}
+	return nil
 }
 
 // Hello returns the hello that the peer sent. Its Caps must not be modified.

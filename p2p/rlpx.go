@@ -41,7 +41,9 @@ func (c *config) identify() error {
 	if err := toRLPxHello(Hello{Name: c.Name, Caps: caps(c.Protocols)}).Check(); err != nil {
 		return fmt.Errorf("p2p: start: Name and Protocols: %w", fromRLPx(err))
 	}
-	c.warnAboutHello()
+	if c.Mesh == nil { // else attachMesh decides
+		c.warnAboutHello()
+	}
 	t := newRLPx(c.PrivateKey, c.permitted, c.log)
 	if c.DialConn != nil {
 		t.dialConn = c.DialConn
@@ -196,6 +198,10 @@ func (l *rlpxListener) Close() error {
 	l.stop()
 	return l.Listener.Close()
 }
+
+var _ connAcceptor = (*rlpxTransport)(nil)
+
+func (t *rlpxTransport) pending(conn net.Conn) Pending { return &rlpxPending{t, conn} }
 
 type rlpxPending struct {
 	t    *rlpxTransport

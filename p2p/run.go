@@ -14,14 +14,14 @@ import (
 // runProtocol calls the Run of protocol i of a session. When it returns, only the protocol is closed, if
 // the session is a ChannelEnder and can continue without it. Otherwise the peer is disconnected.
 func (c *core) runProtocol(p *Peer, i int, proto Protocol, rw MsgReadWriter) {
-	if c.cfg.PrivateKey != nil {
+	if _, direct := rw.(Direct); c.cfg.PrivateKey != nil && !direct {
 		rw = &watchedChannel{rw, c, proto.Cap()}
 	}
 	c.countRun(proto.Name, 1)
 	err := c.callRun(p, &proto, rw)
 	c.countRun(proto.Name, -1)
 	c.warnAboutMisuse(proto.Cap(), err)
-	if s, ok := p.session.(ChannelEnder); ok {
+	if s, ok := p.session.(ChannelEnder); ok && c.outlivesRun(p, err) {
 		if err == io.EOF { // the peer has closed the protocol
 			err = nil
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/attach"
 	"kith/internal/feed"
 	"kith/node"
 )
@@ -30,6 +31,9 @@ type Server struct {
 	// PrivateKey is the identity of this node in an open network, where the server uses RLPx over
 	// TCP. Set either PrivateKey or Transport.
 	PrivateKey *crypto.PrivateKey
+	// Mesh replaces RLPx by TLS 1.3 with relays and hole punching, so that nodes behind routers can be dialled by
+	// their IDs. It needs PrivateKey. Package mesh describes how it affects the other fields. Nil means none.
+	Mesh Mesh
 	// Transport connects to peers and holds the identity of this node, in networks without RLPx.
 	Transport Transport
 	// Relay is a second Transport with the same identity, whose sessions run through other nodes. It
@@ -162,7 +166,8 @@ type core struct {
 	planDue     time.Time              // when planTimer fires; zero: not set
 	staticDials map[target]*staticDial // dials of static nodes, and leases on their sessions
 	trusted     map[node.ID]bool
-	preferred   map[netip.Addr]bool // addresses of static and trusted nodes
+	swarm       attach.Slots[node.ID] // see mesh.go
+	preferred   map[netip.Addr]bool   // addresses of static and trusted nodes
 	throttle    throttle
 	pending     map[*handshake]bool // accepted connections; at most MaxPendingPeers
 	handshakes  int                 // pending ones, and cancelled ones that have not returned
@@ -190,6 +195,9 @@ func (s *Server) Start() error {
 	s.mu.Unlock()
 
 	c, err := startCore(s.config())
+	if err == nil {
+		c.runMesh(started)
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -224,6 +232,9 @@ func startCore(cfg config) (*core, error) {
 	if err := cfg.identify(); err != nil {
 		return nil, err
 	}
+	if err := cfg.attachMesh(); err != nil {
+		return nil, err
+	}
 	c := newCore(cfg, cfg.local())
 	if err := c.setAttributes(); err != nil {
 		c.stop()
@@ -251,7 +262,7 @@ func newCore(cfg config, local *node.Local) *core {
 		staticDials: make(map[target]*staticDial),
 		trusted:     make(map[node.ID]bool),
 		preferred:   make(map[netip.Addr]bool),
-		throttle:    throttle{byNetwork: cfg.Policy == Fill},
+		throttle:    cfg.newThrottle(),
 		pending:     make(map[*handshake]bool),
 		runs:        make(map[string]int),
 		open:        make(map[*Peer]bool),
@@ -408,6 +419,9 @@ func (c *core) close() {
 	stuck := time.AfterFunc(stuckTime, c.logStuckRuns)
 	defer stuck.Stop()
 	c.loops.Wait()
+	if c.cfg.mesh != nil {
+		c.cfg.mesh.Wait()
+	}
 	c.events.Close()
 }
 

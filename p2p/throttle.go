@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"time"
@@ -31,7 +32,9 @@ const (
 
 // A throttle remembers addresses that connect or fail too often. Callers pass the current time.
 type throttle struct {
-	byNetwork bool // count an IPv6 /64 as one address: in an open network one host has all of it
+	byNetwork bool          // count an IPv6 /64 as one address: in an open network one host has all of it
+	burst     int           // zero means inboundBurst
+	interval  time.Duration // zero means inboundInterval
 	addrs     map[netip.Addr]visits
 	rejected  map[node.ID]visits
 	log       repeats
@@ -78,11 +81,16 @@ func (t *throttle) connected(a netip.Addr, now time.Time) {
 		return
 	}
 	key := t.key(a)
-	blocked := now.Add(-(inboundBurst - 1) * inboundInterval)
+	burst, interval := cmp.Or(t.burst, inboundBurst), cmp.Or(t.interval, inboundInterval)
+	reason := errTooOften
+	if t.burst != 0 {
+		reason = ErrThrottled
+	}
+	blocked := now.Add(-time.Duration(burst-1) * interval)
 	if last := t.addrs[key].blocked; last.After(blocked) {
 		blocked = last
 	}
-	t.set(key, visits{blocked: blocked.Add(inboundInterval), reason: errTooOften}, now)
+	t.set(key, visits{blocked: blocked.Add(interval), reason: reason}, now)
 }
 
 func (t *throttle) shorten(key netip.Addr, now time.Time) {

@@ -22,6 +22,7 @@ import (
 // those below its own internal directory, but none of its own layer.
 var layers = map[string]int{
 	"kith/internal/atomicfile":     0,
+	"kith/internal/attach":         0,
 	"kith/internal/balance":        0,
 	"kith/internal/bdp":            0,
 	"kith/internal/buildinfo":      0,
@@ -76,31 +77,34 @@ var layers = map[string]int{
 	"kith/port":                    5,
 	"kith/relay":                   5,
 	"kith/topic":                   5,
-	"kith/cluster":                 6,
-	"kith/gossip/sim":              6,
-	"kith/cluster/clustertest":     7,
-	"kith/cluster/errcode":         7,
-	"kith/cluster/arrival":         7,
-	"kith/kithgrpc":                7,
-	"kith/script":                  8,
-	"kith/metrics":                 8,
-	"kith/dash":                    8,
-	"kith/control":                 9,
-	"kith/control/daemon":          10,
-	"kith/control/cli":             11,
-	"kith/cmd/kith":                12,
-	"kith/examples":                13,
-	"kith/examples/cache":          13,
-	"kith/examples/chat":           13,
-	"kith/examples/crawler":        13,
-	"kith/examples/foobar":         13,
-	"kith/examples/shards":         13,
-	"kith/internal/check":          13,
-	"kith/test/e2e":                13,
-	"kith/internal/manual/example": 13,
-	"kith/test/routerlab":          13,
-	"kith/test/soak":               13,
-	"kith":                         13, // has no code
+	"kith/internal/roster":         6,
+	"kith/internal/traversal":      7,
+	"kith/mesh":                    8,
+	"kith/cluster":                 8,
+	"kith/gossip/sim":              8,
+	"kith/cluster/clustertest":     9,
+	"kith/cluster/errcode":         9,
+	"kith/cluster/arrival":         9,
+	"kith/kithgrpc":                9,
+	"kith/script":                  10,
+	"kith/metrics":                 10,
+	"kith/dash":                    10,
+	"kith/control":                 11,
+	"kith/control/daemon":          12,
+	"kith/control/cli":             13,
+	"kith/cmd/kith":                14,
+	"kith/examples":                15,
+	"kith/examples/cache":          15,
+	"kith/examples/chat":           15,
+	"kith/examples/crawler":        15,
+	"kith/examples/foobar":         15,
+	"kith/examples/shards":         15,
+	"kith/internal/check":          15,
+	"kith/test/e2e":                15,
+	"kith/internal/manual/example": 15,
+	"kith/test/routerlab":          15,
+	"kith/test/soak":               15,
+	"kith":                         15, // has no code
 }
 
 // exclusive names the packages that may import an external module, so that a program
@@ -152,10 +156,12 @@ func TestImports_OnlyLowerLayers(t *testing.T) {
 	})
 }
 
-// Any package can use those in the internal directory of the repository without linking more of Kith.
+// Any package can use those in the internal directory of the repository without linking more of Kith. The exception
+// is NAT traversal, which packages cluster and mesh share.
 func TestImports_InternalImportsNothingAboveIt(t *testing.T) {
 	eachGoFile(t, func(file string) {
-		if !strings.HasPrefix(filepath.ToSlash(file), root+"/internal/") {
+		dir, internal := strings.CutPrefix(path.Dir(filepath.ToSlash(file)), root+"/internal/")
+		if !internal || dir == "traversal" || dir == "roster" {
 			return
 		}
 		for _, imp := range importsOf(t, file) {

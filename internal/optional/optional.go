@@ -20,3 +20,16 @@ type IsolationReporter interface {
 type VersionReporter[ID any] interface {
 	IsLegacy(ID) bool
 }
+
+// A Binder is a cert.Source without a CA, whose peers bind their certificates to the keys of their nodes. Cert is
+// *x509.Certificate, which the other users of this package need not link.
+type Binder[Cert any] interface {
+	CheckBinding(chain []Cert) error
+	// BoundID returns the ID of the node, for a certificate that CheckBinding has accepted.
+	BoundID(leaf Cert) [32]byte
+}
+
+// A Sniffer is a p2p.Pending that can pass its net.Conn to another transport if it does not begin like TLS.
+type Sniffer[Conn, Pending any] interface {
+	UnlessTLS(other func(Conn) Pending) Pending
+}

@@ -1,4 +1,4 @@
-// Package traversal implements NAT traversal for a member of a cluster. An [Agent] finds and publishes the
+// Package traversal implements NAT traversal for clusters and for package mesh. An [Agent] finds and publishes the
 // addresses of its node, chooses relays if others cannot dial it, and reaches members behind routers by hole
 // punching or through their relays.
 package traversal
@@ -6,6 +6,7 @@ package traversal
 // The files in reading order:
 //
 //	traversal.go  the Agent
+//	open.go       what differs in an open network
 //	address.go    finds the addresses at which members can dial this node
 //	portmap.go    maps the port on the router
 //	reach.go      decides whether the node relays or needs relays
@@ -32,19 +33,33 @@ import (
 	"kith/relay"
 )
 
+// A Directory knows how other nodes are reached. In a cluster it is the *gossip.Gossip, which documents the methods.
+type Directory interface {
+	Member(node.ID) (gossip.Member, bool)
+	LastKnown(node.ID) (gossip.Member, bool)
+	Members() []gossip.Member
+	Delta(from uint64) gossip.Delta
+	Changes(context.Context) func(yield func() bool)
+	SetReach(gossip.Reach) error
+	RequestDial(node.ID)
+}
+
 // An Agent performs NAT traversal for one node. Set the fields, call Init before the Server starts, and Start
 // afterwards. All other methods are safe for concurrent use after Init.
 type Agent struct {
 	Self   node.ID
 	Server *p2p.Server
-	Gossip *gossip.Gossip
+	Gossip Directory
 	Log    *slog.Logger
 	// MTLS and Circuits are nil if the members have no certificates, with which the two ends of a circuit could
 	// authenticate each other. The Agent then only maps the port and publishes addresses.
 	MTLS     *mtls.Transport
 	Circuits *relay.Relay
+	// Open is nil in a cluster.
+	Open OpenNetwork
 
 	// These are the settings of the cluster.Node, with their defaults applied.
+	Seeds       []string
 	Advertise   []string
 	NAT         p2p.NAT
 	NoRelay     bool
@@ -69,7 +84,7 @@ type Agent struct {
 	futileAt  time.Time                 // see takeFutileDial
 }
 
-// Init prepares the Agent. With MTLS it sets Server.Transport, Server.Relay and Gossip.DialBack.
+// Init prepares the Agent.
 //
 // The Agent stops when ctx is cancelled. It adds its goroutines to loops. The Server's dials and sessions start
 // some of them, so close the Server before waiting for loops.
@@ -80,11 +95,12 @@ func (a *Agent) Init(ctx context.Context, loops *sync.WaitGroup) {
 	a.newcomers = make(map[node.ID]time.Time)
 	a.dialling = make(map[node.ID]chan struct{})
 	a.answers = make(map[string]node.ID)
-	if a.MTLS != nil {
-		a.Server.Transport = &punchingTransport{a.MTLS, a}
-		a.Server.Relay = &relayTransport{a}
-		a.Gossip.DialBack = a.dialBack
-	}
+	a.observed.onlyTrusted = a.Open != nil
+}
+
+// Transports returns the Transport and the Relay for the Server. They need MTLS.
+func (a *Agent) Transports() (direct, relayed p2p.Transport) {
+	return &punchingTransport{a.MTLS, a}, &relayTransport{a}
 }
 
 // Start publishes the node's addresses, and keeps them and its relays up to date in the background.

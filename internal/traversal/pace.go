@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"kith/cluster/internal/roster"
 	"kith/gossip"
 	"kith/internal/dialrace"
+	"kith/internal/roster"
 	"kith/node"
 	"kith/p2p"
 )

@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kith/cluster/internal/roster"
 	"kith/gossip"
+	"kith/internal/roster"
 	"kith/node"
 	"kith/p2p"
 )

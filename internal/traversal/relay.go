@@ -97,25 +97,25 @@ func (a *Agent) awaitOutdated(ctx context.Context, was *gossip.Member, moves uin
 }
 
 func (t *punchingTransport) dial(ctx context.Context, n *node.Node, m *gossip.Member) (p2p.Session, error) {
-	if len(m.Reach.Relays) == 0 {
+	if len(m.Reach.Relays) == 0 || !t.agent.canRequestDial(n.ID) {
 		return t.Transport.Dial(ctx, n)
 	}
 	if p := t.agent.Server.Peer(n.ID); p != nil && !p.Relay().IsZero() {
-		if why := cannotPunch(t.agent.natInfo(), m); why != "" {
-			return nil, errors.New(why)
-		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, punchTime)
 		defer cancel()
+		if why := cannotPunch(t.agent.natInfo(), m); why != "" {
+			return t.dialWithoutHole(ctx, n, why)
+		}
 	}
 	t.agent.Gossip.RequestDial(n.ID)
 	return t.Punch(ctx, n)
 }
 
-// dialBack dials a member that has requested it. If there is a direct session that works, the member only
+// DialBack dials a member that has requested it. If there is a direct session that works, the member only
 // wants to know whether others can dial it. A new session is not verified, because the request may have
 // been slower than the dial.
-func (a *Agent) dialBack(ctx context.Context, n *node.Node) {
+func (a *Agent) DialBack(ctx context.Context, n *node.Node) {
 	if p := a.Server.Peer(n.ID); p != nil && !isRelayed(p) {
 		if time.Since(p.Since()) < punchTime || verify(ctx, p) == nil {
 			a.MTLS.Probe(ctx, n)
@@ -305,6 +305,9 @@ func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (
 		dial = t.agent.Circuits.Dial
 	}
 	conn, err := dial(ctx, through, to)
+	for t.agent.isStarting(lease.Peer(), err) && deadline.Sleep(ctx, outdatedEvery) {
+		conn, err = dial(ctx, through, to)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -327,7 +330,7 @@ func (l *relayListener) Accept() (p2p.Pending, error) {
 		if err != nil {
 			return nil, err
 		}
-		if through := conn.(interface{ Relay() node.ID }).Relay(); !mayRelay(l.t.agent.Server.Peer(through)) {
+		if through := conn.(interface{ Relay() node.ID }).Relay(); !l.t.agent.acceptsThrough(through) {
 			conn.Close()
 			continue
 		}

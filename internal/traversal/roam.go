@@ -182,10 +182,11 @@ func (a *Agent) moved(affected func(*observation) bool) {
 	}
 }
 
-// routerMoved verifies the sessions of the members that have seen this node at the address that it has left.
+// routerMoved verifies the sessions of the members that have seen this node at the address that it has left, and
+// of those whose reports do not count.
 func (a *Agent) routerMoved(left, now netip.Addr) {
 	a.Log.Info("the address of the router has changed", "addr", now.String())
-	a.moved(func(ob *observation) bool { return ob.seen.Addr() == left })
+	a.moved(func(ob *observation) bool { return ob.seen.Addr() == left || !a.observed.believes(ob.by) })
 }
 
 // RecordChanged verifies the session with a member that has withdrawn the address of this session.

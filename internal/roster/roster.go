@@ -18,12 +18,17 @@ type Roster[T any] struct {
 	index  map[node.ID]int
 }
 
+// A Source reports the changes of the members, like a *gossip.Gossip.
+type Source interface {
+	Delta(from uint64) gossip.Delta
+}
+
 // A Pick returns the value for a member, and whether to select it. It must depend only on the member's record and State.
 type Pick[T any] func(m *gossip.Member) (T, bool)
 
 // Update returns the current values in no order. They are valid until the next call, and must not be modified. All
 // calls must have the same arguments.
-func (r *Roster[T]) Update(g *gossip.Gossip, pick Pick[T]) []T {
+func (r *Roster[T]) Update(g Source, pick Pick[T]) []T {
 	r.apply(g.Delta(r.next), pick)
 	return r.values
 }

@@ -36,7 +36,7 @@ func (a *Agent) hasDirect(id node.ID) bool {
 
 // isSeed reports whether n has the address of a seed. That may accept only QUIC, and know no member that it could dial.
 func (a *Agent) isSeed(n *node.Node) bool {
-	return slices.ContainsFunc(n.Hosts, func(host string) bool { return slices.Contains(a.Gossip.Seeds, host) })
+	return slices.ContainsFunc(n.Hosts, func(host string) bool { return slices.Contains(a.Seeds, host) })
 }
 
 var errReturned = errors.New("the member has returned")

@@ -65,7 +65,7 @@ func (a *Agent) advertiseObservedLocked() {
 		return
 	}
 	if hosts := a.observed.hosts(time.Now()); len(hosts) > 0 {
-		a.Server.Local().SetHosts(hosts)
+		a.publish(hosts)
 	}
 }
 
@@ -144,7 +144,7 @@ const (
 	maxOutside = 2
 	// observationTTL is for how long an observation counts after its session was closed.
 	observationTTL = 10 * time.Minute
-	// maxObservations bounds memory. The oldest observation is evicted.
+	// maxObservations bounds memory. The oldest observation is evicted, if possible one that is not believed.
 	maxObservations = 256
 )
 
@@ -153,7 +153,7 @@ const (
 //
 // Members on the same network dial the addresses of this machine, others the outside address of its
 // router, so both are advertised. node.Local (node/observed.go) has stricter rules because any node
-// can join an open network. Here the observers have certificates.
+// can join an open network. Here the observers have certificates, or are configured relays.
 type observedAddrs struct {
 	listening netip.AddrPort   // of the listener; may be set after the first observations
 	mapped    []netip.AddrPort // external addresses that a router forwards to the listener
@@ -161,6 +161,8 @@ type observedAddrs struct {
 	dialled   []dialledAddr    // addresses of this machine to which others have connected over TCP
 	all       []*observation
 	last      sessionID
+
+	onlyTrusted bool // see believes
 }
 
 type sessionID uint64
@@ -259,12 +261,13 @@ func (o *observedAddrs) add(ob observation) sessionID {
 		port = 0
 	}
 	ob.seen = netip.AddrPortFrom(ob.seen.Addr().Unmap().WithZone(""), port)
-	if !dialable(ob.seen.Addr()) {
+	if !dialable(ob.seen.Addr()) || !o.believes(ob.by) {
 		ob.seen = netip.AddrPort{}
 	}
 	o.all = slices.DeleteFunc(o.all, func(old *observation) bool { return old.by == ob.by })
 	if len(o.all) >= maxObservations {
-		o.all = slices.Delete(o.all, 0, 1)
+		i := max(0, slices.IndexFunc(o.all, func(old *observation) bool { return !o.believes(old.by) }))
+		o.all = slices.Delete(o.all, i, i+1)
 	}
 	o.all = append(o.all, &ob)
 	return ob.session
@@ -305,7 +308,7 @@ func (o *observedAddrs) end(session sessionID, now time.Time, broken bool) {
 // began at another address, that one is doubted as in contradict, and returned.
 func (o *observedAddrs) setUDP(by node.ID, at netip.AddrPort) (left netip.Addr) {
 	for _, ob := range o.all {
-		if ob.by != by || !ob.ended.IsZero() || !dialable(at.Addr()) {
+		if ob.by != by || !ob.ended.IsZero() || !dialable(at.Addr()) || !o.believes(by) {
 			continue
 		}
 		ob.udp = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())

@@ -1,0 +1,65 @@
+package traversal
+
+import (
+	"context"
+	"errors"
+
+	"kith/internal/dialrace"
+	"kith/node"
+	"kith/p2p"
+	"kith/relay"
+)
+
+// An OpenNetwork is a network without membership. Keys cost nothing there, so the Agent relies only on the
+// configured relays, and two nodes know nothing of each other until they have a relayed session.
+type OpenNetwork interface {
+	// SetHosts gets the observed addresses in place of the node.Local, which has its own rules for the signed
+	// record. It must not call the Agent.
+	SetHosts(hosts []string)
+	// AcceptCircuit reports whether to begin a handshake on a circuit through a peer. It may wait.
+	AcceptCircuit(through node.ID) bool
+}
+
+// OpenRelayProtocol is the name of package relay's protocol in an open network, where programs may use "relay".
+const OpenRelayProtocol = "kith-relay"
+
+func (a *Agent) publish(hosts []string) {
+	if a.Open != nil {
+		a.Open.SetHosts(hosts)
+		return
+	}
+	a.Server.Local().SetHosts(hosts)
+}
+
+// believes reports whether it counts at which address a peer sees this node.
+func (o *observedAddrs) believes(by node.ID) bool { return !o.onlyTrusted || o.trusted[by] }
+
+func (a *Agent) acceptsThrough(id node.ID) bool {
+	if a.Open != nil {
+		return a.Open.AcceptCircuit(id)
+	}
+	return mayRelay(a.Server.Peer(id))
+}
+
+// canRequestDial reports whether Directory.RequestDial has a way to the node.
+func (a *Agent) canRequestDial(id node.ID) bool {
+	return a.Open == nil || isRelayed(a.Server.Peer(id))
+}
+
+// dialWithoutHole is for a node to which no hole can be punched. In an open network TCP may still work, because
+// public nodes have relays too.
+func (t *punchingTransport) dialWithoutHole(ctx context.Context, n *node.Node, why string) (p2p.Session, error) {
+	if t.agent.Open == nil {
+		return nil, errors.New(why)
+	}
+	return t.Transport.Dial(dialrace.WithTCPSufficient(ctx), n)
+}
+
+// isStarting reports whether a circuit has failed only because a busy machine has not yet run the protocol of the
+// session with the relay. In an open network, the first dial of a program opens that session.
+func (a *Agent) isStarting(through *p2p.Peer, err error) bool {
+	return errors.Is(err, relay.Unconnected) && a.Open != nil && through.Err() == nil && through.Runs(OpenRelayProtocol)
+}
+
+// IsNeighbour reports whether host is in a local network of the usual size with one of own.
+func IsNeighbour(own []string, host string) bool { return shareNetwork(own, []string{host}) }

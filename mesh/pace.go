@@ -1,0 +1,44 @@
+package mesh
+
+import "time"
+
+// A pace is a token bucket for one goroutine, which passes the current time.
+type pace struct {
+	burst    int
+	interval time.Duration
+	paid     time.Time // when the bucket is no longer in debt
+}
+
+var (
+	// punchPace limits the dials of addresses that a peer has chosen. One costs 12 kB for each address.
+	punchPace = pace{burst: 4, interval: 10 * time.Second}
+	// messagePace limits the messages of a peer. Its burst lets a program join all its swarms one by one.
+	messagePace = pace{burst: 4 * maxSwarms, interval: time.Second / 10}
+	// acceptPace limits relayed handshakes, which have no address, to about a tenth of a processor.
+	acceptPace = pace{burst: 128, interval: time.Second / 100}
+	// listPace limits the lists of members that a relay sends to one node, to about 2 kB per second.
+	listPace = pace{burst: 2 * maxSwarms, interval: time.Second / 4}
+)
+
+// take returns how long to wait before the next event.
+func (p *pace) take(now time.Time) time.Duration {
+	if full := now.Add(-time.Duration(p.burst) * p.interval); p.paid.Before(full) {
+		p.paid = full
+	}
+	p.paid = p.paid.Add(p.interval)
+	return max(0, p.paid.Sub(now))
+}
+
+// wait returns false if done is closed while it waits.
+func (p *pace) wait(done <-chan struct{}) bool {
+	pause := p.take(time.Now())
+	if pause == 0 {
+		return true
+	}
+	select {
+	case <-time.After(pause):
+		return true
+	case <-done:
+		return false
+	}
+}

@@ -1,0 +1,198 @@
+package mesh
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"kith/internal/deadline"
+	"kith/internal/lograte"
+	"kith/node"
+	"kith/p2p"
+)
+
+const (
+	// homeRelays is the number of relays of a node or swarm: when one fails, the other is used.
+	homeRelays = 2
+	// The pause between two dials of a relay doubles from firstRedial to lastRedial.
+	firstRedial = 250 * time.Millisecond
+	lastRedial  = 8 * time.Second
+	warnEvery   = 10 * time.Minute
+)
+
+type relayList []*node.Node
+
+func (l relayList) check() error {
+	if len(l) > maxRelays {
+		return fmt.Errorf("there are %d Relays, at most %d are allowed", len(l), maxRelays)
+	}
+	for i, r := range l {
+		switch {
+		case r == nil || r.ID.IsZero() || len(r.TCPHosts()) == 0:
+			return fmt.Errorf("Relays[%d] needs an ID and an address, as in an enode URL", i)
+		case l[:i].find(r.ID) != nil:
+			return fmt.Errorf("the relay %s is listed twice; put all its addresses into the Hosts of one node", r.Short())
+		}
+	}
+	return nil
+}
+
+func (l relayList) find(id node.ID) *node.Node {
+	if i := slices.IndexFunc(l, func(r *node.Node) bool { return r.ID == id }); i >= 0 {
+		return l[i]
+	}
+	return nil
+}
+
+func (l relayList) ids() (ids []node.ID) {
+	for _, r := range l {
+		ids = append(ids, r.ID)
+	}
+	return ids
+}
+
+// homes returns the relays of a node or swarm, by rendezvous hashing. All nodes compute the same ones, so nothing is
+// published. A relay has none itself.
+func (l relayList) homes(of [32]byte) []node.ID {
+	if l.find(of) != nil {
+		return nil
+	}
+	ids := l.ids()
+	slices.SortFunc(ids, func(a, b node.ID) int {
+		x, y := sha256.Sum256(slices.Concat(of[:], a[:])), sha256.Sum256(slices.Concat(of[:], b[:]))
+		return bytes.Compare(x[:], y[:])
+	})
+	return ids[:min(len(ids), homeRelays)]
+}
+
+// needsLocked reports whether a relay is one of this node or of its swarms.
+func (c *core) needsLocked(relay node.ID) bool {
+	return slices.Contains(c.relays.homes(c.self), relay) || len(c.swarmsAtLocked(relay)) > 0
+}
+
+func (c *core) notifyLocked() {
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// awaitNeed returns false after Close.
+func (c *core) awaitNeed(relay node.ID) bool {
+	for c.ctx.Err() == nil {
+		c.mu.Lock()
+		needed, changed := c.needsLocked(relay), c.changed
+		c.mu.Unlock()
+		if needed {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-c.ctx.Done():
+		}
+	}
+	return false
+}
+
+// keepRelay dials a relay whenever this node needs it and has no session with it.
+func (c *core) keepRelay(r *node.Node) {
+	var warnings lograte.Limit
+	pause := firstRedial
+	for c.awaitNeed(r.ID) {
+		stayed, err := c.holdRelay(r)
+		if c.ctx.Err() != nil || errors.Is(err, p2p.ErrClosed) {
+			return
+		}
+		c.mu.Lock()
+		c.relayErrs[r.ID] = err
+		c.mu.Unlock()
+		if stayed > lastRedial {
+			pause = firstRedial
+		} else if !errors.Is(err, p2p.DiscQuitting) {
+			c.log.Log(c.ctx, warnings.Level(warnEvery), "cannot connect to a relay", "peer", r.Short(), "err", err)
+		}
+		deadline.Sleep(c.ctx, pause-rand.N(pause/2))
+		pause = min(2*pause, lastRedial)
+	}
+}
+
+// holdRelay returns how long the session has lasted, and why there is none now.
+func (c *core) holdRelay(r *node.Node) (time.Duration, error) {
+	lease, err := c.server.DialDirect(c.ctx, r)
+	if err != nil {
+		return 0, err
+	}
+	defer lease.Release()
+	p := lease.Peer()
+	<-p.Done()
+	return time.Since(p.Since()), p.Err()
+}
+
+var (
+	errNotServing = errors.New("the node is no relay, because its Network has no Serve")
+	errNoAnswer   = errors.New("no answer yet")
+)
+
+// relayErrLocked returns nil if a relay serves this node, or else why not.
+func (c *core) relayErrLocked(id node.ID) error {
+	if l := c.current[id]; l != nil && l.welcomed {
+		return nil
+	}
+	if err := c.relayErrs[id]; err != nil {
+		return err
+	}
+	return errNoAnswer
+}
+
+// Wait returns nil as soon as other nodes can dial this one by its ID, because one of its relays has accepted it. If
+// ctx is cancelled first, the error also says why none has. Dials and Join need not wait.
+func (n *Network) Wait(ctx context.Context) error {
+	c, err := n.running()
+	if err == nil {
+		err = c.awaitRelay(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("mesh: wait for a relay: %w", err)
+	}
+	return nil
+}
+
+func (c *core) awaitRelay(ctx context.Context) error {
+	if len(c.relays) == 0 {
+		return ErrNoRelays
+	}
+	for {
+		changed, err := c.checkReachable()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		case <-c.ctx.Done():
+			return p2p.ErrClosed
+		}
+	}
+}
+
+func (c *core) checkReachable() (changed <-chan struct{}, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range c.relays.homes(c.self) {
+		switch cause := c.relayErrLocked(id); {
+		case cause == nil:
+			return nil, nil
+		case err == nil:
+			err = cause
+		default:
+			err = fmt.Errorf("%w; %w", err, cause)
+		}
+	}
+	return c.changed, err
+}

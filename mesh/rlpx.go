@@ -1,0 +1,49 @@
+package mesh
+
+import (
+	"context"
+	"net"
+
+	"kith/internal/optional"
+	"kith/node"
+	"kith/p2p"
+)
+
+// A dualTransport adds RLPx to the Transport with TLS.
+type dualTransport struct {
+	p2p.Transport
+	core   *core
+	rlpx   p2p.Transport
+	accept func(net.Conn) p2p.Pending
+}
+
+// Dial chooses before it connects, and never falls back. After an attempt with TLS, go-ethereum would reject the
+// address for 30 s, and an attacker on the network could force RLPx.
+func (t *dualTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	marked := n.Record != nil && n.Record.Get(recordKey, new(uint)) == nil
+	if marked || n.PublicKey() == nil || t.core.relays.find(n.ID) != nil || IsTLS(t.core.server.Peer(n.ID)) {
+		return t.Transport.Dial(ctx, n)
+	}
+	return t.rlpx.Dial(ctx, n)
+}
+
+func (t *dualTransport) Listen(ctx context.Context, addr string) (p2p.Listener, error) {
+	ln, err := t.Transport.Listen(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return &dualListener{ln, t.accept}, nil
+}
+
+type dualListener struct {
+	p2p.Listener
+	accept func(net.Conn) p2p.Pending
+}
+
+func (l *dualListener) Accept() (p2p.Pending, error) {
+	p, err := l.Listener.Accept()
+	if tcp, ok := p.(optional.Sniffer[net.Conn, p2p.Pending]); ok {
+		p = tcp.UnlessTLS(l.accept)
+	}
+	return p, err
+}

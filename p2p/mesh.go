@@ -1,0 +1,147 @@
+package p2p
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"kith/crypto"
+	"kith/internal/attach"
+	"kith/node"
+)
+
+// A Mesh is a *mesh.Network. It is an interface so that only programs that import package mesh link TLS and QUIC.
+// Other packages can neither implement nor call its method.
+type Mesh interface {
+	Attach(*Server, *meshParts) error
+}
+
+type meshParts = attach.Parts[Transport, Pending, Protocol, Discovery, *Peer, *crypto.PublicKey, node.ID]
+
+// A connAcceptor is the Transport of RLPx.
+type connAcceptor interface{ pending(net.Conn) Pending }
+
+func (c *config) attachMesh() error {
+	if c.Mesh == nil {
+		return nil
+	}
+	if c.PrivateKey == nil {
+		return errors.New("p2p: start: Mesh needs a PrivateKey instead of a Transport")
+	}
+	m := &meshParts{RLPx: c.Transport, AcceptRLPx: c.Transport.(connAcceptor).pending, MaxPeers: c.MaxPeers}
+	if err := c.Mesh.Attach(c.server, m); err != nil {
+		return fmt.Errorf("p2p: start: %w", err)
+	}
+	if m.UsesRLPx {
+		c.warnAboutHello()
+	}
+	c.mesh = m
+	c.Transport, c.Relay = m.Direct, m.Relayed
+	c.MaxPeers = m.MaxPeers
+	if m.Serves { // all nodes connect at once when a relay has restarted
+		c.maxPending = cmp.Or(c.server.MaxPendingPeers, DefaultMaxPendingPeersOnDemand)
+	}
+	c.Protocols = append(c.Protocols, m.Protocols...)
+	c.Discovery = slices.Insert(c.Discovery, 0, m.Resolver)
+	c.TrustedNodes = slices.Concat(c.TrustedNodes, m.Relays)
+	c.Epoch = cmp.Or(c.Epoch, uint64(time.Now().UnixMilli()))
+	if substitute := c.Substitute; substitute != nil {
+		c.Substitute = func(s Session, theirs Hello, p Protocol) Protocol {
+			if slices.Contains(caps(m.Protocols), p.Cap()) {
+				return p
+			}
+			return substitute(s, theirs, p)
+		}
+	}
+	return c.checkProtocols()
+}
+
+// runMesh waits for started, because the mesh uses the methods of the Server.
+func (c *core) runMesh(started <-chan struct{}) {
+	if m := c.cfg.mesh; m != nil {
+		c.loops.Go(func() {
+			<-started
+			m.Run(c)
+		})
+	}
+}
+
+// finders returns the Discovery without that of the mesh, which only resolves.
+func (c *config) finders() []Discovery {
+	if c.mesh != nil {
+		return c.Discovery[1:]
+	}
+	return c.Discovery
+}
+
+// ownProtocols returns the Protocols without those of the mesh.
+func (c *config) ownProtocols() []Protocol {
+	if c.mesh != nil {
+		return c.Protocols[:len(c.Protocols)-len(c.mesh.Protocols)]
+	}
+	return c.Protocols
+}
+
+func (c *config) isRelay(id node.ID) bool { return c.mesh != nil && slices.Contains(c.mesh.Relays, id) }
+
+// offered returns the protocols for our hello. A relay that Admit rejects can only relay.
+func (c *config) offered(s Session) []Protocol {
+	_, overRLPx := s.(keyedSession)
+	onlyRelays := c.isRelay(s.Remote()) && c.Admit != nil && c.Admit(s.Remote()) != nil
+	switch {
+	case onlyRelays && overRLPx:
+		return nil
+	case onlyRelays:
+		return c.mesh.Protocols
+	case overRLPx:
+		return c.ownProtocols()
+	}
+	return c.Protocols
+}
+
+// isUseless reports whether a session would run none of our protocols. Those of the mesh count only with a relay.
+func (c *config) isUseless(n *conn, theirs []Cap) bool {
+	if c.isRelay(n.session.Remote()) || (c.mesh != nil && c.mesh.Serves) {
+		return len(shared(n.offered, theirs)) == 0
+	}
+	own := c.ownProtocols()
+	return len(own) > 0 && len(shared(own, theirs)) == 0
+}
+
+// outlivesRun reports whether a ChannelEnder continues after a Run has returned err. With a mesh the peer is
+// disconnected, as over RLPx, unless the other protocols are finishing their work on a replaced session, or the
+// session is one with a relay. The side that decides so closes the channel, and the other one gets io.EOF.
+func (c *core) outlivesRun(p *Peer, err error) bool {
+	if c.cfg.mesh == nil || c.cfg.mesh.Serves || c.cfg.isRelay(p.ID()) {
+		return true
+	}
+	select {
+	case <-p.replaced:
+		return true
+	default:
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return errors.Is(err, io.EOF) && p.replaced != nil && c.conns[p.ID()] != nil
+}
+
+// expectsStrangers reports whether inbound connections are limited as in an open network.
+func (c *config) expectsStrangers() bool { return c.Policy == Fill || c.mesh != nil }
+
+// With the rate of RLPx, a relay would admit 64 nodes behind one router in 28 minutes. Four handshakes a second
+// take about 0.4 % of a processor.
+const (
+	meshBurst    = 128
+	meshInterval = time.Second / 4
+)
+
+func (c *config) newThrottle() throttle {
+	if m := c.mesh; m != nil && (m.Serves || !m.UsesRLPx) {
+		return throttle{byNetwork: true, burst: max(meshBurst, m.Sessions), interval: meshInterval}
+	}
+	return throttle{byNetwork: c.expectsStrangers()}
+}
