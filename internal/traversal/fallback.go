@@ -25,11 +25,14 @@ const (
 // handshake in futileRounds.
 func (a *Agent) limitQUIC(ctx context.Context, id node.ID) (_ context.Context, done func()) {
 	last, _ := a.Gossip.LastKnown(id)
-	if !last.Reach.Relay || !a.dialsOverTCP() {
+	unlisted := a.member(id).State == gossip.Unknown
+	// A seed may have dialled no member, but one that returns can dial it.
+	tcpWorks := a.dialsOverTCP() || (unlisted && a.member(a.Self).Reach.Relay)
+	if !last.Reach.Relay || !tcpWorks {
 		return ctx, func() {}
 	}
 	switch dead := a.isDeadAndPublic(id); {
-	case a.member(id).State == gossip.Unknown:
+	case unlisted:
 		if a.takeFutileDial() {
 			return ctx, func() {}
 		}

@@ -90,3 +90,17 @@ func TestLimitQUIC_OneDialOfTheDeadAtATime(t *testing.T) {
 		beginDial(t, a, "dead", true)()
 	})
 }
+
+func TestLimitQUIC_RarelyForTheLongDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := startFallbackAgent(t)
+		a.Self, a.Heartbeat = p2ptest.ID("self"), time.Second
+		a.observed.all = nil // like a seed that has only been dialled
+		time.Sleep(time.Minute)
+		beginDial(t, a, "dead", true)()
+		beginDial(t, a, "dead", false)()
+		beginDial(t, a, "public", true)()
+		time.Sleep(futileRounds * time.Second)
+		beginDial(t, a, "dead", true)()
+	})
+}
