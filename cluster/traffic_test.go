@@ -8,6 +8,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/manual"
 	"kith/internal/tier"
 )
 
@@ -21,6 +22,23 @@ func trafficScale() (devices int, period time.Duration) {
 
 // meteredProfile is the setting for metered links in the manual.
 var meteredProfile = cluster.Profile{Heartbeat: 15 * time.Second, MaxInterval: 30 * time.Second}
+
+func TestTraffic_SettingInTheManual(t *testing.T) {
+	text, err := manual.Find("docs/MEMBERSHIP.md#metered-links")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := `{"ca_cert_file": "ca.pem", "cert_file": "a.crt", "key_file": "a.key", `
+	c, err := cluster.FromJSON([]byte(files + text[1:]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := cluster.Fast()
+	want.Heartbeat, want.MaxInterval = meteredProfile.Heartbeat, meteredProfile.MaxInterval
+	if c.Profile != want {
+		t.Errorf("Profile = %+v, want %+v", c.Profile, want)
+	}
+}
 
 // An uplink is how a device is connected.
 type uplink string
@@ -112,7 +130,7 @@ func TestTraffic_Metered(t *testing.T) {
 		{"home/all", homeUplink, homeUplink, 0, devices, 0.4},
 		{"relayed/one", relayedUplink, relayedUplink, 1, 1, 0.4},
 		{"relayed/among homes", relayedUplink, homeUplink, 1, 1, 0.5},
-		{"relayed/devices", relayedUplink, relayedUplink, 1, devices, 0.5},
+		{"relayed/devices", relayedUplink, relayedUplink, 1, devices, 0.55}, // three get all heartbeats of the seed
 		{"relayed/all", relayedUplink, relayedUplink, 0, devices, 0.4},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
