@@ -352,7 +352,6 @@ func (t *Transport) expectDatagramConn(s *session) {
 func (t *Transport) forget(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.running, s)
 	if name := s.name(); t.sessions[name] == s {
 		delete(t.sessions, name)
 	}

@@ -21,9 +21,7 @@ func (s *session) Hello(ctx context.Context, ours p2p.Hello, decide func(theirs 
 	}
 	var refusal error
 	theirs, err := s.exchangeHello(ctx, ours, func(h p2p.Hello) error {
-		if refusal = decide(h); s.displace(ctx, h, refusal) {
-			refusal = decide(h)
-		}
+		refusal = decide(h)
 		return refusal
 	})
 	s.hello.Done()

@@ -181,7 +181,6 @@ func (s *session) Open(channels []p2p.Channel) ([]p2p.MsgReadWriter, error) {
 	s.opened, s.channels = true, list
 	s.datagrams.channels.Store(&list)
 	s.running.Store(2)
-	s.t.addRunning(s)
 	s.loops.Add(1)
 	go s.readLoop()
 	s.loops.Go(s.writeLoop)

@@ -66,7 +66,6 @@ type Transport struct {
 
 	mu       sync.Mutex               // protects the fields below; never held while waiting
 	sessions map[sessionName]*session // accepted on TCP; a datagram connection finds its session here
-	running  map[*session]bool        // from Open until they are closed
 	sockets  []*socket                // UDP ports that are in use
 	dialling map[netip.AddrPort]bool  // local addresses of our TCP handshakes that are in progress
 	turns    map[node.ID]semaphore    // of the dials in progress; see hedge.go

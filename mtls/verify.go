@@ -2,7 +2,6 @@ package mtls
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"syscall"
@@ -107,39 +106,4 @@ func (t *Transport) Source(ctx context.Context, to netip.AddrPort) netip.Addr {
 	}
 	defer conn.Close()
 	return addrPort(conn.LocalAddr()).Addr()
-}
-
-// crossingTime is how much older than a connection a session may be, although the peer has dialled the
-// connection before it knew of the session.
-const crossingTime = time.Second
-
-// displace is called when the accepted session s would be rejected with err. A peer dials only if it has no
-// session, so one that is running here has probably lost its path. displace verifies such sessions, and
-// reports whether one was closed. Otherwise the peer would have to wait for DeadAfter.
-func (s *session) displace(ctx context.Context, theirs p2p.Hello, err error) (ended bool) {
-	if s.dialled || theirs.Epoch == 0 || !errors.Is(err, p2p.DiscAlreadyConnected) {
-		return false
-	}
-	var older []*session
-	s.t.mu.Lock()
-	for o := range s.t.running {
-		if o.remote == s.remote && s.began.Sub(o.began) > crossingTime {
-			older = append(older, o)
-		}
-	}
-	s.t.mu.Unlock()
-	for _, o := range older {
-		ended = o.Verify(ctx) != nil || ended
-	}
-	return ended && ctx.Err() == nil
-}
-
-// addRunning makes s known to displace, until forget.
-func (t *Transport) addRunning(s *session) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.running == nil {
-		t.running = make(map[*session]bool)
-	}
-	t.running[s] = true
 }

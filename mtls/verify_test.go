@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +17,7 @@ func runningPair(t *testing.T, a, b *Transport) (w *wire, dialled, accepted *ses
 	dialled, accepted = handshake(t, a, b, ca, cb)
 	openBoth(t, dialled, accepted, twoChannels)
 	t.Cleanup(func() { closeBoth(dialled, accepted) })
-	time.Sleep(2 * crossingTime)
+	time.Sleep(2 * time.Second)
 	return w, dialled, accepted
 }
 
@@ -61,35 +60,5 @@ func TestTransport_Source(t *testing.T) {
 	}
 	if got := (&Transport{Network: new(system)}).Source(t.Context(), to); got.IsValid() {
 		t.Errorf("Source(%v) = %v on a Network without that method, want none", to, got)
-	}
-}
-
-// A peer that dials again is rejected only if its old session works.
-func TestHello_DisplacesStaleSession(t *testing.T) {
-	for name, stale := range map[string]bool{"stale": true, "working": false} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				world := newWorld(t)
-				a, b := world.transport("a"), world.transport("b")
-				w, _, old := runningPair(t, a, b)
-				w.pulled.Store(stale)
-				dialled, accepted := pipe(t, a, b)
-				defer closeBoth(dialled, accepted)
-				var acceptor sync.WaitGroup
-				acceptor.Go(func() {
-					accepted.Hello(t.Context(), p2p.Hello{Epoch: 1}, func(p2p.Hello) error {
-						if old.Err() == nil {
-							return p2p.DiscAlreadyConnected
-						}
-						return nil
-					})
-				})
-				_, err := dialled.Hello(t.Context(), p2p.Hello{Epoch: 1}, accept)
-				acceptor.Wait()
-				if stale && err != nil || !stale && !errors.Is(err, p2p.DiscAlreadyConnected) || stale != (old.Err() != nil) {
-					t.Errorf("Hello = %v, and the old session has ended with %v", err, old.Err())
-				}
-			})
-		})
 	}
 }

@@ -73,6 +73,9 @@ type Channel struct {
 
 // A Session is an authenticated connection. Hello is called once, then Open once. Any goroutine may
 // call the other methods at any time.
+//
+// If it has the method Verify of mtls.Verifier, the server calls that before it rejects another connection of
+// the same node, which may have moved.
 type Session interface {
 	// Remote returns the identity that the peer has proved.
 	Remote() node.ID
