@@ -135,13 +135,16 @@ func networkOf(a netip.Addr) network {
 
 func local(a netip.Addr) bool { return a.IsLoopback() || a.IsPrivate() || a.IsLinkLocalUnicast() }
 
+// labNetwork is reserved for tests of networks (RFC 2544). Nodes inside it may report each other.
+var labNetwork = netip.MustParsePrefix("198.18.0.0/15")
+
 // reservedNetworks are reserved for documentation, benchmarks and future use. The unspecified
 // address and multicast are checked separately.
 var reservedNetworks = [...]netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("192.0.0.0/24"),
 	netip.MustParsePrefix("192.0.2.0/24"),
-	netip.MustParsePrefix("198.18.0.0/15"),
+	labNetwork,
 	netip.MustParsePrefix("198.51.100.0/24"),
 	netip.MustParsePrefix("203.0.113.0/24"),
 	netip.MustParsePrefix("240.0.0.0/4"),
@@ -172,7 +175,7 @@ func Plausible(by netip.Addr, a netip.AddrPort) bool {
 	}
 	for _, p := range reservedNetworks {
 		if p.Contains(ip) {
-			return false
+			return p == labNetwork && p.Contains(by)
 		}
 	}
 	return true
