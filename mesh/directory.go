@@ -72,13 +72,20 @@ func (c *core) SetReach(r gossip.Reach) error {
 	return nil
 }
 
-func (c *core) SetHosts(hosts []string) {
+func (c *core) SetHosts(hosts []string, noRouter bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !slices.Equal(hosts, c.observed) {
-		c.observed = hosts
+	if !slices.Equal(hosts, c.observed) || noRouter != c.noRouter {
+		c.observed, c.noRouter = hosts, noRouter
 		c.wakeLinksLocked()
 	}
+}
+
+func (c *core) PrefersTCP(peer node.ID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.current[peer]
+	return c.noRouter || (l != nil && l.flags&flagNoRouter != 0)
 }
 
 func (c *core) RequestDial(id node.ID) {
@@ -112,6 +119,9 @@ func (c *core) cardLocked() *message {
 	m := &message{code: codeCard}
 	if c.reach.PortPerPeer {
 		m.flags |= flagPortPerPeer
+	}
+	if c.noRouter {
+		m.flags |= flagNoRouter
 	}
 	if c.reach.NoUDP {
 		m.flags |= flagNoUDP

@@ -23,6 +23,7 @@
 //   - Filter also selects the members of a swarm that are dialled. Only their IDs are known.
 //   - MaxPeers does not count the relays. When it is reached, a new peer displaces one of a swarm that has no
 //     lease. At a relay it limits all sessions, and zero means 4096.
+//   - MaxPendingPeers: zero means 1,024 accepted connections, except with RLPx at a node that is no relay.
 //   - DialRatio reserves slots for the members of swarms that this node chooses.
 //   - ListenAddr is also the UDP port of QUIC, so package discover takes another one. Without ListenAddr a node can
 //     be dialled through its relays, but punches no holes.
@@ -42,3 +43,5 @@ package mesh
 //	rlpx.go        RLPx on the same port
 //	status.go      paths and counters
 //	pace.go        limits how often a peer causes work
+//
+// The tests with simulated routers are in cluster/mesh_test.go, beside that simulation.

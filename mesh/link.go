@@ -62,16 +62,13 @@ func (c *core) runLink(p *p2p.Peer, rw p2p.MsgReadWriter) error {
 func (c *core) addLink(p *p2p.Peer) *link {
 	l := &link{
 		peer: p, id: p.ID(), relayed: !p.Relay().IsZero(), wake: newSignal(), punch: newSignal(),
-		sent: map[uint64][]byte{codeSwarms: {0}, codeTies: {0}}, // a session begins with empty lists
+		sent: make(map[uint64][]byte),
 	}
 	l.toRelay = !l.relayed && c.relays.find(l.id) != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if old := c.current[l.id]; old == nil || l.isLive() {
-		if old != nil {
-			c.rendezvous.remove(l.id)
-			delete(l.sent, codeTies) // the peer remembers those of the old session
-		}
+	if c.current[l.id] == nil || l.isLive() {
+		c.rendezvous.remove(l.id)
 		c.current[l.id] = l
 	}
 	c.review.send()

@@ -98,8 +98,10 @@ type core struct {
 	changed    chan struct{}     // closed and replaced when the swarms or the sessions with relays change
 	relayErrs  map[node.ID]error // of the last dial
 	observed   []string          // addresses of this node
+	noRouter   bool              // the relays see an address of this machine
 	reach      gossip.Reach
 	topology   topology
+	swarmErr   error // of the last dial of a member
 	rendezvous rendezvous
 	rejected   uint64 // sessions
 	warnings   map[string]*lograte.Limit

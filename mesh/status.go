@@ -2,7 +2,9 @@ package mesh
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"time"
 
 	"kith/internal/lograte"
 	"kith/mtls"
@@ -101,16 +103,54 @@ func (c *core) relayStatusLocked() (all []RelayStatus) {
 
 func (c *core) swarmStatusLocked() (all []SwarmStatus) {
 	for id, s := range c.topology.swarms {
-		st := SwarmStatus{Name: s.name}
-		for peer := range c.current {
-			if s.has(peer) || c.topology.isChosenBy(peer, id) {
-				st.Peers++
-			}
-		}
-		all = append(all, st)
+		all = append(all, SwarmStatus{Name: s.name, Peers: c.swarmPeersLocked(id)})
 	}
 	slices.SortFunc(all, func(a, b SwarmStatus) int { return cmp.Compare(a.Name, b.Name) })
 	return all
+}
+
+func (c *core) swarmPeersLocked(id swarmID) (peers int) {
+	for peer := range c.current {
+		if c.topology.swarms[id].has(peer) || c.topology.isChosenBy(peer, id) {
+			peers++
+		}
+	}
+	return peers
+}
+
+// aloneTime is how long a swarm may have no peer before that is logged, as for the server's own search.
+const aloneTime = 10 * time.Second
+
+var errNoMember = errors.New("the relays know no other member, or Filter rejects all")
+
+// whyAlone returns the cause if it is time to log that a swarm has no peer.
+func (c *core) whyAlone(now time.Time) (cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, s := range c.topology.swarms {
+		switch {
+		case c.swarmPeersLocked(id) > 0:
+			s.reportAt = time.Time{}
+		case s.reportAt.IsZero():
+			s.reportAt = now.Add(aloneTime)
+		case !now.Before(s.reportAt):
+			s.reportAt = now.Add(warnEvery)
+			cause = c.swarmErrLocked(s)
+		}
+	}
+	return cause
+}
+
+func (c *core) swarmErrLocked(s *swarm) error {
+	if len(s.listed) == 0 {
+		return cmp.Or(c.relayErrLocked(s.relays[0]), errNoAnswer)
+	}
+	for _, members := range s.listed {
+		if len(members) > 0 {
+			return cmp.Or(c.swarmErr, errNoAnswer)
+		}
+	}
+	return errNoMember
 }
 
 // countLimited logs a rejected session as package relay logs its limits.

@@ -133,6 +133,9 @@ func (c *core) maintainSwarms(slots attach.Server[node.ID]) {
 			c.readOwnLists()
 			c.carryOut(c.planSwarms(), slots)
 		}
+		if err := c.whyAlone(time.Now()); err != nil {
+			c.log.Info("no peers in a swarm", "err", err)
+		}
 	}
 }
 
@@ -194,6 +197,7 @@ func (c *core) dialMember(id node.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.topology.dialling, id)
+	c.swarmErr = err
 	if !usable && c.current[id] == nil {
 		c.topology.lost(id, time.Now())
 	}

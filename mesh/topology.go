@@ -15,7 +15,7 @@ import (
 // time.
 //
 // Each node chooses the next member by ID. That ring connects a swarm with two slots of each node, whatever has
-// happened before; random choices alone need six, and never merge two parts. Random spare members make the paths short,
+// happened before, whereas random choices never merge two parts. Random spare members make the paths short,
 // and bridge the ring while a member is replaced or withholds messages.
 type topology struct {
 	self     node.ID
@@ -34,6 +34,8 @@ type swarm struct {
 	listed map[node.ID][]node.ID // the latest members, by relay
 	next   node.ID               // in the ring; zero if there is none
 	spares []node.ID             // the oldest first
+
+	reportAt time.Time // when to log that it has no peer; zero while it has one
 }
 
 type failure struct {

@@ -15,7 +15,7 @@ import (
 // end are ignored.
 //
 //	0  welcome  flags 1: 01 the sender is a relay
-//	1  card     flags 1: 01 a port for each peer, 02 no UDP · list of (length 1 · IP address · port 2)
+//	1  card     flags 1: 01 a port for each peer, 02 no UDP, 04 no router · list of (length 1 · IP address · port 2)
 //	2  dial     empty
 //	3  swarms   list of (swarm 32)
 //	4  members  swarm 32 · list of (ID 32)
@@ -34,6 +34,7 @@ const (
 	flagServes      = 1
 	flagPortPerPeer = 1
 	flagNoUDP       = 2
+	flagNoRouter    = 4
 
 	maxMessage = 4096
 	maxHosts   = 6

@@ -42,7 +42,9 @@ func (c *config) attachMesh() error {
 	c.mesh = m
 	c.Transport, c.Relay = m.Direct, m.Relayed
 	c.MaxPeers = m.MaxPeers
-	if m.Serves { // all nodes connect at once when a relay has restarted
+	// All nodes connect at once when a relay has restarted. Elsewhere, the 64 circuits of one address would fill the 50
+	// pending handshakes of RLPx.
+	if !c.limitsLikeRLPx() {
 		c.maxPending = cmp.Or(c.server.MaxPendingPeers, DefaultMaxPendingPeersOnDemand)
 	}
 	c.Protocols = append(c.Protocols, m.Protocols...)
@@ -129,19 +131,28 @@ func (c *core) outlivesRun(p *Peer, err error) bool {
 	return errors.Is(err, io.EOF) && p.replaced != nil && c.conns[p.ID()] != nil
 }
 
+// endLookupLocked cancels the direct dial of a relayed peer that had to ask the Discovery. The peer now sends its
+// addresses, and the dial that punches the hole must not share one that waits for a lookup.
+func (c *core) endLookupLocked(t target) {
+	if d := c.dials[t]; c.cfg.mesh != nil && d != nil && len(d.node.Hosts) == 0 && c.conns[t.id] == nil {
+		c.finishLocked(d, nil, false, ErrNoAddress)
+	}
+}
+
 // expectsStrangers reports whether inbound connections are limited as in an open network.
 func (c *config) expectsStrangers() bool { return c.Policy == Fill || c.mesh != nil }
 
-// With the rate of RLPx, a relay would admit 64 nodes behind one router in 28 minutes. Four handshakes a second
-// take about 0.4 % of a processor.
+func (c *config) limitsLikeRLPx() bool { return c.mesh == nil || (c.mesh.UsesRLPx && !c.mesh.Serves) }
+
+// With the rate of RLPx, a relay would admit 64 nodes behind one router in 28 minutes.
 const (
 	meshBurst    = 128
 	meshInterval = time.Second / 4
 )
 
 func (c *config) newThrottle() throttle {
-	if m := c.mesh; m != nil && (m.Serves || !m.UsesRLPx) {
-		return throttle{byNetwork: true, burst: max(meshBurst, m.Sessions), interval: meshInterval}
+	if !c.limitsLikeRLPx() {
+		return throttle{byNetwork: true, burst: max(meshBurst, c.mesh.Sessions), interval: meshInterval}
 	}
 	return throttle{byNetwork: c.expectsStrangers()}
 }

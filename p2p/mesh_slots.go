@@ -30,7 +30,7 @@ func (c *core) Dismiss(id node.ID) {
 // dispensableLocked returns the peer, or nil if the program uses it or it may need this node as a relay.
 func (c *core) dispensableLocked(id node.ID) *Peer {
 	n := c.current(id)
-	if n == nil || n.peer == nil || n.ending() || n.peer.leases > 0 || c.isPreferredLocked(id) {
+	if n == nil || n.peer == nil || n.ending() || n.peer.leases > 0 || c.isPreferredLocked(id) || c.cfg.mesh.Serves {
 		return nil
 	}
 	return n.peer

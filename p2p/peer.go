@@ -336,6 +336,7 @@ func (c *core) addPeer(n *conn, p *Peer) error {
 	for _, t := range []target{{id: p.ID()}, {id: p.ID(), direct: true}} {
 		if t.direct && n.relayed {
 			p.directErr = c.backOff.failures[t].err
+			c.endLookupLocked(t)
 			c.loops.Go(func() { c.seekDirect(p) })
 			continue
 		}

@@ -65,7 +65,7 @@ func (a *Agent) advertiseObservedLocked() {
 		return
 	}
 	if hosts := a.observed.hosts(time.Now()); len(hosts) > 0 {
-		a.publish(hosts)
+		a.publishLocked(hosts)
 	}
 }
 

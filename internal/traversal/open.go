@@ -15,7 +15,9 @@ import (
 type OpenNetwork interface {
 	// SetHosts gets the observed addresses in place of the node.Local, which has its own rules for the signed
 	// record. It must not call the Agent.
-	SetHosts(hosts []string)
+	SetHosts(hosts []string, noRouter bool)
+	// PrefersTCP reports whether this node or a relayed peer is not behind a router.
+	PrefersTCP(peer node.ID) bool
 	// AcceptCircuit reports whether to begin a handshake on a circuit through a peer. It may wait.
 	AcceptCircuit(through node.ID) bool
 }
@@ -23,9 +25,9 @@ type OpenNetwork interface {
 // OpenRelayProtocol is the name of package relay's protocol in an open network, where programs may use "relay".
 const OpenRelayProtocol = "kith-relay"
 
-func (a *Agent) publish(hosts []string) {
+func (a *Agent) publishLocked(hosts []string) {
 	if a.Open != nil {
-		a.Open.SetHosts(hosts)
+		a.Open.SetHosts(hosts, len(a.observed.routers()) == 0)
 		return
 	}
 	a.Server.Local().SetHosts(hosts)
@@ -44,6 +46,15 @@ func (a *Agent) acceptsThrough(id node.ID) bool {
 // canRequestDial reports whether Directory.RequestDial has a way to the node.
 func (a *Agent) canRequestDial(id node.ID) bool {
 	return a.Open == nil || isRelayed(a.Server.Peer(id))
+}
+
+// punch gives TCP its usual lead if it will probably work in one direction, because a request over QUIC costs twice the
+// CPU time. QUIC still follows on both sides, for a firewall. In a cluster, such a member names no relays.
+func (t *punchingTransport) punch(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	if open := t.agent.Open; open != nil && open.PrefersTCP(n.ID) {
+		return t.Transport.Dial(ctx, n)
+	}
+	return t.Punch(ctx, n)
 }
 
 // dialWithoutHole is for a node to which no hole can be punched. In an open network TCP may still work, because

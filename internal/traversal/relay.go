@@ -109,7 +109,7 @@ func (t *punchingTransport) dial(ctx context.Context, n *node.Node, m *gossip.Me
 		}
 	}
 	t.agent.Gossip.RequestDial(n.ID)
-	return t.Punch(ctx, n)
+	return t.punch(ctx, n)
 }
 
 // DialBack dials a member that has requested it. If there is a direct session that works, the member only
