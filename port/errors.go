@@ -78,8 +78,8 @@ type RemoteError struct {
 func (e *RemoteError) Error() string { return "handler failed: " + e.Message }
 
 // An Error is an expected answer of a healthy handler, such as "no such user". A handler may return it, also
-// wrapped, and the caller finds it with errors.As. It counts neither as a failure of the port nor against the
-// provider of a service.
+// wrapped, and the caller finds it with errors.As. It does not count as a failure of the port, and the provider
+// of a service keeps its share of the calls.
 //
 // The caller's error also contains a [*RemoteError] with the Message, which is all that callers before version
 // 0.3.0 receive.

@@ -6,10 +6,7 @@ import "time"
 type Backend[T any] struct {
 	Value T
 
-	running    int     // calls in progress
-	turn       uint64  // Pool.picks when it was last picked
-	errors     float64 // the share of its recent calls that have ended with any error
-	quickError bool    // the last one has taken less time than an answer
+	running int // calls in progress
 
 	capacity  int           // calls in progress after the last rejection
 	penalty   int           // for exceeding it
@@ -23,6 +20,7 @@ type Backend[T any] struct {
 
 	roundTrips
 	handlerTime
+	errorStats
 }
 
 // An Outcome is what an attempt shows about its backend.
@@ -53,14 +51,12 @@ const (
 	// unhealthyAfter failures in a row, distant backends are better than a near one. With 1 % of errors, that
 	// happens by chance once in a million calls.
 	unhealthyAfter = 3
-	// errorMemory is the number of calls over which the share of errors is averaged.
-	errorMemory = 64
 	// busyPenalty is small, because a burst would otherwise go only to the backends that have not just rejected the
 	// end of the last one. Bursts at the capacity of four backends then lose 46 % of their successes.
 	busyPenalty = 4
 	// maxFailures and the penalties keep the load within 32 bits.
 	maxFailures   = 24
-	turnPenalty   = 1 << 16
+	maxErrorLoad  = 1 << 16
 	absentPenalty = 1 << 30
 )
 
@@ -90,10 +86,6 @@ func (b *Backend[T]) healthy(now time.Duration) bool {
 	return !b.full(now) && (b.failures < unhealthyAfter || now >= b.probe)
 }
 
-// errs reports whether b returns clearly more errors than the best backend. Errors that all return, such as for
-// unknown keys, say nothing about any of them.
-func (p *Pool[T]) errs(b *Backend[T]) bool { return b.errors > 2*p.fewestErrors+0.02 }
-
 // An Attempt is a call in progress at one backend.
 type Attempt[T any] struct {
 	Backend *Backend[T]
@@ -120,6 +112,7 @@ func (p *Pool[T]) End(a Attempt[T], o Outcome, now time.Duration) {
 	switch o {
 	case Answered:
 		b.errors -= b.errors / errorMemory
+		p.busy.add(now - a.began)
 		p.answered(a, now)
 	case Declined:
 		p.countError(a, now)
@@ -172,12 +165,6 @@ func (p *Pool[T]) timedOut(a Attempt[T], now time.Duration) {
 	}
 	p.addSample(a, now)
 	p.widen()
-}
-
-func (p *Pool[T]) countError(a Attempt[T], now time.Duration) {
-	b := a.Backend
-	b.errors += (1 - b.errors) / errorMemory
-	b.quickError = p.usual == 0 || a.took(now) <= p.usual
 }
 
 // fail raises the pause only once for calls that fail together, as they do in a short outage.

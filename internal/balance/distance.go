@@ -85,10 +85,11 @@ func (p *Pool[T]) nearLimit(c *Call[T], now time.Duration) time.Duration {
 
 // A handlerTime says how long the calls of a backend take without the distance.
 type handlerTime struct {
-	mean        time.Duration // a moving average
-	concurrency float64       // the calls in progress at which it was measured
-	unanswered  int           // calls begun since the last sample
-	stalled     time.Duration // when unanswered reached minQueue
+	mean               time.Duration // a moving average
+	concurrency        float64       // the calls in progress at which it was measured
+	longest, longestAt time.Duration // the longest sample of about the last minute, and its time
+	unanswered         int           // calls begun since the last sample
+	stalled            time.Duration // when unanswered reached minQueue
 }
 
 func (h *handlerTime) begun(now time.Duration, running int) {
@@ -107,6 +108,9 @@ func (p *Pool[T]) expected(b *Backend[T], now time.Duration) time.Duration {
 	}
 	crowding := max(float64(b.running)/(b.concurrency+minQueue), 1)
 	took := time.Duration(float64(mean) * crowding)
+	if float64(b.running) > 1.5*b.concurrency+minQueue { // a burst may be for the slowest method
+		took = max(took, b.longest)
+	}
 	if b.unanswered >= minQueue {
 		took = max(took, now-b.stalled-b.rtt)
 	}
@@ -119,6 +123,9 @@ func (p *Pool[T]) addSample(a Attempt[T], now time.Duration) {
 	b.mean = average(b.mean, took)
 	b.concurrency = average(b.concurrency, float64(a.running))
 	b.unanswered = 0
+	if took >= b.longest || now-b.longestAt > time.Minute {
+		b.longest, b.longestAt = took, now
+	}
 }
 
 // average is a moving average with the weight that TCP uses for round trips (RFC 6298). A mean of 0 has no samples.

@@ -7,6 +7,7 @@ package balance
 
 //	pool.go      the subset, and the choice of a backend
 //	backend.go   the load and the health of a backend
+//	errors.go    why quick errors attract no calls
 //	distance.go  which backends are near, and when to measure that
 //	retry.go     whether a rejected call is repeated
 
@@ -35,6 +36,7 @@ type Pool[T any] struct {
 	all        []*Backend[T] // in random order; the first ones are the subset
 	wanted     int           // see Wanted
 	usual      time.Duration // the average time of an answer
+	busy       busyTime
 	lastAnswer time.Duration
 	next       int // where the search begins, so that equal backends take turns
 	picks      uint64
@@ -116,10 +118,7 @@ func (p *Pool[T]) leastLoaded(c *Call[T], now, distance time.Duration) int {
 	for n := 0; n < len(subset) && least > 0; n++ {
 		i := (p.next + n) % len(subset)
 		b := subset[i]
-		load := b.load(now)
-		if b.quickError && p.errs(b) && p.picks+1-b.turn < uint64(len(subset)) { // quick errors make it look idle, so it waits for its turn
-			load += turnPenalty
-		}
+		load := max(b.load(now), p.errorLoad(b, now))
 		if load < least && p.distance(b) <= distance && !c.Tried(b) {
 			best, least = i, load
 		}

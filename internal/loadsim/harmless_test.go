@@ -14,6 +14,8 @@ func TestHarmless(t *testing.T) {
 	quick := flow{Name: "quick", Rate: 20, Work: 5 * ms, Timeout: sec, Bypass: true}
 	slow := flow{Name: "slow", Rate: 50, Work: 600 * ms, Sigma: 0.1, Timeout: sec}
 	pause, homes := span{5 * sec, 7 * sec}, []provider{{Trip: 2 * ms}, {Trip: 20 * ms}, {Trip: 20 * ms}, {Trip: 20 * ms}}
+	regions, always := []provider{{}, {Trip: 80 * ms}, {Trip: 80 * ms}}, span{To: ever}
+	unequal := []provider{{Faulty: always, Errors: 0.1, Expected: true}, {Faulty: always, Slowdown: 6}, {Faulty: always, Slowdown: 6}}
 	for name, w := range map[string]workload{
 		"an overloaded method":   {Service: service{Slots: 10}, Flows: []flow{slow, quick}},
 		"a method that hangs":    {Service: service{Reaction: continues}, Flows: []flow{{Rate: 80, Work: 5 * sec, Timeout: sec}, quick}},
@@ -24,6 +26,9 @@ func TestHarmless(t *testing.T) {
 		"handlers never return":  {Service: service{Reaction: continues}, Flows: []flow{{Rate: 100, Work: ever, Timeout: sec, During: pause}, slow}},
 		"one burst is too large": {Service: service{Workers: 10}, Flows: []flow{{Burst: 60, Every: sec, Work: 100 * ms, Timeout: 2 * sec}, {Burst: 300, Work: 100 * ms, Timeout: 2 * sec}}},
 		"distant workers":        {Service: service{Slots: 1}, Providers: homes, Callers: 12, Flows: []flow{{Loops: 12, Work: 200 * ms, Timeout: 5 * sec}}},
+		"slow bursts":            {Service: service{Slots: 2}, Providers: regions, Flows: []flow{quick, {Burst: 18, Every: 2 * sec, Work: 200 * ms, Timeout: sec}}},
+		"a heavy tail":           {Service: service{Slots: 2}, Flows: []flow{{Rate: 48, Work: 32 * ms, Sigma: 1.5, Timeout: sec}}},
+		"a fast provider errs":   {Service: service{Slots: 2}, Providers: unequal, Flows: []flow{{Rate: 110, Work: 17 * ms, Timeout: 500 * ms}}},
 		"one-way jobs":           {Providers: homes, Flows: []flow{{Rate: 10, Work: 200 * ms, Timeout: 5 * sec, OneWay: true}}},
 		"many workers":           {Service: service{Slots: 1}, Providers: make([]provider, 96), Flows: []flow{{Loops: 96, Work: sec, Timeout: 5 * sec}}},
 	} {

@@ -44,7 +44,7 @@ func (d *detector) answered(t Ticket, now time.Duration, limited bool) {
 		d.sparedUntil = max(d.sparedUntil, now+t.timeout)
 	}
 	d.lastAnswer = now
-	d.misses = max(d.misses-2, 0)
+	d.misses = max(d.misses-2, -2*enough)
 	if float64(took) <= prompt*float64(t.timeout) {
 		d.misses = 0
 		d.sparedUntil = max(d.sparedUntil, now+spare)

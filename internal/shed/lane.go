@@ -15,8 +15,8 @@ const (
 	minWait = 5 * time.Millisecond
 	// Long waits are tried again after firstEpisode timeouts, because short ones also reject requests below the
 	// capacity. While the overload returns, that time grows to maxEpisode.
-	firstEpisode = 1
-	maxEpisode   = 16
+	firstEpisode = 2
+	maxEpisode   = 32
 	// lastMoment is the part of its timeout for which a held request runs, and the margin for a rejection.
 	lastMoment = 64
 )
@@ -137,8 +137,8 @@ func (l *lane[T]) done(t Ticket, now time.Duration, o Outcome) {
 	}
 }
 
-// waitedInVain begins an episode if that has gone on for half as long as callers wait. The end of one burst, or the
-// cancellation of one batch, says nothing about later requests.
+// waitedInVain begins an episode if that has gone on for as long as callers wait. A stall, one burst or the
+// cancellation of one batch says nothing about later requests.
 func (l *lane[T]) waitedInVain(now, patience time.Duration) {
 	if now < l.episode.end {
 		return
@@ -149,7 +149,7 @@ func (l *lane[T]) waitedInVain(now, patience time.Duration) {
 	}
 	v.excess = min(v.excess+1, enough)
 	v.patience = max(v.patience, patience)
-	if v.excess >= enough/2 && now-v.since > v.patience/2 {
+	if v.excess >= enough/2 && now-v.since > v.patience {
 		l.episode.begin(now, v.patience)
 		v.excess = 0
 	}

@@ -105,8 +105,7 @@ func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
 
 func (l *limiter) begin(now time.Duration, trial bool) {
 	running, capacity := float64(l.running), l.capacity()
-	share := max(target, float64(l.unloaded)/float64(l.patience))
-	l.lower(now, max(share*min(capacity, running), running/leastShare))
+	l.lower(now, max(l.aim()*min(capacity, running), running/leastShare))
 	l.trial = trial
 	l.reached = now
 	l.badRounds = 0
@@ -156,8 +155,8 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	default:
 		r.answered++
 	}
-	if !timedOut && l.duration < l.unloaded*5/4 { // there is no queue, so the cause may have ended
-		l.limit = max(l.limit, 1.5*l.concurrency)
+	if !timedOut && l.duration < l.unloaded*9/8 { // there is no queue, so the cause may have ended
+		l.limit = max(l.limit, min(1.5*l.concurrency, l.tolerated()*l.capacity()))
 	}
 	switch {
 	case l.attempts == 0 && r.overtaking > 1+r.answered/50:
@@ -167,12 +166,20 @@ func (l *limiter) measure(t Ticket, now time.Duration, timedOut bool) {
 	}
 }
 
+// tolerated returns the part of their timeout that requests may use in a good round.
+func (l *limiter) tolerated() float64 {
+	return max(prompt, (1+float64(l.unloaded)/float64(l.patience))/2)
+}
+
+// aim returns the part that they should use.
+func (l *limiter) aim() float64 { return max(target, float64(l.unloaded)/float64(l.patience)) }
+
 // adjust ends a round.
 func (l *limiter) adjust(now time.Duration) {
 	r := l.round
 	l.round = round{}
 	used := float64(r.total) / float64(r.answered+r.missed) / float64(l.patience)
-	if used > prompt || 4*r.missed > r.answered {
+	if used > l.tolerated() || 4*r.missed > r.answered {
 		l.cut(now, used, r.answered)
 		return
 	}
@@ -193,6 +200,6 @@ func (l *limiter) cut(now time.Duration, used float64, answered int) {
 	case l.trial && answered == 0 && l.badRounds > 1:
 		l.lease = now
 	case l.badRounds <= maxCuts:
-		l.lower(now, l.limit*target/min(max(used, prompt), 1))
+		l.lower(now, l.limit*min(l.aim()/min(used, 1), 0.85))
 	}
 }

@@ -1,0 +1,55 @@
+package balance
+
+import (
+	"math"
+	"time"
+)
+
+// errorMemory is the number of calls over which errors and times are averaged.
+const errorMemory = 64
+
+// errorStats describe the calls of a backend that have ended with any error.
+type errorStats struct {
+	errors    float64 // their share of the recent calls
+	recent    float64 // their number as of lastError; each fades while an answer would have been in progress
+	lastError time.Duration
+	turn      uint64 // Pool.picks when the backend was last picked
+}
+
+// A busyTime is the mean duration of the calls that are in progress at a random moment. A plain mean would hide
+// a slow method behind a frequent quick one.
+type busyTime struct{ sum, squares float64 }
+
+func (t *busyTime) add(d time.Duration) {
+	x := float64(d)
+	t.sum += x - t.sum/errorMemory
+	t.squares += x*x - t.squares/errorMemory
+}
+
+// fading returns how much of an error counts after some time. On average, it counts twice as long as an answer takes.
+func (t *busyTime) fading(age time.Duration) float64 {
+	if t.sum == 0 {
+		return 1
+	}
+	return math.Exp(-float64(age) * t.sum / (2 * t.squares))
+}
+
+// errs reports whether b returns clearly more errors than the best backend. Errors that all return, such as for
+// unknown keys, say nothing about any of them.
+func (p *Pool[T]) errs(b *Backend[T]) bool { return b.errors > 2*p.fewestErrors+0.02 }
+
+func (p *Pool[T]) countError(a Attempt[T], now time.Duration) {
+	b := a.Backend
+	b.errors += (1 - b.errors) / errorMemory
+	b.recent = b.recent*p.busy.fading(now-b.lastError) + p.busy.fading(a.took(now))
+	b.lastError = now
+}
+
+// errorLoad is the least load of a backend whose quick errors make it look idle. Without it, one of three attracts
+// 76 % of the calls. It does not keep the backend from its turn, because the errors may be correct.
+func (p *Pool[T]) errorLoad(b *Backend[T], now time.Duration) int {
+	if !p.errs(b) || p.picks+1-b.turn >= uint64(len(p.subset())) {
+		return 0
+	}
+	return int(min(math.Round(b.recent*p.busy.fading(now-b.lastError)), maxErrorLoad))
+}
