@@ -60,4 +60,5 @@ package mtls
 //
 // The smaller ones are lookup.go (host names), conn.go (sessions over circuits), outside.go (the address
 // that a peer sees), clock.go (the offset of its clock), quic_window.go (flow control of QUIC), clone.go
-// (copies a Transport), proxy.go (dials through an HTTP proxy) and socket_*.go (socket options).
+// (copies a Transport), open.go (for package mesh), proxy.go (dials through an HTTP proxy) and
+// socket_*.go (socket options).

@@ -34,6 +34,7 @@ package p2p
 //	accept.go     inbound connections, limited in number; throttle.go limits them per address
 //	admit.go      dialled and accepted connections: hello, limits, duplicate connections
 //	relay.go      a second transport for nodes without a direct way, and the change between both
+//	mesh.go       what differs with a Mesh; mesh_slots.go shares MaxPeers with its swarms
 //	peer.go       a connected Peer, its leases and its end
 //	run.go        calls Run, and closes the protocol or the session afterwards
 //	everyone.go   connects to all members for a protocol with Everyone
