@@ -327,6 +327,24 @@ func TestMesh_IdleServiceStaysReachable(t *testing.T) {
 	})
 }
 
+func TestMesh_KeepsOnlyItsOwnRelays(t *testing.T) {
+	withMesh(t, 4, func(t *testing.T, s *simMesh) {
+		n := s.online(noUDP, func(n *meshNode) { n.MaxPeers = 64 })
+		for _, step := range []struct {
+			change func(string) error
+			relays int
+		}{{n.mesh.Join, 4}, {n.mesh.Leave, 2}} {
+			for i := range 32 {
+				s.check(step.change(fmt.Sprint(i)))
+			}
+			time.Sleep(70 * time.Second)
+			if got := len(n.Peers()); got != step.relays {
+				t.Errorf("the node has sessions with %d relays, want %d", got, step.relays)
+			}
+		}
+	})
+}
+
 // A meshChatter counts the messages in its rooms.
 type meshChatter struct {
 	*meshNode
@@ -387,7 +405,6 @@ func (s *simMesh) chat(all []*meshChatter) {
 	if sessions > len(all) {
 		s.t.Errorf("the settled nodes count %d new sessions, want hardly any", sessions)
 	}
-	s.t.Log("new sessions:", sessions)
 }
 
 func TestMesh_Chat(t *testing.T) {

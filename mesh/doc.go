@@ -20,6 +20,7 @@
 //
 //   - Admit: a relay that it rejects is still used, but runs none of the Protocols. At a relay, it decides which
 //     nodes may use it.
+//   - Protocols: a Run that returns disconnects the peer, as over RLPx, but not a session with a relay.
 //   - Filter also selects the members of a swarm that are dialled. Only their IDs are known.
 //   - MaxPeers does not count the relays. When it is reached, a new peer displaces one of a swarm that has no
 //     lease. At a relay it limits all sessions, and zero means 4096.

@@ -158,7 +158,13 @@ func (n *Network) check(s *p2p.Server) error {
 	case n.RLPx && n.Net != nil:
 		return errors.New("RLPx and Net are both set, but RLPx would bypass Net")
 	}
-	return relayList(n.Relays).check()
+	if err := relayList(n.Relays).check(); err != nil {
+		return err
+	}
+	if n.Serve == nil && relayList(n.Relays).find(node.V4ID(s.PrivateKey.Public())) != nil {
+		return errors.New("this node has the key of one of the Relays, but no Serve")
+	}
+	return nil
 }
 
 func (n *Network) newCore(s *p2p.Server, maxPeers int) (*core, error) {
@@ -250,7 +256,7 @@ func (c *core) run(slots attach.Server[node.ID]) {
 	c.agent.Start()
 	for _, r := range c.relays {
 		if r.ID != c.self {
-			c.loops.Go(func() { c.keepRelay(r) })
+			c.loops.Go(func() { c.keepRelay(r, slots) })
 		}
 	}
 	c.loops.Go(c.mapQUIC)

@@ -74,6 +74,7 @@ func TestStart_Rejects(t *testing.T) {
 		"another running": func(s *p2p.Server, _ *Network) { s.Mesh, s.ListenAddr = relay.Mesh, "127.0.0.1:0" },
 		"Policy Fill":     func(s *p2p.Server, _ *Network) { s.Policy = p2p.OnDemand },
 		"MaxPeers is 1":   func(s *p2p.Server, _ *Network) { s.MaxPeers = 1 },
+		"but no Serve":    func(s *p2p.Server, _ *Network) { s.PrivateKey = relay.PrivateKey },
 		"ListenAddr":      func(_ *p2p.Server, n *Network) { n.Serve = &Limits{} },
 		"no Relays":       func(_ *p2p.Server, n *Network) { n.Relays = nil },
 		"Relays[0]":       func(_ *p2p.Server, n *Network) { n.Relays[0].Hosts = nil },
@@ -176,6 +177,14 @@ func TestCircuit_OnlyThroughConfiguredRelays(t *testing.T) {
 	caller := startNode(t, "caller", &Network{Relays: []*node.Node{relay.Self()}})
 	if _, err := caller.Dial(t.Context(), &node.Node{ID: target.Self().ID}); err == nil {
 		t.Error("a node accepts a circuit through an ordinary peer")
+	}
+}
+
+func TestDial_OfflineNode(t *testing.T) {
+	relay := startNode(t, "relay", &Network{Serve: &Limits{}}).Self()
+	_, err := startNode(t, "caller", &Network{Relays: []*node.Node{relay}}).Dial(t.Context(), &node.Node{ID: node.ID{1}})
+	if want := relay.Short() + ": no session with the node"; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("Dial = %v, want an error that ends with %q", err, want)
 	}
 }
 

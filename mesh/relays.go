@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/attach"
 	"kith/internal/deadline"
 	"kith/internal/lograte"
 	"kith/node"
@@ -22,6 +23,9 @@ const (
 	// The pause between two dials of a relay doubles from firstRedial to lastRedial.
 	firstRedial = 250 * time.Millisecond
 	lastRedial  = 8 * time.Second
+	// unusedEvery is how often sessions with the relays of other nodes are closed if they carry no circuit. Otherwise
+	// every relay would soon have a session with every node.
+	unusedEvery = time.Minute
 	warnEvery   = 10 * time.Minute
 )
 
@@ -75,22 +79,30 @@ func (c *core) needsLocked(relay node.ID) bool {
 	return slices.Contains(c.relays.homes(c.self), relay) || len(c.swarmsAtLocked(relay)) > 0
 }
 
+func (c *core) needs(relay node.ID) (needed bool, changed <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.needsLocked(relay), c.changed
+}
+
 func (c *core) notifyLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
 // awaitNeed returns false after Close.
-func (c *core) awaitNeed(relay node.ID) bool {
+func (c *core) awaitNeed(relay node.ID, slots attach.Server[node.ID]) bool {
+	unused := time.NewTicker(unusedEvery)
+	defer unused.Stop()
 	for c.ctx.Err() == nil {
-		c.mu.Lock()
-		needed, changed := c.needsLocked(relay), c.changed
-		c.mu.Unlock()
+		needed, changed := c.needs(relay)
 		if needed {
 			return true
 		}
 		select {
 		case <-changed:
+		case <-unused.C:
+			slots.Dismiss(relay)
 		case <-c.ctx.Done():
 		}
 	}
@@ -98,10 +110,10 @@ func (c *core) awaitNeed(relay node.ID) bool {
 }
 
 // keepRelay dials a relay whenever this node needs it and has no session with it.
-func (c *core) keepRelay(r *node.Node) {
+func (c *core) keepRelay(r *node.Node, slots attach.Server[node.ID]) {
 	var warnings lograte.Limit
 	pause := firstRedial
-	for c.awaitNeed(r.ID) {
+	for c.awaitNeed(r.ID, slots) {
 		stayed, err := c.holdRelay(r)
 		if c.ctx.Err() != nil || errors.Is(err, p2p.ErrClosed) {
 			return
@@ -109,7 +121,7 @@ func (c *core) keepRelay(r *node.Node) {
 		c.mu.Lock()
 		c.relayErrs[r.ID] = err
 		c.mu.Unlock()
-		if stayed > lastRedial {
+		if err == nil || stayed > lastRedial {
 			pause = firstRedial
 		} else if !errors.Is(err, p2p.DiscQuitting) {
 			c.log.Log(c.ctx, warnings.Level(warnEvery), "cannot connect to a relay", "peer", r.Short(), "err", err)
@@ -119,7 +131,8 @@ func (c *core) keepRelay(r *node.Node) {
 	}
 }
 
-// holdRelay returns how long the session has lasted, and why there is none now.
+// holdRelay returns how long the session has lasted, and why there is none now. The error is nil if the relay is no
+// longer needed.
 func (c *core) holdRelay(r *node.Node) (time.Duration, error) {
 	lease, err := c.server.DialDirect(c.ctx, r)
 	if err != nil {
@@ -127,8 +140,17 @@ func (c *core) holdRelay(r *node.Node) (time.Duration, error) {
 	}
 	defer lease.Release()
 	p := lease.Peer()
-	<-p.Done()
-	return time.Since(p.Since()), p.Err()
+	for {
+		needed, changed := c.needs(r.ID)
+		if !needed {
+			return time.Since(p.Since()), nil
+		}
+		select {
+		case <-changed:
+		case <-p.Done():
+			return time.Since(p.Since()), p.Err()
+		}
+	}
 }
 
 var (

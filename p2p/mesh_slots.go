@@ -22,7 +22,12 @@ func (c *core) SetSlots(s attach.Slots[node.ID]) {
 func (c *core) Dismiss(id node.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := c.dispensableLocked(id); p != nil {
+	p := c.dispensableLocked(id)
+	if p == nil {
+		return
+	}
+	onlyRelays := c.cfg.isRelay(id) && len(p.protos) == len(c.cfg.mesh.Protocols)
+	if onlyRelays || !c.trusted[id] {
 		c.dismissLocked(p, DiscRequested)
 	}
 }
@@ -30,7 +35,7 @@ func (c *core) Dismiss(id node.ID) {
 // dispensableLocked returns the peer, or nil if the program uses it or it may need this node as a relay.
 func (c *core) dispensableLocked(id node.ID) *Peer {
 	n := c.current(id)
-	if n == nil || n.peer == nil || n.ending() || n.peer.leases > 0 || c.isPreferredLocked(id) || c.cfg.mesh.Serves {
+	if n == nil || n.peer == nil || n.ending() || n.peer.leases > 0 || c.isStaticLocked(id) || c.cfg.mesh.Serves {
 		return nil
 	}
 	return n.peer
@@ -125,7 +130,7 @@ func (c *core) displaceableLocked(by node.ID, chosenToo bool) (ring *Peer) {
 	for id, use := range c.swarm.Uses {
 		p := c.dispensableLocked(id)
 		switch {
-		case p == nil, id == by, use.Chosen && !chosenToo:
+		case p == nil, id == by, c.trusted[id], use.Chosen && !chosenToo:
 		case !use.Ring:
 			return p
 		case !c.swarm.Uses[by].Chosen:

@@ -33,7 +33,8 @@ type Parts[Transport, Pending, Protocol, Discovery, Peer, PublicKey any, ID comp
 type Server[ID comparable] interface {
 	// SetSlots keeps its argument.
 	SetSlots(Slots[ID])
-	// Dismiss disconnects a peer, unless it is leased, static or trusted. It does not wait.
+	// Dismiss disconnects a peer, unless it is leased, static or trusted. A relay counts as trusted only if it runs
+	// protocols of the program. Dismiss does not wait.
 	Dismiss(ID)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"kith/internal/dialrace"
+	"kith/internal/operr"
 	"kith/node"
 	"kith/p2p"
 	"kith/relay"
@@ -70,6 +71,26 @@ func (t *punchingTransport) dialWithoutHole(ctx context.Context, n *node.Node, w
 // session with the relay. In an open network, the first dial of a program opens that session.
 func (a *Agent) isStarting(through *p2p.Peer, err error) bool {
 	return errors.Is(err, relay.Unconnected) && a.Open != nil && through.Err() == nil && through.Runs(OpenRelayProtocol)
+}
+
+func (a *Agent) scheme() node.Scheme {
+	if a.Open != nil {
+		return node.V4
+	}
+	return node.Cert
+}
+
+// describeCircuit names the relay in an error as an open network does. Package relay writes the IDs of clusters.
+func (a *Agent) describeCircuit(err error) error {
+	e, ok := errors.AsType[*relay.Error](err)
+	if !ok || a.Open == nil {
+		return err
+	}
+	text := node.V4.Short(e.Relay) + ": " + e.Reason.Error()
+	if e.Text != "" {
+		text += ": " + e.Text
+	}
+	return operr.New(text, err)
 }
 
 // IsNeighbour reports whether host is in a local network of the usual size with one of own.

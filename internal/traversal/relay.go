@@ -218,7 +218,8 @@ func (t *relayTransport) dial(ctx context.Context, n *node.Node) (p2p.Session, e
 		return nil, err
 	}
 	return dialrace.Dial(ctx, relays, func(ctx context.Context, through node.ID) (p2p.Session, error) {
-		return t.dialThrough(ctx, through, n.ID)
+		s, err := t.dialThrough(ctx, through, n.ID)
+		return s, t.agent.describeCircuit(err)
 	}, func(s p2p.Session) { s.Close(p2p.DiscRequested) })
 }
 
@@ -290,7 +291,7 @@ func (t *relayTransport) otherRelays(id node.ID, named []node.ID) (ids []node.ID
 }
 
 func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (p2p.Session, error) {
-	lease, err := t.agent.Server.DialDirect(ctx, &node.Node{ID: through})
+	lease, err := t.agent.Server.DialDirect(ctx, &node.Node{ID: through, Scheme: t.agent.scheme()})
 	if err != nil {
 		return nil, err
 	}
