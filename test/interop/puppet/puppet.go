@@ -49,6 +49,7 @@ type Order struct {
 const (
 	Listens = "listens" // Enode
 	Runs    = "runs"    // Proto has started with Peer
+	Secured = "secured" // a node with a Mesh has a session with Peer: TLS
 	Sent    = "sent"    // Size and Sum of a blob
 	Got     = "got"     // Proto, Code, Size, Sum, and Text if it is a list of one string
 	Flooded = "flooded" // Text was received, or sent for the first time
@@ -68,6 +69,7 @@ type Event struct {
 	Enode string `json:"enode,omitempty"`
 	Proto string `json:"proto,omitempty"`
 	Text  string `json:"text,omitempty"`
+	TLS   bool   `json:"tls,omitempty"`
 	Code  uint64 `json:"code,omitempty"`
 	Size  int    `json:"size,omitempty"`
 	Sum   string `json:"sum,omitempty"` // first 8 bytes of the SHA-256 hash of the payload

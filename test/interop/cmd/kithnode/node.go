@@ -17,6 +17,7 @@ import (
 	"kith/crypto"
 	"kith/discover"
 	"kith/interop/puppet"
+	"kith/mesh"
 	knode "kith/node"
 	"kith/p2p"
 )
@@ -28,6 +29,7 @@ func main() {
 	flag.IntVar(&c.maxPeers, "max", 50, "maximum number of peers of a node")
 	flag.StringVar(&c.protos, "protos", "MyProtocol,blob,flood", "protocols of the nodes")
 	flag.StringVar(&c.boot, "boot", "", "enode URL of a boot node, or - for the first node; enables discovery")
+	flag.Func("mesh", "use package mesh: tls, or rlpx to allow both", c.setMesh)
 	count := flag.Int("n", 1, "number of nodes")
 	flag.Parse()
 	if err := run(c, *count); err != nil {
@@ -54,6 +56,15 @@ func run(c *config, count int) error {
 type config struct {
 	key, listen, protos, boot string
 	maxPeers                  int
+	mesh, rlpx                bool
+}
+
+func (c *config) setMesh(mode string) error {
+	if mode != "tls" && mode != "rlpx" {
+		return errors.New("want tls or rlpx")
+	}
+	c.mesh, c.rlpx = true, mode == "rlpx"
+	return nil
 }
 
 type node struct {
@@ -81,6 +92,9 @@ func (c *config) start(number int, a *puppet.Actor) (*node, error) {
 		ListenAddr: net.JoinHostPort(host, "0"),
 		Logger:     slog.New(&refusals{actor: a}),
 		Protocols:  c.protocols(a),
+	}
+	if c.mesh {
+		n.server.Mesh = &mesh.Network{RLPx: c.rlpx}
 	}
 	if c.boot != "" {
 		d, err := c.discovery()
@@ -139,6 +153,9 @@ func (c *config) protocols(a *puppet.Actor) []p2p.Protocol {
 	var all []p2p.Protocol
 	for _, name := range strings.Split(c.protos, ",") {
 		all = append(all, p2p.Protocol{Name: name, Version: 1, Length: max(1, lengths[name]), Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+			if c.mesh && name == puppet.FooBar {
+				a.Tell(puppet.Event{Event: puppet.Secured, Peer: p.ID().Hex(), TLS: mesh.IsTLS(p), Reason: puppet.NoReason})
+			}
 			read := func() (uint64, []byte, error) {
 				msg, err := rw.ReadMsg()
 				return msg.Code, msg.Payload, err
