@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -69,7 +70,7 @@ var (
 
 const noUDP = "meta l4proto udp drop"
 
-var topologies = append([]topology{
+var topologies = slices.Concat([]topology{
 	{name: "a", about: "two homes", sites: homes(2, home)},
 	{name: "homes", about: "six homes", sites: homes(6, home)},
 	{name: "homes14", about: "14 homes", sites: homes(14, home)},
@@ -107,7 +108,7 @@ var topologies = append([]topology{
 	{name: "proxy", about: "an office whose only way out is tinyproxy, which restarts", sites: []site{{members: "S"}, {members: "A A2", router: proxyOnly}, {members: "B", router: home}}, test: testProxy},
 	{name: "metered", about: "a home and a mobile network with the setting for metered links, and three other homes", sites: meteredSites(), test: testMetered, long: true},
 	{name: "hour", about: "14 homes for an hour", sites: homes(14, home), test: testHour, long: true},
-}, survivalTopologies()...)
+}, survivalTopologies(), openTopologies())
 
 // homes returns a public seed and n sites with a member and a router each.
 func homes(n int, r *router) []site {
