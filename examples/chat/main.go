@@ -1,11 +1,12 @@
-// Command chat is a chat room in an open network. It publishes each line of its input, and prints
-// those of all nodes in the room.
+// Command chat is a chat with rooms in an open network. It publishes each line of its input, and prints
+// those of all nodes in its rooms.
 //
-//	go run kith/examples/chat              prints its enode URL
-//	go run kith/examples/chat enode://…    joins through these nodes
+//	go run kith/examples/chat -relays enode://…    finds the others through the line of kith relay
+//	go run kith/examples/chat [enode://…]          without a relay: prints its URL, and dials these nodes
 //
-// The nodes forward each other's messages, so it is enough to be connected to one of them. A message
-// is signed by its author, but not encrypted: every node that joins can read it.
+// It begins in the room lobby. "/join NAME" enters another one and writes there, and "/leave NAME" leaves one.
+// A room is a topic, which carries the lines, and a swarm, which connects its subscribers. A line is signed by
+// its author, and every node that knows the name of the room can read it.
 package main
 
 import (
@@ -15,75 +16,131 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
 	"kith/crypto"
+	"kith/mesh"
 	"kith/node"
 	"kith/p2p"
 	"kith/topic"
 )
 
-const room = "chat.lobby"
+// prefix separates the rooms from the topics and swarms of other applications.
+const prefix = "chat."
 
 func main() {
 	listen := flag.String("listen", ":0", "the `address` at which other nodes can join")
+	relays := flag.String("relays", "", "the `lines` that kith relay has printed, separated by spaces")
 	flag.Parse()
-	if err := run(*listen, flag.Args()); err != nil && !errors.Is(err, context.Canceled) {
+	if err := run(*listen, strings.Fields(*relays), flag.Args()); err != nil && !errors.Is(err, context.Canceled) {
 		fmt.Fprintln(os.Stderr, "chat:", err)
 		os.Exit(1)
 	}
 }
 
-func run(listen string, peers []string) error {
+func run(listen string, relays, peers []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := join(listen, peers)
+	c, err := start(listen, relays, peers, os.Stdout)
 	if err != nil {
 		return err
 	}
-	fmt.Println("others can join through", c.server.Self())
+	if c.network == nil {
+		fmt.Println("others can join through", c.server.Self())
+	}
 	ctx, end := context.WithCancelCause(ctx)
 	go func() { end(c.send(ctx, os.Stdin, os.Stderr)) }() // reading the input cannot be cancelled
-	end(c.print(ctx, os.Stdout))
-	if err := c.leave(); err != nil {
+	<-ctx.Done()
+	if err := c.close(); err != nil {
 		return err
 	}
 	return context.Cause(ctx)
 }
 
-// A chat is one node in the room.
+// A chat is one node.
 type chat struct {
-	hub    *topic.Hub
-	sub    *topic.Subscription
-	server *p2p.Server
+	hub     *topic.Hub
+	server  *p2p.Server
+	network *mesh.Network // nil without relays
+	rooms   map[string]*topic.Subscription
+	current string      // the room that gets the input
+	screen  *log.Logger // several rooms write to it at once
+	readers sync.WaitGroup
 }
 
-// join starts a node that stays connected to the peers.
-func join(listen string, peers []string) (*chat, error) {
+// start starts a node in the lobby.
+func start(listen string, relays, peers []string, out io.Writer) (*chat, error) {
 	key, err := crypto.GenerateKey()
 	if err != nil {
 		return nil, err
 	}
-	c := &chat{hub: &topic.Hub{PrivateKey: key, MaxMessage: 1000, Validate: printable}}
+	c := &chat{rooms: make(map[string]*topic.Subscription), screen: log.New(out, "", 0)}
+	c.hub = &topic.Hub{PrivateKey: key, MaxMessage: 1000, Validate: printable}
 	c.server = &p2p.Server{PrivateKey: key, ListenAddr: listen, Protocols: []p2p.Protocol{c.hub.Protocol()}}
-	for _, text := range peers {
-		peer, err := node.Parse(text)
+	if c.server.StaticNodes, err = parse(peers); err != nil {
+		return nil, err
+	}
+	if len(relays) > 0 {
+		c.network = new(mesh.Network)
+		if c.network.Relays, err = parse(relays); err != nil {
+			return nil, err
+		}
+		c.server.Mesh = c.network
+	}
+	if err := c.server.Start(); err != nil {
+		return nil, errors.Join(err, c.close())
+	}
+	if err := c.join("lobby"); err != nil {
+		return nil, errors.Join(err, c.close())
+	}
+	return c, nil
+}
+
+func parse(urls []string) (nodes []*node.Node, err error) {
+	for _, url := range urls {
+		n, err := node.Parse(url)
 		if err != nil {
 			return nil, err
 		}
-		c.server.StaticNodes = append(c.server.StaticNodes, peer)
+		nodes = append(nodes, n)
 	}
-	if c.sub, err = c.hub.Subscribe(room); err != nil {
-		return nil, err
+	return nodes, nil
+}
+
+func (c *chat) join(room string) error {
+	if c.rooms[room] == nil {
+		sub, err := c.hub.Subscribe(prefix + room)
+		if err != nil {
+			return err
+		}
+		if c.network != nil {
+			if err := c.network.Join(prefix + room); err != nil {
+				return errors.Join(err, sub.Close())
+			}
+		}
+		c.rooms[room] = sub
+		c.readers.Go(func() { c.print(room, sub) })
 	}
-	if err := c.server.Start(); err != nil {
-		return nil, errors.Join(err, c.hub.Close())
+	c.current = room
+	return nil
+}
+
+func (c *chat) leave(room string) error {
+	sub := c.rooms[room]
+	if sub == nil {
+		return fmt.Errorf("you are not in the room %q", room)
 	}
-	return c, nil
+	delete(c.rooms, room)
+	if c.network == nil {
+		return sub.Close()
+	}
+	return errors.Join(sub.Close(), c.network.Leave(prefix+room))
 }
 
 // printable rejects messages that could control a terminal. They are neither shown nor forwarded.
@@ -94,33 +151,44 @@ func printable(m topic.Message) error {
 	return nil
 }
 
-// send publishes the lines of in, and reports those that are not allowed to warnings.
+// send handles the lines of in, and reports those that fail to warnings.
 func (c *chat) send(ctx context.Context, in io.Reader, warnings io.Writer) error {
 	lines := bufio.NewScanner(in)
 	for lines.Scan() {
-		err := c.hub.Publish(ctx, room, lines.Bytes())
-		if errors.Is(err, topic.ErrRejected) || errors.Is(err, topic.ErrTooLarge) {
+		if err := c.handle(ctx, lines.Text()); err != nil {
 			fmt.Fprintln(warnings, "not sent:", err)
-		} else if err != nil {
-			return err
 		}
 	}
 	return lines.Err()
 }
 
-// print writes the messages to out until ctx is cancelled.
-func (c *chat) print(ctx context.Context, out io.Writer) error {
-	for m, err := range c.sub.Messages(ctx) {
-		if gap, ok := errors.AsType[*topic.GapError](err); ok {
-			fmt.Fprintf(out, "(lines of %.8s are missing here)\n", gap.Publisher)
-		} else if err != nil {
-			return err
-		} else {
-			fmt.Fprintf(out, "%.8s: %s\n", m.Publisher, m.Data)
-		}
+func (c *chat) handle(ctx context.Context, line string) error {
+	switch command, room, _ := strings.Cut(line, " "); {
+	case command == "/join":
+		return c.join(room)
+	case command == "/leave":
+		return c.leave(room)
+	case c.rooms[c.current] == nil:
+		return errors.New("choose a room with /join NAME")
 	}
-	return nil
+	return c.hub.Publish(ctx, prefix+c.current, []byte(line))
 }
 
-// leave closes the hub first, because it needs the server to send the last lines.
-func (c *chat) leave() error { return errors.Join(c.hub.Close(), c.server.Close()) }
+// print shows the lines of a room until its subscription is closed.
+func (c *chat) print(room string, sub *topic.Subscription) {
+	for m, err := range sub.Messages(context.Background()) {
+		if gap, ok := errors.AsType[*topic.GapError](err); ok {
+			c.screen.Printf("[%s] (lines of %.8s are missing here)", room, gap.Publisher)
+		} else if err == nil {
+			c.screen.Printf("[%s] %.8s: %s", room, m.Publisher, m.Data)
+		} else if !errors.Is(err, topic.ErrClosed) {
+			c.screen.Printf("[%s] (%v)", room, err)
+		}
+	}
+}
+
+// close closes the hub first, because it needs the server to send the last lines.
+func (c *chat) close() error {
+	defer c.readers.Wait()
+	return errors.Join(c.hub.Close(), c.server.Close())
+}

@@ -98,6 +98,7 @@ var layers = map[string]int{
 	"kith/examples/chat":           15,
 	"kith/examples/crawler":        15,
 	"kith/examples/foobar":         15,
+	"kith/examples/sendfile":       13,
 	"kith/examples/shards":         15,
 	"kith/internal/check":          15,
 	"kith/test/e2e":                15,
