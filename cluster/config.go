@@ -85,7 +85,7 @@ type Config struct {
 	parsed config.Config // also knows where each value came from
 }
 
-// Open is the section about an open network, which any node may join over RLPx. docs/CONFIG.md explains its
+// Open is the section about an open network, which any node may join. docs/CONFIG.md explains its
 // fields, as the keys of "open":
 //
 //	KeyFile, NodesFile, ListenAddr, Name, NAT string
@@ -95,6 +95,11 @@ type Config struct {
 //	NetRestrict                               []netip.Prefix
 //	Serve                                     []Serve
 //	AllowTopics                               map[string]topic.Access
+//	Advertise, Swarm                          string
+//	Relays                                    []*node.Node
+//	Relay, RLPx                               bool
+//	RelaySessions, RelayCircuits, RelayRate   int
+//	RelayTotalCircuits, RelayTotalRate        int
 type Open = config.Open
 
 // A Serve is a port served by another program, or a directory. Only one of Command, Address and Files is set:

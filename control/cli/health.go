@@ -18,7 +18,8 @@ one line, and 4 if there is no node. The command does not wait for a node that i
 A node is not ready while it cannot join its cluster, when its certificate has expired or is revoked, and
 while it finishes its last calls. The probe /readyz gives the same answer. A restart solves none of these, so
 use the result to notify a person or to direct callers to other nodes.
-Failed members do not matter: kith status shows them.
+Failed members do not matter: kith status shows them. A node that is only in an open network and has
+relays is ready while one of them serves it.
 
 Example:
 

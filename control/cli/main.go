@@ -71,6 +71,7 @@ type cli struct {
 	Certs       certsCmd       `cmd:"" group:"setup" ignores:"node" help:"Create, inspect, renew and revoke certificates."`
 	Config      configCmd      `cmd:"" group:"setup" ignores:"node" help:"Check and explain configurations."`
 
+	Relay  relayCmd  `cmd:"" group:"open" ignores:"node" help:"Run a relay, so that nodes behind routers reach each other."`
 	Devp2p devp2pCmd `cmd:"" group:"open" name:"devp2p" ignores:"node" help:"Tools for open networks, such as keys, records and pings."`
 
 	Sim        simCmd        `cmd:"" group:"other" ignores:"node" help:"Simulate what can happen to a cluster."`

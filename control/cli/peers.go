@@ -24,7 +24,8 @@ type peersCmd struct {
 func (peersCmd) Help() string {
 	return `
 Lists the nodes to which the running node has a connection now. Members of a cluster only connect when
-they have something to send, so not every member is a peer.
+they have something to send, so not every member is a peer. ADDRESS and CARRIER show the path: directly
+over TCP or QUIC, or through a relay.
 
 Example:
 

@@ -76,6 +76,7 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		t.Row("open listening", cmp.Or(o.Listening, "no"))
 		t.Row("open protocols", joinOrNone(o.Protocols))
 		t.Row("open peers", fmt.Sprintf("%d of %d", o.Peers, o.MaxPeers))
+		addMesh(t, o.MeshStatus)
 		addPorts(t, s, admin.NetOpen, "open port")
 	}
 	t.Row("admin", s.Admin)
@@ -92,6 +93,23 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		addProblem(t, &p, now)
 	}
 	return t
+}
+
+func addMesh(t *output.Table, m admin.MeshStatus) {
+	for _, r := range m.Relays {
+		state := output.Cell{Text: r.String()}
+		if !r.Connected {
+			state.Tone = output.Warn
+		}
+		t.Cells(output.Cell{Text: "open relay"}, state)
+	}
+	if m.SwarmPeers != nil {
+		t.Row("open swarm", plural(*m.SwarmPeers, "peer"))
+	}
+	if r := m.Relaying; r != nil {
+		t.Row("open relaying", fmt.Sprintf("%s now, %d bytes since the start", plural(r.Circuits, "circuit"), r.Bytes))
+		t.Row("open limited", fmt.Sprintf("rejected sessions %d, rejected circuits %d, delayed bytes %d", r.RejectedSessions, r.RejectedCircuits, r.DelayedBytes))
+	}
 }
 
 func problemTone(p *admin.Problem) output.Tone {

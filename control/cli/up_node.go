@@ -33,6 +33,7 @@ type upNode struct {
 	systemd        *systemd.Notifier
 	joined         func()            // called when the node has joined its cluster or cannot
 	welcome        func(members int) // called when the node has joined its cluster; may be nil
+	onlyRelay      bool              // the command is kith relay, which prints only its URL
 
 	stop       context.CancelFunc // ends the command
 	watched    *daemon.Phase      // the last one of watchProcess
@@ -83,9 +84,13 @@ func (n *upNode) Waiting(p *daemon.Phase, reason string) {
 
 func (n *upNode) Started(p *daemon.Phase, d *daemon.Daemon) {
 	n.Daemon = d
-	events := n.Backend.Events(p.Context)
-	n.printStatus()
-	p.Go(func() { n.printEvents(events) })
+	if n.onlyRelay {
+		announceRelay(n.app, n.Backend.Status(), n.Open.Self())
+	} else {
+		events := n.Backend.Events(p.Context)
+		n.printStatus()
+		p.Go(func() { n.printEvents(events) })
+	}
 	p.Go(func() { n.awaitJoin(p.Context) })
 	n.systemd.Ready() // members may be started one after the other, so it does not wait for others
 	p.Go(func() { n.systemd.Run(p.Context, func() string { return serviceStatus(d) }, d.Live) })

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -62,6 +63,17 @@ func (r *reader) checkAdvertise() {
 		f, _ := c.find("local_host")
 		r.warn(f, why)
 	}
+}
+
+func dialableHost(text string) (string, error) {
+	host, err := node.CleanHost(text)
+	if err != nil {
+		return "", err
+	}
+	if why := node.Undialable(host); why != "" {
+		return "", errors.New(why)
+	}
+	return host, nil
 }
 
 // hostsOf returns the addresses of seeds, which are in the form of cluster.Node.Seeds.

@@ -9,7 +9,7 @@
 // value.go converts JSON values, problem.go has the errors and warnings, schema.go writes the JSON
 // schema, and secrets.go keeps secrets out of problems. paths.go checks the files that keys name, and
 // relocate.go finds them after a move. Keys with rules of their own have a file each:
-// access.go, addresses.go, cakey.go, forward.go, invitation.go, proxy.go, resume.go and topics.go.
+// access.go, addresses.go, cakey.go, forward.go, invitation.go, mesh.go, proxy.go, resume.go and topics.go.
 package config
 
 import (
@@ -33,7 +33,7 @@ type Profile struct {
 	Seeds, Others                   int
 }
 
-// Open is the section about an open network, which any node may join over RLPx. The command runs it
+// Open is the section about an open network, which any node may join. The command runs it
 // with a p2p.Server; a cluster.Node ignores it.
 type Open struct {
 	// KeyFile is the path of the node's key. A missing file is to be created. Empty means a new key at
@@ -60,6 +60,15 @@ type Open struct {
 	Serve     []Serve
 	// AllowTopics is in the form of topic.Hub.Allow.
 	AllowTopics map[string]topic.Access
+	// Advertise is the host and port for the node's URL, unless it is empty.
+	Advertise string
+
+	// The node has a mesh.Network if it has Relays or is a Relay. The numbers are the fields of its mesh.Limits.
+	Relays                                  []*node.Node
+	Swarm                                   string
+	Relay, RLPx                             bool
+	RelaySessions, RelayCircuits, RelayRate int
+	RelayTotalCircuits, RelayTotalRate      int
 }
 
 // A Serve is a port served by a program that reads each message from its standard input and writes
@@ -111,7 +120,7 @@ func (c *Config) Text(key string) string {
 func (c *Config) Origin(key string) string {
 	f, ok := c.find(key)
 	switch k := lookup(key); {
-	case ok && f.origin == InvitedOrigin:
+	case ok && (f.origin == InvitedOrigin || f.origin == meshOrigin):
 		return f.origin
 	case ok && f.origin == "":
 		return fmt.Sprintf("line %d", f.line)

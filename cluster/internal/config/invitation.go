@@ -25,11 +25,18 @@ func (c *Config) applyInvitedDefaults() {
 		return
 	}
 	for _, d := range invitedDefaults {
-		if key := d[0]; !c.has(key) {
-			c.fields = slices.DeleteFunc(c.fields, func(f field) bool { return f.key == key })
-			c.fields = append(c.fields, field{origin: InvitedOrigin, key: key, raw: []byte(d[1])})
-		}
+		c.setDefault(field{origin: InvitedOrigin, key: d[0], raw: []byte(d[1])})
 	}
+}
+
+// setDefault adds a field unless its key has a value, and reports whether it did.
+func (c *Config) setDefault(f field) bool {
+	if c.has(f.key) {
+		return false
+	}
+	c.fields = slices.DeleteFunc(c.fields, func(old field) bool { return old.key == f.key })
+	c.fields = append(c.fields, f)
+	return true
 }
 
 // has reports whether a key is set to something other than null or an empty text.

@@ -88,7 +88,7 @@ type Key struct {
 
 	// Exactly one of at, set and each is not nil. It stores a value.
 
-	// at returns where to store it: a *string, *[]string, *int, *float64 or *time.Duration.
+	// at returns where to store it: a *string, *[]string, *bool, *int, *float64 or *time.Duration.
 	at    func(c *Config) any
 	clean func(s string) (string, error) // with at: checks and corrects each text that is not empty
 	most  int                            // with at: the maximum length of a list
@@ -139,6 +139,9 @@ func (k *Key) store(c *Config, v value) error {
 	case *[]string:
 		list, err := v.texts(k.most, k.clean)
 		return put(to, list, err)
+	case *bool:
+		b, ok := decode[bool](v)
+		return put(to, b, rule(ok))
 	case *float64:
 		f, ok := v.number(k.Min, k.Max)
 		return put(to, f, v.numeric(ok))
@@ -183,7 +186,7 @@ var (
 // table builds the keys on first use, and the variables below contain no function calls. Otherwise
 // every program with a cluster.Node would link the code that reads configurations, 0.2 MB.
 func table() []Key {
-	tableOnce.Do(func() { allKeys = complete(slices.Concat(p2pNatKeys, ownKeys, openKeys)) })
+	tableOnce.Do(func() { allKeys = complete(slices.Concat(p2pNatKeys, ownKeys, openKeys, meshKeys)) })
 	return allKeys
 }
 
@@ -207,7 +210,7 @@ func complete(keys []Key) []Key {
 			}
 		case k.Max > 0:
 			k.Zero = cmp.Or(k.Zero, refused)
-			k.rule = fmt.Sprintf("must be a %s from %v to %v", k.Type, k.Min, k.Max)
+			k.rule = fmt.Sprintf("must be a %s from %.10g to %.10g", k.Type, k.Min, k.Max)
 		case k.Required:
 			k.Type, k.Empty, k.Null, k.rule = "text", refused, refused, "must be the path of a PEM file"
 		}
@@ -563,9 +566,15 @@ var openKeys = []Key{
 	},
 	{
 		Name: "open.listen", Type: "text", Default: `"0.0.0.0:30303"`, Empty: "do not listen: this node only dials",
-		Meaning: "the address to listen on, for TCP",
+		Meaning: "the address to listen on, for TCP; with relays or relay also for QUIC",
 		rule:    "must be host:port to listen on, such as 0.0.0.0:30303 or [::]:30303; port 0 picks a free port",
 		at:      func(c *Config) any { return &c.Open.ListenAddr }, clean: node.CleanListen,
+	},
+	{
+		Name: "open.advertise", Type: "text", Default: `""`, Empty: "an address that the node finds itself",
+		Meaning: "the name or address in this node's enode URL",
+		rule:    "must be host:port at which other nodes can dial this one",
+		at:      func(c *Config) any { return &c.Open.Advertise }, clean: dialableHost,
 	},
 	{
 		Name: "open.name", Type: "text", Default: `"kith"`, Empty: refused,
@@ -576,7 +585,7 @@ var openKeys = []Key{
 	},
 	{
 		Name: "open.max_peers", Type: "whole number", Default: "50", Min: 1, Max: 100_000,
-		Meaning: "the maximum number of peers, not counting trusted nodes",
+		Meaning: "the maximum number of peers, not counting trusted nodes and relays; with relay the default is 4096",
 		at:      func(c *Config) any { return &c.Open.MaxPeers },
 	},
 	{
@@ -593,7 +602,7 @@ var openKeys = []Key{
 	},
 	{
 		Name: "open.discover", Type: "list of texts", Default: `["v4", "v5"]`, Empty: "nowhere: this node only knows the configured nodes",
-		Meaning: "where to find nodes: with discv4 and discv5 on the UDP port of listen, through which other nodes find this one too; on the local network; in DNS",
+		Meaning: "where to find nodes: with discv4 and discv5 on the UDP port of listen, through which other nodes find this one too; on the local network; in DNS. With relays or relay, v4 and v5 use a free port, and are the default only with boot_nodes or nodes_file",
 		rule:    `must be a list of "v4", "v5", "lan" and lists in DNS, enrtree://KEY@DOMAIN`,
 		at:      func(c *Config) any { return &c.Open.Discover }, most: maxEntries, clean: nodeSource,
 	},

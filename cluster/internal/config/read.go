@@ -32,6 +32,7 @@ func FromLayers(layers ...Layer) (*Config, error) {
 	r.config.applyInvitedDefaults()
 	r.defaults()
 	r.values()
+	r.checkMesh()
 	switch inCluster := slices.ContainsFunc(r.config.fields, func(f field) bool { return lookup(f.key).Required }); {
 	case len(r.config.fields) == 0 && len(r.problems) > 0: // the text is no configuration
 	case r.config.Open != nil && !inCluster:

@@ -23,7 +23,7 @@ func Schema() []byte {
 		}
 	}
 	properties[openSection] = object{
-		"description": "an open network, which any node may join over RLPx; without certificates the node is in no cluster",
+		"description": "an open network, which any node may join; without certificates the node is in no cluster",
 		"type":        []string{"object", "null"}, "additionalProperties": false, "properties": open,
 	}
 	onlyOpen := object{

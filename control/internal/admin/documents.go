@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"fmt"
 	"time"
 
 	"kith/cert"
+	"kith/internal/safetext"
 )
 
 // Schema is the version of the documents. It increases when a field's meaning changes, but not for
@@ -109,6 +111,39 @@ type OpenStatus struct {
 	Peers     int      `json:"peers"`
 	MaxPeers  int      `json:"max_peers"`
 	Protocols []string `json:"protocols"`
+	MeshStatus
+}
+
+// A MeshStatus is empty for a node that neither has relays nor is one.
+type MeshStatus struct {
+	Relays     []OpenRelay `json:"relays,omitempty"`      // those that the node and its swarm use
+	SwarmPeers *int        `json:"swarm_peers,omitempty"` // only with open.swarm
+	Relaying   *RelayLoad  `json:"relaying,omitempty"`    // only with open.relay
+}
+
+// An OpenRelay is a relay of an open network, as one of its nodes sees it.
+type OpenRelay struct {
+	ID        string `json:"id"`
+	Connected bool   `json:"connected"`
+	Error     string `json:"error,omitempty"` // why it is not connected
+}
+
+// String describes the state for people.
+func (r OpenRelay) String() string {
+	if r.Connected {
+		return fmt.Sprintf("%.8s connected", r.ID)
+	}
+	return fmt.Sprintf("%.8s not connected: %s", r.ID, safetext.Line(r.Error, 300))
+}
+
+// A RelayLoad has the open circuits of a relay, the bytes that it has forwarded since its start, and what has
+// exceeded its limits in that time.
+type RelayLoad struct {
+	Circuits         int    `json:"circuits"`
+	Bytes            uint64 `json:"bytes"`
+	RejectedSessions uint64 `json:"rejected_sessions"`
+	RejectedCircuits uint64 `json:"rejected_circuits"`
+	DelayedBytes     uint64 `json:"delayed_bytes"`
 }
 
 // Members is a list of members.
@@ -168,7 +203,7 @@ type OwnPort struct {
 
 // Relayed describes a session that runs through another member. For a direct one it is empty.
 type Relayed struct {
-	Relay    string `json:"relay,omitempty"`          // the name of the other member
+	Relay    string `json:"relay,omitempty"`          // the name of the other member; in an open network a short id
 	NoDirect string `json:"no_direct_path,omitempty"` // why there is no direct session
 }
 
@@ -248,7 +283,7 @@ type Peer struct {
 	Protocols    []string  `json:"protocols"`    // that run on the session
 	Capabilities []string  `json:"capabilities"` // all protocols that the peer has
 	RTT          *float64  `json:"rtt_ms"`       // null if it was not measured yet
-	Carrier      string    `json:"carrier"`      // tcp, quic or relay
+	Carrier      string    `json:"carrier"`      // tcp, quic or relay; with open.rlpx also rlpx
 	BytesIn      uint64    `json:"bytes_in"`
 	BytesOut     uint64    `json:"bytes_out"`
 	Relayed

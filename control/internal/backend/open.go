@@ -77,7 +77,10 @@ func (o *openNetwork) ping(ctx context.Context, peer string) (admin.Pong, error)
 		}
 		defer lease.Release()
 		p := lease.Peer()
-		pong.Name, pong.Address = p.Name(), p.RemoteAddr().String()
+		pong.Name, pong.Address = p.Name(), openAddress(p)
+		if o.node.Mesh != nil {
+			pong.Carrier, pong.Relayed = o.path(p)
+		}
 		if !p.Runs("port") {
 			pong.RTT = millis(sessionRTT(ctx, p))
 			if pong.RTT == 0 {
@@ -171,6 +174,7 @@ func (o *openNetwork) status() admin.OpenStatus {
 	return admin.OpenStatus{
 		ID: self.IDText(), Name: o.node.Server.Name, Enode: self.String(), Listening: addrText(o.node.Server.Addr()),
 		Peers: len(o.node.Server.Peers()), MaxPeers: o.node.Server.MaxPeers, Protocols: protocols,
+		MeshStatus: o.meshStatus(),
 	}
 }
 
@@ -181,6 +185,10 @@ func (o *openNetwork) peers() []admin.Peer {
 		info := p.Info()
 		one.Network, one.ID, one.Enode = admin.NetOpen, info.ID, info.Enode
 		one.Static, one.Trusted = info.Network.Static, info.Network.Trusted
+		if o.node.Mesh != nil {
+			one.Address = openAddress(p)
+			one.Carrier, one.Relayed = o.path(p)
+		}
 		all = append(all, one)
 	}
 	sortPeers(all)
@@ -258,7 +266,7 @@ func peerEvent(e p2p.Event) admin.Event {
 	n := e.Peer.Node()
 	return admin.Event{
 		Schema: admin.Schema, Network: admin.NetOpen, Time: time.Now(), Kind: kind,
-		ID: n.IDText(), Name: e.Peer.Name(), Address: e.Peer.RemoteAddr().String(),
+		ID: n.IDText(), Name: e.Peer.Name(), Address: openAddress(e.Peer),
 		Missed: e.Missed, Text: "open " + PeerSentence(e),
 	}
 }
@@ -276,11 +284,13 @@ func PeerSentence(e p2p.Event) string {
 		}
 		return "peer gone " + id + ": " + safetext.Line(e.Err.Error(), 200)
 	}
-	direction := "at"
-	if p.Inbound() {
-		direction = "from"
+	place := "at " + openAddress(p)
+	if !p.Relay().IsZero() {
+		place = "via " + shortOpenID(p.Relay())
+	} else if p.Inbound() {
+		place = "from " + openAddress(p)
 	}
 	protocols := cmp.Or(strings.Join(Texts(p.Running()), ", "), "no protocol")
 	name := safetext.Line(p.Name(), 60)
-	return fmt.Sprintf("peer connected %s (%s %s, %q), %s", id, direction, p.RemoteAddr(), name, protocols)
+	return fmt.Sprintf("peer connected %s (%s, %q), %s", id, place, name, protocols)
 }

@@ -147,7 +147,11 @@ func (o operations) doctor(ctx context.Context, _ none) (admin.Checks, error) {
 	if o.cluster != nil {
 		n = o.cluster.node
 	}
-	return admin.Checks{Schema: admin.Schema, Checks: doctor.Examine(ctx, n)}, nil
+	checks := doctor.Examine(ctx, n)
+	if o.open != nil {
+		checks = append(checks, o.open.relayChecks()...)
+	}
+	return admin.Checks{Schema: admin.Schema, Checks: checks}, nil
 }
 
 func (o operations) dash(context.Context, none) (admin.DashPlace, error) {

@@ -83,6 +83,9 @@ func (o *openNetwork) problems() []string {
 	if o.node.Draining() {
 		return []string{"the node is draining: it accepts no new calls"}
 	}
+	if o.lacksRelay() {
+		return []string{"no relay has accepted this node, so others cannot dial it by its id; kith doctor says why"}
+	}
 	s := &o.node.Server
 	known := len(s.StaticNodes) + len(s.BootstrapNodes)
 	if known == 0 || len(s.Peers()) > 0 {

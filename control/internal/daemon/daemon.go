@@ -96,7 +96,7 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 		return err
 	}
 	if d.Open != nil {
-		if err := d.Open.Server.Start(); err != nil {
+		if err := d.Open.Start(); err != nil {
 			return exit.With(err, exit.Failed, ListenHint(ctx, err, "open.listen"))
 		}
 	}

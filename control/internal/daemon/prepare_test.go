@@ -39,6 +39,9 @@ var samples = map[string]string{
 	"open.static_nodes": `[ENODE]`, "open.boot_nodes": `[ENODE]`, "open.trusted_nodes": `[ENODE]`,
 	"open.discover": `["v5"]`, "open.nodes_file": `"nodes"`, "open.nat": `"extip:192.0.2.1"`,
 	"open.net_restrict": `["10.0.0.0/8"]`, "open.protocols": `["foobar"]`,
+	"open.advertise": `"example.org:1"`, "open.relays": `[ENODE]`, "open.relay": `true`, "open.swarm": `"x"`, "open.rlpx": `true`,
+	"open.relay_sessions": `3`, "open.relay_circuits": `3`, "open.relay_rate": `3000`,
+	"open.relay_total_circuits": `3`, "open.relay_total_rate": `3000`,
 	"open.serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
 }
 
@@ -89,6 +92,11 @@ func TestEveryKeyIsApplied(t *testing.T) {
 		case k.Name == "proxy_users" && noOwner != nil: // a system other than Linux accepts only "all"
 			if err := newDaemon(t, others, set).prepare(); !errors.Is(err, noOwner) {
 				t.Errorf("%s: prepare = %v, want %v", set, err, noOwner)
+			}
+		case k.Name == "open.swarm" || k.Name == "open.rlpx" || strings.HasPrefix(k.Name, "open.relay_"):
+			const relay = `"open": {"relay": true}`
+			if prepared(t, relay, set) == prepared(t, relay) {
+				t.Errorf("%s is not applied to a relay", set)
 			}
 		case prepared(t, set) == without:
 			t.Errorf("%s is applied neither by cluster.Config.Node nor by the daemon", set)

@@ -11,6 +11,7 @@ import (
 	"kith/control/internal/exit"
 	"kith/internal/sockerr"
 	"kith/p2p"
+	"kith/relay"
 	"kith/rlpx"
 )
 
@@ -36,6 +37,10 @@ func Explain(err error) (exit.Code, string) {
 	gone, isGone := errors.AsType[*p2p.DisconnectError](err)
 	dns, isDNS := errors.AsType[*net.DNSError](err)
 	switch {
+	case errors.Is(err, relay.Busy):
+		return exit.Refused, "the relay or the node has reached a limit: try again later"
+	case errors.Is(err, relay.NoSession):
+		return exit.NotFound, "the node is not connected to its relays: check its id, that it runs, and that both nodes have the same open.relays"
 	case isGone && gone.Remote:
 		return exit.Refused, reasonHints[gone.Reason]
 	case isDNS && dns.IsNotFound:
@@ -47,7 +52,7 @@ func Explain(err error) (exit.Code, string) {
 	case sockerr.Is(err, syscall.ECONNREFUSED):
 		return exit.Failed, "nothing listens at this address: check the port, and that the node is running"
 	case isNoHandshake(err):
-		return exit.Failed, "the enode may have the wrong key, the node may be full, or it may not be a devp2p node"
+		return exit.Failed, "the enode may have the wrong key, the node may be full, or it may not be a devp2p node; a relay or a node with relays needs open.rlpx for RLPx"
 	case isTimeout(err):
 		return exit.Timeout, "check the address, and that no firewall blocks TCP; --timeout waits longer"
 	}

@@ -1,6 +1,6 @@
 // Package opennet lets the command take part in open networks.
 //
-// A [Node], which kith up runs, is a p2p.Server over RLPx with ports, topics and the configured protocols.
+// A [Node], which kith up runs, is a p2p.Server over RLPx or a mesh, with ports, topics and the configured protocols.
 // [FooBar] is a protocol for experiments, [Pinger] pings a node without running one, and [Explain]
 // finds a hint for a failed connection.
 package opennet
@@ -20,6 +20,7 @@ import (
 	"kith/discover"
 	"kith/dnsdisc"
 	"kith/lan"
+	"kith/mesh"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -47,9 +48,11 @@ func LoadKey(path string) (key *crypto.PrivateKey, created bool, err error) {
 
 // A Node is a node of an open network. Create it with New.
 type Node struct {
-	Server p2p.Server
-	Ports  port.Mux
-	Topics topic.Hub
+	Server    p2p.Server
+	Ports     port.Mux
+	Topics    topic.Hub
+	Mesh      *mesh.Network // nil if the node has only RLPx
+	Advertise string        // the host and port in its URL; empty means a detected address
 
 	key      *crypto.PrivateKey
 	draining atomic.Bool
@@ -57,7 +60,7 @@ type Node struct {
 
 // New creates a node from a configuration's section "open", without its NAT. It has not started.
 func New(conf *cluster.Open, key *crypto.PrivateKey, log *slog.Logger) (*Node, error) {
-	n := &Node{key: key}
+	n := &Node{key: key, Mesh: newMesh(conf), Advertise: conf.Advertise}
 	n.Ports = port.Mux{Self: node.Ref{ID: n.Self().ID}, Budget: portBudget, Logger: log}
 	n.Topics = topic.Hub{PrivateKey: key, Allow: conf.AllowTopics, Logger: log}
 	n.Server = p2p.Server{
@@ -65,6 +68,9 @@ func New(conf *cluster.Open, key *crypto.PrivateKey, log *slog.Logger) (*Node, e
 		MaxPeers: conf.MaxPeers, NetRestrict: conf.NetRestrict,
 		StaticNodes: conf.StaticNodes, BootstrapNodes: conf.BootNodes,
 		Protocols: []p2p.Protocol{n.Ports.Protocol(), n.Topics.Protocol()}, Discovery: discoveries(conf, log),
+	}
+	if n.Mesh != nil {
+		n.Server.Mesh = n.Mesh
 	}
 	for _, t := range conf.TrustedNodes {
 		n.Server.TrustedNodes = append(n.Server.TrustedNodes, t.ID)
@@ -76,6 +82,31 @@ func New(conf *cluster.Open, key *crypto.PrivateKey, log *slog.Logger) (*Node, e
 		n.Server.Protocols = append(n.Server.Protocols, new(FooBar).Protocol())
 	}
 	return n, nil
+}
+
+func newMesh(conf *cluster.Open) *mesh.Network {
+	if !conf.Relay && len(conf.Relays) == 0 {
+		return nil
+	}
+	m := &mesh.Network{Relays: conf.Relays, Swarm: conf.Swarm, RLPx: conf.RLPx}
+	if conf.Relay {
+		m.Serve = &mesh.Limits{
+			Sessions: conf.RelaySessions, Circuits: conf.RelayCircuits, Rate: conf.RelayRate,
+			TotalCircuits: conf.RelayTotalCircuits, TotalRate: conf.RelayTotalRate,
+		}
+	}
+	return m
+}
+
+// Start starts the server.
+func (n *Node) Start() error {
+	if err := n.Server.Start(); err != nil {
+		return err
+	}
+	if n.Advertise != "" {
+		n.Server.Local().SetHosts([]string{n.Advertise})
+	}
+	return nil
 }
 
 // Self returns the node with its listening addresses, which it has only after Start.

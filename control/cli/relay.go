@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"net/netip"
+	"slices"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/node"
+)
+
+// relayConfig is the configuration that variables and the flags of kith relay change.
+const relayConfig = `{"open": {"relay": true, "name": "relay", "key_file": "relay.key"}}`
+
+type relayCmd struct {
+	Listen string `help:"The address to listen on, for TCP and UDP (default: 0.0.0.0:30303)." placeholder:"HOST:PORT"`
+	At     string `help:"The public name or address for the line (default: an address of this machine)." placeholder:"HOST:PORT"`
+	Key    string `help:"Key file, created if missing (default: relay.key)." placeholder:"FILE"`
+	settings
+	adminFlag
+	logFlags
+}
+
+func (relayCmd) Help() string {
+	return `
+Runs a relay for an open network until Ctrl-C, and prints one line: its enode URL. Nodes that have this line in
+mesh.Network.Relays or in the key open.relays reach each other by their ids, also behind routers. The relay
+introduces them, and forwards the sessions that cannot become direct. It cannot read them.
+
+Run it where the port is reachable over TCP and UDP. Keep the key file and give --at a host name, so that the
+line stays valid when the relay moves. Anyone who has the line can use the relay, within the limits that
+kith config explain open lists. The relay logs each limit that is reached, and kith status shows its load.
+
+It is the node that kith up runs with the key open.relay. A cluster needs none, because its members relay.
+
+Example:
+
+    kith relay
+    kith relay --at relay.example.org:30303
+    kith relay --listen 127.0.0.1:0 --key second.key --set open.relay_rate=5000000
+`
+}
+
+func (c *relayCmd) Run(a *app) error {
+	up := &upCmd{settings: c.allSettings(), adminFlag: c.adminFlag, logFlags: c.logFlags}
+	n := up.newNode(a)
+	defer n.joined()
+	conf, err := up.parse(a, "kith relay", []byte(relayConfig))
+	if err != nil {
+		return err
+	}
+	if conf.InCluster() || conf.Open == nil || !conf.Open.Relay {
+		return exit.Errorf(exit.Usage, "kith up runs any node, and with the key open.relay also a relay",
+			"--set or a variable KITH_… turns the relay off, or makes it a member of a cluster")
+	}
+	n.onlyRelay = true
+	return n.serve(conf)
+}
+
+func (c *relayCmd) allSettings() settings {
+	all := slices.Clone(c.Set)
+	for _, s := range [][2]string{{"open.listen", c.Listen}, {"open.advertise", c.At}, {"open.key_file", c.Key}} {
+		if key, text := s[0], s[1]; text != "" {
+			all = append(all, key+"="+text)
+		}
+	}
+	return settings{Set: all}
+}
+
+// announceRelay prints only the URL on standard output, so that a script can pass it on.
+func announceRelay(a *app, status admin.Status, self *node.Node) {
+	a.Announce(status, self.String)
+	a.inform("the relay listens on %s, TCP and UDP; put its line into mesh.Network.Relays or open.relays", status.Open.Listening)
+	if hosts := self.TCPHosts(); len(hosts) == 0 || !mayBePublic(hosts[0]) {
+		a.inform("warning: the line has no public address, so other networks cannot use it; --at HOST:PORT sets one")
+	}
+}
+
+func mayBePublic(hostport string) bool {
+	at, err := netip.ParseAddrPort(hostport)
+	isName := err != nil
+	return isName || node.Public(at.Addr())
+}
