@@ -61,7 +61,7 @@ func TestDocs_Commands(t *testing.T) {
 			"until kith call b 8080 ready; do sleep 0.1; done\n" + paths, `(?s)/tcp +\S+\n` + columns + `\ncluster +b `, false},
 		{"simulation", example(t, "docs/MEMBERSHIP.md#guarantees"), `(?s)no living node was declared dead.*\nchurn `, false},
 		{"scripts", scripts, `(?s)HELLO \(0, number 1\).*WORLD`, false},
-		{"open network", example(t, "docs/OPEN-NETWORKS.md#first-steps"), `(?s)capabilities +MyProtocol/1.*foo -> bar`, true},
+		{"open network", example(t, "docs/OPEN-NETWORKS.md#first-steps-with-devp2p"), `(?s)capabilities +MyProtocol/1.*foo -> bar`, true},
 		{"open node", open, `(?s)HELLO.*8081`, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
