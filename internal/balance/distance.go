@@ -108,7 +108,8 @@ func (p *Pool[T]) expected(b *Backend[T], now time.Duration) time.Duration {
 	}
 	crowding := max(float64(b.running)/(b.concurrency+minQueue), 1)
 	took := time.Duration(float64(mean) * crowding)
-	if float64(b.running) > 1.5*b.concurrency+minQueue { // a burst may be for the slowest method
+	if float64(b.running) > 1.5*b.concurrency+minQueue {
+		// A burst may be for the slowest method. If bursts of 18 such calls stay near, half of them time out.
 		took = max(took, b.longest)
 	}
 	if b.unanswered >= minQueue {
