@@ -29,7 +29,7 @@ func TestTraffic_SettingInTheManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := `{"ca_cert_file": "ca.pem", "cert_file": "a.crt", "key_file": "a.key", `
-	c, err := cluster.FromJSON([]byte(files + text[1:]))
+	c, err := cluster.FromJSON([]byte(files + text + "}"))
 	if err != nil {
 		t.Fatal(err)
 	}
