@@ -31,5 +31,6 @@ measure services
 measure wan -rounds 3
 measure idle
 measure start
+measure mesh
 go run ./cmd/page "${runs[@]}"
 exit "$status"

@@ -62,6 +62,23 @@ const (
 	FalseDeaths load.Metric = "false_deaths"
 )
 
+// The cases of cmd/mesh. The name of a network follows a slash at the end.
+const (
+	MeshRequest = "mesh/request/"
+	MeshBulk    = "mesh/bulk/"
+	MeshFirst   = "mesh/first/"
+	MeshSize    = "mesh/size"
+)
+
+// Libp2pReuse is the system of cmd/mesh that sends all requests on one stream.
+const Libp2pReuse = "libp2p reuse"
+
+// The metrics of cmd/mesh.
+const (
+	BulkCPU    load.Metric = "bulk_cpu_s_gb"
+	FirstReply load.Metric = "first_reply_ms"
+)
+
 // The cases of cmd/services, besides the [Overloads].
 const (
 	ServiceBurst = "service/burst"

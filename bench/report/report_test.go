@@ -86,6 +86,8 @@ func TestTargets(t *testing.T) {
 	known := map[string]bool{
 		"weight": true, NodeJS: true, Link + "cable": true, StartAtOnce: true, StartInTurn: true,
 		IdleCase(10): true, IdleCase(50): true, IdleCase(100): true, Settled: true,
+		MeshRequest + tcp: true, MeshRequest + quic: true, MeshBulk + tcp: true, MeshBulk + quic: true,
+		MeshFirst + "near": true, MeshFirst + "far": true, MeshSize: true,
 	}
 	for _, target := range ServiceTargets() {
 		known[target.Of.Case] = true // cmd/services tests that it measures them

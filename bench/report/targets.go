@@ -135,7 +135,7 @@ const (
 // Targets returns all targets, in the order of bench/README.md. Each bounds something that a user
 // would notice: time, traffic, memory or the size of a program.
 func Targets() []Target {
-	return slices.Concat(ServiceTargets(), LocalTargets(), linkTargets(), IdleTargets(10, 50, 100), startTargets())
+	return slices.Concat(ServiceTargets(), LocalTargets(), linkTargets(), IdleTargets(10, 50, 100), startTargets(), MeshTargets())
 }
 
 // LocalTargets returns the targets of the cases that cmd/bench measures.
@@ -177,6 +177,19 @@ const (
 	keccak    = "Keccak, which RLPx uses for its MACs"
 	engine    = "the JavaScript engine, which interprets the calls of a VM on one core"
 )
+
+// MeshTargets returns the targets of the cases that cmd/mesh measures.
+func MeshTargets() []Target {
+	return []Target{
+		ratio(MeshRequest+tcp, load.CPU, kith, libp2p).most(0.5),
+		ratio(MeshRequest+quic, load.CPU, kith, libp2p).most(0.5),
+		ratio(MeshBulk+tcp, BulkCPU, kith, libp2p).most(1.25),
+		ratio(MeshBulk+quic, BulkCPU, kith, libp2p).most(1.25),
+		ratio(MeshFirst+"near", FirstReply, kith, libp2p).most(1),
+		ratio(MeshFirst+"far", FirstReply, kith, libp2p).most(1).limit("the round trips of the handshakes with the relay and the server"),
+		ratio(MeshSize, weight.MB, kith, libp2p).most(0.6),
+	}
+}
 
 // ServiceTargets returns the targets of the cases that cmd/services measures.
 func ServiceTargets() []Target {

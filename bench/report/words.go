@@ -19,7 +19,7 @@ var subjects = map[string]string{
 	"rlpx": "Open networks", "rlp": "Open networks", "discv4": "Open networks", "discv5": "Open networks",
 	"members": "Members", "idle": "Idle cost", "settled": "Idle cost", "start": "Overload", "link": "Emulated links",
 	"service": "Services", "far": "Services", "overload": "Services", "stubs": "gRPC stubs",
-	"script": "Scripts", "node": "Node.js", weight.Case: "Program sizes",
+	"script": "Scripts", "node": "Node.js", weight.Case: "Program sizes", "mesh": "Dialling by ID",
 }
 
 func subject(name string) string {
@@ -99,6 +99,13 @@ var caseWords = [][2]string{
 	{`link/outage`, "outage of 15 s"},
 	{`link/move`, "change of address"},
 	{`link/cable`, "no emulation"},
+	{MeshRequest + "tcp", "request of 64B over TCP"},
+	{MeshRequest + "quic", "request of 64B over QUIC"},
+	{MeshBulk + "tcp", "bulk data over TCP"},
+	{MeshBulk + "quic", "bulk data over QUIC"},
+	{MeshFirst + "near", "two homes, no delay"},
+	{MeshFirst + "far", "two homes, 40 ms round trip"},
+	{MeshSize, "stripped application"},
 	{weight.Case, "stripped binary"},
 }
 
@@ -131,7 +138,7 @@ var systemWords = map[string]string{
 	"kith tcp": "Kith over TCP", "kith quic": "Kith over QUIC", "kith relay": "Kith through a relay",
 	"kith go": "Go handler", "kith js": "async JavaScript handler", "kith js plain": "plain JavaScript handler",
 	"binding": "JavaScript engine alone", "host": "engine with the global objects",
-	"grpc": "gRPC", "nats": "NATS", "quic": "quic-go", "quic mux": "quic-go, one stream",
+	"grpc": "gRPC", "nats": "NATS", "quic": "quic-go", "quic mux": "quic-go, one stream", Libp2pReuse: "libp2p, one stream",
 	"tls": "bare TLS", "tls mux": "frames on TLS", "tcp": "plain TCP", "ssh": "ssh -L", "nebula": "Nebula",
 	"geth cgo": "geth with cgo", "kith/cluster nosecp256k1": "kith/cluster without secp256k1", "cmd/kith": "the kith command",
 }
@@ -193,6 +200,9 @@ var metricWords = map[load.Metric]string{
 	Failed:    "timed out or failed (% of calls)",
 	Rejection: "median time of a rejection (ms)",
 	Noticed:   "time until the status has a problem (s)",
+
+	BulkCPU:    "CPU time (s per GB)",
+	FirstReply: "time until the first reply (ms)",
 
 	Complete:    "all know each other (s)",
 	StartCPU:    "CPU time per member (ms)",

@@ -1,7 +1,7 @@
 // Command page publishes the results of benchmarks. Run it in the directory of its module:
 //
 //	go run ./cmd/page                                  after a change to a text in package report
-//	go run ./cmd/page run.json...                      after cmd/bench, services, wan, idle or start with -json
+//	go run ./cmd/page run.json...                      after cmd/bench, services, wan, idle, start or mesh with -json
 //	go run ./cmd/page -note 'The machine was busy.' run.json
 //
 // Each file replaces the earlier results of its cases in results.json. From these results, the command
