@@ -56,8 +56,10 @@
 // package encodes the struct and everything in it by their fields, as version 0.2.0 did. Decoded values
 // must be acceptable to their DecodeRLP, but fields that it would compute come from the input. The
 // inherited method is used, and the other fields are omitted, if the struct declares DecodeRLP, or if
-// exported fields cannot represent it, as with a transaction or a block. Give the embedded field a name
-// to get all fields, and the same bytes as in go-ethereum.
+// exported fields cannot represent it, as with a transaction, a block, or a type that has both methods
+// and a field with the tag "-". An inherited AppendRLP always omits them. The first encoding of each type
+// that loses fields in this way logs a warning with [log/slog.Default]. Give the embedded field a name to
+// get all fields, and the same bytes as in go-ethereum.
 //
 // # Input from peers
 //

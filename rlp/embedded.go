@@ -1,15 +1,19 @@
 package rlp
 
 import (
+	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"runtime"
 	"slices"
+	"sync"
 	"unsafe"
 )
 
 // A struct that embeds a type of go-ethereum inherits its EncodeRLP, which omits the other fields. This file
-// gives such a struct the encoding of version 0.2.0, which has them all.
+// gives such a struct the encoding of version 0.2.0, which has them all. Where that would lose other fields, the
+// method stays in use, with a warning.
 
 // isExtension reports whether t has fields that its inherited EncodeRLP would omit, and that version 0.2.0
 // could write and read back. A struct that declares either method has chosen the encoding of go-ethereum.
@@ -38,24 +42,56 @@ func survivesLegacy(t reflect.Type) bool {
 	if _, err := legacyDecoding.planOf(t); err != nil {
 		return false
 	}
+	return losslessLegacyPlan(t) != nil
+}
+
+// losslessLegacyPlan returns nil if version 0.2.0 could not write all of t.
+func losslessLegacyPlan(t reflect.Type) *encPlan {
 	m := newLegacyEncPlanner()
-	if _, err := m.plan(t); err != nil {
-		return false
+	plan, err := m.plan(t)
+	if err != nil {
+		return nil
 	}
 	for part := range m.plans {
 		if needsEncodeRLP(part) {
-			return false
+			return nil
 		}
 	}
-	return true
+	return plan
 }
 
-// needsEncodeRLP reports whether t has fields that only its EncodeRLP can write.
+// needsEncodeRLP reports whether t has fields that only its EncodeRLP can write. A pair of methods can carry any
+// field, whatever its tag. Without DecodeRLP nothing can read a field with the tag "-" back, so it is taken as
+// derived, like the block number of go-ethereum's Log.
 func needsEncodeRLP(t reflect.Type) bool {
-	if t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(appenderType) {
+	switch {
+	case !hasEncodeRLP(t) || reflect.PointerTo(t).Implements(appenderType) || !declares(t, encodeRLPIn):
 		return false
+	case hasDecodeRLP(t):
+		return hasSkippedField(t, make(map[reflect.Type]bool))
 	}
-	return declares(t, encodeRLPIn) && slices.ContainsFunc(slices.Collect(t.Fields()), isHidden)
+	return t.Kind() == reflect.Struct && slices.ContainsFunc(slices.Collect(t.Fields()), isHidden)
+}
+
+// hasSkippedField reports whether an encoding by fields omits a part of t. It ignores parts with their own encoding.
+func hasSkippedField(t reflect.Type, seen map[reflect.Type]bool) bool {
+	seen[t] = true
+	inside := func(part reflect.Type) bool {
+		hasOwn := part == bigType || hasEncodeRLP(part) || reflect.PointerTo(part).Implements(appenderType)
+		return !hasOwn && !seen[part] && hasSkippedField(part, seen)
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return inside(t.Elem())
+	case reflect.Struct:
+		for f := range t.Fields() {
+			isSkipped := !f.IsExported() || slices.Contains(tagOf(f), "-")
+			if f.Name != "_" && (isSkipped || inside(f.Type)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // isHidden reports whether f is unexported, and not marked as a field that needs no encoding.
@@ -69,6 +105,7 @@ type methodFinder func(reflect.Type) (reflect.Method, bool)
 
 func encodeRLPIn(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("EncodeRLP") }
 func decodeRLPIn(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("DecodeRLP") }
+func appendRLPIn(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("AppendRLP") }
 
 // declares reports whether t or *t has the method, and has not inherited it. Package reflect does not
 // distinguish the two, but an inherited method has no source file. TestDeclares checks that for each compiler.
@@ -134,6 +171,42 @@ func allocateReceiver(p unsafe.Pointer, path []reflect.StructField) {
 			*pointer = reflect.New(f.Type.Elem()).UnsafePointer()
 		}
 		p = *pointer
+	}
+}
+
+// warnedTypes has each reflect.Type of which encodeByMethod has warned.
+var warnedTypes sync.Map
+
+// encodeByMethod is encodeCustom with a warning if t has inherited the method, which omits its other fields. An
+// error would stop programs that do not need those fields.
+func encodeByMethod(t reflect.Type, find methodFinder, call func(any, []byte) ([]byte, error)) func([]byte, unsafe.Pointer, int) ([]byte, error) {
+	encode := encodeCustom(t, call)
+	path := promotionPath(t, find)
+	if !hasFieldsBeside(t, path) {
+		return encode
+	}
+	return func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
+		if _, warned := warnedTypes.LoadOrStore(t, true); !warned {
+			slog.Warn("rlp: only the embedded value of a struct is encoded; give that field a name to keep the others",
+				"type", t.String(), "embedded", path[len(path)-1].Name)
+		}
+		return encode(dst, p, depth)
+	}
+}
+
+// errNeedsMethod says that an interface holds a value without a losslessLegacyPlan. It never leaves the package.
+var errNeedsMethod = errors.New("the value cannot be encoded by its fields")
+
+// planExtension makes the plan that encodes a type for which isExtension is true.
+func planExtension(plan *encPlan, t reflect.Type) {
+	byFields := losslessLegacyPlan(t)
+	byMethod := encodeByMethod(t, encodeRLPIn, callEncodeRLP)
+	plan.encode = func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
+		out, err := byFields.encode(dst, p, depth)
+		if _, cause := splitPath(err); cause == errNeedsMethod {
+			return byMethod(dst, p, depth)
+		}
+		return out, err
 	}
 }
 

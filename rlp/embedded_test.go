@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -125,6 +127,72 @@ func TestExtension_OtherStructsKeepEncodeRLP(t *testing.T) {
 		notedLevel[error]{Level{7}, nil},
 	} {
 		wantEncoding(t, v, "07")
+	}
+}
+
+// The methods of a Stamp carry a field that its tag excludes, and those of a DeepStamp one of an inner struct.
+type (
+	Stamp struct {
+		N    uint64
+		Part Share `rlp:"-"`
+	}
+	bareStamp Stamp
+	DeepStamp struct{ Inner [1]bareStamp }
+)
+
+func (s *Stamp) EncodeRLP(w io.Writer) error     { return s.Part.EncodeRLP(w) }
+func (s *Stamp) DecodeRLP(r *stream) error       { return s.Part.DecodeRLP(r) }
+func (s *DeepStamp) EncodeRLP(w io.Writer) error { return s.Inner[0].Part.EncodeRLP(w) }
+func (s *DeepStamp) DecodeRLP(r *stream) error   { return s.Inner[0].Part.DecodeRLP(r) }
+
+// An Event has a derived field and no DecodeRLP, like go-ethereum's Log.
+type Event Stamp
+
+func (e *Event) EncodeRLP(w io.Writer) error { return Level{e.N}.EncodeRLP(w) }
+
+type Appended uint64
+
+func (a Appended) AppendRLP(dst []byte) ([]byte, error) { return AppendUint(dst, uint64(a)), nil }
+
+func TestExtension_WarnsOnceOfLostFields(t *testing.T) {
+	type (
+		notedStamp struct {
+			Stamp
+			Note uint
+		}
+		notedAppender struct {
+			Appended
+			Note uint
+		}
+	)
+	defer log.SetOutput(log.Writer())
+	warnedTypes.Clear()
+	stamp := Stamp{1, Share{7, 93}}
+	for _, tt := range []struct {
+		value    any
+		encoded  string
+		warnings int
+	}{
+		{notedStamp{stamp, 1}, "07", 1},
+		{[]notedStamp{{stamp, 1}}, "c107", 0},
+		{notedLevel[Stamp]{Level{4}, stamp}, "04", 1},
+		{notedLevel[DeepStamp]{Level: Level{4}}, "04", 1},
+		{notedLevel[Sealed]{Level: Level{4}}, "04", 1},
+		{notedLevel[any]{Level{4}, uint(5)}, "c3c10405", 0},
+		{notedLevel[any]{Level{4}, &stamp}, "04", 1},
+		{notedAppender{4, 1}, "04", 1},
+		{notedLevel[Event]{Level{4}, Event(stamp)}, "c4c104c101", 0},
+		{struct{ Stamp }{stamp}, "07", 0},
+		{ownByValue{Note: 7}, "07", 0},
+	} {
+		var logged strings.Builder
+		log.SetOutput(&logged)
+		for range 2 {
+			wantEncoding(t, tt.value, tt.encoded)
+		}
+		if strings.Count(logged.String(), "WARN rlp:") != tt.warnings {
+			t.Errorf("Marshal(%T) logs %q, want %d warnings", tt.value, &logged, tt.warnings)
+		}
 	}
 }
 

@@ -154,15 +154,15 @@ func (m encPlanner) nullOf(t reflect.Type) null {
 func (m encPlanner) fill(plan *encPlan, t reflect.Type) error {
 	switch {
 	case reflect.PointerTo(t).Implements(appenderType):
-		plan.encode = encodeCustom(t, callAppendRLP)
+		plan.encode = encodeByMethod(t, appendRLPIn, callAppendRLP)
 	case t == bigType:
 		plan.encode = encodeBig
 	case m.legacy:
 		return m.fillLegacy(plan, t)
 	case isExtension(t):
-		return newLegacyEncPlanner().structure(plan, t)
+		planExtension(plan, t)
 	case hasEncodeRLP(t):
-		plan.encode = encodeCustom(t, callEncodeRLP)
+		plan.encode = encodeByMethod(t, encodeRLPIn, callEncodeRLP)
 	case hasEncodingBytes(t):
 		return m.byKind(plan, t)
 	case isRaw(t):

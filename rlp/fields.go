@@ -48,6 +48,10 @@ const (
 	nullList               // the empty list
 )
 
+func tagOf(f reflect.StructField) []string {
+	return strings.FieldsFunc(f.Tag.Get("rlp"), func(r rune) bool { return r == ',' || r == ' ' })
+}
+
 func fieldsOf(t reflect.Type) ([]field, error) {
 	var fields []field
 	exported := 0
@@ -57,7 +61,7 @@ func fieldsOf(t reflect.Type) ([]field, error) {
 			continue
 		}
 		exported++
-		tag := strings.FieldsFunc(sf.Tag.Get("rlp"), func(r rune) bool { return r == ',' || r == ' ' })
+		tag := tagOf(sf)
 		if slices.Contains(tag, "-") {
 			continue
 		}

@@ -38,9 +38,9 @@ func encodeLegacyInterface(t reflect.Type) func([]byte, unsafe.Pointer, int) ([]
 		if !v.IsValid() {
 			return append(dst, emptyList), nil
 		}
-		plan, err := newLegacyEncPlanner().plan(v.Type())
-		if err != nil {
-			return dst, err
+		plan := losslessLegacyPlan(v.Type())
+		if plan == nil {
+			return dst, errNeedsMethod
 		}
 		addressable := reflect.New(v.Type())
 		addressable.Elem().Set(v)
