@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -204,6 +206,7 @@ func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
 	if admission.Replaced != "" {
 		a.Note("kith: the identity of %s was replaced, so this machine has a new key; the old files are kept", admission.Replaced)
 	}
+	c.warnOfEarlierConfigurations(a, conf, admission.Name, isNew, admission.Replaced != "")
 	if admission.Unused != nil {
 		a.Note("kith: warning: the invitation was not used, so %s keeps its identity and any limits: %v", admission.Name, admission.Unused)
 	} else if !admission.Issued {
@@ -213,6 +216,55 @@ func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
 		a.Note("kith: keep the token: if this machine is off until its certificate expires, it needs kith join or %s again", invitationVariable)
 	}
 	return &joinResult{schema, admission.Name, admission.ID.String(), c.Out, admission.Issued, admission.Confirmed}, nil
+}
+
+// warnOfEarlierConfigurations warns if the node will run without the settings that the member had. It only names other
+// files: a member that may upload could have written one, and a configuration can run programs.
+func (c *joinCmd) warnOfEarlierConfigurations(a *app, conf *cluster.Config, name string, isNew, isReplaced bool) {
+	others := c.otherConfigurations(name)
+	for _, file := range slices.Sorted(maps.Keys(others)) {
+		if isNew || (hasRules(others[file]) && !hasRules(conf)) {
+			a.Note("kith: warning: %s also configures %s, but its access rules and other settings do not apply with %s; if you wrote them, copy them there and restart the node",
+				safetext.Quote(file), name, safetext.Quote(c.Out))
+		}
+	}
+	if len(others) == 0 && isNew && isReplaced {
+		a.Note("kith: warning: %s is new, and has no access rules; if the earlier configuration of this machine had some, copy them there and restart the node",
+			safetext.Quote(c.Out))
+	}
+}
+
+func hasRules(c *cluster.Config) bool {
+	return len(c.Allow)+len(c.AllowServices)+len(c.AllowTopics)+len(c.Providers) > 0
+}
+
+// otherConfigurations returns the files *.json beside c.Out whose certificate has the name.
+func (c *joinCmd) otherConfigurations(name string) map[string]*cluster.Config {
+	all := make(map[string]*cluster.Config)
+	dir := filepath.Dir(c.Out)
+	entries, _ := os.ReadDir(dir) // without them, the warning names no file
+	for _, e := range entries {
+		file := filepath.Join(dir, e.Name())
+		if !strings.EqualFold(filepath.Ext(file), ".json") || isSamePath(file, c.Out) {
+			continue
+		}
+		if other := readOldConfiguration(file); other != nil && isCertificateOf(other.Cert, name) {
+			all[file] = other
+		}
+	}
+	return all
+}
+
+func isCertificateOf(file, name string) bool {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe would block
+		return false
+	}
+	data, err := readFile(file, maxFile)
+	if err != nil {
+		return false
+	}
+	chain, err := cert.DecodeCerts(data)
+	return err == nil && len(chain) > 0 && strings.EqualFold(cert.Name(chain[0]), name)
 }
 
 // configuration returns that of an earlier kith join, or a new one.
