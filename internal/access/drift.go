@@ -27,7 +27,7 @@ func drift(key, what, why string) Drift {
 
 // Drifts compares the rules with the ports of a node. The result has a fixed order.
 func (r *Rules) Drifts(ports []Port) []Drift {
-	all := slices.Concat(r.unmatched(ports), r.byChosenNumber(ports))
+	all := slices.Concat(r.unmatched(ports), r.byChosenNumber(ports), r.overridden(ports))
 	for _, name := range slices.Sorted(maps.Keys(r.Providers)) {
 		if _, err := strconv.ParseUint(name, 10, 16); err == nil {
 			all = append(all, drift("providers."+name, "has a number as its key",
@@ -89,6 +89,28 @@ func (r *Rules) byChosenNumber(ports []Port) (all []Drift) {
 		})
 	}
 	return all
+}
+
+// overridden returns the rules for numbers that a listener replaces. A listener may narrow a rule without a warning,
+// unless a reload has changed that rule.
+func (r *Rules) overridden(ports []Port) (all []Drift) {
+	for _, p := range ports {
+		names, ok := r.Ports[p.Number]
+		if !ok || !r.isOverridden(p) {
+			continue
+		}
+		_, isReloaded := r.reloaded[p.Number]
+		if !covers(names, p.Listener.names) || (isReloaded && !covers(p.Listener.names, names)) {
+			all = append(all, drift(portKey(p.Number), "has no effect",
+				"The list of kith expose --to, or of the program's listener, replaces it for "+p.describe()+". Offer the port again without that list."))
+		}
+	}
+	return all
+}
+
+// covers reports whether a list admits every member that another one admits.
+func covers(list, other []string) bool {
+	return !slices.ContainsFunc(other, func(pattern string) bool { return !Member{Name: pattern}.isIn(list) })
 }
 
 func (p Port) describe() string {

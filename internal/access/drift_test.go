@@ -50,3 +50,21 @@ func TestDrifts_OfAReload(t *testing.T) {
 	wantDrifts(t, reload(numbers{1: {"ops", "bob"}}))
 	wantDrifts(t, reload(initial.Ports))
 }
+
+func TestDrifts_OfAnOverridingListener(t *testing.T) {
+	var table Table
+	initial := Rules{Ports: numbers{21: {"b*", "ops"}}}
+	table.Start(initial, initial)
+	ports := []Port{{Number: 21, Listener: table.Rules().Listener(21, []string{"bob"}, true)}}
+	reload := func(lists numbers) []Drift {
+		table.Reload(Rules{Ports: lists})
+		return table.Rules().Drifts(ports)
+	}
+	wantDrifts(t, reload(initial.Ports))
+	wantDrifts(t, reload(numbers{21: {}}), "allow.21 has no effect")
+	wantDrifts(t, reload(numbers{21: {"bob", "eve"}}), "allow.21 has no effect")
+	wantDrifts(t, reload(numbers{21: {"bob"}}))
+	wantDrifts(t, reload(numbers{0: {}}))
+	table.SetPort(21, nil)
+	wantDrifts(t, reload(initial.Ports))
+}

@@ -43,6 +43,7 @@ type Rules struct {
 	own       Limits              // of this node
 	chosen    map[uint16][]uint16 // for each chosen number, those that its port may have had before a restart
 	skipped   []string            // the keys whose change Table.Reload could not apply
+	reloaded  map[uint16][]string // the entries of Ports that Table.Reload has added or changed
 }
 
 // A Topic has the lists of a topic. A nil list stands for the default.
@@ -84,10 +85,15 @@ const (
 	byName
 )
 
+func (r *Rules) isOverridden(p Port) bool {
+	l := p.Listener
+	return l != nil && l.override && l.revision == r.revisions[p.Number]
+}
+
 // eachList calls f with the lists that apply to a port, and the number under which each is stored.
 func (r *Rules) eachList(p Port, f func(o origin, number uint16, names []string)) {
 	l := p.Listener
-	overridden := l != nil && l.override && l.revision == r.revisions[p.Number]
+	overridden := r.isOverridden(p)
 	if overridden || l != nil && !l.override {
 		f(byListener, p.Number, l.names)
 	}

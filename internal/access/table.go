@@ -90,6 +90,7 @@ func (t *Table) change(edit func()) {
 	}
 	if t.reloaded {
 		r.skipped = skippedKeys(&t.initial, &t.configured, r)
+		r.reloaded = without(t.configured.Ports, t.initial.Ports)
 	}
 	t.current.Store(r)
 	watchers := t.watchers
