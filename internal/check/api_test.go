@@ -59,7 +59,8 @@ func publicFiles(t *testing.T) map[string][]string {
 			t.Fatal(err)
 		}
 		dir = filepath.ToSlash(dir)
-		if !strings.Contains(dir, "internal") && !strings.HasPrefix(dir, "cmd") && !strings.HasPrefix(dir, "examples") {
+		top, _, _ := strings.Cut(dir, "/")
+		if !strings.Contains(dir, "internal") && !slices.Contains([]string{"cmd", "examples", "test"}, top) {
 			files[dir] = append(files[dir], path)
 		}
 	})
