@@ -1,7 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -73,5 +76,26 @@ func reportMistakes(e field, names []string, report func(field, string)) {
 		if err := access.CheckName(name); err != nil {
 			report(e, err.Error())
 		}
+	}
+}
+
+// warnOfDiscardedRules names the access rules of an earlier layer that a later one does not repeat. A layer replaces
+// the whole key, so a rule for one port can open all others.
+func (r *reader) warnOfDiscardedRules(earlier, later field) {
+	if !slices.Contains([]string{"allow", "allow_topics", "providers"}, later.key) {
+		return
+	}
+	before, _ := decode[map[string]any](earlier.raw) // anything but an object has no rules
+	after, _ := decode[map[string]any](later.raw)
+	var lost []string
+	for key, list := range before {
+		if !reflect.DeepEqual(list, after[key]) {
+			lost = append(lost, key)
+		}
+	}
+	if len(lost) > 0 {
+		slices.Sort(lost)
+		r.warn(earlier, fmt.Sprintf("the rules for %s have no effect, because %s replaces the whole key; keep all rules in one place",
+			excerpt([]byte(strings.Join(lost, ", "))), cmp.Or(later.origin, "a later layer")))
 	}
 }
