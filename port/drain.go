@@ -23,9 +23,9 @@ func (m *Mux) Drain(ctx context.Context) error {
 	if deadline.Poll(ctx, drainPoll, drained) == nil || m.idle() { // missing acknowledgements are no error
 		return m.flushAdapters(ctx)
 	}
-	running, waiting, replies := m.pending()
+	running, _, replies := m.pending()
 	return fmt.Errorf("port: drain: %d running, %d waiting, %d replies not sent, %d connections open: %w",
-		running, waiting, replies, m.openConns(), context.Cause(ctx))
+		running, m.waitingCalls(), replies, m.openConns(), context.Cause(ctx))
 }
 
 // drainPoll is the interval between the steps of draining.

@@ -274,7 +274,8 @@ func (m *Mux) currentServices() []*service {
 func (m *Mux) linksLocked() []*link { return slices.Collect(maps.Keys(m.allLinks)) }
 
 // Unhandle removes a port and reports whether it existed. Running handlers continue; waiting
-// requests are rejected with ErrNoPort. Of a port of mode Stream, it closes the listener. [Mux.Withdraw] loses no call.
+// requests are rejected with ErrNoPort. One-way messages that wait or are on their way are dropped, and one warning
+// in the log has their number. Of a port of mode Stream, it closes the listener. [Mux.Withdraw] loses no call.
 func (m *Mux) Unhandle(number uint16) bool {
 	m.setUp()
 	s := m.service(number)
@@ -293,7 +294,7 @@ func (m *Mux) removeService(s *service) bool {
 	if !found {
 		return false
 	}
-	s.removed.Store(true)
+	s.stopHandling()
 	if s.listener != nil {
 		s.listener.end()
 	}

@@ -81,6 +81,8 @@ func (l *link) acceptsSend(st *serverStream) bool {
 		return false
 	case codeNoPort:
 		st.svc.drops.Add(1)
+		st.svc.sends.arrived.Add(1)
+		st.svc.noteLoss()
 		return false
 	}
 	if st.svc.mode == Send {
@@ -261,6 +263,7 @@ func (b *messageBatch) copy(p []byte) []byte {
 }
 
 func (l *link) queueMessage(st *serverStream, data []byte, it batchItem) {
+	st.svc.sends.arrived.Add(1)
 	if st.add(data, it) {
 		l.received = append(l.received, work{stream: st, svc: st.svc})
 	}

@@ -737,6 +737,7 @@ type service struct {
 	counters
 	failures
 	callers callers
+	sends   sendCount
 }
 
 // counters are reported in PortStats.

@@ -86,7 +86,7 @@ func (w *Withdrawal) remove() {
 	m.withdrawals = slices.DeleteFunc(m.withdrawals, func(other *Withdrawal) bool { return other == w })
 	m.mu.Unlock()
 	for _, s := range []*service{w.offered, w.local} {
-		s.removed.Store(true)
+		s.stopHandling()
 		s.closeStreams(codeNoPort)
 	}
 	w.completed()
@@ -152,7 +152,8 @@ func (s *service) drain(ctx context.Context) error {
 	if deadline.Poll(ctx, drainPoll, drained) == nil || idle() {
 		return nil
 	}
-	return fmt.Errorf("port: withdraw %d: calls are still running or waiting: %w", s.number, context.Cause(ctx))
+	running, waiting := s.load()
+	return fmt.Errorf("port: withdraw %d: %d calls are still running or waiting: %w", s.number, running+waiting, context.Cause(ctx))
 }
 
 func (s *service) unfinished() int {

@@ -378,9 +378,14 @@ func (j *job) handle(l *link, data []byte) {
 	s := j.svc
 	if s.removed.Load() {
 		s.drops.Add(1)
+		s.noteLoss()
 		return
 	}
 	if _, err := s.callHandler(l.ctx, j.message(l, data), &j.lap); err != nil && expected(err) == nil {
+		if err == ErrDraining && s.removed.Load() {
+			s.sends.declined.Add(1)
+			s.noteLoss()
+		}
 		s.countFailure(err)
 		s.mux.log().Debug("port handler failed", "port", s.number, "peer", l.peerName, "err", err)
 		return

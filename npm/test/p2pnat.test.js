@@ -38,6 +38,36 @@ test("a function of the program handles requests", async () => {
   await assert.rejects(b.connect("a", 1), { name: "Error", code: "ERR_NO_PORT", notRun: true });
 });
 
+test("stop_port reports the messages that it drops", async (t) => {
+  const warned = new Promise((resolve) => {
+    t.mock.method(process.stderr, "write", (line) => {
+      const found = /were dropped.* port=77 messages=(\d+)/.exec(line);
+      if (found) resolve(Number(found[1]));
+      return true;
+    });
+  });
+  let handled = 0;
+  await a.start_port(77, "stuck", 1, async () => {
+    handled++;
+    await warned;
+  });
+  const client = await b.connect("a", 77);
+  await Promise.all(Array.from({ length: 1500 }, () => client.send("m")));
+  await a.stop_port(77);
+  assert.equal((await warned) + handled, 1500);
+  client.close();
+});
+
+test("a close that gives up counts all messages", async (t) => {
+  const node = await P2PNat.startP2P(config("bob"));
+  const written = t.mock.method(process.stderr, "write", () => true);
+  await node.start_port(1, "stuck", 1, () => new Promise(() => {}));
+  const client = await node.connect("self", 1);
+  await Promise.all(Array.from({ length: 1500 }, () => client.send("m")));
+  await node.close();
+  assert.match(written.mock.calls.map((call) => call.arguments[0]).join(""), /1025 running, 475 waiting/);
+});
+
 test("expected errors are those of kith run", async (t) => {
   const printed = t.mock.method(console, "error", () => {});
   t.after(() => a.stop_port(9));

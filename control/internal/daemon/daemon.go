@@ -237,11 +237,15 @@ func (d *Daemon) Stop() {
 	}
 }
 
+// cancelDelay lets a drain that gives up count the waiting messages. Cancelled programs discard hundreds of them
+// within a millisecond.
+const cancelDelay = 500 * time.Millisecond
+
 // shutdown leaves the cluster, and waits until the calls in both networks have finished.
 func (d *Daemon) shutdown() error {
 	ctx, cancel := context.WithTimeout(context.Background(), admin.DrainTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, d.cancelPrograms)() // Shutdown then closes the node
+	defer time.AfterFunc(admin.DrainTimeout+cancelDelay, d.cancelPrograms).Stop() // Shutdown then closes the node
 	inCluster := d.Cluster != nil && d.Cluster.Err() == nil
 	var clusterErr, openErr error
 	if d.Open != nil { // its handlers may call members, so the node of the cluster stays open until they have finished

@@ -1,0 +1,83 @@
+package port
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A sendCount finds the one-way messages that a port has not handled. Their senders were told of a success, so only
+// this node can report their loss.
+type sendCount struct {
+	arrived  atomic.Uint64 // also after the port was removed
+	declined atomic.Uint64 // by the handler, because the port was removed
+	report   sync.Once
+}
+
+// unhandled returns the number of one-way messages that wait for the handler, or would if the port were still open.
+func (s *service) unhandled() int {
+	if s.mode != Send {
+		return 0
+	}
+	declined := s.sends.declined.Load() // in this order, so that no difference is negative
+	handled := s.calls.Load() - declined
+	return int(s.sends.arrived.Load() - handled)
+}
+
+// stopHandling drops the messages that wait, and those that still arrive.
+func (s *service) stopHandling() {
+	s.removed.Store(true)
+	s.noteLoss()
+}
+
+// noteLoss causes one warning for a removed port that has unhandled messages.
+func (s *service) noteLoss() {
+	if s.removed.Load() && s.unhandled() > 0 {
+		s.sends.report.Do(func() {
+			if !s.mux.spawn(s.reportLoss) {
+				s.reportLoss() // which does not wait, because the Mux is closed
+			}
+		})
+	}
+}
+
+// lossPause is the time without a further message after which none is assumed to be on its way.
+const lossPause = time.Second
+
+func (s *service) reportLoss() {
+	for range lateCalls / lossPause {
+		before := s.unhandled()
+		select {
+		case <-time.After(lossPause):
+		case <-s.mux.done:
+		}
+		if s.unhandled() == before {
+			break
+		}
+	}
+	if n := s.unhandled(); n > 0 {
+		s.mux.log().Warn("one-way messages were dropped, because their port was closed", "port", s.number, "messages", n)
+	}
+}
+
+// load counts calls, whereas the pool counts all one-way messages of a stream as one job.
+func (s *service) load() (running, waiting int) {
+	s.mux.pool.mu.Lock()
+	defer s.mux.pool.mu.Unlock()
+	return s.running, s.requests() + s.datagrams.Len() + s.unhandled()
+}
+
+// waitingCalls is the sum over the ports that are open or withdrawn.
+func (m *Mux) waitingCalls() (n int) {
+	services := m.currentServices()
+	m.mu.Lock()
+	for _, w := range m.withdrawals {
+		services = append(services, w.offered, w.local)
+	}
+	m.mu.Unlock()
+	for _, s := range services {
+		_, waiting := s.load()
+		n += waiting
+	}
+	return n
+}
