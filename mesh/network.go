@@ -125,6 +125,8 @@ func (n *Network) Attach(s *p2p.Server, p *parts) error {
 	p.Direct, p.Relayed = c.agent.Transports()
 	if n.RLPx {
 		p.Direct = &dualTransport{Transport: p.Direct, core: c, rlpx: p.RLPx, accept: p.AcceptRLPx}
+	} else {
+		p.Direct = tlsOnly{p.Direct}
 	}
 	circuits := c.agent.Circuits.Protocol()
 	circuits.Name = traversal.OpenRelayProtocol

@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kith/crypto"
 	"kith/discover"
+	"kith/internal/deadline"
 	"kith/internal/seeded"
 	"kith/mtls"
 	"kith/node"
@@ -183,7 +185,7 @@ func TestCircuit_OnlyThroughConfiguredRelays(t *testing.T) {
 func TestDial_OfflineNode(t *testing.T) {
 	relay := startNode(t, "relay", &Network{Serve: &Limits{}}).Self()
 	_, err := startNode(t, "caller", &Network{Relays: []*node.Node{relay}}).Dial(t.Context(), &node.Node{ID: node.ID{1}})
-	if want := relay.Short() + ": no session with the node"; err == nil || !strings.HasSuffix(err.Error(), want) {
+	if want := "relay " + relay.Short() + ": no session with the node"; err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("Dial = %v, want an error that ends with %q", err, want)
 	}
 }
@@ -200,5 +202,28 @@ func TestDiscovery_BesideQUIC(t *testing.T) {
 	start(t, s)
 	if p := <-peers; !IsTLS(p) {
 		t.Errorf("the found node %v has no TLS", p)
+	}
+}
+
+func TestRLPx_ErrorNamesTheOption(t *testing.T) {
+	_, err := startNode(t, "from", &Network{}).Dial(t.Context(), startNode(t, "to", nil).Self())
+	if err == nil || !strings.Contains(err.Error(), "needs the option RLPx") {
+		t.Errorf("Dial of a node without a mesh = %v", err)
+	}
+}
+
+func TestStatus_NamesASharedKey(t *testing.T) {
+	relays := []*node.Node{startNode(t, "relay", &Network{Serve: &Limits{}}).Self()}
+	first := &Network{Relays: relays}
+	for _, n := range []*Network{first, {Relays: relays}} {
+		startNode(t, "node", n)
+		if err := n.Wait(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if deadline.Poll(ctx, time.Millisecond, func() bool { return strings.Contains(first.Status().Relays[0].Err, "same key") }) != nil {
+		t.Errorf("the status of the first node is %+v", first.Status())
 	}
 }

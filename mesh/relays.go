@@ -118,6 +118,9 @@ func (c *core) keepRelay(r *node.Node, slots attach.Server[node.ID]) {
 		if c.ctx.Err() != nil || errors.Is(err, p2p.ErrClosed) {
 			return
 		}
+		if errors.Is(err, p2p.DiscSuperseded) {
+			err = fmt.Errorf("another program has the same key, or the clock was set back: %w", err)
+		}
 		c.mu.Lock()
 		c.relayErrs[r.ID] = err
 		c.mu.Unlock()

@@ -2,12 +2,29 @@ package mesh
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"net"
+	"syscall"
 
 	"kith/internal/optional"
+	"kith/internal/sockerr"
 	"kith/node"
 	"kith/p2p"
 )
+
+// tlsOnly is the Transport of a Network without RLPx.
+type tlsOnly struct{ p2p.Transport }
+
+// Dial names the usual reason why a node drops a handshake with TLS.
+func (t tlsOnly) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	s, err := t.Transport.Dial(ctx, n)
+	if errors.Is(err, io.EOF) || sockerr.Is(err, syscall.ECONNRESET) {
+		err = fmt.Errorf("%w; if that node has no mesh, this one needs the option RLPx", err)
+	}
+	return s, err
+}
 
 // A dualTransport adds RLPx to the Transport with TLS.
 type dualTransport struct {

@@ -86,7 +86,7 @@ func (a *Agent) describeCircuit(err error) error {
 	if !ok || a.Open == nil {
 		return err
 	}
-	text := node.V4.Short(e.Relay) + ": " + e.Reason.Error()
+	text := "relay " + node.V4.Short(e.Relay) + ": " + e.Reason.Error()
 	if e.Text != "" {
 		text += ": " + e.Text
 	}
