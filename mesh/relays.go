@@ -38,7 +38,7 @@ func (l relayList) check() error {
 	for i, r := range l {
 		switch {
 		case r == nil || r.ID.IsZero() || len(r.TCPHosts()) == 0:
-			return fmt.Errorf("Relays[%d] needs an ID and an address, as in an enode URL", i)
+			return fmt.Errorf("the node Relays[%d] needs an ID and an address, as in an enode URL", i)
 		case l[:i].find(r.ID) != nil:
 			return fmt.Errorf("the relay %s is listed twice; put all its addresses into the Hosts of one node", r.Short())
 		}

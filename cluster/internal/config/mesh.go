@@ -49,7 +49,7 @@ var meshKeys = []Key{
 		at:      func(c *Config) any { return &c.Open.RelaySessions },
 	},
 	{
-		Name: "open.relay_circuits", Type: "whole number", Default: "0", Max: 100_000, Zero: "64, but at most half of relay_total_circuits",
+		Name: "open.relay_circuits", Type: "whole number", Default: "0", Max: 100_000, Zero: "64, but at most half of relay_all_circuits",
 		Meaning: "how many sessions the nodes of one address may open through this relay",
 		at:      func(c *Config) any { return &c.Open.RelayCircuits },
 	},
@@ -59,12 +59,12 @@ var meshKeys = []Key{
 		at:      func(c *Config) any { return &c.Open.RelayRate },
 	},
 	{
-		Name: "open.relay_total_circuits", Type: "whole number", Default: "2048", Min: 1, Max: 100_000,
+		Name: "open.relay_all_circuits", Type: "whole number", Default: "2048", Min: 1, Max: 100_000,
 		Meaning: "like relay_circuits, for all addresses together",
 		at:      func(c *Config) any { return &c.Open.RelayTotalCircuits },
 	},
 	{
-		Name: "open.relay_total_rate", Type: "whole number", Default: "10000000", Min: 1000, Max: 2_000_000_000,
+		Name: "open.relay_all_rate", Type: "whole number", Default: "10000000", Min: 1000, Max: 2_000_000_000,
 		Meaning: "like relay_rate, for all addresses together",
 		at:      func(c *Config) any { return &c.Open.RelayTotalRate },
 	},

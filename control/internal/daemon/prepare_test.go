@@ -41,7 +41,7 @@ var samples = map[string]string{
 	"open.net_restrict": `["10.0.0.0/8"]`, "open.protocols": `["foobar"]`,
 	"open.advertise": `"example.org:1"`, "open.relays": `[ENODE]`, "open.relay": `true`, "open.swarm": `"x"`, "open.rlpx": `true`,
 	"open.relay_sessions": `3`, "open.relay_circuits": `3`, "open.relay_rate": `3000`,
-	"open.relay_total_circuits": `3`, "open.relay_total_rate": `3000`,
+	"open.relay_all_circuits": `3`, "open.relay_all_rate": `3000`,
 	"open.serve": `[{"port": 7, "mode": "send", "command": PROGRAM}]`,
 }
 
