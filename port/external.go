@@ -119,4 +119,11 @@ func (e externalContext) Done() <-chan struct{} {
 	return e.Context.Done()
 }
 
+func (e externalContext) Value(key any) any {
+	if v := e.call.Value(key); v != nil {
+		return v
+	}
+	return e.Context.Value(key)
+}
+
 func (e externalContext) String() string { return fmt.Sprint(e.Context) }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kith/internal/access"
+	"kith/internal/gate"
 	"kith/internal/ring"
 	"kith/internal/safetext"
 	"kith/internal/shed"
@@ -656,7 +657,12 @@ func (c *serverCall) recycleRequest() {
 
 func (c *serverCall) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-func (c *serverCall) Value(any) any { return nil }
+func (c *serverCall) Value(key any) any {
+	if _, ok := key.(gate.ReplyBy); !ok || c.timeout == 0 {
+		return nil
+	}
+	return c.deadline.Add(-time.Duration(c.link.trip.Load()))
+}
 
 // Done returns a channel that is closed when the caller cancels, the deadline passes, the session
 // closes or the handler returns.

@@ -32,6 +32,10 @@ type waiter struct {
 	gone    bool // it no longer waits
 }
 
+// ReplyBy is the key of an optional value of a context: the time.Time after which a reply would reach its caller too
+// late. Without it, an overload from callers 200 ms away loses a fifth of the capacity.
+type ReplyBy struct{}
+
 // New returns a Gate that rejects with the error busy.
 func New(places, maxWaiting int, busy error) *Gate {
 	g := &Gate{maxWaiting: maxWaiting, busy: busy, epoch: time.Now(), free: places}
@@ -83,11 +87,7 @@ func (g *Gate) Done(ctx context.Context, t shed.Ticket) {
 
 // enter returns nil if the queue is full.
 func (g *Gate) enter(ctx context.Context) *waiter {
-	var timeout time.Duration
-	end, timed := ctx.Deadline()
-	if timed {
-		timeout = max(time.Until(end), 1)
-	}
+	timeout, trip := timeoutOf(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.waiting >= g.maxWaiting {
@@ -96,11 +96,23 @@ func (g *Gate) enter(ctx context.Context) *waiter {
 	if g.queue.Len()-g.waiting > g.maxWaiting {
 		g.queue.DeleteFunc(func(w *waiter) bool { return w.gone })
 	}
-	w := &waiter{decided: make(chan struct{}), timed: timed}
+	w := &waiter{decided: make(chan struct{}), timed: timeout > 0}
 	g.countLocked(w, 1)
-	g.queue.Push(w, time.Since(g.epoch), timeout, 0)
+	g.queue.Push(w, time.Since(g.epoch), timeout, trip)
 	g.admitLocked()
 	return w
+}
+
+// timeoutOf returns the arguments of shed.Queue.Push.
+func timeoutOf(ctx context.Context) (timeout, trip time.Duration) {
+	end, ok := ctx.Deadline()
+	if !ok {
+		return 0, 0
+	}
+	if by, ok := ctx.Value(ReplyBy{}).(time.Time); ok {
+		trip = max(end.Sub(by), 0)
+	}
+	return max(time.Until(end), 1), trip
 }
 
 func (g *Gate) countLocked(w *waiter, n int) {
