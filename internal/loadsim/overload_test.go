@@ -141,6 +141,13 @@ func TestOverload_ColdStart(t *testing.T) {
 	}
 }
 
+// More requests arrive within a timeout than the port has workers, so they wait in both places.
+func TestOverload_BeyondTheWorkers(t *testing.T) {
+	tier.Slow(t)
+	f := flow{Rate: 10000, Work: 20 * ms, Sigma: 0.02, Timeout: 500 * ms}
+	wantGoodput(t, workload{Service: bottlenecks["pool, stops waiting"], Flows: []flow{f}, Counted: span{2 * sec, 5 * sec}})
+}
+
 func TestOverload_AbandonedWork(t *testing.T) {
 	wantGoodput(t, workload{Service: service{Slots: slots, Reaction: abandons}, Flows: overload(10, 200*ms), Counted: span{25 * sec, 35 * sec}})
 }

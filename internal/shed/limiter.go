@@ -14,7 +14,8 @@ import "time"
 // would reject 7 % of them.
 type limiter struct {
 	detector
-	running int
+	running  int
+	timeouts int // in total
 
 	limit     float64 // 0 if there is none
 	trial     bool
@@ -65,7 +66,7 @@ func (l *limiter) start(now time.Duration, a arrival) Ticket {
 	if l.round.began == 0 {
 		l.round.began = now
 	}
-	return Ticket{arrival: a, started: now, running: l.running}
+	return Ticket{arrival: a, started: now, running: l.running, timeouts: l.timeouts}
 }
 
 // done reports whether the request has timed out.
@@ -79,8 +80,12 @@ func (l *limiter) done(t Ticket, now time.Duration, o Outcome) (timedOut bool) {
 		return false
 	case t.timedOut(now, o):
 		timedOut = true
+		l.timeouts++
 		l.timedOut(t, now, o)
 	case o == Answered:
+		// Requests that have timed out meanwhile were no work ahead of this one. Counting them would make the
+		// first limit of a tenfold overload six times too high.
+		t.running = max(t.running-(l.timeouts-t.timeouts), 1)
 		l.answered(t, now, l.active())
 	default:
 		return false
