@@ -101,12 +101,10 @@ func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
 	if !l.collapsed(now, overran) {
 		return
 	}
-	// These requests take capacity from other lanes, which would answer only 59 to 70 % of what is possible.
-	wasteful := overran || crowdedOut
 	surged := float64(l.running) > 2*l.capacity()
 	mayBegin := !l.active() && l.running >= shortestQueue && (now >= l.retry || crowdedOut)
 	switch {
-	case l.active() && wasteful:
+	case l.active() && overran: // they would take 30 % of the capacity from other lanes
 		l.renew(now)
 	case mayBegin && (l.slowed() || surged): // otherwise a dependency has paused, and a limit would triple the lost calls
 		queued := l.slowed() && now-l.lastHealthy < leaseFor*l.patience

@@ -164,10 +164,14 @@ func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
 	if timedOut := l.limiter.done(t, now, o); timedOut && !q.NoLimit {
 		l.limiter.onTimeout(now, t.overran(now), q.crowdsOut(l, now))
 	}
+	if l.limiter.active() && q.crowdsOut(l, now) {
+		l.limiter.renew(now)
+	}
 }
 
 // crowdsOut reports whether a lane with longer timeouts has a limit. The queue that it allows inside the handler may
-// be too long for l, whose requests then only waste the bottleneck.
+// be too long for l, whose requests then only waste the bottleneck. If l lost its limit for that, both together would
+// answer 55 % of what is possible.
 func (q *Queue[T]) crowdsOut(l *lane[T], now time.Duration) bool {
 	for _, other := range q.lanes {
 		other.limiter.expire(now)
