@@ -26,12 +26,12 @@ func (t *busyTime) add(d time.Duration) {
 	t.squares += x*x - t.squares/errorMemory
 }
 
-// fading returns how much of an error counts after some time. On average, it counts twice as long as an answer takes.
+// fading returns how much of an error counts after some time. On average, it counts as long as three answers take.
 func (t *busyTime) fading(age time.Duration) float64 {
 	if t.sum == 0 {
 		return 1
 	}
-	return math.Exp(-float64(age) * t.sum / (2 * t.squares))
+	return math.Exp(-float64(age) * t.sum / (3 * t.squares))
 }
 
 // errs reports whether b returns clearly more errors than the best backend. Errors that all return, such as for

@@ -45,6 +45,16 @@ func TestHarmless(t *testing.T) {
 	}
 }
 
+func TestHarmless_PauseSetsNoLimit(t *testing.T) {
+	f := flow{Rate: 100, Work: 600 * ms, Sigma: 0.1, Timeout: sec}
+	for seed := range uint64(30) {
+		w := workload{Seed: seed, Service: service{Slowed: span{3 * sec, 5 * sec}}, Flows: []flow{f}, Counted: span{To: 8 * sec}}
+		if r := w.run(kith)[0]; r.rejected > 0 {
+			t.Errorf("seed %d: %d calls are rejected", seed, r.rejected)
+		}
+	}
+}
+
 // Polls fail with the plain policy too, so a comparison does not notice their rejection.
 func TestHarmless_LongPolls(t *testing.T) {
 	tier.Slow(t)

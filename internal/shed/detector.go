@@ -79,7 +79,10 @@ func (d *detector) capacity() float64 {
 }
 
 // slowed reports whether the last answers have taken long, as they do in a queue.
-func (d *detector) slowed() bool { return d.duration > max(d.unloaded*5/4, d.patience/4) }
+func (d *detector) slowed() bool {
+	usual := min(d.unloaded*3/2, (d.unloaded+d.patience)/2) // unloaded is a minimum, so it is too low for varying work
+	return d.duration > max(usual, d.patience/4)
+}
 
 // overtakes reports whether an answer was four times as quick as the requests ahead of it would have allowed.
 func (d *detector) overtakes(t Ticket, took time.Duration) bool {
