@@ -354,10 +354,7 @@ var ownKeys = []Key{
 		Name: "relay", Type: "boolean", Default: "true",
 		Meaning: "whether this node relays for members that cannot reach each other directly, if it can be dialled; it cannot read what they send",
 		rule:    "must be true or false, without quotes",
-		set: func(c *Config, v value) error {
-			relay, ok := decode[bool](v)
-			return put(&c.NoRelay, !relay, rule(ok))
-		},
+		set:     func(c *Config, v value) error { return putNegated(&c.NoRelay, v) },
 	},
 	{
 		Name: "http_proxy", Type: "text", Default: `""`, Empty: "members are dialled directly, whatever the environment says",
@@ -411,10 +408,7 @@ var ownKeys = []Key{
 		Name: "accept_joins", Type: "boolean", Default: "true",
 		Meaning: "whether machines with an invitation or an expired certificate may reach a signer through this node",
 		rule:    "must be true or false, without quotes",
-		set: func(c *Config, v value) error {
-			accept, ok := decode[bool](v)
-			return put(&c.NoJoins, !accept, rule(ok))
-		},
+		set:     func(c *Config, v value) error { return putNegated(&c.NoJoins, v) },
 	},
 	{
 		Name: "crl_file", Type: "text", Default: `""`, Empty: "ca.crl next to ca_cert_file, if there is one",
@@ -519,10 +513,7 @@ var ownKeys = []Key{
 		Name: "adaptive_limit", Type: "boolean", Default: "true",
 		Meaning: "whether a port of the cluster limits its running calls, and rejects the others, when its handlers stop answering in time",
 		rule:    "must be true or false, without quotes",
-		set: func(c *Config, v value) error {
-			adaptive, ok := decode[bool](v)
-			return put(&c.NoAdaptiveLimit, !adaptive, rule(ok))
-		},
+		set:     func(c *Config, v value) error { return putNegated(&c.NoAdaptiveLimit, v) },
 	},
 	{
 		Name: "max_sessions", Type: "whole number", Default: "4096", Min: 1, Max: 1_000_000,
@@ -658,4 +649,10 @@ var openKeys = []Key{
 		rule:    serveRule,
 		each:    func(r *reader, entries []field) { r.config.Open.Serve = r.serve(entries, serveRule) },
 	},
+}
+
+// putNegated stores a key that is true by default in a field whose zero value has that meaning.
+func putNegated(to *bool, v value) error {
+	on, ok := decode[bool](v)
+	return put(to, !on, rule(ok))
 }
