@@ -29,7 +29,6 @@ var (
 )
 
 func underOverload(t *testing.T, names []string, test func(t *testing.T, s service, load float64)) {
-	tier.Integration(t)
 	for _, name := range names {
 		for _, load := range []float64{1.2, 2, 10} {
 			t.Run(fmt.Sprint(name, " at ", load), func(t *testing.T) { test(t, bottlenecks[name], load) })
@@ -62,6 +61,7 @@ func overload(load float64, work time.Duration) []flow {
 }
 
 func TestOverload(t *testing.T) {
+	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {
 		for _, work := range []time.Duration{50 * ms, 200 * ms} {
 			r := wantGoodput(t, workload{Service: s, Flows: overload(load, work), Counted: span{20 * sec, 40 * sec}})[0]
@@ -75,6 +75,7 @@ func TestOverload(t *testing.T) {
 
 // Shared processors are missing. They answer short work promptly, which looks like a method that does not use them.
 func TestOverload_VaryingWork(t *testing.T) {
+	tier.Integration(t)
 	underOverload(t, queues, func(t *testing.T, s service, load float64) {
 		const sigma = 0.8
 		f := flow{Rate: load * 200, Work: scale(100*ms, math.Exp(-sigma*sigma/2)), Sigma: sigma, Timeout: sec}
@@ -83,6 +84,7 @@ func TestOverload_VaryingWork(t *testing.T) {
 }
 
 func TestOverload_MixedDeadlines(t *testing.T) {
+	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {
 		for _, timeout := range []time.Duration{2 * sec, 3 * sec} {
 			flows := []flow{{Rate: load * 100, Work: 100 * ms, Timeout: sec}, {Rate: load * 100, Work: 100 * ms, Timeout: timeout}}
@@ -92,6 +94,7 @@ func TestOverload_MixedDeadlines(t *testing.T) {
 }
 
 func TestOverload_AfterAPause(t *testing.T) {
+	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {
 		s.Slowed = span{10 * sec, 20 * sec}
 		wantGoodput(t, workload{Service: s, Flows: overload(load, 100*ms), Counted: span{40 * sec, 50 * sec}})
@@ -99,12 +102,14 @@ func TestOverload_AfterAPause(t *testing.T) {
 }
 
 func TestOverload_LongRoundTrip(t *testing.T) {
+	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {
 		wantGoodput(t, workload{Service: s, Providers: []provider{{Trip: 400 * ms}}, Flows: overload(load, 100*ms), Counted: span{20 * sec, 40 * sec}})
 	})
 }
 
 func TestOverload_Recovery(t *testing.T) {
+	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {
 		flows := append(overload(load, 100*ms),
 			flow{Name: "steady", Rate: 100, Work: 100 * ms, Timeout: sec, During: span{From: 20 * sec}},
