@@ -7,7 +7,12 @@ import (
 
 	"kith/cluster/internal/problem"
 	"kith/gossip"
+	"kith/internal/parts"
 )
+
+func init() {
+	parts.Of = func(n any) *parts.Table { return &n.(*Node).parts }
+}
 
 // MemberProblems returns the [ReportedProblems] of all other members except guests. They are not in Problems, and do
 // not affect whether this node is ready.

@@ -19,6 +19,7 @@ import (
 	"kith/internal/accesslog"
 	"kith/internal/buildinfo"
 	"kith/internal/operr"
+	"kith/internal/parts"
 	"kith/internal/traversal"
 	"kith/mtls"
 	"kith/node"
@@ -210,6 +211,7 @@ type Node struct {
 	state       state
 	handlers    map[uint16]handler // by port number
 	services    registry           // has its own lock
+	parts       parts.Table        // has its own lock
 	topics      topics
 	invitations *Invitations  // nil until Invitations is called
 	mux         *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed

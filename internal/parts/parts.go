@@ -1,0 +1,117 @@
+// Package parts holds the states of what a node depends on without owning it: the services and directories behind its
+// ports, and the addresses and targets of its forwards. The daemon reports them to the [Table] of its node, which
+// derives problems from them.
+package parts
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Of returns the table of a *cluster.Node, also before its Start. Package cluster sets it during initialization, so
+// that the table does not become part of its API.
+var Of func(node any) *Table
+
+// A Kind says what a Part is.
+type Kind uint8
+
+// The kinds.
+const (
+	Service   Kind = iota // a TCP address or Unix socket behind a port
+	Directory             // a directory behind a port
+	Listener              // the local address of a forward
+	Target                // the service or member to which a forward leads
+)
+
+// A Part is something that can be missing while the rest of the node works.
+type Part struct {
+	Kind Kind
+	// Port and Name are those of a Service or Directory.
+	Port uint16
+	Name string
+	// Address is that of a Service, the path of a Directory, or the local address of a forward.
+	Address string
+	// To is the target of a forward, such as "@web" or "db:5432".
+	To string
+	// Probe tries the part once, and passes the result to Entry.Set before it returns. It may be nil.
+	Probe func(context.Context)
+}
+
+// A State is what is known of a Part. One that has neither been reached nor has an error is not yet tried.
+type State struct {
+	Part
+	Err     error     // why it is down, or nil
+	Reached bool      // whether it has ever worked
+	Since   time.Time // when it was added, went down or came back
+}
+
+// A Table has the parts of one node. The zero Table is ready to use.
+type Table struct {
+	mu      sync.Mutex // protects entries and their states; never held while waiting
+	entries []*Entry
+}
+
+// An Entry is a Part in a Table.
+type Entry struct {
+	table *Table
+	state State
+}
+
+// Add adds a part that is not yet tried.
+func (t *Table) Add(p Part) *Entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := &Entry{table: t, state: State{Part: p, Since: time.Now()}}
+	t.entries = append(t.entries, e)
+	return e
+}
+
+// Set records the result of an attempt to use the part: nil if it works.
+func (e *Entry) Set(err error) {
+	e.table.mu.Lock()
+	defer e.table.mu.Unlock()
+	if (err == nil) != (e.state.Err == nil) {
+		e.state.Since = time.Now()
+	}
+	e.state.Err = err
+	e.state.Reached = e.state.Reached || err == nil
+}
+
+// Err returns why the part is down, or nil.
+func (e *Entry) Err() error {
+	e.table.mu.Lock()
+	defer e.table.mu.Unlock()
+	return e.state.Err
+}
+
+// Remove removes the part, and so its problem. Later calls of Set do not affect the table.
+func (e *Entry) Remove() {
+	t := e.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entries = slices.DeleteFunc(t.entries, func(other *Entry) bool { return other == e })
+}
+
+// States returns the states in the order in which the parts were added.
+func (t *Table) States() []State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make([]State, len(t.entries))
+	for i, e := range t.entries {
+		all[i] = e.state
+	}
+	return all
+}
+
+// Probe tries all parts at the same time, and waits for the results.
+func (t *Table) Probe(ctx context.Context) {
+	var probes sync.WaitGroup
+	for _, s := range t.States() {
+		if s.Probe != nil {
+			probes.Go(func() { s.Probe(ctx) })
+		}
+	}
+	probes.Wait()
+}
