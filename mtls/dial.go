@@ -36,7 +36,7 @@ func (t *Transport) Probe(ctx context.Context, n *node.Node) {
 	if err != nil {
 		return
 	}
-	addrs, _ := lookUp(ctx, n.Hosts, cfg.tcpWait)
+	addrs, _, _ := lookUp(ctx, n.Hosts, cfg.tcpWait)
 	var dials sync.WaitGroup
 	for _, a := range addrs {
 		dials.Go(func() {

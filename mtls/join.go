@@ -254,7 +254,7 @@ func RequestJoin(ctx context.Context, network Network, host string, verify func(
 	}
 	defer conn.Close()
 	c := tls.Client(conn, &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{joinALPN},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{joinALPN}, ServerName: hostName(host),
 		InsecureSkipVerify: true, // VerifyConnection does the whole verification
 		VerifyConnection:   func(state tls.ConnectionState) error { return verify(state.PeerCertificates) },
 	})
@@ -278,7 +278,7 @@ func connectJoin(ctx context.Context, network Network, host string) (net.Conn, e
 	if network == nil {
 		cfg.network = &system{Dialer: newDialer()}
 	}
-	addrs, err := lookUp(ctx, []string{host}, defaultDial)
+	addrs, _, err := lookUp(ctx, []string{host}, defaultDial)
 	if len(addrs) == 0 {
 		return nil, cmp.Or(err, errors.New("no interface has a link-local address"))
 	}

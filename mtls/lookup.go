@@ -1,6 +1,7 @@
 package mtls
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -15,8 +16,8 @@ import (
 
 // lookUp converts "host:port" texts to addresses in the order in which to dial them, with an error
 // for those that fail. limit applies to all names together, so that a silent name server leaves time
-// for the known addresses.
-func lookUp(ctx context.Context, hosts []string, limit time.Duration) ([]netip.AddrPort, error) {
+// for the known addresses. names has the host name of each address that has one.
+func lookUp(ctx context.Context, hosts []string, limit time.Duration) (_ []netip.AddrPort, names map[netip.AddrPort]string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	hosts, skipped := splitAtLimit(hosts)
@@ -26,6 +27,7 @@ func lookUp(ctx context.Context, hosts []string, limit time.Duration) ([]netip.A
 		lookups.Go(func() { found[i], errs[i] = lookUpHost(ctx, h) })
 	}
 	lookups.Wait()
+	names = namesOf(hosts, found)
 	addrs := slices.Concat(found...)
 	if len(addrs) > 1 || slices.ContainsFunc(addrs, lacksZone) { // listing the interfaces takes time
 		addrs = dialOrder(addrs, ownNetworks())
@@ -39,9 +41,29 @@ func lookUp(ctx context.Context, hosts []string, limit time.Duration) ([]netip.A
 		failed = append(failed, fmt.Errorf("mtls: more than %d addresses; not tried: %s", dialrace.MaxAddresses, strings.Join(skipped, ", ")))
 	}
 	if len(failed) == 0 {
-		return addrs, nil
+		return addrs, names, nil
 	}
-	return addrs, failed
+	return addrs, names, failed
+}
+
+// namesOf returns the first name that has led to each address. found has the addresses of each host.
+func namesOf(hosts []string, found [][]netip.AddrPort) map[netip.AddrPort]string {
+	names := make(map[netip.AddrPort]string)
+	for i, h := range hosts {
+		for _, a := range found[i] {
+			names[a] = cmp.Or(names[a], hostName(h))
+		}
+	}
+	return names
+}
+
+// hostName returns the name in "host:port", or "" for an IP address.
+func hostName(hostport string) string {
+	host, _, _ := net.SplitHostPort(hostport) // the dial reports an invalid address
+	if _, err := netip.ParseAddr(host); err == nil {
+		return ""
+	}
+	return host
 }
 
 func splitAtLimit[T any](list []T) (first, rest []T) {

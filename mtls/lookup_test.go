@@ -13,7 +13,7 @@ import (
 )
 
 func TestLookUp(t *testing.T) {
-	got, err := lookUp(t.Context(), []string{"127.0.0.1:5", "nonsense", "[::1]:7", "10.0.0.1:99999"}, time.Second)
+	got, _, err := lookUp(t.Context(), []string{"127.0.0.1:5", "nonsense", "[::1]:7", "10.0.0.1:99999"}, time.Second)
 	if len(got) != 2 || got[0].String() != "127.0.0.1:5" || got[1].String() != "[::1]:7" {
 		t.Errorf("lookUp() = %v, want the valid addresses in order", got)
 	}
@@ -28,11 +28,11 @@ func TestLookUp_TooManyAddresses(t *testing.T) {
 	for i := range dialrace.MaxAddresses + 2 {
 		hosts = append(hosts, fmt.Sprintf("10.0.0.%d:1", i))
 	}
-	got, err := lookUp(t.Context(), hosts[:dialrace.MaxAddresses], time.Second)
+	got, _, err := lookUp(t.Context(), hosts[:dialrace.MaxAddresses], time.Second)
 	if len(got) != dialrace.MaxAddresses || err != nil {
 		t.Errorf("lookUp() = %v, %v, want all", got, err)
 	}
-	got, err = lookUp(t.Context(), hosts, time.Second)
+	got, _, err = lookUp(t.Context(), hosts, time.Second)
 	if len(got) != dialrace.MaxAddresses || err == nil || !strings.HasSuffix(err.Error(), "more than 16 addresses; not tried: 10.0.0.16:1, 10.0.0.17:1") {
 		t.Errorf("lookUp() = %v, %v, want the last two named", got, err)
 	}

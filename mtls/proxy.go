@@ -18,8 +18,12 @@ import (
 // Transport.NoQUIC too.
 //
 // The setting is "http://USER:PASSWORD@HOST:PORT", in which the credentials are optional, or "env" for the
-// variables HTTPS_PROXY or HTTP_PROXY, and NO_PROXY. The result is nil if the setting is empty or the environment
-// names no proxy. No error contains the password.
+// variables HTTPS_PROXY or HTTP_PROXY, and NO_PROXY. "env-or-direct" is like "env", but dials directly whenever the
+// proxy is unreachable. The result is nil if the setting is empty or the environment names no proxy. No error
+// contains the password.
+//
+// After the proxy has rejected a login, dials through this Network fail at once for 5, 15 and then 45 minutes, so
+// that an outdated password locks no account.
 func HTTPProxy(setting string) (Network, error) {
 	p, err := httpproxy.Find(setting)
 	if err != nil {
@@ -54,21 +58,44 @@ func (n *proxyNetwork) DialContext(ctx context.Context, network, address string)
 	if !strings.HasPrefix(network, "tcp") || !isProxied(n, address) {
 		return n.system.DialContext(ctx, network, address)
 	}
-	conn, err := n.tunnel(ctx, address)
-	if err != nil {
-		return nil, fmt.Errorf("HTTP proxy %s: %w", n.proxy.Addr, withoutAddrs(err))
+	// An optional proxy is dialled even during a pause, to find out whether the machine has left its network.
+	if err := n.proxy.Paused(address); err != nil && !n.proxy.Optional {
+		return nil, &httpproxy.Error{Addr: n.proxy.Addr, Err: err}
 	}
-	return conn, nil
+	conn, err := n.dialProxy(ctx)
+	switch {
+	case err == nil:
+		return n.tunnel(ctx, conn, address)
+	case n.proxy.Optional:
+		conn, err = n.system.DialContext(ctx, network, address)
+		return conn, withoutAddrs(err)
+	}
+	return nil, &httpproxy.Error{Addr: n.proxy.Addr, Unreachable: ctx.Err() != context.Canceled, Err: withoutAddrs(err)}
 }
 
-func (n *proxyNetwork) tunnel(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := n.system.DialContext(ctx, "tcp", n.proxy.Addr)
-	if err != nil {
-		return nil, err
+// optionalProxyWait lets TCP repeat a lost SYN, which it does after a second (RFC 6298, section 2.1).
+const optionalProxyWait = 1500 * time.Millisecond
+
+// dialProxy leaves at least half of the time for a direct dial if the proxy is optional.
+func (n *proxyNetwork) dialProxy(ctx context.Context) (net.Conn, error) {
+	dialer := n.Dialer
+	if n.proxy.Optional {
+		dialer.Timeout = optionalProxyWait
+		if end, ok := ctx.Deadline(); ok {
+			dialer.Timeout = min(optionalProxyWait, time.Until(end)/2)
+		}
 	}
-	if err := deadline.Call(ctx, proxyWait, conn, func() error { return n.proxy.Connect(conn, address) }); err != nil {
+	return dialer.DialContext(ctx, "tcp", n.proxy.Addr)
+}
+
+// tunnel closes the connection to the proxy if it fails.
+func (n *proxyNetwork) tunnel(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
+	err := n.proxy.Login(ctx, address, func() error {
+		return deadline.Call(ctx, proxyWait, conn, func() error { return n.proxy.Connect(conn, address) })
+	})
+	if err != nil {
 		conn.Close()
-		return nil, err
+		return nil, &httpproxy.Error{Addr: n.proxy.Addr, Err: withoutAddrs(err)}
 	}
 	remote, _ := netip.ParseAddrPort(address) // zero for a name, whose address only the proxy knows
 	return &proxiedConn{conn.(*net.TCPConn), remote}, nil
@@ -103,6 +130,7 @@ func (c *proxiedConn) LocalAddr() net.Addr {
 type route struct {
 	direct  netip.AddrPort
 	proxied string
+	host    string // see expectedPeer
 }
 
 // routes is like lookUp, and adds the hosts that are left to a proxy.
@@ -111,20 +139,22 @@ func (c *config) routes(ctx context.Context, hosts []string) (all []route, err e
 	var proxied []route
 	for _, h := range hosts {
 		if !c.noTCP && isProxied(c.network, h) {
-			proxied = append(proxied, route{proxied: h})
+			proxied = append(proxied, route{proxied: h, host: hostName(h)})
 		} else {
 			direct = append(direct, h)
 		}
 	}
-	addrs, err := lookUp(ctx, direct, c.tcpWait)
+	addrs, names, err := lookUp(ctx, direct, c.tcpWait)
 	for _, a := range addrs {
-		all = append(all, route{direct: a})
+		all = append(all, route{direct: a, host: names[a]})
 	}
 	proxied, _ = splitAtLimit(proxied)
 	return append(all, proxied...), err
 }
 
 func (d *dialler) dialRoute(ctx context.Context, r route) (*session, error) {
+	d = new(*d) // the other routes are dialled at the same time
+	d.peer.host = r.host
 	if r.proxied == "" {
 		return d.dial(ctx, r.direct)
 	}

@@ -123,7 +123,7 @@ func (t *Transport) dialConn(ctx context.Context, sock *socket, addr net.Addr, t
 }
 
 func (t *Transport) openQUIC(ctx context.Context, cfg *config, sock *socket, addr net.Addr, peer expectedPeer, onlyDatagrams bool) (*quic.Conn, *quic.Stream, error) {
-	conn, err := t.dialConn(ctx, sock, addr, clientTLS(cfg.credentials), t.quicConfig(cfg, -1, onlyDatagrams))
+	conn, err := t.dialConn(ctx, sock, addr, peer.clientTLS(cfg.credentials), t.quicConfig(cfg, -1, onlyDatagrams))
 	if err != nil {
 		return nil, nil, describeError(err)
 	}

@@ -37,7 +37,7 @@ func (t *Transport) handshakeTCP(ctx context.Context, cfg *config, conn net.Conn
 		return nil, err
 	}
 	defer t.markDialling(addrPort(conn.LocalAddr()))()
-	c := newTCPCarrier(conn, true, clientTLS(cfg.credentials))
+	c := newTCPCarrier(conn, true, peer.clientTLS(cfg.credentials))
 	if err := deadline.Call(ctx, cfg.handshake, conn, c.Handshake); err != nil {
 		c.lingerAfter(ctx, err)
 		return nil, describeError(err)

@@ -66,6 +66,14 @@ func clientTLS(credentials cert.Source) *tls.Config {
 type expectedPeer struct {
 	id   node.ID // zero: any node with the right name
 	name string  // empty: any name
+	host string  // the host name that was dialled, or empty
+}
+
+// clientTLS adds the host name (SNI), for routers that share a port among servers. It has no part in the verification.
+func (p expectedPeer) clientTLS(credentials cert.Source) *tls.Config {
+	c := clientTLS(credentials)
+	c.ServerName = p.host
+	return c
 }
 
 func verifyServer(credentials cert.Source, now *cert.Snapshot, chain []*x509.Certificate) error {

@@ -6,6 +6,7 @@ package httpproxy
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -19,11 +20,17 @@ import (
 	"strings"
 )
 
-// Env is the setting that selects the proxy of the environment.
-const Env = "env"
+// The settings that select the proxy of the environment.
+const (
+	Env         = "env"
+	EnvOrDirect = "env-or-direct" // see Proxy.Optional
+)
+
+// FromEnv reports whether a setting selects the proxy of the environment.
+func FromEnv(setting string) bool { return setting == Env || setting == EnvOrDirect }
 
 // Rule says what a setting must be.
-const Rule = `must be "env", http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, with special characters of the password as %XX`
+const Rule = `must be "env", "env-or-direct", http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, with special characters of the password as %XX`
 
 // ErrSetting means that a text is not the URL of an HTTP proxy.
 var ErrSetting = errors.New(Rule)
@@ -31,9 +38,12 @@ var ErrSetting = errors.New(Rule)
 // A Proxy is the address of an HTTP proxy, with its credentials.
 type Proxy struct {
 	Addr string // host:port
+	// Optional permits a direct dial if the proxy is unreachable, but not if it rejects a tunnel.
+	Optional bool
 
 	credentials string   // in base64, or empty
 	exempt      []string // the entries of NO_PROXY
+	logins      logins
 }
 
 // Variable returns the name of the environment variable that has the proxy, or "".
@@ -48,26 +58,27 @@ func Variable() string {
 
 // Check reports an invalid setting. It does not read the environment, which may differ where the node runs.
 func Check(setting string) error {
-	if setting == Env {
+	if FromEnv(setting) {
 		return nil
 	}
 	_, err := Find(setting)
 	return err
 }
 
-// Find returns the proxy of a setting. It is nil if the setting is empty, or is Env and no variable is set.
+// Find returns the proxy of a setting. It is nil if the setting is empty, or needs a variable and none is set.
 func Find(setting string) (*Proxy, error) {
 	name := Variable()
 	switch {
-	case setting == "", setting == Env && name == "":
+	case setting == "", FromEnv(setting) && name == "":
 		return nil, nil
-	case setting != Env:
+	case !FromEnv(setting):
 		return parse(setting)
 	}
 	p, err := parse(os.Getenv(name))
 	if err != nil {
 		return nil, fmt.Errorf("$%s is not the URL of an HTTP proxy: the setting %w", name, err)
 	}
+	p.Optional = setting == EnvOrDirect
 	list := strings.ToLower(cmp.Or(os.Getenv("NO_PROXY"), os.Getenv("no_proxy")))
 	p.exempt = strings.Fields(strings.ReplaceAll(list, ",", " "))
 	return p, nil
@@ -87,7 +98,7 @@ func parse(text string) (*Proxy, error) {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return nil, ErrSetting
 	}
-	p := &Proxy{Addr: net.JoinHostPort(u.Hostname(), port)}
+	p := &Proxy{Addr: net.JoinHostPort(u.Hostname(), port), logins: logins{turn: make(chan struct{}, 1)}}
 	if u.User != nil {
 		password, _ := u.User.Password()
 		p.credentials = base64.StdEncoding.EncodeToString([]byte(u.User.Username() + ":" + password))
@@ -100,7 +111,7 @@ func (p *Proxy) Exempts(address string) bool {
 	address = strings.ToLower(address)
 	host, _, _ := net.SplitHostPort(address) // the dial reports an invalid address
 	ip, _ := netip.ParseAddr(host)           // zero for a name
-	if host == "localhost" || ip.IsLoopback() || ip.IsUnspecified() || ip.IsLinkLocalUnicast() {
+	if isLoopback(address) || ip.IsUnspecified() || ip.IsLinkLocalUnicast() {
 		return true
 	}
 	return slices.ContainsFunc(p.exempt, func(entry string) bool {
@@ -111,6 +122,24 @@ func (p *Proxy) Exempts(address string) bool {
 		return entry == "*" || entry == host || entry == address || inDomain
 	})
 }
+
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // empty for an invalid address
+	ip, _ := netip.ParseAddr(host)           // zero for a name
+	return strings.EqualFold(host, "localhost") || ip.IsLoopback()
+}
+
+// Login calls connect, which calls Connect for the address, unless a rejected login has paused the proxy. Without
+// credentials no account is at risk, except with an adapter on this machine, which has its own.
+func (p *Proxy) Login(ctx context.Context, address string, connect func() error) error {
+	if p.credentials == "" && !isLoopback(p.Addr) {
+		return connect()
+	}
+	return p.logins.do(ctx, address, connect)
+}
+
+// Paused returns the error with which Login would fail at once, or nil.
+func (p *Proxy) Paused(address string) error { return p.logins.paused(address) }
 
 // Connect asks the proxy at the other end of conn for a tunnel to "host:port". A rejection is a StatusError.
 func (p *Proxy) Connect(conn io.ReadWriter, address string) error {
@@ -135,13 +164,31 @@ var (
 	errIncomplete = errors.New("the answer is incomplete or longer than 16 KiB")
 )
 
+// An Error is the failure of a dial through a proxy.
+type Error struct {
+	Addr        string // of the proxy
+	Unreachable bool   // there was no TCP connection to the proxy
+	Err         error
+}
+
+func (e *Error) Error() string { return "HTTP proxy " + e.Addr + ": " + e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// LoginRejected reports whether the proxy demands other credentials.
+func (e *Error) LoginRejected() bool {
+	status, _ := errors.AsType[StatusError](e.Err)
+	return status.rejectsLogin()
+}
+
 // A StatusError is the status with which a proxy has rejected a tunnel.
 type StatusError int
+
+func (e StatusError) rejectsLogin() bool { return e == 401 || e == 407 }
 
 func (e StatusError) Error() string {
 	cause := "it opens no tunnel"
 	switch {
-	case e == 401 || e == 407:
+	case e.rejectsLogin():
 		cause = "the user or password is missing or wrong, or it does not accept Basic authentication"
 	case e == 403:
 		cause = "it forbids this address; many proxies allow only port 443"

@@ -50,6 +50,28 @@ func TestFind_Environment(t *testing.T) {
 	}
 }
 
+// These are the entries that docs/ROUTERS.md lists, because net/http reads them differently.
+func TestExempts_UnlikeGo(t *testing.T) {
+	t.Setenv("HTTPS_PROXY", "p:1")
+	for _, tt := range []struct {
+		entry, address string
+		want           bool
+	}{
+		{".corp.test", "corp.test:443", true},
+		{"*.corp.test", "corp.test:443", true},
+		{"a.test b.test", "b.test:443", true},
+		{"corp.test:443", "a.corp.test:443", false},
+		{".corp.test:443", "a.corp.test:443", false},
+		{"2001:db8:0::1", "[2001:db8::1]:443", false},
+		{"bücher.test", "xn--bcher-kva.test:443", false},
+	} {
+		t.Setenv("NO_PROXY", tt.entry)
+		if got := mustFind(t, EnvOrDirect).Exempts(tt.address); got != tt.want {
+			t.Errorf("with NO_PROXY=%s, Exempts(%s) = %v, want %v", tt.entry, tt.address, got, tt.want)
+		}
+	}
+}
+
 type duplex struct {
 	io.Reader
 	io.Writer

@@ -358,7 +358,7 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "http_proxy", Type: "text", Default: `""`, Empty: "members are dialled directly, whatever the environment says",
-		Meaning: "the HTTP proxy through which this node dials members outside of its own networks; env means that of HTTPS_PROXY or HTTP_PROXY, with NO_PROXY",
+		Meaning: "the HTTP proxy through which this node dials members outside of its own networks; env means that of HTTPS_PROXY or HTTP_PROXY, with NO_PROXY; env-or-direct also dials directly whenever that proxy is unreachable",
 		rule:    httpproxy.Rule,
 		at:      func(c *Config) any { return &c.HTTPProxy },
 		clean:   func(s string) (string, error) { return s, rule(httpproxy.Check(s) == nil) },
