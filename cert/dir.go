@@ -29,17 +29,23 @@ import (
 //
 // If several processes write to the directory, they wait for each other, at most 30 seconds. Each
 // call that writes also renews a revocation list that will soon be due.
+//
+// On Unix, the files that root creates in the directory of another user belong to that user, unless Path has a
+// symbolic link. For ca.key, that needs ForSigner.
 type Dir struct {
 	// Path is the directory, which is created if necessary. Empty means the working directory.
 	Path string
 	// Replace allows CreateCA and Issue to replace existing files. Otherwise they fail with
 	// fs.ErrExist, because a new key changes the node's id.
 	Replace bool
+	// ForSigner lets root give the key of a new CA to the owner of the directory, whose node is to use it.
+	ForSigner bool
 	// Logger receives warnings about lost and damaged files that did not prevent the operation. Nil
 	// means slog.Default.
 	Logger *slog.Logger
 
 	unlocked *CA     // set by Unlock
+	keyFile  *[]byte // the contents of ca.key that Unlock has read
 	known    *Ledger // set by With; a pointer keeps Dir comparable
 }
 
@@ -102,7 +108,10 @@ func (d Dir) CreateCA(o CAOptions) (*CA, error) {
 		return nil, err
 	}
 	defer unlock()
-	if err := d.writePair(d.CAKeyPath(), key, d.CAPath(), EncodeCerts(ca.Cert)); err != nil {
+	if err := d.writeCAKey(key); err != nil {
+		return nil, err
+	}
+	if err := writeFile(d.CAPath(), EncodeCerts(ca.Cert), openMode, d.Replace); err != nil {
 		return nil, err
 	}
 	list, err := ca.emptyList(orNow(o.Now))
@@ -112,31 +121,50 @@ func (d Dir) CreateCA(o CAOptions) (*CA, error) {
 	return ca, d.writeCRL(list)
 }
 
+func (d Dir) writeCAKey(key []byte) error {
+	if d.ForSigner {
+		return writeFile(d.CAKeyPath(), key, keyMode, d.Replace)
+	}
+	write := atomicfile.CreateOwn
+	if d.Replace {
+		write = atomicfile.WriteOwn
+	}
+	if err := write(d.CAKeyPath(), key, keyMode); err != nil {
+		return writeError(d.CAKeyPath(), err)
+	}
+	return nil
+}
+
 // CA reads ca.pem and ca.key. If the key has a passphrase, the error wraps ErrEncrypted; then call
 // Unlock.
 func (d Dir) CA() (*CA, error) {
+	d, err := d.withCA()
+	return d.unlocked, err
+}
+
+func (d Dir) withCA() (Dir, error) {
 	if d.unlocked != nil {
-		return d.unlocked, nil
+		return d, nil
 	}
-	return d.readCA("")
+	return d.Unlock("")
 }
 
 // Unlock returns a Dir that has the CA and its key in memory. This is necessary if the key has
 // a passphrase. The error wraps ErrPassphrase if that is wrong.
 func (d Dir) Unlock(passphrase string) (Dir, error) {
-	ca, err := d.readCA(passphrase)
-	d.unlocked = ca
+	ca, keyPEM, err := d.readCA(passphrase)
+	d.unlocked, d.keyFile = ca, &keyPEM
 	return d, err
 }
 
 // SetPassphrase encrypts ca.key with a new passphrase, or not at all if it is empty. If the key has a
 // passphrase already, call Unlock first.
 func (d Dir) SetPassphrase(passphrase string) error {
-	ca, err := d.CA()
+	d, err := d.withCA()
 	if err != nil {
 		return err
 	}
-	key, err := encryptKey(ca.Key, passphrase)
+	key, err := encryptKey(d.unlocked.Key, passphrase)
 	if err != nil {
 		return err
 	}
@@ -145,20 +173,24 @@ func (d Dir) SetPassphrase(passphrase string) error {
 		return err
 	}
 	defer unlock()
-	return writeFile(d.CAKeyPath(), key, keyMode, true)
+	if err := atomicfile.ReplaceSecret(d.CAKeyPath(), *d.keyFile, key); err != nil {
+		return writeError(d.CAKeyPath(), err)
+	}
+	return nil
 }
 
-func (d Dir) readCA(passphrase string) (*CA, error) {
+// readCA also returns the contents of ca.key.
+func (d Dir) readCA(passphrase string) (*CA, []byte, error) {
 	certPEM, err := readNamed(d.CAPath())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	keyPEM, err := readNamed(d.CAKeyPath())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if _, err := DecodeCerts(certPEM); err != nil {
-		return nil, &FileError{File: d.CAPath(), Err: err}
+		return nil, nil, &FileError{File: d.CAPath(), Err: err}
 	}
 	ca, err := parseCA(certPEM, keyPEM, passphrase)
 	if err != nil {
@@ -166,9 +198,9 @@ func (d Dir) readCA(passphrase string) (*CA, error) {
 		if _, convertible := err.(*formatError); convertible || errors.Is(err, ErrPassphrase) {
 			file = d.CAKeyPath()
 		}
-		return nil, &FileError{File: file, Err: err}
+		return nil, nil, &FileError{File: file, Err: err}
 	}
-	return ca, nil
+	return ca, keyPEM, nil
 }
 
 // Issue creates a certificate for a node and writes NAME.crt and NAME.key. The name may contain
@@ -339,7 +371,7 @@ func (d Dir) certs(path string) ([]*x509.Certificate, error) {
 
 // prepare creates the directory and checks that no existing file would be replaced.
 func (d Dir) prepare(paths ...string) error {
-	if err := os.MkdirAll(d.dir(), 0o755); err != nil {
+	if err := atomicfile.MkdirAll(d.dir(), 0o755); err != nil {
 		return writeError(d.Path, err)
 	}
 	if d.Replace {

@@ -17,6 +17,7 @@ import (
 	"kith/control/cli/internal/output"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/internal/atomicfile"
 	"kith/internal/safetext"
 )
 
@@ -89,7 +90,7 @@ func (c *initCmd) Run(a *app) error {
 	if err := checkCertificateSize(cert.NodeOptions{Name: name, Hosts: c.Host}); err != nil {
 		return err
 	}
-	files, err := c.createCertificates(a, name)
+	files, err := c.createCertificates(a, name, signer != nil)
 	if err != nil {
 		return err
 	}
@@ -113,12 +114,18 @@ func (c *initCmd) Run(a *app) error {
 // writeConfiguration removes a new file if the disk is full, because the next kith init would refuse to replace
 // it. It overwrites an existing file in place, which keeps its owner, mode and links.
 func writeConfiguration(path string, text []byte) error {
-	_, err := os.Lstat(path)
-	isNew := errors.Is(err, fs.ErrNotExist)
-	if err = os.WriteFile(path, text, 0o644); err != nil && isNew {
-		_ = os.Remove(path) // fails if it was not created
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return os.WriteFile(path, text, 0o644)
 	}
-	return err
+	file, err := atomicfile.Open(path, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(text)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
 }
 
 func (c *initCmd) table(files []initFile, out string, isSigner bool) *output.Table {
@@ -230,8 +237,8 @@ func jsonLine(key string, value any) string {
 }
 
 // createCertificates creates the missing certificates and keys, and returns all files.
-func (c *initCmd) createCertificates(a *app, name string) ([]initFile, error) {
-	dir := cert.Dir{Path: c.Dir, Logger: a.warnings()}
+func (c *initCmd) createCertificates(a *app, name string, isSigner bool) ([]initFile, error) {
+	dir := cert.Dir{Path: c.Dir, ForSigner: isSigner, Logger: a.warnings()}
 	hasCA := exists(dir.CAPath())
 	hasNode := exists(dir.CertPath(name)) && exists(dir.KeyPath(name))
 	if err := c.checkCopied(dir, name, hasCA, hasNode); err != nil {

@@ -12,7 +12,7 @@ import (
 // fails, the file keeps its contents. After a crash its last line may be incomplete, so Append always begins
 // a new one. The caller excludes other writers. The error has no path, like that of Write.
 func Append(path string, lines []byte, mode fs.FileMode) error {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, mode)
+	file, err := Open(path, mode)
 	if err != nil {
 		return cause(err)
 	}

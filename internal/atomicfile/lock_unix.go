@@ -11,7 +11,7 @@ import (
 // openLocked opens a file that no other process can lock until it is closed. Some network file
 // systems have no locks; then it only opens the file.
 func openLocked(path string) (*os.File, error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, lockMode)
+	file, err := Open(path, lockMode)
 	if err != nil {
 		return nil, err
 	}

@@ -294,7 +294,7 @@ func listenLoopback(path, token string) (net.Listener, error) {
 		return nil, err
 	}
 	data, _ := json.Marshal(tokenFile{l.Addr().String(), token}) // never fails for texts
-	return l, atomicfile.Write(path, data, 0o600)
+	return l, atomicfile.WriteOwn(path, data, 0o600)
 }
 
 // created reports whether the file at path is that of this socket. The time distinguishes token files
