@@ -106,7 +106,7 @@ func checkSetting(name, key, text string) error {
 
 func printWarnings(a *app, c *cluster.Config) {
 	for _, w := range c.Warnings {
-		fmt.Fprintf(a.stderr, "kith: warning: %s\n", w)
+		a.Note("kith: warning: %s", w)
 	}
 }
 
@@ -241,7 +241,7 @@ func (c *configCheckCmd) Run(a *app) error {
 		doc.Warnings = append(doc.Warnings, w.String())
 	}
 	for _, w := range append(warnings, daemon.RuleWarnings(conf)...) {
-		fmt.Fprintf(a.stderr, "kith: warning: %s\n", w)
+		a.Note("kith: warning: %s", w)
 		doc.Warnings = append(doc.Warnings, w)
 	}
 	return a.Print(doc, func() *output.Table {

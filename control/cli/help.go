@@ -37,7 +37,7 @@ Example:
 
 func (c *helpCmd) Run(a *app) error {
 	if len(c.Topic) != 1 || c.Topic[0] != "exit-codes" {
-		return execute(a.ctx, append(c.Topic, "--help"))
+		return a.execute(append(c.Topic, "--help"))
 	}
 	type row struct {
 		Code    exit.Code `json:"code"`

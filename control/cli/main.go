@@ -99,6 +99,13 @@ type app struct {
 	invitation string // the value of invitationVariable, or the token of kith join
 }
 
+func newApp(ctx context.Context) *app {
+	return &app{
+		ctx: ctx, stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr,
+		Printer: &output.Printer{Out: os.Stdout, Notes: os.Stderr, Color: isTerminal(os.Stdout), Size: terminalSize(os.Stdout)},
+	}
+}
+
 // inform prints a note with the name of the command.
 func (a *app) inform(format string, args ...any) { a.Note("kith: "+format, args...) }
 
@@ -116,14 +123,15 @@ func run(args []string) exit.Code {
 	defer stop()
 	withCode := os.Getenv("KITH_ERROR_CODE") == "1"
 	_ = os.Unsetenv("KITH_ERROR_CODE") // not for the programs that serve ports; fails only for an invalid name
-	err := execute(ctx, args)
+	a := newApp(ctx)
+	err := a.execute(args)
 	if err != nil && withCode {
 		defer printCodes(err)
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return exit.Interrupted
 	}
-	return exit.Report(os.Stderr, hidePasswords(err, args))
+	return exit.Report(a.Notes, hidePasswords(err, args))
 }
 
 // printCodes ends standard error with the lines that programs read.
@@ -134,7 +142,7 @@ func printCodes(err error) {
 	fmt.Fprintln(os.Stderr, "kith: code:", cmp.Or(errcode.Of(err).Script, "EFAILED"))
 }
 
-func execute(ctx context.Context, args []string) error {
+func (a *app) execute(args []string) error {
 	var c cli
 	parser, err := newParser(&c)
 	if err != nil {
@@ -144,9 +152,9 @@ func execute(ctx context.Context, args []string) error {
 	if err != nil {
 		return usageError(hidePassphrase(err, args))
 	}
-	a := &app{
-		ctx: ctx, node: c.Node, flags: givenFlags(parsed), stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr,
-		Printer: &output.Printer{Out: os.Stdout, Notes: os.Stderr, Format: c.Output, Color: isTerminal(os.Stdout), Size: terminalSize(os.Stdout)},
+	a.node, a.flags, a.Format = c.Node, givenFlags(parsed), c.Output
+	if cmd, ok := parsed.Selected().Target.Addr().Interface().(loggingCmd); ok {
+		cmd.formatNotes(a)
 	}
 	a.invitation = os.Getenv(invitationVariable)
 	_ = os.Unsetenv(invitationVariable) // fails only for an invalid name

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -71,23 +70,6 @@ Example:
 
 type adminFlag struct {
 	Admin string `help:"Path of the local socket (default: in $XDG_RUNTIME_DIR/kith)." placeholder:"PATH"`
-}
-
-type logLevelFlag struct {
-	LogLevel slog.Level `default:"warn" help:"Log level: debug, info, warn, error." placeholder:"LEVEL"`
-}
-
-type logFlags struct {
-	logLevelFlag
-	LogFormat string `enum:"text,json" default:"text" help:"Log format." placeholder:"FORMAT"`
-}
-
-func (f logFlags) logger(a *app) *slog.Logger {
-	options := &slog.HandlerOptions{Level: f.LogLevel}
-	if f.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(a.stderr, options))
-	}
-	return slog.New(slog.NewTextHandler(a.stderr, options))
 }
 
 func (c *upCmd) Run(a *app) error {
