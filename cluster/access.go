@@ -174,23 +174,16 @@ type accessNotices struct {
 // maxIgnored limits the problems about providers, because a member can announce hundreds of services.
 const maxIgnored = 8
 
-// configNotices returns the problems of the configuration, and logs those of the rules when they begin. The caller has
-// locked c.problems.
+// configNotices returns the problems of the configuration. The caller has locked c.problems.
 func (c *core) configNotices() []problem.Notice {
 	a := &c.problems.access
 	if rules := c.node.rules.Rules(); rules != a.rules || hasFired(a.changed) {
 		*a = c.examineRules(rules)
 	}
 	all := slices.Concat(a.all, c.guestNotices())
-	for _, n := range all {
-		if !slices.Contains(c.problems.logged, n) {
-			c.log.Warn("problem", "what", n.Title, "why", n.Why)
-		}
-	}
-	c.problems.logged = all
 	if c.node.ConfigErr != nil {
 		if err := c.node.ConfigErr(); err != nil {
-			return append(slices.Clone(all), problem.Outdated(err))
+			return append(all, problem.Outdated(err))
 		}
 	}
 	return all

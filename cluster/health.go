@@ -8,6 +8,7 @@ import (
 	"kith/cluster/internal/problem"
 	"kith/gossip"
 	"kith/internal/parts"
+	"kith/internal/roster"
 )
 
 func init() {
@@ -24,16 +25,68 @@ func (s *Status) MemberProblems() []NodeProblem {
 // reports of several members are one problem. A member announces a change after 3 s, and at most every 30 s. If its
 // field Kith is empty, it announces nothing, and its health is unknown.
 func ReportedProblems(members ...gossip.Member) []NodeProblem {
-	var all []NodeProblem
-	for _, p := range problem.Reported(members) {
-		all = append(all, NodeProblem(*p))
-	}
-	return all
+	return exportProblems(problem.Reported(members))
 }
 
-// announceProblems keeps the summary in the record of this node current.
-func (c *core) announceProblems(a *problem.Announcer, all []*problem.Problem) {
-	if err := a.Update(time.Now(), all, c.gossip.SetProblems); err != nil && !errors.Is(err, gossip.ErrClosed) {
+// A PortHealth says whether the calls of a port succeed, as far as its member knows.
+type PortHealth string
+
+// The values of PortHealth.
+const (
+	PortOK      PortHealth = "ok"
+	PortUntried PortHealth = "untried" // the member has not yet connected to the exposed service
+	PortFailing PortHealth = "failing" // its service or directory is down, or most calls fail
+)
+
+// PortHealth returns the health of a port of one of s.Members. For another member, it is what that member has
+// announced, whatever its State is.
+func (s *Status) PortHealth(m *gossip.Member, number uint16) PortHealth {
+	failing := slices.ContainsFunc(m.Problems, func(p gossip.Problem) bool { return p.Failure && p.Port == number })
+	if m.Self { // its announcement can be 30 s old
+		failing = slices.ContainsFunc(s.Problems, func(p NodeProblem) bool {
+			return p.Kind == ProblemPort && p.Severity == Failure && p.Subject == problem.PortSubject(number)
+		})
+	}
+	switch {
+	case failing:
+		return PortFailing
+	case slices.Contains(m.Untried, number):
+		return PortUntried
+	}
+	return PortOK
+}
+
+// untriedPorts includes a service that has been down from the start, so that it does not seem healthy to other members
+// until its problem is announced.
+func (n *Node) untriedPorts() (numbers []uint16) {
+	for _, s := range n.parts.States() {
+		if s.Port != 0 && !s.Reached {
+			numbers = append(numbers, s.Port)
+		}
+	}
+	return numbers
+}
+
+// A healthExchange remembers what this node has announced about its health, and which members have announced problems.
+type healthExchange struct {
+	announcer problem.Announcer
+	reporters roster.Roster[gossip.Member]
+}
+
+// announceHealth keeps the record of this node current.
+func (c *core) announceHealth(h *healthExchange, all []*problem.Problem) {
+	err := errors.Join(
+		h.announcer.Update(time.Now(), all, c.gossip.SetProblems),
+		h.announcer.UpdateUntried(time.Now(), c.node.untriedPorts(), c.gossip.SetUntried),
+	)
+	if err != nil && !errors.Is(err, gossip.ErrClosed) {
 		c.log.Warn("cannot announce the problems of this node", "err", err)
 	}
+}
+
+// reportedProblems is like Status.MemberProblems, but costs nothing for healthy members.
+func (c *core) reportedProblems(h *healthExchange) []*problem.Problem {
+	return problem.Reported(h.reporters.Update(c.gossip, func(m *gossip.Member) (gossip.Member, bool) {
+		return *m, len(m.Problems) > 0 && !m.Self && !m.Guest
+	}))
 }

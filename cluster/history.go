@@ -8,6 +8,7 @@ import (
 
 	"kith/cluster/internal/problem"
 	"kith/gossip"
+	"kith/internal/parts"
 	"kith/node"
 	"kith/port"
 )
@@ -19,6 +20,16 @@ type History struct {
 	Events []gossip.Event
 	// Samples are those of the last five minutes, one every five seconds, the oldest first.
 	Samples []Sample
+	// Problems are the last 200 starts and ends of the problems of this node and of [Status.MemberProblems], the
+	// oldest first. Most kinds appear only if they last for 3 s.
+	Problems []ProblemEvent
+}
+
+// A ProblemEvent is the start or the end of a problem. A [ProblemDead] has another start when more members die.
+type ProblemEvent struct {
+	Time    time.Time
+	Solved  bool
+	Problem NodeProblem
 }
 
 // A Sample has measurements of one moment.
@@ -43,10 +54,11 @@ type CallSample struct {
 }
 
 const (
-	maxHistory     = 1000 // events
-	sampleInterval = 5 * time.Second
-	maxSamples     = int(5 * time.Minute / sampleInterval)
-	maxCallSamples = 256 // ports in a sample: as many as members are notified of
+	maxHistory       = 1000 // events
+	maxProblemEvents = 200
+	sampleInterval   = 5 * time.Second
+	maxSamples       = int(5 * time.Minute / sampleInterval)
+	maxCallSamples   = 256 // ports in a sample: as many as members are notified of
 )
 
 // A recorder keeps the History of a core. The zero recorder is ready to use.
@@ -55,6 +67,7 @@ type recorder struct {
 	events   []gossip.Event // a ring: the oldest is at index oldest
 	oldest   int
 	samples  []Sample
+	problems []ProblemEvent
 	timeouts map[uint16]*problem.Timeouts // by port
 	ports    []problem.PortCount          // what has changed between the first and the last sample
 }
@@ -70,7 +83,16 @@ func (h *recorder) addEvent(e gossip.Event) {
 	h.oldest = (h.oldest + 1) % maxHistory
 }
 
-func (h *recorder) add(s Sample, ports []port.Port) {
+func (h *recorder) addProblem(e ProblemEvent) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.problems) == maxProblemEvents {
+		h.problems = slices.Delete(h.problems, 0, 1)
+	}
+	h.problems = append(h.problems, e)
+}
+
+func (h *recorder) add(s Sample, ports []port.Port, behind []parts.State) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.samples) == maxSamples {
@@ -84,9 +106,23 @@ func (h *recorder) add(s Sample, ports []port.Port) {
 		t := cmp.Or(before[p.Number], new(problem.Timeouts))
 		h.timeouts[p.Number] = t
 		c := callsSince(&h.samples[0], &p)
+		if i := slices.IndexFunc(behind, func(s parts.State) bool { return s.Port == p.Number }); i >= 0 {
+			repaired := callsSince(h.sampleAfterOutageLocked(&behind[i]), &p)
+			c.Calls, c.Errors = repaired.Calls, repaired.Errors
+		}
 		c.Timeouts = t.Update(s.Time, p.Stats.Calls, p.Stats.Timeouts)
 		h.ports = append(h.ports, c)
 	}
+}
+
+// sampleAfterOutageLocked returns the first sample since which a part has worked, or else the latest. The calls that
+// have failed while it was down must not keep the problem of its port alive after the repair.
+func (h *recorder) sampleAfterOutageLocked(part *parts.State) *Sample {
+	i := slices.IndexFunc(h.samples, func(s Sample) bool { return s.Time.After(part.Since) })
+	if i < 0 || part.Err != nil {
+		i = len(h.samples) - 1
+	}
+	return &h.samples[i]
 }
 
 // callsSince returns the calls of a port since a sample. If the port was added later, all count.
@@ -111,7 +147,11 @@ func (h *recorder) recentCalls() []problem.PortCount {
 func (h *recorder) current() History {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return History{Events: slices.Concat(h.events[h.oldest:], h.events[:h.oldest]), Samples: slices.Clone(h.samples)}
+	return History{
+		Events:   slices.Concat(h.events[h.oldest:], h.events[:h.oldest]),
+		Samples:  slices.Clone(h.samples),
+		Problems: slices.Clone(h.problems),
+	}
 }
 
 // sample measures the observed members only, of which there are a few in a cluster of any size.

@@ -29,6 +29,23 @@ type NodeProblem struct {
 	Members  []node.Ref // the affected members, if it is about members
 	// NotReady means that callers should use other nodes until it is solved.
 	NotReady bool
+	// Subject distinguishes the problems of one Kind at one node. Unlike the other fields, the two stay the same while
+	// a problem lasts. Its form may change between versions.
+	Subject string
+}
+
+func exportProblem(p *problem.Problem) NodeProblem {
+	return NodeProblem{
+		Kind: p.Kind, Subject: p.Subject, Severity: p.Severity, Since: p.Since,
+		Title: p.Title, Why: p.Why, Do: p.Do, Members: p.Members, NotReady: p.NotReady,
+	}
+}
+
+func exportProblems(list []*problem.Problem) (all []NodeProblem) {
+	for _, p := range list {
+		all = append(all, exportProblem(p))
+	}
+	return all
 }
 
 // An Action is a command for an operator:
@@ -54,7 +71,9 @@ const (
 	ProblemSuperseded  ProblemKind = problem.Superseded  // a newer generation with the same key has replaced this one
 	ProblemDuplicate   ProblemKind = problem.Duplicate   // two processes have one certificate
 	ProblemUnreachable ProblemKind = problem.Unreachable // others can neither dial this node nor use a relay
-	ProblemPort        ProblemKind = problem.Port        // a port of this node rejects or fails many calls
+	ProblemPort        ProblemKind = problem.Port        // a port of this node is down, or rejects or fails many calls
+	ProblemForward     ProblemKind = problem.Forward     // a configured forward cannot listen on its address
+	ProblemNoProvider  ProblemKind = problem.NoProvider  // no member offers the target of a configured forward
 	ProblemTopic       ProblemKind = problem.Topic       // a subscriber has lost messages of a topic
 	ProblemInvitation  ProblemKind = problem.Invitation  // a reusable invitation expires soon or is unknown; only at signers
 	ProblemNoSigner    ProblemKind = problem.NoSigner    // the cluster has had a signer, and none is running
@@ -80,11 +99,7 @@ func (n *Node) Problems() []NodeProblem {
 	if err := n.Err(); c == nil || err != nil && !errors.Is(err, ErrSuperseded) {
 		return nil
 	}
-	var all []NodeProblem
-	for _, p := range c.findProblems() {
-		all = append(all, NodeProblem(*p))
-	}
-	return all
+	return exportProblems(c.findProblems())
 }
 
 // findProblems describes the node as it is now.
@@ -103,8 +118,7 @@ type problemTracker struct {
 	refusal, unannounced error // see problem.View
 	access               accessNotices
 	guests               guestWatch
-	logged               []problem.Notice // by configNotices
-	suspicions           uint64           // see Status
+	suspicions           uint64 // see Status
 }
 
 // noteEvent passes an event to the tracker, unless it is about another node that is a guest.
@@ -141,6 +155,7 @@ func (c *core) view(now time.Time) *problem.View {
 	v.Notices = c.configNotices()
 	v.Notices = append(c.accessLogNotices(), v.Notices...)
 	v.Drifts = c.node.ruleDrifts()
+	v.Parts = c.node.parts.States()
 	v.Usage = c.usage()
 	v.Revocations = c.revocationView()
 	if c.certs != nil {
@@ -180,35 +195,29 @@ const lookInterval = time.Second
 // watchProblems logs and announces each problem when it begins and when it ends, and takes the samples of History.
 func (c *core) watchProblems() {
 	var changes problem.Changes
-	var announcer problem.Announcer
+	var health healthExchange
 	for i := 0; c.ctx.Err() == nil; i++ {
 		if i%int(sampleInterval/lookInterval) == 0 {
-			c.history.add(c.sample(time.Now()))
+			sample, ports := c.sample(time.Now())
+			c.history.add(sample, ports, c.node.parts.States())
 		}
 		c.isCutOff() // which must see the dead members before gossip forgets them
 		all := c.findProblems()
-		c.announceProblems(&announcer, all)
-		began, ended := changes.Update(time.Now(), all)
+		c.announceHealth(&health, all)
+		began, ended := changes.Update(time.Now(), append(all, c.reportedProblems(&health)...))
 		for _, p := range began {
-			c.logProblem(p)
+			c.noteStart(p)
 		}
 		for _, p := range ended {
-			if !loggedElsewhere[p.Kind] { // at the level of the begin, so that a log has both or none
-				c.log.Warn("problem solved", "what", p.Title, "took", time.Since(p.Since).Round(time.Second))
-			}
+			c.noteEnd(p)
 		}
 		deadline.Sleep(c.ctx, deadline.Align(lookInterval))
 	}
 }
 
-// loggedElsewhere has the kinds that Start and packages gossip and cert log, with more details.
-var loggedElsewhere = map[problem.Kind]bool{
-	problem.NotJoined: true, problem.Certificate: true, problem.Files: true, problem.Duplicate: true, problem.Superseded: true,
-	problem.Config: true,
-}
-
-func (c *core) logProblem(p *problem.Problem) {
-	if loggedElsewhere[p.Kind] {
+func (c *core) noteStart(p *problem.Problem) {
+	c.history.addProblem(ProblemEvent{Time: time.Now(), Problem: exportProblem(p)})
+	if !p.IsLogged() {
 		return
 	}
 	args := []any{"what", p.Title, "why", p.Why}
@@ -216,4 +225,11 @@ func (c *core) logProblem(p *problem.Problem) {
 		args = append(args, "do", strings.TrimSpace(p.Do[0].Command+" "+p.Do[0].Where))
 	}
 	c.log.Warn("problem", args...)
+}
+
+func (c *core) noteEnd(p *problem.Problem) {
+	c.history.addProblem(ProblemEvent{Time: time.Now(), Solved: true, Problem: exportProblem(p)})
+	if p.IsLogged() { // at the level of the start, so that a log has both or none
+		c.log.Warn("problem solved", "what", p.Title, "took", time.Since(p.Since).Round(time.Second))
+	}
 }

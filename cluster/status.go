@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"math/big"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -97,6 +98,9 @@ func (n *Node) Status() Status {
 	s.Joined = c.gossip.Joined()
 	s.Draining = c.draining.Load()
 	s.Members = c.gossip.Members()
+	if i := slices.IndexFunc(s.Members, func(m gossip.Member) bool { return m.Self }); i >= 0 {
+		s.Members[i].Untried = n.untriedPorts() // which may not be announced yet
+	}
 	s.Past = c.gossip.Past()
 	c.problems.Lock()
 	s.IgnoredOffers = c.problems.access.ignored

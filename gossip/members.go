@@ -60,6 +60,8 @@ type Member struct {
 	// empty, both are unknown: the member is older than 0.3.0, or its record is full. The texts are not verified.
 	Kith     string
 	Problems []Problem
+	// Untried has the ports whose service the member has never reached. Members before 0.4.0 announce none.
+	Untried []uint16
 
 	State State
 	Self  bool
@@ -231,7 +233,7 @@ func (e *engine) member(now time.Duration, v *machine.Member) Member {
 		ID: rec.ID, Generation: rec.Generation, Name: rec.Name, Addresses: rec.Addresses, Version: rec.Version, Heartbeat: rec.Heartbeat,
 		Ports: rec.Ports, Meta: rec.Meta, Reach: e.reachLocked(rec), Renewer: rec.Renewer, Roots: rec.Roots, Kith: rec.Kith, Problems: rec.Problems,
 		AcceptsJoins: rec.Joins&wire.JoinsAccepted != 0, AnswersJoins: rec.Joins&wire.JoinsAnswered != 0, Ephemeral: v.Ephemeral,
-		Guest: v.Guest, State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
+		Untried: rec.Untried, Guest: v.Guest, State: v.State, Self: v.Self, Local: v.Local, Lapsed: v.Lapsed, Revoked: v.Revoked, Incarnation: v.Incarnation,
 		Phi: v.Phi, Observed: v.Observed, Mean: v.Mean, Since: e.start.Add(v.Since), Evidence: e.evidence(&v.Evidence),
 	}
 	if v.Self {

@@ -1,6 +1,9 @@
 package gossip
 
-import "cmp"
+import (
+	"cmp"
+	"errors"
+)
 
 // A Summary has what is needed to assess the health of a cluster. Its size does not depend on that of the
 // cluster.
@@ -18,6 +21,9 @@ type Summary struct {
 	// LostServices has the names of the ports that no member offers since ephemeral members have died, each with the
 	// last of those members. A health check needs it, because Dead soon stops counting them.
 	LostServices map[string]Member
+	// SeedErr joins the errors of the latest dial of each seed, or is nil. It can explain why a node that has joined
+	// is cut off.
+	SeedErr error
 }
 
 // Summary is cheaper than Members and Past. It is zero before Start.
@@ -31,6 +37,11 @@ func (g *Gossip) Summary() Summary {
 	now := e.now()
 	list, dead := e.m.Notable(now)
 	s := Summary{Alive: e.m.Count(), Dead: dead, Notable: e.members(now, list), Unpublished: cmp.Or(e.certificateErr, e.hostsErr)}
+	for _, host := range g.Seeds {
+		if seed := e.seeds[host]; seed != nil {
+			s.SeedErr = errors.Join(s.SeedErr, seed.err)
+		}
+	}
 	if lost := e.m.LostServices(now); lost != nil {
 		s.LostServices = make(map[string]Member, len(lost))
 		for name, last := range lost {

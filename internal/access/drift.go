@@ -13,6 +13,7 @@ import (
 // A Drift is a rule that may not restrict what it was written for. Unlike a Mistake it can be intended, as in a
 // configuration that several nodes share. Its texts are safe to print.
 type Drift struct {
+	Key   string // of the rule
 	Title string // names the rule, and stays the same while the drift lasts
 	Why   string // sentences with the effect and the correction
 }
@@ -22,7 +23,7 @@ func (d Drift) String() string { return d.Title + ". " + d.Why }
 
 func drift(key, what, why string) Drift {
 	const most = 400 // bytes; the texts have a name of at most MaxService
-	return Drift{safetext.Line("the rule "+key+" "+what, most), safetext.Line(why, most)}
+	return Drift{safetext.Line(key, most), safetext.Line("the rule "+key+" "+what, most), safetext.Line(why, most)}
 }
 
 // Drifts compares the rules with the ports of a node. The result has a fixed order.

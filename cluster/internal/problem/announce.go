@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +16,9 @@ type Announcer struct {
 	announced []gossip.Problem
 	last      time.Time // of the latest announcement
 	differs   time.Time // since when the problems are others, or zero
+
+	untried      []uint16  // as announced
+	retryUntried time.Time // after an error
 }
 
 // Update calls announce if a new summary is due. After an error, the summary is due again later.
@@ -40,10 +42,24 @@ func (a *Announcer) Update(now time.Time, all []*Problem, announce func([]gossip
 	return nil
 }
 
+// UpdateUntried calls announce if the untried ports have changed. That needs no limit, because a port is reached for
+// the first time only once.
+func (a *Announcer) UpdateUntried(now time.Time, ports []uint16, announce func([]uint16) error) error {
+	if slices.Equal(ports, a.untried) || now.Before(a.retryUntried) {
+		return nil
+	}
+	if err := announce(ports); err != nil {
+		a.retryUntried = now.Add(announceEvery)
+		return err
+	}
+	a.untried = ports
+	return nil
+}
+
 // summarize leaves out the texts, which change often and may quote paths and the errors of handlers.
 func summarize(all []*Problem) (summary []gossip.Problem) {
 	for _, p := range all {
-		s := gossip.Problem{Kind: string(p.Kind), Failure: p.Severity == Failure, Port: portOf(p), Since: p.Since}
+		s := gossip.Problem{Kind: string(p.Kind), Failure: p.Severity == Failure, Port: p.Port, Since: p.Since}
 		if isOwn(p) && !slices.ContainsFunc(summary, func(o gossip.Problem) bool { return sameSummary(s, o) }) {
 			summary = append(summary, s)
 		}
@@ -55,18 +71,6 @@ func sameSummary(a, b gossip.Problem) bool {
 	return a.Kind == b.Kind && a.Failure == b.Failure && a.Port == b.Port
 }
 
-// firstHand has the kinds that each node finds out for itself. It neither announces them nor believes others.
-// Rules is among them because it can be intended, and an announced problem fails kith doctor at every member.
-var firstHand = []Kind{Dead, Suspect, CutOff, Alone, NotJoined, NoSigner, Rules}
-
 // isOwn reports whether a problem is about this node, and others can learn of it. If problems about other members
 // were announced, one failure would change the records of all.
-func isOwn(p *Problem) bool { return len(p.Members) == 0 && !slices.Contains(firstHand, p.Kind) }
-
-// portOf returns the port that a problem is about, or 0.
-func portOf(p *Problem) (number uint16) {
-	if p.Kind == Port {
-		_, _ = fmt.Sscanf(p.Title, "port %d", &number) // each title begins like this
-	}
-	return number
-}
+func isOwn(p *Problem) bool { return len(p.Members) == 0 && p.Kind.declaration().announced != "" }

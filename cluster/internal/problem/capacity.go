@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// Capacity means that a limited resource of the node is nearly used up.
-const Capacity Kind = "capacity"
-
 // A Usage says how much of a limited resource is in use.
 type Usage struct {
 	Name        string
@@ -46,8 +43,8 @@ func (s *shortage) update(u *Usage, now time.Time) {
 	}
 }
 
-// withShortages adds a warning for each resource that is scarce or has just been.
-func (t *Tracker) withShortages(v *View, all []*Problem) []*Problem {
+// scarcities returns a warning for each resource that is scarce or has just been.
+func (t *Tracker) scarcities(v *View) (all []*Problem) {
 	if t.shortages == nil {
 		t.shortages = make(map[string]shortage)
 	}
@@ -63,7 +60,7 @@ func (t *Tracker) withShortages(v *View, all []*Problem) []*Problem {
 		if u.Key != "" {
 			why += fmt.Sprintf(" Raise the setting %s (in Go, Node.%s) and restart the node.", u.Key, u.Field)
 		}
-		all = t.warn(all, v, Capacity, ownName(v)+" is near its limit of "+u.What, why)
+		all = append(all, warning(Capacity, u.Name, ownName(v)+" is near its limit of "+u.What, why))
 	}
 	return all
 }

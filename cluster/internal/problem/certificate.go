@@ -17,15 +17,22 @@ import (
 // soon is the earliest time before the end of a certificate at which it is reported.
 const soon = 30 * 24 * time.Hour
 
+// Subjects of the kinds Certificate and Files.
+const (
+	ownCertificate     = "own"
+	revokedCertificate = "revoked"
+	changedFiles       = "changed"
+)
+
 // certificate returns nil unless the node's own certificate is invalid or less than a fifth of its
 // lifetime is left. Automatic renewal begins earlier, when a third is left.
-func (t *Tracker) certificate(v *View) *Problem {
+func certificate(v *View) *Problem {
 	if v.Leaf == nil {
 		return nil
 	}
 	left, lifetime := v.Leaf.NotAfter.Sub(v.Now), lifetimeOf(v.Leaf)
 	p := &Problem{
-		Kind: Certificate, Severity: Failure, NotReady: true,
+		Kind: Certificate, Subject: ownCertificate, Severity: Failure, NotReady: true,
 		Do: []Action{renew(v.Leaf)},
 	}
 	if root := v.root(); root != nil && !root.NotAfter.After(v.Leaf.NotAfter) { // no certificate outlives its CA
@@ -33,7 +40,7 @@ func (t *Tracker) certificate(v *View) *Problem {
 	}
 	switch {
 	case v.Now.Before(v.Leaf.NotBefore):
-		p.Since, p.Title = t.since("early", v.Now), "the certificate is not valid yet, so other members reject this node"
+		p.Title = "the certificate is not valid yet, so other members reject this node"
 		p.Why = "It is valid from " + date(v.Leaf.NotBefore) + ". The clock of this machine is probably wrong."
 		p.Do = []Action{{Command: "date -u"}, {Command: "timedatectl status"}}
 	case access.LimitsOf(v.Leaf).Ended(v.Now):
@@ -60,7 +67,7 @@ func (t *Tracker) certificate(v *View) *Problem {
 
 // revoked returns nil unless this node is revoked. A peer's claim counts only while the node is
 // isolated, because any member could make it.
-func (t *Tracker) revoked(v *View, isolated bool) *Problem {
+func revoked(v *View, isolated bool) *Problem {
 	why := v.Revoked
 	if why == nil && isolated {
 		why = v.Refusal
@@ -69,7 +76,7 @@ func (t *Tracker) revoked(v *View, isolated bool) *Problem {
 		return nil
 	}
 	return &Problem{
-		Kind: Certificate, Severity: Failure, NotReady: true, Since: t.since("revoked", v.Now),
+		Kind: Certificate, Subject: revokedCertificate, Severity: Failure, NotReady: true,
 		Title: "the certificate was revoked, so other members reject this node",
 		Why:   sentence(why.Error()) + " To return, the node needs a new key and a restart.",
 		Do:    []Action{replaceKey(v.Leaf)},
@@ -102,7 +109,7 @@ func (v *View) root() *x509.Certificate {
 }
 
 // authorities reports the certificates of CAs and the revocation lists that expire soon or have expired.
-func (t *Tracker) authorities(v *View) (all []*Problem) {
+func authorities(v *View) (all []*Problem) {
 	for _, e := range v.Expiring {
 		is := func(c *x509.Certificate) bool {
 			return c != nil && !e.List && e.NotAfter.Equal(c.NotAfter) && (cert.Name(c) == "" || e.Name == cert.Name(c))
@@ -110,7 +117,7 @@ func (t *Tracker) authorities(v *View) (all []*Problem) {
 		if is(v.Leaf) && e.Name == cert.Name(v.Leaf) {
 			continue
 		}
-		p := &Problem{Kind: Certificate, Since: t.since(fmt.Sprint(e.Name, e.NotAfter), v.Now), Title: safetext.Line(e.Text, maxText)}
+		p := &Problem{Kind: Certificate, Subject: fmt.Sprintf("%q list=%t", e.Name, e.List), Title: safetext.Line(e.Text, maxText)}
 		if !e.List && !v.Now.Before(e.NotAfter) {
 			p.Severity = Failure
 		}
@@ -149,21 +156,22 @@ func inspect(files ...string) []Action {
 }
 
 // credentials reports differences between what the node uses and what its next start would use.
-func (t *Tracker) credentials(v *View) (all []*Problem) {
+func credentials(v *View) (all []*Problem) {
 	onlyExpired := v.Leaf != nil && v.Now.After(v.Leaf.NotAfter) && cert.ReasonOf(v.FilesErr) == cert.Expired
 	if v.FilesErr != nil && !onlyExpired {
 		var do []Action
 		if v.Cert != "" {
 			do = []Action{{Command: "kith doctor"}}
 		}
-		all = t.warn(all, v, Files, v.unusedTitle(), sentence(v.FilesErr.Error())+" The node continues with the previous ones until they expire.", do...)
+		all = append(all, warning(Files, changedFiles, v.unusedTitle(), sentence(v.FilesErr.Error())+" The node continues with the previous ones until they expire.", do...))
 	}
 	if v.CAKeyErr != nil {
-		all = t.warn(all, v, Files, "the key of the CA cannot be reloaded", sentence(v.CAKeyErr.Error())+" The node signs with the previous key, but would not start again.")
+		all = append(all, warning(Files, "ca-key", "the key of the CA cannot be reloaded",
+			sentence(v.CAKeyErr.Error())+" The node signs with the previous key, but would not start again."))
 	}
 	if len(v.Unsaved) > 0 {
-		all = t.warn(all, v, Files, "a renewed certificate would be missing after a restart",
-			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Free space on the disk, replace the credentials, or set StateFile to a path that can be written.")
+		all = append(all, warning(Files, "unsaved", "a renewed certificate would be missing after a restart",
+			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Free space on the disk, replace the credentials, or set StateFile to a path that can be written."))
 	}
 	return all
 }

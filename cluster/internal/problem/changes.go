@@ -2,13 +2,12 @@ package problem
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"kith/node"
 )
 
-// settle is how long a problem has to last before its begin is reported. Members that fail together are
+// settle is how long a problem has to last before its start is reported. Members that fail together are
 // then one problem.
 const settle = 3 * time.Second
 
@@ -17,32 +16,34 @@ type Changes struct{ open []*lasting }
 
 type lasting struct {
 	*Problem
-	due      time.Time // when to report its begin, or that it has grown; zero if that is done
+	due      time.Time // when to report its start, or that it has grown; zero if that is done
 	reported bool
 }
 
 // Update compares the current list with the last one. Each problem is returned when it has begun, again when
 // more members have died, and once when it has ended, with the texts that it had last.
 func (c *Changes) Update(now time.Time, list []*Problem) (began, ended []*Problem) {
-	matched := make([]bool, len(list))
+	unmatched := make(map[identity]*Problem, len(list))
+	for _, p := range list {
+		unmatched[p.identity()] = p
+	}
 	var open []*lasting
 	for _, o := range c.open {
-		i := slices.IndexFunc(list, func(p *Problem) bool { return same(o.Problem, p) })
-		switch {
-		case i < 0 && o.reported:
-			ended = append(ended, o.Problem)
-		case i >= 0 && !matched[i]:
-			matched[i] = true
-			if o.reported && o.due.IsZero() && list[i].Kind == Dead && hasMore(list[i].Members, o.Members) {
-				o.due = now.Add(settle)
-			}
-			o.Problem = list[i]
+		switch p := unmatched[o.identity()]; {
+		case p != nil:
+			delete(unmatched, p.identity())
+			o.continueAs(p, now)
 			open = append(open, o)
+		case !o.reported:
+		case slices.ContainsFunc(list, o.isReplacedBy):
+			open = append(open, o)
+		default:
+			ended = append(ended, o.Problem)
 		}
 	}
-	for i, p := range list {
-		if !matched[i] {
-			open = append(open, &lasting{Problem: p, due: now.Add(settle)})
+	for _, p := range list {
+		if unmatched[p.identity()] == p {
+			open = append(open, begin(p, now))
 		}
 	}
 	for _, o := range open {
@@ -55,22 +56,32 @@ func (c *Changes) Update(now time.Time, list []*Problem) (began, ended []*Proble
 	return began, ended
 }
 
-func hasMore(now, before []node.Ref) bool {
-	return slices.ContainsFunc(now, func(m node.Ref) bool { return !slices.Contains(before, m) })
+func begin(p *Problem, now time.Time) *lasting {
+	if p.remote || p.Kind.declaration().log == atOnce { // a member's report has settled there
+		return &lasting{Problem: p, due: now}
+	}
+	return &lasting{Problem: p, due: now.Add(settle)}
 }
 
-// same reports whether two descriptions are of one problem. When some of its members have returned, Since
-// can be another.
-func same(a, b *Problem) bool {
-	switch {
-	case a.Kind != b.Kind:
-		return false
-	case a.Kind == Revocation: // several can begin at the same time; only the names of members in a title change
-		return a.Title == b.Title || len(a.Members) > 0 && a.Why == b.Why
-	case a.Kind == Capacity || a.Kind == Rules:
-		return a.Title == b.Title
-	case a.Kind == Port: // several can begin at the same time; each title begins with "port" and the number
-		return strings.Fields(a.Title)[1] == strings.Fields(b.Title)[1]
+func (o *lasting) continueAs(p *Problem, now time.Time) {
+	isNew := func(m node.Ref) bool { return !o.affects(m) }
+	if o.due.IsZero() && p.Kind.declaration().log == whenGrown && slices.ContainsFunc(p.Members, isNew) {
+		o.due = now.Add(settle)
 	}
-	return a.Since.Equal(b.Since) || slices.ContainsFunc(a.Members, func(m node.Ref) bool { return slices.Contains(b.Members, m) })
+	o.Problem = p
 }
+
+func (o *lasting) affects(m node.Ref) bool { return slices.Contains(o.Members, m) }
+
+// isReplacedBy reports whether a problem has left the list because of p, and not because it is solved. The death of a
+// member solves no problem about it.
+func (o *lasting) isReplacedBy(p *Problem) bool {
+	if p.remote {
+		return false
+	}
+	silent := p.Kind == Dead || isIsolation(p)
+	return o.isHiddenBy(p) || (silent && slices.ContainsFunc(p.Members, o.affects))
+}
+
+// IsLogged reports whether the start and the end of p belong in the log.
+func (p *Problem) IsLogged() bool { return !p.remote && p.Kind.declaration().log != elsewhere }

@@ -35,7 +35,7 @@ func (t *Tracker) Event(e *gossip.Event) {
 // superseded describes the end of this node.
 func superseded(e *gossip.Event) *Problem {
 	p := &Problem{
-		Kind: Superseded, Severity: Failure, Since: e.Time, NotReady: true, Members: []node.Ref{{ID: e.ID, Generation: e.Generation}},
+		Kind: Superseded, Since: e.Time, Members: []node.Ref{{ID: e.ID, Generation: e.Generation}},
 		Title: nameOf(&gossip.Member{Name: e.Name, ID: e.ID}) + " has stopped, because a newer generation with the same key has joined",
 		Why:   "Each node needs a certificate and a key of its own, not a copy.",
 		Do:    []Action{{"kith members", "on another member, to see where the newer generation is"}},
@@ -70,7 +70,7 @@ func (t *Tracker) duplicates(v *View) (all []*Problem) {
 		}
 		unknown := "an unknown address"
 		all = append(all, &Problem{
-			Kind: Duplicate, Severity: Failure, Since: d.since, Members: []node.Ref{{ID: id}}, Title: "two processes have the certificate of " + d.name,
+			Kind: Duplicate, Subject: id.String(), Since: d.since, Members: []node.Ref{{ID: id}}, Title: "two processes have the certificate of " + d.name,
 			Why: safetext.Line(fmt.Sprintf("They run at %s and %s. Each node needs a certificate and a key of its own, not a copy.",
 				cmp.Or(d.one, unknown), cmp.Or(d.other, unknown)), maxText),
 			Do: []Action{{"kith certs node NAME", "in the directory of the CA, with a new name for one of the two"}},

@@ -22,7 +22,7 @@ func endingInvitations(ending []pki.Terms, now time.Time) (all []*Problem) {
 			expires, why = "expired", "Its members keep running, but cannot join again after a restart with an empty disk."
 		}
 		all = append(all, &Problem{
-			Kind: Invitation, Title: fmt.Sprintf("the invitation %s for %s %s at %s", id, t.Name, expires, timetext.Date(t.Expires)),
+			Kind: Invitation, Subject: id, Title: fmt.Sprintf("the invitation %s for %s %s at %s", id, t.Name, expires, timetext.Date(t.Expires)),
 			Why: why + " Extend it, or cancel it if it is no longer needed.",
 			Do:  []Action{{Command: "kith invitations extend " + id + " --expires 90d"}, {Command: "kith invitations cancel " + id}},
 		})
@@ -33,7 +33,7 @@ func endingInvitations(ending []pki.Terms, now time.Time) (all []*Problem) {
 func lostInvitation(t *pki.Terms) *Problem {
 	id := t.ID().String()[:8]
 	return &Problem{
-		Kind: Invitation, Title: fmt.Sprintf("this signer does not know the invitation %s of the members %s", id, t.Name),
+		Kind: Invitation, Subject: id, Title: fmt.Sprintf("this signer does not know the invitation %s of the members %s", id, t.Name),
 		Why: "They keep running, but no machine can join with their token, for example because the signer was restored from an older backup. " +
 			"Start the signer that has made it, give the fleet a new token, or cancel it if it is no longer needed.",
 		Do: []Action{{Command: "kith invite " + safetext.Quote(t.Name) + " --replace"}, {Command: "kith invitations cancel " + id}},

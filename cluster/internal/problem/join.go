@@ -9,11 +9,8 @@ import (
 )
 
 // notJoined names the seed and its error in the title.
-func (t *Tracker) notJoined(v *View) *Problem {
-	p := &Problem{
-		Kind: NotJoined, Severity: Failure, Since: t.since("not-joined", v.Now), NotReady: true,
-		Title: "cannot join: " + safetext.Line(v.JoinErr.Error(), maxText),
-	}
+func notJoined(v *View) *Problem {
+	p := &Problem{Kind: NotJoined, Title: "cannot join: " + safetext.Line(v.JoinErr.Error(), maxText)}
 	e, ok := errors.AsType[*gossip.JoinError](v.JoinErr)
 	if !ok {
 		return p
@@ -24,6 +21,7 @@ func (t *Tracker) notJoined(v *View) *Problem {
 	switch {
 	case e.Cause == gossip.NoAnswer:
 		p.Do = []Action{{"kith status", at}, {Command: "kith doctor"}}
+		blameProxy(p, e)
 	case e.Cause == gossip.Revoked && e.Remote && v.Leaf != nil:
 		p.Why, p.Do = "The certificate of this node was revoked. To return, the node needs a new key and a restart.", []Action{replaceKey(v.Leaf)}
 	case (e.Cause == gossip.Revoked || e.Cause == gossip.InvalidCertificate) && !e.Remote:

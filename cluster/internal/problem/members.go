@@ -35,9 +35,7 @@ func (t *Tracker) members(v *View) (all []*Problem) {
 	case len(suspects) > 0:
 		all = append(all, t.suspect(v, suspects))
 	}
-	for _, group := range t.together(dead) {
-		all = append(all, t.dead(v, group))
-	}
+	all = append(all, t.deadGroups(v, dead)...)
 	if !cut && len(v.Cluster.LostServices) > 0 {
 		all = append(all, lostServices(v))
 	}
@@ -46,7 +44,7 @@ func (t *Tracker) members(v *View) (all []*Problem) {
 
 // lostServices describes dead ephemeral members, which are a problem only if no other member does their work.
 func lostServices(v *View) *Problem {
-	p := &Problem{Kind: Dead, Severity: Failure, Since: v.Now, Do: []Action{{Command: "kith members --past"}}}
+	p := &Problem{Kind: Dead, Subject: "services", Since: v.Now, Do: []Action{{Command: "kith members --past"}}}
 	var services []string
 	var providers []*gossip.Member
 	for name, m := range v.Cluster.LostServices {
@@ -135,7 +133,7 @@ func (t *Tracker) cutOff(v *View, c *circle) *Problem {
 	byName(c.missing)
 	first := c.missing[0]
 	p := &Problem{
-		Kind: CutOff, Severity: Failure, Since: t.since("cut-off", lastHeard(c.missing, v.Now)), Members: refs(c.missing),
+		Kind: CutOff, Since: t.since(identity{kind: CutOff}, lastHeard(c.missing, v.Now)), Members: refs(c.missing),
 		Title: ownName(v) + " is cut off",
 		Why: fmt.Sprintf("This node hears %s of the %d members that it observes, so its own network has probably failed. "+
 			"Whether the others are alive is not known.", countOrNone(len(c.heard)), c.size()),
@@ -149,6 +147,7 @@ func (t *Tracker) cutOff(v *View, c *circle) *Problem {
 			"together or the network of this node has.", countOrNone(len(c.heard)), c.size())
 	}
 	p.Do = append(p.Do, Action{"kith status", on(first)})
+	blameProxy(p, v.Cluster.SeedErr)
 	return p
 }
 
@@ -173,19 +172,21 @@ func countOrNone(n int) string {
 }
 
 func (t *Tracker) alone(v *View, m *gossip.Member) *Problem {
-	return &Problem{
-		Kind: Alone, Severity: Failure, Since: t.since("alone", lastHeard([]*gossip.Member{m}, v.Now)), Members: []node.Ref{m.Ref()},
+	p := &Problem{
+		Kind: Alone, Since: t.since(identity{kind: Alone}, lastHeard([]*gossip.Member{m}, v.Now)), Members: []node.Ref{m.Ref()},
 		Title: "alone: no other member answers",
 		Why:   fmt.Sprintf("%s was the last one. No third member can say whether it has failed or the network between the two.", nameOf(m)),
 		Do:    checkMember(m, t.ended[m.ID]),
 	}
+	blameProxy(p, v.Cluster.SeedErr)
+	return p
 }
 
 // suspect describes members that this node misses, or that others have voted against.
 func (t *Tracker) suspect(v *View, members []*gossip.Member) *Problem {
 	byName(members)
 	p := &Problem{
-		Kind: Suspect, Since: t.since("suspect", v.Now), Members: refs(members), Do: checkMember(members[0], t.ended[members[0].ID]),
+		Kind: Suspect, Members: refs(members), Do: checkMember(members[0], t.ended[members[0].ID]),
 		Title: names(members) + doOrDoes(members) + " not answer",
 		Why:   "Observers miss the heartbeats. Within seconds they either hear them again or agree on a failure.",
 	}
@@ -197,9 +198,9 @@ func (t *Tracker) suspect(v *View, members []*gossip.Member) *Problem {
 	return p
 }
 
-// atOnce is the longest time between two deaths with one cause. If many members fail together, their
+// sameCause is the longest time between two deaths with one cause. If many members fail together, their
 // observers do too, and the last one is noticed up to 30 s after the first.
-const atOnce = 15 * time.Second
+const sameCause = 15 * time.Second
 
 // together groups the members that died in the same way, because their processes have exited or their machines
 // became silent, at the same time.
@@ -210,7 +211,7 @@ func (t *Tracker) together(dead []*gossip.Member) (groups [][]*gossip.Member) {
 			if t.ended[m.ID] != ended {
 				continue
 			}
-			if last == nil || m.Since.Sub(last.Since) > atOnce {
+			if last == nil || m.Since.Sub(last.Since) > sameCause {
 				groups = append(groups, nil)
 			}
 			last = m
@@ -220,10 +221,37 @@ func (t *Tracker) together(dead []*gossip.Member) (groups [][]*gossip.Member) {
 	return groups
 }
 
+// deadGroups returns a problem for each group. A group keeps its subject while members join it or return.
+func (t *Tracker) deadGroups(v *View, dead []*gossip.Member) (all []*Problem) {
+	subjects := make(map[node.Ref]string)
+	taken := make(map[string]bool)
+	for _, group := range t.together(dead) {
+		p := t.dead(v, group)
+		p.Subject = t.subjectOfDead(p.Members, taken)
+		taken[p.Subject] = true
+		for _, m := range p.Members {
+			subjects[m] = p.Subject
+		}
+		all = append(all, p)
+	}
+	t.deaths = subjects
+	return all
+}
+
+func (t *Tracker) subjectOfDead(members []node.Ref, taken map[string]bool) string {
+	for _, m := range members {
+		if subject, ok := t.deaths[m]; ok && !taken[subject] {
+			return subject
+		}
+	}
+	t.lastDeath++
+	return fmt.Sprint(t.lastDeath)
+}
+
 // dead describes members that died at the same time. If they are half of the cluster, the network is
 // probably divided.
 func (t *Tracker) dead(v *View, members []*gossip.Member) *Problem {
-	p := &Problem{Kind: Dead, Severity: Failure, Since: members[0].Since}
+	p := &Problem{Kind: Dead, Since: members[0].Since}
 	byName(members)
 	n, ended := len(members), t.allEnded(members...)
 	p.Members, p.Title, p.Do = refs(members), names(members)+" is dead", checkMember(members[0], ended)

@@ -25,13 +25,13 @@ func restartAt(leaf *x509.Certificate) time.Time {
 
 // withNewKey adds to the problems that valid credentials with another key are waiting, if they are. The restart
 // is due at once if members reject the old certificate.
-func (t *Tracker) withNewKey(v *View, all []*Problem) []*Problem {
+func withNewKey(v *View, all []*Problem) []*Problem {
 	if !errors.Is(v.FilesErr, cert.ErrOtherKey) {
 		return all
 	}
 	due := restartAt(v.Leaf)
 	p := &Problem{
-		Kind: Files, Severity: Warning, Since: t.since(v.unusedTitle(), v.Now), Title: v.unusedTitle(),
+		Kind: Files, Subject: changedFiles, Title: v.unusedTitle(),
 		Why: "They have a different key, so the node needs a restart, which is due at " + date(due) + ". Then kith up restarts it by itself.",
 		Do:  []Action{{"systemctl restart kith", "here" + ifService}},
 	}
@@ -39,9 +39,9 @@ func (t *Tracker) withNewKey(v *View, all []*Problem) []*Problem {
 		p.Do = nil
 		p.Why = "They have a different key, so the program must close the node and start a new one, which is due at " + date(due) + "."
 	}
-	if !v.Now.Before(due) || slices.ContainsFunc(all, func(p *Problem) bool { return p.Kind == Certificate && p.NotReady }) {
+	if !v.Now.Before(due) || slices.ContainsFunc(all, isRejection) {
 		p.Kind, p.Title = NewKey, "the node must restart to use its new key"
 		p.Why = "Its certificate expires soon or is no longer valid. The new one has a different key, and so a different id."
 	}
-	return append(slices.DeleteFunc(all, func(p *Problem) bool { return p.Title == v.unusedTitle() }), p)
+	return append(slices.DeleteFunc(all, func(p *Problem) bool { return p.identity() == identity{Files, changedFiles} }), p)
 }

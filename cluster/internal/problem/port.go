@@ -2,8 +2,10 @@ package problem
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"kith/internal/parts"
 	"kith/internal/safetext"
 )
 
@@ -71,13 +73,22 @@ func portName(number uint16, name string) string {
 	return fmt.Sprintf("port %d (%s)", number, safetext.Line(name, maxName))
 }
 
+// PortSubject returns the subject of the problem of a port.
+func PortSubject(number uint16) string { return fmt.Sprint(number) }
+
+func aboutPort(number uint16) *Problem {
+	return &Problem{Kind: Port, Subject: PortSubject(number), Port: number, Do: []Action{{Command: "kith ports self"}}}
+}
+
 // ports reports those that reject calls, those at which more than 5 % of the calls fail, those at which
 // the latest calls have all failed, and those at which many time out.
-func (t *Tracker) ports(v *View) (all []*Problem) {
+func ports(v *View) (all []*Problem) {
 	for _, c := range v.Ports {
 		name := portName(c.Number, c.Name)
-		p := &Problem{Kind: Port, Do: []Action{{Command: "kith ports self"}}}
+		p := aboutPort(c.Number)
 		switch {
+		case slices.ContainsFunc(v.Parts, func(s parts.State) bool { return s.Port == c.Number && s.Err != nil }):
+			continue // see missingParts
 		case c.Busy > 0:
 			p.Title = name + " is overloaded"
 			p.Why = fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. Callers can use other members, "+
@@ -99,7 +110,6 @@ func (t *Tracker) ports(v *View) (all []*Problem) {
 		default:
 			continue
 		}
-		p.Since = t.since(fmt.Sprint("port ", c.Number), v.Now)
 		all = append(all, p)
 	}
 	return all

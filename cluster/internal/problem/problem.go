@@ -7,18 +7,22 @@ package problem
 // The files in reading order:
 //
 //	problem.go      the types, and the order of the list
-//	tracker.go      what is remembered from one View to the next
+//	kinds.go        the table of kinds: rank, severity, announcement and logging
+//	tracker.go      the detectors, and what is remembered from one View to the next
 //	changes.go      which problems have begun or are solved, for the log
 //	announce.go     what other members learn about them, and when
 //	reported.go     what other members have announced, in words
 //	members.go      other members: dead, suspect, or silent because this node is cut off
 //	node.go         this node
 //	join.go         why it has not joined
+//	proxy.go        an HTTP proxy that keeps it from its seeds
+//	config.go       mistakes in the configuration
 //	certificate.go  certificates and revocation lists that expire soon or have expired
 //	newkey.go       when a node must restart to use a new key
 //	revocation.go   lists that are not in effect, and members that cannot enforce them
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
+//	parts.go        services, directories and forwards that are down
 //	capacity.go     limited resources that are nearly used up
 //	topic.go        subscribers that lose messages
 //	invitation.go   reusable invitations that expire or are unknown
@@ -27,15 +31,17 @@ package problem
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"kith/node"
 )
 
-// A Problem is a cluster.NodeProblem.
+// A Problem is a cluster.NodeProblem. A detector may leave Severity, NotReady and Since to the Tracker.
 type Problem struct {
 	Kind     Kind
+	Subject  string // what it is about, if its kind can have several problems; it stays the same while the problem lasts
 	Severity Severity
 	Since    time.Time
 	Title    string     // one line, such as "ams-2 is dead"
@@ -44,32 +50,34 @@ type Problem struct {
 	Members  []node.Ref // the affected members, if it is about members
 	// NotReady means that callers should use other nodes until it is solved.
 	NotReady bool
+	// Port is the affected port of this node, or 0.
+	Port uint16
+
+	remote bool // other members have announced it
 }
 
-// A Kind is a stable name of a kind of Problem.
-type Kind string
+// An identity is equal for all descriptions of one problem.
+type identity struct {
+	kind    Kind
+	subject string
+}
 
-// All kinds.
-const (
-	Dead        Kind = "dead"
-	Suspect     Kind = "suspect"
-	CutOff      Kind = "cut-off"
-	NotJoined   Kind = "not-joined"
-	Alone       Kind = "alone"
-	Certificate Kind = "certificate"
-	Files       Kind = "certificate-files"
-	NewKey      Kind = "new-key"
-	Revocation  Kind = "revocation"
-	Superseded  Kind = "superseded"
-	Duplicate   Kind = "duplicate"
-	Unreachable Kind = "unreachable"
-	Port        Kind = "port"
-	Topic       Kind = "topic"
-	Invitation  Kind = "invitation"
-	Limit       Kind = "limit"
-	Config      Kind = "configuration"
-	Rules       Kind = "rules"
-)
+func (p *Problem) identity() identity { return identity{p.Kind, p.Subject} }
+
+// numberRepeats makes the identities unique, for example those of two mistakes in one rule.
+func numberRepeats(all []*Problem) {
+	seen := make(map[identity]int)
+	for _, p := range all {
+		seen[p.identity()]++
+		if n := seen[p.identity()]; n > 1 {
+			p.Subject += fmt.Sprint(" #", n)
+		}
+	}
+}
+
+func warning(kind Kind, subject, title, why string, do ...Action) *Problem {
+	return &Problem{Kind: kind, Subject: subject, Title: title, Why: why, Do: do}
+}
 
 // A Severity says how urgent a Problem is.
 type Severity uint8
@@ -91,25 +99,28 @@ func (s Severity) String() string {
 // MarshalText returns the same text as String.
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// rank has the kinds that explain others first.
-var rank = []Kind{Superseded, CutOff, NotJoined, Alone, NewKey, Certificate, Dead, Duplicate, Suspect, NoSigner, Files, Revocation, Unreachable, Limit, Port, Capacity, Topic, Invitation, Config, Rules}
-
 // sortProblems puts the most severe first, then those that explain others, then the latest.
 func sortProblems(all []*Problem) {
 	slices.SortStableFunc(all, func(a, b *Problem) int {
-		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(slices.Index(rank, a.Kind), slices.Index(rank, b.Kind)),
+		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(a.Kind.rank(), b.Kind.rank()),
 			b.Since.Compare(a.Since), cmp.Compare(a.Title, b.Title))
 	})
 }
 
 func isIsolation(p *Problem) bool { return p.Kind == CutOff || p.Kind == Alone }
 
-// withoutConsequences removes problems that another one explains: a node with an invalid certificate hears
-// no member, and one that hears no member has no relay.
-func withoutConsequences(all []*Problem) []*Problem {
-	invalid := slices.ContainsFunc(all, func(p *Problem) bool { return p.Kind == Certificate && p.NotReady })
-	isolated := slices.ContainsFunc(all, isIsolation)
-	return slices.DeleteFunc(all, func(p *Problem) bool {
-		return invalid && isIsolation(p) || isolated && p.Kind == Unreachable
-	})
+// isRejection reports whether p is that members reject the certificate of this node.
+func isRejection(p *Problem) bool { return p.Kind == Certificate && p.NotReady }
+
+// isHiddenBy reports whether p is left out of a list with the other problem. A node with an invalid certificate hears
+// no member, and for one that is revoked or superseded nothing else matters.
+func (p *Problem) isHiddenBy(other *Problem) bool {
+	if other.Kind == Superseded || other.identity() == (identity{Certificate, revokedCertificate}) {
+		return p != other
+	}
+	return (isIsolation(p) && isRejection(other)) || slices.Contains(p.Kind.declaration().hiddenBy, other.Kind)
+}
+
+func withoutHidden(all []*Problem) []*Problem {
+	return slices.DeleteFunc(slices.Clone(all), func(p *Problem) bool { return slices.ContainsFunc(all, p.isHiddenBy) })
 }

@@ -250,8 +250,8 @@ func TestChanges_TwoPorts(t *testing.T) {
 func TestChanges(t *testing.T) {
 	var changes Changes
 	at := func(seconds int) time.Time { return now.Add(time.Duration(seconds) * time.Second) }
-	dead := func(since int, members ...byte) *Problem {
-		p := &Problem{Kind: Dead, Since: at(since), Title: fmt.Sprint(members)}
+	dead := func(subject string, members ...byte) *Problem {
+		p := &Problem{Kind: Dead, Subject: subject, Title: fmt.Sprint(members)}
 		for _, m := range members {
 			p.Members = append(p.Members, node.Ref{ID: node.ID{m}})
 		}
@@ -262,16 +262,16 @@ func TestChanges(t *testing.T) {
 		list         []*Problem
 		began, ended string
 	}{
-		{0, []*Problem{dead(0, 1), {Kind: Suspect, Since: at(0)}}, "", ""},
-		{1, []*Problem{dead(0, 1, 2)}, "", ""}, // a short suspicion is not reported
-		{3, []*Problem{dead(0, 1, 2)}, "[1 2]", ""},
-		{4, []*Problem{dead(0, 1, 2)}, "", ""},
-		{5, []*Problem{dead(0, 1, 2, 3)}, "", ""},
-		{8, []*Problem{dead(0, 1, 2, 3)}, "[1 2 3]", ""},
-		{9, []*Problem{dead(2, 2, 3)}, "", ""}, // the first has returned
-		{12, []*Problem{dead(2, 2, 3), dead(12, 4)}, "", ""},
-		{13, []*Problem{dead(12, 4)}, "", "[2 3]"},
-		{15, []*Problem{dead(12, 4)}, "[4]", ""},
+		{0, []*Problem{dead("1", 1), {Kind: Suspect, Since: at(0)}}, "", ""},
+		{1, []*Problem{dead("1", 1, 2)}, "", ""}, // a short suspicion is not reported
+		{3, []*Problem{dead("1", 1, 2)}, "[1 2]", ""},
+		{4, []*Problem{dead("1", 1, 2)}, "", ""},
+		{5, []*Problem{dead("1", 1, 2, 3)}, "", ""},
+		{8, []*Problem{dead("1", 1, 2, 3)}, "[1 2 3]", ""},
+		{9, []*Problem{dead("1", 2, 3)}, "", ""}, // the first has returned
+		{12, []*Problem{dead("1", 2, 3), dead("2", 4)}, "", ""},
+		{13, []*Problem{dead("2", 4)}, "", "[2 3]"},
+		{15, []*Problem{dead("2", 4)}, "[4]", ""},
 		{16, nil, "", "[4]"},
 		{17, nil, "", ""},
 	} {

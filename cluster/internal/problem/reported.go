@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,42 +8,31 @@ import (
 	"kith/internal/safetext"
 )
 
-// reportedTexts continue the sentence "db reports …".
-var reportedTexts = map[Kind]string{
-	Certificate: "a certificate or revocation list that expires soon or is invalid",
-	Files:       "certificates or keys that cannot be used or saved",
-	NewKey:      "a new key that needs a restart",
-	Revocation:  "a revocation list that is not in effect",
-	Unreachable: "being unreachable for other members",
-	Topic:       "lost messages of a topic",
-	Invitation:  "an invitation that expires or is unknown",
-	Limit:       "ports, addresses or certificates that do not fit into a record",
-	Capacity:    "a capacity that is nearly used up",
-	Config:      "a problem with the configuration",
-}
-
 // A report is what several members can have in common.
 type report struct {
 	kind     Kind
 	severity Severity
+	subject  string
 	text     string
 }
 
 func reportOf(m *gossip.Member, p gossip.Problem) report {
-	r := report{kind: Kind(safetext.Line(p.Kind, maxName))}
+	r := report{kind: Kind(safetext.Line(p.Kind, maxName)), subject: "reported"}
 	if p.Failure {
 		r.severity = Failure
+	}
+	if r.kind != Port {
+		r.text = r.kind.declaration().announced
+		return r
 	}
 	name := ""
 	if i := slices.IndexFunc(m.Ports, func(o gossip.Port) bool { return o.Number == p.Port }); i >= 0 {
 		name = m.Ports[i].Name
 	}
-	switch {
-	case r.kind != Port:
-		r.text = cmp.Or(reportedTexts[r.kind], fmt.Sprintf("a problem of the kind %q", r.kind))
-	case p.Failure:
+	r.subject = fmt.Sprintf("reported %d %q", p.Port, name)
+	if p.Failure {
 		r.text = "that " + portName(p.Port, name) + " is failing"
-	default:
+	} else {
 		r.text = "that " + portName(p.Port, name) + " is overloaded or fails some calls"
 	}
 	return r
@@ -60,13 +48,13 @@ func Reported(members []gossip.Member) (all []*Problem) {
 			continue
 		}
 		for _, p := range m.Problems {
-			if slices.Contains(firstHand, Kind(p.Kind)) {
+			if Kind(p.Kind).declaration().announced == "" {
 				continue
 			}
 			r := reportOf(m, p)
 			reporters[r] = append(reporters[r], m)
 			if first := problems[r]; first == nil || p.Since.Before(first.Since) {
-				problems[r] = &Problem{Kind: r.kind, Severity: r.severity, Since: p.Since}
+				problems[r] = &Problem{Kind: r.kind, Subject: r.subject, Severity: r.severity, Since: p.Since, remote: true}
 			}
 		}
 	}
@@ -84,5 +72,6 @@ func Reported(members []gossip.Member) (all []*Problem) {
 		all = append(all, p)
 	}
 	sortProblems(all)
+	numberRepeats(all)
 	return all
 }

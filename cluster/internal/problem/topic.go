@@ -52,8 +52,9 @@ func losses(topics []topic.Stats, now time.Time) (all []*Problem) {
 			loses = "may have lost"
 		}
 		all = append(all, &Problem{
-			Kind: Topic, Title: fmt.Sprintf("%s %s messages of %s: %s", safetext.Line(c.subscriber, maxName), loses, which, text.title),
-			Why: text.why, Do: []Action{{Command: text.command}},
+			Kind: Topic, Subject: fmt.Sprintf("%q %d", c.subscriber, c.reason),
+			Title: fmt.Sprintf("%s %s messages of %s: %s", safetext.Line(c.subscriber, maxName), loses, which, text.title),
+			Why:   text.why, Do: []Action{{Command: text.command}},
 		})
 	}
 	return all

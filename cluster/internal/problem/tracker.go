@@ -9,6 +9,7 @@ import (
 	"kith/cluster/internal/pki"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/parts"
 	"kith/node"
 	"kith/topic"
 )
@@ -45,6 +46,8 @@ type View struct {
 	// Ports are those of the node, and PortsErr is why they are not announced, or nil.
 	Ports    []PortCount
 	PortsErr error
+	// Parts are the services, directories and forwards of the daemon.
+	Parts []parts.State
 	// Topics are those on which the node publishes or to which it subscribes.
 	Topics []topic.Stats
 	// EndingInvitations are the reusable invitations that expire soon, have expired or are lost.
@@ -64,10 +67,12 @@ type View struct {
 // A Tracker finds the problems of one node. The zero Tracker is ready to use. It is not safe for concurrent
 // use.
 type Tracker struct {
-	began, before map[string]time.Time // when each condition has begun; before is that of the last View
-	cut           map[node.ID]bool     // the members that are silent because this node is isolated
-	ended         map[node.ID]bool     // dead members whose sessions had been closed
-	shortages     map[string]shortage  // by Usage.Name
+	began, before map[identity]time.Time // when each condition has begun; before is that of the last View
+	cut           map[node.ID]bool       // the members that are silent because this node is isolated
+	ended         map[node.ID]bool       // dead members whose sessions had been closed
+	deaths        map[node.Ref]string    // the subject of the problem of each dead member
+	lastDeath     int                    // the latest of these subjects
+	shortages     map[string]shortage    // by Usage.Name
 	twins         map[node.ID]*twins
 	newer         *gossip.Event // that a newer generation has replaced this one, or nil
 }
@@ -75,36 +80,43 @@ type Tracker struct {
 // Update returns the problems, the most severe first. Once a newer generation has replaced this one, there is no
 // other. A revoked node reports only that, and its new key.
 func (t *Tracker) Update(v *View) []*Problem {
-	if t.newer != nil {
-		return []*Problem{superseded(t.newer)}
+	t.before, t.began = t.began, make(map[identity]time.Time)
+	found := t.detect(v)
+	numberRepeats(found)
+	var all []*Problem
+	for _, p := range found {
+		d := p.Kind.declaration()
+		p.Severity = max(p.Severity, d.severity)
+		p.NotReady = p.NotReady || d.notReady
+		if p.Since.IsZero() {
+			p.Since = t.since(p.identity(), v.Now)
+		}
+		if d.grace == 0 || v.Now.Sub(p.Since) >= d.grace {
+			all = append(all, p)
+		}
 	}
-	t.before, t.began = t.began, make(map[string]time.Time)
-	all := t.members(v)
-	if p := t.revoked(v, slices.ContainsFunc(all, isIsolation)); p != nil {
-		return t.withNewKey(v, []*Problem{p})
-	}
-	all = withoutConsequences(append(all, t.node(v)...))
-	all = append(all, t.duplicates(v)...)
-	all = append(all, t.revocations(v)...)
-	all = append(all, t.ports(v)...)
-	for _, p := range slices.Concat(losses(v.Topics, v.Now), endingInvitations(v.EndingInvitations, v.Now)) {
-		p.Since = t.since(p.Title, v.Now)
-		all = append(all, p)
-	}
-	all = t.withShortages(v, all)
-	all = t.withNoSigner(v, all)
-	all = t.withNewKey(v, all)
 	sortProblems(all)
 	return all
 }
 
-// warn adds a warning to all, whose title also names its condition.
-func (t *Tracker) warn(all []*Problem, v *View, kind Kind, title, why string, do ...Action) []*Problem {
-	return append(all, &Problem{Kind: kind, Since: t.since(title, v.Now), Title: title, Why: why, Do: do})
+// detect calls all detectors.
+func (t *Tracker) detect(v *View) []*Problem {
+	if t.newer != nil {
+		return []*Problem{superseded(t.newer)}
+	}
+	all := slices.Concat(
+		t.members(v), t.duplicates(v), t.revocations(v), t.scarcities(v),
+		ownProblems(v), authorities(v), credentials(v), configuration(v), noSigner(v),
+		missingParts(v), ports(v), losses(v.Topics, v.Now), endingInvitations(v.EndingInvitations, v.Now),
+	)
+	if p := revoked(v, slices.ContainsFunc(all, isIsolation)); p != nil {
+		all = append(all, p)
+	}
+	return withNewKey(v, withoutHidden(all))
 }
 
 // since returns when a condition has begun, which is now unless it held in the last View.
-func (t *Tracker) since(condition string, now time.Time) time.Time {
+func (t *Tracker) since(condition identity, now time.Time) time.Time {
 	if at, ok := t.before[condition]; ok {
 		now = at
 	}

@@ -6,7 +6,7 @@ import "time"
 // exceeds a limit is cut or skipped, and is never an error.
 const (
 	maxKith        = 64 // bytes
-	maxProblems    = 8
+	maxProblems    = 32
 	maxProblemKind = 32 // bytes
 )
 
@@ -48,10 +48,11 @@ func (r *Record) parseProblem(value []byte) {
 	}
 }
 
+const maxBody = MaxRecord - 1 - MaxSignature
+
 // appendHealth adds the version and the problems to a body, as far as the other fields have left room. A version
 // without a problem means that the node is healthy, so the version is left out if the first problem does not fit.
 func (r *Record) appendHealth(body []byte) []byte {
-	const maxBody = MaxRecord - 1 - MaxSignature
 	if r.Kith == "" {
 		return body
 	}
@@ -66,6 +67,27 @@ func (r *Record) appendHealth(body []byte) []byte {
 		return body
 	}
 	return longer
+}
+
+// appendUntried adds the untried ports to a body if they fit.
+func (r *Record) appendUntried(body []byte) []byte {
+	if len(r.Untried) == 0 {
+		return body
+	}
+	var value []byte
+	for _, number := range atMost(r.Untried, MaxPorts) {
+		value = be.AppendUint16(value, number)
+	}
+	if longer := appendField(body, tagUntried, value); len(longer) <= maxBody {
+		return longer
+	}
+	return body
+}
+
+func (r *Record) parseUntried(value []byte) {
+	for c := newParser(value); c.Len() >= 2 && len(r.Untried) < MaxPorts; {
+		r.Untried = append(r.Untried, c.Uint16())
+	}
 }
 
 func atMost[T any](list []T, n int) []T { return list[:min(len(list), n)] }

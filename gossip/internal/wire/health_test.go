@@ -31,6 +31,20 @@ func TestHealth_Encoding(t *testing.T) {
 	}
 }
 
+func TestHealth_Untried(t *testing.T) {
+	r := sealed(t, testKey)
+	r.Untried = []uint16{22, 5432}
+	if got := hex.EncodeToString(r.appendUntried(nil)); got != "0f0400161538" {
+		t.Errorf("the field is %s", got)
+	}
+	if got := received(t, r).Untried; !slices.Equal(got, r.Untried) {
+		t.Errorf("received %v, want %v", got, r.Untried)
+	}
+	if got := len(r.appendUntried(make([]byte, maxBody))); got != maxBody {
+		t.Errorf("a full record grows to %d bytes", got)
+	}
+}
+
 func TestHealth_YieldsToMetadata(t *testing.T) {
 	r := sealed(t, testKey)
 	r.Ports = slices.Repeat([]Port{{Name: strings.Repeat("p", MaxPortName)}}, 225)
@@ -59,10 +73,13 @@ func FuzzHealthFields(f *testing.F) {
 	f.Add(slices.Repeat([]byte{0xff}, 300))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		var r Record
-		for _, tag := range slices.Repeat([]uint8{tagKith, tagProblem}, maxProblems+1) {
+		for _, tag := range slices.Repeat([]uint8{tagKith, tagProblem, tagUntried}, maxProblems+1) {
 			if err := r.field(tag, value); err != nil {
 				t.Fatalf("field %d: %v", tag, err)
 			}
+		}
+		if len(r.Untried) > MaxPorts {
+			t.Errorf("%d ports are untried", len(r.Untried))
 		}
 		if len(r.Kith) > maxKith || len(r.Problems) > maxProblems || r.Problems != nil && len(r.Problems[0].Kind) > maxProblemKind {
 			t.Errorf("the version %q or the problems %v exceed a limit", r.Kith, r.Problems)

@@ -94,6 +94,7 @@ type Port struct {
 //	  12 joins      1 byte: the Joins flags; absent if 0
 //	  13 kith       text: the version of Kith
 //	  14 problem    see Problem; one field for each
+//	  15 untried    2 bytes for each port whose service the node has never reached; absent if there is none
 type Record struct {
 	ID          node.ID
 	SPKI        []byte // the public key; nil if ID is an ed25519 key
@@ -110,9 +111,10 @@ type Record struct {
 	Renewer     bool     // whether the node renews certificates of others
 	Joins       uint8    // a set of the Joins… flags, and those of later versions
 	Roots       []string // of the topics to which the node subscribes
-	// Raw has only as much of Kith and Problems as fits; see appendHealth.
+	// Raw has only as much of Kith, Problems and Untried as fits; see appendHealth.
 	Kith     string
 	Problems []Problem
+	Untried  []uint16
 
 	raw []byte           // see Raw
 	pub crypto.PublicKey // verified to match ID
@@ -149,6 +151,7 @@ const (
 	tagJoins
 	tagKith
 	tagProblem
+	tagUntried
 )
 
 // Raw returns the encoded record: 1 byte signature length, signature, body. It must not be
@@ -266,7 +269,7 @@ func (r *Record) body() []byte {
 	if r.Joins != 0 {
 		b = appendField(b, tagJoins, []byte{r.Joins})
 	}
-	return r.appendHealth(b)
+	return r.appendUntried(r.appendHealth(b))
 }
 
 // A Head is the beginning of a record, which shows whether the record is new.
@@ -378,6 +381,8 @@ func (r *Record) field(tag uint8, v []byte) error {
 		r.Kith = string(atMost(v, maxKith))
 	case tagProblem:
 		r.parseProblem(v)
+	case tagUntried:
+		r.parseUntried(v)
 	case tagRenewer:
 		r.Renewer = true
 	case tagRoot:

@@ -1,0 +1,114 @@
+package problem
+
+import (
+	"slices"
+	"strconv"
+	"time"
+)
+
+// A Kind is a stable name of a kind of Problem.
+type Kind string
+
+// All kinds. Each has a row in kinds.
+const (
+	Dead        Kind = "dead"
+	Suspect     Kind = "suspect"
+	CutOff      Kind = "cut-off"
+	NotJoined   Kind = "not-joined"
+	Alone       Kind = "alone"
+	Certificate Kind = "certificate"
+	Files       Kind = "certificate-files"
+	NewKey      Kind = "new-key"
+	Revocation  Kind = "revocation"
+	Superseded  Kind = "superseded"
+	Duplicate   Kind = "duplicate"
+	Unreachable Kind = "unreachable"
+	Port        Kind = "port"
+	Forward     Kind = "forward"
+	NoProvider  Kind = "no-provider"
+	Topic       Kind = "topic"
+	Invitation  Kind = "invitation"
+	NoSigner    Kind = "no-signer"
+	Limit       Kind = "limit"
+	Capacity    Kind = "capacity"
+	Config      Kind = "configuration"
+	Rules       Kind = "rules"
+)
+
+// A declaration has what all problems of a kind have in common.
+type declaration struct {
+	kind Kind
+	// A detector may raise the severity of one problem, and may set NotReady.
+	severity Severity
+	notReady bool
+	// grace is how long the cause must last before it is a problem.
+	grace time.Duration
+	// hiddenBy has the kinds that explain this one, or during which the node cannot know about it.
+	hiddenBy []Kind
+	// announced continues the sentence "db reports …". If it is empty, each node finds the problem for itself, and
+	// neither announces it nor believes others.
+	announced string
+	log       logging
+}
+
+// A logging says when the start of a problem is logged. Its end is logged if its start was.
+type logging uint8
+
+const (
+	whenSettled logging = iota // after settle
+	whenGrown                  // after settle, and again when it affects more members
+	atOnce                     // so that a program that runs briefly shows it too
+	elsewhere                  // not here: Start and packages gossip and cert have more details
+)
+
+// The values of declaration.grace.
+const (
+	// relayTime is how long a node may need to find a relay.
+	relayTime = 10 * time.Second
+	// providerGrace lets the only provider restart, and members that were started together join.
+	providerGrace = 10 * time.Second
+	// signerGrace lets the machine of a signer reboot. With the default lifetimes, the first certificate expires
+	// after eight hours.
+	signerGrace = 5 * time.Minute
+)
+
+// kinds is in the order of rank: of two problems with the same severity, the one that may explain the other comes first.
+var kinds = []declaration{
+	{kind: Superseded, severity: Failure, notReady: true, log: elsewhere},
+	{kind: CutOff, severity: Failure},
+	{kind: NotJoined, severity: Failure, notReady: true, log: elsewhere},
+	{kind: Alone, severity: Failure},
+	{kind: NewKey, announced: "a new key that needs a restart"},
+	{kind: Certificate, log: elsewhere, announced: "a certificate or revocation list that expires soon or is invalid"},
+	{kind: Dead, severity: Failure, log: whenGrown},
+	{kind: Duplicate, severity: Failure, log: elsewhere},
+	{kind: Suspect},
+	{kind: NoSigner, grace: signerGrace, hiddenBy: []Kind{CutOff, Alone, NotJoined}},
+	{kind: Files, log: elsewhere, announced: "certificates or keys that cannot be used or saved"},
+	{kind: Revocation, announced: "a revocation list that is not in effect"},
+	{kind: Unreachable, grace: relayTime, hiddenBy: []Kind{CutOff, Alone}, announced: "being unreachable for other members"},
+	{kind: Limit, announced: "ports, addresses or certificates that do not fit into a record"},
+	{kind: Port, announced: "a problem with a port"},
+	{kind: Forward, severity: Failure, announced: "a forward that cannot listen"},
+	{kind: NoProvider, severity: Failure, grace: providerGrace, announced: "a forward without a provider"},
+	{kind: Capacity, announced: "a capacity that is nearly used up"},
+	{kind: Topic, announced: "lost messages of a topic"},
+	{kind: Invitation, announced: "an invitation that expires or is unknown"},
+	{kind: Config, log: atOnce, announced: "a problem with the configuration"},
+	{kind: Rules}, // it can be intended, and an announced problem fails kith doctor at every member
+}
+
+// rank puts the kinds of later versions last.
+func (k Kind) rank() int {
+	if i := slices.IndexFunc(kinds, func(d declaration) bool { return d.kind == k }); i >= 0 {
+		return i
+	}
+	return len(kinds)
+}
+
+func (k Kind) declaration() declaration {
+	if i := k.rank(); i < len(kinds) {
+		return kinds[i]
+	}
+	return declaration{kind: k, announced: "a problem of the kind " + strconv.Quote(string(k))}
+}

@@ -1,0 +1,47 @@
+package problem
+
+import (
+	"kith/internal/parts"
+	"kith/internal/safetext"
+)
+
+// missingParts reports the services, directories and forwards that are down.
+func missingParts(v *View) (all []*Problem) {
+	for i := range v.Parts {
+		if s := &v.Parts[i]; s.Err != nil {
+			all = append(all, missingPart(s))
+		}
+	}
+	return all
+}
+
+func missingPart(s *parts.State) *Problem {
+	address, to := safetext.Line(s.Address, maxText), safetext.Line(s.To, maxText)
+	cause := sentence(s.Err.Error())
+	switch s.Kind {
+	case parts.Listener:
+		return &Problem{
+			Kind: Forward, Subject: address, Title: "the forward to " + to + " cannot listen on " + address,
+			Why: cause + " The node listens as soon as the address is available.",
+			Do:  []Action{{Command: "ip -brief address"}, {Command: "ss -ltnp"}},
+		}
+	case parts.Target:
+		return &Problem{
+			Kind: NoProvider, Subject: address + " " + to, Title: "the forward on " + address + " has no provider of " + to,
+			Why: cause + " Start a provider, or correct the key forward.",
+			Do:  []Action{{Command: "kith ports"}, {Command: "kith members --past"}},
+		}
+	case parts.Directory:
+		return downPort(s, cause+" Mount or create "+address+".")
+	default:
+		return downPort(s, cause+" Start the service at "+address+".")
+	}
+}
+
+func downPort(s *parts.State, why string) *Problem {
+	p := aboutPort(s.Port)
+	p.Severity = Failure
+	p.Title = portName(s.Port, s.Name) + " is down"
+	p.Why = why + " The node tries it again every few seconds."
+	return p
+}
