@@ -136,6 +136,9 @@ func (w *identityWatch) inquire() enroll.Stored {
 	if job.token == nil || job.own.Stored == enroll.None || job.own.ID != w.ref.ID {
 		return enroll.Valid
 	}
+	if job.proxy != nil && w.mtls != nil {
+		job.proxy = w.mtls.Network // it knows whether logins are paused
+	}
 	job.onlySeeds = !w.enrollment.disputed.Load()
 	if _, answer := job.ask(w.ctx, false); answer != nil && !answer.Temporary {
 		return enroll.Valid.After(answer.Reason)

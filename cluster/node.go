@@ -86,7 +86,7 @@ type Node struct {
 	// cannot reach each other directly, if they can dial it; it cannot read what they send.
 	NoRelay bool
 	// HTTPProxy is the proxy through which the node dials members outside of its own networks:
-	// "http://USER:PASSWORD@HOST:PORT", or "env" for that of the environment; see [mtls.HTTPProxy]. The node
+	// "http://USER:PASSWORD@HOST:PORT", "env" or "env-or-direct"; see [mtls.HTTPProxy]. The node
 	// then uses no UDP. Empty means no proxy, whatever the environment says.
 	HTTPProxy string
 	// Seeds are members through which to join: "host:port", or "kith://id@host:port" if only the node

@@ -36,7 +36,7 @@ type joinCmd struct {
 	Name   string   `help:"The name to request, if the invitation has --choose-names (default: the invitation decides)." placeholder:"NAME"`
 	NoUp   bool     `help:"Only write the files, and do not run the node."`
 
-	HTTPProxy string `name:"http-proxy" help:"Reach the cluster through an HTTP proxy: http://HOST:PORT, or env for that of HTTPS_PROXY." placeholder:"URL"`
+	HTTPProxy string `name:"http-proxy" help:"Reach the cluster through an HTTP proxy: http://HOST:PORT, env for that of HTTPS_PROXY, or env-or-direct to dial directly whenever that is unreachable." placeholder:"URL"`
 	adminFlag
 	logFlags
 

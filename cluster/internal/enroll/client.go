@@ -14,6 +14,7 @@ import (
 	"kith/cluster/internal/invite"
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
+	"kith/internal/httpproxy"
 	"kith/internal/timetext"
 	"kith/mtls"
 	"kith/node"
@@ -239,6 +240,7 @@ func (c *Client) explain(host string, err error) *invite.Refusal {
 		return invite.Refuse(TooOld, "", "%s does not accept %s: its version of Kith is too old", host, what)
 	case errors.Is(err, mtls.ErrJoinsBusy):
 		return invite.Refuse(invite.Busy, "", "%s has too many joins in progress", host)
+	case errors.As(err, new(*httpproxy.Error)): // even a timeout must name the proxy
 	case errors.Is(err, context.DeadlineExceeded):
 		err = dialrace.ErrNoAnswer
 	}

@@ -39,7 +39,7 @@ func httpProxyHint(e *cluster.InvitationError, conf *cluster.Config) string {
 	switch variable := httpproxy.Variable(); {
 	case conf == nil || e.Reason != cluster.RefusedUnreachable && e.Reason != cluster.RefusedOtherCluster:
 		return ""
-	case conf.HTTPProxy == httpproxy.Env && variable == "":
+	case httpproxy.FromEnv(conf.HTTPProxy) && variable == "":
 		return "no proxy was used, because HTTPS_PROXY is not set; " + joinHint(e)
 	case conf.HTTPProxy != "":
 		return "the HTTP proxy must accept the password, allow CONNECT to that address, often only on port 443, and not inspect TLS"
@@ -82,7 +82,7 @@ func joinHint(e *cluster.InvitationError) string {
 	case cluster.RefusedNotAccepted:
 		return "check the key accept_joins of that member; " + invite + " --at HOST:PORT names another one"
 	case cluster.RefusedTooOld:
-		return "upgrade that member; " + invite + " --at HOST:PORT names another one"
+		return "upgrade that member, or check that no web server answers at its address; " + invite + " --at HOST:PORT names another one"
 	case cluster.RefusedNoSigner:
 		return "start " + signer + ", and repeat this command"
 	case cluster.RefusedClock:
