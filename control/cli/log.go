@@ -31,7 +31,8 @@ func (logCmd) Help() string {
 	return `
 Shows which members have used the ports of this node, oldest first: accepted and refused connections, copied
 files, and the number of requests in each minute. The node needs the key access_log, which kith init and
-kith join write. Lines about lost entries are shown for every member and port.
+kith join write. Lines about lost entries are shown for every member and port. A note says if the log
+begins later than --since, or has archives. FILE may be an archive that is compressed with gzip.
 
 Example:
 
@@ -74,7 +75,9 @@ func (c *logCmd) Run(a *app) error {
 		return err
 	}
 	shown := 0
+	var begins time.Time
 	damaged, err := accesslog.Read(path, func(e accesslog.Entry) error {
+		begins = cmp.Or(begins, e.Time)
 		if !c.selects(&e) {
 			return a.ctx.Err()
 		}
@@ -90,7 +93,24 @@ func (c *logCmd) Run(a *app) error {
 	if shown == 0 && a.IsTable() {
 		a.Note("kith: %s has no matching entries", path)
 	}
+	c.noteBeginning(a, path, begins)
 	return nil
+}
+
+// noteBeginning says if the log does not reach back as far as the question. For an empty log, begins is zero.
+func (c *logCmd) noteBeginning(a *app, path string, begins time.Time) {
+	switch {
+	case c.Since == "":
+	case begins.IsZero():
+		a.Note("kith: note: the log is empty, so it may not cover --since %s", c.Since)
+	case begins.After(c.from):
+		a.Note("kith: note: the log begins at %s, later than --since %s", begins.Local().Format(time.DateTime), c.Since)
+	default:
+		return
+	}
+	if archives := accesslog.Archives(path); len(archives) > 0 {
+		a.Note("kith: note: this omits the earlier entries in %s, such as %s", plural(len(archives), "archive"), archives[0])
+	}
 }
 
 // locate returns the path of the log. A node first writes the entries that are still in its memory.
@@ -111,6 +131,10 @@ func (c *logCmd) locate(a *app) (string, error) {
 		return "", err
 	case doc.Path == "":
 		return "", exit.Errorf(exit.Config, `add "access_log": "pki/access.log" to its configuration, and restart it`, "log: the node writes no access log")
+	case doc.Stream && doc.Error != "":
+		return "", exit.Errorf(exit.Failed, "start the program that collects the entries", "log: %s", doc.Error)
+	case doc.Stream:
+		return "", exit.Errorf(exit.Failed, "save the entries from the program that collects them, and run: kith log FILE", "log: the node writes its access log to %s, which cannot be read back", doc.Path)
 	case doc.Error != "":
 		a.Note("kith: warning: the latest entries are missing: %s", doc.Error)
 	}

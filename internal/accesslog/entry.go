@@ -1,8 +1,8 @@
 // Package accesslog records which members have used the ports of a node.
 //
 // Package port and the file server pass entries to a [Log], which queues them and never waits. The Log's goroutine
-// appends them to a file of JSON lines and passes them to a callback. Requests are only counted, and become one entry
-// for each caller, port and minute. [Read] returns the entries of a file.
+// writes them as JSON lines to a file or a stream, and passes them to a callback. Requests are only counted, and become
+// one entry for each caller, port and minute. [Read] returns the entries of a file.
 package accesslog
 
 import (

@@ -8,26 +8,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"kith/internal/atomicfile"
-	"kith/internal/textfile"
-)
-
-const (
-	// maxSize limits the file, and the previous one.
-	maxSize = 10_000_000
-	// previousSuffix is part of the name of the previous file. Exposed directories withhold NAME.* with NAME.
-	previousSuffix = ".1"
 )
 
 var errNotRegular = errors.New("not a regular file")
 
-// A file is opened for each write, so it may be moved or deleted at any time.
+// A file is the destination of a log. A regular one is opened for each write, so it may be moved or deleted at any time.
 type file struct {
 	path    string
 	maxSize int
+	stream  *stream   // set once the path has named one, so that no file takes the place of a deleted pipe
 	lost    uint64    // entries that were not written and are not reported in the file yet
 	failed  time.Time // of the first of them
 }
@@ -39,19 +31,44 @@ func (f *file) write(entries []Entry) error {
 		entries = append([]Entry{gap}, entries...)
 	}
 	for {
-		lines, rest, err := encode(entries, f.maxSize/10)
-		if err == nil {
-			err = f.append(lines)
+		written, err := f.writeSome(entries)
+		entries = entries[written:]
+		if written > 0 {
+			f.lost = 0
 		}
 		if err != nil {
 			f.lose(entries)
 			return fmt.Errorf("write %s: %w", f.path, err)
 		}
-		f.lost = 0
-		if len(rest) == 0 {
+		if len(entries) == 0 {
 			return nil
 		}
-		entries = rest
+	}
+}
+
+// writeSome returns the number of entries that it has written.
+func (f *file) writeSome(entries []Entry) (int, error) {
+	lines, rest, err := encode(entries, f.writeSize())
+	if err != nil {
+		return 0, err
+	}
+	if f.stream == nil && IsStream(f.path) {
+		f.stream = new(stream)
+	}
+	if f.stream != nil {
+		return f.stream.write(f.path, lines)
+	}
+	if err := f.append(lines); err != nil {
+		return 0, err
+	}
+	return len(entries) - len(rest), nil
+}
+
+func (f *file) writeSize() int { return f.maxSize / 10 }
+
+func (f *file) close() {
+	if f.stream != nil {
+		f.stream.close()
 	}
 }
 
@@ -85,18 +102,19 @@ func (f *file) append(lines []byte) error {
 	path := resolve(f.path)
 	switch info, err := os.Stat(path); {
 	case errors.Is(err, fs.ErrNotExist):
+		if err := atomicfile.Create(path, lines, 0o600); !errors.Is(err, fs.ErrExist) { // logrotate may be faster
+			return err
+		}
 	case err != nil:
 		return errors.Unwrap(err) // without the path
 	case !info.Mode().IsRegular():
 		return errNotRegular
-	case info.Size()+int64(len(lines)) < int64(f.maxSize):
-		return atomicfile.Append(path, lines, 0o600)
-	default:
-		if err := atomicfile.Rename(path, path+previousSuffix); err != nil {
+	case f.mustRotate(path, info.Size()+int64(len(lines))):
+		if err := rotate(path, info); err != nil {
 			return err
 		}
 	}
-	return atomicfile.Create(path, lines, 0o600)
+	return atomicfile.Append(path, lines, 0o600)
 }
 
 // resolve follows symbolic links, so that rotation does not replace one.
@@ -112,47 +130,4 @@ func resolve(path string) string {
 		return target
 	}
 	return filepath.Join(resolve(filepath.Dir(path)), target)
-}
-
-// Read passes the entries of a log to each, beginning with those of the previous file, until each fails. It returns
-// the number of lines that are no entries, such as one that a crash has left incomplete.
-func Read(path string, each func(Entry) error) (damaged int, err error) {
-	path = resolve(path)
-	// In this order, a rotation in between yields one file twice instead of a gap.
-	current, err := readFile(path)
-	previous, previousErr := readFile(path + previousSuffix)
-	switch {
-	case err != nil && (previousErr != nil || !errors.Is(err, fs.ErrNotExist)):
-		return 0, err
-	case previousErr != nil && !errors.Is(previousErr, fs.ErrNotExist):
-		return 0, previousErr
-	case bytes.HasPrefix(previous, current):
-		current = nil
-	}
-	return scan(slices.Concat(textfile.Decode(previous), []byte{'\n'}, textfile.Decode(current)), each)
-}
-
-// readFile does not keep the file open for a slow reader of the output, because Windows could not rotate it then.
-func readFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("read %s: %w", path, errNotRegular)
-	}
-	return os.ReadFile(path)
-}
-
-func scan(lines []byte, each func(Entry) error) (damaged int, err error) {
-	for line := range bytes.Lines(lines) {
-		var e Entry
-		switch {
-		case len(bytes.TrimSpace(line)) == 0:
-		case len(line) > maxLine || json.Unmarshal(line, &e) != nil || e.Event == "":
-			damaged++
-		default:
-			e.clean()
-			if err := each(e); err != nil {
-				return damaged, err
-			}
-		}
-	}
-	return damaged, nil
 }

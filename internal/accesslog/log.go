@@ -12,6 +12,8 @@ const (
 	maxQueue = 8192
 	// pause is the time between two writes, each of which waits for the disk.
 	pause = 200 * time.Millisecond
+	// retryInterval is how soon a log without new entries notices that it can be written again.
+	retryInterval = 5 * time.Second
 )
 
 // A Source is a port.Membership in whose log the Mux records its callers.
@@ -22,7 +24,7 @@ type Source interface {
 
 // A Log is an access log. Set its fields and call Start before any other method. It is safe for concurrent use.
 type Log struct {
-	// Path is that of the file. Empty means no file.
+	// Path is that of the file, or of a stream; see [IsStream]. Empty means no file.
 	Path string
 	// Callback, unless it is nil, receives each entry.
 	Callback func(Entry)
@@ -108,6 +110,7 @@ func (l *Log) recordLocked(e Entry) {
 
 func (l *Log) run(ctx context.Context) {
 	defer close(l.done)
+	defer l.file.close()
 	l.write(nil) // so that a wrong path is reported before an entry is lost
 	minute := time.NewTimer(untilNextMinute())
 	defer minute.Stop()
@@ -121,6 +124,8 @@ func (l *Log) run(ctx context.Context) {
 			paused = time.After(pause)
 		case <-paused:
 			wake = l.wake
+		case <-l.retry():
+			l.deliver()
 		case <-minute.C:
 			l.deliverAll()
 			minute.Reset(untilNextMinute())
@@ -132,6 +137,14 @@ func (l *Log) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// retry returns nil while the file works.
+func (l *Log) retry() <-chan time.Time {
+	if l.Err() == nil {
+		return nil
+	}
+	return time.After(retryInterval)
 }
 
 func untilNextMinute() time.Duration {

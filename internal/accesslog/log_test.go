@@ -100,7 +100,7 @@ func TestLog_CountsWhatTheFileLoses(t *testing.T) {
 			}
 		}
 		must(t, os.Mkdir(filepath.Dir(path), 0o700))
-		time.Sleep(61 * time.Second)
+		time.Sleep(retryInterval + time.Second)
 		must(t, l.Err())
 		if all, _ := readAll(t, path); len(all) != 1 || all[0].Event != Lost || all[0].Count != 3 {
 			t.Errorf("the file has %+v, want 3 lost entries", all)
@@ -126,6 +126,24 @@ func TestFile_Rotates(t *testing.T) {
 	all, _ := readAll(t, f.path)
 	if len(all) < 30 || all[len(all)-1].Count != 99 || all[0].Count != uint64(100-len(all)) {
 		t.Errorf("the files have %+v, want the latest entries without a gap", all)
+	}
+}
+
+// accepted returns different entries of about 60 bytes each.
+func accepted(n int) (entries []Entry) {
+	for port := range uint16(n) {
+		entries = append(entries, Entry{Event: Accepted, Port: port})
+	}
+	return entries
+}
+
+func TestFile_LeavesRotationToAnotherProgram(t *testing.T) {
+	for suffix, limit := range map[string]int64{".1": 20000, ".1.gz": 20000, "-20261224": 20000, ".bak": 2000, "-2.log": 2000} {
+		f := &file{path: filepath.Join(t.TempDir(), "log"), maxSize: 2000}
+		must(t, os.WriteFile(f.path+suffix, nil, 0o600))
+		if f.mustRotate(f.path, limit-1) || !f.mustRotate(f.path, limit) {
+			t.Errorf("beside log%s, the limit is not %d", suffix, limit)
+		}
 	}
 }
 

@@ -29,6 +29,7 @@ func (o operations) accessLog(ctx context.Context, _ none) (doc admin.AccessLog,
 	if err := n.FlushAccessLog(ctx); err != nil {
 		doc.Error = err.Error()
 	}
+	doc.Stream = accesslog.IsStream(n.AccessLog)
 	doc.Path, err = filepath.Abs(n.AccessLog)
 	return doc, err
 }
