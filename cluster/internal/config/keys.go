@@ -424,7 +424,7 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "access_log", Type: "text", Default: `""`, Empty: "no access log",
-		Meaning: "the file that records which members have used the ports of this node, for kith log; with the previous file, it has at most 20 MB",
+		Meaning: "the file that records which members have used the ports of this node, for kith log, and is rotated at 10 MB; or /dev/stdout or a named pipe",
 		rule:    "must be the path of a file that this node may write",
 		at:      func(c *Config) any { return &c.AccessLog }, file: written,
 	},
