@@ -7,6 +7,7 @@
 //
 // The other operations are in status.go, reload.go, expose.go, groups.go, invitations.go, ledger.go (revocation lists)
 // and proxy.go. hosts.go resolves the host names of members, and clients.go keeps ports open between calls.
+// origin.go finds out whether exposed services and directories work, and target.go does that for the targets of forwards.
 package backend
 
 import (
@@ -53,6 +54,10 @@ type Info struct {
 	Started time.Time
 	// Private returns the files that exposed directories protect. Nil means none.
 	Private func() files.Private
+	// MayBeAbsent means that a directory can be exposed before it exists.
+	MayBeAbsent bool
+	// Dial connects to exposed services, as a tunnel.NetDialer. Nil means the network of this machine.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// File is nil if the node has no configuration file to reload.
 	File ConfigFile
 	// ReloadToken, unless it is nil, reads the token of the dashboard again. A File does that itself.
