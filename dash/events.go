@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/safetext"
 )
@@ -21,13 +22,23 @@ func (v *view) events() []Event {
 		}
 		out = append(out, Event{
 			Time: millis(e.Time), Kind: e.Kind.String(), State: shownState(e), ID: e.ID.String(), Name: safetext.Line(cmp.Or(e.Name, e.ID.Short()), maxName),
-			Text: safetext.Line(sentence(e), 300),
+			Text: safetext.Line(sentence(e), maxText),
 		})
 		if len(out) == maxEvents {
 			break
 		}
 	}
 	slices.Reverse(out)
+	return out
+}
+
+func (v *view) problemEvents() []ProblemEvent {
+	out := []ProblemEvent{}
+	for _, e := range v.history.Problems {
+		if p := e.Problem; p.Kind != cluster.ProblemDead && p.Kind != cluster.ProblemSuspect {
+			out = append(out, ProblemEvent{millis(e.Time), string(p.Kind), Level(p.Severity.String()), p.Title, e.Solved})
+		}
+	}
 	return out
 }
 

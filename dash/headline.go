@@ -1,12 +1,11 @@
 package dash
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"kith/cluster"
 	"kith/gossip"
@@ -56,22 +55,35 @@ func (v *view) isIsolated() bool {
 	return v.hasProblem(cluster.ProblemCutOff) || v.hasProblem(cluster.ProblemAlone)
 }
 
-// trouble returns the title of the first problem as a sentence. If members have failed, it names all of
+// trouble returns the title of the first problem. If members have failed, it names all of
 // them, also those of other problems.
 func (v *view) trouble() (text, cause string) {
 	first := v.problems[0]
 	switch first.Kind {
-	case cluster.ProblemNotJoined: // "cannot join through 10.0.0.1:24080: no answer: …"
-		parts := strings.SplitN(first.Title, ": ", 3)
-		return v.node().Name + " " + parts[0], strings.Join(parts[1:min(len(parts), 2)], "")
-	case cluster.ProblemAlone: // "alone: …"
-		return v.node().Name + " is " + first.Title, ""
+	case cluster.ProblemNotJoined:
+		if e, ok := errors.AsType[*gossip.JoinError](v.joinErr); ok {
+			return v.node().Name + " cannot join through " + safetext.Line(e.Seed, maxText), joinCauses[e.Cause]
+		}
+	case cluster.ProblemAlone:
+		return v.node().Name + " is alone", ""
 	case cluster.ProblemDead, cluster.ProblemSuspect:
 		if text := v.failures(); text != "" {
 			return text, ""
 		}
 	}
-	return v.capitalized(first.Title), ""
+	return first.Title, ""
+}
+
+// joinCauses are short enough for the headline. The problem below it has the details.
+var joinCauses = map[gossip.JoinCause]string{
+	gossip.NoAnswer:           "no answer",
+	gossip.OtherAuthority:     "the CAs differ",
+	gossip.Revoked:            "a certificate is revoked",
+	gossip.InvalidCertificate: "a certificate is invalid",
+	gossip.OtherNode:          "another node answers",
+	gossip.OtherVersion:       "the versions differ",
+	gossip.Full:               "the seed is full",
+	gossip.SameCertificate:    "both have the same certificate",
 }
 
 func (v *view) failures() string {
@@ -83,17 +95,6 @@ func (v *view) failures() string {
 		parts = append(parts, subject(suspect, " does", " do")+" not answer")
 	}
 	return strings.Join(parts, ", ")
-}
-
-// capitalized changes the first letter, unless it begins a name.
-func (v *view) capitalized(title string) string {
-	for i := range v.members {
-		if name := nameOf(&v.members[i]); strings.HasPrefix(title, name+" ") || strings.HasPrefix(title, name+", ") {
-			return title
-		}
-	}
-	first, size := utf8.DecodeRuneInString(title)
-	return string(unicode.ToUpper(first)) + title[size:]
 }
 
 // names leaves out guests, whose absence is no failure.

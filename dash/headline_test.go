@@ -15,6 +15,7 @@ var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 // viewOf returns the view of node a on the members a, b and so on, whose states are in the same order.
 func viewOf(states ...gossip.State) *view {
 	v := &view{now: start, self: node.Ref{ID: node.ID{1}, Generation: uint64(start.UnixMilli())}}
+	v.portHealth = new(cluster.Status).PortHealth
 	for i, s := range states {
 		v.members = append(v.members, gossip.Member{
 			ID: node.ID{byte(i + 1)}, Name: string(rune('a' + i)), State: s, Self: i == 0, Since: start, Addresses: []string{"10.0.0.1:24080"},
@@ -48,17 +49,18 @@ func TestHeadline(t *testing.T) {
 		"expiring certificate": {
 			viewOf(alive, alive),
 			[]cluster.NodeProblem{problem(cluster.ProblemCertificate, cluster.Warning, "the certificate expires in 3 days")},
-			Headline{Warning, "The certificate expires in 3 days", "2 of 2 members are alive"},
+			Headline{Warning, "the certificate expires in 3 days", "2 of 2 members are alive"},
 		},
 		"cut off": {
 			viewOf(alive, suspect, alive),
 			[]cluster.NodeProblem{problem(cluster.ProblemCutOff, cluster.Failure, "a is cut off")},
 			Headline{Failure, "a is cut off", ""},
 		},
-		"not joined": {viewOf(alive), []cluster.NodeProblem{problem(cluster.ProblemNotJoined, cluster.Failure, "cannot join through x:1: no answer: refused")}, Headline{Failure, "a cannot join through x:1", "no answer"}},
+		"not joined": {viewOf(alive), []cluster.NodeProblem{problem(cluster.ProblemNotJoined, cluster.Failure, "any title")}, Headline{Failure, "a cannot join through x:1", "no answer"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.view.problems = test.problems
+			test.view.joinErr = gossip.NewJoinError("x:1", nil)
 			if got := test.view.headline(); *got != test.want {
 				t.Errorf("headline() = %+v, want %+v", *got, test.want)
 			}

@@ -47,6 +47,8 @@ type Overview struct {
 	MoreTopics int     `json:"more_topics,omitempty"`
 	// Events are the last ones, the oldest first. A resumed stream may repeat some.
 	Events []Event `json:"events,omitzero"`
+	// ProblemEvents are the last ones, the oldest first. A stream sends all of them when there is a new one.
+	ProblemEvents []ProblemEvent `json:"problem_events,omitzero"`
 	// Samples are those of the last five minutes, the oldest first.
 	Samples []Sample `json:"samples,omitzero"`
 
@@ -132,6 +134,11 @@ type Member struct {
 	// itself. Each is missing if it is unknown.
 	Kith   string `json:"kith,omitempty"`
 	Health Level  `json:"health,omitempty"`
+	// Relayed reports that the session with the member runs through a relay or, without a session, that a dial
+	// would begin at one.
+	Relayed bool `json:"relayed,omitempty"`
+	// Services names those that the member offers, for people: "port 22, @web".
+	Services string `json:"services,omitempty"`
 
 	Measured
 }
@@ -167,6 +174,8 @@ type Port struct {
 	// answered in time.
 	Busy     uint64 `json:"busy,omitempty"`
 	Timeouts uint64 `json:"timeouts,omitempty"`
+	// Health says whether a call would succeed now.
+	Health cluster.PortHealth `json:"health"`
 }
 
 // A Caller is a member that calls a port.
@@ -184,6 +193,15 @@ type Event struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
 	Text  string `json:"text"` // continues the name: "is dead: 3 of 5 observers agree"
+}
+
+// A ProblemEvent is the start or the end of a Problem. Dead and suspect members have an Event instead.
+type ProblemEvent struct {
+	Time     time.Time `json:"time"`
+	Kind     string    `json:"kind"`
+	Severity Level     `json:"severity"`
+	Title    string    `json:"title"`
+	Solved   bool      `json:"solved,omitempty"`
 }
 
 // A Sample has measurements of one moment.

@@ -16,6 +16,7 @@ func (v *view) portList() []Port {
 	for i := range v.ports {
 		p := &v.ports[i]
 		one := Port{Port: p.Number, Name: safetext.Line(p.Name, maxName), Mode: p.Mode.String(), Busy: p.Stats.Busy, Timeouts: p.Stats.Timeouts}
+		one.Health = v.portHealth(v.own(), p.Number)
 		one.Rate, one.Failed = recent(v.history.Samples, p.Number)
 		one.P50, one.P99 = quantiles(&p.Stats.Latency)
 		for _, c := range v.callers[p.Number] {

@@ -2,9 +2,12 @@ package dash
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/safetext"
 	"kith/node"
@@ -25,6 +28,8 @@ type Service struct {
 	Providers []Provider `json:"providers"`
 	Total     int        `json:"total"`
 	Available int        `json:"available"`
+	// Untried is the number of the available providers that are not known to work.
+	Untried int `json:"untried,omitempty"`
 }
 
 // A Provider is a member that offers a Service.
@@ -34,6 +39,8 @@ type Provider struct {
 	// State is that of the member, "failing" if it reports a failure of the port, or "ignored" if the rules of this
 	// node exclude it.
 	State string `json:"state"`
+	// Untried reports that the member is alive, but has not yet connected to the service that it exposes.
+	Untried bool `json:"untried,omitempty"`
 }
 
 // serviceList returns the services in the order of their names, and the number of those beyond the limit.
@@ -53,7 +60,7 @@ func (v *view) serviceList() (list []Service, more int) {
 			if p.Name == "" {
 				key.Number = p.Number
 			}
-			providers[key] = append(providers[key], Provider{nameOf(m), p.Number, v.providerState(m, p, ignored[m.ID])})
+			providers[key] = append(providers[key], v.provider(m, p, ignored[m.ID]))
 		}
 	}
 	keys := slices.SortedFunc(maps.Keys(providers), func(a, b gossip.Port) int {
@@ -66,28 +73,48 @@ func (v *view) serviceList() (list []Service, more int) {
 	return list, len(keys) - len(list)
 }
 
-func (v *view) providerState(m *gossip.Member, offered gossip.Port, ignored []gossip.Port) string {
-	if slices.Contains(ignored, offered) {
-		return "ignored"
+func (v *view) provider(m *gossip.Member, offered gossip.Port, ignored []gossip.Port) Provider {
+	p := Provider{Member: nameOf(m), Port: offered.Number, State: v.state(m)}
+	switch health := v.portHealth(m, offered.Number); {
+	case slices.Contains(ignored, offered):
+		p.State = "ignored"
+	case p.State != Alive:
+	case health == cluster.PortFailing:
+		p.State = "failing"
+	case health == cluster.PortUntried:
+		p.Untried = true
 	}
-	state := v.state(m)
-	if state == Alive && slices.ContainsFunc(m.Problems, func(p gossip.Problem) bool { return p.Failure && p.Port == offered.Number }) {
-		return "failing"
+	return p
+}
+
+// servicesOf names the services of a member as the page does.
+func servicesOf(m *gossip.Member) string {
+	var names []string
+	for _, p := range m.Ports {
+		if p.Name == "" {
+			names = append(names, fmt.Sprint("port ", p.Number))
+		} else {
+			names = append(names, "@"+safetext.Line(p.Name, maxName))
+		}
 	}
-	return state
+	return strings.Join(names, ", ")
 }
 
 func newService(key gossip.Port, providers []Provider) Service {
-	var available, others []Provider
+	var unavailable, untried, working []Provider
 	for _, p := range providers {
-		if p.State == Alive {
-			available = append(available, p)
-		} else {
-			others = append(others, p)
+		switch {
+		case p.State != Alive:
+			unavailable = append(unavailable, p)
+		case p.Untried:
+			untried = append(untried, p)
+		default:
+			working = append(working, p)
 		}
 	}
 	return Service{
-		Name: safetext.Line(key.Name, maxName), Port: key.Number, Total: len(providers), Available: len(available),
-		Providers: append(others, available...)[:min(len(providers), maxProviders)],
+		Name: safetext.Line(key.Name, maxName), Port: key.Number,
+		Total: len(providers), Available: len(untried) + len(working), Untried: len(untried),
+		Providers: slices.Concat(unavailable, untried, working)[:min(len(providers), maxProviders)],
 	}
 }

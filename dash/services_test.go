@@ -7,6 +7,8 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/node"
+	"kith/p2p"
 )
 
 func TestOverview_OtherMembers(t *testing.T) {
@@ -19,6 +21,7 @@ func TestOverview_OtherMembers(t *testing.T) {
 	failing, old := &v.members[1], &v.members[2]
 	failing.Ports = append(failing.Ports, gossip.Port{Number: 22})
 	failing.Problems = []gossip.Problem{{Kind: "port", Failure: true, Port: 80}}
+	failing.Untried = []uint16{22, 80}
 	old.Kith = ""
 	v.ignored = []gossip.Offer{{Member: old.Ref(), Port: old.Ports[0]}}
 	v.problems = allProblems(&cluster.Status{
@@ -34,9 +37,12 @@ func TestOverview_OtherMembers(t *testing.T) {
 			t.Errorf("the health of %s is %q, want %q", m.Name, m.Health, want)
 		}
 	}
+	if got := o.Members[1].Services; got != "@web, port 22" {
+		t.Errorf("b offers %q, want @web and port 22", got)
+	}
 	want := []Service{
-		{Name: "web", Total: 4, Available: 1, Providers: []Provider{{"b", 80, "failing"}, {"c", 80, "ignored"}, {"d", 80, Dead}, {"a", 80, Alive}}},
-		{Port: 22, Total: 1, Available: 1, Providers: []Provider{{"b", 22, Alive}}},
+		{Name: "web", Total: 4, Available: 1, Providers: []Provider{{"b", 80, "failing", false}, {"c", 80, "ignored", false}, {"d", 80, Dead, false}, {"a", 80, Alive, false}}},
+		{Port: 22, Total: 1, Available: 1, Untried: 1, Providers: []Provider{{"b", 22, Alive, true}}},
 	}
 	if got := o.since(before).Services; !reflect.DeepEqual(got, want) {
 		t.Errorf("the services are %+v, want %+v", got, want)
@@ -57,5 +63,31 @@ func TestServices_AreLimited(t *testing.T) {
 	list, more := v.serviceList()
 	if first := list[0]; len(list) != maxServices || more != 1 || len(first.Providers) != maxProviders || first.Total != 25 {
 		t.Errorf("%d services and %d more; the first lists %d of %d providers", len(list), more, len(first.Providers), first.Total)
+	}
+}
+
+func TestMember_Relayed(t *testing.T) {
+	v := viewOf(slices.Repeat([]gossip.State{gossip.Alive}, 5)...)
+	for i := range 3 {
+		v.members[i].Reach.Relays = []node.ID{v.members[4].ID}
+	}
+	v.sessions = map[node.ID]p2p.SessionStats{v.members[2].ID: {Carrier: "quic"}, v.members[3].ID: {Carrier: "relay"}}
+	for i, want := range []bool{false, true, false, true, false} {
+		if m := v.member(&v.members[i]); m.Relayed != want {
+			t.Errorf("Relayed of %s = %t, want %t", m.Name, m.Relayed, want)
+		}
+	}
+}
+
+func TestOverview_ProblemEvents(t *testing.T) {
+	v := viewOf(gossip.Alive)
+	before := v.overview()
+	v.history.Problems = []cluster.ProblemEvent{
+		{Time: start, Problem: problem(cluster.ProblemDead, cluster.Failure, "b is dead")},
+		{Time: start, Problem: problem(cluster.ProblemPort, cluster.Failure, "down"), Solved: true},
+	}
+	want := []ProblemEvent{{start, "port", Failure, "down", true}}
+	if got := v.overview().since(before).ProblemEvents; !slices.Equal(got, want) {
+		t.Errorf("the stream sends %+v, want %+v", got, want)
 	}
 }

@@ -26,6 +26,8 @@ const (
 	maxEvents = 200
 	// maxName is the length at which names are cut.
 	maxName = 64
+	// maxText is the same for other texts.
+	maxText = 300
 )
 
 // snapshots keeps the last Overview.
@@ -53,6 +55,8 @@ func (c *snapshots) latest(s *Server) *Overview {
 		conns: Connections{status.Stats.Ports.WaitingConns, status.Stats.Ports.ResumedConns},
 	}
 	v.ignored = status.IgnoredOffers
+	v.portHealth = status.PortHealth
+	v.joinErr = s.Node.JoinErr()
 	v.proxy = s.proxyPort()
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
 	if now.Sub(c.expiresAt) > certificateAge || slices.ContainsFunc(v.members, isNew) {
@@ -133,6 +137,8 @@ type view struct {
 	kith       string
 	members    []gossip.Member
 	problems   []cluster.NodeProblem
+	joinErr    error
+	portHealth func(*gossip.Member, uint16) cluster.PortHealth
 	ignored    []gossip.Offer
 	history    cluster.History
 	ports      []port.Port
@@ -151,6 +157,7 @@ func (v *view) overview() *Overview {
 		Members: []Member{}, Ports: v.portList(), Events: v.events(), Samples: v.samples(), run: v.self.Generation,
 	}
 	o.Services, o.MoreServices = v.serviceList()
+	o.ProblemEvents = v.problemEvents()
 	o.Links = v.links()
 	o.Connections = new(v.conns)
 	o.Topics = v.topicList()
@@ -164,14 +171,18 @@ func (v *view) overview() *Overview {
 	return o
 }
 
-func (v *view) node() *Self {
-	name := v.self.ID.Short()
+// own returns this node as a member, also while it is not running.
+func (v *view) own() *gossip.Member {
 	for i := range v.members {
 		if v.members[i].Self {
-			name = nameOf(&v.members[i])
+			return &v.members[i]
 		}
 	}
-	return &Self{ID: v.self.ID.String(), Name: name, Kith: v.kith, Started: time.UnixMilli(int64(v.self.Generation)).UTC()}
+	return &gossip.Member{ID: v.self.ID, Self: true}
+}
+
+func (v *view) node() *Self {
+	return &Self{ID: v.self.ID.String(), Name: nameOf(v.own()), Kith: v.kith, Started: time.UnixMilli(int64(v.self.Generation)).UTC()}
 }
 
 func nameOf(m *gossip.Member) string {
@@ -190,17 +201,19 @@ func (v *view) member(m *gossip.Member) Member {
 	out := Member{
 		ID: m.ID.String(), Name: nameOf(m), State: v.state(m), Since: millis(m.Since), Self: m.Self,
 		Started: time.UnixMilli(int64(m.Generation)).UTC(), Observed: m.Observed, Expires: v.expires[m.ID].until,
-		Issued: v.expires[m.ID].from, Kith: safetext.Line(m.Kith, maxName), Health: healthOf(m),
+		Issued: v.expires[m.ID].from, Kith: safetext.Line(m.Kith, maxName), Health: healthOf(m), Services: servicesOf(m),
 	}
 	if len(m.Addresses) > 0 {
 		out.Address = safetext.Line(m.Addresses[0], maxName)
 	}
 	if !m.Self {
 		out.Seen = millis(m.LastSeen)
+		out.Relayed = len(m.Reach.Relays) > 0
 	}
 	if s, ok := v.sessions[m.ID]; ok {
 		out.RTT, out.Carrier = rounded(s.RTT.Seconds()*1000), s.Carrier
 		out.BytesIn, out.BytesOut = s.BytesIn, s.BytesOut
+		out.Relayed = s.Carrier == "relay"
 	}
 	return out
 }

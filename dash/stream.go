@@ -120,7 +120,7 @@ func (o *Overview) since(old *Overview) *Overview {
 	if sampled {
 		out.Samples = o.samplesAfter(old.sampled)
 	}
-	if sampled || len(o.Ports) != len(old.Ports) {
+	if sampled || !slices.EqualFunc(o.Ports, old.Ports, func(a, b Port) bool { return a.Health == b.Health }) {
 		out.Ports = o.Ports
 	}
 	if !reflect.DeepEqual(o.Services, old.Services) || o.MoreServices != old.MoreServices {
@@ -134,6 +134,9 @@ func (o *Overview) since(old *Overview) *Overview {
 	}
 	if !slices.Equal(o.Topics, old.Topics) || o.MoreTopics != old.MoreTopics {
 		out.Topics, out.MoreTopics = o.Topics, o.MoreTopics
+	}
+	if !slices.Equal(o.ProblemEvents, old.ProblemEvents) {
+		out.ProblemEvents = o.ProblemEvents
 	}
 	out.Members, out.Gone = changedMembers(old.Members, o.Members, sampled)
 	out.Events = newEvents(old.Events, o.Events)

@@ -9,13 +9,16 @@
 
 const assert = require("node:assert/strict");
 const {spawn} = require("node:child_process");
+const {once} = require("node:events");
+const net = require("node:net");
 const path = require("node:path");
 const axe = require("axe-core");
 const {Cluster, openBrowser, eventually} = require("./harness.js");
+const {serveFleet} = require("./fleet.js");
 
 const HOSTILE = "<img src=x onerror=alert(1)>";
 const MANY = Array.from({length: 14}, (_, i) => "waw-" + String(i + 1).padStart(2, "0"));
-const WIDTHS = [320, 480, 768, 1200, 1920];
+const WIDTHS = [320, 390, 768, 1200, 1920];
 
 let cluster, browser, page;
 const complaints = []; // of the browser's console
@@ -68,8 +71,10 @@ async function check(state) {
       await page.setViewportSize({width, height: 900});
       const content = await page.evaluate(() => document.documentElement.scrollWidth);
       assert.ok(content <= width, `${state}: the page is ${content} pixels wide in a window of ${width}`);
-      const timelines = await page.locator("#full .timeline").evaluateAll(all => all.map(e => e.clientWidth));
+      const timelines = await page.locator("#members .timeline:visible").evaluateAll(all => all.map(e => e.clientWidth));
       assert.ok(timelines.every(w => w > 80), `${state}: timelines of ${timelines} pixels in a window of ${width}`);
+      const cut = await page.locator("#members .name, #services .name").evaluateAll(all => all.filter(e => e.scrollWidth > e.clientWidth).length);
+      assert.equal(cut, 0, `${state}: names are cut in a window of ${width}`);
       if (process.env.SCREENSHOTS) {
         await page.screenshot({path: path.join(process.env.SCREENSHOTS, `${state}-${width}-${colorScheme}.png`), fullPage: true});
       }
@@ -80,6 +85,31 @@ async function check(state) {
     assert.deepEqual(violations.map(v => `${v.id}: ${v.nodes[0].html}`), [], `${state}, ${colorScheme}: accessibility`);
   }
   assert.deepEqual(complaints, [], `${state}: the console of the browser`);
+}
+
+for (const size of [3, 30, 300]) {
+  test(`the layout with ${size} members`, async () => {
+    const fleet = await serveFleet(size);
+    await page.goto(fleet.url);
+    await headline(/members are alive/);
+    await check("fleet-" + size);
+    assert.ok(await page.evaluate(() => document.body.scrollHeight) < 1600, "the page is too long");
+    assert.match(await page.locator("#events").innerText(), /Problem: db reports/);
+    if (size > 20) await page.getByText(`Show all ${size} members`).click();
+    const heights = await page.locator("summary").evaluateAll(all => all.map(e => e.offsetHeight));
+    assert.deepEqual(heights, Array(size).fill(31), "each member has one line");
+    assert.deepEqual(await find("postgres"), [["db"], ["@postgres"]]);
+    assert.deepEqual(await find(fleet.last), [[fleet.last], ["@orders"]]);
+    assert.equal((await find("relayed"))[0].length, Math.ceil(size / 10));
+    await page.goto("about:blank");
+  });
+}
+
+// find returns the names of the members and of the services that match.
+async function find(text) {
+  await page.locator("#find").fill(text);
+  const members = await page.locator("summary .name").evaluateAll(names => names.map(n => n.title));
+  return [members, await page.locator("#service-rows .strong").allInnerTexts()];
 }
 
 test("the first node shows how to add the second", async () => {
@@ -140,7 +170,7 @@ test("the members return", async () => {
 test("many members", async () => {
   cluster.startMany(MANY, cluster.nodes["fra-1"]);
   await headline(/^All 20 members are alive$/);
-  assert.equal(await page.locator("#compact summary").count(), 20);
+  assert.equal(await page.locator("summary").count(), 20);
   await page.keyboard.press("/");
   await page.keyboard.type("waw-07");
   assert.deepEqual(await page.locator("summary .name").evaluateAll(names => names.map(n => n.title)), ["waw-07"]);
@@ -194,7 +224,7 @@ test("a node that does not answer", async () => {
 test("three ports begin to fail at the same time", async () => {
   const other = await cluster.start("ams-1b", {traffic: "fails", cert_file: "ams-1.crt", key_file: "ams-1.key", state_file: "ams-1b.state"});
   await page.goto(other.page);
-  await headline(/^Port 8080 \(orders\) fails 100 % of the calls/);
+  await headline(/^port 8080 \(orders\) fails 100 % of the calls/);
   assert.equal(await page.locator("#problems li").count(), 3);
   await check("ports");
 });
@@ -211,6 +241,27 @@ test("another member shows these ports, and its certificate for a day is no prob
   await check("reported");
   await page.goto("about:blank"); // or it would complain about the end of its node
   await cluster.end("brief");
+});
+
+test("an exposed service is not yet tried, then down, then repaired", async () => {
+  const backend = net.createServer(conn => conn.destroy()).unref();
+  await once(backend.listen(0, "127.0.0.1"), "listening");
+  const {port} = backend.address();
+  backend.close();
+  const shows = (where, pattern) => eventually(`${where} shows ${pattern}`, async () => assert.match(await page.locator(where).innerText(), pattern));
+  cluster.run("certs", "node", "db", "app");
+  const db = await cluster.start("db", {serve: [{port: 5432, name: "postgres", address: "127.0.0.1:" + port}]});
+  await cluster.start("app", {seed: db, dash: ""});
+  await page.goto(db.page);
+  await headline(/^All 2 members are alive$/);
+  await shows("#service-rows", /@postgres\s+not yet tried/);
+  assert.throws(() => cluster.run("--node", "app.sock", "connect", "db", "5432"));
+  await shows("#service-rows", /0 of 1\s+db:5432 failing/);
+  await shows("#port-rows", /failing/);
+  await shows("#events", /Problem: .*postgres/);
+  backend.listen(port, "127.0.0.1");
+  await shows("#service-rows", /1 of 1/);
+  await shows("#events", /Solved: .*postgres/);
 });
 
 test("a seed that does not respond", async () => {
