@@ -28,7 +28,7 @@ type Log struct {
 	Path string
 	// Callback, unless it is nil, receives each entry.
 	Callback func(Entry)
-	// Logger is notified when the file fails and when it works again.
+	// Logger is notified of lost entries that the file has not reported when the log is closed.
 	Logger *slog.Logger
 
 	file    file // only run uses it
@@ -110,7 +110,7 @@ func (l *Log) recordLocked(e Entry) {
 
 func (l *Log) run(ctx context.Context) {
 	defer close(l.done)
-	defer l.file.close()
+	defer l.closeFile()
 	l.write(nil) // so that a wrong path is reported before an entry is lost
 	minute := time.NewTimer(untilNextMinute())
 	defer minute.Stop()
@@ -136,6 +136,13 @@ func (l *Log) run(ctx context.Context) {
 			l.deliverAll()
 			return
 		}
+	}
+}
+
+func (l *Log) closeFile() {
+	l.file.close()
+	if l.file.lost > 0 {
+		l.Logger.Warn("the access log lacks its last entries", "lost", l.file.lost, "err", l.Err())
 	}
 }
 
@@ -188,14 +195,7 @@ func (l *Log) write(entries []Entry) {
 	if l.Path == "" {
 		return
 	}
-	lost := l.file.lost
 	err := l.file.write(entries)
-	switch failing := l.Err() != nil; {
-	case err != nil && !failing:
-		l.Logger.Warn("the access log cannot be written; calls continue", "err", err)
-	case err == nil && failing:
-		l.Logger.Warn("the access log is written again", "lost", lost)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.err = err
