@@ -33,10 +33,7 @@ type Package struct {
 func Packages() []Package {
 	return []Package{
 		{"binding", "./script/internal/js", map[string]string{
-			"script/handler/64B":   "^BenchmarkHandler$/^64$",
-			"script/handler/64KiB": "^BenchmarkHandler$/^65536$",
-			"script/call/64B":      "^BenchmarkCall$",
-			"script/vm":            "^BenchmarkNew$",
+			"script/vm": "^BenchmarkNew$",
 		}},
 		{"host", "./script/internal/host", map[string]string{
 			"script/vm": "^BenchmarkNew$",
@@ -152,8 +149,6 @@ func note(values load.Values, unit string, v float64) {
 		values[load.Rate] = 1e9 / v
 	case "allocs/op":
 		values[load.Allocs] = v
-	case "calls/cpu-s":
-		values[load.PerCPU], values[load.CPU] = v, 1e6/v
 	case "cpu-µs/vm":
 		values[load.CPU] = v
 	case "bytes/vm", "engine-B":

@@ -17,11 +17,7 @@ func TestParse(t *testing.T) {
 		want load.Values // nil: an error
 	}{
 		{
-			head + "BenchmarkHandler/64-2  10000  36041 ns/op  80000 calls/cpu-s  8 B/op  1 allocs/op\nPASS\n",
-			load.Values{load.Rate: 1e9 / 36041.0, load.PerCPU: 80000, load.CPU: 12.5, load.Allocs: 1},
-		},
-		{
-			"BenchmarkNew-2 346 1000000 ns/op 177328 bytes/vm 543.9 cpu-µs/vm 28 allocs/op",
+			head + "BenchmarkNew-2 346 1000000 ns/op 177328 bytes/vm 543.9 cpu-µs/vm 28 allocs/op",
 			load.Values{load.Rate: 1000, load.Engine: 177328, load.CPU: 543.9, load.Allocs: 28},
 		},
 		{
@@ -60,12 +56,9 @@ func TestPackages_BenchmarksExist(t *testing.T) {
 				t.Errorf("Measure(%s) of %s = %v", name, p.Name, err)
 				continue
 			}
-			want := load.PerCPU
-			switch c.Kind {
-			case load.NewVM:
+			want := load.Rate
+			if c.Kind == load.NewVM {
 				want = load.Engine
-			case load.Work: // the CPU time is that of the process
-				want = load.Rate
 			}
 			if v[want] == 0 || v[load.CPU] == 0 {
 				t.Errorf("Measure(%s) of %s = %v, want %s and %s", name, p.Name, v, want, load.CPU)

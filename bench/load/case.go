@@ -34,8 +34,6 @@ type Case struct {
 	Open bool `json:"open,omitempty"`
 	// Script selects the systems that implement Scripter.
 	Script bool `json:"script,omitempty"`
-	// VMs is the number of concurrent VMs for Parallel.
-	VMs int `json:"vms,omitempty"`
 	// Nodes is the size of the network for Members and Spread, or the number of subscribers for Fanout.
 	// Loss is the percentage of lost packets.
 	Nodes int `json:"nodes,omitempty"`
@@ -50,7 +48,7 @@ type Case struct {
 
 // Name returns the unique name of the case, such as "echo/64B/64", "2p/echo/1KiB/1",
 // "datagram/64B/blast", "rlpx/oneway/256B", "rlp/header/encode", "script/echo/64B/1",
-// "script/handler/64KiB", "script/vms/2", "topic/64Bx256/8" or "topic/spread/loss5".
+// "topic/64Bx256/8" or "topic/spread/loss5".
 func (c Case) Name() string {
 	switch c.Kind {
 	case Work:
@@ -59,8 +57,6 @@ func (c Case) Name() string {
 		return "rlpx/idle"
 	case NewVM:
 		return "script/vm"
-	case Parallel:
-		return fmt.Sprint("script/vms/", c.VMs)
 	case Members:
 		if c.Loss > 0 {
 			return fmt.Sprintf("members/%d/loss%d", c.Nodes, c.Loss)
@@ -100,7 +96,7 @@ func (c Case) Simulated() bool { return c.Kind == Members || c.Kind == Spread }
 // alone reports whether the case has neither a server nor a client.
 func (c Case) alone() bool {
 	switch c.Kind {
-	case Work, Idle, Handled, Called, Parallel, NewVM:
+	case Work, Idle, NewVM:
 		return true
 	}
 	return false

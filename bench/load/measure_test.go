@@ -123,7 +123,7 @@ func TestCase_NamesAreUnique(t *testing.T) {
 		}
 		seen[c.Name()] = true
 	}
-	for _, name := range []string{"echo/64B/1", "2p/echo/1KiB/64", "echo/1MiB/64", "mixed/64B", "oneway/64KiB", "datagram/64B/blast", "datagram/1KiB/flight64", "script/echo/64KiB/16", "script/handler/64B", "script/vm", "script/vms/2"} {
+	for _, name := range []string{"echo/64B/1", "2p/echo/1KiB/64", "echo/1MiB/64", "mixed/64B", "oneway/64KiB", "datagram/64B/blast", "datagram/1KiB/flight64", "script/echo/64KiB/16", "script/vm"} {
 		if !seen[name] {
 			t.Errorf("there is no case %s", name)
 		}

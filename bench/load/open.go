@@ -101,7 +101,7 @@ func OpenCases() []Case {
 
 func alone(ctx context.Context, sys System, c Case, span Span) (Values, error) {
 	if s, ok := sys.(Scripter); ok {
-		return scripts(ctx, s, c, span)
+		return newVMs(ctx, s)
 	}
 	if c.Kind == Idle {
 		m, ok := sys.(Mesher)

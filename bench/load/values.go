@@ -19,7 +19,6 @@ const (
 	IdleP99 Metric = "idle_p99"  // Mixed: P99 before the bulk data
 	Bulk    Metric = "bulk_mb_s" // Mixed: bulk data in megabytes (10^6) per second
 	Loss    Metric = "loss"      // Datagram: share of the messages that were lost
-	PerCPU  Metric = "per_cpu_s" // Handled, Parallel: operations per second of CPU time
 	Memory  Metric = "bytes"     // NewVM: memory of the process per VM
 	Engine  Metric = "engine"    // NewVM: memory of the engine per VM in bytes
 	Cores   Metric = "cores"     // CPU time divided by elapsed time

@@ -89,6 +89,12 @@ const (
 	FarOneWay    = "far/oneway"
 	FarTopic     = "far/topic"
 	FarConn      = "far/conn"
+	FarReply     = "far/reply"
+
+	// Used precedes the name of a case that compares used nodes with fresh ones, and UsedSystem follows the name
+	// of the used system.
+	Used       = "used/"
+	UsedSystem = " used"
 
 	// Stubs begins the names of the cases with generated gRPC stubs.
 	Stubs = "stubs/"

@@ -85,8 +85,9 @@ func TestReport_Check(t *testing.T) {
 func TestTargets(t *testing.T) {
 	known := map[string]bool{
 		"weight": true, NodeJS: true, Link + "cable": true, StartAtOnce: true, StartInTurn: true,
+		Link + "pool/50": true, Link + "pool/100": true, Link + "wrk/close": true, Link + "redis/1": true,
 		IdleCase(10): true, IdleCase(50): true, IdleCase(100): true, Settled: true,
-		MeshRequest + tcp: true, MeshRequest + quic: true, MeshBulk + tcp: true, MeshBulk + quic: true,
+		MeshRequest + quic: true, MeshBulk + quic: true,
 		MeshFirst + "near": true, MeshFirst + "far": true, MeshSize: true,
 	}
 	for _, target := range ServiceTargets() {
@@ -94,10 +95,6 @@ func TestTargets(t *testing.T) {
 	}
 	for _, c := range append(load.Cases(), conns.Cases()...) {
 		known[c.Name()] = true
-		if c.Kind == load.Datagram {
-			prefix := c.Name()[:strings.LastIndex(c.Name(), "/")]
-			known[prefix+"/best"], known[prefix+"/kept"] = true, true
-		}
 	}
 	seen := map[string]bool{}
 	for _, target := range Targets() {
@@ -114,25 +111,6 @@ func TestTargets(t *testing.T) {
 			t.Errorf("%v: duplicate", target)
 		}
 		seen[target.String()] = true
-	}
-}
-
-func TestBest(t *testing.T) {
-	row := func(name string, round int, rate, loss float64) Result {
-		return Result{System: "quic", Case: "datagram/64B/" + name, Round: round, Values: load.Values{load.Rate: rate, load.Loss: loss}}
-	}
-	r := &Report{Results: Best([]Result{
-		row("blast", 0, 500, 0.7), row("flight64", 0, 400, 0), row("flight1024", 0, 450, 0.01),
-		row("blast", 1, 300, 0.9), row("flight64", 1, 400, 0.02),
-		{System: "quic", Case: "datagram/64B/blast", Round: 2, Err: "closed"},
-	}, "datagram/64B")}
-	best := r.perRound(Term{"quic", "datagram/64B/best", load.Rate})
-	if len(best) != 2 || best[0] != 500 || best[1] != 400 {
-		t.Errorf("best = %v, want 500 and 400", best)
-	}
-	kept := r.perRound(Term{"quic", "datagram/64B/kept", load.Rate})
-	if len(kept) != 1 || kept[0] != 450 {
-		t.Errorf("kept = %v, want 450 in round 0", kept)
 	}
 }
 

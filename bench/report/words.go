@@ -18,7 +18,7 @@ var subjects = map[string]string{
 	"oneway": "One-way messages", "datagram": "Datagrams", "topic": "Topics",
 	"rlpx": "Open networks", "rlp": "Open networks", "discv4": "Open networks", "discv5": "Open networks",
 	"members": "Members", "idle": "Idle cost", "settled": "Idle cost", "start": "Overload", "link": "Emulated links",
-	"service": "Services", "far": "Services", "overload": "Services", "stubs": "gRPC stubs",
+	"service": "Services", "far": "Services", "overload": "Services", "stubs": "gRPC stubs", "used": "Used nodes",
 	"script": "Scripts", "node": "Node.js", weight.Case: "Program sizes", "mesh": "Dialling by ID",
 }
 
@@ -42,6 +42,7 @@ var caseWords = [][2]string{
 	{FarOneWay, "one-way messages, 50 ms round trip"},
 	{FarTopic, "a topic, 50 ms round trip"},
 	{FarConn, "a connection, 50 ms round trip"},
+	{FarReply, "replies of 10MiB, 100 ms round trip"},
 	{`stubs/unary/(\w+)/1`, "$1, one caller"},
 	{`stubs/unary/(\w+)/(\d+)`, "$1, $2 callers"},
 	{`stubs/traced/(\w+)/1`, "$1, one caller, with otelgrpc"},
@@ -60,8 +61,6 @@ var caseWords = [][2]string{
 	{`rlpx/decoded/(\w+)`, "messages of $1, encoded and decoded as RLP"},
 	{`datagram/(\w+)/blast`, "$1, sent as fast as possible"},
 	{`datagram/(\w+)/flight(\d+)`, "$1, at most $2 in flight"},
-	{`datagram/(\w+)/kept`, "$1, best rate with up to 1 % loss"},
-	{`datagram/(\w+)/best`, "$1, best rate with any loss"},
 	{`rlpx/handshake`, "RLPx handshake"},
 	{`rlp/header/(\w+)`, "RLP: $1 a header"},
 	{`rlp/neighbours/(\w+)`, "RLP: $1 a list of nodes"},
@@ -83,11 +82,7 @@ var caseWords = [][2]string{
 	{`topic/spread/crash`, "a tenth of the nodes crash"},
 	{`topic/spread/partition`, "a tenth are isolated for 15 s"},
 	{`topic/spread/all`, "all nodes publish in turn"},
-	{`script/handler/(\w+)`, "handler call with $1"},
-	{`script/call/\w+`, "call of an empty function"},
 	{`script/vm`, "start of a VM"},
-	{`script/vms/1`, "one VM"},
-	{`script/vms/2`, "two VMs"},
 	{`link/home`, "home link"},
 	{`link/loss`, "home link, 2 % loss"},
 	{`link/long`, "long distance"},
@@ -98,6 +93,11 @@ var caseWords = [][2]string{
 	{`link/(\d+\w+)`, "request of $1"},
 	{`link/outage`, "outage of 15 s"},
 	{`link/move`, "change of address"},
+	{`link/pool/(\d+)`, "download beside 20 idle connections, $1 ms round trip"},
+	{`link/wrk/close`, "wrk, 1KiB, a connection for each request"},
+	{`link/wrk/(\w+)`, "wrk, $1, keep-alive"},
+	{`link/redis/1`, "redis-benchmark, one client"},
+	{`link/redis/(\d+)`, "redis-benchmark, $1 clients"},
 	{`link/cable`, "no emulation"},
 	{MeshRequest + "tcp", "request of 64B over TCP"},
 	{MeshRequest + "quic", "request of 64B over QUIC"},
@@ -116,7 +116,7 @@ var (
 
 func compileCaseWords() (all []*regexp.Regexp) {
 	for _, w := range caseWords {
-		all = append(all, regexp.MustCompile("^"+w[0]+"$"))
+		all = append(all, regexp.MustCompile("^(?:"+Used+")?"+w[0]+"$"))
 	}
 	return all
 }
@@ -136,6 +136,7 @@ var systemWords = map[string]string{
 	"kith": "Kith", "kith gossip": "Kith", "kith rlpx": "Kith (open network)", "kith open": "Kith (open network)",
 	"kith cluster": "Kith (cluster)", "kith reuse": "Kith reusing memory", "kith resume": "Kith with resumption",
 	"kith tcp": "Kith over TCP", "kith quic": "Kith over QUIC", "kith relay": "Kith through a relay",
+	"kith used": "Kith after use", "kithgrpc used": "kithgrpc after use",
 	"kith go": "Go handler", "kith js": "async JavaScript handler", "kith js plain": "plain JavaScript handler",
 	"binding": "JavaScript engine alone", "host": "engine with the global objects",
 	"grpc": "gRPC", "nats": "NATS", "quic": "quic-go", "quic mux": "quic-go, one stream", Libp2pReuse: "libp2p, one stream",

@@ -8,13 +8,6 @@ async function echo(reply, msg) {
   reply.reply(Buffer.from(msg).buffer);
 }
 
-// toil reads each byte and returns the message.
-async function toil(reply, msg) {
-  let sum = 0;
-  for (let i = 0; i < msg.length; i++) sum = (Math.imul(sum, 31) + msg[i]) | 0;
-  if (sum !== 1) reply.reply(msg);
-}
-
 // grow starts a VM, which loads this file.
 let vm = 1;
 function grow(reply) {
@@ -22,4 +15,4 @@ function grow(reply) {
   reply.reply(String(vm));
 }
 
-module.exports = { plain, echo, toil, grow };
+module.exports = { plain, echo, grow };

@@ -26,7 +26,7 @@ const (
 var handlerText []byte
 
 type language interface {
-	// handler starts the handler called echo, plain, toil or grow.
+	// handler starts the handler called echo, plain or grow.
 	handler(name string) (handler, error)
 }
 
@@ -87,36 +87,6 @@ func (s system) Dial(ctx context.Context, id *load.Identity, addr string) (load.
 	return systems.Kith{}.Dial(ctx, id, addr)
 }
 
-type handlers []handler
-
-func (s system) Handlers(n int, toil bool) (load.Handlers, error) {
-	name := "echo"
-	if toil {
-		name = "toil"
-	}
-	var all handlers
-	for range n {
-		h, err := s.in.handler(name)
-		if err != nil {
-			return nil, errors.Join(err, all.Close())
-		}
-		all = append(all, h)
-	}
-	return all, nil
-}
-
-func (h handlers) Handle(ctx context.Context, i int, payload []byte) ([]byte, error) {
-	return h[i].Handle(ctx, &port.Message{Port: 1, Mode: port.Request, Data: payload})
-}
-
-func (h handlers) Close() error {
-	var all error
-	for _, one := range h {
-		all = errors.Join(all, one.Close())
-	}
-	return all
-}
-
 // maker calls a handler that starts a VM.
 type maker struct{ handler }
 
@@ -150,23 +120,8 @@ type open struct{ port.HandlerFunc }
 func (open) Close() error { return nil }
 
 func (golang) handler(name string) (handler, error) {
-	switch name {
-	case "echo":
-		return open{systems.Echo}, nil
-	case "toil":
-		return open{toil}, nil
+	if name != "echo" {
+		return nil, load.ErrUnsupported
 	}
-	return nil, load.ErrUnsupported
-}
-
-// toil reads each byte, like toil in handler.js.
-func toil(_ context.Context, m *port.Message) ([]byte, error) {
-	sum := uint32(0)
-	for _, b := range m.Data {
-		sum = sum*31 + uint32(b)
-	}
-	if sum == 1 {
-		return nil, nil // uses the sum, so that the compiler does not remove the loop
-	}
-	return m.Data, nil
+	return open{systems.Echo}, nil
 }

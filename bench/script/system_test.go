@@ -53,29 +53,6 @@ func TestSystem_Requests(t *testing.T) {
 	}
 }
 
-// The handlers in JavaScript have separate VMs.
-func TestSystem_Handlers(t *testing.T) {
-	for _, sys := range both(t) {
-		for _, toil := range []bool{false, true} {
-			all, err := sys.Handlers(2, toil)
-			if err != nil {
-				t.Fatalf("%s: Handlers(2, %v) = %v", sys.Name(), toil, err)
-			}
-			for i := range 2 {
-				want := bytes.Repeat([]byte{byte(i), 2, 3, 5}, 1000)
-				if got, err := all.Handle(t.Context(), i, bytes.Clone(want)); err != nil || !bytes.Equal(got, want) {
-					t.Errorf("%s: Handle(%d) with toil %v = %d bytes, %v, want the payload", sys.Name(), i, toil, len(got), err)
-				}
-			}
-			for range 2 {
-				if err := all.Close(); err != nil {
-					t.Errorf("%s: Close() = %v", sys.Name(), err)
-				}
-			}
-		}
-	}
-}
-
 func TestSystem_Maker(t *testing.T) {
 	all := both(t)
 	if _, err := all[0].Maker(); !errors.Is(err, load.ErrUnsupported) {

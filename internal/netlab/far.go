@@ -17,9 +17,10 @@ const (
 //
 // The MTU is 9000, so this process forwards a sixth of the usual packets and is not the bottleneck. TCP uses
 // Cubic, whatever the default of the host is.
-func AddFarMachine(roundTrip time.Duration) error {
-	if _, err := NewLink(Far, 0, Conditions{Delay: roundTrip / 2}); err != nil {
-		return err
+func AddFarMachine(roundTrip time.Duration) (*Link, error) {
+	link, err := NewLink(Far, 0, Conditions{Delay: roundTrip / 2})
+	if err != nil {
+		return nil, err
 	}
 	var s Script
 	s.Add("ip netns add %s\nip link set of-%[1]s netns %[1]s", Far)
@@ -31,6 +32,6 @@ func AddFarMachine(roundTrip time.Duration) error {
 	}
 	end("ip", "to-"+Far, NearHost, FarHost)
 	end("ip -n "+Far, "of-"+Far, FarHost, NearHost)
-	_, err := Shell(s.String())
-	return err
+	_, err = Shell(s.String())
+	return link, err
 }

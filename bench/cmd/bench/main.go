@@ -145,9 +145,6 @@ func bench(ctx context.Context, s *settings) error {
 	for _, r := range runners {
 		err = errors.Join(err, r.Close())
 	}
-	for _, size := range []string{"64B", "1KiB"} {
-		results = report.Best(results, "datagram/"+size)
-	}
 	plan.Runners, plan.Cases = conns.Runners(id), conns.Cases()
 	results = append(results, plan.Run(ctx)...)
 	nodeJS, nodeErr := s.measureNodeJS(ctx)

@@ -33,7 +33,7 @@ func newLab(ctx context.Context, dir string) (*lab, error) {
 	if err := syscall.Mount("proc", "/proc", "proc", 0, ""); err != nil { // peakMemory needs the process IDs of the sandbox
 		return nil, fmt.Errorf("mount /proc: %w", err)
 	}
-	if err := netlab.AddFarMachine(roundTrip); err != nil {
+	if _, err := netlab.AddFarMachine(roundTrip); err != nil {
 		return nil, err
 	}
 	l := &lab{dir: dir, nodes: map[string]*os.Process{}}

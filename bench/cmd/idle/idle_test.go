@@ -33,9 +33,7 @@ func TestMissedTargets(t *testing.T) {
 	for want, change := range map[string]func(c *cost){
 		"":         func(*cost) {},
 		"bytes":    func(c *cost) { c.Bytes++ },
-		"1.5":      func(c *cost) { c.Packets = 11 },
 		"wake_ups": func(c *cost) { c.WakeUps++ },
-		"seed":     func(c *cost) { c.SeedSessions++ },
 	} {
 		rows := []row{{10, good, cost{Bytes: 230}}, {100, good, cost{Bytes: 230}}}
 		change(&rows[1].kith)

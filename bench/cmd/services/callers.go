@@ -21,6 +21,16 @@ var payload = func() []byte {
 	return b
 }()
 
+// largeReply is made on demand, because a larger heap would spare the other cases garbage collections.
+var largeReply = sync.OnceValue(func() []byte { return bytes.Repeat(payload, replySize/messageSize) })
+
+func (c *benchCase) replyTo(request []byte) []byte {
+	if c.kind == fetched {
+		return largeReply()
+	}
+	return request
+}
+
 // generate makes calls until ctx is cancelled, and then waits for those in progress.
 func (e *end) generate(ctx context.Context, nodes []call) {
 	switch {
@@ -102,14 +112,14 @@ func (e *end) callOverloaded(f call) {
 func (e *end) callOnce(f call, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	if e.kind != requests {
+	if e.sendsBulk() {
 		_, err := f(ctx, payload)
 		return err
 	}
 	request := e.request()
 	answer, err := f(ctx, request)
-	if err == nil && !bytes.Equal(answer, request) {
-		return fmt.Errorf("the reply of %d bytes differs from the request", len(answer))
+	if err == nil && !bytes.Equal(answer, e.replyTo(request)) {
+		return fmt.Errorf("the reply of %d bytes is wrong", len(answer))
 	}
 	return err
 }

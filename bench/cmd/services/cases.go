@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"kith/bench/report"
@@ -14,7 +15,7 @@ const (
 
 	requestSize = 64
 	messageSize = 64 << 10
-	roundTrip   = 50 * ms
+	replySize   = 10 << 20
 
 	patience         = 20 * time.Second // the deadline of everything that should succeed
 	overloadDeadline = 500 * ms
@@ -29,6 +30,7 @@ const (
 	oneWay
 	published
 	streamed
+	fetched // a small request with a reply of replySize
 )
 
 // A benchCase sets one of callers, burst, rate and overload.
@@ -37,6 +39,9 @@ type benchCase struct {
 	kind    kind
 	handler handler
 	nodes   int // in the client process, each with its own connection; 0 means 1
+
+	roundTrip        time.Duration // of the long link
+	earlierRoundTrip time.Duration // during the history of a used system; 0 means the same
 
 	size    int  // of a request and its reply; 0 means requestSize
 	replies int  // to each request on a stream of gRPC stubs; 0 means a unary call
@@ -57,7 +62,18 @@ type group struct {
 	cases   []benchCase
 }
 
-var groups = []group{
+var groups = slices.Concat(comparisons, []group{
+	usedGroup("kith", compared(report.ServiceEcho), compared(report.ServiceBurst), compared(report.ServiceSlow)),
+	usedGroup("kithgrpc", compared(report.Stubs+"unary/64B/64")),
+	usedGroup("kith", compared(report.FarOneWay), compared(report.FarTopic), compared(report.FarConn)),
+	usedGroup("kith", benchCase{
+		name: report.FarReply, kind: fetched, earlierRoundTrip: 2 * ms, roundTrip: 100 * ms,
+		callers: 1, warm: 1500 * ms, time: 3000 * ms,
+	}),
+})
+
+// comparisons are the groups with other systems.
+var comparisons = []group{
 	{5, []string{"kith", "arpc", "grpc"}, []benchCase{
 		{name: report.ServiceBurst, burst: 8, handler: handler{sleep: ms}, warm: 100 * ms, time: 400 * ms},
 		{name: report.ServiceSlow, callers: 1000, handler: handler{sleep: 200 * ms}, warm: 400 * ms, time: 800 * ms},
@@ -82,7 +98,6 @@ var groups = []group{
 		benchCase{name: "unary/64KiB/64", callers: 64, size: 64 << 10},
 		benchCase{name: "unary/64KiB/1", callers: 1, size: 64 << 10},
 		benchCase{name: "burst/8", burst: 8, handler: handler{sleep: 5 * ms}},
-		benchCase{name: "burst/32", burst: 32, handler: handler{sleep: 5 * ms}},
 		benchCase{name: "slow", callers: 1000, handler: handler{sleep: 100 * ms}},
 	),
 	stubGroup([]string{"kithgrpc", "grpc-go"},
@@ -91,6 +106,14 @@ var groups = []group{
 		benchCase{name: "download/1KiB", callers: 1, replies: 1000, size: 1 << 10},
 		benchCase{name: "download/64KiB", callers: 1, replies: 50, size: 64 << 10},
 	),
+}
+
+// usedGroup compares fresh nodes with nodes that have a history.
+func usedGroup(system string, cases ...benchCase) group {
+	for i := range cases {
+		cases[i].name = report.Used + cases[i].name
+	}
+	return group{3, []string{system, system + report.UsedSystem}, cases}
 }
 
 func stubGroup(systems []string, cases ...benchCase) group {
@@ -103,7 +126,7 @@ func stubGroup(systems []string, cases ...benchCase) group {
 }
 
 func farGroup(name string, k kind, other string) group {
-	return group{3, []string{"kith", other}, []benchCase{{name: name, kind: k, callers: 1, warm: 1500 * ms, time: 1500 * ms}}}
+	return group{3, []string{"kith", other}, []benchCase{{name: name, kind: k, roundTrip: 50 * ms, callers: 1, warm: 1500 * ms, time: 1500 * ms}}}
 }
 
 // overloadCases warm up for six deadlines, because at 1.2 times the capacity, the wait in an unbounded queue
@@ -119,7 +142,11 @@ func overloadCases() (all []benchCase) {
 	return all
 }
 
-func caseNamed(name string) benchCase {
+func caseNamed(name string) benchCase { return findCase(groups, name) }
+
+func compared(name string) benchCase { return findCase(comparisons, name) }
+
+func findCase(groups []group, name string) benchCase {
 	for _, g := range groups {
 		for _, c := range g.cases {
 			if c.name == name {
@@ -131,6 +158,9 @@ func caseNamed(name string) benchCase {
 }
 
 func (c benchCase) far() bool { return c.kind != requests }
+
+// sendsBulk reports whether the client sends data that gets no reply.
+func (c benchCase) sendsBulk() bool { return c.kind != requests && c.kind != fetched }
 
 func (c benchCase) clients() int { return max(1, c.nodes) }
 

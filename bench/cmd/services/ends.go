@@ -16,6 +16,7 @@ import (
 
 	"kith/bench/load"
 	"kith/bench/report"
+	"kith/cluster"
 	"kith/internal/netlab"
 )
 
@@ -25,6 +26,7 @@ type end struct {
 	order
 	benchCase
 	meter *meter
+	node  *cluster.Node // the last one of this process; nil for other systems
 	// overloaded reports whether the status of the server shows the overload. It is nil if there is no status.
 	overloaded func() bool
 }
@@ -43,7 +45,10 @@ func (e *end) runServer() {
 	if e.overload > 0 {
 		hello.Capacity = e.handler.capacity()
 	}
-	hello.Addr = systems[e.System].serve(e)
+	hello.Addr = e.system().serve(e)
+	if e.used() {
+		e.serveHistory()
+	}
 	start := greet(hello)
 	noticed := make(chan float64)
 	go func() { noticed <- e.awaitProblem(start) }()
@@ -69,7 +74,10 @@ func (e *end) awaitProblem(start time.Time) float64 {
 func (e *end) runClient() {
 	var nodes []call
 	for i := range e.clients() {
-		nodes = append(nodes, systems[e.System].dial(e, 1+i))
+		nodes = append(nodes, e.system().dial(e, 1+i))
+	}
+	if e.used() {
+		e.makeHistory(nodes[0])
 	}
 	start := greet(greeting{})
 	go e.generate(context.Background(), nodes)
@@ -100,6 +108,8 @@ func (e *end) startProfile() (stop func()) {
 		must(f.Close())
 	}
 }
+
+func (e *end) system() system { return systems[strings.TrimSuffix(e.System, report.UsedSystem)] }
 
 // host returns the IP address of this end.
 func (e *end) host() string {

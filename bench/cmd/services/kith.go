@@ -14,20 +14,23 @@ import (
 )
 
 func (e *end) newNode(i int, seeds ...string) *cluster.Node {
-	return &cluster.Node{
+	e.node = &cluster.Node{
 		CA: pki.CAPath(), Cert: pki.CertPath(nodeName(i)), Key: pki.KeyPath(nodeName(i)),
 		ListenAddr: e.host() + ":0", Seeds: seeds, Logger: slog.New(slog.DiscardHandler),
 	}
+	return e.node
+}
+
+func (e *end) answerKith(ctx context.Context, m *port.Message) ([]byte, error) {
+	return e.answer(ctx, m.Data)
 }
 
 func serveKith(e *end) string {
 	n := e.newNode(0)
 	must(n.Start())
 	switch e.kind {
-	case requests:
-		must(n.Handle(1, service, port.Request, port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
-			return e.handler.serve(ctx, m.Data)
-		})))
+	case requests, fetched:
+		must(n.Handle(1, service, port.Request, port.HandlerFunc(e.answerKith)))
 	case oneWay:
 		must(n.Handle(1, service, port.Send, port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) {
 			e.meter.received(m.Data)

@@ -52,7 +52,7 @@ func (r runner) Close() error { return nil }
 func (r runner) Measure(ctx context.Context, which load.Case, span load.Span) (values load.Values, err error) {
 	c := caseNamed(which.Work)
 	span = load.Span{Warm: cmp.Or(span.Warm, c.warm), Time: cmp.Or(span.Time, c.time)}
-	ctx, cancel := context.WithTimeout(ctx, span.Warm+span.Time+2*patience)
+	ctx, cancel := context.WithTimeout(ctx, span.Warm+span.Time+6*patience)
 	defer cancel()
 	o := order{Case: c.name, System: r.system, Span: span, Profile: r.profile}
 	err = netlab.Sandbox(ctx, &values, o.args(labRole)...)
@@ -92,8 +92,9 @@ func runLab(o order, c benchCase) load.Values {
 	}
 	self := get(os.Executable())
 	serve := exec.Command(self, o.args(serverRole)...)
+	var link *netlab.Link
 	if c.far() {
-		must(netlab.AddFarMachine(roundTrip))
+		link = get(netlab.AddFarMachine(firstRoundTrip(o, c)))
 		serve = exec.Command("ip", append([]string{"netns", "exec", netlab.Far}, serve.Args...)...)
 	} else {
 		get(netlab.Shell("ip link set lo up"))
@@ -102,6 +103,9 @@ func runLab(o order, c benchCase) load.Values {
 	must(server.Receive(&o.Server))
 	client := get(load.StartProcess(exec.Command(self, o.args(clientRole)...)))
 	must(client.Receive(new(greeting)))
+	if c.far() {
+		link.Set(netlab.Conditions{Delay: c.roundTrip / 2})
+	}
 
 	// Both ends get their schedule in advance, because an overloaded server reads its input late.
 	start := time.Now()
@@ -113,10 +117,17 @@ func runLab(o order, c benchCase) load.Values {
 	return get(c.values(called, served, o.Server.Capacity))
 }
 
+func firstRoundTrip(o order, c benchCase) time.Duration {
+	if o.used() {
+		return cmp.Or(c.earlierRoundTrip, c.roundTrip)
+	}
+	return c.roundTrip
+}
+
 // values calculates the metrics of the case.
 func (c benchCase) values(client, server sample, capacity float64) (load.Values, error) {
 	rate := client.Succeeded
-	if c.far() {
+	if c.sendsBulk() {
 		rate = server.Bytes / messageSize
 	}
 	if rate+client.Rejected+client.Failed == 0 {
@@ -126,7 +137,9 @@ func (c benchCase) values(client, server sample, capacity float64) (load.Values,
 	switch {
 	case c.overload > 0:
 		return overloadValues(client, server, capacity), nil
-	case c.far():
+	case c.kind == fetched:
+		return load.Values{load.Bulk: replySize / 1e6 / client.P50.Seconds(), load.CPU: cpu}, nil
+	case c.sendsBulk():
 		return load.Values{load.Bulk: server.Bytes / 1e6, load.CPU: cpu}, nil
 	}
 	return load.Values{

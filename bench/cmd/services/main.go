@@ -1,15 +1,16 @@
 //go:build linux
 
 // Command services compares whole nodes with arpc, gRPC and NATS: with handlers that wait, on a long link,
-// under overload and with gRPC stubs. It needs ip (iproute2). Run it as root, in the directory of its module:
+// under overload and with gRPC stubs. It also compares used nodes with fresh ones. It needs ip and nft. Run it as
+// root, in the directory of its module:
 //
-//	go run ./cmd/services                    all cases; takes nine minutes
+//	go run ./cmd/services                    all cases; takes a quarter of an hour
 //	go run ./cmd/services -json >run.json    for cmd/page, which publishes the results
 //	go run ./cmd/services -only 'service/rate (kith|arpc)' -rounds 1 -time 3s -profile /tmp/profiles
 //
 // cases.go lists the cases, and handlers.go has their handlers. Each measurement has a sandbox that reaches no
 // other network (lab.go), with a client and a server process (ends.go). callers.go generates the load, meter.go
-// counts it, and kith.go, systems.go and stubs.go have the systems.
+// counts it, and kith.go, systems.go and stubs.go have the systems. history.go turns fresh nodes into used ones.
 package main
 
 import (

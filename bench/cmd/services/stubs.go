@@ -26,7 +26,7 @@ type stubServer struct {
 }
 
 func (s stubServer) UnaryCall(ctx context.Context, in *pb.SimpleRequest) (*pb.SimpleResponse, error) {
-	_, err := s.handler.serve(ctx, nil)
+	_, err := s.answer(ctx, in.GetPayload().GetBody())
 	return &pb.SimpleResponse{Payload: in.Payload}, err
 }
 

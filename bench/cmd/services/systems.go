@@ -25,10 +25,12 @@ const service = "bench"
 // A call sends data from one node to the server. Only a request has a reply.
 type call func(ctx context.Context, data []byte) ([]byte, error)
 
-var systems = map[string]struct {
+type system struct {
 	serve func(e *end) (addr string)
 	dial  func(e *end, node int) call
-}{
+}
+
+var systems = map[string]system{
 	"kith": {serveKith, dialKith},
 	"arpc": {serveARPC, dialARPC},
 	"grpc": {serveGRPC, dialGRPC},

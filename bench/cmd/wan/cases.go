@@ -3,6 +3,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"kith/bench/load"
@@ -15,7 +16,15 @@ type benchCase struct {
 	name  string
 	link  netlab.Conditions // zero means a plain cable
 	alone bool              // it needs the CPUs, so the systems run one after the other
+	only  []string          // the systems; nil means all but kithProxy
 	run   func(*lab)
+}
+
+func (c benchCase) measures(system string) bool {
+	if c.only == nil {
+		return system != kithProxy
+	}
+	return slices.Contains(c.only, system)
 }
 
 // The figures, which are also the titles of their tables.
@@ -26,14 +35,19 @@ const (
 	figTrips   = "Round trips for a request on a new connection"
 	figOpen    = "Seconds until an open connection continues"
 	figCPU     = "CPU seconds of the tunnel for each GB"
+
+	figDownload   = "MB/s of the download"
+	figRequests   = "Requests per second"
+	figRequestCPU = "CPU microseconds of the tunnel for each request"
 )
 
-var figures = []string{figRate, figKey, figSlowKey, figTrips, figOpen, figCPU}
+var figures = []string{figRate, figKey, figSlowKey, figTrips, figOpen, figCPU, figDownload, figRequests, figRequestCPU}
 
 // metrics has the names of the figures in a report.
 var metrics = map[string]load.Metric{
 	figRate: report.Upload, figKey: report.Key50, figSlowKey: report.Key95,
 	figTrips: report.RoundTrips, figOpen: report.Recovery, figCPU: report.TunnelCPU,
+	figDownload: load.Bulk, figRequests: load.Rate, figRequestCPU: load.CPU,
 }
 
 const ms = time.Millisecond
@@ -45,6 +59,10 @@ func link(mbit float64, roundTrip, queue time.Duration, loss float64) netlab.Con
 var (
 	home = link(20, 40*ms, 50*ms, 0)
 	far  = link(100, 100*ms, 100*ms, 0)
+
+	forwards  = []string{"ssh", "kith tcp"}
+	withRelay = []string{"ssh", "kith tcp", "kith relay"}
+	withProxy = []string{"ssh", "kith tcp", kithProxy}
 )
 
 // report/benchmarks.md.tmpl and report/words.go describe the cases.
@@ -68,4 +86,11 @@ var cases = []benchCase{
 	})},
 	{name: "move", link: home, run: survive((*lab).move)},
 	{name: "cable", alone: true, run: cost},
+	{name: "pool/50", link: link(200, 50*ms, 100*ms, 0), alone: true, only: withRelay, run: besidePool},
+	{name: "pool/100", link: link(200, 100*ms, 100*ms, 0), alone: true, only: withRelay, run: besidePool},
+	{name: "wrk/1KiB", alone: true, only: withProxy, run: wrk(1<<10, "")},
+	{name: "wrk/100KiB", alone: true, only: withProxy, run: wrk(100<<10, "")},
+	{name: "wrk/close", alone: true, only: withProxy, run: wrk(1<<10, "-H 'Connection: close'")},
+	{name: "redis/1", alone: true, only: forwards, run: redis(1, 8000)},
+	{name: "redis/50", alone: true, only: forwards, run: redis(50, 30000)},
 }

@@ -21,6 +21,8 @@ import (
 //	a ── router ── emulated link ── Internet ─┬─ router, if the system has one ── b
 //	                                          └─ s
 type lab struct {
+	system   string
+	listener net.Listener // of the service
 	link     *netlab.Link // nil for a plain cable
 	service  string       // the address at which a reaches the service
 	received atomic.Int64 // bytes of uploads that have arrived there
@@ -31,11 +33,12 @@ const (
 	addrB       = "198.18.0.2"
 	addrS       = "198.18.0.3"
 	servicePort = "9000"
+	proxyPort   = "1080"
 )
 
 // newLab returns when the service answers through the tunnel. Losses begin only then.
 func newLab(c benchCase, sys system, seed uint64) *lab {
-	l := &lab{figures: make(map[string]float64)}
+	l := &lab{system: sys.name, figures: make(map[string]float64)}
 	if c.link != (netlab.Conditions{}) {
 		var err error
 		l.link, err = netlab.NewLink("ra", seed, netlab.Conditions{Delay: c.link.Delay})
@@ -43,13 +46,10 @@ func newLab(c benchCase, sys system, seed uint64) *lab {
 		defer l.link.Set(c.link)
 	}
 	must(os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin"))
+	must(unix.Mount("proc", "/proc", "proc", 0, "")) // with only the processes of this case
 	l.buildNetwork(sys)
-	var ln net.Listener
-	must(on("b", func() (err error) {
-		ln, err = net.Listen("tcp", ":"+servicePort)
-		return err
-	}))
-	go l.serve(ln)
+	l.listen()
+	go l.serve(l.listener)
 	shell(functions + "cubic\n" + sys.start + "\ncubic")
 	l.service = net.JoinHostPort(sys.host, servicePort)
 	for began := time.Now(); ; time.Sleep(100 * ms) {
@@ -60,6 +60,13 @@ func newLab(c benchCase, sys system, seed uint64) *lab {
 			must(err)
 		}
 	}
+}
+
+func (l *lab) listen() {
+	must(on("b", func() (err error) {
+		l.listener, err = net.Listen("tcp", ":"+servicePort)
+		return err
+	}))
 }
 
 func (l *lab) buildNetwork(sys system) {

@@ -7,9 +7,9 @@
 //	go run ./cmd/wan -only '^(bloat|drop) (tcp|kith)'
 //	go run ./cmd/wan -rounds 3 -json >run.json   for cmd/page, which publishes the results
 //
-// It needs ip, nft, ssh, sshd and nebula. Each case of each system runs in namespaces of its own, which reach
-// no other network. cases.go lists the cases, systems.go the systems, and lab.go builds the network.
-// probes.go has the service and its clients.
+// It needs ip, nft, ssh, sshd, nebula, wrk and Redis. Each case of each system runs in namespaces of its own,
+// which reach no other network. cases.go lists the cases, systems.go the systems, and lab.go builds the network.
+// probes.go has the service and its clients, and applications.go the cases with HTTP and Redis.
 package main
 
 import (
@@ -118,11 +118,11 @@ func (s *settings) measure(ctx context.Context, c benchCase, round int, dir stri
 	var all sync.WaitGroup
 	for i, sys := range systems {
 		name := c.name + " " + sys.name
-		if !s.only.MatchString(name) {
+		if !c.measures(sys.name) || !s.only.MatchString(name) {
 			continue
 		}
 		all.Go(func() {
-			own := filepath.Join(dir, fmt.Sprintf("%s-%d-%d", c.name, i, round))
+			own := filepath.Join(dir, fmt.Sprintf("%s-%d-%d", strings.ReplaceAll(c.name, "/", "-"), i, round))
 			err := os.Mkdir(own, 0o700)
 			if err == nil {
 				err = netlab.Sandbox(ctx, &measured[i], sandboxed, c.name, sys.name, strconv.Itoa(round), own)

@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"kith/bench/report"
@@ -29,6 +29,9 @@ const (
 func (l *lab) serve(ln net.Listener) {
 	for {
 		c, err := ln.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
 		must(err)
 		go func() {
 			defer c.Close()
@@ -217,7 +220,6 @@ func survive(disturb func(*lab)) func(*lab) {
 
 // cost measures the CPU time of one upload at the highest rate.
 func cost(l *lab) {
-	must(syscall.Mount("proc", "/proc", "proc", 0, "")) // with only the processes of this case
 	l.load(1)
 	time.Sleep(300 * ms)
 	before := tunnelCPU()
@@ -225,13 +227,16 @@ func cost(l *lab) {
 	l.figures[figCPU] = (tunnelCPU() - before) / (n / 1e9)
 }
 
-// tunnelCPU returns the seconds that all other processes have used.
+// tunnelCPU returns the seconds that all other running processes have used, except Redis.
 func tunnelCPU() (sum float64) {
 	files, err := filepath.Glob("/proc/[0-9]*/stat")
 	must(err)
 	for _, name := range files {
 		stat, err := os.ReadFile(name)
 		if err != nil || name == "/proc/1/stat" { // it has exited, or it is this process
+			continue
+		}
+		if bytes.Contains(stat, []byte("(redis-server)")) {
 			continue
 		}
 		var user, system float64 // the fields 14 and 15 of proc_pid_stat(5), in hundredths of a second

@@ -18,7 +18,11 @@ var systems = []system{
 	{"kith tcp", nat, "", "carrier=tcp" + startKith, "127.0.0.1"},
 	{"kith quic", nat, nat, "carrier=quic" + startKith, "127.0.0.1"},
 	{"kith relay", nat + " fully-random", nat, "carrier=relay" + startKith, "127.0.0.1"},
+	{kithProxy, nat, "", "carrier=tcp" + startKith + startProxy, "127.0.0.1"},
 }
+
+// kithProxy carries only HTTP.
+const kithProxy = "kith proxy"
 
 const nat = "masquerade"
 
@@ -88,3 +92,7 @@ start b kith --node b.sock expose $port
 await kith --node a.sock ping b -n 1
 await sh -c "kith --node a.sock peers | grep -E ' b .* $carrier\$'"
 start a kith --node a.sock forward $port b:$port`
+
+const startProxy = `
+start a kith --node a.sock proxy --listen ` + proxyPort + `
+await grep 127.0.0.1:` + proxyPort + ` a.log`

@@ -34,7 +34,7 @@ func TestMeasure(t *testing.T) {
 
 func TestTables(t *testing.T) {
 	got := tables(map[string][]float64{"move/" + figOpen + "/tcp": {never, 1, never}, "move/" + figOpen + "/nebula": {0.5, never, 0.25}})
-	want := []string{"move", "never", "-", "0.50", "-", "-", "-"}
+	want := []string{"move", "never", "-", "0.50", "-", "-", "-", "-"}
 	if len(got) != 1 || len(got[0].Rows) != 1 || !slices.Equal(got[0].Rows[0], want) {
 		t.Errorf("tables = %v, want one with the row %v", got, want)
 	}
@@ -49,5 +49,20 @@ func TestByRound(t *testing.T) {
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("byRound = %v, want %v", got, want)
+	}
+}
+
+func TestParseWrk(t *testing.T) {
+	const summary = "  20410 requests in 2.00s, 22.24MB read\n"
+	for out, want := range map[string]int{
+		summary: 20410,
+		summary + "  Non-2xx or 3xx responses: 20410\n":                      0,
+		summary + "  Socket errors: connect 0, read 3, write 0, timeout 0\n": 0,
+		"  0 requests in 2.00s, 0.00B read\n":                                0,
+	} {
+		got, err := parseWrk(out)
+		if got != want || (err != nil) != (want == 0) {
+			t.Errorf("parseWrk(%q) = %d, %v, want %d, and an error only with 0", out, got, err, want)
+		}
 	}
 }
