@@ -5,6 +5,7 @@ package mesh
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -225,5 +226,30 @@ func TestStatus_NamesASharedKey(t *testing.T) {
 	defer cancel()
 	if deadline.Poll(ctx, time.Millisecond, func() bool { return strings.Contains(first.Status().Relays[0].Err, "same key") }) != nil {
 		t.Errorf("the status of the first node is %+v", first.Status())
+	}
+}
+
+// A portRecorder is a p2p.NAT that reports the mapped UDP port when its mapping begins, and again when it ends.
+type portRecorder chan uint16
+
+func (r portRecorder) Map(ctx context.Context, proto string, port uint16) iter.Seq2[netip.AddrPort, error] {
+	return func(func(netip.AddrPort, error) bool) {
+		if proto == "udp" {
+			r <- port
+			<-ctx.Done()
+			r <- port
+		}
+	}
+}
+
+func TestNAT_MapsThePortOfQUIC(t *testing.T) {
+	mapped := make(portRecorder, 2)
+	s := start(t, &p2p.Server{PrivateKey: testKey(t, "relay"), Mesh: &Network{Serve: &Limits{}}, NAT: mapped})
+	want := netip.MustParseAddrPort(s.Self().Hosts[0]).Port()
+	if got := <-mapped; got != want {
+		t.Errorf("the mapped UDP port is %d, want %d", got, want)
+	}
+	if err := s.Close(); err != nil || len(mapped) != 1 {
+		t.Errorf("Close = %v, and has ended %d mappings, want 1", err, len(mapped))
 	}
 }
