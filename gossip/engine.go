@@ -34,6 +34,7 @@ type engine struct {
 	wake        chan struct{} // wakes loop before wakeAt; has room for one
 	superseded  chan struct{} // closed when a newer generation with the same key appears
 	events      feed.Feed[Event]
+	leaves      leafCache
 	ran         atomic.Int64 // when loop has last run, in the time of now
 
 	mu             sync.Mutex // protects the fields below; never held while waiting

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"kith/cert"
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/machine"
 	"kith/gossip/internal/wire"
@@ -187,11 +186,7 @@ func (g *Gossip) Certificate(id node.ID) *x509.Certificate {
 	e.mu.Lock()
 	der := e.m.Chain(id)
 	e.mu.Unlock()
-	chain, _, err := cert.ParseChain(der)
-	if err != nil {
-		return nil
-	}
-	return chain[0]
+	return e.leaves.parse(id, der)
 }
 
 // FirstExpiry returns when the first certificate of a living member expires, including this node but no other

@@ -19,6 +19,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -99,10 +100,15 @@ const (
 	maxBuffer   = 64 << 10
 )
 
+// firstBuffers avoids an allocation that would be 3 % of the CPU time of a short connection.
+var firstBuffers = sync.Pool{New: func() any { return new([firstBuffer]byte) }}
+
 // forward copies until the end of from's data, or until a connection has failed.
 func (j *joint) forward(to, from Conn) *failure {
 	growStack(0)
-	for b := make([]byte, firstBuffer); ; {
+	first := firstBuffers.Get().(*[firstBuffer]byte)
+	defer firstBuffers.Put(first)
+	for b := first[:]; ; {
 		n, err := from.Read(b)
 		if n > 0 {
 			if _, err := to.Write(b[:n]); err != nil {
