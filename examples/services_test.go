@@ -2,7 +2,6 @@ package examples
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -96,48 +95,4 @@ func expectAnswers(t *testing.T, client *http.Client, want ...string) {
 	if got := slices.Sorted(maps.Keys(seen)); !slices.Equal(got, want) {
 		t.Errorf("the answers are %q, want %q", got, want)
 	}
-}
-
-func handleJSON[In, Out any](n *cluster.Node, name string, f func(context.Context, In) (Out, error)) error {
-	return n.Handle(0, name, port.Request, port.HandlerFunc(func(ctx context.Context, m *port.Message) ([]byte, error) {
-		var in In
-		if err := json.Unmarshal(m.Data, &in); err != nil {
-			return nil, &port.Error{Code: 400, Message: err.Error()}
-		}
-		out, err := f(ctx, in)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(out)
-	}))
-}
-
-func callJSON[Out any](ctx context.Context, s *cluster.Service, in any) (out Out, err error) {
-	data, err := json.Marshal(in)
-	if err == nil {
-		data, err = s.Request(ctx, data)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &out)
-	}
-	return out, err
-}
-
-func TestJSON_TypedCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		type pair struct{ A, B int }
-		c := clustertest.Start(t, nil, "app", "a")
-		if err := handleJSON(c.Node("a"), "add", func(_ context.Context, p pair) (int, error) { return p.A + p.B, nil }); err != nil {
-			t.Fatal(err)
-		}
-		c.Wait()
-		add := c.Node("app").Service("add")
-		if sum, err := callJSON[int](t.Context(), add, pair{1, 2}); sum != 3 {
-			t.Errorf("callJSON = %d, %v, want 3", sum, err)
-		}
-		_, err := callJSON[int](t.Context(), add, "text")
-		if coded, ok := errors.AsType[*port.Error](err); !ok || coded.Code != 400 {
-			t.Errorf("callJSON with a wrong type = %v, want the code 400", err)
-		}
-	})
 }

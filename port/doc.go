@@ -47,6 +47,7 @@ package port
 //	drain.go    finishes accepted work, and the calls that are on their way
 //	withdraw.go does that for one port
 //	mode.go     the modes
+//	json.go     typed requests and handlers
 //	name.go     checks that a number still belongs to the wanted service
 //	access.go   which peers may call a port
 //	limit.go    the explicit limit that a handler puts around its bottleneck
