@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -53,6 +54,22 @@ func TestHelp_Groups(t *testing.T) {
 	for _, command := range parser.Model.Children {
 		if command.Group == nil || commandGroups[command.Group.Key] == "" {
 			t.Errorf("%s is in no group of commandGroups", command.FullPath())
+		}
+	}
+}
+
+func TestHelp_OverviewFitsOnOneScreen(t *testing.T) {
+	parser, err := newParser(new(cli))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := overview(parser.Model.Children)
+	if strings.Count(text, "\n") >= 24 || regexp.MustCompile(`.{80}| \n`).MatchString(text) {
+		t.Errorf("the overview exceeds 24 lines of 80 columns, or lacks an explanation:\n%s", text)
+	}
+	for _, c := range parser.Model.Children {
+		if listed := regexp.MustCompile(`(?m)(^  |: +|, )` + c.Name + `(,|  |$)`).MatchString(text); listed == c.Hidden {
+			t.Errorf("the overview lists %s: %v, want %v", c.Name, listed, !c.Hidden)
 		}
 	}
 }

@@ -21,9 +21,16 @@ const (
 
 // connect returns a client of the running node when all nodes have joined their cluster and all
 // services are open that are just being started.
-func (a *app) connect() (*admin.Client, error) {
+func (a *app) connect() (*admin.Client, error) { return a.connectWith(a.namedNode) }
+
+// A nodeFinder makes one attempt to find the node of a command.
+type nodeFinder func() (*admin.Client, error)
+
+func (a *app) namedNode() (*admin.Client, error) { return admin.Find(a.ctx, a.node) }
+
+func (a *app) connectWith(finder nodeFinder) (*admin.Client, error) {
 	admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService)
-	client, err := a.find()
+	client, err := a.findWith(finder)
 	if err != nil {
 		return nil, err
 	}
@@ -35,9 +42,11 @@ func (a *app) connect() (*admin.Client, error) {
 }
 
 // find returns a client of the running node, even if it is just joining a cluster.
-func (a *app) find() (client *admin.Client, err error) {
+func (a *app) find() (*admin.Client, error) { return a.findWith(a.namedNode) }
+
+func (a *app) findWith(finder nodeFinder) (client *admin.Client, err error) {
 	err = a.retry(exit.NoNode, func() error {
-		client, err = admin.Find(a.ctx, a.node)
+		client, err = finder()
 		return err
 	})
 	return client, err

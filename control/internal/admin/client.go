@@ -38,6 +38,11 @@ func Find(ctx context.Context, which string) (*Client, error) {
 	if isPath(which) {
 		return openPath(ctx, which)
 	}
+	return find(ctx, which, nil)
+}
+
+// find lets narrow, unless it is nil, select among several matching nodes.
+func find(ctx context.Context, which string, narrow func([]candidate) []candidate) (*Client, error) {
 	all, err := running(ctx)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -55,6 +60,9 @@ func Find(ctx context.Context, which string) (*Client, error) {
 		}
 		all = slices.DeleteFunc(all, candidate.hasEnded)
 		hits = matching(all, which)
+	}
+	if len(hits) > 1 && narrow != nil {
+		hits = narrow(hits)
 	}
 	for _, c := range all {
 		if len(hits) != 1 || c.client != hits[0].client {
