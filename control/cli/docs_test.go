@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -280,6 +281,7 @@ func TestDocs_CommandLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	parser.Stdout, parser.Exit = io.Discard, func(int) {} // for --help
 	pages, err := manual.Pages()
 	if err != nil {
 		t.Fatal(err)

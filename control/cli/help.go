@@ -26,7 +26,7 @@ type helpCmd struct {
 
 func (helpCmd) Help() string {
 	return `
-Shows the same as --help after a command, and with exit-codes the meaning of each exit code.
+Lists all commands. With a command, it shows the same as --help, and with exit-codes the meaning of each exit code.
 
 Example:
 
@@ -35,7 +35,10 @@ Example:
 `
 }
 
-func (c *helpCmd) Run(a *app) error {
+func (c *helpCmd) Run(a *app, parsed *kong.Context) error {
+	if len(c.Topic) == 0 {
+		return printAllCommands(parsed.Kong)
+	}
 	if len(c.Topic) != 1 || c.Topic[0] != "exit-codes" {
 		return a.execute(append(c.Topic, "--help"))
 	}

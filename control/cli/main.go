@@ -158,8 +158,8 @@ func (a *app) execute(args []string) error {
 	}
 	a.invitation = os.Getenv(invitationVariable)
 	_ = os.Unsetenv(invitationVariable) // fails only for an invalid name
-	// Kong calls connect for Run methods with a parameter of type *admin.Client.
-	if err := parsed.BindToProvider(a.connect); err != nil {
+	// Kong calls connectFor for Run methods with a parameter of type *admin.Client.
+	if err := parsed.BindToProvider(a.connectFor); err != nil {
 		return err
 	}
 	a.checkFlags(parsed.Selected())
@@ -181,7 +181,8 @@ func newParser(c *cli) (*kong.Kong, error) {
 	return kong.New(c,
 		kong.Name("kith"),
 		kong.Description(description),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
+		helpOptions,
+		kong.Help(printHelp),
 		commandGroups,
 		kong.ValueFormatter(describeValue),
 		exactArguments(),
