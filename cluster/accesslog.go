@@ -7,6 +7,7 @@ import (
 
 	"kith/cluster/internal/problem"
 	"kith/internal/accesslog"
+	"kith/internal/fallback"
 )
 
 // An AccessEvent is an entry of the access log; see [Node.AccessLog] and [Node.OnAccess]. Its JSON is a line of the
@@ -54,6 +55,15 @@ func (n *Node) FlushAccessLog(ctx context.Context) error {
 	return nil
 }
 
+// AccessLogOf returns the path of the access log that a started node writes. That is [Node.AccessLog], unless the node
+// may not write that file, and keeps the log beside its state file.
+func AccessLogOf(n *Node) string {
+	if c := n.latest(); c != nil && c.accessLog != nil {
+		return c.accessLog.Path
+	}
+	return n.AccessLog
+}
+
 var _ accesslog.Source = (*resumeHelper)(nil)
 
 // AccessLog makes the port.Mux record its callers.
@@ -64,11 +74,23 @@ func (c *core) startAccessLog() {
 	if path == "" && callback == nil {
 		return
 	}
-	c.accessLog = &accesslog.Log{Path: path, Logger: c.log}
+	c.accessLog = &accesslog.Log{Path: c.placeAccessLog(path), Logger: c.log}
 	if callback != nil {
 		c.accessLog.Callback = func(e accesslog.Entry) { callback(AccessEvent(e)) }
 	}
 	c.accessLog.Start()
+}
+
+// placeAccessLog returns path, or the file that takes its place. A stream has a reader who would miss the lines.
+func (c *core) placeAccessLog(path string) string {
+	if path == "" || accesslog.IsStream(path) {
+		return path
+	}
+	chosen := fallback.Choose(path, c.node.statePath(), ".access.log")
+	if chosen != path {
+		c.log.Warn("the access log is not writable, so the node keeps it beside the state file", "file", path, "kept", chosen)
+	}
+	return chosen
 }
 
 func (c *core) closeAccessLog() {
@@ -78,10 +100,15 @@ func (c *core) closeAccessLog() {
 }
 
 func (c *core) accessLogNotices() []problem.Notice {
-	if c.accessLog != nil {
-		if err := c.accessLog.Err(); err != nil {
-			return []problem.Notice{problem.Unlogged(err)}
-		}
+	if c.accessLog == nil {
+		return nil
 	}
-	return nil
+	err := c.accessLog.Err()
+	if err == nil {
+		return nil
+	}
+	if fallback.IsDenied(err) && !accesslog.IsStream(c.accessLog.Path) {
+		err = fallback.Advise(err)
+	}
+	return []problem.Notice{problem.Unlogged(err)}
 }

@@ -31,6 +31,7 @@ import (
 	"kith/control/internal/ownfiles"
 	"kith/dash"
 	"kith/internal/buildinfo"
+	"kith/internal/fallback"
 )
 
 // ErrClosed is returned by Start after Close.
@@ -54,7 +55,8 @@ type Server struct {
 	// Node is the node to operate. It must be running.
 	Node *cluster.Node
 	// Socket is the path of the socket. Empty means the directory in which commands look for nodes, usually
-	// $XDG_RUNTIME_DIR/kith. With another path, commands need --node PATH.
+	// $XDG_RUNTIME_DIR/kith, or that of the node's state file if the former is not writable. With another path,
+	// commands need --node PATH.
 	Socket string
 	// Dash is the dashboard that kith dash shows. The Server neither starts nor closes it. Nil means a
 	// dashboard without /metrics.
@@ -130,7 +132,7 @@ func (s *Server) open() (net.Listener, error) {
 	if id.IsZero() {
 		return nil, cluster.ErrNotStarted
 	}
-	return admin.Listen(s.Socket, id.String(), id.Short())
+	return admin.ListenOrBeside(s.Socket, fallback.State(s.Node.StateFile, s.Node.Key), id.String(), id.Short())
 }
 
 func (s *Server) serve(ctx context.Context, ln net.Listener) {

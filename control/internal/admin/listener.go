@@ -19,6 +19,7 @@ import (
 	"kith/control/internal/exit"
 	"kith/internal/atomicfile"
 	"kith/internal/deadline"
+	"kith/internal/fallback"
 )
 
 const (
@@ -34,10 +35,11 @@ const (
 // file. The file can disappear, because systemd-tmpfiles and logouts delete it, and an older generation of
 // the same node can have it. So keep creates it again, each time with a new socket.
 type listener struct {
-	paths []string // the first possible one is used
-	abs   string   // the absolute form of the path that the user has chosen, or empty
-	id    string   // of the node
-	token string   // that clients of a token file must send
+	paths    []string // the first possible one is used
+	abs      string   // the absolute form of the path that the user has chosen, or empty
+	fallback string   // the path for a node that may create none of paths, or empty
+	id       string   // of the node
+	token    string   // that clients of a token file must send
 
 	opened    chan *socket // the next one for Accept
 	accepting *socket      // only used by Accept
@@ -63,10 +65,15 @@ type tokenFile struct {
 // Listen opens the local socket of the node with this id, by default in Dir, named after the
 // short id. It never replaces a file while another process answers there. If that is another generation of
 // the same node, the listener has no socket until that process has exited.
-func Listen(path, id, short string) (net.Listener, error) {
+func Listen(path, id, short string) (net.Listener, error) { return ListenOrBeside(path, "", id, short) }
+
+// ListenOrBeside is like Listen, but creates the socket beside the state file if the default directories are denied.
+// A path that the user has chosen is never replaced, because clients expect the socket there.
+func ListenOrBeside(path, state, id, short string) (net.Listener, error) {
 	l := &listener{id: id, token: rand.Text(), opened: make(chan *socket, 1), done: make(chan struct{})}
 	if path == "" {
 		removeStale()
+		l.fallback = fallbackPath(state)
 		for _, dir := range dirs() {
 			l.paths = append(l.paths, PathIn(dir, short))
 		}
@@ -105,11 +112,19 @@ func (l *listener) open(ctx context.Context) error {
 		if _, busy := errors.AsType[*busyError](err); busy {
 			return err
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 	}
-	return first
+	if l.abs != "" || !fallback.IsDenied(first) {
+		return first
+	}
+	if l.fallback == "" {
+		return fallback.Advise(first)
+	}
+	s, err := l.openAt(ctx, l.fallback)
+	if err != nil {
+		return fallback.Advise(fmt.Errorf("%w; and at %s: %w", first, l.fallback, err))
+	}
+	return l.use(s)
 }
 
 func (l *listener) openAt(ctx context.Context, path string) (*socket, error) {
@@ -178,6 +193,10 @@ func (l *listener) keep(ctx context.Context, log *slog.Logger) {
 // link calls linkDir, unless the user has chosen the path.
 func (l *listener) link(log *slog.Logger) {
 	if l.abs != "" {
+		return
+	}
+	if l.Addr().String() == l.fallback {
+		log.Warn("the directory of local sockets is not writable; commands may need --node with this path", "path", l.fallback)
 		return
 	}
 	if err := linkDir(); err != nil {

@@ -112,8 +112,8 @@ func checkPrivate(dir string) error {
 	return nil
 }
 
-// sockets returns all sockets and token files in searchedDirs, even if no process listens. The error is that
-// of Dir; the other directories may belong to another user.
+// sockets returns all sockets and token files in searchedDirs and beside state files, even if no process listens.
+// The error is that of Dir; the other directories may belong to another user.
 func sockets() ([]string, error) {
 	var all []string
 	for i, dir := range searchedDirs() {
@@ -123,7 +123,7 @@ func sockets() ([]string, error) {
 		}
 		all = append(all, some...)
 	}
-	return all, nil
+	return append(all, fallbackSockets()...), nil
 }
 
 func socketsIn(dir string) ([]string, error) {
@@ -163,6 +163,9 @@ func removeStale() {
 // sockets, or into a directory in which nodes of this user create theirs.
 func IsNodeSocket(path string, sockets ...string) bool {
 	path = resolve(path)
+	if isFallback(path) {
+		return true
+	}
 	for _, socket := range slices.Concat(sockets, []string{serviceSocket}) {
 		if socket != "" && (resolve(socket) == path || sameFile(socket, path)) {
 			return true

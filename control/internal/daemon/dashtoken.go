@@ -2,13 +2,37 @@ package daemon
 
 import (
 	"kith/control/internal/exit"
+	"kith/internal/fallback"
 	"kith/internal/safetext"
+	"os"
 )
+
+// statePath returns the path of the state file, or "" if there is none.
+func (d *Daemon) statePath() string {
+	if d.Cluster == nil {
+		return d.Config.StateFile
+	}
+	return fallback.State(d.Cluster.StateFile, d.Cluster.Key)
+}
+
+// dashTokenPath returns dash_token_file, unless that is missing and may not be created. The node only reads a token
+// that exists, so it need not be writable in either place.
+func (d *Daemon) dashTokenPath() string {
+	const suffix = ".dash.token"
+	path, state := d.Config.DashTokenFile, d.statePath()
+	if path == "" || state == "" || !isMissing(path) {
+		return path
+	}
+	if _, err := os.Stat(state + suffix); err == nil && fallback.IsDenied(fallback.Probe(path)) {
+		return state + suffix
+	}
+	return fallback.Choose(path, state, suffix)
+}
 
 // reloadDashToken reads the token of a running dashboard again, and prints the result. Like the certificates, the
 // token does not depend on the configuration file: a mistake in one must not keep the other from being withdrawn.
 func (d *Daemon) reloadDashToken() (changed bool, err error) {
-	path := d.Config.DashTokenFile
+	path := d.dashTokenPath()
 	if path == "" || d.dash == nil || d.dash.URL() == "" {
 		return false, nil
 	}
