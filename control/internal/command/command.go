@@ -83,7 +83,10 @@ func (h Handler) run(ctx context.Context, m *port.Message) ([]byte, error) {
 	cmd.Env = append(os.Environ(), h.environment(m)...)
 	killWithChildren(cmd)
 	cmd.WaitDelay = killDelay
-	err = cmd.Run()
+	err = start(cmd)
+	if err == nil {
+		err = cmd.Wait()
+	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("%s was stopped: %w", h.Args[0], ctx.Err())

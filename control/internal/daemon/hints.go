@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
+	"os"
 	"runtime"
 	"strings"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/control/internal/sandbox"
 	"kith/crypto"
 	"kith/internal/sockerr"
 )
@@ -46,7 +48,7 @@ func listenHint(ctx context.Context, err error, key, means string) string {
 	case sockerr.Is(err, fs.ErrPermission) && runtime.GOOS == "windows":
 		return "Windows has reserved this port, or another program has it for itself" + other
 	case errors.Is(err, fs.ErrPermission) && at.IsValid() && at.Port() < 1024:
-		return "only root may use ports below 1024" + other
+		return "only root may use ports below 1024, or on Linux a service with CAP_NET_BIND_SERVICE, like the supplied system unit" + other
 	case !sockerr.Is(err, syscall.EADDRINUSE) || !at.IsValid():
 		return ""
 	}
@@ -77,17 +79,37 @@ func StartError(ctx context.Context, err error, conf *cluster.Config) error {
 // keyError says that the value of a key, or what it names, cannot be used.
 func keyError(key string, err error) error {
 	name, _, _ := strings.Cut(key, "[")
-	return exit.Errorf(exit.Config, "kith config explain "+name, "config: %s: %w", key, err)
+	return exit.Errorf(exit.Config, "kith config explain "+name, "config: %s: %w", key, sandbox.Explain(err))
 }
 
-// filesHint says how to create a configuration's files if one is missing or has no key.
+// filesHint says how to create a configuration's files if one is missing, unreadable or has no key.
 func filesHint(c *cluster.Config) string {
+	if hint := accessHint(c.CA, c.Cert, c.Key, c.CRL, c.CAKey); hint != "" {
+		return hint
+	}
 	if hint := certhint.Missing(c.Node().CertFiles()); hint != "" {
 		return hint
 	}
 	if c.Open != nil && c.Open.KeyFile != "" {
 		if _, err := crypto.LoadKey(c.Open.KeyFile); errors.Is(err, crypto.ErrBadKey) {
 			return certhint.OpenKey
+		}
+	}
+	return ""
+}
+
+// accessHint explains the first of the files that this process may not read.
+func accessHint(paths ...string) string {
+	for _, path := range paths {
+		file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
+		if err == nil {
+			file.Close()
+		}
+		if e, ok := errors.AsType[*sandbox.Error](sandbox.Explain(err)); ok && path != "" {
+			return e.Advice
+		}
+		if errors.Is(err, fs.ErrPermission) && runtime.GOOS != "windows" {
+			return fmt.Sprintf("this process runs as user %d; run it as the owner of %s, or give the files of the node to this user with chown", os.Geteuid(), path)
 		}
 	}
 	return ""
