@@ -13,21 +13,27 @@ done
 
 test_docker() {
 	systemctl start docker
-	rm -rf /etc/kith && mkdir /etc/kith
-	(cd /etc/kith && kith init --name a --out kith.json && kith init --name b --listen 127.0.0.1:0 --seed 127.0.0.1:24080) >/dev/null 2>&1
-	chown -R 65532 /etc/kith
-	example deploy/README.md#docker &
+	rm -rf /etc/kith
+	example deploy/README.md#docker admin
+	container=$(docker ps --quiet)
+	eventually docker exec "$container" kith health
+	docker exec "$container" kith invite 'kept-*' >/dev/null 2>&1
+	docker rm --force "$container" >/dev/null
+	admin bash -ec "$(text deploy/README.md#docker | tail -n 1)" >/dev/null
 	eventually prints healthy docker ps --filter health=healthy
 	container=$(docker ps --quiet)
 	values[CONTAINER]=$container
-	prints 'members +1, 1 alive' at env 'docker exec CONTAINER kith status'
+	prints 'members +1, 1 alive' at admin 'docker exec CONTAINER kith status'
+	prints 'kept-\*' docker exec "$container" kith invitations
+	eventually docker exec "$container" kith doctor
+	env -C /etc/kith kith init --name b --listen 127.0.0.1:0 --seed 127.0.0.1:24080 >/dev/null 2>&1
 	(cd /etc/kith && exec kith up -c b.json) >/dev/null &
-	eventually kith ping a -n 1
+	eventually kith ping ams-1 -n 1
 	kith leave >/dev/null
 	docker stop "$container" >/dev/null
 	[ "$(docker wait "$container")" = 0 ] || fail "the node has not ended with 0"
 	wait
-	echo "Docker: a member outside reaches the healthy container"
+	echo "Docker: a replaced container is healthy, has its invitations, and is reached from outside"
 }
 
 # start_signer ADDRESS starts a new cluster on this system, with a node that containers can dial at the address.

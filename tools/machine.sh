@@ -13,11 +13,15 @@ trap 'fail "line $LINENO: $BASH_COMMAND"' ERR
 # text ID prints an example of the manual, for the processor of this machine.
 text() { /test/example "$1" | sed "s/amd64/$(dpkg --print-architecture)/"; }
 
-# example ID runs the commands of an example, and prints their output only if they fail.
+# admin COMMAND… runs a command as an ordinary user who may use sudo.
+as_admin=(setpriv --reuid admin --regid admin --init-groups --reset-env)
+admin() { "${as_admin[@]}" "$@"; }
+
+# example ID [RUNNER] runs the commands of an example, and prints their output only if they fail.
 example() {
 	local commands out
 	commands=$(text "$1")
-	out=$(timeout 300 bash -ec "$commands" 2>&1) || fail "the example $1 fails: $out"
+	out=$("${2:-env}" timeout 300 bash -ec "$commands" 2>&1) || fail "the example $1 fails: $out"
 }
 
 # at RUNNER COMMAND [MORE] runs a command that the manual quotes in a sentence or a table. RUNNER runs its arguments,
@@ -35,6 +39,15 @@ prints() {
 	local out
 	out=$("${@:2}" 2>&1) && grep -Eq -- "$1" <<<"$out" && return
 	printf '%s\n%s\n' "$out" "${*:2}: want a line like $1" >&2
+	return 1
+}
+
+# fails CODE PATTERN COMMAND… succeeds if the command exits with that code, and a line of its output matches.
+fails() {
+	local out code=0
+	out=$("${@:3}" 2>&1) || code=$?
+	[ $code = "$1" ] && grep -Eq -- "$2" <<<"$out" && return
+	printf '%s\n%s: exit code %d, want %d and a line like %s\n' "$out" "${*:3}" $code "$1" "$2" >&2
 	return 1
 }
 

@@ -12,15 +12,6 @@ home() { KITH_NODE=home "$@"; }
 app1() { KITH_NODE=app1 "$@"; }
 values=([ADDRESS]=127.0.0.1:24080 [FILE]=home.json)
 
-# fails CODE PATTERN COMMAND… succeeds if the command exits with that code, and a line of its output matches.
-fails() {
-	local out code=0
-	out=$("${@:3}" 2>&1) || code=$?
-	[ $code = "$1" ] && grep -Eq -- "$2" <<<"$out" && return
-	printf '%s\n%s: exit code %d, want %d and a line like %s\n' "$out" "${*:3}" $code "$1" "$2" >&2
-	return 1
-}
-
 start_cluster() {
 	kith init --name home >>log 2>&1
 	at env 'kith init --seed ADDRESS' '--name app1 --listen 127.0.0.1:0' >>log 2>&1

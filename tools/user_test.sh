@@ -16,6 +16,9 @@ systemctl restart "user@$uid" # as a boot does
 eventually prints 'Status: "The only member"' at as_ada 'systemctl --user status kith'
 as_ada systemctl --user reload kith
 prints '^node +laptop$' as_ada kith status
+as_ada sed -i '1a "alow": {},' /home/ada/.config/kith/laptop.json
+fails 1 failed as_ada systemctl --user reload kith
+as_ada sed -i 2d /home/ada/.config/kith/laptop.json
 as_ada systemctl --user disable --now kith
 echo "started as a service of a user"
 

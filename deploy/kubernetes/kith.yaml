@@ -14,6 +14,7 @@ data:
       "local_host": "0.0.0.0:24080",
       "seeds": ["kith-0.kith:24080", "kith-1.kith:24080", "kith-2.kith:24080"],
       "state_file": "/var/lib/kith/state",
+      "access_log": "/var/lib/kith/access.log",
       "dash": "0.0.0.0:24081",
       "dash_token_file": "token"
     }
@@ -117,7 +118,7 @@ spec:
               - secret: {name: kith-dash}
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 16Mi}
-  # for the key, the certificates and the state file
+  # for the key, the certificates, the state file and the access log
   volumeClaimTemplates:
     - metadata:
         name: state

@@ -48,7 +48,7 @@ const (
 var exemptions = []exemption{
 	{"CONTRIBUTING.md", nil, "these commands run the tests"},
 	{"bench/RESULTS.md", nil, measures},
-	{"deploy/README.md", []string{"systemctl edit kith"}, "it starts an editor"},
+	{"deploy/README.md", []string{"sudo systemctl edit kith"}, "it starts an editor"},
 	{"deploy/README.md", []string{"tools/package VERSION", "tools/package --maintainer 'Operations <ops@example.com>' VERSION"}, oneSystem},
 	{"docs/BENCHMARKS.md", nil, measures},
 	{"docs/GRPC.md", []string{"KITH_INTEGRATION=1 go test -v -run TestOutage -count 3 -outages 3s,5s,10s,30s,50s,90s"}, measures},
