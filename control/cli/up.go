@@ -52,7 +52,7 @@ expired, is a copy or is of a replaced CA. If it is revoked, it exits, and only 
 A program that starts its own node passes --while-stdin, so that the node stops with it. With --ignore-signals
 the node also outlasts the signals that a supervisor sends to both, so the program can finish its work.
 
-As a service of systemd it supports Type=notify, ExecReload=kill -HUP $MAINPID and WatchdogSec.
+As a service of systemd it supports Type=notify, WatchdogSec, and kith reload or SIGHUP for ExecReload.
 
 If a certificate is not valid yet, the command waits for the clock. If the files get a new key, it restarts the
 node before the old certificate expires. With --while-stdin it exits in both cases, with 3 and with 1.

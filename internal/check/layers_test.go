@@ -32,6 +32,7 @@ var layers = map[string]int{
 	"kith/internal/disconnect":     0,
 	"kith/internal/endpoint":       0,
 	"kith/internal/evict":          0,
+	"kith/internal/fallback":       1,
 	"kith/internal/feed":           0,
 	"kith/internal/hostname":       0,
 	"kith/internal/httpproxy":      0,

@@ -30,7 +30,7 @@ func (o operations) accessLog(ctx context.Context, _ none) (doc admin.AccessLog,
 		doc.Error = err.Error()
 	}
 	doc.Stream = accesslog.IsStream(n.AccessLog)
-	doc.Path, err = filepath.Abs(n.AccessLog)
+	doc.Path, err = filepath.Abs(cluster.AccessLogOf(n))
 	return doc, err
 }
 

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	"kith/control/internal/opennet"
 	"kith/internal/access"
 	"kith/internal/endpoint"
+	"kith/internal/fallback"
 	"kith/internal/operr"
 )
 
@@ -42,7 +42,7 @@ func Check(conf *cluster.Config) (*cert.Snapshot, error) {
 	}
 	if conf.Open != nil && conf.Open.NodesFile != "" {
 		_, used := opennet.Versions(conf.Open.Discover) // only discv4 and discv5 open the file
-		if err := checkWritable(conf.Open.NodesFile); used && err != nil {
+		if err := fallback.Probe(conf.Open.NodesFile); used && err != nil {
 			return nil, keyError("open.nodes_file", err)
 		}
 	}
@@ -141,22 +141,4 @@ func overlap(a, b string) bool {
 func isMissing(path string) bool {
 	_, err := os.Stat(path)
 	return errors.Is(err, fs.ErrNotExist)
-}
-
-// checkWritable returns why a file can be neither written nor, if it is missing, created.
-func checkWritable(path string) error {
-	if !isMissing(path) {
-		f, err := os.OpenFile(path, os.O_RDWR, 0)
-		if err != nil {
-			return err
-		}
-		return f.Close()
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".kith")
-	if failed, ok := errors.AsType[*fs.PathError](err); ok {
-		return fmt.Errorf("create %s: %w", path, failed.Err)
-	} else if err != nil {
-		return err
-	}
-	return errors.Join(f.Close(), os.Remove(f.Name()))
 }

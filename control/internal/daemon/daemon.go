@@ -11,7 +11,7 @@ package daemon
 //	daemon.go      starts and stops the nodes, the local socket and the dashboard
 //	prepare.go     applies the keys that cluster.Config.Node leaves out
 //	reload.go      applies a changed configuration, and reports one that is not applied
-//	dashtoken.go   reloads the token of the dashboard
+//	dashtoken.go   locates and reloads the token of the dashboard
 //	serve.go       the key serve
 //	forward.go     the key forward
 //	join.go        exit codes and hints for a failed join and a lost identity
@@ -156,7 +156,7 @@ func (d *Daemon) listen(started time.Time) error {
 	} else {
 		id, short = d.Open.Self().IDText(), d.Open.Self().Short()
 	}
-	l, err := admin.Listen(d.Config.Admin, id, short)
+	l, err := admin.ListenOrBeside(d.Config.Admin, d.statePath(), id, short)
 	if err == nil {
 		d.Socket = l.Addr().String()
 	}

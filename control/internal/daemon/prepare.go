@@ -25,6 +25,7 @@ import (
 	"kith/dash"
 	"kith/internal/atomicfile"
 	"kith/internal/buildinfo"
+	"kith/internal/fallback"
 	"kith/internal/secret"
 	"kith/internal/textfile"
 	"kith/lan"
@@ -163,7 +164,7 @@ func serveProgram(
 func (d *Daemon) prepareOpen(lifetime context.Context) error {
 	conf, keyFile := d.Config.Open, d.Config.Open.KeyFile
 	if d.dry && keyFile != "" && isMissing(keyFile) {
-		if err := checkWritable(keyFile); err != nil {
+		if err := fallback.Probe(keyFile); err != nil {
 			return keyError("open.key_file", err)
 		}
 		keyFile = ""
@@ -205,21 +206,22 @@ func OpenKey(path string, note func(string, ...any)) (*crypto.PrivateKey, error)
 func (d *Daemon) prepareDash() (err error) {
 	conf := d.Config
 	d.dash = &dash.Server{Node: d.Cluster, Addr: conf.Dash, Hosts: conf.DashHosts, Metrics: metrics.Handler(d.Cluster), Version: buildinfo.Version()}
-	switch path := conf.DashTokenFile; {
+	path := d.dashTokenPath()
+	switch {
 	case conf.Dash == "" || path == "":
 	case !isMissing(path):
 		d.dash.Token, err = readToken(path)
 	case d.dry:
-		err = checkWritable(path)
+		err = fallback.Advise(fallback.Probe(path))
 	default:
 		d.dash.Token = rand.Text()
 		if err := atomicfile.Create(path, []byte(d.dash.Token+"\n"), 0o600); err != nil {
-			return tokenError(path, fmt.Errorf("create %s: %w", path, err))
+			return tokenError(path, fmt.Errorf("create %s: %w", path, fallback.Advise(err)))
 		}
 		d.note("created %s, the token of the dashboard; kith dash shows the address with it", secret.TokenPath(path))
 	}
 	if err != nil {
-		return tokenError(conf.DashTokenFile, err)
+		return tokenError(path, err)
 	}
 	return nil
 }

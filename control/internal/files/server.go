@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"kith/control/internal/sandbox"
 	"kith/control/internal/tunnel"
 	"kith/internal/accesslog"
 	"kith/internal/safetext"
@@ -38,7 +39,7 @@ type Server struct {
 func (s *Server) Check() error {
 	root, err := os.OpenRoot(s.Dir)
 	if err != nil {
-		return err
+		return sandbox.Explain(err)
 	}
 	return root.Close()
 }
@@ -83,6 +84,9 @@ func (s *Server) serve(ctx context.Context, conn io.ReadWriteCloser) error {
 	if err == nil {
 		r := &record{request: request, began: time.Now()}
 		err = s.answer(ctx, w, r)
+		if disk, ok := errors.AsType[*DiskError](err); ok {
+			disk.Err = sandbox.ExplainAt(s.Dir, plain(disk.Err))
+		}
 		if e := r.entry(err); s.Record != nil && e.Event != "" {
 			s.Record(conn, e)
 		}
