@@ -64,10 +64,14 @@ func (f *authority) isAmbiguous() bool {
 	if f.Dir != "" || !exists(here.CAKeyPath()) || !exists(ofInit.CAPath()) {
 		return false
 	}
+	return !haveSameCAs(here, ofInit)
+}
+
+func haveSameCAs(a, b cert.Dir) bool {
 	// An unreadable file has no CAs, and so differs from a valid one.
-	ours, _ := readPEM(here.CAPath(), cert.DecodeCerts)
-	theirs, _ := readPEM(ofInit.CAPath(), cert.DecodeCerts)
-	return !slices.EqualFunc(ours, theirs, haveSameKey)
+	ours, _ := readPEM(a.CAPath(), cert.DecodeCerts)
+	theirs, _ := readPEM(b.CAPath(), cert.DecodeCerts)
+	return slices.EqualFunc(ours, theirs, haveSameKey)
 }
 
 func haveSameKey(a, b *x509.Certificate) bool {

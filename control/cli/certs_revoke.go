@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/x509"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/internal/safetext"
 )
 
 type certsRevokeCmd struct {
@@ -28,6 +30,7 @@ it to all others. On the machine of the CA, a member that uses the same director
 If a node of this CA runs on this machine, its revocations are added to the list, and a name may also be
 that of a member whose certificate was issued elsewhere. Revocations made at different machines merge.
 
+If neither the working directory nor pki has ca.key, the CA is that of the signer that runs on this machine.
 Without --dir, nothing is revoked if the CA is in doubt: if the working directory and pki have different CAs,
 or if the nodes on this machine know a name only as that of a member with another CA.
 
@@ -71,6 +74,9 @@ func (c *certsRevokeCmd) openIntended(a *app) (cert.Dir, error) {
 			"missing flags: --dir=DIR, because the working directory and pki have different CAs")
 	}
 	isChosen := c.Dir != ""
+	if err := c.findSigner(a); err != nil {
+		return cert.Dir{}, err
+	}
 	dir, err := c.open(a)
 	if err != nil {
 		return dir, err
@@ -89,6 +95,34 @@ func (c *certsRevokeCmd) openIntended(a *app) (cert.Dir, error) {
 	}
 	warnOfOtherIssuers(a, dir, ca.Cert, c.Names)
 	return dir, nil
+}
+
+// findSigner sets c.Dir to the directory of a running signer, if the default has no key. In the directory of a member,
+// only the signers of that member's CA count.
+func (c *certsRevokeCmd) findSigner(a *app) error {
+	local := cert.Dir{Path: defaultCADir()}
+	if c.Dir != "" || exists(local.CAKeyPath()) {
+		return nil
+	}
+	var found []string
+	for _, running := range admin.Running(a.ctx) {
+		dir := cert.Dir{Path: filepath.Dir(running.CAKeyFile)}
+		hasKey := running.CAKeyFile == dir.CAKeyPath() && exists(running.CAKeyFile)
+		isMeant := !exists(local.CAPath()) || haveSameCAs(local, dir)
+		isKnown := slices.ContainsFunc(found, func(path string) bool { return haveSameCAs(cert.Dir{Path: path}, dir) })
+		if hasKey && isMeant && !isKnown {
+			found = append(found, dir.Path)
+		}
+	}
+	if len(found) > 1 {
+		return exit.Errorf(exit.Usage, "--dir names the directory of the CA that has issued the certificate",
+			"missing flags: --dir=DIR, because the signers on this machine have different CAs: %s", strings.Join(found, ", "))
+	}
+	if len(found) == 1 {
+		c.Dir = found[0]
+		a.Note("kith: using the CA of the running signer, in %s", safetext.Quote(c.Dir))
+	}
+	return nil
 }
 
 // membersOfOtherCAs returns the names that running nodes list as members, provided that none of these nodes knows

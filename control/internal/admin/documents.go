@@ -45,6 +45,9 @@ type Status struct {
 	Issuer string      `json:"certificate_issuer,omitempty"`
 	Trusts []TrustedCA `json:"trusts,omitempty"`
 
+	// CAKeyFile is the absolute path of ca_key_file. It is missing without that key, or if the node is of an earlier version.
+	CAKeyFile string `json:"ca_key_file,omitempty"`
+
 	// Health has everything that an operator should know, the most severe first, also while the node is
 	// ready. It is missing if the node is in no cluster or of an earlier version.
 	Health []Problem `json:"health,omitzero"`

@@ -16,6 +16,7 @@ import (
 	"iter"
 	"net"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -157,6 +158,9 @@ func (b *Backend) Status() admin.Status {
 	if b.cluster != nil {
 		s.Version = versionText(b.info.Version)
 		b.cluster.addStatus(&s)
+		if key := b.cluster.node.CAKey; key != "" {
+			s.CAKeyFile, _ = filepath.Abs(key) // empty if the working directory has been deleted
+		}
 	}
 	if ports, err := b.Ports("", "self"); err == nil {
 		s.Ports = ports
