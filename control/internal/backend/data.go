@@ -169,7 +169,11 @@ func (b *Backend) Expose(e admin.Exposed) (p admin.Protection, stop func(), err 
 	if b.cluster == nil { // anyone could use the port in an open network
 		return p, nil, notIn(admin.NetCluster)
 	}
-	return Expose(b.cluster.node, e, b.info, b.info.Admin)
+	x, err := Expose(b.cluster.node, e, b.info, b.info.Admin)
+	if err != nil {
+		return p, nil, err
+	}
+	return x.Protection, x.Close, nil
 }
 
 func (b *Backend) Serve(

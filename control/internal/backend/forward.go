@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,10 +22,7 @@ const (
 )
 
 func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Target, log *tunnel.Log) (wait func()) {
-	entry := &admin.Forward{Listen: ln.String(), To: to.Peer}
-	if to.Port != 0 {
-		entry.To = fmt.Sprint(to.Peer, ":", to.Port)
-	}
+	entry := &admin.Forward{Listen: ln.String(), To: targetText(to)}
 	if to.Resume != nil {
 		to.Resume = to.Resume.Notifying(log.Notice)
 	}
@@ -66,22 +62,9 @@ func (b *Backend) warnIfUnknown(ctx context.Context, to admin.Target, log *tunne
 	if b.cluster == nil || b.cluster.node.AwaitJoin(ctx) != nil || !deadline.Sleep(ctx, unknownAfter) {
 		return
 	}
-	if err := b.checkKnown(ctx, to); err != nil {
+	if _, err := b.checkTarget(ctx, to); err != nil {
 		log.Print(tunnel.Line{Text: fmt.Sprintf("connections to %s will fail for now: %v", to.Peer, err), Warning: true})
 	}
-}
-
-func (b *Backend) checkKnown(ctx context.Context, to admin.Target) error {
-	to, err := b.expandHost(ctx, to)
-	if s := b.service(to); err == nil && s == nil {
-		_, err = b.cluster.find(to.Peer)
-	} else if err == nil && len(s.Providers()) == 0 {
-		return errors.New("no member offers it; kith ports lists the services")
-	}
-	if err != nil {
-		return fmt.Errorf("%s; kith members lists the members", tunnel.Reason(err))
-	}
-	return nil
 }
 
 // forwards are those that are running, for the status. The zero value is ready to use.

@@ -25,8 +25,8 @@ import (
 var discard = slog.New(slog.DiscardHandler)
 
 // Check returns why Start would fail, unless the cause lies outside the configuration, like an address that
-// another program uses. It leaves no file and opens no socket. The certificates are nil if there is an error,
-// no cluster, or an invitation that has yet to be used.
+// another program uses. It also rejects a missing directory, which Start tolerates. It leaves no file and opens
+// no socket. The certificates are nil if there is an error, no cluster, or an invitation that has yet to be used.
 func Check(conf *cluster.Config) (*cert.Snapshot, error) {
 	uncertified, err := conf.CheckInvitation()
 	if err != nil {

@@ -76,7 +76,6 @@ func TestCheck_RejectsWhatCannotStart(t *testing.T) {
 		{dash + `"dash_token_file": "missing/token"`, "dash_token_file: create missing/token"},
 		{dash + `"dash_token_file": "x", "open": {"key_file": "x"}`, "must not be the file of dash_token_file"},
 		{`"serve": [{"port": 1, "mode": "send", "command": ["./missing"]}]`, "serve[0]: "},
-		{`"serve": [{"port": 1, "files": "missing"}]`, "serve[0]: "},
 		{`"serve": [{"port": 1, "files": "short"}]`, "serve[0]: "},
 		{ports(256), "shorten the names of the ports"},
 		{`"open": {"key_file": "missing/key"}`, "open.key_file: create missing/key"},

@@ -69,7 +69,7 @@ type Daemon struct {
 
 	reloader *reloader // nil after Attach
 	served   map[uint16]servedPort
-	forwards []forward
+	forwards []*forward
 	proxy    configuredProxy
 }
 
@@ -88,7 +88,7 @@ func (d *Daemon) Start(ctx context.Context) (err error) {
 		return err
 	}
 	for i, entry := range d.forwardEntries() {
-		if err := d.openForward(ctx, i, entry); err != nil {
+		if err := d.openForward(ctx, i, entry, lenient); err != nil {
 			return err
 		}
 	}
@@ -120,7 +120,7 @@ func (d *Daemon) Attach(ctx context.Context) {
 		d.warn("this node has no dashboard: %v", err)
 	}
 	for i, entry := range d.forwardEntries() {
-		if err := d.openForward(ctx, i, entry); err != nil {
+		if err := d.openForward(ctx, i, entry, lenient); err != nil {
 			d.warn("this node runs without %v", err)
 		}
 	}

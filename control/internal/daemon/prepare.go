@@ -49,7 +49,11 @@ func (d *Daemon) prepare() error {
 		}
 		return d.prepareOpen(lifetime)
 	}
-	if err := checkForwards(d.Config); err != nil {
+	how := lenient
+	if d.dry {
+		how = strict
+	}
+	if err := d.checkForwards(d.Config, how); err != nil {
 		return err
 	}
 	if err := d.newNode(); err != nil {
@@ -60,7 +64,7 @@ func (d *Daemon) prepare() error {
 			return err
 		}
 	}
-	if err := d.openServed(d.Config); err != nil {
+	if err := d.openServed(d.Config, how); err != nil {
 		return err
 	}
 	if err := d.prepareProxy(); err != nil {
@@ -107,7 +111,7 @@ func Prepare(lifetime context.Context, n *cluster.Node, conf *cluster.Config, ow
 		return err
 	}
 	for i, s := range conf.Serve {
-		if _, err := servePort(lifetime, n, s, own, append(sockets, conf.Admin)...); err != nil {
+		if _, err := servePort(lifetime, n, s, lenient, own, append(sockets, conf.Admin)...); err != nil {
 			return serveError(i, err)
 		}
 	}

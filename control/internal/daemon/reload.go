@@ -198,8 +198,8 @@ func (d *Daemon) reloadFile(ctx context.Context) (doc admin.Reloaded, err error)
 	return doc, d.apply(d.withLiveKeys(now))
 }
 
-// apply begins with the steps that can fail. Old entries are closed before the rules change and new ones are opened
-// afterwards, so that each runs only under the rules of its own file.
+// apply begins with the steps that can fail. Old entries are closed or held before the rules change and new ones are
+// opened afterwards, so that each runs only under the rules of its own file.
 func (d *Daemon) apply(next *cluster.Config) error {
 	err := d.checkServed(next)
 	if err == nil {
@@ -209,11 +209,13 @@ func (d *Daemon) apply(next *cluster.Config) error {
 	if err != nil {
 		return fmt.Errorf("the node keeps its configuration: %w", err)
 	}
-	d.closeServed(next.Serve)
+	held := d.holdMoved(next.Serve)
+	d.closeServed(slices.Concat(next.Serve, held))
 	err = d.Cluster.ReloadRules(next)
 	if err == nil {
-		err = d.openServed(next)
+		err = d.openServed(next, strict)
 	}
+	d.closeServed(next.Serve) // the ports that are still held after an error
 	next.Serve = slices.DeleteFunc(slices.Clone(next.Serve), func(s cluster.Serve) bool { return !d.serves(s) })
 	d.reloader.applied = next
 	if err != nil {

@@ -141,6 +141,23 @@ func TestReload_ChangesOnlyWhatHasChanged(t *testing.T) {
 	}
 }
 
+func TestReload_NewAddressKeepsConnections(t *testing.T) {
+	r := newReloadRig(t, `"serve": [{"port": 1, "address": ECHO}]`)
+	kept, excluded := r.open(r.b.Dial(t.Context(), "a:1")), r.open(r.c.Dial(t.Context(), "a:1"))
+	must(t, r.reload(`"allow": {"1": ["b"]}, "serve": [{"port": 1, "address": "unix:new.sock"}]`))
+	must(t, echo(kept, []byte("x")))
+	if echo(excluded, []byte("x")) == nil {
+		t.Error("a member that has lost access keeps its connection")
+	}
+	if _, err := r.b.Dial(t.Context(), "a:1"); err == nil || !strings.Contains(err.Error(), "new.sock") {
+		t.Errorf("Dial = %v, want the error of the new address", err)
+	}
+	must(t, r.reload(`"serve": []`))
+	if echo(kept, []byte("x")) == nil {
+		t.Error("a connection to the old address outlasts its port")
+	}
+}
+
 func TestReload_InvalidFileChangesNothing(t *testing.T) {
 	r := newReloadRig(t, twoPorts)
 	_, err := r.Cluster.Listen(9, "of a command")

@@ -20,44 +20,85 @@ import (
 
 // A servedPort is an entry of the key serve whose port is open.
 type servedPort struct {
-	entry cluster.Serve
-	stop  func()
+	entry    cluster.Serve
+	exposure *backend.Exposure // nil for a program
+	stop     func()
 }
 
 func (p servedPort) is(s cluster.Serve) bool { return reflect.DeepEqual(p.entry, s) }
+
+// movesTo reports whether s differs only in the address of the service.
+func (p servedPort) movesTo(s cluster.Serve) bool {
+	if p.entry.Address == "" || p.entry.Address == s.Address {
+		return false
+	}
+	p.entry.Address = s.Address
+	return p.is(s)
+}
 
 func (d *Daemon) serves(s cluster.Serve) bool { return d.served[s.Port].is(s) }
 
 func serveError(i int, err error) error { return keyError(fmt.Sprintf("serve[%d]", i), err) }
 
+// A strictness says what happens if a served directory or the address of a forward is absent.
+type strictness bool
+
+const (
+	strict  strictness = true  // it is an error, because a person waits for the result of a check or a reload
+	lenient strictness = false // it is a problem until it appears, because the repair may need the node's other ports
+)
+
 // servePort connects a port with a program, a service or a directory.
-func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, own *ownfiles.Set, sockets ...string) (stop func(), err error) {
+func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, how strictness, own *ownfiles.Set, sockets ...string) (servedPort, error) {
 	if s.Command != nil {
-		return func() { n.Unhandle(s.Port) }, serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
+		err := serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
+		return servedPort{entry: s, stop: func() { n.Unhandle(s.Port) }}, err
 	}
 	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-	p, stop, err := backend.Expose(n, e, backend.Info{Private: own.Private}, sockets...)
-	if err == nil && len(p.Withheld)+len(p.ReadOnly) > 0 {
+	x, err := backend.Expose(n, e, backend.Info{Private: own.Private, MayBeAbsent: how == lenient}, sockets...)
+	if err != nil {
+		return servedPort{}, err
+	}
+	if p := x.Protection; len(p.Withheld)+len(p.ReadOnly) > 0 {
 		cmp.Or(n.Logger, slog.Default()).Warn("the served directory has files of the node, which are protected from members",
 			"port", s.Port, "dir", s.Files, "withheld", files.Summary(p.Withheld), "read_only", files.Summary(p.ReadOnly))
 	}
-	return stop, err
+	return servedPort{entry: s, exposure: x, stop: x.Close}, nil
 }
 
 // openServed opens the entries that are not open yet. It continues after an error, and returns the first.
-func (d *Daemon) openServed(conf *cluster.Config) (first error) {
+func (d *Daemon) openServed(conf *cluster.Config, how strictness) (first error) {
 	for i, s := range conf.Serve {
 		if d.serves(s) {
 			continue
 		}
-		stop, err := servePort(d.reloader.lifetime, d.Cluster, s, d.Own, conf.Admin)
+		var err error
+		p, isHeld := d.served[s.Port]
+		if isHeld {
+			p.entry = s
+			err = p.exposure.Redirect(s.Address)
+		} else {
+			p, err = servePort(d.reloader.lifetime, d.Cluster, s, how, d.Own, conf.Admin)
+		}
 		if err != nil {
 			first = cmp.Or(first, serveError(i, err))
 			continue
 		}
-		d.served[s.Port] = servedPort{s, stop}
+		d.served[s.Port] = p
 	}
 	return first
+}
+
+// holdMoved makes new connections wait at the ports whose service has another address in the entries, until
+// openServed. It returns their present entries.
+func (d *Daemon) holdMoved(entries []cluster.Serve) (held []cluster.Serve) {
+	for _, p := range d.served {
+		if slices.ContainsFunc(entries, p.movesTo) {
+			p.exposure.Hold()
+			held = append(held, p.entry)
+		}
+	}
+	return held
 }
 
 // closeServed closes the ports that are not among the entries, and resets their connections.
@@ -103,11 +144,11 @@ func (d *Daemon) checkServed(conf *cluster.Config) error {
 		if slices.ContainsFunc(others, func(p port.Port) bool { return p.Number == s.Port }) {
 			return serveError(i, errors.New("another program serves this port; stop it first"))
 		}
-		stop, err := servePort(d.reloader.lifetime, trial, s, d.Own, conf.Admin)
+		p, err := servePort(d.reloader.lifetime, trial, s, strict, d.Own, conf.Admin)
 		if err != nil {
 			return serveError(i, err)
 		}
-		stop()
+		p.stop()
 		adds = true
 	}
 	if adds {

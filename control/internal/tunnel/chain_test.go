@@ -39,7 +39,8 @@ func newChain(t *testing.T, limit int) *chain {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.loops.Go(func() { Serve(t.Context(), ln, limit, To(service.Addr().String())) })
+	toService := To(ServiceDialer(new(net.Dialer).DialContext, "tcp", service.Addr().String()))
+	c.loops.Go(func() { Serve(t.Context(), ln, limit, toService) })
 	t.Cleanup(func() {
 		c.loops.Wait()
 		c.mux.Close()

@@ -156,6 +156,8 @@ func (l *Listener) acceptLoop(s listeningSocket) {
 		case err == nil:
 			delay = firstAcceptDelay
 			l.offer(newSocket(c.(systemConn), l.report))
+		case errors.Is(err, net.ErrClosed):
+			return
 		case interrupted:
 		case l.ctx.Err() == nil:
 			if delay == firstAcceptDelay { // further attempts are for the same connection

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"kith/internal/endpoint"
 	"kith/internal/operr"
 	"kith/port"
 )
@@ -72,7 +71,7 @@ func Fail(c Conn, err error) {
 
 // Forward returns a handler for Serve that joins each connection with one from dial. The listener reports the
 // failures, with the target as the user has typed it.
-func Forward(target string, dial func(context.Context) (Conn, error)) func(context.Context, Conn) {
+func Forward(target string, dial Dialer) func(context.Context, Conn) {
 	return func(ctx context.Context, c Conn) {
 		remote, err := dial(ctx)
 		if err == nil {
@@ -95,21 +94,35 @@ func Forward(target string, dial func(context.Context) (Conn, error)) func(conte
 // the caller, which waits 5 seconds by default, still receives the reason.
 const dialTimeout = 4 * time.Second
 
-// To returns a handler for Serve that connects to a TCP address of this machine or its network, or to unix:PATH.
-// It does not use the connection before the service has accepted it, so that a caller of a deferred port can try
-// another member.
-func To(address string) func(context.Context, Conn) {
-	network := "tcp"
-	if path, ok := endpoint.Unix(address); ok {
-		network, address = "unix", path
+// A Dialer opens the next connection of a tunnel.
+type Dialer func(context.Context) (Conn, error)
+
+// A NetDialer is like net.Dialer.DialContext. Its connections must implement Conn.
+type NetDialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+// ServiceDialer returns a Dialer for a service of this machine or its network.
+func ServiceDialer(dial NetDialer, network, address string) Dialer {
+	return func(ctx context.Context) (Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		c, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return c.(Conn), nil
 	}
+}
+
+// To returns a handler for Serve that connects to a service. It does not use the connection before the service has
+// accepted it, so that a caller of a deferred port can try another member.
+func To(dial Dialer) func(context.Context, Conn) {
 	return func(ctx context.Context, c Conn) {
-		target, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
+		target, err := dial(ctx)
 		switch {
 		case err == nil:
 			// Both programs have received the error. It is not counted for the port, because healthy
 			// clients and servers reset connections too.
-			_ = Join(ctx, c, target.(Conn))
+			_ = Join(ctx, c, target)
 		case ctx.Err() != nil:
 			Reset(c, errStopped)
 		default:

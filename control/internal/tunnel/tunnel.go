@@ -10,8 +10,9 @@
 // when the service failed.
 //
 // stream.go has the connection between the command and its node, and socket.go the connections at both ends.
-// listen.go opens local TCP ports, unix.go Unix sockets, and pass.go hands them to another process. serve.go
-// accepts connections, and log.go prints their failures and the notices of notice.go.
+// listen.go opens local TCP ports, unix.go Unix sockets, and pass.go hands them to another process. absent.go
+// handles addresses that come and go. serve.go accepts connections, and log.go prints their failures and the
+// notices of notice.go.
 package tunnel
 
 import (

@@ -39,13 +39,23 @@ func CheckPath(path string) error {
 	return err
 }
 
-// listenUnix creates a socket that only its owner can use. It replaces that of a process that has exited.
 func listenUnix(path string, report func(error)) (*Listener, error) {
 	if strings.HasPrefix(path, "@") { // on Linux that would be an abstract socket, which has no mode
 		path = "./" + path
 	}
-	if err := CheckPath(path); err != nil {
+	s, created, err := createSocket(path)
+	if err != nil {
 		return nil, err
+	}
+	l := &Listener{sockets: []listeningSocket{s}, report: report, path: path, file: created}
+	l.start()
+	return l, nil
+}
+
+// createSocket creates a socket that only its owner can use. It replaces that of a process that has exited.
+func createSocket(path string) (listeningSocket, os.FileInfo, error) {
+	if err := CheckPath(path); err != nil {
+		return nil, nil, err
 	}
 	s, err := bindPrivate(path)
 	if sockerr.Is(err, syscall.EADDRINUSE) && isAbandoned(path) {
@@ -54,16 +64,14 @@ func listenUnix(path string, report func(error)) (*Listener, error) {
 		}
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	created, err := os.Lstat(path)
 	if err != nil {
 		s.Close()
-		return nil, err
+		return nil, nil, err
 	}
-	l := &Listener{sockets: []listeningSocket{s}, report: report, path: path, file: created}
-	l.start()
-	return l, nil
+	return s, created, nil
 }
 
 func isAbandoned(path string) bool {
@@ -76,11 +84,13 @@ func isAbandoned(path string) bool {
 
 // removeFile removes the file of a Unix socket, unless another process has replaced it.
 func (l *Listener) removeFile() error {
-	if l.file == nil {
-		return nil
-	}
-	if now, err := os.Lstat(l.path); err != nil || !os.SameFile(now, l.file) {
+	if l.file == nil || !l.hasFile() {
 		return nil
 	}
 	return os.Remove(l.path)
+}
+
+func (l *Listener) hasFile() bool {
+	now, err := os.Lstat(l.path)
+	return err == nil && os.SameFile(now, l.file)
 }

@@ -1,0 +1,181 @@
+package backend
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/cluster"
+	"kith/cluster/clustertest"
+	"kith/control/internal/admin"
+	"kith/internal/parts"
+)
+
+// wantState checks the only part of a node, which is "untried", "up", "down" or "removed".
+func wantState(t *testing.T, n *cluster.Node, when, want string) {
+	t.Helper()
+	got := "untried"
+	states := parts.Of(n).States()
+	switch {
+	case len(states) == 0:
+		got = "removed"
+	case states[0].Err != nil:
+		got = "down"
+	case states[0].Reached:
+		got = "up"
+	}
+	if got != want || len(states) > 1 {
+		t.Errorf("%s, the part is %s, want %s: %+v", when, got, want, states)
+	}
+}
+
+// A serviceRig exposes port 1 of a node at its port 80, so that the service runs in virtual time.
+type serviceRig struct {
+	*Exposure
+	t     *testing.T
+	dials atomic.Int32
+	drops atomic.Bool // whether dials get no answer
+}
+
+func newServiceRig(t *testing.T) *serviceRig {
+	r := &serviceRig{t: t}
+	n := clustertest.Start(t, nil, "host").Node("host")
+	x, err := Expose(n, admin.Exposed{Port: 80, Address: "self:1"}, Info{Dial: r.dial})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(x.Close)
+	r.Exposure = x
+	return r
+}
+
+func (r *serviceRig) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	r.dials.Add(1)
+	if r.drops.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return r.node.Dial(ctx, address)
+}
+
+// call connects to the exposed port.
+func (r *serviceRig) call(wantSuccess bool) {
+	r.t.Helper()
+	c, err := r.node.Dial(r.t.Context(), "self:80")
+	if (err == nil) != wantSuccess {
+		r.t.Errorf("Dial = %v, want success: %v", err, wantSuccess)
+	}
+	if err == nil {
+		c.Close()
+	}
+}
+
+func offerStream(t *testing.T, n *cluster.Node, number uint16) {
+	t.Helper()
+	ln, err := n.Listen(number, "web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			c.Close()
+		}
+	}()
+}
+
+func TestOrigin_ServiceIsRetriedOnlyWhileDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newServiceRig(t)
+		time.Sleep(time.Minute)
+		wantState(t, r.node, "without a call", "untried")
+		r.call(false)
+		wantState(t, r.node, "after a call", "down")
+		time.Sleep(6 * time.Minute)
+		wantState(t, r.node, "long after the call", "down")
+		if got := r.node.Ports()[0].Stats.Errors; got != 1 {
+			t.Errorf("the port counts %d errors, want only that of the call", got)
+		}
+
+		offerStream(t, r.node, 1)
+		time.Sleep(3 * time.Second)
+		wantState(t, r.node, "after the repair", "up")
+		r.dials.Store(0)
+		time.Sleep(time.Minute)
+		if got := r.dials.Load(); got != 0 {
+			t.Errorf("the working service was dialled %d times", got)
+		}
+
+		r.node.Unhandle(1)
+		parts.Of(r.node).Probe(t.Context())
+		wantState(t, r.node, "after a probe", "down")
+		r.Close()
+		wantState(t, r.node, "after Close", "removed")
+	})
+}
+
+func TestOrigin_IgnoresOvertakenAndCancelledDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newServiceRig(t)
+		offerStream(t, r.node, 1)
+		r.drops.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		parts.Of(r.node).Probe(ctx)
+		wantState(t, r.node, "after a cancelled probe", "untried")
+
+		time.AfterFunc(time.Second, func() {
+			r.drops.Store(false)
+			r.call(true)
+		})
+		r.call(false)
+		wantState(t, r.node, "after the timeout of the earlier dial", "up")
+	})
+}
+
+func TestExposure_HoldsConnectionsUntilRedirect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newServiceRig(t)
+		offerStream(t, r.node, 2)
+		r.call(false)
+		r.Hold()
+		go r.call(true)
+		time.Sleep(time.Second)
+		if err := r.Redirect("self:2"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		wantState(t, r.node, "at the new address", "up")
+
+		r.Hold()
+		time.AfterFunc(time.Second, r.Close)
+		r.call(false)
+	})
+}
+
+func TestOrigin_DirectoryComesAndGoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.Start(t, nil, "host").Node("host")
+		dir := filepath.Join(t.TempDir(), "disk")
+		x, err := Expose(n, admin.Exposed{Port: 21, Folder: dir}, Info{MayBeAbsent: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer x.Close()
+		wantState(t, n, "at the start", "down")
+		after := func(err error, want string) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(6 * time.Second)
+			wantState(t, n, "after the change", want)
+		}
+		after(os.Mkdir(dir, 0o700), "up")
+		after(os.Remove(dir), "down")
+	})
+}

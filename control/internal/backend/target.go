@@ -1,0 +1,113 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/tunnel"
+	"kith/gossip"
+	"kith/internal/deadline"
+	"kith/internal/parts"
+	"kith/node"
+	"kith/port"
+)
+
+// targetInterval is how often the target of a forward is looked up. That sends nothing.
+const targetInterval = time.Second
+
+// ForwardPart describes one end of a forward for the table of a node.
+func ForwardPart(kind parts.Kind, listen string, to admin.Target) parts.Part {
+	return parts.Part{Kind: kind, Address: listen, To: targetText(to)}
+}
+
+// targetText returns the target of a forward in the form of the configuration.
+func targetText(to admin.Target) string {
+	if to.Port == 0 {
+		return to.Peer
+	}
+	return fmt.Sprint(to.Peer, ":", to.Port)
+}
+
+// WatchTarget reports to the node of the cluster whether a member offers the target of a forward, until ctx is cancelled.
+func (b *Backend) WatchTarget(ctx context.Context, listen string, to admin.Target) {
+	state := parts.Of(b.cluster.node).Add(ForwardPart(parts.Target, listen, to))
+	defer state.Remove()
+	for isGuest := false; ctx.Err() == nil; deadline.Sleep(ctx, deadline.Align(targetInterval)) {
+		m, err := b.checkTarget(ctx, to)
+		if m.State != gossip.Unknown { // a guest can sleep for longer than the node remembers it
+			isGuest = m.Guest
+		}
+		if isGuest && !isPresent(m) {
+			err = nil
+		}
+		state.Set(err)
+	}
+}
+
+var noMember = gossip.Member{State: gossip.Unknown}
+
+// checkTarget returns why no member would accept a connection, and the member if the target names a known one.
+func (b *Backend) checkTarget(ctx context.Context, to admin.Target) (gossip.Member, error) {
+	to, err := b.expandHost(ctx, to)
+	if err != nil {
+		return noMember, unknownTarget(err)
+	}
+	s := b.service(to)
+	if s == nil {
+		return b.cluster.checkMember(to)
+	}
+	if !slices.ContainsFunc(s.Providers(), b.cluster.providesStream) {
+		return noMember, errors.New("no member offers it; kith ports lists the services")
+	}
+	return noMember, nil
+}
+
+func unknownTarget(err error) error {
+	return fmt.Errorf("%s; kith members lists the members", tunnel.Reason(err))
+}
+
+func (c *clusterNetwork) checkMember(to admin.Target) (gossip.Member, error) {
+	ref, err := c.find(to.Peer)
+	if err != nil {
+		return noMember, unknownTarget(err)
+	}
+	m := c.currentOrPast(ref.ID)
+	isReplaced := ref.Generation != 0 && ref.Generation != m.Generation
+	switch {
+	case !isPresent(m) || isReplaced:
+		return m, fmt.Errorf("%s has left or has failed; kith members lists the members", to.Peer)
+	case !hasStream(m, to.Port):
+		return m, fmt.Errorf("%s has no port %d of mode stream; kith ports lists the ports", to.Peer, to.Port)
+	}
+	return m, nil
+}
+
+// currentOrPast returns a member with the state Unknown if there is none.
+func (c *clusterNetwork) currentOrPast(id node.ID) gossip.Member {
+	m, isCurrent := c.node.Member(id)
+	if isCurrent {
+		return m
+	}
+	for _, past := range c.node.Past() {
+		if past.ID == id {
+			return past
+		}
+	}
+	return m
+}
+
+func (c *clusterNetwork) providesStream(p cluster.Provider) bool {
+	m, _ := c.node.Member(p.Member.ID) // one that has just been removed has no ports
+	return hasStream(m, p.Port)
+}
+
+func isPresent(m gossip.Member) bool { return m.State == gossip.Alive || m.State == gossip.Suspect }
+
+func hasStream(m gossip.Member, number uint16) bool {
+	return slices.ContainsFunc(m.Ports, func(p gossip.Port) bool { return p.Number == number && port.Mode(p.Mode) == port.Stream })
+}
