@@ -138,12 +138,22 @@ func beside(stateFile, suffix string) string {
 }
 
 // CertFiles returns the certificate files, as the node loads them. They are beside the state file if an invitation has
-// replaced an identity on a read-only disk.
+// replaced an identity on a read-only disk, or has added one for a second process.
 func (n *Node) CertFiles() *cert.Files { return n.identityFiles().Files }
 
 func (n *Node) identityFiles() enroll.Files {
-	files := &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
-	return enroll.Files{Files: files, State: n.statePath()}.InUse()
+	if !n.slot.isAdditional() {
+		return n.configuredFiles().InUse()
+	}
+	files := n.configuredFiles()
+	files.State = n.slot.configured.State
+	return files.Slot(n.slot.number)
+}
+
+func (n *Node) configuredFiles() enroll.Files {
+	state := cmp.Or(n.StateFile, beside(n.Key, ".state"))
+	files := &cert.Files{CA: n.CA, Cert: n.Cert, Key: n.Key, CRL: n.CRL, Extended: beside(state, ".crt"), Logger: n.Logger}
+	return enroll.Files{Files: files, State: state}
 }
 
 // Certificate returns the certificate that the node uses. The error is the reason why changed

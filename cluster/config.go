@@ -83,6 +83,7 @@ type Config struct {
 	Warnings []Problem
 
 	parsed config.Config // also knows where each value came from
+	slot   slot          // see Join
 }
 
 // Open is the section about an open network, which any node may join. docs/CONFIG.md explains its
@@ -203,7 +204,13 @@ func (c *Config) InCluster() bool { return c.internal().InCluster() }
 
 // Paths returns the paths of the node's own files that the keys name, and those at which a new file would replace
 // its key at the next start. The files need not exist. A program that serves files should withhold them.
-func (c *Config) Paths() []string { return c.internal().Paths() }
+func (c *Config) Paths() []string {
+	paths := c.internal().Paths()
+	if c.slot.isAdditional() && c.parsed.Admin != "" { // Join has replaced it
+		paths = append(paths, c.parsed.Admin)
+	}
+	return paths
+}
 
 // CheckFiles opens the certificate files and reads the key of the open network. Unreadable files,
 // and a file that one key reads and another overwrites, are reported as a *ConfigError. Only Start and

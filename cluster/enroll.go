@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"kith/cert"
@@ -16,6 +17,7 @@ import (
 	"kith/cluster/internal/invite"
 	"kith/cluster/internal/statefile"
 	"kith/internal/joinrules"
+	"kith/internal/operr"
 	"kith/mtls"
 	"kith/node"
 )
@@ -24,7 +26,8 @@ import (
 // addresses as ListenAddr. Change its fields as needed, and call Start.
 //
 // The first call creates node.key in dir, and writes the certificates that it receives to node.crt and ca.pem.
-// Later calls find them there, so a program can call Join at each start. [Joiner.Prepare] has the rules.
+// Later calls find them there, so a program can call Join at each start. With the token of a fleet, several
+// processes can share dir, and each becomes a member. [Joiner.Prepare] has the rules.
 // Join tries again after temporary failures until ctx is cancelled. Rejections are an [*InvitationError].
 //
 // The node stops by itself if it loses its identity, with [ErrIdentityLost] or [ErrSuperseded]. Watch [Node.Done],
@@ -97,16 +100,23 @@ type Admission struct {
 // Explicit if the signer has already revoked the old certificate to free its name. Prepare tries again after temporary
 // failures until ctx is cancelled. With an invitation, n stops like a node of [Join].
 //
+// If a running node uses the identity, n replaces that node only if Name or its own single-use token names it. With
+// the token of a fleet, n otherwise gets an additional identity beside the state file, which later starts reuse; see
+// [Node.CertFiles]. With another token or with Explicit, Prepare or Start fails with [ErrIdentityInUse]. While any
+// identity in the directory is revoked, only an explicit join succeeds. Prepare reserves the identity for this
+// process, so start one node before you prepare the next.
+//
 // Without an invitation, the result is nil, nil unless the certificate has expired. If that did not come from an
 // invitation, Prepare waits neither for seeds nor for signers, because the cluster may not extend certificates.
 func (j *Joiner) Prepare(ctx context.Context, n *Node) (*Admission, error) {
 	n.rejoin = j.rejoiner(n)
+	defer n.slot.reservation.Cancel() // that of an earlier call
+	if j.Invitation != "" {
+		return j.prepareSlot(ctx, n)
+	}
 	job, err := j.examine(n)
-	switch {
-	case j.Invitation == "" && (err != nil || job.action() == enroll.Keep): // Start reports any problem
+	if err != nil || job.action() == enroll.Keep { // Start reports any problem
 		return nil, nil
-	case err != nil:
-		return nil, err
 	}
 	return job.run(ctx)
 }
@@ -125,10 +135,13 @@ type joinJob struct {
 }
 
 // examine reads the token and the files. It opens no socket.
-func (j *Joiner) examine(n *Node) (_ *joinJob, err error) {
-	job := &joinJob{Joiner: j, node: n, files: n.identityFiles()}
+func (j *Joiner) examine(n *Node) (*joinJob, error) { return j.examineFiles(n, n.identityFiles()) }
+
+func (j *Joiner) examineFiles(n *Node, files enroll.Files) (_ *joinJob, err error) {
+	job := &joinJob{Joiner: j, node: n, files: files}
 	if j.Invitation != "" {
-		if err := job.check(); err != nil {
+		job.token, err = j.check(n)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -247,6 +260,9 @@ func ParseToken(text string) (token string, reusable bool, err error) {
 }
 
 func parseInvitation(text string) (*invite.Token, error) {
+	if strings.TrimSpace(text) == "" {
+		return nil, &InvitationError{Reason: RefusedMalformed, Err: operr.New("the invitation is not set: its token is empty", invite.ErrToken)}
+	}
 	token, err := invite.ParseToken(text)
 	if err != nil {
 		return nil, &InvitationError{Reason: RefusedMalformed, Err: err}
@@ -254,19 +270,20 @@ func parseInvitation(text string) (*invite.Token, error) {
 	return token, nil
 }
 
-// check sets the token.
-func (j *joinJob) check() (err error) {
-	if j.token, err = parseInvitation(j.Invitation); err != nil {
-		return err
+// check returns the token.
+func (j *Joiner) check(n *Node) (*invite.Token, error) {
+	token, err := parseInvitation(j.Invitation)
+	if err != nil {
+		return nil, err
 	}
-	if n := j.node; n.CA == "" || n.Cert == "" || n.Key == "" {
-		return errors.New("cluster: join: CA, Cert and Key must be the paths of the files to write")
+	if n.CA == "" || n.Cert == "" || n.Key == "" {
+		return nil, errors.New("cluster: join: CA, Cert and Key must be the paths of the files to write")
 	}
 	if j.Name != "" && !joinrules.ValidName(j.Name) {
 		const rule = "the requested name must be 1 to 63 lower-case letters, digits and inner hyphens, and not self, ca or service"
-		return invitationError(invite.Refuse(invite.BadName, "", rule), j.token, nil)
+		return nil, invitationError(invite.Refuse(invite.BadName, "", rule), token, nil)
 	}
-	return j.node.checkSecrets()
+	return token, n.checkSecrets()
 }
 
 func (j *joinJob) otherCA() error {
@@ -281,7 +298,7 @@ func (j *joinJob) otherCA() error {
 func (j *joinJob) joinFirst(ctx context.Context) (_ *Admission, err error) {
 	j.files, err = j.files.Writable()
 	if err != nil {
-		return nil, fmt.Errorf("cluster: join: the directory of the certificate or that of the state file must be writable: %w", err)
+		return nil, fmt.Errorf("cluster: join: the directory of the certificate or that of state_file must be writable: %w", err)
 	}
 	return j.join(ctx)
 }
@@ -291,7 +308,7 @@ func (j *joinJob) replace(ctx context.Context) (*Admission, error) {
 	if _, err := j.files.NewKey(); err != nil {
 		substitute, ok := j.files.Substitute()
 		if !ok {
-			return nil, fmt.Errorf("cluster: join: %s needs a new key, so its directory or that of the state file must be writable: %w", j.own.Name, err)
+			return nil, fmt.Errorf("cluster: join: %s needs a new key, so its directory or that of state_file must be writable: %w", j.own.Name, err)
 		}
 		j.files = substitute
 	}
@@ -341,6 +358,9 @@ func (j *joinJob) offerReplacement(ctx context.Context, kept *Admission) (*Admis
 
 // join uses the invitation. A key without a certificate can be revoked too, if the certificate was deleted or never arrived.
 func (j *joinJob) join(ctx context.Context) (*Admission, error) {
+	if err := j.checkOtherSlots(ctx, true); err != nil {
+		return nil, err
+	}
 	a, err := j.certify(ctx)
 	e, ok := errors.AsType[*InvitationError](err)
 	if !ok || e.Reason != RefusedRevoked || enroll.Decide(enroll.Revoked, j.own.Token, j.Explicit) != enroll.Replace {

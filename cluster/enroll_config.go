@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -17,6 +16,8 @@ import (
 	"kith/cluster/internal/config"
 	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/invite"
+	"kith/cluster/internal/statefile"
+	"kith/internal/operr"
 	"kith/internal/sockerr"
 	"kith/internal/textfile"
 )
@@ -24,6 +25,8 @@ import (
 // Join gets a valid certificate for the node of the configuration, as [Joiner.Prepare] does: with its invitation,
 // or by the renewal of an expired one. It adds the members that the invitation names to Seeds, so call it before
 // [Config.Node]. retrying is [Joiner.Retrying]. The result is nil if there is nothing to do.
+//
+// A process that gets an additional identity also gets its own Admin and access log, and a free port if ListenAddr is in use.
 func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*InvitationError)) (*Admission, error) {
 	return c.join(ctx, log, Joiner{Retrying: retrying})
 }
@@ -42,6 +45,9 @@ func (c *Config) join(ctx context.Context, log *slog.Logger, j Joiner) (*Admissi
 	if err != nil {
 		return nil, err
 	}
+	if token == "" && c.InvitationFile != "" {
+		c.addSeeds(statefile.Peek(c.Node().statePath()).Seeds)
+	}
 	n := c.Node()
 	n.Logger = log
 	if err := n.Invitations().RenewOwn(); err != nil { // another signer may still do it
@@ -49,15 +55,49 @@ func (c *Config) join(ctx context.Context, log *slog.Logger, j Joiner) (*Admissi
 	}
 	j.Invitation, j.Name = token, c.InvitationName
 	admission, err := j.Prepare(ctx, n)
-	if admission == nil {
+	if err != nil {
 		return nil, err
 	}
-	for _, seed := range admission.Seeds {
+	c.useSlot(n.slot, cmp.Or(log, slog.Default()))
+	if token != "" {
+		c.addSeeds(admission.Seeds)
+	}
+	return admission, nil
+}
+
+// addSeeds adds the seeds of an invitation.
+func (c *Config) addSeeds(seeds []string) {
+	if c.InvitationFile != "" {
+		c.slot.seeds = seeds
+	}
+	for _, seed := range seeds {
 		if !slices.Contains(c.Seeds, seed) {
 			c.Seeds = append(c.Seeds, seed)
 		}
 	}
-	return admission, err
+}
+
+// useSlot changes the settings that the process cannot share with the others in its directory.
+func (c *Config) useSlot(s slot, log *slog.Logger) {
+	if c.Admin == c.slot.ownPath(c.parsed.Admin) { // otherwise it was chosen for this process, as with --admin
+		c.Admin = s.ownPath(c.parsed.Admin)
+	}
+	c.slot = s
+	host, _, err := net.SplitHostPort(c.ListenAddr)
+	if err != nil || !s.isAdditional() || !isListenedAt(c.ListenAddr) {
+		return
+	}
+	log.Warn("the address is in use, so this additional process listens on a free port, and ignores advertise", "addr", c.ListenAddr)
+	c.ListenAddr = net.JoinHostPort(host, "0")
+	c.Advertise = nil
+}
+
+func isListenedAt(addr string) bool {
+	l, err := net.Listen("tcp", addr)
+	if err == nil {
+		l.Close()
+	}
+	return sockerr.Is(err, syscall.EADDRINUSE)
 }
 
 // rejoiner reads the file of the invitation each time, because it may get a new token while the node runs.
@@ -104,7 +144,7 @@ func (c *Config) IsDefaultPortTaken(err error) bool {
 // maxInvitationFile leaves room for a whole file of environment variables.
 const maxInvitationFile = 64 << 10
 
-// token returns the invitation, or "". Its file may be deleted after the node has joined.
+// token returns the invitation, or "". Its file may be deleted or emptied after the node has joined.
 func (c *Config) token() (string, error) {
 	if c.InvitationFile == "" {
 		return c.Invitation, nil
@@ -115,15 +155,17 @@ func (c *Config) token() (string, error) {
 		defer f.Close()
 		text, err = io.ReadAll(io.LimitReader(f, maxInvitationFile))
 	}
+	token := strings.TrimSpace(string(textfile.Decode(text)))
+	isEmpty := err == nil && token == ""
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && c.hasCertificate():
+	case (isEmpty || errors.Is(err, fs.ErrNotExist)) && c.hasCertificate():
 		return "", nil
 	case err != nil:
 		return "", &ConfigError{Problems: []Problem{{Key: "invitation_file", Rule: err.Error()}}}
-	case len(text) == 0:
-		return "", &InvitationError{Reason: RefusedMalformed, Err: fmt.Errorf("%w: %s is empty", invite.ErrToken, c.InvitationFile)}
+	case isEmpty:
+		return "", &InvitationError{Reason: RefusedMalformed, Err: operr.New("the invitation is not set: "+c.InvitationFile+" is empty", invite.ErrToken)}
 	}
-	return string(textfile.Decode(text)), nil
+	return token, nil
 }
 
 func (c *Config) hasCertificate() bool {

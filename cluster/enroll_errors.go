@@ -29,7 +29,7 @@ type InvitationReason string
 
 // The final reasons.
 const (
-	RefusedMalformed    = InvitationReason(enroll.Malformed)    // the token is incomplete or mistyped
+	RefusedMalformed    = InvitationReason(enroll.Malformed)    // the token is not set, incomplete or mistyped
 	RefusedExpired      = InvitationReason(invite.Expired)      // the invitation has expired
 	RefusedCancelled    = InvitationReason(invite.Cancelled)    // the invitation was cancelled
 	RefusedUsed         = InvitationReason(invite.Used)         // another key has used the invitation

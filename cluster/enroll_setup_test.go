@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -115,7 +114,7 @@ func (h *joinHost) start() *joinHost {
 	}
 	h.Node = &cluster.Node{
 		Transport:  &mtls.Transport{Credentials: h.certs, Network: h.m, Logger: discard()},
-		ListenAddr: h.addr(), Seeds: h.files.Seeds, StateFile: cmp.Or(h.files.StateFile, h.files.Key+".state"), Logger: h.files.Logger,
+		ListenAddr: h.addr(), Seeds: h.files.Seeds, Logger: h.files.Logger,
 	}
 	cluster.CopyInvitation(h.Node, h.files)
 	if h.Invitations(); h.configure != nil {

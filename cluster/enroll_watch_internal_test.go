@@ -6,7 +6,10 @@ import (
 )
 
 // CopyInvitation is for nodes on a simulated network, which have a Transport instead of the paths that Prepare needs.
-func CopyInvitation(to, prepared *Node) { to.rejoin = prepared.rejoin }
+func CopyInvitation(to, prepared *Node) {
+	to.rejoin = prepared.rejoin
+	to.StateFile = prepared.statePath()
+}
 
 func TestStreak(t *testing.T) {
 	var s streak

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/pki"
 	"kith/gossip"
 	"kith/internal/access"
@@ -204,6 +205,7 @@ type Node struct {
 	restarts scriptRestarts
 	caKeyErr error    // see Config.CAKeyErr
 	rejoin   rejoiner // nil without an invitation
+	slot     slot
 
 	rules      access.Table
 	configured access.Rules // those that Config.Node has put into the fields
@@ -229,10 +231,11 @@ func (c *Config) Node() *Node {
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay, HTTPProxy: c.HTTPProxy,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
-		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.AccessLog,
+		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.slot.ownPath(c.AccessLog),
 		Workers: c.Workers, NoAdaptiveLimit: c.NoAdaptiveLimit, Limits: c.limits(), Unapplied: c.unappliedKeys(),
 	}
 	n.configured = c.rules().Clone()
+	n.slot = c.slot
 	n.rejoin = c.rejoiner(n)
 	n.caKeyErr = c.CAKeyErr()
 	if n.caKeyErr != nil {
@@ -281,6 +284,7 @@ type core struct {
 	gossip *gossip.Gossip
 	names  nameIndex
 	state  *stateKeeper
+	lock   enroll.Lock
 	// circuits are the connections through other members. Nil if the user's Transport has no
 	// certificates, with which the two ends could authenticate each other.
 	circuits *relay.Relay
@@ -365,6 +369,7 @@ func (n *Node) begin() (*core, error) {
 		c.loops.Wait()
 		c.closeAccessLog()
 		c.closeCredentials()
+		c.lock.Close()
 		return nil, err
 	}
 	events := c.gossip.Events(c.ctx)
@@ -439,6 +444,10 @@ func (n *Node) assemble(c *core) error {
 		}
 	}
 	transport, signer, err := n.identify(c)
+	if err != nil {
+		return err
+	}
+	c.lock, err = n.lockIdentity(c)
 	if err != nil {
 		return err
 	}
@@ -542,6 +551,7 @@ func (n *Node) end(reason error) {
 	if wasStarting {
 		<-ready
 	}
+	n.slot.reservation.Cancel()
 	n.closeTopics()
 	if c := n.latest(); c != nil {
 		c.close()
@@ -563,6 +573,7 @@ func (c *core) close() {
 	c.closeAccessLog()
 	c.saveState()
 	c.closeCredentials()
+	c.lock.Close()
 	c.log.Info("closed", "took", time.Since(began))
 }
 

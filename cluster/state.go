@@ -27,10 +27,10 @@ type stateKeeper struct {
 
 // statePath returns an empty path if there is no state file.
 func (n *Node) statePath() string {
-	if n.StateFile == "" && n.Key != "" {
-		return n.Key + ".state"
+	if n.slot.isAdditional() {
+		return n.slot.files().State
 	}
-	return n.StateFile
+	return n.configuredFiles().State
 }
 
 // openState reads the state file and writes the next generation into it at once, so that the next
@@ -48,6 +48,9 @@ func (n *Node) openState(id node.ID, log *slog.Logger, now time.Time) *stateKeep
 		err = nil
 	}
 	k.last = last
+	if n.slot.seeds != nil {
+		k.last.Seeds = n.slot.seeds
+	}
 	k.last.Node, k.last.Generation = id, nextGeneration(last.Generation, now)
 	if err == nil {
 		err = statefile.Write(k.path, &k.last)

@@ -100,6 +100,9 @@ func (c *joinCmd) Run(a *app) error {
 		return err
 	}
 	n.welcome = func(members int) {
+		if self := n.Backend.Status(); self.ID != joined.ID { // another process has that identity
+			joined.Name, joined.ID = self.Name, self.ID
+		}
 		a.Announce(joined, func() string {
 			return fmt.Sprintf("Joined as %s; %s. Next time: kith up -c %s", joined.Name, plural(members, "member"), safetext.Quote(c.Out))
 		})

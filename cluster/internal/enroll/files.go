@@ -120,6 +120,9 @@ func (f Files) RemoveNextKey() error {
 // DiscardKey makes NewKey return another key.
 func (f Files) DiscardKey() error { return setAside(f.pendingKey()) }
 
+// Discard sets the identity aside, so that the next join is a first one.
+func (f Files) Discard() error { return setAside(f.Cert, f.Key, f.nextKey()) }
+
 // setAside renames those of the files that exist. Only the latest are kept, because a machine may join every day.
 func setAside(paths ...string) error {
 	for _, path := range paths {
@@ -226,7 +229,7 @@ func (f Files) handOver(self node.ID) error {
 	if err := setAside(f.Extended); err != nil {
 		return err
 	}
-	return statefile.Write(f.State, &statefile.State{Node: self, Generation: old.Generation, Peers: old.Peers, CAs: old.CAs})
+	return statefile.Write(f.State, &statefile.State{Node: self, Generation: old.Generation, Peers: old.Peers, Seeds: old.Seeds, CAs: old.CAs})
 }
 
 func write(path string, data []byte) error {

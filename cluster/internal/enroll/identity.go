@@ -112,6 +112,19 @@ func (f Files) parse() (*cert.Snapshot, error) {
 	return cert.Material{CA: ca, Cert: cert.EncodeCerts(chain...), Key: key}.Parse()
 }
 
+// leaf returns the certificate, or nil if it is missing or damaged. It does not read a pipe, which could block.
+func (f Files) leaf() *x509.Certificate {
+	if info, err := os.Stat(f.Cert); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	data, _ := os.ReadFile(f.Cert)
+	chain, err := cert.DecodeCerts(data)
+	if err != nil {
+		return nil
+	}
+	return chain[0]
+}
+
 // lists reports whether the revocation lists that Load leaves out have a certificate. The node reports damaged files.
 func (f Files) lists(own *cert.Snapshot) bool {
 	for _, path := range []string{f.receivedLists(), cert.Dir{Path: filepath.Dir(f.CA)}.CRLPath()} {

@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -28,13 +29,21 @@ func (f Files) Substitute() (Files, bool) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, false
 	}
-	base := fmt.Sprintf("%s.%.4x", f.State, sha256.Sum256(original))
-	s := Files{State: f.State, substituteCA: base + ".ca.pem"}
-	s.Files = &cert.Files{CA: f.CA, Cert: base + ".crt", Key: base + ".key", CRL: f.CRL, Extended: f.Extended, Logger: f.Logger}
+	base := fmt.Sprintf("%s.%.*x", f.State, substituteDigits/2, sha256.Sum256(original))
+	return f.movedTo(base, f.State, f.Extended), true
+}
+
+// substituteDigits is the length of the hash in the names of a substitute.
+const substituteDigits = 8
+
+// movedTo returns files whose names begin with base. They share the file CA with f for as long as it suffices.
+func (f Files) movedTo(base, state, extended string) Files {
+	s := Files{State: state, substituteCA: base + ".ca.pem"}
+	s.Files = &cert.Files{CA: f.CA, Cert: base + ".crt", Key: base + ".key", CRL: f.CRL, Extended: extended, Logger: f.Logger}
 	if exists(s.substituteCA) {
 		s.CA = s.substituteCA
 	}
-	return s, true
+	return s
 }
 
 // InUse returns the substitute of f if it has a certificate, and otherwise f.
@@ -48,7 +57,10 @@ func (f Files) InUse() Files {
 // Writable returns the files for a first identity: f, or else its substitute. That begins with the key of f, if there
 // is one, because it may be revoked.
 func (f Files) Writable() (Files, error) {
-	err := probe(f.Key, f.Cert, f.CA)
+	if !exists(f.CA) && probe(f.CA) == nil { // processes that join at the same time also share it
+		f.substituteCA = ""
+	}
+	err := probe(f.Key, f.Cert, cmp.Or(f.substituteCA, f.CA))
 	s, ok := f.Substitute()
 	if err == nil || !ok {
 		return f, err

@@ -309,7 +309,7 @@ func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time)
 	replaces := func(c *issuedCert) bool { return t.Replace || t.ChooseNames && p.sharesNames(t, c.invitation) }
 	holders := p.holders(name, key)
 	if i := slices.IndexFunc(holders, func(c *issuedCert) bool { return !replaces(c) }); i >= 0 {
-		return nil, invite.RefuseNameTaken(name, holders[i].key)
+		return nil, p.refuseHeld(t, name, holders[i])
 	}
 	if id, ok := p.livingHolder(name, key); ok {
 		refusal = invite.RefuseNameTaken(name, id)
@@ -323,6 +323,17 @@ func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time)
 		}
 	}
 	return holders, nil
+}
+
+// refuseHeld rejects a name that t may not take over. If a successor of the holder's invitation could, the
+// rejection has the pattern of that fleet, so that the machine can say which token to replace.
+func (p *enrollPolicy) refuseHeld(t *Terms, name string, holder *issuedCert) *invite.Refusal {
+	refusal := invite.RefuseNameTaken(name, holder.key)
+	if other := p.invitations[holder.invitation]; t.ChooseNames && other != nil && other.Reusable() {
+		refusal.Name = other.Name
+		refusal.Text += ", which has joined with another token for " + other.Name
+	}
+	return refusal
 }
 
 // gone reports whether the holder of a certificate, which is not among the living under its name, has stopped.

@@ -12,6 +12,7 @@
 //	node 6xQ…                  the node that the file belongs to
 //	generation 1701161221917
 //	peer kith://9fK…@10.0.0.2:24080,[2001:db8::2]:24080
+//	seed pub.example:24080     an address from the invitation
 //	gone 1701161200 AZgBQJ…    time in seconds since 1970, and the signed record in base64
 //	ca 9c1f…                   the fingerprint of a CA that has issued a certificate of this machine
 //	lost revoked               why the last generation could not continue
@@ -61,6 +62,8 @@ type State struct {
 	Generation uint64
 	// Peers are members through which to join, the best ones first.
 	Peers []*node.Node
+	// Seeds are the addresses from the invitation, whose file may be deleted.
+	Seeds []string
 	// Gone are members that have died or left, the most recent ones first.
 	Gone []Gone
 	// CAs are the fingerprints of the root CAs that have issued certificates of this machine, the latest first.
@@ -93,7 +96,7 @@ type Gone struct {
 // Equal reports whether both states have the same content.
 func (s *State) Equal(o *State) bool {
 	return s.Node == o.Node && s.Generation == o.Generation && slices.EqualFunc(s.Peers, o.Peers, (*node.Node).Equal) &&
-		s.Lost == o.Lost && slices.Equal(s.CAs, o.CAs) &&
+		s.Lost == o.Lost && slices.Equal(s.CAs, o.CAs) && slices.Equal(s.Seeds, o.Seeds) &&
 		slices.EqualFunc(s.Gone, o.Gone, func(a, b Gone) bool { return a.Time.Unix() == b.Time.Unix() && bytes.Equal(a.Words, b.Words) })
 }
 
@@ -153,7 +156,7 @@ func load(path string, id node.ID) (s State, damage, err error) {
 	}
 	s, damage = Parse(b)
 	if damage == nil && !id.IsZero() && !s.Node.IsZero() && s.Node != id {
-		return State{Peers: s.Peers, CAs: s.CAs}, fmt.Errorf("it belongs to %s", s.Node.Short()), nil
+		return State{Peers: s.Peers, Seeds: s.Seeds, CAs: s.CAs}, fmt.Errorf("it belongs to %s", s.Node.Short()), nil
 	}
 	return s, damage, nil
 }
@@ -187,6 +190,11 @@ func (s *State) Append(b []byte) []byte {
 		if n = peer(n); n != nil && written < MaxPeers {
 			b = fmt.Appendf(b, "peer %s\n", n)
 			written++
+		}
+	}
+	for _, host := range s.Seeds {
+		if node.CheckHost(host) == nil {
+			b = fmt.Appendf(b, "seed %s\n", host)
 		}
 	}
 	left := MaxWords
@@ -272,6 +280,10 @@ func (s *State) parseLine(word, value string) (err error) {
 		// An earlier version may have accepted an address that this one rejects.
 		if n, err := node.ParseCluster(value); err == nil && peer(n) != nil && len(s.Peers) < MaxPeers {
 			s.Peers = append(s.Peers, n)
+		}
+	case "seed":
+		if node.CheckHost(value) == nil && len(s.Seeds) < MaxPeers {
+			s.Seeds = append(s.Seeds, value)
 		}
 	case "ca":
 		if ca, err := hex.DecodeString(value); err == nil && len(ca) == sha256.Size && len(s.CAs) < maxCAs {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"strings"
 	"time"
 
 	"kith/cert"
@@ -24,6 +25,8 @@ func JoinError(err error, conf *cluster.Config) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, cluster.ErrIdentityInUse):
+		return exit.With(err, exit.Failed, "stop that node, or use another directory; with the token of a fleet, kith up can share one")
 	case !refused && isLoad && conf != nil:
 		return cmp.Or(checkFiles(conf), err) // describes the problems as if there had been no attempt
 	case !refused:
@@ -74,6 +77,9 @@ func joinHint(e *cluster.InvitationError) string {
 	case cluster.RefusedUsed:
 		return "if that was not you, run kith certs revoke " + name + " in the directory of the CA on " + signer
 	case cluster.RefusedNameTaken:
+		if strings.HasSuffix(e.Name, "*") {
+			return invite + " --replace creates a token that replaces the earlier one and may take over its names; give that to this machine"
+		}
 		return invite + " --replace creates an invitation that revokes the earlier member; if you have one, stop that member and repeat this command"
 	case cluster.RefusedBadName:
 		return "a name can be requested only with an invitation from kith invite 'PREFIX-*' --choose-names"

@@ -1,0 +1,151 @@
+package cluster_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"kith/cluster"
+)
+
+// process returns another process with the same paths. It has its own address.
+func (h *joinHost) process() *joinHost {
+	p := h.w.host()
+	p.files.CA, p.files.Cert, p.files.Key = h.files.CA, h.files.Cert, h.files.Key
+	p.files.StateFile = h.files.StateFile
+	return p
+}
+
+// run starts another process with the same paths.
+func (h *joinHost) run(j cluster.Joiner) (*joinHost, *cluster.Admission) {
+	h.w.t.Helper()
+	p := h.process()
+	a, err := p.prepare(j)
+	if err != nil {
+		h.w.t.Fatal(err)
+	}
+	return p.start(), a
+}
+
+func TestSlots_ProcessesBecomeMembersAndReuseTheIdentitiesOfTheirFleet(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		laptop := w.joined(w.pub.invite(named("laptop"))).start()
+		app, web := with(w.pub.invite(named("app-*"))), with(w.pub.invite(named("web-*")))
+		first, issued := laptop.run(app)
+		laptop.run(app)
+		w.pub.knows(4)
+		first.stop()
+		if _, a := laptop.run(web); !strings.HasPrefix(a.Name, "web-") {
+			t.Errorf("a process with a token for web-* runs as %s", a.Name)
+		}
+		laptop.knows(4).stop()
+		if _, a := laptop.run(app); a.Issued || a.ID != issued.ID {
+			t.Errorf("Prepare = %+v, want the stored identity of %s", a, issued.Name)
+		}
+	})
+}
+
+func TestSlots_AnExpiredIdentityMakesRoomForAnotherToken(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		laptop := w.joined(w.pub.invite(named("laptop"))).start()
+		p, old := laptop.run(with(w.pub.invite(cluster.InvitationOptions{Name: "app-*", Lifetime: time.Minute})))
+		p.stop()
+		time.Sleep(2 * time.Minute)
+		if _, a := laptop.run(with(w.pub.invite(named("app-*")))); a.Replaced != old.Name {
+			t.Errorf("Prepare = %+v, want it to replace %s", a, old.Name)
+		}
+	})
+}
+
+func TestSlots_OnlyANamedMemberIsReplaced(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		own, fleet := w.pub.invite(named("laptop")), w.pub.invite(cluster.InvitationOptions{Name: "db-*", ChooseNames: true})
+		laptop := w.joined(own).start().knows(2)
+		for _, j := range []cluster.Joiner{with(w.pub.invite(named("other"))), {Invitation: fleet.Text, Name: "db-0", Explicit: true}} {
+			if _, err := laptop.process().prepare(j); !errors.Is(err, cluster.ErrIdentityInUse) {
+				t.Errorf("Prepare = %v, want ErrIdentityInUse", err)
+			}
+		}
+		explicit := laptop.process()
+		must(explicit.prepare(explicitly(fleet)))
+		if err := explicit.files.Start(); !errors.Is(err, cluster.ErrIdentityInUse) {
+			t.Errorf("Start after an explicit join = %v, want ErrIdentityInUse", err)
+		}
+		db0 := cluster.Joiner{Invitation: fleet.Text, Name: "db-0"}
+		db, _ := laptop.run(db0)
+		db.knows(3).run(db0)
+		db.stopsWith(cluster.ErrSuperseded, "")
+		laptop.knows(3).run(with(own))
+		laptop.stopsWith(cluster.ErrSuperseded, "")
+		if _, a := laptop.run(with(fleet)); !a.Issued {
+			t.Errorf("a process has taken %s from the one that had replaced its first node", a.Name)
+		}
+	})
+}
+
+func TestSlots_ARevokedIdentityPreventsAutomaticJoins(t *testing.T) {
+	for _, state := range []string{"running", "stopped"} {
+		t.Run(state, func(t *testing.T) {
+			withSigner(t, func(t *testing.T, w *joinWorld) {
+				token, leaked := w.pub.invite(named("app-*")), w.pub.invite(named("lost-*"))
+				first := w.joined(token).start()
+				second, _ := first.run(with(leaked))
+				second.knows(3)
+				if state == "stopped" { // it does not learn of its revocation
+					second.stop()
+				}
+				w.cancel(leaked, true)
+				first.process().refused(with(token), cluster.RefusedRevoked)
+				if state == "running" {
+					second.stopsWith(cluster.ErrIdentityLost, "revoked")
+					first.stop()
+					first.refused(with(token), cluster.RefusedRevoked)
+				}
+				must(first.process().prepare(explicitly(token)))
+				first.run(with(token))
+				last, _ := first.run(with(token))
+				if err := last.AwaitJoin(t.Context()); err != nil {
+					t.Errorf("AwaitJoin after an explicit join = %v", err)
+				}
+			})
+		})
+	}
+}
+
+// Nothing can be created below a file. Permissions would not stop root.
+func TestSlots_WithoutAWritablePlaceTheSecondProcessFails(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		token := w.pub.invite(named("app-*"))
+		h := w.joined(token)
+		lock := h.files.Key + ".state.lock"
+		if err := errors.Join(h.files.Close(), os.Remove(lock), os.Mkdir(lock, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		h.files.StateFile = filepath.Join(h.files.Key, "state")
+		first, _ := h.run(with(token))
+		if _, err := h.process().prepare(with(token)); err == nil {
+			t.Error("Prepare has succeeded")
+		}
+		h.files.StateFile = filepath.Join(t.TempDir(), "state")
+		second, _ := h.run(with(token))
+		if key := second.files.CertFiles().Key; key != h.files.StateFile+".2.key" {
+			t.Errorf("the key is %s, want it beside the state file", key)
+		}
+		first.knows(3)
+	})
+}
+
+func TestAwaitJoin_SucceedsIfOneSeedIsTheOlderProcess(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		older := w.joined(w.pub.invite(named("laptop"))).start().knows(2)
+		newer := older.clone()
+		newer.files.Seeds = []string{older.addr(), w.pub.addr()}
+		if err := newer.start().AwaitJoin(t.Context()); err != nil {
+			t.Errorf("AwaitJoin = %v", err)
+		}
+		older.stopsWith(cluster.ErrSuperseded, "")
+	})
+}

@@ -1,0 +1,31 @@
+//go:build darwin || dragonfly || freebsd || illumos || linux || netbsd || openbsd
+
+package filelock
+
+import (
+	"errors"
+	"os"
+	"syscall"
+)
+
+func tryFirst(f *os.File) bool {
+	if !flock(f, syscall.LOCK_EX|syscall.LOCK_NB) {
+		return false
+	}
+	share(f)
+	return true
+}
+
+// share waits only while another process is between the two calls of tryFirst.
+func share(f *os.File) { flock(f, syscall.LOCK_SH) }
+
+func unlock(f *os.File) { flock(f, syscall.LOCK_UN) }
+
+// flock reports false only for a conflict. Other errors mean that the file system has no locks.
+func flock(f *os.File, how int) bool {
+	for {
+		if err := syscall.Flock(int(f.Fd()), how); !errors.Is(err, syscall.EINTR) {
+			return !errors.Is(err, syscall.EWOULDBLOCK)
+		}
+	}
+}
