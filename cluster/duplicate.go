@@ -13,6 +13,22 @@ import (
 	"kith/p2p"
 )
 
+// awaitTakeover waits for the join of a node that has met an older process of itself at a seed. A join through any
+// other member stops that process, so neither would continue if the program of this one gave up at once.
+func (n *Node) awaitTakeover(ctx context.Context) error {
+	if len(n.Seeds)+len(n.Finders)+len(knownHosts(n.statePath())) <= 1 {
+		return n.JoinErr()
+	}
+	ctx, cancel := context.WithTimeout(ctx, rejoinDelay+n.dialTimeout())
+	defer cancel()
+	for range n.membership().Changes(ctx) {
+		if n.JoinErr() == nil {
+			break
+		}
+	}
+	return n.JoinErr()
+}
+
 // A selfTransport finds out whether a dial that fails with p2p.DiscSelf has reached this process, or
 // another one with the same certificate. Addresses cannot tell them apart, because this node may be
 // its own seed, also through a router. But each TCP connection to this process is accepted here

@@ -73,7 +73,17 @@ func (n *Node) JoinErr() error {
 // rejects the node, it returns the *gossip.JoinError at once. Seeds that do not answer may be starting too,
 // so it waits for them until ctx is cancelled; the error then wraps both JoinErr and that of ctx. In all cases the
 // node keeps trying to join. If the node is not running, the error is ErrNotStarted or ErrClosed.
+//
+// If a seed is an older process with the same certificate, AwaitJoin first gives the other members time to answer.
 func (n *Node) AwaitJoin(ctx context.Context) error {
+	err := n.awaitAnswer(ctx)
+	if errors.Is(err, gossip.ErrSameCertificate) {
+		return n.awaitTakeover(ctx)
+	}
+	return err
+}
+
+func (n *Node) awaitAnswer(ctx context.Context) error {
 	for range n.membership().Changes(ctx) { // yields when JoinErr changes too
 		err := n.JoinErr()
 		if why, ok := errors.AsType[*gossip.JoinError](err); !ok || why.Cause != gossip.NoAnswer {
