@@ -211,10 +211,12 @@ func TestIdentity_ClonesBecomeSeparateMembers(t *testing.T) {
 		}
 		third.replaces(cluster.Joiner{Invitation: token.Text, Name: "db-3"}).start().knows(4)
 
+		key := getFile(t, second.files.Key)
 		twice := w.host()
 		twice.files = second.files
 		twice.start()
-		if a := second.stopsWith(cluster.ErrSuperseded, "").join(token); a.Issued {
+		second.stopsWith(cluster.ErrSuperseded, "").join(token)
+		if !bytes.Equal(key, getFile(t, second.files.Key)) {
 			t.Error("a process has replaced the files that another one uses")
 		}
 	})

@@ -316,7 +316,7 @@ func (c *joinCmd) write(conf *cluster.Config) error {
 	if strings.Contains(c.HTTPProxy, "@") { // it has a password
 		mode = 0o600
 	}
-	if err := os.MkdirAll(filepath.Dir(c.Out), 0o755); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Dir(c.Out), 0o755); err != nil {
 		return err
 	}
 	if err := atomicfile.Create(c.Out, jsonObject(lines), mode); err != nil {
