@@ -49,11 +49,14 @@ func (m *machine) bookmark(topic string) bookmark {
 	return cmp.Or(m.latest.get(topic), m.legacy.get(topic), bookmark{epoch: m.epoch, next: 1})
 }
 
+// keepManyBookmarks raises the number of bookmarks to legacyBookmarks until a time.
+func (m *machine) keepManyBookmarks(until time.Duration) { m.legacyUntil = max(m.legacyUntil, until) }
+
 // sweepBookmarks keeps the bookmarks for subscribers of 0.2.0 as long as one may return.
 func (m *machine) sweepBookmarks(now time.Duration) {
 	for _, p := range m.peers {
 		if p.legacy {
-			m.legacyUntil = now + absentFor
+			m.keepManyBookmarks(now + absentFor)
 			return
 		}
 	}

@@ -82,6 +82,7 @@ package topic
 //	flush.go         acknowledgements
 //	members.go       clusters: which members to dial, and failed publishers
 //	retire.go        clusters: when a publisher closes an idle stream
+//	room.go          clusters: how finished streams make room near MaxStreams
 //	anchor.go        clusters: which idle streams stay open
 //	bookmark.go      clusters: where a closed stream continues
 //	notice.go        clusters: the gap for closed streams that a member has missed

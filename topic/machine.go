@@ -36,6 +36,7 @@ type machine struct {
 
 	membership
 	retirement
+	roomSearch
 	statistics
 	announcer
 	agenda   agenda

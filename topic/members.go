@@ -296,7 +296,7 @@ func (m *machine) sweepPeers(now time.Duration) {
 	for _, l := range m.links {
 		m.settleAbsence(l, now)
 		m.noteProgress(l, now)
-		if l.crowded && len(m.numbered) < maxWithOthers {
+		if l.crowded && m.hasRoomFor(nil, now) {
 			l.crowded = false
 			m.reopen(l, now)
 		}

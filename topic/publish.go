@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -9,7 +10,8 @@ import (
 )
 
 // Publish appends a copy of data to this node's stream on a topic, and returns when it is in the log.
-// If the log is full, it waits for slow readers for at most one second. The error wraps ErrBadTopic,
+// If the log is full, it waits for slow readers for at most one second. Near MaxStreams, a new topic
+// waits as long for the acknowledgements that let finished streams make room. The error wraps ErrBadTopic,
 // ErrTooLarge, ErrNotAllowed, ErrRejected, ErrBusy, ErrClosed or that of ctx.
 func (h *Hub) Publish(ctx context.Context, topic string, data []byte) error {
 	if err := h.start(); err != nil {
@@ -41,11 +43,17 @@ func (h *Hub) checkOwn(topic string, data []byte) error {
 func (h *Hub) publish(ctx context.Context, topic string, data []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	var began time.Duration
 	for ctx.Err() == nil {
 		if h.closing {
 			return ErrClosed
 		}
 		now := h.now()
+		began = cmp.Or(began, now)
+		if until := min(h.m.makeRoom(topic, now), began+hold); until > now {
+			h.waitLocked(ctx, time.After(until-now))
+			continue
+		}
 		s, err := h.m.ownStream(topic, now)
 		if err != nil {
 			return err

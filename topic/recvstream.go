@@ -127,7 +127,7 @@ func (m *machine) streamFor(l *link, r *record, now time.Duration) (*stream, sto
 		return nil, stopForget
 	case s != nil:
 		return s, 0
-	case len(m.numbered) < maxWithOthers:
+	case m.hasRoomFor(publisher, now):
 		return m.newStream(key, publisher, now), 0
 	case m.open:
 		return nil, stopForget

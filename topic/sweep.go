@@ -73,11 +73,14 @@ func (m *machine) isPast(s *stream, at, now time.Duration) bool {
 }
 
 func (m *machine) sweep(now time.Duration) {
-	crowded := len(m.numbered) > MaxStreams-MaxStreams/8
+	crowded := len(m.numbered) > crowdedAt
 	if crowded && !m.crowded {
 		m.touchAll()
 	}
 	m.crowded = crowded
+	if !m.lacksRoom() {
+		m.lackingSince = 0
+	}
 	m.sweptAt = now // what a visit touches waits for the next sweep
 	m.peak = max(m.peak, len(m.numbered))
 	for len(m.agenda) > 0 && m.agenda[0].visit < now {
