@@ -34,6 +34,7 @@ type channel struct {
 	// Sending. Protected by session.mu.
 	credit    int64         // bytes that the peer accepts
 	grant     int64         // credit that the next credit frame gives to the peer
+	withheld  int64         // credit for the peer that waits for the end of a drain
 	pending   []*pendingMsg // long messages, and all messages behind them; one for each caller of WriteMsg
 	wantsFill bool          // fill is to be called
 	inReady   bool          // the channel is in output.ready
@@ -52,6 +53,7 @@ type channel struct {
 	skip      int         // remaining bytes of a long message that was too large
 	window    int
 	extension bdp.Extension // of the window, on a long link
+	recalled  bool          // the answer to a recall is outstanding
 	allowed   int           // credit that the peer has left
 	consumed  int           // bytes to return to the peer as credit
 	lastGrant time.Time     // when credit was last returned
@@ -235,7 +237,7 @@ func (c *channel) ReadMsg() (p2p.Msg, error) {
 	for {
 		msg, grant, ok, err := c.next()
 		if grant > 0 {
-			c.s.sendCredit(c, int64(grant))
+			c.returnCredit(grant)
 		}
 		if ok || err != nil {
 			return msg, err
@@ -295,7 +297,7 @@ func (c *channel) takeGrantLocked() int {
 
 func (c *channel) extensionTermsLocked() bdp.Terms {
 	s := c.s
-	terms := bdp.Terms{Budget: &s.t.extensions, RTT: time.Duration(s.alive.minRTT.Load()), Covered: c.window / 2}
+	terms := bdp.Terms{Budget: &s.t.extensions, Holder: c, RTT: c.ShortestTrip(), Covered: c.window / 2}
 	if c.window == s.cfg.maxWindow && c.err == nil {
 		terms.Limit = s.cfg.maxExtension
 	}
@@ -381,7 +383,7 @@ func (c *channel) receiveQueued(h header, payload []byte) error {
 	grant := c.takeGrantLocked()
 	c.mu.Unlock()
 	if grant > 0 {
-		c.s.sendCredit(c, int64(grant))
+		c.returnCredit(grant)
 	}
 	return err
 }

@@ -194,7 +194,8 @@ func TestChannel_Extension(t *testing.T) {
 			tr := newWorld(t).transport("a")
 			tr.MaxWindow = test.maxWindow
 			s := &session{t: tr, cfg: tr.mustConfig(t)}
-			s.alive.pong(s.alive.ping(0), test.firstTrip)
+			s.addTrip(test.firstTrip, 0, time.Now())
+			s.addTrip(time.Second, 1<<20, time.Now())
 			s.alive.pong(s.alive.ping(time.Second), 2*time.Second)
 			c := newChannel(s, 0, twoChannels[0])
 			read := func() {

@@ -55,7 +55,14 @@ const (
 	kindEnd  kind = 128 // text: why the sender has closed the protocol of the channel; empty without an error
 	kindSeen kind = 129 // the new address from which the receiver's packets come, on a session over QUIC
 	kindRest kind = 130 // no payload. Code 1: no protocol of the sender uses the session; 0: one does again
+
+	kindRecall kind = 131 // 4 bytes: how much unused credit of the channel the receiver of this frame is to give up
+	kindReturn kind = 132 // 4 bytes: how much the sender has given up; it answers kindRecall
 )
+
+func (k kind) hasChannel() bool {
+	return (k >= kindMessage && k <= kindCredit) || k == kindEnd || k == kindRecall || k == kindReturn
+}
 
 // unlimited credit removes the flow control of a channel.
 const unlimited = 1<<32 - 1
@@ -86,7 +93,7 @@ func (h header) check() error {
 		low, high = 1, maxPayload
 	case kindPing, kindPong:
 		low, high = 8, 8
-	case kindCredit:
+	case kindCredit, kindRecall, kindReturn:
 		low, high = 4, 4
 	case kindAsk:
 		high = 0

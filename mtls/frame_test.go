@@ -45,6 +45,8 @@ func goldenFrames() map[string][]byte {
 		"renewed":    appendFrame(nil, kindRenewed, []byte{0x30, 0x03, 0x02, 0x01, 0x05}),
 		"end":        frameOf(kindEnd, 1, 0, []byte("no such block")...),
 		"seen":       appendFrame(nil, kindSeen, appendAddr(nil, netip.MustParseAddrPort("203.0.113.9:38080"))),
+		"recall":     (&output{recalls: map[recallKey]int64{{kindRecall, 1}: 0x10000}}).appendRecalls(nil),
+		"return":     (&output{recalls: map[recallKey]int64{{kindReturn, 1}: 0x8000}}).appendRecalls(nil),
 		"rest":       frameOf(kindRest, 0, 1),
 	}
 }

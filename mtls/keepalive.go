@@ -1,7 +1,6 @@
 package mtls
 
 import (
-	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -19,8 +18,8 @@ type keepalive struct {
 	pinged   atomic.Int64 // when the last ping was sent
 	ponged   atomic.Int64 // when the last ping that has an answer was sent
 	rtt      atomic.Int64 // the last round-trip time; 0 if none was measured
-	minRTT   atomic.Int64 // the shortest one
-	timer    *time.Timer  // protected by session.mu; nil before Open
+	trip     roundTrip
+	timer    *time.Timer // protected by session.mu; nil before Open
 
 	peerRests atomic.Bool
 	rests     bool          // protected by session.mu
@@ -114,14 +113,16 @@ func (k *keepalive) ping(now time.Duration) uint64 {
 	return uint64(now)
 }
 
-// pong measures the round-trip time if the payload is that of the last ping.
-func (k *keepalive) pong(payload uint64, now time.Duration) {
+// pong returns the round-trip time if the payload is that of the last ping, and otherwise 0.
+func (k *keepalive) pong(payload uint64, now time.Duration) time.Duration {
 	k.ponged.Store(int64(payload))
-	if pinged := k.pinged.Load(); pinged > 0 && uint64(pinged) == payload {
-		rtt := max(int64(now)-pinged, 1)
-		k.rtt.Store(rtt)
-		k.minRTT.Store(min(rtt, cmp.Or(k.minRTT.Load(), rtt)))
+	pinged := k.pinged.Load()
+	if pinged == 0 || uint64(pinged) != payload {
+		return 0
 	}
+	rtt := max(int64(now)-pinged, 1)
+	k.rtt.Store(rtt)
+	return time.Duration(rtt)
 }
 
 // The caller of stop holds session.mu.

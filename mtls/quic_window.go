@@ -19,8 +19,8 @@ const (
 // quicWindows shares a budget among the QUIC connections of a Transport. Only the window of
 // the connection is counted, because it also limits that of the stream.
 type quicWindows struct {
-	mu     sync.Mutex         // protects the fields below
-	grown  map[*quic.Conn]int // bytes, for each open connection whose peer has been verified
+	mu     sync.Mutex                // protects the fields below
+	grown  map[*quic.Conn]*bdp.Share // for each open connection whose peer has been verified
 	budget bdp.Budget
 }
 
@@ -29,15 +29,17 @@ func (w *quicWindows) add(conn *quic.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.grown == nil {
-		w.grown = make(map[*quic.Conn]int)
+		w.grown = make(map[*quic.Conn]*bdp.Share)
 	}
-	w.grown[conn] = 0
+	w.grown[conn] = new(w.budget.NewShare(nil)) // QUIC cannot take credit back
 }
 
 func (w *quicWindows) remove(conn *quic.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.budget.Resize(w.grown[conn], 0)
+	if share := w.grown[conn]; share != nil {
+		share.Set(0)
+	}
 	delete(w.grown, conn)
 }
 
@@ -45,15 +47,16 @@ func (w *quicWindows) remove(conn *quic.Conn) {
 func (w *quicWindows) grow(conn *quic.Conn, n uint64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	has, ok := w.grown[conn]
+	share, ok := w.grown[conn]
 	if !ok {
 		return false
 	}
+	has := share.Size()
 	want := has + int(n)
-	if got := w.budget.Resize(has, want); got < want { // quic-go cannot use a part
-		w.budget.Resize(got, has)
+	share.Approach(want)
+	if share.Size() < want { // quic-go cannot use a part
+		share.Set(has)
 		return false
 	}
-	w.grown[conn] = want
 	return true
 }

@@ -88,7 +88,7 @@ func (s *session) parse() (err error) {
 		in.r += headerSize + h.length
 		payload := b[headerSize : headerSize+h.length : headerSize+h.length]
 		var c *channel // nil if the frame belongs to no channel
-		if h.kind >= kindMessage && h.kind <= kindCredit || h.kind == kindEnd {
+		if h.kind.hasChannel() {
 			if int(h.channel) >= len(s.channels) {
 				return protocolError("frame for protocol %d of %d", h.channel, len(s.channels))
 			}
@@ -104,12 +104,16 @@ func (s *session) parse() (err error) {
 			err = c.receive(h, payload)
 		case kindCredit:
 			s.receiveCredit(c, binary.BigEndian.Uint32(payload))
+		case kindRecall:
+			c.receiveRecall(binary.BigEndian.Uint32(payload))
+		case kindReturn:
+			err = c.receiveReturn(binary.BigEndian.Uint32(payload))
 		case kindEnd:
 			s.receiveEnd(c, payload)
 		case kindPing:
 			s.answerPing(payload)
 		case kindPong:
-			s.alive.pong(binary.BigEndian.Uint64(payload), time.Since(s.began))
+			s.receivePong(binary.BigEndian.Uint64(payload))
 		case kindRest:
 			s.alive.peerRests.Store(h.code == 1)
 		case kindDisconnect:

@@ -32,7 +32,8 @@ type output struct {
 
 	// Frames of the session itself. Each is sent once, however often it is requested.
 	credits []*channel // channels with grant > 0
-	pong    []byte     // payload of the latest ping
+	recalls map[recallKey]int64
+	pong    []byte // payload of the latest ping
 	ping    bool
 	rest    bool   // send keepalive.rests; always with a ping
 	ask     bool   // ask the peer to open a datagram connection
@@ -310,7 +311,7 @@ func (s *session) sendControl(set func(o *output)) {
 
 func (s *session) controlDueLocked() bool {
 	o := &s.out
-	return o.ping || o.pong != nil || len(o.credits) > 0 || o.ask || o.none != nil || o.chain != nil || o.seen
+	return o.ping || o.pong != nil || len(o.credits) > 0 || o.recalls != nil || o.ask || o.none != nil || o.chain != nil || o.seen
 }
 
 func (s *session) appendControlLocked(b []byte) []byte {
@@ -328,6 +329,7 @@ func (s *session) appendControlLocked(b []byte) []byte {
 	}
 	if o.ping {
 		b = appendFrame(b, kindPing, binary.BigEndian.AppendUint64(nil, s.alive.ping(time.Since(s.began))))
+		s.alive.trip.traffic.Store(s.traffic())
 		o.ping = false
 	}
 	for _, c := range o.credits {
@@ -336,6 +338,9 @@ func (s *session) appendControlLocked(b []byte) []byte {
 		c.grant = 0
 	}
 	o.credits = o.credits[:0]
+	if o.recalls != nil {
+		b = o.appendRecalls(b)
+	}
 	if o.ask {
 		b = appendFrame(b, kindAsk)
 		o.ask = false

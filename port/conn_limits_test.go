@@ -107,7 +107,7 @@ func TestConn_LimitsOfAPeer(t *testing.T) {
 		t.Errorf("Dial beyond the limit = %v, want ErrBusy", err)
 	}
 	far.mu.Lock()
-	windows := connBudget - far.quotas[refA.ID].windows.Load()
+	windows := far.quotas[refA.ID].windows.Used()
 	far.mu.Unlock()
 	if windows > connBudget || windows < connBudget-flow.FirstWindow {
 		t.Errorf("the windows have %d bytes of the budget, want all", windows)
@@ -131,7 +131,7 @@ func TestConn_LimitsOfAPeer(t *testing.T) {
 	second.waitFor(t, "the memory is released", func() bool {
 		far.mu.Lock()
 		defer far.mu.Unlock()
-		return far.quotas[refA.ID].conns == 0 && far.quotas[refA.ID].windows.Load() == connBudget
+		return far.quotas[refA.ID].conns == 0 && far.quotas[refA.ID].windows.Used() == 0
 	})
 }
 
@@ -140,8 +140,8 @@ func TestConn_SmallWindow(t *testing.T) {
 	far := new(Mux)
 	ln := listen(t, far, 80)
 	p := newPair(t, new(Mux), far, 0, 0)
-	p.a.quota.windows.Store(0)
-	p.b.quota.windows.Store(0)
+	occupy(&p.a.quota.windows, connBudget)
+	occupy(&p.b.quota.windows, connBudget)
 	near, err := p.a.dial(withTimeout(t), 80, 0, nil)
 	if err != nil {
 		t.Fatal(err)

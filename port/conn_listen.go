@@ -5,9 +5,9 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"kith/internal/access"
+	"kith/internal/bdp"
 	"kith/internal/ring"
 	"kith/internal/safetext"
 )
@@ -138,16 +138,16 @@ func (ln *listener) waiting() int {
 // A quota is what one peer uses for connections on all its sessions. It outlives them while this node
 // has not closed the connections, so that a peer cannot get a new one by reconnecting.
 type quota struct {
-	links   int          // protected by Mux.mu
-	conns   int          // accepted and not released; protected by Mux.mu
-	windows atomic.Int64 // what is left of connBudget
+	links   int        // protected by Mux.mu
+	conns   int        // accepted and not released; protected by Mux.mu
+	windows bdp.Budget // of connBudget
 }
 
 func (m *Mux) takeQuotaLocked(l *link) {
 	q := m.quotas[l.peer.ID]
 	if q == nil {
 		q = new(quota)
-		q.windows.Store(connBudget)
+		q.windows.Size = connBudget
 		m.quotas[l.peer.ID] = q
 	}
 	q.links++

@@ -385,8 +385,7 @@ func (c *Conn) switchStreamLocked(cs *connStream) (old *connStream) {
 	credit := max(old.window.Remaining(), cs.window.Size()-unread, 0)
 	cs.window.SetRemaining(credit)
 	cs.firstCredit = uint32(credit)
-	cs.excess = unread + credit - cs.window.Size()
-	cs.link.quota.windows.Add(-int64(cs.excess))
+	cs.excess.Set(unread + credit - cs.window.Size())
 	c.unowed = 0
 	return old
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -173,7 +174,7 @@ func wantNothingKept(t *testing.T, m *Mux) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, q := range m.quotas {
-		if used := connBudget - q.windows.Load(); used != 0 {
+		if used := q.windows.Used(); used != 0 {
 			t.Errorf("windows still have %d bytes of the budget", used)
 		}
 	}
@@ -216,8 +217,11 @@ func (s cutScript) write(c *Conn) {
 func (s cutScript) read(c *Conn, from int) {
 	want, _ := s.data(!c.opener)
 	got := make([]byte, len(want)-from)
-	if _, err := io.ReadFull(c, got); err != nil {
-		s.t.Errorf("%s: Read = %v", s.name, err)
+	for part := range slices.Chunk(got, 100_000) {
+		c.stream.Load().Recall() // which must be harmless at any time
+		if _, err := io.ReadFull(c, part); err != nil {
+			s.t.Errorf("%s: Read = %v", s.name, err)
+		}
 	}
 	checkBytes(s.t, s.name, got, want[from:])
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync/atomic"
 
+	"kith/internal/bdp"
 	"kith/p2p"
 	"kith/port/internal/flow"
 )
@@ -22,9 +23,9 @@ type connStream struct {
 	window      flow.Window // for received bytes
 
 	// Protected by Conn.mu:
-	sent   bool // the session has accepted all of the queued data
-	lost   bool // the connection sends no more bytes on this stream, and may be resumed on another one
-	excess int  // by how much unread bytes and credit of earlier streams exceed the window; see Conn.switchStreamLocked
+	sent   bool      // the session has accepted all of the queued data
+	lost   bool      // the connection sends no more bytes on this stream, and may be resumed on another one
+	excess bdp.Share // by how much unread bytes and credit of earlier streams exceed the window; see Conn.switchStreamLocked
 }
 
 var errStreamLost = errors.New("the connection has lost its session")
@@ -32,7 +33,7 @@ var errStreamLost = errors.New("the connection has lost its session")
 func newConnStream(c *Conn, l *link) *connStream {
 	cs := &connStream{conn: c, link: l}
 	cs.queue.ordered = true
-	l.initConnWindow(&cs.window)
+	l.initConnWindow(cs)
 	if l.newLease != nil {
 		cs.lease = l.newLease()
 	}
@@ -60,30 +61,29 @@ func (cs *connStream) release() {
 	cs.window.ReleaseBudget()
 	cs.link.mu.Unlock()
 	cs.conn.mu.Lock()
-	cs.takeExcessLocked(cs.excess)
+	cs.excess.Set(0)
 	cs.conn.mu.Unlock()
 	cs.lease.Release()
 }
 
 // takeExcessLocked returns how many of n bytes that have been read earn the peer no credit.
 func (cs *connStream) takeExcessLocked(n int) int {
-	n = min(n, cs.excess)
-	if n > 0 {
-		cs.excess -= n
-		cs.link.quota.windows.Add(int64(n))
-	}
+	n = min(n, cs.excess.Size())
+	cs.excess.Set(cs.excess.Size() - n)
 	return n
 }
 
 func (cs *connStream) returnCredit(n int) {
-	if n <= 0 {
-		return
+	if n > 0 {
+		cs.link.returnCredit(&cs.window, cs.creditKind(), cs.id, n)
 	}
-	k := kindCredit
+}
+
+func (cs *connStream) creditKind() kind {
 	if cs.conn.opener {
-		k = kindReplyCredit
+		return kindReplyCredit
 	}
-	cs.link.returnCredit(&cs.window, k, cs.id, n)
+	return kindCredit
 }
 
 func (cs *connStream) onCredit(f *frame) { cs.link.addCredit(&cs.queue, f.window) }

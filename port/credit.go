@@ -17,7 +17,7 @@ const (
 	// this size gets an extension.
 	maxSendWindow = 1 << 20
 	// sendWindowBudget limits the sum of the windows for one-way messages of a session. When it is
-	// used up, further streams get minSendWindow, which does not grow. That must exceed two
+	// used up, further streams get minSendWindow, as do idle ones after a recall. That must exceed two
 	// fragments and the part of a large message whose credit is returned last.
 	sendWindowBudget = 8 << 20
 	minSendWindow    = 64 << 10
@@ -32,7 +32,7 @@ const (
 func (st *serverStream) extensionTerms() bdp.Terms {
 	b := &st.link.mux.budget
 	room := max(b.perLink/4-st.link.heldBytes.Load(), 0)
-	return bdp.Terms{Budget: &b.extensions, Limit: int(min(room, bdp.MaxSize))}
+	return bdp.Terms{Budget: &b.extensions, Holder: st, Limit: int(min(room, bdp.MaxSize))}
 }
 
 // releaseWindow returns the window of a closed stream to its budgets. If messages still occupy it, they count as
@@ -63,14 +63,19 @@ func (st *serverStream) leaveMessages(size int) bool {
 
 // initConnWindow begins the window of a connection with the size that the session has last found suitable.
 // 1 MiB on a new connection then takes 3 or 4 round trips instead of 8. Most connections never use that
-// size, so it may take only an eighth of the budget.
-func (l *link) initConnWindow(w *flow.Window) {
-	budget := &l.quota.windows
-	size := flow.FirstWindow
-	if budget.Load() > connBudget-connBudget/8 {
-		size = l.flow.LearnedSize()
+// size, so beyond an eighth of the budget they get it only when they need more.
+func (l *link) initConnWindow(cs *connStream) {
+	budget, now := &l.quota.windows, time.Now()
+	size := l.flow.LearnedSize()
+	if size > flow.FirstWindow && budget.Used() >= connBudget/8 {
+		cs.window.Defer(size)
+		size = flow.FirstWindow
+		l.probeRecall()
 	}
-	w.InitConn(budget, minConnWindow, size)
+	budget.Reclaim(now)
+	cs.excess = budget.NewShare(cs)
+	cs.excess.Use(0, now, 0)
+	cs.window.InitConn(budget.NewShare(cs), minConnWindow, size, now)
 }
 
 // returnCredit records that n bytes are consumed. When enough has accumulated, the peer gets the credit in a
@@ -83,17 +88,41 @@ func (l *link) returnCredit(w *flow.Window, k kind, stream uint32, n int) {
 func (l *link) consume(w *flow.Window, k kind, stream uint32, n int, overdue bool) {
 	l.mu.Lock()
 	due := w.Consume(n) || overdue
-	if !due || l.err != nil { // without reading the clock
+	if l.err != nil || (!due && !w.UseIsDue()) { // without reading the clock
 		l.mu.Unlock()
 		return
 	}
 	now := time.Now()
-	granted := l.flow.Grant(w, now)
-	l.mu.Unlock()
-	if granted > 0 {
-		l.sendControl(&frame{kind: k, id: stream, window: uint32(granted)})
+	l.flow.NoteUse(w, now)
+	if !due {
+		l.mu.Unlock()
+		return
 	}
+	granted := l.flow.Grant(w, now)
+	if l.flow.RTT.Draining() && len(l.withheld) < maxWithheld {
+		l.withheld = append(l.withheld, withheldCredit{k, stream, granted})
+		granted = 0
+	}
+	l.mu.Unlock()
+	l.sendCredit(k, stream, granted)
 	l.ping(now)
+	l.reclaim(now)
+}
+
+// A withheldCredit waits for the end of a drain; see bdp.Trip.
+type withheldCredit struct {
+	kind   kind
+	stream uint32
+	bytes  int
+}
+
+// maxWithheld limits them, because the peer may never answer the ping.
+const maxWithheld = 1024
+
+func (l *link) sendCredit(k kind, stream uint32, n int) {
+	if n > 0 {
+		l.sendControl(&frame{kind: k, id: stream, window: uint32(n)})
+	}
 }
 
 func (st *serverStream) returnCredit(n int) { st.link.returnCredit(&st.window, kindCredit, st.id, n) }
@@ -102,18 +131,39 @@ func (l *link) ping(now time.Time) {
 	l.mu.Lock()
 	token, ok := l.flow.RTT.Ping(now)
 	l.mu.Unlock()
-	if ok {
-		l.sendControl(&frame{kind: kindPing, id: token})
+	if !ok {
+		return
 	}
+	traffic := l.traffic()
+	l.mu.Lock()
+	l.flow.RTT.NoteTraffic(traffic)
+	l.mu.Unlock()
+	l.sendControl(&frame{kind: kindPing, id: token})
+}
+
+// traffic returns the bytes of all protocols of the session, in both directions. It takes the lock of the session.
+func (l *link) traffic() uint64 {
+	if l.remote == nil {
+		return 0
+	}
+	stats := l.remote.Stats()
+	return stats.BytesIn + stats.BytesOut
 }
 
 func (l *link) onPong(f *frame) {
-	now := time.Now()
+	now, traffic := time.Now(), l.traffic()
+	var due []withheldCredit
 	l.mu.Lock()
-	l.flow.RTT.Pong(f.id, now)
-	l.trip.Store(int64(l.flow.RTT.Min()))
+	l.flow.RTT.Pong(f.id, traffic, now)
+	l.trip.Store(int64(l.flow.RTT.Lowest()))
 	more := !l.flow.RTT.Settled()
+	if !l.flow.RTT.Draining() {
+		due, l.withheld = l.withheld, nil
+	}
 	l.mu.Unlock()
+	for _, c := range due {
+		l.sendCredit(c.kind, c.stream, c.bytes)
+	}
 	if more {
 		l.ping(now)
 	}

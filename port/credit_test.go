@@ -136,7 +136,7 @@ func TestWindow_Learned(t *testing.T) {
 			l.open()
 		}
 		l.b.mu.Lock()
-		left := l.b.quotas[l.srvA.Self().ID].windows.Load()
+		left := connBudget - l.b.quotas[l.srvA.Self().ID].windows.Used()
 		l.b.mu.Unlock()
 		if left < connBudget*3/4 {
 			t.Errorf("100 idle connections leave %d bytes of the budget, want three quarters of %d", left, connBudget)
@@ -213,7 +213,7 @@ func TestWindow_ManyStreams(t *testing.T) {
 	p.waitFor(t, "all streams have been left and their windows released", func() bool {
 		p.b.mu.Lock()
 		defer p.b.mu.Unlock()
-		return p.b.sendWindowsLeft.Load() == sendWindowBudget && len(p.b.serverStreams) == 0
+		return p.b.sendWindows.Used() == 0 && len(p.b.serverStreams) == 0
 	})
 }
 

@@ -75,10 +75,13 @@ const (
 	kindResume kind = 26
 	// kindReplyResume, acceptor: the same.
 	kindReplyResume kind = 27
+	// kindRecall, both: stream 4, flags 1, bytes 4. It asks the peer to give up that much unused credit, or answers with
+	// the credit that was given up; see recall.go.
+	kindRecall kind = 28
 
 	// kinds is the number of kinds. Later versions may use the other codes below codes, which are
 	// skipped.
-	kinds = 28
+	kinds = 29
 	codes = 32
 )
 
@@ -90,7 +93,7 @@ var headSize = [kinds]int{
 	kindSend: 4, kindSendFirst: 8, kindSendMore: 4, kindAbort: 4,
 	kindCredit: 8, kindReplyCredit: 8, kindDatagram: 4, kindPing: 4, kindPong: 4,
 	kindLeft: 4, kindBytes: 4, kindEnd: 4, kindReplyBytes: 4, kindReplyEnd: 4,
-	kindResume: 5, kindReplyResume: 5,
+	kindResume: 5, kindReplyResume: 5, kindRecall: 9,
 }
 
 const maxHead = 22
@@ -99,7 +102,7 @@ const maxHead = 22
 type frame struct {
 	kind    kind
 	mode    Mode
-	code    code // or a step
+	code    code // or a step, or flags
 	port    uint16
 	id      uint32 // the first field of every head: a stream, a request or a token
 	stream  uint32
@@ -146,6 +149,9 @@ func (f *frame) appendHead(b []byte) []byte {
 		b = be.AppendUint32(b, f.total)
 	case kindResume, kindReplyResume:
 		b = append(b, byte(f.code))
+	case kindRecall:
+		b = append(b, byte(f.code))
+		b = be.AppendUint32(b, f.window)
 	case kindCredit, kindReplyCredit:
 		b = be.AppendUint32(b, f.window)
 	}
@@ -201,6 +207,10 @@ func (f *frame) parse(k kind, p []byte) error {
 		f.detail = be.Uint64(p[5:])
 	case kindCredit, kindReplyCredit:
 		f.window = be.Uint32(p[4:])
+		f.body = nil
+	case kindRecall:
+		f.code = code(p[4])
+		f.window = be.Uint32(p[5:])
 		f.body = nil
 	case kindLeave, kindCancel, kindAbort, kindPing, kindPong, kindLeft, kindEnd, kindReplyEnd:
 		f.body = nil

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/internal/deadline"
 	"kith/internal/ring"
 	"kith/node"
@@ -35,29 +36,31 @@ type link struct {
 	clientCalls clientCalls
 	quota       *quota // of the peer, for connections
 
-	mu              sync.Mutex // protects the fields below; fill holds it while it copies
-	err             error      // why the link was closed, or nil
-	ready           ring.Queue[*sendQueue]
-	fills           uint64 // number of calls of fill
-	control         []byte // short frames that wait for room: code 1, length 2, frame
-	controlSent     int    // bytes of control that are sent
-	head            [maxHead]byte
-	queuedReplies   int       // replies in send queues
-	smallQueue      sendQueue // small requests and replies, which need no credit
-	clientStreams   map[uint32]*clientStream
-	dialled         map[uint32]*connStream // by this side
-	accepted        map[uint32]*connStream
-	flow            flow.Receiver // its package lists the calls that need no lock
-	sendWindowsLeft atomic.Int64  // how much the windows for one-way messages may still grow together
-	nextStream      uint32
-	unsent          ring.Queue[outDatagram] // unreliable messages that wait for the session, at most maxUnsentDatagrams
+	mu            sync.Mutex // protects the fields below; fill holds it while it copies
+	err           error      // why the link was closed, or nil
+	ready         ring.Queue[*sendQueue]
+	fills         uint64 // number of calls of fill
+	control       []byte // short frames that wait for room: code 1, length 2, frame
+	controlSent   int    // bytes of control that are sent
+	head          [maxHead]byte
+	queuedReplies int       // replies in send queues
+	smallQueue    sendQueue // small requests and replies, which need no credit
+	clientStreams map[uint32]*clientStream
+	dialled       map[uint32]*connStream // by this side
+	accepted      map[uint32]*connStream
+	flow          flow.Receiver // its package lists the calls that need no lock
+	withheld      []withheldCredit
+	nextStream    uint32
+	unsent        ring.Queue[outDatagram] // unreliable messages that wait for the session, at most maxUnsentDatagrams
 
 	protocolErrors chan error // the first error for which the link has to close the session
 	done           chan struct{}
 
 	queuedReplyBytes atomic.Int64 // size of the replies in send queues; changed with mu held
 	heldBytes        atomic.Int64 // the part of the budget that this peer's messages use
-	trip             atomic.Int64 // flow.RTT.Min, for the pool
+	trip             atomic.Int64 // flow.RTT.Lowest, for the pool
+	sendWindows      bdp.Budget   // of the windows for one-way messages
+	recallProbed     atomic.Bool  // see probeRecall
 	datagramState    datagramState
 	own              bool                   // calls of this node to itself
 	caller           atomic.Pointer[string] // name in the certificate of the peer; see findCaller
@@ -109,7 +112,7 @@ func newLink(m *Mux, peer node.Ref, d p2p.Direct, g p2p.Datagrams) *link {
 		done:            make(chan struct{}),
 	}
 	l.lead, _ = d.(leadSession)
-	l.sendWindowsLeft.Store(sendWindowBudget)
+	l.sendWindows.Size = sendWindowBudget
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -333,6 +336,8 @@ func (l *link) receiveAnswer(k kind, f *frame) error {
 			return r.receive(l, f)
 		}
 		l.sendUnknown(f)
+	case kindRecall:
+		return l.onRecall(f)
 	case kindPing:
 		l.sendControl(&frame{kind: kindPong, id: l.pongFor(f.id)})
 	case kindPong:

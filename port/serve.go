@@ -117,7 +117,7 @@ func (st *serverStream) initWindowLocked() {
 		w.Init(flow.FirstWindow, flow.MaxWindow)
 		return
 	}
-	w.InitShared(&st.link.sendWindowsLeft, minSendWindow, firstSendWindow, maxSendWindow)
+	w.InitShared(st.link.sendWindows.NewShare(st), minSendWindow, firstSendWindow, maxSendWindow, st.link.now())
 	w.Extend(st.extensionTerms)
 	st.initialWindow = w.Size()
 }

@@ -193,7 +193,7 @@ func (c *conn) close() {
 	c.in.clear()
 	c.readBy.stop()
 	c.writeBy.stop()
-	c.leg.in.close(&c.relay().budget)
+	c.leg.in.close()
 	c.leg.end(Closed, "")
 }
 

@@ -83,8 +83,8 @@ func (c *circuit) close() {
 	r := c.a.link.relay
 	delete(r.circuits, c)
 	c.a.link.opened--
-	c.a.in.close(&r.budget)
-	c.b.in.close(&r.budget)
+	c.a.in.close()
+	c.b.in.close()
 	if from := c.a.link.address; from != nil {
 		delete(from.opened, c)
 		r.releaseAddress(from)

@@ -73,8 +73,8 @@ func FuzzPeers(f *testing.F) {
 			c.Close()
 		}
 		r.Close()
-		if len(r.circuits) != 0 || len(r.backlog) != 0 || r.own != 0 || r.budget != (budget{spare: totalBudget}) {
-			t.Errorf("left: %d circuits, %d in the backlog, %d own, budget %+v", len(r.circuits), len(r.backlog), r.own, r.budget)
+		if len(r.circuits) != 0 || len(r.backlog) != 0 || r.own != 0 || r.budget.Used() != 0 {
+			t.Errorf("left: %d circuits, %d in the backlog, %d own, budget %+v", len(r.circuits), len(r.backlog), r.own, r.budget.Used())
 		}
 	})
 }

@@ -141,12 +141,26 @@ func (g *leg) sent(n int) {
 // passOn gives the peer credit for n bytes that it has sent.
 func (g *leg) passOn(n int) {
 	now := time.Now()
-	grant, recall := g.in.pass(n, now, g.link.minRTT(now), &g.link.relay.budget)
-	if recall > 0 {
-		g.recall = recall
+	grant, recall := g.in.pass(n, now, g.link.minRTT(now))
+	g.askBack(recall)
+	g.give(grant)
+	if grant > 0 {
+		g.link.relay.budget.Reclaim(now)
+	}
+}
+
+// Recall implements bdp.Holder. The caller holds Relay.mu.
+func (g *leg) Recall() {
+	if !g.gone {
+		g.askBack(g.in.yield(time.Now()))
+	}
+}
+
+func (g *leg) askBack(credit int) {
+	if credit > 0 {
+		g.recall = credit
 		g.schedule(kindRecall)
 	}
-	g.give(grant)
 }
 
 func (g *leg) give(credit int) {
@@ -179,9 +193,11 @@ func (g *leg) receive(k kind, f *frame) {
 		g.giveBack += back
 		g.schedule(kindReturn)
 	case kindReturn:
-		if !g.in.returned(int(min(f.n, math.MaxInt32)), &g.link.relay.budget) {
+		if !g.in.returned(int(min(f.n, math.MaxInt32))) {
 			g.protocolError("more credit returned than recalled")
+			return
 		}
+		g.give(g.in.takeGrant())
 	case kindData:
 		if !g.in.receive(len(f.data)) {
 			g.protocolError("more data than allowed")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/node"
 	"kith/p2p"
 )
@@ -16,8 +17,9 @@ type link struct {
 	id             node.ID
 	peer           *p2p.Peer
 	direct         p2p.Direct
-	maxData        int        // in a message
-	protocolErrors chan error // the first error for which the session has to be closed
+	trip           bdp.TripSource // nil if the transport has none
+	maxData        int            // in a message
+	protocolErrors chan error     // the first error for which the session has to be closed
 
 	address   *address // of the peer when the session began; nil unless the Relay limits addresses
 	legs      map[uint32]*leg
@@ -38,8 +40,7 @@ type link struct {
 const (
 	// maxRejecting is more than a peer that reads what it receives can cause.
 	maxRejecting = 1024
-	// rttEvery is how often the session is asked for its round-trip time. It measures that at its
-	// start and every 10 s.
+	// rttEvery is how often a session without a bdp.Trip is asked for its round-trip time.
 	rttEvery = time.Second
 )
 
@@ -62,8 +63,9 @@ func (r *Relay) run(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 }
 
 func (r *Relay) newLink(peer *p2p.Peer, id node.ID, direct p2p.Direct) *link {
+	trip, _ := direct.(bdp.TripSource)
 	return &link{
-		relay: r, id: id, peer: peer, direct: direct, maxData: min(direct.MaxPost(), maxFrame) - headSize,
+		relay: r, id: id, peer: peer, direct: direct, trip: trip, maxData: min(direct.MaxPost(), maxFrame) - headSize,
 		protocolErrors: make(chan error, 1), legs: make(map[uint32]*leg), head: make([]byte, 0, headSize+len(node.ID{})),
 	}
 }
@@ -145,11 +147,15 @@ func (l *link) receive(k kind, f *frame) error {
 		if !l.inFlight.acked(int(min(f.n, math.MaxInt32)), now, l.minRTT(now)) {
 			return fmt.Errorf("relay: breach of protocol: %d bytes acknowledged that were not sent", f.n)
 		}
+		l.measureTrip()
 		l.wake()
 		return nil
 	}
 	if k == kindData {
 		l.inFlight.taken += len(f.data)
+		if l.inFlight.taken >= ackEvery {
+			l.measureTrip()
+		}
 		l.wake()
 	}
 	if g := l.legs[f.id]; g != nil { // else we have closed it
@@ -182,13 +188,17 @@ func (l *link) fill(put func(code uint64, head, body []byte) bool) {
 	l.awake = false
 }
 
+// hasWork holds back data and acknowledgements while the session is drained, which empties both directions.
 func (l *link) hasWork() bool {
-	return !l.gone && (l.inFlight.taken >= ackEvery || len(l.control) > 0 || l.senders.first() != nil && l.inFlight.open())
+	hasData := l.senders.first() != nil && l.inFlight.open()
+	transfers := hasData || l.inFlight.taken >= ackEvery
+	draining := l.trip != nil && l.trip.Draining()
+	return !l.gone && (len(l.control) > 0 || (transfers && !draining))
 }
 
 // sendNext sends the messages that control circuits before any data.
 func (l *link) sendNext(put func(code uint64, head, body []byte) bool) bool {
-	if n := l.inFlight.taken; n >= ackEvery {
+	if n := l.inFlight.taken; n >= ackEvery && len(l.control) == 0 {
 		f := frame{n: uint32(n)}
 		if !put(uint64(kindAck), f.appendTo(l.head[:0], kindAck), nil) {
 			return false
@@ -227,6 +237,7 @@ func (l *link) wake() {
 // minWindow before the other node has accepted, which saves a round trip.
 func (l *link) add(id uint32) *leg {
 	g := &leg{link: l, id: id}
+	g.in.share = l.relay.budget.NewShare(g)
 	if id&fromPeer == 0 {
 		g.in.open(time.Now())
 	} else {
@@ -258,9 +269,17 @@ func (l *link) remove(g *leg) {
 	}
 }
 
-// minRTT returns the shortest known round-trip time, which does not include our own queues. A network link
-// that becomes much longer normally breaks the session.
+func (l *link) measureTrip() {
+	if l.trip != nil {
+		l.trip.MeasureTrip()
+	}
+}
+
+// minRTT returns the round-trip time without our own queues.
 func (l *link) minRTT(now time.Time) time.Duration {
+	if l.trip != nil {
+		return l.trip.ShortestTrip()
+	}
 	if l.rtt == 0 || now.Sub(l.rttRead) >= rttEvery {
 		l.rttRead = now
 		if rtt := l.peer.Stats().RTT; rtt > 0 && (l.rtt == 0 || rtt < l.rtt) {

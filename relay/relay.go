@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/node"
 	"kith/p2p"
 )
@@ -42,7 +43,7 @@ type Relay struct {
 	backlog   []*conn       // wait for Accept
 	arrived   sync.Cond     // signalled when backlog or closed changes
 	circuits  map[*circuit]struct{}
-	budget    budget
+	budget    bdp.Budget
 	stats     Stats // without the number of circuits
 	own       int   // conns that are not closed
 	closed    bool
@@ -74,7 +75,7 @@ func (r *Relay) lock() {
 		r.addresses = make(map[netip.Prefix]*address)
 		r.warnings = make(map[limit]*warning)
 		r.arrived.L = &r.mu
-		r.budget.spare = totalBudget
+		r.budget.Size = totalBudget
 	}
 }
 

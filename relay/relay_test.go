@@ -59,8 +59,8 @@ func TestCircuit_ConnectsTwoNodes(t *testing.T) {
 		x.Close()
 		y.Close()
 		time.Sleep(time.Second)
-		if r.Stats().Forwarded != 0 || a.Stats().Own != 0 || r.budget.spare != totalBudget || r.budget.users != 0 {
-			t.Errorf("after Close: %+v, %+v, budget %+v", r.Stats(), a.Stats(), r.budget)
+		if r.Stats().Forwarded != 0 || a.Stats().Own != 0 || r.budget.Used() != 0 || r.budget.Holders() != 0 {
+			t.Errorf("after Close: %+v, %+v, budget %+v", r.Stats(), a.Stats(), r.budget.Used())
 		}
 	})
 }

@@ -1,6 +1,10 @@
 package relay
 
-import "time"
+import (
+	"time"
+
+	"kith/internal/bdp"
+)
 
 // A window limits what the peer may send on a circuit, and so the memory for data that waits here.
 // Callers pass the current time.
@@ -15,7 +19,8 @@ type window struct {
 	owed     int // passed on, but not returned as credit yet
 	recalled int // credit that the peer was asked to return
 
-	rate meter
+	share bdp.Share // the size beyond minWindow
+	rate  meter
 }
 
 const (
@@ -30,34 +35,24 @@ const (
 	nearRTT    = 2 * time.Millisecond
 )
 
-// A budget is the memory that the windows of a Relay may use in addition to minWindow each.
-type budget struct {
-	spare int
-	users int // windows larger than minWindow
-}
-
-// totalBudget is enough for 35 circuits that each carry 12 MB/s with round trips of 50 ms.
+// totalBudget is the memory that the windows of a Relay may use in addition to minWindow each. It is enough for 35
+// circuits that each carry 12 MB/s with round trips of 50 ms.
 const totalBudget = 64 << 20
 
-// scarce reports whether no window may have more than its share.
-func (b *budget) scarce() bool { return b.spare < totalBudget/4 }
-
-func (b *budget) share() int {
-	if !b.scarce() {
+// limit returns the largest size for now. Busy circuits of different nodes compete for the budget, so they get equal parts
+// when three quarters of it are used.
+func (w *window) limit() int {
+	b := w.share.Budget()
+	spare := totalBudget - int(b.Used())
+	if spare >= totalBudget/4 {
 		return maxWindow
 	}
-	return minWindow + totalBudget/max(1, b.users)
+	return min(minWindow+totalBudget/b.Holders(), w.size+spare)
 }
 
-func (b *budget) resize(w *window, size int) {
-	if w.size > minWindow {
-		b.users--
-	}
-	b.spare -= max(size, minWindow) - max(w.size, minWindow)
+func (w *window) resize(size int) {
 	w.size = size
-	if w.size > minWindow {
-		b.users++
-	}
+	w.share.Set(max(size-minWindow, 0))
 }
 
 // open returns the first credit.
@@ -74,46 +69,59 @@ func (w *window) receive(n int) bool {
 
 // pass records that n received bytes were passed on. It returns the credit to give to the peer now,
 // and how much unused credit to recall.
-func (w *window) pass(n int, now time.Time, rtt time.Duration, b *budget) (grant, recall int) {
+func (w *window) pass(n int, now time.Time, rtt time.Duration) (grant, recall int) {
+	w.share.Use(n, now, rtt)
 	w.owed += n
 	trips, steady := w.rate.add(n, now, rtt)
 	need := min(minWindow+trips+trips/2, maxWindow)
 	if rtt < nearRTT {
 		need = min(need, nearWindow)
 	}
-	if more := min(need-w.size, b.share()-w.size, b.spare); more > 0 {
+	limit := w.limit()
+	if more := min(need, limit) - w.size; more > 0 {
 		w.owed += more
-		b.resize(w, w.size+more)
+		w.resize(w.size + more)
 	}
 	if steady {
-		recall = w.shrink(need, b)
+		recall = w.shrink(limit)
 	}
-	if w.owed >= w.size/4 {
+	return w.takeGrant(), recall
+}
+
+// takeGrant returns the credit to give to the peer now.
+func (w *window) takeGrant() (grant int) {
+	if w.size > 0 && w.owed >= w.size/4 {
 		grant, w.owed = w.owed, 0
 		w.left += grant
 	}
-	return grant, recall
+	return grant
 }
 
-// shrink gives memory back while it is scarce: of a circuit that has become slow, and of one that
-// has more than its share. Credit that the peer does not use has to be recalled.
-func (w *window) shrink(need int, b *budget) (recall int) {
-	excess := w.size - min(4*need, b.share())
-	if excess <= 0 || !b.scarce() {
+// shrink reduces the window towards size, and returns how much unused credit has to be recalled for that.
+func (w *window) shrink(size int) (recall int) {
+	excess := w.size - w.recalled - size
+	if excess <= 0 {
 		return 0
 	}
 	cut := min(excess, w.owed)
 	w.owed -= cut
-	b.resize(w, w.size-cut)
-	if w.recalled > 0 || excess == cut {
+	w.resize(w.size - cut)
+	if w.recalled > 0 {
 		return 0
 	}
-	w.recalled = excess - cut
+	w.recalled = min(excess-cut, w.left)
 	return w.recalled
 }
 
+// yield is shrink for an idle window, which later grows as fast as a new one.
+func (w *window) yield(now time.Time) (recall int) {
+	w.rate = meter{since: now}
+	return w.shrink(minWindow)
+}
+
 // returned handles the answer to a recall. It returns false if the peer gives back more than that.
-func (w *window) returned(n int, b *budget) bool {
+// The smaller window may owe credit, so takeGrant must follow.
+func (w *window) returned(n int) bool {
 	if w.size == 0 { // closed
 		return true
 	}
@@ -122,9 +130,9 @@ func (w *window) returned(n int, b *budget) bool {
 	}
 	w.recalled = 0
 	w.left -= n
-	b.resize(w, w.size-n)
+	w.resize(w.size - n)
 	return true
 }
 
 // close returns the memory to the budget.
-func (w *window) close(b *budget) { b.resize(w, 0) }
+func (w *window) close() { w.resize(0) }

@@ -3,11 +3,15 @@ package relay
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/internal/seeded"
 	"kith/internal/tier"
+	"kith/p2p/p2ptest"
 )
 
 // A line is a simulated session on which a peer sends to several windows. It delivers messages in
@@ -18,7 +22,7 @@ type line struct {
 	delay    time.Duration // in one direction
 	now      time.Time
 	busy     time.Time // until when the capacity is used
-	budget   *budget
+	budget   *bdp.Budget
 	circuits []*simCircuit
 	events   []event // sorted by time
 }
@@ -31,6 +35,7 @@ type event struct {
 // A simCircuit is a peer that sends while it has credit, and a window with what waits behind it.
 type simCircuit struct {
 	window
+	line    *line
 	idle    bool // the peer sends only a heartbeat
 	beat    time.Time
 	stalled bool // nothing is passed on
@@ -40,10 +45,11 @@ type simCircuit struct {
 }
 
 func newLine(t testing.TB, rate int, delay time.Duration, circuits int) *line {
-	l := &line{t: t, rate: rate, delay: delay, now: time.Unix(1e9, 0), budget: &budget{spare: totalBudget}}
+	l := &line{t: t, rate: rate, delay: delay, now: time.Unix(1e9, 0), budget: &bdp.Budget{Size: totalBudget}}
 	l.busy = l.now
 	for range circuits {
-		c := new(simCircuit)
+		c := &simCircuit{line: l}
+		c.share = l.budget.NewShare(c)
 		l.circuits = append(l.circuits, c)
 		l.grant(c, c.open(l.now))
 	}
@@ -106,16 +112,24 @@ func (l *line) pass(c *simCircuit) {
 	n := c.queued
 	c.queued = 0
 	c.total += n
-	grant, recall := c.window.pass(n, l.now, 2*l.delay, l.budget)
+	grant, recall := c.window.pass(n, l.now, 2*l.delay)
 	l.grant(c, grant)
+	l.recall(c, recall)
+	l.budget.Reclaim(l.now)
+}
+
+func (c *simCircuit) Recall() { c.line.recall(c, c.yield(c.line.now)) }
+
+func (l *line) recall(c *simCircuit, recall int) {
 	if recall > 0 {
 		l.after(l.now.Add(l.delay), func() {
 			back := min(recall, c.credit)
 			c.credit -= back
 			l.after(l.busy.Add(l.delay), func() { // behind the data that was sent before
-				if !c.returned(back, l.budget) {
+				if !c.returned(back) {
 					l.t.Fatalf("returned(%d) = false after a recall of %d", back, recall)
 				}
+				l.grant(c, c.takeGrant())
 			})
 		})
 	}
@@ -144,8 +158,8 @@ func (l *line) check() {
 			l.t.Fatalf("credit %d, owed %d and queued %d are %d, want the size %d", c.left, c.owed, c.queued, sum, c.size)
 		}
 	}
-	if used+l.budget.spare != totalBudget || l.budget.spare < 0 || users != l.budget.users {
-		l.t.Fatalf("%d windows use %d, budget %+v", users, used, *l.budget)
+	if int64(used) != l.budget.Used() || used > totalBudget || users != l.budget.Holders() {
+		l.t.Fatalf("%d windows use %d, budget %+v", users, used, l.budget.Used())
 	}
 }
 
@@ -187,7 +201,7 @@ func TestWindow_SharesTheBudget(t *testing.T) {
 	for _, c := range l.circuits[4:] {
 		least, most = min(least, c.size), max(most, c.size)
 	}
-	t.Logf("windows of %d to %d bytes, %d users, %d spare", least, most, l.budget.users, l.budget.spare)
+	t.Logf("windows of %d to %d bytes, %d users, %d used", least, most, l.budget.Holders(), l.budget.Used())
 	if least < 1<<20 || most > 4*least {
 		t.Errorf("windows of %d to %d bytes, want at least 1 MiB and at most a factor of 4", least, most)
 	}
@@ -215,4 +229,29 @@ func TestWindow_Property(t *testing.T) {
 			t.Errorf("seed %d: a circuit makes no progress", seed)
 		}
 	}
+}
+
+func TestWindow_SilentCircuitYields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, a, r, b := star(t, &p2ptest.Network{Delay: 20 * time.Millisecond})
+		x, y := openCircuit(t, a, r, b)
+		carry := func(from, to net.Conn) time.Duration {
+			began := time.Now()
+			go from.Write(make([]byte, 2<<20))
+			readAll(t, to, 2<<20)
+			return time.Since(began)
+		}
+		first := carry(x, y)
+		time.Sleep(time.Second)
+		others := r.budget.NewShare(nil)
+		others.Set(totalBudget / 2)
+		carry(openCircuit(t, a, r, b))
+		others.Set(0)
+		if n := r.budget.Holders(); n != 1 {
+			t.Errorf("%d windows have a part of the budget, want only the busy one", n)
+		}
+		if again := carry(x, y); again > first*5/4 {
+			t.Errorf("the circuit takes %v after the recall, and took %v when it was new", again, first)
+		}
+	})
 }

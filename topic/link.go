@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"kith/internal/bdp"
 	"kith/internal/ring"
 	"kith/node"
 )
@@ -33,9 +34,10 @@ type link struct {
 	question, reply uint64          // of synced: the round to answer, and the last that was answered
 	recvStreams     map[uint64]*recvStream
 	replying        ring.Queue[*recvStream]
-	minRTT          time.Duration // see measureTrip; 0 if unknown
-	unproven        int           // recvStreams whose stream has no valid batch yet
-	crowded         bool          // a recvStream was declined because of MaxStreams
+	minRTT          time.Duration  // see measureTrip; 0 if unknown
+	trip            bdp.TripSource // nil if the transport has none
+	unproven        int            // recvStreams whose stream has no valid batch yet
+	crowded         bool           // a recvStream was declined because of MaxStreams
 }
 
 const (

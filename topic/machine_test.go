@@ -187,3 +187,70 @@ func TestMachine_LegacyBookmarksAreReleased(t *testing.T) {
 		}
 	}
 }
+
+// Two machines exchange their output once in a round trip. The recall needs nothing new of the source.
+func TestMachine_IdleStreamYieldsItsExtension(t *testing.T) {
+	source, reader, now := newMachine(false, time.Now()), newMachine(false, time.Now()), time.Second
+	sub, _ := reader.subscribe("t", now)
+	down := source.connect(node.Ref{ID: node.ID{1}}, identity{"reader", true}, now)
+	up := reader.connect(node.Ref{ID: node.ID{2}}, identity{"source", true}, now)
+	s, _ := source.ownStream("t", now)
+	next := uint64(1)
+	read := func() {
+		for d, _ := reader.read(sub, now); !d.isEmpty(); d, _ = reader.read(sub, now) {
+			if m, err := d.cut(); err != nil || m.Seq != next {
+				t.Fatalf("message %d, %v; want %d", m.Seq, err, next)
+			}
+			next++
+		}
+	}
+	trips := func(n, messages int) {
+		for range n {
+			now += 50 * time.Millisecond
+			for range messages {
+				source.publish(s, make([]byte, 64<<10), now)
+			}
+			passOutput(t, source, down, reader, up, now, read)
+			passOutput(t, reader, up, source, down, now, nil)
+		}
+	}
+	others := reader.extensions.NewShare(nil)
+	for crossing := range 2 { // messages that cross the recall
+		trips(15, 20)
+		trips(10, 0)
+		before := reader.extensions.Used()
+		others.Set(1 << 30)
+		reader.extensions.Reclaim(reader.born.Add(now))
+		others.Set(0)
+		trips(3, crossing)
+		has, known := down.sendStream(s).credit, up.recvStreams[uint64(s.number)].credit
+		if after := reader.extensions.Used(); before == 0 || after != 0 || has != known || next != s.next {
+			t.Errorf("extension %d, then %d; credit %d, want %d; position %d, want %d", before, after, has, known, next, s.next)
+		}
+	}
+}
+
+// passOutput delivers all that a machine has to send.
+func passOutput(t *testing.T, from *machine, out *link, to *machine, in *link, now time.Duration, afterBatch func()) {
+	for {
+		var o output
+		from.output(out, &o, now)
+		if len(o.records)+o.size == 0 {
+			return
+		}
+		for rest := o.records; len(rest) > 0; {
+			r, after, err := parseRecord(rest)
+			if err := errors.Join(err, to.handle(in, &r, now)); err != nil {
+				t.Fatal(err)
+			}
+			rest = after
+		}
+		for _, sent := range o.batches {
+			b := &batch{first: sent.first, count: sent.count, rec: sent.rec, body: sent.body}
+			if stream := to.screen(in, uint64(sent.stream.number), b, now); stream != nil {
+				to.accept(stream, b, nil, now)
+			}
+			afterBatch()
+		}
+	}
+}

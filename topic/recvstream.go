@@ -20,6 +20,7 @@ type recvStream struct {
 	reason             Reason // of the last start
 	window, credit     int64
 	extension          bdp.Extension // credit beyond those two, on a long link
+	recalledTo         int64         // the credit in the follow of an unanswered Recall, or 0
 	firstFollowAt      time.Duration // when the first follow was sent, or 0
 	confirm            uint64        // the position of an unanswered probe
 
@@ -161,7 +162,7 @@ func (m *machine) removeRecvStream(in *recvStream, stop stopMode) {
 		}
 	}
 	in.prove()
-	in.extension.Release()
+	in.releaseExtension()
 	in.stream, in.follow, in.following, in.stop = nil, nil, false, stop
 	delete(in.link.recvStreams, in.number)
 	if stop != 0 {
@@ -189,7 +190,7 @@ func (in *recvStream) prove() {
 // subscription; the delay of the open has only moved that time earlier, so clocks need not agree.
 func (m *machine) follow(in *recvStream) {
 	s := in.stream
-	in.extension.Release()
+	in.releaseExtension()
 	in.window = min(m.budget/512+1, m.maxWindow()) // 256 publishers that begin at once fit in half of the budget
 	in.following, in.started, in.credit, in.granted, in.stop = true, false, in.window, 0, 0
 	in.follow = &record{kind: kindFollow, stream: in.number, next: s.next, credit: uint64(in.window)}
@@ -201,7 +202,7 @@ func (m *machine) follow(in *recvStream) {
 }
 
 func (in *recvStream) release() {
-	in.extension.Release()
+	in.releaseExtension()
 	in.following, in.follow, in.stop = false, nil, stopPause
 	in.stream.sources = without(in.stream.sources, in)
 	in.schedule()
@@ -237,6 +238,10 @@ func (m *machine) onStart(in *recvStream, r *record, now time.Duration) {
 	if in.to == 0 { // later starts report further losses, perhaps before any batch has set the position
 		in.from = r.first
 		in.measureTrip(now)
+	}
+	if in.recalledTo > 0 && in.follow == nil {
+		in.credit = in.recalledTo
+		in.releaseExtension()
 	}
 	in.started, in.to, in.reason = true, r.next, Reason(r.reason)
 	if !m.open && r.next > 0 { // an open network believes only signed batches
@@ -357,7 +362,7 @@ func (m *machine) maxWindow() int64 { return max(m.share()/4, 1) }
 func (m *machine) grant(s *stream, now time.Duration) {
 	s.blocker = nil
 	for _, in := range s.sources {
-		if in.credit > in.window/2 {
+		if in.credit > in.window/2 || in.recalledTo > 0 {
 			continue
 		}
 		if until := s.waitUntil(m.share()/2, hold/2, now); until != 0 {
@@ -376,13 +381,34 @@ func (m *machine) renewCredit(in *recvStream, now time.Duration) {
 		in.credit, in.sendAck = in.window, true
 		in.schedule()
 	}
+	m.extensions.Reclaim(m.born.Add(now))
+}
+
+// Recall implements bdp.Holder. It repeats the follow, which replaces the credit at a source of any version. Batches that
+// are on their way arrive twice, and the start between them ends the extension.
+func (in *recvStream) Recall() {
+	stuck := in.credit <= in.window/2 // grant waits for a reader
+	if stuck || in.recalledTo > 0 {
+		return
+	}
+	in.recalledTo, in.granted = in.credit, 0
+	in.follow = &record{kind: kindFollow, stream: in.number, next: in.position(), credit: uint64(in.credit)}
+	in.schedule()
+}
+
+func (in *recvStream) releaseExtension() {
+	in.extension.Release()
+	in.recalledTo = 0
 }
 
 // extensionTerms lends the sources the room by which the readers may still fall behind before grant waits. So the
 // log has room for all credit if a reader stops.
 func (m *machine) extensionTerms(in *recvStream) bdp.Terms {
 	s := in.stream
-	terms := bdp.Terms{Budget: &m.extensions, RTT: in.link.minRTT, Covered: int(in.window / 2)}
+	terms := bdp.Terms{Budget: &m.extensions, Holder: in, RTT: in.link.minRTT, Covered: int(in.window / 2)}
+	if trip := in.link.trip; trip != nil { // which notices a longer route
+		terms.RTT = max(terms.RTT, trip.ShortestTrip())
+	}
 	if in.window >= m.maxWindow() {
 		terms.Limit = int(m.share()/2-s.backlog()) / len(s.sources)
 	}

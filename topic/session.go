@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"kith/internal/bdp"
 	"kith/p2p"
 )
 
@@ -31,6 +32,7 @@ func (h *Hub) run(peer *p2p.Peer, rw p2p.MsgReadWriter) error {
 	id := h.identityOf(peer)
 	h.mu.Lock()
 	l := h.m.connect(peer.Ref(), id, h.now())
+	l.trip, _ = rw.(bdp.TripSource)
 	h.sessions[l] = peer
 	h.mu.Unlock()
 

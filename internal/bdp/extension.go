@@ -1,4 +1,5 @@
-// Package bdp extends receive windows on links with a large bandwidth-delay product, within a budget of memory.
+// Package bdp sizes receive windows for links with a large bandwidth-delay product. Windows take their memory from a
+// [Budget], which recalls it from idle ones, and the round-trip time from a [Trip].
 //
 // One-way messages, topics and the protocols of a session return credit when the program has taken the data, so a
 // reader that is stuck holds a whole window. Their own windows are therefore small, and would carry only 10 MB/s
@@ -25,17 +26,17 @@ const (
 //
 // The zero value is empty. An Extension has no clock and no lock.
 type Extension struct {
-	size   int
-	budget *Budget   // from which size is taken
-	goal   int       // the size that the last measurement calls for
-	since  time.Time // the start of the current measurement
-	taken  int64     // bytes since then
+	share Share
+	goal  int       // the size that the last measurement calls for
+	since time.Time // the start of the current measurement
+	taken int64     // bytes since then
 }
 
 // Terms describe a window at the moment when it returns credit.
 type Terms struct {
-	// Budget must be the same in all calls for one Extension.
+	// Budget and Holder must be the same in all calls for one Extension.
 	Budget *Budget
+	Holder Holder
 	// RTT is the shortest round trip that was measured, or 0. One that includes queueing would grow with the
 	// extension.
 	RTT time.Duration
@@ -46,10 +47,10 @@ type Terms struct {
 }
 
 // Size returns the current size in bytes.
-func (e *Extension) Size() int { return e.size }
+func (e *Extension) Size() int { return e.share.Size() }
 
-// Adjust takes the credit that the window is about to return, and returns the credit to send instead. Credit cannot
-// be recalled, so an Extension shrinks by withholding it, and the result may be 0.
+// Adjust takes the credit that the window is about to return, and returns the credit to send instead. A busy
+// Extension shrinks by withholding credit, so the result may be 0.
 func (e *Extension) Adjust(credit int, now time.Time, t Terms) int {
 	if t.Limit > 0 && t.RTT > LongTrip && !e.since.IsZero() {
 		e.measure(credit, now, t)
@@ -57,10 +58,13 @@ func (e *Extension) Adjust(credit int, now time.Time, t Terms) int {
 		e.goal = 0
 		e.since, e.taken = now, 0
 	}
-	before := e.size
-	e.budget = t.Budget
-	e.resize(max(min(e.goal, t.Limit), before-credit, 0))
-	return credit + e.size - before
+	before := e.Size()
+	if before == 0 {
+		e.share = t.Budget.NewShare(t.Holder)
+	}
+	e.share.Use(credit, now, t.RTT)
+	e.share.Approach(max(min(e.goal, t.Limit), before-credit, 0))
+	return credit + e.Size() - before
 }
 
 // measure averages over at least a round trip, because a sender that waits for credit sends in bursts. What may be in
@@ -72,19 +76,21 @@ func (e *Extension) measure(n int, now time.Time, t Terms) {
 		return
 	}
 	perTrip := float64(e.taken) * float64(t.RTT) / float64(took)
-	inFlight := max(2*perTrip, 0.75*float64(t.Covered+e.size))
+	inFlight := max(2*perTrip, 0.75*float64(t.Covered+e.Size()))
 	e.goal = int(min(inFlight-float64(t.Covered), MaxSize))
 	e.since, e.taken = now, 0
 }
 
 // Release returns the size to the budget, when the credit of the sender is no longer valid.
 func (e *Extension) Release() {
-	e.resize(0)
+	e.share.Set(0)
 	*e = Extension{}
 }
 
-func (e *Extension) resize(want int) {
-	if want != e.size {
-		e.size = e.budget.Resize(e.size, want)
-	}
+// Shrink reduces the size by up to n bytes of credit that the sender has given up, and returns the rest of them.
+func (e *Extension) Shrink(n int) int {
+	cut := min(n, e.Size())
+	e.share.Set(e.Size() - cut)
+	e.goal = 0
+	return n - cut
 }

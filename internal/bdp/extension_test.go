@@ -71,7 +71,9 @@ func TestBudget_LeavesSomeForLaterWindows(t *testing.T) {
 	var b Budget
 	parts := make([]int, 1000)
 	for i := range parts {
-		parts[i] = b.Resize(0, MaxSize)
+		s := b.NewShare(nil)
+		s.Approach(MaxSize)
+		parts[i] = s.Size()
 	}
 	if parts[4] != MaxSize || parts[12] < 1<<20 || b.Used() > DefaultBudget {
 		t.Errorf("the first parts are %d, and %d bytes are used", parts[:14], b.Used())

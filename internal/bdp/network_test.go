@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,7 +16,7 @@ const listenAddr = "127.0.0.1:24080"
 // A network is an mtls.Network in memory with one listener, for virtual time. Unlike p2ptest, it has no window of its
 // own, and queues whatever the nodes send.
 type network struct {
-	rtt      time.Duration
+	rtt      atomic.Int64
 	rate     int // bytes per second in each direction
 	accepted chan net.Conn
 	closed   context.Context
@@ -24,7 +25,8 @@ type network struct {
 }
 
 func newNetwork(rtt time.Duration, rate int) *network {
-	n := &network{rtt: rtt, rate: rate, accepted: make(chan net.Conn)}
+	n := &network{rate: rate, accepted: make(chan net.Conn)}
+	n.rtt.Store(int64(rtt))
 	n.closed, n.close = context.WithCancel(context.Background())
 	return n
 }
@@ -81,7 +83,7 @@ func (n *network) carry(from, to net.Conn) {
 				return
 			}
 			busy = time.Now().Add(max(time.Until(busy), 0) + time.Duration(size)*time.Second/time.Duration(n.rate))
-			queue <- packet{bytes.Clone(b[:size]), busy.Add(n.rtt / 2)}
+			queue <- packet{bytes.Clone(b[:size]), busy.Add(time.Duration(n.rtt.Load()) / 2)}
 		}
 	})
 	n.loops.Go(func() {

@@ -23,6 +23,7 @@ const (
 	ms       = time.Millisecond
 	bulkPort = 1
 	echoPort = 2
+	connPort = 3
 )
 
 // A transfer sends messages of 64 KiB from one whole node to another, as fast as it can, until the test ends.
@@ -64,15 +65,46 @@ var kinds = map[string]kind{
 	},
 }
 
+func connection(x *transfer) func([]byte) error {
+	ln, err := x.to.Listen(connPort, "conn")
+	x.check(err)
+	time.Sleep(time.Second)
+	near, err := x.from.Dial(x.t.Context(), "to:3")
+	x.check(err)
+	far, err := ln.Accept()
+	x.check(err)
+	x.loops.Go(func() {
+		for b := make([]byte, 64<<10); ; {
+			n, err := far.Read(b)
+			if err != nil {
+				return
+			}
+			x.received.Add(int64(n))
+		}
+	})
+	return func(b []byte) error {
+		_, err := near.Write(b)
+		return err
+	}
+}
+
 func startTransfer(t *testing.T, k kind, rtt time.Duration, rate int) *transfer {
+	return startOn(t, k, newNetwork(rtt, rate), false)
+}
+
+func startOn(t *testing.T, k kind, link *network, relayed bool) *transfer {
 	x := &transfer{t: t, writer: make(chan p2p.MsgWriter, 1)}
-	link := newNetwork(rtt, rate)
 	t.Cleanup(link.loops.Wait)
 	t.Cleanup(x.loops.Wait)
 	ca, err := cert.CreateCA(cert.CAOptions{Name: "test"})
 	x.check(err)
 	x.from, x.to = x.newNode(ca, link, "from", x.offerWriter), x.newNode(ca, link, "to", x.readProtocol)
 	x.from.Seeds, x.to.ListenAddr = []string{listenAddr}, listenAddr
+	if relayed {
+		relay := x.newNode(ca, link, "relay", x.readProtocol)
+		relay.ListenAddr, x.to.ListenAddr, x.to.Seeds = listenAddr, "", x.from.Seeds
+		x.check(relay.Start())
+	}
 	x.check(x.to.Handle(bulkPort, "bulk", port.Send, port.HandlerFunc(x.handle)))
 	x.check(x.to.Handle(echoPort, "echo", port.Request, port.HandlerFunc(x.handle)))
 	x.check(x.to.Start())
@@ -191,5 +223,35 @@ func TestNodes_RequestsOnASlowLink(t *testing.T) {
 		if want := rtt + (1<<20)*time.Second/rate; longest > want {
 			t.Errorf("a request takes %v, want at most %v", longest, want)
 		}
+	})
+}
+
+// The rate is twice what a window without an extension carries. A relayed session can measure its route only after
+// both of its legs have.
+func TestNodes_RoundTripRises(t *testing.T) {
+	tier.Integration(t)
+	const rtt, rate = 100 * ms, 20_000_000
+	test := func(t *testing.T, k kind, relayed bool, recovery time.Duration) {
+		link := newNetwork(2*ms, rate)
+		x := startOn(t, k, link, relayed)
+		time.Sleep(100 * ms)
+		link.rtt.Store(int64(rtt))
+		began := time.Now()
+		for share := 0.0; share < 0.8; {
+			if time.Since(began) > recovery || x.gaps.Load() > 0 {
+				t.Fatalf("the transfer uses %.2f of the link with %d gaps, want at least 0.8 and none", share, x.gaps.Load())
+			}
+			before := x.received.Load()
+			time.Sleep(time.Second)
+			share = float64(x.received.Load()-before) / rate
+		}
+		t.Logf("the link is full within %v", time.Since(began))
+	}
+	forAllKinds(t, func(t *testing.T, k kind) { test(t, k, false, 5*time.Second) })
+	t.Run("connection", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, connection, false, 5*time.Second) })
+	})
+	t.Run("relayed", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { test(t, connection, true, 30*time.Second) })
 	})
 }

@@ -9,6 +9,8 @@ import (
 // ready to use.
 type Receiver struct {
 	RTT RTTStats
+	// PeerReturnsCredit is set when the peer has answered a recall.
+	PeerReturnsCredit bool
 
 	lastWindow *Window // the window that last returned credit, and when
 	lastReturn time.Time
@@ -24,12 +26,20 @@ type Receiver struct {
 // no lock.
 func (r *Receiver) LearnedSize() int { return max(FirstWindow, int(r.learned.Load())) }
 
+// NoteUse keeps the budget of w from taking it for idle.
+func (r *Receiver) NoteUse(w *Window, now time.Time) {
+	if w.isShared() {
+		w.share.Use(w.unreported, now, r.RTT.Min())
+	}
+	w.unreported = 0
+}
+
 // Grant adapts the size of w after [Window.Consume] has returned true, and returns the credit to send. That may
 // be 0 if the window shrinks.
 func (r *Receiver) Grant(w *Window, now time.Time) int {
 	before := w.size
 	credit := w.grant(now, r.conditions(w, now))
-	if w.conn && w.drain != nil && w.size != before {
+	if w.conn && w.drain != nil && w.size != before && (before >= w.min || w.drain.tight) { // the return from a recall teaches nothing
 		r.learned.Store(int32(min(w.size, maxLearnedWindow)))
 	}
 	r.lastWindow = w
@@ -51,12 +61,13 @@ func (r *Receiver) conditions(w *Window, now time.Time) conditions {
 	contended := r.lastWindow != w && now.Sub(r.lastReturn) < contendedWithin ||
 		w.size > FirstWindow && since < exclusiveAfter
 	return conditions{
-		rtt:       r.RTT.Min(),
-		congested: r.RTT.congested(),
-		contended: contended,
-		exclusive: since >= exclusiveAfter,
-		delay:     r.RTT.delay(now),
-		small:     now.Sub(r.lastSmall) < smallWithin,
+		rtt:        r.RTT.Min(),
+		congested:  r.RTT.congested(),
+		contended:  contended,
+		exclusive:  since >= exclusiveAfter,
+		delay:      r.RTT.delay(now),
+		small:      now.Sub(r.lastSmall) < smallWithin,
+		recallable: r.PeerReturnsCredit,
 	}
 }
 

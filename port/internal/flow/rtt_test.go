@@ -6,6 +6,7 @@ import (
 )
 
 func TestRTTStats(t *testing.T) {
+	const busy = 1 << 20
 	var r RTTStats
 	now := time.Unix(0, 0)
 	answer := func(took time.Duration) {
@@ -14,9 +15,9 @@ func TestRTTStats(t *testing.T) {
 		if _, again := r.Ping(now); !ok || again {
 			t.Errorf("ping = %v, second ping = %v, want one at a time", ok, again)
 		}
-		r.Pong(token-1, now)
-		r.Pong(token, now.Add(took))
-		r.Pong(token, now)
+		r.Pong(token-1, busy, now)
+		r.Pong(token, busy, now.Add(took))
+		r.Pong(token, busy, now)
 	}
 	if r.Min() != 0 || r.congested() {
 		t.Errorf("before the first pong: Min %v, congested %v", r.Min(), r.congested())

@@ -47,8 +47,12 @@ type Window struct {
 	conn       bool             // it belongs to a connection
 	bulk       uint8            // 0 if the last two frames were small; only the reader uses it
 	drain      *drainRate       // nil until credit is returned on a long link
-	budget     *atomic.Int64    // what the size is taken from; nil if there is no common limit
-	free       int              // the part of the size that is not taken from budget
+	share      bdp.Share        // the size less free; zero if there is no common limit
+	free       int              // the part of the size that is not taken from the budget: 0 or least
+	least      int              // the size without a share
+	unreported int              // consumed, but not passed to share.Use yet
+	recalled   bool             // the answer to a recall is outstanding
+	deferred   int              // see Defer
 	extension  *bdp.Extension   // credit beyond size; nil unless Extend was called
 	terms      func() bdp.Terms // see Extend
 }
@@ -88,23 +92,24 @@ func (w *Window) Init(size, largest int) {
 
 // InitShared is like Init for a window whose size is taken from a common budget. If that is used up, the
 // window begins with the size least.
-func (w *Window) InitShared(budget *atomic.Int64, least, size, largest int) {
-	w.budget = budget
-	if !w.reserve(size) {
+func (w *Window) InitShared(share bdp.Share, least, size, largest int, now time.Time) {
+	w.share, w.least = share, least
+	w.share.Use(0, now, 0)
+	if !w.share.TrySet(size) {
 		w.free, size = least, least
 	}
 	w.Init(size, largest)
 }
 
 // InitConn is like InitShared for the window of a connection, which can shrink below a large first size.
-func (w *Window) InitConn(budget *atomic.Int64, least, size int) {
-	w.InitShared(budget, least, size, MaxWindow)
+func (w *Window) InitConn(share bdp.Share, least, size int, now time.Time) {
+	w.InitShared(share, least, size, MaxWindow, now)
 	w.min = min(w.min, FirstWindow)
 	w.conn = true
 }
 
-// Extend lets a window of InitShared exceed its largest size on a long link. terms returns the Budget and the current
-// Limit.
+// Extend lets a window of InitShared exceed its largest size on a long link. terms returns the Budget, the Holder and
+// the current Limit.
 func (w *Window) Extend(terms func() bdp.Terms) {
 	w.extension = new(bdp.Extension)
 	w.terms = terms
@@ -113,9 +118,9 @@ func (w *Window) Extend(terms func() bdp.Terms) {
 // ReleaseBudget returns the size to the budget. Credit that is returned later does not make the window
 // grow.
 func (w *Window) ReleaseBudget() {
-	if w.budget != nil {
-		w.budget.Add(int64(w.size - w.free))
-		w.budget = nil
+	if w.isShared() {
+		w.share.Set(0)
+		w.share = bdp.Share{}
 		w.max = 0
 	}
 	if w.extension != nil {
@@ -161,8 +166,12 @@ func (w *Window) step() int {
 // Consume records that n bytes are consumed. It reports whether enough have accumulated for [Receiver.Grant].
 func (w *Window) Consume(n int) bool {
 	w.owed += n
+	w.unreported += n
 	return w.owed >= w.step()
 }
+
+// UseIsDue reports whether enough is consumed for [Receiver.NoteUse], so that small reads need no clock.
+func (w *Window) UseIsDue() bool { return w.unreported >= FirstWindow }
 
 // grant returns the credit that the peer gets now. That happens when half of the window is consumed, and
 // the time that this took determines the new size:
@@ -183,11 +192,13 @@ func (w *Window) grant(now time.Time, cond conditions) int {
 		w.drain = new(drainRate)
 	}
 	switch {
+	case w.size == w.least && w.size < w.min && !cond.queued(): // it is used again after a recall
+		n += w.resize(min(w.min, max(w.max, w.size)))
 	case cond.rtt == 0 || first:
 	case w.drain != nil && w.drain.record(n, took, now, cond):
 		n += w.resize(w.tightSize(n, cond))
 	case w.shouldGrow(took, cond):
-		n += w.resize(min(2*w.size, w.max))
+		n += w.resize(w.grownSize(cond))
 	case took > 4*cond.rtt && w.size > w.min && cond.contended:
 		n += w.resize(max(w.size/2, w.min, w.size-n))
 	}
@@ -206,7 +217,7 @@ func (w *Window) grant(now time.Time, cond conditions) int {
 // resize changes the size if the budget allows it, and returns the difference.
 func (w *Window) resize(size int) int {
 	more := size - w.size
-	if !w.reserve(more) {
+	if w.isShared() && !w.share.TrySet(max(size-w.free, 0)) {
 		return 0
 	}
 	w.size = size
@@ -215,12 +226,13 @@ func (w *Window) resize(size int) int {
 
 // conditions describe the connection when a window returns credit.
 type conditions struct {
-	rtt       time.Duration // without queueing; 0 if unknown
-	congested bool          // much data is queued on the connection
-	contended bool          // other streams are active
-	exclusive bool          // no other data has arrived for a while
-	delay     time.Duration // the round trip with queueing
-	small     bool          // small messages of other streams have arrived within smallWithin
+	rtt        time.Duration // without queueing; 0 if unknown
+	congested  bool          // much data is queued on the connection
+	contended  bool          // other streams are active
+	exclusive  bool          // no other data has arrived for a while
+	delay      time.Duration // the round trip with queueing
+	small      bool          // small messages of other streams have arrived within smallWithin
+	recallable bool          // see Receiver.PeerReturnsCredit
 }
 
 // shouldGrow reports whether to double the window after half of it was consumed within took.
@@ -230,15 +242,4 @@ func (w *Window) shouldGrow(took time.Duration, cond conditions) bool {
 	return w.size < w.max && (needed || harmless || w.size < w.min)
 }
 
-// reserve takes n bytes from the common limit, if there is one, and reports whether that was
-// possible. A negative n is given back.
-func (w *Window) reserve(n int) bool {
-	if w.budget == nil {
-		return true
-	}
-	if w.budget.Add(-int64(n)) >= 0 || n <= 0 {
-		return true
-	}
-	w.budget.Add(int64(n))
-	return false
-}
+func (w *Window) isShared() bool { return w.share.Budget() != nil }

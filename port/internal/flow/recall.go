@@ -1,0 +1,52 @@
+package flow
+
+// Recall returns how much credit to ask back from the peer, and whether to ask. excess is the credit and the unread data
+// that the caller has allowed beyond the size.
+func (w *Window) Recall(excess int) (n int, ask bool) {
+	stuck := w.Remaining()+w.owed < MaxFragment // unread data fills the window
+	if w.recalled || stuck || !w.isShared() {
+		return 0, false
+	}
+	w.recalled = true
+	return max(min(w.Remaining(), w.Size()+excess-w.least-w.owed), 0), true
+}
+
+// Returned handles the answer to a recall: the peer has given up n bytes, which include excess bytes beyond the size. The
+// window shrinks towards least. Returned returns the credit to send, or false if the peer did not have n bytes.
+func (w *Window) Returned(n, excess, least int) (credit int, ok bool) {
+	if n > w.Remaining() {
+		return 0, false
+	}
+	credit = n - excess
+	if w.recalled {
+		credit = w.shrink(credit+w.owed, least)
+		w.owed, w.unreported = 0, 0
+		w.recalled = false
+	}
+	w.remaining.Add(int64(credit - n))
+	return credit, true
+}
+
+// shrink reduces the window by up to n bytes, and returns the rest of them. The window remembers only half of its size, so
+// one that is recalled again and again settles at what it needs.
+func (w *Window) shrink(n, least int) int {
+	if w.extension != nil {
+		n = w.extension.Shrink(n)
+	}
+	w.deferred = w.size / 2
+	w.free = w.least
+	return n + w.resize(max(w.size-n, min(least, w.size)))
+}
+
+// Defer lets the window grow to size in one step, when it first proves too small.
+func (w *Window) Defer(size int) { w.deferred = size }
+
+// grownSize returns the next size of a window that is too small. A deferred size saves up to seven round trips. It may
+// remain unused, so it is taken only from an ample budget, and only if it can be recalled.
+func (w *Window) grownSize(cond conditions) int {
+	size := 2 * w.size
+	if w.size >= w.min && w.deferred > size && cond.recallable && !w.share.Budget().Scarce() {
+		size, w.deferred = w.deferred, 0
+	}
+	return min(size, w.max)
+}
