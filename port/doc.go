@@ -38,8 +38,8 @@ package port
 //
 // Messages that are large or have to wait also pass sendqueue.go, which shares the session among the
 // streams, and assembly.go, which joins fragments. credit.go limits each stream with a window of
-// internal/flow. One-way and unreliable messages use oneway.go and unreliable.go instead of
-// request.go and serve.go.
+// internal/flow, and recall.go takes back the credit of idle ones. One-way and unreliable messages use
+// oneway.go and unreliable.go instead of request.go and serve.go.
 //
 // The other files for messages are:
 //
