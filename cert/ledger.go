@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/internal/disconnect"
 	"kith/internal/timetext"
 )
 
@@ -278,7 +279,7 @@ func (s *Snapshot) revoked() *CheckError {
 
 func revokedProblem(leaf, c *x509.Certificate, when time.Time) *CheckError {
 	if leaf == c {
-		return reject(leaf, Revoked, "(serial %s) was revoked at %s", serialText(c.SerialNumber), timetext.Date(when))
+		return reject(leaf, Revoked, "(serial %s"+disconnect.RevokedPhrase+"%s", serialText(c.SerialNumber), timetext.Date(when))
 	}
-	return rejectAuthority(leaf, c, Revoked, "(serial %s) was revoked at %s", serialText(c.SerialNumber), timetext.Date(when))
+	return rejectAuthority(leaf, c, Revoked, "(serial %s"+disconnect.RevokedPhrase+"%s", serialText(c.SerialNumber), timetext.Date(when))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/mr-tron/base58"
 
 	"kith/internal/access"
+	"kith/internal/disconnect"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
 )
@@ -281,11 +282,11 @@ func (t *Trust) unknown(leaf, top *x509.Certificate) *CheckError {
 	sameName := slices.ContainsFunc(t.anchors, func(a *x509.Certificate) bool { return bytes.Equal(a.RawSubject, top.RawIssuer) })
 	switch {
 	case sameName:
-		return reject(leaf, UnknownAuthority, "signed by unknown authority %s; the one trusted here under that name has another key", issuer)
+		return reject(leaf, UnknownAuthority, disconnect.UnknownAuthorityPhrase+" %s; the one trusted here under that name has another key", issuer)
 	case leaf == top && bytes.Equal(leaf.RawSubject, leaf.RawIssuer):
-		return reject(leaf, SelfSigned, "is signed by itself, not by a CA")
+		return reject(leaf, SelfSigned, disconnect.SelfSignedPhrase+", not by a CA")
 	}
-	return reject(leaf, UnknownAuthority, "signed by unknown authority %s", issuer)
+	return reject(leaf, UnknownAuthority, disconnect.UnknownAuthorityPhrase+" %s", issuer)
 }
 
 func (t *Trust) pathProblems(path []*x509.Certificate, now time.Time, roles []Role) []*CheckError {

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"strings"
 
 	"kith/cert"
 	"kith/internal/dialrace"
+	"kith/internal/disconnect"
+	"kith/internal/httpproxy"
 	"kith/internal/operr"
 	"kith/p2p"
 )
@@ -59,6 +60,7 @@ func (e *JoinError) Error() string { return "gossip: join through " + e.Seed + "
 func (e *JoinError) Reason() string {
 	d, rejected := errors.AsType[*p2p.DisconnectError](e.Err)
 	c, invalid := errors.AsType[*cert.CheckError](e.Err)
+	proxy, proxied := errors.AsType[*httpproxy.Error](e.Err)
 	switch {
 	case e.Err == nil:
 		return "no answer yet"
@@ -68,6 +70,8 @@ func (e *JoinError) Reason() string {
 		return "the seed rejects this node: " + cmp.Or(d.Text, d.Reason.Error())
 	case invalid:
 		return c.Text
+	case proxied && e.Cause == NoAnswer:
+		return "no answer: " + proxy.Error()
 	}
 	text := operr.Causes(e.Err, p2p.ErrBackOff, dialrace.ErrNoAnswer)
 	_, notAddress := netip.ParseAddrPort(e.Seed)
@@ -105,7 +109,9 @@ func NewJoinError(seed string, err error) *JoinError {
 		e.Cause = InvalidCertificate
 	case errors.Is(err, p2p.DiscTooManyPeers):
 		e.Cause = Full
-	case errors.Is(err, p2p.DiscRefused), errors.Is(err, p2p.DiscIncompatibleVersion):
+	case errors.Is(err, p2p.DiscIncompatibleVersion):
+		e.Cause = OtherVersion
+	case errors.Is(err, p2p.DiscRefused):
 		e.Cause = rejectionCause(err)
 	}
 	return e
@@ -114,13 +120,12 @@ func NewJoinError(seed string, err error) *JoinError {
 // rejectionCause finds the cause in the text of a peer that has rejected this node, because released versions
 // send the same code for all of them.
 func rejectionCause(err error) JoinCause {
-	text := err.Error()
-	switch {
-	case !strings.Contains(text, "certificate") && strings.Contains(text, "version"):
+	switch disconnect.ParseRejection(err.Error()) {
+	case disconnect.OtherVersion:
 		return OtherVersion
-	case strings.Contains(text, "revoked"):
+	case disconnect.Revoked:
 		return Revoked
-	case strings.Contains(text, "unknown authority"), strings.Contains(text, "signed by itself"):
+	case disconnect.UnknownAuthority:
 		return OtherAuthority
 	}
 	return InvalidCertificate

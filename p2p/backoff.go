@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
+	"kith/internal/disconnect"
 	"kith/internal/evict"
 	"kith/node"
 )
@@ -50,10 +50,10 @@ func (p Policy) delay(t target, static bool) delay {
 // rarely changes, and each attempt costs the other node a handshake.
 var revokedDelay = delay{5 * time.Second, time.Minute}
 
-// isRevocation reports whether a peer has rejected this node as revoked. Only its text says so.
+// isRevocation reports whether a peer has rejected this node as revoked.
 func isRevocation(err error) bool {
 	d, ok := errors.AsType[*DisconnectError](err)
-	return ok && d.Remote && d.Reason == DiscRefused && strings.Contains(d.Text, ") was revoked at ")
+	return ok && d.Remote && d.Reason == DiscRefused && disconnect.ParseRejection(d.Text) == disconnect.Revoked
 }
 
 // foundDelay is for a node that a Discovery has found. It is long because there are other nodes to

@@ -42,7 +42,7 @@ func TestErrors_TextsAreNotInspected(t *testing.T) {
 			}
 			for _, at := range inspections(d) {
 				if delete(unused, name); textIsAllThereIs[name] == "" {
-					t.Errorf("%v edits or compares the text of an error; use a type, a sentinel or package operr", fset.Position(at))
+					t.Errorf("%v edits or compares the text of an error or problem; use a type, a sentinel or package operr", fset.Position(at))
 				}
 			}
 		}
@@ -52,10 +52,10 @@ func TestErrors_TextsAreNotInspected(t *testing.T) {
 	}
 }
 
-var inspecting = regexp.MustCompile(`^(Contains|HasPrefix|HasSuffix|TrimPrefix|TrimSuffix|Cut|Replace|Split|Index|LastIndex|EqualFold|Match|Find)`)
+var inspecting = regexp.MustCompile(`^(Contains|HasPrefix|HasSuffix|TrimPrefix|TrimSuffix|Cut|Replace|Split|Index|LastIndex|EqualFold|Match|Find|Fields|Sscan|ParseRejection)`)
 
-// inspections returns where a declaration inspects the result of a method Error, directly or through a variable.
-// Changing the line breaks of a text is layout, and does not count.
+// inspections returns where a declaration inspects the result of a method Error or the Title of a problem, directly or
+// through a variable. Changing the line breaks of a text is layout, and does not count.
 func inspections(d ast.Decl) (all []token.Pos) {
 	variables := make(map[string]bool)
 	var isText func(ast.Expr) bool
@@ -63,6 +63,8 @@ func inspections(d ast.Decl) (all []token.Pos) {
 		switch e := e.(type) {
 		case *ast.Ident:
 			return variables[e.Name]
+		case *ast.SelectorExpr:
+			return e.Sel.Name == "Title"
 		case *ast.BinaryExpr:
 			return e.Op == token.ADD && (isText(e.X) || isText(e.Y))
 		case *ast.CallExpr:
