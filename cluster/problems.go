@@ -83,6 +83,9 @@ const (
 	ProblemCapacity    ProblemKind = problem.Capacity    // 80 % of a [Capacity] of this node are in use
 )
 
+// ProblemKinds returns the kinds of this version, so that monitoring can report zero for those without a problem.
+func ProblemKinds() []ProblemKind { return problem.Kinds() }
+
 // A Severity says how urgent a NodeProblem is.
 type Severity = problem.Severity
 

@@ -16,6 +16,8 @@ var (
 	loss    = describe("heartbeat_loss_ratio", "Estimated share of lost heartbeats, of the observed member with the highest. Guests do not count.")
 	events  = describe("member_events_total", "Events of members, by kind.", "kind")
 
+	problems = describe("problems", "Current problems of this node, as in kith status, without those that other members report.", "kind", "severity")
+
 	refutations = describe("refutations_total", "Verdicts that this node is dead, and that it has refuted.")
 	suspicions  = describe("suspicions_total", "Times that this node has begun to suspect a member that is not a guest.")
 	pauses      = describe("pauses_total", "Times that the process stopped for more than two heartbeats.")
@@ -78,6 +80,20 @@ func (s sink) problems(now *cluster.Status) {
 	s.gauge(revocation, float64(gaps))
 	s.gauge(enrolment, float64(joins))
 	s.gauge(cutOff, flag(cut))
+	s.problemCounts(now.Problems)
+}
+
+// problemCounts includes the zeros, so that no series appears or disappears.
+func (s sink) problemCounts(all []cluster.NodeProblem) {
+	counts := map[cluster.Severity]map[cluster.ProblemKind]int{cluster.Warning: {}, cluster.Failure: {}}
+	for _, p := range all {
+		counts[p.Severity][p.Kind]++
+	}
+	for severity, byKind := range counts {
+		for _, kind := range cluster.ProblemKinds() {
+			s.gauge(problems, float64(byKind[kind]), string(kind), severity.String())
+		}
+	}
 }
 
 func (s sink) gossip(now *cluster.Status) {

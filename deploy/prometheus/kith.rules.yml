@@ -136,3 +136,20 @@ groups:
         annotations:
           summary: "Port {{ $labels.port }} in {{ $labels.job }} rejects calls, because too many are waiting"
           description: "The handlers are too slow for the load. kith ports self shows who calls the port."
+
+      # These two cover all problems without an alert above, also the kinds of later versions.
+      - alert: KithFailure
+        expr: max by (job, instance, kind) (kith_problems{severity="failure", kind!~"dead|alone|cut-off|not-joined"}) > 0
+        for: 2m # time to restart a service
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has a failure of the kind {{ $labels.kind }}"
+          description: "Run kith status on this node: it has the reason and the next command."
+
+      - alert: KithWarning
+        expr: max by (job, instance, kind) (kith_problems{severity="warning", kind!~"revocation|no-signer|invitation|port"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has a warning of the kind {{ $labels.kind }}"
+          description: "Run kith status on this node: it has the reason and the next command."

@@ -229,3 +229,35 @@ tests:
             exp_annotations:
               summary: 50% of the calls to port 80 in kith time out
               description: The handler hangs or is too slow, or the callers allow too little time.
+
+  - name: problems with and without an alert of their own
+    interval: 1m
+    input_series:
+      - series: 'kith_problems{job="kith", instance="a", kind="port", severity="failure"}'
+        values: 1x5 0x15
+      - series: 'kith_problems{job="kith", instance="a", kind="no-provider", severity="failure"}'
+        values: 0 0 0 0 1 0x15
+      - series: 'kith_problems{job="kith", instance="a", kind="dead", severity="failure"}'
+        values: 1x20
+      - series: 'kith_problems{job="kith", instance="a", kind="configuration", severity="warning"}'
+        values: 1x20
+      - series: 'kith_problems{job="kith", instance="a", kind="invitation", severity="warning"}'
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: KithFailure
+        exp_alerts:
+          - exp_labels: {job: kith, instance: a, kind: port, severity: page}
+            exp_annotations:
+              summary: a has a failure of the kind port
+              description: "Run kith status on this node: it has the reason and the next command."
+      - eval_time: 15m
+        alertname: KithWarning
+        exp_alerts:
+          - exp_labels: {job: kith, instance: a, kind: configuration, severity: ticket}
+            exp_annotations:
+              summary: a has a warning of the kind configuration
+              description: "Run kith status on this node: it has the reason and the next command."
+      - eval_time: 7m
+        alertname: KithFailure
+        exp_alerts: []

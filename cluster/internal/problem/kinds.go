@@ -98,6 +98,14 @@ var kinds = []declaration{
 	{kind: Rules}, // it can be intended, and an announced problem fails kith doctor at every member
 }
 
+// Kinds returns all kinds in the order of rank.
+func Kinds() (all []Kind) {
+	for _, d := range kinds {
+		all = append(all, d.kind)
+	}
+	return all
+}
+
 // rank puts the kinds of later versions last.
 func (k Kind) rank() int {
 	if i := slices.IndexFunc(kinds, func(d declaration) bool { return d.kind == k }); i >= 0 {
