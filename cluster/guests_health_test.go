@@ -31,6 +31,9 @@ func (h *joinHost) staysHealthy(d time.Duration) {
 		}
 		reachesAll(t, h.Node, "t", true)
 	}
+	if past := h.History().Problems; len(past) > 0 {
+		t.Fatalf("the server has reported %v", past)
+	}
 }
 
 func TestGuest_SleepsBesideOneServer(t *testing.T) {
