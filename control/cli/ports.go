@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kith/cluster"
 	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
 )
@@ -25,6 +26,7 @@ node, because peers do not announce theirs.
 CALLS is how many calls this node has sent to each port for services by name, such as kith call @orders.
 CALLERS are the members that call this node's own ports most, with the number of their calls. -o json has 20.
 BUSY and TIMEOUTS appear if its own ports have rejected calls as busy, or have not answered them in time.
+HEALTH appears if a port is failing, or if its node has not yet tried the exposed service; kith doctor there does.
 With self, ALLOW has the lists that a caller must be on, and all access rules of the node follow the table.
 
 Example:
@@ -44,7 +46,9 @@ func (c *portsCmd) Run(a *app, client *admin.Client) error {
 		}
 		return doc, err
 	}
-	return show(a, c.watchFlag, get, func(doc admin.Ports) *output.Table { return withRules(portsTable(doc.Ports), doc) })
+	return show(a, c.watchFlag, get, func(doc admin.Ports) *output.Table {
+		return withHealth(withRules(portsTable(doc.Ports), doc), doc.Ports)
+	})
 }
 
 // portOrders are the values of --sort except node, by which nodes sort the list.
@@ -117,6 +121,23 @@ func withRules(t *output.Table, doc admin.Ports) *output.Table {
 			allow = strings.Join(all, " & ")
 		}
 		t.Rows[i] = append(t.Rows[i], output.Cell{Text: allow})
+	}
+	return t
+}
+
+var portHealthCells = map[string]output.Cell{
+	string(cluster.PortUntried): {Text: "not yet tried", Tone: output.Faint},
+	string(cluster.PortFailing): {Text: "failing", Tone: output.Bad},
+}
+
+// withHealth adds the column HEALTH, unless all ports are healthy.
+func withHealth(t *output.Table, ports []admin.Port) *output.Table {
+	if !slices.ContainsFunc(ports, func(p admin.Port) bool { return p.Health != "" }) {
+		return t
+	}
+	t.Columns = append(t.Columns, output.Column{Name: "HEALTH"})
+	for i, p := range ports {
+		t.Rows[i] = append(t.Rows[i], portHealthCells[p.Health])
 	}
 	return t
 }

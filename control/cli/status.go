@@ -157,6 +157,13 @@ func addPorts(t *output.Table, s admin.Status, net admin.Network, label string) 
 	for _, p := range s.Ports {
 		if p.Network == net {
 			t.Row(label, fmt.Sprintf("%d %q mode=%s", p.Number, p.Name, p.Mode))
+			addPortHealth(t, p.Health)
 		}
+	}
+}
+
+func addPortHealth(t *output.Table, health string) {
+	if cell, ok := portHealthCells[health]; ok {
+		t.Cells(output.Cell{Text: "  health"}, cell)
 	}
 }

@@ -32,6 +32,7 @@ func memberStatusTable(m *admin.Member, now time.Time) *output.Table {
 	t.Field("limits", m.LimitsText())
 	for _, p := range m.Ports {
 		t.Row("port", fmt.Sprintf("%d %q mode=%s", p.Number, p.Name, p.Mode))
+		addPortHealth(t, p.Health)
 	}
 	t.Cells(output.Cell{Text: "health"}, healthCell(m))
 	for i := range m.Health {

@@ -12,14 +12,6 @@ func blameProxy(p *Problem, dialErr error) {
 	if !ok {
 		return
 	}
-	advice := "Check that the seed runs, and that the proxy allows connections to its address and port."
-	switch {
-	case e.Unreachable:
-		advice = `The proxy is unreachable. If this machine also works on networks without it, name it in HTTPS_PROXY, and set http_proxy to "` +
-			httpproxy.EnvOrDirect + `".`
-	case e.LoginRejected():
-		advice = "Correct the password in http_proxy or HTTPS_PROXY, and restart the node."
-	}
-	p.Why = sentence(e.Error()) + " " + advice
+	p.Why = sentence(e.Error()) + " To reach the seeds, " + e.Advice() + "."
 	p.Do = []Action{{Command: "kith doctor"}}
 }

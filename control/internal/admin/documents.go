@@ -84,7 +84,8 @@ type TrustedCA struct {
 // A Problem is something that an operator should know. docs/OPERATIONS.md lists the kinds.
 type Problem struct {
 	Kind     string       `json:"kind"`
-	Severity string       `json:"severity"` // warning or failure
+	Subject  string       `json:"subject,omitempty"` // with Kind, it identifies the problem while it lasts
+	Severity string       `json:"severity"`          // warning or failure
 	Since    time.Time    `json:"since"`
 	Title    string       `json:"title"`
 	Why      string       `json:"why"`
@@ -201,7 +202,8 @@ type MemberStatus struct {
 type OwnPort struct {
 	Number uint16 `json:"port"`
 	Name   string `json:"name"`
-	Mode   string `json:"mode"` // as in Port
+	Mode   string `json:"mode"`             // as in Port
+	Health string `json:"health,omitempty"` // as in Port
 }
 
 // Relayed describes a session that runs through another member. For a direct one it is empty.
@@ -312,6 +314,8 @@ type Port struct {
 	// Callers are the nodes that call the port most often, at most 20. Only the node itself knows them, so
 	// they are missing for the ports of others.
 	Callers []Caller `json:"callers,omitempty"`
+	// Health is "untried" or "failing", as in cluster.PortHealth, and otherwise missing.
+	Health string `json:"health,omitempty"`
 	PortLoad
 }
 

@@ -59,12 +59,20 @@ func (o operations) member(_ context.Context, a peerArgs) (admin.MemberStatus, e
 	return admin.MemberStatus{Schema: admin.Schema, Member: *m}, nil
 }
 
+// portHealth returns the value of admin.Port.Health. Of now, it uses only the problems.
+func portHealth(now *cluster.Status, m *gossip.Member, number uint16) string {
+	if h := now.PortHealth(m, number); h != cluster.PortOK {
+		return string(h)
+	}
+	return ""
+}
+
 func health(problems []cluster.NodeProblem) []admin.Problem {
 	all := []admin.Problem{}
 	for _, p := range problems {
 		q := admin.Problem{
 			Kind: string(p.Kind), Severity: p.Severity.String(), Since: p.Since, Title: p.Title, Why: p.Why, NotReady: p.NotReady,
-			Do: []admin.Action{}, Members: []admin.ProblemRef{},
+			Subject: p.Subject, Do: []admin.Action{}, Members: []admin.ProblemRef{},
 		}
 		for _, a := range p.Do {
 			q.Do = append(q.Do, admin.Action(a))

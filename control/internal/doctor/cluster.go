@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +12,8 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/gossip"
+	"kith/internal/httpproxy"
+	"kith/internal/parts"
 	"kith/internal/safetext"
 )
 
@@ -23,11 +24,7 @@ const maxClock = time.Minute
 // maxText limits texts from other nodes.
 const maxText = 400
 
-func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) []admin.Check {
-	seeds, err := n.CheckSeeds(ctx)
-	if err != nil { // the check of the certificate says why
-		return nil
-	}
+func checkCluster(n *cluster.Node, status *cluster.Status, seeds []cluster.SeedCheck) []admin.Check {
 	var all []admin.Check
 	var clocks []time.Duration
 	for _, s := range seeds {
@@ -46,7 +43,17 @@ func checkCluster(ctx context.Context, n *cluster.Node, status *cluster.Status) 
 		slices.Sort(clocks)
 		all = append(all, clock(clocks[len(clocks)/2]))
 	}
-	return slices.Concat(all, problems(status), members(status))
+	return slices.Concat(all, workingPorts(n), problems(status), members(status))
+}
+
+// workingPorts lists the services and directories that the node has just reached. The others are among its problems.
+func workingPorts(n *cluster.Node) (all []admin.Check) {
+	for _, s := range parts.Of(n).States() {
+		if s.Port != 0 && s.Reached && s.Err == nil {
+			all = append(all, ok("port", fmt.Sprintf("port %d reaches %s", s.Port, safetext.Line(s.Address, maxText))))
+		}
+	}
+	return all
 }
 
 func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {
@@ -64,6 +71,9 @@ func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {
 
 // seedHint depends on which side has rejected the other. This node's own files are valid.
 func seedHint(why *gossip.JoinError, files *cert.Files) string {
+	if proxy, ok := errors.AsType[*httpproxy.Error](why); ok {
+		return proxy.Advice()
+	}
 	switch invalid := why.Cause == gossip.Revoked || why.Cause == gossip.InvalidCertificate; {
 	case invalid && !why.Remote:
 		return "kith doctor on the seed says how to correct its certificate; until then use another seed"

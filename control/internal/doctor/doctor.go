@@ -12,6 +12,7 @@ import (
 
 	"kith/cluster"
 	"kith/control/internal/admin"
+	"kith/internal/parts"
 )
 
 func ok(name, found string) admin.Check {
@@ -23,17 +24,20 @@ func failed(name, found, do string) admin.Check {
 }
 
 // Examine checks the machine and, if n is not nil, a node of a cluster, which may be running. It contacts
-// only the seeds.
+// only the seeds and the services that the node exposes.
 func Examine(ctx context.Context, n *cluster.Node) []admin.Check {
 	all := []admin.Check{openFiles(), udpBuffers()}
 	if n == nil {
 		return all
 	}
+	var probes sync.WaitGroup
+	probes.Go(func() { parts.Of(n).Probe(ctx) })
+	seeds, err := n.CheckSeeds(ctx)
+	probes.Wait()
 	status := n.Status()
-	var seeds []admin.Check
-	var dials sync.WaitGroup
-	dials.Go(func() { seeds = checkCluster(ctx, n, &status) })
 	all = append(all, certificate(n, &status), revocationList(n, &status))
-	dials.Wait()
-	return append(all, seeds...)
+	if err != nil { // the check of the certificate says why
+		return all
+	}
+	return append(all, checkCluster(n, &status, seeds)...)
 }
