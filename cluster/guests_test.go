@@ -209,7 +209,9 @@ func TestGuest_AndOlderMembers(t *testing.T) {
 		db := w.member("db", 0).start()
 		bob := w.invited(guestOptions(time.Minute))
 		w.member("old", 0).bare(&gossip.Gossip{Name: "old"})
-		if !w.pub.knows(3).reports(title) || !w.pub.log.has(title) || db.knows(3).reports(title) {
+		w.pub.knows(3)
+		time.Sleep(2 * time.Second) // the node logs new problems once a second
+		if !w.pub.reports(title) || !w.pub.log.has(title) || db.knows(3).reports(title) {
 			t.Errorf("while the guest is absent, the signer reports %v and the member %v", w.pub.Problems(), db.Problems())
 		}
 		bob.start()

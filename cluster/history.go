@@ -116,10 +116,11 @@ func (h *recorder) add(s Sample, ports []port.Port, behind []parts.State) {
 }
 
 // sampleAfterOutageLocked returns the first sample since which a part has worked, or else the latest. The calls that
-// have failed while it was down must not keep the problem of its port alive after the repair.
+// have failed while it was down must not keep the problem of its port alive after the repair. No failure of a
+// service counts, because each is a dial, which can time out after a later one has succeeded.
 func (h *recorder) sampleAfterOutageLocked(part *parts.State) *Sample {
 	i := slices.IndexFunc(h.samples, func(s Sample) bool { return s.Time.After(part.Since) })
-	if i < 0 || part.Err != nil {
+	if i < 0 || part.Err != nil || part.Kind == parts.Service {
 		i = len(h.samples) - 1
 	}
 	return &h.samples[i]

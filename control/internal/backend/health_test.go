@@ -284,6 +284,25 @@ func TestStatus_UntriedServiceIsNeverHealthy(t *testing.T) {
 	})
 }
 
+func TestStatus_DialsThatTimeOutAfterTheRepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSite(t)
+		time.Sleep(3 * time.Second) // so that the node takes a sample while the dials wait
+		s.silent.Store(true)
+		s.stopped.Store(true)
+		for range 5 {
+			s.call("db:5432")
+		}
+		time.Sleep(time.Second)
+		s.stopped.Store(false)
+		s.call("db:5432")
+		time.Sleep(ownLag * time.Second)
+		if got := s.Node("db").Problems(); got != nil {
+			t.Errorf("the repaired service has the problems %+v", got)
+		}
+	})
+}
+
 func TestStatus_RollingRestartIsNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startSite(t, "web1", "web2")
