@@ -164,6 +164,7 @@ func isAlive(m *gossip.Member) bool { return m.State == gossip.Alive || m.State 
 
 func (c *clusterNetwork) members(members []gossip.Member) []admin.Member {
 	rtts := c.rtts()
+	now := cluster.Status{Problems: c.node.Problems()}
 	all := make([]admin.Member, 0, len(members))
 	for i := range members {
 		m := &members[i]
@@ -198,7 +199,9 @@ func (c *clusterNetwork) members(members []gossip.Member) []admin.Member {
 			one.Meta = map[string][]byte{} // not null in JSON
 		}
 		for _, p := range m.Ports {
-			one.Ports = append(one.Ports, admin.OwnPort{Number: p.Number, Name: p.Name, Mode: port.Mode(p.Mode).String()})
+			one.Ports = append(one.Ports, admin.OwnPort{
+				Number: p.Number, Name: p.Name, Mode: port.Mode(p.Mode).String(), Health: portHealth(&now, m, p.Number),
+			})
 		}
 		all = append(all, one)
 	}
@@ -345,7 +348,8 @@ func (c *clusterNetwork) ports(peer string) ([]admin.Port, error) {
 		loads[p.Number] = portLoad(&p.Stats)
 	}
 	var all []admin.Port
-	for _, m := range c.node.Members() {
+	now := c.node.Status()
+	for _, m := range now.Members {
 		if peer == "" && !isAlive(&m) || peer != "" && !ref.Matches(m.Ref()) {
 			continue
 		}
@@ -353,7 +357,7 @@ func (c *clusterNetwork) ports(peer string) ([]admin.Port, error) {
 			one := admin.Port{
 				Network: admin.NetCluster, ID: m.ID.String(), Node: m.Name,
 				Number: p.Number, Name: p.Name, Mode: port.Mode(p.Mode).String(),
-				Calls: calls[target{m.Ref(), p.Number}],
+				Calls: calls[target{m.Ref(), p.Number}], Health: portHealth(&now, &m, p.Number),
 			}
 			if m.Self {
 				one.Callers = c.callers(p.Number)
