@@ -110,7 +110,7 @@ export class Node extends EventEmitter<NodeEvents> {
     }
     const process = await NodeProcess.start(typeof config === "string" ? config : JSON.stringify(config));
     try {
-      const node = new Node(await openSession(process.status), process.status, process);
+      const node = new Node(await openSession(process), process.status, process);
       await node.#members.watch(node.#session);
       await node.#session.do({ do: "ready", timeout: joinTimeout });
       return node;
@@ -258,13 +258,28 @@ export class Node extends EventEmitter<NodeEvents> {
   }
 }
 
-/** Connects to the node that was just started. At first, an earlier generation of the same node may still answer at the path. */
-async function openSession({ admin, generation }: Status): Promise<Session> {
+/**
+ * Connects to the node that was just started. At first, an earlier generation of the same node may still answer at the path,
+ * and nothing answers for a moment when that one stops.
+ */
+async function openSession({ status, exited }: NodeProcess): Promise<Session> {
   for (let attempt = 0; ; attempt++) {
-    const session = await Session.open(admin);
+    try {
+      return await openGeneration(status);
+    } catch (e) {
+      const hasExited = await Promise.race([exited.then(() => true), setTimeout(100, false)]);
+      if (hasExited || attempt === maxAttempts) throw e;
+    }
+  }
+}
+
+async function openGeneration({ admin, generation }: Status): Promise<Session> {
+  const session = await Session.open(admin);
+  try {
     if ((await session.do<Status>({ do: "status" })).generation === generation) return session;
+    throw new KithError("EADDRINUSE", `another generation of this node answers at ${admin}`);
+  } catch (e) {
     session.close();
-    if (attempt === maxAttempts) throw new KithError("EADDRINUSE", `another generation of this node answers at ${admin}`);
-    await setTimeout(100);
+    throw e;
   }
 }
