@@ -56,7 +56,7 @@ func (n *Node) FlushAccessLog(ctx context.Context) error {
 }
 
 // AccessLogOf returns the path of the access log that a started node writes. That is [Node.AccessLog], unless the node
-// may not write that file, and keeps the log beside its state file.
+// may not write that file, and keeps the log beside its state file, or has an additional identity.
 func AccessLogOf(n *Node) string {
 	if c := n.latest(); c != nil && c.accessLog != nil {
 		return c.accessLog.Path
@@ -86,6 +86,7 @@ func (c *core) placeAccessLog(path string) string {
 	if path == "" || accesslog.IsStream(path) {
 		return path
 	}
+	path = c.node.slot.ownPath(path)
 	chosen := fallback.Choose(path, c.node.statePath(), ".access.log")
 	if chosen != path {
 		c.log.Warn("the access log is not writable, so the node keeps it beside the state file", "file", path, "kept", chosen)

@@ -231,7 +231,7 @@ func (c *Config) Node() *Node {
 		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay, HTTPProxy: c.HTTPProxy,
 		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
 		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
-		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.slot.ownPath(c.AccessLog),
+		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.AccessLog,
 		Workers: c.Workers, NoAdaptiveLimit: c.NoAdaptiveLimit, Limits: c.limits(), Unapplied: c.unappliedKeys(),
 	}
 	n.configured = c.rules().Clone()

@@ -25,6 +25,10 @@ type stateKeeper struct {
 	failed bool            // whether the last write has failed
 }
 
+// StateFileOf returns the path of the state file that a node uses, or "" if it has none. It differs from
+// [Node.StateFile] if that is empty, or if [Joiner.Prepare] has chosen an additional identity.
+func StateFileOf(n *Node) string { return n.statePath() }
+
 // statePath returns an empty path if there is no state file.
 func (n *Node) statePath() string {
 	if n.slot.isAdditional() {

@@ -31,7 +31,6 @@ import (
 	"kith/control/internal/ownfiles"
 	"kith/dash"
 	"kith/internal/buildinfo"
-	"kith/internal/fallback"
 )
 
 // ErrClosed is returned by Start after Close.
@@ -132,7 +131,7 @@ func (s *Server) open() (net.Listener, error) {
 	if id.IsZero() {
 		return nil, cluster.ErrNotStarted
 	}
-	return admin.ListenOrBeside(s.Socket, fallback.State(s.Node.StateFile, s.Node.Key), id.String(), id.Short())
+	return admin.ListenOrBeside(s.Socket, cluster.StateFileOf(s.Node), id.String(), id.Short())
 }
 
 func (s *Server) serve(ctx context.Context, ln net.Listener) {

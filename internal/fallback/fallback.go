@@ -13,14 +13,6 @@ import (
 	"kith/internal/sockerr"
 )
 
-// State returns the path of the state file for the keys state_file and key_file. It is empty if there is none.
-func State(stateFile, keyFile string) string {
-	if stateFile == "" && keyFile != "" {
-		return keyFile + ".state"
-	}
-	return stateFile
-}
-
 // IsDenied reports whether err means that a place is read-only for this process. Other errors, such as a full disk or
 // a mistyped directory, are no reason to use another place.
 func IsDenied(err error) bool {

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"kith/cluster"
 	"kith/control/internal/exit"
 	"kith/internal/fallback"
 	"kith/internal/safetext"
@@ -12,7 +13,7 @@ func (d *Daemon) statePath() string {
 	if d.Cluster == nil {
 		return d.Config.StateFile
 	}
-	return fallback.State(d.Cluster.StateFile, d.Cluster.Key)
+	return cluster.StateFileOf(d.Cluster)
 }
 
 // dashTokenPath returns dash_token_file, unless that is missing and may not be created. The node only reads a token
