@@ -33,7 +33,6 @@ func TestDocs_Commands(t *testing.T) {
 	machines := example(t, "docs/CLUSTERS.md#without-invitations") + "cd ../one\n" +
 		example(t, "docs/CERTIFICATES.md#renew-certificates:2") + example(t, "docs/CERTIFICATES.md#extend-the-ca") +
 		example(t, "docs/CLUSTERS.md#revoke-a-node")
-	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "go test") // .ci/run runs the rest
 	scripts := saveProgram("answer.js", exampleFile(t, "answer.js")) + saveProgram("ask.js", exampleFile(t, "ask.js")) +
 		saveProgram("answer_handle.js", exampleFile(t, "answer_handle.js")) +
 		strings.ReplaceAll(example(t, "docs/JAVASCRIPT.md#first-steps"), "kith run", "kith run --turn 10m")
@@ -52,7 +51,6 @@ func TestDocs_Commands(t *testing.T) {
 		want         string // a pattern for the whole output
 		endless      bool   // the last command runs until Ctrl-C
 	}{
-		{"demo", strings.Replace(demo, "go run ./cmd/kith", "kith", 1), `Ctrl-C`, true},
 		{"cluster", example(t, "docs/CLUSTERS.md#first-steps"), `(?s)\balive\b.*\nHELLO`, false},
 		{"groups", example(t, "docs/GROUPS.md#in-the-shell"), `(?s)^.*\n(a: A\nb: B|b: B\na: A)\nA\nA\n`, false},
 		{"authority", machines, `(?s)Next: kith up -c b\.json.*pki/b\.crt +ok.*pki/ca\.crl +1 .*\nb +`, false},
@@ -223,23 +221,6 @@ func saveProgram(name, text string) string {
 
 // firstMember starts the signer that the transcripts of the manual call pub.
 const firstMember = "pub$ kith init --name pub && kith up -c pub.json &\n"
-
-// The program joins with an invitation and calls its service, and then the command calls it from another member.
-func TestDocs_ReadmeProgram(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	program := filepath.Join(t.TempDir(), "main")
-	if err := os.WriteFile(program+".go", []byte(example(t, "README.md#a-service-in-go")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := proctest.Build(program, program+".go"); err != nil {
-		t.Fatal(err)
-	}
-	transcript := strings.Replace(example(t, "README.md#a-service-in-go:2"), "go run . &", safetext.Quote(program)+` >out &
-app$ until grep HELLO out; do sleep 0.1; done
-pub$ until kith ports | grep -q upper; do sleep 0.1; done`, 1)
-	runExample(t, onMachines(firstMember+transcript), regexp.MustCompile("(?s)\nHELLO\n.*HELLO"), false)
-}
 
 // A worker of a fleet receives a job by its key, and publishes the result.
 func TestDocs_Workers(t *testing.T) {
