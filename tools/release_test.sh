@@ -103,7 +103,6 @@ out=$(go run . 2>/dev/null) || fail "a program that uses the release fails: $(go
 cp ./*.pem ./*.crt ./*.key ../replaced
 sed "s|$module/|kith/|" main.go >../replaced/main.go
 cd ../replaced
-go mod init example.com/replaced 2>/dev/null
 out=$(eval "${import//HOST/kith.invalid}" 2>&1) || fail "the commands of the README fail: $out"
 out=$(go run . 2>/dev/null) || fail "a program that replaces kith by the main branch fails: $(go run . 2>&1)"
 [ "$out" = a ] || fail "a program that replaces kith by the main branch prints $out, want a"
