@@ -48,6 +48,7 @@ systemctl --root "$machine" --quiet disable postgresql ssh nats-server docker co
 chroot "$machine" useradd --create-home --groups docker admin
 echo 'admin ALL=(ALL:ALL) NOPASSWD: ALL' >"$machine/etc/sudoers.d/admin"
 echo 127.0.0.1 localhost >"$machine/etc/hosts"
+echo localhost >"$machine/etc/hostname" # sudo resolves it
 cp -a "$work/a" "$machine/test"
 cp "$work/other/dist"/*.deb "$machine/test/dist/kith_VERSION_$arch.deb"
 cp "$work/previous/dist"/*.deb "$machine/test/dist/"
