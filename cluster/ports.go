@@ -12,6 +12,7 @@ import (
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/operr"
+	"kith/internal/optional"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -58,6 +59,9 @@ func (n *Node) addHandler(number uint16, h handler) error {
 	}
 	if h.listener != nil {
 		h.listener.number = number
+	}
+	if numbered, ok := h.handler.(optional.Numbered); ok && !fixed {
+		numbered.SetChosenPort(number)
 	}
 	mux := n.mux
 	if mux == nil { // not started: this Mux only checks the arguments

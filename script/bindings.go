@@ -74,6 +74,15 @@ func (a args) str(i int, what string) (string, error) {
 	return x.String(), nil
 }
 
+// portName returns the name of the port with this number.
+func (a args) portName(i int, what string, number float64) (string, error) {
+	name, err := a.str(i, what)
+	if err == nil && name == "" && number == 0 {
+		err = badArgument("%s: port 0 needs a name", what)
+	}
+	return name, err
+}
+
 // payload copies the bytes of a buffer, a view or a string.
 func (a args) payload(i int, what string) ([]byte, error) {
 	x := a.at(i)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/optional"
 	"kith/port"
 	"kith/script/internal/js"
 )
@@ -20,6 +21,10 @@ type portHandler struct {
 	warned    atomic.Bool // an ignored reply was logged
 	admission admission
 }
+
+var _ optional.Numbered = (*portHandler)(nil)
+
+func (h *portHandler) SetChosenPort(number uint16) { h.number = number }
 
 // Handle passes the message to the script and waits until it is handled.
 func (h *portHandler) Handle(ctx context.Context, m *port.Message) ([]byte, error) {

@@ -295,11 +295,11 @@ func (v *vm) listen(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	number, err := a.integer(1, "listen: port", 1, math.MaxUint16)
+	number, err := a.integer(1, "listen: port", 0, math.MaxUint16)
 	if err != nil {
 		return js.Value{}, err
 	}
-	name, err := a.str(2, "listen: name")
+	name, err := a.portName(2, "listen: name", number)
 	if err != nil {
 		return js.Value{}, err
 	}
@@ -311,13 +311,13 @@ func (v *vm) listen(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	h := &portHandler{pid: p, instance: in, number: uint16(number), name: name, mode: port.Stream}
+	h := &portHandler{pid: p, instance: in, number: ln.Addr().(port.Addr).Port, name: name, mode: port.Stream}
 	if !v.run.spawn(func() { h.acceptAll(v.run, ln) }) {
 		_ = ln.Close() // fails only if it is closed
 		return js.Value{}, errEnded
 	}
 	v.run.opened(h)
-	return js.Value{}, nil
+	return v.chosenPort(number, h), nil
 }
 
 // acceptAll passes the connections of a port to its handler until the listener is closed. While the

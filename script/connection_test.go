@@ -81,7 +81,7 @@ const c = await p2p.dial("self", 7); await sleep(60000); console.log(sent < 10);
 		{
 			"errors", `await p2p.start_port(1, "r", 2, () => "x"); await p2p.listen(7, "n", all); const code = async (p) => (await failure(p)).split(" ")[0];
 console.log(await code(p2p.dial("self", 1)), await code(p2p.dial("self", 2)), await code(p2p.connect("self", 7)), await code(p2p.dial("x", 7, 100)), await code(p2p.dial("x", 7, { timeout: 100 })));
-console.log(await code(p2p.listen(7, "n", all)), await code(p2p.listen(0, "n", all)), await code(p2p.listen(8, "n")), await code(p2p.dial("self", 0)), await code((await p2p.dial("self", 7)).write()))`,
+console.log(await code(p2p.listen(7, "n", all)), await code(p2p.listen(-1, "n", all)), await code(p2p.listen(8, "n")), await code(p2p.dial("self", 0)), await code((await p2p.dial("self", 7)).write()))`,
 			"ERR_WRONG_MODE ERR_NO_PORT ERR_WRONG_MODE ERR_UNKNOWN_MEMBER ERR_UNKNOWN_MEMBER\nERR_PORT_IN_USE ERR_INVALID_ARG_VALUE ERR_INVALID_ARG_VALUE ERR_INVALID_ARG_VALUE ERR_INVALID_ARG_VALUE\n",
 		},
 		{

@@ -155,6 +155,8 @@ declare module "native/js_p2p.js" {
      */
     static startP2P(config: string | Partial<P2PConfig>): Promise<P2PNat>;
 
+    /** Opens a port with a free number, and resolves to that. Callers find it by its name, with service. */
+    start_port(port: 0, name: string, mode: Mode, handler: Pid | InlineHandler): Promise<number>;
     /**
      * Opens a port that all members can call.
      * @param port 1 to 65535; not a TCP or UDP port
@@ -164,6 +166,8 @@ declare module "native/js_p2p.js" {
      */
     start_port(port: number, name: string, mode: Mode, handler: Pid | InlineHandler): Promise<void>;
 
+    /** Opens a port for connections with a free number, and resolves to that. */
+    listen(port: 0, name: string, handler: Pid | ConnectionHandler): Promise<number>;
     /**
      * Opens a port to which members open connections with dial, and other programs with `kith connect` and `kith forward`.
      * @param handler a function with one parameter, the connection: one of the main script, or one in its own VM from openPid

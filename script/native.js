@@ -141,7 +141,7 @@
     }
 
     async start_port(port, name, mode, pid) {
-      host.startPort(this.#node, port, name, mode, pid);
+      return host.startPort(this.#node, port, name, mode, pid);
     }
 
     async stop_port(port) {
@@ -159,7 +159,7 @@
     }
 
     async listen(port, name, handler) {
-      host.listen(this.#node, port, name, handler);
+      return host.listen(this.#node, port, name, handler);
     }
 
     service(name) {

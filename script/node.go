@@ -213,11 +213,11 @@ func (v *vm) startPort(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	number, err := a.integer(1, "start_port: port", 1, math.MaxUint16)
+	number, err := a.integer(1, "start_port: port", 0, math.MaxUint16)
 	if err != nil {
 		return js.Value{}, err
 	}
-	name, err := a.str(2, "start_port: name")
+	name, err := a.portName(2, "start_port: name", number)
 	if err != nil {
 		return js.Value{}, err
 	}
@@ -234,7 +234,15 @@ func (v *vm) startPort(a args) (js.Value, error) {
 		return js.Value{}, err
 	}
 	v.run.opened(h)
-	return js.Value{}, nil
+	return v.chosenPort(number, h), nil
+}
+
+// chosenPort returns the result of start_port and listen, which is the number of the port if the node has chosen it.
+func (v *vm) chosenPort(wanted float64, h *portHandler) js.Value {
+	if wanted != 0 {
+		return js.Value{}
+	}
+	return v.engine.Int(int(h.number))
 }
 
 func (r *runner) opened(h *portHandler) {

@@ -114,8 +114,8 @@ exports.serves = (reply) => reply.p2p.start_port(3, "n", 2, () => "x").then(() =
 			strings.ReplaceAll("start_port: mode: 0WANTstart_port: mode: 4WANTstart_port: mode: 1.5WANTstart_port: mode: \"1\"WANTstart_port: mode: undefinedWANT", "WANT", ": want 1 (send), 2 (request) or 3 (unreliable)\n"),
 		},
 		{
-			"invalid port numbers", `const pid = openPid(1, "./handler.js", "echo"); for (const port of [0, 65536, "8080"]) console.log(await said(p2p.start_port(port, "n", 1, pid)))`,
-			"start_port: port: 0: want a whole number from 1 to 65535\nstart_port: port: 65536: want a whole number from 1 to 65535\nstart_port: port: \"8080\": want a whole number from 1 to 65535\n",
+			"invalid port numbers", `const pid = openPid(1, "./handler.js", "echo"); for (const port of [-1, 65536, "8080"]) console.log(await said(p2p.start_port(port, "n", 1, pid)))`,
+			"start_port: port: -1: want a whole number from 0 to 65535\nstart_port: port: 65536: want a whole number from 0 to 65535\nstart_port: port: \"8080\": want a whole number from 0 to 65535\n",
 		},
 		{
 			"invalid pids", `for (const pid of [0, 1, 4294967297, "x", NaN, 2 ** 60]) console.log((await said(p2p.start_port(1, "n", 1, pid))).endsWith(": want a function, or a pid from openPid"))`,

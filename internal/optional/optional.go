@@ -10,6 +10,12 @@ type Forwarder interface {
 	UnconfirmedMessages() int
 }
 
+// A Numbered is a port.Handler that needs to know which number cluster.Node.Handle has chosen for it.
+type Numbered interface {
+	// SetChosenPort is called before the first message. It must not wait or call the Node.
+	SetChosenPort(uint16)
+}
+
 // An IsolationReporter is a topic.Cluster that knows whether this node has lost contact with the other members.
 type IsolationReporter interface {
 	CutOff() bool

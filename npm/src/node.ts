@@ -159,12 +159,15 @@ export class Node extends EventEmitter<NodeEvents> {
     }
   }
 
-  /** Serves a port that members can call until the result is closed, or for the mode stream, to which they open connections. */
+  /**
+   * Serves a port that members can call until the result is closed, or for the mode stream, to which they open connections.
+   * For port 0 the node chooses a free number, which the result has. Callers find such a port by its name, with service.
+   */
   serve(port: number, options: ServeOptions<"stream"> & { mode: "stream" }, handler: ConnectionHandler): Promise<ServedPort>;
   serve(port: number, options: ServeOptions<Exclude<Mode, "stream">>, handler: Handler): Promise<ServedPort>;
   async serve(port: number, options: ServeOptions, handler: Handler | ConnectionHandler): Promise<ServedPort> {
     const { name, mode = "request", share = false } = options;
-    checkNumber(port, 0xffff, "serve: port", 1);
+    checkNumber(port, 0xffff, "serve: port");
     if (typeof name !== "string") throw invalid(`serve: name: ${typeName(name)}: want a string`);
     if (!modes.includes(mode)) throw invalid(`serve: mode: ${String(mode)}: want ${modes.join(", ")}`);
     if (share !== false && (typeof share !== "string" || share === ""))

@@ -56,13 +56,13 @@ export class ServedPort {
   readonly #operation: OpenOperation;
   readonly #calls: Map<number, Message>;
   readonly #ports: Set<ServedPort>;
-  readonly #where: string; // in messages about errors
+  readonly #label: string;
 
   private constructor(calls: Calls, port: number, { name, mode = "request", label = "", share = defaultShare() }: ServeOptions) {
     this.port = port;
     this.name = name;
     this.mode = mode;
-    this.#where = `port ${port} ${JSON.stringify(name)} ${label}`.trimEnd();
+    this.#label = label;
     this.#session = calls.session;
     this.#calls = calls.open;
     this.#operation = calls.session.open({ do: "serve", port, name, mode, share: share || undefined });
@@ -80,13 +80,19 @@ export class ServedPort {
       else served.#run(id, message, handle);
     });
     try {
-      await served.#operation.result;
+      const chosen: { port?: number } = JSON.parse((await served.#operation.result).toString());
+      Object.assign(served, { port: chosen.port ?? port });
     } catch (e) {
       served.#session.stopReceiving(served.#operation.id);
       throw e;
     }
     calls.ports.add(served);
     return served;
+  }
+
+  /** Names the port in messages about errors. */
+  get #where(): string {
+    return `port ${this.port} ${JSON.stringify(this.name)} ${this.#label}`.trimEnd();
   }
 
   #run(id: number, message: Message, handler: Handler): void {

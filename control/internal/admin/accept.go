@@ -30,16 +30,16 @@ type unaccepted struct {
 	taken chan struct{} // closed when the program has it
 }
 
-// listen serves a port of mode stream until stop is called.
-func (s *Server) listen(number uint16, g *portGroup) (stop func(), err error) {
+// listen serves a port of mode stream until stop is called, and returns its number.
+func (s *Server) listen(number uint16, g *portGroup) (_ uint16, stop func(), err error) {
 	ln, err := s.Backend.Listen(number, g.terms.name)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	s.loop.Go(func() {
 		tunnel.Serve(context.Background(), ln, maxUnaccepted, func(_ context.Context, conn tunnel.Conn) { g.offer(conn) })
 	})
-	return func() { _ = ln.Close() }, nil // fails if the node has stopped
+	return ln.Addr().(port.Addr).Port, func() { _ = ln.Close() }, nil // fails if the node has stopped
 }
 
 // offer resets a connection unless one of the programs takes it over. They can do so after the port is closed.

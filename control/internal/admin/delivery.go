@@ -101,17 +101,30 @@ func (c *programConn) servePort(id uint32, r *serveArgs) error {
 	if err := c.operations.begin(id, op); err != nil {
 		return c.refuse(id, err)
 	}
-	err := c.server.groups.join(p, func(g *portGroup) (func(), error) {
-		if r.Mode == port.Stream {
-			return c.server.listen(r.Port, g)
-		}
-		return c.server.Backend.Serve("", r.Port, r.Name, r.Mode, func(Network) port.Handler { return g })
-	})
+	err := c.server.groups.join(p)
 	if err != nil {
 		c.operations.end(id, op)
 	}
-	c.answerJSON(id, struct{}{}, err)
+	var result struct {
+		Port uint16 `json:"port,omitempty"`
+	}
+	if r.Port == 0 {
+		result.Port = p.number
+	}
+	c.answerJSON(id, result, err)
 	return nil
+}
+
+// openGroup opens the port of a group, and returns its number, which the node chooses if the wanted one is 0.
+func (s *Server) openGroup(wanted uint16, g *portGroup) (number uint16, stop func(), err error) {
+	switch {
+	case g.terms.mode == port.Stream:
+		return s.listen(wanted, g)
+	case wanted == 0:
+		return s.Backend.ServeFree(g.terms.name, g.terms.mode, g)
+	}
+	stop, err = s.Backend.Serve("", wanted, g.terms.name, g.terms.mode, func(Network) port.Handler { return g })
+	return wanted, stop, err
 }
 
 func (p *programPort) close() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 // The programs take turns. Choosing the one with the fewest calls would favour a program that fails at once.
 type portGroup struct {
 	terms    portTerms
+	chosen   bool // the node has chosen its number
 	port     openPort
 	programs atomic.Pointer[[]*programPort] // replaced under portGroups.mu, never modified
 	turn     atomic.Uint32
@@ -38,11 +40,13 @@ type portGroups struct {
 	byNumber map[uint16]*portGroup // without those that are withdrawn
 }
 
-// join lets p serve a port until leave is called. For the first program it calls open, which returns the
-// function that closes the port.
-func (all *portGroups) join(p *programPort, open func(*portGroup) (func(), error)) (err error) {
+// join lets p serve a port until leave is called, and opens it for the first program. It replaces the number 0.
+func (all *portGroups) join(p *programPort) (err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	if p.number == 0 {
+		p.number = all.sharedNumberLocked(p)
+	}
 	if g := all.byNumber[p.number]; g != nil {
 		switch why := g.conflict(p); {
 		case why == "":
@@ -53,9 +57,10 @@ func (all *portGroups) join(p *programPort, open func(*portGroup) (func(), error
 			return fmt.Errorf("serve port %d: %w: %s", p.number, port.ErrInUse, why)
 		}
 	}
-	g := &portGroup{terms: p.terms}
+	g := &portGroup{terms: p.terms, chosen: p.number == 0}
 	g.set([]*programPort{p})
-	if g.port.stop, err = open(g); err != nil { // fails if the port is in use
+	p.number, g.port.stop, err = p.conn.server.openGroup(p.number, g)
+	if err != nil { // fails if the port is in use
 		return err
 	}
 	if all.byNumber == nil {
@@ -64,6 +69,16 @@ func (all *portGroups) join(p *programPort, open func(*portGroup) (func(), error
 	all.byNumber[p.number] = g
 	p.group = g
 	return nil
+}
+
+// sharedNumberLocked returns the number that the node has chosen for a port that p can share, or 0.
+func (all *portGroups) sharedNumberLocked(p *programPort) uint16 {
+	for _, number := range slices.Sorted(maps.Keys(all.byNumber)) {
+		if g := all.byNumber[number]; g.chosen && g.conflict(p) == "" {
+			return number
+		}
+	}
+	return 0
 }
 
 // conflict returns why p cannot join the group, or "".

@@ -154,3 +154,21 @@ func TestShare_Connections(t *testing.T) {
 		t.Errorf("read %q, %v", got, err)
 	}
 }
+
+func TestShare_ChosenNumber(t *testing.T) {
+	_, first := startPair(t)
+	open := func(c *program, share string) uint16 {
+		var result struct{ Port uint16 }
+		do(t, c, fmt.Sprintf(`{"do":"serve","port":0,"name":"work","mode":"request","share":%q}`, share), &result)
+		return result.Port
+	}
+	number := open(first, "app")
+	if got := open(first.sibling(t), "app"); got != number || number < 49152 {
+		t.Errorf("two programs with one share have the ports %d and %d, want the same one from 49152", number, got)
+	}
+	for _, share := range []string{"other", ""} {
+		if got := open(first.sibling(t), share); got == number || got < 49152 {
+			t.Errorf("the share %q has port %d, want one of its own", share, got)
+		}
+	}
+}

@@ -81,24 +81,31 @@ export class P2PNat {
     return this.#node;
   }
 
+  /** Opens a port with a free number, and resolves to that. Callers find it by its name, with service. */
+  start_port(port: 0, name: string, mode: number, handler: Pid | InlineHandler): Promise<number>;
   /** Opens a port that all members can call. Mode 1 takes messages, 2 answers them, and 3 takes small messages that can be lost. */
-  async start_port(port: number, name: string, mode: number, handler: Pid | InlineHandler): Promise<void> {
-    await this.#serve("start_port", { port, name, mode }, handler);
+  start_port(port: number, name: string, mode: number, handler: Pid | InlineHandler): Promise<void>;
+  async start_port(port: number, name: string, mode: number, handler: Pid | InlineHandler): Promise<unknown> {
+    return await this.#serve("start_port", { port, name, mode }, handler);
   }
 
+  /** Opens a port for connections with a free number, and resolves to that. */
+  listen(port: 0, name: string, handler: Pid | ConnectionHandler): Promise<number>;
   /** Opens a port to which members open connections with dial. */
-  async listen(port: number, name: string, handler: Pid | ConnectionHandler): Promise<void> {
-    await this.#serve("listen", { port, name, mode: modeNumbers.stream }, handler);
+  listen(port: number, name: string, handler: Pid | ConnectionHandler): Promise<void>;
+  async listen(port: number, name: string, handler: Pid | ConnectionHandler): Promise<unknown> {
+    return await this.#serve("listen", { port, name, mode: modeNumbers.stream }, handler);
   }
 
-  async #serve(what: string, service: Service, handler: Pid | InlineHandler | ConnectionHandler): Promise<void> {
+  async #serve(what: string, service: Service, handler: Pid | InlineHandler | ConnectionHandler): Promise<number | undefined> {
     const node = this.#open();
-    await translated(async () => {
+    return await translated(async () => {
       checkService(service, what);
       const served =
         typeof handler === "number" ? await servePid(node.path, service, handler) : await serveInline(node, this, service, handler, what);
-      this.#ports.set(service.port, served);
-      noteOpened(service, served.handler);
+      this.#ports.set(served.port, served);
+      noteOpened({ ...service, port: served.port }, served.handler);
+      return service.port === 0 ? served.port : undefined;
     });
   }
 

@@ -17,6 +17,7 @@ export interface Service {
 
 /** A port that is open. */
 export interface Served {
+  readonly port: number;
   /** Names the function. */
   readonly handler: string;
   close(): Promise<void>;
@@ -29,8 +30,9 @@ export type InlineHandler = (msg: Uint8Array, reply: Reply) => ReturnType<NatHan
 export type ConnectionHandler = (connection: P2PConnection) => unknown;
 
 export function checkService({ port, name, mode }: Service, what: string): void {
-  checkNumber(port, 0xffff, `${what}: port`, 1);
+  checkNumber(port, 0xffff, `${what}: port`);
   if (typeof name !== "string") throw invalid(`${what}: name: ${typeName(name)}: want a string`);
+  if (port === 0 && name === "") throw invalid(`${what}: name: port 0 needs a name`);
   if (what === "start_port" && (mode === modeNumbers.stream || modeOf(mode) === undefined)) {
     throw invalid(`start_port: mode: ${String(mode)}: want 1 (send), 2 (request) or 3 (unreliable)`);
   }
@@ -60,9 +62,11 @@ export async function serve(
 ): Promise<Served> {
   const { port, name } = service;
   const mode = modeOf(service.mode) as Mode;
+  const actual = { ...service };
   const served =
     mode === "stream"
       ? await node.serve(port, { name, mode, label }, (c) => (handler as ConnectionHandler)(new P2PConnection(c, p2p)))
-      : await node.serve(port, { name, mode, label }, adapt(handler as NatHandler, service, p2p, label));
-  return { handler: label, close: () => served.close() };
+      : await node.serve(port, { name, mode, label }, adapt(handler as NatHandler, actual, p2p, label));
+  actual.port = served.port;
+  return { port: served.port, handler: label, close: () => served.close() };
 }

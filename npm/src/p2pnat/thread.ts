@@ -17,6 +17,8 @@ export interface Exported {
 
 /** A port that a function serves; the node has this path. */
 export interface Port {
+  /** Identifies it in its thread, where several may have asked for port 0. */
+  readonly key: number;
   readonly node: string;
   readonly service: Service;
   readonly number: number;
@@ -25,13 +27,14 @@ export interface Port {
 /** What the program sends to a thread. It answers with an Answer. */
 export type Task = { load: Exported } | { serve: Port } | { close: Port };
 
-export type Answer = { error?: { code?: string; message: string } };
+export type Answer = { port?: number; error?: { code?: string; message: string } };
 
 /** A worker thread whose functions serve ports. It has its own connection to the node, so messages do not pass through the main thread. */
 export class Thread {
   #worker = this.#start();
   readonly #functions: Exported[] = [];
   readonly #ports = new Set<Port>();
+  #lastKey = 0;
   #works = false; // its functions are loaded
 
   #start(): Worker {
@@ -85,15 +88,17 @@ export class Thread {
     return this.#functions.push(f);
   }
 
-  async serve(port: Port): Promise<Served> {
-    check(await this.#run({ serve: port }));
+  async serve(wanted: Omit<Port, "key">): Promise<Served> {
+    const port = { ...wanted, key: ++this.#lastKey };
+    const answer = await this.#run({ serve: port });
+    check(answer);
     this.#ports.add(port);
     const { file, exportName } = this.#functions[port.number - 1] as Exported;
     const close = async () => {
       this.#ports.delete(port);
       await this.#run({ close: port });
     };
-    return { handler: `${file}#${exportName}`, close };
+    return { port: answer.port as number, handler: `${file}#${exportName}`, close };
   }
 
   #run(task: Task): Promise<Answer> {

@@ -16,14 +16,14 @@ type Exports = { [name: string]: unknown };
 
 const functions: { exports: Exports; exported: Exported }[] = [];
 const nodes = new Map<string, Promise<{ node: Node; p2p: P2PNat }>>(); // by path
-const ports = new Map<string, Served>();
-const keyOf = (p: Port) => `${p.service.port} ${p.node}`;
+const ports = new Map<number, Served>(); // by key
 
-const run = async (task: Task): Promise<void> => {
+async function run(task: Task): Promise<Answer> {
+  if ("serve" in task) return { port: await open(task.serve) };
   if ("load" in task) await load(task.load);
-  else if ("serve" in task) await open(task.serve);
-  else await ports.get(keyOf(task.close))?.close();
-};
+  else await close(task.close);
+  return {};
+}
 
 async function load(exported: Exported): Promise<void> {
   const module = await import(pathToFileURL(exported.path).href);
@@ -42,7 +42,7 @@ async function attach(path: string): Promise<{ node: Node; p2p: P2PNat }> {
   return { node, p2p: P2PNat.of(node) };
 }
 
-async function open(p: Port): Promise<void> {
+async function open(p: Port): Promise<number> {
   const { exports, exported } = functions[p.number - 1] as (typeof functions)[0];
   // The file may replace the function, so it is looked up for each call.
   const handler = (...args: unknown[]) => (exports[exported.exportName] as (...args: unknown[]) => unknown)(...args);
@@ -50,13 +50,20 @@ async function open(p: Port): Promise<void> {
   nodes.set(p.node, attached);
   const { node, p2p } = await attached;
   const label = `${exported.file}#${exported.exportName}`;
-  ports.set(keyOf(p), await serve(node, p2p, p.service, handler as NatHandler | ConnectionHandler, label));
+  const served = await serve(node, p2p, p.service, handler as NatHandler | ConnectionHandler, label);
+  ports.set(p.key, served);
+  return served.port;
+}
+
+async function close({ key }: Port): Promise<void> {
+  await ports.get(key)?.close();
+  ports.delete(key);
 }
 
 async function answerTask({ task, answer, done }: Request): Promise<void> {
-  const result: Answer = {};
+  let result: Answer = {};
   try {
-    await run(task);
+    result = await run(task);
   } catch (e) {
     const { code, message } = e as { code?: string; message: string };
     result.error = { ...(code && { code }), message };

@@ -17,3 +17,6 @@ exports.handle = async (reply, msg) => {
   exports.burst(count, size, (data) => client.send(data));
   return "";
 };
+
+/** Replies with the number of its port. */
+exports.ownPort = (reply) => String(reply.service.port);

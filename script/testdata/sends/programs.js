@@ -73,6 +73,16 @@ const senders = {
     const self = await p2p.connect("self", 1, patience);
     await self.request(0, JSON.stringify([ports.sink, count, size]), patience);
   },
+  async freePorts({ p2p }) {
+    const pid = openPid(1, "./burst.js", "ownPort");
+    const numbers = [];
+    for (const handler of [(_, reply) => String(reply.service.port), pid, pid]) numbers.push(await p2p.start_port(0, "free", 2, handler));
+    for (const number of numbers) {
+      const client = await p2p.connect("self", number, patience);
+      console.log(Number(Buffer.from(await client.request(0, "", patience))) === number, await p2p.stop_port(number));
+    }
+    console.log(await outcome(p2p.start_port(0, "", 2, pid)), await p2p.start_port(1, "fixed", 2, pid));
+  },
   async endless({ connect }) {
     const client = await connect("discard");
     const repeat = async () => {
