@@ -19,10 +19,10 @@ import (
 	"kith/internal/tier"
 )
 
-// The examples of the manual work with curl, git and ssh. Member app1 runs the proxy, and db1 the services.
+// The examples of the manual work with curl, git, rsync and ssh. Member app1 runs the proxy, and db1 the services.
 func TestDocs_Proxy(t *testing.T) {
 	tier.Integration(t)
-	for _, tool := range []string{"curl", "git", "ssh", "/usr/sbin/sshd", "nc.openbsd"} {
+	for _, tool := range []string{"curl", "git", "rsync", "ssh", "/usr/sbin/sshd", "nc.openbsd"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("SKIP " + tool + ": no tool")
 		}
@@ -33,6 +33,7 @@ func TestDocs_Proxy(t *testing.T) {
 	first := strings.Split(page("docs/PROXY.md#members-by-name"), "\n")
 	curls := strings.ReplaceAll(strings.Join(first[2:], "\n"), "$ curl", "curl -fsS")
 	key := strings.Replace(example(t, "docs/PROXY.md#members-by-name:2"), "24082", "0", 1)
+	rsync := strings.NewReplacer(`"ssh `, `"$GIT_SSH_COMMAND `, "db1:", "db1:$PWD/").Replace(example(t, "docs/FILES.md#repeated-copies"))
 	script := fmt.Sprintf("cd %s\nWEB=%d SSH=%d\n", safetext.Quote(dir), serveGit(t, dir), serveSSH(t, dir)) + `
 		unset "${!GIT_@}" {no,http,https,all}_proxy {NO,HTTP,HTTPS,ALL}_PROXY
 		export HOME=$PWD GIT_CONFIG_NOSYSTEM=1 KITH_NODE=app1
@@ -60,10 +61,13 @@ func TestDocs_Proxy(t *testing.T) {
 		git -C over-ssh log --format=%s
 		cat >config <<END` + "\n" + strings.Replace(page("docs/PROXY.md#other-programs:3"), " nc ", " nc.openbsd ", 1) + "END" + `
 		head -c 1000000 /dev/zero | $GIT_SSH_COMMAND db1.kith wc -c
+		mkdir photos && echo cat >photos/cat.jpg
+		` + rsync + `
+		cat backup/photos/cat.jpg
 		echo END
 		sed '0,/{/s//{ ` + strings.TrimSpace(key) + `,/' app1.json >with-key.json
 		kith config show with-key.json | grep '^ *"\?proxy"\?[ :]'`
-	want := `(?s)BEGIN\n.*db1\.kith\n.*web\.service\.kith\n.*DB1\.kith\n.*db1\.localhost:\d+\n.*first commit\n.*first commit\n.*1000000\n.*END\n.*proxy.*127\.0\.0\.1:0`
+	want := `(?s)BEGIN\n.*db1\.kith\n.*web\.service\.kith\n.*DB1\.kith\n.*db1\.localhost:\d+\n.*first commit\n.*first commit\n.*1000000\n(.*\n)?cat\n.*END\n.*proxy.*127\.0\.0\.1:0`
 	runExample(t, script, regexp.MustCompile(want), false)
 }
 

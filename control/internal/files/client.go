@@ -100,7 +100,7 @@ func (c *Copy) upload(ctx context.Context, on *side) error {
 	if c.Input != nil {
 		return sendInput(ctx, on, c.Input)
 	}
-	return sendTree(ctx, on, localFiles{}, sources, c.Recursive)
+	return (&sender{side: on, fsys: localFiles{}}).sendTree(ctx, sources, c.Recursive)
 }
 
 func (c *Copy) download(ctx context.Context, on *side) error {

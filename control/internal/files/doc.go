@@ -24,6 +24,7 @@ package files
 //
 //	target.go       the receiver decides where the copy goes,
 //	have.go         tells the sender what it has,
+//	proof.go        in a download only if the sender has the same data,
 //	receive.go      follows the messages,
 //	data.go         verifies the data of each file,
 //	directory.go    creates directories and links,

@@ -1,10 +1,13 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"hash"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -35,14 +38,10 @@ func (r *receiver) answer(ctx context.Context, m message) error {
 	if m.Op == opAskDir {
 		return r.askDir(dir, name)
 	}
-	have := message{Op: opHave}
-	if dir != nil {
-		have = r.findCopy(ctx, dir, name, m)
+	if dir == nil {
+		return r.write(message{Op: opHave})
 	}
-	if have.Have > chunkSize { // the sender can hash its file while this side hashes the next
-		return r.send(have)
-	}
-	return r.write(have)
+	return r.askFile(ctx, dir, name, m)
 }
 
 func (r *receiver) askDir(parent *os.Root, name string) error {
@@ -57,32 +56,110 @@ func (r *receiver) askDir(parent *os.Root, name string) error {
 	return nil
 }
 
-// findCopy describes what an earlier copy has left of a file: a partial file, or one with the size and the
-// time of the source. Only the hash decides whether it is used.
-func (r *receiver) findCopy(ctx context.Context, dir *os.Root, name string, source message) message {
-	have := message{Op: opHave}
-	f, info, err := r.guard.openEntry(dir, partialName(name))
-	if err == nil && !isOurs(info) {
-		f.Close()
-		return have
-	} else if err != nil {
-		if f, info, err = r.guard.openEntry(dir, name); err != nil {
-			return have
+// askFile describes what the receiver has of a source: a partial file, or the file that the source will replace.
+// Only the hash decides whether it is used.
+func (r *receiver) askFile(ctx context.Context, dir *os.Root, name string, source message) error {
+	nothing := message{Op: opHave}
+	if f, info, err := r.guard.openEntry(dir, partialName(name)); err == nil {
+		defer f.Close()
+		if !isOurs(info) {
+			return r.write(nothing)
 		}
-		have.Whole = true
+		return r.writeHave(r.describe(ctx, f, info, false).have)
+	}
+	f, info, err := r.guard.openEntry(dir, name)
+	if err != nil {
+		return r.write(nothing)
 	}
 	defer f.Close()
-	if have.Whole && !mayEqual(info, source) {
-		return message{Op: opHave}
+	mayBegin := info.Size() > 0 && info.Size() <= source.Size
+	whole := info.Size() == source.Size && mayKeep(info)
+	switch {
+	case mayEqual(info, source):
+		return r.writeHave(r.offer(r.describe(ctx, f, info, true)))
+	case mayBegin && r.senderMayRead:
+		return r.writeHave(r.offer(r.describe(ctx, f, info, whole)))
+	case mayBegin && source.Prove:
+		return r.demandProof(ctx, f, info, whole)
 	}
-	sum := sha256.New()
-	if err := hashFile(ctx, sum, f, info.Size(), r.chunk); err != nil {
-		return message{Op: opHave}
-	}
-	have.Have, have.Sum = info.Size(), sum.Sum(nil)
-	return have
+	return r.write(nothing)
 }
 
+// writeHave sends the answer about a large file at once, so that both sides hash at the same time.
+func (r *receiver) writeHave(have message) error {
+	if have.Have > chunkSize {
+		return r.send(have)
+	}
+	return r.write(have)
+}
+
+// A candidate is a file of the receiver that may have the data of a source, or its beginning.
+type candidate struct {
+	info  fs.FileInfo
+	have  message // without data if the file cannot be read
+	proof []byte
+}
+
+func (r *receiver) describe(ctx context.Context, f *os.File, info fs.FileInfo, whole bool) candidate {
+	sum := sha256.New()
+	if err := hashFile(ctx, sum, f, info.Size(), r.chunk); err != nil {
+		return candidate{info: info, have: message{Op: opHave}}
+	}
+	have := message{Op: opHave, Have: info.Size(), Sum: sum.Sum(nil), Whole: whole}
+	return candidate{info, have, finishProof(sum)}
+}
+
+// maxOffers covers the entries that a sender has asked about and those that wait for the check of a proof.
+const maxOffers = 2 * (window + 1)
+
+// offer lets the sender refer to a file, and returns the answer that describes it.
+func (r *receiver) offer(c candidate) message {
+	if len(r.offered) == maxOffers {
+		r.offered = r.offered[1:]
+	}
+	r.offered = append(r.offered, c.info)
+	return c.have
+}
+
+// takeOffer reports whether a file was offered with this size. A sender that could choose any file, or a shorter
+// part of one, could guess its bytes one by one.
+func (r *receiver) takeOffer(info fs.FileInfo, size int64) bool {
+	i := slices.IndexFunc(r.offered, func(o fs.FileInfo) bool { return o.Size() == size && os.SameFile(o, info) })
+	if i == 0 {
+		r.offered = r.offered[1:]
+	} else if i > 0 {
+		r.offered = slices.Delete(r.offered, i, i+1)
+	}
+	return i >= 0
+}
+
+// reuse makes p begin with the bytes that the sender has skipped, and adds them to sum. A new partial file gets
+// them from the file that it will replace, which stays unchanged until the copy is complete.
+func (r *receiver) reuse(ctx context.Context, p *partial, size int64, sum hash.Hash) error {
+	if size == 0 || p.info.Size() > 0 {
+		return p.resume(ctx, size, sum, r.chunk)
+	}
+	old, info, err := r.guard.openEntry(p.dir, p.name)
+	if err != nil {
+		return errEarlierData
+	}
+	defer old.Close()
+	if !r.takeOffer(info, size) {
+		return errEarlierData
+	}
+	return readChunks(ctx, old, size, r.chunk, func(chunk []byte) error {
+		sum.Write(chunk)
+		return p.write(chunk, isSparse(info) && bytes.Equal(chunk, zeros[:len(chunk)]))
+	})
+}
+
+// mayKeep reports whether setting the time of a file has the same result as replacing it with the same data.
+func mayKeep(info fs.FileInfo) bool {
+	const special = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky
+	return isOurs(info) && info.Mode()&special == 0 && info.Mode()&0o200 != 0
+}
+
+// mayEqual reports whether a file looks like an earlier copy of the source.
 func mayEqual(info fs.FileInfo, source message) bool {
 	return info.Size() == source.Size && info.ModTime().Sub(source.Time.time()).Abs() <= timeGrain &&
 		info.Mode()&(fs.ModeSetuid|fs.ModeSetgid) == 0 // a copy never keeps these

@@ -41,6 +41,8 @@ const (
 // ErrBusy means that another copy is writing the file. Its text is part of the protocol.
 var ErrBusy = errors.New("another copy to this file is running")
 
+var errEarlierData = errors.New("the target or its partial file has changed since the copy began; copy it again")
+
 // A DiskError means that the receiver could not write or sync data. It aborts the copy.
 type DiskError struct{ Err error }
 
@@ -195,7 +197,7 @@ func hasName(dir *os.Root, name string, info fs.FileInfo) bool {
 // resume keeps the first size bytes, and adds them to sum.
 func (p *partial) resume(ctx context.Context, size int64, sum hash.Hash, buffer []byte) error {
 	if size > p.info.Size() {
-		return errors.New("the partial file has changed since the copy began; copy it again")
+		return errEarlierData
 	}
 	if p.size = size; size < p.info.Size() {
 		if err := p.Truncate(size); err != nil {

@@ -20,6 +20,8 @@ type receiver struct {
 	*side
 	target    *target
 	recursive bool
+	// senderMayRead is true in an upload, whose sender could download each file that the guard opens.
+	senderMayRead bool
 	// missing has the names of the requested sources, and is true for those that have not arrived. It is
 	// nil in an upload, where the sender chooses them.
 	missing map[string]bool
@@ -31,6 +33,8 @@ type receiver struct {
 	names    ledger       // of the target
 	received int64        // messages of opFile
 	commits  committer
+	unproven []candidate   // in the order in which their proofs arrive
+	offered  []fs.FileInfo // see offer
 }
 
 // run returns when the sender is done and everything is on the disk.
@@ -73,6 +77,8 @@ func (r *receiver) receiveAll(ctx context.Context) error {
 			r.note(r.problem(m))
 		case opAsk, opAskDir, opAskUp:
 			err = r.answer(ctx, m)
+		case opProof:
+			err = r.checkProof(m)
 		case opUp:
 			err = r.leave(m)
 		case opFile, opSame, opDir, opLink:
@@ -215,7 +221,7 @@ func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {
 	sum := sha256.New()
 	p, err := r.prepareFile(ctx, at, m)
 	if err == nil {
-		if err = p.resume(ctx, m.From, sum, r.chunk); err != nil {
+		if err = r.reuse(ctx, p, m.From, sum); err != nil {
 			p.remove()
 		}
 	}
@@ -286,6 +292,10 @@ func (r *receiver) keepFile(at slot, m message) error {
 	f, info, err := r.guard.openEntry(at.dir, at.name)
 	if err != nil {
 		return err
+	}
+	if !r.takeOffer(info, m.Size) && !r.senderMayRead {
+		f.Close()
+		return errEarlierData
 	}
 	r.progress.Files.Add(1)
 	r.progress.Bytes.Add(info.Size())

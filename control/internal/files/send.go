@@ -38,19 +38,24 @@ type sender struct {
 	// counted delivers the message of opTotal, for which the copy does not wait. It is nil when that is sent.
 	counted chan message
 
+	proves    bool     // in a download; see proof.go
+	proofDirs dirStack // where the proofs are
+	queue     []queued // the first waits for the check of its proof
+
 	// The goroutine in readAnswers writes these.
-	haves    chan message
+	haves    chan *message
+	checks   chan *message
 	rejected atomic.Int64
 }
 
 // sendTree sends the sources, and returns when the receiver has them on its disk.
-func sendTree(ctx context.Context, on *side, fsys fileSystem, sources []entry, recursive bool) error {
-	s := &sender{side: on, fsys: fsys}
+func (s *sender) sendTree(ctx context.Context, sources []entry, recursive bool) error {
 	defer s.dirs.close()
+	defer s.proofDirs.close()
 	var counting sync.WaitGroup
 	defer counting.Wait()
 	return s.run(ctx, func(ctx context.Context) error {
-		entries := walk(fsys, s.guard, sources, recursive)
+		entries := walk(s.fsys, s.guard, sources, recursive)
 		counted := make(chan message, 1)
 		counting.Go(func() { counted <- count(ctx, entries) })
 		s.counted = counted
@@ -58,9 +63,12 @@ func sendTree(ctx context.Context, on *side, fsys fileSystem, sources []entry, r
 			if err != nil {
 				return err
 			}
-			if err := s.sendEntry(ctx, e); err != nil {
+			if err := s.enqueue(ctx, e); err != nil {
 				return err
 			}
+		}
+		if err := s.sendQueue(ctx, 0); err != nil {
+			return err
 		}
 		return s.sendTotal(true)
 	})
@@ -94,7 +102,8 @@ func (s *sender) askAhead(entries iter.Seq[entry]) iter.Seq2[entry, error] {
 func (s *sender) run(ctx context.Context, send func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s.haves = make(chan message, window+1)
+	s.haves = make(chan *message, window+1)
+	s.checks = make(chan *message, window+1)
 	answered := make(chan error, 1)
 	go func() {
 		err := s.readAnswers()
@@ -132,14 +141,24 @@ func (s *sender) readAnswers() error {
 		case opReject:
 			s.rejected.Store(m.Count)
 		case opHave:
-			if len(s.haves) == cap(s.haves) || len(m.Sum) > sha256.Size {
-				return errAnswer
-			}
-			s.haves <- message{Have: m.Have, Sum: m.Sum, Whole: m.Whole}
+			err = s.keepAnswer(s.haves, m)
+		case opChecked:
+			err = s.keepAnswer(s.checks, m)
 		default:
-			return errAnswer
+			err = errAnswer
+		}
+		if err != nil {
+			return err
 		}
 	}
+}
+
+func (s *sender) keepAnswer(answers chan<- *message, m message) error {
+	if len(answers) == cap(answers) || len(m.Sum) > sha256.Size || (m.Prove && !s.proves) {
+		return errAnswer
+	}
+	answers <- &message{Have: m.Have, Sum: m.Sum, Whole: m.Whole, Prove: m.Prove}
+	return nil
 }
 
 func count(ctx context.Context, entries iter.Seq[entry]) message {
@@ -169,7 +188,7 @@ func (s *sender) sendTotal(wait bool) error {
 func (s *sender) ask(e entry) error {
 	switch e.op {
 	case opFile:
-		return s.write(message{Op: opAsk, RawName: []byte(e.name), Size: e.info.Size(), Time: timeOf(e.info.ModTime())})
+		return s.write(message{Op: opAsk, RawName: []byte(e.name), Size: e.info.Size(), Time: timeOf(e.info.ModTime()), Prove: s.proves})
 	case opDir:
 		return s.write(message{Op: opAskDir, RawName: []byte(e.name)})
 	case opUp:
@@ -178,27 +197,66 @@ func (s *sender) ask(e entry) error {
 	return nil
 }
 
-// have returns the answer to the oldest question.
-func (s *sender) have(ctx context.Context) (message, error) {
-	if len(s.haves) == 0 {
+// await returns the next answer from haves or checks.
+func (s *sender) await(ctx context.Context, answers <-chan *message) (message, error) {
+	if len(answers) == 0 {
 		if err := s.flush(); err != nil {
 			return message{}, err
 		}
 	}
 	select {
-	case m := <-s.haves:
-		return m, nil
+	case m := <-answers:
+		return *m, nil
 	case <-ctx.Done():
 		return message{}, context.Cause(ctx)
 	}
 }
 
-func (s *sender) sendEntry(ctx context.Context, e entry) (err error) {
+// A queued is an entry with what the receiver has of it.
+type queued struct {
+	entry
+	theirs message
+}
+
+// enqueue takes the answer about an entry, and sends the entries that need not wait for the check of a proof.
+func (s *sender) enqueue(ctx context.Context, e entry) (err error) {
 	var theirs message
 	if e.op == opFile {
-		if theirs, err = s.have(ctx); err != nil {
+		if theirs, err = s.await(ctx, s.haves); err != nil {
 			return err
 		}
+	}
+	if s.proves {
+		if err := s.prove(ctx, e, theirs); err != nil {
+			return err
+		}
+	}
+	s.queue = append(s.queue, queued{e, theirs})
+	return s.sendQueue(ctx, window)
+}
+
+// sendQueue waits for the checks of proofs only while the queue is longer than limit.
+func (s *sender) sendQueue(ctx context.Context, limit int) (err error) {
+	for len(s.queue) > 0 {
+		next := s.queue[0]
+		if next.theirs.Prove {
+			if len(s.checks) == 0 && len(s.queue) <= limit {
+				return nil
+			}
+			if next.theirs, err = s.await(ctx, s.checks); err != nil {
+				return err
+			}
+		}
+		s.queue = s.queue[1:]
+		if err := s.sendEntry(ctx, next.entry, next.theirs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sender) sendEntry(ctx context.Context, e entry, theirs message) (err error) {
+	if e.op == opFile {
 		if err := s.sendTotal(e.local != ""); err != nil { // files on the command line are counted at once
 			return err
 		}
@@ -239,13 +297,32 @@ func (s *sender) settle(ctx context.Context, path string, err error) error {
 	return s.tell(&Problem{Path: path, Err: err, Warning: isWarning(err)})
 }
 
-func (s *sender) enter(e entry) (err error) {
-	var dir *os.Root
-	if e.local != "" {
-		dir, err = s.fsys.OpenRoot(e.local)
-	} else {
-		dir, err = s.guard.openDir(s.dirs.top(), e.name)
+// openDir opens a source, or an entry of the last of dirs.
+func (s *sender) openDir(dirs dirStack, e entry) (*os.Root, error) {
+	switch {
+	case e.local != "":
+		return s.fsys.OpenRoot(e.local)
+	case dirs.top() == nil:
+		return nil, os.ErrNotExist
 	}
+	return s.guard.openDir(dirs.top(), e.name)
+}
+
+// openFile does the same for a file.
+func (s *sender) openFile(dirs dirStack, e entry) (f *os.File, err error) {
+	switch {
+	case e.local != "":
+		f, _, err = openRegular(s.fsys, e.local, os.O_RDONLY)
+	case dirs.top() == nil:
+		err = os.ErrNotExist
+	default:
+		f, _, err = s.guard.openEntry(dirs.top(), e.name)
+	}
+	return f, err
+}
+
+func (s *sender) enter(e entry) error {
+	dir, err := s.openDir(s.dirs, e)
 	s.dirs = append(s.dirs, nil)
 	if err != nil {
 		return err
@@ -286,12 +363,7 @@ func (s *sender) sendLink(e entry) error {
 func (s *sender) openAndSend(ctx context.Context, e entry, theirs message) (err error) {
 	for range maxReads {
 		var f *os.File
-		if e.local != "" {
-			f, _, err = openRegular(s.fsys, e.local, os.O_RDONLY)
-		} else {
-			f, _, err = s.guard.openEntry(s.dirs.top(), e.name)
-		}
-		if err != nil {
+		if f, err = s.openFile(s.dirs, e); err != nil {
 			return err
 		}
 		err = s.sendFile(ctx, e, f, theirs)

@@ -160,7 +160,7 @@ func (s *Server) serveUpload(ctx context.Context, on *side, root exposedDir, r *
 	if err := on.send(message{Op: opStart, Place: t.place}); err != nil {
 		return err
 	}
-	return (&receiver{side: on, target: t, recursive: true, onTarget: r.addTarget}).run(ctx)
+	return (&receiver{side: on, target: t, recursive: true, senderMayRead: true, onTarget: r.addTarget}).run(ctx)
 }
 
 func serveDownload(ctx context.Context, on *side, root exposedDir, r *record) error {
@@ -182,5 +182,5 @@ func serveDownload(ctx context.Context, on *side, root exposedDir, r *record) er
 		sources = append(sources, e)
 		r.paths = append(r.paths, e.path)
 	}
-	return sendTree(ctx, on, root, sources, request.Recursive)
+	return (&sender{side: on, fsys: root, proves: true}).sendTree(ctx, sources, request.Recursive)
 }

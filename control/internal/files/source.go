@@ -155,6 +155,14 @@ func (s *source) notice() error {
 
 // hashFile adds the first size bytes of f to sum. The error is errChanged if f has fewer.
 func hashFile(ctx context.Context, sum io.Writer, f *os.File, size int64, buffer []byte) error {
+	return readChunks(ctx, f, size, buffer, func(chunk []byte) error {
+		_, err := sum.Write(chunk)
+		return err
+	})
+}
+
+// readChunks passes the first size bytes of f to use.
+func readChunks(ctx context.Context, f *os.File, size int64, buffer []byte, use func([]byte) error) error {
 	for offset := int64(0); offset < size; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -163,7 +171,9 @@ func hashFile(ctx context.Context, sum io.Writer, f *os.File, size int64, buffer
 		if err != nil {
 			return shorter(err)
 		}
-		_, _ = sum.Write(buffer[:n]) // hashes never fail
+		if err := use(buffer[:n]); err != nil {
+			return err
+		}
 		offset += int64(n)
 	}
 	return nil

@@ -185,6 +185,20 @@ func TestCopy_Sparse(t *testing.T) {
 	})
 }
 
+func TestCopy_ExtendedFileStaysSparse(t *testing.T) {
+	inBothDirections(t, func(t *testing.T, r *rig) {
+		create(t, r.from, tree{"a": "data"})
+		must(t, os.Truncate(r.from+"/a", 1<<20))
+		r.copy("a", "")
+		must(t, os.Truncate(r.from+"/a", 1<<20+1))
+		moved := r.copy("a", "").Progress.Moved.Load()
+		check(t, r.to, read(t, r.from))
+		if used := stat(t, r.to, "a").Sys().(*syscall.Stat_t).Blocks * 512; moved != 1 || used > 4*chunkSize {
+			t.Errorf("the copy has moved %d bytes and uses %d", moved, used)
+		}
+	})
+}
+
 // A write to a mapped page that is already dirty changes no time stamp.
 func TestCopy_SourceChangesInMemory(t *testing.T) {
 	r := newRig(t, true)

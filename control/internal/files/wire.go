@@ -24,9 +24,10 @@ const (
 	opReady     = "ready"
 
 	// The sender asks what the receiver has, up to a window of entries before it sends them.
-	opAsk    = "ask"     // RawName, Size, Time; the answer is opHave
+	opAsk    = "ask"     // RawName, Size, Time, Prove; the answer is opHave
 	opAskDir = "ask-dir" // RawName
 	opAskUp  = "ask-up"
+	opProof  = "proof" // Sum, for the oldest opHave with Prove; the answer is opChecked
 
 	// The sender's entries.
 	opTotal = "total" // Count files, Size bytes
@@ -41,9 +42,10 @@ const (
 	opAbort = "abort" // Text: discard the file
 
 	// The receiver's answers.
-	opStart  = "start"  // Place: how the server has understood the target of an upload
-	opHave   = "have"   // Have, Sum, Whole
-	opReject = "reject" // Count: the rest of the file with this number will be discarded
+	opStart   = "start"   // Place: how the server has understood the target of an upload
+	opHave    = "have"    // Have, Sum, Whole; or Have, Prove
+	opChecked = "checked" // Have, Sum, Whole, if the proof was right
+	opReject  = "reject"  // Count: the rest of the file with this number will be discarded
 
 	// Both sides.
 	opProblem = "problem" // RawPath, Text, Warning
@@ -79,6 +81,7 @@ type message struct {
 	From   int64     `json:"from,omitempty"` // the receiver has the bytes before
 	Have   int64     `json:"have,omitempty"`
 	Whole  bool      `json:"whole,omitempty"` // Have and Sum are those of a complete file, not of a partial one
+	Prove  bool      `json:"prove,omitempty"` // the sender offers a proof, or the receiver demands one; see proof.go
 	Sum    []byte    `json:"sum,omitempty"`   // SHA-256
 
 	Entry   *Entry `json:"entry,omitempty"`
