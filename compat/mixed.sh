@@ -187,6 +187,7 @@ check_cp() {
 		await_port c $server 21 && await_port d $server 21
 		for command in old new; do
 			check "cp: a tree, $command command, ${node_version[$server]} server" copies_tree $command c $server
+			check "cp: changed files, $command command, ${node_version[$server]} server" copies_changes $command c $server
 			check "cp: a pipe, $command command, ${node_version[$server]} server" copies_pipe $command d $server
 		done
 	done
@@ -197,6 +198,16 @@ check_cp() {
 copies_tree() {
 	rm -rf back ../share/* && copy "$1" "$2" -r ../tree "$3:" && same_tree ../tree ../share/tree || return
 	copy "$1" "$2" -r "$3:tree" back && same_tree ../tree back
+}
+
+# copies_changes COMMAND NODE SERVER follows copies_tree. The copies get another time, less data and other data.
+copies_changes() {
+	local tree
+	for tree in ../share/tree back; do
+		touch $tree/sparse && truncate -s 100000 $tree/private/é/numbers && echo other >$tree/$'not utf-8 \xff' || return
+	done
+	copy "$1" "$2" -r ../tree "$3:" && same_tree ../tree ../share/tree || return
+	rm -rf tree && mv back tree && copy "$1" "$2" -r "$3:tree" . && same_tree ../tree tree
 }
 
 # copies_pipe COMMAND NODE SERVER
