@@ -9,6 +9,7 @@ import (
 
 	"kith/internal/access"
 	"kith/internal/balance"
+	"kith/internal/nowait"
 	"kith/internal/operr"
 	"kith/port"
 )
@@ -92,7 +93,28 @@ func (s *Service) RequestInto(ctx context.Context, data, reply []byte) ([]byte, 
 
 // Send sends a message to one of the members, which all take turns. It returns when the message is on its way.
 func (s *Service) Send(ctx context.Context, data []byte) error {
+	if nowait.Requested(ctx) {
+		return s.sendNow(data)
+	}
 	return s.failOver(ctx, &call{mode: port.Send, data: data})
+}
+
+// sendNow implements nowait.Send. A provider that cannot take the message keeps its turn for the Send that follows.
+// Otherwise, of two providers, the one without a client would never get one.
+func (s *Service) sendNow(data []byte) error {
+	a, err := s.begin(&call{mode: port.Send})
+	if err != nil || a.Backend == nil {
+		return nowait.ErrDeclined
+	}
+	if a.client != nil && nowait.Send(a.client, data) {
+		s.end(a, balance.Answered, nil)
+		return nil
+	}
+	s.end(a, balance.Cancelled, notRun("", nowait.ErrDeclined))
+	s.mu.Lock()
+	defer s.unlock()
+	a.Backend.Value.pool.ReturnTurn(a.Backend)
+	return nowait.ErrDeclined
 }
 
 // Dial opens a connection to one of the members; the nearest ones take turns. If a member rejects it, for example

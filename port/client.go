@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kith/internal/evict"
+	"kith/internal/nowait"
 	"kith/internal/operr"
 	"kith/node"
 	"kith/p2p"
@@ -124,6 +125,9 @@ func (c *Client) Datagrams() bool {
 // In mode Unreliable, it does not wait, and fails only if the message is too large or there is no
 // session.
 func (c *Client) Send(ctx context.Context, data []byte) error {
+	if nowait.Requested(ctx) {
+		return c.sendNow(data)
+	}
 	if err := ctx.Err(); err != nil {
 		return c.wrapError("send to", err, true)
 	}
@@ -144,6 +148,24 @@ func (c *Client) Send(ctx context.Context, data []byte) error {
 		c.noteFailure(err)
 		return c.wrapError("send to", err, true) // of a message that was sent in part, the peer drops the rest
 	}
+}
+
+// sendNow implements nowait.Send.
+func (c *Client) sendNow(data []byte) error {
+	s := c.current.Load()
+	if s == nil || s.isClosed() || !s.trySend(data) {
+		return nowait.ErrDeclined
+	}
+	c.mux.sent.begun.Add(1)
+	c.mux.sent.count(&c.mux.sent.sends, len(data))
+	return nil
+}
+
+func (s *clientStream) trySend(data []byte) bool {
+	if s.mode == Unreliable {
+		return s.sendUnreliable(data) == nil
+	}
+	return s.mode == Send && len(data) <= s.maxMessage && s.post(data)
 }
 
 func (s *clientStream) sendMode(ctx context.Context, data []byte) (sent bool, err error) {

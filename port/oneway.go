@@ -14,12 +14,10 @@ func (s *clientStream) send(ctx context.Context, data []byte) (sent bool, err er
 	if s.isClosed() {
 		return false, s.err
 	}
-	l := s.link
-	if cost := len(data) + overhead; len(data) <= l.maxBody && l.reserveCredit(&s.queue, cost) {
-		if l.settleCredit(&s.queue, cost, l.direct.TryPost(uint64(kindSend), s.sendHead[:], data)) {
-			return true, nil
-		}
+	if s.post(data) {
+		return true, nil
 	}
+	l := s.link
 	o := outMessage{
 		kind: kindSend, stream: s.id, data: data, allSent: make(chan struct{}, 1),
 	}
@@ -38,6 +36,15 @@ func (s *clientStream) send(ctx context.Context, data []byte) (sent bool, err er
 		return true, nil
 	}
 	return false, err
+}
+
+// post passes a message to the session without queueing it, if it fits into one frame and there is credit and room.
+func (s *clientStream) post(data []byte) bool {
+	l, cost := s.link, len(data)+overhead
+	if len(data) > l.maxBody || !l.reserveCredit(&s.queue, cost) {
+		return false
+	}
+	return l.settleCredit(&s.queue, cost, l.direct.TryPost(uint64(kindSend), s.sendHead[:], data))
 }
 
 var errInterrupted = &protocolError{"a message begins before the last one is complete"}

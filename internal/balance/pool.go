@@ -98,6 +98,13 @@ func (p *Pool[T]) Pick(c *Call[T], now time.Duration) *Backend[T] {
 	return p.all[i]
 }
 
+// ReturnTurn makes the next Pick begin at a backend that was picked but not used.
+func (p *Pool[T]) ReturnTurn(b *Backend[T]) {
+	if i := slices.Index(p.subset(), b); i >= 0 {
+		p.next = i
+	}
+}
+
 // review updates what the Pool knows about the subset as a whole.
 func (p *Pool[T]) review() {
 	running, farthest, fewestErrors := 0, time.Duration(0), 1.0

@@ -146,6 +146,10 @@ func (f *fakeNode) OpenTopic(admin.Network, string) (*admin.Remote, error) {
 
 func (f *fakeNode) Listen(uint16, string) (net.Listener, error) { return nil, port.ErrInUse }
 
+func (f *fakeNode) ServeFree(string, port.Mode, port.Handler) (uint16, func(), error) {
+	return 0, nil, port.ErrInUse
+}
+
 func open(t *testing.T, f *fakeNode, path string) *admin.Client {
 	t.Helper()
 	ln, err := admin.Listen(path, f.id, f.name)

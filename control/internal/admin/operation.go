@@ -80,6 +80,16 @@ func (o *operations) beginCall(id uint32, op *operation, connect uint32) (*remot
 	return via.remote, nil
 }
 
+// remoteFor returns the remote for a call that is answered before the next frame is read, or nil if an id is wrong.
+func (o *operations) remoteFor(id, connect uint32) *remote {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if via := o.open[connect]; via != nil && o.open[id] == nil {
+		return via.remote
+	}
+	return nil
+}
+
 var errNotConnected = operr.New("the message names no successful connect operation that is still open", operr.ErrNotOpen)
 
 // setRemote lets calls use a remote until its operation is cancelled. It returns false if that has happened.

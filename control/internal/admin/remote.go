@@ -8,6 +8,7 @@ import (
 
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
+	"kith/internal/nowait"
 )
 
 // A Remote is a port of a node, or a service, that a program has connected to.
@@ -39,7 +40,8 @@ const requestTimeout = 10 * time.Second
 // A remote is a Remote with the calls that use it.
 type remote struct {
 	*Remote
-	calls sync.WaitGroup // those in progress; operations.beginCall adds to it
+	isPort bool           // or a service, but no topic
+	calls  sync.WaitGroup // those in progress; operations.beginCall adds to it
 
 	mu      sync.Mutex // protects the fields below
 	queue   []outgoing // in the order in which they are sent
@@ -67,7 +69,7 @@ func (c *programConn) connect(id uint32, r *connectArgs) error {
 			return nil, err
 		}
 		defer opened.Close()
-		if remote := (&remote{Remote: opened}); c.operations.setRemote(id, op, remote) {
+		if remote := (&remote{Remote: opened, isPort: true}); c.operations.setRemote(id, op, remote) {
 			c.answerJSON(id, opened.Info, nil)
 			<-ctx.Done()
 			remote.calls.Wait()
@@ -100,10 +102,15 @@ func (c *programConn) request(f *frames.Frame) error {
 }
 
 func (c *programConn) send(f *frames.Frame) error {
-	connect, data, err := frames.ParseSend(f.Keep())
+	connect, data, err := frames.ParseSend(f.Body)
 	if err != nil {
 		return err
 	}
+	if r := c.operations.remoteFor(f.ID, connect); r != nil && r.sendNow(data) {
+		c.answer(f.ID, nil, nil)
+		return nil
+	}
+	data = f.Keep()[len(f.Body)-len(data):]
 	ctx, cancel := context.WithCancel(context.Background())
 	op := &operation{cancel: cancel, size: len(data)}
 	remote, err := c.operations.beginCall(f.ID, op, connect)
@@ -115,6 +122,14 @@ func (c *programConn) send(f *frames.Frame) error {
 		c.loops.Go(func() { c.sendQueue(remote) })
 	}
 	return nil
+}
+
+// sendNow sends a message that need not wait, and so needs no copy, no operation and no goroutine.
+func (r *remote) sendNow(data []byte) bool {
+	r.mu.Lock()
+	idle := !r.sending
+	r.mu.Unlock()
+	return idle && r.isPort && nowait.Send(r.Sender, data)
 }
 
 // push queues a message. It returns true if the caller has to start sendQueue.
