@@ -134,3 +134,44 @@ func TestSends_SlowLink(t *testing.T) {
 		})
 	}
 }
+
+// The first message for each provider has to wait for a client, which must not cost that provider its turn.
+func TestSends_ProvidersTakeTurns(t *testing.T) {
+	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+		dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  for (let i = 0; i < 20; i++) {
+    await new Promise((r) => setTimeout(r, i === 0 ? 1000 : 1));
+    await p2p.service("sink").send("");
+  }
+  await p2p.close();
+})`)
+		a := runProgram(t, net, "a", dir+"/sink.js", withArgs("0"))
+		a.waitStarted(1)
+		b := runProgram(t, net, "b", dir+"/sink.js", withArgs("0"))
+		b.waitStarted(1)
+		runProgram(t, net, "c", dir+"/main.js", unlimitedTurn).expect(0, "")
+		a.waitStdout(strings.Repeat(".", 10))
+		b.waitStdout(strings.Repeat(".", 10))
+	})
+}
+
+// guideBatches appears in docs/JAVASCRIPT.md.
+const guideBatches = `async function sendMany(client, messages) {
+  for (let i = 0; i < messages.length; i += 1000) {
+    await Promise.all(messages.slice(i, i + 1000).map((m) => client.send(m)));
+  }
+}
+`
+
+func TestSends_InBatches(t *testing.T) {
+	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+		dir := files(t, "main.js", preamble+guideBatches+`start().then(async (p2p) => {
+  let n = 0;
+  await p2p.start_port(1, "sink", 1, () => void n++);
+  await sendMany(await p2p.connect("self", 1), Array(1001).fill("x"));
+  await p2p.close();
+  console.log(n);
+})`)
+		runProgram(t, net, "a", dir+"/main.js", unlimitedTurn).expect(0, "1001\n")
+	})
+}

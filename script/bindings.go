@@ -28,6 +28,7 @@ func (v *vm) natives() map[string]native {
 		"startP2P": of(v.startP2P), "startPort": of(v.startPort), "stopPort": of(v.stopPort), "nodeID": of(v.nodeID),
 		"members": of(v.members), "setMeta": of(v.setMeta), "getMeta": of(v.getMeta), "closeNode": of(v.closeNode),
 		"connect": of(v.connect), "send": of(v.send), "request": of(v.request), "clientInfo": of(v.clientInfo), "closeEndpoint": of(v.closeEndpoint),
+		"sendNow": of(v.sendNow), "sendServiceNow": of(v.sendServiceNow), "nextTurn": of(v.nextTurn),
 		"dialService": of(v.dialService), "sendService": of(v.sendService), "requestService": of(v.requestService),
 		"requestAll": of(v.requestAll), "nextReply": of(v.nextReply), "endReplies": of(v.endReplies), "sendAll": of(v.sendAll),
 		"requestKey": of(v.requestKey), "requestTo": of(v.requestTo), "owners": of(v.owners),
@@ -83,13 +84,17 @@ func (a args) portName(i int, what string, number float64) (string, error) {
 	return name, err
 }
 
-// payload copies the bytes of a buffer, a view or a string.
+// bytesOf copies the bytes of a buffer, a view or a string.
+func bytesOf(x js.Value) ([]byte, bool) {
+	if x.Kind() == js.String {
+		return []byte(x.String()), true
+	}
+	return x.Bytes()
+}
+
 func (a args) payload(i int, what string) ([]byte, error) {
 	x := a.at(i)
-	if x.Kind() == js.String {
-		return []byte(x.String()), nil
-	}
-	if b, ok := x.Bytes(); ok {
+	if b, ok := bytesOf(x); ok {
 		return b, nil
 	}
 	return nil, badArgument("%s: %s: want an ArrayBuffer, a view of one or a string", what, typeName(x))

@@ -42,6 +42,7 @@ package script
 //	connection.go  P2PConnection: a stream of bytes
 //	endpoint.go    what clients, connections and subscriptions have in common
 //	outbox.go      sends their data in the order of the calls
+//	sendnow.go     sends a message that need not wait without the outbox
 //	backlog.go     what is not sent yet: close waits for it, and an exit reports it
 //	queue.go       the calls that wait for a VM or that it is handling
 //	admission.go   lets requests wait while the heap is short

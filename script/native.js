@@ -80,6 +80,31 @@
     else page.results[at].resolve();
   }
 
+  // The results of host.sendNow, as in sendnow.go.
+  const notSent = 0;
+  const sentNow = 1;
+
+  // The messages that are on their way already share a promise, because creating one costs more than sending.
+  let sent = Promise.resolve();
+  let yielding = false; // sent is pending
+
+  // sentInNextTurn lets timers and handlers run beside a loop of awaited sends, which would otherwise be one turn.
+  function sentInNextTurn() {
+    if (yielding) return sent;
+    const { promise, resolve } = Promise.withResolvers();
+    const number = ++last;
+    pending.set(number, {
+      resolve() {
+        yielding = false;
+        resolve();
+      },
+    });
+    host.nextTurn(number);
+    yielding = true;
+    sent = promise;
+    return sent;
+  }
+
   function settle(number, failed, value) {
     if (number < 0) {
       settleReceipt(-1 - number, failed, value);
@@ -278,7 +303,9 @@
     }
 
     send(payload) {
-      return post((call) => host.send(call, this.#client, payload));
+      const result = host.sendNow(this.#client, payload);
+      if (result === notSent) return post((call) => host.send(call, this.#client, payload));
+      return result === sentNow ? sent : sentInNextTurn();
     }
 
     // The index is not enumerable, so that the reply is printed, compared and encoded like any Uint8Array.
@@ -460,7 +487,9 @@
     }
 
     send(payload) {
-      return post((call) => host.sendService(call, this.#node, this.#name, payload));
+      const result = host.sendServiceNow(this.#node, this.#name, payload);
+      if (result === notSent) return post((call) => host.sendService(call, this.#node, this.#name, payload));
+      return result === sentNow ? sent : sentInNextTurn();
     }
 
     request(payload, timeout) {

@@ -56,6 +56,13 @@ func (b *outbox) add(r *runner, o outgoing) error {
 	return nil
 }
 
+// isIdle reports whether all messages are sent, and their results are queued for the script.
+func (b *outbox) isIdle() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.senders == 0
+}
+
 // run sends messages until the queue is empty.
 func (b *outbox) run(ctx context.Context) {
 	for o, ok := b.next(); ok; o, ok = b.next() {

@@ -49,14 +49,21 @@ func (v *vm) sendService(a args) (js.Value, error) {
 // A serviceOp is the key of an outbox: send or sendAll of a service.
 type serviceOp struct{ service, op string }
 
+func (in *instance) outboxOf(key serviceOp) *outbox {
+	b, ok := in.services.Load(key)
+	if !ok {
+		b, _ = in.services.LoadOrStore(key, new(outbox))
+	}
+	return b.(*outbox)
+}
+
 // postToService queues a message for a service. It has the arguments of callService.
 func (v *vm) postToService(a args, op string, message func(*cluster.Service, []byte) outgoing) (js.Value, error) {
 	in, s, data, err := v.serviceArgs(a, op)
 	if err != nil {
 		return js.Value{}, err
 	}
-	b, _ := in.services.LoadOrStore(serviceOp{s.Name(), op}, new(outbox))
-	v.postMessage(a.float(0), in.backlog.current("@"+s.Name()), b.(*outbox), message(s, data))
+	v.postMessage(a.float(0), in.backlog.current("@"+s.Name()), in.outboxOf(serviceOp{s.Name(), op}), message(s, data))
 	return js.Value{}, nil
 }
 

@@ -176,6 +176,14 @@ func (v *VM) nextInSeries(e *js.VM, end time.Time) bool {
 	return true
 }
 
+// ShouldYield reports whether a task waits, or the turn has delayed timers for as long as a series may. It must be
+// called on the VM's goroutine.
+func (v *VM) ShouldYield() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.queue.Len() > 0 || time.Since(v.turnStart) > seriesTime
+}
+
 // endTurn requests a restart if the engine has run out of memory or did not stop.
 func (v *VM) endTurn(e *js.VM) {
 	e.SetDeadline(time.Time{})

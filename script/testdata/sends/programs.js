@@ -81,7 +81,28 @@ const senders = {
       const client = await p2p.connect("self", number, patience);
       console.log(Number(Buffer.from(await client.request(0, "", patience))) === number, await p2p.stop_port(number));
     }
+    const stream = await p2p.listen(0, "free", async (c) => {
+      await c.read();
+      await c.end(String(c.port));
+    });
+    const connection = await p2p.dial("self", stream, patience);
+    await connection.end();
+    for await (const chunk of connection) console.log(Number(Buffer.from(chunk)) === stream);
     console.log(await outcome(p2p.start_port(0, "", 2, pid)), await p2p.start_port(1, "fixed", 2, pid));
+  },
+  async awaited({ p2p, connect }) {
+    const client = await connect("sink");
+    const data = new Uint8Array(size);
+    for (let i = 0; i < count; i++) await client.send(numbered(data, i));
+    await p2p.start_port(1, "own", 1, () => {});
+    const targets = [await p2p.connect("self", 1, patience), p2p.service("own")];
+    while ((await outcome(targets[1].send(""))) !== "sent") await sleep(10);
+    console.log(await outcome(targets[0].send("")), await outcome(targets[1].send("")), await outcome(targets[0].send(7)));
+    await p2p.stop_port(1);
+    for (const target of targets) {
+      while ((await outcome(target.send(""))) === "sent") await sleep(10);
+      console.log(await outcome(target.send("")));
+    }
   },
   async endless({ connect }) {
     const client = await connect("discard");

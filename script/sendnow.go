@@ -1,0 +1,53 @@
+package script
+
+import (
+	"kith/internal/nowait"
+	"kith/script/internal/js"
+)
+
+// A message that need not wait is sent by the VM's goroutine, without a promise, a stack trace and a turn of its own.
+// That takes a loop of awaited sends from about 120 µs of CPU time for each, at both ends together, to under 20.
+// These functions leave everything else, including all errors, to send and sendService.
+
+// The results for native.js.
+const (
+	notSent = iota
+	sentNow
+	sentAndYield // a script that awaits the message continues in a later turn
+)
+
+func (v *vm) sendNow(a args) (js.Value, error) {
+	c, err := v.client(a, 0)
+	if err != nil || !c.outbox.isIdle() {
+		return v.engine.Int(notSent), nil
+	}
+	return v.engine.Int(v.trySend(c.instance, c.peer, c.port, a.at(1))), nil
+}
+
+func (v *vm) sendServiceNow(a args) (js.Value, error) {
+	in, err := v.instance(a, 0)
+	name := a.at(1).String()
+	if err != nil || !in.outboxOf(serviceOp{name, "send"}).isIdle() {
+		return v.engine.Int(notSent), nil
+	}
+	return v.engine.Int(v.trySend(in, "@"+name, in.node.Service(name), a.at(2))), nil
+}
+
+func (v *vm) trySend(in *instance, peer string, to nowait.Sender, payload js.Value) int {
+	data, ok := bytesOf(payload)
+	if !ok || !nowait.Send(to, data) {
+		return notSent
+	}
+	in.backlog.current(peer) // close has to wait for the arrival
+	if v.host.ShouldYield() {
+		return sentAndYield
+	}
+	return sentNow
+}
+
+// nextTurn resolves a promise after the tasks that wait now.
+func (v *vm) nextTurn(a args) (js.Value, error) {
+	number := a.float(0)
+	v.host.Hold().Finish(func(engine *js.VM) { v.settle(engine, number, nil, nil) })
+	return js.Value{}, nil
+}
