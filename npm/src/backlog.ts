@@ -37,7 +37,7 @@ export class Backlog {
     this.#peers.add(peer);
   }
 
-  /** Calls transmit after the earlier messages for the same destination, and settles like its promise. */
+  /** Calls transmit after the earlier messages for the same destination, and settles with its outcome. */
   send(destination: unknown, data: string | Uint8Array, transmit: Transmit, { signal, timeout }: WaitOptions = {}): Promise<void> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
@@ -56,7 +56,9 @@ export class Backlog {
   }
 
   #outbox(destination: unknown): Outbox {
-    const outbox = this.#outboxes.get(destination) ?? new Outbox(this.#window, () => this.#outboxes.delete(destination));
+    const known = this.#outboxes.get(destination);
+    if (known !== undefined) return known;
+    const outbox = new Outbox(this.#window, () => this.#outboxes.delete(destination));
     this.#outboxes.set(destination, outbox);
     return outbox;
   }

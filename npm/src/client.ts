@@ -1,6 +1,6 @@
 import { invalid, KithError } from "./errors.js";
 import { Type } from "./frames.js";
-import { maxDelay, noRoom } from "./outbox.js";
+import { maxDelay, noRoom, type Transmit } from "./outbox.js";
 import { bytesOf, type Payload } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
 
@@ -69,13 +69,19 @@ export class Client {
     return this.#session.backlog.send(this, bytesOf(data, "send"), this.transmit);
   }
 
-  /** Passes a message of an outbox to the node. Without a timeout, it waits as long as the receiver has no room. */
-  readonly transmit = (bytes: string | Uint8Array, signal?: AbortSignal, timeout?: number): Promise<unknown> => {
+  /** Passes a message of an outbox to the node, which waits as long as the receiver has no room. */
+  readonly transmit: Transmit = (bytes, outcome) => {
+    this.#session.backlog.addPeer(this.#destination);
+    this.#session.send(this.#operation.id, bytes, outcome);
+  };
+
+  /** Is like transmit, but a signal or a timeout can end the wait. */
+  transmitUntil(bytes: string | Uint8Array, signal?: AbortSignal, timeout?: number): Promise<unknown> {
     this.#session.backlog.addPeer(this.#destination);
     if (!timeout) return this.#session.call(Type.send, bytes, signal, this.#operation.id);
     const late = () => noRoom(timeout);
-    return within(timeout, late, signal, (both) => this.transmit(bytes, both));
-  };
+    return within(timeout, late, signal, (both) => this.transmitUntil(bytes, both));
+  }
 
   #check(): void {
     if (this.#closed) throw new KithError("ECLOSED", "the client is closed", { notRun: true });

@@ -1,5 +1,6 @@
 import { type CallOptions, Client, checkTimeout, connectTimeout, type RequestOptions, within } from "./client.js";
 import { KithError } from "./errors.js";
+import type { Transmit } from "./outbox.js";
 import { bytesOf, copyOf, type Payload } from "./payload.js";
 import type { Session } from "./session.js";
 
@@ -36,10 +37,14 @@ export class Clients {
 
   async send(peer: string, port: number, data: Payload, { timeout, signal }: CallOptions): Promise<void> {
     const key = `${peer}:${port}`;
-    const begin = Date.now();
-    const transmit = (bytes: string | Uint8Array) => this.#transmit(key, peer, port, bytes, { signal, timeout: timeLeft(timeout, begin) });
+    const begin = timeout ? Date.now() : 0;
+    const transmit: Transmit = (bytes, outcome) => {
+      const known = this.#open.get(key);
+      if (known instanceof Client && !timeout && !signal) known.transmit(bytes, outcome);
+      else this.#transmit(key, peer, port, bytes, { signal, timeout: timeLeft(timeout, begin) }).then(outcome.resolve, outcome.reject);
+    };
     try {
-      await this.#session.backlog.send(`send ${key}`, bytesOf(data, "send"), transmit, { signal, timeout: checkTimeout(timeout, "send") });
+      await this.#session.backlog.send(key, bytesOf(data, "send"), transmit, { signal, timeout: checkTimeout(timeout, "send") });
     } catch (e) {
       throw this.#failed(key, e);
     }
@@ -48,7 +53,7 @@ export class Clients {
   async #transmit(key: string, peer: string, port: number, bytes: string | Uint8Array, options: CallOptions): Promise<unknown> {
     const { signal, timeout } = options;
     const known = this.#open.get(key);
-    if (known instanceof Client) return known.transmit(bytes, signal, timeout);
+    if (known instanceof Client) return known.transmitUntil(bytes, signal, timeout);
     const begin = Date.now();
     const copy = copyOf(bytes);
     let wanted = true;
@@ -58,7 +63,7 @@ export class Clients {
     });
     // The callbacks of the lookup itself run in the order of the calls, before any later message finds the client.
     const lookup = this.#open.get(key) as Promise<Client>;
-    return Promise.all([connected, lookup.then((client) => wanted && client.transmit(copy, signal, timeLeft(timeout, begin)))]);
+    return Promise.all([connected, lookup.then((client) => wanted && client.transmitUntil(copy, signal, timeLeft(timeout, begin)))]);
   }
 
   #connect(key: string, peer: string, port: number, { timeout, signal }: CallOptions): Promise<Client> {

@@ -39,7 +39,7 @@ export class Encoder {
 
   /** Appends a frame whose body consists of some numbers of 4 bytes and data. */
   add(type: number, id: number, data: string | Uint8Array, ...numbers: number[]): void {
-    const size = typeof data === "string" ? Buffer.byteLength(data) : data.length;
+    const size = typeof data === "string" && data !== "" ? Buffer.byteLength(data) : data.length;
     const length = headSize - 4 + 4 * numbers.length + size;
     if (length > maxLength) {
       throw new KithError("EMSGSIZE", `a message of ${size} bytes; a node accepts 16 MiB`, { notRun: true });
@@ -51,6 +51,7 @@ export class Encoder {
     b.writeUInt32BE(id, at + 5);
     at += headSize;
     for (const n of numbers) at = b.writeUInt32BE(n, at);
+    if (size === 0) return; // as in the answer to each one-way message
     if (typeof data === "string") b.write(data, at);
     else b.set(data, at);
   }

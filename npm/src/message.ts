@@ -7,7 +7,9 @@ export class Message {
   /** When the caller gives up, in milliseconds since 1970; 0 if it does not. */
   readonly deadline: number;
 
-  readonly #sender: Buffer; // length and id, length and name
+  readonly #chunk: Buffer;
+  readonly #from: number; // where the lengths of these texts are
+  readonly #caller: number;
   readonly #isOpen: () => boolean;
   #abort: AbortController | undefined;
 
@@ -29,19 +31,25 @@ export class Message {
     const sender = begin + 8;
     const name = sender + 1 + (chunk[sender] as number);
     const data = name + 1 + (chunk[name] as number);
-    this.#sender = chunk.subarray(sender, data);
+    this.#chunk = chunk;
+    this.#from = sender;
+    this.#caller = name;
     this.data = chunk.subarray(data, end);
     this.#isOpen = isOpen;
   }
 
   /** The id of the sender, with its generation. */
   get from(): string {
-    return this.#sender.toString("latin1", 1, 1 + (this.#sender[0] as number));
+    return this.#text(this.#from);
   }
 
   /** The name in the sender's certificate, which proves it. */
   get caller(): string {
-    return this.#sender.toString("utf8", 2 + (this.#sender[0] as number));
+    return this.#text(this.#caller);
+  }
+
+  #text(at: number): string {
+    return this.#chunk.toString("utf8", at + 1, at + 1 + (this.#chunk[at] as number));
   }
 
   /** Whether the caller still waits. */

@@ -21,8 +21,19 @@ const sharedWindow = 16 << 20;
 /** Up to this weight a destination may start its first message, so that stuck ones do not block it. The rest is for requests. */
 const maxWeight = 48 << 20;
 
-/** Passes a message to the session. It must have copied the data when it returns, and must not throw. */
-export type Transmit = (data: string | Uint8Array) => Promise<unknown>;
+/** Receives the result of a message. It takes the place of a promise, of which each layer would need its own. */
+export interface Outcome {
+  resolve(): void;
+  reject(e: unknown): void;
+}
+
+/** Passes a message to the session. It must have copied the data when it returns, and must neither throw nor settle before. */
+export type Transmit = (data: string | Uint8Array, outcome: Outcome) => void;
+
+/** Returns the Transmit that settles like the promise of send. */
+export function transmitWith(send: (data: string | Uint8Array) => Promise<unknown>): Transmit {
+  return (data, outcome) => void send(data).then(outcome.resolve, outcome.reject);
+}
 
 /** These limit the wait in an outbox. Afterwards, Transmit has to apply them. */
 export interface WaitOptions {
@@ -31,11 +42,9 @@ export interface WaitOptions {
 }
 
 /** A message and the functions that receive its result. */
-export interface Outgoing extends WaitOptions {
+export interface Outgoing extends WaitOptions, Outcome {
   data: string | Uint8Array;
   transmit: Transmit;
-  resolve(): void;
-  reject(e: unknown): void;
 }
 
 /** An element of a queue, which is a linked list because a signal or a timeout can remove any. */
@@ -77,7 +86,7 @@ export class Outbox {
     if (this.#count > 0) checkRoom(this.#count, this.#bytes, size); // a single one that is too large gets EMSGSIZE
     this.#count++;
     this.#bytes += size;
-    if (this.#first === undefined && this.#fits(size)) void this.#transmit(message, size);
+    if (this.#first === undefined && this.#fits(size)) this.#transmit(message, size);
     else this.#enqueue(message, size);
   }
 
@@ -99,11 +108,23 @@ export class Outbox {
     return this.#weight + weight <= ownWindow && total <= sharedWindow;
   }
 
-  async #transmit(message: Outgoing, size: number): Promise<void> {
+  #transmit(message: Outgoing, size: number): void {
     const weight = Math.max(size, minWeight);
     this.#weight += weight;
     this.#window.weight += weight;
-    await message.transmit(message.data).then(message.resolve, message.reject);
+    message.transmit(message.data, {
+      resolve: () => {
+        message.resolve();
+        this.#settled(size, weight);
+      },
+      reject: (e) => {
+        message.reject(e);
+        this.#settled(size, weight);
+      },
+    });
+  }
+
+  #settled(size: number, weight: number): void {
     this.#weight -= weight;
     this.#window.weight -= weight;
     this.#forget(size);
@@ -117,7 +138,7 @@ export class Outbox {
   /** Transmits the messages for which the session has room. */
   #advance(): void {
     for (let first = this.#first; first !== undefined && this.#fits(first.size); first = this.#first) {
-      void this.#transmit(first.message, first.size);
+      this.#transmit(first.message, first.size);
       this.#unlink(first);
     }
     if (this.#first !== undefined && this.#weight === 0) this.#window.blocked.add(this);

@@ -3,6 +3,7 @@ import { timeLeft } from "./clients.js";
 import type { Connection } from "./connection.js";
 import { callError, type ErrorDocument, invalid, KithError } from "./errors.js";
 import type { Node } from "./node.js";
+import { transmitWith } from "./outbox.js";
 import { bytesOf, type Payload, typeName } from "./payload.js";
 import type { Session } from "./session.js";
 
@@ -69,7 +70,7 @@ export function openService(node: Node, session: Session, service: string): Serv
       session.do(operation("send_all", "sendAll", bytes, { timeout: timeLeft(timeout, begin) }), signal);
     const options = { signal, timeout: checkTimeout(timeout, "sendAll") };
     session.backlog.addPeer(peer);
-    await session.backlog.send(`sendAll ${service}`, bytesOf(data, "sendAll: payload"), transmit, options);
+    await session.backlog.send(`sendAll ${service}`, bytesOf(data, "sendAll: payload"), transmitWith(transmit), options);
   };
   return {
     request: (data, options = {}) => node.request(peer, 0, data, options),

@@ -3,6 +3,7 @@ import { Backlog } from "./backlog.js";
 import { callError, KithError, parseError } from "./errors.js";
 import { Decoder, Encoder, Type } from "./frames.js";
 import { upgrade } from "./local.js";
+import type { Outcome } from "./outbox.js";
 
 const protocol = "kith-messages/1";
 
@@ -10,11 +11,14 @@ const protocol = "kith-messages/1";
 const maxOperations = 16 << 10;
 const maxWaiting = 64 << 20;
 
+/** The result of each send. */
+const noBody = Buffer.alloc(0);
+
 /** An operation of this program that has no answer yet, or stays open after it. */
 interface Operation {
   resolve(body: Buffer): void;
   reject(e: Error): void;
-  staysOpen: boolean;
+  staysOpen?: boolean;
   event?: ((body: Buffer, type: number) => void) | undefined;
 }
 
@@ -96,6 +100,15 @@ export class Session {
     return new Promise((resolve, reject) => {
       this.#start({ resolve, reject, staysOpen: false }, type, data, numbers);
     });
+  }
+
+  /** Is the Transmit of a connect operation. */
+  send(connect: number, data: string | Uint8Array, outcome: Outcome): void {
+    try {
+      this.#start(outcome, Type.send, data, [connect]);
+    } catch (e) {
+      queueMicrotask(() => outcome.reject(e));
+    }
   }
 
   async #callUntil(signal: AbortSignal, type: number, data: string | Uint8Array, numbers: number[]): Promise<Buffer> {
@@ -203,7 +216,7 @@ export class Session {
         return;
       case Type.result:
       case Type.error:
-        this.#settle(id, type, chunk.subarray(begin, end));
+        this.#settle(id, type, begin === end ? noBody : chunk.subarray(begin, end));
     }
   }
 

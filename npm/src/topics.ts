@@ -1,6 +1,7 @@
 import { type CallOptions, checkTimeout } from "./client.js";
 import { invalid, KithError } from "./errors.js";
 import { Type } from "./frames.js";
+import { transmitWith } from "./outbox.js";
 import { bytesOf, type Payload, typeName } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
 
@@ -197,8 +198,9 @@ export class Topics {
 
   async publish(topic: string, data: Payload): Promise<void> {
     checkName(topic, "publish: topic");
+    const transmit = transmitWith((bytes) => this.#transmit(topic, bytes));
     try {
-      await this.#session.backlog.send(this, bytesOf(data, "publish: payload"), (bytes) => this.#transmit(topic, bytes));
+      await this.#session.backlog.send(this, bytesOf(data, "publish: payload"), transmit);
     } catch (e) {
       throw explained(e);
     }

@@ -1,11 +1,13 @@
 const assert = require("node:assert/strict");
 const { EventEmitter, getEventListeners, once } = require("node:events");
+const { writeFileSync } = require("node:fs");
+const { join } = require("node:path");
 const { buffer } = require("node:stream/consumers");
 const { test } = require("node:test");
 const { binaryPath, Node } = require("kith-p2p");
 const { burst } = require("../../script/testdata/sends/burst.js");
 const cases = require("../../script/testdata/sends/cases.json");
-const { config, start } = require("./cluster.js");
+const { config, directory, start } = require("./cluster.js");
 
 const programs = require.resolve("../../script/testdata/sends/programs.js");
 const runtimes = {
@@ -26,7 +28,7 @@ for (const [sender, name] of runs) {
     const b = run(runtimes[sender], "sender", config("b", { address }));
     assert.equal(await b.exited, 0, b.output.err);
     assert.equal(b.output.out, stdout);
-    assert.match(b.output.err.split("sending\n")[1].replace(/^port 1 .*\n/, ""), new RegExp(stderr));
+    assert.match(b.output.err.split("sending\n")[1].replace(/^(port \d+ .*\n)+/, ""), new RegExp(stderr));
     await a.until(new RegExp(received));
     assert.equal(a.output.out, received);
   });
@@ -96,4 +98,29 @@ test("the first request to a port copies its data at once", async (t) => {
   const reply = sender.request("ann", 1, data, { timeout: 600_000 });
   data.fill(0);
   assert.equal(String(await reply), "kept");
+});
+
+// Only real time passes while a script computes.
+test("kith run: a loop of awaited sends lets timers run", async (t) => {
+  const receiver = await Node.start(config("ann"));
+  t.after(() => receiver.close());
+  await receiver.serve(1, { name: "sink", mode: "send" }, () => {});
+  const file = join(directory, "loop.mjs");
+  writeFileSync(
+    file,
+    `import { P2PNat } from "native/js_p2p.js";
+    const p2p = await P2PNat.startP2P(process.argv[2]);
+    const client = await p2p.connect("ann", 1, 600_000);
+    let fired = false;
+    setTimeout(() => (fired = true), 1);
+    for (let i = 0; i < 5; i++) {
+      for (const end = performance.now() + 2; performance.now() < end; );
+      await client.send("");
+    }
+    console.log(fired);
+    await p2p.close();`,
+  );
+  const sender = start(t, binaryPath(), ["run", file, JSON.stringify(config("bob", receiver))]);
+  assert.equal(await sender.exited, 0, sender.output.err);
+  assert.equal(sender.output.out, "true\n");
 });

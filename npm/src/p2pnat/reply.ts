@@ -108,6 +108,10 @@ export function adapt(handler: NatHandler, service: Service, p2p: P2PNat, label:
     if (!warned) noteReplyIgnored(service, label);
     warned = true;
   };
+  if (service.mode !== 2) {
+    // Without a reply, the handler's own result ends the call.
+    return (message) => handler(new Reply(message, service, p2p, ignored, ignored, ignored), new Uint8Array(message.data));
+  }
   return (message) =>
     new Promise((resolve, reject) => {
       const reply = new Reply(message, service, p2p, resolve, reject, ignored);
@@ -115,8 +119,7 @@ export function adapt(handler: NatHandler, service: Service, p2p: P2PNat, label:
       try {
         const out = handler(reply, new Uint8Array(message.data)); // with a buffer of its own
         Promise.resolve(out).then((value) => {
-          if (service.mode !== 2) resolve("");
-          else if (value !== undefined && value !== null) resolve(value);
+          if (value !== undefined && value !== null) resolve(value);
           else if (!reply.replied) reject(new Error("the handler has returned without a reply; to reply later it returns a promise"));
         }, fail);
       } catch (e) {
