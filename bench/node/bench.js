@@ -1,90 +1,81 @@
-// Requests between two Node.js programs, over Kith (two nodes) and over NATS (a broker), with mutual TLS between machines in
-// both. Start it with node/run. Each program has a process of its own, and 64 callers wait for a reply before they send again.
-const { execFileSync, fork, spawn } = require("node:child_process");
+// Requests and one-way messages between two JavaScript programs, over Kith (two nodes) and over NATS (a broker), with mutual
+// TLS in both. Start it with node/run. The CPU time is that of all processes, which it reads from /proc on Linux.
+const { execFileSync, spawn } = require("node:child_process");
 const { once } = require("node:events");
-const { mkdtempSync, readFileSync, rmSync } = require("node:fs");
+const { mkdtempSync, readdirSync, readFileSync, rmSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
+const { createInterface } = require("node:readline");
 
-const callers = 64;
-const seconds = 2;
-const payload = Buffer.alloc(64, "x");
-
-/** How each system replies with the message, and how it calls. address is what serve has returned. */
+/** kith and kith-p2pnat are the two APIs of the npm package. */
 const systems = {
-  kith: {
-    async serve() {
-      const node = await startNode("a");
-      await node.serve(8080, { name: "echo" }, (message) => message.data);
-      return node.address;
-    },
-    async connect(address) {
-      const node = await startNode("b", address);
-      return () => node.request("a", 8080, payload);
-    },
-  },
-  nats: {
-    async serve(address) {
-      const connection = await connectNATS("a", address);
-      connection.subscribe("echo", { callback: (_, message) => message.respond(message.data) });
-      await connection.flush();
-      return address;
-    },
-    async connect(address) {
-      const connection = await connectNATS("b", address);
-      return () => connection.request("echo", payload, { timeout: 10_000 });
-    },
-  },
+  kith: { api: "node", command: [process.execPath], roundTrips: true },
+  "kith-p2pnat": { api: "p2pnat", command: [process.execPath, "--require", require.resolve("../../npm/lib/register.js")], roundTrips: true },
+  "kith-run": { api: "p2pnat", command: [process.env.KITH_BINARY, "run"] },
+  nats: { api: "nats", command: [process.execPath] },
 };
 
-function startNode(name, seed_host) {
-  const { Node } = require("../../npm/lib/index.js");
-  const pki = { ca_cert_file: "ca.pem", cert_file: `${name}.crt`, key_file: `${name}.key` };
-  return Node.start({ ...pki, local_host: "127.0.0.1:0", ...(seed_host && { seed_host }) });
-}
+/** Each caller awaits a call before it makes the next. service is a send to a service, or to a queue group of NATS. */
+const cases = [
+  { operation: "echo", callers: 64, count: 45_000 },
+  { operation: "send", callers: 1000, count: 150_000 },
+  { operation: "send", callers: 1, count: 150_000 },
+  { operation: "service", callers: 1000, count: 150_000 },
+  { operation: "service", callers: 1, count: 150_000 },
+];
 
-function connectNATS(name, servers) {
-  const { connect } = require("@nats-io/transport-node");
-  return connect({ servers, tls: { caFile: "ca.pem", certFile: `${name}.crt`, keyFile: `${name}.key` } });
-}
-
-/** Calls for some seconds, and returns the rate and the CPU time of this process for each request. */
-async function measure(call) {
-  let done = 0;
-  const run = async (end) => {
-    while (performance.now() < end) {
-      await call();
-      done++;
+/** Returns the microseconds of CPU time of some processes and their children. */
+function cpuTime(pids) {
+  const microsPerTick = 10_000;
+  let ticks = 0;
+  for (const pid of readdirSync("/proc").map(Number).filter(Number.isInteger)) {
+    try {
+      const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1).split(" ").map(Number);
+      const { 1: parent, 11: user, 12: system } = fields;
+      if (pids.includes(pid) || pids.includes(parent)) ticks += user + system;
+    } catch (e) {
+      if (pids.includes(pid)) throw e; // any other may have exited
     }
-  };
-  const all = (duration) => Promise.all(Array.from({ length: callers }, () => run(performance.now() + duration * 1000)));
-  await all(1); // compiles the code
-  done = 0;
-  const [begin, cpu] = [performance.now(), process.cpuUsage()];
-  await all(seconds);
-  const { user, system } = process.cpuUsage(cpu);
-  return { per_s: (done / (performance.now() - begin)) * 1000, cpu_us: (user + system) / done };
+  }
+  return ticks * microsPerTick;
 }
 
-/** The body of the two programs. */
-async function program(system, role, address) {
-  process.on("disconnect", () => process.exit(1));
-  const { serve, connect } = systems[system];
-  process.send(role === "serve" ? await serve(address) : await measure(await connect(address)));
+/** Starts program.js. */
+function start({ api, command: [command, ...args] }, cwd, task) {
+  const child = spawn(command, [...args, join(__dirname, "program.js"), JSON.stringify({ api, ...task })], { cwd });
+  const closed = once(child, "close");
+  const errors = child.stderr.toArray();
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return {
+    pid: child.pid,
+    async line() {
+      const { done, value } = await lines.next();
+      if (done) throw new Error(`${api}: the program has exited: ${Buffer.concat(await errors)}`);
+      return value;
+    },
+    async stop() {
+      child.kill();
+      await closed;
+    },
+  };
 }
 
 /** Runs both programs of a system in a directory with certificates. */
-async function round(system, cwd, broker) {
-  const start = (role, address) => fork(__filename, [system, role, address], { cwd }).on("exit", (code) => code && process.exit(code));
-  const server = start("serve", broker);
-  const [address] = await once(server, "message");
-  const caller = start("call", address);
-  const [result] = await once(caller, "message");
-  for (const p of [caller, server]) {
-    p.kill();
-    await once(p, "exit");
+async function measure(system, task, cwd, { broker, address }) {
+  const count = system.roundTrips && task.callers === 1 ? task.count / 20 : task.count; // for a similar duration
+  const server = start(system, cwd, { role: "serve", address });
+  let caller;
+  try {
+    caller = start(system, cwd, { ...task, count, role: "call", address: await server.line() });
+    const pids = [server.pid, caller.pid, ...(system === systems.nats ? [broker.pid] : [])];
+    await caller.line();
+    const before = cpuTime(pids);
+    const ms = Number(await caller.line());
+    return { per_s: (count / ms) * 1000, cpu_us: (cpuTime(pids) - before) / count };
+  } finally {
+    await caller?.stop();
+    await server.stop();
   }
-  return result;
 }
 
 /** Starts the broker and returns its address. */
@@ -101,26 +92,30 @@ async function startBroker(cwd) {
   }
 }
 
-async function main(rounds) {
+async function main(rounds, only) {
   const cwd = mkdtempSync(join(tmpdir(), "kith-bench-"));
   process.env.XDG_RUNTIME_DIR = cwd;
   const kith = (...args) => execFileSync(process.env.KITH_BINARY, args, { cwd, stdio: "ignore" });
   kith("certs", "ca");
   kith("certs", "node", "a", "b");
   kith("certs", "node", "broker", "--host", "127.0.0.1");
-  const { broker, address } = await startBroker(cwd);
-  process.on("exit", () => broker.kill());
+  const nats = await startBroker(cwd);
+  process.on("exit", () => nats.broker.kill());
   const results = []; // as report.Result
-  for (let i = 0; i < rounds; i++) {
-    for (const system of Object.keys(systems)) {
-      results.push({ system, case: "node/echo/64B/64", round: i, values: await round(system, cwd, address) });
+  for (let round = 0; round < rounds; round++) {
+    for (const task of cases) {
+      const name = `node/${task.operation}/64B/${task.callers}`;
+      for (const system of Object.keys(systems).filter((s) => only.test(`${name} ${s}`))) {
+        const values = await measure(systems[system], task, cwd, nats);
+        console.error(`${round + 1}/${rounds}  ${name} ${system}: ${values.cpu_us.toFixed(1)} µs of CPU time`);
+        results.push({ system, case: name, round, values });
+      }
     }
   }
-  broker.kill();
+  nats.broker.kill();
   console.log(JSON.stringify(results));
   rmSync(cwd, { recursive: true, force: true });
 }
 
-const [system, ...rest] = process.argv.slice(2);
-if (system in systems) program(system, ...rest);
-else main(Number(system ?? 5));
+const [rounds = 5, only = ""] = process.argv.slice(2);
+main(Number(rounds), new RegExp(only));

@@ -7,16 +7,26 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 
 	"kith/bench/report"
 )
 
-// measureNodeJS runs the programs in the directory node, which measure both systems in each round.
+// nodeCases are those of node/bench.js.
+var nodeCases = []string{report.NodeJS, "node/send/64B/1000", "node/send/64B/1", "node/service/64B/1000", "node/service/64B/1"}
+
+// measureNodeJS runs the programs in the directory node, which measure all systems in each round.
 func (s *settings) measureNodeJS(ctx context.Context) (results []report.Result, err error) {
-	if s.only != nil && !s.only.MatchString(report.NodeJS+" kith") {
+	var selected []string
+	for _, name := range nodeCases {
+		if s.only == nil || s.only.MatchString(name+" kith") {
+			selected = append(selected, name+" ")
+		}
+	}
+	if len(selected) == 0 {
 		return nil, nil
 	}
-	cmd := exec.CommandContext(ctx, "sh", "node/run", strconv.Itoa(s.rounds))
+	cmd := exec.CommandContext(ctx, "sh", "node/run", strconv.Itoa(s.rounds), strings.Join(selected, "|"))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err == nil {

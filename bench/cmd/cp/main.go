@@ -1,11 +1,11 @@
 //go:build linux
 
-// Command cp compares kith cp -r with tar over ssh on a link with a delay, and measures the memory for a large
-// tree. Run it in the directory of its module:
+// Command cp compares kith cp -r with tar over ssh on a link with a delay, and the bytes of repeated copies
+// with those of rsync. It also measures the memory for a large tree. Run it in the directory of its module:
 //
 //	go run ./cmd/cp
 //
-// It needs root, ip, ssh, sshd, tar and diff, and exits with 1 if a target is missed.
+// It needs root, ip, ssh, sshd, rsync, tar and diff, and exits with 1 if a target is missed.
 package main
 
 import (
@@ -39,6 +39,7 @@ const (
 
 func main() {
 	rounds := flag.Int("rounds", 7, "number of runs of each command")
+	asJSON := flag.Bool("json", false, "measure only the repeated copies, and print the results for cmd/page")
 	dir := flag.String("sandboxed", "", "measure in this `directory` (used by cp itself)")
 	flag.Parse()
 	if flag.NArg() > 0 || *rounds < 1 {
@@ -51,7 +52,7 @@ func main() {
 	if *dir == "" {
 		err = run(ctx)
 	} else {
-		err = measure(ctx, *dir, *rounds)
+		err = measure(ctx, *dir, *rounds, *asJSON)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "cp: error:", err)
@@ -74,7 +75,11 @@ func run(ctx context.Context) (err error) {
 	return netlab.SandboxAttached(ctx, append([]string{"-sandboxed", dir}, os.Args[1:]...)...)
 }
 
-func measure(ctx context.Context, dir string, rounds int) error {
+func measure(ctx context.Context, dir string, rounds int, asJSON bool) error {
+	results, err := report.New() // before the lab changes the directory
+	if err != nil {
+		return err
+	}
 	l, err := newLab(ctx, dir)
 	if err != nil {
 		return err
@@ -85,7 +90,10 @@ func measure(ctx context.Context, dir string, rounds int) error {
 	if err := l.startSSH(ctx); err != nil {
 		return err
 	}
-	return errors.Join(compareTimes(ctx, l, rounds), measureMemory(ctx, l))
+	if asJSON {
+		return compareBytes(ctx, l, results, true)
+	}
+	return errors.Join(compareTimes(ctx, l, rounds), compareBytes(ctx, l, results, false), measureMemory(ctx, l))
 }
 
 // A command copies the directory tree from one side to a new directory $1 on the other.
