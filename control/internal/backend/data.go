@@ -158,9 +158,6 @@ func (b *Backend) Listen(number uint16, name string) (net.Listener, error) {
 	if b.cluster == nil {
 		return nil, notIn(admin.NetCluster)
 	}
-	if number == 0 {
-		return nil, serveError(errNoNumber, "kith serve --help")
-	}
 	ln, err := b.cluster.node.Listen(number, name)
 	return ln, serveError(err, "kith serve --help")
 }

@@ -114,7 +114,7 @@ func (x *Exposure) Redirect(address string) error {
 	return nil
 }
 
-// errNoNumber keeps the node from choosing a number, which the local socket could not report to the program.
+// errNoNumber keeps the node from choosing a number, for the requests whose answer cannot report it.
 var errNoNumber = errors.New("port 0: the number must be in the range 1 to 65535")
 
 func listen(n *cluster.Node, e admin.Exposed, embedded bool) (net.Listener, error) {
