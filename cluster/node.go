@@ -158,6 +158,7 @@ type Node struct {
 	// file with ".1" appended. While it cannot be written, calls continue, the node has a [ProblemConfig], and
 	// the lost lines are counted. Each node needs its own file. Empty means none.
 	// "/dev/stdout", "/dev/stderr" and named pipes get the same lines without rotation.
+	// A file that is read-only at the start has a substitute beside StateFile; see [AccessLogOf].
 	AccessLog string
 	// OnAccess, unless it is nil, receives the same events, also without a file. One goroutine calls it, and no call
 	// of a member waits for it. While 8192 events wait, further ones are lost and counted, for the file too.
