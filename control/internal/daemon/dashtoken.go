@@ -1,11 +1,12 @@
 package daemon
 
 import (
+	"os"
+
 	"kith/cluster"
 	"kith/control/internal/exit"
 	"kith/internal/fallback"
 	"kith/internal/safetext"
-	"os"
 )
 
 // statePath returns the path of the state file, or "" if there is none.
