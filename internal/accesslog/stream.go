@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"kith/internal/sockerr"
 )
 
 const (
@@ -123,7 +125,7 @@ func firstLines(lines []byte) []byte {
 
 // streamError returns the cause without the path.
 func streamError(err error) error {
-	if errors.Is(err, syscall.ENXIO) || errors.Is(err, syscall.EPIPE) {
+	if errors.Is(err, syscall.ENXIO) || sockerr.Is(err, syscall.EPIPE) {
 		return errNoReader
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
