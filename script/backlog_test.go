@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/manual"
 	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 )
@@ -155,17 +156,13 @@ func TestSends_ProvidersTakeTurns(t *testing.T) {
 	})
 }
 
-// guideBatches appears in docs/JAVASCRIPT.md.
-const guideBatches = `async function sendMany(client, messages) {
-  for (let i = 0; i < messages.length; i += 1000) {
-    await Promise.all(messages.slice(i, i + 1000).map((m) => client.send(m)));
-  }
-}
-`
-
 func TestSends_InBatches(t *testing.T) {
+	sendMany, err := manual.Find("docs/JAVASCRIPT.md#send-without-waiting")
+	if err != nil {
+		t.Fatal(err)
+	}
 	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
-		dir := files(t, "main.js", preamble+guideBatches+`start().then(async (p2p) => {
+		dir := files(t, "main.js", preamble+sendMany+`start().then(async (p2p) => {
   let n = 0;
   await p2p.start_port(1, "sink", 1, () => void n++);
   await sendMany(await p2p.connect("self", 1), Array(1001).fill("x"));
