@@ -142,7 +142,7 @@ func (st *serverStream) onReturned(n int) error {
 	}
 	l.mu.Lock()
 	granted, ok := st.window.Returned(n, 0, least)
-	st.initialWindow = min(st.initialWindow, st.window.Size())
+	st.initialWindow = min(st.initialWindow, st.window.Size()) // a large message retains a quarter of it
 	l.mu.Unlock()
 	if !ok {
 		return errReturnedTooMuch

@@ -20,8 +20,8 @@ type Trip struct {
 	long  int           // pings in a row that were long
 	quiet time.Duration // the last ping if it was long and quiet, or 0
 
-	proven   float64 // bytes per second of the last transfer during which min was confirmed
-	provenAt time.Time
+	proven      float64 // bytes per second of the last transfer during which min was confirmed
+	provenUntil time.Time
 
 	drainPings int     // how many more pings the drain may take; 0 if there is none
 	drainRate  float64 // bytes per second before the drain
@@ -40,9 +40,11 @@ const (
 	// result, and the pause then doubles up to provenFor.
 	provenFor  = time.Minute
 	drainPause = time.Second
-	// One ping empties the link, two measure it, and one allows for a peer that begins its own drain later. maxDrain
-	// keeps the heartbeats of a relayed session from arriving too late.
-	maxDrainPings = 4
+	// A short ping without a drain counts less, because the transfer may have been far below the rate of the link.
+	presumedFor = 5 * time.Second
+	// The peer first spends the credit that it has, which takes three pings or more at a relay. Two more measure the
+	// route. maxDrain keeps the heartbeats of a relayed session from arriving too late.
+	maxDrainPings = 8
 	maxDrain      = time.Second
 )
 
@@ -74,10 +76,12 @@ func (t *Trip) Add(rtt time.Duration, bytes uint64, now time.Time) {
 	case t.min == 0:
 		t.min = rtt
 	case rtt <= t.min*3/2+LongTrip:
-		if busy && !t.Draining() {
-			t.proven, t.provenAt = rate, now
+		if t.Draining() {
+			t.proven, t.provenUntil = t.drainRate, now.Add(provenFor)
+		} else if busy {
+			t.proven, t.provenUntil = rate, now.Add(presumedFor)
 		}
-		t.settle(min(t.min, rtt), now)
+		t.settle(min(t.min, rtt))
 	case busy && !drained:
 		t.quiet = 0
 		t.addLong(rtt, now)
@@ -86,13 +90,13 @@ func (t *Trip) Add(rtt time.Duration, bytes uint64, now time.Time) {
 		t.quiet = rtt
 		t.addLong(rtt, now)
 	default:
-		t.settle(min(t.quiet, rtt), now)
+		t.provenUntil = now // one of the pings may have used the old route in one direction
+		t.settle(min(t.quiet, rtt))
 	}
 }
 
-func (t *Trip) settle(rtt time.Duration, now time.Time) {
+func (t *Trip) settle(rtt time.Duration) {
 	if t.Draining() {
-		t.proven, t.provenAt = t.drainRate, now
 		t.pause = drainPause
 	}
 	t.min = rtt
@@ -109,7 +113,7 @@ func (t *Trip) addLong(rtt time.Duration, now time.Time) {
 
 // considerDrain spares a transfer that has begun with short pings and has kept its rate, because it has made the queue.
 func (t *Trip) considerDrain(rtt time.Duration, rate float64, now time.Time) {
-	explained := now.Sub(t.provenAt) < provenFor && rate > t.proven/2
+	explained := now.Before(t.provenUntil) && rate > t.proven/2
 	affordable := now.Sub(t.drainedAt) > t.pause && 3*rtt <= maxDrain
 	if t.long > 1 && !explained && affordable {
 		t.drainPings, t.drainRate, t.drainedAt = maxDrainPings, rate, now

@@ -20,6 +20,7 @@ func TestTrip(t *testing.T) {
 		"lost packet":        {[]ping{{200, 0, false}, {2, 0, false}, {200, 0, false}}, 2},
 		"longer route, idle": {[]ping{{100, 0, false}, {110, 0, false}}, 100},
 		"longer route, busy": {[]ping{{2, busy, false}, {100, busy, false}, {100, busy, true}, {100, 9000, true}, {100, 0, false}}, 100},
+		"rise in two steps":  {[]ping{{2, 3000, false}, {51, 0, false}, {100, 0, false}, {100, 9 * busy, false}, {100, 9 * busy, true}}, 51},
 		"slow link":          {[]ping{{100, busy, false}, {100, busy, true}, {2, 0, false}, {100, busy, false}, {100, busy, false}}, 2},
 		"growing queue":      {[]ping{{2, busy, false}, {20, 10 * busy, false}, {20, 10 * busy, false}}, 2},
 		"other traffic":      {[]ping{{300, busy, false}, {300, busy, true}, {300, busy, true}, {300, busy, true}, {300, busy, false}}, 2},
