@@ -63,6 +63,22 @@ func newTopology(self node.ID, maxPeers, dialRatio int) topology {
 // perSwarm returns how many members to choose in each swarm. There must be a swarm.
 func (t *topology) perSwarm() int { return min(max(t.quota/len(t.swarms), 1), maxChosen) }
 
+// wantedSpares returns the number of spare members for a swarm. If the quota covers only the rings, a node with two
+// more slots has one spare in all, and its ID selects the swarm. In a bare ring of 180 members, a message passes up
+// to 90 of them.
+func (t *topology) wantedSpares(id swarmID) int {
+	spares := t.perSwarm() - 1
+	hasRoom := 2*(len(t.swarms)+1) <= t.maxPeers
+	if spares > 0 || !hasRoom {
+		return spares
+	}
+	selected := int(t.self[len(t.self)-1]) % len(t.swarms)
+	if t.sortedSwarms()[selected] == id {
+		return 1
+	}
+	return 0
+}
+
 func (t *topology) sortedSwarms() []swarmID {
 	return slices.SortedFunc(maps.Keys(t.swarms), func(a, b swarmID) int { return bytes.Compare(a[:], b[:]) })
 }
@@ -189,7 +205,7 @@ func (t *topology) precedes(a, b node.ID) bool {
 // chooseSpares returns the number of slots that stay free.
 func (t *topology) chooseSpares(swarm swarmID, candidates []node.ID, peers map[node.ID]bool, free int) int {
 	s := t.swarms[swarm]
-	want := t.perSwarm() - 1
+	want := t.wantedSpares(swarm)
 	keep := want
 	if !peers[s.next] {
 		keep++
