@@ -8,7 +8,7 @@ if [ $# -gt 0 ] || [ "$EUID" != 0 ]; then
 	echo "measure.sh: no arguments are allowed, and the emulated links need root" >&2
 	exit 2
 fi
-for program in go gcc node npm ip nft ssh sshd nebula wrk redis-server redis-benchmark curl taskset unshare; do
+for program in go gcc node npm ip nft ssh sshd nebula rsync wrk redis-server redis-benchmark curl taskset unshare; do
 	if ! command -v "$program" >/dev/null; then
 		echo "measure.sh: $program is not in the PATH; bench/README.md lists what to install" >&2
 		exit 1
@@ -32,5 +32,6 @@ measure wan -rounds 3
 measure idle
 measure start
 measure mesh
+measure cp
 go run ./cmd/page "${runs[@]}"
 exit "$status"

@@ -8,8 +8,15 @@ import (
 
 // This file names the cases and metrics of programs that cannot be imported.
 
-// NodeJS is the case that node/bench.js measures.
-const NodeJS = "node/echo/64B/64"
+// Some of the cases that node/bench.js measures.
+const (
+	NodeJS      = "node/echo/64B/64"
+	NodeBatches = "node/send/64B/1000"
+	NodeAwaited = "node/send/64B/1"
+)
+
+// CopyMB is the metric of cmd/cp. It counts the packets of both directions, with their headers.
+const CopyMB load.Metric = "sent_mb"
 
 // Link is the prefix of the cases of cmd/wan.
 const Link = "link/"

@@ -84,7 +84,7 @@ func TestReport_Check(t *testing.T) {
 
 func TestTargets(t *testing.T) {
 	known := map[string]bool{
-		"weight": true, NodeJS: true, Link + "cable": true, StartAtOnce: true, StartInTurn: true,
+		"weight": true, NodeBatches: true, NodeAwaited: true, Link + "cable": true, StartAtOnce: true, StartInTurn: true,
 		Link + "pool/50": true, Link + "pool/100": true, Link + "wrk/close": true, Link + "redis/1": true,
 		IdleCase(10): true, IdleCase(50): true, IdleCase(100): true, Settled: true,
 		MeshRequest + quic: true, MeshBulk + quic: true,

@@ -148,6 +148,8 @@ func LocalTargets() []Target {
 		ratio("topic/64KiBx8/32", load.CPU, kith, nats).most(1.2).
 			limit("allocation and the garbage collector, which take 30 % of the CPU time with 33 whole nodes in one process"),
 		ratio("topic/spread/loss5", load.Delay99, topics.Open, gossipsub).most(3),
+		ratio(NodeBatches, load.CPU, kith, nats).most(2),
+		ratio(NodeAwaited, load.CPU, "kith-run", nats).most(1.6),
 		value("kith/p2p", weight.Case, weight.MB).most(5),
 	}
 }

@@ -19,7 +19,7 @@ var subjects = map[string]string{
 	"rlpx": "Open networks", "rlp": "Open networks", "discv4": "Open networks", "discv5": "Open networks",
 	"members": "Members", "idle": "Idle cost", "settled": "Idle cost", "start": "Overload", "link": "Emulated links",
 	"service": "Services", "far": "Services", "overload": "Services", "stubs": "gRPC stubs", "used": "Used nodes",
-	"script": "Scripts", "node": "Node.js", weight.Case: "Program sizes", "mesh": "Dialling by ID",
+	"script": "Scripts", "node": "JavaScript", weight.Case: "Program sizes", "mesh": "Dialling by ID",
 }
 
 func subject(name string) string {
@@ -29,8 +29,15 @@ func subject(name string) string {
 
 // caseWords describes cases within their subject. The first pattern that matches applies.
 var caseWords = [][2]string{
-	{`(?:script/|rlpx/|node/)?echo/(\w+)/1`, "$1, one caller"},
-	{`(?:script/|node/)?echo/(\w+)/(\d+)`, "$1, $2 callers"},
+	{NodeJS, "requests, 64 at a time"},
+	{NodeBatches, "send, 1,000 at a time"},
+	{NodeAwaited, "send, each awaited"},
+	{`node/service/64B/1000`, "send to a service, 1,000 at a time"},
+	{`node/service/64B/1`, "send to a service, each awaited"},
+	{`cp/touched/(\w+)`, "$1 of 25 touched files"},
+	{`cp/extended/(\w+)`, "$1 of a file that has grown by 1 MB"},
+	{`(?:script/|rlpx/)?echo/(\w+)/1`, "$1, one caller"},
+	{`(?:script/)?echo/(\w+)/(\d+)`, "$1, $2 callers"},
 	{`2p/echo/(\w+)/1`, "$1, one caller, two processes"},
 	{`2p/echo/(\w+)/(\d+)`, "$1, $2 callers, two processes"},
 	{`(?:conn/)?mixed/(\w+)`, "$1 beside bulk data"},
@@ -137,7 +144,8 @@ var systemWords = map[string]string{
 	"kith cluster": "Kith (cluster)", "kith reuse": "Kith reusing memory", "kith resume": "Kith with resumption",
 	"kith tcp": "Kith over TCP", "kith quic": "Kith over QUIC", "kith relay": "Kith through a relay",
 	"kith used": "Kith after use", "kithgrpc used": "kithgrpc after use",
-	"kith go": "Go handler", "kith js": "async JavaScript handler", "kith js plain": "plain JavaScript handler",
+	"kith-run": "kith run",
+	"kith go":  "Go handler", "kith js": "async JavaScript handler", "kith js plain": "plain JavaScript handler",
 	"binding": "JavaScript engine alone", "host": "engine with the global objects",
 	"grpc": "gRPC", "nats": "NATS", "quic": "quic-go", "quic mux": "quic-go, one stream", Libp2pReuse: "libp2p, one stream",
 	"tls": "bare TLS", "tls mux": "frames on TLS", "tcp": "plain TCP", "ssh": "ssh -L", "nebula": "Nebula",
@@ -202,6 +210,7 @@ var metricWords = map[load.Metric]string{
 	Rejection: "median time of a rejection (ms)",
 	Noticed:   "time until the status has a problem (s)",
 
+	CopyMB:     "traffic (MB)",
 	BulkCPU:    "CPU time (s per GB)",
 	FirstReply: "time until the first reply (ms)",
 

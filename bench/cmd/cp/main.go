@@ -80,6 +80,7 @@ func measure(ctx context.Context, dir string, rounds int, asJSON bool) error {
 	if err != nil {
 		return err
 	}
+	results.Command = "go run ./cmd/cp -json" // without the flag of the sandbox
 	l, err := newLab(ctx, dir)
 	if err != nil {
 		return err

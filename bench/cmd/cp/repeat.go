@@ -16,9 +16,6 @@ import (
 	"kith/internal/netlab"
 )
 
-// sentMB counts the packets of both directions, with their headers.
-const sentMB load.Metric = "sent_mb"
-
 const maxBytesRatio = 1.1
 
 // A repeat is a second copy of a tree of 100 MB. Its scripts run in that tree.
@@ -50,8 +47,8 @@ func compareBytes(ctx context.Context, l *lab, run *report.Report, asJSON bool) 
 				return err
 			}
 			run.Results = append(run.Results,
-				report.Result{System: "kith", Case: name, Values: load.Values{sentMB: kith}},
-				report.Result{System: "rsync", Case: name, Values: load.Values{sentMB: rsync}})
+				report.Result{System: "kith", Case: name, Values: load.Values{report.CopyMB: kith}},
+				report.Result{System: "rsync", Case: name, Values: load.Values{report.CopyMB: rsync}})
 			table.Rows = append(table.Rows, []string{name, fmt.Sprintf("%.3f", kith), fmt.Sprintf("%.3f", rsync), fmt.Sprintf("%.2f", kith/rsync)})
 			if kith > maxBytesRatio*rsync {
 				missed = errors.Join(missed, fmt.Errorf("%s needs more than %v times the bytes of rsync", name, maxBytesRatio))
