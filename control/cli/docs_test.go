@@ -128,9 +128,16 @@ func TestDocs_Output(t *testing.T) {
 		wait $! || true
 		until kith status | grep -q 'is dead'; do sleep 0.1; done
 	`
+	const served = `kith init --name db --listen 127.0.0.1:0
+		mkdir web
+		kith up -c db.json --set 'serve=[{"port": 22, "name": "ssh", "address": "unix:ssh.sock"},
+			{"port": 80, "name": "web", "files": "web"}, {"port": 5432, "name": "postgres", "address": "unix:pg.sock"}]' &
+		until kith ports | grep failing; do kith connect db:5432 </dev/null || sleep 0.1; done
+	`
 	for id, prepare := range map[string]string{
-		"docs/CONFIG.md#configuration:2": saveProgram("a.json", invalid),
-		"docs/OPERATIONS.md#problems":    "kith certs ca --dir pki\n" + killed,
+		"docs/OPERATIONS.md#services-and-forwards": served,
+		"docs/CONFIG.md#configuration:2":           saveProgram("a.json", invalid),
+		"docs/OPERATIONS.md#problems":              "kith certs ca --dir pki\n" + killed,
 	} {
 		t.Run(id, func(t *testing.T) {
 			t.Parallel()
