@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"kith/internal/sockerr"
 )
 
 // An Error is one that the sandbox has caused.
@@ -90,7 +92,7 @@ func (m mount) advice(path string, err error) string {
 		return subject + "has its own " + m.point + " (PrivateTmp): use a path below /srv"
 	case isHidden && isHome && strings.Contains(m.source, "/inaccessible/"):
 		return subject + "hides " + m.point + " (ProtectHome): use a path below /srv, or run the node with the user unit"
-	case errors.Is(err, syscall.EROFS) && m.isProtected:
+	case sockerr.Is(err, syscall.EROFS) && m.isProtected:
 		return subject + fmt.Sprintf("forbids writing there (ProtectSystem): add ReadWritePaths=%q with systemctl edit, and restart it", dirOf(path))
 	}
 	return ""
