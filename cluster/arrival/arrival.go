@@ -15,6 +15,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/node"
+	"kith/p2p"
 )
 
 // pings are needed in a row, because the first can overtake data that waits for the session's writer.
@@ -56,21 +57,27 @@ func resolve(n *cluster.Node, peers []string) map[node.ID]bool {
 }
 
 func confirm(ctx context.Context, n *cluster.Node, id node.ID) error {
-	if _, connected := n.Path(id); !connected {
+	peer := n.Server().Peer(id)
+	if peer == nil {
 		return nil
 	}
 	for range pings {
-		if hasLeft(n, id) {
+		if hasLeft(n, peer) {
 			return nil
 		}
-		if _, err := n.Ping(ctx, node.Ref{ID: id}); err != nil && !hasLeft(n, id) {
+		if _, err := n.Ping(ctx, node.Ref{ID: id}); err != nil && !hasLeft(n, peer) {
 			return err
 		}
 	}
 	return nil
 }
 
-func hasLeft(n *cluster.Node, id node.ID) bool {
-	m, listed := n.Member(id)
+// hasLeft also asks the session, because a node that has left itself gets no more news of members.
+func hasLeft(n *cluster.Node, peer *p2p.Peer) bool {
+	end, ended := errors.AsType[*p2p.DisconnectError](peer.Session().Err())
+	if ended && end.Remote && end.Reason == p2p.DiscQuitting {
+		return true
+	}
+	m, listed := n.Member(peer.ID())
 	return listed && m.State == gossip.Left
 }
