@@ -1,10 +1,11 @@
-// Package parts holds the states of what a node depends on without owning it: the services and directories behind its
-// ports, and the addresses and targets of its forwards. The daemon reports them to the [Table] of its node, which
-// derives problems from them.
+// Package parts holds the states of what a node depends on without owning it: the services, directories and programs
+// behind its ports, and the addresses and targets of its forwards. The daemon reports them to the [Table] of its node,
+// which derives problems from them.
 package parts
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -21,17 +22,24 @@ type Kind uint8
 const (
 	Service   Kind = iota // a TCP address or Unix socket behind a port
 	Directory             // a directory behind a port
+	Program               // a program that runs for each message of a port
 	Listener              // the local address of a forward
 	Target                // the service or member to which a forward leads
+)
+
+// These errors are wrapped in that of a part which exists but does not work, and so needs another repair.
+var (
+	ErrUnwritable = errors.New("files cannot be written")          // of a Directory
+	ErrRejected   = errors.New("an access rule rejects this node") // of a Target
 )
 
 // A Part is something that can be missing while the rest of the node works.
 type Part struct {
 	Kind Kind
-	// Port and Name are those of a Service or Directory.
+	// Port and Name are those of a Service, Directory or Program.
 	Port uint16
 	Name string
-	// Address is that of a Service, the path of a Directory, or the local address of a forward.
+	// Address is that of a Service, the path of a Directory or Program, or the local address of a forward.
 	Address string
 	// To is the target of a forward, such as "@web" or "db:5432".
 	To string
@@ -44,7 +52,7 @@ type State struct {
 	Part
 	Err     error     // why it is down, or nil
 	Reached bool      // whether it has ever worked
-	Since   time.Time // when it was added, went down or came back
+	Since   time.Time // when it last went down or came back; zero if it has never been down
 }
 
 // A Table has the parts of one node. The zero Table is ready to use.
@@ -63,7 +71,7 @@ type Entry struct {
 func (t *Table) Add(p Part) *Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	e := &Entry{table: t, state: State{Part: p, Since: time.Now()}}
+	e := &Entry{table: t, state: State{Part: p}}
 	t.entries = append(t.entries, e)
 	return e
 }

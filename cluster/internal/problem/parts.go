@@ -1,11 +1,13 @@
 package problem
 
 import (
+	"errors"
+
 	"kith/internal/parts"
 	"kith/internal/safetext"
 )
 
-// missingParts reports the services, directories and forwards that are down.
+// missingParts reports the services, directories, programs and forwards that are down.
 func missingParts(v *View) (all []*Problem) {
 	for i := range v.Parts {
 		if s := &v.Parts[i]; s.Err != nil {
@@ -26,12 +28,25 @@ func missingPart(s *parts.State) *Problem {
 			Do:  []Action{{Command: "ip -brief address"}, {Command: "ss -ltnp"}},
 		}
 	case parts.Target:
-		return &Problem{
+		p := &Problem{
 			Kind: NoProvider, Subject: address + " " + to, Title: "the forward on " + address + " has no provider of " + to,
 			Why: cause + " Start a provider, or correct the key forward.",
 			Do:  []Action{{Command: "kith ports"}, {Command: "kith members --past"}},
 		}
+		if errors.Is(s.Err, parts.ErrRejected) {
+			p.Title = "the forward on " + address + " may not use " + to
+			p.Why = cause + " Admit it at the provider, where kith ports self shows the rules, or remove the forward."
+			p.Do = []Action{{Command: "kith ports"}}
+		}
+		return p
+	case parts.Program:
+		return downPort(s, cause+" Install "+address+", or make it executable.")
 	case parts.Directory:
+		if errors.Is(s.Err, parts.ErrUnwritable) {
+			p := downPort(s, cause+" Free space in "+address+", or repair its disk.")
+			p.Title = portName(s.Port, s.Name) + " cannot store files"
+			return p
+		}
 		return downPort(s, cause+" Mount or create "+address+".")
 	default:
 		return downPort(s, cause+" Start the service at "+address+".")

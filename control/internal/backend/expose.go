@@ -104,8 +104,9 @@ func (x *Exposure) Redirect(address string) error {
 	if err != nil {
 		return err
 	}
-	x.origin.stop()
 	next.start(x.ctx, x.node)
+	next.inherit(x.origin)
+	x.origin.stop()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.origin = next

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"kith/control/internal/exit"
 	"kith/control/internal/tunnel"
 	"kith/internal/deadline"
+	"kith/port"
 )
 
 const (
@@ -34,12 +36,21 @@ func (b *Backend) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Tar
 		defer cancel()
 		defer b.forwards.remove(entry)
 		tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), func(ctx context.Context) (tunnel.Conn, error) {
-			ctx, cancel := to.Timeout.Context(ctx, forwardTimeout)
-			defer cancel()
-			return b.connectOnceJoined(ctx, to)
+			return b.connectForward(ctx, to)
 		}))
 	})
 	return loops.Wait
+}
+
+// connectForward opens a connection of a forward, and records for WatchTarget whether it was rejected.
+func (b *Backend) connectForward(ctx context.Context, to admin.Target) (tunnel.Conn, error) {
+	ctx, cancel := to.Timeout.Context(ctx, forwardTimeout)
+	defer cancel()
+	c, err := b.connectOnceJoined(ctx, to)
+	if ctx.Err() == nil {
+		b.forwards.setRejected(to, errors.Is(err, port.ErrNotAllowed))
+	}
+	return c, err
 }
 
 // connectOnceJoined is Connect, but waits for the join if the target is unknown. A forward accepts connections
@@ -69,8 +80,9 @@ func (b *Backend) warnIfUnknown(ctx context.Context, to admin.Target, log *tunne
 
 // forwards are those that are running, for the status. The zero value is ready to use.
 type forwards struct {
-	mu  sync.Mutex // protects all
-	all []*admin.Forward
+	mu       sync.Mutex // protects the fields below
+	all      []*admin.Forward
+	rejected map[string]time.Time // the targets that have rejected their latest connection, and when
 }
 
 func (f *forwards) add(entry *admin.Forward) {
@@ -92,4 +104,24 @@ func (f *forwards) list() (all []admin.Forward) {
 		all = append(all, *entry)
 	}
 	return all
+}
+
+func (f *forwards) setRejected(to admin.Target, isRejected bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !isRejected {
+		delete(f.rejected, targetText(to))
+		return
+	}
+	if f.rejected == nil {
+		f.rejected = make(map[string]time.Time)
+	}
+	f.rejected[targetText(to)] = time.Now()
+}
+
+func (f *forwards) rejectedAt(to admin.Target) (at time.Time, isRejected bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at, isRejected = f.rejected[targetText(to)]
+	return at, isRejected
 }

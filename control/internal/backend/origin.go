@@ -3,6 +3,8 @@ package backend
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -13,6 +15,7 @@ import (
 
 	"kith/cluster"
 	"kith/control/internal/admin"
+	"kith/control/internal/command"
 	"kith/control/internal/exit"
 	"kith/control/internal/files"
 	"kith/control/internal/sandbox"
@@ -26,12 +29,12 @@ const (
 	// RetryInterval is the pause between attempts to use something that is down. With the 4 seconds of a dial that
 	// gets no answer, a repair shows within 6 seconds.
 	RetryInterval = 2 * time.Second
-	// directoryInterval is how often a working directory is opened. A working service is left alone, because sshd
-	// and databases log each connection.
-	directoryInterval = 5 * time.Second
+	// pollInterval is how often a working directory or program is checked. A working service is left alone, because
+	// sshd and databases log each connection.
+	pollInterval = 5 * time.Second
 )
 
-// An origin is the service or directory behind an exposed port. It is down from a failed attempt until a successful
+// An origin is the service, directory or program behind a port. It is down from a failed attempt until a successful
 // one, whether that was made for a member, for kith doctor or by watch.
 type origin struct {
 	part   parts.Part
@@ -50,19 +53,19 @@ func newOrigin(kind parts.Kind, e admin.Exposed, address string) *origin {
 	return &origin{part: parts.Part{Kind: kind, Port: e.Port, Name: e.Name, Address: address}, failed: make(chan struct{}, 1)}
 }
 
-// start reports the state to the node until stop is called or ctx is cancelled.
+// start reports the state to the node until stop is called, ctx is cancelled or the node stops.
 func (o *origin) start(ctx context.Context, n *cluster.Node) {
 	o.mu.Lock() // the table can call Probe before Add has returned
 	o.state = parts.Of(n).Add(o.part)
 	o.mu.Unlock()
-	if o.part.Kind == parts.Directory {
+	if o.part.Kind != parts.Service {
 		o.part.Probe(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var loop sync.WaitGroup
 	loop.Go(func() {
 		defer o.state.Remove()
-		o.watch(ctx)
+		o.watch(ctx, n.Done())
 	})
 	o.stop = func() {
 		cancel()
@@ -70,14 +73,16 @@ func (o *origin) start(ctx context.Context, n *cluster.Node) {
 	}
 }
 
-func (o *origin) watch(ctx context.Context) {
+func (o *origin) watch(ctx context.Context, stopped <-chan struct{}) {
 	for ctx.Err() == nil {
 		var poll <-chan time.Time
-		if o.part.Kind == parts.Directory {
-			poll = time.After(deadline.Align(directoryInterval))
+		if o.part.Kind != parts.Service {
+			poll = time.After(deadline.Align(pollInterval))
 		}
 		select {
 		case <-ctx.Done():
+		case <-stopped:
+			return
 		case <-poll:
 			o.part.Probe(ctx)
 		case <-o.failed:
@@ -99,6 +104,21 @@ func (o *origin) attempt(ctx context.Context, use func() error) error {
 		return err
 	}
 	o.latest = number
+	o.setLocked(err)
+	return err
+}
+
+// inherit keeps the problem of the origin that o replaces until o has been tried, because the new address may be
+// wrong too.
+func (o *origin) inherit(previous *origin) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err := previous.state.Err(); err != nil && o.latest == 0 {
+		o.setLocked(err)
+	}
+}
+
+func (o *origin) setLocked(err error) {
 	o.state.Set(err)
 	if err != nil {
 		select {
@@ -106,7 +126,15 @@ func (o *origin) attempt(ctx context.Context, use func() error) error {
 		default:
 		}
 	}
-	return err
+}
+
+// WatchProgram reports to a node whether the program of a port exists, until stop is called or ctx is cancelled.
+func WatchProgram(ctx context.Context, n *cluster.Node, s cluster.Serve) (stop func()) {
+	o := newOrigin(parts.Program, admin.Exposed{Port: s.Port, Name: s.Name}, s.Command[0])
+	check := command.Handler{Args: s.Command}.Check
+	o.part.Probe = func(ctx context.Context) { _ = o.attempt(ctx, check) } // the state has the error
+	o.start(ctx, n)
+	return o.stop
 }
 
 // newService returns the origin for e.Address.
@@ -183,18 +211,45 @@ func newDirectory(n *cluster.Node, e admin.Exposed, info Info, p *admin.Protecti
 	if err != nil {
 		return nil, exit.With(err, exit.Failed, "")
 	}
-	o := newOrigin(parts.Directory, e, e.Folder)
-	o.part.Probe = func(ctx context.Context) { _ = o.attempt(ctx, server.Check) } // the state has the error
-	o.handle = func(ctx context.Context, c tunnel.Conn) {
-		err := o.attempt(ctx, server.Check) // before c is used, so that callers of @NAME can try another member
-		if err == nil {
-			err = server.Handle(ctx, c)
-		}
-		if err != nil {
-			tunnel.Fail(c, err)
-		}
+	d := &directory{origin: newOrigin(parts.Directory, e, e.Folder), server: server}
+	d.part.Probe = d.probe
+	d.handle = d.serve
+	return d.origin, nil
+}
+
+// A directory is an origin that is also down while its disk takes no data. It still serves downloads then.
+type directory struct {
+	*origin
+	server *files.Server
+	// suspect is set from a failed copy until a successful trial. The node writes nothing to a working disk.
+	suspect atomic.Bool
+}
+
+func (d *directory) probe(ctx context.Context) { _ = d.attempt(ctx, d.check) } // the state has the error
+
+func (d *directory) check() error {
+	if err := d.server.Check(); err != nil || !d.suspect.Load() {
+		return err
 	}
-	return o, nil
+	err := d.server.CheckDisk()
+	d.suspect.Store(err != nil)
+	if err != nil {
+		return fmt.Errorf("%w: %w", parts.ErrUnwritable, err)
+	}
+	return nil
+}
+
+func (d *directory) serve(ctx context.Context, c tunnel.Conn) {
+	err := d.attempt(ctx, d.check) // before c is used, so that callers of @NAME can try another member
+	if err != nil && !errors.Is(err, parts.ErrUnwritable) {
+		tunnel.Fail(c, err)
+		return
+	}
+	if err := d.server.Handle(ctx, c); err != nil {
+		tunnel.Fail(c, err)
+		d.suspect.Store(d.server.Write)
+		d.probe(ctx)
+	}
 }
 
 // isAbsent accepts any error, because a failed disk or mount has many besides fs.ErrNotExist.

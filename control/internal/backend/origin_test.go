@@ -13,7 +13,9 @@ import (
 	"kith/cluster"
 	"kith/cluster/clustertest"
 	"kith/control/internal/admin"
+	"kith/control/internal/command"
 	"kith/internal/parts"
+	"kith/port"
 )
 
 // wantState checks the only part of a node, which is "untried", "up", "down" or "removed".
@@ -31,6 +33,33 @@ func wantState(t *testing.T, n *cluster.Node, when, want string) {
 	}
 	if got != want || len(states) > 1 {
 		t.Errorf("%s, the part is %s, want %s: %+v", when, got, want, states)
+	}
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantProblem waits, and checks the title of the only problem of a node. An empty one means no problem.
+func wantProblem(t *testing.T, n *cluster.Node, after time.Duration, want string) {
+	t.Helper()
+	time.Sleep(after)
+	got := ""
+	for _, p := range n.Problems() {
+		got += p.Title
+	}
+	if got != want {
+		t.Errorf("after %v, the problem is %q, want %q", after, got, want)
+	}
+}
+
+func wantOneOutage(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	if got := n.History().Problems; len(got) != 2 || got[0].Solved || !got[1].Solved {
+		t.Errorf("the history has %+v, want a start and an end", got)
 	}
 }
 
@@ -177,5 +206,43 @@ func TestOrigin_DirectoryComesAndGoes(t *testing.T) {
 		}
 		after(os.Mkdir(dir, 0o700), "up")
 		after(os.Remove(dir), "down")
+	})
+}
+
+func TestExposure_AnotherWrongAddressSolvesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newServiceRig(t)
+		offerStream(t, r.node, 3)
+		r.call(false)
+		wantProblem(t, r.node, 5*time.Second, "port 80 is down")
+		r.Hold()
+		noError(t, r.Redirect("self:2"))
+		wantProblem(t, r.node, time.Minute, "port 80 is down")
+		r.Hold()
+		noError(t, r.Redirect("self:3"))
+		wantProblem(t, r.node, 5*time.Second, "")
+		wantOneOutage(t, r.node)
+	})
+}
+
+func TestWatchProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.Start(t, nil, "host").Node("host")
+		path := filepath.Join(t.TempDir(), "job.exe")
+		noError(t, os.WriteFile(path, nil, 0o700))
+		noError(t, n.Handle(81, "job", port.Request, command.Handler{Args: []string{path}}))
+		WatchProgram(context.Background(), n, cluster.Serve{Port: 81, Command: []string{path}}) // stops with the node
+		wantProblem(t, n, 10*time.Second, "")
+		noError(t, os.Remove(path))
+		wantProblem(t, n, 10*time.Second, "port 81 is down")
+		wantProblem(t, n, 6*time.Minute, "port 81 is down")
+		for range 5 {
+			if _, err := n.Service("job").Request(t.Context(), nil); err == nil {
+				t.Fatal("a call of the missing program has succeeded")
+			}
+		}
+		noError(t, os.WriteFile(path, nil, 0o700))
+		wantProblem(t, n, 10*time.Second, "")
+		wantOneOutage(t, n)
 	})
 }

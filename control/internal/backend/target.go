@@ -20,6 +20,10 @@ import (
 // targetInterval is how often the target of a forward is looked up. That sends nothing.
 const targetInterval = time.Second
 
+// rejectedInterval is the pause before a target that has rejected this node is tried again. It is longer than
+// RetryInterval, because the provider logs each attempt.
+const rejectedInterval = 10 * time.Second
+
 // ForwardPart describes one end of a forward for the table of a node.
 func ForwardPart(kind parts.Kind, listen string, to admin.Target) parts.Part {
 	return parts.Part{Kind: kind, Address: listen, To: targetText(to)}
@@ -33,7 +37,8 @@ func targetText(to admin.Target) string {
 	return fmt.Sprint(to.Peer, ":", to.Port)
 }
 
-// WatchTarget reports to the node of the cluster whether a member offers the target of a forward, until ctx is cancelled.
+// WatchTarget reports to the node of the cluster whether a member offers the target of a forward and admits this
+// node, until ctx is cancelled.
 func (b *Backend) WatchTarget(ctx context.Context, listen string, to admin.Target) {
 	state := parts.Of(b.cluster.node).Add(ForwardPart(parts.Target, listen, to))
 	defer state.Remove()
@@ -42,11 +47,28 @@ func (b *Backend) WatchTarget(ctx context.Context, listen string, to admin.Targe
 		if m.State != gossip.Unknown { // a guest can sleep for longer than the node remembers it
 			isGuest = m.Guest
 		}
+		if err == nil {
+			err = b.checkAccess(ctx, to)
+		}
 		if isGuest && !isPresent(m) {
 			err = nil
 		}
 		state.Set(err)
 	}
+}
+
+// checkAccess returns an error from a rejected connection until one that is not. Members do not announce their rules,
+// so only another attempt shows a repair.
+func (b *Backend) checkAccess(ctx context.Context, to admin.Target) error {
+	if at, isRejected := b.forwards.rejectedAt(to); isRejected && time.Since(at) >= rejectedInterval {
+		if c, err := b.connectForward(ctx, to); err == nil {
+			c.Close()
+		}
+	}
+	if _, isRejected := b.forwards.rejectedAt(to); isRejected {
+		return parts.ErrRejected
+	}
+	return nil
 }
 
 var noMember = gossip.Member{State: gossip.Unknown}

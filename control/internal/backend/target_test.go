@@ -45,3 +45,31 @@ func TestWatchTarget_HoweverTheProviderLeaves(t *testing.T) {
 		})
 	}
 }
+
+func TestWatchTarget_RejectedByARule(t *testing.T) {
+	for _, to := range []admin.Target{{Peer: "@web"}, {Peer: "b", Port: 80}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.Start(t, nil, "a", "b")
+			caller, provider := c.Node("a"), c.Node("b")
+			offerStream(t, provider, 80)
+			provider.SetAllow(80, []string{"c"})
+			b := New(caller, nil, Info{})
+			defer b.Close()
+			go b.WatchTarget(t.Context(), "localhost:8080", to)
+			wantProblem(t, caller, 15*time.Second, "")
+			if _, err := b.connectForward(t.Context(), to); err == nil {
+				t.Fatal("the rule has admitted the connection")
+			}
+			title := "the forward on localhost:8080 may not use " + targetText(to)
+			wantProblem(t, caller, 15*time.Second, title)
+			wantProblem(t, caller, time.Minute, title)
+			provider.SetAllow(80, []string{"a"})
+			wantProblem(t, caller, 15*time.Second, "")
+			wantProblem(t, caller, time.Minute, "")
+			wantOneOutage(t, caller)
+			if got := provider.Ports()[0].Stats; got.Calls != 1 || got.Refused > 8 {
+				t.Errorf("the provider has admitted %d attempts and rejected %d, want 1 and at most 8", got.Calls, got.Refused)
+			}
+		})
+	}
+}

@@ -84,3 +84,20 @@ func TestAbsent_ForwardFollowsItsDirectory(t *testing.T) {
 		t.Error("the second socket remains after Close")
 	}
 }
+
+func TestAbsent_ProgramIsWatchedWhileItIsServed(t *testing.T) {
+	r := newReloadRig(t, `"serve": []`)
+	for _, mode := range []string{"request", "send"} {
+		must(t, os.WriteFile("job.exe", nil, 0o700))
+		must(t, r.reload(`"serve": [{"port": 1, "mode": "`+mode+`", "command": ["./job.exe"]}]`))
+		must(t, os.Remove("job.exe"))
+		parts.Of(r.Cluster).Probe(t.Context())
+		if !r.isDown(parts.Program) {
+			t.Errorf("%s: the deleted program is not down", mode)
+		}
+		must(t, r.reload(`"serve": []`))
+		if r.isDown(parts.Program) {
+			t.Errorf("%s: the problem outlasts its entry", mode)
+		}
+	}
+}

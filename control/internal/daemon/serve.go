@@ -23,6 +23,7 @@ type servedPort struct {
 	entry    cluster.Serve
 	exposure *backend.Exposure // nil for a program
 	stop     func()
+	unwatch  func() // the part of stop that removes the state of a program
 }
 
 func (p servedPort) is(s cluster.Serve) bool { return reflect.DeepEqual(p.entry, s) }
@@ -51,8 +52,7 @@ const (
 // servePort connects a port with a program, a service or a directory.
 func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, how strictness, own *ownfiles.Set, sockets ...string) (servedPort, error) {
 	if s.Command != nil {
-		err := serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle)
-		return servedPort{entry: s, stop: func() { n.Unhandle(s.Port) }}, err
+		return serveWatchedProgram(lifetime, n, s)
 	}
 	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
 	x, err := backend.Expose(n, e, backend.Info{Private: own.Private, MayBeAbsent: how == lenient}, sockets...)
@@ -64,6 +64,17 @@ func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, how s
 			"port", s.Port, "dir", s.Files, "withheld", files.Summary(p.Withheld), "read_only", files.Summary(p.ReadOnly))
 	}
 	return servedPort{entry: s, exposure: x, stop: x.Close}, nil
+}
+
+func serveWatchedProgram(lifetime context.Context, n *cluster.Node, s cluster.Serve) (servedPort, error) {
+	if err := serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle); err != nil {
+		return servedPort{}, err
+	}
+	unwatch := backend.WatchProgram(lifetime, n, s)
+	return servedPort{entry: s, unwatch: unwatch, stop: func() {
+		unwatch()
+		n.Unhandle(s.Port)
+	}}, nil
 }
 
 // openServed opens the entries that are not open yet. It continues after an error, and returns the first.
@@ -122,6 +133,7 @@ func (d *Daemon) closePort(p servedPort) {
 		p.stop()
 		return
 	}
+	p.unwatch()
 	d.reloader.draining.Go(func() {
 		ctx, cancel := context.WithTimeout(d.reloader.lifetime, admin.DrainTimeout)
 		defer cancel()

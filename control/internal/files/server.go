@@ -1,7 +1,9 @@
 package files
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -42,6 +44,22 @@ func (s *Server) Check() error {
 		return sandbox.Explain(err)
 	}
 	return root.Close()
+}
+
+// trialSize is more than a file system stores beside a name, so that CheckDisk needs free blocks.
+const trialSize = 64 << 10
+
+// CheckDisk writes and removes a hidden file, and returns why that has failed. A lack of permission says nothing about
+// the disk and is no error, because the directories below may be writable.
+func (s *Server) CheckDisk() error {
+	f, err := os.CreateTemp(s.Dir, partialName("kith-*"))
+	if errors.Is(err, os.ErrPermission) {
+		return nil
+	} else if err != nil {
+		return sandbox.ExplainAt(s.Dir, plain(err))
+	}
+	_, err = io.CopyN(f, rand.Reader, trialSize) // zeros would be compressed
+	return plain(cmp.Or(err, f.Sync(), f.Close(), os.Remove(f.Name())))
 }
 
 // Protected returns the private files that are in the directory now, relative to it. If the directory is itself
