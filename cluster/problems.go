@@ -11,6 +11,7 @@ import (
 	"kith/cluster/internal/problem"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/internal/httpproxy"
 	"kith/node"
 	"kith/p2p"
 )
@@ -154,6 +155,7 @@ func (c *core) view(now time.Time) *problem.View {
 		Now: now, Name: c.name, Cluster: c.gossip.Summary(), JoinErr: c.gossip.JoinErr(), Unreachable: c.traversal.Unreachable(),
 		Ports: c.history.recentCalls(), CA: c.node.CA, Cert: c.node.Cert, Refusal: c.problems.refusal, PortsErr: c.problems.unannounced,
 	}
+	v.NoProxyVariable = httpproxy.LacksVariable(c.node.HTTPProxy)
 	v.Unapplied = c.node.stillUnapplied()
 	v.Notices = c.configNotices()
 	v.Notices = append(c.accessLogNotices(), v.Notices...)

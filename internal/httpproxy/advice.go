@@ -10,3 +10,10 @@ func (e *Error) Advice() string {
 	}
 	return "check that the seed runs, and that the proxy allows connections to its address and port"
 }
+
+// LacksVariable reports whether a setting selects the proxy of the environment, and that has none.
+func LacksVariable(setting string) bool { return FromEnv(setting) && Variable() == "" }
+
+// NoVariable explains a failed dial if [LacksVariable] is true.
+const NoVariable = "no proxy was used, because HTTPS_PROXY is not set; sudo and services do not inherit it, " +
+	"so give them the proxy's URL in http_proxy"

@@ -21,7 +21,7 @@ func notJoined(v *View) *Problem {
 	switch {
 	case e.Cause == gossip.NoAnswer:
 		p.Do = []Action{{"kith status", at}, {Command: "kith doctor"}}
-		blameProxy(p, e)
+		blameProxy(p, v, e)
 	case e.Cause == gossip.Revoked && e.Remote && v.Leaf != nil:
 		p.Why, p.Do = "The certificate of this node was revoked. To return, the node needs a new key and a restart.", []Action{replaceKey(v.Leaf)}
 	case (e.Cause == gossip.Revoked || e.Cause == gossip.InvalidCertificate) && !e.Remote:

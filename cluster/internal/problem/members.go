@@ -147,7 +147,7 @@ func (t *Tracker) cutOff(v *View, c *circle) *Problem {
 			"together or the network of this node has.", countOrNone(len(c.heard)), c.size())
 	}
 	p.Do = append(p.Do, Action{"kith status", on(first)})
-	blameProxy(p, v.Cluster.SeedErr)
+	blameProxy(p, v, v.Cluster.SeedErr)
 	return p
 }
 
@@ -178,7 +178,7 @@ func (t *Tracker) alone(v *View, m *gossip.Member) *Problem {
 		Why:   fmt.Sprintf("%s was the last one. No third member can say whether it has failed or the network between the two.", nameOf(m)),
 		Do:    checkMember(m, t.ended[m.ID]),
 	}
-	blameProxy(p, v.Cluster.SeedErr)
+	blameProxy(p, v, v.Cluster.SeedErr)
 	return p
 }
 

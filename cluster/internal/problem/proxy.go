@@ -6,8 +6,11 @@ import (
 	"kith/internal/httpproxy"
 )
 
-// blameProxy replaces the explanation of p if the HTTP proxy is why a seed was not reached.
-func blameProxy(p *Problem, dialErr error) {
+// blameProxy changes the explanation of p if the HTTP proxy, or its absence, can be why a seed was not reached.
+func blameProxy(p *Problem, v *View, dialErr error) {
+	if v.NoProxyVariable && dialErr != nil {
+		p.Why += " Note that " + httpproxy.NoVariable + "."
+	}
 	e, ok := errors.AsType[*httpproxy.Error](dialErr)
 	if !ok {
 		return

@@ -21,6 +21,8 @@ type View struct {
 	Cluster gossip.Summary
 	// JoinErr is why the node has not joined, or nil.
 	JoinErr error
+	// NoProxyVariable is true if the node should use the HTTP proxy of its environment, and that has none.
+	NoProxyVariable bool
 	// Leaf is the certificate of the node, and FilesErr the reason why changed files are not used.
 	Leaf     *x509.Certificate
 	FilesErr error

@@ -34,16 +34,16 @@ func JoinError(err error, conf *cluster.Config) error {
 	case isLoad:
 		return exit.With(err, exit.Config, cmp.Or(returnHint(e, conf), certHint(err, conf)))
 	}
-	return exit.With(err, exit.CodeOf(err), cmp.Or(httpProxyHint(e, conf), joinHint(e)))
+	return exit.With(err, exit.CodeOf(err), cmp.Or(HTTPProxyHint(e, conf), joinHint(e)))
 }
 
-// httpProxyHint is for a machine that reaches no member and has an HTTP proxy, in use or not.
-func httpProxyHint(e *cluster.InvitationError, conf *cluster.Config) string {
+// HTTPProxyHint is for a machine that reaches no member and has an HTTP proxy, in use or not.
+func HTTPProxyHint(e *cluster.InvitationError, conf *cluster.Config) string {
 	switch variable := httpproxy.Variable(); {
 	case conf == nil || e.Reason != cluster.RefusedUnreachable && e.Reason != cluster.RefusedOtherCluster:
 		return ""
-	case httpproxy.FromEnv(conf.HTTPProxy) && variable == "":
-		return "no proxy was used, because HTTPS_PROXY is not set; " + joinHint(e)
+	case httpproxy.LacksVariable(conf.HTTPProxy):
+		return httpproxy.NoVariable + " or --http-proxy; without a proxy, " + joinHint(e)
 	case conf.HTTPProxy != "":
 		return "the HTTP proxy must accept the password, allow CONNECT to that address, often only on port 443, and not inspect TLS"
 	case variable != "":

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
@@ -28,7 +27,7 @@ func checkCluster(n *cluster.Node, status *cluster.Status, seeds []cluster.SeedC
 	var all []admin.Check
 	var clocks []time.Duration
 	for _, s := range seeds {
-		all = append(all, seed(&s, n.CertFiles()))
+		all = append(all, seed(&s, n))
 		if s.Clock != nil {
 			clocks = append(clocks, *s.Clock)
 		}
@@ -56,7 +55,7 @@ func workingPorts(n *cluster.Node) (all []admin.Check) {
 	return all
 }
 
-func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {
+func seed(s *cluster.SeedCheck, n *cluster.Node) admin.Check {
 	const name = "seed"
 	switch why, isJoin := errors.AsType[*gossip.JoinError](s.Err); {
 	case s.Self:
@@ -64,17 +63,20 @@ func seed(s *cluster.SeedCheck, files *cert.Files) admin.Check {
 	case s.Err == nil:
 		return ok(name, s.Seed+" accepts this node")
 	case isJoin:
-		return failed(name, safetext.Line(why.Seed+": "+why.Reason(), maxText), seedHint(why, files))
+		return failed(name, safetext.Line(why.Seed+": "+why.Reason(), maxText), seedHint(why, n))
 	}
 	return failed(name, safetext.Line(s.Err.Error(), maxText), "")
 }
 
 // seedHint depends on which side has rejected the other. This node's own files are valid.
-func seedHint(why *gossip.JoinError, files *cert.Files) string {
+func seedHint(why *gossip.JoinError, n *cluster.Node) string {
 	if proxy, ok := errors.AsType[*httpproxy.Error](why); ok {
 		return proxy.Advice()
 	}
+	files := n.CertFiles()
 	switch invalid := why.Cause == gossip.Revoked || why.Cause == gossip.InvalidCertificate; {
+	case why.Cause == gossip.NoAnswer && httpproxy.LacksVariable(n.HTTPProxy):
+		return seedHints[why.Cause] + "; " + httpproxy.NoVariable
 	case invalid && !why.Remote:
 		return "kith doctor on the seed says how to correct its certificate; until then use another seed"
 	case why.Cause == gossip.Revoked:
