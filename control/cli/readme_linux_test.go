@@ -36,6 +36,12 @@ func TestDocs_Readme(t *testing.T) {
 		cat members
 		test "$(grep -cE '^(pub|laptop|app-|dev-).* alive ' members)" = 5
 		sleep 0 # fails if a process has exited
+		` + typed(example(t, "README.md#stop-the-examples")) + `
+		watched=' '
+		unset KITH_INVITATION # the Go guide exports it, but a service does not inherit it
+		kith init --name service --dir service
+		kith up -c service.json & # needs the port of pub
+		until kith --node service health; do sleep 0.1; done
 		`
 	home := newUserHome(t)
 	if err := os.WriteFile(filepath.Join(home, "script"), []byte(script), 0o600); err != nil {
