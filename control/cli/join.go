@@ -16,6 +16,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/control/internal/admin"
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
 	"kith/internal/atomicfile"
@@ -87,7 +88,7 @@ func (c *joinCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		return a.Line(joined, func() string { return joined.summary() + ". Next: kith up -c " + safetext.Quote(c.Out) })
+		return a.Line(joined, func() string { return joined.summary() + ". Next: " + admin.StartCommand(c.Out) })
 	}
 	n := up.newNode(a) // first, so that the next command in the shell waits for the node
 	defer n.joined()
@@ -104,7 +105,7 @@ func (c *joinCmd) Run(a *app) error {
 			joined.Name, joined.ID = self.Name, self.ID
 		}
 		a.Announce(joined, func() string {
-			return fmt.Sprintf("Joined as %s; %s. Next time: kith up -c %s", joined.Name, plural(members, "member"), safetext.Quote(c.Out))
+			return fmt.Sprintf("Joined as %s; %s. Next time: %s", joined.Name, plural(members, "member"), admin.StartCommand(c.Out))
 		})
 	}
 	return n.serve(conf)
@@ -194,7 +195,12 @@ func (c *joinCmd) join(a *app, up *upCmd) (*joinResult, error) {
 	configured := len(conf.Seeds)
 	ctx, cancel := context.WithTimeout(a.ctx, daemon.JoinTimeout)
 	defer cancel()
-	admission, err := conf.JoinExplicitly(ctx, c.logger(a), func(why *cluster.InvitationError) { a.Note("kith: warning: trying again: %v", why) })
+	admission, err := conf.JoinExplicitly(ctx, c.logger(a), func(why *cluster.InvitationError) {
+		a.Note("kith: warning: trying again: %v", why)
+		if hint := daemon.HTTPProxyHint(why, conf); hint != "" { // waiting does not correct a setting
+			a.Note("kith: hint: %s", hint)
+		}
+	})
 	if err != nil {
 		return nil, daemon.JoinError(err, conf)
 	}
@@ -277,7 +283,7 @@ func (c *joinCmd) configuration(a *app, up *upCmd, isNew bool) (*cluster.Config,
 	if !isNew {
 		old := readOldConfiguration(c.Out)
 		if old == nil || !isSamePath(old.Key, files.Key) {
-			return nil, exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(c.Out)+" uses it; for another node, use another directory, or --out and --dir",
+			return nil, exit.Errorf(exit.Config, admin.StartCommand(c.Out)+" uses it; for another node, use another directory, or --out and --dir",
 				"join: write %s: file already exists, and is not the configuration of %s", c.Out, files.Key)
 		}
 		if c.Listen != "" && c.Listen != old.ListenAddr {

@@ -137,12 +137,15 @@ func (c candidate) hasEnded() bool {
 // running returns the nodes of this user, or if there are none, that of systemd.
 func running(ctx context.Context) ([]candidate, error) {
 	all, err := sockets()
-	if err != nil {
+	if err != nil && !hasOtherLogin() {
 		return nil, err
 	}
 	out := answering(ctx, all)
-	if len(out) == 0 && !isSeparate() {
+	if len(out) == 0 && seesService() {
 		out = answering(ctx, []string{serviceSocket})
+	}
+	if len(out) == 0 {
+		return nil, err
 	}
 	return out, nil
 }
@@ -175,8 +178,12 @@ func Running(ctx context.Context) []Status {
 
 func findError(which string, hits, all []candidate) error {
 	switch {
-	case len(all) == 0 && isForbidden(serviceSocket) && !isSeparate():
+	case len(all) == 0 && isForbidden(serviceSocket) && seesService():
 		return exit.Errorf(exit.NoNode, "sudo kith …", "no running node of this user; the service kith belongs to another one")
+	case len(all) == 0 && isServiceConfig(serviceConfig) && seesService():
+		return exit.Errorf(exit.NoNode, "systemctl status kith shows the state of the service, and sudo journalctl -u kith its errors; "+
+			StartCommand(serviceConfig)+" starts it",
+			"no running node: nothing answers in %s, or at %s", strings.Join(dirs(), " or "), serviceSocket)
 	case len(all) == 0:
 		return exit.Errorf(exit.NoNode, "kith up -c FILE starts a node; kith --node PATH names the socket of one, "+
 			"for example of a service with another XDG_RUNTIME_DIR",

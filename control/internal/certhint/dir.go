@@ -51,6 +51,9 @@ func Issue(err error, dir cert.Dir, name string) string {
 
 // Revoke returns the hint for an error of dir.Revoke, or "".
 func Revoke(err error, dir cert.Dir) string {
+	if !exists(dir.CAPath()) && !exists(dir.CAKeyPath()) { // a new CA could revoke nothing
+		return "run this command on a signer, with sudo if that is the system service, or name the directory of the CA with --dir"
+	}
 	issued := filepath.Join(dir.Path, "issued.pem")
 	if hint := CA(dir); hint != "" || !errors.Is(err, fs.ErrNotExist) || !exists(issued) {
 		return hint
