@@ -9,8 +9,7 @@ uid=$(id -u ada)
 as_ada() { setpriv --reuid ada --regid ada --clear-groups --reset-env env XDG_RUNTIME_DIR="/run/user/$uid" "$@"; }
 
 systemctl start "user@$uid" # as a login does
-as_ada bash -ec "$(text deploy/README.md#without-root)" >/dev/null
-as_ada bash -ec "$(text deploy/README.md#without-root:2)"
+as_ada bash -ec "$(text deploy/README.md#without-root && text deploy/README.md#without-root:2)" >/dev/null # in one shell
 [ -e /var/lib/systemd/linger/ada ] || fail "the services of the user do not start at boot"
 systemctl restart "user@$uid" # as a boot does
 eventually prints 'Status: "The only member"' at as_ada 'systemctl --user status kith'

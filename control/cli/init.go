@@ -15,6 +15,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/cli/internal/output"
+	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
 	"kith/internal/atomicfile"
@@ -76,7 +77,7 @@ func (c *initCmd) Run(a *app) error {
 	name := cmp.Or(c.Name, shortHostname())
 	out := cmp.Or(c.Out, name+".json")
 	if exists(out) && !c.Replace {
-		return exit.Errorf(exit.Config, "kith up -c "+safetext.Quote(out)+" uses it; --replace replaces it",
+		return exit.Errorf(exit.Config, admin.StartCommand(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
 	}
 	anchor, err := anchorPaths(out, &c.Dir, &c.PassphraseFile)
@@ -151,7 +152,7 @@ func (c *initCmd) table(files []initFile, out string, isSigner bool) *output.Tab
 		t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: run kith invite NAME on its signer, "+
 			"and the line that it prints in another directory of this machine")
 	}
-	t.Notes = append(t.Notes, "Next: kith up -c "+safetext.Quote(out))
+	t.Notes = append(t.Notes, "Next: "+admin.StartCommand(out))
 	if isSigner {
 		t.Notes = append(t.Notes, "Then, for each other machine: kith invite NAME")
 	}

@@ -52,6 +52,8 @@ func TestService_CommandsLeadToIt(t *testing.T) {
 		says 'belongs to another user' kith status
 		rmdir $XDG_RUNTIME_DIR/kith
 		says 'systemctl status kith' kith status
+		rm -r kith.json pki
+		says 'Next: sudo systemctl enable --now kith' kith init --name d --out kith.json
 	`)
 }
 
