@@ -56,38 +56,52 @@ func (r *receiver) askDir(parent *os.Root, name string) error {
 	return nil
 }
 
-// askFile describes what the receiver has of a source: a partial file, or the file that the source will replace.
-// Only the hash decides whether it is used.
+// askFile describes what the receiver has of a source: a partial file, and the file that the source will replace if
+// that is longer. Only the hashes decide which is used.
 func (r *receiver) askFile(ctx context.Context, dir *os.Root, name string, source message) error {
-	nothing := message{Op: opHave}
-	if f, info, err := r.guard.openEntry(dir, partialName(name)); err == nil {
-		defer f.Close()
-		if !isOurs(info) {
-			return r.write(nothing)
-		}
-		return r.writeHave(r.describe(ctx, f, info, false).have)
-	}
+	part, hasPart := r.describePartial(ctx, dir, name)
 	f, info, err := r.guard.openEntry(dir, name)
 	if err != nil {
-		return r.write(nothing)
+		return r.writeHave(part)
 	}
 	defer f.Close()
 	mayBegin := info.Size() > 0 && info.Size() <= source.Size
-	whole := info.Size() == source.Size && mayKeep(info)
+	equal := mayEqual(info, source)
+	keep := equal || (info.Size() == source.Size && mayKeep(info))
+	whole := keep && !hasPart // keeping the file would leave the partial one behind
 	switch {
-	case mayEqual(info, source):
-		return r.writeHave(r.offer(r.describe(ctx, f, info, true)))
-	case mayBegin && r.senderMayRead:
-		return r.writeHave(r.offer(r.describe(ctx, f, info, whole)))
+	case hasPart && info.Size() <= part.Have:
+	case equal, mayBegin && r.senderMayRead:
+		return r.writeHave(joinHaves(part, r.offer(r.describe(ctx, f, info, whole))))
 	case mayBegin && source.Prove:
-		return r.demandProof(ctx, f, info, whole)
+		return r.demandProof(ctx, f, info, whole, part)
 	}
-	return r.write(nothing)
+	return r.writeHave(part)
+}
+
+func (r *receiver) describePartial(ctx context.Context, dir *os.Root, name string) (have message, exists bool) {
+	f, info, err := r.guard.openEntry(dir, partialName(name))
+	if err != nil {
+		return message{Op: opHave}, false
+	}
+	defer f.Close()
+	if !isOurs(info) {
+		return message{Op: opHave}, true
+	}
+	return r.describe(ctx, f, info, false).have, true
+}
+
+// joinHaves returns one answer about a partial file and an old file. Senders before 0.4.0 see only the partial one.
+func joinHaves(part, old message) message {
+	if part.Have == 0 {
+		return old
+	}
+	return message{Op: opHave, Have: part.Have, Sum: part.Sum, Old: old.Have, OldSum: old.Sum, Prove: old.Prove}
 }
 
 // writeHave sends the answer about a large file at once, so that both sides hash at the same time.
 func (r *receiver) writeHave(have message) error {
-	if have.Have > chunkSize {
+	if max(have.Have, have.Old) > chunkSize {
 		return r.send(have)
 	}
 	return r.write(have)
@@ -133,10 +147,10 @@ func (r *receiver) takeOffer(info fs.FileInfo, size int64) bool {
 	return i >= 0
 }
 
-// reuse makes p begin with the bytes that the sender has skipped, and adds them to sum. A new partial file gets
+// reuse makes p begin with the bytes that the sender has skipped, and adds them to sum. A shorter partial file gets
 // them from the file that it will replace, which stays unchanged until the copy is complete.
 func (r *receiver) reuse(ctx context.Context, p *partial, size int64, sum hash.Hash) error {
-	if size == 0 || p.info.Size() > 0 {
+	if size <= p.info.Size() {
 		return p.resume(ctx, size, sum, r.chunk)
 	}
 	old, info, err := r.guard.openEntry(p.dir, p.name)
@@ -146,6 +160,9 @@ func (r *receiver) reuse(ctx context.Context, p *partial, size int64, sum hash.H
 	defer old.Close()
 	if !r.takeOffer(info, size) {
 		return errEarlierData
+	}
+	if err := p.resume(ctx, 0, sum, r.chunk); err != nil {
+		return err
 	}
 	return readChunks(ctx, old, size, r.chunk, func(chunk []byte) error {
 		sum.Write(chunk)

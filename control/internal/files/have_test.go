@@ -113,17 +113,20 @@ func TestReceiver_DownloadRevealsNoData(t *testing.T) {
 		"a new time":         {message{Op: opSame, RawName: name, Size: 6, Time: &unixTime{1}}},
 	} {
 		t.Run(what, func(t *testing.T) {
-			if one, other := answersWith(t, "secret", sent), answersWith(t, "hidden", sent); one != other {
-				t.Errorf("the answers differ:\n%s\n%s", one, other)
+			for _, part := range []tree{{}, {".a.part": "xy"}} {
+				if one, other := answersWith(t, "secret", part, sent), answersWith(t, "hidden", part, sent); one != other {
+					t.Errorf("beside %v, the answers differ:\n%s\n%s", part, one, other)
+				}
 			}
 		})
 	}
 }
 
 // answersWith returns the answers in a download to a file with this data, and checks that the file is unchanged.
-func answersWith(t *testing.T, data string, sent []any) string {
+func answersWith(t *testing.T, data string, part tree, sent []any) string {
 	r := newRig(t, false)
 	createOld(t, r.to, tree{"a": data})
+	create(t, r.to, part)
 	t.Chdir(r.to) // problems contain the path
 	var answers strings.Builder
 	c := r.newCopy("a", "")
@@ -132,9 +135,42 @@ func answersWith(t *testing.T, data string, sent []any) string {
 		return playback{bytes.NewReader(encode(message{Op: opReady}, string(encode(sent...)))), &answers}, nil
 	}
 	r.attempt(c)
+	for name, before := range part {
+		if after, err := os.ReadFile(name); err == nil && string(after) != before {
+			t.Errorf("the partial file has changed to %q", after)
+		}
+		must(t, os.RemoveAll(name))
+	}
 	check(t, r.to, tree{"a": data})
 	if got := stat(t, r.to, "a").ModTime(); !got.Equal(longAgo) {
 		t.Errorf("the time of the file has changed to %v", got)
 	}
 	return answers.String()
+}
+
+// A crash leaves a short partial file while the receiver fills it from the old file.
+func TestCopy_PartialFileBesideLongerOldFile(t *testing.T) {
+	const data = "0123456789"
+	for name, c := range map[string]struct {
+		partial, old string
+		moved        int64
+	}{
+		"both match":        {"012", data[:8], 2},
+		"empty partial":     {"", data[:8], 2},
+		"stale partial":     {"abc", data[:8], 2},
+		"complete old file": {"012", data, 0},
+		"changed old file":  {"012", "012345xy", 7},
+		"neither matches":   {"abc", "012345xy", 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBothDirections(t, func(t *testing.T, r *rig) {
+				create(t, r.from, tree{"a": data})
+				createOld(t, r.to, tree{"a": c.old, ".a.part": c.partial})
+				if moved := r.copy("a", "").Progress.Moved.Load(); moved != c.moved {
+					t.Errorf("the copy has moved %d bytes, want %d", moved, c.moved)
+				}
+				check(t, r.to, tree{"a": data})
+			})
+		})
+	}
 }

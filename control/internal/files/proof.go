@@ -29,11 +29,11 @@ func finishProof(data hash.Hash) []byte {
 	return data.Sum(nil)
 }
 
-func (r *receiver) demandProof(ctx context.Context, f *os.File, info fs.FileInfo, whole bool) error {
+func (r *receiver) demandProof(ctx context.Context, f *os.File, info fs.FileInfo, whole bool, part message) error {
 	if len(r.unproven) > window {
 		return errAnswer
 	}
-	if err := r.writeHave(message{Op: opHave, Have: info.Size(), Prove: true}); err != nil {
+	if err := r.writeHave(joinHaves(part, message{Op: opHave, Have: info.Size(), Prove: true})); err != nil {
 		return err
 	}
 	r.unproven = append(r.unproven, r.describe(ctx, f, info, whole))
@@ -64,9 +64,17 @@ func (s *sender) prove(ctx context.Context, e entry, theirs message) error {
 	case e.op == opUp:
 		s.proofDirs.pop()
 	case theirs.Prove:
-		return s.write(message{Op: opProof, Sum: s.proofOf(ctx, e, theirs.Have)})
+		return s.write(message{Op: opProof, Sum: s.proofOf(ctx, e, max(theirs.Have, theirs.Old))})
 	}
 	return nil
+}
+
+// afterCheck returns what the receiver has, given its demand for a proof and its answer to that proof.
+func afterCheck(demand, checked message) message {
+	if demand.Old == 0 {
+		return checked
+	}
+	return joinHaves(demand, checked)
 }
 
 // proofOf returns nil if the first size bytes of a file cannot be read.

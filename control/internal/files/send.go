@@ -154,10 +154,10 @@ func (s *sender) readAnswers() error {
 }
 
 func (s *sender) keepAnswer(answers chan<- *message, m message) error {
-	if len(answers) == cap(answers) || len(m.Sum) > sha256.Size || (m.Prove && !s.proves) {
+	if len(answers) == cap(answers) || max(len(m.Sum), len(m.OldSum)) > sha256.Size || (m.Prove && !s.proves) {
 		return errAnswer
 	}
-	answers <- &message{Have: m.Have, Sum: m.Sum, Whole: m.Whole, Prove: m.Prove}
+	answers <- &message{Have: m.Have, Sum: m.Sum, Old: m.Old, OldSum: m.OldSum, Whole: m.Whole, Prove: m.Prove}
 	return nil
 }
 
@@ -236,16 +236,18 @@ func (s *sender) enqueue(ctx context.Context, e entry) (err error) {
 }
 
 // sendQueue waits for the checks of proofs only while the queue is longer than limit.
-func (s *sender) sendQueue(ctx context.Context, limit int) (err error) {
+func (s *sender) sendQueue(ctx context.Context, limit int) error {
 	for len(s.queue) > 0 {
 		next := s.queue[0]
 		if next.theirs.Prove {
 			if len(s.checks) == 0 && len(s.queue) <= limit {
 				return nil
 			}
-			if next.theirs, err = s.await(ctx, s.checks); err != nil {
+			checked, err := s.await(ctx, s.checks)
+			if err != nil {
 				return err
 			}
+			next.theirs = afterCheck(next.theirs, checked)
 		}
 		s.queue = s.queue[1:]
 		if err := s.sendEntry(ctx, next.entry, next.theirs); err != nil {

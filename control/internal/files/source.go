@@ -50,6 +50,11 @@ func newSource(f *os.File, chunk []byte) (*source, error) {
 
 // skip skips what the receiver has, if the file begins with that.
 func (s *source) skip(ctx context.Context, theirs message) error {
+	if theirs.Old > theirs.Have {
+		if err := s.skip(ctx, message{Have: theirs.Old, Sum: theirs.OldSum}); err != nil || s.offset > 0 {
+			return err
+		}
+	}
 	if theirs.Have == 0 || theirs.Have > s.info.Size() || theirs.Whole && theirs.Have != s.info.Size() {
 		return nil
 	}

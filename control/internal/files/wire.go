@@ -43,7 +43,7 @@ const (
 
 	// The receiver's answers.
 	opStart   = "start"   // Place: how the server has understood the target of an upload
-	opHave    = "have"    // Have, Sum, Whole; or Have, Prove
+	opHave    = "have"    // Have, Sum, Whole; or Have, Prove; see also Old
 	opChecked = "checked" // Have, Sum, Whole, if the proof was right
 	opReject  = "reject"  // Count: the rest of the file with this number will be discarded
 
@@ -83,6 +83,10 @@ type message struct {
 	Whole  bool      `json:"whole,omitempty"` // Have and Sum are those of a complete file, not of a partial one
 	Prove  bool      `json:"prove,omitempty"` // the sender offers a proof, or the receiver demands one; see proof.go
 	Sum    []byte    `json:"sum,omitempty"`   // SHA-256
+
+	// If Have and Sum describe a partial file, these describe a longer file that it will replace. Prove then refers to that.
+	Old    int64  `json:"old,omitempty"`
+	OldSum []byte `json:"old_sum,omitempty"`
 
 	Entry   *Entry `json:"entry,omitempty"`
 	Text    string `json:"text,omitempty"`
@@ -176,7 +180,7 @@ func (w *wire) read() (m message, err error) {
 	} else if err != nil {
 		return m, interrupted(err)
 	}
-	if err := json.Unmarshal(line, &m); err != nil || min(m.Have, m.Size, m.From, m.Count) < 0 || m.From > m.Size {
+	if err := json.Unmarshal(line, &m); err != nil || min(m.Have, m.Old, m.Size, m.From, m.Count) < 0 || m.From > m.Size {
 		return m, errAnswer
 	}
 	switch {
