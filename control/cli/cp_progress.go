@@ -122,6 +122,9 @@ func (m *meter) finish(err error) error {
 	if took := time.Since(m.began); p.Moved.Load() > 0 && took >= time.Second {
 		text += " in " + formatDuration(took) + ", " + m.rate()
 	}
+	if moved := p.Moved.Load(); moved < p.Bytes.Load() {
+		text += "; " + formatBytes(moved) + " had to be sent"
+	}
 	m.app.Note("%s", text)
 	return nil
 }
