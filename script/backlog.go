@@ -27,10 +27,18 @@ type tally struct {
 	messages atomic.Int64
 	writes   atomic.Int64 // including the ends of connections
 	bytes    atomic.Int64 // of the writes
+	accepted atomic.Int64 // messages that were sent, and are no longer counted above
 }
 
 // A remainder is the sum of tallies.
-type remainder struct{ messages, writes, bytes int64 }
+type remainder struct{ messages, writes, bytes, accepted int64 }
+
+func (r remainder) isEmpty() bool { return r.messages == 0 && r.writes == 0 && r.bytes == 0 }
+
+// progressedSince ignores failed messages. Each can take a round trip, which is two hours for 100,000 at 80 ms.
+func (r remainder) progressedSince(before remainder) bool {
+	return r.accepted != before.accepted || r.writes != before.writes || r.bytes != before.bytes
+}
 
 // current returns the tally for a call to peer that begins now. Publications have no peer.
 func (b *backlog) current(peer string) *tally {
@@ -71,6 +79,7 @@ func remainderOf(tallies []*tally) (sum remainder) {
 		sum.messages += t.messages.Load()
 		sum.writes += t.writes.Load()
 		sum.bytes += t.bytes.Load()
+		sum.accepted += t.accepted.Load()
 	}
 	return sum
 }
@@ -101,7 +110,7 @@ func (r *runner) awaitArrival(ctx context.Context, in *instance, peers []string)
 
 func (r *runner) awaitSent(ctx context.Context, tallies []*tally) bool {
 	left, progressed := remainderOf(tallies), time.Now()
-	for left != (remainder{}) {
+	for !left.isEmpty() {
 		if time.Since(progressed) >= stallTimeout {
 			r.print("Not sent: close has given up after %.0f s without progress; %d messages and %d bytes of connections remain\n",
 				stallTimeout.Seconds(), left.messages, left.bytes)
@@ -110,9 +119,11 @@ func (r *runner) awaitSent(ctx context.Context, tallies []*tally) bool {
 		if !deadline.Sleep(ctx, flushPoll) {
 			return false // the program is exiting, and reportUnsent follows
 		}
-		if now := remainderOf(tallies); now != left {
-			left, progressed = now, time.Now()
+		now := remainderOf(tallies)
+		if now.progressedSince(left) {
+			progressed = time.Now()
 		}
+		left = now
 	}
 	return true
 }
@@ -120,7 +131,12 @@ func (r *runner) awaitSent(ctx context.Context, tallies []*tally) bool {
 // postMessage is post for a message of a client, a service or a topic.
 func (v *vm) postMessage(promise float64, t *tally, b *outbox, o outgoing) {
 	t.messages.Add(1)
-	o.done = func(error) { t.messages.Add(-1) }
+	o.done = func(err error) {
+		if err == nil {
+			t.accepted.Add(1)
+		}
+		t.messages.Add(-1)
+	}
 	v.post(promise, b, o)
 }
 

@@ -172,3 +172,22 @@ func TestSends_InBatches(t *testing.T) {
 		runProgram(t, net, "a", dir+"/main.js", unlimitedTurn).expect(0, "1001\n")
 	})
 }
+
+// Each message to a closed port fails after a round trip, which must not count as progress.
+func TestSends_CloseGivesUpOnFailures(t *testing.T) {
+	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+		net.Delay = 100 * time.Millisecond
+		dir := files(t, "once.js", preamble+`start().then((p2p) => p2p.start_port(1, "once", 1, () => void p2p.stop_port(1)))`,
+			"main.js", preamble+`start().then(async (p2p) => {
+  const c = await p2p.connect("a", 1);
+  await c.send("");
+  await new Promise((r) => setTimeout(r, 1000));
+  for (let i = 0; i < 100; i++) c.send("").catch(() => {});
+  await p2p.close();
+})`)
+		runProgram(t, net, "a", dir+"/once.js", unlimitedTurn).waitStarted(1)
+		b := runProgram(t, net, "b", dir+"/main.js", unlimitedTurn)
+		b.expect(0, "")
+		b.waitStderr("close has given up after 6 s without progress")
+	})
+}
