@@ -15,6 +15,8 @@ const maxPause = 500;
 /** Counts what is still unsent of the calls between two flushes, so that a program that keeps sending cannot prolong one. */
 interface Tally {
   messages: number;
+  /** Failures are no progress. Each can take a round trip, which is two hours for 100,000 at 80 ms. */
+  failed: number;
 }
 
 /** What a program has sent or written, and its node has not passed on yet. */
@@ -24,7 +26,7 @@ export class Backlog {
   readonly #peers = new Set<string>();
   readonly #window = new Window();
   readonly #outboxes = new Map<unknown, Outbox>(); // by destination, unless they are empty
-  #latest: Tally = { messages: 0 };
+  #latest: Tally = { messages: 0, failed: 0 };
   #earlier: Tally[] = [];
 
   constructor(session: Session) {
@@ -48,6 +50,7 @@ export class Backlog {
       };
       const failed = (e: unknown) => {
         count(tally, -1);
+        tally.failed++;
         reject(e);
       };
       this.#outbox(destination).add({ data, transmit, signal, timeout, resolve: sent, reject: failed });
@@ -103,11 +106,11 @@ export class Backlog {
     const uploadsLeft = this.uploads.begun();
     let least = Number.POSITIVE_INFINITY;
     for (let stalled = 0; ; stalled += await pause()) {
-      const messages = messagesLeft();
+      const { messages, failed } = messagesLeft();
       const { bytes, ends } = uploadsLeft();
       const left = messages + bytes + ends;
       if (left === 0) return true;
-      if (left < least) [least, stalled] = [left, 0];
+      if (left + failed < least) [least, stalled] = [left + failed, 0];
       if (stalled >= stallTimeout) {
         const rest = `${messages} messages and ${bytes} bytes of connections remain`;
         console.error(`Not sent: close has given up after ${stallTimeout / 1000} s without progress; ${rest}`);
@@ -117,12 +120,13 @@ export class Backlog {
     }
   }
 
-  /** Returns a function that counts how many of the messages so far are still unsent. */
-  #begun(): () => number {
+  /** Returns a function that counts how many of the messages so far are still unsent, or have failed. */
+  #begun(): () => Tally {
     const tallies = [...this.#earlier, this.#latest].filter((tally) => tally.messages > 0);
     this.#earlier = tallies;
-    this.#latest = { messages: 0 };
-    return () => tallies.reduce((sum, tally) => sum + tally.messages, 0);
+    this.#latest = { messages: 0, failed: 0 };
+    const total = (key: keyof Tally) => tallies.reduce((sum, tally) => sum + tally[key], 0);
+    return () => ({ messages: total("messages"), failed: total("failed") });
   }
 }
 

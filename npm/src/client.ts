@@ -1,6 +1,6 @@
 import { invalid, KithError } from "./errors.js";
 import { Type } from "./frames.js";
-import { maxDelay, noRoom, type Transmit } from "./outbox.js";
+import { maxDelay, type Transmit } from "./outbox.js";
 import { bytesOf, type Payload } from "./payload.js";
 import type { OpenOperation, Session } from "./session.js";
 
@@ -78,9 +78,7 @@ export class Client {
   /** Is like transmit, but a signal or a timeout can end the wait. */
   transmitUntil(bytes: string | Uint8Array, signal?: AbortSignal, timeout?: number): Promise<unknown> {
     this.#session.backlog.addPeer(this.#destination);
-    if (!timeout) return this.#session.call(Type.send, bytes, signal, this.#operation.id);
-    const late = () => noRoom(timeout);
-    return within(timeout, late, signal, (both) => this.transmitUntil(bytes, both));
+    return this.#session.sendUntil(this.#operation.id, bytes, { signal, timeout });
   }
 
   #check(): void {

@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from "./abort.js";
 import { type CallOptions, Client, checkTimeout, connectTimeout, type RequestOptions, within } from "./client.js";
 import { KithError } from "./errors.js";
 import type { Transmit } from "./outbox.js";
@@ -121,11 +122,11 @@ async function until<T>(signal: AbortSignal | undefined, promise: T | Promise<T>
   let abort = () => {};
   const aborted = new Promise<never>((_, reject) => {
     abort = () => reject(signal.reason);
-    signal.addEventListener("abort", abort);
+    onAbort(signal, abort);
   });
   try {
     return await Promise.race([promise, aborted]);
   } finally {
-    signal.removeEventListener("abort", abort);
+    offAbort(signal, abort);
   }
 }

@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import { setTimeout } from "node:timers/promises";
 import { inspect } from "node:util";
+import { offAbort, onAbort } from "./abort.js";
 import { type CallOptions, Client, checkNumber, type Mode, type RequestOptions } from "./client.js";
 import { Clients } from "./clients.js";
 import { type Connection, dial } from "./connection.js";
@@ -146,7 +147,7 @@ export class Node extends EventEmitter<NodeEvents> {
   /** Yields the members now and after each change, until the node stops. */
   async *watch({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<readonly Member[], void, undefined> {
     const wake = () => this.#members.wake();
-    signal?.addEventListener("abort", wake);
+    onAbort(signal, wake);
     try {
       while (!this.#closed) {
         signal?.throwIfAborted();
@@ -155,7 +156,7 @@ export class Node extends EventEmitter<NodeEvents> {
         await change;
       }
     } finally {
-      signal?.removeEventListener("abort", wake);
+      offAbort(signal, wake);
     }
   }
 

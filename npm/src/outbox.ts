@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from "./abort.js";
 import { callError, KithError } from "./errors.js";
 import { copyOf, sizeOf } from "./payload.js";
 
@@ -54,6 +55,7 @@ interface Waiting {
   previous: Waiting | undefined;
   next: Waiting | undefined;
   timer?: NodeJS.Timeout;
+  abort?: () => void;
   afterwards?: (() => void)[];
 }
 
@@ -68,7 +70,6 @@ export class Window {
 export class Outbox {
   readonly #window: Window;
   readonly #onEmpty: () => void;
-  readonly #bySignal = new Map<AbortSignal, Set<Waiting>>(); // a listener for each message would take quadratic time
   #first: Waiting | undefined;
   #last: Waiting | undefined;
   #count = 0; // of the messages that wait or are in the session
@@ -152,19 +153,16 @@ export class Outbox {
     else this.#last.next = waiting;
     this.#last = waiting;
     const { signal, timeout } = message;
-    if (timeout) waiting.timer = setTimeout(() => this.#cancel([waiting], noRoom(timeout)), Math.min(timeout, maxDelay));
-    if (signal) this.#bySignal.set(signal, (this.#bySignal.get(signal) ?? new Set<Waiting>()).add(waiting));
-    signal?.addEventListener("abort", this.#aborted); // only the first call adds it
+    if (timeout) waiting.timer = setTimeout(() => this.#cancel(waiting, noRoom(timeout)), Math.min(timeout, maxDelay));
+    if (signal) {
+      waiting.abort = () => this.#cancel(waiting, signal.reason);
+      onAbort(signal, waiting.abort);
+    }
     this.#advance();
   }
 
-  readonly #aborted = (event: Event) => {
-    const signal = event.target as AbortSignal;
-    this.#cancel(this.#bySignal.get(signal) ?? [], signal.reason);
-  };
-
-  #cancel(all: Iterable<Waiting>, reason: unknown): void {
-    for (const waiting of all) this.#drop(waiting, reason);
+  #cancel(waiting: Waiting, reason: unknown): void {
+    this.#drop(waiting, reason);
     this.#advance();
   }
 
@@ -181,16 +179,8 @@ export class Outbox {
     if (next === undefined) this.#last = previous;
     else next.previous = previous;
     clearTimeout(waiting.timer);
-    if (message.signal) this.#unwatch(message.signal, waiting);
+    if (waiting.abort) offAbort(message.signal, waiting.abort);
     for (const call of waiting.afterwards ?? []) call();
-  }
-
-  #unwatch(signal: AbortSignal, waiting: Waiting): void {
-    const all = this.#bySignal.get(signal) as Set<Waiting>;
-    all.delete(waiting);
-    if (all.size > 0) return;
-    this.#bySignal.delete(signal);
-    signal.removeEventListener("abort", this.#aborted);
   }
 
   #forget(size: number): void {

@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from "./abort.js";
 import { type CallOptions, checkTimeout, type RequestOptions } from "./client.js";
 import { timeLeft } from "./clients.js";
 import type { Connection } from "./connection.js";
@@ -120,11 +121,11 @@ function requestAll(session: Session, operation: object, signal: AbortSignal | u
   const end = (how: { failure?: unknown } = {}) => {
     outcome ??= how;
     call.cancel();
-    signal?.removeEventListener("abort", abort);
+    offAbort(signal, abort);
     wake();
   };
   const abort = () => end({ failure: signal?.reason });
-  signal?.addEventListener("abort", abort);
+  onAbort(signal, abort);
   call.result.then(
     () => end(),
     (failure) => end({ failure }),

@@ -1,9 +1,10 @@
 import type { Socket } from "node:net";
+import { offAbort, onAbort } from "./abort.js";
 import { Backlog } from "./backlog.js";
 import { callError, KithError, parseError } from "./errors.js";
 import { Decoder, Encoder, Type } from "./frames.js";
 import { upgrade } from "./local.js";
-import type { Outcome } from "./outbox.js";
+import { maxDelay, noRoom, type Outcome, type WaitOptions } from "./outbox.js";
 
 const protocol = "kith-messages/1";
 
@@ -96,7 +97,7 @@ export class Session {
 
   /** Sends a frame that the node answers with a result or an error. */
   call(type: number, data: string | Uint8Array, signal?: AbortSignal, ...numbers: number[]): Promise<Buffer> {
-    if (signal !== undefined) return this.#callUntil(signal, type, data, numbers);
+    if (signal !== undefined) return this.#callUntil({ signal }, type, data, numbers);
     return new Promise((resolve, reject) => {
       this.#start({ resolve, reject, staysOpen: false }, type, data, numbers);
     });
@@ -111,20 +112,29 @@ export class Session {
     }
   }
 
-  async #callUntil(signal: AbortSignal, type: number, data: string | Uint8Array, numbers: number[]): Promise<Buffer> {
-    signal.throwIfAborted();
+  /** Is like send, but a signal or a timeout can end the wait. A signal for the timeout would double the CPU time. */
+  sendUntil(connect: number, data: string | Uint8Array, limits: WaitOptions): Promise<unknown> {
+    return this.#callUntil(limits, Type.send, data, [connect]);
+  }
+
+  async #callUntil({ signal, timeout }: WaitOptions, type: number, data: string | Uint8Array, numbers: number[]): Promise<Buffer> {
+    signal?.throwIfAborted();
     let abort = () => {};
+    let timer: NodeJS.Timeout | undefined;
     try {
       return await new Promise<Buffer>((resolve, reject) => {
         const id = this.#start({ resolve, reject, staysOpen: false }, type, data, numbers);
-        abort = () => {
+        const fail = (reason: unknown) => {
           this.cancel(id);
-          reject(signal.reason);
+          reject(reason);
         };
-        signal.addEventListener("abort", abort, { once: true });
+        abort = () => fail(signal?.reason);
+        onAbort(signal, abort);
+        if (timeout) timer = setTimeout(() => fail(noRoom(timeout)), Math.min(timeout, maxDelay));
       });
     } finally {
-      signal.removeEventListener("abort", abort);
+      clearTimeout(timer);
+      offAbort(signal, abort);
     }
   }
 

@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from "./abort.js";
 import { type CallOptions, checkTimeout } from "./client.js";
 import { invalid, KithError } from "./errors.js";
 import { Type } from "./frames.js";
@@ -72,7 +73,7 @@ export class Subscription implements AsyncIterableIterator<TopicMessage> {
       this.#wake();
     };
     this.#operation = session.open({ do: "subscribe", topic: pattern }, receive, (error) => this.#stop({ error }));
-    options.signal?.addEventListener("abort", this.#abort);
+    onAbort(options.signal, this.#abort);
   }
 
   /** Resolves when the node has subscribed, or the subscription was closed and gets no answer. @internal */
@@ -136,7 +137,7 @@ export class Subscription implements AsyncIterableIterator<TopicMessage> {
     if (this.#closed) return;
     this.#closed = true;
     this.#operation.cancel();
-    this.#options.signal?.removeEventListener("abort", this.#abort);
+    offAbort(this.#options.signal, this.#abort);
     this.#onClose();
     this.#wake();
   }

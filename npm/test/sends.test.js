@@ -124,3 +124,41 @@ test("kith run: a loop of awaited sends lets timers run", async (t) => {
   assert.equal(await sender.exited, 0, sender.output.err);
   assert.equal(sender.output.out, "true\n");
 });
+
+test("calls that share a signal add one listener to it", async (t) => {
+  const [receiver, sender] = await receiverAndSender(t);
+  await receiver.serve(1, { name: "sink", mode: "send" }, () => {});
+  await receiver.serve(2, { name: "echo" }, (m) => m.data);
+  const abort = new AbortController();
+  const { signal } = abort;
+  const begin = () => [
+    ...Array.from({ length: 20 }, () => sender.request("ann", 2, "", { signal, timeout: 600_000 })),
+    ...Array.from({ length: 1100 }, () => sender.send("ann", 1, "", { signal })),
+  ];
+  const first = begin();
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+  await Promise.all(first);
+  assert.equal(getEventListeners(signal, "abort").length, 0);
+  const second = begin();
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+  abort.abort();
+  await Promise.all(second.map((call) => assert.rejects(call, { name: "AbortError" })));
+  assert.equal(getEventListeners(signal, "abort").length, 0);
+});
+
+test("close does not take failures for progress", async (t) => {
+  const [receiver, sender] = await receiverAndSender(t);
+  const events = new EventEmitter();
+  const [released, stuck] = [once(events, "release"), once(events, "stuck")];
+  await receiver.serve(1, { name: "stuck", mode: "send" }, async () => {
+    events.emit("stuck");
+    await released;
+  });
+  burst(8000, 4096, (data) => sender.send("ann", 1, data).catch(() => {})); // more than the port runs at once
+  await stuck;
+  const codes = Array.from({ length: 60 }, (_, i) => sender.send("ann", 1, "", { timeout: 1 + 2000 * i }).catch((e) => e.code));
+  await sender.close();
+  events.emit("release");
+  assert.equal(await codes[0], "ETIMEDOUT");
+  assert.equal(await codes.at(-1), "ECLOSED");
+});
