@@ -102,7 +102,7 @@ func (f *file) append(lines []byte) error {
 	path := resolve(f.path)
 	switch info, err := os.Stat(path); {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := atomicfile.Create(path, lines, 0o600); !errors.Is(err, fs.ErrExist) { // logrotate may be faster
+		if err := f.create(path, lines); !errors.Is(err, fs.ErrExist) { // logrotate may be faster
 			return err
 		}
 	case err != nil:
@@ -115,6 +115,14 @@ func (f *file) append(lines []byte) error {
 		}
 	}
 	return atomicfile.Append(path, lines, 0o600)
+}
+
+// create creates the log at its resolved path. Root keeps a file to which a link has led.
+func (f *file) create(path string, lines []byte) error {
+	if path != f.path {
+		return atomicfile.CreateOwn(path, lines, 0o600)
+	}
+	return atomicfile.Create(path, lines, 0o600)
 }
 
 // resolve follows symbolic links, so that rotation does not replace one.
