@@ -300,10 +300,14 @@ func TestServe_SlowProgram(t *testing.T) {
 	l := newFake("a")
 	c := open(t, l, "")
 	started, canceled := make(chan struct{}), make(chan struct{})
+	var first sync.Once // a waiting call can reach the worker before its own cancellation
 	stop := attach(t, c, 1, 1, func(ctx context.Context, _ admin.Network, m *port.Message) ([]byte, error) {
-		close(started)
+		first.Do(func() {
+			close(started)
+			<-ctx.Done()
+			close(canceled)
+		})
 		<-ctx.Done()
-		close(canceled)
 		return nil, ctx.Err()
 	})
 	ctx, cancel := context.WithCancel(t.Context())
