@@ -189,6 +189,7 @@ func MeshTargets() []Target {
 
 // ServiceTargets returns the targets of the cases that cmd/services measures.
 func ServiceTargets() []Target {
+	const cubic = "the congestion window of the kernel's TCP, which needs seconds to grow again after the outage"
 	return []Target{
 		ratio(ServiceBurst, load.P50, kith, arpc).most(1.15),
 		ratio(ServiceEcho, load.CPU, kith, arpc).most(0.55),
@@ -204,10 +205,10 @@ func ServiceTargets() []Target {
 		afterUse(ServiceBurst, load.Rate, kith),
 		afterUse(ServiceSlow, load.Rate, kith),
 		afterUse(Stubs+"unary/64B/64", load.Rate, kithGRPC),
-		afterUse(FarOneWay, load.Bulk, kith),
-		afterUse(FarTopic, load.Bulk, kith),
-		afterUse(FarConn, load.Bulk, kith),
-		afterUse(FarReply, load.Bulk, kith),
+		afterUse(FarOneWay, load.Bulk, kith).limit(cubic),
+		afterUse(FarTopic, load.Bulk, kith).limit(cubic),
+		afterUse(FarConn, load.Bulk, kith).limit(cubic),
+		afterUse(FarReply, load.Bulk, kith).limit(cubic),
 	}
 }
 
@@ -217,12 +218,13 @@ func afterUse(name string, m load.Metric, system string) Target {
 
 func linkTargets() []Target {
 	const forward, ssh = "kith tcp", "ssh"
+	const ramp = "the round trips in which the window of a new connection grows"
 	return []Target{
 		ratio(Link+"cable", TunnelCPU, forward, ssh).most(1),
-		ratio(Link+"pool/50", load.Bulk, forward, ssh).least(0.8),
-		ratio(Link+"pool/100", load.Bulk, forward, ssh).least(0.8),
+		ratio(Link+"pool/50", load.Bulk, forward, ssh).least(0.8).limit(ramp),
+		ratio(Link+"pool/100", load.Bulk, forward, ssh).least(0.8).limit(ramp),
 		ratio(Link+"wrk/close", load.CPU, forward, ssh).most(1.3),
-		ratio(Link+"redis/1", load.CPU, forward, ssh).most(1.65),
+		ratio(Link+"redis/1", load.CPU, forward, ssh).most(1.65).limit("system calls and the wake-ups of goroutines, which one client cannot share"),
 	}
 }
 

@@ -68,7 +68,7 @@ var groups = slices.Concat(comparisons, []group{
 	usedGroup("kith", compared(report.FarOneWay), compared(report.FarTopic), compared(report.FarConn)),
 	usedGroup("kith", benchCase{
 		name: report.FarReply, kind: fetched, earlierRoundTrip: 2 * ms, roundTrip: 100 * ms,
-		callers: 1, warm: 1500 * ms, time: 3000 * ms,
+		callers: 1, warm: 1500 * ms, time: 6000 * ms,
 	}),
 })
 

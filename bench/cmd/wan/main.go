@@ -230,7 +230,7 @@ func tables(results map[string][]float64) (all []report.Table) {
 }
 
 func cell(values []float64) string {
-	m, ok := report.Median(values)
+	m, ok := report.Median(slices.Clone(values)) // byRound needs their order
 	if !ok {
 		return "-"
 	}
