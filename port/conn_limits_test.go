@@ -82,8 +82,10 @@ func TestListen_Backlog(t *testing.T) {
 }
 
 // Connections that the application has not closed count for the peer even after it has left them and
-// connected again, and so does the memory for their data.
-func TestConn_LimitsOfAPeer(t *testing.T) {
+// connected again, and so does the memory for their data. No virtual time passes, so no window is recalled as idle.
+func TestConn_LimitsOfAPeer(t *testing.T) { synctest.Test(t, testLimitsOfAPeer) }
+
+func testLimitsOfAPeer(t *testing.T) {
 	far := new(Mux)
 	ln := listen(t, far, 80)
 	var accepted []net.Conn
