@@ -132,7 +132,9 @@ func TestDocs_Output(t *testing.T) {
 		mkdir web
 		kith up -c db.json --set 'serve=[{"port": 22, "name": "ssh", "address": "unix:ssh.sock"},
 			{"port": 80, "name": "web", "files": "web"}, {"port": 5432, "name": "postgres", "address": "unix:pg.sock"}]' &
-		until kith ports | grep failing; do kith connect db 5432 </dev/null || sleep 0.1; done
+		until kith ports | grep postgres; do sleep 0.1; done
+		kith connect db 5432 </dev/null || true
+		until kith ports | grep failing; do sleep 0.1; done
 	`
 	for id, prepare := range map[string]string{
 		"docs/OPERATIONS.md#services-and-forwards": served,
