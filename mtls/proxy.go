@@ -76,16 +76,25 @@ func (n *proxyNetwork) DialContext(ctx context.Context, network, address string)
 // optionalProxyWait lets TCP repeat a lost SYN, which it does after a second (RFC 6298, section 2.1).
 const optionalProxyWait = 1500 * time.Millisecond
 
-// dialProxy leaves at least half of the time for a direct dial if the proxy is optional.
 func (n *proxyNetwork) dialProxy(ctx context.Context) (net.Conn, error) {
 	dialer := n.Dialer
-	if n.proxy.Optional {
-		dialer.Timeout = optionalProxyWait
-		if end, ok := ctx.Deadline(); ok {
-			dialer.Timeout = min(optionalProxyWait, time.Until(end)/2)
-		}
-	}
+	dialer.Timeout = proxyDialTimeout(ctx, n.proxy.Optional)
 	return dialer.DialContext(ctx, "tcp", n.proxy.Addr)
+}
+
+// proxyDialTimeout leaves at least half of the time for a direct dial if the proxy is optional. It ends before ctx in
+// any case, because a caller whose own time is up reports only a timeout, and not the proxy. 0 means no limit.
+func proxyDialTimeout(ctx context.Context, optional bool) time.Duration {
+	end, hasDeadline := ctx.Deadline()
+	switch {
+	case optional && hasDeadline:
+		return min(optionalProxyWait, time.Until(end)/2)
+	case optional:
+		return optionalProxyWait
+	case hasDeadline:
+		return time.Until(end) / 10 * 9
+	}
+	return 0
 }
 
 // tunnel closes the connection to the proxy if it fails.
