@@ -33,6 +33,9 @@ type logins struct {
 	// working is the address of the last tunnel. A pause applies to it only after its own rejection, because some
 	// proxies answer 407 for an address that a valid user must not reach.
 	working string
+	// doubted is the address of the first login while that is the only one and was rejected. For the same reason, one
+	// other address then gets an attempt: a seed often has two.
+	doubted string
 }
 
 // do calls login, unless logins are paused.
@@ -71,7 +74,8 @@ func (l *logins) countPassed() int {
 func (l *logins) paused(address string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if address != l.working && time.Now().Before(l.until) {
+	hasAttempt := address == l.working || (l.doubted != "" && address != l.doubted)
+	if !hasAttempt && time.Now().Before(l.until) {
 		return l.rejection
 	}
 	return nil
@@ -83,6 +87,7 @@ func (l *logins) record(address string, result error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	status, _ := errors.AsType[StatusError](result)
+	l.doubted = ""
 	switch {
 	case result == nil:
 		l.passed++
@@ -91,6 +96,9 @@ func (l *logins) record(address string, result error) error {
 	case status >= 500:
 		l.passed++
 	case status.rejectsLogin():
+		if l.passed == 0 && l.rejection == nil {
+			l.doubted = address
+		}
 		if address == l.working {
 			l.working = ""
 		}

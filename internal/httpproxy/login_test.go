@@ -39,8 +39,9 @@ func burst(t *testing.T, p *Proxy, delay time.Duration, answer error) int {
 func TestLogin_PausesGrowUntilOneSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := mustFind(t, "u:secret@p:1")
-		// After a success, the address of that tunnel may have an attempt of its own.
-		for _, most := range []int{1, 2} {
+		// A second address has an attempt at the start, and after a success the address of that tunnel.
+		for range 2 {
+			most := 2
 			var minutes []int
 			for minute := range 120 {
 				if n := burst(t, p, 100*time.Millisecond, StatusError(407)); n > 0 {
@@ -79,7 +80,7 @@ func TestLogin_WaitsForOneAnswerAtMost(t *testing.T) {
 
 func TestLogin_PausesOnlyForAnAccount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for setting, want := range map[string]int{"u:secret@p:1": 1, "localhost:1": 1, "[::1]:1": 1, "p:1": 20} {
+		for setting, want := range map[string]int{"u:secret@p:1": 2, "localhost:1": 2, "[::1]:1": 2, "p:1": 20} {
 			if n := burst(t, mustFind(t, setting), 0, StatusError(407)); n != want {
 				t.Errorf("%s got %d requests, want %d", setting, n, want)
 			}
@@ -90,9 +91,9 @@ func TestLogin_PausesOnlyForAnAccount(t *testing.T) {
 func TestLogin_ForbiddenAddressDoesNotPauseTheSeed(t *testing.T) {
 	p := mustFind(t, "u:secret@p:1")
 	for range 3 {
+		p.Login(t.Context(), "other:443", func() error { return StatusError(407) })
 		if err := p.Login(t.Context(), "seed:443", func() error { return nil }); err != nil {
 			t.Fatal(err)
 		}
-		p.Login(t.Context(), "other:443", func() error { return StatusError(407) })
 	}
 }
