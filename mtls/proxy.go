@@ -23,7 +23,7 @@ import (
 // contains the password.
 //
 // After the proxy has rejected a login, dials through this Network fail at once for 5, 15 and then 45 minutes, so
-// that an outdated password locks no account.
+// that an outdated password locks no account. The last address that worked, or else one other, still gets an attempt.
 func HTTPProxy(setting string) (Network, error) {
 	p, err := httpproxy.Find(setting)
 	if err != nil {
