@@ -393,7 +393,7 @@ func checkFileName(name string) error {
 		return errorf("name %q is reserved for the CA", name)
 	}
 	for i, r := range name {
-		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && (i == 0 || r != '.' && r != '-') {
+		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && (i == 0 || (r != '.' && r != '-')) {
 			return errorf("name %q: letters, digits, \".\", \"-\" and \"_\" only, the first a letter, a digit or \"_\"", name)
 		}
 	}

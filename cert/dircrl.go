@@ -23,7 +23,7 @@ func (d Dir) CRL(ca *CA) (*x509.RevocationList, error) {
 func (d Dir) newestCRL(ca *CA) (newest *x509.RevocationList, isCopy bool, err error) {
 	list, err := readCRL(ca, d.CRLPath())
 	saved, _ := readCRL(ca, d.savedCRLPath())
-	if saved == nil || list != nil && listNumber(list).Cmp(listNumber(saved)) >= 0 {
+	if saved == nil || (list != nil && listNumber(list).Cmp(listNumber(saved)) >= 0) {
 		return list, false, err
 	}
 	problem := "missing"

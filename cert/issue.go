@@ -296,7 +296,7 @@ func isHostName(h string) bool {
 			return false
 		}
 		for _, r := range label {
-			if r > unicode.MaxASCII || r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) {
+			if r > unicode.MaxASCII || (r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)) {
 				return false
 			}
 		}

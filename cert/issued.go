@@ -70,11 +70,11 @@ type holder struct {
 // length of a text comes before it.
 func (h *holder) mayHave(der []byte) bool {
 	return bytes.Contains(der, append([]byte{byte(len(h.name))}, h.name...)) ||
-		h.current != nil && bytes.Contains(der, h.current.RawSubjectPublicKeyInfo)
+		(h.current != nil && bytes.Contains(der, h.current.RawSubjectPublicKeyInfo))
 }
 
 func (h *holder) has(c *x509.Certificate) bool {
-	return Name(c) == h.name || h.current != nil && bytes.Equal(c.RawSubjectPublicKeyInfo, h.current.RawSubjectPublicKeyInfo)
+	return Name(c) == h.name || (h.current != nil && bytes.Equal(c.RawSubjectPublicKeyInfo, h.current.RawSubjectPublicKeyInfo))
 }
 
 // issuedTo returns all certificates that the nodes have received: NAME.crt, and those in issued.pem,

@@ -146,7 +146,7 @@ var oidDistributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
 // certificates a list leaves out, and nothing is concluded from a missing entry.
 func (l *List) checkExtensions(all []pkix.Extension) {
 	for _, e := range all {
-		l.unsupported = l.unsupported || e.Critical && !e.Id.Equal(oidDistributionPoint)
+		l.unsupported = l.unsupported || (e.Critical && !e.Id.Equal(oidDistributionPoint))
 	}
 }
 

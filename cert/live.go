@@ -118,7 +118,7 @@ func (l *Live) refresh(changed bool) {
 // followLocked uses the current Snapshot of the Source if that is new, or with retry in any case.
 func (l *Live) followLocked(retry bool) {
 	s := l.Source.Current()
-	if s == nil || s == l.seen && !retry {
+	if s == nil || (s == l.seen && !retry) {
 		return
 	}
 	isNew := s != l.seen

@@ -49,7 +49,7 @@ func newerFirst(a, b *List) int {
 // of the program that has set a hold release it.
 func (r *Revocations) counts(l *List, e entry) bool {
 	return e.reason != reasonHold || !slices.ContainsFunc(r.Lists, func(later *List) bool {
-		return !later.Own && (later.follows(l) || l.Own && later.head.ThisUpdate.Unix() > e.at)
+		return !later.Own && (later.follows(l) || (l.Own && later.head.ThisUpdate.Unix() > e.at))
 	})
 }
 

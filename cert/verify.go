@@ -310,7 +310,7 @@ func authorityProblems(leaf, ca *x509.Certificate, below int, anchor bool, now t
 	if reason, text := dateProblem(ca, now); reason != "" {
 		all = append(all, rejectAuthority(leaf, ca, reason, "%s", text))
 	}
-	if !ca.IsCA || !ca.BasicConstraintsValid || ca.KeyUsage != 0 && ca.KeyUsage&x509.KeyUsageCertSign == 0 {
+	if !ca.IsCA || !ca.BasicConstraintsValid || (ca.KeyUsage != 0 && ca.KeyUsage&x509.KeyUsageCertSign == 0) {
 		all = append(all, rejectAuthority(leaf, ca, NotAuthority, "may not sign certificates"))
 	}
 	if ca.BasicConstraintsValid && ca.MaxPathLen >= 0 && below > ca.MaxPathLen {

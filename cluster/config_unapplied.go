@@ -25,6 +25,6 @@ func (c *Config) unappliedKeys() (keys []string) {
 // stillUnapplied returns Unapplied without the settings whose fields the program has set.
 func (n *Node) stillUnapplied() []string {
 	return slices.DeleteFunc(slices.Clone(n.Unapplied), func(key string) bool {
-		return key == "lan" && len(n.Finders) > 0 || key == "nat" && n.NAT != nil
+		return (key == "lan" && len(n.Finders) > 0) || (key == "nat" && n.NAT != nil)
 	})
 }

@@ -433,7 +433,7 @@ func (j *joinJob) ask(ctx context.Context, needsAnswer bool) (*invite.Grant, *in
 	if len(c.Hosts) == 0 {
 		return nil, nil
 	}
-	if !needsAnswer || !j.own.Invited() && j.token == nil {
+	if !needsAnswer || (!j.own.Invited() && j.token == nil) {
 		c.Retry = isBusy
 	}
 	if !needsAnswer {

@@ -83,7 +83,7 @@ func (c *core) guestNotices() []problem.Notice {
 		return nil
 	}
 	guests := w.guests.Update(c.gossip, func(m *gossip.Member) (string, bool) { return m.Name, m.Guest && m.State != gossip.Left })
-	if enroller := c.enroller.Load(); len(guests) > 0 || enroller != nil && enroller.HasLimited(time.Now()) {
+	if enroller := c.enroller.Load(); len(guests) > 0 || (enroller != nil && enroller.HasLimited(time.Now())) {
 		return []problem.Notice{problem.Unenforced(pki.ListNames(older))}
 	}
 	return nil

@@ -111,7 +111,7 @@ func bestAddresses(all []candidate) (chosen []candidate) {
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Or(a.rank-b.rank, a.turn-b.turn, others(a)-others(b)) })
 	for _, c := range all {
-		if len(chosen) == invite.MaxAddresses || c.rank == rankLoopback && all[0].rank != rankLoopback {
+		if len(chosen) == invite.MaxAddresses || (c.rank == rankLoopback && all[0].rank != rankLoopback) {
 			break
 		}
 		if !slices.ContainsFunc(chosen, func(o candidate) bool { return o.address == c.address }) {

@@ -76,7 +76,7 @@ func (c *core) missesMemberLocked(notable []gossip.Member) (misses bool) {
 		}
 	}
 	revoked := func(m gossip.Member) bool { return m.ID == state.lost && m.Revoked }
-	return misses || !state.lost.IsZero() && !slices.ContainsFunc(c.gossip.Past(), revoked)
+	return misses || (!state.lost.IsZero() && !slices.ContainsFunc(c.gossip.Past(), revoked))
 }
 
 // CutOff is the optional method of topic.Cluster.

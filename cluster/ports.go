@@ -127,7 +127,7 @@ func (n *Node) removeHandler(number uint16, ln *listener) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h, ok := n.handlers[number]
-	if !ok || ln != nil && h.listener != ln {
+	if !ok || (ln != nil && h.listener != ln) {
 		return false
 	}
 	delete(n.handlers, number)

@@ -100,7 +100,7 @@ const (
 // Close. If a newer generation has replaced this one, that is the only problem.
 func (n *Node) Problems() []NodeProblem {
 	c := n.latest()
-	if err := n.Err(); c == nil || err != nil && !errors.Is(err, ErrSuperseded) {
+	if err := n.Err(); c == nil || (err != nil && !errors.Is(err, ErrSuperseded)) {
 		return nil
 	}
 	return exportProblems(c.findProblems())

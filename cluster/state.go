@@ -109,7 +109,7 @@ func (c *core) keepState() {
 // saveState writes the state file after a change, unless a newer generation has taken it over.
 func (c *core) saveState() {
 	k := c.state
-	if k.path == "" || c.superseded() && statefile.Peek(k.path).Generation != c.ref.Generation {
+	if k.path == "" || (c.superseded() && statefile.Peek(k.path).Generation != c.ref.Generation) {
 		return
 	}
 	next := k.last

@@ -80,7 +80,7 @@ func (g *guard) knows(r *http.Request) bool {
 		return false
 	}
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return ip.IsLoopback() || local != nil && local.AddrPort().Addr().Unmap() == ip.Unmap()
+	return ip.IsLoopback() || (local != nil && local.AddrPort().Addr().Unmap() == ip.Unmap())
 }
 
 // withHeaders adds the headers that every answer needs.

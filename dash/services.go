@@ -52,7 +52,7 @@ func (v *view) serviceList() (list []Service, more int) {
 	providers := make(map[gossip.Port][]Provider) // by name or by number
 	for i := range v.members {
 		m := &v.members[i]
-		if m.State == gossip.Left || m.State == gossip.Dead && m.Ephemeral { // they are not expected to return
+		if m.State == gossip.Left || (m.State == gossip.Dead && m.Ephemeral) { // they are not expected to return
 			continue
 		}
 		for _, p := range m.Ports {

@@ -155,7 +155,7 @@ func changedMembers(old, now []Member, measured bool) (changed []Member, gone []
 	for _, m := range now {
 		was, ok := before[m.ID]
 		delete(before, m.ID)
-		if !ok || measured && m.Measured != was.Measured || steady(m) != steady(*was) {
+		if !ok || (measured && m.Measured != was.Measured) || steady(m) != steady(*was) {
 			changed = append(changed, m)
 		}
 	}

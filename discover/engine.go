@@ -157,7 +157,7 @@ func unmap(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr()
 // NetRestrict allows.
 func permits(ours netip.Addr, restrict []netip.Prefix) func(netip.Addr) bool {
 	return func(a netip.Addr) bool {
-		if ours.Is4() && !a.Is4() || ours.Is6() && !ours.IsUnspecified() && !a.Is6() {
+		if (ours.Is4() && !a.Is4()) || (ours.Is6() && !ours.IsUnspecified() && !a.Is6()) {
 			return false
 		}
 		return len(restrict) == 0 || within(restrict, a)

@@ -94,7 +94,7 @@ func (e *JoinError) Unwrap() error { return e.Err }
 func NewJoinError(seed string, err error) *JoinError {
 	e := &JoinError{Seed: seed, Cause: NoAnswer, Err: err}
 	d, ok := errors.AsType[*p2p.DisconnectError](err)
-	e.Remote = ok && d.Remote || errors.Is(err, p2p.DiscRefused)
+	e.Remote = (ok && d.Remote) || errors.Is(err, p2p.DiscRefused)
 	reason := cert.ReasonOf(err)
 	switch {
 	case errors.Is(err, ErrSameCertificate):
@@ -157,7 +157,7 @@ func (g *Gossip) JoinErr() error {
 		if err == nil {
 			err = s.denial
 		}
-		if why := NewJoinError(host, err); first == nil || first.Cause == NoAnswer && why.Cause != NoAnswer {
+		if why := NewJoinError(host, err); first == nil || (first.Cause == NoAnswer && why.Cause != NoAnswer) {
 			first = why
 		}
 	}

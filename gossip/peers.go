@@ -156,7 +156,7 @@ func (e *engine) detach(s *session, err error) {
 // An idle, duplicate or timed-out session does not.
 func suggestsFailure(err error) bool {
 	if d, ok := errors.AsType[*p2p.DisconnectError](err); ok {
-		return d.Reason == p2p.DiscNetworkError || d.Remote && d.Reason == p2p.DiscQuitting
+		return d.Reason == p2p.DiscNetworkError || (d.Remote && d.Reason == p2p.DiscQuitting)
 	}
 	if reason, ok := errors.AsType[p2p.DiscReason](err); ok {
 		return reason == p2p.DiscNetworkError
@@ -294,7 +294,7 @@ func (l *link) clearLocked(e *engine) {
 }
 
 func (e *engine) startSenderLocked(l *link) {
-	if e.closed || l.sending || len(l.queue) == 0 && l.beat == nil && !l.needsLeaseLocked() {
+	if e.closed || l.sending || (len(l.queue) == 0 && l.beat == nil && !l.needsLeaseLocked()) {
 		return
 	}
 	l.sending = true

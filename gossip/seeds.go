@@ -141,7 +141,7 @@ func (e *engine) logSeed(s *seed) {
 // it: for each seed when the reason changes, and again every hour.
 func (e *engine) checkDeniedLocked(now time.Duration, peer node.ID, err error) (log bool) {
 	d, ok := errors.AsType[*p2p.DisconnectError](err)
-	if !ok || !d.Remote || d.Reason != p2p.DiscTooManyPeers && d.Reason != p2p.DiscIncompatibleVersion || e.m.Joined() {
+	if !ok || !d.Remote || (d.Reason != p2p.DiscTooManyPeers && d.Reason != p2p.DiscIncompatibleVersion) || e.m.Joined() {
 		return false
 	}
 	e.m.Denied(now)

@@ -74,7 +74,7 @@ func suitsRequest(md metadata.MD) bool {
 	pairs, size := 0, 0
 	for key, values := range md {
 		for _, value := range values {
-			if key == "host" || key == "connection" || !reserved(key) && !requestSyntax.allows(key, value) {
+			if key == "host" || key == "connection" || (!reserved(key) && !requestSyntax.allows(key, value)) {
 				return false
 			}
 			pairs++

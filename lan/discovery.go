@@ -352,7 +352,7 @@ func (e *engine) receiveLoop(s *socket) {
 
 func (e *engine) receive(s *socket, b []byte, from netip.AddrPort) {
 	m, err := parse(b, labelOf(e.self.ID()))
-	if err != nil || m.query == nil && len(m.announcements) == 0 || !s.link.trusts(from.Addr()) {
+	if err != nil || (m.query == nil && len(m.announcements) == 0) || !s.link.trusts(from.Addr()) {
 		return // usually from another program that uses multicast DNS
 	}
 	if m.query != nil && from.Port() != port {

@@ -26,7 +26,7 @@ func findLinks(listen netip.Addr, interfaces []string) (all []*link, err error) 
 	}
 	for _, ifi := range found {
 		if ifi.Flags&net.FlagUp == 0 || ifi.Flags&(net.FlagMulticast|net.FlagLoopback) == 0 ||
-			len(interfaces) > 0 && !slices.Contains(interfaces, ifi.Name) {
+			(len(interfaces) > 0 && !slices.Contains(interfaces, ifi.Name)) {
 			continue
 		}
 		addrs, err := ifi.Addrs()

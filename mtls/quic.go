@@ -490,14 +490,14 @@ func (t *Transport) findSocket(to, source netip.Addr, own networks) (best *socke
 	defer t.mu.Unlock()
 	for _, s := range t.sockets {
 		from := s.local.Addr()
-		suitable := from == source || from.Zone() == source.Zone() && own.contain(from, source)
+		suitable := from == source || (from.Zone() == source.Zone() && own.contain(from, source))
 		switch {
 		case from.IsUnspecified():
 			suitable = from.Is6() || to.Is4()
 		case !source.IsValid():
 			suitable = from.Is4() == to.Is4() && from.IsLoopback() == to.IsLoopback()
 		}
-		if suitable && (best == nil || s.listening && !best.listening) {
+		if suitable && (best == nil || (s.listening && !best.listening)) {
 			best = s
 		}
 	}

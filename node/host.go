@@ -142,7 +142,7 @@ func typed(r rune) rune {
 		return r - '！' + '!'
 	case r == '。' || r == '｡':
 		return '.'
-	case r >= '\u2010' && r <= '\u2015' || r == '\u2212': // hyphens, dashes and the minus sign
+	case (r >= '\u2010' && r <= '\u2015') || r == '\u2212': // hyphens, dashes and the minus sign
 		return '-'
 	case r == '\u00ad' || r == '\u200b' || r == '\u2060' || r == '\ufeff': // soft hyphen, spaces without width
 		return -1
@@ -200,7 +200,7 @@ func isName(host string) bool {
 }
 
 func isNameByte(r rune) bool {
-	return r == '-' || r == '_' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z'
+	return r == '-' || r == '_' || (r >= '0' && r <= '9') || (r >= 'a' && r <= 'z')
 }
 
 // invalidInHost reports whether r can occur in neither a name nor an address: control characters,

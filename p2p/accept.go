@@ -76,7 +76,7 @@ func (c *core) countRefusedLocked(from netip.Addr, authenticated bool, err error
 	if c.cfg.expectsStrangers() || c.closing {
 		return false
 	}
-	harmless := authenticated && isHarmless(err) || errors.Is(err, DiscSelf) || errors.Is(err, DiscRequested)
+	harmless := (authenticated && isHarmless(err)) || errors.Is(err, DiscSelf) || errors.Is(err, DiscRequested)
 	known, isKnown := errors.AsType[*RejectedError](err)
 	_, network := errors.AsType[*net.OpError](err)
 	disconnected := network || errors.Is(err, io.EOF) || errors.Is(err, DiscNetworkError) // the peer has stopped, or connected in another way
@@ -84,7 +84,7 @@ func (c *core) countRefusedLocked(from netip.Addr, authenticated bool, err error
 	if !harmless && !(unfinished && c.hasPeerAtLocked(from)) && !(isKnown && c.throttle.tolerates(known.ID, time.Now())) {
 		c.throttle.failed(from, time.Now())
 	}
-	visible := !harmless && !disconnected || errors.Is(err, DiscTooManyPeers) || errors.Is(err, DiscSuperseded)
+	visible := (!harmless && !disconnected) || errors.Is(err, DiscTooManyPeers) || errors.Is(err, DiscSuperseded)
 	return visible && c.peerLogLevel() > slog.LevelDebug
 }
 
@@ -200,7 +200,7 @@ func (c *core) victimLocked(h *handshake, perAddr map[netip.Addr]int) *handshake
 			continue
 		}
 		all = append(all, p)
-		if worst == nil || perAddr[p.from] > perAddr[worst.from] || perAddr[p.from] == perAddr[worst.from] && p.since.Before(worst.since) {
+		if worst == nil || perAddr[p.from] > perAddr[worst.from] || (perAddr[p.from] == perAddr[worst.from] && p.since.Before(worst.since)) {
 			worst = p
 		}
 		if oldest == nil || p.since.Before(oldest.since) {

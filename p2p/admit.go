@@ -48,7 +48,7 @@ func (c *conn) closed() bool {
 }
 
 // The caller of ending holds core.mu.
-func (c *conn) ending() bool { return c.closed() || c.peer != nil && c.peer.closing != nil }
+func (c *conn) ending() bool { return c.closed() || (c.peer != nil && c.peer.closing != nil) }
 
 // dialledBy returns the side that dialled; self is this node.
 func (c *conn) dialledBy(self node.ID) node.ID {
@@ -241,7 +241,7 @@ func (c *core) compare(n, old *conn, epoch uint64) error {
 	switch {
 	case old.relayed && old.stage == open && time.Since(old.peer.since) >= crossingTime:
 		return nil // the peer has noticed first that the relay has failed
-	case epoch != 0 && (first || n.inbound && old.inbound):
+	case epoch != 0 && (first || (n.inbound && old.inbound)):
 		return nil
 	case epoch == 0 && first && n.inbound && time.Since(old.claimed) < crossingTime:
 		return errCrossing

@@ -143,7 +143,7 @@ func (c *config) checkNodes() error {
 	}
 	for kind, nodes := range map[string][]*node.Node{"static": c.StaticNodes, "boot": c.BootstrapNodes} {
 		for _, n := range nodes {
-			if n == nil || n.ID.IsZero() && len(n.Hosts) == 0 {
+			if n == nil || (n.ID.IsZero() && len(n.Hosts) == 0) {
 				return fmt.Errorf("p2p: start: a %s node has neither ID nor Hosts", kind)
 			}
 		}

@@ -261,7 +261,7 @@ func (c *core) logDialFailure(n *node.Node, err error) {
 	switch {
 	case noFiles && attempts > 0:
 		log.Warn("cannot dial: too many open files; raise the limit, for example with ulimit -n", "err", err, "attempts", attempts)
-	case attempts > 1 || attempts == 1 && !n.ID.IsZero():
+	case attempts > 1 || (attempts == 1 && !n.ID.IsZero()):
 		log.Warn("cannot connect to a node", "err", err, "attempts", attempts)
 	}
 }

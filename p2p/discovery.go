@@ -46,7 +46,7 @@ type Inheritor interface {
 // searchAgain is called when a peer has disconnected. Short sessions count only if no peer is left, because
 // nodes of other networks connect and disconnect all the time.
 func (c *core) searchAgain(stayed time.Duration) {
-	if c.cfg.Policy != Fill || stayed < longSession && len(c.peers()) > 0 {
+	if c.cfg.Policy != Fill || (stayed < longSession && len(c.peers()) > 0) {
 		return
 	}
 	for _, d := range c.cfg.Discovery {
@@ -183,7 +183,7 @@ func (c *core) accepts(n *node.Node, protos []Protocol) bool {
 	}
 	rejected := false
 	for _, p := range protos {
-		if p.Accepts == nil || n.Record == nil && n.Scheme != node.V4 {
+		if p.Accepts == nil || (n.Record == nil && n.Scheme != node.V4) {
 			continue
 		}
 		if n.Record != nil && p.Accepts(n.Record) {

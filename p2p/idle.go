@@ -172,7 +172,7 @@ func leastUseful(candidates []churnCandidate, inbound bool) *Peer {
 	var least *churnCandidate
 	for i := range candidates {
 		c := &candidates[i]
-		if c.inbound == inbound && (least == nil || c.msgs < least.msgs || c.msgs == least.msgs && c.since.After(least.since)) {
+		if c.inbound == inbound && (least == nil || c.msgs < least.msgs || (c.msgs == least.msgs && c.since.After(least.since))) {
 			least = c
 		}
 	}

@@ -71,7 +71,7 @@ func (c *core) beside(n *conn) *conn {
 // current returns the connection for new work with a node, or nil.
 func (c *core) current(id node.ID) *conn {
 	d, r := c.conns[id], c.relayed[id]
-	if d == nil || r != nil && r.stage == open && !r.ending() {
+	if d == nil || (r != nil && r.stage == open && !r.ending()) {
 		return r
 	}
 	return d

@@ -214,7 +214,7 @@ func (p *resumePeer) joinSearch(lost *link) (*search, error) {
 	r := p.resumer
 	r.mu.Lock()
 	s := p.search
-	if r.waiting >= nodeWaiting || s != nil && s.conns >= peerWaiting {
+	if r.waiting >= nodeWaiting || (s != nil && s.conns >= peerWaiting) {
 		r.mu.Unlock()
 		return nil, errTooManyWaiting
 	}

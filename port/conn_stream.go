@@ -194,7 +194,7 @@ func (cs *connStream) sendEnding(e ending) {
 func (cs *connStream) sessionEnded(err error) {
 	c := cs.conn
 	c.answer(err)
-	if isFinal(err) && c.stream.Load() == cs || !cs.interrupt(err) {
+	if (isFinal(err) && c.stream.Load() == cs) || !cs.interrupt(err) {
 		c.reset(err)
 	}
 }

@@ -208,7 +208,7 @@ func (e *pipeEnd) deliverOnce() bool {
 func (e *pipeEnd) swap() (fill, more bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.ended || len(e.msgs) == 0 && !e.wantsFill {
+	if e.ended || (len(e.msgs) == 0 && !e.wantsFill) {
 		e.awake = false
 		return false, false
 	}

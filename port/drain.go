@@ -174,7 +174,7 @@ func (a *drainAck) complete(idle bool) bool {
 
 // onDrainPong returns false if the token is that of another ping.
 func (l *link) onDrainPong(token uint32) bool {
-	if !l.drainPing || token != drainToken && token != notYetToken {
+	if !l.drainPing || (token != drainToken && token != notYetToken) {
 		return false
 	}
 	l.drainPing = false

@@ -378,7 +378,7 @@ func (l *link) sendControl(f *frame) {
 	l.mu.Lock()
 	queued, err := len(l.control) > 0, l.err
 	l.mu.Unlock()
-	if err != nil || !queued && l.tryPost(f, f.body) {
+	if err != nil || (!queued && l.tryPost(f, f.body)) {
 		return
 	}
 	l.mu.Lock()

@@ -198,7 +198,7 @@ func checkHandler(number uint16, name string, mode Mode, h Handler) error {
 		return errors.New("a port of mode stream has no handler; use Listen")
 	case !mode.valid():
 		return fmt.Errorf("%v: want send, request or unreliable", mode)
-	case h == nil || isFunc && f == nil:
+	case h == nil || (isFunc && f == nil):
 		return errors.New("no handler")
 	}
 	return nil

@@ -236,7 +236,7 @@ func timeout(ctx context.Context) uint32 {
 // it.
 func (s *clientStream) postRequest(c *clientCall, index, timeout uint32, data []byte) bool {
 	l, n := s.link, len(data)
-	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&s.queue, n) {
+	if n <= smallSize || (n <= l.maxBody && l.reserveCredit(&s.queue, n)) {
 		f := frame{kind: kindRequest, id: c.id.Load(), stream: s.id, index: index, timeout: timeout}
 		ok := l.direct.TryPost(uint64(kindRequest), f.appendHead(c.head[:0]), data)
 		if n > smallSize {
@@ -460,7 +460,7 @@ func (t *clientCalls) close(err error) {
 // roomFor returns the caller's memory for a reply of n bytes, or nil if there is not enough or the
 // caller has given up.
 func (c *clientCall) roomFor(n int) []byte {
-	if st := c.state.Load(); st != clientWaiting && st != clientLeft || n > cap(c.room) {
+	if st := c.state.Load(); (st != clientWaiting && st != clientLeft) || n > cap(c.room) {
 		return nil
 	}
 	return c.room[:0]

@@ -60,7 +60,7 @@ const (
 // enqueue puts o into q, or into the queue for small messages that need no credit.
 func (l *link) enqueue(q *sendQueue, o *outMessage) {
 	l.mu.Lock()
-	if l.err != nil || q.left && o.kind == kindSend {
+	if l.err != nil || (q.left && o.kind == kindSend) {
 		l.mu.Unlock()
 		return // link.fail or clientStream.leave notifies the waiting caller
 	}
@@ -336,7 +336,7 @@ func (o *outMessage) nextFragment(maxBody int) (n, cost int) {
 		return n, n
 	case o.kind == kindSend && !o.begun:
 		return n, n + overhead
-	case o.kind == kindError || o.kind == kindAbort || o.kind == kindLeave || whole && n <= smallSize:
+	case o.kind == kindError || o.kind == kindAbort || o.kind == kindLeave || (whole && n <= smallSize):
 		return n, 0
 	}
 	return n, n

@@ -599,7 +599,7 @@ func (c *serverCall) postReply(reply []byte) {
 		return
 	}
 	l, n := c.link, len(reply)
-	if n <= smallSize || n <= l.maxBody && l.reserveCredit(&c.stream.queue, n) {
+	if n <= smallSize || (n <= l.maxBody && l.reserveCredit(&c.stream.queue, n)) {
 		c.freeSlot()
 		ok := l.tryPost(&frame{kind: kindReply, id: c.id, stream: c.stream.id}, reply)
 		if n > smallSize {

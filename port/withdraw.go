@@ -147,7 +147,7 @@ func (s *service) closeStreams(c code) {
 func (s *service) drain(ctx context.Context) error {
 	idle := func() bool { return s.unfinished() == 0 }
 	drained := func() bool {
-		return s.mux.drained(func(st *serverStream) bool { return st.svc == s }, idle) || s.mode != Send && idle()
+		return s.mux.drained(func(st *serverStream) bool { return st.svc == s }, idle) || (s.mode != Send && idle())
 	}
 	if deadline.Poll(ctx, drainPoll, drained) == nil || idle() {
 		return nil

@@ -143,7 +143,7 @@ func (p *pool) pushDatagram(s *service, d inDatagram) {
 // scheduleLocked makes s ready if it has work that may start.
 func (p *pool) scheduleLocked(s *service) {
 	switch {
-	case p.closed || s.inReady || s.queue.Len() == 0 && s.datagrams.Len() == 0:
+	case p.closed || s.inReady || (s.queue.Len() == 0 && s.datagrams.Len() == 0):
 	case s.canStart() && p.mayUseLocked(s):
 		s.inReady = true
 		p.ready.Push(s)
@@ -209,7 +209,7 @@ func (p *pool) next(j *job, park chan struct{}) bool {
 		}
 		p.doneLocked(j, now)
 	}
-	for p.waking && now-p.wokenAt > lateAfter || !p.takeLocked(j, now) {
+	for (p.waking && now-p.wokenAt > lateAfter) || !p.takeLocked(j, now) {
 		if p.closed || p.links == 0 || len(p.idle) >= maxIdle {
 			p.workers--
 			p.mu.Unlock()

@@ -38,7 +38,7 @@ func (f *inFlight) acked(n int, now time.Time, rtt time.Duration) bool {
 	}
 	f.size -= n
 	trips, steady := f.rate.add(n, now, rtt)
-	if trips > f.more || steady && f.full { // else the circuits were slower than the link
+	if trips > f.more || (steady && f.full) { // else the circuits were slower than the link
 		f.more = trips
 	}
 	if steady {

@@ -68,7 +68,7 @@ func (g *leg) wake() {
 
 const atEnd = 1<<kindFinish | 1<<kindEnd // these follow the data
 
-func (g *leg) hasControl() bool { return g.due&^atEnd != 0 || g.due != 0 && g.out.size == 0 }
+func (g *leg) hasControl() bool { return g.due&^atEnd != 0 || (g.due != 0 && g.out.size == 0) }
 
 func (g *leg) hasData() bool { return g.out.size > g.held && g.credit > 0 }
 

@@ -165,7 +165,7 @@ func decodeUint[T uint | uint8 | uint16 | uint32 | uint64](b []byte, p unsafe.Po
 
 func decodeBool(b []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	x, rest, err := SplitUint(b)
-	if err == nil && x > 1 || err == ErrOverflow {
+	if (err == nil && x > 1) || err == ErrOverflow {
 		err = ErrBool
 	}
 	if err != nil {
@@ -286,7 +286,7 @@ func decodeNull(t reflect.Type, elem *decPlan, empty byte) decodeFunc {
 	decode := decodePointer(t, elem)
 	return func(b []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		switch {
-		case len(b) == 0 || b[0] != emptyString && b[0] != emptyList:
+		case len(b) == 0 || (b[0] != emptyString && b[0] != emptyList):
 			return decode(b, p, depth)
 		case b[0] == empty:
 			*(*unsafe.Pointer)(p) = nil

@@ -38,7 +38,7 @@ func hasDecodeRLP(t reflect.Type) bool {
 
 // isRaw reports whether t is Raw or the rlp.RawValue of go-ethereum.
 func isRaw(t reflect.Type) bool {
-	return t == rawType || isNamed(t, "rlp", "RawValue") && t.Kind() == reflect.Slice && isBytes(t)
+	return t == rawType || (isNamed(t, "rlp", "RawValue") && t.Kind() == reflect.Slice && isBytes(t))
 }
 
 // isUint256 reports whether t is uint256.Int. It has no DecodeRLP, because go-ethereum knows the type.
@@ -60,7 +60,7 @@ func callEncodeRLP(v any, dst []byte) ([]byte, error) {
 }
 
 func hasGethDecoding(t reflect.Type) bool {
-	return hasDecodeRLP(t) || isUint256(t) || isBytes(t) && hasDecodeRLP(t.Elem())
+	return hasDecodeRLP(t) || isUint256(t) || (isBytes(t) && hasDecodeRLP(t.Elem()))
 }
 
 // geth makes the plan of a type for which hasGethDecoding is true.

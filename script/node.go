@@ -270,7 +270,7 @@ var eventNames = []string{"member", "leave", "joined", "left", "suspect", "clear
 // forwardEvents emits the cluster's events. A slow script misses the oldest ones.
 func (r *runner) forwardEvents(in *instance, events iter.Seq[gossip.Event]) {
 	for ev := range events {
-		if ev.ID == in.node.ID().ID || ev.Kind == gossip.Suspected && ev.Again {
+		if ev.ID == in.node.ID().ID || (ev.Kind == gossip.Suspected && ev.Again) {
 			continue // the node's own end is the close event, and a repeated suspicion is not new
 		}
 		now, _ := in.node.Member(ev.ID)

@@ -189,7 +189,7 @@ func (c *call) expired(now time.Time) error {
 // fail finishes a running call with err and, if queued is set, also a queued one.
 func (c *call) fail(err error, queued bool) {
 	ref := c.ref()
-	if ref.transition(phaseRunning, phaseAnswering) || queued && ref.transition(phaseQueued, phaseAnswering) {
+	if ref.transition(phaseRunning, phaseAnswering) || (queued && ref.transition(phaseQueued, phaseAnswering)) {
 		ref.finish(nil, err)
 	}
 }

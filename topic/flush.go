@@ -150,7 +150,7 @@ func (s *stream) probe() {
 func (m *machine) isSettled(target flushTarget) bool {
 	s := target.stream
 	settled := func(o *sendStream) bool { return o.isSettled(target.position) }
-	return s.retired || !m.lacksUnknown(target) && isEmpty(m.lacking(s, target.at, settled))
+	return s.retired || (!m.lacksUnknown(target) && isEmpty(m.lacking(s, target.at, settled)))
 }
 
 // lacksUnknown reports whether a target needs the acknowledgement of a node that this one cannot name.
@@ -158,7 +158,7 @@ func (m *machine) lacksUnknown(target flushTarget) bool {
 	if m.open {
 		return target.stream.acked < target.position
 	}
-	return !m.joined || m.isCutOff() && min(target.at, target.stream.last) >= m.cutOffAt
+	return !m.joined || (m.isCutOff() && min(target.at, target.stream.last) >= m.cutOffAt)
 }
 
 // lacking yields the living members that may subscribe to a stream and have no sendStream for which ok is true.
@@ -171,11 +171,11 @@ func (m *machine) lacking(s *stream, since time.Duration, ok func(*sendStream) b
 			lacks := living && p.confirmedAt <= since && p.hasRoot(root)
 			for _, l := range p.links {
 				o := l.sendStream(s)
-				if o == nil && l.isSynced() || o != nil && ok(o) {
+				if (o == nil && l.isSynced()) || (o != nil && ok(o)) {
 					lacks = false
 					break
 				}
-				lacks = lacks || o != nil && (living || !p.listed) // a session can precede the record
+				lacks = lacks || (o != nil && (living || !p.listed)) // a session can precede the record
 			}
 			if lacks && !yield(p) {
 				return

@@ -305,7 +305,7 @@ func (m *machine) expire(s *stream, now time.Duration) {
 	for _, c := range s.readers {
 		needed = min(needed, c.index)
 	}
-	for s.base < needed && (!m.open && !s.own || m.isPast(s, s.entries[0].last+retention, now)) {
+	for s.base < needed && ((!m.open && !s.own) || m.isPast(s, s.entries[0].last+retention, now)) {
 		m.drop(s, now)
 	}
 }

@@ -49,7 +49,7 @@ func announcedRoot(pattern string) string {
 
 func matches(pattern, name string) bool {
 	prefix, wild := strings.CutSuffix(pattern, "*")
-	return name == pattern || wild && strings.HasPrefix(name, prefix)
+	return name == pattern || (wild && strings.HasPrefix(name, prefix))
 }
 
 // A patternMap finds the patterns that match a topic in a time that does not depend on their number.
@@ -83,7 +83,7 @@ func (p *patternMap[T]) remove(pattern string) {
 // matching yields the values of the patterns that match topic, the longest first.
 func (p *patternMap[T]) matching(topic string) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		if v, ok := p.values[topic]; ok && !yield(v) || p.wildcards == 0 {
+		if v, ok := p.values[topic]; (ok && !yield(v)) || p.wildcards == 0 {
 			return
 		}
 		var buf [MaxTopic + 1]byte

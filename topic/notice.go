@@ -42,7 +42,7 @@ func (m *machine) missedByUnknown() (a absence) {
 
 // notify sends the notices of l.reported for a pattern.
 func (m *machine) notify(l *link, pattern string, now time.Duration) {
-	if l.reported.streams == 0 || !isWildcard(pattern) && m.hasWholeStream(pattern) {
+	if l.reported.streams == 0 || (!isWildcard(pattern) && m.hasWholeStream(pattern)) {
 		return
 	}
 	for root, r := range m.retired {

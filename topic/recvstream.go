@@ -318,7 +318,7 @@ func (m *machine) expects(in *recvStream, b *batch, now time.Duration) bool {
 	if s == nil || in.denied || now < s.mutedUntil {
 		return false
 	}
-	if b.first == cmp.Or(s.next, in.from) || b.first > s.next && in.following && in.started {
+	if b.first == cmp.Or(s.next, in.from) || (b.first > s.next && in.following && in.started) {
 		return true
 	}
 	if b.first < s.next {

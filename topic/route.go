@@ -127,11 +127,11 @@ func (s *stream) announced(now time.Duration) uint64 {
 // tell sends a have if the neighbour may be behind, and reports whether it did.
 func (m *machine) tell(l *link, s *stream, now time.Duration) bool {
 	o := l.sendStream(s)
-	if len(s.entries) == 0 || o != nil && (o.isFollowed() || o.declined) || !l.isSubscribed(s) || l.peer.ref.ID == s.origin.ID {
+	if len(s.entries) == 0 || (o != nil && (o.isFollowed() || o.declined)) || !l.isSubscribed(s) || l.peer.ref.ID == s.origin.ID {
 		return false
 	}
 	position := s.announced(now)
-	if position <= s.began || o != nil && o.told >= position {
+	if position <= s.began || (o != nil && o.told >= position) {
 		return false
 	}
 	if in := s.recvStreamOn(l); in != nil && (in.following || in.next >= position) {
@@ -184,7 +184,7 @@ func (m *machine) choose(s *stream, now time.Duration) {
 func (s *stream) candidate(now time.Duration) (best *recvStream, bestAt time.Duration) {
 	for _, in := range s.recvStreams {
 		position := in.position()
-		if in.following || in.next == 0 || in.next < position || in.next == position && len(s.sources) > 0 {
+		if in.following || in.next == 0 || in.next < position || (in.next == position && len(s.sources) > 0) {
 			continue
 		}
 		if in.lead <= position {
@@ -224,12 +224,12 @@ func (m *machine) dismiss(in *recvStream, now time.Duration) {
 func (m *machine) admit(in *recvStream, b *batch, now time.Duration) bool {
 	s := in.stream
 	in.next = max(in.next, b.end())
-	jumps := b.first != s.next && (s.next != 0 || b.first != in.from && b.first != 1)
+	jumps := b.first != s.next && (s.next != 0 || (b.first != in.from && b.first != 1))
 	switch {
 	case m.born.Add(now).Sub(b.signedAt()).Abs() > maxSkew:
 		m.warn("a batch is ignored, because its time is more than 10 minutes from this node's clock", s.publisher, s.name)
 		in.ignoredBefore = now + penalty
-	case !jumps || s.jumpAt != 0 && now >= s.jumpAt:
+	case !jumps || (s.jumpAt != 0 && now >= s.jumpAt):
 		return true
 	case !slices.ContainsFunc(m.links, func(l *link) bool { return l != in.link && (l.isSubscribed(s) || l.peer.ref.ID == s.origin.ID) }):
 		return true

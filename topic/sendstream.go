@@ -64,7 +64,7 @@ func (m *machine) onWant(l *link, pattern string, now time.Duration) error {
 	if l.wants.has(pattern) {
 		return nil
 	}
-	if len(l.wants.values) >= MaxPatterns || m.open && isWildcard(pattern) {
+	if len(l.wants.values) >= MaxPatterns || (m.open && isWildcard(pattern)) {
 		return violation("more than %d patterns, or a * in an open network", MaxPatterns)
 	}
 	l.wants.set(pattern, pattern)
@@ -261,7 +261,7 @@ func (m *machine) outputBatches(o *sendStream, out *output, now time.Duration) {
 			s.topic.count(func(c *Counters) { c.Sent.add(b.count, b.data) })
 		}
 	}
-	if done := o.index == s.endIndex(); done && ending || !done && o.credit > 0 {
+	if done := o.index == s.endIndex(); (done && ending) || (!done && o.credit > 0) {
 		o.schedule()
 	}
 }

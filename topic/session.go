@@ -155,7 +155,7 @@ func (h *Hub) receiveBatch(l *link, r *record) error {
 	h.mu.Lock()
 	now := h.now()
 	in := h.m.screen(l, r.stream, b, now)
-	if in == nil || !signed && !h.mustSift(b) {
+	if in == nil || (!signed && !h.mustSift(b)) {
 		if in != nil {
 			h.m.accept(in, b, nil, now)
 		}

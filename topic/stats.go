@@ -157,7 +157,7 @@ func (m *machine) topic(name string, now time.Duration) *topicState {
 		return t
 	}
 	root := rootOf(name)
-	if isWildcard(root) || m.totals[root] == nil && len(m.totals) >= MaxRoots {
+	if isWildcard(root) || (m.totals[root] == nil && len(m.totals) >= MaxRoots) {
 		root = "*"
 	}
 	if m.totals[root] == nil {

@@ -72,7 +72,7 @@ func (c *caller) once(ctx context.Context, client Client, whole bool) error {
 	}
 	n := len(c.payload)
 	same := len(reply) == n && bytes.Equal(reply[:16], c.payload[:16]) && bytes.Equal(reply[n-16:], c.payload[n-16:])
-	if !same || whole && !bytes.Equal(reply, c.payload) {
+	if !same || (whole && !bytes.Equal(reply, c.payload)) {
 		return fmt.Errorf("load: reply of %d bytes to request %d of %d bytes is wrong reply", len(reply), c.count, n)
 	}
 	return nil

@@ -40,7 +40,7 @@ func (p Plan) Run(ctx context.Context) []Result {
 			for i := range p.Runners {
 				r := p.Runners[(i+round)%len(p.Runners)] // another system is first in each round
 				id := c.Name() + " " + r.Name()
-				if ctx.Err() != nil || unsupported[id] || p.Only != nil && !p.Only.MatchString(id) {
+				if ctx.Err() != nil || unsupported[id] || (p.Only != nil && !p.Only.MatchString(id)) {
 					continue
 				}
 				values, err := r.Measure(ctx, c, p.Span)

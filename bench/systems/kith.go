@@ -45,13 +45,13 @@ func (s kithSystem) Does(c load.Case) bool {
 	switch {
 	case s.reuse:
 		large := c.Size >= 64<<10
-		return c.Kind == load.OneWay || c.Kind == load.Mixed || c.Kind == load.Echo && (c.Callers == 64 || large) && !c.TwoProcesses
+		return c.Kind == load.OneWay || c.Kind == load.Mixed || (c.Kind == load.Echo && (c.Callers == 64 || large) && !c.TwoProcesses)
 	case !s.quic:
 		return true
 	case c.Kind != load.Echo || c.TwoProcesses:
 		return false
 	}
-	return c.Size == 64 && (c.Callers == 1 || c.Callers == 64) || c.Size == 1<<10 && c.Callers == 64
+	return (c.Size == 64 && (c.Callers == 1 || c.Callers == 64)) || (c.Size == 1<<10 && c.Callers == 64)
 }
 
 const (

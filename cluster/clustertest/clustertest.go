@@ -182,7 +182,7 @@ func (c *Cluster) disagreement() error {
 			m, _ := n.Member(ref.ID)
 			absent := m.State != gossip.Alive && m.State != gossip.Suspect
 			current := m.State == gossip.Alive && m.Ref() == ref && slices.EqualFunc(m.Ports, ports, samePort)
-			if ended && !absent || !ended && !current {
+			if (ended && !absent) || (!ended && !current) {
 				return fmt.Errorf("%s lists %s as %v in generation %d with the ports %v", n.Name, name, m.State, m.Generation, m.Ports)
 			}
 		}

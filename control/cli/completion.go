@@ -151,7 +151,7 @@ func (c *completer) complete(words []string) []candidate {
 			if flag = c.flag(name); flag != nil && hasValue {
 				c.setNode(flag, value)
 			}
-			if hasValue || flag != nil && flag.IsBool() {
+			if hasValue || (flag != nil && flag.IsBool()) {
 				flag = nil
 			}
 		case c.child(word) != nil:
@@ -201,7 +201,7 @@ func (c *completer) child(name string) *kong.Node {
 func (c *completer) flag(name string) *kong.Flag {
 	for _, group := range c.at.AllFlags(true) {
 		for _, f := range group {
-			if name == "--"+f.Name || f.Short != 0 && name == "-"+string(f.Short) {
+			if name == "--"+f.Name || (f.Short != 0 && name == "-"+string(f.Short)) {
 				return f
 			}
 		}

@@ -139,7 +139,7 @@ func newLayer(name, key, text string) cluster.Layer {
 // listJSON splits a text at white space and commas. In a node kith://ID@HOST,HOST commas belong to it.
 func listJSON(text string) string {
 	isNode := strings.Contains(text, "kith://")
-	list := strings.FieldsFunc(text, func(r rune) bool { return r == ',' && !isNode || unicode.IsSpace(r) })
+	list := strings.FieldsFunc(text, func(r rune) bool { return (r == ',' && !isNode) || unicode.IsSpace(r) })
 	quoted, _ := json.Marshal(list) // never fails for texts
 	return string(quoted)
 }
@@ -286,7 +286,7 @@ func (c *configShowCmd) Run(a *app) error {
 		Keys   []keyValue `json:"keys"`
 	}{Schema: schema}
 	for _, k := range cluster.Keys() {
-		if k.Open && conf.Open == nil || !k.Open && k.Name != "admin" && !conf.InCluster() {
+		if (k.Open && conf.Open == nil) || (!k.Open && k.Name != "admin" && !conf.InCluster()) {
 			continue // the node is not in that network
 		}
 		value := json.RawMessage(cmp.Or(withoutSecrets(k.Name, conf.Text(k.Name)), "null"))
@@ -371,7 +371,7 @@ func (c *configExplainCmd) Run(a *app) error {
 	}
 	wholeSection := slices.Contains(c.Keys, "open")
 	for _, k := range cluster.Keys() {
-		if len(c.Keys) == 0 || slices.Contains(c.Keys, k.Name) || k.Open && wholeSection {
+		if len(c.Keys) == 0 || slices.Contains(c.Keys, k.Name) || (k.Open && wholeSection) {
 			doc.Keys = append(doc.Keys, newKeyDoc(&k))
 		}
 	}

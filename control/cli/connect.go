@@ -92,7 +92,7 @@ func (c *connectCmd) exchange(a *app, to admin.Target, stream *tunnel.Stream) er
 	go func() { received <- receiveOutput(a, stream) }()
 	var failed error
 	interactive := isTerminalInput(a.stdin)
-	for sending, receiving := true, true; receiving || sending && !interactive; {
+	for sending, receiving := true, true; receiving || (sending && !interactive); {
 		var err error
 		select {
 		case <-a.ctx.Done():

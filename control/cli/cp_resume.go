@@ -76,7 +76,7 @@ func (r *retryState) copy(ctx context.Context, c *files.Copy) error {
 		}
 		left := limit - time.Since(since)
 		// The node's timer starts a moment before its notice arrives.
-		if left <= 0 || left < retryPause && time.Since(interrupted) > left {
+		if left <= 0 || (left < retryPause && time.Since(interrupted) > left) {
 			return fmt.Errorf("gave up after %s: %w", formatDuration(limit), err)
 		}
 		if advanced && c.Began() {

@@ -48,7 +48,7 @@ func (leaveCmd) Run(a *app, client *admin.Client) error {
 func awaitExit(a *app, client *admin.Client, left admin.Status) error {
 	for end := time.Now().Add(12 * time.Second); time.Now().Before(end); {
 		now, err := client.Status(a.ctx)
-		if exit.CodeOf(err) == exit.NoNode || err == nil && now.PID != left.PID {
+		if exit.CodeOf(err) == exit.NoNode || (err == nil && now.PID != left.PID) {
 			return nil
 		}
 		if !deadline.Sleep(a.ctx, 20*time.Millisecond) {

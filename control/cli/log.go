@@ -143,8 +143,8 @@ func (c *logCmd) locate(a *app) (string, error) {
 
 func (c *logCmd) selects(e *accesslog.Entry) bool {
 	isMember := c.Member == "" || c.Member == e.ID || wildcard.Match(strings.ToLower(c.Member), strings.ToLower(e.Member))
-	isPort := c.Port == "" || c.number != 0 && c.number == e.Port || strings.EqualFold(c.Port, "@"+e.Service)
-	return !e.Time.Before(c.from) && (isMember && isPort || e.Event == accesslog.Lost)
+	isPort := c.Port == "" || (c.number != 0 && c.number == e.Port) || strings.EqualFold(c.Port, "@"+e.Service)
+	return !e.Time.Before(c.from) && ((isMember && isPort) || e.Event == accesslog.Lost)
 }
 
 func accessLine(e *accesslog.Entry, wide bool) string {

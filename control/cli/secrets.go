@@ -16,9 +16,9 @@ import (
 // checkPath rejects the contents of a file as the value of a flag or argument for a path. A path that
 // is to be created may consist of 64 hexadecimal digits, unless it is that of a key.
 func checkPath(v *kong.Value, text string) error {
-	isFile := v.Tag.PlaceHolder == "FILE" && v.Name != "out" || v.Flag == nil && v.Name == "file"
+	isFile := (v.Tag.PlaceHolder == "FILE" && v.Name != "out") || (v.Flag == nil && v.Name == "file")
 	isPath := v.Tag.PlaceHolder == "FILE" || v.Tag.PlaceHolder == "DIR" || v.Tag.PlaceHolder == "PATH"
-	if isFile && secret.IsKey(text) || isPath && secret.HasKey(text) {
+	if (isFile && secret.IsKey(text)) || (isPath && secret.HasKey(text)) {
 		return secret.ErrKey
 	}
 	if (isFile || isPath) && secret.HasInvitation(text) {
@@ -31,7 +31,7 @@ func checkPath(v *kong.Value, text string) error {
 func hidePassphrase(err error, args []string) error {
 	for i, arg := range args {
 		name, _, hasValue := strings.Cut(arg, "=")
-		hasValue = hasValue || i+1 < len(args) && !strings.HasPrefix(args[i+1], "-")
+		hasValue = hasValue || (i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"))
 		if hasValue && (name == "--passphrase" || name == "--new-passphrase") {
 			return errors.New(name + " takes no passphrase, because other users can see a command line; " + name + "-file names a file with it")
 		}

@@ -80,7 +80,7 @@ func (p *simulation) updateNetwork() {
 }
 
 func (f *fault) affects(a, b *member) bool {
-	return f.Way != In && f.who[a.Index] && f.isOther(b) || f.Way != Out && f.who[b.Index] && f.isOther(a)
+	return (f.Way != In && f.who[a.Index] && f.isOther(b)) || (f.Way != Out && f.who[b.Index] && f.isOther(a))
 }
 
 func (f *fault) isOther(x *member) bool {
@@ -94,7 +94,7 @@ func (p *simulation) isLost(f *fault, a, b *member) bool {
 	if f.Do == Lose {
 		return f.affects(a, b) && p.net.Rand.Float64() < f.Loss
 	}
-	return p.isBad(f, a) && p.net.Rand.Float64() < f.Loss || p.isBad(f, b) && p.net.Rand.Float64() < f.Loss
+	return (p.isBad(f, a) && p.net.Rand.Float64() < f.Loss) || (p.isBad(f, b) && p.net.Rand.Float64() < f.Loss)
 }
 
 // A link is good or bad until the given time.
@@ -140,7 +140,7 @@ func (p *simulation) isExcused(x, y *member) bool {
 		}
 		switch f.Do {
 		case Cut:
-			if f.who[x.Index] && f.isOther(y) || f.who[y.Index] && f.isOther(x) {
+			if (f.who[x.Index] && f.isOther(y)) || (f.who[y.Index] && f.isOther(x)) {
 				return true
 			}
 		case Lose:
@@ -155,7 +155,7 @@ func (p *simulation) isExcused(x, y *member) bool {
 // lacksRelay reports whether x and y can connect only through a relay, or x is one, and none has been
 // running for long enough: a relay that has just started learns what the others believe.
 func (p *simulation) lacksRelay(x, y *member) bool {
-	if p.Relays == 0 || x.Index >= p.Relays && (y.Index < p.Relays || p.isDirect(x, y)) {
+	if p.Relays == 0 || (x.Index >= p.Relays && (y.Index < p.Relays || p.isDirect(x, y))) {
 		return false
 	}
 	return !slices.ContainsFunc(p.net.Nodes[:p.Relays], func(r *member) bool {

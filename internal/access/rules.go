@@ -94,7 +94,7 @@ func (r *Rules) isOverridden(p Port) bool {
 func (r *Rules) eachList(p Port, f func(o origin, number uint16, names []string)) {
 	l := p.Listener
 	overridden := r.isOverridden(p)
-	if overridden || l != nil && !l.override {
+	if overridden || (l != nil && !l.override) {
 		f(byListener, p.Number, l.names)
 	}
 	names, hasNumber := r.Ports[p.Number]

@@ -26,7 +26,7 @@ var ErrUDP = errors.New("must be a TCP address, because UDP is not supported; fo
 // IsUDP reports whether an address asks for UDP as other programs write it: udp:53 or 53/udp.
 func IsUDP(address string) bool {
 	address = strings.ToLower(address)
-	return strings.HasPrefix(address, "udp:") || strings.HasSuffix(address, "/udp") && !strings.HasPrefix(address, UnixPrefix)
+	return strings.HasPrefix(address, "udp:") || (strings.HasSuffix(address, "/udp") && !strings.HasPrefix(address, UnixPrefix))
 }
 
 // RejectPath keeps a path, a URL or the name of a protocol from being taken for a host name.

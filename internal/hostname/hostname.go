@@ -40,7 +40,7 @@ func Parse(text string) (Host, error) {
 	if !ok {
 		name, h.Localhost = cutSuffix(whole, ".localhost")
 	}
-	if !ok && !h.Localhost || !valid(whole) {
+	if (!ok && !h.Localhost) || !valid(whole) {
 		return outside("")
 	}
 	if first, rest, ok := strings.Cut(name, "."); ok && h.Localhost && strings.Trim(first, "0123456789") == "" {

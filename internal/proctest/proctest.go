@@ -63,7 +63,7 @@ func isolate() error {
 	errs := []error{os.Chmod(root, 0o711)} // a test may run a server as another user
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(name, "KITH_") && !slices.Contains(testVariables, name) || slices.Contains(userVariables, name) {
+		if (strings.HasPrefix(name, "KITH_") && !slices.Contains(testVariables, name)) || slices.Contains(userVariables, name) {
 			errs = append(errs, os.Unsetenv(name))
 		}
 	}

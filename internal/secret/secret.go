@@ -46,7 +46,7 @@ func KeyPath(path string) string {
 // Path returns the path of a file with a passphrase for a message. It is Hidden unless the file or
 // the directory that it names exists, or it ends with ".txt".
 func Path(path string) string {
-	if exists(path) || (inDirectory(path) || filepath.Ext(path) == ".txt") && !IsKey(path) {
+	if exists(path) || ((inDirectory(path) || filepath.Ext(path) == ".txt") && !IsKey(path)) {
 		return path
 	}
 	return Hidden
@@ -125,7 +125,7 @@ func hasWord(text string) bool {
 }
 
 func isBase64(c byte) bool {
-	return 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9' || c == '+' || c == '/' || c == '='
+	return ('a' <= c|0x20 && c|0x20 <= 'z') || ('0' <= c && c <= '9') || c == '+' || c == '/' || c == '='
 }
 
 // starts are the beginnings in base64 of PEM, as Kubernetes keeps it, and of the DER of keys: ed25519,

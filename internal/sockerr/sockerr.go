@@ -44,7 +44,7 @@ var win32 = []alias{
 
 // Is is like errors.Is, but also finds the errors that Windows has in place of target.
 func Is(err, target error) bool {
-	return errors.Is(err, target) || hasAlias(winsock, err, target) || runtime.GOOS == "windows" && hasAlias(win32, err, target)
+	return errors.Is(err, target) || hasAlias(winsock, err, target) || (runtime.GOOS == "windows" && hasAlias(win32, err, target))
 }
 
 func hasAlias(aliases []alias, err, target error) bool {

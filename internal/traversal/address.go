@@ -226,7 +226,7 @@ func (o *observedAddrs) setSource(local, source netip.Addr) {
 	for _, ob := range o.all {
 		if ob.local == local {
 			ob.source = source
-			ob.doubted = ob.doubted || source.IsValid() && source != local
+			ob.doubted = ob.doubted || (source.IsValid() && source != local)
 		}
 	}
 }

@@ -128,7 +128,7 @@ func localNetwork(a netip.Addr) netip.Prefix {
 // sameNetwork reports whether two addresses are in the same network of the usual size, or both on this
 // machine.
 func sameNetwork(a, b netip.Addr) bool {
-	return localNetwork(a) == localNetwork(b) || a.IsLoopback() && b.IsLoopback()
+	return localNetwork(a) == localNetwork(b) || (a.IsLoopback() && b.IsLoopback())
 }
 
 // shareFamily reports whether both lists have an IPv4 or both an IPv6 address. An empty list and names
@@ -144,5 +144,5 @@ func shareFamily(a, b []string) bool {
 	}
 	a4, a6 := families(a)
 	b4, b6 := families(b)
-	return a4 && b4 || a6 && b6
+	return (a4 && b4) || (a6 && b6)
 }

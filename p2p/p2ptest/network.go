@@ -232,7 +232,7 @@ func (n *Network) lookUp(from *host, hostport string) ([]netip.AddrPort, error) 
 		switch h := n.hosts[name]; {
 		case h != nil:
 			addr = h.addr
-		case name == "localhost" || err == nil && addr.IsLoopback():
+		case name == "localhost" || (err == nil && addr.IsLoopback()):
 			addr = from.addr
 		case err != nil:
 			continue

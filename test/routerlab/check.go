@@ -289,7 +289,7 @@ func (l *lab) checkEvents(stopped ...*member) {
 			}
 			must(d.Decode(&e))
 			lives := !slices.ContainsFunc(stopped, func(s *member) bool { return s.name == e.Name })
-			if lives && (e.Kind == "dead" || e.Kind == "suspect" && e.Time.After(l.stable)) {
+			if lives && (e.Kind == "dead" || (e.Kind == "suspect" && e.Time.After(l.stable))) {
 				l.fail("%s: %s %s", m.name, e.Time.Format("15:04:05.0"), e.Text)
 			}
 		}

@@ -184,7 +184,7 @@ func expected(a, b *site) path {
 		return relayed
 	case a.router == nil || b.router == nil:
 		return direct
-	case a.router.relay || b.router.relay || a.carrier && b.carrier:
+	case a.router.relay || b.router.relay || (a.carrier && b.carrier):
 		return relayed
 	case several(a) || several(b):
 		return either // only one of them keeps its port in the router

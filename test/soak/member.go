@@ -155,7 +155,7 @@ func (s *soak) launch(g *generation) error {
 	go func() {
 		defer close(g.exited)
 		_ = cmd.Wait() // ProcessState has the result; a signal is the exit code -1
-		if !g.retired.Load() || cmd.ProcessState.ExitCode() > 0 && s.ctx.Err() == nil {
+		if !g.retired.Load() || (cmd.ProcessState.ExitCode() > 0 && s.ctx.Err() == nil) {
 			s.fail("%v has exited unexpectedly: %v", g, cmd.ProcessState)
 		}
 	}()

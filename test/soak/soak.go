@@ -146,7 +146,7 @@ func stalled(members []*member, progress map[flow]uint64, round uint64) (flows [
 	for _, kind := range []string{longConnections, shortConnections, requests, topics, jobs} {
 		for _, from := range members {
 			for _, to := range members {
-				exists := from != to && (kind != jobs || from.permanent && to.permanent)
+				exists := from != to && (kind != jobs || (from.permanent && to.permanent))
 				if f := (flow{kind, from.name, to.name}); exists && progress[f] < round {
 					flows = append(flows, f)
 				}

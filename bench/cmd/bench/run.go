@@ -76,7 +76,7 @@ func (s *settings) wants(child child) bool {
 func (s *settings) weigh(ctx context.Context) []report.Result {
 	var all []report.Result
 	for _, p := range weight.Programs() {
-		if ctx.Err() != nil || s.only != nil && !s.only.MatchString(weight.Case+" "+p.Name) {
+		if ctx.Err() != nil || (s.only != nil && !s.only.MatchString(weight.Case+" "+p.Name)) {
 			continue
 		}
 		values, err := weight.Weigh(ctx, ".", p)

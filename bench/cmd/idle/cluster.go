@@ -62,7 +62,7 @@ func (p *plan) run() (cost, error) {
 	}
 	for i := range pids {
 		// memberlist can report a false death while 100 processes start. Kith must not.
-		if later[i] > earlier[i] || later[i] > 0 && p.System != hashicorp {
+		if later[i] > earlier[i] || (later[i] > 0 && p.System != hashicorp) {
 			return cost{}, fmt.Errorf("the cluster was not idle: see the log of %s", name(i))
 		}
 	}

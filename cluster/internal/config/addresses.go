@@ -92,7 +92,7 @@ func hostsOf(seeds []string) (hosts []string) {
 func isLocal(hostport string) bool {
 	host, _, _ := net.SplitHostPort(hostport)
 	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsLoopback() || strings.TrimSuffix(host, ".") == "localhost"
+	return (err == nil && ip.IsLoopback()) || strings.TrimSuffix(host, ".") == "localhost"
 }
 
 func (r *reader) checkNAT(key string, nat *string) {

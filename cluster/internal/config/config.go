@@ -108,7 +108,7 @@ func (c *Config) Text(key string) string {
 	}
 	k := lookup(key)
 	switch {
-	case k == nil || k.Open && c.Open == nil:
+	case k == nil || (k.Open && c.Open == nil):
 		return ""
 	case key == "profile":
 		return fmt.Sprintf("%q", c.profile)

@@ -127,7 +127,7 @@ func (k *Key) store(c *Config, v value) error {
 	switch to := k.at(c).(type) {
 	case *string:
 		s, ok := v.text()
-		if !ok || s == "" && k.Empty == refused {
+		if !ok || (s == "" && k.Empty == refused) {
 			return errRule
 		}
 		if s == "" {

@@ -81,7 +81,7 @@ func (r *reader) merge(fields []field, prefix string) {
 			return
 		}
 		k := lookup(f.key)
-		if f.key != openSection && (k == nil || k.Open && prefix == "") {
+		if f.key != openSection && (k == nil || (k.Open && prefix == "")) {
 			r.unknown(f)
 			continue
 		}
@@ -316,7 +316,7 @@ func openNode(v value, use nodeUse) (n *node.Node, problem string) {
 		return nil, cause(v, err, "must be enode://<128 hex digits>@host:port or enr:<text>")
 	case n.Scheme != node.V4 || n.ID.IsZero():
 		return nil, "must be enode://… or enr:…; kith:// is for members of a cluster"
-	case use == toTrust || len(n.TCPHosts()) > 0 || use == toAsk && len(n.UDPHosts()) > 0:
+	case use == toTrust || len(n.TCPHosts()) > 0 || (use == toAsk && len(n.UDPHosts()) > 0):
 		return n, ""
 	case len(n.Hosts) > 0:
 		return nil, "must have a port for connections: enode://…@host:port, with a port other than 0"
@@ -384,7 +384,7 @@ func (r *reader) serveEntry(e field) (one Serve) {
 	required := []string{"port", "mode", "command"}
 	if seen["address"] || seen["files"] {
 		required = required[:1]
-		if seen["address"] && seen["files"] || seen["mode"] || seen["command"] {
+		if (seen["address"] && seen["files"]) || seen["mode"] || seen["command"] {
 			r.reject(e, "must have only one of command with mode, address and files")
 		}
 		one.Mode = port.Stream
@@ -411,7 +411,7 @@ func (s *Serve) store(key string, v value) (rule string) {
 		if i := strings.IndexAny(s.Name, notPlain); i >= 0 {
 			return fmt.Sprintf("must not contain a control character or invalid text, but has %U", []rune(s.Name[i:])[0])
 		}
-		ok = ok && len(s.Name) <= MaxPortName || v.null()
+		ok = (ok && len(s.Name) <= MaxPortName) || v.null()
 	case "mode":
 		rule = `must be "send", "request" or "unreliable", or 1, 2 or 3`
 		s.Mode, ok = v.mode()

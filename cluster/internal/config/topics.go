@@ -75,5 +75,5 @@ func (r *reader) access(e field, open bool) (a topic.Access) {
 }
 
 func isOpenID(s string) bool {
-	return s == "*" || len(s) == 64 && strings.Trim(s, "0123456789abcdef") == ""
+	return s == "*" || (len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "")
 }

@@ -203,7 +203,7 @@ func natMethod(s string) (string, error) {
 	case "none", "any", "upnp":
 		return s, rule(!hasAddr)
 	case "pmp", "pcp":
-		return s, rule(!hasAddr || err == nil && addr.Is4())
+		return s, rule(!hasAddr || (err == nil && addr.Is4()))
 	case "extip":
 		return s, rule(err == nil && addr.Zone() == "")
 	}

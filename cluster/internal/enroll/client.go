@@ -115,7 +115,7 @@ func (c *Client) attempt(ctx context.Context, hosts []string, failures []*invite
 	}
 	ask := func(ctx context.Context, i int) (answer, error) {
 		g, r := c.exchange(ctx, hosts[i])
-		if r != nil && (r.Temporary || slices.Contains(ofOneHost, r.Reason) || c.Doubts != nil && c.Doubts(r)) {
+		if r != nil && (r.Temporary || slices.Contains(ofOneHost, r.Reason) || (c.Doubts != nil && c.Doubts(r))) {
 			failures[i] = r
 			return answer{}, r
 		}

@@ -194,7 +194,7 @@ func (f Files) installCAs(g *invite.Grant, known []*x509.Certificate) error {
 		return nil
 	}
 	path := cmp.Or(f.substituteCA, f.CA)
-	if known == nil || !exists(f.nextKey()) && f.substituteCA == "" {
+	if known == nil || (!exists(f.nextKey()) && f.substituteCA == "") {
 		return write(path, cert.EncodeCerts(union(g.CAs, known)...))
 	}
 	if err := write(path+".old", cert.EncodeCerts(known...)); err != nil {

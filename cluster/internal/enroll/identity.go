@@ -49,7 +49,7 @@ func (f Files) Examine(token *invite.Token) (*Identity, error) {
 	own.relate(token, state.CAs)
 	own.listed = own.Stored == Revoked || f.lists(own.Snapshot)
 	switch {
-	case own.listed || state.Node == own.ID && state.Lost == statefile.Revoked:
+	case own.listed || (state.Node == own.ID && state.Lost == statefile.Revoked):
 		own.Stored = Revoked
 	case own.Stored == Valid && state.Node == own.ID && state.Lost == statefile.Superseded:
 		own.Stored = Superseded

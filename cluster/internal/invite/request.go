@@ -158,7 +158,7 @@ func parseRequest(b []byte) (*Request, error) {
 	switch kind := c.Uint8(); kind {
 	case kindJoin:
 		r := &Request{Invitation: Key(c.Fixed(32)), Node: node.ID(c.Fixed(32)), Name: string(c.Bytes8()), Signer: string(c.Bytes8())}
-		if c.Failed() || c.Len() != 2*ed25519.SignatureSize || r.Name != "" && !joinrules.ValidName(r.Name) || r.Node.IsZero() {
+		if c.Failed() || c.Len() != 2*ed25519.SignatureSize || (r.Name != "" && !joinrules.ValidName(r.Name)) || r.Node.IsZero() {
 			return nil, errRequest
 		}
 		if !ed25519.Verify(r.Invitation[:], signed(), c.Rest()[:ed25519.SignatureSize]) || !ed25519.Verify(r.Node[:], signed(), c.Rest()[ed25519.SignatureSize:]) {

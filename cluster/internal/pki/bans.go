@@ -36,7 +36,7 @@ func (b bans) decode(data []byte) error {
 			continue
 		}
 		serial, ok := new(big.Int).SetString(digits, 16)
-		if !ok || name != "" && !joinrules.ValidName(name) {
+		if !ok || (name != "" && !joinrules.ValidName(name)) {
 			return fmt.Errorf("line %d is damaged; correct or remove it", i+1)
 		}
 		b[serial.Text(16)] = name

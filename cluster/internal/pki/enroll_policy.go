@@ -226,12 +226,12 @@ func nameFor(t *Terms, key node.ID, wanted string) (string, *invite.Refusal) {
 // revoked reports whether a certificate of d for a key would be revoked. serial may be nil.
 func (p *enrollPolicy) revoked(inv *invitationState, key node.ID, serial *big.Int) bool {
 	own := func(c *issuedCert) bool { return c.key == key && p.revocations.Revoked(c.serial) }
-	return serial != nil && p.revocations.Revoked(serial) || slices.ContainsFunc(inv.certs, own) || p.withdrawn(key)
+	return (serial != nil && p.revocations.Revoked(serial)) || slices.ContainsFunc(inv.certs, own) || p.withdrawn(key)
 }
 
 // withdrawn reports whether a node has been revoked, and not just one of its certificates.
 func (p *enrollPolicy) withdrawn(key node.ID) (found bool) {
-	p.registry.each(func(c *issuedCert) { found = found || c.key == key && p.revocations.Withdrawn(c.serial) })
+	p.registry.each(func(c *issuedCert) { found = found || (c.key == key && p.revocations.Withdrawn(c.serial)) })
 	return found
 }
 
@@ -306,7 +306,7 @@ const meetTime = 10 * time.Second
 
 // vacate returns the certificates to revoke so that a key can have a name.
 func (p *enrollPolicy) vacate(t *Terms, name string, key node.ID, now time.Time) (_ []*issuedCert, refusal *invite.Refusal) {
-	replaces := func(c *issuedCert) bool { return t.Replace || t.ChooseNames && p.sharesNames(t, c.invitation) }
+	replaces := func(c *issuedCert) bool { return t.Replace || (t.ChooseNames && p.sharesNames(t, c.invitation)) }
 	holders := p.holders(name, key)
 	if i := slices.IndexFunc(holders, func(c *issuedCert) bool { return !replaces(c) }); i >= 0 {
 		return nil, p.refuseHeld(t, name, holders[i])
@@ -374,7 +374,7 @@ func (p *enrollPolicy) recalled() (serials []*big.Int) {
 
 func (p *enrollPolicy) recalls(inv *invitationState, c *issuedCert) bool {
 	at, cancelled := p.revocations.RevokedAt(inv.cancellation())
-	return cancelled && c.joined > at.Unix() || p.revocations.Revoked(inv.recall())
+	return (cancelled && c.joined > at.Unix()) || p.revocations.Revoked(inv.recall())
 }
 
 // cancelTime returns the time to record for a cancellation. It is not before any known join, so that members stay

@@ -62,7 +62,7 @@ func (p *enrollPolicy) retire(now time.Time) map[string]bool {
 	obsolete := make(map[string]bool)
 	for id, inv := range p.invitations {
 		at, cancelled := p.revocations.RevokedAt(inv.cancellation())
-		ended := now.Sub(inv.Expires) > keptInvitations || cancelled && now.Sub(at) > keptInvitations
+		ended := now.Sub(inv.Expires) > keptInvitations || (cancelled && now.Sub(at) > keptInvitations)
 		obsolete[id] = ended && len(inv.certs) == 0 && !inheritable[inv] && (!inv.Reusable() || p.successor(inv) != nil)
 	}
 	return obsolete

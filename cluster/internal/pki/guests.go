@@ -241,7 +241,7 @@ func (e *Enroller) HasLimited(now time.Time) bool {
 			if inv.Limits.IsZero() || inv.Limits.Ended(now) {
 				continue
 			}
-			if p.awaitsUse(inv) && !now.After(inv.Expires) || len(p.unrevoked(serialsOf(inv.certs)...)) > 0 {
+			if (p.awaitsUse(inv) && !now.After(inv.Expires)) || len(p.unrevoked(serialsOf(inv.certs)...)) > 0 {
 				return true
 			}
 		}

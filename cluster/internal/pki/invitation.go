@@ -245,7 +245,7 @@ func parseTerms(c *x509.Certificate) *Terms {
 		*set = fields.Has(name)
 	}
 	o := Options{Name: t.Name, Lifetime: lifetime, ChooseNames: t.ChooseNames}
-	if cmp.Or(errID, errCreated, errLifetime, o.Check()) != nil || t.ID().String() != c.Subject.SerialNumber || t.Replace && t.Reusable() {
+	if cmp.Or(errID, errCreated, errLifetime, o.Check()) != nil || t.ID().String() != c.Subject.SerialNumber || (t.Replace && t.Reusable()) {
 		return nil
 	}
 	return t

@@ -68,7 +68,7 @@ func (e *Enroller) record(c *x509.Certificate, journal string) (err error) {
 			s.stamp, _ = os.Stat(s.Source) // without a stamp, it is read again
 		}
 	}
-	if e.FallbackJournal != "" && (journal == e.FallbackJournal || journal == "" && isReadOnly(err)) {
+	if e.FallbackJournal != "" && (journal == e.FallbackJournal || (journal == "" && isReadOnly(err))) {
 		err = appendTo(e.FallbackJournal, data)
 	}
 	if err != nil {

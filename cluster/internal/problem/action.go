@@ -78,7 +78,7 @@ func on(m *gossip.Member) string {
 // anything but one plain word. Members announce any name, and operators copy the command.
 func argument(m *gossip.Member) string {
 	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.'
+		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-' || r == '_' || r == '.'
 	}
 	unsafe := strings.IndexFunc(m.Name, func(r rune) bool { return !plain(r) }) >= 0
 	if m.Name == "" || m.Name[0] == '-' || unsafe || len(m.Name) > maxName {

@@ -133,7 +133,7 @@ func (o *operations) calls(p *programPort) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, op := range o.open {
-		if to := op.callee; to.number == p.number || to.number == 0 && to.name != "" && to.name == p.terms.name {
+		if to := op.callee; to.number == p.number || (to.number == 0 && to.name != "" && to.name == p.terms.name) {
 			return true
 		}
 	}

@@ -379,7 +379,7 @@ func checkKind(path string) (exists bool, err error) {
 	if isToken {
 		_, err = readTokenFile(path)
 	}
-	if err != nil || isToken != info.Mode().IsRegular() || !isToken && info.Mode()&fs.ModeSocket == 0 {
+	if err != nil || isToken != info.Mode().IsRegular() || (!isToken && info.Mode()&fs.ModeSocket == 0) {
 		return true, errors.New("there is another file; remove it, or choose another path")
 	}
 	return true, nil

@@ -60,7 +60,7 @@ func loginDir() string { return filepath.Join("/run/user", strconv.Itoa(os.Getui
 // isSeparate reports whether to look for nodes only in Dir.
 func isSeparate() bool {
 	xdg := os.Getenv("XDG_RUNTIME_DIR")
-	return runtime.GOOS == "windows" || xdg != "" && filepath.Clean(xdg) != loginDir()
+	return runtime.GOOS == "windows" || (xdg != "" && filepath.Clean(xdg) != loginDir())
 }
 
 // serviceSocket is the path of the node that systemd runs: see deploy/systemd. Only root can create its

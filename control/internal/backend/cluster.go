@@ -350,7 +350,7 @@ func (c *clusterNetwork) ports(peer string) ([]admin.Port, error) {
 	var all []admin.Port
 	now := c.node.Status()
 	for _, m := range now.Members {
-		if peer == "" && !isAlive(&m) || peer != "" && !ref.Matches(m.Ref()) {
+		if (peer == "" && !isAlive(&m)) || (peer != "" && !ref.Matches(m.Ref())) {
 			continue
 		}
 		for _, p := range m.Ports {

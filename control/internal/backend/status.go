@@ -53,7 +53,7 @@ func (o operations) member(_ context.Context, a peerArgs) (admin.MemberStatus, e
 		return admin.MemberStatus{}, err
 	}
 	m := o.cluster.member(ref.ID)
-	if m == nil || ref.Generation != 0 && ref.Generation != m.Generation {
+	if m == nil || (ref.Generation != 0 && ref.Generation != m.Generation) {
 		return admin.MemberStatus{}, findError(a.Peer, fmt.Errorf("%w: %s", gossip.ErrUnknown, a.Peer))
 	}
 	return admin.MemberStatus{Schema: admin.Schema, Member: *m}, nil

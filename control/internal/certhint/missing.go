@@ -40,7 +40,7 @@ func Create(f *cert.Files) string {
 	crt, key, flags := dir.CertPath(name), dir.KeyPath(name), " --dir "+quote(dir.Path)
 	newCA := !exists(f.CA) && !exists(dir.CAPath()) && !exists(dir.CAKeyPath())
 	issued := exists(crt) && exists(key)
-	if !issued && (exists(crt) || exists(key) || !newCA && !exists(dir.CAKeyPath())) || issued && newCA {
+	if (!issued && (exists(crt) || exists(key) || (!newCA && !exists(dir.CAKeyPath())))) || (issued && newCA) {
 		return ""
 	}
 	s := script{dir: dir.Path}

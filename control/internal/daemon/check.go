@@ -135,7 +135,7 @@ func overlap(a, b string) bool {
 	hostB, portB, errB := net.SplitHostPort(b)
 	x, y := ipOf(hostA), ipOf(hostB)
 	return errA == nil && errB == nil && portA == portB && portA != "0" &&
-		(hostA == hostB || x != nil && x.Equal(y) || x.IsUnspecified() || y.IsUnspecified())
+		(hostA == hostB || (x != nil && x.Equal(y)) || x.IsUnspecified() || y.IsUnspecified())
 }
 
 func isMissing(path string) bool {

@@ -53,7 +53,7 @@ func listenHint(ctx context.Context, err error, key, means string) string {
 		return ""
 	}
 	for _, s := range admin.Running(ctx) {
-		if overlap(s.Listening, at.String()) || s.Open != nil && overlap(s.Open.Listening, at.String()) {
+		if overlap(s.Listening, at.String()) || (s.Open != nil && overlap(s.Open.Listening, at.String())) {
 			return fmt.Sprintf("the node %s uses this address, process %d; kith --node %s leave stops it", s.Name, s.PID, s.Admin)
 		}
 	}

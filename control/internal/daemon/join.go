@@ -40,7 +40,7 @@ func JoinError(err error, conf *cluster.Config) error {
 // HTTPProxyHint is for a machine that reaches no member and has an HTTP proxy, in use or not.
 func HTTPProxyHint(e *cluster.InvitationError, conf *cluster.Config) string {
 	switch variable := httpproxy.Variable(); {
-	case conf == nil || e.Reason != cluster.RefusedUnreachable && e.Reason != cluster.RefusedOtherCluster:
+	case conf == nil || (e.Reason != cluster.RefusedUnreachable && e.Reason != cluster.RefusedOtherCluster):
 		return ""
 	case httpproxy.LacksVariable(conf.HTTPProxy):
 		return httpproxy.NoVariable + " or --http-proxy; without a proxy, " + joinHint(e)

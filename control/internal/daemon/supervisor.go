@@ -149,7 +149,7 @@ func (s *Supervisor) restarts(err error) bool {
 		newIdentity, invalid := s.Template.Config.CheckInvitation()
 		return newIdentity && invalid == nil
 	}
-	return errors.Is(err, ErrNewKey) || errors.Is(err, cluster.ErrIdentityLost) && !isRefused(err)
+	return errors.Is(err, ErrNewKey) || (errors.Is(err, cluster.ErrIdentityLost) && !isRefused(err))
 }
 
 // TakeFreePort replaces the default address of a configuration, because it is in use.

@@ -38,7 +38,7 @@ func (s *side) receiveData(file message, to sink, sum hash.Hash) error {
 		case m.Op == opAbort:
 			s.progress.Bytes.Store(before)
 			return abortError{remoteError(m.Text)}
-		case m.Op == opEnd && (size != file.Size && !file.Stream || !bytes.Equal(m.Sum, sum.Sum(nil))):
+		case m.Op == opEnd && ((size != file.Size && !file.Stream) || !bytes.Equal(m.Sum, sum.Sum(nil))):
 			return errSum
 		case m.Op == opEnd:
 			s.progress.Files.Add(1)

@@ -90,7 +90,7 @@ func listDir(w *wire, root exposedDir, local string) error {
 		if err == nil && !info.IsDir() && !info.Mode().IsRegular() {
 			info, err = root.Stat(local + string(filepath.Separator) + name) // of what a link refers to
 		}
-		if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
+		if err != nil || (!info.IsDir() && !info.Mode().IsRegular()) {
 			continue // it cannot be copied
 		}
 		if err := w.write(entryOf(name, info)); err != nil {

@@ -64,7 +64,7 @@ func checkReplaceable(dir *os.Root, name string) error {
 // checkReplaceableBy is checkReplaceable for a source that may be read-only.
 func checkReplaceableBy(dir *os.Root, name string, source fs.FileMode) error {
 	info, err := dir.Lstat(name)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeSymlink {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && info.Mode().Type() == fs.ModeSymlink) {
 		return nil
 	} else if err != nil {
 		return err

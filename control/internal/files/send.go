@@ -176,7 +176,7 @@ func count(ctx context.Context, entries iter.Seq[entry]) message {
 }
 
 func (s *sender) sendTotal(wait bool) error {
-	if s.counted == nil || !wait && len(s.counted) == 0 {
+	if s.counted == nil || (!wait && len(s.counted) == 0) {
 		return nil
 	}
 	total := <-s.counted

@@ -55,7 +55,7 @@ func (s *source) skip(ctx context.Context, theirs message) error {
 			return err
 		}
 	}
-	if theirs.Have == 0 || theirs.Have > s.info.Size() || theirs.Whole && theirs.Have != s.info.Size() {
+	if theirs.Have == 0 || theirs.Have > s.info.Size() || (theirs.Whole && theirs.Have != s.info.Size()) {
 		return nil
 	}
 	if err := hashFile(ctx, io.MultiWriter(s.sum, &s.check), s.file, theirs.Have, s.chunk); err != nil {

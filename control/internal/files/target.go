@@ -38,7 +38,7 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 	local = trimSeparators(local)
 	info, err := fsys.Stat(local)
 	meansHome := errors.Is(err, errNoHome) && trimSeparators(path) == "~" // only ./~ creates a file with this name
-	if meansHome || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if meansHome || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return nil, &Problem{Path: path, Err: err}
 	}
 	dir, name := filepath.Split(followLinks(fsys, local))

@@ -69,5 +69,5 @@ func isNoHandshake(err error) bool {
 
 func isTimeout(err error) bool {
 	ne, ok := errors.AsType[net.Error](err)
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || ok && ne.Timeout()
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || (ok && ne.Timeout())
 }

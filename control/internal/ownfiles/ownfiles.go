@@ -126,7 +126,7 @@ func (o *Set) Private() (p files.Private) {
 		if r&readOnly != 0 {
 			p.ReadOnly = append(p.ReadOnly, path)
 		}
-		if r&signerDir != 0 || r&certDir != 0 && mayHaveCAKey(path) {
+		if r&signerDir != 0 || (r&certDir != 0 && mayHaveCAKey(path)) {
 			p.Withheld = append(p.Withheld, filesOfCA(path, roles)...)
 		}
 		if r&startDir != 0 {

@@ -41,7 +41,7 @@ func (x *exchange) parse(h head) (err error) {
 	if x.length, err = h.bodyLength(0); err != nil {
 		return err
 	}
-	if x.length == untilEnd || x.length == chunked && (x.Header["Content-Length"] != nil || x.Proto == "HTTP/1.0") {
+	if x.length == untilEnd || (x.length == chunked && (x.Header["Content-Length"] != nil || x.Proto == "HTTP/1.0")) {
 		return syntaxError("the length of the body is ambiguous")
 	}
 	return nil
@@ -64,7 +64,7 @@ func (x *exchange) parseFields() error {
 // parseFirstLine does not parse the path, because browsers send some that package url rejects, such as /100%.
 func (x *exchange) parseFirstLine() error {
 	words := strings.Split(withoutBreak(x.head[0]), " ")
-	if len(words) != 3 || words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0" {
+	if len(words) != 3 || (words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0") {
 		return syntaxError("the first line is not METHOD TARGET HTTP/1.1")
 	}
 	x.Method, x.path, x.Proto = words[0], words[1], words[2]
@@ -151,7 +151,7 @@ func (x *exchange) forClient(h head, status int) head {
 func (x *exchange) restorePort(location string) string {
 	origin, rest, ok := splitURL(location)
 	asked := url.URL{Host: x.Host}
-	if !ok || origin.IsAbs() && origin.Scheme != "http" || !strings.EqualFold(origin.Hostname(), asked.Hostname()) {
+	if !ok || (origin.IsAbs() && origin.Scheme != "http") || !strings.EqualFold(origin.Hostname(), asked.Hostname()) {
 		return location
 	}
 	port := cmp.Or(origin.Port(), "80")

@@ -87,7 +87,7 @@ func isForeign(r *http.Request) bool {
 		isLink := r.Method == http.MethodGet && wantsHTML(r)
 		return r.Referer() != "" && !sameOrigin(r.Referer(), r.Host) && !isLink
 	}
-	return r.Method != http.MethodGet || r.Header.Get("Sec-Fetch-Dest") != "document" && !mayBeForeignFrame(r)
+	return r.Method != http.MethodGet || (r.Header.Get("Sec-Fetch-Dest") != "document" && !mayBeForeignFrame(r))
 }
 
 // mayBeForeignFrame reports whether a service worker has passed on a navigation from another origin. The request

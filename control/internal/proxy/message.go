@@ -71,7 +71,7 @@ func (h head) hasClearEnd(status int) bool {
 	case status == http.StatusResetContent: // it must have no body, so a client need not read one
 		return codings == nil && slices.Equal(lengths, []string{"0"})
 	}
-	return codings == nil || version == "HTTP/1.1" && lengths == nil && slices.Equal(codings, []string{"chunked"})
+	return codings == nil || (version == "HTTP/1.1" && lengths == nil && slices.Equal(codings, []string{"chunked"}))
 }
 
 // list returns the elements of all fields with a name, which are separated by commas.

@@ -183,7 +183,7 @@ func (a *asm) mix(x, y int, row [5]string, to string) {
 // the last row.
 func (a *asm) store(x, y int, from string) {
 	a.op("MOVQ %s, %s", from, at(a.n[x+5*y]))
-	if y == 4 || y > 0 && x < 4 {
+	if y == 4 || (y > 0 && x < 4) {
 		a.op("XORQ %s, %s", from, sums[x])
 	}
 }

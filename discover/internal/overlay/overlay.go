@@ -149,7 +149,7 @@ func (o *Overlay) refresh(now time.Time) {
 // fillDistant performs up to times lookups at the distance where the fewest nodes are known.
 func (o *Overlay) fillDistant(now time.Time, times int) {
 	distance, enough := o.Table.Sparsest()
-	if times == 0 || enough && times < maxDistant {
+	if times == 0 || (enough && times < maxDistant) {
 		return
 	}
 	t := RandomTarget(o.Rand)

@@ -101,7 +101,7 @@ func (nd *Node) Send(to netip.AddrPort, packet []byte) { nd.net.Send(nd.Addr, to
 func (n *Network) Send(from, to netip.AddrPort, packet []byte) {
 	n.Packets++
 	n.Bytes += len(packet)
-	if n.Watch != nil && !n.Watch(from, to, packet) || n.Rand.Float64() < n.Loss {
+	if (n.Watch != nil && !n.Watch(from, to, packet)) || n.Rand.Float64() < n.Loss {
 		return
 	}
 	b := append([]byte(nil), packet...)

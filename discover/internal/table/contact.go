@@ -49,7 +49,7 @@ func (c *Contact) recordedTCP() uint16 {
 
 // Learn sets Record to r if r belongs to the node and is newer.
 func (c *Contact) Learn(r *node.Record) {
-	if r == nil || !r.Signed() || *r.Key() != *c.Key || c.Record != nil && c.Record.Seq() >= r.Seq() {
+	if r == nil || !r.Signed() || *r.Key() != *c.Key || (c.Record != nil && c.Record.Seq() >= r.Seq()) {
 		return
 	}
 	c.Record = r

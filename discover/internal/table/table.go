@@ -223,7 +223,7 @@ func (t *Table) randomDelay(d time.Duration) time.Duration {
 func (t *Table) add(now time.Time, e *entry) {
 	b := t.bucket(e.ID)
 	n := networkOf(e.Addr.Addr())
-	if e.ID == t.self || n != 0 && (t.networks[n] >= perTable || b.count(n) >= perBucket) {
+	if e.ID == t.self || (n != 0 && (t.networks[n] >= perTable || b.count(n) >= perBucket)) {
 		return
 	}
 	e.network = n
@@ -379,7 +379,7 @@ type scored struct {
 
 func (c *selection) take(b *bucket, target uint64, filter func(*Contact) bool) {
 	for _, e := range b.nodes {
-		if filter == nil && c.inbound != e.reported || filter != nil && e.trust > 0 && filter(&e.Contact) {
+		if (filter == nil && c.inbound != e.reported) || (filter != nil && e.trust > 0 && filter(&e.Contact)) {
 			c.all[c.n] = scored{binary.BigEndian.Uint64(e.ID[:]) ^ target, e}
 			c.n++
 		}
@@ -426,7 +426,7 @@ func (c *selection) pick(dst []Contact, target node.ID, n int, filter func(*Cont
 	found := c.all[:c.n]
 	slices.SortFunc(found, func(a, b scored) int {
 		switch {
-		case a.distance < b.distance || a.distance == b.distance && nearer(&target, &a.ID, &b.ID):
+		case a.distance < b.distance || (a.distance == b.distance && nearer(&target, &a.ID, &b.ID)):
 			return -1
 		}
 		return 1

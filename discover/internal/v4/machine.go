@@ -169,7 +169,7 @@ func valid(now time.Time, e Expiry) error {
 // verifyRequest returns the sender of a request, unless it is a duplicate or exceeds the rate limit
 // for verifying signatures.
 func (m *Machine) verifyRequest(now time.Time, from netip.AddrPort, p *Packet) (c table.Contact, err error) {
-	if !m.Loop.Allowed(from.Addr()) || p.Kind != PingKind && m.handled.has(now, p.Hash) || !m.Loop.AllowVerify(now, from.Addr(), m.bonds.proved(now, anyID, from)) {
+	if !m.Loop.Allowed(from.Addr()) || (p.Kind != PingKind && m.handled.has(now, p.Hash)) || !m.Loop.AllowVerify(now, from.Addr(), m.bonds.proved(now, anyID, from)) {
 		return c, errRefused
 	}
 	c.Key, err = p.Signer(m.Recover)

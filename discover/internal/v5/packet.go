@@ -137,7 +137,7 @@ func (m *mask) open(buf, packet []byte) (h header, sealed []byte, err error) {
 	}
 	h = append(h, packet[len(h):end]...)
 	m.apply(packet, h[versionAt+first:], 2)
-	if !h.valid() || h.flag() == challenge && end != len(packet) {
+	if !h.valid() || (h.flag() == challenge && end != len(packet)) {
 		return nil, nil, errHeader
 	}
 	return h, packet[end:], nil

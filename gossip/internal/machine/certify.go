@@ -67,7 +67,7 @@ func (m *Machine) countWasted(now time.Duration, p peer) {
 
 // lacksChain reports whether the certificates for r are missing: r is nil, or was restored from a
 // Mark.
-func (m *Machine) lacksChain(r *row) bool { return r == nil || r.chain == nil && m.self.chain != nil }
+func (m *Machine) lacksChain(r *row) bool { return r == nil || (r.chain == nil && m.self.chain != nil) }
 
 // chainFor returns valid certificates for the node id, whose row is r: the known ones, or those
 // that p has sent with the record. Missing ones are requested.
@@ -108,7 +108,7 @@ func (m *Machine) learnChain(now time.Duration, p peer, body []byte, w source) e
 	if err != nil {
 		return nil
 	}
-	if !r.lapsed && !chain.After(r.chain) || !m.makeRoom(now, 0, chain.Size()-r.chain.Size()) || m.dropped(r) {
+	if (!r.lapsed && !chain.After(r.chain)) || !m.makeRoom(now, 0, chain.Size()-r.chain.Size()) || m.dropped(r) {
 		m.countWasted(now, p)
 		return nil
 	}
@@ -275,7 +275,7 @@ const maxExpelled = 256
 // expel removes the row of a member without valid certificates. A revocation is also reported for a dead
 // member, because operators revoke machines that they have lost, and a verdict can overtake the list.
 func (m *Machine) expel(now time.Duration, r *row, revoked bool) {
-	if r.status == wire.Alive || revoked && r.status == wire.Dead {
+	if r.status == wire.Alive || (revoked && r.status == wire.Dead) {
 		e := m.eventAbout(now, event.Departed, r)
 		e.Lapsed, e.Revoked = true, revoked
 		m.emit(e)

@@ -106,7 +106,7 @@ func (m *Machine) onJoin(now time.Duration, p peer, payload []byte) error {
 	} else if !m.mayRepeat(now, joinEvery*9/10, action{served, p.short, p.gen}) {
 		return nil
 	}
-	if returns || int(j.Count)*2 > len(m.living) && j.Count > 1 {
+	if returns || (int(j.Count)*2 > len(m.living) && j.Count > 1) {
 		// It has most of the table already, and the next repair costs less.
 		m.sendTable(now, p, nil)
 		return nil
@@ -194,7 +194,7 @@ func (m *Machine) sendHellos(now time.Duration, b []byte) {
 	if divided {
 		callers *= 2
 	}
-	all := isolated || divided && len(m.living) <= callers
+	all := isolated || (divided && len(m.living) <= callers)
 	for range m.cfg.SeedAmount {
 		if all || m.rng.Float64() < float64(callers)/float64(len(m.living)) {
 			m.sendSeedHello(b, unsettled)

@@ -65,7 +65,7 @@ func (m *Machine) patience() time.Duration {
 // MayDial reports whether this node may start a dial beside those that are running. If it is starved,
 // its neighbours come first.
 func (m *Machine) MayDial(running int, neighbour bool) bool {
-	return !m.starved() || running == 0 || neighbour && running < starvedDials
+	return !m.starved() || running == 0 || (neighbour && running < starvedDials)
 }
 
 // Lag returns how late the rounds have recently begun.

@@ -187,7 +187,7 @@ func (m *Machine) checkSubject(now time.Duration, s *subject, p float64) {
 		m.probe(now, s)
 	}
 	due := s.rounds >= m.roundsBeforeVote(s) && (p >= 0.75*t || m.mostVote(now, s.row)) && now-s.votedAt >= m.probeInterval(s)
-	if !due || s.row.pendingVerdict != nil || m.isolated(now) && p < 2*t || s.closed && now-s.suspectedAt < m.patience() {
+	if !due || s.row.pendingVerdict != nil || (m.isolated(now) && p < 2*t) || (s.closed && now-s.suspectedAt < m.patience()) {
 		return
 	}
 	if s.votedAt >= s.suspectedAt {
@@ -391,8 +391,8 @@ func (m *Machine) onAck(now time.Duration, p peer, payload []byte) error {
 		return nil
 	}
 	s := r.subject
-	expected := r.local && a.Generation == r.rec.Generation && a.Nonce == m.localNonce ||
-		s != nil && a.Generation == s.gen && a.Nonce == s.nonce && (s.rounds > 0 || s.asked)
+	expected := (r.local && a.Generation == r.rec.Generation && a.Nonce == m.localNonce) ||
+		(s != nil && a.Generation == s.gen && a.Nonce == s.nonce && (s.rounds > 0 || s.asked))
 	if !expected {
 		return nil
 	}

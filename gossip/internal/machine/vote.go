@@ -113,7 +113,7 @@ func (m *Machine) onVote(now time.Duration, p peer, payload []byte) error {
 	case r.before(v.Generation, v.Incarnation, wire.Alive) && !r.local:
 		m.requestRow(now, p, r.short())
 		return nil
-	case r.status != wire.Alive && !r.local || !r.is(v.Generation, v.Incarnation):
+	case (r.status != wire.Alive && !r.local) || !r.is(v.Generation, v.Incarnation):
 		// The voter does not know the latest state.
 		m.send(p.id, wire.KindNews, wire.AppendEntries(nil, r.entries(now)))
 		return nil

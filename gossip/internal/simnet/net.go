@@ -239,7 +239,7 @@ func (s *Net[M]) step(e *item) {
 	}
 	x := s.Nodes[e.to]
 	switch {
-	case !x.Up || e.what == timer && (x.run() != e.run || x.wakeAt != e.at):
+	case !x.Up || (e.what == timer && (x.run() != e.run || x.wakeAt != e.at)):
 	case x.PausedUntil > s.Now:
 		e.at = x.PausedUntil
 		if e.what == timer {

@@ -36,7 +36,7 @@ type entry struct {
 	item int32  // index in queue.items
 }
 
-func (e *entry) before(o *entry) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
+func (e *entry) before(o *entry) bool { return e.at < o.at || (e.at == o.at && e.seq < o.seq) }
 
 // A queue is a heap with four children per node: it has fewer levels than a binary heap, and the
 // children are next to each other in memory.

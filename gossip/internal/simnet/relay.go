@@ -78,10 +78,10 @@ func (s *Net[M]) route(x, y *Node[M]) (wait, transit time.Duration, open bool) {
 // Peers returns the nodes with which x has a session.
 func (s *Net[M]) Peers(x *Node[M]) (list []node.ID) {
 	for _, y := range s.Nodes {
-		open := s.isPublic(x) && s.hasDialled(y, x) || s.isPublic(y) || s.Direct != nil && s.Direct(x, y)
+		open := (s.isPublic(x) && s.hasDialled(y, x)) || s.isPublic(y) || (s.Direct != nil && s.Direct(x, y))
 		if !open {
 			c := s.circuits[circuitKey(x, y)]
-			open = c == nil || c.relay.Up && c.relay.run() == c.run && s.Now >= c.open
+			open = c == nil || (c.relay.Up && c.relay.run() == c.run && s.Now >= c.open)
 		}
 		if open && x != y && y.Up {
 			list = append(list, y.ID)

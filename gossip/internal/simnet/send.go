@@ -15,7 +15,7 @@ func (s *Net[M]) latency() time.Duration {
 }
 
 func (s *Net[M]) lost(x, y *Node[M]) bool {
-	return s.Loss > 0 && s.Rand.Float64() < s.Loss || s.Drop != nil && s.Drop(x, y)
+	return (s.Loss > 0 && s.Rand.Float64() < s.Loss) || (s.Drop != nil && s.Drop(x, y))
 }
 
 // send sends a message. Lossy messages may be lost. All others arrive later instead, as TCP would

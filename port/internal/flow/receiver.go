@@ -58,8 +58,8 @@ func (r *Receiver) conditions(w *Window, now time.Time) conditions {
 		r.lastSmall = now
 	}
 	since := now.Sub(w.lastOther)
-	contended := r.lastWindow != w && now.Sub(r.lastReturn) < contendedWithin ||
-		w.size > FirstWindow && since < exclusiveAfter
+	contended := (r.lastWindow != w && now.Sub(r.lastReturn) < contendedWithin) ||
+		(w.size > FirstWindow && since < exclusiveAfter)
 	return conditions{
 		rtt:        r.RTT.Min(),
 		congested:  r.RTT.congested(),

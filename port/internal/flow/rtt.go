@@ -40,7 +40,7 @@ func (r *RTTStats) NoteTraffic(traffic uint64) { r.traffic = traffic }
 
 // Ping reports whether to send a ping now, and returns its token.
 func (r *RTTStats) Ping(now time.Time) (token uint32, ok bool) {
-	if !r.sent.IsZero() || r.Settled() && now.Sub(r.lastPing) < pingEvery {
+	if !r.sent.IsZero() || (r.Settled() && now.Sub(r.lastPing) < pingEvery) {
 		return 0, false
 	}
 	r.sent, r.lastPing = now, now
@@ -71,7 +71,7 @@ func (r *RTTStats) Min() time.Duration { return max(r.Lowest(), r.trip.Min()) }
 
 // Lowest returns the shortest round trip of the last two spans. Unlike Min, it does not rise with a short overload.
 func (r *RTTStats) Lowest() time.Duration {
-	if r.minima[1] == 0 || r.minima[0] > 0 && r.minima[0] < r.minima[1] {
+	if r.minima[1] == 0 || (r.minima[0] > 0 && r.minima[0] < r.minima[1]) {
 		return r.minima[0]
 	}
 	return r.minima[1]

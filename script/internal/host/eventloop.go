@@ -131,7 +131,7 @@ func (v *VM) turn(c *call, f func(*js.VM) error) (err error) {
 		if !outOfMemory { // after running out of memory they would continue with incomplete data
 			later = v.runMicrotasks(e)
 		}
-		if err == nil || later != nil && hasNoStack(err) {
+		if err == nil || (later != nil && hasNoStack(err)) {
 			err, later = later, nil
 		}
 		if c == nil {

@@ -157,7 +157,7 @@ func applyLength(req *http.Request) error {
 		return nil
 	}
 	n, err := strconv.ParseUint(given, 10, 63)
-	if err != nil || req.ContentLength >= 0 && int64(n) != req.ContentLength {
+	if err != nil || (req.ContentLength >= 0 && int64(n) != req.ContentLength) {
 		return fmt.Errorf("the header Content-Length is %q, which is not the length of the body", given)
 	}
 	req.ContentLength = int64(n)

@@ -298,7 +298,7 @@ func (vm *VM) pinBlocks() {
 	}
 	vm.pinRounds++
 	for size := 24; size <= 512; size += 8 {
-		if size > 128 && size%16 != 0 || size > 256 && size%32 != 0 {
+		if (size > 128 && size%16 != 0) || (size > 256 && size%32 != 0) {
 			continue
 		}
 		var last uintptr
@@ -377,7 +377,7 @@ func reallocCallback(tls *libc.TLS, state, p uintptr, n lib.Tsize_t) uintptr {
 	}
 	vm, s := vmOf(tls), ptr[lib.TJSMallocState](state)
 	old := lib.Tsize_t(vm.arena.size(p))
-	if n > noLimit || n > old && s.Fmalloc_size+(n-old) > s.Fmalloc_limit {
+	if n > noLimit || (n > old && s.Fmalloc_size+(n-old) > s.Fmalloc_limit) {
 		return vm.failAlloc()
 	}
 	if vm.arena.resize(p, int(n)) {

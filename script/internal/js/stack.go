@@ -32,7 +32,7 @@ func errorPropertyCallback(tls *libc.TLS, ctx uintptr, obj lib.TJSValue, key lib
 	}
 	vm := vmOf(tls)
 	calls, ok := vm.goString(v)
-	if !ok || calls != "" && !strings.HasPrefix(calls, callPrefix) { // a script has written it
+	if !ok || (calls != "" && !strings.HasPrefix(calls, callPrefix)) { // a script has written it
 		return lib.XJS_DefineProperty(tls, ctx, obj, key, v, getter, setter, flags)
 	}
 	title := Error{Name: vm.textProperty(obj, lib.EJS_ATOM_name, true), Message: vm.textProperty(obj, lib.EJS_ATOM_message, false)}

@@ -120,7 +120,7 @@ func pathOf(text string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case u.Host != "" && u.Host != "localhost" || u.Path == "":
+	case (u.Host != "" && u.Host != "localhost") || u.Path == "":
 		return "", errors.New("a file: URL begins with file:/// and names a path")
 	}
 	path := u.Path
@@ -290,7 +290,7 @@ type manifest struct {
 func readPackage(dir string) (*manifest, error) {
 	path := filepath.Join(dir, "package.json")
 	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err != nil && !isFile(path) {
+	if errors.Is(err, fs.ErrNotExist) || (err != nil && !isFile(path)) {
 		return nil, nil
 	}
 	if err != nil {
@@ -396,7 +396,7 @@ func (s *search) withinPackage(home, target string) (string, bool) {
 // prefix.
 func (s *search) lookup(table json.RawMessage, key string) (string, bool) {
 	all := orderedPairs(table)
-	if len(all) == 0 || !strings.HasPrefix(all[0].key, ".") && !strings.HasPrefix(all[0].key, "#") {
+	if len(all) == 0 || (!strings.HasPrefix(all[0].key, ".") && !strings.HasPrefix(all[0].key, "#")) {
 		if key != "." {
 			return "", false
 		}

@@ -137,7 +137,7 @@ func parseMappings(text string) mappings {
 		if n >= 4 && source == 0 {
 			one.fromLine, one.fromColumn = int32(fromLine), int32(fromColumn)
 		}
-		if n == 2 || n == 3 || !inRange(line, column, fromLine, fromColumn) || len(m) > 0 && !m[len(m)-1].notAfter(one) {
+		if n == 2 || n == 3 || !inRange(line, column, fromLine, fromColumn) || (len(m) > 0 && !m[len(m)-1].notAfter(one)) {
 			return m
 		}
 		m = append(m, one)
@@ -146,7 +146,7 @@ func parseMappings(text string) mappings {
 }
 
 func (a mapping) notAfter(b mapping) bool {
-	return a.line < b.line || a.line == b.line && a.column <= b.column
+	return a.line < b.line || (a.line == b.line && a.column <= b.column)
 }
 
 func inRange(all ...int64) bool {

@@ -70,7 +70,7 @@ var declaresUsing = regexp.MustCompile(`(^|[^\w$.])using\s+[\p{L}_$][\p{L}\p{N}_
 
 // mustRewrite reports whether the engine cannot run text as it is.
 func (f format) mustRewrite(text string) bool {
-	return f.lang == typeScript || f.lang == typeScriptXML || f.lang == javaScript && declaresUsing.MatchString(text)
+	return f.lang == typeScript || f.lang == typeScriptXML || (f.lang == javaScript && declaresUsing.MatchString(text))
 }
 
 // A compiled value is a compiled file. Code and Map are only set if the text must be rewritten.
@@ -101,7 +101,7 @@ func hasWord(text, word string) bool {
 }
 
 func isNameByte(c byte) bool {
-	return c == '_' || c == '$' || c >= utf8.RuneSelf || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'
+	return c == '_' || c == '$' || c >= utf8.RuneSelf || ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z')
 }
 
 // compile determines the kind of a file and compiles TypeScript to JavaScript.
