@@ -13,7 +13,7 @@ import (
 
 // Owners returns the providers in the order in which they own a key: the first is the owner, the second takes
 // over if that one fails, and so on. The order depends only on the names of the members and on the key
-// (rendezvous hashing, see docs/WIRE.md). So all members agree on it, a member that restarts gets its keys back,
+// (rendezvous hashing, see docs/internals/WIRE.md). So all members agree on it, a member that restarts gets its keys back,
 // and when a member joins or fails, no key moves between the others. Suspect members keep their keys. The result
 // is empty until this node has joined.
 //
@@ -100,7 +100,7 @@ func hashText(text string) uint64 {
 
 // score combines the hashes of a name and a key, so that a call costs one SHA-256 however many providers there
 // are. It is a bijection for each key: only equal hashes of names give equal scores. All versions must agree on
-// it; docs/WIRE.md has the test vectors.
+// it; docs/internals/WIRE.md has the test vectors.
 func score(name, key uint64) uint64 {
 	x := name + key
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9

@@ -39,13 +39,13 @@ func cacheMembers(names ...string) (members []gossip.Member) {
 }
 
 func TestOwners_Vectors(t *testing.T) {
-	page, err := os.ReadFile("../docs/WIRE.md")
+	page, err := os.ReadFile("../docs/internals/WIRE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows := regexp.MustCompile("(?m)^\\| `\"(.*)\"` \\| `(\\w{16})` \\| `(\\w{16})` \\| ([a-e ]+) \\|").FindAllStringSubmatch(string(page), -1)
 	if len(rows) < 6 {
-		t.Fatalf("docs/WIRE.md has %d test vectors for owners, want at least 6", len(rows))
+		t.Fatalf("docs/internals/WIRE.md has %d test vectors for owners, want at least 6", len(rows))
 	}
 	s := serviceOf(cacheMembers("a", "b", "c", "d", "e"))
 	for _, row := range rows {

@@ -13,7 +13,7 @@ import (
 	"kith/internal/cursor"
 )
 
-// docs/WIRE.md specifies the envelope. A text has an unsigned varint as its length. Metadata is a list of texts,
+// docs/internals/WIRE.md specifies the envelope. A text has an unsigned varint as its length. Metadata is a list of texts,
 // key and value in turn, which an empty key ends.
 //
 //	request: version, method, user agent, metadata, message

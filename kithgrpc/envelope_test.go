@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The examples of docs/WIRE.md.
+// The examples of docs/internals/WIRE.md.
 const (
 	sampleRequest = "\x01\x04/S/M\x02go\x01k\x01v\x00\x08\x07"
 	sampleReply   = "\x01\x01\x00\x00\x00\x08\x07"

@@ -50,7 +50,7 @@ func TestMessage_TooLong(t *testing.T) {
 	}
 }
 
-// The expected values were computed with Python's hashlib, from the rules in docs/WIRE.md.
+// The expected values were computed with Python's hashlib, from the rules in docs/internals/WIRE.md.
 func TestHomes_Vector(t *testing.T) {
 	var relays relayList
 	for i := range byte(9) {

@@ -27,7 +27,7 @@ package relay
 //	link.go        a session: receives messages, and decides what is sent next
 //	roundrobin.go  nodes and their circuits take turns
 //	queue.go       the bytes that wait to be sent or read
-//	frame.go       the messages; docs/WIRE.md follows a circuit
+//	frame.go       the messages; docs/internals/WIRE.md follows a circuit
 //	errors.go      why a circuit is rejected or closed
 //
 // # Flow control

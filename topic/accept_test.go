@@ -279,7 +279,7 @@ func TestAccept_BudgetOfManyStreams(t *testing.T) {
 	})
 }
 
-// The kinds of records, from docs/WIRE.md.
+// The kinds of records, from docs/internals/WIRE.md.
 const openRecord, dataRecord = 8, 15
 
 // recordFields has a letter for each field of the other records: a number, a text or an ID.

@@ -87,6 +87,6 @@ package topic
 //	bookmark.go      clusters: where a closed stream continues
 //	notice.go        clusters: the gap for closed streams that a member has missed
 //	route.go         open networks: announcements and the choice of sources
-//	wire.go          the records; docs/WIRE.md specifies them
+//	wire.go          the records; docs/internals/WIRE.md specifies them
 //	stats.go         the counters of each topic
 //	errors.go        errors and gaps

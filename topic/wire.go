@@ -11,7 +11,7 @@ import (
 	"kith/node"
 )
 
-// A kind is the first byte of a record. A frame is a sequence of whole records; docs/WIRE.md specifies
+// A kind is the first byte of a record. A frame is a sequence of whole records; docs/internals/WIRE.md specifies
 // them. Streams have the numbers of the side that offers them.
 type kind uint8
 

@@ -279,7 +279,7 @@ func TestDocs_CommandLines(t *testing.T) {
 	word := regexp.MustCompile(`'[^']*'|\S+`)
 	found := 0
 	for _, page := range pages {
-		if page.Path == "docs/BENCHMARKS.md" || page.Path == "docs/WIRE.md" { // other names begin with kith there
+		if page.Path == "docs/BENCHMARKS.md" || page.Path == "docs/internals/WIRE.md" { // other names begin with kith there
 			continue
 		}
 		var commands [][]string

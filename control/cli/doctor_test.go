@@ -13,7 +13,7 @@ import (
 )
 
 // scriptLateSeed starts a seed on loopback whose clock is behind, and sets a variable to its address. It only
-// answers the hello of docs/WIRE.md.
+// answers the hello of docs/internals/WIRE.md.
 func scriptLateSeed(ts *testscript.TestScript, args []string) {
 	behind, err := time.ParseDuration(args[1])
 	ts.Check(err)

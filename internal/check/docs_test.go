@@ -1,6 +1,7 @@
 package check
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,13 +21,15 @@ func manualPages(t *testing.T) []manual.Page {
 	return pages
 }
 
-// The README links to every page of docs.
+// The index links to every page of docs.
 func TestManual_Complete(t *testing.T) {
 	pages := manualPages(t)
-	docs, _ := filepath.Glob(filepath.Join(root, "docs/*.md")) // the pattern is valid
-	for _, file := range docs {
-		if !slices.ContainsFunc(pages, func(p manual.Page) bool { return p.Path == "docs/"+filepath.Base(file) }) {
-			t.Errorf("the README has no link to %s", file)
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md"} {
+		files, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
+		for _, file := range files {
+			if !slices.ContainsFunc(pages, func(p manual.Page) bool { return p.Path == file }) {
+				t.Errorf("docs/README.md has no link to %s", file)
+			}
 		}
 	}
 }

@@ -66,7 +66,7 @@ func TestManual_QuotedCommandsAreTested(t *testing.T) {
 	tested := testedCommands(t, pages)
 	untested := make(map[string][]string) // by page
 	for _, page := range pages {
-		if page.Path == "docs/WIRE.md" { // it has no commands, but labels that begin with kith
+		if page.Path == "docs/internals/WIRE.md" { // it has no commands, but labels that begin with kith
 			continue
 		}
 		for _, m := range quotedCommand.FindAllStringSubmatch(codeBlock.ReplaceAllString(page.Text, ""), -1) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// A Page is the README, or a page to which it links.
+// A Page is the index, docs/README.md, or a page to which it links.
 type Page struct {
 	Path string // from the root of the repository, with slashes
 	Text string
@@ -39,7 +39,7 @@ func Pages() ([]Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages := []Page{{Path: "README.md"}}
+	pages := []Page{{Path: "docs/README.md"}}
 	for i := 0; i < len(pages); i++ {
 		text, err := os.ReadFile(filepath.Join(root, pages[i].Path))
 		if err != nil {

@@ -39,7 +39,7 @@ func TestRequest_TooLarge(t *testing.T) {
 }
 
 // A message whose header claims 4 GiB allocates nothing and is answered with the limit. The session
-// remains usable. The frames follow docs/WIRE.md.
+// remains usable. The frames follow docs/internals/WIRE.md.
 func TestRequest_FalseLength(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

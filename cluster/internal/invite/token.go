@@ -1,5 +1,5 @@
 // Package invite has the formats with which a machine without a certificate joins a cluster: the token of
-// an invitation, the request and the reply. It does no I/O of its own. docs/WIRE.md specifies the formats.
+// an invitation, the request and the reply. It does no I/O of its own. docs/internals/WIRE.md specifies the formats.
 //
 //	new machine                  any member                signer
 //	TLS 1.3, kith-join/1   ──>   sends its certificates

@@ -218,7 +218,7 @@ func (r *routeRig) connect(to *cluster.Node, transport p2p.Transport, p p2p.Prot
 	must(r.t, err)
 }
 
-// A frameWriter sends a message with big-endian fields, as docs/WIRE.md specifies them.
+// A frameWriter sends a message with big-endian fields, as docs/internals/WIRE.md specifies them.
 type frameWriter func(code uint64, fields ...any)
 
 func (r *routeRig) session(transport p2p.Transport, p p2p.Protocol) frameWriter {

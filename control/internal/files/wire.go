@@ -12,7 +12,7 @@ import (
 	"kith/internal/safetext"
 )
 
-// Each message is one line of JSON; docs/WIRE.md describes their order. These are its operations.
+// Each message is one line of JSON; docs/internals/WIRE.md describes their order. These are its operations.
 const (
 	// Requests. The server answers an upload or a download with opReady, and later with any error.
 	opUpload    = "upload"     // RawPath, Place, and the RawName of the first source
