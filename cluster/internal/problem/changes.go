@@ -21,7 +21,7 @@ type lasting struct {
 }
 
 // Update compares the current list with the last one. Each problem is returned when it has begun, again when
-// more members have died, and once when it has ended, with the texts that it had last.
+// more members have died or need another configuration, and once when it has ended, with the texts that it had last.
 func (c *Changes) Update(now time.Time, list []*Problem) (began, ended []*Problem) {
 	unmatched := make(map[identity]*Problem, len(list))
 	for _, p := range list {
@@ -65,8 +65,11 @@ func begin(p *Problem, now time.Time) *lasting {
 
 func (o *lasting) continueAs(p *Problem, now time.Time) {
 	isNew := func(m node.Ref) bool { return !o.affects(m) }
-	if o.due.IsZero() && p.Kind.declaration().log == whenGrown && slices.ContainsFunc(p.Members, isNew) {
+	switch log := p.Kind.declaration().log; {
+	case log == whenGrown && o.due.IsZero() && slices.ContainsFunc(p.Members, isNew):
 		o.due = now.Add(settle)
+	case log == atOnce && !p.remote && p.Title != o.Title: // the title lists what the operator has to correct
+		o.due = now
 	}
 	o.Problem = p
 }

@@ -57,7 +57,7 @@ type logging uint8
 const (
 	whenSettled logging = iota // after settle
 	whenGrown                  // after settle, and again when it affects more members
-	atOnce                     // so that a program that runs briefly shows it too
+	atOnce                     // so that a program that runs briefly shows it too, and again when its title changes
 	elsewhere                  // not here: Start and packages gossip and cert have more details
 )
 
