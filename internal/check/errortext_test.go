@@ -18,10 +18,11 @@ var textIsAllThereIs = map[string]string{
 	"p2p/errors.go Error":                onTheWire,
 	"port/conn_listen.go refuse":         onTheWire,
 
-	"cluster/internal/config/problem.go cause": "parsers of the standard library quote a value that may be secret",
-	"mtls/tls.go decodeAlert":                  "crypto/tls does not export the type of a received alert",
-	"rlpx/reason.go Error":                     "the exported field Text may or may not contain the reason; nothing is decided",
-	"script/program.go signalOf":               "os/signal names the signal only in a text",
+	"cluster/internal/problem/changes.go continueAs": "it asks only whether the log already has this title",
+	"cluster/internal/config/problem.go cause":       "parsers of the standard library quote a value that may be secret",
+	"mtls/tls.go decodeAlert":                        "crypto/tls does not export the type of a received alert",
+	"rlpx/reason.go Error":                           "the exported field Text may or may not contain the reason; nothing is decided",
+	"script/program.go signalOf":                     "os/signal names the signal only in a text",
 }
 
 const onTheWire = "the text is what peers of released versions send or expect"
