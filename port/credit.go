@@ -63,11 +63,11 @@ func (st *serverStream) leaveMessages(size int) bool {
 
 // initConnWindow begins the window of a connection with the size that the session has last found suitable.
 // 1 MiB on a new connection then takes 3 or 4 round trips instead of 8. Most connections never use that
-// size, so beyond an eighth of the budget they get it only when they need more.
+// size, so beyond an eighth of the budget they get it only when they first return credit.
 func (l *link) initConnWindow(cs *connStream) {
 	budget, now := &l.quota.windows, time.Now()
 	size := l.flow.LearnedSize()
-	if size > flow.FirstWindow && budget.Used() >= connBudget/8 {
+	if size > flow.FirstWindow && budget.Used() >= budget.Size/8 {
 		cs.window.Defer(size)
 		size = flow.FirstWindow
 		l.probeRecall()

@@ -71,13 +71,48 @@ func TestRecall_IdleConnectionsDoNotSlowOthers(t *testing.T) {
 	})
 }
 
+// The pool needs a little more than half of the budget, so its windows need not become small.
+func TestRecall_TakesOnlyWhatIsNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, budget := newScarceLink(t)
+		near, far := l.open()
+		carry(t, near, far, 1<<20)
+		occupy(budget, smallBudget/2+1-int(budget.Used()))
+		for range 3 {
+			time.Sleep(time.Second)
+			budget.Reclaim(time.Now())
+		}
+		if took := carry(t, near, far, 100_000); took > longLinkTrip || budget.Scarce() {
+			t.Errorf("the next reply takes %v, and %d bytes of the budget are used", took, budget.Used())
+		}
+	})
+}
+
+func TestWindow_DeferredSizeCostsOneRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLongLink(t, 0)
+		l.transfer()
+		l.transfer()
+		near, far := l.open()
+		alone := carry(t, near, far, 300_000)
+		occupy(&onlyLink(l.b).quota.windows, connBudget/8)
+		near, far = l.open()
+		time.Sleep(time.Second)
+		if took := carry(t, near, far, 300_000); took > alone+longLinkTrip {
+			t.Errorf("a transfer takes %v beside idle connections, and %v alone", took, alone)
+		}
+	})
+}
+
 // reclaimAll makes a budget scarce, and returns what the windows keep of it.
 func reclaimAll(b *bdp.Budget) int64 {
 	others := b.NewShare(nil)
 	others.Set(int(b.Size))
 	time.Sleep(time.Second)
-	b.Reclaim(time.Now())
-	time.Sleep(time.Second)
+	for range 10 { // each recall halves a window
+		b.Reclaim(time.Now())
+		time.Sleep(time.Second)
+	}
 	others.Set(0)
 	return b.Used()
 }
@@ -176,7 +211,7 @@ func TestRecall_OneWay(t *testing.T) {
 				t.Error("a busy stream has no extension")
 			}
 			reclaimAll(scarce)
-			if kept := windows.Used() + extensions.Used(); kept != 0 {
+			if kept := scarce.Used() + extensions.Used(); kept != 0 {
 				t.Errorf("an idle stream keeps %d bytes", kept)
 			}
 		}

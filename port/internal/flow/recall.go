@@ -8,18 +8,22 @@ func (w *Window) Recall(excess int) (n int, ask bool) {
 		return 0, false
 	}
 	w.recalled = true
-	return max(min(w.Remaining(), w.Size()+excess-w.least-w.owed), 0), true
+	return max(min(w.Remaining(), w.Size()+excess-w.keptSize()-w.owed), 0), true
 }
 
+// keptSize returns the size after a recall. Each recall halves the window, so the recalls stop when they have freed enough.
+// In a pool of 50 windows of 1 MiB, the next reply of 300 kB then takes 1.5 round trips, as without recalls, instead of 2.3.
+func (w *Window) keptSize() int { return max(w.size/2, w.least) }
+
 // Returned handles the answer to a recall: the peer has given up n bytes, which include excess bytes beyond the size. The
-// window shrinks towards least. Returned returns the credit to send, or false if the peer did not have n bytes.
+// window keeps at least the size least. Returned returns the credit to send, or false if the peer did not have n bytes.
 func (w *Window) Returned(n, excess, least int) (credit int, ok bool) {
 	if n > w.Remaining() {
 		return 0, false
 	}
 	credit = n - excess
 	if w.recalled {
-		credit = w.shrink(credit+w.owed, least)
+		credit = w.shrink(credit+w.owed, max(least, w.keptSize()))
 		w.owed, w.unreported = 0, 0
 		w.recalled = false
 	}
@@ -33,20 +37,26 @@ func (w *Window) shrink(n, least int) int {
 	if w.extension != nil {
 		n = w.extension.Shrink(n)
 	}
-	w.deferred = w.size / 2
+	w.deferred = max(w.deferred, w.size/2)
 	w.free = w.least
 	return n + w.resize(max(w.size-n, min(least, w.size)))
 }
 
-// Defer lets the window grow to size in one step, when it first proves too small.
+// Defer lets the window grow to size in one step, when it is first used. That saves up to five round trips.
 func (w *Window) Defer(size int) { w.deferred = size }
 
-// grownSize returns the next size of a window that is too small. A deferred size saves up to seven round trips. It may
-// remain unused, so it is taken only from an ample budget, and only if it can be recalled.
+// mayTakeDeferred reports whether to grow to the deferred size. That may remain unused, so it must come from an ample
+// budget, and the peer must answer recalls.
+func (w *Window) mayTakeDeferred(cond conditions) bool {
+	return w.deferred > 2*w.size && cond.recallable && w.isShared() && !w.share.Budget().Scarce()
+}
+
+// grownSize returns the next size of a window that is too small.
 func (w *Window) grownSize(cond conditions) int {
 	size := 2 * w.size
-	if w.size >= w.min && w.deferred > size && cond.recallable && !w.share.Budget().Scarce() {
-		size, w.deferred = w.deferred, 0
+	if w.mayTakeDeferred(cond) {
+		size = w.deferred
+		w.deferred = 0
 	}
 	return min(size, w.max)
 }

@@ -78,8 +78,9 @@ const (
 	exclusiveTime   = 5 * time.Millisecond
 	exclusiveAfter  = 100 * time.Millisecond
 
-	// maxLearnedWindow limits the first window of a connection, because the link may have become slower.
-	maxLearnedWindow = 1 << 20
+	// maxLearnedWindow limits the first window of a connection, because the link may have become slower. OpenSSH
+	// begins every channel with this size. Half of it costs a download at 200 Mbit/s and 100 ms another round trip.
+	maxLearnedWindow = 2 << 20
 )
 
 // Init sets the first size, which is also the smallest, and the largest.
@@ -192,6 +193,8 @@ func (w *Window) grant(now time.Time, cond conditions) int {
 		w.drain = new(drainRate)
 	}
 	switch {
+	case first && !cond.queued() && w.mayTakeDeferred(cond): // to measure the time first would cost a round trip
+		n += w.resize(w.grownSize(cond))
 	case w.size == w.least && w.size < w.min && !cond.queued(): // it is used again after a recall
 		n += w.resize(min(w.min, max(w.max, w.size)))
 	case cond.rtt == 0 || first:
