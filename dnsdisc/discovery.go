@@ -52,6 +52,8 @@ type Discovery struct {
 	// Logger receives log messages; nil means slog.Default.
 	Logger *slog.Logger
 
+	partial
+
 	mu     sync.Mutex // protects the fields below; never held while waiting
 	finder *finder    // nil before Start
 	index  *index     // likewise

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/internal/evict"
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -44,8 +45,8 @@ func (d *Discovery) Resolve(ctx context.Context, id node.ID) (*node.Node, error)
 	}
 }
 
-// Partial returns true, which tells a p2p.Server that Resolve knows only a part of the network.
-func (d *Discovery) Partial() bool { return true }
+// partial tells a p2p.Server that Resolve knows only a part of the network.
+type partial = optional.Partial
 
 // An index remembers nodes by their IDs. It has its own walk, so that it takes no node from the callers of Nodes.
 type index struct {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/dnsdisc"
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -38,4 +39,10 @@ func TestResolve(t *testing.T) {
 		disc.Close()
 		resolve(later, dnsdisc.ErrClosed)
 	})
+}
+
+func TestResolve_IsMarkedAsPartial(t *testing.T) {
+	if !optional.IsPartial(new(dnsdisc.Discovery)) {
+		t.Error("a server would take the Discovery for one that knows all nodes")
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -42,6 +43,8 @@ type Discovery struct {
 	Interfaces []string
 	// Logger receives log messages; nil means slog.Default.
 	Logger *slog.Logger
+
+	partial
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
 	engine *engine    // nil before Start
@@ -103,8 +106,8 @@ func (d *Discovery) Resolve(ctx context.Context, id node.ID) (*node.Node, error)
 	return e.resolve(ctx, id)
 }
 
-// Partial returns true, which tells a p2p.Server that Resolve knows only a part of the network.
-func (d *Discovery) Partial() bool { return true }
+// partial tells a p2p.Server that Resolve knows only a part of the network.
+type partial = optional.Partial
 
 // Close announces that this node leaves, and waits until all goroutines have returned. It may be
 // called repeatedly, at any time.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -28,4 +29,10 @@ func TestResolve_MissingNodeCausesFewQueries(t *testing.T) {
 			t.Errorf("%d queries in 55 s, want 6", queries)
 		}
 	})
+}
+
+func TestResolve_IsMarkedAsPartial(t *testing.T) {
+	if !optional.IsPartial(new(Discovery)) {
+		t.Error("a server would take the Discovery for one that knows all nodes")
+	}
 }

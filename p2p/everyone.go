@@ -10,6 +10,7 @@ import (
 
 	"kith/internal/deadline"
 	"kith/internal/evict"
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -45,7 +46,7 @@ func (c *core) meetEveryone() {
 	}
 	e := &everyone{core: c, nodes: make(map[node.ID]*node.Node)}
 	for _, d := range c.cfg.Discovery {
-		if _, ok := d.(Resolver); ok && !isPartial(d) {
+		if _, ok := d.(Resolver); ok && !optional.IsPartial(d) {
 			c.loops.Go(func() {
 				for n := range d.Nodes(c.ctx) {
 					e.found(n)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -371,7 +372,7 @@ func (c *core) seekDirect(p *Peer) {
 // postponesDirect reports whether a periodic direct dial is omitted, because the session rests and the Relay asks
 // for a longer pause than there has been.
 func (c *core) postponesDirect(p *Peer, pause time.Duration) bool {
-	r, ok := c.cfg.Relay.(interface{ DirectEvery(node.ID) time.Duration })
+	r, ok := c.cfg.Relay.(optional.DirectPacer[node.ID])
 	if !ok || pause < directEvery || pause >= r.DirectEvery(p.ID()) {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kith/internal/dialrace"
+	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -30,19 +31,13 @@ func (c *core) resolve(ctx context.Context, n *node.Node) (*node.Node, error) {
 	return c.findAddress(ctx, n)
 }
 
-// isPartial reports whether d knows only some nodes of the network, like those of packages lan and dnsdisc.
-func isPartial(d Discovery) bool {
-	p, ok := d.(interface{ Partial() bool })
-	return ok && p.Partial()
-}
-
 // resolvers returns the Resolvers in groups. The first has those that know the whole network, and may be empty.
 // Each partial one has its own, because it is slow to find out that it does not know a node.
 func (c *core) resolvers() [][]Resolver {
 	groups := [][]Resolver{nil}
 	for _, d := range c.cfg.Discovery {
 		switch r, ok := d.(Resolver); {
-		case ok && isPartial(d):
+		case ok && optional.IsPartial(d):
 			groups = append(groups, []Resolver{r})
 		case ok:
 			groups[0] = append(groups[0], r)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/optional"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -15,12 +16,14 @@ import (
 // A directory resolves one node, and searches without end for all others.
 type directory struct {
 	fakeDiscovery
-	known   *node.Node
-	partial bool
-	asked   atomic.Int32
+	known *node.Node
+	asked atomic.Int32
 }
 
-func (d *directory) Partial() bool { return d.partial }
+type partialDirectory struct {
+	directory
+	optional.Partial
+}
 
 func (d *directory) Resolve(ctx context.Context, id node.ID) (*node.Node, error) {
 	d.asked.Add(1)
@@ -80,8 +83,8 @@ func TestResolve_OnlyIfItCanHelp(t *testing.T) {
 func TestResolve_Partial(t *testing.T) {
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 		b := server(t, nw, "b", nil).Self()
-		slow := &directory{partial: true}
-		a := server(t, nw, "a", discovering(slow, &directory{known: b, partial: true}))
+		slow := new(partialDirectory)
+		a := server(t, nw, "a", discovering(slow, &partialDirectory{directory: directory{known: b}}))
 		if _, err := a.Dial(t.Context(), &node.Node{ID: b.ID}); err != nil {
 			t.Errorf("Dial beside a slow resolver = %v", err)
 		}

@@ -249,6 +249,8 @@ func (s *rlpxSession) Done() <-chan struct{}      { return s.s.Done() }
 func (s *rlpxSession) Err() error                 { return fromRLPx(s.s.Err()) }
 func (s *rlpxSession) Close(reason error) error   { return s.s.Close(toRLPxError(reason)) }
 
+var _ verifier = (*rlpxSession)(nil)
+
 func (s *rlpxSession) Verify(ctx context.Context) error { return fromRLPx(s.s.Verify(ctx)) }
 
 func (s *rlpxSession) Hello(ctx context.Context, ours Hello, decide func(theirs Hello) error) (Hello, error) {

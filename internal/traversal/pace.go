@@ -7,6 +7,7 @@ import (
 
 	"kith/gossip"
 	"kith/internal/dialrace"
+	"kith/internal/optional"
 	"kith/internal/roster"
 	"kith/node"
 	"kith/p2p"
@@ -37,6 +38,8 @@ func (a *Agent) slowerHeartbeat(id node.ID) time.Duration {
 // futileRounds is the number of heartbeats between QUIC handshakes that will probably get no answer. One costs 12 kB
 // for each address, and a round of heartbeats about 700 bytes.
 const futileRounds = 300
+
+var _ optional.DirectPacer[node.ID] = (*relayTransport)(nil)
 
 // DirectEvery returns the interval at which p2p dials a relayed member directly while their session rests.
 func (t *relayTransport) DirectEvery(id node.ID) time.Duration {

@@ -1,0 +1,21 @@
+package optional
+
+import "time"
+
+// Partial is embedded by a p2p.Resolver that knows only a part of the network, and is slow to find out that it does
+// not know a node. Embed it under an unexported alias, so that it adds nothing to the API of the type.
+type Partial struct{}
+
+func (Partial) isPartial() {}
+
+// IsPartial reports whether v embeds Partial.
+func IsPartial(v any) bool {
+	_, ok := v.(interface{ isPartial() })
+	return ok
+}
+
+// A DirectPacer is the Relay of a p2p.Server that slows the search for a direct path. ID is node.ID.
+type DirectPacer[ID any] interface {
+	// DirectEvery returns the interval at which a relayed peer is dialled directly while its session rests.
+	DirectEvery(ID) time.Duration
+}
