@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kith/internal/deadline"
+	"kith/internal/quota"
 	"kith/node"
 )
 
@@ -234,14 +235,11 @@ const burst = 10
 // A limiter allows one event per interval. Callers pass the current time.
 type limiter struct {
 	interval time.Duration
-	next     time.Time // when the next event would be allowed without a burst
+	bucket   quota.Bucket
 }
 
 // take reserves one event and returns how long to wait for it.
 func (l *limiter) take(now time.Time) time.Duration {
-	if earliest := now.Add(-burst * l.interval); l.next.Before(earliest) {
-		l.next = earliest
-	}
-	l.next = l.next.Add(l.interval)
-	return l.next.Sub(now)
+	l.bucket.Take(l.interval, burst*l.interval, now)
+	return l.bucket.Debt(now)
 }

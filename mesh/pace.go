@@ -1,12 +1,16 @@
 package mesh
 
-import "time"
+import (
+	"time"
 
-// A pace is a token bucket for one goroutine, which passes the current time.
+	"kith/internal/quota"
+)
+
+// A pace allows a burst of events, and then one in each interval. Each goroutine uses its own copy of those below.
 type pace struct {
 	burst    int
 	interval time.Duration
-	paid     time.Time // when the bucket is no longer in debt
+	bucket   quota.Bucket
 }
 
 var (
@@ -22,11 +26,8 @@ var (
 
 // take returns how long to wait before the next event.
 func (p *pace) take(now time.Time) time.Duration {
-	if full := now.Add(-time.Duration(p.burst) * p.interval); p.paid.Before(full) {
-		p.paid = full
-	}
-	p.paid = p.paid.Add(p.interval)
-	return max(0, p.paid.Sub(now))
+	p.bucket.Take(p.interval, time.Duration(p.burst)*p.interval, now)
+	return p.bucket.Debt(now)
 }
 
 // wait returns false if done is closed while it waits.

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"kith/internal/quota"
 	"kith/node"
 )
 
@@ -39,7 +40,7 @@ func (r *rendezvous) set(id node.ID, from netip.Addr, swarms []swarmID, wake sig
 	}
 	m := r.members[id]
 	if m == nil {
-		m = &member{id: id, address: netip.PrefixFrom(from, min(from.BitLen(), 64)).Masked(), wake: wake}
+		m = &member{id: id, address: quota.Address(from), wake: wake}
 		r.members[id] = m
 	}
 	for _, s := range m.swarms {

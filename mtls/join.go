@@ -19,6 +19,7 @@ import (
 	"kith/internal/deadline"
 	"kith/internal/dialrace"
 	"kith/internal/joinrules"
+	"kith/internal/quota"
 	"kith/p2p"
 )
 
@@ -227,9 +228,7 @@ type joinPlace struct {
 // take returns a place for an exchange, or nil. An IPv6 /64 counts as one address, because one machine often
 // has all of it.
 func (all *joinPlaces) take(from netip.Addr, now time.Time) *joinPlace {
-	if network, err := from.Prefix(64); err == nil {
-		from = network.Addr()
-	}
+	from = quota.Address(from).Addr()
 	*all = slices.DeleteFunc(*all, func(p *joinPlace) bool { return p.ended && now.Sub(p.began) >= joinHold })
 	same := 0
 	for _, p := range *all {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/internal/attach"
+	"kith/internal/quota"
 	"kith/node"
 )
 
@@ -119,10 +120,7 @@ func (c *core) usedSlotsLocked(n *conn) (used usedSlots) {
 }
 
 // addressOf returns the IPv4 address or the IPv6 /64 of a connection. It is invalid for a relayed one.
-func addressOf(n *conn) netip.Prefix {
-	a := n.session.RemoteAddr().Addr().Unmap()
-	return netip.PrefixFrom(a, min(a.BitLen(), 64)).Masked()
-}
+func addressOf(n *conn) netip.Prefix { return quota.Address(n.session.RemoteAddr().Addr()) }
 
 // displaceableLocked returns the peer that the swarms miss least, or nil. A node that this one has chosen for a
 // swarm displaces no ring.

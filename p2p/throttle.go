@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/internal/evict"
+	"kith/internal/quota"
 	"kith/node"
 )
 
@@ -55,9 +56,8 @@ var (
 // key returns the address under which a is counted.
 func (t *throttle) key(a netip.Addr) netip.Addr {
 	a = a.Unmap()
-	if t.byNetwork && a.Is6() && !isLocal(a) {
-		p, _ := a.Prefix(64) // fails only for lengths above 128
-		return p.Addr()
+	if t.byNetwork && !isLocal(a) {
+		return quota.Address(a).Addr()
 	}
 	return a
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kith/internal/lograte"
+	"kith/internal/quota"
 )
 
 // An address is what the nodes of an IPv4 address or IPv6 /64 use together. In an open network keys cost nothing,
@@ -25,8 +26,7 @@ func (r *Relay) limitsAddresses() bool { return r.CircuitsPerAddress > 0 || r.li
 
 // useAddress returns the entry for ip, until releaseAddress. Sessions without an IP address share one.
 func (r *Relay) useAddress(ip netip.Addr) *address {
-	ip = ip.Unmap()
-	prefix := netip.PrefixFrom(ip, min(ip.BitLen(), 64)).Masked()
+	prefix := quota.Address(ip)
 	a := r.addresses[prefix]
 	if a == nil {
 		a = &address{prefix: prefix, opened: make(map[*circuit]struct{})}
@@ -46,7 +46,7 @@ func (r *Relay) expire(a *address) {
 	if a.users > 0 {
 		return
 	}
-	if wait := time.Until(a.rate.paid.Add(burst)); wait > 0 && !r.closed {
+	if wait := time.Until(a.rate.FullAt(burst)); wait > 0 && !r.closed {
 		a.expiry.set(r, wait, func() { r.expire(a) })
 		return
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -63,20 +62,6 @@ func (p *public) wantOneWarning(t *testing.T, l limit) {
 	defer p.relay.mu.Unlock()
 	if n := strings.Count(p.log.String(), string(l)); n != 1 {
 		t.Errorf("%d warnings about %q, want 1:\n%s", n, l, &p.log)
-	}
-}
-
-func TestAddress_Grouping(t *testing.T) {
-	r := new(Relay)
-	r.lock()
-	defer r.mu.Unlock()
-	for ip, want := range map[string]string{
-		"192.0.2.1": "192.0.2.1/32", "::ffff:192.0.2.1": "192.0.2.1/32",
-		"2001:db8:0:1:2::3": "2001:db8:0:1::/64", "fe80::1%eth0": "fe80::/64",
-	} {
-		if got := r.useAddress(netip.MustParseAddr(ip)).prefix.String(); got != want {
-			t.Errorf("%s counts as %s, want %s", ip, got, want)
-		}
 	}
 }
 

@@ -3,6 +3,8 @@ package relay
 import (
 	"slices"
 	"time"
+
+	"kith/internal/quota"
 )
 
 // The relay holds the data that it receives until the rates cover it:
@@ -24,18 +26,14 @@ const (
 
 // A bucket is a token bucket that may be overdrawn by one turn.
 type bucket struct {
-	paid     time.Time // when the rate has covered what was taken
+	quota.Bucket
 	refilled alarm
 }
 
 func (b *bucket) take(n, rate int, now time.Time) {
-	if rate <= 0 {
-		return
+	if rate > 0 {
+		b.Take(time.Duration(n)*time.Second/time.Duration(rate), burst, now)
 	}
-	if full := now.Add(-burst); b.paid.Before(full) {
-		b.paid = full
-	}
-	b.paid = b.paid.Add(time.Duration(n) * time.Second / time.Duration(rate))
 }
 
 func (r *Relay) limitsRate() bool { return r.RatePerAddress > 0 || r.MaxRate > 0 }
@@ -68,7 +66,7 @@ func (r *Relay) schedule(a *address, now time.Time) {
 	if !a.scheduled {
 		return
 	}
-	if wait := a.rate.paid.Sub(now); wait > 0 {
+	if wait := a.rate.Debt(now); wait > 0 {
 		r.warn(ratePerAddress, r.RatePerAddress, a)
 		a.rate.refilled.set(r, wait, func() { r.resume(a) })
 		return
@@ -81,7 +79,7 @@ func (r *Relay) takeTurns() {
 	now := time.Now()
 	for len(r.turns) > 0 {
 		a := r.turns[0]
-		if wait := r.rate.paid.Sub(now); wait > 0 {
+		if wait := r.rate.Debt(now); wait > 0 {
 			r.warn(totalRate, r.MaxRate, a)
 			r.rate.refilled.set(r, wait, r.takeTurns)
 			return
