@@ -87,7 +87,8 @@ type warning struct {
 	times int // since the last line
 }
 
-// warn tells the operator that an address has met a limit with the given value.
+// warn tells the operator that an address has met a limit with the given value. It logs in a goroutine, because
+// the caller holds Relay.mu, so a blocked log would stop all circuits.
 func (r *Relay) warn(l limit, value int, a *address) {
 	w := r.warnings[l]
 	if w == nil {
@@ -95,8 +96,10 @@ func (r *Relay) warn(l limit, value int, a *address) {
 		r.warnings[l] = w
 	}
 	w.times++
-	if w.Allow(warnEvery) {
-		r.log().Warn("the relay has reached a limit", "limit", string(l), "value", value, "addr", a.prefix, "times", w.times)
-		w.times = 0
+	if r.closed || !w.Allow(warnEvery) {
+		return
 	}
+	attrs := []any{"limit", string(l), "value", value, "addr", a.prefix, "times", w.times}
+	w.times = 0
+	r.logging.Go(func() { r.log().Warn("the relay has reached a limit", attrs...) })
 }

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -19,7 +20,7 @@ import (
 type public struct {
 	relay, single, target *member
 	crowd                 []*member
-	log                   bytes.Buffer // protected by the relay's lock
+	log                   bytes.Buffer // read it after synctest.Wait, with the relay's lock
 }
 
 func newPublic(t *testing.T, r *Relay) *public {
@@ -58,6 +59,7 @@ func (p *public) stream(t *testing.T, from ...*member) *atomic.Int64 {
 
 func (p *public) wantOneWarning(t *testing.T, l limit) {
 	t.Helper()
+	synctest.Wait()
 	p.relay.lock()
 	defer p.relay.mu.Unlock()
 	if n := strings.Count(p.log.String(), string(l)); n != 1 {
@@ -84,6 +86,25 @@ func TestAddress_Circuits(t *testing.T) {
 			t.Errorf("Stats() = %+v, want 4 limited circuits", st)
 		}
 		p.wantOneWarning(t, circuitsPerAddress)
+	})
+}
+
+func TestAddress_BlockedLogStopsNoCircuit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unread, log := io.Pipe()
+		defer unread.Close()
+		w := newWorld(t, new(p2ptest.Network), "a", "b")
+		r := w.start("r", &Relay{CircuitsPerAddress: 1, Logger: slog.New(slog.NewTextHandler(log, nil))})
+		w.connect("r", "a", "b")
+		r.waitLinks(t, 2)
+		a, b := w.nodes["a"], w.nodes["b"]
+		openCircuit(t, a, r, b)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := a.Dial(ctx, r.id, b.id); !errors.Is(err, Busy) {
+			t.Fatalf("Dial beyond the limit = %v, want Busy", err)
+		}
+		openCircuit(t, b, r, a)
 	})
 }
 

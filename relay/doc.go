@@ -41,5 +41,5 @@ package relay
 //	             delay this node's own messages
 //	meter.go     measures what a link carries, for both
 //
-// No goroutine belongs to this package: the sessions call it when messages have arrived and when
+// No goroutine belongs to a circuit: the sessions call this package when messages have arrived and when
 // there is room to send, and timers when a rate allows more.

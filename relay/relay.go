@@ -37,6 +37,8 @@ type Relay struct {
 	// Logger receives the log messages. Nil means slog.Default.
 	Logger *slog.Logger
 
+	logging sync.WaitGroup // the goroutines of warn
+
 	mu        sync.Mutex // protects the fields below, and all links, legs, conns and circuits; see lock
 	links     map[node.ID]*link
 	linkAdded chan struct{} // closed when a link is added, and then replaced
@@ -210,6 +212,7 @@ func (r *Relay) Accept() (net.Conn, error) {
 // Close closes all circuits, also those of other nodes, and rejects new ones. The sessions belong to
 // the Server and continue. Close may be called at any time and more than once.
 func (r *Relay) Close() error {
+	defer r.logging.Wait()
 	r.lock()
 	defer r.mu.Unlock()
 	r.closed = true
