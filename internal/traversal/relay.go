@@ -299,20 +299,27 @@ func (t *relayTransport) dialThrough(ctx context.Context, through, to node.ID) (
 	if !mayRelay(lease.Peer()) {
 		return nil, fmt.Errorf("cluster: dial %s: %s is a guest: %w", to.Short(), through.Short(), errNoRelay)
 	}
-	dial := t.agent.Circuits.DialEarly
-	if t.agent.member(to).Reach.Relay {
-		// The relay is a guess, and rarely has a session with the member. In a partition, the key shares of early
-		// handshakes took a quarter of the CPU time.
-		dial = t.agent.Circuits.Dial
-	}
-	conn, err := dial(ctx, through, to)
-	for t.agent.isStarting(lease.Peer(), err) && deadline.Sleep(ctx, outdatedEvery) {
-		conn, err = dial(ctx, through, to)
-	}
+	conn, err := t.agent.openCircuit(ctx, lease.Peer(), to)
 	if err != nil {
 		return nil, err
 	}
 	return t.agent.MTLS.Client(ctx, conn, to)
+}
+
+// openCircuit opens a circuit through a peer, and tries again while the protocol of their session is starting.
+func (a *Agent) openCircuit(ctx context.Context, through *p2p.Peer, to node.ID) (net.Conn, error) {
+	dial := a.Circuits.DialEarly
+	if a.member(to).Reach.Relay {
+		// The relay is a guess, and rarely has a session with the member. In a partition, the key shares of early
+		// handshakes took a quarter of the CPU time.
+		dial = a.Circuits.Dial
+	}
+	for {
+		conn, err := dial(ctx, through.ID(), to)
+		if !a.isStarting(through, err) || !deadline.Sleep(ctx, outdatedEvery) {
+			return conn, err
+		}
+	}
 }
 
 // mayRelay reports whether circuits may run through a peer, which is nil if its session has ended.
