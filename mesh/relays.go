@@ -67,8 +67,12 @@ func (l relayList) homes(of [32]byte) []node.ID {
 		return nil
 	}
 	ids := l.ids()
+	ranks := make(map[node.ID][sha256.Size]byte, len(ids))
+	for _, id := range ids {
+		ranks[id] = sha256.Sum256(slices.Concat(of[:], id[:]))
+	}
 	slices.SortFunc(ids, func(a, b node.ID) int {
-		x, y := sha256.Sum256(slices.Concat(of[:], a[:])), sha256.Sum256(slices.Concat(of[:], b[:]))
+		x, y := ranks[a], ranks[b]
 		return bytes.Compare(x[:], y[:])
 	})
 	return ids[:min(len(ids), homeRelays)]
