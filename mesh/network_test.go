@@ -116,7 +116,7 @@ func TestNetwork_Lifetime(t *testing.T) {
 	expect(p2p.ErrClosed)
 }
 
-func TestRLPx(t *testing.T) {
+func TestRLPx_ChoiceOfTransport(t *testing.T) {
 	meshes := map[string]func() p2p.Mesh{
 		"plain": func() p2p.Mesh { return nil },
 		"mesh":  func() p2p.Mesh { return &Network{} },
@@ -216,8 +216,10 @@ func TestRLPx_ErrorNamesTheOption(t *testing.T) {
 func TestStatus_NamesASharedKey(t *testing.T) {
 	relays := []*node.Node{startNode(t, "relay", &Network{Serve: &Limits{}}).Self()}
 	first := &Network{Relays: relays}
-	for _, n := range []*Network{first, {Relays: relays}} {
-		startNode(t, "node", n)
+	for i, n := range []*Network{first, {Relays: relays}} {
+		s, _ := newServer(t, "node", n)
+		s.Epoch = uint64(i + 1) // the default is the same for two starts in one millisecond
+		start(t, s)
 		if err := n.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
