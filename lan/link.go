@@ -25,8 +25,9 @@ func findLinks(listen netip.Addr, interfaces []string) (all []*link, err error) 
 		return nil, err
 	}
 	for _, ifi := range found {
-		if ifi.Flags&net.FlagUp == 0 || ifi.Flags&(net.FlagMulticast|net.FlagLoopback) == 0 ||
-			(len(interfaces) > 0 && !slices.Contains(interfaces, ifi.Name)) {
+		usable := ifi.Flags&net.FlagUp != 0 && ifi.Flags&(net.FlagMulticast|net.FlagLoopback) != 0
+		selected := len(interfaces) == 0 || slices.Contains(interfaces, ifi.Name)
+		if !usable || !selected {
 			continue
 		}
 		addrs, err := ifi.Addrs()

@@ -256,7 +256,8 @@ func (n *neighbour) update(at seenAddr, goodbye bool) (urgent bool) {
 	if i >= 0 && n.addrs[i].direct && !at.direct {
 		return false
 	}
-	urgent = !goodbye && (len(n.addrs) == 0 || (at.direct && (i < 0 || n.addrs[i].addr != at.addr)))
+	newDirect := at.direct && (i < 0 || n.addrs[i].addr != at.addr)
+	urgent = !goodbye && (len(n.addrs) == 0 || newDirect)
 	if i >= 0 {
 		n.addrs = slices.Delete(n.addrs, i, i+1)
 	}

@@ -22,7 +22,8 @@ var (
 	_ p2p.Resolver          = (*core)(nil)
 )
 
-// Member takes every node for alive.
+// Member returns what is known about the ways to a node. Every node counts as alive, because an open network has no
+// failure detection.
 func (c *core) Member(id node.ID) (gossip.Member, bool) {
 	if id.IsZero() {
 		return gossip.Member{}, false
@@ -97,13 +98,14 @@ func (c *core) RequestDial(id node.ID) {
 	}
 }
 
-// AcceptCircuit accepts only those of configured relays, because any peer could offer circuits without their limits.
+// AcceptCircuit accepts circuits only through configured relays, because any peer could offer circuits without their
+// limits. A configured relay accepts none itself: all can dial it, and relayed sessions would bypass Limits.Sessions.
 func (c *core) AcceptCircuit(through node.ID) bool {
-	isPublic := c.relays.find(c.self) != nil // and relayed sessions would bypass Limits.Sessions
-	return !isPublic && c.relays.find(through) != nil && c.accepts.wait(c.ctx.Done())
+	isRelay := c.relays.find(c.self) != nil
+	return !isRelay && c.relays.find(through) != nil && c.accepts.wait(c.ctx.Done())
 }
 
-// Resolve knows the addresses of relays and of relayed peers.
+// Resolve returns the addresses of a relay, or those that a relayed peer has sent.
 func (c *core) Resolve(_ context.Context, id node.ID) (*node.Node, error) {
 	m, _ := c.Member(id)
 	if len(m.Addresses) == 0 {
@@ -115,6 +117,7 @@ func (c *core) Resolve(_ context.Context, id node.ID) (*node.Node, error) {
 // hostsLocked returns the addresses that were set, mapped or observed.
 func (c *core) hostsLocked() []string { return slices.Concat(c.local.Node().TCPHosts(), c.observed) }
 
+// cardLocked returns the message that tells a relayed peer how to dial this node directly.
 func (c *core) cardLocked() *message {
 	m := &message{code: codeCard}
 	if c.reach.PortPerPeer {

@@ -40,7 +40,7 @@ package mesh
 //	directory.go   addresses and hole punching, for internal/traversal
 //	rendezvous.go  at a relay: the members of the swarms
 //	topology.go    decides to which members a node connects
-//	swarm.go       carries that out
+//	swarm.go       Join and Leave; dials and dismisses those members
 //	rlpx.go        RLPx on the same port
 //	status.go      paths and counters
 //	pace.go        limits how often a peer causes work

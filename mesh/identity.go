@@ -43,7 +43,8 @@ type identity struct{ *cert.Snapshot }
 
 var _ optional.Binder[*x509.Certificate] = identity{}
 
-// newIdentity derives the key of TLS, so that the stateless resets of QUIC work after a restart.
+// newIdentity creates the certificate of a node. It derives the key of TLS from that of the node, so that the
+// stateless resets of QUIC work after a restart.
 func newIdentity(key *crypto.PrivateKey) (identity, error) {
 	seed, err := hkdf.Key(sha256.New, key.Bytes(), nil, bindingLabel, ed25519.SeedSize)
 	if err != nil {
@@ -65,7 +66,8 @@ func newIdentity(key *crypto.PrivateKey) (identity, error) {
 	return identity{&cert.Snapshot{ID: node.V4ID(key.Public()), TLS: tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}}}, nil
 }
 
-// CheckBinding rejects names and further extensions, because code for clusters believes those of a session.
+// CheckBinding verifies that a node has signed the key of the certificate. It rejects names and further extensions,
+// because code for clusters assumes that a CA has vouched for them.
 func (identity) CheckBinding(chain []*x509.Certificate) error {
 	if len(chain) != 1 {
 		return errBinding
@@ -85,7 +87,7 @@ func (identity) CheckBinding(chain []*x509.Certificate) error {
 
 func (identity) BoundID(leaf *x509.Certificate) [32]byte { return node.V4ID(boundKey(leaf)) }
 
-// boundKey returns nil if the key is not on the curve.
+// boundKey returns the node's key in a certificate, or nil if that is not on the curve.
 func boundKey(leaf *x509.Certificate) *crypto.PublicKey {
 	key, err := crypto.ParsePublicKey(leaf.SubjectKeyId[:keySize])
 	if err != nil {

@@ -30,6 +30,9 @@ type link struct {
 	punchedAt time.Time
 }
 
+// hasSentTies reports whether the last list of ties had more than its length byte. The caller holds core.mu.
+func (l *link) hasSentTies() bool { return len(l.sent[codeTies]) > 1 }
+
 const protocolName = "kith-mesh"
 
 // recordKey marks the record of a node that accepts TLS.
@@ -118,7 +121,7 @@ func (c *core) read(l *link, r p2p.MsgReader) error {
 	}
 }
 
-// receive ignores a message that does not belong on this kind of session.
+// receive applies a message of the peer. It ignores one that does not belong on this kind of session.
 func (c *core) receive(l *link, m *message) error {
 	hosts := c.permittedHosts(m.hosts)
 	if l.toRelay {
@@ -127,7 +130,7 @@ func (c *core) receive(l *link, m *message) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.current[l.id] != l:
+	case c.current[l.id] != l: // a newer session has replaced this one
 	case m.code == codeWelcome && l.toRelay:
 		if m.flags&flagServes == 0 {
 			return errNotServing
@@ -156,7 +159,7 @@ func (c *core) receive(l *link, m *message) error {
 	return nil
 }
 
-// write returns when the session is closed.
+// write sends messages as they become due, until the session is closed.
 func (c *core) write(l *link, w p2p.MsgWriter) {
 	lists := listPace
 	done := l.peer.Session().Done()
@@ -180,6 +183,7 @@ func (c *core) write(l *link, w p2p.MsgWriter) {
 	}
 }
 
+// dueMessages returns what the peer has not been told yet, and records it as sent.
 func (c *core) dueMessages(l *link) (due []p2p.Msg) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

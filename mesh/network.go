@@ -38,8 +38,8 @@ type Network struct {
 	// RLPx also accepts RLPx on the same port, for go-ethereum and for servers without a Mesh. It is then used to dial
 	// enode URLs and the records of such nodes. Without it, every session has TLS; see IsTLS.
 	RLPx bool
-	// Net makes the connections and sockets, for example mtls.HTTPProxy. It excludes RLPx. Nil means the network of
-	// the operating system.
+	// Net makes the connections and sockets, for example mtls.HTTPProxy. It cannot be combined with RLPx. Nil means
+	// the network of the operating system.
 	Net mtls.Network
 
 	core atomic.Pointer[core] // of the latest Start
@@ -109,7 +109,7 @@ type core struct {
 
 var _ p2p.Mesh = (*Network)(nil)
 
-// Attach implements [p2p.Mesh]. Only Server.Start can call it.
+// Attach implements [p2p.Mesh]. Server.Start calls it; programs must not.
 func (n *Network) Attach(s *p2p.Server, p *parts) error {
 	if err := n.check(s); err != nil {
 		return fmt.Errorf("mesh: %w", err)
@@ -200,7 +200,7 @@ func (n *Network) newCore(s *p2p.Server, maxPeers int) (*core, error) {
 	return c, nil
 }
 
-// newRelay returns one that forwards nothing if l is nil.
+// newRelay returns a Relay with these limits. If l is nil, it forwards nothing for other nodes.
 func (l *Limits) newRelay(log *slog.Logger) *relay.Relay {
 	if l == nil {
 		return &relay.Relay{NoRelay: true, Logger: log}
@@ -238,7 +238,8 @@ func (n *Network) running() (*core, error) {
 func (c *core) Start(self *node.Local) error {
 	c.local = self
 	old := c.network.core.Load()
-	if (old != nil && old.ctx.Err() == nil) || !c.network.core.CompareAndSwap(old, c) {
+	inUse := old != nil && old.ctx.Err() == nil
+	if inUse || !c.network.core.CompareAndSwap(old, c) {
 		return errors.New("mesh: another running server has this Network; give each its own")
 	}
 	return nil
@@ -253,7 +254,7 @@ func (c *core) Close() error {
 	return nil
 }
 
-// run returns after Close.
+// run starts the background work, and maintains the swarms until Close.
 func (c *core) run(slots attach.Server[node.ID]) {
 	c.agent.Start()
 	for _, r := range c.relays {

@@ -94,7 +94,8 @@ func (c *core) notifyLocked() {
 	c.changed = make(chan struct{})
 }
 
-// awaitNeed returns false after Close.
+// awaitNeed waits until this node needs a relay, and meanwhile closes unused sessions with it. It returns false after
+// Close.
 func (c *core) awaitNeed(relay node.ID, slots attach.Server[node.ID]) bool {
 	unused := time.NewTicker(unusedEvery)
 	defer unused.Stop()
@@ -210,6 +211,8 @@ func (c *core) awaitRelay(ctx context.Context) error {
 	}
 }
 
+// checkReachable returns nil if a relay of this node serves it. Otherwise it returns the errors of its relays, and a
+// channel that is closed when the caller should check again.
 func (c *core) checkReachable() (changed <-chan struct{}, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

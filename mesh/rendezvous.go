@@ -28,8 +28,8 @@ type member struct {
 	id      node.ID
 	address netip.Prefix
 	swarms  []swarmID
-	due     []swarmID // of which it needs a new list
-	wake    signal    // announces these
+	due     []swarmID // the swarms of which it needs a new list
+	wake    signal    // is sent when a list becomes due
 }
 
 // set replaces the swarms of a node, which then gets a new list of each.

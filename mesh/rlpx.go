@@ -34,14 +34,20 @@ type dualTransport struct {
 	accept func(net.Conn) p2p.Pending
 }
 
-// Dial chooses before it connects, and never falls back. After an attempt with TLS, go-ethereum would reject the
-// address for 30 s, and an attacker on the network could force RLPx.
+// Dial chooses TLS or RLPx before it connects, and never falls back. After an attempt with TLS, go-ethereum would
+// reject the address for 30 s, and an attacker on the network could force RLPx.
 func (t *dualTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
-	marked := n.Record != nil && n.Record.Get(recordKey, new(uint)) == nil
-	if marked || n.PublicKey() == nil || t.core.relays.find(n.ID) != nil || IsTLS(t.core.server.Peer(n.ID)) {
+	if n.PublicKey() == nil || t.acceptsTLS(n) { // RLPx cannot dial a node without its key
 		return t.Transport.Dial(ctx, n)
 	}
 	return t.rlpx.Dial(ctx, n)
+}
+
+// acceptsTLS reports whether a node is known to accept TLS.
+func (t *dualTransport) acceptsTLS(n *node.Node) bool {
+	marked := n.Record != nil && n.Record.Get(recordKey, new(uint)) == nil
+	isRelay := t.core.relays.find(n.ID) != nil
+	return marked || isRelay || IsTLS(t.core.server.Peer(n.ID))
 }
 
 func (t *dualTransport) Listen(ctx context.Context, addr string) (p2p.Listener, error) {

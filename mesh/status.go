@@ -26,8 +26,8 @@ type Path struct {
 	Carrier string `json:"carrier"`
 	// Relay is the node through which the session runs, or zero.
 	Relay node.ID `json:"relay,omitzero"`
-	// NoDirect says for people why the session is relayed. It is empty while no cause is known, and
-	// can be premature while the first attempts at hole punching run.
+	// NoDirect explains why the session is relayed, in words that may change. It is empty while no cause is known,
+	// and can be premature while the first attempts at hole punching run.
 	NoDirect string `json:"no_direct,omitempty"`
 }
 

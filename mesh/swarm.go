@@ -12,7 +12,7 @@ import (
 	"kith/p2p"
 )
 
-// ErrTooManySwarms is returned by Join.
+// ErrTooManySwarms means that a node would be in more than 32 swarms, or in more than half as many as its MaxPeers.
 var ErrTooManySwarms = errors.New("too many swarms")
 
 // Join connects this node to others that have joined the same name, and keeps it connected while they come and go. It
@@ -96,7 +96,7 @@ func (c *core) swarmsAtLocked(relay node.ID) []swarmID {
 	})
 }
 
-// permittedMembers modifies its argument.
+// permittedMembers removes the nodes that this one must not dial from ids, in place.
 func (c *core) permittedMembers(ids []node.ID) []node.ID {
 	return slices.DeleteFunc(ids, func(id node.ID) bool {
 		return id == c.self || id.IsZero() || (c.filter != nil && !c.filter(&node.Node{ID: id, Scheme: node.V4}))
@@ -106,7 +106,7 @@ func (c *core) permittedMembers(ids []node.ID) []node.ID {
 // refreshEvery is how often a node asks for new random members, which costs 550 bytes for each swarm and relay.
 const refreshEvery = time.Minute
 
-// maintainSwarms runs until Close.
+// maintainSwarms dials and dismisses members after each change and after each firstPause, until Close.
 func (c *core) maintainSwarms(slots attach.Server[node.ID]) {
 	refreshed := time.Now()
 	active := false
@@ -139,7 +139,7 @@ func (c *core) maintainSwarms(slots attach.Server[node.ID]) {
 	}
 }
 
-// readOwnLists is for a relay that is a member itself.
+// readOwnLists passes the lists of the rendezvous to the topology, at a relay that has joined a swarm itself.
 func (c *core) readOwnLists() {
 	c.mu.Lock()
 	lists := c.rendezvous.takeLists(c.self)
@@ -168,7 +168,7 @@ func (c *core) planSwarms() plan {
 	}
 	p := c.topology.plan(time.Now(), peers, free)
 	for id, l := range c.current {
-		if p.slots.Uses[id].Chosen || len(l.sent[codeTies]) > 1 {
+		if p.slots.Uses[id].Chosen || l.hasSentTies() {
 			l.wake.send()
 		}
 	}

@@ -89,6 +89,7 @@ func (t *topology) setMembers(id swarmID, relay node.ID, members []node.ID) {
 	}
 }
 
+// setTies records what a peer needs the session for, and forgets the peer in the swarms that it has declined.
 func (t *topology) setTies(peer node.ID, ties []tie) {
 	t.theirs[peer] = ties
 	for _, tie := range ties {
@@ -178,7 +179,8 @@ func (t *topology) candidates(s *swarm, peers map[node.ID]bool, now time.Time) (
 	return ids
 }
 
-// chooseNext keeps the previous one as the last spare, so that the ring stays closed during the dial.
+// chooseNext chooses the member that follows this node in the ring. The previous choice becomes the last spare, so
+// that the ring stays closed during the dial.
 func (t *topology) chooseNext(s *swarm, candidates []node.ID) {
 	next := s.next
 	for _, id := range slices.Concat(candidates, s.spares) {
@@ -202,7 +204,7 @@ func (t *topology) precedes(a, b node.ID) bool {
 	return bytes.Compare(a[:], b[:]) < 0
 }
 
-// chooseSpares returns the number of slots that stay free.
+// chooseSpares brings the spare members of a swarm to the wanted number, and returns the number of slots that stay free.
 func (t *topology) chooseSpares(swarm swarmID, candidates []node.ID, peers map[node.ID]bool, free int) int {
 	s := t.swarms[swarm]
 	want := t.wantedSpares(swarm)
@@ -230,6 +232,7 @@ func (t *topology) isChosenBy(peer node.ID, swarm swarmID) bool {
 	return slices.ContainsFunc(t.theirs[peer], func(tie tie) bool { return tie.swarm == swarm && tie.chooses() })
 }
 
+// slots tells the server which peers the swarms use, and how many slots to reserve for them.
 func (t *topology) slots() attach.Slots[node.ID] {
 	uses := make(map[node.ID]attach.Use)
 	for peer, ties := range t.theirs {

@@ -70,5 +70,7 @@ func (d *datagrams) checkLoss(c *datagramConn) {
 // does not count losses, but the peer also reports no packs.
 func (w *lossWatch) useless(now quic.ConnectionStats, sending bool) bool {
 	lost, sent := int64(now.BytesLost-w.last.BytesLost), int64(now.BytesSent-w.last.BytesSent)
-	return (sending && !w.reported) || (int64(now.PacketsLost-w.last.PacketsLost) >= minLost && 2*lost > sent)
+	unanswered := sending && !w.reported
+	mostlyLost := int64(now.PacketsLost-w.last.PacketsLost) >= minLost && 2*lost > sent
+	return unanswered || mostlyLost
 }

@@ -19,6 +19,7 @@ import (
 
 type binder = optional.Binder[*x509.Certificate]
 
+// isBound reports whether the credentials are those of an open network, which has no CA.
 func isBound(credentials cert.Source) bool {
 	_, ok := credentials.(binder)
 	return ok

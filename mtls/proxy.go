@@ -97,7 +97,7 @@ func proxyDialTimeout(ctx context.Context, optional bool) time.Duration {
 	return 0
 }
 
-// tunnel closes the connection to the proxy if it fails.
+// tunnel asks the proxy at the other end of conn for a tunnel to the address. It closes conn if that fails.
 func (n *proxyNetwork) tunnel(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
 	err := n.proxy.Login(ctx, address, func() error {
 		return deadline.Call(ctx, proxyWait, conn, func() error { return n.proxy.Connect(conn, address) })
@@ -162,7 +162,7 @@ func (c *config) routes(ctx context.Context, hosts []string) (all []route, err e
 }
 
 func (d *dialler) dialRoute(ctx context.Context, r route) (*session, error) {
-	d = new(*d) // the other routes are dialled at the same time
+	d = new(*d) // a copy, because the other routes are dialled at the same time
 	d.peer.host = r.host
 	if r.proxied == "" {
 		return d.dial(ctx, r.direct)

@@ -200,7 +200,7 @@ func (c *core) victimLocked(h *handshake, perAddr map[netip.Addr]int) *handshake
 			continue
 		}
 		all = append(all, p)
-		if worst == nil || perAddr[p.from] > perAddr[worst.from] || (perAddr[p.from] == perAddr[worst.from] && p.since.Before(worst.since)) {
+		if worst == nil || p.yieldsBefore(worst, perAddr) {
 			worst = p
 		}
 		if oldest == nil || p.since.Before(oldest.since) {
@@ -233,3 +233,11 @@ func (c *core) preferLocked(hosts ...string) {
 }
 
 func (c *core) isPreferredLocked(id node.ID) bool { return c.trusted[id] || c.isStaticLocked(id) }
+
+// yieldsBefore reports whether the address of h has more handshakes than that of other, or as many and h is older.
+func (h *handshake) yieldsBefore(other *handshake, perAddr map[netip.Addr]int) bool {
+	if perAddr[h.from] != perAddr[other.from] {
+		return perAddr[h.from] > perAddr[other.from]
+	}
+	return h.since.Before(other.since)
+}

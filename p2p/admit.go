@@ -69,7 +69,11 @@ func (c *core) establish(ctx context.Context, n *conn) (*Peer, error) {
 	theirs, err := n.session.Hello(ctx, ours, func(theirs Hello) (err error) {
 		received = n.session.Stats().BytesIn
 		protos, err = c.decide(ctx, n, theirs)
-		if n.inbound && errors.Is(err, DiscAlreadyConnected) && c.displace(ctx, n.session.Remote(), theirs.Epoch, began) {
+		if !n.inbound || !errors.Is(err, DiscAlreadyConnected) {
+			return err
+		}
+		displaced := c.displace(ctx, n.session.Remote(), theirs.Epoch, began)
+		if displaced {
 			protos, err = c.decide(ctx, n, theirs)
 		}
 		return err

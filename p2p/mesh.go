@@ -15,7 +15,7 @@ import (
 )
 
 // A Mesh is a *mesh.Network. It is an interface so that only programs that import package mesh link TLS and QUIC.
-// Other packages can neither implement nor call its method.
+// Programs must neither implement it nor call its method, whose second argument is internal.
 type Mesh interface {
 	Attach(*Server, *meshParts) error
 }
@@ -25,6 +25,7 @@ type meshParts = attach.Parts[Transport, Pending, Protocol, Discovery, *Peer, *c
 // A connAcceptor is the Transport of RLPx.
 type connAcceptor interface{ pending(net.Conn) Pending }
 
+// attachMesh puts the transports, protocols and limits of the Mesh into the configuration.
 func (c *config) attachMesh() error {
 	if c.Mesh == nil {
 		return nil
@@ -62,7 +63,7 @@ func (c *config) attachMesh() error {
 	return c.checkProtocols()
 }
 
-// runMesh waits for started, because the mesh uses the methods of the Server.
+// runMesh runs the mesh once started is closed, because the mesh uses the methods of the Server.
 func (c *core) runMesh(started <-chan struct{}) {
 	if m := c.cfg.mesh; m != nil {
 		c.loops.Go(func() {
@@ -142,8 +143,10 @@ func (c *core) endLookupLocked(t target) {
 // expectsStrangers reports whether inbound connections are limited as in an open network.
 func (c *config) expectsStrangers() bool { return c.Policy == Fill || c.mesh != nil }
 
+// limitsLikeRLPx reports whether the stricter limits of RLPx apply to inbound handshakes.
 func (c *config) limitsLikeRLPx() bool { return c.mesh == nil || (c.mesh.UsesRLPx && !c.mesh.Serves) }
 
+// These limit the connections of one address to a node with a mesh.
 // With the rate of RLPx, a relay would admit 64 nodes behind one router in 28 minutes.
 const (
 	meshBurst    = 128

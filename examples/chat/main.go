@@ -83,12 +83,14 @@ func start(listen string, relays, peers []string, out io.Writer) (*chat, error) 
 	c := &chat{rooms: make(map[string]*topic.Subscription), screen: log.New(out, "", 0)}
 	c.hub = &topic.Hub{PrivateKey: key, MaxMessage: 1000, Validate: printable}
 	c.server = &p2p.Server{PrivateKey: key, ListenAddr: listen, Protocols: []p2p.Protocol{c.hub.Protocol()}}
-	if c.server.StaticNodes, err = parse(peers); err != nil {
+	c.server.StaticNodes, err = parse(peers)
+	if err != nil {
 		return nil, err
 	}
 	if len(relays) > 0 {
 		c.network = new(mesh.Network)
-		if c.network.Relays, err = parse(relays); err != nil {
+		c.network.Relays, err = parse(relays)
+		if err != nil {
 			return nil, err
 		}
 		c.server.Mesh = c.network

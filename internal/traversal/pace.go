@@ -83,7 +83,8 @@ func (k *clientKeeper) update() {
 	}
 }
 
-// lease does nothing if there is no direct session, because only the client can open one.
+// lease keeps the direct session with a client open. It does nothing if there is none, because only the client can
+// open one.
 func (k *clientKeeper) lease(id node.ID) {
 	a := k.agent
 	if !a.hasDirect(id) {

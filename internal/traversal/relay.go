@@ -89,7 +89,8 @@ func (a *Agent) awaitOutdated(ctx context.Context, was *gossip.Member, moves uin
 	for deadline.Sleep(ctx, outdatedEvery) {
 		m := a.member(was.ID)
 		added := slices.ContainsFunc(m.Addresses, func(addr string) bool { return !slices.Contains(was.Addresses, addr) })
-		if added || (len(was.Reach.Relays) == 0 && len(m.Reach.Relays) > 0) || a.moves.Load() != moves {
+		firstRelay := len(was.Reach.Relays) == 0 && len(m.Reach.Relays) > 0
+		if added || firstRelay || a.moves.Load() != moves {
 			return errOutdated
 		}
 	}
