@@ -458,6 +458,16 @@ func (o *observedAddrs) outsiders() (ids []node.ID) {
 	return ids
 }
 
+// quicCallers returns the members that have dialled this node over QUIC, and still have that session.
+func (o *observedAddrs) quicCallers() (ids []node.ID) {
+	for _, ob := range o.all {
+		if ob.ended.IsZero() && !ob.dialled && !ob.tcp {
+			ids = append(ids, ob.by)
+		}
+	}
+	return ids
+}
+
 // onOneMachine reports whether all members with a session are on this machine.
 func (o *observedAddrs) onOneMachine() bool {
 	return !slices.ContainsFunc(o.all, func(ob *observation) bool { return !ob.local.IsLoopback() })

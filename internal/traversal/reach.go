@@ -43,6 +43,8 @@ const (
 	reachGrace = 2 * time.Second
 	// askInterval is the pause of askOutsider. A member ignores a second request within 5 s.
 	askInterval = 10 * time.Second
+	// The pause of askQUICCaller doubles from askInterval to maxAskPause, because a firewall may block TCP for good.
+	maxAskPause = time.Hour
 	// maxRelays is the number of relays: when one fails, calls use the other.
 	maxRelays = 2
 )
@@ -51,9 +53,11 @@ const (
 type relaySelector struct {
 	agent     *Agent
 	published gossip.Reach
-	since     time.Time // when this node has had its first session
-	asked     bool      // whether a member was asked to dial this node
-	askAgain  time.Time // when askOutsider may send its next request
+	since     time.Time     // when this node has had its first session
+	asked     bool          // whether a member was asked to dial this node
+	askAgain  time.Time     // when askOutsider may send its next request
+	askedQUIC time.Time     // when askQUICCaller has sent its last request
+	askPause  time.Duration // how long it waits after that
 	relays    []*relayLease
 	failed    map[node.ID]time.Time // relays that could not be dialled in the last relayRetry
 
@@ -158,6 +162,7 @@ func (s *relaySelector) decide(now time.Time) gossip.Reach {
 	}
 	if !behindRouter && len(s.relays) == 0 {
 		s.askOutsider(now)
+		s.askQUICCaller(now)
 	}
 	if now.Sub(s.since) < reachGrace && !behindRouter {
 		s.askForDial()
@@ -198,6 +203,25 @@ func (s *relaySelector) askOutsider(now time.Time) {
 		s.askAgain = now.Add(askInterval)
 		a.Gossip.RequestDial(ids[rand.N(len(ids))])
 	}
+}
+
+// askQUICCaller asks a member that has connected over QUIC to try TCP, if this node seems unreachable and was never
+// dialled over TCP. Otherwise a public seed would never relay if QUIC had happened to win the dials of all its members.
+func (s *relaySelector) askQUICCaller(now time.Time) {
+	a := s.agent
+	if !a.Unreachable() || a.MTLS.NoTCP || now.Sub(s.askedQUIC) < s.askPause {
+		return
+	}
+	a.mu.Lock()
+	dialled := len(a.observed.dialled) > 0
+	ids := a.observed.quicCallers()
+	a.mu.Unlock()
+	if dialled || len(ids) == 0 {
+		return
+	}
+	s.askedQUIC = now
+	s.askPause = min(max(2*s.askPause, askInterval), maxAskPause)
+	a.Gossip.RequestDial(ids[rand.N(len(ids))])
 }
 
 // readOutsidePorts asks the open sessions at which address the peers see our UDP port.
