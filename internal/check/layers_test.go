@@ -50,6 +50,7 @@ var layers = map[string]int{
 	"kith/internal/parts":          0,
 	"kith/internal/pkcs8":          0,
 	"kith/internal/proctest":       0,
+	"kith/internal/quota":          0,
 	"kith/internal/ring":           0,
 	"kith/internal/safetext":       0,
 	"kith/internal/secret":         0,
