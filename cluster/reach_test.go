@@ -244,3 +244,22 @@ func TestReach_FirstOutsiderConnectsOverQUIC(t *testing.T) {
 		}
 	})
 }
+
+// The first seed has no relay that it could ask for that proof.
+func TestReach_AllMembersConnectOverQUIC(t *testing.T) {
+	delayTCP := func(n *cluster.Node, i int) {
+		if tr := n.Transport.(*mtls.Transport); i == 0 {
+			n.Seeds = nil // a dial of its own address would arrive over TCP
+		} else {
+			tr.Network = &lateTCP{tr.Network.(*machine), time.Now().Add(5 * time.Second)}
+		}
+	}
+	withSimCluster(t, 1, 1, delayTCP, func(t *testing.T, c *simCluster) {
+		c.routers = []*simRouter{1: c.net.route("203.0.113.1", portRestricted)}
+		outsider := c.add()
+		eventually(t, 30*time.Second, "the seed relays for the member behind a router", func() bool {
+			m, _ := outsider.Member(outsider.ID().ID)
+			return len(m.Reach.Relays) > 0
+		})
+	})
+}
