@@ -97,7 +97,7 @@ func TestConfig_Node(t *testing.T) {
 
 // go doc lists neither the fields of an alias nor those of a type that is defined by another one.
 func TestDoc_ShowsFields(t *testing.T) {
-	for file, name := range map[string]string{"config.go": "Config", "profile.go": "Profile", "problems.go": "NodeProblem"} {
+	for file, name := range map[string]string{"config.go": "Config", "config_profile.go": "Profile", "status_problems.go": "NodeProblem"} {
 		source, err := os.ReadFile(file)
 		if err != nil || !strings.Contains(string(source), "\ntype "+name+" struct {") {
 			t.Errorf("%s does not declare the fields of %s (%v)", file, name, err)
