@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/pki"
 	"kith/internal/access"
+	"kith/internal/secret"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -249,3 +251,36 @@ func (c *core) announcedName(name string) string {
 	}
 	return cmp.Or(name, c.ref.ID.Short())
 }
+
+// checkSecrets rejects the contents of files in the fields for their paths, before an error or a log can
+// quote them. cert.Files does the same for CA, Cert, Key and CRL.
+func (n *Node) checkSecrets() error {
+	var problem *cert.FileError
+	switch {
+	case secret.IsKey(n.CAKey):
+		problem = &cert.FileError{File: "CAKey", Err: secret.ErrKey}
+	case secret.HasKey(n.StateFile):
+		problem = &cert.FileError{File: "StateFile", Err: secret.ErrKey}
+	case secret.HasKey(n.AccessLog):
+		problem = &cert.FileError{File: "AccessLog", Err: secret.ErrKey}
+	case n.CAPassphrase != "" && secret.Path(n.CAPassphrase) == secret.Hidden:
+		problem = &cert.FileError{File: "CAPassphrase", Err: fmt.Errorf("%w; %s", fs.ErrNotExist, secret.NotPassphrase)}
+	default:
+		return nil
+	}
+	return fmt.Errorf("cluster: start: %w", &cert.LoadError{Problems: []*cert.FileError{problem}})
+}
+
+// newTransport returns the transport of a node with certificates. The caller sets its Credentials.
+func (n *Node) newTransport() (*mtls.Transport, error) {
+	if own, ok := n.Transport.(*mtls.Transport); ok {
+		return own.Clone(), nil
+	}
+	proxy, err := mtls.HTTPProxy(n.HTTPProxy)
+	if err != nil {
+		return nil, err
+	}
+	return &mtls.Transport{SeedName: n.SeedName, DialTimeout: n.dialTimeout(), Logger: n.Logger, Network: proxy, NoQUIC: proxy != nil}, nil
+}
+
+var errProxyAndTransport = errors.New("cluster: start: HTTPProxy does not apply to a Transport; set its Network to the result of mtls.HTTPProxy")

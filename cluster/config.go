@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"time"
 
 	"kith/cert"
@@ -249,4 +250,55 @@ func (c *Config) CheckStart() (*cert.Snapshot, error) {
 		return nil, fmt.Errorf("config: serve: %w; shorten the names of the ports", err)
 	}
 	return now, nil
+}
+
+// Node returns a new Node with this configuration, except for the settings in [Node.Unapplied].
+func (c *Config) Node() *Node {
+	n := &Node{
+		CA: c.CA, Cert: c.Cert, Key: c.Key, CAKey: c.CAKey, CAPassphrase: c.CAPassphrase, CRL: c.CRL, StateFile: c.StateFile,
+		ListenAddr: c.ListenAddr, Advertise: c.Advertise, NoRelay: c.NoRelay, HTTPProxy: c.HTTPProxy,
+		Seeds: c.Seeds, SeedName: c.SeedName, Profile: c.Profile, Version: c.Version, DialTimeout: c.DialTimeout, Allow: c.Allow,
+		AllowTopics: c.AllowTopics, ResumeTimeout: c.ResumeTimeout, MaxResumeTimeout: c.MaxResumeTimeout,
+		AllowServices: c.AllowServices, Providers: c.Providers, AccessLog: c.AccessLog,
+		Workers: c.Workers, NoAdaptiveLimit: c.NoAdaptiveLimit, Limits: c.limits(), Unapplied: c.unappliedKeys(),
+	}
+	n.configured = c.rules().Clone()
+	n.slot = c.slot
+	n.rejoin = c.rejoiner(n)
+	n.caKeyErr = c.CAKeyErr()
+	if n.caKeyErr != nil {
+		n.CAKey, n.CAPassphrase = "", ""
+	} else {
+		n.Invitations().RenewExpired = c.RenewExpired
+	}
+	n.Invitations().JoinsPerMinute = c.JoinsPerMinute
+	n.Invitations().NoJoins = c.NoJoins
+	return n
+}
+
+// unappliedKeys returns the keys that are set, and need packages or sockets that a Node does not have.
+func (c *Config) unappliedKeys() (keys []string) {
+	for key, isSet := range map[string]bool{
+		"admin":   c.Admin != "",
+		"dash":    c.Dash != "",
+		"forward": len(c.Forward) > 0,
+		"lan":     c.LAN,
+		"nat":     c.NAT != "" && c.NAT != "none",
+		"open":    c.Open != nil,
+		"proxy":   c.Proxy != "",
+		"serve":   len(c.Serve) > 0,
+	} {
+		if isSet {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// stillUnapplied returns Unapplied without the settings whose fields the program has set.
+func (n *Node) stillUnapplied() []string {
+	return slices.DeleteFunc(slices.Clone(n.Unapplied), func(key string) bool {
+		return (key == "lan" && len(n.Finders) > 0) || (key == "nat" && n.NAT != nil)
+	})
 }

@@ -35,66 +35,72 @@ package cluster
 // a session; the Server gets the member's addresses from the Gossip. Then the port.Client and the
 // other member's Mux communicate directly. NAT traversal is in internal/traversal.
 //
-// The comment of Node lists its methods by purpose. The files, in the same order:
+// The comment of Node lists its methods by task. Files with the same prefix belong together:
 //
-//	Lifecycle
-//	node.go                 starts and closes a Node
-//	shutdown.go             stops it without failed calls
-//	config.go               reads configurations, with internal/config
-//	config_unapplied.go     the settings that a Node cannot apply
-//	profile.go              how quickly the cluster notices changes
-//	protocols.go            which protocols run with a peer
-//	state.go                keeps what the next start needs, with internal/statefile
+//	The node
+//	node.go                    the fields of a Node, and the core that exists while it runs
+//	node_start.go              checks the fields, and assembles and starts the core
+//	node_stop.go               stops it, at once or without failed calls
+//	node_protocols.go          which protocols run with a peer
+//	node_state.go              keeps what the next start needs, with internal/statefile
+//	config.go                  reads a configuration with internal/config, and turns it into a Node
+//	config_profile.go          how quickly the cluster notices changes
+//	config_limits.go           the sizes of queues and budgets
 //
 //	Serving and calling
-//	ports.go                offers ports, connects to them, and drains the node
-//	conn.go                 ports as net.Listener and net.Conn
-//	resume.go               how long connections wait for a member
-//	find.go                 finds members by name
-//	await.go                waits for a member that starts later
-//	service.go              calls to any member that offers a service; kith/internal/balance chooses it
-//	providers.go            keeps the list of those members
-//	noprovider.go           explains why there is none
-//	registry.go             keeps one Service for each name, and releases unused ones
-//	attempt.go              connects to one of them, and waits while it is overloaded
-//	inband.go               replies that report a failure, for kithgrpc
-//	group.go                calls to all of them, or to one by name
-//	owners.go               which of them owns a key
-//	hostname.go             the names of services and the host names that Dial accepts
-//	access.go               sets, lists and examines the access rules, with kith/internal/access
-//	accesslog.go            the access log, with kith/internal/accesslog
-//	isolation.go            whether the node is cut off, for operations on all members
-//	topics.go               publish and subscribe
+//	ports.go                   offers and withdraws ports, connects to them, and lists their callers
+//	conn.go                    ports as net.Listener and net.Conn
+//	conn_hostname.go           the host names that Dial accepts
+//	conn_resume.go             how long connections wait for a member
+//	service.go                 calls any provider of a service; kith/internal/balance chooses it
+//	service_attempt.go         one attempt at one provider, and its outcome
+//	service_providers.go       keeps the list of providers, and explains why there is none
+//	service_group.go           calls all of them, or one by name
+//	service_owners.go          which of them owns a key
+//	service_registry.go        keeps one Service for each name, and releases unused ones
+//	topics.go                  publish and subscribe
+//
+//	Access
+//	access.go                  sets, lists and examines the rules, with kith/internal/access
+//	access_guests.go           confines guests, and reports members that would not
+//	access_log.go              the access log, with kith/internal/accesslog
 //
 //	Membership
-//	seeds.go                joins through seeds, finders and the members of the last start
-//	members.go              lists and watches members and their metadata
-//	duplicate.go            detects another process with the same certificate
+//	seeds.go                   joins through seeds, finders and the members of the last start
+//	seeds_check.go             examines the seeds without joining
+//	seeds_duplicate.go         detects a seed that is another process with the same certificate
+//	members.go                 lists and watches members, their metadata and the paths to them
+//	members_find.go            finds members by name, and waits for those that start later
+//	members_isolation.go       whether the node is cut off, for operations on all members
 //
 //	Enrolment of new machines, with internal/enroll and internal/invite
-//	guests.go               confines guests, and reports members that would not
-//	invitations.go          creates, lists and cancels invitations at a signer
-//	invitations_address.go  the addresses in their tokens
-//	enroll.go               gets a certificate with an invitation
-//	enroll_config.go        does the same for a configuration
-//	enroll_slot.go          gives each process in a directory its own identity
-//	enroll_errors.go        why that has failed
-//	enroll_watch.go         notices that a running node has lost its identity
-//	enroll_server.go        accepts new machines, and passes their requests on
+//	invitations.go             creates, lists and cancels invitations at a signer
+//	invitations_address.go     the addresses in their tokens
+//	enroll.go                  gets a certificate with an invitation
+//	enroll_config.go           does the same for a configuration
+//	enroll_errors.go           why that has failed
+//	enroll_slot.go             gives each process in a directory its own identity
+//	enroll_watch.go            notices that a running node has lost its identity
+//	enroll_server.go           accepts new machines, and passes their requests on
 //
 //	Certificates, with internal/pki
-//	certificate.go          loads the certificates, and replaces them while the node runs
-//	renewal.go              renews them through a signer
-//	revocation.go           distributes revocations
-//	secrets.go              rejects keys that are passed as paths
+//	certificate.go             loads them for the transport, and replaces them while the node runs
+//	certificate_renewal.go     renews them through a signer, and notices that none is left
+//	certificate_revocation.go  distributes revocations
 //
 //	Monitoring
-//	status.go               the snapshot, and the answers of the probes
-//	capacity.go             the limited resources that all peers share
-//	problems.go             what is wrong, with internal/problem
-//	history.go              the last events and samples
-//	path.go                 whether a session is direct, and why not
-//	callers.go              which members call a port
-//	seedcheck.go            examines the seeds without joining
-//	restarts.go             counts the restarts of scripts
-//	deprecated.go           the methods that Status replaces
+//	status.go                  the snapshot, and the answers of the probes
+//	status_problems.go         what is wrong at this node, with internal/problem
+//	status_health.go           what members announce about their problems and ports
+//	status_capacity.go         the limited resources that all peers share
+//	status_history.go          the last events and samples, and the restarts of scripts
+//	deprecated.go              the methods that Status replaces
+//
+// The tests have the same prefixes, except for these:
+//
+//	setup_test.go              nodes in memory and on sockets, for the other tests
+//	sim_*_test.go              a simulated network with routers, for the other tests
+//	reach*_test.go             NAT traversal on that network
+//	mesh_test.go               package mesh on that network
+//	traffic*_test.go           what an idle member costs
+//	scale_test.go              hundreds of members

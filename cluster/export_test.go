@@ -60,3 +60,10 @@ func PauseIsolationChecks(n *Node) (resume func()) {
 
 // MarkDraining takes the first step of Shutdown.
 func MarkDraining(n *Node) { n.latest().draining.Store(true) }
+
+// ConfigureRules gives a node the key allow as Config.Node does, so that a reload replaces it.
+func ConfigureRules(n *Node, c *Config) {
+	n.Allow = c.Allow
+	n.AllowServices = c.AllowServices
+	n.configured = c.rules().Clone()
+}

@@ -10,6 +10,88 @@ import (
 	"kith/topic"
 )
 
+// Close leaves the cluster and waits until everything has stopped, in this order: it stops listening,
+// notifies the members for at most two seconds, closes all sessions, fails the calls in progress,
+// waits for the handlers, writes the state file and stops watching the certificate files. It may be
+// called at any time and more than once, but not by a handler. To let calls finish first, call
+// Shutdown.
+func (n *Node) Close() error {
+	n.end(ErrClosed)
+	<-n.Done()
+	return nil
+}
+
+// end stops the node for the given reason. If it is stopping already, end returns at once.
+func (n *Node) end(reason error) {
+	n.mu.Lock()
+	if n.state == ending {
+		n.mu.Unlock()
+		return
+	}
+	wasStarting := n.state == starting
+	n.state = ending
+	n.err = reason
+	ready := n.ready
+	n.mu.Unlock()
+	if wasStarting {
+		<-ready
+	}
+	n.slot.reservation.Cancel()
+	n.closeTopics()
+	if c := n.latest(); c != nil {
+		c.close()
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	close(n.doneLocked())
+}
+
+// close reverts begin.
+func (c *core) close() {
+	began := time.Now()
+	c.stop()
+	c.server.Close() // closes the Gossip, which notifies the members unless superseded
+	if err := c.mux.Close(); err != nil {
+		c.log.Warn("a handler has not returned", "err", err)
+	}
+	c.loops.Wait()
+	c.closeAccessLog()
+	c.saveState()
+	c.closeCredentials()
+	c.lock.Close()
+	c.log.Info("closed", "took", time.Since(began))
+}
+
+func (n *Node) endWhenSuperseded(c *core) {
+	select {
+	case <-c.gossip.Superseded():
+		go n.end(ErrSuperseded) // not here, because end waits for this loop
+	case <-c.ctx.Done():
+	}
+}
+
+// Done returns a channel that is closed when the node has stopped, for the reason that Err returns.
+func (n *Node) Done() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.doneLocked()
+}
+
+func (n *Node) doneLocked() chan struct{} {
+	if n.done == nil {
+		n.done = make(chan struct{})
+	}
+	return n.done
+}
+
+// Err returns ErrClosed, ErrSuperseded or an error that wraps ErrIdentityLost when the node is stopping or has
+// stopped, before that nil.
+func (n *Node) Err() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.err
+}
+
 // leaveTimeout limits how long Shutdown waits for its news to be sent, so that an unreachable neighbour does not
 // use up the time for draining. Close tries again.
 const leaveTimeout = time.Second

@@ -13,6 +13,7 @@ import (
 	"kith/internal/access"
 	"kith/internal/operr"
 	"kith/internal/optional"
+	"kith/internal/safetext"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -285,3 +286,81 @@ func gossipPorts(ports []port.Port) []gossip.Port {
 	}
 	return out
 }
+
+// Withdraw removes a port of Handle without losing a call, while the node continues; see [port.Mux.Withdraw]. The
+// members no longer list the port. A Service of this node uses it only if no other provider is left.
+//
+// The caller must close the result. It is nil, and nothing is removed, if there is no such port or the node has not
+// been started.
+func (n *Node) Withdraw(number uint16) *port.Withdrawal {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.mux == nil {
+		return nil
+	}
+	w := n.mux.Withdraw(number)
+	if w != nil {
+		delete(n.handlers, number)
+	}
+	return w
+}
+
+// offers returns the ports with a name. Those that this node has withdrawn have the state Left.
+func (c *core) offers(name string) []gossip.Offer {
+	all := c.gossip.Offers(name)
+	for _, p := range gossipPorts(c.mux.Withdrawn()) {
+		announced := func(o gossip.Offer) bool { return o.Member == c.ref && o.Port == p }
+		if p.Name == name && !slices.ContainsFunc(all, announced) {
+			all = append(all, gossip.Offer{Member: c.ref, Name: c.gossip.Self().Name, State: gossip.Left, Port: p})
+		}
+	}
+	return all
+}
+
+func (c *core) hasWithdrawn(p gossip.Port) bool {
+	return slices.Contains(gossipPorts(c.mux.Withdrawn()), p)
+}
+
+// A Caller is a member that calls a port of this node.
+type Caller struct {
+	// Ref is the latest generation of the member that has opened the port.
+	Ref node.Ref
+	// Name is the name in its certificate, on one line without control characters. If members have no
+	// certificates, it is the name that the member says it has, or else the beginning of its id.
+	Name string
+	// Calls is the number of requests, messages and connections since the port was added.
+	Calls uint64
+}
+
+// maxCallers limits the result of Callers.
+const maxCallers = 20
+
+// Callers returns the members that call a port of this node, those with the most calls first, at most 20.
+// Members that have closed their connections to the port are included, but may be forgotten if more than 64
+// of them have called it more often. Callers also works after Close.
+func (n *Node) Callers(number uint16) []Caller {
+	c := n.latest()
+	if c == nil {
+		return nil
+	}
+	var all []Caller
+	for _, caller := range c.mux.Callers(number) {
+		if len(all) == maxCallers {
+			break
+		}
+		all = append(all, Caller{caller.Node, c.callerText(&caller), caller.Calls})
+	}
+	return all
+}
+
+func (c *core) callerText(caller *port.Caller) string {
+	name := caller.Name
+	if name == "" {
+		m, _ := c.gossip.Member(caller.Node.ID)
+		name = cmp.Or(m.Name, caller.Node.ID.Short())
+	}
+	return safetext.Line(name, maxCallerName)
+}
+
+// maxCallerName is the number of characters of a name that are shown.
+const maxCallerName = 64
