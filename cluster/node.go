@@ -17,7 +17,6 @@ import (
 	"kith/internal/access"
 	"kith/internal/accesslog"
 	"kith/internal/operr"
-	"kith/internal/parts"
 	"kith/internal/traversal"
 	"kith/mtls"
 	"kith/node"
@@ -208,11 +207,13 @@ type Node struct {
 	rules      access.Table
 	configured access.Rules // those that Config.Node has put into the fields
 
+	// These have their own locks.
+	services registry
+	partsOwner
+
 	mu          sync.Mutex // protects the fields below; never held while waiting
 	state       state
 	handlers    map[uint16]handler // by port number
-	services    registry           // has its own lock
-	parts       parts.Table        // has its own lock
 	topics      topics
 	invitations *Invitations  // nil until Invitations is called
 	mux         *port.Mux     // has the handlers too, from the beginning of Start on; nil if Start has failed

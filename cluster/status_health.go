@@ -11,9 +11,8 @@ import (
 	"kith/internal/roster"
 )
 
-func init() {
-	parts.Of = func(n any) *parts.Table { return &n.(*Node).parts }
-}
+// partsOwner gives the embedded field of a Node an unexported name.
+type partsOwner = parts.Owner
 
 // MemberProblems returns the [ReportedProblems] of all other members except guests. They are not in Problems, and do
 // not affect whether this node is ready.
@@ -59,7 +58,7 @@ func (s *Status) PortHealth(m *gossip.Member, number uint16) PortHealth {
 // untriedPorts includes a service that has been down from the start, so that it does not seem healthy to other members
 // until its problem is announced.
 func (n *Node) untriedPorts() (numbers []uint16) {
-	for _, s := range n.parts.States() {
+	for _, s := range parts.Of(n).States() {
 		if s.Port != 0 && !s.Reached {
 			numbers = append(numbers, s.Port)
 		}

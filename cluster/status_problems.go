@@ -12,6 +12,7 @@ import (
 	"kith/gossip"
 	"kith/internal/deadline"
 	"kith/internal/httpproxy"
+	"kith/internal/parts"
 	"kith/node"
 	"kith/p2p"
 )
@@ -160,7 +161,7 @@ func (c *core) view(now time.Time) *problem.View {
 	v.Notices = c.configNotices()
 	v.Notices = append(c.accessLogNotices(), v.Notices...)
 	v.Drifts = c.node.ruleDrifts()
-	v.Parts = c.node.parts.States()
+	v.Parts = parts.Of(c.node).States()
 	v.Usage = c.usage()
 	v.Revocations = c.revocationView()
 	if c.certs != nil {
@@ -204,7 +205,7 @@ func (c *core) watchProblems() {
 	for i := 0; c.ctx.Err() == nil; i++ {
 		if i%int(sampleInterval/lookInterval) == 0 {
 			sample, ports := c.sample(time.Now())
-			c.history.add(sample, ports, c.node.parts.States())
+			c.history.add(sample, ports, parts.Of(c.node).States())
 		}
 		c.isCutOff() // which must see the dead members before gossip forgets them
 		all := c.findProblems()

@@ -11,9 +11,13 @@ import (
 	"time"
 )
 
-// Of returns the table of a *cluster.Node, also before its Start. Package cluster sets it during initialization, so
-// that the table does not become part of its API.
-var Of func(node any) *Table
+// An Owner is embedded in a cluster.Node. It has nothing exported, so the table does not become part of that API.
+type Owner struct{ parts Table }
+
+func (o *Owner) table() *Table { return &o.parts }
+
+// Of returns the table of a *cluster.Node, also before its Start.
+func Of(node interface{ table() *Table }) *Table { return node.table() }
 
 // A Kind says what a Part is.
 type Kind uint8
