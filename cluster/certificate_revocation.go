@@ -22,8 +22,6 @@ import (
 type revocation struct {
 	lists  *pki.Lists  // nil without certificates, or if a custom protocol has the name of its own
 	issued *pki.Issued // nil unless the node has lists and is a signer
-
-	signers signerWatch // protected by core.problems
 }
 
 // revocationProtocols returns the protocols with which members exchange revocation lists, and signers

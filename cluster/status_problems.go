@@ -123,6 +123,7 @@ type problemTracker struct {
 	refusal, unannounced error // see problem.View
 	access               accessNotices
 	guests               guestWatch
+	signers              signerWatch
 	suspicions           uint64 // see Status
 }
 
@@ -190,7 +191,7 @@ func (c *core) view(now time.Time) *problem.View {
 	}
 	if c.renewal != nil {
 		v.RenewalErr = c.renewal.Err()
-		v.NoSigner = c.signers.isMissing(c.gossip, v.Leaf)
+		v.NoSigner = c.problems.signers.isMissing(c.gossip, v.Leaf)
 	}
 	return v
 }
