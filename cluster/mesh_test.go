@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"iter"
-	"log/slog"
 	"net/netip"
 	"runtime"
 	"slices"
@@ -53,20 +52,10 @@ type meshNode struct {
 	id   node.ID
 	mux  port.Mux
 	hub  topic.Hub
-
-	mu  sync.Mutex
-	log strings.Builder
-}
-
-func (n *meshNode) Write(b []byte) (int, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.log.Write(b)
+	log  logBuffer
 }
 
 func (n *meshNode) logged(text string) int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	return strings.Count(n.log.String(), text)
 }
 
@@ -132,7 +121,7 @@ func (s *simMesh) start(r *simRouter, options ...func(*meshNode)) *meshNode {
 	s.check(n.mux.Handle(1, "echo", port.Request, port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) { return m.Data, nil })))
 	n.Server = &p2p.Server{
 		PrivateKey: key, ListenAddr: addr.String() + ":30303", Mesh: &n.mesh, MaxPeers: 10,
-		Protocols: []p2p.Protocol{n.mux.Protocol(), n.hub.Protocol()}, Logger: slog.New(slog.NewTextHandler(n, nil)),
+		Protocols: []p2p.Protocol{n.mux.Protocol(), n.hub.Protocol()}, Logger: n.log.logger(),
 	}
 	for _, apply := range options {
 		apply(n)
