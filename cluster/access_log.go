@@ -81,7 +81,8 @@ func (c *core) startAccessLog() {
 	c.accessLog.Start()
 }
 
-// placeAccessLog returns path, or the file that takes its place. A stream has a reader who would miss the lines.
+// placeAccessLog returns path, or the file that takes its place. A pipe or standard output is never replaced, because
+// its reader would miss the lines.
 func (c *core) placeAccessLog(path string) string {
 	if path == "" || accesslog.IsStream(path) {
 		return path

@@ -84,7 +84,7 @@ type Config struct {
 	Warnings []Problem
 
 	parsed config.Config // also knows where each value came from
-	slot   slot          // see Join
+	slot   slot          // the identity that Join has chosen
 }
 
 // Open is the section about an open network, which any node may join. docs/CONFIG.md explains its
@@ -139,6 +139,9 @@ type Layer = config.Layer
 //	Seed              bool    // it is one of the P2PNat keys
 //	Open              bool    // it belongs to the section "open"
 //	Timing            bool    // setting it makes "seed" the default profile
+//
+// Its method Hides(value string) bool reports whether a program that prints a configuration must leave the value out,
+// because it may be a secret.
 type Key = config.Key
 
 // A Problem is an error or a warning about a configuration:

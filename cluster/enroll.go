@@ -110,7 +110,7 @@ type Admission struct {
 // invitation, Prepare waits neither for seeds nor for signers, because the cluster may not extend certificates.
 func (j *Joiner) Prepare(ctx context.Context, n *Node) (*Admission, error) {
 	n.rejoin = j.rejoiner(n)
-	defer n.slot.reservation.Cancel() // that of an earlier call
+	defer n.slot.reservation.Cancel() // releases what an earlier call has reserved; the receiver is evaluated now
 	if j.Invitation != "" {
 		return j.prepareSlot(ctx, n)
 	}
@@ -270,7 +270,7 @@ func parseInvitation(text string) (*invite.Token, error) {
 	return token, nil
 }
 
-// check returns the token.
+// check validates the fields of j and the paths of n, and returns the parsed token.
 func (j *Joiner) check(n *Node) (*invite.Token, error) {
 	token, err := parseInvitation(j.Invitation)
 	if err != nil {
@@ -433,7 +433,8 @@ func (j *joinJob) ask(ctx context.Context, needsAnswer bool) (*invite.Grant, *in
 	if len(c.Hosts) == 0 {
 		return nil, nil
 	}
-	if !needsAnswer || (!j.own.Invited() && j.token == nil) {
+	usesInvitations := j.own.Invited() || j.token != nil
+	if !needsAnswer || !usesInvitations {
 		c.Retry = isBusy
 	}
 	if !needsAnswer {

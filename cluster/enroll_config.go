@@ -126,7 +126,8 @@ func (c *Config) CheckInvitation() (pending bool, err error) {
 		return false, err
 	}
 	job, err := c.rejoiner(c.Node())() // Start reports what is wrong with the files
-	return !c.hasCertificate() || (err == nil && job.action() == enroll.Replace && !job.renamed), nil
+	needsReplacement := err == nil && job.action() == enroll.Replace && !job.renamed
+	return !c.hasCertificate() || needsReplacement, nil
 }
 
 // IsDefaultPortTaken reports whether err, from [Node.Start], means that another program has the default port of a

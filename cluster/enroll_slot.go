@@ -48,7 +48,7 @@ func inUseError(operation string, files enroll.Files) error {
 func (n *Node) lockIdentity(c *core) (enroll.Lock, error) {
 	defer n.slot.reservation.Cancel()
 	files := n.identityFiles()
-	files.Files = cmp.Or(c.files, files.Files) // those of Credentials or Transport
+	files.Files = cmp.Or(c.files, files.Files) // Credentials or Transport may name other files than the fields
 	if !n.slot.exclusive {
 		return files.ShareLock(), nil
 	}
@@ -65,7 +65,7 @@ func (j *Joiner) prepareSlot(ctx context.Context, n *Node) (*Admission, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := j.prepareLocked(ctx, n, isFree)
+	a, err := j.prepareChosenSlot(ctx, n, isFree)
 	if err != nil {
 		lock.Close()
 		return nil, err
@@ -94,7 +94,8 @@ func (j *Joiner) chooseSlot(n *Node) (lock enroll.Lock, isFree bool, err error) 
 	return lock, isFree, nil
 }
 
-func (j *Joiner) prepareLocked(ctx context.Context, n *Node, isFree bool) (*Admission, error) {
+// prepareChosenSlot gets a valid certificate for n.slot. isFree is false if a running node has that identity.
+func (j *Joiner) prepareChosenSlot(ctx context.Context, n *Node, isFree bool) (*Admission, error) {
 	job, err := j.examine(n)
 	if err != nil {
 		return nil, err
@@ -160,7 +161,8 @@ func (j *joinJob) checkOtherSlots(ctx context.Context, askAll bool) error {
 
 // learn asks the cluster about the identity, and changes no file.
 func (j *joinJob) learn(ctx context.Context, needsAnswer bool) error {
-	switch _, answer := j.ask(ctx, needsAnswer); {
+	_, answer := j.ask(ctx, needsAnswer)
+	switch {
 	case answer != nil && !answer.Temporary:
 		j.own.Learn(answer.Reason)
 	case answer != nil && needsAnswer:

@@ -28,27 +28,29 @@ import (
 
 // A Node is a member of a private cluster. Start reads its fields; the Node never modifies them.
 // All methods are safe for concurrent use and may be called in any order, also before Start and
-// after Close. They serve five purposes:
+// after Close. The methods by task:
 //
-//   - Lifecycle: [Node.Start], [Node.AwaitJoin], [Node.Reload], [Node.Shutdown], [Node.Leave], [Node.Drain],
-//     [Node.Close], [Node.Done], [Node.Err]; [Node.ID], [Node.Addr], [Node.Server] and [Node.CertFiles]
-//     return its parts.
-//   - Serving: [Node.Handle], [Node.Unhandle], [Node.Listen], [Node.ListenDeferred], [Node.ListenDeferredFor],
-//     [Node.Withdraw], [Node.Ports]. [Node.SetAllow] and [Node.ReloadRules] change the access rules, and
-//     [Node.Rules] lists them.
-//   - Calling: [Node.Service] calls any member that offers a service, all of them, or the owner of a key, and
-//     [Node.Services] lists those in use. [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext]
-//     and [Node.Ping] call one member. [Node.Topics] publishes to members and subscribes.
-//   - Membership: [Node.Members], [Node.Member], [Node.Past], [Node.Find], [Node.Watch], [Node.Events],
-//     [Node.WaitMembers], [Node.AwaitMember], [Node.Joined], [Node.JoinErr], [Node.PeerCertificate];
-//     [Node.SetMeta], [Node.MetaOf] and [Node.WatchMeta] share metadata. [Node.Invitations] admits new machines.
-//   - Monitoring: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats] and [Node.Certificate]
-//     return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes. [Node.Observers],
-//     [Node.Path], [Node.Callers] and [Node.CheckSeeds] examine one member, port or seed.
+//   - Start and stop: [Node.Start], [Node.AwaitJoin], [Node.Shutdown], [Node.Close], [Node.Done], [Node.Err].
+//     [Node.Leave] and [Node.Drain] are single steps of a shutdown.
+//   - Serve: [Node.Handle], [Node.Unhandle] and [Node.Withdraw] for messages; [Node.Listen], [Node.ListenDeferred]
+//     and [Node.ListenDeferredFor] for connections. [Node.Ports] lists both.
+//   - Call a service: [Node.Service] reaches any member that offers it, all of them, or the owner of a key.
+//     [Node.Services] lists those in use.
+//   - Call one member: [Node.ConnectTo], [Node.Connect], [Node.Dial], [Node.DialContext], [Node.Ping].
+//   - Publish and subscribe: [Node.Topics].
+//   - Find members: [Node.Members], [Node.Member], [Node.Past], [Node.Find]. [Node.WaitMembers] and
+//     [Node.AwaitMember] wait for them, and [Node.Watch] and [Node.Events] follow their changes.
+//   - Share metadata: [Node.SetMeta], [Node.MetaOf], [Node.WatchMeta].
+//   - Control access: [Node.SetAllow] and [Node.ReloadRules] change the rules, and [Node.Rules] lists them.
 //     [Node.RecordAccess] and [Node.FlushAccessLog] write to the access log.
-//     [Node.CountScriptRestart] is for package script.
+//   - Manage certificates: [Node.Certificate], [Node.PeerCertificate], [Node.CertFiles], [Node.Reload].
+//     [Node.Invitations] admits new machines.
+//   - Monitor: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats], [Node.Joined], [Node.ID] and
+//     [Node.Addr] return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes.
+//   - Diagnose: [Node.JoinErr] and [Node.CheckSeeds] examine the seeds, [Node.Observers] and [Node.Path] a member,
+//     and [Node.Callers] a port.
 //
-// A new capability adds one method that returns a handle, as Service does.
+// [Node.Server] returns the layer below, and [Node.CountScriptRestart] is for package script.
 type Node struct {
 	// CA, Cert and Key are the paths of PEM files: the CAs whose nodes may join, and this node's
 	// certificate and private key. New certificates are used without a restart, but the key must stay

@@ -54,7 +54,8 @@ func (n *Node) addHandler(number uint16, h handler) error {
 	fixed := number != 0
 	if !fixed {
 		var err error
-		if number, err = n.chooseNumberLocked(h.name); err != nil {
+		number, err = n.chooseNumberLocked(h.name)
+		if err != nil {
 			return err
 		}
 	}

@@ -165,7 +165,8 @@ func (c *call) use(ctx context.Context, client *port.Client) (err error) {
 
 // failOver tries one provider after the other, until the call may have run or should not be repeated.
 func (s *Service) failOver(ctx context.Context, c *call) error {
-	var failed, unreached error // the latter of a suspect, which must not hide the answer of another provider
+	// The error of an unreachable suspect is kept apart, so that it does not hide the answer of another provider.
+	var failed, unreached error
 	for {
 		a, err := s.begin(c)
 		switch {

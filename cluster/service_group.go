@@ -203,7 +203,8 @@ func (s *Service) chooseNamed(peer string) (attempt, error) {
 		return attempt{}, notRun("", err)
 	}
 	i := slices.IndexFunc(s.providers, func(p *provider) bool {
-		return p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref) && p.takes(port.Request) && (p.living() || s.isRetiring(p))
+		isNamed := p.ref.ID == ref.ID && (ref.Generation == 0 || p.ref == ref)
+		return isNamed && p.takes(port.Request) && (p.living() || s.isRetiring(p))
 	})
 	if i < 0 {
 		return attempt{}, notRun(fmt.Sprintf("member %q", peer), s.whyNoProvider(ref))

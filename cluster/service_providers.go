@@ -192,12 +192,14 @@ func (s *Service) isRetiring(p *provider) bool {
 // node comes before the suspects, because it certainly answers.
 func (s *Service) lastResortLocked(c *call) (suspect *provider) {
 	for _, p := range s.providers {
-		switch {
-		case !p.takes(c.mode) || c.Tried(&p.backend):
-		case s.isRetiring(p):
+		if !p.takes(c.mode) || c.Tried(&p.backend) {
+			continue
+		}
+		if s.isRetiring(p) {
 			return p
-		case p.state != gossip.Suspect || c.metBusy:
-		case suspect == nil || compareLoad(p, suspect) < 0:
+		}
+		isCandidate := p.state == gossip.Suspect && !c.metBusy
+		if isCandidate && (suspect == nil || compareLoad(p, suspect) < 0) {
 			suspect = p
 		}
 	}

@@ -34,9 +34,10 @@ func (n *Node) Service(name string) *Service {
 }
 
 // Services returns the services that this node has used and not released, sorted by name.
-func (n *Node) Services() (all []*Service) {
+func (n *Node) Services() []*Service {
 	n.services.mu.Lock()
 	defer n.services.mu.Unlock()
+	var all []*Service
 	for _, pointer := range n.services.all {
 		if s := pointer.Value(); s != nil {
 			all = append(all, s)

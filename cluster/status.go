@@ -99,7 +99,7 @@ func (n *Node) Status() Status {
 	s.Draining = c.draining.Load()
 	s.Members = c.gossip.Members()
 	if i := slices.IndexFunc(s.Members, func(m gossip.Member) bool { return m.Self }); i >= 0 {
-		s.Members[i].Untried = n.untriedPorts() // which may not be announced yet
+		s.Members[i].Untried = n.untriedPorts() // the record of this node may be out of date
 	}
 	s.Past = c.gossip.Past()
 	c.problems.Lock()

@@ -353,7 +353,7 @@ var ownKeys = []Key{
 	{
 		Name: "relay", Type: "boolean", Default: "true",
 		Meaning: "whether this node relays for members that cannot reach each other directly, if it can be dialled; it cannot read what they send",
-		rule:    "must be true or false, without quotes",
+		rule:    booleanRule,
 		set:     func(c *Config, v value) error { return putNegated(&c.NoRelay, v) },
 	},
 	{
@@ -407,7 +407,7 @@ var ownKeys = []Key{
 	{
 		Name: "accept_joins", Type: "boolean", Default: "true",
 		Meaning: "whether machines with an invitation or an expired certificate may reach a signer through this node",
-		rule:    "must be true or false, without quotes",
+		rule:    booleanRule,
 		set:     func(c *Config, v value) error { return putNegated(&c.NoJoins, v) },
 	},
 	{
@@ -512,7 +512,7 @@ var ownKeys = []Key{
 	{
 		Name: "adaptive_limit", Type: "boolean", Default: "true",
 		Meaning: "whether a port of the cluster limits its running calls, and rejects the others, when its handlers stop answering in time",
-		rule:    "must be true or false, without quotes",
+		rule:    booleanRule,
 		set:     func(c *Config, v value) error { return putNegated(&c.NoAdaptiveLimit, v) },
 	},
 	{
@@ -650,6 +650,8 @@ var openKeys = []Key{
 		each:    func(r *reader, entries []field) { r.config.Open.Serve = r.serve(entries, serveRule) },
 	},
 }
+
+const booleanRule = "must be true or false, without quotes"
 
 // putNegated stores a key that is true by default in a field whose zero value has that meaning.
 func putNegated(to *bool, v value) error {

@@ -12,8 +12,7 @@ const (
 	// meshOrigin is the origin of the values of applyMeshDefaults.
 	meshOrigin = "default with relays"
 	// maxRelays is the limit of package mesh, which a cluster does not link.
-	maxRelays   = 64
-	booleanRule = "must be true or false, without quotes"
+	maxRelays = 64
 )
 
 // meshKeys are the keys of the section "open" that describe a mesh.Network.
@@ -95,7 +94,7 @@ func (r *reader) checkMesh() {
 	hasMesh := o.Relay || len(o.Relays) > 0
 	for _, f := range r.config.fields {
 		switch {
-		case value(f.raw).null() || string(f.raw) == lookup(f.key).Default:
+		case value(f.raw).null() || string(f.raw) == lookup(f.key).Default: // a default breaks no rule
 		case f.key == "open.swarm" && !hasMesh:
 			r.reject(f, "needs open.relays, which introduce the nodes; kith relay runs one")
 		case f.key == "open.max_peers" && o.Swarm != "" && o.MaxPeers < 2:

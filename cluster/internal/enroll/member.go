@@ -13,6 +13,8 @@ package enroll
 //	identity.go  which row and column its files are in
 //	files.go     how it writes a key and certificates
 //	readonly.go  where it writes them if its directory is read-only
+//	slots.go     the additional identities of processes that share a directory
+//	lock.go      how such a process shows which identity it uses
 
 import (
 	"cmp"

@@ -21,7 +21,7 @@ import (
 // FirstSlot is the number of the configured files.
 const FirstSlot = 1
 
-// Slot returns the files of a slot. f are the configured ones, here and below.
+// Slot returns the files of a slot. Like the other methods in this file, it is called on the configured files.
 func (f Files) Slot(number int) Files {
 	first := f.InUse()
 	if number == FirstSlot {

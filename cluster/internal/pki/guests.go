@@ -241,7 +241,8 @@ func (e *Enroller) HasLimited(now time.Time) bool {
 			if inv.Limits.IsZero() || inv.Limits.Ended(now) {
 				continue
 			}
-			if (p.awaitsUse(inv) && !now.After(inv.Expires)) || len(p.unrevoked(serialsOf(inv.certs)...)) > 0 {
+			isUsable := p.awaitsUse(inv) && !now.After(inv.Expires)
+			if isUsable || len(p.unrevoked(serialsOf(inv.certs)...)) > 0 {
 				return true
 			}
 		}

@@ -66,7 +66,9 @@ func (g *registry) add(c *x509.Certificate, now time.Time) (isNew bool, err erro
 	id := serialID(c)
 	b := &g.buckets[id[0]]
 	old, forget := b.certs[id], forgetAt(c)
-	if (old != nil && slices.Equal(old.der, c.Raw)) || (forget != 0 && forget < now.Unix()) || !g.dropped[id].IsZero() {
+	isKnown := old != nil && slices.Equal(old.der, c.Raw)
+	isObsolete := forget != 0 && forget < now.Unix()
+	if isKnown || isObsolete || !g.dropped[id].IsZero() {
 		return false, nil
 	}
 	if c.IsCA || !slices.Equal(c.RawIssuer, g.ca.RawSubject) || g.ca.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) != nil {

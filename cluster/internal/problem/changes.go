@@ -34,7 +34,7 @@ func (c *Changes) Update(now time.Time, list []*Problem) (began, ended []*Proble
 			delete(unmatched, p.identity())
 			o.continueAs(p, now)
 			open = append(open, o)
-		case !o.reported:
+		case !o.reported: // it has ended before its start was due
 		case slices.ContainsFunc(list, o.isReplacedBy):
 			open = append(open, o)
 		default:

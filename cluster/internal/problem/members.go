@@ -71,7 +71,7 @@ func (t *Tracker) divide(v *View) (c circle, dead []*gossip.Member) {
 		m := &v.Cluster.Notable[i]
 		switch {
 		case m.Self:
-		case m.Guest && (m.State == gossip.Dead || isSilent(m)):
+		case m.Guest && (m.State == gossip.Dead || isSilent(m)): // a guest may be switched off at any time
 		case m.State == gossip.Dead && !m.Local && !t.cut[m.ID]:
 			dead = append(dead, m)
 		case m.State == gossip.Dead || isSilent(m):

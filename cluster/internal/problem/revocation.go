@@ -60,10 +60,10 @@ func (t *Tracker) revocations(v *View) (all []*Problem) {
 	return append(all, t.gaps(v)...)
 }
 
-// A gapText describes a reason of a pki.Gap. The title has a verb for the names of the members.
+// A gapText describes a reason of a pki.Gap. The title has a %s for the names of the members.
 type gapText struct{ subject, title, why string }
 
-// gapTexts lacks the reasons of invalid messages.
+// gapTexts has the known reasons. Any other error is that of an invalid message.
 var gapTexts = map[error]gapText{
 	pki.ErrNoExchange: {"no-exchange", "%s may accept revoked members", "Such a member receives no revocation lists, because it runs an earlier version " +
 		"or has a custom protocol called kith-crl. Upgrade it; until then copy each list to its crl_file."},
