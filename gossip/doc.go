@@ -29,8 +29,9 @@ package gossip
 //	gossip.go     the Gossip: its fields, Start and Close, and what this node publishes about itself
 //	room.go       whether a further port fits into that record
 //	invite.go     publishes that this node accepts joins
-//	health.go     publishes the problems of this node
+//	health.go     publishes the problems and the untried ports of this node
 //	members.go    the members, as a list and as nodes to dial
+//	leafcache.go  their most recently parsed certificates
 //	summary.go    the counts and the notable members, for health checks
 //	live.go       whether the loop of this node still runs
 //	delta.go      only what has changed, for large clusters

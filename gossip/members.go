@@ -177,7 +177,8 @@ func (g *Gossip) Member(id node.ID) (Member, bool) {
 }
 
 // Certificate returns the certificate of a member, which this node has verified, also without a session.
-// It is nil if the node is unknown, its certificate is no longer valid, or Credentials is nil.
+// It is nil if the node is unknown, its certificate is no longer valid, or Credentials is nil. The caller must not
+// modify the slices in the result, which other callers share.
 func (g *Gossip) Certificate(id node.ID) *x509.Certificate {
 	e, err := g.running()
 	if err != nil {

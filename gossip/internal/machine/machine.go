@@ -196,7 +196,7 @@ type Machine struct {
 
 	lag lag
 
-	rounds   uint64        // so far
+	rounds   uint64        // the number of rounds so far; see stride
 	lastTick time.Duration // the last round; a longer gap is a pause, see checkPause
 	// When each is due.
 	tickAt, evalAt, flushAt, joinAt, collectAt, reviewAt, removalAt time.Duration

@@ -65,7 +65,8 @@ func (m *Machine) withAdopted(subjects []*row) []*row {
 // releaseOrphans runs in each round.
 func (m *Machine) releaseOrphans(now time.Duration) {
 	m.orphans = slices.DeleteFunc(m.orphans, func(o *orphan) bool {
-		settled := o.row.status != wire.Alive || o.row.heard > o.first || (!o.adopted && now-o.last > adoptAfter*m.cfg.Heartbeat)
+		stale := !o.adopted && now-o.last > adoptAfter*m.cfg.Heartbeat
+		settled := o.row.status != wire.Alive || o.row.heard > o.first || stale
 		m.dirty = m.dirty || (settled && o.adopted)
 		return settled
 	})

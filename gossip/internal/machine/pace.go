@@ -29,6 +29,8 @@ func (m *Machine) stride(r, o *row) int {
 	return 1
 }
 
+// wantedStride returns how many heartbeats of the subject fit into the interval of the observer. It is 1 unless both
+// announce wire.ReachPaces.
 func wantedStride(subject, observer *wire.Record) int {
 	if subject.Reach&observer.Reach&wire.ReachPaces == 0 || subject.Heartbeat == 0 {
 		return 1
@@ -36,7 +38,8 @@ func wantedStride(subject, observer *wire.Record) int {
 	return max(1, int(observer.Heartbeat/subject.Heartbeat))
 }
 
-// meanInterval is the interval that users see. They would take the omitted heartbeats for lost ones.
+// meanInterval returns the mean interval as if this node received every heartbeat. Operators would otherwise take
+// the omitted ones for lost.
 func (s *subject) meanInterval() time.Duration {
 	return s.win.Mean(&s.rhythm) / time.Duration(s.stride)
 }

@@ -187,7 +187,12 @@ func (m *Machine) checkSubject(now time.Duration, s *subject, p float64) {
 		m.probe(now, s)
 	}
 	due := s.rounds >= m.roundsBeforeVote(s) && (p >= 0.75*t || m.mostVote(now, s.row)) && now-s.votedAt >= m.probeInterval(s)
-	if !due || s.row.pendingVerdict != nil || (m.isolated(now) && p < 2*t) || (s.closed && now-s.suspectedAt < m.patience()) {
+	if !due || s.row.pendingVerdict != nil {
+		return
+	}
+	mayBeOwnFault := m.isolated(now) && p < 2*t
+	mayReconnect := s.closed && now-s.suspectedAt < m.patience()
+	if mayBeOwnFault || mayReconnect {
 		return
 	}
 	if s.votedAt >= s.suspectedAt {
@@ -201,7 +206,9 @@ func (m *Machine) checkSubject(now time.Duration, s *subject, p float64) {
 // can dial it, it has to open a new session itself after one has broken: for that it has 1.5 s, instead
 // of 0.5 s, before the vote. A spared observer also pings for longer, because it may have missed no heartbeat.
 func (m *Machine) roundsBeforeVote(s *subject) int {
-	if (s.closed && len(s.row.rec.Relays) > 0) || (!s.closed && s.stride > 1) {
+	mustRedial := s.closed && len(s.row.rec.Relays) > 0
+	isSpared := !s.closed && s.stride > 1
+	if mustRedial || isSpared {
 		return 4
 	}
 	return 2
@@ -391,9 +398,9 @@ func (m *Machine) onAck(now time.Duration, p peer, payload []byte) error {
 		return nil
 	}
 	s := r.subject
-	expected := (r.local && a.Generation == r.rec.Generation && a.Nonce == m.localNonce) ||
-		(s != nil && a.Generation == s.gen && a.Nonce == s.nonce && (s.rounds > 0 || s.asked))
-	if !expected {
+	revives := r.local && a.Generation == r.rec.Generation && a.Nonce == m.localNonce
+	answersPing := s != nil && a.Generation == s.gen && a.Nonce == s.nonce && (s.rounds > 0 || s.asked)
+	if !revives && !answersPing {
 		return nil
 	}
 	if !m.notary.Verify(r.rec.PublicKey(), a.Message(r.rec.ID), a.Signature) {
