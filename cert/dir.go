@@ -45,7 +45,7 @@ type Dir struct {
 	Logger *slog.Logger
 
 	unlocked *CA     // set by Unlock
-	keyFile  *[]byte // the contents of ca.key that Unlock has read
+	keyFile  *[]byte // the contents of ca.key that Unlock has read or SetPassphrase has written
 	known    *Ledger // set by With; a pointer keeps Dir comparable
 }
 
@@ -176,10 +176,11 @@ func (d Dir) SetPassphrase(passphrase string) error {
 	if err := atomicfile.ReplaceSecret(d.CAKeyPath(), *d.keyFile, key); err != nil {
 		return writeError(d.CAKeyPath(), err)
 	}
+	*d.keyFile = key
 	return nil
 }
 
-// readCA also returns the contents of ca.key.
+// readCA returns the CA and the contents of ca.key.
 func (d Dir) readCA(passphrase string) (*CA, []byte, error) {
 	certPEM, err := readNamed(d.CAPath())
 	if err != nil {
