@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kith/cluster/arrival"
+	"kith/internal/arrival"
 	"kith/internal/deadline"
 	"kith/script/internal/js"
 )

@@ -88,7 +88,7 @@ var layers = map[string]int{
 	"kith/gossip/sim":              8,
 	"kith/cluster/clustertest":     9,
 	"kith/cluster/errcode":         9,
-	"kith/cluster/arrival":         9,
+	"kith/internal/arrival":        9,
 	"kith/kithgrpc":                9,
 	"kith/script":                  10,
 	"kith/metrics":                 10,
@@ -161,12 +161,12 @@ func TestImports_OnlyLowerLayers(t *testing.T) {
 	})
 }
 
-// Any package can use those in the internal directory of the repository without linking more of Kith. The exception
-// is NAT traversal, which packages cluster and mesh share.
+// Any package can use those in the internal directory of the repository without linking more of Kith. The exceptions
+// are NAT traversal, which packages cluster and mesh share, and arrival, which script and control share.
 func TestImports_InternalImportsNothingAboveIt(t *testing.T) {
 	eachGoFile(t, func(file string) {
 		dir, internal := strings.CutPrefix(path.Dir(filepath.ToSlash(file)), root+"/internal/")
-		if !internal || dir == "traversal" || dir == "roster" {
+		if !internal || dir == "traversal" || dir == "roster" || dir == "arrival" {
 			return
 		}
 		for _, imp := range importsOf(t, file) {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
-	"kith/cluster/arrival"
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/internal/arrival"
 )
 
 type arrivedArgs struct {

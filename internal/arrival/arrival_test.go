@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/cluster/arrival"
 	"kith/cluster/clustertest"
+	"kith/internal/arrival"
 )
 
 // A node that has left does not learn from gossip that its peer has left too.
