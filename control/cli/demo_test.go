@@ -15,7 +15,7 @@ import (
 	"kith/control/cli/internal/demo"
 )
 
-var update = flag.Bool("update", false, "run the demo and draw docs/demo.svg again")
+var update = flag.Bool("update", false, "write docs/demo.svg and the generated parts of docs/REFERENCE.md again")
 
 // The README's picture shows the output of the demo, which is in testdata/demo.txt.
 func TestDemoPicture(t *testing.T) {
