@@ -91,10 +91,14 @@ func (f *forwards) add(entry *admin.Forward) {
 	f.all = append(f.all, entry)
 }
 
+// remove also forgets the rejection of a target that no other forward has.
 func (f *forwards) remove(entry *admin.Forward) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.all = slices.DeleteFunc(f.all, func(e *admin.Forward) bool { return e == entry })
+	if !slices.ContainsFunc(f.all, func(e *admin.Forward) bool { return e.To == entry.To }) {
+		delete(f.rejected, entry.To)
+	}
 }
 
 func (f *forwards) list() (all []admin.Forward) {

@@ -37,3 +37,20 @@ func TestForward_WaitsForTheJoin(t *testing.T) {
 		})
 	}
 }
+
+func TestForwards_RejectionEndsWithTheLastForward(t *testing.T) {
+	var f forwards
+	to := admin.Target{Peer: "b", Port: 80}
+	first, second := &admin.Forward{To: targetText(to)}, &admin.Forward{To: targetText(to)}
+	f.add(first)
+	f.add(second)
+	f.setRejected(to, true)
+	f.remove(first)
+	if _, isRejected := f.rejectedAt(to); !isRejected {
+		t.Error("the rejection is forgotten, although a forward still has the target")
+	}
+	f.remove(second)
+	if _, isRejected := f.rejectedAt(to); isRejected {
+		t.Error("the rejection outlasts the last forward")
+	}
+}
