@@ -8,9 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"kith/cluster"
 	"kith/control/internal/exit"
 	"kith/control/internal/files"
+	"kith/control/internal/tunnel"
 	"kith/internal/deadline"
+	"kith/internal/endpoint"
 	"kith/internal/parts"
 	"kith/internal/tier"
 )
@@ -99,5 +102,22 @@ func TestAbsent_ProgramIsWatchedWhileItIsServed(t *testing.T) {
 		if r.isDown(parts.Program) {
 			t.Errorf("%s: the problem outlasts its entry", mode)
 		}
+	}
+}
+
+func TestAbsent_ForwardIsNotRestoredAtTheLocalSocket(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.Mkdir("disk", 0o700))
+	must(t, os.Mkdir("run", 0o700))
+	d := &Daemon{Config: &cluster.Config{Admin: "run/f.sock"}}
+	f := &forward{local: endpoint.Local{Path: "disk/f.sock"}, logger: discard, log: tunnel.LogTo(discard)}
+	must(t, f.listen(t.Context()))
+	defer f.close()
+	must(t, d.keepListening(t.Context(), f))
+
+	must(t, os.RemoveAll("disk"))
+	must(t, os.Symlink("run", "disk"))
+	if err := d.keepListening(t.Context(), f); err == nil || !isMissing(d.Config.Admin) {
+		t.Errorf("keepListening = %v, want an error and no socket at the reserved path", err)
 	}
 }

@@ -154,13 +154,13 @@ func (d *Daemon) serveForward(f *forward) {
 
 // keepListening opens the socket if its address has appeared, and returns why programs cannot connect.
 func (d *Daemon) keepListening(ctx context.Context, f *forward) error {
-	if f.ln != nil {
-		return f.ln.Restore()
-	}
-	if path := f.local.Path; path != "" { // its directory may have appeared as a link
+	if path := f.local.Path; path != "" { // its directory may have become a link
 		if err := admin.CheckUnreserved(path, d.Config.Admin); err != nil {
 			return err
 		}
+	}
+	if f.ln != nil {
+		return f.ln.Restore()
 	}
 	if err := f.listen(ctx); err != nil {
 		return err
