@@ -42,7 +42,8 @@ func targetText(to admin.Target) string {
 func (b *Backend) WatchTarget(ctx context.Context, listen string, to admin.Target) {
 	state := parts.Of(b.cluster.node).Add(ForwardPart(parts.Target, listen, to))
 	defer state.Remove()
-	for isGuest := false; ctx.Err() == nil; deadline.Sleep(ctx, deadline.Align(targetInterval)) {
+	isGuest := false
+	for ctx.Err() == nil {
 		m, err := b.checkTarget(ctx, to)
 		if m.State != gossip.Unknown { // a guest can sleep for longer than the node remembers it
 			isGuest = m.Guest
@@ -50,14 +51,15 @@ func (b *Backend) WatchTarget(ctx context.Context, listen string, to admin.Targe
 		if err == nil {
 			err = b.checkAccess(ctx, to)
 		}
-		if isGuest && !isPresent(m) {
+		if isGuest && !isAlive(&m) {
 			err = nil
 		}
 		state.Set(err)
+		deadline.Sleep(ctx, deadline.Align(targetInterval))
 	}
 }
 
-// checkAccess returns an error from a rejected connection until one that is not. Members do not announce their rules,
+// checkAccess returns an error if the target has rejected the latest connection. Members do not announce their rules,
 // so only another attempt shows a repair.
 func (b *Backend) checkAccess(ctx context.Context, to admin.Target) error {
 	if at, isRejected := b.forwards.rejectedAt(to); isRejected && time.Since(at) >= rejectedInterval {
@@ -101,7 +103,7 @@ func (c *clusterNetwork) checkMember(to admin.Target) (gossip.Member, error) {
 	m := c.currentOrPast(ref.ID)
 	isReplaced := ref.Generation != 0 && ref.Generation != m.Generation
 	switch {
-	case !isPresent(m) || isReplaced:
+	case !isAlive(&m) || isReplaced:
 		return m, fmt.Errorf("%s has left or has failed; kith members lists the members", to.Peer)
 	case !hasStream(m, to.Port):
 		return m, fmt.Errorf("%s has no port %d of mode stream; kith ports lists the ports", to.Peer, to.Port)
@@ -127,8 +129,6 @@ func (c *clusterNetwork) providesStream(p cluster.Provider) bool {
 	m, _ := c.node.Member(p.Member.ID) // one that has just been removed has no ports
 	return hasStream(m, p.Port)
 }
-
-func isPresent(m gossip.Member) bool { return m.State == gossip.Alive || m.State == gossip.Suspect }
 
 func hasStream(m gossip.Member, number uint16) bool {
 	return slices.ContainsFunc(m.Ports, func(p gossip.Port) bool { return p.Number == number && port.Mode(p.Mode) == port.Stream })
