@@ -62,7 +62,9 @@ func (v *view) links() []Link {
 	}
 	for i := range v.members {
 		m, lower := &v.members[i], strings.ToLower(v.members[i].Name)
-		if (m.State != gossip.Alive && m.State != gossip.Suspect) || !slices.Equal(hostname.Match(lower, similar[lower]), []string{m.Name}) {
+		isAlive := m.State == gossip.Alive || m.State == gossip.Suspect
+		ownsHostName := slices.Equal(hostname.Match(lower, similar[lower]), []string{m.Name})
+		if !isAlive || !ownsHostName {
 			continue
 		}
 		for _, p := range m.Ports {

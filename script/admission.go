@@ -40,7 +40,7 @@ func (a *admission) admit(c *call) error {
 	if c.handler.mode != port.Request {
 		return nil
 	}
-	if v := c.vm; v.engine.Memory() > v.maxMemory/2 && a.running.Load() >= minRunning+v.pending.Load()+v.unsent.Load().Load() {
+	if v := c.vm; v.engine.Memory() > v.maxMemory/2 && a.running.Load() >= minRunning+v.pending.Load()+v.unsentCount() {
 		return errHeapShort
 	}
 	a.running.Add(1)

@@ -162,6 +162,9 @@ func (v *vm) post(promise float64, b *outbox, o outgoing) {
 	}
 }
 
+// unsentCount returns the number of sends and writes that are in progress.
+func (v *vm) unsentCount() int64 { return v.unsent.Load().Load() }
+
 // reportUnsent prints the number of sends whose result the script will not learn, because its engine has stopped.
 func (v *vm) reportUnsent() {
 	if n := v.unsent.Swap(new(atomic.Int64)).Load(); n > 0 {

@@ -28,7 +28,8 @@ type vm struct {
 	maxMemory int64         // Limits.Memory
 	failures  rateLimit     // limits the errors that are printed
 	pending   atomic.Int64  // promises that beginPromise created and that are not settled
-	// unsent counts the sends and writes of the current engine that are in progress.
+	// unsent counts the sends and writes of the current engine that are in progress. Each engine gets a new
+	// counter, because the sends of the previous one may finish later.
 	unsent atomic.Pointer[atomic.Int64]
 
 	// The fields below belong to the VM's goroutine. install sets them for each new engine.

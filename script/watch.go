@@ -166,6 +166,6 @@ func (v *vm) closeWhenIdle(idle <-chan struct{}) {
 	case <-idle:
 	case <-ctx.Done():
 	}
-	_ = deadline.Poll(ctx, flushPoll, func() bool { return v.unsent.Load().Load() == 0 }) // close reports the rest
+	_ = deadline.Poll(ctx, flushPoll, func() bool { return v.unsentCount() == 0 }) // close reports the rest
 	v.close()
 }

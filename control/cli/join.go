@@ -161,7 +161,8 @@ func readPasted(a *app) (string, error) {
 		}
 		all = append(all, line...)
 		text := string(textfile.Decode(all))
-		if _, _, invalid := cluster.ParseToken(text); invalid == nil || err != nil || (isTyped && strings.TrimSpace(string(line)) == "") {
+		hasEnded := err != nil || (isTyped && strings.TrimSpace(string(line)) == "")
+		if _, _, invalid := cluster.ParseToken(text); invalid == nil || hasEnded {
 			return text, nil
 		}
 	}

@@ -110,7 +110,10 @@ export class Backlog {
       const { bytes, ends } = uploadsLeft();
       const left = messages + bytes + ends;
       if (left === 0) return true;
-      if (left + failed < least) [least, stalled] = [left + failed, 0];
+      if (left + failed < least) {
+        least = left + failed;
+        stalled = 0;
+      }
       if (stalled >= stallTimeout) {
         const rest = `${messages} messages and ${bytes} bytes of connections remain`;
         console.error(`Not sent: close has given up after ${stallTimeout / 1000} s without progress; ${rest}`);

@@ -185,11 +185,12 @@ export class Outbox {
 
   #forget(size: number): void {
     this.#bytes -= size;
-    if (--this.#count === 0) this.#onEmpty();
+    this.#count--;
+    if (this.#count === 0) this.#onEmpty();
   }
 }
 
-/** setTimeout takes a longer delay for 1 ms. */
+/** The longest delay of setTimeout, which fires after 1 ms for any longer one. */
 export const maxDelay = 2 ** 31 - 1;
 
 /** Returns the error of a send whose timeout has passed. */

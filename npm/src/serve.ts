@@ -231,7 +231,8 @@ export function report(where: string, e: unknown): void {
   printed = Math.max(0, printed - (now - since) / 1000);
   since = now;
   if (printed >= maxBurst) {
-    if (omitted++ === 0) process.once("exit", reportOmitted);
+    if (omitted === 0) process.once("exit", reportOmitted);
+    omitted++;
     return;
   }
   reportOmitted();

@@ -376,10 +376,12 @@ func checkKind(path string) (exists bool, err error) {
 		return false, err
 	}
 	isToken := filepath.Ext(path) == tokenExt
+	hasRightType := info.Mode()&fs.ModeSocket != 0
 	if isToken {
+		hasRightType = info.Mode().IsRegular()
 		_, err = readTokenFile(path)
 	}
-	if err != nil || isToken != info.Mode().IsRegular() || (!isToken && info.Mode()&fs.ModeSocket == 0) {
+	if err != nil || !hasRightType {
 		return true, errors.New("there is another file; remove it, or choose another path")
 	}
 	return true, nil

@@ -40,7 +40,7 @@ const requestTimeout = 10 * time.Second
 // A remote is a Remote with the calls that use it.
 type remote struct {
 	*Remote
-	isPort bool           // or a service, but no topic
+	isPort bool           // true for a port or a service, and false for a topic
 	calls  sync.WaitGroup // those in progress; operations.beginCall adds to it
 
 	mu      sync.Mutex // protects the fields below

@@ -302,7 +302,7 @@ func (p *servedPort) handOver(ctx context.Context, j *job) (shed.Ticket, error) 
 			return ticket, nil
 		case <-waiting.Done():
 			p.workers.Done(waiting, ticket)
-			p.workers.Add(1)
+			p.workers.Add(1) // no worker has got the job, so the place is free again
 		}
 	}
 	return shed.Ticket{}, cmp.Or(ctx.Err(), port.ErrDraining)

@@ -40,7 +40,8 @@ type portGroups struct {
 	byNumber map[uint16]*portGroup // without those that are withdrawn
 }
 
-// join lets p serve a port until leave is called, and opens it for the first program. It replaces the number 0.
+// join lets p serve a port until leave is called, and opens it for the first program. If p.number is 0, it
+// becomes the number that the node has chosen.
 func (all *portGroups) join(p *programPort) (err error) {
 	all.mu.Lock()
 	defer all.mu.Unlock()

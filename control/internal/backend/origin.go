@@ -43,7 +43,7 @@ type origin struct {
 	state   *parts.Entry  // set by start, as is stop
 	stop    func()        // removes the state; open connections continue
 	failed  chan struct{} // wakes watch
-	started atomic.Uint64 // attempts
+	started atomic.Uint64 // the number of attempts that have begun
 
 	mu     sync.Mutex // protects latest, and orders the changes of state
 	latest uint64     // the number of the attempt that state describes

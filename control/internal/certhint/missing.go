@@ -40,7 +40,10 @@ func Create(f *cert.Files) string {
 	crt, key, flags := dir.CertPath(name), dir.KeyPath(name), " --dir "+quote(dir.Path)
 	newCA := !exists(f.CA) && !exists(dir.CAPath()) && !exists(dir.CAKeyPath())
 	issued := exists(crt) && exists(key)
-	if (!issued && (exists(crt) || exists(key) || (!newCA && !exists(dir.CAKeyPath())))) || (issued && newCA) {
+	isHalfPair := exists(crt) != exists(key)
+	cannotIssue := !issued && !newCA && !exists(dir.CAKeyPath())
+	hasLostCA := issued && newCA
+	if isHalfPair || cannotIssue || hasLostCA {
 		return ""
 	}
 	s := script{dir: dir.Path}

@@ -101,7 +101,8 @@ func (d *Daemon) openForward(ctx context.Context, i int, entry cluster.Forward, 
 }
 
 func (f *forward) listen(ctx context.Context) (err error) {
-	if f.ln, err = tunnel.ListenAt(ctx, f.local, f.log.Add); err != nil {
+	f.ln, err = tunnel.ListenAt(ctx, f.local, f.log.Add)
+	if err != nil {
 		return sandbox.Explain(err)
 	}
 	for _, err := range f.ln.Skipped {

@@ -59,7 +59,8 @@ func (c *committer) stop() {
 
 // add returns the error of an earlier batch, if that aborts the copy.
 func (c *committer) add(next commit) error {
-	c.batch, c.bytes = append(c.batch, &next), c.bytes+next.size
+	c.batch = append(c.batch, &next)
+	c.bytes += next.size
 	// With three batches, and two descriptors for a directory, all copies use at most half of the limit.
 	if int64(len(c.batch)) < min(maxBatch, maxOpenFiles()/12/committers.Load()) && c.bytes < maxBatchBytes {
 		return nil
@@ -67,8 +68,14 @@ func (c *committer) add(next commit) error {
 	return c.rotate()
 }
 
-// finish commits everything that was added.
-func (c *committer) finish() error { return cmp.Or(c.rotate(), c.rotate(), c.rotate()) }
+// finish commits everything that was added. The last batch needs three rotations, and each of them also runs after
+// an error, so that all files are closed.
+func (c *committer) finish() error {
+	first := c.rotate()  // begins to sync its data and to set its names
+	second := c.rotate() // begins to sync these names
+	third := c.rotate()  // waits for that, reports the results and closes the files
+	return cmp.Or(first, second, third)
+}
 
 // rotate waits for the running step, and starts the next one with the collected batch.
 func (c *committer) rotate() (err error) {
@@ -82,7 +89,8 @@ func (c *committer) rotate() (err error) {
 		done.close()
 	}
 	named, naming, running := c.naming, c.batch, make(chan struct{})
-	c.named, c.naming, c.running, c.batch, c.bytes = named, naming, running, nil, 0
+	c.named, c.naming, c.running = named, naming, running
+	c.batch, c.bytes = nil, 0
 	go func() {
 		defer close(running)
 		step(named, naming)

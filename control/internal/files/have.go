@@ -70,7 +70,7 @@ func (r *receiver) askFile(ctx context.Context, dir *os.Root, name string, sourc
 	keep := equal || (info.Size() == source.Size && mayKeep(info))
 	whole := keep && !hasPart // keeping the file would leave the partial one behind
 	switch {
-	case hasPart && info.Size() <= part.Have:
+	case hasPart && info.Size() <= part.Have: // the old file would save nothing more
 	case equal, mayBegin && r.senderMayRead:
 		return r.writeHave(joinHaves(part, r.offer(r.describe(ctx, f, info, whole))))
 	case mayBegin && source.Prove:
@@ -140,7 +140,7 @@ func (r *receiver) offer(c candidate) message {
 func (r *receiver) takeOffer(info fs.FileInfo, size int64) bool {
 	i := slices.IndexFunc(r.offered, func(o fs.FileInfo) bool { return o.Size() == size && os.SameFile(o, info) })
 	if i == 0 {
-		r.offered = r.offered[1:]
+		r.offered = r.offered[1:] // the usual case, which need not move the others
 	} else if i > 0 {
 		r.offered = slices.Delete(r.offered, i, i+1)
 	}

@@ -199,7 +199,8 @@ func (p *partial) resume(ctx context.Context, size int64, sum hash.Hash, buffer 
 	if size > p.info.Size() {
 		return errEarlierData
 	}
-	if p.size = size; size < p.info.Size() {
+	p.size = size
+	if size < p.info.Size() {
 		if err := p.Truncate(size); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ type sender struct {
 	counted chan message
 
 	proves    bool     // in a download; see proof.go
-	proofDirs dirStack // where the proofs are
+	proofDirs dirStack // the open directories of prove, which is ahead of the data
 	queue     []queued // the first waits for the check of its proof
 
 	// The goroutine in readAnswers writes these.
@@ -154,7 +154,8 @@ func (s *sender) readAnswers() error {
 }
 
 func (s *sender) keepAnswer(answers chan<- *message, m message) error {
-	if len(answers) == cap(answers) || max(len(m.Sum), len(m.OldSum)) > sha256.Size || (m.Prove && !s.proves) {
+	isUnasked := len(answers) == cap(answers) || (m.Prove && !s.proves)
+	if isUnasked || max(len(m.Sum), len(m.OldSum)) > sha256.Size {
 		return errAnswer
 	}
 	answers <- &message{Have: m.Have, Sum: m.Sum, Old: m.Old, OldSum: m.OldSum, Whole: m.Whole, Prove: m.Prove}

@@ -65,7 +65,7 @@ type mount struct {
 
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// mountOf returns the mount that has an absolute path.
+// mountOf returns the mount that contains an absolute path.
 func mountOf(table, path string) (found mount) {
 	has := func(options, option string) bool { return slices.Contains(strings.Split(options, ","), option) }
 	for line := range strings.Lines(table) {
@@ -73,10 +73,11 @@ func mountOf(table, path string) (found mount) {
 		if len(f) < 10 {
 			continue
 		}
-		point := unescape.Replace(f[4])
+		source, point := f[3], unescape.Replace(f[4])
+		mountOptions, fileSystemOptions := f[5], f[len(f)-1]
 		covers := point == "/" || strings.HasPrefix(path+"/", point+"/")
 		if covers && len(point) >= len(found.point) {
-			found = mount{f[3], point, has(f[5], "ro") && has(f[len(f)-1], "rw")}
+			found = mount{source, point, has(mountOptions, "ro") && has(fileSystemOptions, "rw")}
 		}
 	}
 	return found
