@@ -18,9 +18,10 @@
 //	GET /livez, /readyz                  the probes
 package dash
 
-// guard.go decides which requests are answered, and token.go replaces their token.
-// overview.go describes the data, snapshot.go collects it from
-// the node, and stream.go sends its changes. probes.go answers the probes, and page.html is the whole page.
+// guard.go decides which requests are answered, and token.go replaces their token. overview.go describes the data,
+// snapshot.go collects it from the node, and stream.go sends its changes. Its sections are in headline.go, services.go,
+// links.go, ports.go, topics.go, events.go and observers.go. probes.go answers the probes, and page.go serves
+// page.html, which is the whole page.
 
 import (
 	"cmp"

@@ -4,7 +4,7 @@
 // The methods of [Rules] decide. A [Table] has the current Rules of a node, which packages port, topic and cluster
 // enforce. limits.go has the restrictions of guests, which are in their certificates. mistakes.go finds
 // rules that do not mean what they seem to, and drift.go those that do not fit the ports. chosen.go keeps the rules
-// of ports whose numbers change.
+// of ports whose numbers change, and optional.go has the interfaces through which lower layers get the rules.
 package access
 
 import (

@@ -23,6 +23,10 @@ package admin
 //
 //	socket*.go      where the sockets are, and how commands find a node
 //	listener.go     creates the socket, and again if its file disappears
+//	shared.go       finds the sockets of processes with another TMPDIR
+//	fallback.go     the socket of a node that may not write to the usual directories
+//	service.go      recognizes the node that systemd runs
+//	choose.go       which of several nodes a command uses without --node
 //	starting.go     lets commands that run at the same time wait for each other
 //	client.go       the Client
 //	errors.go       errors in HTTP responses and frames
@@ -33,10 +37,11 @@ package admin
 //	delivery.go     passes the messages of a port to the program
 //	share.go        several programs that serve one port
 //	drain.go        lets a program stop without failing a call
+//	written.go      how much of a program's data the node has passed on
 //	room.go         whether a further port can be announced
 //	groups.go       calls to all members of a service, and to the owner of a key
 //	resume.go       the resume timeout of connections
-//	invitations.go  the documents for invitations; proxy.go has those of the proxy
+//	invitations.go  the documents for invitations; proxy.go, reload.go and accesslog.go have those of their operations
 
 import (
 	"context"

@@ -5,8 +5,9 @@
 // open.go implement the interface network: they find peers by name and convert data to the documents of package
 // admin. errors.go adds hints.
 //
-// The other operations are in status.go, reload.go, expose.go, groups.go, invitations.go, ledger.go (revocation lists)
-// and proxy.go. hosts.go resolves the host names of members, and clients.go keeps ports open between calls.
+// The other operations are in status.go, reload.go, expose.go, groups.go, invitations.go, ledger.go (revocation lists),
+// proxy.go, accesslog.go and arrived.go. hosts.go resolves the host names of members, and clients.go keeps ports open
+// between calls. freeport.go serves a port whose number the node chooses, and mesh.go describes the relays of an open network.
 // origin.go finds out whether exposed services and directories work, and target.go does that for the targets of forwards.
 package backend
 
