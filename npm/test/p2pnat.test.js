@@ -51,11 +51,13 @@ test("stop_port reports the messages that it drops", async (t) => {
     handled++;
     await warned;
   });
-  const client = await b.connect("a", 77);
+  const sender = await P2PNat.startP2P({ ...config("ann", a.members()[0]), state_file: join(directory, "sender.state") });
+  const client = await sender.connect("a", 77, 600_000);
   await Promise.all(Array.from({ length: 1500 }, () => client.send("m")));
+  // The messages are only on their way, and stop_port cannot count those that arrive after it. close waits for them.
+  await sender.close();
   await a.stop_port(77);
   assert.equal((await warned) + handled, 1500);
-  client.close();
 });
 
 test("a close that gives up counts all messages", async (t) => {

@@ -120,7 +120,7 @@ test("kith run: a loop of awaited sends lets timers run", async (t) => {
     console.log(fired);
     await p2p.close();`,
   );
-  const sender = start(t, binaryPath(), ["run", file, JSON.stringify(config("bob", receiver))]);
+  const sender = start(t, binaryPath(), ["run", "--turn", "10m", file, JSON.stringify(config("bob", receiver))]);
   assert.equal(await sender.exited, 0, sender.output.err);
   assert.equal(sender.output.out, "true\n");
 });
