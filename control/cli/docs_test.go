@@ -5,7 +5,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -17,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"kith/control/internal/exit"
 	"kith/internal/manual"
 	"kith/internal/proctest"
 	"kith/internal/safetext"
@@ -300,30 +298,6 @@ func TestDocs_CommandLines(t *testing.T) {
 	}
 	if found < 100 {
 		t.Errorf("found only %d command lines", found)
-	}
-}
-
-// docs/REFERENCE.md lists all commands and exit codes.
-func TestDocs_Reference(t *testing.T) {
-	parser, err := newParser(new(cli))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want []string
-	for _, leaf := range parser.Model.Leaves(true) {
-		want = append(want, "`"+strings.TrimPrefix(leaf.FullPath(), "kith ")+"`")
-	}
-	for _, m := range exit.Meanings {
-		want = append(want, fmt.Sprintf("\n- %d: %s\n", m.Code, m.Meaning))
-	}
-	page, err := os.ReadFile("../../docs/REFERENCE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, text := range want {
-		if !strings.Contains(string(page), text) {
-			t.Errorf("docs/REFERENCE.md lacks %q", text)
-		}
 	}
 }
 
