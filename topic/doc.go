@@ -83,9 +83,9 @@ package topic
 //	members.go       clusters: which members to dial, and failed publishers
 //	retire.go        clusters: when a publisher closes an idle stream
 //	room.go          clusters: how finished streams make room near MaxStreams
-//	anchor.go        clusters: which idle streams stay open
-//	bookmark.go      clusters: where a closed stream continues
-//	notice.go        clusters: the gap for closed streams that a member has missed
+//	sentinel.go      clusters: which idle streams stay open
+//	checkpoint.go    clusters: where a closed stream continues
+//	tombstone.go     clusters: the gap for closed streams that a member has missed
 //	route.go         open networks: announcements and the choice of sources
 //	wire.go          the records; docs/internals/WIRE.md specifies them
 //	stats.go         the counters of each topic

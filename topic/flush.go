@@ -113,7 +113,7 @@ func (m *machine) flushTargets(pattern string) (targets []flushTarget) {
 	if pattern == "*" && m.unflushed.failed {
 		targets = append(targets, placeholder(new(m.unflushed)))
 		m.unflushed = shortfall{}
-	} else if f := m.bookmark(pattern).shortfall; f != nil && len(targets) == 0 {
+	} else if f := m.checkpoint(pattern).shortfall; f != nil && len(targets) == 0 {
 		targets = append(targets, placeholder(f))
 	}
 	return targets

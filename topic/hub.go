@@ -362,7 +362,7 @@ func (h *Hub) Close() error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		for _, p := range h.m.peers {
-			p.anchors = patternMap[anchor]{}
+			p.sentinels = patternMap[sentinel]{}
 		}
 		for _, s := range h.m.own {
 			h.m.abandon(s, h.now())

@@ -10,14 +10,14 @@ import (
 	"kith/node"
 )
 
-// A link is the protocol on one session. Apart from notices it queues no records, only the sendStreams and
+// A link is the protocol on one session. Apart from tombstones it queues no records, only the sendStreams and
 // recvStreams that have something to send, so a peer that does not read cannot make it grow.
 type link struct {
 	peer   *peer
 	id     identity
 	since  time.Duration
 	closed bool
-	posted ring.Queue[record] // of notices
+	posted ring.Queue[record] // of tombstones
 	wake   signal             // output has something
 
 	// What this node sends.
@@ -26,8 +26,8 @@ type link struct {
 	sending               ring.Queue[*sendStream]
 	round, asked, answers uint64                   // of ask: the latest, the last that was sent, the last that synced has answered
 	awaited               map[*sendStream]struct{} // those that may not be settled
-	reported              absence                  // for which notices have been sent
-	notices               map[uint64]uint64        // the times of those without an answer, by number
+	reported              absence                  // for which tombstones have been sent
+	tombstones            map[uint64]uint64        // the times of those without an answer, by number
 
 	// What this node receives.
 	changes         map[string]bool // patterns to want or unwant; nil until the peer has asked
@@ -50,7 +50,7 @@ const (
 // connect adds a link. The caller must call disconnect.
 func (m *machine) connect(ref node.Ref, id identity, now time.Duration) *link {
 	l := &link{id: id, since: now, wake: newSignal(), sendStreams: map[uint64]*sendStream{}, recvStreams: map[uint64]*recvStream{}}
-	l.awaited, l.notices = map[*sendStream]struct{}{}, map[uint64]uint64{}
+	l.awaited, l.tombstones = map[*sendStream]struct{}{}, map[uint64]uint64{}
 	if m.open {
 		l.peer = &peer{ref: ref, name: id.name}
 		m.tellPatterns(l)
@@ -77,7 +77,7 @@ func (m *machine) disconnect(l *link, now time.Duration) {
 	}
 	m.noteProgress(l, now)
 	if l.answers > 0 && len(l.peer.links) == 1 {
-		l.claimAnchors()
+		l.claimSentinels()
 		m.setWants(l.peer, l.wants, now)
 	}
 	m.touchStreamsOf(l.peer)
@@ -130,7 +130,7 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 	if l.closed {
 		return nil
 	}
-	if max(l.sending.Len(), l.replying.Len(), len(l.recvStreams), l.posted.Len(), len(l.notices)) > maxBacklog {
+	if max(l.sending.Len(), l.replying.Len(), len(l.recvStreams), l.posted.Len(), len(l.tombstones)) > maxBacklog {
 		return violation("too many streams, or the answers are not read")
 	}
 	switch r.kind {
@@ -156,8 +156,8 @@ func (m *machine) handle(l *link, r *record, now time.Duration) error {
 		}
 		if o := l.sendStreams[r.stream]; o != nil {
 			m.handleSendStream(o, r, now)
-		} else if last, ok := l.notices[r.stream]; ok {
-			l.handleNotice(r, last)
+		} else if last, ok := l.tombstones[r.stream]; ok {
+			l.onTombstoneAnswer(r, last)
 		}
 		m.changed.fire()
 	default:

@@ -172,17 +172,17 @@ func TestMachine_AbsentPublisherIsReleased(t *testing.T) {
 	}
 }
 
-func TestMachine_LegacyBookmarksAreReleased(t *testing.T) {
+func TestMachine_LegacyCheckpointsAreReleased(t *testing.T) {
 	m, now := newMachine(false, time.Now()), time.Second
 	m.member(node.Ref{ID: node.ID{1}}, now).legacy = true
 	m.tick(now)
-	for i := range 3 * minBookmarks {
-		m.setBookmark(&stream{streamKey: streamKey{name: fmt.Sprint(i)}, log: log{next: 7}})
+	for i := range 3 * minCheckpoints {
+		m.setCheckpoint(&stream{streamKey: streamKey{name: fmt.Sprint(i)}, log: log{next: 7}})
 	}
 	for _, want := range []uint64{7, 1} {
 		now += absentFor
 		m.tick(now)
-		if got := m.bookmark("0").next; got != want {
+		if got := m.checkpoint("0").next; got != want {
 			t.Errorf("after %v, the topic continues at %d, want %d", now, got, want)
 		}
 	}

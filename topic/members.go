@@ -58,7 +58,7 @@ type peer struct {
 	confirmedAt               time.Duration      // when it last had acknowledged all messages of this node
 	owedAt                    time.Duration      // when this node last had something for it, or 0
 	wants                     patternMap[string] // of its last session, until the next one has them
-	anchors                   patternMap[anchor]
+	sentinels                 patternMap[sentinel]
 	missed                    absence
 }
 

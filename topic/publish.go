@@ -93,13 +93,13 @@ func (m *machine) ownStream(topic string, now time.Duration) (*stream, error) {
 }
 
 func (m *machine) newOwnStream(topic string, now time.Duration) *stream {
-	mark := m.bookmark(topic)
-	key := streamKey{epoch: mark.epoch, name: topic}
+	start := m.checkpoint(topic)
+	key := streamKey{epoch: start.epoch, name: topic}
 	if m.open {
 		key.origin = m.self.ref
 	}
 	s := m.newStream(key, &m.self, now)
-	s.begin(mark.next, now)
+	s.begin(start.next, now)
 	s.whole = m.retired[s.topic.total.Root].last == 0
 	s.expected = now + hold
 	m.claimRoot(s)

@@ -70,8 +70,8 @@ func (in *recvStream) output(out *output, now time.Duration) {
 }
 
 func (m *machine) onOpen(l *link, r *record, now time.Duration) {
-	if r.kind == kindOpen && r.epoch >= noticeEpoch {
-		m.onNotice(l, r, now)
+	if r.kind == kindOpen && r.epoch >= tombstoneEpoch {
+		m.onTombstone(l, r, now)
 		return
 	}
 	if old := l.recvStreams[r.stream]; old != nil {

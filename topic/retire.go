@@ -8,9 +8,9 @@ import (
 // A member of a cluster retires an idle stream of its own: it closes the stream, and both sides forget it. Three
 // things replace what an open stream does for the guarantees:
 //
-//   - A bookmark continues the numbers if the topic is soon used again; see bookmark.go.
-//   - An anchor stays open, and gets the gap if this node fails; see anchor.go.
-//   - A notice gives a gap to a member that was absent; see notice.go.
+//   - A checkpoint continues the numbers if the topic is soon used again; see checkpoint.go.
+//   - A sentinel stays open, and gets the gap if this node fails; see sentinel.go.
+//   - A tombstone gives a gap to a member that was absent; see tombstone.go.
 const (
 	// fewTopics is the number of topics up to which a root keeps its streams, and so has exact gaps for each topic.
 	// One such root at each of 1,000 members takes half of the streams of a subscriber.
@@ -20,7 +20,7 @@ const (
 )
 
 type retirement struct {
-	bookmarks
+	checkpoints
 	manyRoots bool                     // the node has published on more than MaxRoots roots at a time
 	retired   map[string]retiredStream // the latest for each Total.Root
 	unflushed shortfall                // of the streams that were retired since the last Flush
@@ -32,10 +32,10 @@ type retiredStream struct {
 	last time.Duration
 }
 
-// retireIfIdle waits one more retention for subscribers that are absent, so that a short outage causes no notice.
+// retireIfIdle waits one more retention for subscribers that are absent, so that a short outage causes no tombstone.
 func (m *machine) retireIfIdle(s *stream, now time.Duration) {
 	retires := s.root.manyTopics || m.manyRoots || m.crowded
-	if !retires || m.ended != 0 || !m.isIdle(s, now) || m.keepAsAnchor(s) {
+	if !retires || m.ended != 0 || !m.isIdle(s, now) || m.keepAsSentinel(s) {
 		s.retireBy = 0
 		return
 	}
@@ -79,7 +79,7 @@ func (m *machine) retire(s *stream, now time.Duration) {
 	s.shortfall = m.shortfallOf(s.flushTarget())
 	s.retired = true
 	m.unflushed.add(s.shortfall)
-	m.setBookmark(s)
+	m.setCheckpoint(s)
 	if root := s.topic.total.Root; s.last > m.retired[root].last {
 		m.retired[root] = retiredStream{s.name, s.last}
 	}

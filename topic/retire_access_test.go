@@ -23,7 +23,7 @@ func withRules(host string, rules topicRules) func(*cluster.Node) {
 }
 
 // The first stream to become idle reaches only the other subscriber.
-func TestRetire_AnchorForEachSubscriber(t *testing.T) {
+func TestRetire_SentinelForEachSubscriber(t *testing.T) {
 	tier.Integration(t)
 	deny := withRules("pub", topicRules{"orders.0": {Subscribe: []string{"other"}}})
 	decline := withRules("sub", topicRules{"orders.0": {Publish: []string{}}})
@@ -61,8 +61,8 @@ func TestRetire_AnchorForEachSubscriber(t *testing.T) {
 	}
 }
 
-// The notice has the name of the last topic, orders.39.
-func TestRetire_NoticeFollowsTheRulesOfThePattern(t *testing.T) {
+// The tombstone has the name of the last topic, orders.39.
+func TestRetire_TombstoneFollowsTheRulesOfThePattern(t *testing.T) {
 	tier.Integration(t)
 	nobody, pub := topic.Access{Publish: []string{}}, topic.Access{Publish: []string{"pub"}}
 	for name, c := range map[string]struct {

@@ -38,7 +38,7 @@ func (p pair) expectStreams(publisher, subscriber int) {
 	}
 }
 
-// afterOrders returns a subscription to orders.* that has received 40 topics, of which only the anchor is left.
+// afterOrders returns a subscription to orders.* that has received 40 topics, of which only the sentinel is left.
 func (p pair) afterOrders() *topic.Subscription {
 	p.t.Helper()
 	sub := p.subscribe("orders.*")
@@ -134,7 +134,7 @@ func TestRetire_NumbersContinueAtASubscriberThatHasForgotten(t *testing.T) {
 	})
 }
 
-func TestRetire_AnchorReportsAFailure(t *testing.T) {
+func TestRetire_SentinelReportsAFailure(t *testing.T) {
 	for want, end := range map[string]func(pair){
 		"":          func(p pair) { p.Node("pub").Close() },
 		"(0 ended)": func(p pair) { p.Restart("pub") },
@@ -162,7 +162,7 @@ func TestRetire_KilledGenerationsLeaveNoStreams(t *testing.T) {
 	})
 }
 
-func TestRetire_AnchorEndsWithItsPattern(t *testing.T) {
+func TestRetire_SentinelEndsWithItsPattern(t *testing.T) {
 	inPair(t, nil, func(t *testing.T, p pair) {
 		p.afterOrders().Close()
 		time.Sleep(3 * time.Second)
@@ -183,7 +183,7 @@ func TestRetire_ShortOutageCausesNoGap(t *testing.T) {
 }
 
 // The publisher learns of the subscriptions only when the streams are gone.
-func TestRetire_NoticeAfterALongOutage(t *testing.T) {
+func TestRetire_TombstoneAfterALongOutage(t *testing.T) {
 	inPair(t, nil, func(t *testing.T, p pair) {
 		p.Network.Cut("pub", "sub")
 		time.Sleep(30 * time.Second)
@@ -332,7 +332,7 @@ func playManyTopics(t *testing.T, seed uint64) {
 	}
 	time.Sleep(3 * retired)
 	if pub, sub := net.hub(1).Summary(0).Streams, net.hub(2).Summary(0).Streams; pub != 1 || sub != 1 {
-		t.Errorf("%d and %d streams are left, want the anchor", pub, sub)
+		t.Errorf("%d and %d streams are left, want the sentinel", pub, sub)
 	}
 	sub.Close()
 	<-done

@@ -93,10 +93,10 @@ func (m *machine) retireFinished(now time.Duration) {
 	slices.SortFunc(finished, func(a, b *stream) int {
 		return cmp.Or(cmp.Compare(a.last, b.last), cmp.Compare(a.number, b.number))
 	})
-	m.keepManyBookmarks(now + retention) // the topics may still be in use
+	m.keepManyCheckpoints(now + retention) // the topics may still be in use
 	goal := len(m.own) - yieldMost
 	for _, s := range finished {
-		if len(m.own) > goal && !m.keepAsAnchor(s) {
+		if len(m.own) > goal && !m.keepAsSentinel(s) {
 			m.retireEarly(s, now)
 		}
 	}
@@ -107,7 +107,7 @@ func (m *machine) isFinished(s *stream) bool {
 	return asked && s.isRead() && m.isSettled(s.flushTarget()) && m.shortfallOf(s.flushTarget()) == nil
 }
 
-// retireEarly keeps a notice for each member whose patterns are unknown. Its record may be too old to list the root.
+// retireEarly keeps a tombstone for each member whose patterns are unknown. Its record may be too old to list the root.
 func (m *machine) retireEarly(s *stream, now time.Duration) {
 	for _, p := range m.peers {
 		if !slices.ContainsFunc(p.links, (*link).hasTold) || !m.hasFinished(p, s, now) {

@@ -69,7 +69,7 @@ func (m *machine) onWant(l *link, pattern string, now time.Duration) error {
 	}
 	l.wants.set(pattern, pattern)
 	if l.answers == 0 { // later patterns are younger than all retired streams
-		m.notify(l, pattern, now)
+		m.sendTombstones(l, pattern, now)
 	}
 	for _, s := range m.streamsOf(pattern) {
 		m.offer(l, s, now)
@@ -82,7 +82,7 @@ func (m *machine) onUnwant(l *link, pattern string, now time.Duration) {
 		return
 	}
 	l.wants.remove(pattern)
-	m.releaseAnchor(l.peer, pattern, now)
+	m.releaseSentinel(l.peer, pattern, now)
 	for _, s := range m.streamsOf(pattern) {
 		if o := l.sendStream(s); o != nil && !l.isSubscribed(s) {
 			m.removeSendStream(o, now)
@@ -145,7 +145,7 @@ func (m *machine) withdraw(s *stream, now time.Duration) {
 
 func (m *machine) handleSendStream(o *sendStream, r *record, now time.Duration) {
 	s := o.of
-	if !m.open && r.kind != kindAck { // the stream may become an anchor, or cease to be one
+	if !m.open && r.kind != kindAck { // the stream may become a sentinel, or cease to be one
 		m.touch(s)
 	}
 	switch {

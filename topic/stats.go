@@ -286,7 +286,7 @@ func (m *machine) summary(n int, now time.Duration) Summary {
 
 func (m *machine) describe(t *topicState, now time.Duration) Stats {
 	st := Stats{Topic: t.name, Counters: t.Counters, Rate: t.rateAt(now)}
-	if isWildcard(t.name) { // it has the gaps of notices
+	if isWildcard(t.name) { // it has the gaps of tombstones
 		st.Subscriptions = len(m.subs.values[t.name])
 	} else {
 		for subs := range m.subs.matching(t.name) {

@@ -88,7 +88,7 @@ func (m *machine) sweep(now time.Duration) {
 	}
 	if !m.open {
 		m.sweepPeers(now)
-		m.sweepBookmarks(now)
+		m.sweepCheckpoints(now)
 	}
 	m.sweepTopics(now)
 	if len(m.numbered) < m.peak/4 {

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// A notice says that the publisher has retired streams which a member may have missed. The subscriptions that are
+// A tombstone says that the publisher has retired streams which a member may have missed. The subscriptions that are
 // older than the last of their messages get a gap of unknown size.
 //
 // It has the form of a stream without messages, so that members of version 0.2.0 report the gap too. Its epoch is
-// noticeEpoch plus the time of that message in milliseconds.
+// tombstoneEpoch plus the time of that message in milliseconds.
 //
 //	publisher             subscriber
 //	open        ──────>
 //	            <──────   follow       only 0.2.0
 //	start, end  ──────>                only 0.2.0
 //	            <──────   stop
-const noticeEpoch = 1 << 61
+const tombstoneEpoch = 1 << 61
 
 // An absence describes the retired streams that a member may have missed. It is zero if there are none.
 type absence struct {
@@ -40,8 +40,8 @@ func (m *machine) missedByUnknown() (a absence) {
 	return a
 }
 
-// notify sends the notices of l.reported for a pattern.
-func (m *machine) notify(l *link, pattern string, now time.Duration) {
+// sendTombstones sends the tombstones of l.reported for a pattern.
+func (m *machine) sendTombstones(l *link, pattern string, now time.Duration) {
 	if l.reported.streams == 0 || (!isWildcard(pattern) && m.hasWholeStream(pattern)) {
 		return
 	}
@@ -50,11 +50,11 @@ func (m *machine) notify(l *link, pattern string, now time.Duration) {
 			continue
 		}
 		last := uint64(min(r.last, l.reported.to).Milliseconds())
-		open := record{kind: kindOpen, stream: uint64(m.newNumber()), epoch: noticeEpoch + last, clock: uint64(now.Milliseconds()), name: r.name}
+		open := record{kind: kindOpen, stream: uint64(m.newNumber()), epoch: tombstoneEpoch + last, clock: uint64(now.Milliseconds()), name: r.name}
 		if !matches(pattern, r.name) { // a topic that has existed is more likely to pass the access rules
 			open.name = strings.TrimSuffix(pattern, "*")
 		}
-		l.notices[open.stream] = last
+		l.tombstones[open.stream] = last
 		l.post(open)
 		l.peer.owedAt = max(l.peer.owedAt, now+settleTime) // the member needs a session to forget the streams
 	}
@@ -74,8 +74,8 @@ func (m *machine) mayMatch(pattern, root string) bool {
 	return matches(pattern, root)
 }
 
-// handleNotice processes the answer to a notice about the messages up to the time last.
-func (l *link) handleNotice(r *record, last uint64) {
+// onTombstoneAnswer processes the answer to a tombstone about the messages up to the time last.
+func (l *link) onTombstoneAnswer(r *record, last uint64) {
 	switch r.kind {
 	case kindFollow:
 		start := record{kind: kindStart, stream: r.stream, first: 2, next: 2}
@@ -85,28 +85,28 @@ func (l *link) handleNotice(r *record, last uint64) {
 		l.post(start)
 		l.post(record{kind: kindEnd, stream: r.stream})
 	case kindStop:
-		delete(l.notices, r.stream)
+		delete(l.tombstones, r.stream)
 	}
 }
 
-// settleAbsence forgets an absence when the member has answered its notices, or sends new ones if it has grown.
+// settleAbsence forgets an absence when the member has answered its tombstones, or sends new ones if it has grown.
 func (m *machine) settleAbsence(l *link, now time.Duration) {
 	p := l.peer
 	switch {
-	case l.answers == 0 || len(l.notices) > 0:
+	case l.answers == 0 || len(l.tombstones) > 0:
 	case l.reported == p.missed:
 		l.reported, p.missed = absence{}, absence{}
 	default:
 		l.reported = p.missed
 		for pattern := range l.wants.values {
-			m.notify(l, pattern, now)
+			m.sendTombstones(l, pattern, now)
 		}
 	}
 }
 
-func (m *machine) onNotice(l *link, r *record, now time.Duration) {
+func (m *machine) onTombstone(l *link, r *record, now time.Duration) {
 	l.post(record{kind: kindStop, stream: r.stream, reason: uint64(stopDecline)})
-	age := time.Duration(r.clock-min(r.epoch-noticeEpoch, r.clock)) * time.Millisecond
+	age := time.Duration(r.clock-min(r.epoch-tombstoneEpoch, r.clock)) * time.Millisecond
 	for subs := range m.subs.matching(r.name) {
 		for _, sub := range subs {
 			older := sub.since <= now-age+time.Millisecond                  // both times of the publisher are rounded down
