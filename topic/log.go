@@ -305,7 +305,8 @@ func (m *machine) expire(s *stream, now time.Duration) {
 	for _, c := range s.readers {
 		needed = min(needed, c.index)
 	}
-	for s.base < needed && ((!m.open && !s.own) || m.isPast(s, s.entries[0].last+retention, now)) {
+	offered := m.open || s.own // so a later subscriber may ask for its entries
+	for s.base < needed && (!offered || m.isPast(s, s.entries[0].last+retention, now)) {
 		m.drop(s, now)
 	}
 }

@@ -127,7 +127,10 @@ func (m *machine) touchStreamsOf(p *peer) {
 // checkPublisher reports a gap of unknown size if the publisher has failed without closing the stream.
 func (m *machine) checkPublisher(s *stream, now time.Duration) {
 	p := s.publisher
-	if !s.finished && !s.denied && len(s.recvStreams) == 0 && (p.superseded || (!p.alive && m.isPast(s, p.goneAt+retention, now))) {
+	if s.finished || s.denied || len(s.recvStreams) > 0 {
+		return
+	}
+	if p.superseded || (!p.alive && m.isPast(s, p.goneAt+retention, now)) {
 		s.finished = true
 		m.addGap(s, 0, Ended, now)
 	}

@@ -83,7 +83,10 @@ func (p *patternMap[T]) remove(pattern string) {
 // matching yields the values of the patterns that match topic, the longest first.
 func (p *patternMap[T]) matching(topic string) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		if v, ok := p.values[topic]; (ok && !yield(v)) || p.wildcards == 0 {
+		if v, ok := p.values[topic]; ok && !yield(v) {
+			return
+		}
+		if p.wildcards == 0 {
 			return
 		}
 		var buf [MaxTopic + 1]byte

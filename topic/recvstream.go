@@ -406,7 +406,7 @@ func (in *recvStream) releaseExtension() {
 func (m *machine) extensionTerms(in *recvStream) bdp.Terms {
 	s := in.stream
 	terms := bdp.Terms{Budget: &m.extensions, Holder: in, RTT: in.link.minRTT, Covered: int(in.window / 2)}
-	if trip := in.link.trip; trip != nil { // which notices a longer route
+	if trip := in.link.trip; trip != nil { // unlike minRTT, it rises when the route becomes longer
 		terms.RTT = max(terms.RTT, trip.ShortestTrip())
 	}
 	if in.window >= m.maxWindow() {

@@ -68,7 +68,7 @@ func (m *machine) hasFinished(p *peer, s *stream, now time.Duration) bool {
 		if o := l.sendStream(s); o != nil {
 			return o.isSettled(s.next)
 		}
-		if l.answers > 0 {
+		if l.knowsPatterns() {
 			return true
 		}
 	}

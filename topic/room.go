@@ -21,6 +21,7 @@ const (
 	roomPatience = 10 * time.Second
 )
 
+// A roomSearch has the times that pace the searches for finished streams.
 type roomSearch struct {
 	askedAt      time.Duration // when the members were asked for their patterns and acknowledgements
 	lackingSince time.Duration // since when the searches of Publish have failed, or 0
@@ -43,7 +44,8 @@ func (m *machine) makeRoom(topic string, now time.Duration) (until time.Duration
 	return m.nextOwn
 }
 
-// lacksRoom spares the few streams of a node that is crowded by others, because they have a reserve.
+// lacksRoom reports whether Publish must make room for a new stream. A node with few streams of its own need not,
+// because a part of MaxStreams is reserved for them.
 func (m *machine) lacksRoom() bool {
 	return !m.open && len(m.numbered) >= crowdedAt && len(m.own) >= yieldLeast
 }
@@ -66,14 +68,18 @@ func (m *machine) searchRoom(now time.Duration) {
 	}
 }
 
-func (l *link) hasTold() bool      { return l.answers > 0 }
-func (l *link) owesPatterns() bool { return l.hasTold() && !l.isSynced() }
+// knowsPatterns reports whether the peer has sent its patterns at least once on this session.
+func (l *link) knowsPatterns() bool { return l.answers > 0 }
 
-// askAll also asks for the patterns, because a subscription that is older than a message may still be on its way.
+// owesPatterns reports whether such a peer has yet to answer the latest request for them.
+func (l *link) owesPatterns() bool { return l.knowsPatterns() && !l.isSynced() }
+
+// askAll requests acknowledgements for all streams of this node. It also asks for the patterns,
+// because a subscription that is older than a message may still be on its way.
 func (m *machine) askAll(now time.Duration) {
 	m.askedAt = now
 	for _, l := range m.links {
-		if l.hasTold() {
+		if l.knowsPatterns() {
 			m.ask(l)
 		}
 	}
@@ -107,10 +113,11 @@ func (m *machine) isFinished(s *stream) bool {
 	return asked && s.isRead() && m.isSettled(s.flushTarget()) && m.shortfallOf(s.flushTarget()) == nil
 }
 
-// retireEarly keeps a tombstone for each member whose patterns are unknown. Its record may be too old to list the root.
+// retireEarly retires a stream before its retention has passed. Each member whose patterns are unknown gets a
+// tombstone, because its record may be too old to list the root.
 func (m *machine) retireEarly(s *stream, now time.Duration) {
 	for _, p := range m.peers {
-		if !slices.ContainsFunc(p.links, (*link).hasTold) || !m.hasFinished(p, s, now) {
+		if !slices.ContainsFunc(p.links, (*link).knowsPatterns) || !m.hasFinished(p, s, now) {
 			p.missed.add(s.last)
 		}
 	}

@@ -127,7 +127,8 @@ func (s *stream) announced(now time.Duration) uint64 {
 // tell sends a have if the neighbour may be behind, and reports whether it did.
 func (m *machine) tell(l *link, s *stream, now time.Duration) bool {
 	o := l.sendStream(s)
-	if len(s.entries) == 0 || (o != nil && (o.isFollowed() || o.declined)) || !l.isSubscribed(s) || l.peer.ref.ID == s.origin.ID {
+	answered := o != nil && (o.isFollowed() || o.declined)
+	if len(s.entries) == 0 || answered || !l.isSubscribed(s) || l.peer.ref.ID == s.origin.ID {
 		return false
 	}
 	position := s.announced(now)
@@ -184,7 +185,8 @@ func (m *machine) choose(s *stream, now time.Duration) {
 func (s *stream) candidate(now time.Duration) (best *recvStream, bestAt time.Duration) {
 	for _, in := range s.recvStreams {
 		position := in.position()
-		if in.following || in.next == 0 || in.next < position || (in.next == position && len(s.sources) > 0) {
+		useful := in.next > position || (in.next == position && len(s.sources) == 0)
+		if in.following || in.next == 0 || !useful {
 			continue
 		}
 		if in.lead <= position {
@@ -224,7 +226,8 @@ func (m *machine) dismiss(in *recvStream, now time.Duration) {
 func (m *machine) admit(in *recvStream, b *batch, now time.Duration) bool {
 	s := in.stream
 	in.next = max(in.next, b.end())
-	jumps := b.first != s.next && (s.next != 0 || (b.first != in.from && b.first != 1))
+	begins := s.next == 0 && (b.first == in.from || b.first == 1)
+	jumps := b.first != s.next && !begins
 	switch {
 	case m.born.Add(now).Sub(b.signedAt()).Abs() > maxSkew:
 		m.warn("a batch is ignored, because its time is more than 10 minutes from this node's clock", s.publisher, s.name)

@@ -93,7 +93,7 @@ func (l *link) onTombstoneAnswer(r *record, last uint64) {
 func (m *machine) settleAbsence(l *link, now time.Duration) {
 	p := l.peer
 	switch {
-	case l.answers == 0 || len(l.tombstones) > 0:
+	case !l.knowsPatterns() || len(l.tombstones) > 0:
 	case l.reported == p.missed:
 		l.reported, p.missed = absence{}, absence{}
 	default:
