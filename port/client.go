@@ -238,7 +238,8 @@ func (c *Client) request(ctx context.Context, index uint32, data, room []byte) (
 // canRetry reports whether a call that was not sent failed only because its stream had been closed, or
 // because the Client had moved to another session.
 func (c *Client) canRetry(s *leasedStream, err error, try int) bool {
-	return c.ctx.Err() == nil && (err == errLeft || (try == 0 && s.isClosed() && err == s.err))
+	firstFoundClosed := try == 0 && s.isClosed() && err == s.err
+	return c.ctx.Err() == nil && (err == errLeft || firstFoundClosed)
 }
 
 // wrapError adds the operation, the port and the node to err. It uses the name in the certificate of the latest

@@ -91,7 +91,7 @@ type resumption struct {
 	attempt     uint32 // of the latest resume frame
 	peerHas     uint64 // bytes that had arrived at the peer when the current stream began
 
-	impatient atomic.Bool   // it still moves from a relay, but is reset if its session is lost
+	impatient atomic.Bool   // set by EndResumption: it can still leave a relay, but a lost session resets it
 	continued bool          // it has been resumed since the last loss
 	cause     error         // why the session was lost; nil unless the connection counts in Mux.waiting
 	wake      chan struct{} // wakes the goroutine of recover; nil if it does not run

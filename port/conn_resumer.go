@@ -142,13 +142,14 @@ func (r *resumer) currentConns() (conns []*Conn) {
 	return conns
 }
 
-// checkAccess covers the connections that wait, which no link has.
+// checkAccess applies the access rules to all resumable connections, because those that wait belong to no link.
 func (r *resumer) checkAccess() {
 	for _, c := range r.currentConns() {
 		c.stream.Load().checkAccess()
 	}
 }
 
+// EndResumption implements inband.Port.
 func (s *service) EndResumption() {
 	for _, c := range s.mux.resumer().currentConns() {
 		if !c.opener && c.svc.name == s.name && c.svc.removed.Load() {

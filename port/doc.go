@@ -43,23 +43,25 @@ package port
 //
 // The other files for messages are:
 //
-//	mux.go      the Mux: its fields, Handle and Close
-//	drain.go    finishes accepted work, and the calls that are on their way
-//	withdraw.go does that for one port
-//	mode.go     the modes
-//	json.go     typed requests and handlers
-//	name.go     checks that a number still belongs to the wanted service
-//	access.go   which peers may call a port
-//	limit.go    the explicit limit that a handler puts around its bottleneck
-//	external.go lets calls inside connections share the queue of a port, for kithgrpc
-//	nested.go   keeps handlers that call each other from deadlocking
-//	direct.go   calls to the node itself, and sessions without p2p.Direct
-//	move.go     moves Clients from a relayed session to a direct one
-//	stats.go    the counters of each port; callers.go has those of each caller
-//	capacity.go how many of the workers are in use
-//	failure.go  counts and logs failed calls
-//	inband.go   replies that report a failure, for kithgrpc
-//	errors.go   the errors, and their codes in frames
+//	mux.go        the Mux: its fields, Handle and Close
+//	drain.go      finishes accepted work, and the calls that are on their way
+//	withdraw.go   does that for one port
+//	unhandled.go  reports the one-way messages that a closed port has dropped
+//	mode.go       the modes
+//	json.go       typed requests and handlers
+//	name.go       checks that a number still belongs to the wanted service
+//	access.go     which peers may call a port
+//	accesslog.go  records the callers in the access log
+//	limit.go      the explicit limit that a handler puts around its bottleneck
+//	external.go   lets calls inside connections share the queue of a port, for kithgrpc
+//	nested.go     keeps handlers that call each other from deadlocking
+//	direct.go     calls to the node itself, and sessions without p2p.Direct
+//	move.go       moves Clients from a relayed session to a direct one
+//	stats.go      the counters of each port; callers.go has those of each caller
+//	capacity.go   how many of the workers are in use
+//	failure.go    counts and logs failed calls
+//	inband.go     optional interfaces of handlers, and replies that report a failure, for kithgrpc
+//	errors.go     the errors, and their codes in frames
 //
 // Connections have these files:
 //

@@ -20,14 +20,17 @@ type turn struct {
 	rejection string // the reason, or "" if the call may start
 }
 
+// Admit implements inband.Port.
 func (s *service) Admit(ctx context.Context, conn net.Conn, quick bool, run func(context.Context) error) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return s.runExternal(ctx, run)
 	}
-	c := &serverCall{link: linkOf(conn), stream: &serverStream{svc: s}, deadline: deadline, timeout: max(time.Until(deadline), 1)}
-	c.quick = quick
-	c.timedOut.Store(true) // PortStats.Timeouts is a share of PortStats.Calls
+	c := &serverCall{
+		link: linkOf(conn), stream: &serverStream{svc: s}, quick: quick,
+		deadline: deadline, timeout: max(time.Until(deadline), 1),
+	}
+	c.timedOut.Store(true) // PortStats.Calls omits this call, so PortStats.Timeouts must omit it too
 	ticket, err := c.awaitTurn(ctx)
 	if err != nil {
 		return err

@@ -8,13 +8,16 @@ import (
 	"kith/internal/inband"
 )
 
+var _ inband.Port = (*service)(nil)
+
+// attach passes the port to a handler that needs it.
 func (s *service) attach() {
 	if h, ok := s.handler.(inband.Attacher); ok {
 		h.Attach(s)
 	}
 }
 
-// isQuick is for a call that enters the queue.
+// isQuick reports whether a call that enters the queue belongs in a lane for quick requests; see inband.Sorter.
 func (c *serverCall) isQuick() bool {
 	if c.turn != nil {
 		return c.quick

@@ -460,7 +460,9 @@ func (t *clientCalls) close(err error) {
 // roomFor returns the caller's memory for a reply of n bytes, or nil if there is not enough or the
 // caller has given up.
 func (c *clientCall) roomFor(n int) []byte {
-	if st := c.state.Load(); (st != clientWaiting && st != clientLeft) || n > cap(c.room) {
+	state := c.state.Load()
+	awaited := state == clientWaiting || state == clientLeft
+	if !awaited || n > cap(c.room) {
 		return nil
 	}
 	return c.room[:0]

@@ -198,9 +198,9 @@ type serverCall struct {
 	buf       *buffer      // contains data if it is large
 
 	timedOut atomic.Bool // it has been counted
-	claimed  atomic.Bool // by the first to answer it while it runs: its worker or abort
-	turn     chan turn   // only of an external call that waits, see external.go
-	quick    bool        // only of an external call, see inband.Sorter
+	claimed  atomic.Bool // its worker and abort may both try to answer; the first sets it
+	turn     chan turn   // nil unless it is an external call that waits; see external.go
+	quick    bool        // it is an external call of a quick method; see inband.Sorter
 
 	timeout  time.Duration // 0 if there is no deadline
 	deadline time.Time
@@ -514,7 +514,7 @@ func earlyOutcome(err error) shed.Outcome {
 	if err == nil {
 		return shed.Answered
 	}
-	defer func() { _ = recover() }() // see expected
+	defer func() { _ = recover() }() // errors.Is calls methods of the handler's error, which may panic
 	switch {
 	case errors.Is(err, ErrBusy), err == ErrDraining:
 		return shed.Aborted
@@ -657,6 +657,7 @@ func (c *serverCall) recycleRequest() {
 
 func (c *serverCall) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
+// Value has only the key gate.ReplyBy, from which a Limit learns the round trip to the caller.
 func (c *serverCall) Value(key any) any {
 	if _, ok := key.(gate.ReplyBy); !ok || c.timeout == 0 {
 		return nil

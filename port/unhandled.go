@@ -44,6 +44,7 @@ func (s *service) noteLoss() {
 // lossPause is the time without a further message after which none is assumed to be on its way.
 const lossPause = time.Second
 
+// reportLoss waits until no more messages arrive, for at most lateCalls, and logs how many were dropped.
 func (s *service) reportLoss() {
 	for range lateCalls / lossPause {
 		before := s.unhandled()
@@ -60,14 +61,15 @@ func (s *service) reportLoss() {
 	}
 }
 
-// load counts calls, whereas the pool counts all one-way messages of a stream as one job.
+// load returns the number of running and waiting calls. Each one-way message is a call, whereas the pool counts
+// all those of a stream as one job.
 func (s *service) load() (running, waiting int) {
 	s.mux.pool.mu.Lock()
 	defer s.mux.pool.mu.Unlock()
 	return s.running, s.requests() + s.datagrams.Len() + s.unhandled()
 }
 
-// waitingCalls is the sum over the ports that are open or withdrawn.
+// waitingCalls returns the number of waiting calls at all ports that are open or withdrawn.
 func (m *Mux) waitingCalls() (n int) {
 	services := m.currentServices()
 	m.mu.Lock()

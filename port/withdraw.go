@@ -147,7 +147,7 @@ func (s *service) closeStreams(c code) {
 func (s *service) drain(ctx context.Context) error {
 	idle := func() bool { return s.unfinished() == 0 }
 	drained := func() bool {
-		return s.mux.drained(func(st *serverStream) bool { return st.svc == s }, idle) || (s.mode != Send && idle())
+		return s.mux.drained(s.owns, idle) || (s.mode != Send && idle())
 	}
 	if deadline.Poll(ctx, drainPoll, drained) == nil || idle() {
 		return nil
@@ -165,9 +165,13 @@ func (s *service) unfinished() int {
 	return s.running + s.queue.Len() + s.datagrams.Len()
 }
 
+// owns reports whether a stream leads to this port.
+func (s *service) owns(st *serverStream) bool { return st.svc == s }
+
+// Flush implements inband.Port.
 func (s *service) Flush() {
 	idle := func() bool { return s.unfinished() == 0 && !s.hasUnansweredCalls() }
-	for !s.mux.drained(func(st *serverStream) bool { return st.svc == s }, idle) {
+	for !s.mux.drained(s.owns, idle) {
 		if s.aborted.Load() && s.unfinished() == 0 {
 			return
 		}
@@ -186,6 +190,7 @@ func (s *service) hasUnansweredCalls() bool {
 	return false
 }
 
+// Abort implements inband.Port.
 func (s *service) Abort() {
 	s.mux.mu.Lock()
 	withdrawals := slices.Clone(s.mux.withdrawals)
@@ -199,7 +204,7 @@ func (s *service) Abort() {
 	s.abortCalls()
 }
 
-// abortCalls is for a port that has been removed, so no handler starts after it.
+// abortCalls cancels and answers all calls. The port must have been removed, so that no handler starts afterwards.
 func (s *service) abortCalls() {
 	s.aborted.Store(true)
 	for _, l := range s.mux.currentLinks() {
