@@ -9,7 +9,7 @@ type Backend[T any] struct {
 	running int // calls in progress
 
 	capacity  int           // calls in progress after the last rejection
-	penalty   int           // for exceeding it
+	penalty   int           // the load that is added while capacity is reached
 	fullUntil time.Duration // until then, capacity applies
 
 	answered time.Duration // when it has last answered
@@ -140,7 +140,7 @@ func (p *Pool[T]) End(a Attempt[T], o Outcome, now time.Duration) {
 func (p *Pool[T]) answered(a Attempt[T], now time.Duration) {
 	b := a.Backend
 	if b.failures > 0 {
-		b.mean = 0 // it describes the fault
+		b.mean = 0 // the times from during the fault no longer apply
 	}
 	b.answered = now
 	p.lastAnswer = now
@@ -155,8 +155,8 @@ func (b *Backend[T]) reject(capacity, penalty int, now time.Duration) {
 	b.fullUntil = now + fullFor
 }
 
-// timedOut blames a backend only if it hangs while others answer with time to spare. Otherwise all have paused or are
-// overloaded, and moving its calls would overload the next one.
+// timedOut counts a timeout as a failure only if the backend hangs while others answer with time to spare. Otherwise
+// all have paused or are overloaded, and moving its calls would overload the next one.
 func (p *Pool[T]) timedOut(a Attempt[T], now time.Duration) {
 	b, took := a.Backend, now-a.began
 	othersAnswer := p.lastAnswer >= b.failed && a.took(now) > 2*p.usual

@@ -76,7 +76,7 @@ func (p *Pool[T]) nearLimit(c *Call[T], now time.Duration) time.Duration {
 		return limit
 	}
 	for _, b := range p.subset() {
-		if b.samples != nil && b.healthy(now) && !p.errs(b) && !c.Tried(b) {
+		if b.samples != nil && b.healthy(now) && !p.failsMoreThanOthers(b) && !c.Tried(b) {
 			limit = min(limit, b.rtt*3/2+sameSite+2*p.expected(b, now))
 		}
 	}

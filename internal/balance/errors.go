@@ -34,9 +34,9 @@ func (t *busyTime) fading(age time.Duration) float64 {
 	return math.Exp(-float64(age) * t.sum / (3 * t.squares))
 }
 
-// errs reports whether b returns clearly more errors than the best backend. Errors that all return, such as for
-// unknown keys, say nothing about any of them.
-func (p *Pool[T]) errs(b *Backend[T]) bool { return b.errors > 2*p.fewestErrors+0.02 }
+// failsMoreThanOthers reports whether b returns clearly more errors than the best backend. Errors that all return,
+// such as for unknown keys, say nothing about any of them.
+func (p *Pool[T]) failsMoreThanOthers(b *Backend[T]) bool { return b.errors > 2*p.fewestErrors+0.02 }
 
 func (p *Pool[T]) countError(a Attempt[T], now time.Duration) {
 	b := a.Backend
@@ -48,7 +48,7 @@ func (p *Pool[T]) countError(a Attempt[T], now time.Duration) {
 // errorLoad is the least load of a backend whose quick errors make it look idle. Without it, one of three attracts
 // 76 % of the calls. It does not keep the backend from its turn, because the errors may be correct.
 func (p *Pool[T]) errorLoad(b *Backend[T], now time.Duration) int {
-	if !p.errs(b) || p.picks+1-b.turn >= uint64(len(p.subset())) {
+	if !p.failsMoreThanOthers(b) || p.picks+1-b.turn >= uint64(len(p.subset())) {
 		return 0
 	}
 	return int(min(math.Round(b.recent*p.busy.fading(now-b.lastError)), maxErrorLoad))

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// Subset is the number of backends that share a few calls. A session costs about 150 kB.
+	// Subset is the number of backends that share the calls under a light load. A session costs about 150 kB.
 	Subset = 32
 	// rotateEvery is how often a distant or unhealthy backend of the subset is replaced. The session with it
 	// lasts another three minutes, so this adds about six sessions.

@@ -85,7 +85,7 @@ func (g *Gate) Done(ctx context.Context, t shed.Ticket) {
 	g.queue.Done(t, time.Since(g.epoch), outcome)
 }
 
-// enter returns nil if the queue is full.
+// enter adds a waiter to the queue. It returns nil if the queue is full.
 func (g *Gate) enter(ctx context.Context) *waiter {
 	timeout, trip := timeoutOf(ctx)
 	g.mu.Lock()
@@ -128,7 +128,7 @@ func (g *Gate) giveUp(w *waiter, err error) {
 	g.decideLocked(w, err)
 }
 
-// decideLocked keeps the first decision.
+// decideLocked ends the wait of w with a result, unless it has ended already.
 func (g *Gate) decideLocked(w *waiter, err error) {
 	if w.gone {
 		return
@@ -142,7 +142,8 @@ func (g *Gate) decideLocked(w *waiter, err error) {
 func (g *Gate) admitLocked() {
 	now := time.Since(g.epoch)
 	for g.free > 0 && g.queue.Ready() {
-		switch w, ticket, start := g.queue.Pop(now); {
+		w, ticket, start := g.queue.Pop(now)
+		switch {
 		case !start:
 			g.decideLocked(w, g.busy)
 		case w.gone:

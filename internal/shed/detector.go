@@ -63,8 +63,10 @@ func (d *detector) timedOut(t Ticket, now time.Duration, o Outcome) {
 	}
 }
 
-// collapsed waits a moment if handlers ignore their deadlines, because at the end of a pause, many of these return
-// just before the first answers. A limit would then reject requests for another seven timeouts.
+// collapsed reports whether most requests time out and none has recently been answered promptly.
+//
+// It waits for half a timeout if handlers ignore their deadlines, because at the end of a pause, many of these
+// return just before the first answers. A limit would then reject requests for another seven timeouts.
 func (d *detector) collapsed(now time.Duration, overran bool) bool {
 	if overran && now-d.failingSince < d.patience/2 {
 		return false

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// shortWait is the part of its timeout that a request may wait during overload. An answer with less than that
+	// During overload, a request may wait for its timeout divided by shortWait. An answer with less than that
 	// to spare may not reach the caller in time.
 	shortWait = 10
 	// minWait is allowed with any timeout, because a shorter wait is no sign of overload. It is CoDel's target.
@@ -17,7 +17,7 @@ const (
 	// capacity. While the overload returns, that time grows to maxEpisode.
 	firstEpisode = 2
 	maxEpisode   = 32
-	// lastMoment is the part of its timeout for which a held request runs, and the margin for a rejection.
+	// A held request runs for its timeout divided by lastMoment. That is also the margin for a rejection.
 	lastMoment = 64
 )
 
@@ -27,12 +27,12 @@ type lane[T any] struct {
 	class   int  // 0 for requests without a deadline
 	quick   bool // see Queue.PushQuick
 	waiting ring.Queue[entry[T]]
-	held    ring.Queue[entry[T]] // by a trial
+	held    ring.Queue[entry[T]] // requests that a trial delays; see limiter
 	limiter limiter
 	episode episode
 
 	lastWait time.Duration // when a request was last seen in waiting
-	shortest time.Duration // of the recent answers
+	shortest time.Duration // the duration of the quickest recent answer
 	vain     futility
 }
 
@@ -87,7 +87,8 @@ func (l *lane[T]) exempt(e *entry[T]) bool {
 // release lets the held requests start whose deadline is near, or all of them.
 func (l *lane[T]) release(now time.Duration, all bool) {
 	for range l.held.Len() {
-		if e := l.held.Pop(); all || e.deadline()-now <= e.timeout/lastMoment {
+		e := l.held.Pop()
+		if all || e.deadline()-now <= e.timeout/lastMoment {
 			l.waiting.Push(e)
 		} else {
 			l.held.Push(e)
@@ -137,8 +138,8 @@ func (l *lane[T]) done(t Ticket, now time.Duration, o Outcome) {
 	}
 }
 
-// waitedInVain begins an episode if that has gone on for as long as callers wait. A stall, one burst or the
-// cancellation of one batch says nothing about later requests.
+// waitedInVain records a wait that has led to no answer. It begins an episode only if such waits have prevailed for
+// a whole timeout, because a stall, one burst or the cancellation of one batch says nothing about later requests.
 func (l *lane[T]) waitedInVain(now, patience time.Duration) {
 	if now < l.episode.end {
 		return

@@ -22,7 +22,7 @@ type limiter struct {
 	lease     time.Duration // when the limit expires
 	reached   time.Duration // when it was last reached
 	round     round
-	lowered   time.Duration // when; requests that have started before say nothing about the limit
+	lowered   time.Duration // when it was last lowered; requests that have started before say nothing about it
 	badRounds int           // in a row
 	attempts  int           // limits since the last good round
 	retry     time.Duration // the earliest time for the next one
@@ -44,7 +44,7 @@ const (
 	leaseFor = 4
 	// maxBacklog, in timeouts, bounds the harm of a wrong estimate of the abandoned work.
 	maxBacklog = 30
-	// leastShare is the smallest part of the running requests at which a limit begins.
+	// A new limit is at least the number of running requests divided by leastShare.
 	leastShare = 32
 	// shortestQueue is the number of running requests below which there is nothing to limit.
 	shortestQueue = 3
@@ -69,7 +69,7 @@ func (l *limiter) start(now time.Duration, a arrival) Ticket {
 	return Ticket{arrival: a, started: now, running: l.running, timeouts: l.timeouts}
 }
 
-// done reports whether the request has timed out.
+// done records the end of a request, and reports whether it has timed out.
 func (l *limiter) done(t Ticket, now time.Duration, o Outcome) (timedOut bool) {
 	if l.full() {
 		l.reached = now
@@ -104,7 +104,7 @@ func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
 	surged := float64(l.running) > 2*l.capacity()
 	mayBegin := !l.active() && l.running >= shortestQueue && (now >= l.retry || crowdedOut)
 	switch {
-	case l.active() && overran: // they would take 30 % of the capacity from other lanes
+	case l.active() && overran: // without the limit, such handlers would take 30 % of the capacity from other lanes
 		l.renew(now)
 	case mayBegin && (l.slowed() || surged): // otherwise a dependency has paused, and a limit would triple the lost calls
 		queued := l.slowed() && now-l.lastHealthy < leaseFor*l.patience
@@ -180,7 +180,7 @@ func (l *limiter) tolerated() float64 {
 	return max(prompt, (1+float64(l.unloaded)/float64(l.patience))/2)
 }
 
-// aim returns the part that they should use.
+// aim returns the part of their timeout that requests should use: target, or more if they need that without load.
 func (l *limiter) aim() float64 { return max(target, float64(l.unloaded)/float64(l.patience)) }
 
 // adjust ends a round.
@@ -201,13 +201,13 @@ func (l *limiter) adjust(now time.Duration) {
 	}
 }
 
-// raise follows a good round. The limit grows quickly up to the target, and then slowly.
+// raise increases the limit after a good round: quickly up to the target, and then slowly.
 func (l *limiter) raise(r round) {
 	capacity := float64(r.running) * float64(l.patience) / float64(r.total)
 	l.limit = min(max(target*capacity, 1.05*l.limit), 4*l.limit)
 }
 
-// cut follows a bad round. It ends a trial in which a lower limit has brought no answer either.
+// cut lowers the limit after a bad round. It ends a trial in which a lower limit has brought no answer either.
 func (l *limiter) cut(now time.Duration, used float64, answered int) {
 	l.badRounds++
 	switch {

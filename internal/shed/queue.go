@@ -24,7 +24,8 @@ type Queue[T any] struct {
 	pushed uint64
 }
 
-// classOf has its boundaries at powers of two milliseconds, which are just above popular timeouts.
+// classOf returns the class of the lane for a timeout. The boundaries are powers of two milliseconds,
+// which are just above popular timeouts.
 func classOf(timeout time.Duration) int {
 	if timeout == 0 {
 		return 0
@@ -125,7 +126,8 @@ func (q *Queue[T]) Remove() T {
 func (q *Queue[T]) DeleteFunc(gone func(T) bool) {
 	for _, l := range q.lanes {
 		for range l.waiting.Len() {
-			if e := l.waiting.Pop(); gone(e.value) {
+			e := l.waiting.Pop()
+			if gone(e.value) {
 				q.length--
 			} else {
 				l.waiting.Push(e)
@@ -144,7 +146,8 @@ func (q *Queue[T]) Expire(now time.Duration, reject func(T)) {
 		l.limiter.expire(now)
 		l.release(now, !l.limiter.trial)
 		for range l.waiting.Len() {
-			if e := l.waiting.Pop(); l.sheds(&e, now) {
+			e := l.waiting.Pop()
+			if l.sheds(&e, now) {
 				q.length--
 				reject(e.value)
 			} else {
@@ -161,7 +164,8 @@ func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
 	}
 	l := q.lane(t.timeout+t.trip, t.quick)
 	l.done(t, now, o)
-	if timedOut := l.limiter.done(t, now, o); timedOut && !q.NoLimit {
+	timedOut := l.limiter.done(t, now, o)
+	if timedOut && !q.NoLimit {
 		l.limiter.onTimeout(now, t.overran(now), q.crowdsOut(l, now))
 	}
 	if l.limiter.active() && q.crowdsOut(l, now) {
