@@ -55,5 +55,5 @@ func portError(err error) error {
 	return errHandlerFailed
 }
 
-// isOverload takes the result of portError.
+// isOverload reports whether a result of portError is a timeout or a rejection.
 func isOverload(cause error) bool { return cause == context.DeadlineExceeded || cause == port.ErrBusy }

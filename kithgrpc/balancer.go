@@ -124,7 +124,7 @@ func (p *connPool) applyLocked(v *view) error {
 	return nil
 }
 
-// addLocked fails only if the client is closing.
+// addLocked creates the endpoint for a target, without connecting. It fails only if the client is closing.
 func (p *connPool) addLocked(t target) (err error) {
 	e := &endpoint{pool: p, target: t}
 	e.backend.Value = e

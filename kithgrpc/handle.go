@@ -22,7 +22,7 @@ import (
 	"kith/port"
 )
 
-// A unaryServer is the handler of the request port. Only attached and the slownesses change after Start.
+// A unaryServer is the handler of the request port. Only attached and the slow periods change after Start.
 type unaryServer struct {
 	methods   map[string]*method // by full name
 	services  map[string]grpc.ServiceInfo
@@ -33,9 +33,9 @@ type unaryServer struct {
 	transport metadata.MD // what HTTP/2 adds to the metadata of a client with this version of grpc-go
 	addr      net.Addr
 	callers   inband.List
-	attached  atomic.Value // see port
+	attached  atomic.Value // the inband.Port of the latest Attach
 	epoch     time.Time
-	slow      slowness
+	slow      slowPeriod
 }
 
 var (
@@ -54,7 +54,7 @@ type method struct {
 	name    string
 	impl    any
 	handler grpc.MethodHandler // nil for a streaming method
-	slow    slowness
+	slow    slowPeriod
 }
 
 // chain returns an interceptor that calls all in order, or nil if there are none.

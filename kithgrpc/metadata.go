@@ -74,7 +74,8 @@ func suitsRequest(md metadata.MD) bool {
 	pairs, size := 0, 0
 	for key, values := range md {
 		for _, value := range values {
-			if key == "host" || key == "connection" || (!reserved(key) && !requestSyntax.allows(key, value)) {
+			invalid := !reserved(key) && !requestSyntax.allows(key, value)
+			if invalid || key == "host" || key == "connection" {
 				return false
 			}
 			pairs++

@@ -10,19 +10,19 @@ import (
 // sees prompt answers, so one health check a second would let a method at twice its capacity answer only 13 % of
 // what it can. The slow methods stay together, because they may share a bottleneck.
 const (
-	// slowShare is the part of its timeout after which a call is slow.
+	// A call is slow if it takes longer than its timeout divided by slowShare.
 	slowShare = 16
 	// slowFor is the number of timeouts for which its method then counts as slow.
 	slowFor = 10
 )
 
-// A slowness is the time until which a method, or any method, counts as slow. It is relative to unaryServer.epoch.
-type slowness struct{ until atomic.Int64 }
+// A slowPeriod has the time until which a method, or any method, counts as slow. It is relative to unaryServer.epoch.
+type slowPeriod struct{ until atomic.Int64 }
 
-func (s *slowness) lasts(now time.Duration) bool { return int64(now) < s.until.Load() }
+func (s *slowPeriod) lasts(now time.Duration) bool { return int64(now) < s.until.Load() }
 
-// extend may lose one of two concurrent updates, which the next slow call repairs.
-func (s *slowness) extend(until time.Duration) {
+// extend lengthens the period. It may lose one of two concurrent updates, which the next slow call repairs.
+func (s *slowPeriod) extend(until time.Duration) {
 	if !s.lasts(until) {
 		s.until.Store(int64(until))
 	}
@@ -30,7 +30,7 @@ func (s *slowness) extend(until time.Duration) {
 
 func (s *unaryServer) now() time.Duration { return time.Since(s.epoch) }
 
-// measure is called when a handler has returned.
+// measure marks a method as slow if the call that has just returned was slow.
 func (s *unaryServer) measure(ctx context.Context, m *method, began time.Duration) {
 	deadline, ok := ctx.Deadline()
 	if !ok || m == nil {
@@ -43,13 +43,14 @@ func (s *unaryServer) measure(ctx context.Context, m *method, began time.Duratio
 	}
 }
 
-// isQuick takes nil for an unknown method, which is answered at once.
+// isQuick reports whether a method is quick while another one is slow. m is nil for an unknown method, which is
+// answered at once.
 func (s *unaryServer) isQuick(m *method) bool {
 	now := s.now()
 	return s.slow.lasts(now) && (m == nil || !m.slow.lasts(now))
 }
 
-// Quick sorts the requests of the fast path.
+// Quick implements inband.Sorter for the requests of the fast path.
 func (s *unaryServer) Quick(data []byte) bool {
 	if s.slow.until.Load() == 0 {
 		return false
