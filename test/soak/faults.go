@@ -94,8 +94,9 @@ func schedule(seed uint64, members []*member, longest time.Duration) iter.Seq[st
 
 func (s *soak) injectFaults() error {
 	start := time.Now()
+	injected := 0
 	for st := range schedule(*seed, s.members, *longest) {
-		if time.Since(start) >= *length {
+		if time.Since(start) >= *length && injected >= *minFaults {
 			break
 		}
 		if !isSelected(st.fault) {
@@ -104,6 +105,7 @@ func (s *soak) injectFaults() error {
 		if err := s.runStep(st); err != nil {
 			return fmt.Errorf("%v: %w", st, err)
 		}
+		injected++
 	}
 	return nil
 }

@@ -5,6 +5,7 @@
 //	go run ./test/soak -time 1h -seed 1
 //	go run ./test/soak -time 2m -pause 0s -longest 15s    # a dense schedule
 //	go run ./test/soak -time 1m -only load                # only overload and reloads
+//	go run ./test/soak -time 0s -faults 40 -longest 15s   # just enough faults to judge the trend
 //
 // Five "kith up" processes exchange numbered records with checksums: each pair over connections and in requests,
 // and all of them on topics. A reset, an error or a gap is a reported loss, and is only counted. The test fails if
@@ -16,7 +17,7 @@
 //   - a reloaded rule does not apply at once, or an invalid file changes it;
 //   - the streams of short-lived topics or of earlier generations stay open;
 //   - a node exits by itself;
-//   - the memory or the file descriptors of a node that is never stopped grow.
+//   - the live heap or the file descriptors of a node that is never stopped grow.
 //
 // The seed determines the faults, but not how they interleave with the traffic. The only time limit is -patience.
 // The cluster runs in namespaces that reach no other network, which needs root or user namespaces, ip (iproute2)
@@ -26,7 +27,8 @@
 //   - network.go creates the machines, and member.go runs their nodes
 //   - connections.go, requests.go and topics.go send the records of record.go and check what arrives
 //   - jobs.go does so on short-lived topics; overload.go and reload.go are faults with checks of their own
-//   - resources.go measures memory and file descriptors, and judges their trend
+//   - resources.go measures the live heap and the file descriptors, and judges their trend
+//   - internal/kith is the command that the members run, and internal/liveheap measures its heap
 package main
 
 import (
@@ -49,14 +51,15 @@ import (
 )
 
 var (
-	length   = flag.Duration("time", time.Hour, "how long to inject faults")
-	seed     = flag.Uint64("seed", 1, "selects the schedule of faults")
-	only     = flag.String("only", "", "inject only the faults whose name contains this `text`")
-	pause    = flag.Duration("pause", 5*time.Second, "time between a recovery and the next fault")
-	longest  = flag.Duration("longest", 90*time.Second, "duration of the longest fault")
-	patience = flag.Duration("patience", 5*time.Minute, "how long a recovery may take")
-	command  = flag.String("kith", "", "the `command` to test (default: build it)")
-	keep     = flag.Bool("keep", false, "keep the logs even if the test passes")
+	length    = flag.Duration("time", time.Hour, "how long to inject faults")
+	minFaults = flag.Int("faults", 0, "continue beyond -time until this `number` of faults has been injected")
+	seed      = flag.Uint64("seed", 1, "selects the schedule of faults")
+	only      = flag.String("only", "", "inject only the faults whose name contains this `text`")
+	pause     = flag.Duration("pause", 5*time.Second, "time between a recovery and the next fault")
+	longest   = flag.Duration("longest", 90*time.Second, "duration of the longest fault")
+	patience  = flag.Duration("patience", 5*time.Minute, "how long a recovery may take")
+	command   = flag.String("kith", "", "the `command` to test (default: build it); its memory is not measured")
+	keep      = flag.Bool("keep", false, "keep the logs even if the test passes")
 )
 
 // sandboxed is the first argument of the process in the namespaces. The directory and the flags follow.
@@ -74,7 +77,8 @@ func main() {
 }
 
 func runOutside() error {
-	if flag.Parse(); flag.NArg() > 0 {
+	flag.Parse()
+	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	}
 	if !slices.ContainsFunc(faults, isSelected) {
@@ -107,7 +111,7 @@ func runOutside() error {
 
 // install builds or copies the command. A copy cannot be replaced while the test runs.
 func install(ctx context.Context, path string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", path, "kith/cmd/kith")
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", path, "kith/test/soak/internal/kith")
 	if *command != "" {
 		cmd = exec.CommandContext(ctx, "cp", "--", *command, path)
 	}

@@ -21,6 +21,7 @@ import (
 	"syscall"
 
 	"kith/internal/netlab"
+	"kith/test/soak/internal/liveheap"
 )
 
 // A member is a machine with a node. Its files are in the directory NAME, and its log is NAME.log.
@@ -68,7 +69,8 @@ func (m *member) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-func (m *member) socket() string { return "/run/" + m.name + "/kith/node.sock" }
+func (m *member) socket() string     { return "/run/" + m.name + "/kith/node.sock" }
+func (m *member) heapSocket() string { return "/run/" + m.name + "/heap.sock" }
 
 // kith runs a command and returns its output.
 func (m *member) kith(args ...string) (string, error) {
@@ -147,7 +149,9 @@ func (s *soak) launch(g *generation) error {
 	args := []string{"up", "--admin", m.socket(), "--log-level", "info", "--set", "dash=" + metricsAddr}
 	cmd := m.command(append(args, s.tunnelFlags(m)...)...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(cmd.Env, "GODEBUG=gctrace=1") // if memory grows, the log shows whether the live heap does
+	if m.permanent {
+		cmd.Env = append(cmd.Env, liveheap.SocketVariable+"="+m.heapSocket())
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -7,34 +7,36 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
+
+	"kith/test/soak/internal/liveheap"
 )
 
 // A usage is what a process holds.
 type usage struct {
-	memory      int // resident anonymous memory in KiB
+	memory      int // bytes of heap and stacks after a garbage collection
 	descriptors int
 }
 
 func (u usage) String() string {
-	return fmt.Sprintf("%.1f MiB and %d descriptors", float64(u.memory)/1024, u.descriptors)
+	return fmt.Sprintf("%.2f MiB and %d descriptors", float64(u.memory)/(1<<20), u.descriptors)
 }
 
+// measuresMemory reports whether the members run the command of internal/kith, which alone reports its heap.
+func measuresMemory() bool { return *command == "" }
+
 func (g *generation) measure() (u usage, err error) {
-	dir := fmt.Sprintf("/proc/%d/", g.process.Pid)
-	status, err := os.ReadFile(dir + "status")
-	if err != nil {
+	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", g.process.Pid))
+	u.descriptors = len(files)
+	if err != nil || !measuresMemory() {
 		return u, err
 	}
-	_, line, _ := strings.Cut(string(status), "RssAnon:")
-	if _, err := fmt.Sscan(line, &u.memory); err != nil {
-		return u, fmt.Errorf("RssAnon in %sstatus: %w", dir, err)
+	u.memory, err = liveheap.Read(g.member.heapSocket(), *patience)
+	if err != nil {
+		return u, fmt.Errorf("measure the heap of %v: %w", g, err)
 	}
-	files, err := os.ReadDir(dir + "fd")
-	u.descriptors = len(files)
-	return u, err
+	return u, nil
 }
 
 func (s *soak) permanent() []*member { return slices.DeleteFunc(slices.Clone(s.members), stoppable) }
@@ -75,8 +77,8 @@ const (
 	minSamples = 40
 	// spareDescriptors allows for four sessions that change between QUIC and TCP, and one short connection.
 	spareDescriptors = 5
-	// sparePercent allows for memory that the Go runtime has freed, but not yet returned.
-	sparePercent = 20
+	// spareMemory allows for bounded tables that take days to fill, such as those of events and dead members.
+	spareMemory = 1 << 20
 )
 
 // quarters returns the median of each quarter of the samples. A median ignores the peaks that outages cause.
@@ -95,10 +97,10 @@ func quarters(samples []usage) (q [4]usage) {
 	return q
 }
 
-// growth compares the last quarter with the second. In the first one, heaps and pools reach their working size.
+// growth compares the last quarter with the second. In the first one, buffers and tables reach their working size.
 func growth(samples []usage) error {
 	q := quarters(samples)
-	if q[3].memory > q[1].memory*(100+sparePercent)/100 || q[3].descriptors > q[1].descriptors+spareDescriptors {
+	if q[3].memory > q[1].memory+spareMemory || q[3].descriptors > q[1].descriptors+spareDescriptors {
 		return violation("grows from %v to %v", q[1], q[3])
 	}
 	return nil
@@ -118,6 +120,9 @@ func (s *soak) judgeResources() (err error) {
 		}
 	}
 	s.count("connections: resumptions at permanent members", resumed)
+	if !measuresMemory() {
+		s.note("Memory is NOT JUDGED: the command of -kith does not report its heap.")
+	}
 	if !enough {
 		s.note("The trend is NOT JUDGED: it needs %d faults.", minSamples)
 	} else if resumed == 0 && *only == "" {

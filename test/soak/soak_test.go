@@ -6,11 +6,16 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net"
+	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"kith/test/soak/internal/liveheap"
 )
 
 func testRecord(stream, seq uint64, last bool) record {
@@ -207,16 +212,18 @@ func TestStalled(t *testing.T) {
 }
 
 func TestGrowth(t *testing.T) {
+	const heap, kib = 4 << 20, 1 << 10
 	for _, test := range []struct {
 		name   string
 		sample func(i int) usage
 		grows  bool
 	}{
-		{"noise", func(i int) usage { return usage{16000 + i%7*400, 28 + i%4} }, false},
-		{"warm-up", func(i int) usage { return usage{8000 + 400*min(i, 25), 28} }, false},
-		{"peak at the end", func(i int) usage { return usage{16000 + i/95*30000, 28 + i/95*50} }, false},
-		{"100 KiB for each fault", func(i int) usage { return usage{16000 + 100*i, 28} }, true},
-		{"a descriptor for every fifth fault", func(i int) usage { return usage{16000, 28 + i/5} }, true},
+		{"noise", func(i int) usage { return usage{heap + i%7*400*kib, 28 + i%4} }, false},
+		{"warm-up", func(i int) usage { return usage{heap + 400*kib*min(i, 25), 28} }, false},
+		{"peak at the end", func(i int) usage { return usage{heap + i/95*10*heap, 28 + i/95*50} }, false},
+		{"slowly filling tables", func(i int) usage { return usage{heap + 10*kib*i, 28} }, false},
+		{"25 KiB for each fault", func(i int) usage { return usage{heap + 25*kib*i, 28} }, true},
+		{"a descriptor for every fifth fault", func(i int) usage { return usage{heap, 28 + i/5} }, true},
 	} {
 		var samples []usage
 		for i := range 100 {
@@ -224,6 +231,46 @@ func TestGrowth(t *testing.T) {
 		}
 		wantViolation(t, test.name, growth(samples), test.grows)
 	}
+}
+
+// The test process stands in for a node, and allocates more before each sample.
+func TestGrowth_LeakFailsAndGarbagePasses(t *testing.T) {
+	t.Chdir(t.TempDir()) // the path of a socket must be short
+	ln, err := net.Listen("unix", "heap.sock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer ln.Close()
+	serving.Go(func() {
+		if err := liveheap.Serve(ln); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("Serve = %v, want net.ErrClosed", err)
+		}
+	})
+	var pool sync.Pool
+	var leaked [][]byte
+	for _, test := range []struct {
+		name  string
+		use   func([]byte)
+		grows bool
+	}{
+		{"garbage", func([]byte) {}, false},
+		{"pooled buffers", func(b []byte) { pool.Put(&b) }, false},
+		{"leak", func(b []byte) { leaked = append(leaked, b) }, true},
+	} {
+		var samples []usage
+		for i := range 4 {
+			test.use(make([]byte, i*spareMemory))
+			memory, err := liveheap.Read(ln.Addr().String(), time.Hour)
+			if err != nil {
+				t.Fatal(err)
+			}
+			samples = append(samples, usage{memory: memory})
+		}
+		wantViolation(t, test.name, growth(samples), test.grows)
+	}
+	runtime.KeepAlive(leaked)
 }
 
 func TestSchedule(t *testing.T) {
