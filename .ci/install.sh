@@ -13,6 +13,7 @@ declare -A debian=(
 	[nft]=nftables
 	[node]=nodejs
 	[promtool]=prometheus
+	[protoc]=protobuf-compiler
 	[easyrsa]=easy-rsa
 	[postgres]=postgresql
 	[qemu-aarch64]=qemu-user
