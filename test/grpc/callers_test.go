@@ -18,7 +18,7 @@ import (
 	"kith/kithgrpc"
 )
 
-// A shell runs commands beside a member of kith up.
+// A shell runs commands beside a member of kith up, in the directory of its local socket.
 type shell struct {
 	t      *testing.T
 	socket string
@@ -41,6 +41,7 @@ func (s shell) command(line string) *exec.Cmd {
 	path := filepath.Dir(proctest.Kith(s.t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	cmd := exec.CommandContext(withPatience(s.t), "sh", "-c", "exec "+strings.TrimSuffix(line, " &"))
 	cmd.Env = append(os.Environ(), "PATH="+path, "KITH_NODE="+s.socket, "no_grpc_proxy=127.0.0.1")
+	cmd.Dir = filepath.Dir(s.socket)
 	cmd.Stderr = s.t.Output()
 	return cmd
 }
