@@ -59,7 +59,7 @@ func TestDocs_GuestAndItsLog(t *testing.T) {
 		example(t, "docs/GUESTS.md#admit-a-guest")+"bob$ await 'the page' fetch\n"+
 		example(t, "docs/GUESTS.md#see-what-a-guest-has-used")+
 		typedAt(t, "db", "docs/ACCESS-LOG.md#see-who-has-used-a-node")+
-		replace+"bob$ kith status | grep '29 days left'\n"+
+		replace+"bob$ kith status | grep -E '(29|30) days left'\n"+
 		example(t, "docs/GUESTS.md#change-or-end-the-access:2")+"bob$ await revoked kith status",
 		`(?s)\nlimits +only db:80, until (.*? bob +80 +accepted){4}`)
 }
