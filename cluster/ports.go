@@ -306,12 +306,21 @@ func (n *Node) Withdraw(number uint16) *port.Withdrawal {
 	return w
 }
 
-// offers returns the ports with a name. Those that this node has withdrawn have the state Left.
+// offers returns the ports with a name. They include those of this node that it has not announced yet, and in the state
+// Left those that it has withdrawn.
 func (c *core) offers(name string) []gossip.Offer {
 	all := c.gossip.Offers(name)
+	isMissing := func(p gossip.Port) bool {
+		return p.Name == name && !slices.ContainsFunc(all, func(o gossip.Offer) bool { return o.Member == c.ref && o.Port == p })
+	}
+	for _, p := range gossipPorts(c.mux.Ports()) {
+		if isMissing(p) && !c.ownLimits().IsGuest() { // a guest provides no service
+			self := c.gossip.Self()
+			all = append(all, gossip.Offer{Member: c.ref, Name: self.Name, State: self.State, Port: p})
+		}
+	}
 	for _, p := range gossipPorts(c.mux.Withdrawn()) {
-		announced := func(o gossip.Offer) bool { return o.Member == c.ref && o.Port == p }
-		if p.Name == name && !slices.ContainsFunc(all, announced) {
+		if isMissing(p) {
 			all = append(all, gossip.Offer{Member: c.ref, Name: c.gossip.Self().Name, State: gossip.Left, Port: p})
 		}
 	}

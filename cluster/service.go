@@ -42,6 +42,7 @@ type Service struct {
 	mu        sync.Mutex      // protects the fields below; never held while waiting; taken before Node.mu
 	core      *core           // set once, before the first attempt, which may read it without mu
 	changed   <-chan struct{} // closed when the providers and joined are out of date; nil before the first use
+	ownPorts  <-chan struct{} // closed when the ports of this node have changed
 	rules     *access.Rules   // by which the providers were chosen
 	ignored   int             // offers that the rules exclude
 	joined    bool            // see Node.Joined

@@ -101,10 +101,10 @@ func (s *Service) runningLocked() error {
 	return nil
 }
 
-// refreshLocked compares the providers with the members, if those or the rules have changed.
+// refreshLocked compares the providers with the members, if those, the ports of this node or the rules have changed.
 func (s *Service) refreshLocked() {
 	rules := s.node.rules.Rules()
-	if s.changed != nil && rules == s.rules && !hasFired(s.changed) {
+	if s.changed != nil && rules == s.rules && !hasFired(s.changed) && !hasFired(s.ownPorts) {
 		return
 	}
 	if s.core == nil {
@@ -112,6 +112,7 @@ func (s *Service) refreshLocked() {
 	}
 	if c := s.core; c != nil {
 		s.changed, s.joined = c.gossip.Changed(), c.gossip.Joined() // first, so that no change is missed
+		s.ownPorts = c.mux.Changed()
 		offers := c.offers(s.name)
 		admitted := slices.DeleteFunc(offers, func(o gossip.Offer) bool { return c.ignores(rules, s.name, o.Member.ID, o.Name) })
 		s.rules = rules

@@ -35,6 +35,24 @@ func offer(t *testing.T, n *cluster.Node, service string, delay time.Duration) {
 	}
 }
 
+func TestService_KnowsOwnPortAtOnce(t *testing.T) {
+	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
+		a, _, _ := startThree(t, net, nil)
+		for i := range 20 {
+			name := fmt.Sprint("service-", i)
+			service := a.Service(name)
+			if _, err := service.Request(t.Context(), nil); !errors.Is(err, cluster.ErrNoProvider) {
+				t.Fatalf("before Handle, Request = %v, want ErrNoProvider", err)
+			}
+			offer(t, a, name, 0)
+			if reply, err := service.Request(t.Context(), nil); string(reply) != "a" {
+				t.Fatalf("after Handle, Request = %q, %v, want a", reply, err)
+			}
+			a.Unhandle(8080)
+		}
+	})
+}
+
 func TestService_DistributesCalls(t *testing.T) {
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		a, b, c := startThree(t, net, nil)
