@@ -84,7 +84,7 @@ func (l *link) returnCredit(w *flow.Window, k kind, stream uint32, n int) {
 	l.consume(w, k, stream, n, false)
 }
 
-// consume is returnCredit, but does not wait for more if the credit is overdue.
+// consume implements returnCredit. If overdue is set, the peer gets the credit even if little has accumulated.
 func (l *link) consume(w *flow.Window, k kind, stream uint32, n int, overdue bool) {
 	l.mu.Lock()
 	due := w.Consume(n) || overdue
@@ -116,7 +116,7 @@ type withheldCredit struct {
 	bytes  int
 }
 
-// maxWithheld limits them, because the peer may never answer the ping.
+// maxWithheld limits the credits that wait, because the peer may never answer the ping that ends the drain.
 const maxWithheld = 1024
 
 func (l *link) sendCredit(k kind, stream uint32, n int) {

@@ -60,3 +60,7 @@ func (w *Window) grownSize(cond conditions) int {
 	}
 	return min(size, w.max)
 }
+
+// wasRecovering reports whether a window on a long link had the size before only because of a recall. Its growth from
+// there says nothing about the link.
+func (w *Window) wasRecovering(before int) bool { return before < w.min && !w.drain.tight }

@@ -39,7 +39,8 @@ func (r *Receiver) NoteUse(w *Window, now time.Time) {
 func (r *Receiver) Grant(w *Window, now time.Time) int {
 	before := w.size
 	credit := w.grant(now, r.conditions(w, now))
-	if w.conn && w.drain != nil && w.size != before && (before >= w.min || w.drain.tight) { // the return from a recall teaches nothing
+	isLongConn := w.conn && w.drain != nil
+	if isLongConn && w.size != before && !w.wasRecovering(before) {
 		r.learned.Store(int32(min(w.size, maxLearnedWindow)))
 	}
 	r.lastWindow = w
