@@ -218,11 +218,10 @@ func afterUse(name string, m load.Metric, system string) Target {
 
 func linkTargets() []Target {
 	const forward, ssh = "kith tcp", "ssh"
-	const ramp = "the round trips in which the window of a new connection grows"
 	return []Target{
 		ratio(Link+"cable", TunnelCPU, forward, ssh).most(1),
-		ratio(Link+"pool/50", load.Bulk, forward, ssh).least(0.8).limit(ramp),
-		ratio(Link+"pool/100", load.Bulk, forward, ssh).least(0.8).limit(ramp),
+		ratio(Link+"pool/50", load.Bulk, forward, ssh).least(0.8),
+		ratio(Link+"pool/100", load.Bulk, forward, ssh).least(0.8),
 		ratio(Link+"wrk/close", load.CPU, forward, ssh).most(1.3),
 		ratio(Link+"redis/1", load.CPU, forward, ssh).most(1.65).limit("system calls and the wake-ups of goroutines, which one client cannot share"),
 	}
