@@ -92,7 +92,7 @@ type message struct {
 func (m message) Validate() error {
 	_, rest, err := m.parse()
 	if rest != "" && m.Data != "" {
-		return fmt.Errorf("%s has no port, so only the message can follow it", m.Peer)
+		return fmt.Errorf("%s has no port, so only the message can follow it; put a message with spaces in one pair of quotes", m.Peer)
 	}
 	return err
 }

@@ -52,6 +52,9 @@ Example:
 // standardStream is the path of standard input and output.
 const standardStream = "-"
 
+// colonAdvice is for names such as backup-12:30.tar, which look like a path at a peer.
+const colonAdvice = "put ./ before a local name that contains a colon"
+
 // A place is an argument of cp. Without a peer it is local.
 type place struct{ peer, path string }
 
@@ -105,13 +108,13 @@ func (c cpCmd) plan() (*files.Copy, error) {
 	case len(paths) == 1:
 		return nil, nil
 	case first.peer != "" && target.peer != "":
-		return nil, errors.New("the sources or the target must be local")
+		return nil, errors.New("the sources or the target must be local; " + colonAdvice)
 	}
 	plan := &files.Copy{Peer: first.peer + target.peer, Upload: first.peer == "", Target: target.path, Recursive: c.Recursive}
 	for _, text := range paths[:len(paths)-1] {
 		source := parsePlace(text)
 		if source.peer != first.peer {
-			return nil, fmt.Errorf("%s: all sources must be on the same machine as %s", text, paths[0])
+			return nil, fmt.Errorf("%s: all sources must be on the same machine as %s; %s", text, paths[0], colonAdvice)
 		}
 		plan.Sources = append(plan.Sources, source.path)
 	}
