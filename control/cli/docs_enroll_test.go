@@ -30,6 +30,14 @@ func TestDocs_ReplaceAndRevoke(t *testing.T) {
 		`(?s)(Joined as laptop.*){3}`)
 }
 
+func TestDocs_Rename(t *testing.T) {
+	tier.Integration(t)
+	t.Parallel()
+	rename := strings.Replace(example(t, "docs/INVITATIONS.md#rename-a-member"), "kith leave", "kith leave; wait $!", 1)
+	runSetup(t, firstMember+example(t, "docs/INVITATIONS.md#one-machine")+"laptop$ echo >>kith.json; cp kith.json edited\n"+
+		rename+"laptop$ cmp kith.json edited; kith status\n", `(?s)node +laptop\n.*node +desk\n`)
+}
+
 func TestDocs_Fleets(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
