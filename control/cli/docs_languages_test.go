@@ -25,9 +25,8 @@ func TestDocs_ScriptTasks(t *testing.T) {
 	t.Parallel()
 	program := `const p2p = await require("native/js_p2p.js").P2PNat.startP2P(
 		{ ca_cert_file: "pki/ca.pem", cert_file: "pki/a.crt", key_file: "pki/a.key", local_host: "127.0.0.1:0" });
-		` + example(t, "docs/JAVASCRIPT.md#call-a-service-by-its-name") + `
-		while ((await p2p.service("greet").owners("")).length === 0) await require("timers/promises").setTimeout(10);
-		` + example(t, "docs/JAVASCRIPT.md#call-a-service-by-its-name:2") + example(t, "docs/JAVASCRIPT.md#call-a-service-by-its-name:3") +
+		` + example(t, "docs/JAVASCRIPT.md#call-a-service-by-its-name") +
+		example(t, "docs/JAVASCRIPT.md#call-a-service-by-its-name:2") + example(t, "docs/JAVASCRIPT.md#call-a-service-by-its-name:3") +
 		example(t, "docs/JAVASCRIPT.md#watch-the-members") + example(t, "docs/JAVASCRIPT.md#errors:2") + "await p2p.close();"
 	files := saveProgram("main.js", program) + saveProgram("service.ts", exampleFile(t, "service.ts")) +
 		saveProgram("service_handle.ts", exampleFile(t, "service_handle.ts"))

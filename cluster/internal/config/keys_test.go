@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -257,6 +258,7 @@ func TestFromLayers_Documentation(t *testing.T) {
 	const certificates = `"ca_cert_file": "ca.pem", "cert_file": "a.crt", "key_file": "a.key", `
 	nodeKey := strings.NewReplacer("79be…d4b8", "79be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798"+
 		"483ada7726a3c4655da4fbfc0e1108a8fd17b448a68554199c47d08ffb10d4b8")
+	hasIdentity := regexp.MustCompile(`"(cert_file|invitation|invitation_file|open)"`)
 	pages, err := filepath.Glob("../../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -272,7 +274,7 @@ func TestFromLayers_Documentation(t *testing.T) {
 			example, _, _ = strings.Cut(example, "```")
 			if !strings.HasPrefix(example, "{") {
 				example = "{" + certificates + example + "}"
-			} else if strings.HasPrefix(example, `{"serve"`) { // that of a fleet, whose invitation comes from the environment
+			} else if !hasIdentity.MatchString(example) { // keys to add, or a fleet whose invitation comes from the environment
 				example = "{" + certificates + example[1:]
 			}
 			if _, err := config.FromLayers(config.Layer{Name: page, Data: []byte(nodeKey.Replace(example))}); err != nil {
