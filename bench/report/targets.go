@@ -197,7 +197,7 @@ func ServiceTargets() []Target {
 		ratio(FarOneWay, load.Bulk, kith, grpc).least(0.85),
 		ratio(FarTopic, load.Bulk, kith, nats).least(0.85),
 		ratio(FarConn, load.Bulk, kith, tls).least(0.85),
-		value(kith, Overload{"pool", 1.2}.Case(), Goodput).least(80),
+		value(kith, Overload{"pool", 1.2}.Case(), Goodput).least(80).limit("the requests that must time out before the port infers a limit"),
 		value(kith, Overload{"cpu", 10}.Case(), Goodput).least(80),
 		ratio(Stubs+"unary/64B/64", load.CPU, kithGRPC, grpcGo).most(0.25).limit("protobuf, deadlines and garbage collection, which both systems need"),
 		ratio(Stubs+"download/1KiB", load.Rate, kithGRPC, grpcGo).least(0.75).limit("HTTP/2 inside a connection, which frames and copies the data again"),
