@@ -117,7 +117,7 @@ func (u *tunnel) wantReset(c net.Conn, limit time.Duration, texts ...string) {
 }
 
 func TestResume_Outages(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, carrier := range []string{"tcp", "quic", "relay"} {
 		t.Run(carrier, func(t *testing.T) {
 			withTunnel(t, carrier, func(t *testing.T, u *tunnel) {
@@ -212,7 +212,7 @@ func TestResume_Killed(t *testing.T) {
 
 // Each reason closes a connection that waits, long before its timeout.
 func TestResume_GivesUp(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	var sources [4]*cert.Memory
 	revocable := func(n *cluster.Node, i int) {
 		transport := n.Transport.(*mtls.Transport)

@@ -214,7 +214,7 @@ func TestMembership_Superseded(t *testing.T) {
 }
 
 func TestMembership_LeaveAndReturn(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.Close()
@@ -227,7 +227,7 @@ func TestMembership_LeaveAndReturn(t *testing.T) {
 }
 
 func TestMembership_Partition(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		split := func(away, _ []*machine) { c.net.partition(away) }
 		half := c.all[:len(c.all)/2]

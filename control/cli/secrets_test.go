@@ -120,7 +120,7 @@ func TestSecrets_GoAPI(t *testing.T) {
 }
 
 func TestSecrets_Commands(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	t.Parallel()
 	dir, forms := t.TempDir(), keyForms(t)
 	run := func(secret string, args ...string) string {

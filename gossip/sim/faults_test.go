@@ -41,7 +41,7 @@ func TestCrash_MixedProfiles(t *testing.T) {
 func first(n int) (who []int) { return Every(n, 0, 1) }
 
 func TestPartition_Heals(t *testing.T) {
-	tier.Slow(t)
+	tier.Integration(t)
 	for _, n := range shortOrLong([]int{50}, []int{50, 200, 1000}) {
 		for _, loss := range []float64{0, 0.2} {
 			for _, last := range shortOrLong([]time.Duration{5 * time.Second, 30 * time.Second}, []time.Duration{5 * time.Second, 30 * time.Second, 200 * time.Second, time.Hour}) {
