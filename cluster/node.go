@@ -211,6 +211,7 @@ type Node struct {
 
 	// These have their own locks.
 	services registry
+	//lint:ignore U1000 staticcheck misses that another package uses its unexported method
 	partsOwner
 
 	mu          sync.Mutex // protects the fields below; never held while waiting

@@ -14,6 +14,8 @@ import (
 // partsOwner gives the embedded field of a Node an unexported name.
 type partsOwner = parts.Owner
 
+var _ parts.Node = (*Node)(nil)
+
 // MemberProblems returns the [ReportedProblems] of all other members except guests. They are not in Problems, and do
 // not affect whether this node is ready.
 func (s *Status) MemberProblems() []NodeProblem {

@@ -53,6 +53,7 @@ type Discovery struct {
 	// Logger receives log messages; nil means slog.Default.
 	Logger *slog.Logger
 
+	//lint:ignore U1000 staticcheck misses that another package uses its unexported method
 	partial
 
 	mu     sync.Mutex // protects the fields below; never held while waiting

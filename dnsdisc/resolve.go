@@ -48,6 +48,8 @@ func (d *Discovery) Resolve(ctx context.Context, id node.ID) (*node.Node, error)
 // partial tells a p2p.Server that Resolve knows only a part of the network.
 type partial = optional.Partial
 
+var _ optional.PartialResolver = (*Discovery)(nil)
+
 // An index remembers nodes by their IDs. It has its own walk, so that it takes no node from the callers of Nodes.
 type index struct {
 	finder

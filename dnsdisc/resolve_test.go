@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"kith/dnsdisc"
-	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -39,10 +38,4 @@ func TestResolve(t *testing.T) {
 		disc.Close()
 		resolve(later, dnsdisc.ErrClosed)
 	})
-}
-
-func TestResolve_IsMarkedAsPartial(t *testing.T) {
-	if !optional.IsPartial(new(dnsdisc.Discovery)) {
-		t.Error("a server would take the Discovery for one that knows all nodes")
-	}
 }

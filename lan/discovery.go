@@ -44,6 +44,7 @@ type Discovery struct {
 	// Logger receives log messages; nil means slog.Default.
 	Logger *slog.Logger
 
+	//lint:ignore U1000 staticcheck misses that another package uses its unexported method
 	partial
 
 	mu     sync.Mutex // protects the fields below; never held while waiting
@@ -108,6 +109,8 @@ func (d *Discovery) Resolve(ctx context.Context, id node.ID) (*node.Node, error)
 
 // partial tells a p2p.Server that Resolve knows only a part of the network.
 type partial = optional.Partial
+
+var _ optional.PartialResolver = (*Discovery)(nil)
 
 // Close announces that this node leaves, and waits until all goroutines have returned. It may be
 // called repeatedly, at any time.

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/optional"
 	"kith/node"
 )
 
@@ -29,10 +28,4 @@ func TestResolve_MissingNodeCausesFewQueries(t *testing.T) {
 			t.Errorf("%d queries in 55 s, want 6", queries)
 		}
 	})
-}
-
-func TestResolve_IsMarkedAsPartial(t *testing.T) {
-	if !optional.IsPartial(new(Discovery)) {
-		t.Error("a server would take the Discovery for one that knows all nodes")
-	}
 }

@@ -8,9 +8,12 @@ type Partial struct{}
 
 func (Partial) isPartial() {}
 
+// A PartialResolver embeds Partial.
+type PartialResolver interface{ isPartial() }
+
 // IsPartial reports whether v embeds Partial.
 func IsPartial(v any) bool {
-	_, ok := v.(interface{ isPartial() })
+	_, ok := v.(PartialResolver)
 	return ok
 }
 

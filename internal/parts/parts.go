@@ -16,8 +16,11 @@ type Owner struct{ parts Table }
 
 func (o *Owner) table() *Table { return &o.parts }
 
-// Of returns the table of a *cluster.Node, also before its Start.
-func Of(node interface{ table() *Table }) *Table { return node.table() }
+// A Node is a *cluster.Node, which this package cannot import.
+type Node interface{ table() *Table }
+
+// Of returns the table of a node, also before its Start.
+func Of(node Node) *Table { return node.table() }
 
 // A Kind says what a Part is.
 type Kind uint8
