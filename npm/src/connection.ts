@@ -173,6 +173,7 @@ export class Connection extends Duplex {
     }
     this.#socket.write("", (e) => {
       if (e) return this.#fail(e.message);
+      if (this.#socket.destroyed) return; // Node.js 20 then hides the error of the write, so #socketClosed reports it
       for (const { chunk } of chunks) this.#sent += chunk.length;
       this.#written();
     });

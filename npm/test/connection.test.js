@@ -1,13 +1,13 @@
 const assert = require("node:assert/strict");
 const { randomBytes } = require("node:crypto");
 const { once } = require("node:events");
-const { createServer } = require("node:net");
+const { connect, createServer } = require("node:net");
 const { buffer, text } = require("node:stream/consumers");
 const { pipeline } = require("node:stream/promises");
 const { Readable } = require("node:stream");
 const { after, before, test } = require("node:test");
 const { setTimeout } = require("node:timers/promises");
-const { Node } = require("kith-p2p");
+const { Connection, Node } = require("kith-p2p");
 const { config } = require("./cluster.js");
 
 let a;
@@ -74,6 +74,18 @@ test("destroy resets the connection, and a signal does so too", async (t) => {
   }
   assert.deepEqual(errors, ["ECONNRESET", "ECONNRESET"]);
   await assert.rejects(b.dial("a", 7, { signal: AbortSignal.abort() }), { name: "AbortError" });
+});
+
+test("a write fails if its local socket is destroyed meanwhile", async (t) => {
+  const server = createServer({ pauseOnConnect: true }, (far) => t.after(() => far.destroy())).listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const socket = connect(server.address().port, "127.0.0.1");
+  await Promise.all([once(socket, "connect"), once(server, "connection")]);
+  const connection = new Connection({ socket, head: Buffer.alloc(0), headers: {} }).on("error", () => {});
+  const written = new Promise((resolve) => connection.write(Buffer.alloc(64 << 20), resolve));
+  socket.destroy(); // as Node.js does after a failed read
+  assert.equal((await written)?.code, "ECONNRESET");
 });
 
 test("a reply that precedes a reset is delivered", async (t) => {
