@@ -86,7 +86,7 @@ func TestReadme(t *testing.T) {
 
 	run := &Report{Machine: "another machine"}
 	for _, name := range []string{"stubs/unary/64B/64", "stubs/download/64B"} {
-		for system, rate := range map[string]float64{"kithgrpc": 123, "grpc-go": 456} {
+		for system, rate := range map[string]float64{"kithgrpc": 412, "grpc-go": 456} {
 			run.Results = append(run.Results, Result{System: system, Case: name, Values: load.Values{load.Rate: rate}})
 		}
 	}
@@ -94,7 +94,7 @@ func TestReadme(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := a.Readme(old)
-	if err != nil || bytes.Count(got, []byte("| 123 | - | 456 |\n")) != 2 || !bytes.Contains(got, []byte(run.Machine)) {
+	if err != nil || bytes.Count(got, []byte("| 412 | - | 456 |\n")) != 2 || !bytes.Contains(got, []byte(run.Machine)) {
 		t.Errorf("Readme = %v, want two rows and the machine of the new run:\n%s", err, got)
 	}
 }

@@ -127,11 +127,22 @@ func TestMeasure(t *testing.T) {
 		c := load.Case{Work: g.cases[0].name}
 		for _, system := range g.systems {
 			dir := t.TempDir()
-			values, err := runner{system, dir}.Measure(t.Context(), c, load.Span{Warm: ms, Time: time.Second})
+			values, err := measureLongEnough(t, runner{system, dir}, c)
 			profiles := get(filepath.Glob(dir + "/*.pprof"))
 			if err != nil || values[load.CPU] <= 0 || len(profiles) != 2 {
 				t.Errorf("%s %s: Measure = %v, %v with the profiles %v, want a CPU time and two profiles", c.Work, system, values, err, profiles)
 			}
 		}
 	}
+}
+
+// measureLongEnough raises the time until an operation fits into it. A large reply on a long link takes seconds.
+func measureLongEnough(t *testing.T, r runner, c load.Case) (values load.Values, err error) {
+	for _, d := range []time.Duration{time.Second, 8 * time.Second, time.Minute} {
+		values, err = r.Measure(t.Context(), c, load.Span{Warm: ms, Time: d})
+		if err == nil || !strings.Contains(err.Error(), "raise -time") { // the error comes from another process
+			break
+		}
+	}
+	return values, err
 }
