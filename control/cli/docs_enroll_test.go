@@ -19,7 +19,7 @@ func TestDocs_ReplaceAndRevoke(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()
 	const (
-		revoked = "laptop$ await 'was revoked' kith status; stop\n"
+		revoked = "laptop$ exits 7 wait $(cat .pid)\n" // a revoked node stops by itself
 		left    = "pub$ await '^members .* 1 alive' kith status\n"
 	)
 	runSetup(t, firstMember+example(t, "docs/INVITATIONS.md#one-machine")+"laptop$ stop; rm -r pki kith.json\n"+left+
