@@ -61,6 +61,10 @@ func (st *serverStream) leaveMessages(size int) bool {
 	return st.scheduled
 }
 
+// maxFirstConnWindow lets eight connections begin with a large window. That matters most for peers before 0.4.0, which
+// get no deferred size.
+const maxFirstConnWindow = 1 << 20
+
 // initConnWindow begins the window of a connection with the size that the session has last found suitable.
 // 1 MiB on a new connection then takes 3 or 4 round trips instead of 8. Most connections never use that
 // size, so beyond an eighth of the budget they get it only when they first return credit.
@@ -75,7 +79,7 @@ func (l *link) initConnWindow(cs *connStream) {
 	budget.Reclaim(now)
 	cs.excess = budget.NewShare(cs)
 	cs.excess.Use(0, now, 0)
-	cs.window.InitConn(budget.NewShare(cs), minConnWindow, size, now)
+	cs.window.InitConn(budget.NewShare(cs), minConnWindow, min(size, maxFirstConnWindow), now)
 }
 
 // returnCredit records that n bytes are consumed. When enough has accumulated, the peer gets the credit in a

@@ -104,6 +104,24 @@ func TestWindow_DeferredSizeCostsOneRoundTrip(t *testing.T) {
 	})
 }
 
+// Versions before 0.4.0 get no deferred size, so they depend on these first windows.
+func TestWindow_EightConnectionsBeginLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLongLink(t, 0)
+		near, far := l.open()
+		carry(t, near, far, 4<<20)
+		near.Close()
+		far.Close()
+		time.Sleep(time.Second)
+		for i := range 8 {
+			_, far := l.open()
+			if credit := far.(*Conn).stream.Load().window.Remaining(); credit < 1<<20 {
+				t.Errorf("connection %d begins with %d bytes, want 1 MiB", i+1, credit)
+			}
+		}
+	})
+}
+
 // reclaimAll makes a budget scarce, and returns what the windows keep of it.
 func reclaimAll(b *bdp.Budget) int64 {
 	others := b.NewShare(nil)

@@ -78,7 +78,7 @@ const (
 	exclusiveTime   = 5 * time.Millisecond
 	exclusiveAfter  = 100 * time.Millisecond
 
-	// maxLearnedWindow limits the first window of a connection, because the link may have become slower. OpenSSH
+	// maxLearnedWindow limits what a new connection takes over, because the link may have become slower. OpenSSH
 	// begins every channel with this size. Half of it costs a download at 200 Mbit/s and 100 ms another round trip.
 	maxLearnedWindow = 2 << 20
 )
