@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"kith/cert"
@@ -222,7 +221,6 @@ func (m *grantModel) reload() {
 func (m *grantModel) restart(whileDown func()) {
 	m.pub.stop()
 	whileDown()
-	synctest.Wait() // an abandoned QUIC dial can hold the UDP port for a moment after Close
 	m.pub.start()
 	m.verify(m.full, allServices)
 	if m.oneIn(2) {
@@ -279,7 +277,6 @@ func (m *grantModel) verify(h *joinHost, granted serviceSet) (reached serviceSet
 	if _, err := h.files.CertFiles().Load(); err != nil {
 		return 0
 	}
-	synctest.Wait() // as in restart
 	defer h.start().stop()
 	ctx, cancel := context.WithTimeout(m.t.Context(), 3*time.Second)
 	defer cancel()

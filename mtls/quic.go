@@ -84,9 +84,7 @@ func (t *Transport) dialConn(ctx context.Context, sock *socket, addr net.Addr, t
 		err  error
 	}
 	results := make(chan result)
-	t.retain(sock)
-	go func() { // returns at most closeTimeout after ctx is cancelled, or when the listener closes
-		defer t.release(sock)
+	t.goDial(sock, func() { // returns at most closeTimeout after ctx is cancelled, or when the listener closes
 		dialCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer context.AfterFunc(ctx, func() {
@@ -108,7 +106,7 @@ func (t *Transport) dialConn(ctx context.Context, sock *socket, addr net.Addr, t
 				conn.CloseWithError(0, "")
 			}
 		}
-	}()
+	})
 	select {
 	case r := <-results:
 		return r.conn, r.err
