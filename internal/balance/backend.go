@@ -163,6 +163,7 @@ func (p *Pool[T]) timedOut(a Attempt[T], now time.Duration) {
 	if othersAnswer && a.began >= b.answered {
 		a.fail(max(firstPause, took), now)
 	}
+	p.overloadedUntil = now + min(overloadMemory*took, maxPause)
 	p.addSample(a, now)
 	p.widen()
 }

@@ -8,6 +8,10 @@ import (
 // errorMemory is the number of calls over which errors and times are averaged.
 const errorMemory = 64
 
+// overloadMemory is the number of timeouts for which errors add no load after a call has timed out. The other
+// backends may be unable to take more: beside two slow ones, avoiding a fast one would lose up to 13 % of the calls.
+const overloadMemory = 4
+
 // errorStats describe the calls of a backend that have ended with any error.
 type errorStats struct {
 	errors    float64 // their share of the recent calls
@@ -48,7 +52,8 @@ func (p *Pool[T]) countError(a Attempt[T], now time.Duration) {
 // errorLoad is the least load of a backend whose quick errors make it look idle. Without it, one of three attracts
 // 76 % of the calls. It does not keep the backend from its turn, because the errors may be correct.
 func (p *Pool[T]) errorLoad(b *Backend[T], now time.Duration) int {
-	if !p.failsMoreThanOthers(b) || p.picks+1-b.turn >= uint64(len(p.subset())) {
+	hasTurn := p.picks+1-b.turn >= uint64(len(p.subset()))
+	if !p.failsMoreThanOthers(b) || hasTurn || now < p.overloadedUntil {
 		return 0
 	}
 	return int(min(math.Round(b.recent*p.busy.fading(now-b.lastError)), maxErrorLoad))

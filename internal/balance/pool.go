@@ -44,6 +44,8 @@ type Pool[T any] struct {
 	rotated    time.Duration
 	budget     budget
 
+	overloadedUntil time.Duration // see overloadMemory
+
 	// These describe the subset as of the last Pick.
 	farthest     time.Duration
 	fewestErrors float64
