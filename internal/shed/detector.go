@@ -10,12 +10,13 @@ type detector struct {
 	concurrency float64       // Ticket.running
 	unloaded    time.Duration // the lowest duration so far; 0 until an answer without a limit
 
-	patience     time.Duration // the average time after which requests time out; a handler's own timeout shortens it
-	misses       int           // timeouts since the last prompt answer, less two for each late answer
-	failingSince time.Duration // the time of the first of them
-	lastAnswer   time.Duration
-	lastHealthy  time.Duration // when a request was last answered while few timed out
-	sparedUntil  time.Duration // there is no collapse before this
+	promptRate float64 // answers per second at the last prompt answer without a limit; see limiter.restore
+
+	patience    time.Duration // the average time after which requests time out; a handler's own timeout shortens it
+	misses      int           // timeouts since the last prompt answer, less two for each late answer
+	lastAnswer  time.Duration
+	lastHealthy time.Duration // when a request was last answered while few timed out
+	sparedUntil time.Duration // there is no collapse before this
 }
 
 const (
@@ -48,12 +49,17 @@ func (d *detector) answered(t Ticket, now time.Duration, limited bool) {
 	if float64(took) <= prompt*float64(t.timeout) {
 		d.misses = 0
 		d.sparedUntil = max(d.sparedUntil, now+spare)
+		if !limited {
+			d.promptRate = d.concurrency / d.duration.Seconds()
+		}
 	}
 }
 
 func (d *detector) timedOut(t Ticket, now time.Duration, o Outcome) {
-	if d.misses == 0 {
-		d.failingSince = now
+	// At the end of a pause, many handlers that ignore their deadlines return before a new request can be answered.
+	// A limit would then reject requests for up to 14 timeouts.
+	if d.misses == 0 && t.overran(now) && now-d.lastAnswer > t.timeout {
+		d.sparedUntil = max(d.sparedUntil, now+min(d.duration, t.timeout))
 	}
 	d.misses = min(d.misses+1, 2*enough)
 	if o == Expired {
@@ -64,13 +70,7 @@ func (d *detector) timedOut(t Ticket, now time.Duration, o Outcome) {
 }
 
 // collapsed reports whether most requests time out and none has recently been answered promptly.
-//
-// It waits for half a timeout if handlers ignore their deadlines, because at the end of a pause, many of these
-// return just before the first answers. A limit would then reject requests for another seven timeouts.
-func (d *detector) collapsed(now time.Duration, overran bool) bool {
-	if overran && now-d.failingSince < d.patience/2 {
-		return false
-	}
+func (d *detector) collapsed(now time.Duration) bool {
 	return d.misses >= enough && now >= d.sparedUntil
 }
 

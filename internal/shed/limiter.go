@@ -98,7 +98,7 @@ func (l *limiter) done(t Ticket, now time.Duration, o Outcome) (timedOut bool) {
 
 // onTimeout sets or keeps a limit after a collapse. overran means that the handler has ignored its deadline.
 func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
-	if !l.collapsed(now, overran) {
+	if !l.collapsed(now) {
 		return
 	}
 	surged := float64(l.running) > 2*l.capacity()
@@ -192,12 +192,25 @@ func (l *limiter) adjust(now time.Duration) {
 		l.cut(now, used, r.answered)
 		return
 	}
+	if l.badRounds > 1 {
+		l.restore()
+	}
 	l.trial = false
 	l.badRounds = 0
 	l.attempts = 0
 	l.lease = now + leaseFor*l.patience
 	if l.reached >= r.began {
 		l.raise(r)
+	}
+}
+
+// restore returns to the rate before the collapse, once. It is for a good round after cuts that did not help, which
+// suggests that a dependency was slow and has recovered. Only slow work needs it, because raise has little room
+// there: with 60 % of the timeout, a slowdown of 7 s would cost half of a minute's calls.
+func (l *limiter) restore() {
+	if l.unloaded > l.patience/3 {
+		l.limit = max(l.limit, l.promptRate*prompt*l.patience.Seconds())
+		l.promptRate = 0
 	}
 }
 
