@@ -163,7 +163,9 @@ func (p *Pool[T]) timedOut(a Attempt[T], now time.Duration) {
 	if othersAnswer && a.began >= b.answered {
 		a.fail(max(firstPause, took), now)
 	}
-	p.overloadedUntil = now + min(overloadMemory*took, maxPause)
+	if p.busy.exceeds(took / 2) { // beside quick answers, it may have been a long poll
+		p.overloadedUntil = now + min(overloadMemory*took, maxPause)
+	}
 	p.addSample(a, now)
 	p.widen()
 }

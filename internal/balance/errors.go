@@ -8,7 +8,7 @@ import (
 // errorMemory is the number of calls over which errors and times are averaged.
 const errorMemory = 64
 
-// overloadMemory is the number of timeouts for which errors add no load after a call has timed out. The other
+// overloadMemory is the number of timeouts for which errors add no load after an overload. The other
 // backends may be unable to take more: beside two slow ones, avoiding a fast one would lose up to 13 % of the calls.
 const overloadMemory = 4
 
@@ -29,6 +29,8 @@ func (t *busyTime) add(d time.Duration) {
 	t.sum += x - t.sum/errorMemory
 	t.squares += x*x - t.squares/errorMemory
 }
+
+func (t *busyTime) exceeds(d time.Duration) bool { return t.squares > float64(d)*t.sum }
 
 // fading returns how much of an error counts after some time. On average, it counts as long as three answers take.
 func (t *busyTime) fading(age time.Duration) float64 {

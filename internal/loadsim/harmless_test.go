@@ -57,6 +57,16 @@ func wantNoHarm(t *testing.T, seed uint64) {
 	}
 }
 
+// Polls that time out are no sign of overload, so a provider that declines all calls must not attract more than its turn.
+func TestHarmless_ErrorsBesidePolls(t *testing.T) {
+	flows := []flow{{Rate: 100, Work: 100 * ms, Timeout: sec}, {Rate: 3, Work: ever, Timeout: sec, Polls: true}}
+	providers := []provider{{Faulty: span{To: ever}, Errors: 1, Expected: true}, {}, {}}
+	w := workload{Seed: seeded.Seed(t, 1), Providers: providers, Flows: flows, Counted: span{To: 30 * sec}}
+	if share := w.run(kith)[0].share(); share < 0.6 {
+		t.Errorf("%.0f %% of the calls succeed, want about two thirds", 100*share)
+	}
+}
+
 // A dependency that becomes too slow for the timeout looks like a queue, so the port sets a limit. A single run can
 // lose 7 % of its calls until the limit has risen again.
 func TestHarmless_SlowerDependency(t *testing.T) {

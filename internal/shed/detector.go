@@ -12,11 +12,12 @@ type detector struct {
 
 	promptRate float64 // answers per second at the last prompt answer without a limit; see limiter.restore
 
-	patience    time.Duration // the average time after which requests time out; a handler's own timeout shortens it
-	misses      int           // timeouts since the last prompt answer, less two for each late answer
-	lastAnswer  time.Duration
-	lastHealthy time.Duration // when a request was last answered while few timed out
-	sparedUntil time.Duration // there is no collapse before this
+	patience     time.Duration // the average time after which requests time out; a handler's own timeout shortens it
+	misses       int           // timeouts since the last prompt answer, less two for each late answer
+	failingSince time.Duration // the time of the first of them
+	lastAnswer   time.Duration
+	lastHealthy  time.Duration // when a request was last answered while few timed out
+	sparedUntil  time.Duration // there is no collapse before this
 }
 
 const (
@@ -56,6 +57,9 @@ func (d *detector) answered(t Ticket, now time.Duration, limited bool) {
 }
 
 func (d *detector) timedOut(t Ticket, now time.Duration, o Outcome) {
+	if d.misses == 0 {
+		d.failingSince = now
+	}
 	// At the end of a pause, many handlers that ignore their deadlines return before a new request can be answered.
 	// A limit would then reject requests for up to 14 timeouts.
 	if d.misses == 0 && t.overran(now) && now-d.lastAnswer > t.timeout {
@@ -70,7 +74,13 @@ func (d *detector) timedOut(t Ticket, now time.Duration, o Outcome) {
 }
 
 // collapsed reports whether most requests time out and none has recently been answered promptly.
-func (d *detector) collapsed(now time.Duration) bool {
+//
+// It waits for half a timeout if handlers ignore their deadlines, because they may have begun during a slowdown that
+// is over. A limit can then cost a third of the calls.
+func (d *detector) collapsed(now time.Duration, overran bool) bool {
+	if overran && now-d.failingSince < d.patience/2 {
+		return false
+	}
 	return d.misses >= enough && now >= d.sparedUntil
 }
 

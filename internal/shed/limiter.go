@@ -98,7 +98,7 @@ func (l *limiter) done(t Ticket, now time.Duration, o Outcome) (timedOut bool) {
 
 // onTimeout sets or keeps a limit after a collapse. overran means that the handler has ignored its deadline.
 func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
-	if !l.collapsed(now) {
+	if !l.collapsed(now, overran) {
 		return
 	}
 	surged := float64(l.running) > 2*l.capacity()
