@@ -227,7 +227,7 @@ func (c *Config) CheckFiles() error {
 
 // CAKeyErr returns why [Config.Node] leaves out CAKey, or nil. A configuration that kith init has written still
 // starts, with a warning, after ca.key or its passphrase file has been moved away, the key has got a passphrase, or
-// a key without one is no longer that of the CA. In any other configuration these are errors of Start.
+// an unencrypted key is no longer that of the CA. In any other configuration these are errors of Start.
 func (c *Config) CAKeyErr() error { return c.internal().CAKeyErr() }
 
 // CheckStart returns the certificates with which a node of the cluster would start, or why it would not. It
