@@ -327,3 +327,20 @@ func TestStats_SlowReader(t *testing.T) {
 		}
 	})
 }
+
+// On a fast network, the subscriber begins to follow while the publisher still adds to its last batch.
+func TestSubscribe_BetweenTwoMessagesOfABatch(t *testing.T) {
+	inPair(t, nil, func(t *testing.T, p pair) {
+		p.Network.SetDelay(250*time.Microsecond, 0)
+		p.subscribe("jobs.other") // opens the session
+		p.publish("jobs.other", "")
+		time.Sleep(time.Second)
+
+		p.publish("jobs.7", "started")
+		time.Sleep(2 * time.Millisecond)
+		sub := p.subscribe("jobs.7")
+		time.Sleep(3 * time.Millisecond)
+		p.publish("jobs.7", "done")
+		p.expect(sub, time.Second, "done")
+	})
+}

@@ -175,6 +175,7 @@ func (m *machine) handleSendStream(o *sendStream, r *record, now time.Duration) 
 func (m *machine) onFollow(o *sendStream, r *record, now time.Duration) {
 	s := o.of
 	m.unfollow(o, now)
+	m.seal(s) // otherwise Publish could add to a batch that the cursor has passed
 	o.start = s.startFor(r)
 	o.index, _ = s.search(func(b *batch) bool { return b.end() > o.start.next })
 	o.stream, o.next, o.began, o.lagging = s, o.start.next, o.start.next, false
