@@ -65,6 +65,9 @@ type Stats struct {
 	// ResumedConns counts how often one has continued. See Mux.ResumeTimeout.
 	WaitingConns int    `json:"waitingConns"`
 	ResumedConns uint64 `json:"resumedConns"`
+
+	// Unsent is the number of bytes that calls of Send are waiting to pass to their sessions.
+	Unsent int64 `json:"unsent,omitempty"`
 }
 
 // Latency is a histogram of durations. Latency[i] counts those below 1 µs << i that are not in
@@ -260,6 +263,7 @@ func (m *Mux) Stats() Stats {
 	st.Sessions, st.Clients = len(m.allLinks), len(m.clients)
 	for l := range m.allLinks {
 		st.InFlight += l.clientCalls.inFlight()
+		st.Unsent += l.unsentBytes()
 		if l.hasCarrier() {
 			st.Datagrams++
 		} else if l.datagramState.failed() {
@@ -267,4 +271,17 @@ func (m *Mux) Stats() Stats {
 		}
 	}
 	return st
+}
+
+func (l *link) unsentBytes() (n int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.clientStreams {
+		for o := s.queue.first; o != nil; o = o.next {
+			if o.kind == kindSend {
+				n += int64(len(o.data) - o.sent)
+			}
+		}
+	}
+	return n
 }

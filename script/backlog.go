@@ -94,12 +94,10 @@ const (
 // flush waits for the sends and writes that a node has begun. If it gives up, it prints what remains and returns false.
 func (r *runner) flush(ctx context.Context, in *instance) bool {
 	tallies, peers := in.backlog.begun()
-	return r.awaitSent(ctx, tallies) && r.awaitArrival(ctx, in, peers)
+	return r.awaitSent(ctx, in, tallies, peers) && r.awaitArrival(ctx, in, peers)
 }
 
 func (r *runner) awaitArrival(ctx context.Context, in *instance, peers []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
-	defer cancel()
 	err := arrival.Await(ctx, in.node, peers)
 	if err == nil || in.node.Err() != nil { // another call of close may have finished first
 		return true
@@ -108,24 +106,42 @@ func (r *runner) awaitArrival(ctx context.Context, in *instance, peers []string)
 	return false
 }
 
-func (r *runner) awaitSent(ctx context.Context, tallies []*tally) bool {
-	left, progressed := remainderOf(tallies), time.Now()
-	for !left.isEmpty() {
-		if time.Since(progressed) >= stallTimeout {
+func (r *runner) awaitSent(ctx context.Context, in *instance, tallies []*tally, peers []string) bool {
+	for left := remainderOf(tallies); !left.isEmpty(); left = remainderOf(tallies) {
+		progressed := func() bool {
+			now := remainderOf(tallies)
+			return now.isEmpty() || now.progressedSince(left)
+		}
+		if awaitProgress(ctx, in, peers, progressed) {
+			continue
+		}
+		if ctx.Err() == nil { // otherwise the program is exiting, and reportUnsent follows
+			rest := remainderOf(tallies)
 			r.print("Not sent: close has given up after %.0f s without progress; %d messages and %d bytes of connections remain\n",
-				stallTimeout.Seconds(), left.messages, left.bytes)
-			return false
+				stallTimeout.Seconds(), rest.messages, rest.bytes)
 		}
-		if !deadline.Sleep(ctx, flushPoll) {
-			return false // the program is exiting, and reportUnsent follows
-		}
-		now := remainderOf(tallies)
-		if now.progressedSince(left) {
-			progressed = time.Now()
-		}
-		left = now
+		return false
 	}
 	return true
+}
+
+// awaitProgress returns false if a receiver is stuck. On a slow link, one message can take longer than stallTimeout,
+// so the time in which bytes are still on their way does not count.
+func awaitProgress(ctx context.Context, in *instance, peers []string, progressed func() bool) bool {
+	if pollFor(ctx, stallTimeout, progressed) {
+		return true
+	}
+	began := time.Now()
+	if arrival.AwaitSending(ctx, in.node, peers) != nil {
+		return progressed() // the promises of the remaining calls get their own errors
+	}
+	return pollFor(ctx, min(time.Since(began), stallTimeout), progressed)
+}
+
+func pollFor(ctx context.Context, limit time.Duration, done func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return deadline.Poll(ctx, flushPoll, done) == nil
 }
 
 // postMessage is post for a message of a client, a service or a topic.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -113,27 +114,56 @@ func TestSends_StuckProviderDelaysNoOther(t *testing.T) {
 	}
 }
 
-// All messages fit into the window, so their promises resolve long before they arrive.
 func TestSends_SlowLink(t *testing.T) {
-	for bandwidth, stderr := range map[int]string{40_000: "^$", 10_000: "^Not sent: close: the last data may not have arrived: .*ping"} {
+	for name, c := range map[string]struct{ bandwidth, count, size int }{
+		"all messages fit into the window": {40_000, 200, 1000},
+		"the window takes 20 s":            {10_000, 200, 1000},
+		"credit returns every 13 s":        {10_000, 150, 4000},
+		"each message takes 12 s":          {125_000, 2, 1_500_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+				net.Bandwidth = c.bandwidth
+				a, b := sendAndClose(t, net, c.count, c.size)
+				b.expect(0, "closing\n")
+				if n := len(a.out.String()); n != c.count || b.err.String() != "" {
+					t.Errorf("%d of %d messages have arrived when the sender exits; stderr = %q", n, c.count, &b.err)
+				}
+			})
+		})
+	}
+}
+
+func TestSends_LinkFailsDuringClose(t *testing.T) {
+	for size, stderr := range map[int]string{200_000: "Not sent: close: the last data may not have arrived", 3_000_000: "Not sent: "} {
 		withLatency(t, func(t *testing.T, net *p2ptest.Network) {
-			net.Bandwidth = bandwidth
-			dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
-  const c = await p2p.connect("a", 1);
-  for (let i = 0; i < 200; i++) await c.send(new Uint8Array(1000));
-  await p2p.close();
-})`)
-			a := runProgram(t, net, "a", dir+"/sink.js", withArgs("0"))
-			a.waitStarted(1)
-			b := runProgram(t, net, "b", dir+"/main.js", unlimitedTurn)
-			b.expect(0, "")
-			if got := b.err.String(); !regexp.MustCompile(stderr).MatchString(got) {
-				t.Errorf("at %d bytes a second, stderr = %q, want a match of %s", bandwidth, got, stderr)
-			} else if n := len(a.out.String()); got == "" && n != 200 {
-				t.Errorf("at %d bytes a second, %d of 200 messages have arrived when the sender exits", bandwidth, n)
+			net.Bandwidth = 20_000
+			_, b := sendAndClose(t, net, 1, size)
+			time.Sleep(8 * time.Second)
+			net.Partition([]string{"a"}, []string{"b"})
+			began := time.Now()
+			b.expect(0, "closing\n")
+			if took := time.Since(began); took > time.Minute || !strings.HasPrefix(b.err.String(), stderr) {
+				t.Errorf("%d bytes: stderr = %q after %v, want %q", size, &b.err, took, stderr)
 			}
 		})
 	}
+}
+
+// sendAndClose returns when the sender has begun to close its node.
+func sendAndClose(t *testing.T, net *p2ptest.Network, count, size int) (receiver, sender *testProgram) {
+	dir := files(t, "sink.js", preamble+`start().then((p2p) => p2p.start_port(1, "sink", 1, () => void process.stdout.write(".")))`,
+		"main.js", preamble+`start().then(async (p2p) => {
+  const c = await p2p.connect("a", 1);
+  for (let i = 0; i < +process.argv[2]; i++) c.send(new Uint8Array(+process.argv[3]));
+  console.log("closing");
+  await p2p.close();
+})`)
+	receiver = runProgram(t, net, "a", dir+"/sink.js", unlimitedTurn)
+	receiver.waitStarted(1)
+	sender = runProgram(t, net, "b", dir+"/main.js", withArgs(strconv.Itoa(count), strconv.Itoa(size)))
+	sender.waitStdout("closing")
+	return receiver, sender
 }
 
 // The first message for each provider has to wait for a client, which must not cost that provider its turn.

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"kith/cluster"
 	"kith/gossip"
@@ -21,9 +22,33 @@ import (
 // pings are needed in a row, because the first can overtake data that waits for the session's writer.
 const pings = 2
 
+// maxPing limits the wait for a peer that keeps its session alive but does not answer. At 100 kbit/s, it is enough for
+// the 1 MiB of a window.
+const maxPing = 2 * time.Minute
+
+// AwaitSending is like [Await], but also waits while large messages advance that the sessions have accepted only in
+// part. It tells a slow link from a stuck receiver, for which it returns nil after a few round trips.
+func AwaitSending(ctx context.Context, n *cluster.Node, peers []string) error {
+	least := n.Stats().Ports.Unsent // only a new minimum counts, so later messages cannot prolong the wait forever
+	// The credit for the next fragment can arrive at the very end of a round, so one idle round proves nothing.
+	for idle := 0; idle < 2; {
+		if err := Await(ctx, n, peers); err != nil {
+			return err
+		}
+		idle++
+		if unsent := n.Stats().Ports.Unsent; unsent < least {
+			least = unsent
+			idle = 0
+		}
+	}
+	return nil
+}
+
 // Await returns nil when the nodes of these peers have received what their sessions have accepted so far. A peer is
 // an argument of [cluster.Node.Find], or "@NAME" for all providers of a service. Nothing is on its way to a peer that is
 // unknown, has left or has no session, so those are skipped.
+//
+// It waits while bytes reach the peer, however slowly: a session on which none arrive is closed by its keepalive.
 func Await(ctx context.Context, n *cluster.Node, peers []string) error {
 	ids := resolve(n, peers)
 	results := make(chan error, len(ids))
@@ -65,11 +90,27 @@ func confirm(ctx context.Context, n *cluster.Node, id node.ID) error {
 		if hasLeft(n, peer) {
 			return nil
 		}
-		if _, err := n.Ping(ctx, node.Ref{ID: id}); err != nil && !hasLeft(n, peer) {
+		if err := ping(ctx, n, peer); err != nil && !hasLeft(n, peer) {
 			return err
 		}
 	}
 	return nil
+}
+
+// ping repeats a ping that has timed out behind the data of a live session.
+func ping(ctx context.Context, n *cluster.Node, peer *p2p.Peer) error {
+	ctx, cancel := context.WithTimeout(ctx, maxPing)
+	defer cancel()
+	for {
+		_, err := n.Ping(ctx, node.Ref{ID: peer.ID()})
+		closed := peer.Session().Err()
+		if err == nil && errors.Is(closed, p2p.DiscReadTimeout) {
+			return closed // a new session has answered, and knows nothing of the data
+		}
+		if !errors.Is(err, context.DeadlineExceeded) || closed != nil || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // hasLeft also asks the session, because a node that has left itself gets no more news of members.

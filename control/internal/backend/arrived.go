@@ -11,6 +11,7 @@ import (
 
 type arrivedArgs struct {
 	Peers   string        `json:"peers"`
+	Sending bool          `json:"sending"`
 	Timeout admin.Timeout `json:"timeout"`
 }
 
@@ -23,5 +24,9 @@ func (o operations) arrived(ctx context.Context, a arrivedArgs) (none, error) {
 	}
 	ctx, cancel := a.Timeout.Context(ctx, admin.DrainTimeout)
 	defer cancel()
-	return none{}, arrival.Await(ctx, o.cluster.node, strings.Split(a.Peers, "\n"))
+	peers := strings.Split(a.Peers, "\n")
+	if a.Sending {
+		return none{}, arrival.AwaitSending(ctx, o.cluster.node, peers)
+	}
+	return none{}, arrival.Await(ctx, o.cluster.node, peers)
 }
