@@ -157,8 +157,8 @@ func (v *vm) postMessage(promise float64, t *tally, b *outbox, o outgoing) {
 }
 
 // post adds o to an outbox, and settles the promise with this number when it is sent or has failed. It calls o.done
-// also if the outbox is full. That limit takes the place of maxPending.
-func (v *vm) post(promise float64, b *outbox, o outgoing) {
+// also if the outbox is full, and then returns false. That limit takes the place of maxPending.
+func (v *vm) post(promise float64, b *outbox, o outgoing) bool {
 	hold, unsent, done := v.host.Hold(), v.unsent.Load(), o.done
 	unsent.Add(1)
 	o.done = func(err error) {
@@ -175,7 +175,9 @@ func (v *vm) post(promise float64, b *outbox, o outgoing) {
 	}
 	if err := b.add(v.run, o); err != nil {
 		o.done(err)
+		return false
 	}
+	return true
 }
 
 // unsentCount returns the number of sends and writes that are in progress.

@@ -37,6 +37,7 @@ func (v *vm) natives() map[string]native {
 		"handlerResolved": of(v.handlerResolved), "handlerRejected": of(v.handlerRejected),
 		"openPid": of(v.openPid),
 		"listen":  of(v.listen), "dial": of(v.dial), "read": of(v.read), "write": of(v.write), "endWriting": of(v.endWriting),
+		"resetStream": of(v.resetStream), "isOpen": of(v.isOpen),
 	}
 }
 

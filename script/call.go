@@ -219,9 +219,12 @@ func (c *call) run(engine *js.VM) {
 		c.state.Store(ref.generation<<8 | phaseRunning)
 		out, err = v.serve(engine, ref, conn)
 	} else {
-		reply, msg := v.newReply(ref, m, v.limitTurn(c.ctx)), engine.Bytes(m.Data)
+		reply, msg := v.newReply(ref, m, deadlineOf(c.ctx)), engine.Bytes(m.Data)
 		c.state.Store(ref.generation<<8 | phaseRunning)
 		out, err = v.routes[ref.route].call(reply, msg)
+		if err == nil && ref.handler.mode == port.Request && out.IsBytes() {
+			v.complete(ref, out) // before a microtask can change the buffer
+		}
 	}
 	if err == nil {
 		err = v.microtasks(engine)
@@ -241,24 +244,12 @@ func (v *vm) microtasks(engine *js.VM) error {
 	}
 }
 
-const (
-	// replyMargin is how long before the caller's deadline a handler is interrupted, to leave time
-	// for sending the reason; it is at most a tenth of the remaining time.
-	replyMargin = 200 * time.Millisecond
-	// minTurn is the least time that a handler has, even if its caller gives up sooner. Otherwise a
-	// caller could choose the point at which a handler is interrupted.
-	minTurn = 100 * time.Millisecond
-)
-
-// limitTurn interrupts the turn shortly before the caller gives up. It returns the caller's
-// deadline in milliseconds since 1970, or 0 if there is none.
-func (v *vm) limitTurn(ctx context.Context) float64 {
+// deadlineOf returns when the caller gives up, in milliseconds since 1970, or 0 if it does not. The handler is not
+// interrupted then, because it would skip its finally blocks and leave its variables half updated.
+func deadlineOf(ctx context.Context) float64 {
 	t, ok := ctx.Deadline()
 	if !ok {
 		return 0
-	}
-	if left := time.Until(t); left < v.maxTurn+replyMargin {
-		v.host.Deadline(time.Now().Add(max(left-min(left/10, replyMargin), minTurn)))
 	}
 	return float64(t.UnixMilli())
 }
@@ -315,12 +306,9 @@ func (v *vm) thrown(reason js.Value) error {
 	return err
 }
 
-// follow makes native.js call handlerResolved or handlerRejected when the promise is settled. After
-// the request is answered, a rejection is an ordinary unhandled one.
+// follow makes native.js call handlerResolved or handlerRejected when the promise is settled. That includes
+// a call that is over, whose rejection would otherwise be unhandled and terminate the main script.
 func (v *vm) follow(engine *js.VM, c callRef, promise js.Value) {
-	if !c.isRunning() {
-		return
-	}
 	if _, err := v.js.follow.Call(promise, engine.Number(c.id()), engine.Int(c.route)); err != nil {
 		v.fail(c, err)
 	}

@@ -129,7 +129,7 @@ func TestCall_HostileHandlers(t *testing.T) {
 	for _, c := range cases {
 		names = append(names, c.name)
 	}
-	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits = script.Limits{Turn: 3 * time.Second, Memory: 32 << 20} }, names...)
+	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits = script.Limits{Turn: 2 * time.Second, Memory: 32 << 20} }, names...)
 	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			limit := timeout
@@ -162,41 +162,44 @@ func TestCall_HostileHandlers(t *testing.T) {
 	}
 }
 
-// A loop is interrupted shortly before its caller gives up, so that the caller receives the reason.
-// On a slow machine this may need several attempts.
-func TestCall_LoopEndsBeforeCallerGivesUp(t *testing.T) {
+func TestCall_TimeoutDoesNotInterrupt(t *testing.T) {
 	tier.Slow(t)
-	r, peer, first := startHostile(t, func(p *script.Program) { p.Limits.Turn = time.Hour }, "loop")
-	for limit := time.Now().Add(timeout); ; {
-		_, err := request(t, peer, r.node, uint16(first), "", time.Second)
-		var failed *port.RemoteError
-		if errors.As(err, &failed) && strings.Contains(err.Error(), "it ran for too long") {
-			return
+	r, b := withPeer(t, `
+let state = "not begun";
+exports.handle = (reply, msg) => {
+  if (msg.length === 0) return state;
+  state = "interrupted";
+  while (Date.now() < reply.deadline + 100);
+  state = "finished";
+  return "late";
+};`, "", unlimitedTurn)
+	eventually(t, "no request has reached the handler in time", func() bool {
+		_, _ = request(t, b, r.node, 1, "x", 150*time.Millisecond)
+		state, err := request(t, b, r.node, 1, "", timeout)
+		if err != nil || state == "interrupted" {
+			t.Fatalf("state of the handler = %q, %v, want finished", state, err)
 		}
-		if !errors.Is(err, context.DeadlineExceeded) || time.Now().After(limit) {
-			t.Fatalf("Request = %v, want the handler's error", err)
-		}
-	}
+		return state == "finished"
+	})
 }
 
-func TestCall_ShortTimeoutDoesNotInterrupt(t *testing.T) {
-	r, b := withPeer(t, `
-let whole = 0;
-exports.handle = (reply, msg) => {
-  if (msg.length === 0) return String(whole);
-  for (const end = Date.now() + 15; Date.now() < end;);
-  whole++;
-  return "late";
-};`, "", nil)
-	for limit := time.Now().Add(timeout); ; {
-		_, _ = request(t, b, r.node, 1, "x", 3*time.Millisecond)
-		reply, err := request(t, b, r.node, 1, "", timeout)
-		if err != nil || time.Now().After(limit) {
-			t.Fatalf("completed handlers = %q, %v, want more than 0", reply, err)
-		}
-		if reply != "0" {
-			return
-		}
+func TestCall_AfterTheReply(t *testing.T) {
+	for name, c := range map[string]struct{ handler, stderr string }{
+		"an error":       {`async (msg, reply) => { reply.reply(msg); throw new Error("late") }`, "Error: late"},
+		"a later error":  {`async (msg, reply) => { reply.reply(msg); await new Promise((r) => setTimeout(r, 1)); throw new Error("late") }`, "Error: late"},
+		"a reused reply": {`(msg) => { queueMicrotask(() => msg.fill(0)); return msg }`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				r := runProgram(t, nil, "a", files(t, "main.js", preamble+`start().then(async (p2p) => {
+  await p2p.start_port(1, "n", 2, `+c.handler+`);
+  process.stdout.write(await (await p2p.connect("self", 1)).request(0, "hi"));
+  setTimeout(() => p2p.close(), 100);
+})`)+"/main.js", unlimitedTurn)
+				r.expect(0, "hi")
+				r.waitStderr(c.stderr)
+			})
+		})
 	}
 }
 

@@ -16,11 +16,12 @@ import (
 type client struct {
 	endpointBase
 	port     *port.Client
+	unshare  func()         // releases port
 	peer     string         // its ID
 	inFlight sync.WaitGroup // requests; no new ones start once the script has closed the client
 }
 
-func (c *client) release() { _ = c.port.Close() } // never fails
+func (c *client) release() { c.unshare() }
 
 func (c *client) close() {
 	c.owner.run.removeEndpoint(c)
@@ -80,17 +81,26 @@ func (v *vm) connect(a args) (js.Value, error) {
 	}
 	return js.Value{}, v.async(a.float(0), func(ctx context.Context) (result, error) {
 		op := fmt.Sprintf("cluster: connect to port %d of %s", t.port, t.peer)
-		p, err := reach(ctx, &t, op, func(ctx context.Context) (*port.Client, error) { return t.instance.node.ConnectTo(ctx, t.peer, t.port) })
+		c, err := reach(ctx, &t, op, func(ctx context.Context) (*client, error) { return v.newClient(ctx, &t) })
 		if err != nil {
 			return nil, err
 		}
-		c := &client{endpointBase: endpointBase{instance: t.instance, owner: v}, port: p, peer: p.Peer().ID.String()}
 		if err := v.run.keepEndpoint(c); err != nil {
 			c.release()
 			return nil, err
 		}
 		return func(engine *js.VM) js.Value { return engine.Int(c.number) }, nil
 	})
+}
+
+func (v *vm) newClient(ctx context.Context, t *target) (*client, error) {
+	p, unshare, err := t.instance.clients.get(ctx, t.peer, func(ctx context.Context) (*port.Client, error) {
+		return t.instance.node.ConnectTo(ctx, t.peer, t.port)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &client{endpointBase: endpointBase{instance: t.instance, owner: v}, port: p, unshare: unshare, peer: p.Peer().ID.String()}, nil
 }
 
 func (v *vm) client(a args, i int) (*client, error) {

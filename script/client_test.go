@@ -69,8 +69,11 @@ for (let i = 0; i < 2000; i++) {
   await c.request(0, "x", 60000);
 }
 const all = [];
-for (let i = 0; i < 1500; i++) all.push(p2p.connect(p2p.id(), 1, 60000).catch((e) => e.message));
-console.log((await Promise.all(all)).filter((e) => typeof e === "string" && e.includes("busy")).length > 400);
+for (let i = 0; i < 1500; i++) all.push(p2p.connect(p2p.id(), 1, 60000));
+await Promise.all(all);
+for (const c of all.splice(500)) (await c).close(); // they share a stream with some of the others
+for (const c of all) await (await c).request(0, "x", 60000);
+console.log(true);
 all.length = 0;`, unlimitedTurn)
 	r.waitStdout("true")
 	eventually(t, "Connect fails although the script holds no client", func() bool {

@@ -34,10 +34,11 @@ type connection struct {
 	ended   bool    // by end; belongs to the VM's goroutine
 	state   atomic.Int32
 
-	progressed atomic.Bool // data was sent since linger has last looked
+	progressed atomic.Bool  // data was sent since linger has last looked
+	rejections atomic.Int32 // of writes, that the script has had no chance to handle yet
 }
 
-// The states of a connection. When it is no longer open, reads return the end, and writes fail. Only the
+// The states of a connection. When it is no longer open, reads stop, and writes fail. Only the
 // first change counts: a handler that returns because its connection was aborted has not completed its data.
 const (
 	connOpen      int32 = iota
@@ -75,7 +76,7 @@ func (c *connection) release() {
 	end := c.stream.Reset
 	select {
 	case <-c.outbox.flushed():
-		if c.state.Load() == connFinishing {
+		if c.state.Load() == connFinishing && c.rejections.Load() == 0 {
 			end = c.stream.Close
 		}
 	default:
@@ -95,6 +96,7 @@ func (c *connection) close() {
 // finish sends what waits in the outbox and then the end.
 func (c *connection) finish() {
 	c.stop(connFinishing)
+	c.awaitRejections()
 	c.linger()
 	c.owner.run.removeEndpoint(c)
 	c.release()
@@ -134,6 +136,7 @@ func (r *runner) endConnections(in *instance, all bool) {
 		}
 	}
 	for _, c := range ending {
+		c.awaitRejections()
 		r.removeEndpoint(c)
 		c.release()
 	}
@@ -190,22 +193,26 @@ func (c *connection) failed(op string, err error) error {
 	return operr.Rename(op+" "+peer, err)
 }
 
-// cutShort returns the error for a read from a connection that this side has reset. It is nil if the
-// script has done that itself. After a signal, a handler must not take a part of an upload for all of it.
-func (r *runner) cutShort() error {
-	if r.signalled.Load() {
+// cutShort returns the error for a read from a connection that this side has reset. A handler must never take a part
+// of an upload for all of it. The reads of a dialled connection just end when the script closes its own node.
+func (r *runner) cutShort(accepted bool) error {
+	switch {
+	case r.signalled.Load():
 		return operr.New("the connection was reset because the program is stopping", syscall.ECONNRESET)
+	case accepted:
+		return operr.New("the connection was reset because its node was closed or its handler has failed", syscall.ECONNRESET)
 	}
 	return nil
 }
 
-// read resolves to the next chunk, or to undefined at the end of the data.
+// read resolves to the next chunk, or to undefined at the end of the data. Its last argument is that of cutShort.
 func (v *vm) read(a args) (js.Value, error) {
+	accepted := a.at(2).Bool()
 	c, err := v.connection(a, 1)
 	if err != nil {
 		done, err := v.beginPromise(a.float(0))
 		if err == nil {
-			done(nil, v.run.cutShort())
+			done(nil, v.run.cutShort(accepted))
 		}
 		return js.Value{}, err
 	}
@@ -226,7 +233,7 @@ func (v *vm) read(a args) (js.Value, error) {
 		case errors.Is(err, io.EOF) || c.state.Load() == connFinishing:
 			return nil, nil
 		case c.closed():
-			return nil, v.run.cutShort()
+			return nil, v.run.cutShort(accepted)
 		}
 		return nil, c.failed("read from", err)
 	})
@@ -236,9 +243,13 @@ func (v *vm) read(a args) (js.Value, error) {
 	return js.Value{}, err
 }
 
+// write returns false if the outbox has no room for the data.
 func (v *vm) write(a args) (js.Value, error) {
 	data, err := a.payload(2, "write: data")
 	if err != nil {
+		if c, open := v.endpoint(a, 1).(*connection); open {
+			c.noteRejection()
+		}
 		return js.Value{}, err
 	}
 	return v.transmit(a, len(data), func(c *connection, progress func(int)) error {
@@ -256,13 +267,14 @@ func (v *vm) write(a args) (js.Value, error) {
 // endWriting implements end: the peer receives the end of the data, but can still send.
 func (v *vm) endWriting(a args) (js.Value, error) {
 	out, err := v.transmit(a, 0, func(c *connection, _ func(int)) error { return c.failed("write to", c.stream.CloseWrite()) })
-	if c, open := v.endpoint(a, 1).(*connection); open && err == nil {
+	if c, open := v.endpoint(a, 1).(*connection); open && err == nil && out.Bool() {
 		c.ended = true
 	}
 	return out, err
 }
 
-// transmit calls send after the earlier writes and settles the promise with its error.
+// transmit calls send after the earlier writes and settles the promise with its error. It returns false if the outbox
+// is full.
 func (v *vm) transmit(a args, size int, send func(c *connection, progress func(bytes int)) error) (js.Value, error) {
 	c, err := v.connection(a, 1)
 	if err != nil {
@@ -279,15 +291,49 @@ func (v *vm) transmit(a args, size int, send func(c *connection, progress func(b
 		t.bytes.Add(-int64(n))
 		c.progressed.Store(true)
 	}
-	v.post(a.float(0), &c.outbox, outgoing{
+	queued := v.post(a.float(0), &c.outbox, outgoing{
 		size: size,
-		send: func(context.Context) error { return send(c, progress) },
+		send: func(context.Context) error {
+			c.awaitRejections()
+			return send(c, progress)
+		},
 		done: func(error) {
 			t.bytes.Add(-int64(left))
 			t.writes.Add(-1)
 		},
 	})
+	if !queued {
+		c.noteRejection()
+	}
+	return v.engine.Bool(queued), nil
+}
+
+// noteRejection holds back the data and the end until the turn that rejects a write is over. If the script has not
+// handled the rejection by then, native.js has called resetStream, so the peer receives nothing that follows the hole.
+func (c *connection) noteRejection() {
+	c.rejections.Add(1)
+	c.owner.host.Hold().Finish(func(*js.VM) { c.rejections.Add(-1) })
+}
+
+// awaitRejections waits for the turns of the rejections so far.
+func (c *connection) awaitRejections() {
+	if c.rejections.Load() > 0 && c.owner.do(c.owner.run.ctx, func(*js.VM) error { return nil }) != nil {
+		_ = c.stream.Reset() // fails only if the connection is closed
+	}
+}
+
+// resetStream keeps the endpoint, so that later writes fail as after a reset by the peer, and not as mistakes of
+// the script, which would terminate it.
+func (v *vm) resetStream(a args) (js.Value, error) {
+	if c, ok := v.endpoint(a, 0).(*connection); ok {
+		_ = c.stream.Reset() // fails only if the connection is closed
+	}
 	return js.Value{}, nil
+}
+
+func (v *vm) isOpen(a args) (js.Value, error) {
+	_, err := v.connection(a, 0)
+	return v.engine.Bool(err == nil), nil
 }
 
 func (v *vm) listen(a args) (js.Value, error) {

@@ -92,8 +92,16 @@ const c = await p2p.dial("self", 7, { signal: AbortSignal.timeout(10) }); consol
 			"AbortError TimeoutError\nTimeoutError Error\nECONNRESET\n",
 		},
 		{
-			"closing the node ends all loops", `let ended = 0; await p2p.listen(7, "n", async (c) => { await all(c); ended++ }); const c = await p2p.dial("self", 7); const loop = all(c); await sleep(10); const began = performance.now(); await p2p.close(); await loop; console.log(ended, performance.now() - began < 1000)`,
-			"1 true\n",
+			"closing the node ends all loops", `let ended; await p2p.listen(7, "n", async (c) => { ended = await all(c).catch((e) => e.code) }); const c = await p2p.dial("self", 7); const loop = all(c); await sleep(10); const began = performance.now(); await p2p.close(); await loop; console.log(ended, performance.now() - began < 1000)`,
+			"ECONNRESET true\n",
+		},
+		{
+			"a read after the node was closed fails", `let kept; await p2p.listen(7, "n", (c) => { kept = c }); const c = await p2p.dial("self", 7); await c.write("part"); await sleep(10); await p2p.close(); console.log(await all(kept).catch((e) => e.code))`,
+			"ECONNRESET\n",
+		},
+		{
+			"a read after the handler has returned is the end", `let kept; await p2p.listen(7, "n", async (c) => { kept = c }); await all(await p2p.dial("self", 7)); console.log(await kept.read())`,
+			"null\n",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -109,6 +117,38 @@ start().then(async (p2p) => { await using node = p2p; `+c.body+` })`)+"/main.js"
 				if r.err.String() != "" {
 					t.Errorf("stderr = %s", &r.err)
 				}
+			})
+		})
+	}
+}
+
+// The peer receives a normal end only if the script has handled the rejection, and never what follows a hole.
+func TestP2PConnection_RejectedWrite(t *testing.T) {
+	tier.Slow(t)
+	const listener = `process.on("unhandledRejection", () => {}); `
+	for name, c := range map[string]struct{ body, want string }{
+		"ignored, then end":   {`c.write(huge()); await c.write("b").catch(() => {}); c.write("c"); c.end()`, "ECONNRESET"},
+		"ignored, then close": {listener + `c.write(7); c.close()`, "ECONNRESET"},
+		"ignored end":         {listener + `c.end(7)`, "ECONNRESET"},
+		"thrown on":           {listener + `(async () => { using own = c; await own.write(7) })()`, "ECONNRESET"},
+		"repeated":            {`await c.end(huge()).catch((e) => c.end(e.code))`, "ERR_BUSY."},
+		"handled, then close": {`c.write(7).catch(() => {}); c.write("b"); c.close()`, "b."},
+		"after the end":       {listener + `c.end("b"); c.write("c")`, "b."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				dir := files(t, "main.js", preamble+`start().then(async (p2p) => {
+  const huge = () => new Uint8Array(128 << 20), accepted = Promise.withResolvers();
+  await p2p.listen(7, "n", accepted.resolve);
+  const c = await p2p.dial("self", 7), peer = await accepted.promise;
+  `+c.body+`;
+  try { for await (const chunk of peer) process.stdout.write(chunk); console.log(".") } catch (e) { console.log(e.code) }
+  await p2p.close();
+})`)
+				runProgram(t, nil, "a", dir+"/main.js", func(p *script.Program) {
+					unlimitedTurn(p)
+					p.Limits.Memory = 256 << 20
+				}).expect(0, c.want+"\n")
 			})
 		})
 	}

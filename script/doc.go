@@ -36,6 +36,7 @@ package script
 //	pid.go         openPid: load functions of other files into VMs
 //	node.go        P2PNat: start nodes, open ports, list members, emit events
 //	client.go      P2PClientNat: connect, send and request
+//	clientpool.go  shares the streams of clients when a script has very many
 //	service.go     P2PServiceNat: calls to any member of a service
 //	groups.go      its calls to all members, to the owner of a key, and to one by name
 //	topics.go      publish, flush and subscribe

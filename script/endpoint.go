@@ -53,8 +53,7 @@ const (
 )
 
 // endpointAddedLocked schedules garbage collections while endpoints are created. They close those
-// that the script no longer references, but the few bytes of an endpoint do not trigger them, and a
-// peer allows only 1024 clients.
+// that the script no longer references, but the few bytes of an endpoint do not trigger them.
 func (r *runner) endpointAddedLocked() {
 	r.newEndpoints++
 	if !r.collecting {

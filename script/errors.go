@@ -84,6 +84,15 @@ func (v *vm) uncaught(_ *host.VM, err *js.Error) {
 	}
 }
 
+// unhandled resets the connection whose write was rejected with this reason, if there is one.
+func (v *vm) unhandled(reason js.Value) error {
+	if v.js.unhandled == nil {
+		return nil
+	}
+	_, err := v.js.unhandled.Call(reason)
+	return err
+}
+
 func (v *vm) isSendError(err *js.Error) bool {
 	if v.js.isSendError == nil {
 		return false

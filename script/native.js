@@ -357,6 +357,12 @@
   const reading = 1;
   const writing = 2;
 
+  // The numbers of connections, by the errors of the writes that they have not accepted.
+  const rejectedWrites = new WeakMap();
+
+  // Accepted connections, except those that were still open when their handlers finished.
+  const accepted = new WeakSet();
+
   class P2PConnection {
     #node;
     #port;
@@ -404,7 +410,7 @@
     async read() {
       if ((this.#open & reading) === 0) return null;
       try {
-        const chunk = await async((call) => host.read(call, this.#conn));
+        const chunk = await async((call) => host.read(call, this.#conn, accepted.has(this)));
         if (chunk !== undefined) return chunk;
       } finally {
         this.#signal?.throwIfAborted();
@@ -431,11 +437,25 @@
     }
 
     write(data) {
-      return post((call) => host.write(call, this.#conn, data));
+      return this.#write(data).written;
+    }
+
+    #write(data) {
+      let queued = false;
+      const written = post((call) => {
+        queued = host.write(call, this.#conn, data);
+      });
+      if (queued) return { queued, written };
+      const remember = (e) => {
+        if (e.code !== "EPIPE" && e.code !== "ERR_CLOSED") rejectedWrites.set(e, this.#conn); // these follow the end
+        throw e;
+      };
+      return { queued, written: written.catch(remember) };
     }
 
     async end(data) {
-      const written = data === undefined ? undefined : this.write(data);
+      const { queued, written } = data === undefined ? { queued: true } : this.#write(data);
+      if (!queued) await written; // throws, so the stream does not end without its last data
       await Promise.all([written, post((call) => host.endWriting(call, this.#conn))]);
       this.#close(writing);
     }
@@ -680,13 +700,17 @@
     // is still referenced then, and so it was not closed like a forgotten one.
     serve(handler, self, node, conn) {
       const c = new P2PConnection(key, node, conn);
+      accepted.add(c);
+      const finish = () => {
+        if (host.isOpen(conn[0])) accepted.delete(c);
+      };
       const fail = (e) => {
         c[key]();
         throw e;
       };
       try {
         const out = handler.call(self, c);
-        return typeof out?.then === "function" ? Promise.resolve(out).catch(fail) : out;
+        return typeof out?.then === "function" ? Promise.resolve(out).then(finish, fail) : out;
       } catch (e) {
         return fail(e);
       }
@@ -697,6 +721,10 @@
     },
     throwValue(e) {
       throw e;
+    },
+    // A stream that lacks the data of a write must not end normally.
+    unhandled(e) {
+      if (rejectedWrites.has(e)) host.resetStream(rejectedWrites.get(e));
     },
     isSendError(e) {
       return typeof e === "object" && e !== null && sendErrors.has(e);

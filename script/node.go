@@ -24,6 +24,7 @@ type instance struct {
 	number    int
 	node      *cluster.Node
 	owner     *vm
+	clients   clientPool
 	begin     func()        // starts the events of members; called when the script receives the node, so that it can add listeners first
 	ended     chan struct{} // closed after the script has received the close event
 	draining  atomic.Bool   // no handler receives a connection any longer

@@ -48,7 +48,7 @@ type vm struct {
 }
 
 type scriptFuncs struct {
-	p2pModule, pidModule, settle, reply, follow, checkExport, route, serve, emit, throwValue, markHandled, toPromise, isSendError *js.Ref
+	p2pModule, pidModule, settle, reply, follow, checkExport, route, serve, emit, throwValue, markHandled, toPromise, isSendError, unhandled *js.Ref
 }
 
 // A loaded value holds the exports of a handler's file or, if the pid is inline, the function. err
@@ -102,7 +102,7 @@ func (r *runner) newVM(slot *vmSlot) (*vm, error) {
 		Name: name, Loader: v.loader, Stdout: r.out, Stderr: r.err, Args: r.p.Args, Env: r.p.Env, Main: r.file,
 		Limits: host.Limits{Memory: limits.Memory, Stack: limits.Stack, Turn: limits.Turn, Queue: limits.Queue},
 		Files:  r.p.Files, Fetch: r.p.Fetch,
-		Logger: r.log, Natives: v.require, Exit: r.exit, Unprinted: r.loseOutput, Uncaught: v.uncaught, Reset: v.reset,
+		Logger: r.log, Natives: v.require, Exit: r.exit, Unprinted: r.loseOutput, Unhandled: v.unhandled, Uncaught: v.uncaught, Reset: v.reset,
 	}
 	if slot == nil {
 		config.Lost = v.lost
@@ -152,7 +152,7 @@ func (v *vm) install(engine *js.VM) error {
 	if err := api.KeepProperties(map[string]**js.Ref{
 		"p2pModule": &f.p2pModule, "pidModule": &f.pidModule, "settle": &f.settle, "reply": &f.reply, "follow": &f.follow,
 		"checkExport": &f.checkExport, "route": &f.route, "serve": &f.serve, "emit": &f.emit, "throwValue": &f.throwValue,
-		"markHandled": &f.markHandled, "toPromise": &f.toPromise, "isSendError": &f.isSendError,
+		"markHandled": &f.markHandled, "toPromise": &f.toPromise, "isSendError": &f.isSendError, "unhandled": &f.unhandled,
 	}); err != nil {
 		return err
 	}

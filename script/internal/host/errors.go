@@ -186,6 +186,9 @@ func (v *VM) reportRejection(promise js.Value) {
 	}
 	handled := false
 	if !v.engine.Exhausted() {
+		if v.cfg.Unhandled != nil {
+			v.Report(v.cfg.Unhandled(reason))
+		}
 		var err error
 		handled, err = v.emit("unhandledRejection", reason, promise)
 		v.Report(err)

@@ -61,6 +61,9 @@ type Config struct {
 	// Signal is called on the VM's goroutine when the script adds its first listener for a signal
 	// (on = true) or removes the last one. Emit delivers a signal.
 	Signal func(name string, on bool)
+	// Unhandled is called on the VM's goroutine for each unhandled rejection, before the listeners on
+	// process. It may be nil. Its error is uncaught.
+	Unhandled func(reason js.Value) error
 	// Uncaught is called on the VM's goroutine for exceptions and rejections that the script does
 	// not handle, not even with listeners on process. If it is nil, they are printed to Stderr.
 	Uncaught func(v *VM, err *js.Error)
