@@ -81,7 +81,7 @@ declare module "native/js_p2p.js" {
    */
   export const p2pConfigDefault: P2PConfig;
 
-  /** `e.code` of the errors of this module; docs/JAVASCRIPT.md explains each. */
+  /** `e.code` of the errors of this module; docs/reference/JAVASCRIPT.md explains each. */
   export type ErrorCode =
     | "ERR_TIMEOUT" | "ERR_BUSY" | "ERR_UNKNOWN_MEMBER" | "ERR_NOT_CONNECTED" | "ERR_REFUSED" | "ERR_RESTARTED" | "ERR_LEAVING"
     | "ERR_CLOSED" | "ERR_NO_PORT" | "ERR_WRONG_MODE" | "ENOTALLOWED" | "ERR_TOO_LARGE" | "ERR_HANDLER_FAILED" | "ERR_PORT_IN_USE"
@@ -259,7 +259,7 @@ declare module "native/js_p2p.js" {
      */
     request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array & { index: number }>;
 
-    /** Closes the connection. Pending messages and requests are completed. */
+    /** Closes the connection. Pending messages and requests are completed. Closing is optional. */
     close(): void;
 
     /** Closes the connection at the end of a block with `using`. */
@@ -296,7 +296,10 @@ declare module "native/js_p2p.js" {
 
     [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array<ArrayBuffer>>;
 
-    /** Sends data. The promise resolves when it is on its way, which takes longer if the peer reads slowly. */
+    /**
+     * Sends data. The promise resolves when it is on its way, which takes longer if the peer reads slowly.
+     * An unhandled rejection resets the connection.
+     */
     write(data: Payload): Promise<void>;
 
     /** Sends the end of the data, after the data that is passed. Reading remains possible. */

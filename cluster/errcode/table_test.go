@@ -23,7 +23,7 @@ func TestTable_OtherPlacesAgree(t *testing.T) {
 		if row.Socket == "EFAILED" || !strings.HasPrefix(row.Script, "ERR_") {
 			continue
 		}
-		want("docs/JAVASCRIPT.md", "`"+row.Script+"`")
+		want("docs/reference/JAVASCRIPT.md", "`"+row.Script+"`")
 		want("npm/src/p2pnat/errors.ts", fmt.Sprintf("%s: %q", row.Socket, row.Script))
 	}
 }
