@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"kith/gossip"
 	"kith/internal/deadline"
 	"kith/internal/joinrules"
+	"kith/internal/optional"
 	"kith/node"
 	"kith/p2p"
 )
@@ -168,4 +170,25 @@ func LedgerOf(n *Node, ca *x509.Certificate, names ...string) (l cert.Ledger) {
 		return !slices.Contains(names, cert.Name(leaf)) || leaf.CheckSignatureFrom(ca) != nil
 	})
 	return l
+}
+
+var _ optional.RevocationWatcher[*p2p.Peer] = (*resumeHelper)(nil)
+
+// AwaitRevocation lets the ports cancel the one-way messages that a revoked member has left behind.
+func (h *resumeHelper) AwaitRevocation(ctx context.Context, lost *p2p.Peer) {
+	if h.certs == nil {
+		<-ctx.Done()
+		return
+	}
+	for {
+		changed := h.certs.Changed()
+		if revoked(h.certs.Current(), lost) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }

@@ -69,6 +69,7 @@ type link struct {
 	stopped bool       // received data is ignored
 	// serverStreams is changed only while mu is held as well, so either mutex allows reading it.
 	serverStreams map[uint32]*serverStream
+	inboxes       map[uint16]*inbox // by port
 	newLease      func() *p2p.Lease // nil if the session is not closed when it is idle
 	lease         *p2p.Lease        // held while serverStreams is not empty
 	// Any goroutine may clear an entry.
@@ -107,6 +108,7 @@ func newLink(m *Mux, peer node.Ref, d p2p.Direct, g p2p.Datagrams) *link {
 		dialled:         make(map[uint32]*connStream),
 		accepted:        make(map[uint32]*connStream),
 		serverStreams:   make(map[uint32]*serverStream),
+		inboxes:         make(map[uint16]*inbox),
 		partialRequests: make(map[uint32]*assembly),
 		protocolErrors:  make(chan error, 1),
 		done:            make(chan struct{}),
@@ -450,7 +452,8 @@ func (l *link) reportProtocolError(err error) {
 	}
 }
 
-// fail closes the link. Waiting callers get err, and the contexts of running handlers are cancelled.
+// fail closes the link. Waiting callers get err, and the contexts of requests and unreliable messages are
+// cancelled.
 func (l *link) fail(err error) {
 	l.mu.Lock()
 	if l.err != nil {
@@ -499,11 +502,12 @@ func (l *link) endErr() error {
 	return l.err
 }
 
-// cleanUp releases what incomplete large messages hold.
+// cleanUp releases what incomplete large messages hold. Complete one-way messages stay; see backlog.go.
 func (l *link) cleanUp() {
 	l.reading.Lock()
 	defer l.reading.Unlock()
 	l.stopped = true
+	l.endInboxes()
 	if l.stallTimer != nil {
 		l.stallTimer.Stop()
 	}

@@ -88,6 +88,9 @@ type Mux struct {
 	resumed  atomic.Uint64
 	loops    sync.WaitGroup // all goroutines except the workers; Go is called only with mu held and closed false
 
+	ctx    context.Context    // the parent of the contexts of one-way messages
+	cancel context.CancelFunc // called by Close
+
 	accessLog *accesslog.Log // may be nil; set by setUp
 
 	mu        sync.Mutex // protects the fields below; never held while waiting
@@ -102,6 +105,7 @@ type Mux struct {
 	self      *loopback     // nil until the first call to this node itself
 	clients   map[*Client]struct{}
 	absent    absentNodes
+	backlogs  map[backlogKey]*backlog
 
 	withdrawals []*Withdrawal // that are not closed
 }
@@ -145,6 +149,8 @@ func (m *Mux) setUp() {
 		m.linkAdded = make(chan struct{})
 		m.clients = make(map[*Client]struct{})
 		m.absent = make(absentNodes)
+		m.backlogs = make(map[backlogKey]*backlog)
+		m.ctx, m.cancel = context.WithCancel(context.Background())
 		m.setUpRules()
 		if shared, ok := m.Membership.(accesslog.Source); ok {
 			m.accessLog = shared.AccessLog()
@@ -218,7 +224,12 @@ func checkPort(number uint16, name string) error {
 // messages of one Client to a port of mode Send are handled one after the other.
 //
 // In mode Request, ctx has the caller's deadline and is cancelled when the caller cancels, when the session
-// closes and when Handle returns. In the other modes it is cancelled when the session closes.
+// closes and when Handle returns. In mode Unreliable it is cancelled when the session closes.
+//
+// In mode Send, messages that have arrived outlive their session. After it has closed, ctx lasts until all its
+// messages to the port are handled, or until the handler has finished none of them for 6 seconds. Use
+// [context.WithoutCancel] for slower work. Messages of the sender's next session wait as long as the handler
+// keeps that pace. Closing this node or revoking the sender's certificate cancels ctx at once.
 //
 // In mode Request, the returned bytes are the reply. They may be m.Data and must not be changed
 // afterwards. The caller receives an error or a panic as a [*RemoteError]. ErrBusy, ErrDraining and
@@ -369,6 +380,7 @@ func (m *Mux) Close() error {
 	for _, c := range clients {
 		c.Close()
 	}
+	m.cancel()
 	m.closeSelf()
 	for _, l := range links {
 		l.fail(ErrClosed)

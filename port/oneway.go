@@ -241,6 +241,7 @@ type messageBatch struct {
 	items []batchItem
 	buf   []byte // with ReuseData, has the messages that arrived in one frame
 	bytes int    // size of all messages
+	group uint64 // its place in the backlog
 }
 
 type batchItem struct {
@@ -282,6 +283,7 @@ func (st *serverStream) add(data []byte, it batchItem) bool {
 	defer st.mu.Unlock()
 	if st.pending == nil {
 		st.pending = batches.Get().(*messageBatch)
+		st.pending.group = st.inbox.addBatch()
 	}
 	b := st.pending
 	switch {
@@ -299,12 +301,37 @@ func (st *serverStream) add(data []byte, it batchItem) bool {
 	return first
 }
 
+// take returns the waiting messages, for which the caller must call finish. It returns nil if they have to wait for
+// messages of another session; the backlog then schedules the stream again.
 func (st *serverStream) take() *messageBatch {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	b := st.pending
+	if !st.inbox.startBatch(st, b.group) {
+		return nil
+	}
 	st.pending = nil
 	return b
+}
+
+// finish releases a batch whose messages were handled or dropped.
+func (st *serverStream) finish(b *messageBatch) {
+	st.inbox.finishBatch(b.group)
+	b.recycle()
+}
+
+// dropMessages releases the waiting messages after the pool has closed.
+func (st *serverStream) dropMessages() {
+	for more := true; more; more = st.more() {
+		b := st.take()
+		if b == nil {
+			return
+		}
+		for _, it := range b.items {
+			st.link.mux.budget.release(st.link, it.held)
+		}
+		st.finish(b)
+	}
 }
 
 // more reports whether messages have arrived since take. If not, the next one schedules the stream

@@ -28,6 +28,7 @@ type serverStream struct {
 	id            uint32
 	svc           *service
 	caller        *caller
+	inbox         *inbox      // nil unless the mode is Send
 	queue         sendQueue   // replies to send
 	window        flow.Window // for requests or one-way messages
 	initialWindow int
@@ -70,6 +71,9 @@ func (l *link) onOpen(f *frame) error {
 	}
 	st := &serverStream{link: l, id: f.id, svc: svc, caller: svc.callers.enter(l), maxReply: int(min(f.max, 1<<31-1))}
 	st.queue.credit = credit(f.window)
+	if svc.mode == Send {
+		st.inbox = l.inbox(svc.number)
+	}
 	l.mu.Lock()
 	st.initWindowLocked()
 	l.serverStreams[f.id] = st
@@ -733,6 +737,7 @@ type service struct {
 	// Protected by pool.mu.
 	queue         shed.Queue[work] // requests, or streams that have one-way messages
 	running       int              // workers that have a job of this port
+	held          int              // streams that wait in a backlog
 	inReady       bool
 	inFull        bool
 	taken         uint64                 // jobs

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"time"
@@ -74,12 +75,7 @@ func (w work) drop() {
 		w.call.releaseBudget()
 		return
 	}
-	l := w.stream.link
-	for more := true; more; more = w.stream.more() {
-		for _, it := range w.stream.take().items {
-			l.mux.budget.release(l, it.held)
-		}
-	}
+	w.stream.dropMessages()
 }
 
 // push queues what a link has received. Requests are rejected if the queue of their port is full.
@@ -319,7 +315,7 @@ func (j *job) run() {
 		j.runMessages()
 	default:
 		j.svc.bytesIn.Add(uint64(len(j.datagram.data)))
-		j.handle(j.datagram.link, j.datagram.data)
+		j.handle(j.datagram.link.ctx, j.datagram.link, j.datagram.data)
 	}
 }
 
@@ -335,16 +331,19 @@ func (j *job) runMessages() {
 	st, s := j.stream, j.svc
 	if j.messages == nil {
 		j.messages = st.take()
+		if j.messages == nil {
+			return
+		}
 		s.bytesIn.Add(uint64(j.messages.bytes))
 		st.countCalls(uint64(len(j.messages.items)))
 	}
 	l, b := st.link, j.messages
 	for ; j.next < len(b.items); j.next++ {
-		j.handle(l, b.items[j.next].data)
+		j.handle(st.inbox.ctx, l, b.items[j.next].data)
 		j.handled()
 	}
 	st.returnCredit(j.owed)
-	b.recycle()
+	st.finish(b)
 	j.messages, j.more = nil, st.more()
 	if l.relayed {
 		st.sendLeft()
@@ -356,6 +355,7 @@ func (j *job) handled() {
 	l.mux.budget.release(l, it.held)
 	it.large.recycle()
 	it.data, it.large = nil, nil
+	j.stream.inbox.noteProgress()
 	j.owed += it.cost
 	if j.next == 0 {
 		j.credited = j.lap.began
@@ -374,14 +374,14 @@ func (j *job) handled() {
 // window of 64-byte messages takes 10 s at 10 ms each, and close in JavaScript gives up after 6 s without progress.
 const creditInterval = time.Second
 
-func (j *job) handle(l *link, data []byte) {
+func (j *job) handle(ctx context.Context, l *link, data []byte) {
 	s := j.svc
 	if s.removed.Load() {
 		s.drops.Add(1)
 		s.noteLoss()
 		return
 	}
-	if _, err := s.callHandler(l.ctx, j.message(l, data), &j.lap); err != nil && expected(err) == nil {
+	if _, err := s.callHandler(ctx, j.message(l, data), &j.lap); err != nil && expected(err) == nil {
 		if err == ErrDraining && s.removed.Load() {
 			s.sends.declined.Add(1)
 			s.noteLoss()

@@ -3,6 +3,8 @@
 // error instead of a missing feature. Packages access, accesslog and inband declare those that use their types.
 package optional
 
+import "context"
+
 // A Forwarder is a port.Handler that passes messages without a reply to another process, and returns before that has
 // handled them.
 type Forwarder interface {
@@ -38,4 +40,10 @@ type Binder[Cert any] interface {
 // A Sniffer is a p2p.Pending that can pass its net.Conn to another transport if it does not begin like TLS.
 type Sniffer[Conn, Pending any] interface {
 	UnlessTLS(other func(Conn) Pending) Pending
+}
+
+// A RevocationWatcher is a port.Membership that learns of revoked certificates. Peer is *p2p.Peer.
+type RevocationWatcher[Peer any] interface {
+	// AwaitRevocation returns when the certificate of a peer whose session has closed is revoked, or when ctx is cancelled.
+	AwaitRevocation(ctx context.Context, lost Peer)
 }

@@ -1,0 +1,297 @@
+package port
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kith/internal/optional"
+	"kith/node"
+	"kith/p2p"
+)
+
+// One-way messages that have arrived outlive their session, because their sender has seen a success. An inbox
+// keeps their context alive, and a backlog keeps the sender's next session from overtaking them.
+
+const (
+	// stallAfter is how long handlers may run without finishing a message before their inbox counts as stalled.
+	// It equals the time for which close in JavaScript waits for progress.
+	stallAfter = 6 * time.Second
+	// cancelGrace lets a cancelled handler return before later messages start, so that the order survives.
+	cancelGrace = 50 * time.Millisecond
+)
+
+// A backlog orders the unhandled one-way messages of one sender at one port. A batch starts only after the batches
+// that have arrived earlier on other sessions, unless these are stalled. That includes sessions that are still open
+// here, because the sender may notice a failure seconds before this node does.
+type backlog struct {
+	mux     *Mux
+	key     backlogKey
+	inboxes int // protected by Mux.mu
+
+	mu        sync.Mutex // protects the fields below and the inboxes; taken after serverStream.mu, before pool.mu
+	groups    []batchGroup
+	lastGroup uint64
+	held      []heldStream
+}
+
+type backlogKey struct {
+	sender node.ID
+	port   uint16
+}
+
+// A batchGroup counts unfinished batches that have arrived in a row on one session.
+type batchGroup struct {
+	id      uint64 // increases in the order of arrival
+	inbox   *inbox
+	batches int
+}
+
+// A heldStream waits, without a worker, until the group of its next batch may start.
+type heldStream struct {
+	stream *serverStream
+	group  uint64
+}
+
+// An inbox is the part of a backlog that belongs to one session.
+type inbox struct {
+	backlog *backlog
+	ctx     context.Context // for the handlers
+	cancel  context.CancelFunc
+	// watched is set if progress matters, because the session has ended or another one waits. Otherwise a
+	// message costs neither a lock nor a timer.
+	watched atomic.Bool
+
+	batches  int  // that are unfinished
+	running  int  // batches that a worker has taken
+	ended    bool // the session has closed
+	stalled  bool
+	deadline time.Time
+	timer    *time.Timer // calls onDeadline; nil until the inbox is first watched
+}
+
+// inbox returns the inbox for a port, which lasts at least as long as the session. The caller holds l.reading.
+func (l *link) inbox(number uint16) *inbox {
+	in := l.inboxes[number]
+	if in == nil {
+		in = l.mux.openInbox(backlogKey{l.peer.ID, number})
+		l.inboxes[number] = in
+	}
+	return in
+}
+
+func (m *Mux) openInbox(key backlogKey) *inbox {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	b := m.backlogs[key]
+	if b == nil {
+		b = &backlog{mux: m, key: key}
+		m.backlogs[key] = b
+	}
+	b.inboxes++
+	ctx, cancel := context.WithCancel(m.ctx)
+	return &inbox{backlog: b, ctx: ctx, cancel: cancel}
+}
+
+// close is called when the session has ended and all its messages are finished.
+func (in *inbox) close() {
+	in.cancel()
+	b := in.backlog
+	b.mux.mu.Lock()
+	defer b.mux.mu.Unlock()
+	b.inboxes--
+	if b.inboxes == 0 {
+		delete(b.mux.backlogs, b.key)
+	}
+}
+
+// addBatch records a new batch and returns its group.
+func (in *inbox) addBatch() (group uint64) {
+	b := in.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	in.batches++
+	if len(b.groups) > 0 {
+		last := &b.groups[len(b.groups)-1]
+		if last.inbox == in {
+			last.batches++
+			return last.id
+		}
+		if !last.inbox.watched.Load() {
+			last.inbox.watchLocked(stallAfter)
+		}
+	}
+	b.lastGroup++
+	b.groups = append(b.groups, batchGroup{id: b.lastGroup, inbox: in, batches: 1})
+	return b.lastGroup
+}
+
+// startBatch reports whether the next batch of st may start. If not, the backlog schedules st again when it may.
+func (in *inbox) startBatch(st *serverStream, group uint64) bool {
+	b := in.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if in.mustWaitLocked(group) {
+		b.held = append(b.held, heldStream{st, group})
+		st.svc.countHeld(1)
+		return false
+	}
+	in.running++
+	if in.running == 1 && in.watched.Load() {
+		in.watchLocked(stallAfter)
+	}
+	return true
+}
+
+func (in *inbox) mustWaitLocked(group uint64) bool {
+	for _, g := range in.backlog.groups {
+		if g.id == group {
+			break
+		}
+		if g.inbox != in && !g.inbox.stalled {
+			return true
+		}
+	}
+	return false
+}
+
+// noteProgress is called after each message.
+func (in *inbox) noteProgress() {
+	if !in.watched.Load() {
+		return
+	}
+	in.backlog.mu.Lock()
+	defer in.backlog.mu.Unlock()
+	in.stalled = false
+	in.watchLocked(stallAfter)
+}
+
+// finishBatch removes a batch that has started.
+func (in *inbox) finishBatch(group uint64) {
+	b := in.backlog
+	b.mu.Lock()
+	in.running--
+	in.batches--
+	if in.batches == 0 && in.watched.Load() {
+		in.watched.Store(false)
+		in.timer.Stop()
+	}
+	last := in.ended && in.batches == 0
+	ready := b.removeBatchLocked(group)
+	b.mu.Unlock()
+	if last {
+		in.close()
+	}
+	b.schedule(ready)
+}
+
+func (b *backlog) removeBatchLocked(group uint64) (ready []work) {
+	i := slices.IndexFunc(b.groups, func(g batchGroup) bool { return g.id == group })
+	b.groups[i].batches--
+	if b.groups[i].batches > 0 {
+		return nil
+	}
+	b.groups = slices.Delete(b.groups, i, i+1)
+	return b.takeReadyLocked()
+}
+
+// takeReadyLocked removes the held streams that may start.
+func (b *backlog) takeReadyLocked() (ready []work) {
+	b.held = slices.DeleteFunc(b.held, func(h heldStream) bool {
+		if h.stream.inbox.mustWaitLocked(h.group) {
+			return false
+		}
+		ready = append(ready, work{stream: h.stream, svc: h.stream.svc})
+		return true
+	})
+	return ready
+}
+
+func (b *backlog) schedule(ready []work) {
+	if len(ready) == 0 {
+		return
+	}
+	b.mux.pool.push(ready, false)
+	for _, w := range ready {
+		w.svc.countHeld(-1)
+	}
+}
+
+// countHeld makes Drain and Withdraw wait for held streams, which are in no queue of the pool.
+func (s *service) countHeld(n int) {
+	p := &s.mux.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting += n
+	s.held += n
+}
+
+// watchLocked gives the handlers the time d to finish a message.
+func (in *inbox) watchLocked(d time.Duration) {
+	in.watched.Store(true)
+	in.deadline = time.Now().Add(d)
+	if in.timer == nil {
+		in.timer = time.AfterFunc(d, in.onDeadline)
+	} else {
+		in.timer.Reset(d)
+	}
+}
+
+func (in *inbox) onDeadline() {
+	var ready []work
+	b := in.backlog
+	b.mu.Lock()
+	switch {
+	case !in.watched.Load() || time.Now().Before(in.deadline): // a message has just finished
+	case in.running == 0: // waiting for a worker or an earlier session is no stall; startBatch sets a new deadline
+	case in.ended && in.ctx.Err() == nil:
+		in.cancel()
+		in.watchLocked(cancelGrace)
+	default:
+		in.stalled = true
+		ready = b.takeReadyLocked()
+	}
+	b.mu.Unlock()
+	b.schedule(ready)
+}
+
+// endInboxes is called when the session delivers no more messages. The caller holds l.reading.
+func (l *link) endInboxes() {
+	revocations, _ := l.mux.Membership.(optional.RevocationWatcher[*p2p.Peer])
+	for _, in := range l.inboxes {
+		unfinished := in.end()
+		switch {
+		case !unfinished:
+			in.close()
+		case cancelsMessages(l.endErr()):
+			in.cancel()
+		case revocations != nil && l.remote != nil:
+			l.mux.spawn(func() {
+				revocations.AwaitRevocation(in.ctx, l.remote)
+				in.cancel()
+			})
+		}
+	}
+	clear(l.inboxes)
+}
+
+// end records the end of the session, and reports whether messages are left.
+func (in *inbox) end() (unfinished bool) {
+	in.backlog.mu.Lock()
+	defer in.backlog.mu.Unlock()
+	in.ended = true
+	if in.batches > 0 {
+		in.watchLocked(stallAfter)
+	}
+	return in.batches > 0
+}
+
+// cancelsMessages reports whether a session has ended because a certificate is no longer accepted, or because
+// this node has quit it, as Server.Close does.
+func cancelsMessages(end error) bool {
+	d, ok := errors.AsType[*p2p.DisconnectError](end)
+	return ok && (d.Reason == p2p.DiscRefused || (d.Reason == p2p.DiscQuitting && !d.Remote))
+}

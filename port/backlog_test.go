@@ -1,0 +1,194 @@
+package port
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/internal/deadline"
+	"kith/p2p"
+	"kith/p2p/p2ptest"
+)
+
+// In a backlogRig, ports 1 and 2 of node b take one-way messages that say how long their handler takes.
+type backlogRig struct {
+	*rig
+	t     *testing.T
+	began time.Time
+
+	mu      sync.Mutex
+	results []handlerResult
+}
+
+// A handlerResult describes how the handler of a message has returned.
+type handlerResult struct {
+	name      string
+	second    int
+	cancelled bool
+}
+
+// stubborn is the name of a message whose handler ignores its context.
+const stubborn = "stubborn"
+
+func withBacklogRig(t *testing.T, receiver *Mux, f func(r *backlogRig)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &backlogRig{rig: newRig(t, new(p2ptest.Network), new(Mux), receiver), t: t, began: time.Now()}
+		handle(t, receiver, 1, Send, r.handle)
+		handle(t, receiver, 2, Send, r.handle)
+		f(r)
+		r.close(t)
+		if running, waiting := receiver.pool.load(); running != 0 || waiting != 0 || len(receiver.backlogs) != 0 {
+			t.Errorf("%d running jobs, %d waiting jobs and %d backlogs are left", running, waiting, len(receiver.backlogs))
+		}
+	})
+}
+
+func (r *backlogRig) handle(ctx context.Context, m *Message) ([]byte, error) {
+	takes, name := time.Duration(m.Data[0])*time.Second, string(m.Data[1:])
+	if name == stubborn {
+		ctx = context.WithoutCancel(ctx)
+	}
+	deadline.Sleep(ctx, takes)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.results = append(r.results, handlerResult{name, int(time.Since(r.began).Seconds()), ctx.Err() != nil})
+	return nil, nil
+}
+
+// send sends messages with a new Client, and waits until they have arrived.
+func (r *backlogRig) send(number uint16, seconds byte, names ...string) {
+	c := r.connect(r.t, number)
+	defer c.Close()
+	for _, name := range names {
+		if err := c.Send(r.t.Context(), append([]byte{seconds}, name...)); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	time.Sleep(10 * time.Millisecond)
+}
+
+func (r *backlogRig) disconnect(side *p2p.Server, reason error) {
+	side.Peers()[0].Session().Close(reason)
+	time.Sleep(10 * time.Millisecond)
+	r.srvA.Retry(r.nodeB.ID)
+}
+
+func (r *backlogRig) expect(want []handlerResult) {
+	r.t.Helper()
+	time.Sleep(2 * time.Minute)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Equal(r.results, want) {
+		r.t.Errorf("the handlers have returned as %+v, want %+v", r.results, want)
+	}
+}
+
+func TestBacklog_KeepsContextAndOrderAcrossSessions(t *testing.T) {
+	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+		r.send(1, 5, "a", "b", "c")
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		r.send(1, 5, "d")
+		r.disconnect(r.srvB, p2p.DiscReadTimeout)
+		r.send(1, 1, "e")
+		r.expect([]handlerResult{{"a", 5, false}, {"b", 10, false}, {"c", 15, false}, {"d", 20, false}, {"e", 21, false}})
+	})
+}
+
+func TestBacklog_DelaysNoOtherPortOrSender(t *testing.T) {
+	withBacklogRig(t, &Mux{Workers: 3}, func(r *backlogRig) {
+		r.send(1, 5, "old")
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		r.send(1, 1, "new") // must not take the second of the port's two workers
+		r.send(2, 1, "other port")
+		other := &backlogRig{rig: &rig{a: new(Mux), nodeB: r.nodeB}, t: r.t}
+		defer other.a.Close()
+		other.srvA = r.start(r.t, "c", other.a)
+		defer other.srvA.Close()
+		other.send(1, 2, "other sender")
+		r.expect([]handlerResult{{"other port", 1, false}, {"other sender", 2, false}, {"old", 5, false}, {"new", 6, false}})
+	})
+}
+
+func TestBacklog_CancelsStalledHandler(t *testing.T) {
+	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+		r.send(1, 60, "a", "b")
+		time.Sleep(10 * time.Second) // does not count, because the session is open
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		r.send(1, 0, "c")
+		r.expect([]handlerResult{{"a", 16, true}, {"b", 16, true}, {"c", 16, false}})
+	})
+}
+
+func TestBacklog_IsOvertakenOnlyWhileStalled(t *testing.T) {
+	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+		r.send(1, 20, stubborn)
+		r.send(1, 24, stubborn)
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		r.send(1, 1, "a")
+		time.Sleep(21 * time.Second)
+		r.send(1, 1, "b")
+		r.expect([]handlerResult{{"a", 7, false}, {stubborn, 20, false}, {stubborn, 24, false}, {"b", 25, false}})
+	})
+}
+
+func TestBacklog_WaitingForAWorkerIsNoStall(t *testing.T) {
+	withBacklogRig(t, &Mux{Workers: 1}, func(r *backlogRig) {
+		r.send(2, 20, stubborn)
+		r.send(1, 60, "a")
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		r.expect([]handlerResult{{stubborn, 20, false}, {"a", 26, true}})
+	})
+}
+
+func TestBacklog_IsCancelledAtOnce(t *testing.T) {
+	for name, end := range map[string]func(*backlogRig){
+		"rejected certificate": func(r *backlogRig) { r.disconnect(r.srvB, p2p.DiscRefused) },
+		"Server.Close":         func(r *backlogRig) { r.srvB.Close() },
+		"Mux.Close after the session": func(r *backlogRig) {
+			r.disconnect(r.srvA, p2p.DiscQuitting)
+			r.send(1, 1, "dropped")
+			r.b.Close()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBacklogRig(t, new(Mux), func(r *backlogRig) {
+				r.send(1, 5, "a")
+				end(r)
+				r.expect([]handlerResult{{"a", 0, true}})
+			})
+		})
+	}
+}
+
+func TestBacklog_ContextEndsAfterTheLastMessage(t *testing.T) {
+	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+		kept := make(chan context.Context, 1)
+		handle(r.t, r.b, 3, Send, func(ctx context.Context, m *Message) ([]byte, error) {
+			kept <- ctx
+			return r.handle(ctx, m)
+		})
+		r.send(3, 2, "a")
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		<-(<-kept).Done()
+		if took := time.Since(r.began).Truncate(time.Second); took != 2*time.Second {
+			r.t.Errorf("the context was cancelled after %v, want 2s", took)
+		}
+	})
+}
+
+func TestBacklog_WithdrawWaitsForHeldMessages(t *testing.T) {
+	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+		r.send(1, 5, "a")
+		r.disconnect(r.srvA, p2p.DiscQuitting)
+		r.b.Unhandle(1)
+		handle(r.t, r.b, 1, Send, r.handle)
+		r.send(1, 1, "b")
+		if err := r.b.Withdraw(1).Close(r.t.Context()); err != nil {
+			r.t.Error(err)
+		}
+		r.expect([]handlerResult{{"a", 5, false}, {"b", 6, false}})
+	})
+}
