@@ -56,6 +56,7 @@ export class ServedPort {
   readonly #operation: OpenOperation;
   readonly #calls: Map<number, Message>;
   readonly #ports: Set<ServedPort>;
+  readonly #turns: Turns;
   readonly #label: string;
 
   private constructor(calls: Calls, port: number, { name, mode = "request", label = "", share = defaultShare() }: ServeOptions) {
@@ -67,6 +68,7 @@ export class ServedPort {
     this.#calls = calls.open;
     this.#operation = calls.session.open({ do: "serve", port, name, mode, share: share || undefined });
     this.#ports = calls.ports;
+    this.#turns = calls.turns;
   }
 
   /** Serves a port. The promise rejects if the node serves it already. */
@@ -98,15 +100,19 @@ export class ServedPort {
   #run(id: number, message: Message, handler: Handler): void {
     try {
       const reply = handler(message);
-      if (isPromise(reply))
-        reply.then(
-          (value) => this.#answer(id, value),
-          (e) => this.#fail(id, e),
-        );
+      if (isPromise(reply)) this.#follow(id, reply);
       else this.#answer(id, reply);
     } catch (e) {
       this.#fail(id, e);
     }
+  }
+
+  #follow(id: number, reply: PromiseLike<Reply>): void {
+    reply.then(
+      (value) => this.#answer(id, value),
+      (e) => this.#fail(id, e),
+    );
+    if (this.mode === "request") this.#turns.awaitMicrotasks();
   }
 
   #answer(id: number, reply: Reply): void {
@@ -167,7 +173,7 @@ export class ServedPort {
 }
 
 /** Reports whether a handler has returned a promise, perhaps one of another library. */
-function isPromise<T>(x: T | PromiseLike<T>): x is PromiseLike<T> {
+export function isPromise<T>(x: T | PromiseLike<T>): x is PromiseLike<T> {
   return typeof (x as PromiseLike<T> | null | undefined)?.then === "function";
 }
 
@@ -184,10 +190,11 @@ export class Calls {
   readonly session: Session;
   readonly open = new Map<number, Message>();
   readonly ports = new Set<ServedPort>();
-  readonly turns = new Turns();
+  readonly turns: Turns;
 
   constructor(session: Session) {
     this.session = session;
+    this.turns = new Turns(session);
     session.onCancel = (id) => this.#cancel(id);
     void session.ended.then(() => {
       for (const id of this.open.keys()) this.#cancel(id);

@@ -49,6 +49,7 @@ export class Session {
   readonly #receivers = new Map<number, MessageReceiver>();
   #lastId = 0;
   #flushing = false;
+  #corked = false;
   #failure: KithError | undefined;
   #hasEnded: (why: KithError) => void = () => {};
 
@@ -198,7 +199,17 @@ export class Session {
     this.#out.add(type, id, data, ...numbers);
     if (this.#flushing) return;
     this.#flushing = true;
-    process.nextTick(() => this.#flush());
+    process.nextTick(() => this.#corked || this.#flush());
+  }
+
+  /** Holds back all frames until uncork, which must follow in the same turn of the event loop. */
+  cork(): void {
+    this.#corked = true;
+  }
+
+  uncork(): void {
+    this.#corked = false;
+    if (this.#flushing) this.#flush();
   }
 
   #flush(): void {

@@ -1,8 +1,9 @@
 import { inspect } from "node:util";
 import { isExpected, Refusal } from "../errors.js";
 import type { Message } from "../message.js";
-import { bytesOf, type Payload } from "../payload.js";
-import { type Handler, report, type Reply as Value } from "../serve.js";
+import { bytesOf, copyOf, type Payload } from "../payload.js";
+import { type Handler, isPromise, report, type Reply as Value } from "../serve.js";
+import { afterMicrotasks } from "../turns.js";
 import { natError } from "./errors.js";
 import type { P2PNat } from "./nat.js";
 import { noteReplyIgnored } from "./notes.js";
@@ -44,24 +45,23 @@ export class Reply {
       this.#ignored();
       return false;
     }
-    this.#begin(() => bytesOf(data, "reply"));
-    this.#resolve(data);
+    this.#begin(() => this.#resolve(data));
     return this.#message.open;
   }
 
   /** Makes the request of the caller fail with this message, and with the appCode of an error. */
   error(message: string | Error): boolean {
     if (this.service.mode !== 2) return false;
-    this.#begin(() => {});
-    if (isExpected(message)) this.#reject(new Refusal(String(message.message), message.appCode));
-    else this.#reject(new Refusal(message instanceof Error ? message.message : String(message)));
+    const appCode = isExpected(message) ? message.appCode : undefined;
+    const text = isExpected(message) || message instanceof Error ? message.message : message;
+    this.#begin(() => this.#reject(new Refusal(String(text), appCode)));
     return this.#message.open;
   }
 
-  #begin(check: () => void): void {
+  #begin(answer: () => void): void {
     if (this.#replied) throw new Error("reply: this request was replied to before");
     try {
-      check();
+      answer();
     } catch (e) {
       throw natError(e);
     }
@@ -101,6 +101,8 @@ export class Reply {
   }
 }
 
+const noReply = "the handler has returned without a reply; to reply later it returns a promise";
+
 /** Returns a handler for Node.serve that calls one of P2PNat. */
 export function adapt(handler: NatHandler, service: Service, p2p: P2PNat, label: string): Handler {
   let warned = false;
@@ -114,14 +116,18 @@ export function adapt(handler: NatHandler, service: Service, p2p: P2PNat, label:
   }
   return (message) =>
     new Promise((resolve, reject) => {
-      const reply = new Reply(message, service, p2p, resolve, reject, ignored);
+      const answer = (data: Payload) => resolve(copyOf(bytesOf(data, "reply")));
+      const reply = new Reply(message, service, p2p, answer, reject, ignored);
+      const complete = (value: Value) => {
+        if (reply.replied) return;
+        if (value !== undefined && value !== null) answer(value);
+        else afterMicrotasks(() => reply.replied || reject(new Error(noReply))); // as in `kith run`, these may still reply
+      };
       const fail = (e: unknown) => (reply.replied ? report(`port ${service.port} ${JSON.stringify(service.name)} ${label}`, e) : reject(e));
       try {
         const out = handler(reply, new Uint8Array(message.data)); // with a buffer of its own
-        Promise.resolve(out).then((value) => {
-          if (value !== undefined && value !== null) resolve(value);
-          else if (!reply.replied) reject(new Error("the handler has returned without a reply; to reply later it returns a promise"));
-        }, fail);
+        if (isPromise(out)) Promise.resolve(out).then(complete).catch(fail);
+        else complete(out);
       } catch (e) {
         fail(e);
       }
