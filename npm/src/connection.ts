@@ -48,6 +48,7 @@ export class Connection extends Duplex {
   #writing: Done | undefined; // of the running _writev or _final
   #failure: KithError | undefined;
   #stalled: NodeJS.Timeout | undefined;
+  #endDelay: Promise<unknown> | undefined;
 
   /** @internal */
   constructor({ socket, head, headers }: Upgraded) {
@@ -193,9 +194,19 @@ export class Connection extends Duplex {
     done?.(e);
   }
 
+  /** Sends no end of the data before this promise has resolved, because the connection may have to be reset instead. @internal */
+  delayEnd(until: Promise<unknown>): void {
+    this.#endDelay = until;
+  }
+
   override _final(done: Done): void {
     this.#writing = done;
-    if (this.#failure !== undefined) return; // _destroy reports it
+    if (this.#endDelay === undefined) this.#sendEnd();
+    else void this.#endDelay.then(() => this.#sendEnd());
+  }
+
+  #sendEnd(): void {
+    if (this.#failure !== undefined || this.destroyed) return; // _destroy reports it
     this.#sentEnd = true;
     this.#piece(Buffer.alloc(0));
     this.#whenComplete(() => this.#written());

@@ -1,12 +1,13 @@
 import { addAbortSignal } from "node:stream";
 import { finished } from "node:stream/promises";
+import { setImmediate } from "node:timers/promises";
 import { inspect } from "node:util";
 import { countUnsent } from "../backlog.js";
 import type { Connection } from "../connection.js";
 import { KithError } from "../errors.js";
 import { checkRoom } from "../outbox.js";
 import { bytesOf, type Payload } from "../payload.js";
-import { ignorable, translated } from "./errors.js";
+import { ignorable, rejected, translated } from "./errors.js";
 import type { P2PNat } from "./nat.js";
 
 const maxChunk = 64 << 10;
@@ -51,16 +52,30 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     try {
       for (let chunk = await this.read(); chunk !== null; chunk = await this.read()) yield chunk;
     } finally {
-      this.#reading = false;
+      if (!this.#connection.errored) this.#reading = false; // otherwise a later read would report a normal end
       this.#connection.resume(); // the rest of the data is lost
     }
   }
 
   /** Sends data. The promise resolves when it is on its way. */
   write(data: Payload): Promise<void> {
-    return ignorable(() => this.#write(data));
+    return this.#transmit(() => this.#write(data));
   }
 
+  /** If send throws and the program ignores that, the data has a hole, so the peer must not receive a normal end. */
+  #transmit(send: () => Promise<void>): Promise<void> {
+    const stream = this.#connection;
+    if (!stream.writable) return ignorable(send); // the data is complete, or the connection has failed
+    try {
+      const sent = send();
+      return ignorable(() => sent);
+    } catch (e) {
+      stream.delayEnd(setImmediate());
+      return rejected(e, () => stream.destroy(new KithError("ECONNRESET", "the connection was reset, because a failed write was ignored")));
+    }
+  }
+
+  /** Throws if the data is not accepted. */
   #write(data: Payload): Promise<void> {
     const stream = this.#connection;
     const bytes = Buffer.from(bytesOf(data, "write: data") as Uint8Array); // a copy
@@ -84,11 +99,11 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     countUnsent(change);
   }
 
-  /** Sends the end of the data, after the data that is passed. */
+  /** Sends the end of the data, after the data that is passed. If that is rejected, the data does not end. */
   end(data?: Payload): Promise<void> {
-    const written = data === undefined ? undefined : this.write(data);
-    return ignorable(async () => {
-      await Promise.all([written, finished(this.#connection.end(), { readable: false, cleanup: true })]);
+    return this.#transmit(() => {
+      const written = data === undefined ? undefined : this.#write(data);
+      return Promise.all([written, finished(this.#connection.end(), { readable: false, cleanup: true })]).then(() => {});
     });
   }
 

@@ -64,10 +64,10 @@ class Receipt extends Promise<void> {
     return Promise;
   }
 
-  static of(result: Promise<void>): Receipt {
+  static of(result: Promise<void>, ignored?: () => void): Receipt {
     const receipt: Receipt = new Receipt((resolve, reject) => {
       result.then(resolve, (e) => {
-        receipt.#reportIfIgnored();
+        receipt.#reportIfIgnored(ignored);
         reject(natError(e));
       });
     });
@@ -84,14 +84,24 @@ class Receipt extends Promise<void> {
   }
 
   /** Prints the failure unless the program has asked for it after the microtasks, when Node.js would call it unhandled. */
-  #reportIfIgnored(): void {
-    super.then(undefined, (e) => process.nextTick(() => this.#asked || report("Not sent", e)));
+  #reportIfIgnored(ignored?: () => void): void {
+    const check = (e: unknown) => {
+      if (this.#asked) return;
+      report("Not sent", e);
+      ignored?.();
+    };
+    super.then(undefined, (e) => process.nextTick(check, e));
   }
 }
 
 /** Is like translated, but the caller may ignore the promise. A failure is then printed, and does not end the program. */
 export function ignorable(work: () => Promise<void>): Promise<void> {
   return Receipt.of(attempt(work));
+}
+
+/** Returns a rejected promise like those of ignorable. If the program ignores it, ignored is called in this turn of the event loop. */
+export function rejected(e: unknown, ignored: () => void): Promise<void> {
+  return Receipt.of(Promise.reject(e), ignored);
 }
 
 /** It is not async, because a suspended function would keep the payload of each message that waits. */
