@@ -12,6 +12,9 @@ const pollInterval = 10;
 /** A longer pause between two looks means that this program was busy, which says nothing about the receiver. */
 const maxPause = 500;
 
+/** The node ends the wait for a peer that receives nothing, so this only has to be enough for 16 MiB at 50 kbit/s. */
+const arrivalTimeout = 3_600_000;
+
 /** Counts what is still unsent of the calls between two flushes, so that a program that keeps sending cannot prolong one. */
 interface Tally {
   messages: number;
@@ -87,10 +90,8 @@ export class Backlog {
 
   /** On a slow link, the node has accepted more than it could deliver while it stops. */
   async #awaitArrival(): Promise<boolean> {
-    if (this.#peers.size === 0) return true;
-    const operation = { do: "arrived", peers: [...this.#peers].join("\n"), timeout: stallTimeout };
     try {
-      await this.#session.do(operation, AbortSignal.timeout(2 * stallTimeout)); // the node itself may hang
+      await this.#arrived({});
       return true;
     } catch (e) {
       const { code, message } = e as KithError;
@@ -101,26 +102,51 @@ export class Backlog {
     }
   }
 
+  /** Runs the operation arrived. That takes long on a slow link, so other operations find out whether the node itself hangs. */
+  async #arrived(options: { sending?: true }): Promise<void> {
+    if (this.#peers.size === 0) return;
+    const operation = { do: "arrived", peers: [...this.#peers].join("\n"), timeout: arrivalTimeout, ...options };
+    const hangs = new AbortController();
+    const probe = setInterval(() => {
+      const late = AbortSignal.timeout(stallTimeout);
+      this.#session.do({ do: "get", key: "" }, late).catch((e) => late.aborted && hangs.abort(e)); // other errors are answers
+    }, stallTimeout);
+    await this.#session.do(operation, hangs.signal).finally(() => clearInterval(probe));
+  }
+
   async #awaitSent(): Promise<boolean> {
     const messagesLeft = this.#begun();
     const uploadsLeft = this.uploads.begun();
-    let least = Number.POSITIVE_INFINITY;
-    for (let stalled = 0; ; stalled += await pause()) {
-      const { messages, failed } = messagesLeft();
+    const left = () => {
       const { bytes, ends } = uploadsLeft();
-      const left = messages + bytes + ends;
-      if (left === 0) return true;
-      if (left + failed < least) {
-        least = left + failed;
-        stalled = 0;
-      }
-      if (stalled >= stallTimeout) {
-        const rest = `${messages} messages and ${bytes} bytes of connections remain`;
-        console.error(`Not sent: close has given up after ${stallTimeout / 1000} s without progress; ${rest}`);
-        return false;
-      }
-      void this.uploads.refresh();
+      return messagesLeft().messages + bytes + ends;
+    };
+    const unaccepted = () => left() + messagesLeft().failed;
+    while (left() > 0) {
+      const before = unaccepted();
+      if (await this.#awaitProgress(() => left() === 0 || unaccepted() < before)) continue;
+      const rest = `${messagesLeft().messages} messages and ${uploadsLeft().bytes} bytes of connections remain`;
+      console.error(`Not sent: close has given up after ${stallTimeout / 1000} s without progress; ${rest}`);
+      return false;
     }
+    return true;
+  }
+
+  /** Resolves to false if a receiver is stuck. One message can take longer than stallTimeout, so its bytes count too. */
+  async #awaitProgress(progressed: () => boolean): Promise<boolean> {
+    if (await this.#poll(stallTimeout, progressed)) return true;
+    const began = performance.now();
+    try {
+      await this.#arrived({ sending: true });
+    } catch {
+      return progressed(); // the remaining calls get their own errors
+    }
+    return this.#poll(Math.min(performance.now() - began, stallTimeout), progressed); // the receiver's credit is as slow
+  }
+
+  async #poll(limit: number, done: () => boolean): Promise<boolean> {
+    for (let waited = 0; waited < limit && !done(); waited += await pause()) void this.uploads.refresh();
+    return done();
   }
 
   /** Returns a function that counts how many of the messages so far are still unsent, or have failed. */
