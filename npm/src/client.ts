@@ -22,6 +22,14 @@ export interface RequestOptions extends CallOptions {
 /** The default timeout of the lookup of a port, in milliseconds. */
 export const connectTimeout = 5000;
 
+/** A connect operation, and the number of clients that use it. */
+interface Opened {
+  readonly operation: OpenOperation;
+  readonly info: { id?: string; port?: number; name: string; mode?: Mode };
+  users: number;
+  released?: () => void;
+}
+
 /** A connection to a port of a member, or to all ports with the same name. */
 export class Client {
   readonly peer: string;
@@ -29,13 +37,17 @@ export class Client {
   readonly name: string;
   readonly mode: Mode;
   readonly #session: Session;
-  readonly #operation: OpenOperation;
+  readonly #opened: Opened;
+  readonly #id: number; // of the operation
   readonly #destination: string;
   #closed = false;
 
-  private constructor(session: Session, operation: OpenOperation, info: { id?: string; port?: number; name: string; mode?: Mode }) {
+  private constructor(session: Session, opened: Opened) {
+    const { operation, info } = opened;
+    opened.users++;
     this.#session = session;
-    this.#operation = operation;
+    this.#opened = opened;
+    this.#id = operation.id;
     this.peer = info.id ?? "";
     this.port = info.port ?? 0;
     this.name = info.name;
@@ -48,7 +60,17 @@ export class Client {
     if (typeof peer !== "string" || peer === "") throw invalid(`peer: ${String(peer) || '""'}: want the name or the id of a member`);
     if (!peer.startsWith("@")) checkNumber(port, 0xffff, "port", 1);
     const operation = session.open({ do: "connect", peer, port, timeout: checkTimeout(timeout, "connect") || connectTimeout });
-    return new Client(session, operation, JSON.parse((await operation.result).toString()));
+    return new Client(session, { operation, info: JSON.parse((await operation.result).toString()), users: 0 });
+  }
+
+  /** Returns another client on the same stream, which must not be released yet. It has its own outbox, and is closed separately. */
+  share(): Client {
+    return new Client(this.#session, this.#opened);
+  }
+
+  /** Sets the function that is called when the last client has released the stream. */
+  onRelease(released: () => void): void {
+    this.#opened.released = released;
   }
 
   get closed(): boolean {
@@ -60,7 +82,7 @@ export class Client {
     this.#check();
     const bytes = bytesOf(data, "request: payload");
     const ms = checkTimeout(timeout, "request");
-    return this.#session.call(Type.request, bytes, signal, this.#operation.id, checkNumber(index, 0xffffffff, "request: index"), ms);
+    return this.#session.call(Type.request, bytes, signal, this.#id, checkNumber(index, 0xffffffff, "request: index"), ms);
   }
 
   /** Throws errors of the arguments, and otherwise sends the message after the earlier ones. */
@@ -72,13 +94,13 @@ export class Client {
   /** Passes a message of an outbox to the node, which waits as long as the receiver has no room. */
   readonly transmit: Transmit = (bytes, outcome) => {
     this.#session.backlog.addPeer(this.#destination);
-    this.#session.send(this.#operation.id, bytes, outcome);
+    this.#session.send(this.#id, bytes, outcome);
   };
 
   /** Is like transmit, but a signal or a timeout can end the wait. */
   transmitUntil(bytes: string | Uint8Array, signal?: AbortSignal, timeout?: number): Promise<unknown> {
     this.#session.backlog.addPeer(this.#destination);
-    return this.#session.sendUntil(this.#operation.id, bytes, { signal, timeout });
+    return this.#session.sendUntil(this.#id, bytes, { signal, timeout });
   }
 
   #check(): void {
@@ -87,8 +109,16 @@ export class Client {
 
   /** Releases the port. Calls in progress are completed. */
   close(): void {
+    if (this.#closed) return;
     this.#closed = true;
-    this.#session.backlog.afterQueue(this, this.#operation.cancel);
+    this.#session.backlog.afterQueue(this, () => this.#release());
+  }
+
+  #release(): void {
+    this.#opened.users--;
+    if (this.#opened.users > 0) return;
+    this.#opened.operation.cancel();
+    this.#opened.released?.();
   }
 }
 

@@ -7,6 +7,7 @@ import { Clients } from "./clients.js";
 import { type Connection, dial } from "./connection.js";
 import { invalid, KithError } from "./errors.js";
 import { locate, type Status } from "./locate.js";
+import { noteNodeOpened, reportLoss } from "./loss.js";
 import { type Member, type MemberEvent, Members } from "./members.js";
 import { bytesOf, type Payload, typeName } from "./payload.js";
 import { NodeProcess } from "./process.js";
@@ -41,7 +42,7 @@ export type InvitedConfig = Partial<Config> & {
 
 /** The events of a node. */
 export type NodeEvents = { [event in MemberEvent]: [member: Member] } & {
-  /** The node has stopped. */
+  /** The node has stopped. Without a listener, a program that loses its ports prints the reason, and its exit code is 1. */
   close: [reason: KithError];
 };
 
@@ -63,6 +64,8 @@ export class Node extends EventEmitter<NodeEvents> {
   readonly address: string;
   /** Resolves to the reason when the node has stopped. */
   readonly ended: Promise<KithError>;
+  /** Reports whether threads of this program serve ports of the node. @internal */
+  servesInThreads = (): boolean => false;
 
   readonly #session: Session;
   readonly #process: NodeProcess | undefined;
@@ -70,6 +73,7 @@ export class Node extends EventEmitter<NodeEvents> {
   readonly #calls: Calls;
   readonly #clients: Clients;
   readonly #topics: Topics;
+  #closing = false;
   #closed = false;
 
   private constructor(session: Session, status: Status, process?: NodeProcess) {
@@ -83,14 +87,17 @@ export class Node extends EventEmitter<NodeEvents> {
     this.#clients = new Clients(session);
     this.#topics = new Topics(session);
     this.ended = session.ended;
-    void session.ended.then((why) => this.#end(why));
+    const own = process ?? NodeProcess.running(status);
+    void session.ended.then((why) => this.#end(why, own));
     (this as EventEmitter).on("newListener", this.#listen);
   }
 
-  #end(why: KithError): void {
+  #end(why: KithError, own: NodeProcess | undefined): void {
     this.#closed = true;
     this.#members.wake();
-    this.emit("close", why);
+    const hasListener = this.emit("close", why);
+    const serves = this.#calls.ports.size > 0 || this.servesInThreads();
+    if (serves && !hasListener && !this.#closing) void reportLoss(this.name, why, own);
   }
 
   /** Begins to report members when there is a listener, which then learns of those that are already there. */
@@ -114,6 +121,7 @@ export class Node extends EventEmitter<NodeEvents> {
       const node = new Node(await openSession(process), process.status, process);
       await node.#members.watch(node.#session);
       await node.#session.do({ do: "ready", timeout: joinTimeout });
+      noteNodeOpened();
       return node;
     } catch (e) {
       await process.stop();
@@ -127,6 +135,7 @@ export class Node extends EventEmitter<NodeEvents> {
     try {
       const node = new Node(session, await session.do<Status>({ do: "status" }));
       await node.#members.watch(session);
+      noteNodeOpened();
       return node;
     } catch (e) {
       session.close(); // it would keep the program running
@@ -231,6 +240,7 @@ export class Node extends EventEmitter<NodeEvents> {
 
   /** Stops the node, also if another program or thread has started it, but not before others is resolved. @internal */
   async leave(others: Promise<void>): Promise<void> {
+    this.#closing = true;
     this.#topics.unsubscribe();
     await Promise.all([this.flushBacklog(), others]);
     if (this.#process === undefined && !this.#closed) await this.#session.do({ do: "leave" });
@@ -242,6 +252,7 @@ export class Node extends EventEmitter<NodeEvents> {
    * completes the calls that this program handles. A node that the program has started leaves the cluster; any other continues.
    */
   async close(): Promise<void> {
+    this.#closing = true;
     this.#topics.unsubscribe();
     const flushed = await this.flushBacklog();
     await this.#stop(flushed && this.#process === undefined);

@@ -1,6 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import type { Socket } from "node:net";
+import { type EventEmitter, once } from "node:events";
 import type { Readable } from "node:stream";
 import { type ErrorCode, KithError } from "./errors.js";
 import { binaryPath } from "./installation.js";
@@ -8,6 +7,8 @@ import type { Status } from "./locate.js";
 
 /** How long a node may take to complete calls and leave. It limits itself to 10 s. */
 const stopTimeout = 15_000;
+
+const started = new Set<NodeProcess>();
 
 /** A node in a process of its own, which ends with this program, however that ends. */
 export class NodeProcess {
@@ -20,6 +21,13 @@ export class NodeProcess {
     this.#child = child;
     this.exited = exited;
     this.status = status;
+    started.add(this);
+    child.once("exit", () => started.delete(this));
+  }
+
+  /** Returns the process of a node, if this program has started it. */
+  static running({ id, generation }: Status): NodeProcess | undefined {
+    return [...started].find(({ status }) => status.id === id && status.generation === generation);
   }
 
   /** Starts a node. The promise rejects with all problems of the configuration and the certificates. */
@@ -30,14 +38,24 @@ export class NodeProcess {
     const line = await Promise.race([firstLine(child.stdout), exited.then(() => "")]);
     if (line === "") throw messages.failure(child);
     child.stdout.destroy(); // events, which the session has too
-    for (const part of partsOf(child)) part.unref(); // the session keeps this program running
+    for (const part of partsOf(child)) part.unref?.(); // the session keeps this program running
     messages.forward();
     return new NodeProcess(child, exited, JSON.parse(line));
   }
 
+  /** Waits for the exit after a session has ended for a reason. Resolves to what has failed, or to undefined if the node has left. */
+  async failure(reason: string): Promise<string | undefined> {
+    let timer: NodeJS.Timeout | undefined; // it also keeps this program running
+    const stillRuns = new Promise<string>((resolve) => {
+      timer = setTimeout(resolve, stopTimeout, reason);
+    });
+    const exit = this.exited.then((code) => (code === 0 ? undefined : describeExit(this.#child)), String);
+    return Promise.race([exit, stillRuns]).finally(() => clearTimeout(timer));
+  }
+
   /** Stops the node after it has completed its calls and left the cluster. */
   async stop(): Promise<void> {
-    for (const part of partsOf(this.#child)) part.ref();
+    for (const part of partsOf(this.#child)) part.ref?.();
     this.#child.stdin?.end();
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), stopTimeout);
     await this.exited;
@@ -46,8 +64,15 @@ export class NodeProcess {
   }
 }
 
-function partsOf(child: ChildProcess): Socket[] {
-  return [child, child.stdin, child.stderr] as unknown as Socket[];
+/** What keeps this program running. In Bun, the pipes are not sockets, and lack these methods. */
+type Part = EventEmitter & { ref?(): unknown; unref?(): unknown };
+
+function partsOf(child: ChildProcess): Part[] {
+  return [child, child.stdin, child.stderr].filter((part) => part !== null);
+}
+
+function describeExit({ exitCode, signalCode }: ChildProcess): string {
+  return `the node has ended with ${signalCode ?? `exit code ${exitCode}`}`;
 }
 
 /** Runs the command in a session of its own, because the signals of the terminal are for this program. */
@@ -122,14 +147,14 @@ class Messages {
   }
 
   /** Returns why the node has not started, and prints the rest, such as hints. */
-  failure({ exitCode, signalCode }: ChildProcess): KithError {
+  failure(child: ChildProcess): KithError {
     const error = /^kith: error: (.*(?:\n +.*)*)\n?/m;
     const codeLine = /^kith: code: (\w+)\n/m;
     const text = withoutFile(this.#text).replace(codeLine, "");
     process.stderr.write(text.replace(error, ""));
-    const message = error.exec(text)?.[1]?.replaceAll("\n  ", "\n") ?? `the node has ended with ${signalCode ?? `exit code ${exitCode}`}`;
+    const message = error.exec(text)?.[1]?.replaceAll("\n  ", "\n") ?? describeExit(child);
     const code = codeLine.exec(this.#text)?.[1] ?? codeOfRelease(message);
-    return new KithError(startCodes[code] ?? (exitCode === 3 ? "ECONFIG" : "EFAILED"), message);
+    return new KithError(startCodes[code] ?? (child.exitCode === 3 ? "ECONFIG" : "EFAILED"), message);
   }
 }
 

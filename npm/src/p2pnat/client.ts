@@ -5,7 +5,7 @@ import type { Payload } from "../payload.js";
 import { ignorable, natError, translated } from "./errors.js";
 import { modeNumbers } from "./modes.js";
 
-/** Closes clients that the program no longer references, because a member allows only 1024. */
+/** Closes clients that the program no longer references, so that an idle session with their member can be closed. */
 const unreferenced = new FinalizationRegistry((client: Client) => client.close());
 
 /** A connection to a port of a member. */
@@ -55,7 +55,7 @@ export class P2PClientNat {
   /** Closes the connection. Pending messages and requests are completed. */
   close(): void {
     unreferenced.unregister(this);
-    if (!this.#client.closed) this.#client.close();
+    this.#client.close();
   }
 
   [Symbol.dispose](): void {

@@ -12,6 +12,7 @@ import type { SubscribeOptions } from "../topics.js";
 import { P2PClientNat } from "./client.js";
 import type { P2PConfig } from "./config.js";
 import { P2PConnection } from "./connection.js";
+import { Connector } from "./connector.js";
 import { natError, translated } from "./errors.js";
 import { flushThreads, ownNodes } from "./flush.js";
 import { natMember, type P2PMember } from "./members.js";
@@ -44,6 +45,7 @@ export const running = new Set<P2PNat>();
 /** A node of the cluster with the API of P2PNat, which docs/JAVASCRIPT.md of Kith describes. */
 export class P2PNat {
   readonly #node: Node;
+  readonly #connector: Connector;
   readonly #own = new Map<string, Buffer | undefined>(); // metadata that the list of members does not have yet
   readonly #listeners = new WeakMap<object, (arg: Member | KithError) => void>();
   readonly #ports = new Map<number, Served>();
@@ -51,6 +53,8 @@ export class P2PNat {
 
   private constructor(node: Node) {
     this.#node = node;
+    this.#connector = new Connector(node);
+    node.servesInThreads = () => this.#ports.size > 0;
     node.setMaxListeners(0);
     running.add(this);
     ownNodes.add(node);
@@ -119,8 +123,8 @@ export class P2PNat {
 
   /** Connects to a port of a member: its name, its id or "self". The member may join within the timeout, by default 5000 ms. */
   async connect(peer: string, port: number, timeout?: number): Promise<P2PClientNat> {
-    const node = this.#open();
-    return new P2PClientNat(await translated(() => node.connect(peer, port, timeout)));
+    this.#open();
+    return new P2PClientNat(await translated(() => this.#connector.connect(peer, port, timeout)));
   }
 
   /** Opens a connection to a port that a member has opened with listen. */

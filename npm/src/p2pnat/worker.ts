@@ -39,6 +39,7 @@ async function load(exported: Exported): Promise<void> {
 
 async function attach(path: string): Promise<{ node: Node; p2p: P2PNat }> {
   const node = await Node.attach(path);
+  node.on("close", () => {}); // the main program reports the loss of the node
   return { node, p2p: P2PNat.of(node) };
 }
 

@@ -1,0 +1,28 @@
+// A service whose node has stopped usually has nothing left to wait for. It would exit with 0, and no supervisor would
+// start it again.
+import type { KithError } from "./errors.js";
+import type { NodeProcess } from "./process.js";
+
+/** How many nodes this program has started or attached to. */
+let opened = 0;
+
+/** Withdraws the exit code of earlier losses. */
+export function noteNodeOpened(): void {
+  opened++;
+  process.off("exit", failByDefault);
+}
+
+/** Prints why the ports of a node are no longer served and makes 1 the exit code, unless the program's own node has left. */
+export async function reportLoss(name: string, why: KithError, own: NodeProcess | undefined): Promise<void> {
+  const openedBefore = opened;
+  const reason = own === undefined ? why.message : await own.failure(why.message);
+  if (reason === undefined) return;
+  console.error(`kith-p2p: the ports of this program at the node ${name} are closed: ${reason}`);
+  if (opened !== openedBefore) return;
+  process.off("exit", failByDefault);
+  process.on("exit", failByDefault);
+}
+
+function failByDefault(): void {
+  process.exitCode ??= 1;
+}
