@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# released.sh DIR writes a copy of this checkout into the new directory DIR, with the tests of the last release instead
+# of its own. It prints the arguments of go test that run them there, one on each line. The stage released uses it.
+set -euo pipefail
+release=18cf5e33
+helpers=(internal/{loopback,manual,proctest,seeded,tier})
+copy=$(realpath -m "${1:?usage: released.sh DIR}")
+cd "$(dirname "$0")/.."
+
+fail() {
+	echo "$0: $*" >&2
+	exit 1
+}
+
+# external_tests prints the release's test files that use a public package from outside.
+external_tests() { git grep -l '^package .*_test$' $release -- '*_test.go' ':!*internal/*' | cut -d : -f 2; }
+
+# support_files PACKAGE… prints what their tests need. Some run the examples of the manual.
+support_files() {
+	git ls-tree -r --name-only $release -- "${helpers[@]}" "${@/%//testdata}" "${@/%//export_test.go}"
+	git ls-tree -r --name-only $release | grep '\.md$'
+}
+
+copy_current_code() {
+	git ls-files --cached --others --exclude-standard -- . ':!*_test.go' ':!*/testdata/*' "${helpers[@]/#/:!}" |
+		grep -vxFf <(git ls-files --deleted) | tar -c -T - | tar -x -C "$copy"
+}
+
+# apply_exceptions removes the files that are excepted as a whole, and prints a pattern for each excepted test.
+apply_exceptions() {
+	local file test reason
+	while read -r file test reason; do
+		[ -n "$reason" ] || fail "the exception for $file $test has no reason"
+		if [ "$test" = '*' ]; then
+			rm "$copy/$file" || fail "$release has no external test file $file"
+		else
+			grep -q "^func ${test%%/*}(" "$copy/$file" || fail "$file of $release has no $test"
+			echo "^${test//\//\$/^}\$"
+		fi
+	done < <(grep -v -e '^#' -e '^$' compat/exceptions.txt)
+}
+
+git cat-file -e "$release^{commit}" || fail "$release is not in the history of this clone: run git fetch --unshallow"
+mapfile -t tests < <(external_tests)
+mapfile -t packages < <(dirname "${tests[@]}" | sort -u)
+mapfile -t support < <(support_files "${packages[@]}")
+mkdir "$copy"
+copy_current_code
+git archive $release -- "${tests[@]}" "${support[@]}" | tar -x -C "$copy"
+skipped=$(apply_exceptions | paste -s -d '|')
+printf '%s\n' "-skip=$skipped" "${packages[@]/#/./}"
