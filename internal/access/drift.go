@@ -42,14 +42,15 @@ func (r *Rules) Drifts(ports []Port) []Drift {
 	return all
 }
 
-// unmatched returns the rules without a port, if there is a port for which they may have been meant.
+// unmatched returns the rules without a port, if there is a port for which they may have been meant: one that has only
+// the default, which admits members that the rule does not.
 func (r *Rules) unmatched(ports []Port) (all []Drift) {
 	matched := map[string]bool{portKey(0): true}
 	var open []Port
 	for _, p := range ports {
 		restricted := false
 		for _, rule := range r.For(p) {
-			restricted = restricted || rule.Key != portKey(0) || !slices.Contains(rule.Names, "*")
+			restricted = restricted || rule.Key != portKey(0)
 			matched[rule.Key] = true
 		}
 		matched[portKey(p.Number)] = true // also while a listener overrides it
@@ -64,10 +65,16 @@ func (r *Rules) unmatched(ports []Port) (all []Drift) {
 	if len(open) > 1 {
 		which += fmt.Sprintf(" and %d more", len(open)-1)
 	}
+	byDefault, hasDefault := r.Ports[0]
+	admitsAll := !hasDefault || slices.Contains(byDefault, "*")
+	who := "Every member"
+	if !admitsAll {
+		who = "Every member that the default admits"
+	}
 	for _, rule := range r.All() {
-		if strings.HasPrefix(rule.Key, "allow.") && !matched[rule.Key] {
+		if strings.HasPrefix(rule.Key, "allow.") && !matched[rule.Key] && (admitsAll || !covers(rule.Names, byDefault)) {
 			all = append(all, drift(rule.Key, "matches no port",
-				"Every member may call "+which+`. Correct the rule, or give each port one; ["*"] admits all members.`))
+				who+" may call "+which+`. Correct the rule, or give each port one; ["*"] admits all members.`))
 		}
 	}
 	return all
