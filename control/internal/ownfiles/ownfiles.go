@@ -15,6 +15,7 @@ import (
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/files"
+	"kith/internal/accesslog"
 	"kith/mtls"
 )
 
@@ -34,6 +35,7 @@ const (
 	signerDir     // has the key of a signer's CA
 	certDir       // has certificates, and may get the key of the CA at any time
 	startDir      // see AddStartDir
+	accessLog     // logrotate may give its archives names such as NAME-20261231
 )
 
 // caFiles are the names of the files in a [cert.Dir].
@@ -62,6 +64,7 @@ func (o *Set) AddConfigFile(path string) { o.add(withheld|configuration, path) }
 // names that [files.Private] includes.
 func (o *Set) AddConfig(c *cluster.Config) {
 	o.Withhold(c.Paths()...)
+	o.add(accessLog, c.AccessLog)
 	o.Withhold(admin.SocketDirs()...)
 	for _, path := range []string{c.CA, c.Cert, c.Key} {
 		dir := cert.Dir{Path: filepath.Dir(path)}
@@ -128,6 +131,9 @@ func (o *Set) Private() (p files.Private) {
 		}
 		if r&signerDir != 0 || (r&certDir != 0 && mayHaveCAKey(path)) {
 			p.Withheld = append(p.Withheld, filesOfCA(path, roles)...)
+		}
+		if r&accessLog != 0 {
+			p.Withheld = append(p.Withheld, accesslog.Archives(path)...)
 		}
 		if r&startDir != 0 {
 			p.Withheld = append(p.Withheld, filesOfInit(path)...)

@@ -29,6 +29,10 @@ func TestSet(t *testing.T) {
 		"a member beside the CA's key":   {more: "keys/ca.key", withheld: []string{"keys"}},
 		"a signer":                       {conf: cluster.Config{CAKey: "signer/ca.key"}, withheld: append([]string{"signer"}, member...)},
 		"a signer in a shared directory": {conf: cluster.Config{CAKey: "ca.key"}, withheld: append([]string{"b.key", "ca.key", "issued.pem"}, member...)},
+		"a dated access log": {
+			conf: cluster.Config{AccessLog: "s/access.log"}, more: "s/access.log-20261231.gz",
+			withheld: append([]string{"s/access.log-20261231.gz"}, member...),
+		},
 		"all other keys": {
 			conf: cluster.Config{
 				CAPassphrase: "s/pass", CRL: "s/crl", StateFile: "s/state", InvitationFile: "s/invitation", DashTokenFile: "s/dash",
