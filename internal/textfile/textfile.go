@@ -4,6 +4,10 @@ package textfile
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -55,4 +59,23 @@ func orderOf(data []byte) binary.ByteOrder {
 func FirstLine(data []byte) string {
 	line, _, _ := bytes.Cut(Decode(data), []byte("\n"))
 	return string(bytes.TrimSuffix(line, []byte("\r")))
+}
+
+// ErrTooLong means that a file exceeds the limit of ReadTrimmed.
+var ErrTooLong = errors.New("the file is too long")
+
+// ReadTrimmed returns the decoded text of a file with a key or a token, without surrounding white space. If the file
+// has more than limit bytes, it returns their text and an error that wraps ErrTooLong.
+func ReadTrimmed(path string, limit int) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if len(data) > limit {
+		data = data[:limit]
+		err = &os.PathError{Op: "read", Path: path, Err: fmt.Errorf("%w: the limit is %d bytes", ErrTooLong, limit)}
+	}
+	return string(bytes.TrimSpace(Decode(data))), err
 }

@@ -38,6 +38,9 @@ func (d *Daemon) reloadDashToken() (changed bool, err error) {
 	if path == "" || d.dash == nil || d.dash.URL() == "" {
 		return false, nil
 	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return false, nil // a pipe or a terminal supplies the token once, and a second read would block
+	}
 	token, err := readToken(path)
 	if err == nil {
 		changed, err = d.dash.ReplaceToken(token)

@@ -245,12 +245,13 @@ func tokenError(path string, err error) error {
 // The length of a token in characters. A created one has 26.
 const minToken, maxToken = 16, 1024
 
+const maxTokenFile = 64 << 10 // bytes
+
 func readToken(path string) (string, error) {
-	data, err := os.ReadFile(path)
+	token, err := textfile.ReadTrimmed(path, maxTokenFile)
 	if err != nil {
 		return "", err
 	}
-	token := strings.TrimSpace(string(textfile.Decode(data)))
 	switch notPrintable := func(r rune) bool { return r <= ' ' || r > '~' }; {
 	case len(token) < minToken || len(token) > maxToken:
 		return "", fmt.Errorf("%s: the token has %d characters; it must have %d to %d", path, len(token), minToken, maxToken)
