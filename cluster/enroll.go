@@ -95,7 +95,9 @@ type Admission struct {
 //   - a revoked one: it fails with RefusedRevoked, unless Explicit is set
 //   - one of another cluster: it fails with RefusedOtherCA
 //
-// docs/INVITATIONS.md has the whole table. The files of a replaced identity get the suffix ".old". A certificate with
+// docs/reference/IDENTITIES.md has the whole table.
+//
+// The files of a replaced identity get the suffix ".old". A certificate with
 // other problems is a *cert.LoadError. After a crash, the same call completes the join with the same identity; it needs
 // Explicit if the signer has already revoked the old certificate to free its name. Prepare tries again after temporary
 // failures until ctx is cancelled. With an invitation, n stops like a node of [Join].
@@ -104,7 +106,10 @@ type Admission struct {
 // the token of a fleet, n otherwise gets an additional identity beside the state file, which later starts reuse; see
 // [Node.CertFiles]. With another token or with Explicit, Prepare or Start fails with [ErrIdentityInUse]. While any
 // identity in the directory is revoked, only an explicit join succeeds. Prepare reserves the identity for this
-// process, so start one node before you prepare the next.
+// process, so start one node before you prepare the next. It waits up to 10 s for a node that is stopping.
+//
+// If the names in the directory have several prefixes, a fleet token takes no identity that another invitation has
+// admitted, unless Name or Explicit asks for it. Start logs a warning whenever the node has such an identity.
 //
 // Without an invitation, the result is nil, nil unless the certificate has expired. If that did not come from an
 // invitation, Prepare waits neither for seeds nor for signers, because the cluster may not extend certificates.
@@ -325,6 +330,9 @@ func (j *joinJob) replace(ctx context.Context) (*Admission, error) {
 	return a, nil
 }
 
+// failedReplacement are the reasons with which a signer rejects an invitation for the requested name.
+var failedReplacement = []InvitationReason{RefusedExpired, RefusedCancelled, RefusedNameTaken, RefusedRevoked, RefusedBusy, RefusedFailed}
+
 // offerReplacement uses the invitation if it replaces the valid identity of this machine, and otherwise returns kept.
 // It requests the machine's own name, so that an invitation for another one is not used up.
 func (j *joinJob) offerReplacement(ctx context.Context, kept *Admission) (*Admission, error) {
@@ -340,14 +348,14 @@ func (j *joinJob) offerReplacement(ctx context.Context, kept *Admission) (*Admis
 	if !refused {
 		return a, err
 	}
-	switch e.Reason {
-	case RefusedBadName, RefusedUsed: // it is another machine's, or an earlier one of this machine
+	switch {
+	case e.Reason == RefusedBadName, e.Reason == RefusedUsed, errors.Is(e, invite.ErrNoReplacement):
 		if !interrupted { // otherwise a certificate may be waiting for that key
 			if err := j.files.RemoveNextKey(); err != nil {
 				return nil, fmt.Errorf("cluster: join: %w", err)
 			}
 		}
-	case RefusedExpired, RefusedCancelled, RefusedNameTaken, RefusedRevoked, RefusedBusy, RefusedFailed:
+	case slices.Contains(failedReplacement, e.Reason):
 		return nil, err
 	default: // no signer has said whom it invites
 		kept.Confirmed = false

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -26,7 +25,8 @@ import (
 // or by the renewal of an expired one. It adds the members that the invitation names to Seeds, so call it before
 // [Config.Node]. retrying is [Joiner.Retrying]. The result is nil if there is nothing to do.
 //
-// A process that gets an additional identity also gets its own Admin and access log, and a free port if ListenAddr is in use.
+// A process that gets an additional identity also gets its own Admin and access log. [Node.Start] takes a free
+// port if ListenAddr is in use.
 func (c *Config) Join(ctx context.Context, log *slog.Logger, retrying func(*InvitationError)) (*Admission, error) {
 	return c.join(ctx, log, Joiner{Retrying: retrying})
 }
@@ -58,7 +58,7 @@ func (c *Config) join(ctx context.Context, log *slog.Logger, j Joiner) (*Admissi
 	if err != nil {
 		return nil, err
 	}
-	c.useSlot(n.slot, cmp.Or(log, slog.Default()))
+	c.useSlot(n.slot)
 	if token != "" {
 		c.addSeeds(admission.Seeds)
 	}
@@ -78,26 +78,11 @@ func (c *Config) addSeeds(seeds []string) {
 }
 
 // useSlot changes the settings that the process cannot share with the others in its directory.
-func (c *Config) useSlot(s slot, log *slog.Logger) {
+func (c *Config) useSlot(s slot) {
 	if c.Admin == c.slot.ownPath(c.parsed.Admin) { // otherwise it was chosen for this process, as with --admin
 		c.Admin = s.ownPath(c.parsed.Admin)
 	}
 	c.slot = s
-	host, _, err := net.SplitHostPort(c.ListenAddr)
-	if err != nil || !s.isAdditional() || !isListenedAt(c.ListenAddr) {
-		return
-	}
-	log.Warn("the address is in use, so this additional process listens on a free port, and ignores advertise", "addr", c.ListenAddr)
-	c.ListenAddr = net.JoinHostPort(host, "0")
-	c.Advertise = nil
-}
-
-func isListenedAt(addr string) bool {
-	l, err := net.Listen("tcp", addr)
-	if err == nil {
-		l.Close()
-	}
-	return sockerr.Is(err, syscall.EADDRINUSE)
 }
 
 // rejoiner reads the file of the invitation each time, because it may get a new token while the node runs.
@@ -150,13 +135,10 @@ func (c *Config) token() (string, error) {
 	if c.InvitationFile == "" {
 		return c.Invitation, nil
 	}
-	var text []byte
-	f, err := os.Open(c.InvitationFile)
-	if err == nil {
-		defer f.Close()
-		text, err = io.ReadAll(io.LimitReader(f, maxInvitationFile))
+	token, err := textfile.ReadTrimmed(c.InvitationFile, maxInvitationFile)
+	if errors.Is(err, textfile.ErrTooLong) { // other text may follow the token, whose checksum shows if it is cut off
+		err = nil
 	}
-	token := strings.TrimSpace(string(textfile.Decode(text)))
 	isEmpty := err == nil && token == ""
 	switch {
 	case (isEmpty || errors.Is(err, fs.ErrNotExist)) && c.hasCertificate():

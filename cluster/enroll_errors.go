@@ -56,6 +56,9 @@ const (
 
 // invitationError converts a rejection. The token and the cause may be nil.
 func invitationError(r *invite.Refusal, token *invite.Token, cause error) *InvitationError {
+	if r.IsNoReplacement() && cause == nil {
+		cause = invite.ErrNoReplacement
+	}
 	e := &InvitationError{Reason: InvitationReason(r.Reason), Temporary: r.Temporary, Name: r.Name, Err: operr.New(r.Text, cause)}
 	if token != nil {
 		e.Signer = token.Signer

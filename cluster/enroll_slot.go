@@ -19,8 +19,8 @@ var ErrIdentityInUse = errors.New("a running node uses this identity, and the in
 // invitation has the zero slot, and uses the configured files.
 type slot struct {
 	number     int
-	configured enroll.Files // at the time of Prepare, because a program may set StateFile afterwards
-	exclusive  bool         // the node must not replace a running one
+	configured enroll.Files  // at the time of Prepare, because a program may set StateFile afterwards
+	claim      *enroll.Claim // nil without an invitation
 	// reservation keeps other processes away between Prepare and Start. It may be nil.
 	reservation *filelock.Reservation
 	// seeds are for the state file, in case the file of the invitation is deleted.
@@ -28,6 +28,11 @@ type slot struct {
 }
 
 func (s *slot) isAdditional() bool { return s.number > enroll.FirstSlot }
+
+// isShared reports whether the node is one of several in its directory, which may all have the same address.
+func (s *slot) isShared() bool {
+	return s.isAdditional() || (s.claim != nil && s.claim.Fleet && len(s.configured.Slots()) > 1)
+}
 
 func (s *slot) files() enroll.Files { return s.configured.Slot(s.number) }
 
@@ -49,59 +54,66 @@ func (n *Node) lockIdentity(c *core) (enroll.Lock, error) {
 	defer n.slot.reservation.Cancel()
 	files := n.identityFiles()
 	files.Files = cmp.Or(c.files, files.Files) // Credentials or Transport may name other files than the fields
-	if !n.slot.exclusive {
+	if claim := n.slot.claim; claim == nil || claim.Names(c.occupant()) {
 		return files.ShareLock(), nil
 	}
 	lock, ok := files.TryLock()
 	if !ok {
-		return nil, inUseError("start", files)
+		return lock, inUseError("start", files)
 	}
 	return lock, nil
 }
 
+func (c *core) occupant() enroll.Occupant {
+	if c.certs == nil {
+		return enroll.Occupant{}
+	}
+	return enroll.OccupantOf(c.certs.Current().Leaf)
+}
+
+// warnOfUnusedToken warns if the node may have other rights than its token grants.
+func (c *core) warnOfUnusedToken() {
+	claim := c.node.slot.claim
+	if claim == nil || claim.Admitted(c.occupant()) {
+		return
+	}
+	hint := "if the token is a replacement, stop the node and run kith join --no-up with it"
+	if claim.Fleet {
+		hint = "this is expected after the token was rotated; otherwise give each fleet its own directory"
+	}
+	c.log.Warn("the invitation was not used: the node keeps the name, rights and limits of an identity that this token did not admit", "name", c.name, "hint", hint)
+}
+
 // prepareSlot is Prepare with an invitation.
 func (j *Joiner) prepareSlot(ctx context.Context, n *Node) (*Admission, error) {
-	lock, isFree, err := j.chooseSlot(n)
+	token, err := j.check(n)
 	if err != nil {
 		return nil, err
 	}
-	a, err := j.prepareChosenSlot(ctx, n, isFree)
+	files := n.configuredFiles()
+	claim := enroll.Claim{Invitation: token.Key().ID(), Fleet: token.Reusable, Name: j.Name, Explicit: j.Explicit}
+	choice, err := files.Acquire(ctx, claim)
 	if err != nil {
-		lock.Close()
+		return nil, fmt.Errorf("cluster: join: wait for the stopping node that uses %s: %w", files.Slot(choice.Number).Key, err)
+	}
+	n.slot = slot{number: choice.Number, configured: files, claim: &claim}
+	a, err := j.certifySlot(ctx, n, choice.InUse)
+	if err != nil {
+		choice.Lock.Close()
 		return nil, err
 	}
-	n.slot.reservation = filelock.Reserve(lock)
+	n.slot.reservation = choice.Lock.Reserve()
 	return a, nil
 }
 
-// chooseSlot sets n.slot, and locks it if it is free. An explicit join is about the files that the person has
-// named, so it never adds an identity.
-func (j *Joiner) chooseSlot(n *Node) (lock enroll.Lock, isFree bool, err error) {
-	token, err := j.check(n)
-	if err != nil {
-		return nil, false, err
-	}
-	s := &n.slot
-	*s = slot{number: enroll.FirstSlot, configured: n.configuredFiles(), exclusive: true}
-	if number, ok := s.configured.NamedSlot(token, j.Name); ok {
-		s.number = number
-		s.exclusive = false
-	} else if token.Reusable && !j.Explicit {
-		s.number, lock = s.configured.LockFreeSlot(token, j.Name)
-		return lock, true, nil
-	}
-	lock, isFree = s.files().TryLock()
-	return lock, isFree, nil
-}
-
-// prepareChosenSlot gets a valid certificate for n.slot. isFree is false if a running node has that identity.
-func (j *Joiner) prepareChosenSlot(ctx context.Context, n *Node, isFree bool) (*Admission, error) {
+// certifySlot gets a valid certificate for n.slot.
+func (j *Joiner) certifySlot(ctx context.Context, n *Node, inUse bool) (*Admission, error) {
 	job, err := j.examine(n)
 	if err != nil {
 		return nil, err
 	}
 	onlyRepairs := j.Explicit && !job.renamed
-	if !isFree && n.slot.exclusive && !onlyRepairs {
+	if inUse && !onlyRepairs {
 		return nil, inUseError("join", job.files)
 	}
 	if err := job.checkOtherSlots(ctx, false); err != nil {
@@ -110,9 +122,6 @@ func (j *Joiner) prepareChosenSlot(ctx context.Context, n *Node, isFree bool) (*
 	a, err := job.run(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if a.Issued && (!a.Reusable || a.Name == j.Name) { // now the invitation names the member
-		n.slot.exclusive = false
 	}
 	if n.slot.isAdditional() {
 		job.log().Info("this process has an additional identity in its directory", "name", a.Name, "key", job.files.Key)

@@ -1,14 +1,18 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"kith/cluster"
+	"kith/mtls"
 )
 
 // process returns another process with the same paths. It has its own address.
@@ -16,6 +20,7 @@ func (h *joinHost) process() *joinHost {
 	p := h.w.host()
 	p.files.CA, p.files.Cert, p.files.Key = h.files.CA, h.files.Cert, h.files.Key
 	p.files.StateFile = h.files.StateFile
+	p.configure = func(n *cluster.Node) { cluster.CopySlot(n, p.files) }
 	return p
 }
 
@@ -147,5 +152,105 @@ func TestAwaitJoin_SucceedsIfOneSeedIsTheOlderProcess(t *testing.T) {
 			t.Errorf("AwaitJoin = %v", err)
 		}
 		older.stopsWith(cluster.ErrSuperseded, "")
+	})
+}
+
+// leavesFor makes a node begin to stop, and finish after the given time.
+func (h *joinHost) leavesFor(d time.Duration) {
+	h.w.t.Helper()
+	if err := h.Leave(h.w.t.Context()); err != nil {
+		h.w.t.Fatal(err)
+	}
+	time.AfterFunc(d, h.stop)
+}
+
+func (h *joinHost) warnsOfItsToken() bool { return h.log.has("WARN", "the invitation was not used") }
+
+func TestSlots_ASuccessorWaitsOnlyForAStoppingNode(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		token := with(w.pub.invite(named("app-*")))
+		p, before := w.host().run(token)
+		for _, c := range []struct {
+			stopsIn, waits time.Duration
+			keeps          bool
+		}{{0, 0, false}, {8 * time.Second, 8 * time.Second, true}, {time.Hour, 10 * time.Second, false}} {
+			if c.stopsIn > 0 {
+				p.leavesFor(c.stopsIn)
+			}
+			began := time.Now()
+			next, a := p.run(token)
+			if took := time.Since(began); took.Truncate(time.Second) != c.waits || (a.ID == before.ID) != c.keeps {
+				t.Errorf("%+v: the successor of %s is %s after %v", c, before.Name, a.Name, took)
+			}
+			p, before = next, a
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := token.Prepare(ctx, p.process().files); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Prepare = %v, want the error of its context", err)
+		}
+	})
+}
+
+func TestSlots_OnlyASharedDirectoryFallsBackOnAFreePort(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		token := w.pub.invite(named("app-*"))
+		h := w.joined(token)
+		defer must(h.m.Listen(t.Context(), "tcp", h.addr())).Close()
+		certs := h.files.CertFiles()
+		n := &cluster.Node{
+			Transport:  &mtls.Transport{Credentials: certs, Network: h.m, Logger: discard()},
+			ListenAddr: h.addr(), Advertise: []string{"app.example:1"}, Logger: discard(),
+		}
+		if err := certs.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer certs.Close()
+		defer n.Close()
+		cluster.CopySlot(n, h.files)
+		if err := n.Start(); !errors.Is(err, syscall.EADDRINUSE) {
+			t.Fatalf("Start with the only identity = %v, want EADDRINUSE", err)
+		}
+		first, _ := h.run(with(token))
+		h.run(with(token))
+		first.stop()
+		if err := n.Start(); err != nil {
+			t.Fatalf("Start with one of two identities = %v", err)
+		}
+		if self, _ := n.Member(n.ID().ID); n.Addr().String() == h.addr() || slices.Contains(self.Addresses, n.Advertise[0]) {
+			t.Errorf("the node listens at %v and advertises %v", n.Addr(), self.Addresses)
+		}
+		if _, a := h.run(with(token)); !a.Issued {
+			t.Errorf("%s is not locked after the second attempt", a.Name)
+		}
+	})
+}
+
+func TestSlots_AGuestWarnsOfAnUnusedReplacement(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		bob := w.joined(w.pub.invite(guestOptions(0)))
+		next := w.pub.invite(replacement("pub:81"))
+		for i, j := range []cluster.Joiner{with(next), explicitly(next), with(next)} {
+			p, _ := bob.run(j)
+			p.knows(2).stop()
+			w.pub.knows(1)
+			if p.warnsOfItsToken() != (i == 0) {
+				t.Errorf("start %d logs:\n%s", i, &p.log)
+			}
+		}
+	})
+}
+
+func TestJoin_ASecondPlainTokenIsHarmless(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		first, second, cancelled := w.pub.invite(named("web")), w.pub.invite(named("web")), w.pub.invite(named("web"))
+		w.cancel(cancelled, false)
+		web := w.joined(first)
+		for _, token := range []*cluster.Token{second, cancelled} {
+			if a, err := web.prepare(explicitly(token)); err != nil || a.Issued || !a.Confirmed || a.Unused == nil {
+				t.Errorf("Prepare = %+v, %v; want the stored identity, and the reason", a, err)
+			}
+		}
+		w.host().refused(cluster.Joiner{Invitation: second.Text, Name: "web", Explicit: true}, cluster.RefusedNameTaken)
 	})
 }

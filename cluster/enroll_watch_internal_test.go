@@ -11,6 +11,9 @@ func CopyInvitation(to, prepared *Node) {
 	to.StateFile = prepared.statePath()
 }
 
+// CopySlot also gives a node the choice of Prepare, so that it starts as the prepared node would.
+func CopySlot(to, prepared *Node) { to.slot = prepared.slot }
+
 func TestStreak(t *testing.T) {
 	var s streak
 	for _, step := range []struct {

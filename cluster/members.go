@@ -104,6 +104,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.lock.MarkStopping()
 	return c.gossip.Leave(ctx)
 }
 

@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"syscall"
 	"time"
 
 	"kith/gossip"
 	"kith/internal/buildinfo"
+	"kith/internal/sockerr"
 	"kith/internal/traversal"
 	"kith/mtls"
 	"kith/node"
@@ -22,6 +25,9 @@ import (
 // background and keeps trying until a seed answers. If Start fails, it leaves nothing open and may
 // be called again. Problems with the certificates are a *cert.LoadError. After Close, Start returns
 // ErrClosed.
+//
+// If ListenAddr is in use, a node with a fleet token in a directory with several identities listens on a free port
+// instead, and ignores Advertise.
 func (n *Node) Start() error {
 	n.mu.Lock()
 	switch n.state {
@@ -67,20 +73,15 @@ func (n *Node) begin() (*core, error) {
 	if err := n.check(); err != nil {
 		return nil, err
 	}
-	c := &core{node: n, log: cmp.Or(n.Logger, slog.Default())}
-	c.ctx, c.stop = context.WithCancel(context.Background())
-	err := n.assemble(c)
-	if err == nil {
-		err = c.server.StartOnDemand()
+	c, err := n.openCore(n.ListenAddr, n.Advertise)
+	if sockerr.Is(err, syscall.EADDRINUSE) && n.slot.isShared() {
+		c.log.Warn("the address is in use, so this process listens on a free port, and ignores advertise", "addr", n.ListenAddr)
+		n.slot.reservation = c.lock.Reserve()
+		defer n.slot.reservation.Cancel()
+		host, _, _ := net.SplitHostPort(n.ListenAddr) // the listener has parsed it
+		c, err = n.openCore(net.JoinHostPort(host, "0"), nil)
 	}
 	if err != nil {
-		c.stop()
-		if c.mux != nil {
-			c.mux.Close()
-		}
-		c.loops.Wait()
-		c.closeAccessLog()
-		c.closeCredentials()
 		c.lock.Close()
 		return nil, err
 	}
@@ -113,8 +114,30 @@ func (n *Node) begin() (*core, error) {
 	if keys := n.stillUnapplied(); len(keys) > 0 {
 		c.log.Warn("these settings have no effect; daemon.Run in package kith/control/daemon applies them", "settings", keys)
 	}
+	c.warnOfUnusedToken()
 	c.log.Info("listening", "node", c.ref, "name", c.name, "addr", addrText(c.server.Addr()))
 	return c, nil
+}
+
+// openCore assembles a core and opens its listener. After an error, the core has only the lock of its identity, so
+// that no other process takes the identity between two attempts.
+func (n *Node) openCore(addr string, advertise []string) (*core, error) {
+	c := &core{node: n, log: cmp.Or(n.Logger, slog.Default())}
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	err := n.assemble(c, addr, advertise)
+	if err == nil {
+		err = c.server.StartOnDemand()
+	}
+	if err != nil {
+		c.stop()
+		if c.mux != nil {
+			c.mux.Close()
+		}
+		c.loops.Wait()
+		c.closeAccessLog()
+		c.closeCredentials()
+	}
+	return c, err
 }
 
 // check rejects the invalid fields that other packages do not check.
@@ -148,7 +171,7 @@ func (n *Node) check() error {
 }
 
 // assemble creates the parts of a core and connects them.
-func (n *Node) assemble(c *core) error {
+func (n *Node) assemble(c *core, addr string, advertise []string) error {
 	invitations := n.existingInvitations()
 	if invitations != nil {
 		if err := invitations.RenewOwn(); err != nil {
@@ -180,12 +203,12 @@ func (n *Node) assemble(c *core) error {
 	c.startAccessLog()
 	c.mux = n.startMux(c, callerName(transport))
 	c.server = &p2p.Server{
-		Name: c.name, Version: n.version(), Transport: transport, ListenAddr: n.ListenAddr, Policy: p2p.OnDemand, Epoch: c.ref.Generation,
+		Name: c.name, Version: n.version(), Transport: transport, ListenAddr: addr, Policy: p2p.OnDemand, Epoch: c.ref.Generation,
 		DialTimeout: n.dialTimeout(), IdleTimeout: n.IdleTimeout, Logger: n.Logger,
 		MaxPeers: n.Limits.MaxPeers, MaxPendingPeers: n.Limits.MaxPendingPeers, HandshakeTimeout: n.Limits.HandshakeTimeout,
 	}
 	c.gossip = n.newGossip(c, signer, seeds)
-	n.assembleTransport(c, transport)
+	n.assembleTransport(c, transport, advertise)
 	if err := c.obeyLimits(); err != nil {
 		return err
 	}
@@ -201,7 +224,7 @@ func (n *Node) assemble(c *core) error {
 }
 
 // assembleTransport adds NAT traversal and the detection of duplicates to the transport of the server.
-func (n *Node) assembleTransport(c *core, transport p2p.Transport) {
+func (n *Node) assembleTransport(c *core, transport p2p.Transport, advertise []string) {
 	if t, ok := transport.(*mtls.Transport); ok {
 		c.mtls = t
 		c.circuits = &relay.Relay{NoRelay: n.NoRelay, MaxCircuits: cmp.Or(n.Limits.MaxCircuits, defaultCircuits), Logger: n.Logger}
@@ -209,7 +232,7 @@ func (n *Node) assembleTransport(c *core, transport p2p.Transport) {
 	}
 	c.traversal = &traversal.Agent{
 		Self: c.ref.ID, Server: c.server, Gossip: c.gossip, Log: c.log, MTLS: c.mtls, Circuits: c.circuits,
-		Seeds: c.gossip.Seeds, Advertise: n.Advertise, NAT: n.NAT, NoRelay: n.NoRelay,
+		Seeds: c.gossip.Seeds, Advertise: advertise, NAT: n.NAT, NoRelay: n.NoRelay,
 		DialTimeout: n.dialTimeout(), Heartbeat: withDefaults(n.Profile).Heartbeat,
 	}
 	c.traversal.Init(c.ctx, &c.loops)

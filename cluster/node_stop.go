@@ -37,8 +37,12 @@ func (n *Node) end(reason error) {
 		<-ready
 	}
 	n.slot.reservation.Cancel()
+	c := n.latest()
+	if c != nil {
+		c.lock.MarkStopping()
+	}
 	n.closeTopics()
-	if c := n.latest(); c != nil {
+	if c != nil {
 		c.close()
 	}
 	n.mu.Lock()
@@ -122,6 +126,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		return nil // there is nothing to finish
 	}
 	c.draining.Store(true) // the probes report it from the first moment
+	c.lock.MarkStopping()
 	leaving, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	if err := c.gossip.Leave(leaving); err != nil {

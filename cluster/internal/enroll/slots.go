@@ -1,13 +1,16 @@
 package enroll
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"kith/cert"
 	"kith/cluster/internal/invite"
@@ -48,47 +51,111 @@ func (f Files) Slots() []int {
 	return numbers
 }
 
-// NamedSlot returns the slot of the one member that a process asks for, by a requested name or with the single-use
-// token of that member. Only that member may be replaced while it runs.
-func (f Files) NamedSlot(token *invite.Token, name string) (number int, ok bool) {
-	for _, number := range f.Slots() {
-		leaf := f.Slot(number).leaf()
-		hasName := leaf != nil && name != "" && cert.Name(leaf) == name
-		hasToken := name == "" && !token.Reusable && isIssuedFor(leaf, token)
-		if hasName || hasToken {
-			return number, true
-		}
-	}
-	return 0, false
+// A Claim is what a process with a token asks for. A token does not contain the name that it invites.
+type Claim struct {
+	Invitation invite.ID
+	Fleet      bool   // the token is reusable
+	Name       string // the requested name, or empty
+	Explicit   bool   // a person has asked for this join
 }
 
-// LockFreeSlot chooses a slot for a process with the token of a fleet. It prefers an identity that this token has
-// admitted, and then the first slot. It leaves the other valid identities to their processes, because they may
-// belong to another fleet, with other rights.
-func (f Files) LockFreeSlot(token *invite.Token, name string) (number int, l Lock) {
-	preferred := slices.DeleteFunc(f.Slots(), func(number int) bool {
-		return name != "" || !isIssuedFor(f.Slot(number).leaf(), token)
-	})
-	for _, number := range append(preferred, FirstSlot) {
-		if l, ok := f.Slot(number).TryLock(); ok {
-			return number, l
-		}
-	}
-	for number := FirstSlot + 1; ; number++ {
-		files := f.Slot(number)
-		if leaf := files.leaf(); leaf != nil && !isExpired(leaf) {
-			continue
-		}
-		if l, ok := files.TryLock(); ok {
-			return number, l
-		}
-	}
+// An Occupant is the identity in a slot. It is zero if the slot has no readable certificate.
+type Occupant struct {
+	name       string
+	invitation invite.ID
+	lapsed     bool // an expired certificate of a fleet, which no signer renews
 }
 
-func isIssuedFor(leaf *x509.Certificate, token *invite.Token) bool {
+// OccupantOf describes a certificate, which may be nil.
+func OccupantOf(leaf *x509.Certificate) Occupant {
 	if leaf == nil {
-		return false
+		return Occupant{}
 	}
 	id, _ := joinrules.InvitationOf(leaf)
-	return id == token.Key().ID()
+	return Occupant{cert.Name(leaf), id, joinrules.InFleet(leaf) && isExpired(leaf)}
+}
+
+// Admitted reports whether the identity came from the token of c.
+func (c Claim) Admitted(o Occupant) bool { return o.invitation == c.Invitation }
+
+// Names reports whether c asks for exactly this member. Only then may a process replace a running node.
+func (c Claim) Names(o Occupant) bool {
+	if c.Name != "" {
+		return o.name == c.Name
+	}
+	return !c.Fleet && c.Admitted(o)
+}
+
+// choose is the rule that gives a process its slot; docs/reference/IDENTITIES.md has it for users. The result is a
+// busy slot only if the claim allows no other.
+func (c Claim) choose(slots map[int]Occupant, busy map[int]bool) int {
+	numbers := slices.Sorted(maps.Keys(slots))
+	for _, n := range numbers {
+		if c.Names(slots[n]) {
+			return n
+		}
+	}
+	if !c.Fleet || c.Explicit {
+		return FirstSlot
+	}
+	for _, lapsed := range []bool{false, true} { // a valid identity needs no signer
+		for _, n := range numbers {
+			if !busy[n] && c.Name == "" && c.Admitted(slots[n]) && slots[n].lapsed == lapsed {
+				return n
+			}
+		}
+	}
+	// With one prefix, an unknown token is probably a rotated one. With several, it may belong to any of the fleets.
+	first := slots[FirstSlot]
+	if !busy[FirstSlot] && (first.name == "" || c.Admitted(first) || haveOnePrefix(slots)) {
+		return FirstSlot
+	}
+	for n := FirstSlot + 1; ; n++ {
+		if !busy[n] && (slots[n].name == "" || slots[n].lapsed) {
+			return n
+		}
+	}
+}
+
+// haveOnePrefix reports whether the names differ only after their last hyphen.
+func haveOnePrefix(slots map[int]Occupant) bool {
+	prefixes := make(map[string]bool)
+	for _, o := range slots {
+		if o.name != "" {
+			prefixes[o.name[:strings.LastIndex(o.name, "-")+1]] = true
+		}
+	}
+	return len(prefixes) <= 1
+}
+
+// stopPatience is the longest time that kith up takes to stop.
+const stopPatience = 10 * time.Second
+
+// A Choice is the result of Acquire.
+type Choice struct {
+	Number int
+	Lock   Lock // zero if a running node has the slot
+	InUse  bool // a running node has the slot, and the claim does not name it
+}
+
+// Acquire chooses the slot of a process, and locks it if it is free. It waits for a node that is stopping, so that a
+// restart keeps its identity. The only error is that of ctx.
+func (f Files) Acquire(ctx context.Context, c Claim) (Choice, error) {
+	giveUp := time.Now().Add(stopPatience)
+	busy := make(map[int]bool)
+	for {
+		slots := make(map[int]Occupant)
+		for _, n := range f.Slots() {
+			slots[n] = OccupantOf(f.Slot(n).leaf())
+		}
+		n := c.choose(slots, busy)
+		if busy[n] {
+			return Choice{Number: n, InUse: !c.Names(slots[n])}, nil
+		}
+		lock, ok, err := f.Slot(n).awaitLock(ctx, giveUp)
+		if ok || err != nil {
+			return Choice{Number: n, Lock: lock}, err
+		}
+		busy[n] = true
+	}
 }

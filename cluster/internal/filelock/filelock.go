@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 	"weak"
 )
 
@@ -44,13 +45,63 @@ func Open(path string) (*File, error) {
 // TryFirst takes the lock unless another user has it, and reports whether it did.
 func (f *File) TryFirst() bool { return tryFirst(f.file) }
 
-// Share takes the lock together with any other users.
-func (f *File) Share() { share(f.file) }
+// Share takes the lock together with any other users. It gives up and reports false if another program holds an
+// exclusive lock for a second; TryFirst holds one only between two system calls.
+func (f *File) Share() bool {
+	giveUp := time.Now().Add(time.Second)
+	for !tryShare(f.file) {
+		if time.Now().After(giveUp) {
+			return false
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return true
+}
 
 // Close releases the lock.
 func (f *File) Close() {
 	unlock(f.file) // a child process has the descriptor too, until it executes its program
 	f.file.Close()
+}
+
+// A Flag signals a state to other processes by locking an existing file. It is safe for concurrent use.
+type Flag struct {
+	Path string
+
+	once sync.Once
+	file *File
+}
+
+// Raise has no effect after Close, or if the file cannot be locked.
+func (f *Flag) Raise() {
+	f.once.Do(func() {
+		info, err := os.Stat(f.Path)
+		if err != nil || !info.Mode().IsRegular() {
+			return
+		}
+		if file, err := os.Open(f.Path); err == nil { // write access would wake programs that watch the file
+			f.file = &File{file, info}
+			f.file.Share()
+		}
+	})
+}
+
+// Close lowers the flag.
+func (f *Flag) Close() {
+	f.once.Do(func() {})
+	if f.file != nil {
+		f.file.Close()
+	}
+}
+
+// IsRaised reports whether a file has a raised Flag. A concurrent call can look like one.
+func IsRaised(path string) bool {
+	f, err := Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return !f.TryFirst()
 }
 
 // A Reservation keeps locks for the next Open in this process. It ends when it becomes unreachable.

@@ -6,6 +6,6 @@ import "os"
 
 func tryFirst(*os.File) bool { return true }
 
-func share(*os.File) {}
+func tryShare(*os.File) bool { return true }
 
 func unlock(*os.File) {}

@@ -9,15 +9,10 @@ import (
 )
 
 func tryFirst(f *os.File) bool {
-	if !flock(f, syscall.LOCK_EX|syscall.LOCK_NB) {
-		return false
-	}
-	share(f)
-	return true
+	return flock(f, syscall.LOCK_EX|syscall.LOCK_NB) && tryShare(f)
 }
 
-// share waits only while another process is between the two calls of tryFirst.
-func share(f *os.File) { flock(f, syscall.LOCK_SH) }
+func tryShare(f *os.File) bool { return flock(f, syscall.LOCK_SH|syscall.LOCK_NB) }
 
 func unlock(f *os.File) { flock(f, syscall.LOCK_UN) }
 

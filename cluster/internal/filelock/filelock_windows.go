@@ -25,11 +25,13 @@ func tryFirst(f *os.File) bool {
 	return lockByte(f, useByte, 0)
 }
 
-func share(f *os.File) {
-	lockByte(f, guardByte, windows.LOCKFILE_EXCLUSIVE_LOCK)
+func tryShare(f *os.File) bool {
+	if !lockByte(f, guardByte, windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY) {
+		return false
+	}
 	defer unlockByte(f, guardByte)
 	unlock(f)
-	lockByte(f, useByte, 0)
+	return lockByte(f, useByte, windows.LOCKFILE_FAIL_IMMEDIATELY)
 }
 
 func unlock(f *os.File) { unlockByte(f, useByte) }

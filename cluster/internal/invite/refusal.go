@@ -1,7 +1,9 @@
 package invite
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"kith/internal/cursor"
@@ -45,6 +47,18 @@ type Refusal struct {
 }
 
 func (r *Refusal) Error() string { return r.Text }
+
+// noReplacementMark is part of the wire format. It ends the text, because version 0.4.0 accepts no further field.
+const noReplacementMark = "; the token is not a replacement"
+
+// ErrNoReplacement stands for that mark in a chain of errors.
+var ErrNoReplacement = errors.New("the token is not a replacement")
+
+// MarkNoReplacement confirms that a single-use invitation was made without Replace.
+func (r *Refusal) MarkNoReplacement() { r.Text += noReplacementMark }
+
+// IsNoReplacement reports whether the signer has called MarkNoReplacement.
+func (r *Refusal) IsNoReplacement() bool { return strings.HasSuffix(r.Text, noReplacementMark) }
 
 // Refuse returns a Refusal, which is temporary if the reason is.
 func Refuse(reason Reason, name, format string, args ...any) *Refusal {

@@ -124,6 +124,10 @@ func (e *Enroller) admit(ca *cert.CA, r *invite.Request, now time.Time) (*x509.C
 		e.Issued.Log.Warn("machines wait to join; if they are yours, raise joins_per_minute", "name", found.Name, "err", refusal)
 	}
 	if refusal != nil {
+		mayHaveIdentity := r.Name == found.Name && !r.Automatic // kith join offers a token for the name that it has
+		if mayHaveIdentity && !found.Replace && !refusal.Temporary {
+			refusal.MarkNoReplacement()
+		}
 		return nil, refusal
 	}
 	if d.again != nil {
