@@ -18,7 +18,7 @@ async def main() -> None:
         await node.serve(8080, "upper", upper)
         port = await node.connect("self", 8080)
         print(await port.request(b"hello"))
-        async for event in await node.events():
+        async for event in await node.events():  # it raises a KithError if the node stops, as wait_closed does
             print(event["text"])
 
 

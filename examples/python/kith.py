@@ -4,6 +4,7 @@
         await node.serve(8080, "upper", upper)          # async def upper(message): return message.data.upper()
         port = await node.connect("b", 8080)
         print(await port.request(b"hello"))
+        await node.wait_closed()                        # raises a KithError if the node is lost
 
 docs/LOCAL.md describes the protocol and the codes of a KithError."""
 
@@ -20,16 +21,18 @@ import struct
 import tempfile
 import time
 import urllib.parse
+import weakref
 from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 DO, REQUEST, SEND, MESSAGE, RESULT, ERROR, CANCEL, EVENT, PUBLICATION, ACK = range(1, 11)
 MAX_PIECE, RESET = 1 << 20, 1 << 31
 MAX_MESSAGE, MAX_REASON = 16 << 20, 4 << 10
 ACK_AFTER = 256 << 10  # a quarter of what the node sends ahead
 MAX_TURN = 0.005  # seconds for which handlers are started in a row
+STOP_TIMEOUT = 15  # seconds in which a node leaves; it limits itself to 10
 
 log = logging.getLogger("kith")
 
@@ -101,6 +104,7 @@ class Reply:
     error: KithError | None
 
 
+_T = TypeVar("_T")
 Document = dict[str, Any]
 Handler = Callable[[Message], Awaitable[bytes | None]]
 Frames = asyncio.Queue[tuple[int, bytes] | KithError | None]  # of an operation that stays open; None after close
@@ -164,6 +168,7 @@ class Node:
         self._reader, self._writer, self._out = reader, writer, bytearray()
         self._last_id = 0
         self._closing = False
+        self._loss: str | None = None  # why the connection has ended, unless close was called before
         self._turn_end: float | None = None
         self._answers: dict[int, asyncio.Future[bytes]] = {}
         self._events: dict[int, Frames] = {}
@@ -187,9 +192,25 @@ class Node:
         elif self._handlers or self._running:
             await self._drain()
         self._writer.close()
-        await self._reading
+        await asyncio.shield(self._reading)
         if self.folder:
             self.folder.cleanup()
+
+    async def wait_closed(self) -> None:
+        """Returns after close, or when a node of start() has left in order, as after kith leave.
+
+        If the node stops in any other way, it raises a KithError with the code ECLOSED, so that a service exits with an
+        error. Cancelling the wait does not affect the node."""
+        await asyncio.shield(self._reading)
+        if self._loss is None:
+            return
+        if self.process:
+            with contextlib.suppress(TimeoutError):  # only the connection has ended
+                code = await asyncio.wait_for(self.process.wait(), STOP_TIMEOUT)
+                if code == 0:
+                    return
+                raise KithError("ECLOSED", f"the node has ended with {f'signal {-code}' if code < 0 else f'exit code {code}'}")
+        raise KithError("ECLOSED", self._loss)
 
     async def _drain(self) -> None:
         try:
@@ -205,7 +226,7 @@ class Node:
         queue = self._events[number := self.new_id()] = Frames()
         await self.call(DO, b'{"do": "events"}', number)
 
-        async def iterate() -> AsyncIterator[Document]:
+        async def iterate() -> AsyncGenerator[Document, None]:
             try:
                 while (event := await queue.get()) is not None:
                     if isinstance(event, KithError):
@@ -214,7 +235,7 @@ class Node:
             finally:
                 self.cancel(number)
 
-        return iterate()
+        return _Shielded(iterate())
 
     async def publish(self, topic: str, data: bytes) -> None:
         """Publishes up to 1 MiB to all subscribers of a topic. Concurrent calls keep their order."""
@@ -250,10 +271,14 @@ class Node:
         return None if value is None else base64.b64decode(value)
 
     async def connect(self, peer: str, port: int = 0, timeout: float = 5) -> Port:
-        """Connects to a port of a member: its name, its id or "self". @NAME is a service and has no port."""
+        """Connects to a port of a member: its name, its id or "self". @NAME is a service and has no port.
+
+        The result is closed when the program no longer refers to it."""
         body = {"do": "connect", "peer": peer, "port": port, "timeout": timeout * 1000}
         number = self.new_id()
-        return Port(self, number, json.loads(await self.call(DO, json.dumps(body).encode(), number)))
+        connected = Port(self, number, json.loads(await self.call(DO, json.dumps(body).encode(), number)))
+        _when_dropped(connected, lambda: self.cancel(number))  # a member allows only 1024
+        return connected
 
     def service(self, name: str) -> Service:
         """Returns the members that offer a port with this name, for calls to all of them or to the owner of a key."""
@@ -293,8 +318,11 @@ class Node:
         """Runs an operation that ends with its result, such as status or members."""
         return json.loads(await self.call(DO, json.dumps({"do": operation, **arguments}).encode()))
 
-    async def follow(self, operation: str, **arguments: object) -> AsyncGenerator[Document, None]:
+    def follow(self, operation: str, **arguments: object) -> AsyncGenerator[Document, None]:
         """Runs an operation whose events precede its result, and yields them. Closing the generator cancels it."""
+        return _Shielded(self._follow(operation, arguments))
+
+    async def _follow(self, operation: str, arguments: Document) -> AsyncGenerator[Document, None]:
         queue = self._events[number := self.new_id()] = Frames()
         result = asyncio.create_task(self.call(DO, json.dumps({"do": operation, **arguments}).encode(), number))
         result.add_done_callback(lambda _: queue.put_nowait(None))
@@ -339,7 +367,7 @@ class Node:
         """Collects the frames of one turn of the event loop, which then need one system call."""
         if len(body) > MAX_MESSAGE + 12:  # the numbers of a request; the node would disconnect after a much longer frame
             raise KithError("EMSGSIZE", f"the message has more than {MAX_MESSAGE} bytes", True)
-        if self._reading.done():
+        if self._reading.done() or self._writer.is_closing():
             return  # operations and messages have ended with the connection
         if not self._out:
             asyncio.get_running_loop().call_soon(self._flush)
@@ -361,6 +389,7 @@ class Node:
         except (asyncio.IncompleteReadError, ConnectionError):
             pass  # the node has ended, or close was called
         finally:
+            self._loss = None if self._closing else why
             for number in [*self._answers, *self._events]:
                 self._fail(number, KithError("ECLOSED", why))
             for task in self._running.values():
@@ -416,6 +445,48 @@ class Node:
             self._send(ERROR, number, json.dumps(_describe_error(error)).encode())
 
 
+def _when_dropped(owner: object, release: Callable[[], object]) -> None:
+    """Calls release in the event loop after owner was collected, which can happen in any thread."""
+    loop = asyncio.get_running_loop()
+
+    def schedule() -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed, so there is nothing to release
+            loop.call_soon_threadsafe(release)
+
+    weakref.finalize(owner, schedule)
+
+
+class _Shielded(AsyncGenerator[_T, None]):
+    """Keeps the item of a cancelled read for the next one. A plain generator would end, as if it had no more items."""
+
+    def __init__(self, items: AsyncGenerator[_T, None]) -> None:
+        self._items = items
+        self._next: asyncio.Future[_T] | None = None
+
+    async def asend(self, value: None) -> _T:
+        if self._next is None:
+            self._next = asyncio.ensure_future(self._items.asend(value))
+            self._next.add_done_callback(lambda read: read.cancelled() or read.exception())  # it may never be read
+        read = self._next
+        await asyncio.wait([read])
+        if self._next is not read:
+            raise RuntimeError("another task has read or closed this iterator")
+        self._next = None
+        return read.result()
+
+    async def athrow(self, *error: Any) -> _T:
+        if read := self._next:
+            self._next = None
+            read.cancel()
+            await asyncio.wait([read])
+        await self._items.athrow(*error)
+        raise StopAsyncIteration  # the generator had already ended
+
+    def __del__(self) -> None:
+        if self._next and not self._next.get_loop().is_closed():
+            self._next.get_loop().call_soon_threadsafe(self._next.cancel)
+
+
 @dataclass(frozen=True)
 class Port:
     """A port of a member, or a service."""
@@ -441,9 +512,12 @@ class Service:
     node: Node
     name: str
 
-    async def request_all(self, data: bytes, timeout: float = 10) -> AsyncGenerator[Reply, None]:
+    def request_all(self, data: bytes, timeout: float = 10) -> AsyncGenerator[Reply, None]:
         """Yields the reply or the error of each member as it arrives. It raises only if no member can be called, or
         if the node stops."""
+        return _Shielded(self._request_all(data, timeout))
+
+    async def _request_all(self, data: bytes, timeout: float) -> AsyncGenerator[Reply, None]:
         async with contextlib.aclosing(self.node.follow("call_all", **self._arguments(data, timeout))) as replies:
             async for reply in replies:
                 error = _parse_error(reply["error"]) if "error" in reply else None
@@ -533,12 +607,14 @@ class Connection:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, headers: dict[str, str]) -> None:
         self._reader, self._writer, self.headers = reader, writer, headers
         self._sent_end = self._received_end = False
+        self._length: int | None = None  # of the piece whose data is awaited; it outlasts a cancelled read
         self._unconfirmed = headers.get("kith-confirm") == "1"  # nodes of earlier versions do not confirm
 
     async def read(self) -> bytes:
         """Returns the next bytes, or none at the end of the data. If the connection breaks, it raises ConnectionResetError.
 
-        After end, it returns the end of the data only when the node has confirmed that both directions are complete."""
+        After end, it returns the end of the data only when the node has confirmed that both directions are complete.
+        A read that is cancelled, for example by a timeout, loses nothing."""
         if not self._received_end:
             if data := await self._piece():
                 return data
@@ -550,8 +626,11 @@ class Connection:
 
     async def _piece(self) -> bytes:
         try:
-            (length,) = struct.unpack(">I", await self._reader.readexactly(4))
+            if self._length is None:
+                self._length = int.from_bytes(await self._reader.readexactly(4))
+            length = self._length
             data = await self._reader.readexactly(length % RESET)
+            self._length = None
         except asyncio.IncompleteReadError as error:  # an EOFError, which callers could take for the end of the data
             raise ConnectionResetError("the node or the other side has ended") from error
         if length >= RESET:

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import socket
 import subprocess
 import tempfile
 import unittest
@@ -221,6 +222,48 @@ class Test(unittest.IsolatedAsyncioTestCase):
         async for _ in closed:
             pass
 
+    async def test_wait_closed(self) -> None:
+        closed, attached = await kith.connect(self.a.path), await kith.connect(self.a.path)
+        self.addAsyncCleanup(attached.close)
+        await asyncio.gather(closed.wait_closed(), closed.close())
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(self.a.wait_closed(), 0.01)
+        await self.a.do("leave")
+        await self.a.wait_closed()
+        assert self.b.process
+        self.b.process.kill()
+        for node, reason in (attached, "connection with the node has ended"), (self.b, "signal 9"):
+            with self.assertRaisesRegex(kith.KithError, reason) as raised:
+                await node.wait_closed()
+            self.assertEqual(raised.exception.code, "ECLOSED")
+
+    async def test_ports_need_no_close(self) -> None:
+        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
+        await self.a.serve(1, "echo", lambda message: asyncio.sleep(0, message.data))
+        kept = await self.b.connect("a", 1, 600)
+        for _ in range(1100):
+            self.assertEqual(await (await self.b.connect("a", 1, 600)).request(b"x", timeout=600), b"x")
+        self.assertEqual(await kept.request(b"x", timeout=600), b"x")
+
+    async def test_cancelled_reads_of_iterators(self) -> None:
+        release = asyncio.Event()
+
+        async def answer(_: kith.Message) -> bytes:
+            await release.wait()
+            return b"late"
+
+        replies = (await self.offer("slow", answer)).request_all(b"", 600)
+        events = await self.a.events()
+        for items in replies, events:
+            with self.assertRaises(TimeoutError):
+                while True:
+                    await asyncio.wait_for(anext(items), 0.01)
+        release.set()
+        self.assertEqual([reply.data async for reply in replies], [b"late", b"late"])
+        await replies.aclose()
+        await self.b.set("role", b"db")
+        self.assertEqual((await anext(events))["member"]["name"], "b")
+
     async def test_errors_of_handlers(self) -> None:
         async def busy(_: kith.Message) -> bytes:
             raise kith.KithError("EBUSY", "later")
@@ -265,3 +308,19 @@ class Test(unittest.IsolatedAsyncioTestCase):
             await worker.serve(1, "work", lambda _: asyncio.sleep(0, b"2"), share="app")
             port = await self.b.connect("a", 1)
             self.assertEqual({await port.request(b"") for _ in range(2)}, {b"1", b"2"})
+
+
+class TestConnection(unittest.IsolatedAsyncioTestCase):
+    async def test_read_is_cancelled_after_each_byte(self) -> None:
+        node, program = socket.socketpair()
+        self.addCleanup(node.close)
+        connection = kith.Connection(*await asyncio.open_connection(sock=program), {})
+        self.addCleanup(connection.close)
+        for data in bytes(8), b"next", b"":
+            piece = len(data).to_bytes(4) + data
+            for byte in piece[:-1]:
+                node.send(bytes([byte]))
+                with self.assertRaises(TimeoutError):
+                    await asyncio.wait_for(connection.read(), 0.005)
+            node.send(piece[-1:])
+            self.assertEqual(await connection.read(), data)
