@@ -276,6 +276,7 @@ func (c *Config) Node() *Node {
 	}
 	n.Invitations().JoinsPerMinute = c.JoinsPerMinute
 	n.Invitations().NoJoins = c.NoJoins
+	n.hasResumeKey = c.Origin("resume_timeout") != "default"
 	return n
 }
 

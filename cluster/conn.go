@@ -178,11 +178,16 @@ func (n *Node) dial(ctx context.Context, address string) (*port.Conn, error) {
 	return c.mux.Dial(ctx, c.dialerFor(peer, ref), &node.Node{ID: ref.ID}, ref.Generation, uint16(number))
 }
 
-// limitForBalancer applies the rule of WithFailover to a dial by a caller that chooses the provider itself.
+// limitForBalancer applies the default timeouts of a caller that chooses the provider itself, and the rule of
+// WithFailover.
 func (n *Node) limitForBalancer(ctx context.Context, provider node.Ref) context.Context {
 	b, ok := inband.BalancerOf(ctx)
 	if !ok {
 		return ctx
+	}
+	if n.ResumeTimeout == 0 && !n.hasResumeKey {
+		ctx = port.WithResumeTimeout(ctx, b.ResumeTimeout)
+		ctx = retry.WithFINTimeout(ctx, b.FINTimeout)
 	}
 	return retry.WithLimit(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)

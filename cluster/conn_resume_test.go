@@ -18,6 +18,7 @@ import (
 	"kith/cluster"
 	"kith/cluster/clustertest"
 	"kith/gossip"
+	"kith/internal/inband"
 	"kith/internal/tier"
 	"kith/mtls"
 	"kith/port"
@@ -307,5 +308,48 @@ func TestResume_Failover(t *testing.T) {
 				t.Errorf("%s: Read = %v after %v, want a quick reset: %v", name, err, took, test.resets)
 			}
 		})
+	}
+}
+
+// exit is like kill for a process without unread data, whose connections end with FIN.
+func (m *machine) exit() {
+	m.mu.Lock()
+	conns := m.open
+	m.open = nil
+	m.mu.Unlock()
+	for c := range conns {
+		c.CloseWrite()
+	}
+	m.kill()
+}
+
+func TestResume_OnlyFINShortensDefaultOfBalancer(t *testing.T) {
+	const afterFIN = 8 * time.Second
+	for name, test := range map[string]struct {
+		fault     func(*machine)
+		own, want time.Duration
+	}{
+		"FIN":         {(*machine).exit, 0, afterFIN},
+		"reset":       {(*machine).kill, 0, time.Minute},
+		"silence":     {(*machine).crash, 0, time.Minute},
+		"own timeout": {(*machine).exit, time.Minute, time.Minute},
+	} {
+		for victim := range 2 {
+			withSimCluster(t, 1, 2, func(n *cluster.Node, _ int) { n.ResumeTimeout = test.own }, func(t *testing.T, c *simCluster) {
+				c.settled(time.Minute, "all have joined", c.complete)
+				ln := must(c.all[1].Listen(80, "web"))
+				b := inband.Balancer{Service: "web", Lifetime: t.Context(), ResumeTimeout: time.Minute, FINTimeout: afterFIN}
+				ctx := inband.WithBalancer(port.WithName(t.Context(), "web"), b)
+				ends := []net.Conn{must(c.all[0].Dial(ctx, "n1:80")), must(ln.Accept())}
+				defer ends[0].Close()
+				defer ends[1].Close()
+				test.fault(c.all[victim].m)
+				began := time.Now()
+				_, err := ends[1-victim].Read(make([]byte, 1))
+				if took := time.Since(began); !errors.Is(err, port.ErrResumeTimeout) || took < test.want || took > test.want*5/4 {
+					t.Errorf("%s of n%d: Read = %v after %v, want a timeout after %v", name, victim, err, took, test.want)
+				}
+			})
+		}
 	}
 }

@@ -209,6 +209,8 @@ type Node struct {
 	rules      access.Table
 	configured access.Rules // those that Config.Node has put into the fields
 
+	hasResumeKey bool // the configuration sets resume_timeout, so that 0 does not select a default
+
 	// These have their own locks.
 	services registry
 	//lint:ignore U1000 staticcheck misses that another package uses its unexported method

@@ -1,7 +1,6 @@
 package kithgrpc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,8 +46,9 @@ var reconnect = grpc.ConnectParams{
 // Unavailable while there is none, unless they have the option grpc.WaitForReady. While the node is joining, they
 // wait for up to its DialTimeout.
 //
-// Streams survive an outage of up to a minute, or the node's ResumeTimeout if that is set. They end a few seconds
-// after their provider is declared dead if another one answers.
+// Streams survive an outage of up to a minute, but wait only 8 s after the peer's machine has closed a direct TCP
+// session, as it does for a killed process. The node's ResumeTimeout replaces both times if it is set, and so does the
+// key resume_timeout, even with 0. Streams end a few seconds after their provider is declared dead if another one answers.
 //
 // The caller must close the client, which cancels its calls.
 func (d *Dialer) NewClient(name string) (*grpc.ClientConn, error) {
@@ -111,15 +111,21 @@ type channel struct {
 	loops sync.WaitGroup
 }
 
-// defaultResumeTimeout is how long streams wait in an outage. It also is how long a server keeps the streams of a
-// client that was killed or has lost power.
-const defaultResumeTimeout = time.Minute
+const (
+	// defaultResumeTimeout is how long streams wait in an outage. It also is how long a server keeps the streams of a
+	// client that has lost power.
+	defaultResumeTimeout = time.Minute
+	// finTimeout replaces it if the peer was probably killed, because a handler may hold a lock or a job for it. A FIN
+	// is not authenticated, so there is time for a dial that fails after 5 s, and for another.
+	finTimeout = 8 * time.Second
+)
 
 // dial asks for resumption, which also moves the connection from a relay to a direct session.
 func (ch *channel) dial(ctx context.Context, address string) (net.Conn, error) {
 	ctx = port.WithName(ctx, ch.service.Name())
-	ctx = port.WithResumeTimeout(ctx, cmp.Or(ch.node.ResumeTimeout, defaultResumeTimeout))
-	ctx = inband.WithBalancer(ctx, inband.Balancer{Service: ch.service.Name(), Lifetime: ch.ctx})
+	ctx = inband.WithBalancer(ctx, inband.Balancer{
+		Service: ch.service.Name(), Lifetime: ch.ctx, ResumeTimeout: defaultResumeTimeout, FINTimeout: finTimeout,
+	})
 	if e, ok := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(*endpoint); ok {
 		ctx = port.WithResumeEvents(ctx, e.onResumeEvent)
 	}

@@ -14,6 +14,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/kithgrpc"
+	"kith/p2p/p2ptest"
 )
 
 // open returns a stream whose handler waits for its message.
@@ -56,6 +57,37 @@ func TestOutage_StreamWaitsForResumeTimeout(t *testing.T) {
 				l.check(finish(l.open(conn)))
 			}, providers...)
 		}
+	}
+}
+
+func TestOutage_KeyTurnsResumptionOff(t *testing.T) {
+	for key, want := range map[string]codes.Code{"": codes.OK, `, "resume_timeout": 0`: codes.Unavailable} {
+		conf, err := cluster.FromJSON([]byte(`{"ca_cert_file": "ca", "cert_file": "crt", "key_file": "key", "local_host": "127.0.0.1:0"` + key + "}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		inLab(t, func(l *lab) {
+			n := conf.Node()
+			n.CA, n.Cert, n.Key = "", "", ""
+			n.Name = "c"
+			n.Transport, n.Signer = l.Network.Transport("c"), p2ptest.Key("c")
+			n.ListenAddr, n.Seeds = "c:24080", []string{"a:24080"}
+			n.Logger = l.Node("a").Logger
+			l.serve("a", echo)
+			l.check(n.Start())
+			defer n.Close()
+			time.Sleep(time.Second)
+			conn, err := (&kithgrpc.Dialer{Node: n}).NewClient(name)
+			l.check(err)
+			defer conn.Close()
+			stream := l.open(conn)
+			l.Network.Partition([]string{"c"}, []string{"a", "client"})
+			time.Sleep(20 * time.Second)
+			l.Network.Heal()
+			if err := finish(stream); status.Code(err) != want {
+				l.Errorf("with %q, the stream returns %v, want %v", key, err, want)
+			}
+		}, "a")
 	}
 }
 

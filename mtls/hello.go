@@ -55,6 +55,9 @@ func (s *session) startHello() error {
 func (s *session) exchangeHello(ctx context.Context, ours p2p.Hello, decide func(theirs p2p.Hello) error) (theirs p2p.Hello, err error) {
 	mine := &hello{Hello: ours, low: lowVersion, high: highVersion, maxMessage: uint32(s.cfg.maxMessage), time: time.Now()}
 	mine.You = s.peer
+	if s.dialled {
+		mine.sourcePort = s.local.Port()
+	}
 	payload := mine.append(nil)
 	if len(payload) > maxControl {
 		return theirs, fmt.Errorf("our hello has %d bytes, at most %d are allowed: %w", len(payload), maxControl, p2p.ErrTooLarge)
@@ -79,6 +82,7 @@ func (s *session) exchangeHello(ctx context.Context, ours p2p.Hello, decide func
 			return err
 		}
 		s.peerMaxMessage = cmp.Or(int(h.maxMessage), defaultMaxMessage)
+		s.direct = s.isDirect(h)
 		s.setClock(h.time)
 		theirs = h.Hello
 		if q, ok := s.conn.(*quicCarrier); ok {
@@ -91,6 +95,18 @@ func (s *session) exchangeHello(ctx context.Context, ours p2p.Hello, decide func
 		return send()
 	})
 	return theirs, err
+}
+
+// isDirect reports whether one TCP connection leads from this machine to the peer's: both sides see the same source
+// port. Any proxy connects from a port of its own, even one that neither node knows about. A NAT that changes the
+// port is mistaken for a proxy.
+func (s *session) isDirect(theirs *hello) bool {
+	sent, seen := theirs.sourcePort, s.peer.Port()
+	if s.dialled {
+		sent, seen = s.local.Port(), theirs.You.Port()
+	}
+	carrier, _ := s.conn.kind()
+	return carrier == "tcp" && sent != 0 && sent == seen
 }
 
 // isFromPeer reports whether the peer has sent err as a reason.
@@ -140,6 +156,7 @@ func (s *session) readHello() (*hello, error) {
 //	6  you           IP address of 4 or 16 bytes, port 2 bytes
 //	7  max message   4 bytes: the largest message that the sender accepts
 //	8  time          8 bytes: the sender's clock, in milliseconds since 1970
+//	9  source port   2 bytes: the port from which the sender has dialled
 //
 // Unknown tags are ignored and missing fields are zero, so that fields can be added without a new
 // version.
@@ -148,6 +165,7 @@ type hello struct {
 	low, high  uint8
 	maxMessage uint32
 	time       time.Time
+	sourcePort uint16
 }
 
 const (
@@ -165,6 +183,7 @@ const (
 	fieldYou        = 6
 	fieldMaxMessage = 7
 	fieldTime       = 8
+	fieldSourcePort = 9
 )
 
 func (h *hello) append(b []byte) []byte {
@@ -187,6 +206,9 @@ func (h *hello) append(b []byte) []byte {
 	b = appendField(b, fieldMaxMessage, binary.BigEndian.AppendUint32(nil, h.maxMessage))
 	if !h.time.IsZero() {
 		b = appendField(b, fieldTime, binary.BigEndian.AppendUint64(nil, uint64(h.time.UnixMilli())))
+	}
+	if h.sourcePort != 0 {
+		b = appendField(b, fieldSourcePort, binary.BigEndian.AppendUint16(nil, h.sourcePort))
 	}
 	return b
 }
@@ -279,6 +301,11 @@ func (h *hello) set(tag byte, v []byte) bool {
 			return false
 		}
 		h.time = time.UnixMilli(int64(binary.BigEndian.Uint64(v)))
+	case fieldSourcePort:
+		if len(v) != 2 {
+			return false
+		}
+		h.sourcePort = binary.BigEndian.Uint16(v)
 	}
 	return true
 }

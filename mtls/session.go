@@ -16,6 +16,7 @@ import (
 	"kith/cert"
 	"kith/internal/access"
 	"kith/internal/deadline"
+	"kith/internal/disconnect"
 	"kith/node"
 	"kith/p2p"
 )
@@ -48,6 +49,7 @@ type session struct {
 	renewal    renewal
 
 	peerMaxMessage int        // the largest message that the peer accepts; set by Hello
+	direct         bool       // see isDirect; set by Hello
 	channels       []*channel // set by Open
 	alive          keepalive
 	datagrams      datagrams
@@ -277,6 +279,8 @@ func (s *session) connError(err error) error {
 	code := p2p.DiscNetworkError
 	closed, ok := errors.AsType[*quic.ApplicationError](err)
 	switch _, idle := errors.AsType[*quic.IdleTimeoutError](err); {
+	case s.direct && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)):
+		err = disconnect.ErrFIN
 	case errors.Is(err, io.EOF), ok && closed.Remote:
 		err = errors.New("connection closed by the peer")
 	case idle:

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kith/internal/disconnect"
 	"kith/internal/retry"
 	"kith/p2p"
 )
@@ -75,13 +76,14 @@ func (c *Conn) ResumeTimeout() time.Duration {
 }
 
 // A resumption is what a connection needs to continue on another session. Conn.mu protects it, except for the
-// first five fields, which never change.
+// first six fields, which never change.
 type resumption struct {
-	peer    *resumePeer
-	token   uint64
-	timeout time.Duration
-	events  func(ResumeEvent)           // may be nil
-	limit   func(context.Context) error // may be nil
+	peer       *resumePeer
+	token      uint64
+	timeout    time.Duration
+	finTimeout time.Duration               // see retry.WithFINTimeout; may be 0
+	events     func(ResumeEvent)           // may be nil
+	limit      func(context.Context) error // may be nil
 
 	unconfirmed byteQueue // the last bytes of Conn.written
 	endings     []ending  // at most two
@@ -107,8 +109,10 @@ func (c *Client) offerResumption(ctx context.Context, l *link) *offer {
 		return nil
 	}
 	events, _ := ctx.Value(resumeEventsKey{}).(func(ResumeEvent))
-	limit := retry.LimitOf(ctx)
-	return &offer{token: rand.Uint64(), timeout: wireTimeout(timeout), dialer: c.dialer, node: c.node, events: events, limit: limit}
+	return &offer{
+		token: rand.Uint64(), timeout: wireTimeout(timeout), finTimeout: wireTimeout(retry.FINTimeoutOf(ctx)),
+		dialer: c.dialer, node: c.node, events: events, limit: retry.LimitOf(ctx),
+	}
 }
 
 // acceptResumption answers the body of an open frame with the timeout in ms, or 0.
@@ -254,7 +258,8 @@ func (c *Conn) awaitSession() error {
 	defer s.leave()
 	limited, stop := c.startLimit()
 	defer stop()
-	timeout, slow := time.NewTimer(r.timeout), time.NewTimer(slowMove)
+	wait := r.timeoutAfter(c.link())
+	timeout, slow := time.NewTimer(wait), time.NewTimer(slowMove)
 	defer timeout.Stop()
 	defer slow.Stop()
 	var tried *link
@@ -272,7 +277,7 @@ func (c *Conn) awaitSession() error {
 		}
 		if reported == nil && cause != nil {
 			reported = cause
-			c.report(ResumeEvent{Waiting: true, Cause: cause, Timeout: r.timeout})
+			c.report(ResumeEvent{Waiting: true, Cause: cause, Timeout: wait})
 		}
 		l, changed, err := s.result()
 		if err == nil && l != nil && l != tried {
@@ -289,11 +294,20 @@ func (c *Conn) awaitSession() error {
 		case err := <-limited:
 			return err
 		case <-timeout.C:
-			return fmt.Errorf("%w (%v) after %v", ErrResumeTimeout, r.timeout, cmp.Or(reported, errSlowMove))
+			return fmt.Errorf("%w (%v) after %v", ErrResumeTimeout, wait, cmp.Or(reported, errSlowMove))
 		case <-c.mux.done:
 			return ErrClosed
 		}
 	}
+}
+
+// timeoutAfter returns how long to wait after the loss of a link. The error of a relayed link may wrap the FIN of
+// its relay.
+func (r *resumption) timeoutAfter(lost *link) time.Duration {
+	if r.finTimeout > 0 && !lost.relayed && errors.Is(lost.endErr(), disconnect.ErrFIN) {
+		return min(r.timeout, r.finTimeout)
+	}
+	return r.timeout
 }
 
 // startLimit runs the retry.Limit, if there is one, until stop is called.

@@ -16,8 +16,9 @@ import (
 //
 // Earlier versions skip it. The acceptor answers with the timeout that applies, see timeoutShift.
 type offer struct {
-	token   uint64
-	timeout uint32
+	token      uint64
+	timeout    uint32
+	finTimeout uint32 // in ms, or 0; see wantedName.encodeAfter
 
 	// Only on the opener's side:
 	dialer p2p.Dialer
@@ -53,7 +54,7 @@ func parseOffer(b []byte) offer {
 	if len(b) < offerSize {
 		return offer{}
 	}
-	return offer{token: binary.BigEndian.Uint64(b), timeout: binary.BigEndian.Uint32(b[8:])}
+	return offer{token: binary.BigEndian.Uint64(b), timeout: binary.BigEndian.Uint32(b[8:]), finTimeout: parseFINTimeout(b)}
 }
 
 // The steps are the meanings of a resumeFrame. Unknown steps are skipped.

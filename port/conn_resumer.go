@@ -110,7 +110,10 @@ func (r *resumer) add(c *Conn, o *offer) bool {
 	if c.opener {
 		p.dialer, p.node = o.dialer, o.node
 	}
-	c.resume = &resumption{peer: p, token: o.token, timeout: time.Duration(o.timeout) * time.Millisecond, events: o.events, limit: o.limit}
+	c.resume = &resumption{
+		peer: p, token: o.token, events: o.events, limit: o.limit,
+		timeout: time.Duration(o.timeout) * time.Millisecond, finTimeout: time.Duration(o.finTimeout) * time.Millisecond,
+	}
 	return true
 }
 

@@ -2,6 +2,7 @@ package port
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 )
 
@@ -38,6 +39,7 @@ func (w wantedName) check(name string) error {
 //	12 bytes  offer   all zero if there is none
 //	1 byte    length
 //	          name
+//	4 bytes   offer.finTimeout, unless it is 0
 func (w wantedName) encodeAfter(o *offer) []byte {
 	if !w.set || len(w.name) > maxName {
 		return o.encode()
@@ -45,7 +47,20 @@ func (w wantedName) encodeAfter(o *offer) []byte {
 	if o == nil {
 		o = new(offer)
 	}
-	return append(append(o.encode(), byte(len(w.name))), w.name...)
+	body := append(append(o.encode(), byte(len(w.name))), w.name...)
+	if o.finTimeout == 0 {
+		return body
+	}
+	return binary.BigEndian.AppendUint32(body, o.finTimeout)
+}
+
+func parseFINTimeout(body []byte) uint32 {
+	w := parseWantedName(body)
+	at := offerSize + 1 + len(w.name)
+	if !w.set || len(body) < at+4 {
+		return 0
+	}
+	return binary.BigEndian.Uint32(body[at:])
 }
 
 func parseWantedName(body []byte) wantedName {

@@ -59,6 +59,7 @@ func TestWithName_AcceptorIgnoresIt(t *testing.T) {
 
 func FuzzParseWantedName(f *testing.F) {
 	f.Add(wantedName{"web", true}.encodeAfter(nil))
+	f.Add(wantedName{"web", true}.encodeAfter(&offer{timeout: 60_000, finTimeout: 8000}))
 	f.Add(append(make([]byte, offerSize), 200, 'x'))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		o := parseOffer(b)

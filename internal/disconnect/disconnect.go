@@ -1,7 +1,14 @@
 // Package disconnect declares the reasons why sessions are closed.
 package disconnect
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrFIN is wrapped, besides NetworkError, if the peer's machine has ended a direct TCP session with FIN and without
+// a reason, as it does when the process is killed. A FIN from a proxy or a relay says nothing about the peer.
+var ErrFIN = errors.New("connection closed by the peer")
 
 // A Reason is the reason why a session was closed. Its value is the number in the Disconnect message of
 // devp2p and of mutual TLS sessions. It is an error, to compare with errors.Is.

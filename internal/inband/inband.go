@@ -8,6 +8,7 @@ package inband
 import (
 	"context"
 	"net"
+	"time"
 
 	"kith/internal/balance"
 )
@@ -45,6 +46,8 @@ type Caller interface {
 type Balancer struct {
 	Service  string
 	Lifetime context.Context
+	// These apply unless the node has a resume timeout of its own. See retry.WithFINTimeout for the second.
+	ResumeTimeout, FINTimeout time.Duration
 }
 
 type balancerKey struct{}

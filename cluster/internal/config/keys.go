@@ -496,7 +496,7 @@ var ownKeys = []Key{
 	},
 	{
 		Name: "resume_timeout", Default: "0",
-		Meaning: "how long the connections that programs open through this node wait during an outage or a change of address; if it is missing, those of forward and proxy wait for 10 minutes",
+		Meaning: "how long the connections that programs open through this node wait during an outage or a change of address; if it is missing, those of forward and proxy wait for 10 minutes, and those of gRPC for up to one",
 		rule:    resumeRule, set: setResumeTimeout,
 	},
 	{
