@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -9,7 +10,6 @@ import (
 
 	"kith/internal/access"
 	"kith/internal/balance"
-	"kith/internal/nowait"
 	"kith/internal/operr"
 	"kith/port"
 )
@@ -94,29 +94,29 @@ func (s *Service) RequestInto(ctx context.Context, data, reply []byte) ([]byte, 
 
 // Send sends a message to one of the members, which all take turns. It returns when the message is on its way.
 func (s *Service) Send(ctx context.Context, data []byte) error {
-	if nowait.Requested(ctx) {
-		return s.sendNow(data)
-	}
 	return s.failOver(ctx, &call{mode: port.Send, data: data})
 }
 
-// sendNow implements nowait.Send. A provider that cannot take the message keeps its turn for the Send that follows.
-// Otherwise, of two providers, the one without a client would never get one.
-func (s *Service) sendNow(data []byte) error {
+// TrySend is like Send, but never waits, and reports whether it has sent the message. It returns false in the cases
+// of [port.Client.TrySend], and if the service has not yet connected to the member whose turn it is. Pass the message
+// to Send then.
+func (s *Service) TrySend(data []byte) bool {
 	a, err := s.begin(&call{mode: port.Send})
 	if err != nil || a.Backend == nil {
-		return nowait.ErrDeclined
+		return false
 	}
-	if a.client != nil && nowait.Send(a.client, data) {
+	if a.client != nil && a.client.TrySend(data) {
 		s.end(a, balance.Answered, nil)
-		return nil
+		return true
 	}
-	s.end(a, balance.Cancelled, notRun("", nowait.ErrDeclined))
+	s.end(a, balance.Cancelled, notRun("", errWouldWait))
 	s.mu.Lock()
 	defer s.unlock()
-	a.Backend.Value.pool.ReturnTurn(a.Backend)
-	return nowait.ErrDeclined
+	a.Backend.Value.pool.ReturnTurn(a.Backend) // otherwise, of two providers, the one without a client would never get one
+	return false
 }
+
+var errWouldWait = errors.New("the message cannot be sent at once")
 
 // Dial opens a connection to one of the members; the nearest ones take turns. If a member rejects it, for example
 // because the server behind a port of [Node.ListenDeferred] is down, Dial tries the next one. The connection is

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"kith/internal/evict"
-	"kith/internal/nowait"
 	"kith/internal/operr"
 	"kith/node"
 	"kith/p2p"
@@ -125,9 +124,6 @@ func (c *Client) Datagrams() bool {
 // In mode Unreliable, it does not wait, and fails only if the message is too large or there is no
 // session.
 func (c *Client) Send(ctx context.Context, data []byte) error {
-	if nowait.Requested(ctx) {
-		return c.sendNow(data)
-	}
 	if err := ctx.Err(); err != nil {
 		return c.wrapError("send to", err, true)
 	}
@@ -150,15 +146,19 @@ func (c *Client) Send(ctx context.Context, data []byte) error {
 	}
 }
 
-// sendNow implements nowait.Send.
-func (c *Client) sendNow(data []byte) error {
+// TrySend is like Send, but never waits, and reports whether it has sent the message. It is for
+// goroutines that must not block, such as an event loop.
+//
+// It returns false if Send would fail, wait, dial again, or split the message into fragments.
+// Nothing is sent or counted then. Pass the message to Send, which waits or returns the error.
+func (c *Client) TrySend(data []byte) bool {
 	s := c.current.Load()
 	if s == nil || s.isClosed() || !s.trySend(data) {
-		return nowait.ErrDeclined
+		return false
 	}
 	c.mux.sent.begun.Add(1)
 	c.mux.sent.count(&c.mux.sent.sends, len(data))
-	return nil
+	return true
 }
 
 func (s *clientStream) trySend(data []byte) bool {

@@ -12,10 +12,10 @@
   // Errors of failed sends. Scripts need not handle them, so they do not count as uncaught.
   const sendErrors = new WeakSet();
 
-  function async(start, isSend = false) {
+  function async(start, isSend = false, created = new Error()) {
     const { promise, resolve, reject } = Promise.withResolvers();
     const number = ++last;
-    pending.set(number, { resolve, reject, created: new Error(), isSend });
+    pending.set(number, { resolve, reject, created, isSend });
     try {
       start(number);
     } catch (e) {
@@ -192,7 +192,9 @@
     }
 
     publish(topic, payload) {
-      return post((call) => host.publish(call, this.#node, topic, payload), false);
+      const result = host.publishNow(this.#node, topic, payload);
+      if (result === notSent) return post((call) => host.publish(call, this.#node, topic, payload), false);
+      return result === sentNow ? sent : sentInNextTurn();
     }
 
     async flush(options) {
@@ -557,6 +559,14 @@
     }
   }
 
+  // These functions read the result of nextMessage in topics.go. They use indexes, because destructuring runs an iterator.
+  const isMessage = (got) => got?.length === 5;
+  const messageStep = (got) => ({ done: false, value: { topic: got[0], from: got[1], publisher: got[2], seq: got[3], data: got[4] } });
+  const gapOf = (got) => ({ topic: got[0], from: got[1], publisher: got[2], count: got[3], reason: got[5] });
+
+  // A subscription waits in a microtask, whose stack has no line of the script.
+  const noStack = { stack: "" };
+
   class P2PSubscription {
     #number;
     #signal;
@@ -564,6 +574,7 @@
     #abort;
     #closed = false;
     #last = Promise.resolve(); // calls of next take turns
+    #waiting = 0; // the number of those calls
 
     constructor(by, number, signal, onGap) {
       if (by !== key) throw new TypeError("P2PSubscription: await p2p.subscribe(pattern) makes one");
@@ -576,21 +587,26 @@
     }
 
     next() {
-      const result = this.#last.then(() => this.#next());
-      this.#last = result.then(undefined, () => this.close());
+      const got = this.#waiting === 0 ? host.messageNow(this.#number) : undefined;
+      if (isMessage(got)) return Promise.resolve(messageStep(got));
+      this.#waiting++;
+      const result = this.#last.then(() => this.#next(got));
+      this.#last = result.then(
+        () => this.#waiting--,
+        () => this.close(),
+      );
       return result;
     }
 
-    async #next() {
-      while (!this.#closed) {
-        const got = await async((call) => host.nextMessage(call, this.#number));
+    // got is a gap that next has read, or undefined.
+    async #next(got) {
+      for (; !this.#closed; got = undefined) {
+        got ??= await async((call) => host.nextMessage(call, this.#number), false, noStack);
         this.#signal?.throwIfAborted();
         if (got === undefined || this.#closed) break;
-        const [topic, from, publisher, number, value, reason] = got; // see nextMessage in topics.go
-        if (reason === undefined) return { done: false, value: { topic, from, publisher, seq: number, data: value } };
-        const gap = { topic, from, publisher, count: number, reason };
-        if (this.#onGap === undefined) throw Object.assign(value, { gap });
-        await this.#onGap.call(undefined, gap);
+        if (isMessage(got)) return messageStep(got);
+        if (this.#onGap === undefined) throw Object.assign(got[4], { gap: gapOf(got) });
+        await this.#onGap.call(undefined, gapOf(got));
       }
       return this.return();
     }

@@ -1,13 +1,10 @@
 package script
 
-import (
-	"kith/internal/nowait"
-	"kith/script/internal/js"
-)
+import "kith/script/internal/js"
 
 // A message that need not wait is sent by the VM's goroutine, without a promise, a stack trace and a turn of its own.
 // That takes a loop of awaited sends from about 120 µs of CPU time for each, at both ends together, to under 20.
-// These functions leave everything else, including all errors, to send and sendService.
+// These functions leave everything else, including all errors, to send, sendService and publish.
 
 // The results for native.js.
 const (
@@ -21,7 +18,7 @@ func (v *vm) sendNow(a args) (js.Value, error) {
 	if err != nil || !c.outbox.isIdle() {
 		return v.engine.Int(notSent), nil
 	}
-	return v.engine.Int(v.trySend(c.instance, c.peer, c.port, a.at(1))), nil
+	return v.engine.Int(v.trySend(c.instance, c.peer, c.port.TrySend, a.at(1))), nil
 }
 
 func (v *vm) sendServiceNow(a args) (js.Value, error) {
@@ -30,12 +27,22 @@ func (v *vm) sendServiceNow(a args) (js.Value, error) {
 	if err != nil || !in.outboxOf(serviceOp{name, "send"}).isIdle() {
 		return v.engine.Int(notSent), nil
 	}
-	return v.engine.Int(v.trySend(in, "@"+name, in.node.Service(name), a.at(2))), nil
+	return v.engine.Int(v.trySend(in, "@"+name, in.node.Service(name).TrySend, a.at(2))), nil
 }
 
-func (v *vm) trySend(in *instance, peer string, to nowait.Sender, payload js.Value) int {
+func (v *vm) publishNow(a args) (js.Value, error) {
+	in, err := v.instance(a, 0)
+	name, ok := a.at(1).Unicode()
+	if err != nil || !ok || !in.published.isIdle() {
+		return v.engine.Int(notSent), nil
+	}
+	try := func(data []byte) bool { return in.node.Topics().TryPublish(name, data) }
+	return v.engine.Int(v.trySend(in, "", try, a.at(2))), nil
+}
+
+func (v *vm) trySend(in *instance, peer string, try func(data []byte) bool, payload js.Value) int {
 	data, ok := bytesOf(payload)
-	if !ok || !nowait.Send(to, data) {
+	if !ok || !try(data) {
 		return notSent
 	}
 	in.backlog.current(peer) // close has to wait for the arrival

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"kith/node"
 	"kith/script/internal/js"
 	"kith/topic"
 )
@@ -71,6 +72,18 @@ func (v *vm) flushTopics(a args) (js.Value, error) {
 type subscription struct {
 	endpointBase
 	messages *topic.Subscription
+
+	// The latest publisher, whose text is expensive to compute. Only the VM's goroutine uses these fields.
+	from     node.Ref
+	fromText string
+}
+
+func (s *subscription) textOf(from node.Ref) string {
+	if s.fromText == "" || s.from != from {
+		s.from = from
+		s.fromText = from.String()
+	}
+	return s.fromText
 }
 
 func (s *subscription) release() { _ = s.messages.Close() } // never fails
@@ -115,12 +128,31 @@ func (v *vm) nextMessage(a args) (js.Value, error) {
 	})
 }
 
+// messageNow returns a message or a gap that has arrived, as nextMessage does, but without a goroutine and a turn
+// of its own. Otherwise it returns undefined. A reader does not yield to each waiting task, as a sender does,
+// because it would then fall behind a publisher in its own VM.
+func (v *vm) messageNow(a args) (js.Value, error) {
+	s, ok := v.endpoint(a, 0).(*subscription)
+	if !ok || v.host.TurnIsLong() {
+		return js.Value{}, nil
+	}
+	m, ok, err := s.messages.TryNext()
+	if !ok || errors.Is(err, topic.ErrClosed) { // nextMessage reports the reason
+		return js.Value{}, nil
+	}
+	out, err := s.describe(&m, err)
+	if err != nil {
+		return js.Value{}, err
+	}
+	return out(v.engine), nil
+}
+
 func (s *subscription) describe(m *topic.Message, err error) (result, error) {
 	gap, isGap := errors.AsType[*topic.GapError](err)
 	switch {
 	case err == nil:
 		return func(e *js.VM) js.Value {
-			return e.Array(e.String(m.Topic), e.String(m.From.String()), e.String(m.Publisher), e.Number(float64(m.Seq)), e.Bytes(m.Data))
+			return e.Array(e.String(m.Topic), e.String(s.textOf(m.From)), e.String(m.Publisher), e.Number(float64(m.Seq)), e.Bytes(m.Data))
 		}, nil
 	case isGap:
 		return func(e *js.VM) js.Value {

@@ -27,6 +27,23 @@ func (h *Hub) Publish(ctx context.Context, topic string, data []byte) error {
 	return nil
 }
 
+// TryPublish is like Publish, but never waits, and reports whether the message is in the log. It is for
+// goroutines that must not block, such as an event loop. If Publish would wait or fail, it publishes nothing
+// and returns false. Pass the message to Publish then, which calls Validate again.
+func (h *Hub) TryPublish(topic string, data []byte) bool {
+	if h.start() != nil || h.checkOwn(topic, data) != nil {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := h.now()
+	if h.closing || h.m.makeRoom(topic, now) > now {
+		return false
+	}
+	s, err := h.m.ownStream(topic, now)
+	return err == nil && h.m.publish(s, data, now) == 0
+}
+
 func (h *Hub) checkOwn(topic string, data []byte) error {
 	msg := Message{Topic: topic, Data: data}
 	if h.validate != nil { // otherwise ownStream checks the name, once for each stream

@@ -120,16 +120,27 @@ func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Message, error] {
 	}
 }
 
+// TryNext returns what Messages would yield next: a message, a *GapError or ErrClosed. It never waits,
+// and ok is false if there is none of these yet.
+func (s *Subscription) TryNext() (msg Message, ok bool, err error) {
+	for !s.sub.isClosed() {
+		d, more := s.read()
+		if !d.isEmpty() {
+			msg, err = d.cut()
+			s.putBack(&d)
+			return msg, true, err
+		}
+		if !more {
+			return Message{}, false, nil
+		}
+	}
+	return Message{}, true, ErrClosed
+}
+
 // next returns a delivery, or an empty one when it is worth trying again.
 func (s *Subscription) next(ctx context.Context) delivery {
-	h := s.hub
-	h.learnSelf()
-	h.mu.Lock()
-	d, more := h.m.read(s.sub, h.now())
-	h.mu.Unlock()
-	if more {
-		s.sub.wake.fire() // for another goroutine that reads
-	} else if d.isEmpty() {
+	d, more := s.read()
+	if !more && d.isEmpty() {
 		select {
 		case <-s.sub.wake:
 		case <-s.sub.closed:
@@ -137,6 +148,19 @@ func (s *Subscription) next(ctx context.Context) delivery {
 		}
 	}
 	return d
+}
+
+// read is machine.read with the lock.
+func (s *Subscription) read() (d delivery, more bool) {
+	h := s.hub
+	h.learnSelf()
+	h.mu.Lock()
+	d, more = h.m.read(s.sub, h.now())
+	h.mu.Unlock()
+	if more {
+		s.sub.wake.fire() // for another goroutine that reads
+	}
+	return d, more
 }
 
 func (s *Subscription) putBack(d *delivery) {

@@ -45,7 +45,6 @@ var layers = map[string]int{
 	"kith/internal/manual":         0,
 	"kith/internal/netlab":         0,
 	"kith/internal/operr":          0,
-	"kith/internal/nowait":         0,
 	"kith/internal/optional":       0,
 	"kith/internal/parts":          0,
 	"kith/internal/pkcs8":          0,

@@ -8,7 +8,6 @@ import (
 
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
-	"kith/internal/nowait"
 )
 
 // A Remote is a port of a node, or a service, that a program has connected to.
@@ -19,10 +18,11 @@ type Remote struct {
 	Close   func()
 }
 
-// A Sender is a *port.Client or a *cluster.Service.
+// A Sender is a *port.Client, a *cluster.Service or a topic.
 type Sender interface {
 	RequestIndex(ctx context.Context, index uint32, data []byte) ([]byte, error)
 	Send(ctx context.Context, data []byte) error
+	TrySend(data []byte) bool
 }
 
 // Connected is the result of connect. Of a service, only Name is set.
@@ -40,8 +40,7 @@ const requestTimeout = 10 * time.Second
 // A remote is a Remote with the calls that use it.
 type remote struct {
 	*Remote
-	isPort bool           // true for a port or a service, and false for a topic
-	calls  sync.WaitGroup // those in progress; operations.beginCall adds to it
+	calls sync.WaitGroup // those in progress; operations.beginCall adds to it
 
 	mu      sync.Mutex // protects the fields below
 	queue   []outgoing // in the order in which they are sent
@@ -69,7 +68,7 @@ func (c *programConn) connect(id uint32, r *connectArgs) error {
 			return nil, err
 		}
 		defer opened.Close()
-		if remote := (&remote{Remote: opened, isPort: true}); c.operations.setRemote(id, op, remote) {
+		if remote := (&remote{Remote: opened}); c.operations.setRemote(id, op, remote) {
 			c.answerJSON(id, opened.Info, nil)
 			<-ctx.Done()
 			remote.calls.Wait()
@@ -129,7 +128,7 @@ func (r *remote) sendNow(data []byte) bool {
 	r.mu.Lock()
 	idle := !r.sending
 	r.mu.Unlock()
-	return idle && r.isPort && nowait.Send(r.Sender, data)
+	return idle && r.TrySend(data)
 }
 
 // push queues a message. It returns true if the caller has to start sendQueue.

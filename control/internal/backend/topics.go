@@ -77,6 +77,8 @@ func (p publisher) Send(ctx context.Context, data []byte) error {
 	return p.hub.Publish(ctx, p.topic, data)
 }
 
+func (p publisher) TrySend(data []byte) bool { return p.hub.TryPublish(p.topic, data) }
+
 func (publisher) RequestIndex(context.Context, uint32, []byte) ([]byte, error) {
 	return nil, &port.ModeError{Mode: port.Send}
 }

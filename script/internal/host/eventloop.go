@@ -181,8 +181,11 @@ func (v *VM) nextInSeries(e *js.VM, end time.Time) bool {
 func (v *VM) ShouldYield() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.queue.Len() > 0 || time.Since(v.turnStart) > seriesTime
+	return v.queue.Len() > 0 || v.TurnIsLong()
 }
+
+// TurnIsLong is ShouldYield without regard to the tasks that wait.
+func (v *VM) TurnIsLong() bool { return time.Since(v.turnStart) > seriesTime }
 
 // endTurn requests a restart if the engine has run out of memory or did not stop.
 func (v *VM) endTurn(e *js.VM) {
