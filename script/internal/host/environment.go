@@ -12,8 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
+	"kith/script/internal/bytefunc"
 	"kith/script/internal/js"
 	"kith/script/internal/prelude"
 )
@@ -30,7 +30,7 @@ func (v *VM) environment(e *js.VM) (js.Value, error) {
 	funcs := map[string]hostFunc{
 		"print": v.print, "exit": v.processExit, "part": v.loadPart, "random": randomBytes, "signal": v.signalListener,
 		"startTimer": v.startTimer, "stopTimer": v.stopTimer, "refTimer": v.refTimer,
-		"bufferFrom": bufferFrom, "utf8Encode": utf8Encode, "utf8Decode": utf8Decode, "promise": promiseState,
+		"bufferFrom": bufferFrom, "promise": promiseState,
 		"crypto": v.crypto, "os": osInfo, "file": v.file, "fetch": v.fetch, "upload": v.upload,
 		"tty": v.tty, "columns": v.columns, "env": v.env, "argv": v.argv,
 		"now": func(e *js.VM, _ []js.Value) (js.Value, error) {
@@ -53,7 +53,7 @@ func (v *VM) environment(e *js.VM) (js.Value, error) {
 	versions := e.Object()
 	return host, errors.Join(
 		versions.Set("quickjs", e.String(js.Version)), versions.Set("node", e.String(nodeVersion)), host.Set("versions", versions),
-		host.Set("pid", e.Int(os.Getpid())),
+		host.Set("pid", e.Int(os.Getpid())), bytefunc.Install(e, host),
 		host.Set("platform", e.String(platform())), host.Set("arch", e.String(arch())),
 	)
 }
@@ -278,77 +278,4 @@ func bufferFrom(e *js.VM, args []js.Value) (js.Value, error) {
 		}
 		return others.Call(args...)
 	}), nil
-}
-
-func utf8Encode(e *js.VM, args []js.Value) (js.Value, error) {
-	return e.Bytes([]byte(arg(args, 0).String())), nil
-}
-
-func utf8Decode(e *js.VM, args []js.Value) (js.Value, error) {
-	data, ok := arg(args, 0).Bytes()
-	if !ok {
-		return js.Value{}, errors.New("host: decode: no bytes")
-	}
-	text, valid := decodeUTF8(data, arg(args, 2).Bool())
-	if !valid && arg(args, 1).Bool() {
-		return js.Value{}, throw(e, errors.New("host: decode: the bytes are not valid UTF-8"), "code", "EILSEQ")
-	}
-	return e.String(text), nil
-}
-
-const replacement = "\uFFFD"
-
-// decodeUTF8 decodes data as the WHATWG Encoding Standard requires: each maximal incomplete
-// sequence becomes one U+FFFD, and valid is then false. A byte order mark is removed unless
-// keepMark is set.
-func decodeUTF8(data []byte, keepMark bool) (text string, valid bool) {
-	if !keepMark && len(data) >= 3 && string(data[:3]) == "\uFEFF" {
-		data = data[3:]
-	}
-	if utf8.Valid(data) {
-		return string(data), true
-	}
-	var b strings.Builder
-	for len(data) > 0 {
-		r, n := utf8.DecodeRune(data)
-		if r == utf8.RuneError && n == 1 {
-			b.WriteString(replacement)
-			n = brokenLen(data)
-		} else {
-			b.Write(data[:n])
-		}
-		data = data[n:]
-	}
-	return b.String(), false
-}
-
-// brokenLen returns the length, at least 1, of the incomplete sequence at the start of data. Table
-// 3-7 of the Unicode Standard lists the valid second bytes.
-func brokenLen(data []byte) int {
-	low, high, size := byte(0x80), byte(0xBF), 0
-	switch c := data[0]; {
-	case c >= 0xC2 && c <= 0xDF:
-		size = 2
-	case c >= 0xE0 && c <= 0xEF:
-		size = 3
-	case c >= 0xF0 && c <= 0xF4:
-		size = 4
-	default:
-		return 1
-	}
-	switch data[0] {
-	case 0xE0:
-		low = 0xA0
-	case 0xED:
-		high = 0x9F
-	case 0xF0:
-		low = 0x90
-	case 0xF4:
-		high = 0x8F
-	}
-	n := 1
-	for ; n < min(size, len(data)) && data[n] >= low && data[n] <= high; n++ {
-		low, high = 0x80, 0xBF
-	}
-	return n
 }

@@ -6,8 +6,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"unicode/utf8"
+	"time"
 
+	"kith/internal/tier"
 	"kith/script/internal/js"
 )
 
@@ -40,40 +41,6 @@ func TestEnvironment(t *testing.T) {
 			t.Errorf("%s = %q, %v, want %q", test.script, got, err, test.want)
 		}
 	}
-}
-
-func TestDecodeUTF8(t *testing.T) { // examples of the Unicode Standard, table 3-8 and following
-	for _, test := range []struct {
-		in, want string
-		keep     bool
-	}{
-		{"\xC0\xAF\xE0\x80\xBF\xF0\x81\x82\x41", "\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFDA", false},
-		{"\xED\xA0\x80\xED\xBF\xBF\xED\xAF\x41", "\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFD\uFFFDA", false},
-		{"\xF4\x91\x92\x93\xFF\x41\x80\xBF\x42", "\uFFFD\uFFFD\uFFFD\uFFFD\uFFFDA\uFFFD\uFFFDB", false},
-		{"\xE1\x80\xE2\xF0\x91\x92\xF1\xBF\x41", "\uFFFD\uFFFD\uFFFD\uFFFDA", false},
-		{"\uFEFFx", "x", false},
-		{"\uFEFFx", "\uFEFFx", true},
-		{"", "", false},
-	} {
-		if got, _ := decodeUTF8([]byte(test.in), test.keep); got != test.want {
-			t.Errorf("decodeUTF8(%x, %v) = %q, want %q", test.in, test.keep, got, test.want)
-		}
-	}
-}
-
-// The result is valid text, and encodes to data if nothing was replaced.
-func FuzzDecodeUTF8(f *testing.F) {
-	f.Add([]byte("a\xE2\x82\xAC\xE2\x82"))
-	f.Add([]byte("\xF0\x90\x80\xEF\xBB\xBF"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		text, valid := decodeUTF8(data, true)
-		if !utf8.ValidString(text) || valid != utf8.Valid(data) || valid && text != string(data) {
-			t.Errorf("decodeUTF8(%x) = %q, %v", data, text, valid)
-		}
-		if n := strings.Count(text, replacement); !valid && (n == 0 || n > len(data)) {
-			t.Errorf("decodeUTF8(%x) = %q, with %d replacements", data, text, n)
-		}
-	})
 }
 
 func TestEmit(t *testing.T) {
@@ -163,6 +130,22 @@ func TestExit_EndlessListener(t *testing.T) {
 		}
 		if got := r.String(); !strings.HasPrefix(got, "Uncaught InternalError: ") || r.errors() != "" {
 			t.Errorf("%s: printed %q, uncaught %q, want the error of the listener", listener, got, r.errors())
+		}
+	}
+}
+
+// An array with a number for each byte, or a regular expression, would exceed this memory.
+func TestBuffer_LargeMessages(t *testing.T) {
+	tier.Slow(t)
+	v, _ := start(t, Config{Limits: Limits{Memory: 48 << 20, Turn: time.Hour}})
+	if _, err := eval(v, `const bytes = Buffer.alloc(4e6, "abcdefg "), target = Buffer.alloc(4e6)`); err != nil {
+		t.Fatal(err)
+	}
+	for _, encoding := range []string{"utf8", "latin1", "ascii", "utf16le", "hex", "base64", "base64url"} {
+		script := `{ const e = "` + encoding + `", text = bytes.toString(e);
+			[Buffer.from(text, e).equals(bytes), target.fill(0).write(text, e), bytes.lastIndexOf(target)] }`
+		if got, err := eval(v, script); got != "true,4000000,0" || err != nil {
+			t.Errorf("4 MB in %s: %q, %v", encoding, got, err)
 		}
 	}
 }

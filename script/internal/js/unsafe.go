@@ -16,6 +16,9 @@ func memory(address uintptr, n int) []byte {
 	return unsafe.Slice(ptr[byte](address), n)
 }
 
+// sharedString returns b without copying it. b must not change while the string is in use.
+func sharedString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
 // pointer returns the address of a Go function for the engine. f must be a declared function, not a
 // closure, because the garbage collector does not know about the engine's reference.
 func pointer[F any](f F) uintptr { return *(*uintptr)(unsafe.Pointer(&f)) }

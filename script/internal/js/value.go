@@ -1,6 +1,7 @@
 package js
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"strings"
@@ -48,6 +49,15 @@ func (vm *VM) String(s string) Value {
 		return Value{}
 	}
 	return vm.newValue(vm.newString(s))
+}
+
+// WTF8 returns a string. text must be valid UTF-8, except that surrogates may be encoded like characters.
+// It may be the result of View.
+func (vm *VM) WTF8(text []byte) Value {
+	if vm.unusable != nil {
+		return Value{}
+	}
+	return vm.newValue(vm.uncheckedString(sharedString(text)))
 }
 
 // Object returns a new empty object.
@@ -246,6 +256,18 @@ func (v Value) Unicode() (string, bool) {
 	return s, ok && utf8.ValidString(s)
 }
 
+// WTF8 returns a copy of a string in UTF-8, in which unpaired surrogates are encoded like characters.
+func (v Value) WTF8() (text []byte, err error) {
+	if v.Kind() != String {
+		return nil, errors.New("js: the value is no string")
+	}
+	w, vm := v.engineValue()
+	if !vm.withEncoded(w, func(b []byte) { text = bytes.Clone(b) }) {
+		return nil, vm.memoryError()
+	}
+	return text, nil
+}
+
 // String returns String(v), or "[object]" if that throws. Unpaired surrogates become U+FFFD.
 func (v Value) String() string {
 	w, vm := v.engineValue()
@@ -292,6 +314,13 @@ func (v Value) Bytes() ([]byte, bool) {
 func (v Value) AppendBytes(dst []byte) ([]byte, bool) {
 	b, ok := v.bytes()
 	return append(dst, b...), ok
+}
+
+// View is like Bytes, but returns the memory itself, or nil. Only a function of [VM.Func] may use it, until
+// it returns or runs a script.
+func (v Value) View() []byte {
+	b, _ := v.bytes()
+	return b
 }
 
 // bytes returns the engine's memory, which is valid until the engine is used again.
@@ -413,10 +442,14 @@ func (vm *VM) withCString(s string, f func(p uintptr, n lib.Tsize_t)) {
 }
 
 // newString creates an engine string, which the caller must free. Each invalid byte becomes U+FFFD.
-func (vm *VM) newString(s string) (v lib.TJSValue) {
+func (vm *VM) newString(s string) lib.TJSValue {
 	if !utf8.ValidString(s) {
 		s = string([]rune(s))
 	}
+	return vm.uncheckedString(s)
+}
+
+func (vm *VM) uncheckedString(s string) (v lib.TJSValue) {
 	vm.withCString(s, func(p uintptr, n lib.Tsize_t) { v = lib.XJS_NewStringLen(vm.tls, vm.ctx, p, n) })
 	return v
 }
@@ -432,17 +465,23 @@ func (vm *VM) goString(v lib.TJSValue) (string, bool) {
 }
 
 // encodedString is goString, but encodes unpaired surrogates like characters, which is not valid UTF-8.
-func (vm *VM) encodedString(v lib.TJSValue) (string, bool) {
+func (vm *VM) encodedString(v lib.TJSValue) (s string, ok bool) {
+	ok = vm.withEncoded(v, func(b []byte) { s = string(b) })
+	return s, ok
+}
+
+// withEncoded calls f with the text of encodedString, in the engine's memory.
+func (vm *VM) withEncoded(v lib.TJSValue, f func([]byte)) bool {
 	n := vm.tls.Alloc(16)
 	defer vm.tls.Free(16)
 	p := lib.XJS_ToCStringLen2(vm.tls, vm.ctx, n, v, 0)
 	if p == 0 {
 		vm.clearException()
-		return "", false
+		return false
 	}
-	s := string(memory(p, int(*ptr[lib.Tsize_t](n))))
+	f(memory(p, int(*ptr[lib.Tsize_t](n))))
 	lib.XJS_FreeCString(vm.tls, vm.ctx, p)
-	return s, true
+	return true
 }
 
 // replaceSurrogates replaces each encoded surrogate (three bytes) by U+FFFD.

@@ -20,8 +20,7 @@
 //	cwd() platform arch pid versions
 //	part(name)                 the function that Part(name) contains
 //	bufferFrom(prototype, from)  a faster function that does the same as from, which is Buffer.from
-//	utf8Encode(string)         a Uint8Array with its own buffer
-//	utf8Decode(bytes, fatal, ignoreBOM)  with fatal, invalid bytes throw an error with the code EILSEQ
+//	encode, decode and others  the loops over bytes; see package bytefunc
 //	tty(stream) columns(stream)
 //	crypto(operation, parameters, done, ...bytes)  see package webcrypto; the optional function done makes it return at once
 //	os()                       what the module os reports

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"kith/script/internal/bytefunc"
 	"kith/script/internal/js"
 	"kith/script/internal/prelude"
 )
@@ -62,6 +63,9 @@ func (w *environment) open() error {
 	}
 	host, err := test.Get("host")
 	if err != nil {
+		return err
+	}
+	if err := bytefunc.Install(w.vm, host); err != nil {
 		return err
 	}
 	api, err := core.Call(w.vm.Undefined(), host)

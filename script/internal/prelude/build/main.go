@@ -203,7 +203,7 @@ func licences(dir string, packages []string) ([]byte, error) {
 var builtinParts = regexp.MustCompile(`^(assert|buffer|console|dispose|dom|clone|encoding|events|inspect|path|perf|process|random|stream|types|string_decoder|timers|url|util|weburl)$`)
 
 // substitutes replace modules that the npm packages require, but that the engine provides or that
-// are too large for their purpose here.
+// are too large or too slow for their purpose here.
 var substitutes = map[string]string{
 	"primordials":                `module.exports = require("./primordials.js")`,
 	"object.assign/polyfill":     `module.exports = () => Object.assign`,
@@ -216,6 +216,7 @@ var substitutes = map[string]string{
 	"process/":                   `module.exports = process`,
 	"abort-controller":           `module.exports = { AbortController, AbortSignal }`,
 	"tr46":                       `module.exports = require("./idna.js")`,
+	"./urlencoded":               `module.exports = require("./percent.js")`,
 	"@exodus/bytes/encoding.js":  ``,
 	"@exodus/bytes/whatwg.js":    `module.exports = require("./percent.js")`,
 	"@exodus/bytes/utf8.js":      `module.exports = require("./percent.js")`,
@@ -232,6 +233,12 @@ var patches = []patch{
 	{"node-inspect-extracted/dist/inspect.js", `683(t){`, `,179(t,e,n){`, `683(t){t.exports=require("primordials")}`},
 	// The engine's stacks do not begin with the name and message of the error.
 	{"node-inspect-extracted/dist/inspect.js", `if("string"==typeof n)return n;`, "", `if("string"==typeof n)return core.stack(e,n);`},
+	// These functions loop over bytes, and the packages do not export them, so a part cannot replace them.
+	{"buffer/index.js", "function fromString (", "function fromArrayLike (", "function fromString (text, encoding) { return Buffer.from(text, encoding) }\n"},
+	{"buffer/index.js", "for (let i = 0; i < length; i += 1) {\n    buf[i] = array[i] & 255\n  }", "", "buf.set(array)"},
+	{"util/comparisons.js", "function compare(a, b) {", "var ONLY_ENUMERABLE", "var compare = host.compare;\n"},
+	{"util/comparisons.js", "Object.keys(value).filter(", "", "Object.keys(value).slice(ArrayBuffer.isView(value) ? value.length : 0).filter("},
+	{"node-inspect-extracted/dist/inspect.js", `function(t,e=2){const n=a(t),`, "", `function(t,e=2){const n=core.descriptors(t),`},
 }
 
 func resolvePackages(b api.PluginBuild) {

@@ -30,32 +30,31 @@ isStringObject,isBooleanObject=_require$types.isBooleanObject,isBigIntObject=_re
 isSymbolObject=_require$types.isSymbolObject,isFloat32Array=_require$types.isFloat32Array,isFloat64Array=_require$types.
 isFloat64Array;function isNonIndex(key){if(key.length===0||key.length>10)return!0;for(var i=0;i<key.
 length;i++){var code=key.charCodeAt(i);if(code<48||code>57)return!0}return key.length===10&&key>=Math.
-pow(2,32)}function getOwnNonIndexProperties(value){return Object.keys(value).filter(isNonIndex).concat(
-objectGetOwnPropertySymbols(value).filter(Object.prototype.propertyIsEnumerable.bind(value)))}function compare(a,b){
-if(a===b)return 0;for(var x=a.length,y=b.length,i=0,len=Math.min(x,y);i<len;++i)if(a[i]!==b[i]){x=a[i],
-y=b[i];break}return x<y?-1:y<x?1:0}var ONLY_ENUMERABLE=void 0,kStrict=!0,kLoose=!1,kNoIterator=0,kIsArray=1,
-kIsSet=2,kIsMap=3;function areSimilarRegExps(a,b){return regexFlagsSupported?a.source===b.source&&a.
-flags===b.flags:RegExp.prototype.toString.call(a)===RegExp.prototype.toString.call(b)}function areSimilarFloatArrays(a,b){
-if(a.byteLength!==b.byteLength)return!1;for(var offset=0;offset<a.byteLength;offset++)if(a[offset]!==
-b[offset])return!1;return!0}function areSimilarTypedArrays(a,b){return a.byteLength!==b.byteLength?!1:
-compare(new Uint8Array(a.buffer,a.byteOffset,a.byteLength),new Uint8Array(b.buffer,b.byteOffset,b.byteLength))===
-0}function areEqualArrayBuffers(buf1,buf2){return buf1.byteLength===buf2.byteLength&&compare(new Uint8Array(
-buf1),new Uint8Array(buf2))===0}function isEqualBoxedPrimitive(val1,val2){return isNumberObject(val1)?
-isNumberObject(val2)&&objectIs(Number.prototype.valueOf.call(val1),Number.prototype.valueOf.call(val2)):
-isStringObject(val1)?isStringObject(val2)&&String.prototype.valueOf.call(val1)===String.prototype.valueOf.
-call(val2):isBooleanObject(val1)?isBooleanObject(val2)&&Boolean.prototype.valueOf.call(val1)===Boolean.
-prototype.valueOf.call(val2):isBigIntObject(val1)?isBigIntObject(val2)&&BigInt.prototype.valueOf.call(
-val1)===BigInt.prototype.valueOf.call(val2):isSymbolObject(val2)&&Symbol.prototype.valueOf.call(val1)===
-Symbol.prototype.valueOf.call(val2)}function innerDeepEqual(val1,val2,strict,memos){if(val1===val2)return val1!==
-0?!0:strict?objectIs(val1,val2):!0;if(strict){if(_typeof(val1)!=="object")return typeof val1=="numbe\
-r"&&numberIsNaN(val1)&&numberIsNaN(val2);if(_typeof(val2)!=="object"||val1===null||val2===null||Object.
-getPrototypeOf(val1)!==Object.getPrototypeOf(val2))return!1}else{if(val1===null||_typeof(val1)!=="ob\
-ject")return val2===null||_typeof(val2)!=="object"?val1==val2:!1;if(val2===null||_typeof(val2)!=="ob\
-ject")return!1}var val1Tag=objectToString(val1),val2Tag=objectToString(val2);if(val1Tag!==val2Tag)return!1;
-if(Array.isArray(val1)){if(val1.length!==val2.length)return!1;var keys1=getOwnNonIndexProperties(val1,
-ONLY_ENUMERABLE),keys2=getOwnNonIndexProperties(val2,ONLY_ENUMERABLE);return keys1.length!==keys2.length?
-!1:keyCheck(val1,val2,strict,memos,kIsArray,keys1)}if(val1Tag==="[object Object]"&&(!isMap(val1)&&isMap(
-val2)||!isSet(val1)&&isSet(val2)))return!1;if(isDate(val1)){if(!isDate(val2)||Date.prototype.getTime.
+pow(2,32)}function getOwnNonIndexProperties(value){return Object.keys(value).slice(ArrayBuffer.isView(
+value)?value.length:0).filter(isNonIndex).concat(objectGetOwnPropertySymbols(value).filter(Object.prototype.
+propertyIsEnumerable.bind(value)))}var compare=host.compare,ONLY_ENUMERABLE=void 0,kStrict=!0,kLoose=!1,
+kNoIterator=0,kIsArray=1,kIsSet=2,kIsMap=3;function areSimilarRegExps(a,b){return regexFlagsSupported?
+a.source===b.source&&a.flags===b.flags:RegExp.prototype.toString.call(a)===RegExp.prototype.toString.
+call(b)}function areSimilarFloatArrays(a,b){if(a.byteLength!==b.byteLength)return!1;for(var offset=0;offset<
+a.byteLength;offset++)if(a[offset]!==b[offset])return!1;return!0}function areSimilarTypedArrays(a,b){
+return a.byteLength!==b.byteLength?!1:compare(new Uint8Array(a.buffer,a.byteOffset,a.byteLength),new Uint8Array(
+b.buffer,b.byteOffset,b.byteLength))===0}function areEqualArrayBuffers(buf1,buf2){return buf1.byteLength===
+buf2.byteLength&&compare(new Uint8Array(buf1),new Uint8Array(buf2))===0}function isEqualBoxedPrimitive(val1,val2){
+return isNumberObject(val1)?isNumberObject(val2)&&objectIs(Number.prototype.valueOf.call(val1),Number.
+prototype.valueOf.call(val2)):isStringObject(val1)?isStringObject(val2)&&String.prototype.valueOf.call(
+val1)===String.prototype.valueOf.call(val2):isBooleanObject(val1)?isBooleanObject(val2)&&Boolean.prototype.
+valueOf.call(val1)===Boolean.prototype.valueOf.call(val2):isBigIntObject(val1)?isBigIntObject(val2)&&
+BigInt.prototype.valueOf.call(val1)===BigInt.prototype.valueOf.call(val2):isSymbolObject(val2)&&Symbol.
+prototype.valueOf.call(val1)===Symbol.prototype.valueOf.call(val2)}function innerDeepEqual(val1,val2,strict,memos){
+if(val1===val2)return val1!==0?!0:strict?objectIs(val1,val2):!0;if(strict){if(_typeof(val1)!=="objec\
+t")return typeof val1=="number"&&numberIsNaN(val1)&&numberIsNaN(val2);if(_typeof(val2)!=="object"||val1===
+null||val2===null||Object.getPrototypeOf(val1)!==Object.getPrototypeOf(val2))return!1}else{if(val1===
+null||_typeof(val1)!=="object")return val2===null||_typeof(val2)!=="object"?val1==val2:!1;if(val2===
+null||_typeof(val2)!=="object")return!1}var val1Tag=objectToString(val1),val2Tag=objectToString(val2);
+if(val1Tag!==val2Tag)return!1;if(Array.isArray(val1)){if(val1.length!==val2.length)return!1;var keys1=getOwnNonIndexProperties(
+val1,ONLY_ENUMERABLE),keys2=getOwnNonIndexProperties(val2,ONLY_ENUMERABLE);return keys1.length!==keys2.
+length?!1:keyCheck(val1,val2,strict,memos,kIsArray,keys1)}if(val1Tag==="[object Object]"&&(!isMap(val1)&&
+isMap(val2)||!isSet(val1)&&isSet(val2)))return!1;if(isDate(val1)){if(!isDate(val2)||Date.prototype.getTime.
 call(val1)!==Date.prototype.getTime.call(val2))return!1}else if(isRegExp(val1)){if(!isRegExp(val2)||
 !areSimilarRegExps(val1,val2))return!1}else if(isNativeError(val1)||val1 instanceof Error){if(val1.message!==
 val2.message||val1.name!==val2.name)return!1}else if(isArrayBufferView(val1)){if(!strict&&(isFloat32Array(

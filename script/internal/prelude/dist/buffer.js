@@ -70,45 +70,43 @@ size):fill!==void 0?typeof encoding=="string"?createBuffer(size).fill(fill,encod
 fill(fill):createBuffer(size)}Buffer3.alloc=function(size,fill,encoding){return alloc(size,fill,encoding)};
 function allocUnsafe(size){return assertSize(size),createBuffer(size<0?0:checked(size)|0)}Buffer3.allocUnsafe=
 function(size){return allocUnsafe(size)};Buffer3.allocUnsafeSlow=function(size){return allocUnsafe(size)};
-function fromString(string,encoding){if((typeof encoding!="string"||encoding==="")&&(encoding="utf8"),
-!Buffer3.isEncoding(encoding))throw new TypeError("Unknown encoding: "+encoding);let length=byteLength2(
-string,encoding)|0,buf=createBuffer(length),actual=buf.write(string,encoding);return actual!==length&&
-(buf=buf.slice(0,actual)),buf}function fromArrayLike(array){let length=array.length<0?0:checked(array.
-length)|0,buf=createBuffer(length);for(let i=0;i<length;i+=1)buf[i]=array[i]&255;return buf}function fromArrayView(arrayView){
-if(isInstance(arrayView,Uint8Array)){let copy2=new Uint8Array(arrayView);return fromArrayBuffer(copy2.
-buffer,copy2.byteOffset,copy2.byteLength)}return fromArrayLike(arrayView)}function fromArrayBuffer(array,byteOffset,length){
-if(byteOffset<0||array.byteLength<byteOffset)throw new RangeError('"offset" is outside of buffer bou\
-nds');if(array.byteLength<byteOffset+(length||0))throw new RangeError('"length" is outside of buffer\
- bounds');let buf;return byteOffset===void 0&&length===void 0?buf=new Uint8Array(array):length===void 0?
-buf=new Uint8Array(array,byteOffset):buf=new Uint8Array(array,byteOffset,length),Object.setPrototypeOf(
-buf,Buffer3.prototype),buf}function fromObject(obj){if(Buffer3.isBuffer(obj)){let len=checked(obj.length)|
-0,buf=createBuffer(len);return buf.length===0||obj.copy(buf,0,0,len),buf}if(obj.length!==void 0)return typeof obj.
-length!="number"||numberIsNaN(obj.length)?createBuffer(0):fromArrayLike(obj);if(obj.type==="Buffer"&&
-Array.isArray(obj.data))return fromArrayLike(obj.data)}function checked(length){if(length>=K_MAX_LENGTH)
-throw new RangeError("Attempt to allocate Buffer larger than maximum size: 0x"+K_MAX_LENGTH.toString(
-16)+" bytes");return length|0}function SlowBuffer(length){return+length!=length&&(length=0),Buffer3.
-alloc(+length)}Buffer3.isBuffer=function(b){return b!=null&&b._isBuffer===!0&&b!==Buffer3.prototype};
-Buffer3.compare=function(a,b){if(isInstance(a,Uint8Array)&&(a=Buffer3.from(a,a.offset,a.byteLength)),
-isInstance(b,Uint8Array)&&(b=Buffer3.from(b,b.offset,b.byteLength)),!Buffer3.isBuffer(a)||!Buffer3.isBuffer(
-b))throw new TypeError('The "buf1", "buf2" arguments must be one of type Buffer or Uint8Array');if(a===
-b)return 0;let x=a.length,y=b.length;for(let i=0,len=Math.min(x,y);i<len;++i)if(a[i]!==b[i]){x=a[i],
-y=b[i];break}return x<y?-1:y<x?1:0};Buffer3.isEncoding=function(encoding){switch(String(encoding).toLowerCase()){case"\
-hex":case"utf8":case"utf-8":case"ascii":case"latin1":case"binary":case"base64":case"ucs2":case"ucs-2":case"\
-utf16le":case"utf-16le":return!0;default:return!1}};Buffer3.concat=function(list,length){if(!Array.isArray(
-list))throw new TypeError('"list" argument must be an Array of Buffers');if(list.length===0)return Buffer3.
-alloc(0);let i;if(length===void 0)for(length=0,i=0;i<list.length;++i)length+=list[i].length;let buffer=Buffer3.
-allocUnsafe(length),pos=0;for(i=0;i<list.length;++i){let buf=list[i];if(isInstance(buf,Uint8Array))pos+
-buf.length>buffer.length?(Buffer3.isBuffer(buf)||(buf=Buffer3.from(buf)),buf.copy(buffer,pos)):Uint8Array.
-prototype.set.call(buffer,buf,pos);else if(Buffer3.isBuffer(buf))buf.copy(buffer,pos);else throw new TypeError(
-'"list" argument must be an Array of Buffers');pos+=buf.length}return buffer};function byteLength2(string,encoding){
-if(Buffer3.isBuffer(string))return string.length;if(ArrayBuffer.isView(string)||isInstance(string,ArrayBuffer))
-return string.byteLength;if(typeof string!="string")throw new TypeError('The "string" argument must \
-be one of type string, Buffer, or ArrayBuffer. Received type '+typeof string);let len=string.length,
-mustMatch=arguments.length>2&&arguments[2]===!0;if(!mustMatch&&len===0)return 0;let loweredCase=!1;for(;;)
-switch(encoding){case"ascii":case"latin1":case"binary":return len;case"utf8":case"utf-8":return utf8ToBytes(
-string).length;case"ucs2":case"ucs-2":case"utf16le":case"utf-16le":return len*2;case"hex":return len>>>
-1;case"base64":return base64ToBytes(string).length;default:if(loweredCase)return mustMatch?-1:utf8ToBytes(
-string).length;encoding=(""+encoding).toLowerCase(),loweredCase=!0}}Buffer3.byteLength=byteLength2;function slowToString(encoding,start,end){
+function fromString(text,encoding){return Buffer3.from(text,encoding)}function fromArrayLike(array){
+let length=array.length<0?0:checked(array.length)|0,buf=createBuffer(length);return buf.set(array),buf}
+function fromArrayView(arrayView){if(isInstance(arrayView,Uint8Array)){let copy2=new Uint8Array(arrayView);
+return fromArrayBuffer(copy2.buffer,copy2.byteOffset,copy2.byteLength)}return fromArrayLike(arrayView)}
+function fromArrayBuffer(array,byteOffset,length){if(byteOffset<0||array.byteLength<byteOffset)throw new RangeError(
+'"offset" is outside of buffer bounds');if(array.byteLength<byteOffset+(length||0))throw new RangeError(
+'"length" is outside of buffer bounds');let buf;return byteOffset===void 0&&length===void 0?buf=new Uint8Array(
+array):length===void 0?buf=new Uint8Array(array,byteOffset):buf=new Uint8Array(array,byteOffset,length),
+Object.setPrototypeOf(buf,Buffer3.prototype),buf}function fromObject(obj){if(Buffer3.isBuffer(obj)){
+let len=checked(obj.length)|0,buf=createBuffer(len);return buf.length===0||obj.copy(buf,0,0,len),buf}
+if(obj.length!==void 0)return typeof obj.length!="number"||numberIsNaN(obj.length)?createBuffer(0):fromArrayLike(
+obj);if(obj.type==="Buffer"&&Array.isArray(obj.data))return fromArrayLike(obj.data)}function checked(length){
+if(length>=K_MAX_LENGTH)throw new RangeError("Attempt to allocate Buffer larger than maximum size: 0\
+x"+K_MAX_LENGTH.toString(16)+" bytes");return length|0}function SlowBuffer(length){return+length!=length&&
+(length=0),Buffer3.alloc(+length)}Buffer3.isBuffer=function(b){return b!=null&&b._isBuffer===!0&&b!==
+Buffer3.prototype};Buffer3.compare=function(a,b){if(isInstance(a,Uint8Array)&&(a=Buffer3.from(a,a.offset,
+a.byteLength)),isInstance(b,Uint8Array)&&(b=Buffer3.from(b,b.offset,b.byteLength)),!Buffer3.isBuffer(
+a)||!Buffer3.isBuffer(b))throw new TypeError('The "buf1", "buf2" arguments must be one of type Buffe\
+r or Uint8Array');if(a===b)return 0;let x=a.length,y=b.length;for(let i=0,len=Math.min(x,y);i<len;++i)
+if(a[i]!==b[i]){x=a[i],y=b[i];break}return x<y?-1:y<x?1:0};Buffer3.isEncoding=function(encoding){switch(String(
+encoding).toLowerCase()){case"hex":case"utf8":case"utf-8":case"ascii":case"latin1":case"binary":case"\
+base64":case"ucs2":case"ucs-2":case"utf16le":case"utf-16le":return!0;default:return!1}};Buffer3.concat=
+function(list,length){if(!Array.isArray(list))throw new TypeError('"list" argument must be an Array \
+of Buffers');if(list.length===0)return Buffer3.alloc(0);let i;if(length===void 0)for(length=0,i=0;i<
+list.length;++i)length+=list[i].length;let buffer=Buffer3.allocUnsafe(length),pos=0;for(i=0;i<list.length;++i){
+let buf=list[i];if(isInstance(buf,Uint8Array))pos+buf.length>buffer.length?(Buffer3.isBuffer(buf)||(buf=
+Buffer3.from(buf)),buf.copy(buffer,pos)):Uint8Array.prototype.set.call(buffer,buf,pos);else if(Buffer3.
+isBuffer(buf))buf.copy(buffer,pos);else throw new TypeError('"list" argument must be an Array of Buf\
+fers');pos+=buf.length}return buffer};function byteLength2(string,encoding){if(Buffer3.isBuffer(string))
+return string.length;if(ArrayBuffer.isView(string)||isInstance(string,ArrayBuffer))return string.byteLength;
+if(typeof string!="string")throw new TypeError('The "string" argument must be one of type string, Bu\
+ffer, or ArrayBuffer. Received type '+typeof string);let len=string.length,mustMatch=arguments.length>
+2&&arguments[2]===!0;if(!mustMatch&&len===0)return 0;let loweredCase=!1;for(;;)switch(encoding){case"\
+ascii":case"latin1":case"binary":return len;case"utf8":case"utf-8":return utf8ToBytes(string).length;case"\
+ucs2":case"ucs-2":case"utf16le":case"utf-16le":return len*2;case"hex":return len>>>1;case"base64":return base64ToBytes(
+string).length;default:if(loweredCase)return mustMatch?-1:utf8ToBytes(string).length;encoding=(""+encoding).
+toLowerCase(),loweredCase=!0}}Buffer3.byteLength=byteLength2;function slowToString(encoding,start,end){
 let loweredCase=!1;if((start===void 0||start<0)&&(start=0),start>this.length||((end===void 0||end>this.
 length)&&(end=this.length),end<=0)||(end>>>=0,start>>>=0,end<=start))return"";for(encoding||(encoding=
 "utf8");;)switch(encoding){case"hex":return hexSlice(this,start,end);case"utf8":case"utf-8":return utf8Slice(
@@ -116,19 +114,19 @@ this,start,end);case"ascii":return asciiSlice(this,start,end);case"latin1":case"
 this,start,end);case"base64":return base64Slice(this,start,end);case"ucs2":case"ucs-2":case"utf16le":case"\
 utf-16le":return utf16leSlice(this,start,end);default:if(loweredCase)throw new TypeError("Unknown en\
 coding: "+encoding);encoding=(encoding+"").toLowerCase(),loweredCase=!0}}Buffer3.prototype._isBuffer=
-!0;function swap(b,n,m){let i=b[n];b[n]=b[m],b[m]=i}Buffer3.prototype.swap16=function(){let len=this.
+!0;function swap2(b,n,m){let i=b[n];b[n]=b[m],b[m]=i}Buffer3.prototype.swap16=function(){let len=this.
 length;if(len%2!==0)throw new RangeError("Buffer size must be a multiple of 16-bits");for(let i=0;i<
-len;i+=2)swap(this,i,i+1);return this};Buffer3.prototype.swap32=function(){let len=this.length;if(len%
-4!==0)throw new RangeError("Buffer size must be a multiple of 32-bits");for(let i=0;i<len;i+=4)swap(
-this,i,i+3),swap(this,i+1,i+2);return this};Buffer3.prototype.swap64=function(){let len=this.length;
+len;i+=2)swap2(this,i,i+1);return this};Buffer3.prototype.swap32=function(){let len=this.length;if(len%
+4!==0)throw new RangeError("Buffer size must be a multiple of 32-bits");for(let i=0;i<len;i+=4)swap2(
+this,i,i+3),swap2(this,i+1,i+2);return this};Buffer3.prototype.swap64=function(){let len=this.length;
 if(len%8!==0)throw new RangeError("Buffer size must be a multiple of 64-bits");for(let i=0;i<len;i+=
-8)swap(this,i,i+7),swap(this,i+1,i+6),swap(this,i+2,i+5),swap(this,i+3,i+4);return this};Buffer3.prototype.
-toString=function(){let length=this.length;return length===0?"":arguments.length===0?utf8Slice(this,
-0,length):slowToString.apply(this,arguments)};Buffer3.prototype.toLocaleString=Buffer3.prototype.toString;
-Buffer3.prototype.equals=function(b){if(!Buffer3.isBuffer(b))throw new TypeError("Argument must be a\
- Buffer");return this===b?!0:Buffer3.compare(this,b)===0};Buffer3.prototype.inspect=function(){let str="",
-max=exports2.INSPECT_MAX_BYTES;return str=this.toString("hex",0,max).replace(/(.{2})/g,"$1 ").trim(),
-this.length>max&&(str+=" ... "),"<Buffer "+str+">"};customInspectSymbol&&(Buffer3.prototype[customInspectSymbol]=
+8)swap2(this,i,i+7),swap2(this,i+1,i+6),swap2(this,i+2,i+5),swap2(this,i+3,i+4);return this};Buffer3.
+prototype.toString=function(){let length=this.length;return length===0?"":arguments.length===0?utf8Slice(
+this,0,length):slowToString.apply(this,arguments)};Buffer3.prototype.toLocaleString=Buffer3.prototype.
+toString;Buffer3.prototype.equals=function(b){if(!Buffer3.isBuffer(b))throw new TypeError("Argument \
+must be a Buffer");return this===b?!0:Buffer3.compare(this,b)===0};Buffer3.prototype.inspect=function(){
+let str="",max=exports2.INSPECT_MAX_BYTES;return str=this.toString("hex",0,max).replace(/(.{2})/g,"$\
+1 ").trim(),this.length>max&&(str+=" ... "),"<Buffer "+str+">"};customInspectSymbol&&(Buffer3.prototype[customInspectSymbol]=
 Buffer3.prototype.inspect);Buffer3.prototype.compare=function(target,start,end,thisStart,thisEnd){if(isInstance(
 target,Uint8Array)&&(target=Buffer3.from(target,target.offset,target.byteLength)),!Buffer3.isBuffer(
 target))throw new TypeError('The "target" argument must be one of type Buffer or Uint8Array. Receive\
@@ -351,18 +349,18 @@ this,"code",{configurable:!0,enumerable:!0,value,writable:!0})}toString(){return
 ]: ${this.message}`}}}E("ERR_BUFFER_OUT_OF_BOUNDS",function(name){return name?`${name} is outside of\
  buffer bounds`:"Attempt to access memory outside buffer bounds"},RangeError);E("ERR_INVALID_ARG_TYP\
 E",function(name,actual){return`The "${name}" argument must be of type number. Received type ${typeof actual}`},
-TypeError);E("ERR_OUT_OF_RANGE",function(str,range,input){let msg=`The value of "${str}" is out of r\
-ange.`,received=input;return Number.isInteger(input)&&Math.abs(input)>2**32?received=addNumericalSeparator(
+TypeError);E("ERR_OUT_OF_RANGE",function(str,range2,input){let msg=`The value of "${str}" is out of \
+range.`,received=input;return Number.isInteger(input)&&Math.abs(input)>2**32?received=addNumericalSeparator(
 String(input)):typeof input=="bigint"&&(received=String(input),(input>BigInt(2)**BigInt(32)||input<-(BigInt(
-2)**BigInt(32)))&&(received=addNumericalSeparator(received)),received+="n"),msg+=` It must be ${range}\
+2)**BigInt(32)))&&(received=addNumericalSeparator(received)),received+="n"),msg+=` It must be ${range2}\
 . Received ${received}`,msg},RangeError);function addNumericalSeparator(val){let res="",i=val.length,
 start=val[0]==="-"?1:0;for(;i>=start+4;i-=3)res=`_${val.slice(i-3,i)}${res}`;return`${val.slice(0,i)}${res}`}
 function checkBounds(buf,offset,byteLength3){validateNumber(offset,"offset"),(buf[offset]===void 0||
 buf[offset+byteLength3]===void 0)&&boundsError(offset,buf.length-(byteLength3+1))}function checkIntBI(value,min,max,buf,offset,byteLength3){
-if(value>max||value<min){let n=typeof min=="bigint"?"n":"",range;throw byteLength3>3?min===0||min===
-BigInt(0)?range=`>= 0${n} and < 2${n} ** ${(byteLength3+1)*8}${n}`:range=`>= -(2${n} ** ${(byteLength3+
-1)*8-1}${n}) and < 2 ** ${(byteLength3+1)*8-1}${n}`:range=`>= ${min}${n} and <= ${max}${n}`,new errors.
-ERR_OUT_OF_RANGE("value",range,value)}checkBounds(buf,offset,byteLength3)}function validateNumber(value,name){
+if(value>max||value<min){let n=typeof min=="bigint"?"n":"",range2;throw byteLength3>3?min===0||min===
+BigInt(0)?range2=`>= 0${n} and < 2${n} ** ${(byteLength3+1)*8}${n}`:range2=`>= -(2${n} ** ${(byteLength3+
+1)*8-1}${n}) and < 2 ** ${(byteLength3+1)*8-1}${n}`:range2=`>= ${min}${n} and <= ${max}${n}`,new errors.
+ERR_OUT_OF_RANGE("value",range2,value)}checkBounds(buf,offset,byteLength3)}function validateNumber(value,name){
 if(typeof value!="number")throw new errors.ERR_INVALID_ARG_TYPE(name,"number",value)}function boundsError(value,length,type){
 throw Math.floor(value)!==value?(validateNumber(value,type),new errors.ERR_OUT_OF_RANGE(type||"offse\
 t","an integer",value)):length<0?new errors.ERR_BUFFER_OUT_OF_BOUNDS:new errors.ERR_OUT_OF_RANGE(type||
@@ -388,41 +386,70 @@ type||obj!=null&&obj.constructor!=null&&obj.constructor.name!=null&&obj.construc
 function numberIsNaN(obj){return obj!==obj}var hexSliceLookupTable=(function(){let alphabet="0123456\
 789abcdef",table=new Array(256);for(let i=0;i<16;++i){let i16=i*16;for(let j=0;j<16;++j)table[i16+j]=
 alphabet[i]+alphabet[j]}return table})();function defineBigIntMethod(fn){return typeof BigInt>"u"?BufferBigIntNotDefined:
-fn}function BufferBigIntNotDefined(){throw new Error("BigInt not supported")}}});var base=require_buffer(),{Buffer:Buffer2}=base,{byteLength,from,isEncoding}=core.named({Buffer:Buffer2}).
-Buffer,{copy,equals,includes,indexOf,lastIndexOf,toString,write}=Buffer2.prototype,put=(target,methods)=>{
-for(let name of Reflect.ownKeys(methods))Object.defineProperty(target,name,{value:methods[name],writable:!0,
-configurable:!0})},own=bytes=>Object.setPrototypeOf(bytes,Buffer2.prototype),asBuffer=v=>v instanceof
-Uint8Array&&!Buffer2.isBuffer(v)?Buffer2.from(v.buffer,v.byteOffset,v.byteLength):v;function kind(encoding){
-if(encoding==null||encoding==="")return"utf8";let name=String(encoding).toLowerCase();return name===
-"utf-8"?"utf8":name}function fromBase64(text){return text=text.replace(/-/g,"+").replace(/_/g,"/").replace(
-/[^A-Za-z0-9+/]/g,""),text.length%4===1&&(text=text.slice(0,-1)),own(Uint8Array.fromBase64(text))}function fromHex(text){
-return own(Uint8Array.fromHex(/^(?:[0-9a-f]{2})*/i.exec(text)[0]))}function fromText(text,encoding){
-switch(kind(encoding)){case"utf8":return own(host.utf8Encode(text));case"hex":return fromHex(text);case"\
-base64":case"base64url":return fromBase64(text)}return from(text,encoding)}put(Buffer2,{poolSize:0,from:host.
-bufferFrom(Buffer2.prototype,(value,encodingOrOffset,length)=>typeof value=="string"?fromText(value,
-encodingOrOffset):ArrayBuffer.isView(value)?own(new Uint8Array(value)):from(value,encodingOrOffset,length)),
-isEncoding:encoding=>typeof encoding=="string"&&(encoding.toLowerCase()==="base64url"||isEncoding(encoding)),
-byteLength(value,encoding){return typeof value!="string"?byteLength(value,encoding):kind(encoding)===
-"utf8"?host.utf8Encode(value).length:kind(encoding)==="base64url"?byteLength(value,"base64"):byteLength(
-value,encoding)},copyBytesFrom(view,offset=0,length=view.length-offset){let part=view.slice(offset,offset+
+fn}function BufferBigIntNotDefined(){throw new Error("BigInt not supported")}}});var base=require_buffer(),{Buffer:Buffer2}=base,{byteLength,from}=core.named({Buffer:Buffer2}).Buffer,
+{copy}=Buffer2.prototype,put=(target,methods)=>{for(let name of Reflect.ownKeys(methods))Object.defineProperty(
+target,name,{value:methods[name],writable:!0,configurable:!0})},own=bytes=>Object.setPrototypeOf(bytes,
+Buffer2.prototype),asBuffer=v=>v instanceof Uint8Array&&!Buffer2.isBuffer(v)?Buffer2.from(v.buffer,v.
+byteOffset,v.byteLength):v,encodings=new Map([...["utf8","utf16le","latin1","ascii","hex","base64","\
+base64url"].map(name=>[name,name]),["utf-8","utf8"],["utf-16le","utf16le"],["ucs2","utf16le"],["ucs-\
+2","utf16le"],["binary","latin1"]]),nameOf=encoding=>encoding?encodings.get(encoding)??encodings.get(
+String(encoding).toLowerCase()):"utf8";function known(encoding){let name=nameOf(encoding);if(name===
+void 0)throw core.fail(TypeError,"ERR_UNKNOWN_ENCODING",`Unknown encoding: ${encoding}`);return name}
+var wrongType=(name,want)=>core.fail(TypeError,"ERR_INVALID_ARG_TYPE",`The "${name}" argument must b\
+e ${want}`);function checkBytes(value,name){if(value instanceof Uint8Array)return value;throw wrongType(
+name,"a Buffer or a Uint8Array")}function checkBinary(value){if(ArrayBuffer.isView(value)||value instanceof
+ArrayBuffer||value instanceof SharedArrayBuffer)return value;throw wrongType("input","an ArrayBuffer\
+ or a view of one")}var clamp=(bytes,at)=>at>bytes.length?bytes.length:at>0?at|0:0;function range(bytes,start=0,end=bytes.
+length){return start===0&&end===bytes.length?bytes:(start=clamp(bytes,start),new Uint8Array(bytes.buffer,
+bytes.byteOffset+start,Math.max(clamp(bytes,end)-start,0)))}var outside=bytes=>core.fail(RangeError,
+"ERR_OUT_OF_RANGE",`The position is outside of the ${bytes.length} bytes of the buffer`);function checkedRange(bytes,start,end){
+if(start<0||end>bytes.length)throw outside(bytes);return range(bytes,start,end)}function textLength(text,encoding){
+switch(nameOf(encoding)){case"latin1":case"ascii":return text.length;case"utf16le":return 2*text.length;case"\
+hex":return text.length>>>1;case"base64":case"base64url":return Math.floor((text.length-text.endsWith(
+"=")-text.endsWith("=="))*.75)}return host.encode(text,"utf8").length}function search(bytes,value,start,encoding,forward){
+if(typeof start=="string")return search(bytes,value,void 0,start,forward);if(start=Math.trunc(start),
+Number.isNaN(start)&&(start=forward?0:bytes.length),start<0&&(start+=bytes.length),typeof value=="nu\
+mber")return find(bytes,value&255,start,forward);if(typeof value=="string"&&(value=host.encode(value,
+known(encoding))),!(value instanceof Uint8Array))throw wrongType("value","a number, a string, a Buff\
+er or a Uint8Array");return value.length===0?clamp(bytes,start):(nameOf(encoding)==="utf16le"?findUnits:
+find)(bytes,value,start,forward)}function find(bytes,part,start,forward){return forward?host.indexOf(
+bytes,part,clamp(bytes,start)):host.lastIndexOf(bytes,part,clamp(bytes,start+(part.length??1)))}function findUnits(bytes,part,start,forward){
+if(part.length<2||forward&&start+part.length>bytes.length)return-1;part=range(part,0,part.length&-2);
+let at=find(bytes,part,2*Math.floor(start/2),forward);for(;at%2===1;)at=find(bytes,part,forward?at+1:
+at-1,forward);return at}function repeat(target,pattern){if(target.length!==0){if(pattern.length===0)
+throw core.fail(TypeError,"ERR_INVALID_ARG_VALUE",'The "value" argument has no bytes');target.set(range(
+pattern,0,target.length));for(let filled=pattern.length;filled<target.length;filled*=2)target.copyWithin(
+filled,0,filled)}}function swap(bytes,size){if(bytes.length%size!==0)throw core.fail(RangeError,"ERR\
+_INVALID_BUFFER_SIZE",`Buffer size must be a multiple of ${8*size}-bits`);return host.swap(bytes,size),
+bytes}put(Buffer2,{poolSize:0,from:host.bufferFrom(Buffer2.prototype,(value,encodingOrOffset,length)=>typeof value==
+"string"?own(host.encode(value,typeof encodingOrOffset=="string"?known(encodingOrOffset):"utf8")):ArrayBuffer.
+isView(value)?own(new Uint8Array(value)):from(value,encodingOrOffset,length)),isEncoding:encoding=>typeof encoding==
+"string"&&encodings.has(encoding.toLowerCase()),byteLength:(value,encoding)=>typeof value=="string"?
+textLength(value,encoding):byteLength(value),compare:(a,b)=>host.compare(checkBytes(a,"buf1"),checkBytes(
+b,"buf2")),copyBytesFrom(view,offset=0,length=view.length-offset){let part=view.slice(offset,offset+
 length);return Buffer2.from(part.buffer,part.byteOffset,part.byteLength)}});put(Buffer2.prototype,{copy(target,...rest){
-return copy.call(this,asBuffer(target),...rest)},equals(other){return equals.call(this,asBuffer(other))},
-includes(value,...rest){return includes.call(this,asBuffer(value),...rest)},indexOf(value,from2,encoding){
-return value===""?from2===void 0?0:Math.min(from2<0?Math.max(this.length+from2,0):from2,this.length):
-indexOf.call(this,asBuffer(value),from2,encoding)},lastIndexOf(value,...rest){return lastIndexOf.call(
-this,asBuffer(value),...rest)},toString(encoding,start=0,end=this.length){let name=kind(encoding),part=start===
-0&&end>=this.length?this:this.subarray(Math.max(0,start|0),Math.max(0,end));switch(name){case"utf8":
-return host.utf8Decode(part,!1,!0);case"hex":return part.toHex();case"base64":return part.toBase64();case"\
-base64url":return part.toBase64({alphabet:"base64url",omitPadding:!0})}return toString.call(this,encoding,
-start,end)},write(text,offset,length,encoding){let name=[offset,length,encoding].find(v=>typeof v=="\
-string");if(kind(name)!=="base64url")return write.call(this,text,offset,length,encoding);let numbers=[
-offset,length].filter(v=>typeof v=="number");return write.call(this,fromBase64(text).toString("latin\
-1"),numbers[0]??0,numbers[1]??this.length-(numbers[0]??0),"latin1")}});put(Buffer2.prototype,{toLocaleString:Buffer2.
-prototype.toString,inspect:show,[Symbol.for("nodejs.util.inspect.custom")]:show});function show(){let most=module.
-exports.INSPECT_MAX_BYTES,more=this.length-most,hex=this.subarray(0,most).toHex().replace(/(..)(?!$)/g,
-"$1 ");return`<${this.constructor.name} ${hex}${more>0?` ... ${more} more byte${more>1?"s":""}`:""}>`}
-module.exports={...base,constants:{MAX_LENGTH:base.kMaxLength,MAX_STRING_LENGTH:2**30-1},isAscii:bytes=>new Uint8Array(
-bytes.buffer??bytes,bytes.byteOffset,bytes.byteLength).every(byte=>byte<128),isUtf8(bytes){try{return host.
-utf8Decode(bytes,!0,!0),!0}catch{return!1}}};for(let name of["atob","btoa"])core.lazy(module.exports,
-name,()=>core.part("encoding")[name]);
+return copy.call(this,asBuffer(target),...rest)},equals(other){return host.compare(this,checkBytes(other,
+"otherBuffer"))===0},compare(target,targetStart,targetEnd,start,end){let other=checkedRange(checkBytes(
+target,"target"),targetStart,targetEnd);return host.compare(checkedRange(this,start,end),other)},includes(value,start,encoding){
+return search(this,value,start,encoding,!0)>=0},indexOf(value,start,encoding){return search(this,value,
+start,encoding,!0)},lastIndexOf(value,start,encoding){return search(this,value,start,encoding,!1)},swap16(){
+return swap(this,2)},swap32(){return swap(this,4)},swap64(){return swap(this,8)},fill(value,start,end,encoding){
+typeof value=="string"&&(typeof start=="string"&&([start,end,encoding]=[0,void 0,start]),typeof end==
+"string"&&([end,encoding]=[void 0,end]));let isPattern=value&&(typeof value=="string"||typeof value==
+"object"),target=checkedRange(this,start,end);return isPattern?repeat(target,Buffer2.from(value,encoding)):
+Uint8Array.prototype.fill.call(target,value),this},toString(encoding,start,end){let part=range(this,
+start,end);if(part.length===0)return"";let name=known(encoding);switch(name){case"hex":return part.toHex();case"\
+base64":return part.toBase64();case"base64url":return part.toBase64({alphabet:"base64url",omitPadding:!0})}
+return host.decode(part,name)},write(text,offset,length,encoding){if(typeof text!="string")throw wrongType(
+"string","a string");if(offset===void 0||typeof offset=="string"&&length===void 0)return host.write(
+this,text,known(offset));if(typeof length=="string"&&!isFinite(length)&&([length,encoding]=[void 0,length]),
+!isFinite(offset))throw wrongType("offset","a finite number");if(offset=Math.trunc(offset),offset<0||
+offset>this.length)throw outside(this);return host.write(range(this,offset,isFinite(length)?offset+(length>>>
+0):this.length),text,known(encoding))}});put(Buffer2.prototype,{toLocaleString:Buffer2.prototype.toString,
+inspect:show,[Symbol.for("nodejs.util.inspect.custom")]:show});function show(){let most=module.exports.
+INSPECT_MAX_BYTES,more=this.length-most,hex=this.subarray(0,most).toHex().replace(/(..)(?!$)/g,"$1 ");
+return`<${this.constructor.name} ${hex}${more>0?` ... ${more} more byte${more>1?"s":""}`:""}>`}module.
+exports={...base,constants:{MAX_LENGTH:base.kMaxLength,MAX_STRING_LENGTH:2**30-1},isAscii:bytes=>host.
+isAscii(checkBinary(bytes)),isUtf8:bytes=>host.isUtf8(checkBinary(bytes))};for(let name of["atob","b\
+toa"])core.lazy(module.exports,name,()=>core.part("encoding")[name]);
 return module.exports})

@@ -61,9 +61,9 @@ crypto.createSecretKey: "key"',encoding2).slice()),described=data=>new KeyObject
 te":"public",data),withOptions=key=>typeof key!="object"||key===null||isKey(key)||isBytes(key)?{key}:
 key;function parse(operation,given,wantPrivate){let options=withOptions(given),{key}=options;if(isKey(
 key))return keyObject(key);let{format="pem",encoding:from}=read(operation,options,{format:oneOf("pem",
-"der","jwk"),encoding});if(format==="jwk")return described(run("import",{format},host.utf8Encode(JSON.
-stringify(key))));let{type,passphrase}=read(operation,options,{type:format==="der"?required(oneOf("p\
-kcs8","spki","pkcs1","sec1")):hint,passphrase:passphraseIn(from)});return described(run("parse",{format:type,
+"der","jwk"),encoding});if(format==="jwk")return described(run("import",{format},host.encode(JSON.stringify(
+key),"utf8")));let{type,passphrase}=read(operation,options,{type:format==="der"?required(oneOf("pkcs\
+8","spki","pkcs1","sec1")):hint,passphrase:passphraseIn(from)});return described(run("parse",{format:type,
 passphrase,private:wantPrivate},bytes(key,labelOf(operation,"key"),from)))}function privateKeyOf(operation,key){
 let found=parse(operation,key,!0);if(found.type!=="private")throw wrongKey(found,"private");return found}
 function publicKeyOf(operation,key){let found=parse(operation,key,!1);if(found.type==="secret")throw wrongKey(
@@ -118,18 +118,17 @@ andomInt: "min"');let range=integer(min+1,Math.min(min+2**48-1,Number.MAX_SAFE_I
 return deliver("crypto.randomInt",done,()=>min+n%range)}function timingSafeEqual(a,b){if([a,b]=[bytes(
 a,'crypto.timingSafeEqual: "buf1"'),bytes(b,'crypto.timingSafeEqual: "buf2"')],a.length!==b.length)throw core.
 fail(RangeError,"ERR_CRYPTO_TIMING_SAFE_EQUAL_LENGTH","Input buffers must have the same byte length");
-let differ=0;for(let i=0;i<a.length;i++)differ|=a[i]^b[i];return differ===0}var input=required(bytes),
-keylen=required(integer(0,2**31-1));function pbkdf2Args(password,salt,iterations,length,hash2){let a=read(
-"crypto.pbkdf2",{password,salt,iterations,keylen:length,digest:hash2},{password:input,salt:input,iterations:required(
-integer(1,2147483647)),keylen,digest});return["pbkdf2",{hash:hash2,iterations,length},a.password,a.salt]}
-function hkdfArgs(hash2,ikm,salt,info,length){let a=read("crypto.hkdf",{digest:hash2,ikm,salt,info,keylen:length},
-{digest,ikm:required(secretOf),salt:input,info:input,keylen});return["hkdf",{hash:hash2,length},a.ikm,
-a.salt,a.info]}function pbkdf2(...args){let done=doneOf("crypto.pbkdf2",args.pop());settle(later(...pbkdf2Args(
-...args)).then(key=>[encode(key)]),done)}function hkdf(...given){let done=doneOf("crypto.hkdf",given.
-pop()),args=hkdfArgs(...given);deliver("crypto.hkdf",done,()=>run(...args).buffer)}module.exports={createHash,
-createHmac,Hash,Hmac,hash,getHashes:()=>Object.keys(hashes),getCurves:()=>Object.values(curves),KeyObject,
-createSecretKey,generateKeyPair,generateKeyPairSync,createPrivateKey:key=>privateKeyOf("crypto.creat\
-ePrivateKey",key),createPublicKey:key=>publicKeyOf("crypto.createPublicKey",key),createSign:(hash2,options)=>new Sign(
+return host.timingSafeEqual(a,b)}var input=required(bytes),keylen=required(integer(0,2**31-1));function pbkdf2Args(password,salt,iterations,length,hash2){
+let a=read("crypto.pbkdf2",{password,salt,iterations,keylen:length,digest:hash2},{password:input,salt:input,
+iterations:required(integer(1,2147483647)),keylen,digest});return["pbkdf2",{hash:hash2,iterations,length},
+a.password,a.salt]}function hkdfArgs(hash2,ikm,salt,info,length){let a=read("crypto.hkdf",{digest:hash2,
+ikm,salt,info,keylen:length},{digest,ikm:required(secretOf),salt:input,info:input,keylen});return["h\
+kdf",{hash:hash2,length},a.ikm,a.salt,a.info]}function pbkdf2(...args){let done=doneOf("crypto.pbkdf\
+2",args.pop());settle(later(...pbkdf2Args(...args)).then(key=>[encode(key)]),done)}function hkdf(...given){
+let done=doneOf("crypto.hkdf",given.pop()),args=hkdfArgs(...given);deliver("crypto.hkdf",done,()=>run(
+...args).buffer)}module.exports={createHash,createHmac,Hash,Hmac,hash,getHashes:()=>Object.keys(hashes),
+getCurves:()=>Object.values(curves),KeyObject,createSecretKey,generateKeyPair,generateKeyPairSync,createPrivateKey:key=>privateKeyOf(
+"crypto.createPrivateKey",key),createPublicKey:key=>publicKeyOf("crypto.createPublicKey",key),createSign:(hash2,options)=>new Sign(
 hash2,options),createVerify:(hash2,options)=>new Verify(hash2,options),Sign,Verify,sign,verify,pbkdf2,
 pbkdf2Sync:(...args)=>encode(run(...pbkdf2Args(...args))),hkdf,hkdfSync:(...args)=>run(...hkdfArgs(...args)).
 buffer,randomBytes,randomFill,randomFillSync,randomInt,timingSafeEqual,constants,randomUUID:crypto.randomUUID,

@@ -15,8 +15,8 @@ null&&!(source instanceof Uint8Array);function extract(body,label){if(body==null
 body))return[bytes(body,label).slice()];if(typeof body[Symbol.asyncIterator]=="function")return[body];
 if(["Blob","File","FormData"].includes(body[Symbol.toStringTag]))throw unavailable(`${label} of the \
 type ${body[Symbol.toStringTag]}`,"pass its bytes");let type=body instanceof URLSearchParams?"applic\
-ation/x-www-form-urlencoded":"text/plain";return[host.utf8Encode(String(body)),`${type};charset=UTF-\
-8`]}var chunkOf=chunk=>bytes(chunk,'fetch: a chunk of "body"');async function collect(source){if(!isStream(
+ation/x-www-form-urlencoded":"text/plain";return[host.encode(String(body),"utf8"),`${type};charset=U\
+TF-8`]}var chunkOf=chunk=>bytes(chunk,'fetch: a chunk of "body"');async function collect(source){if(!isStream(
 source))return new Uint8Array(source??[]);let chunks=[];for await(let chunk of source)chunks.push(chunkOf(
 chunk).slice());return new Uint8Array(core.part("buffer").Buffer.concat(chunks).buffer)}var BodyStream=class{#take;#chunks;constructor(take){
 this.#take=take}async*[Symbol.asyncIterator](){let source=this.#take();if(isStream(source))for await(let chunk of source)
@@ -31,11 +31,11 @@ copyOf=body=>{if(!isStream(body.#source))return body.#source;let stream=body.#ta
 if(this.#used)throw new TypeError("Body is unusable: Body has already been read");return this.#used=
 this.#source!==null,this.#source}get body(){return this.#source===null?null:this.#stream??=new BodyStream(
 ()=>this.#take())}get bodyUsed(){return this.#used}async bytes(){return collect(this.#take())}async arrayBuffer(){
-return(await this.bytes()).buffer}async text(){return host.utf8Decode(await this.bytes(),!1,!1)}async json(){
-return JSON.parse(await this.text())}};function parse(url,base){try{return new URL(url,base)}catch(cause){
-throw new TypeError(`Failed to parse URL from ${url}`,{cause})}}function method(value,label){if(!token.
-test(value)||/^(connect|trace|track)$/i.test(value))throw wrongValue(label,"an HTTP method other tha\
-n CONNECT, TRACE and TRACK",value);return String(value).replace(/^(delete|get|head|options|post|put)$/i,
+return(await this.bytes()).buffer}async text(){return new(core.part("encoding")).TextDecoder().decode(
+await this.bytes())}async json(){return JSON.parse(await this.text())}};function parse(url,base){try{
+return new URL(url,base)}catch(cause){throw new TypeError(`Failed to parse URL from ${url}`,{cause})}}
+function method(value,label){if(!token.test(value)||/^(connect|trace|track)$/i.test(value))throw wrongValue(
+label,"an HTTP method other than CONNECT, TRACE and TRACK",value);return String(value).replace(/^(delete|get|head|options|post|put)$/i,
 name=>name.toUpperCase())}var referrerPolicies={"no-referrer":[],"no-referrer-when-downgrade":["url",
 "url"],"same-origin":[],origin:["origin","origin","origin"],"strict-origin":["origin","origin"],"ori\
 gin-when-cross-origin":["origin","origin","origin"],"strict-origin-when-cross-origin":["url","origin"],
@@ -108,8 +108,8 @@ rity" has no digest of sha256, sha384 or sha512');let got=body&&core.part("crypt
 base64url"),canonical=text=>text.replaceAll("+","-").replaceAll("/","_").replace(/=+$/,"");if(!digests.
 some(([,name,want])=>name.toLowerCase()===hash&&canonical(want)===got))throw failure("integrity mism\
 atch")}function takeCredentials({url,headers}){if(url.username===""&&url.password==="")return;let{unescape}=core.
-part("querystring");headers.has("authorization")||headers.set("authorization",`Basic ${host.utf8Encode(
-`${unescape(url.username)}:${unescape(url.password)}`).toBase64()}`),url.username=url.password=""}async function follow(request){
+part("querystring");headers.has("authorization")||headers.set("authorization",`Basic ${host.encode(`${unescape(
+url.username)}:${unescape(url.password)}`,"utf8").toBase64()}`),url.username=url.password=""}async function follow(request){
 for(takeCredentials(request);;){request.url.hash="",request.referrer=refererOf(request.referrer,request.
 referrerPolicy,request.url);let answer=await exchange(request),headers=new Headers(answer.headers??[]);
 if(answer.follow){redirect(request,answer.status,headers);continue}let body=request.method==="HEAD"||

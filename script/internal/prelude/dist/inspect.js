@@ -495,14 +495,14 @@ revoke=()=>{s.set(n2.proxy,[null,null]),r2()},n2}}t2.exports={getProxyDetails:c.
 c),Proxy:c}},878(t2){t2.exports=URL},727(t2,e2,n){let r=n(683),{BigInt:o,Error:i,NumberParseInt:l,ObjectEntries:s,
 ObjectGetOwnPropertyDescriptor:c,ObjectGetOwnPropertyDescriptors:a,ObjectGetOwnPropertySymbols:u,ObjectPrototypeToString:f,
 Symbol:p}=r,y=n(179),g=p("kPending"),h=p("kRejected");t2.exports={constants:{kPending:g,kRejected:h,
-ALL_PROPERTIES:0,ONLY_ENUMERABLE:2},getOwnNonIndexProperties:function(t3,e3=2){let n2=a(t3),r2=[];for(let[
-t4,o2]of s(n2))if(!/^(0|[1-9][0-9]*)$/.test(t4)||l(t4,10)>=4294967295){if(e3===2&&!o2.enumerable)continue;
-r2.push(t4)}for(let n3 of u(t3)){let o2=c(t3,n3);(e3!==2||o2.enumerable)&&r2.push(n3)}return r2},getPromiseDetails:t3=>core.
-promise(t3,g,h),getProxyDetails:y.getProxyDetails,Proxy:y.Proxy,previewEntries:t3=>[[],!1],getConstructorName(t3){
-if(!t3||typeof t3!="object")throw new i("Invalid object");if(t3.constructor?.name)return t3.constructor.
-name;let e3=f(t3).match(/^\[object ([^\]]+)\]/);return e3?e3[1]:"Object"},getExternalValue:()=>o(0)}}};
-let e={};return(function n(r){let o=e[r];if(o!==void 0)return o.exports;let i=e[r]={exports:{}};return t[r](
-i,i.exports,n),i.exports})(223)})())}});var lib=require_inspect();core.promise=(p,pending,rejected)=>{let[state,result]=host.promise?.(p)??[
+ALL_PROPERTIES:0,ONLY_ENUMERABLE:2},getOwnNonIndexProperties:function(t3,e3=2){let n2=core.descriptors(
+t3),r2=[];for(let[t4,o2]of s(n2))if(!/^(0|[1-9][0-9]*)$/.test(t4)||l(t4,10)>=4294967295){if(e3===2&&
+!o2.enumerable)continue;r2.push(t4)}for(let n3 of u(t3)){let o2=c(t3,n3);(e3!==2||o2.enumerable)&&r2.
+push(n3)}return r2},getPromiseDetails:t3=>core.promise(t3,g,h),getProxyDetails:y.getProxyDetails,Proxy:y.
+Proxy,previewEntries:t3=>[[],!1],getConstructorName(t3){if(!t3||typeof t3!="object")throw new i("Inv\
+alid object");if(t3.constructor?.name)return t3.constructor.name;let e3=f(t3).match(/^\[object ([^\]]+)\]/);
+return e3?e3[1]:"Object"},getExternalValue:()=>o(0)}}};let e={};return(function n(r){let o=e[r];if(o!==
+void 0)return o.exports;let i=e[r]={exports:{}};return t[r](i,i.exports,n),i.exports})(223)})())}});var lib=require_inspect();core.promise=(p,pending,rejected)=>{let[state,result]=host.promise?.(p)??[
 0];return[state===0?pending:state===2?rejected:void 0,result]};core.stack=(err,stack)=>{let start=stack.
 search(/^ +at /m),title=start<0?stack:stack.slice(0,start).trimEnd(),current=title.endsWith(err.message)?
 Error.prototype.toString.call(err):title;if(start<0)return current;let frames=(host.stack?.(stack.slice(
@@ -514,5 +514,8 @@ process.env.TERM!=="dumb"}function line(stream,args){let options={colors:colours
 formatWithOptions(options,...args)}catch{return args.map(value=>safely(()=>typeof value=="string"?value:
 lib.inspect(value,options))).join(" ")}}function safely(show){try{return show()}catch{return"[cannot\
  be shown]"}}function describe(reason){return safely(()=>reason instanceof Error?lib.inspect(reason):
-`Uncaught ${lib.inspect(reason)}`)}module.exports={...lib,line,colours,describe};
+`Uncaught ${lib.inspect(reason)}`)}core.descriptors=value=>{if(!ArrayBuffer.isView(value))return Object.
+getOwnPropertyDescriptors(value);let names=Object.getOwnPropertyNames(value).slice(value.length);return Object.
+fromEntries(names.map(name=>[name,Object.getOwnPropertyDescriptor(value,name)]))};module.exports={...lib,
+line,colours,describe};
 return module.exports})

@@ -23,7 +23,7 @@ isView(value))return new Uint8Array(value.buffer,value.byteOffset,value.byteLeng
 return new Uint8Array(value);throw wrongType(label,"a Buffer, TypedArray, DataView or ArrayBuffer",value)}
 function bytes(value,label,encoding2){if(isBytes(value))return view(value,label);if(typeof value!="s\
 tring")throw wrongType(label,"a string, Buffer, TypedArray, DataView or ArrayBuffer",value);return encoding2===
-void 0||encoding2==="buffer"?host.utf8Encode(value):view(core.part("buffer").Buffer.from(value,encoding2),
+void 0||encoding2==="buffer"?host.encode(value,"utf8"):view(core.part("buffer").Buffer.from(value,encoding2),
 label)}function encode(data,encoding2){let buffer=core.part("buffer").Buffer.from(data.buffer);return!encoding2||
 encoding2==="buffer"?buffer:buffer.toString(encoding2)}function promisedAs(call,...names){let value=(...args)=>new Promise(
 (resolve,reject)=>{call(...args,(err,...results)=>err?reject(err):resolve(Object.fromEntries(names.map(

@@ -74,7 +74,7 @@ DataError","Invalid keyData");let kind=algorithms[a.name];return kind.key===void
 fail("DataError",'Invalid JWK "kty" Parameter'),secretKey(attempt(()=>Uint8Array.fromBase64(jwk.k,{alphabet:"\
 base64url"}),"DataError"),a,extractable,usages)):(kind.key==="ec"&&jwk.crv!==a.namedCurve&&fail("Dat\
 aError",'JWK "crv" does not match the requested algorithm'),asymmetricKey(attempt(()=>run("import",{
-format:"jwk"},host.utf8Encode(JSON.stringify(jwk))),"DataError"),a,extractable,usages))}function imported(format,keyData,a,extractable,usages){
+format:"jwk"},host.encode(JSON.stringify(jwk),"utf8")),"DataError"),a,extractable,usages))}function imported(format,keyData,a,extractable,usages){
 if(format==="jwk")return checkJWK(keyData,fromJWK(keyData,a,extractable,usages),extractable);let kind=algorithms[a.
 name];if(kind.key===void 0)return format!=="raw"&&fail("NotSupportedError",`Unable to import ${a.name}\
  key using ${format} format`),secretKey(bytes(keyData,"keyData").slice(),a,extractable,usages);let found=attempt(
@@ -127,13 +127,13 @@ rror","derived bit length is too small"),shared.slice(0,length===null?void 0:len
 let[a,usages]=[normal(derived,"generate"),usageList(given)];return imported("raw",await bits(algorithm,
 key,secretBits(a),"deriveKey"),a,extractable,usages)}function wrapKey(format,key,wrappingKey,algorithm){
 let data2=exportKey(format,key);if(format!=="jwk")return wrap(algorithm,wrappingKey,data2);let text=JSON.
-stringify(data2);return wrap(algorithm,wrappingKey,host.utf8Encode(wrappingKey?.algorithm?.name==="A\
-ES-KW"?text.padEnd(Math.ceil(text.length/8)*8):text))}function unwrapKey(format,wrapped,unwrappingKey,algorithm,keyAlgorithm,extractable,usages){
-let data2=unwrap(algorithm,unwrappingKey,wrapped),key=format==="jwk"?attempt(()=>JSON.parse(host.utf8Decode(
-new Uint8Array(data2),!0,!0)),"DataError"):data2;return importKey(format,key,keyAlgorithm,extractable,
-usages)}var deriveBits=(algorithm,key,length=null)=>bits(algorithm,key,length,"deriveBits"),SubtleCrypto=class{get[Symbol.
-toStringTag](){return"SubtleCrypto"}},methods={importKey,exportKey,generateKey,sign,verify,digest,encrypt,
-decrypt,deriveBits,deriveKey,wrapKey,unwrapKey};for(let name in methods)SubtleCrypto.prototype[name]=
-async(...args)=>methods[name](...args);module.exports={subtle:new SubtleCrypto,CryptoKey,run,later,dataOf,
-toJWK};
+stringify(data2);return wrap(algorithm,wrappingKey,host.encode(wrappingKey?.algorithm?.name==="AES-K\
+W"?text.padEnd(Math.ceil(text.length/8)*8):text,"utf8"))}function unwrapKey(format,wrapped,unwrappingKey,algorithm,keyAlgorithm,extractable,usages){
+let data2=unwrap(algorithm,unwrappingKey,wrapped),key=format==="jwk"?attempt(()=>JSON.parse(new(core.
+part("encoding")).TextDecoder("utf-8",{fatal:!0,ignoreBOM:!0}).decode(data2)),"DataError"):data2;return importKey(
+format,key,keyAlgorithm,extractable,usages)}var deriveBits=(algorithm,key,length=null)=>bits(algorithm,
+key,length,"deriveBits"),SubtleCrypto=class{get[Symbol.toStringTag](){return"SubtleCrypto"}},methods={
+importKey,exportKey,generateKey,sign,verify,digest,encrypt,decrypt,deriveBits,deriveKey,wrapKey,unwrapKey};
+for(let name in methods)SubtleCrypto.prototype[name]=async(...args)=>methods[name](...args);module.exports=
+{subtle:new SubtleCrypto,CryptoKey,run,later,dataOf,toJWK};
 return module.exports})

@@ -127,9 +127,12 @@ isArrayBuffer,isSharedArrayBuffer,isArrayIndexPropName,supportsPropertyIndex,sup
 supportsPropertyName,supportedPropertyNames,indexedGet,indexedSetNew,indexedSetExisting,namedGet,namedSetNew,
 namedSetExisting,namedDelete,asyncIteratorNext,asyncIteratorReturn,asyncIteratorInit,asyncIteratorEOI,
 iteratorResult,ordinarySetWithOwnDescriptor}}});var require_encoding=__commonJS({"instead:@exodus/bytes/encoding.js"(){}});var require_percent=__commonJS({"parts/lib/percent.js"(exports2){exports2.percentEncodeAfterEncoding=
-(encoding,text,set)=>{let out="";for(let byte of host.utf8Encode(text)){let char=String.fromCharCode(
-byte);out+=byte<=31||byte>126||set.includes(char)?"%"+byte.toString(16).toUpperCase().padStart(2,"0"):
-char}return out}}});var require_whatwg=__commonJS({"instead:@exodus/bytes/whatwg.js"(exports2,module2){module2.exports=require_percent()}});var require_punycode=__commonJS({"node_modules/punycode/punycode.js"(exports2,module2){"use strict";
+(encoding,text,set)=>host.percentEncode(text,set);var formSet="!\"#$%&'()+,/:;<=>?@[\\]^`{|}~",escape=text=>host.
+percentEncode(text,formSet).replaceAll(" ","+"),unescape=text=>host.decode(host.encode(text.replaceAll(
+"+"," "),"percent"),"utf8");function parseField(field){let at=field.indexOf("=");return at<0?[unescape(
+field),""]:[unescape(field.slice(0,at)),unescape(field.slice(at+1))]}exports2.parseUrlencodedString=
+text=>text.split("&").filter(Boolean).map(parseField);exports2.serializeUrlencoded=fields=>fields.map(
+field=>field.map(escape).join("=")).join("&")}});var require_whatwg=__commonJS({"instead:@exodus/bytes/whatwg.js"(exports2,module2){module2.exports=require_percent()}});var require_punycode=__commonJS({"node_modules/punycode/punycode.js"(exports2,module2){"use strict";
 var regexPunycode=/^xn--/,regexNonASCII=/[^\0-\x7F]/,regexSeparators=/[\x2E\u3002\uFF0E\uFF61]/g,errors={
 overflow:"Overflow: input needs wider integers to process","not-basic":"Illegal input >= 0x80 (not a\
  basic code point)","invalid-input":"Invalid input"},baseMinusTMin=35,floor=Math.floor,stringFromCharCode=String.
@@ -412,22 +415,7 @@ function(url,password){url.password=utf8PercentEncodeString(password,isUserinfoP
 exports.serializeHost=serializeHost;module2.exports.cannotHaveAUsernamePasswordPort=cannotHaveAUsernamePasswordPort;
 module2.exports.hasAnOpaquePath=hasAnOpaquePath;module2.exports.serializeInteger=function(integer){return String(
 integer)};module2.exports.parseURL=function(input,options){return options===void 0&&(options={}),module2.
-exports.basicURLParse(input,{baseURL:options.baseURL,encoding:options.encoding})}}});var require_urlencoded=__commonJS({"node_modules/whatwg-url/lib/urlencoded.js"(exports2,module2){"us\
-e strict";var{utf8Encode,utf8DecodeWithoutBOM}=require_encoding2(),{percentDecodeBytes,utf8PercentEncodeString,
-isURLEncodedPercentEncode}=require_percent_encoding();function p(char){return char.codePointAt(0)}function parseUrlencoded(input){
-let sequences=strictlySplitByteSequence(input,p("&")),output=[];for(let bytes of sequences){if(bytes.
-length===0)continue;let name,value,indexOfEqual=bytes.indexOf(p("="));indexOfEqual>=0?(name=bytes.slice(
-0,indexOfEqual),value=bytes.slice(indexOfEqual+1)):(name=bytes,value=new Uint8Array(0)),name=replaceByteInByteSequence(
-name,43,32),value=replaceByteInByteSequence(value,43,32);let nameString=utf8DecodeWithoutBOM(percentDecodeBytes(
-name)),valueString=utf8DecodeWithoutBOM(percentDecodeBytes(value));output.push([nameString,valueString])}
-return output}function parseUrlencodedString(input){return parseUrlencoded(utf8Encode(input))}function serializeUrlencoded(tuples){
-let output="";for(let[i,tuple]of tuples.entries()){let name=utf8PercentEncodeString(tuple[0],isURLEncodedPercentEncode,
-!0),value=utf8PercentEncodeString(tuple[1],isURLEncodedPercentEncode,!0);i!==0&&(output+="&"),output+=
-`${name}=${value}`}return output}function strictlySplitByteSequence(buf,cp){let list=[],last=0,i=buf.
-indexOf(cp);for(;i>=0;)list.push(buf.slice(last,i)),last=i+1,i=buf.indexOf(cp,last);return last!==buf.
-length&&list.push(buf.slice(last)),list}function replaceByteInByteSequence(buf,from,to){let i=buf.indexOf(
-from);for(;i>=0;)buf[i]=to,i=buf.indexOf(from,i+1);return buf}module2.exports={parseUrlencodedString,
-serializeUrlencoded}}});var require_Function=__commonJS({"node_modules/whatwg-url/lib/Function.js"(exports2){"use strict";var conversions=require_lib(),
+exports.basicURLParse(input,{baseURL:options.baseURL,encoding:options.encoding})}}});var require_urlencoded=__commonJS({"instead:./urlencoded"(exports2,module2){module2.exports=require_percent()}});var require_Function=__commonJS({"node_modules/whatwg-url/lib/Function.js"(exports2){"use strict";var conversions=require_lib(),
 utils=require_utils();exports2.convert=(globalObject,value,{context="The provided value"}={})=>{if(typeof value!=
 "function")throw new globalObject.TypeError(context+" is not a function");function invokeTheCallbackFunction(...args){
 let thisArg=utils.tryWrapperForImpl(this),callResult;for(let i=0;i<args.length;i++)args[i]=utils.tryWrapperForImpl(

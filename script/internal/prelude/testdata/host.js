@@ -5,43 +5,9 @@
   let begun = 0;
   let timers = [];
 
-  function utf8Encode(text) {
-    const bytes = [];
-    for (const char of text.toWellFormed()) {
-      const c = char.codePointAt(0);
-      if (c < 0x80) bytes.push(c);
-      else if (c < 0x800) bytes.push(0xc0 | (c >> 6), 0x80 | (c & 63));
-      else if (c < 0x10000) bytes.push(0xe0 | (c >> 12), 0x80 | ((c >> 6) & 63), 0x80 | (c & 63));
-      else bytes.push(0xf0 | (c >> 18), 0x80 | ((c >> 12) & 63), 0x80 | ((c >> 6) & 63), 0x80 | (c & 63));
-    }
-    return new Uint8Array(bytes);
-  }
-
-  // Each maximal incomplete sequence becomes one U+FFFD.
-  function utf8Decode(view, fatal, ignoreBOM) {
-    const bytes = new Uint8Array(view.buffer ?? view, view.byteOffset, view.byteLength);
-    let text = "";
-    for (let i = 0; i < bytes.length; ) {
-      const c = bytes[i++];
-      const more = c < 0x80 ? 0 : c < 0xc2 ? -1 : c < 0xe0 ? 1 : c < 0xf0 ? 2 : c < 0xf5 ? 3 : -1;
-      let code = more <= 0 ? c : c & (63 >> more);
-      let low = c === 0xe0 ? 0xa0 : c === 0xf0 ? 0x90 : 0x80;
-      let high = c === 0xed ? 0x9f : c === 0xf4 ? 0x8f : 0xbf;
-      let left = more;
-      for (; left > 0 && bytes[i] >= low && bytes[i] <= high; left--) {
-        code = (code << 6) | (bytes[i++] & 63);
-        low = 0x80;
-        high = 0xbf;
-      }
-      if (left !== 0 && fatal) throw Object.assign(new Error("The encoded data was not valid for encoding utf-8"), { code: "EILSEQ" });
-      text += left === 0 ? String.fromCodePoint(code) : "\ufffd";
-    }
-    return !ignoreBOM && text[0] === "\ufeff" ? text.slice(1) : text;
-  }
-
   const host = {
     print(stream, what) {
-      const text = typeof what === "string" ? what : utf8Decode(what, false, true);
+      const text = typeof what === "string" ? what : host.decode(what, "utf8");
       out += stream === 2 ? text.replace(/^(?=.)/gm, "2> ") : text;
     },
     now: () => now,
@@ -66,8 +32,6 @@
       return part(name);
     },
     bufferFrom: (_, from) => from,
-    utf8Encode,
-    utf8Decode,
     tty: (stream) => test.tty && stream === 1,
     columns: () => 80,
     signal(name, on) { out += `signal ${name} ${on}\n`; },

@@ -1,9 +1,10 @@
-// Buffer, from the npm package "buffer". The host encodes and decodes text, which is faster.
+// Buffer, from the npm package "buffer". Its methods that loop over bytes are replaced by calls of the host.
+// They accept some arguments that Node.js rejects, such as fractions, because the package does.
 // Unlike in Node.js, buffers that from, alloc and concat create never share an ArrayBuffer.
 const base = require("buffer/");
 const { Buffer } = base;
-const { byteLength, from, isEncoding } = core.named({ Buffer }).Buffer;
-const { copy, equals, includes, indexOf, lastIndexOf, toString, write } = Buffer.prototype;
+const { byteLength, from } = core.named({ Buffer }).Buffer;
+const { copy } = Buffer.prototype;
 
 const put = (target, methods) => {
   for (const name of Reflect.ownKeys(methods)) Object.defineProperty(target, name, { value: methods[name], writable: true, configurable: true });
@@ -12,79 +13,168 @@ const put = (target, methods) => {
 const own = (bytes) => Object.setPrototypeOf(bytes, Buffer.prototype);
 const asBuffer = (v) => (v instanceof Uint8Array && !Buffer.isBuffer(v) ? Buffer.from(v.buffer, v.byteOffset, v.byteLength) : v);
 
-function kind(encoding) {
-  if (encoding === undefined || encoding === null || encoding === "") return "utf8";
-  const name = String(encoding).toLowerCase();
-  return name === "utf-8" ? "utf8" : name;
+const encodings = new Map([
+  ...["utf8", "utf16le", "latin1", "ascii", "hex", "base64", "base64url"].map((name) => [name, name]),
+  ["utf-8", "utf8"], ["utf-16le", "utf16le"], ["ucs2", "utf16le"], ["ucs-2", "utf16le"], ["binary", "latin1"],
+]);
+
+/** @type {(encoding: unknown) => string | undefined} The host's name for an encoding. */
+const nameOf = (encoding) => (encoding ? (encodings.get(encoding) ?? encodings.get(String(encoding).toLowerCase())) : "utf8");
+
+/** @param {unknown} encoding */
+function known(encoding) {
+  const name = nameOf(encoding);
+  if (name === undefined) throw core.fail(TypeError, "ERR_UNKNOWN_ENCODING", `Unknown encoding: ${encoding}`);
+  return name;
 }
 
-// Like Node.js, accepts both base64 alphabets and ignores all other characters.
-function fromBase64(text) {
-  text = text.replace(/-/g, "+").replace(/_/g, "/").replace(/[^A-Za-z0-9+/]/g, "");
-  if (text.length % 4 === 1) text = text.slice(0, -1);
-  return own(Uint8Array.fromBase64(text));
+/** @type {(name: string, want: string) => TypeError} */
+const wrongType = (name, want) => core.fail(TypeError, "ERR_INVALID_ARG_TYPE", `The "${name}" argument must be ${want}`);
+
+/** @type {(value: unknown, name: string) => Uint8Array} */
+function checkBytes(value, name) {
+  if (value instanceof Uint8Array) return value;
+  throw wrongType(name, "a Buffer or a Uint8Array");
 }
 
-// Like Node.js, stops at the first invalid pair of digits.
-function fromHex(text) {
-  return own(Uint8Array.fromHex(/^(?:[0-9a-f]{2})*/i.exec(text)[0]));
+/** @param {unknown} value */
+function checkBinary(value) {
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer || value instanceof SharedArrayBuffer) return value;
+  throw wrongType("input", "an ArrayBuffer or a view of one");
 }
 
-function fromText(text, encoding) {
-  switch (kind(encoding)) {
-    case "utf8": return own(host.utf8Encode(text));
-    case "hex": return fromHex(text);
-    case "base64": case "base64url": return fromBase64(text);
+/** @type {(bytes: Uint8Array, at: number) => number} */
+const clamp = (bytes, at) => (at > bytes.length ? bytes.length : at > 0 ? at | 0 : 0);
+
+/** @type {(bytes: Uint8Array, start?: number, end?: number) => Uint8Array} A view; negative positions mean 0. */
+function range(bytes, start = 0, end = bytes.length) {
+  if (start === 0 && end === bytes.length) return bytes;
+  start = clamp(bytes, start);
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, Math.max(clamp(bytes, end) - start, 0));
+}
+
+/** @type {(bytes: Uint8Array) => RangeError} */
+const outside = (bytes) => core.fail(RangeError, "ERR_OUT_OF_RANGE", `The position is outside of the ${bytes.length} bytes of the buffer`);
+
+/** @type {typeof range} */
+function checkedRange(bytes, start, end) {
+  if (start < 0 || end > bytes.length) throw outside(bytes);
+  return range(bytes, start, end);
+}
+
+/** @type {(text: string, encoding: unknown) => number} Like Node.js, it assumes that hex and base64 are valid. */
+function textLength(text, encoding) {
+  switch (nameOf(encoding)) {
+    case "latin1": case "ascii": return text.length;
+    case "utf16le": return 2 * text.length;
+    case "hex": return text.length >>> 1;
+    case "base64": case "base64url": return Math.floor((text.length - text.endsWith("=") - text.endsWith("==")) * 0.75);
   }
-  return from(text, encoding);
+  return host.encode(text, "utf8").length;
+}
+
+/** @type {(bytes: Uint8Array, value: unknown, start: any, encoding: unknown, forward: boolean) => number} */
+function search(bytes, value, start, encoding, forward) {
+  if (typeof start === "string") return search(bytes, value, undefined, start, forward);
+  start = Math.trunc(start);
+  if (Number.isNaN(start)) start = forward ? 0 : bytes.length;
+  if (start < 0) start += bytes.length;
+  if (typeof value === "number") return find(bytes, value & 0xff, start, forward);
+  if (typeof value === "string") value = host.encode(value, known(encoding));
+  if (!(value instanceof Uint8Array)) throw wrongType("value", "a number, a string, a Buffer or a Uint8Array");
+  if (value.length === 0) return clamp(bytes, start);
+  return (nameOf(encoding) === "utf16le" ? findUnits : find)(bytes, value, start, forward);
+}
+
+/** @type {(bytes: Uint8Array, part: Uint8Array | number, start: number, forward: boolean) => number} */
+function find(bytes, part, start, forward) {
+  if (forward) return host.indexOf(bytes, part, clamp(bytes, start));
+  return host.lastIndexOf(bytes, part, clamp(bytes, start + (part.length ?? 1)));
+}
+
+/** @type {typeof find} It finds whole code units of UTF-16, at even positions. */
+function findUnits(bytes, part, start, forward) {
+  if (part.length < 2 || (forward && start + part.length > bytes.length)) return -1;
+  part = range(part, 0, part.length & ~1);
+  let at = find(bytes, part, 2 * Math.floor(start / 2), forward);
+  while (at % 2 === 1) at = find(bytes, part, forward ? at + 1 : at - 1, forward);
+  return at;
+}
+
+/** @type {(target: Uint8Array, pattern: Uint8Array) => void} */
+function repeat(target, pattern) {
+  if (target.length === 0) return;
+  if (pattern.length === 0) throw core.fail(TypeError, "ERR_INVALID_ARG_VALUE", 'The "value" argument has no bytes');
+  target.set(range(pattern, 0, target.length));
+  for (let filled = pattern.length; filled < target.length; filled *= 2) target.copyWithin(filled, 0, filled);
+}
+
+/** @type {(bytes: Uint8Array, size: number) => Uint8Array} */
+function swap(bytes, size) {
+  if (bytes.length % size !== 0) throw core.fail(RangeError, "ERR_INVALID_BUFFER_SIZE", `Buffer size must be a multiple of ${8 * size}-bits`);
+  host.swap(bytes, size);
+  return bytes;
 }
 
 put(Buffer, {
   poolSize: 0,
   from: host.bufferFrom(Buffer.prototype, (value, encodingOrOffset, length) => {
-    if (typeof value === "string") return fromText(value, encodingOrOffset);
+    if (typeof value === "string") return own(host.encode(value, typeof encodingOrOffset === "string" ? known(encodingOrOffset) : "utf8"));
     return ArrayBuffer.isView(value) ? own(new Uint8Array(value)) : from(value, encodingOrOffset, length);
   }),
-  isEncoding: (encoding) => typeof encoding === "string" && (encoding.toLowerCase() === "base64url" || isEncoding(encoding)),
-  byteLength(value, encoding) {
-    if (typeof value !== "string") return byteLength(value, encoding);
-    if (kind(encoding) === "utf8") return host.utf8Encode(value).length;
-    if (kind(encoding) === "base64url") return byteLength(value, "base64");
-    return byteLength(value, encoding);
-  },
+  isEncoding: (encoding) => typeof encoding === "string" && encodings.has(encoding.toLowerCase()),
+  byteLength: (value, encoding) => (typeof value === "string" ? textLength(value, encoding) : byteLength(value)),
+  compare: (a, b) => host.compare(checkBytes(a, "buf1"), checkBytes(b, "buf2")),
   copyBytesFrom(view, offset = 0, length = view.length - offset) {
     const part = view.slice(offset, offset + length);
     return Buffer.from(part.buffer, part.byteOffset, part.byteLength);
   },
 });
 
-// The npm package accepts only Buffers where Node.js accepts every Uint8Array.
 put(Buffer.prototype, {
+  // The npm package accepts only Buffers where Node.js accepts every Uint8Array.
   copy(target, ...rest) { return copy.call(this, asBuffer(target), ...rest); },
-  equals(other) { return equals.call(this, asBuffer(other)); },
-  includes(value, ...rest) { return includes.call(this, asBuffer(value), ...rest); },
-  indexOf(value, from, encoding) {
-    // An empty string is found at the start position.
-    if (value === "") return from === undefined ? 0 : Math.min(from < 0 ? Math.max(this.length + from, 0) : from, this.length);
-    return indexOf.call(this, asBuffer(value), from, encoding);
+  equals(other) { return host.compare(this, checkBytes(other, "otherBuffer")) === 0; },
+  compare(target, targetStart, targetEnd, start, end) {
+    const other = checkedRange(checkBytes(target, "target"), targetStart, targetEnd);
+    return host.compare(checkedRange(this, start, end), other);
   },
-  lastIndexOf(value, ...rest) { return lastIndexOf.call(this, asBuffer(value), ...rest); },
-  toString(encoding, start = 0, end = this.length) {
-    const name = kind(encoding);
-    const part = start === 0 && end >= this.length ? this : this.subarray(Math.max(0, start | 0), Math.max(0, end));
+  includes(value, start, encoding) { return search(this, value, start, encoding, true) >= 0; },
+  indexOf(value, start, encoding) { return search(this, value, start, encoding, true); },
+  lastIndexOf(value, start, encoding) { return search(this, value, start, encoding, false); },
+  swap16() { return swap(this, 2); },
+  swap32() { return swap(this, 4); },
+  swap64() { return swap(this, 8); },
+  fill(value, start, end, encoding) {
+    if (typeof value === "string") {
+      if (typeof start === "string") [start, end, encoding] = [0, undefined, start];
+      if (typeof end === "string") [end, encoding] = [undefined, end];
+    }
+    const isPattern = value && (typeof value === "string" || typeof value === "object");
+    const target = checkedRange(this, start, end);
+    if (isPattern) repeat(target, Buffer.from(value, encoding));
+    else Uint8Array.prototype.fill.call(target, value);
+    return this;
+  },
+  toString(encoding, start, end) {
+    const part = range(this, start, end);
+    if (part.length === 0) return "";
+    const name = known(encoding);
     switch (name) {
-      case "utf8": return host.utf8Decode(part, false, true);
       case "hex": return part.toHex();
       case "base64": return part.toBase64();
       case "base64url": return part.toBase64({ alphabet: "base64url", omitPadding: true });
     }
-    return toString.call(this, encoding, start, end);
+    return host.decode(part, name);
   },
   write(text, offset, length, encoding) {
-    const name = [offset, length, encoding].find((v) => typeof v === "string");
-    if (kind(name) !== "base64url") return write.call(this, text, offset, length, encoding);
-    const numbers = [offset, length].filter((v) => typeof v === "number");
-    return write.call(this, fromBase64(text).toString("latin1"), numbers[0] ?? 0, numbers[1] ?? this.length - (numbers[0] ?? 0), "latin1");
+    if (typeof text !== "string") throw wrongType("string", "a string");
+    if (offset === undefined || (typeof offset === "string" && length === undefined)) return host.write(this, text, known(offset));
+    if (typeof length === "string" && !isFinite(length)) [length, encoding] = [undefined, length];
+    if (!isFinite(offset)) throw wrongType("offset", "a finite number");
+    offset = Math.trunc(offset);
+    if (offset < 0 || offset > this.length) throw outside(this);
+    return host.write(range(this, offset, isFinite(length) ? offset + (length >>> 0) : this.length), text, known(encoding));
   },
 });
 put(Buffer.prototype, { toLocaleString: Buffer.prototype.toString, inspect: show, [Symbol.for("nodejs.util.inspect.custom")]: show });
@@ -99,14 +189,7 @@ function show() {
 module.exports = {
   ...base,
   constants: { MAX_LENGTH: base.kMaxLength, MAX_STRING_LENGTH: 2 ** 30 - 1 },
-  isAscii: (bytes) => new Uint8Array(bytes.buffer ?? bytes, bytes.byteOffset, bytes.byteLength).every((byte) => byte < 0x80),
-  isUtf8(bytes) {
-    try {
-      host.utf8Decode(bytes, true, true);
-      return true;
-    } catch {
-      return false;
-    }
-  },
+  isAscii: (bytes) => host.isAscii(checkBinary(bytes)),
+  isUtf8: (bytes) => host.isUtf8(checkBinary(bytes)),
 };
 for (const name of ["atob", "btoa"]) core.lazy(module.exports, name, () => core.part("encoding")[name]);

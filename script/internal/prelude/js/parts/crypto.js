@@ -187,7 +187,7 @@ function parse(operation, given, wantPrivate) {
   const { key } = options;
   if (isKey(key)) return keyObject(key);
   const { format = "pem", encoding: from } = read(operation, options, { format: oneOf("pem", "der", "jwk"), encoding });
-  if (format === "jwk") return described(run("import", { format }, host.utf8Encode(JSON.stringify(key))));
+  if (format === "jwk") return described(run("import", { format }, host.encode(JSON.stringify(key), "utf8")));
   const { type, passphrase } = read(operation, options, {
     type: format === "der" ? required(oneOf("pkcs8", "spki", "pkcs1", "sec1")) : hint, // PEM names its type
     passphrase: passphraseIn(from),
@@ -350,9 +350,7 @@ function randomInt(min, max, done) {
 function timingSafeEqual(a, b) {
   [a, b] = [bytes(a, 'crypto.timingSafeEqual: "buf1"'), bytes(b, 'crypto.timingSafeEqual: "buf2"')];
   if (a.length !== b.length) throw core.fail(RangeError, "ERR_CRYPTO_TIMING_SAFE_EQUAL_LENGTH", "Input buffers must have the same byte length");
-  let differ = 0;
-  for (let i = 0; i < a.length; i++) differ |= a[i] ^ b[i];
-  return differ === 0;
+  return host.timingSafeEqual(a, b);
 }
 
 const input = required(bytes);

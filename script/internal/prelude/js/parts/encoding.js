@@ -11,21 +11,12 @@ function bytesOf(input) {
 class TextEncoder {
   get encoding() { return "utf-8"; }
 
-  encode(text = "") { return host.utf8Encode(String(text)); }
+  encode(text = "") { return host.encode(String(text), "utf8"); }
 
   encodeInto(text, dest) {
     if (!(dest instanceof Uint8Array)) throw core.fail(TypeError, "ERR_INVALID_ARG_TYPE", 'The "dest" argument must be an instance of Uint8Array.');
-    let read = 0;
-    let written = 0;
-    for (const char of String(text)) {
-      const code = char.codePointAt(0);
-      const size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-      if (written + size > dest.length) break;
-      read += char.length;
-      written += size;
-    }
-    dest.set(host.utf8Encode(String(text).slice(0, read)));
-    return { read, written };
+    const written = host.write(dest, String(text).slice(0, dest.length), "utf8");
+    return { read: host.decode(dest.subarray(0, written), "utf8").length, written };
   }
 }
 
@@ -62,31 +53,21 @@ const invalid = (encoding) =>
   core.fail(TypeError, "ERR_ENCODING_INVALID_ENCODED_DATA", `The encoded data was not valid for encoding ${encoding}`);
 
 function decode8(bytes, fatal, ignoreBOM) {
-  try {
-    return host.utf8Decode(bytes, fatal, ignoreBOM);
-  } catch (err) {
-    throw err.code === "EILSEQ" ? invalid("utf-8") : err;
-  }
+  if (fatal && !host.isUtf8(bytes)) throw invalid("utf-8");
+  const hasMark = !ignoreBOM && bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+  return host.decode(hasMark ? bytes.subarray(3) : bytes, "utf8");
 }
 
 function decode16(bytes, little, fatal) {
-  const units = [];
-  for (let i = 0; i + 1 < bytes.length; i += 2) {
-    units.push(little ? bytes[i] | (bytes[i + 1] << 8) : (bytes[i] << 8) | bytes[i + 1]);
+  if (!little) {
+    bytes = new Uint8Array(bytes);
+    host.swap(bytes, 2);
   }
-  const text = characters(units) + (bytes.length % 2 ? "\ufffd" : "");
-  if (fatal && (bytes.length % 2 || !text.isWellFormed())) throw invalid(little ? "utf-16le" : "utf-16be");
-  return text.toWellFormed();
+  const rest = unfinished16(bytes, 1);
+  const text = host.decode(bytes.subarray(0, bytes.length - rest), "utf16le");
+  if (fatal && (rest > 0 || !text.isWellFormed())) throw invalid(little ? "utf-16le" : "utf-16be");
+  return text.toWellFormed() + (rest > 0 ? "\ufffd" : "");
 }
-
-function characters(units) {
-  let text = "";
-  for (let i = 0; i < units.length; i += 4096) text += String.fromCharCode.apply(null, units.slice(i, i + 4096));
-  return text;
-}
-
-// The characters 0x80 to 0x9f of windows-1252.
-const quotes = "€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ";
 
 class TextDecoder {
   #encoding;
@@ -121,7 +102,7 @@ class TextDecoder {
     const stream = Boolean(options?.stream);
     const keep = stream ? unfinished[this.#encoding](bytes) : 0;
     if (keep > 0) {
-      this.#rest = bytes.slice(bytes.length - keep);
+      this.#rest = new Uint8Array(bytes.subarray(bytes.length - keep)); // slice of a Buffer would not copy
       bytes = bytes.subarray(0, bytes.length - keep);
     }
     const first = !this.#begun;
@@ -131,9 +112,7 @@ class TextDecoder {
 
   #text(bytes, ignoreBOM) {
     if (this.#encoding === "utf-8") return decode8(bytes, this.#fatal, ignoreBOM);
-    if (this.#encoding === "windows-1252") {
-      return characters(bytes).replace(/[\x80-\x9f]/g, (char) => quotes[char.charCodeAt(0) - 0x80]);
-    }
+    if (this.#encoding === "windows-1252") return host.decode(bytes, "windows-1252");
     const text = decode16(bytes, this.#encoding === "utf-16le", this.#fatal);
     return !ignoreBOM && text[0] === "\ufeff" ? text.slice(1) : text;
   }
@@ -143,20 +122,18 @@ const wrongCharacter = (message) => new (core.part("dom").DOMException)(message,
 
 function btoa(text) {
   text = String(text);
-  const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i++) {
-    const code = text.charCodeAt(i);
-    if (code > 0xff) throw wrongCharacter("Invalid character");
-    bytes[i] = code;
-  }
+  const bytes = host.encode(text, "latin1");
+  if (host.decode(bytes, "latin1") !== text) throw wrongCharacter("Invalid character");
   return bytes.toBase64();
 }
 
 function atob(text) {
-  text = String(text).replace(/[\t\n\f\r ]/g, "");
-  if (text.length % 4 === 0) text = text.replace(/={1,2}$/, "");
-  if (text.length % 4 === 1 || /[^A-Za-z0-9+/]/.test(text)) throw wrongCharacter("The string to be decoded is not correctly encoded.");
-  return characters(Uint8Array.fromBase64(text));
+  text = String(text);
+  try {
+    return host.decode(Uint8Array.fromBase64(text), "latin1");
+  } catch (err) {
+    throw err instanceof SyntaxError ? wrongCharacter("The string to be decoded is not correctly encoded.") : err;
+  }
 }
 
 for (const Class of [TextEncoder, TextDecoder]) {

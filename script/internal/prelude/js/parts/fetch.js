@@ -52,7 +52,7 @@ function extract(body, label) {
   if (typeof body[Symbol.asyncIterator] === "function") return [body];
   if (["Blob", "File", "FormData"].includes(body[Symbol.toStringTag])) throw unavailable(`${label} of the type ${body[Symbol.toStringTag]}`, "pass its bytes");
   const type = body instanceof URLSearchParams ? "application/x-www-form-urlencoded" : "text/plain";
-  return [host.utf8Encode(String(body)), `${type};charset=UTF-8`];
+  return [host.encode(String(body), "utf8"), `${type};charset=UTF-8`];
 }
 
 const chunkOf = (chunk) => bytes(chunk, 'fetch: a chunk of "body"');
@@ -124,7 +124,7 @@ class Body {
   get bodyUsed() { return this.#used; }
   async bytes() { return collect(this.#take()); }
   async arrayBuffer() { return (await this.bytes()).buffer; }
-  async text() { return host.utf8Decode(await this.bytes(), false, false); }
+  async text() { return new (core.part("encoding").TextDecoder)().decode(await this.bytes()); }
   async json() { return JSON.parse(await this.text()); }
 }
 
@@ -311,7 +311,7 @@ function checkIntegrity(integrity, body) {
 function takeCredentials({ url, headers }) {
   if (url.username === "" && url.password === "") return;
   const { unescape } = core.part("querystring");
-  if (!headers.has("authorization")) headers.set("authorization", `Basic ${host.utf8Encode(`${unescape(url.username)}:${unescape(url.password)}`).toBase64()}`);
+  if (!headers.has("authorization")) headers.set("authorization", `Basic ${host.encode(`${unescape(url.username)}:${unescape(url.password)}`, "utf8").toBase64()}`);
   url.username = url.password = "";
 }
 

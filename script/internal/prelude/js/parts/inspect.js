@@ -45,4 +45,11 @@ function describe(reason) {
   return safely(() => (reason instanceof Error ? lib.inspect(reason) : `Uncaught ${lib.inspect(reason)}`));
 }
 
+/** @param {object} value Returns its property descriptors, without one for each element of a typed array. */
+core.descriptors = (value) => {
+  if (!ArrayBuffer.isView(value)) return Object.getOwnPropertyDescriptors(value);
+  const names = Object.getOwnPropertyNames(value).slice(value.length);
+  return Object.fromEntries(names.map((name) => [name, Object.getOwnPropertyDescriptor(value, name)]));
+};
+
 module.exports = { ...lib, line, colours, describe };

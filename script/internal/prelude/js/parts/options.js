@@ -111,7 +111,7 @@ function view(value, label) {
 function bytes(value, label, encoding) {
   if (isBytes(value)) return view(value, label);
   if (typeof value !== "string") throw wrongType(label, "a string, Buffer, TypedArray, DataView or ArrayBuffer", value);
-  return encoding === undefined || encoding === "buffer" ? host.utf8Encode(value) : view(core.part("buffer").Buffer.from(value, encoding), label);
+  return encoding === undefined || encoding === "buffer" ? host.encode(value, "utf8") : view(core.part("buffer").Buffer.from(value, encoding), label);
 }
 
 /**

@@ -8,13 +8,7 @@ function unescape(text) {
   try {
     return decodeURIComponent(text);
   } catch {
-    const bytes = [];
-    for (let i = 0; i < text.length; i++) {
-      const hex = /^%([0-9a-f]{2})/i.exec(text.slice(i, i + 3));
-      if (hex) i += 2;
-      bytes.push(...(hex ? [parseInt(hex[1], 16)] : host.utf8Encode(text[i])));
-    }
-    return host.utf8Decode(new Uint8Array(bytes), false, true);
+    return host.decode(host.encode(String(text), "percent"), "utf8");
   }
 }
 

@@ -206,7 +206,7 @@ function fromJWK(jwk, a, extractable, usages) {
     return secretKey(attempt(() => Uint8Array.fromBase64(jwk.k, { alphabet: "base64url" }), "DataError"), a, extractable, usages);
   }
   if (kind.key === "ec" && jwk.crv !== a.namedCurve) fail("DataError", 'JWK "crv" does not match the requested algorithm');
-  return asymmetricKey(attempt(() => run("import", { format: "jwk" }, host.utf8Encode(JSON.stringify(jwk))), "DataError"), a, extractable, usages);
+  return asymmetricKey(attempt(() => run("import", { format: "jwk" }, host.encode(JSON.stringify(jwk), "utf8")), "DataError"), a, extractable, usages);
 }
 
 // imported takes the results of normal and usageList.
@@ -326,12 +326,12 @@ function wrapKey(format, key, wrappingKey, algorithm) {
   const data = exportKey(format, key);
   if (format !== "jwk") return wrap(algorithm, wrappingKey, data);
   const text = JSON.stringify(data); // ASCII; AES-KW needs a multiple of 8 bytes
-  return wrap(algorithm, wrappingKey, host.utf8Encode(wrappingKey?.algorithm?.name === "AES-KW" ? text.padEnd(Math.ceil(text.length / 8) * 8) : text));
+  return wrap(algorithm, wrappingKey, host.encode(wrappingKey?.algorithm?.name === "AES-KW" ? text.padEnd(Math.ceil(text.length / 8) * 8) : text, "utf8"));
 }
 
 function unwrapKey(format, wrapped, unwrappingKey, algorithm, keyAlgorithm, extractable, usages) {
   const data = unwrap(algorithm, unwrappingKey, wrapped);
-  const key = format === "jwk" ? attempt(() => JSON.parse(host.utf8Decode(new Uint8Array(data), true, true)), "DataError") : data;
+  const key = format === "jwk" ? attempt(() => JSON.parse(new (core.part("encoding").TextDecoder)("utf-8", { fatal: true, ignoreBOM: true }).decode(data)), "DataError") : data;
   return importKey(format, key, keyAlgorithm, extractable, usages);
 }
 
