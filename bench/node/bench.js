@@ -1,4 +1,4 @@
-// Requests and one-way messages between two JavaScript programs, over Kith (two nodes) and over NATS (a broker), with mutual
+// Requests, one-way messages and topics between two JavaScript programs, over Kith (two nodes) and over NATS (a broker), with mutual
 // TLS in both. Start it with node/run. The CPU time is that of all processes, which it reads from /proc on Linux.
 const { execFileSync, spawn } = require("node:child_process");
 const { once } = require("node:events");
@@ -22,6 +22,8 @@ const cases = [
   { operation: "send", callers: 1, count: 150_000 },
   { operation: "service", callers: 1000, count: 150_000 },
   { operation: "service", callers: 1, count: 150_000 },
+  { operation: "publish", callers: 1000, count: 150_000 },
+  { operation: "publish", callers: 1, count: 150_000 },
 ];
 
 /** Returns the microseconds of CPU time of some processes and their children. */

@@ -13,6 +13,11 @@ let received = 0;
 const echo = (data) => (data.length > 0 ? data : String(received));
 const sink = () => void received++;
 
+/** @param {AsyncIterable<unknown>} subscription */
+async function drain(subscription) {
+  for await (const _ of subscription) sink();
+}
+
 /** serve returns the address for the caller, and connect the operations. */
 const apis = {
   node: {
@@ -20,11 +25,17 @@ const apis = {
     async serve(node) {
       await node.serve(1, { name: "echo" }, (message) => echo(message.data));
       await node.serve(2, { name: "sink", mode: "send" }, sink);
+      drain(await node.subscribe("topic"));
       return node.address;
     },
     connect(node) {
       const service = node.service("sink");
-      return { echo: (data) => node.request("a", 1, data), send: (data) => node.send("a", 2, data), service: (data) => service.send(data) };
+      return {
+        echo: (data) => node.request("a", 1, data),
+        send: (data) => node.send("a", 2, data),
+        service: (data) => service.send(data),
+        publish: (data) => node.publish("topic", data),
+      };
     },
   },
   p2pnat: {
@@ -32,11 +43,17 @@ const apis = {
     async serve(p2p) {
       await p2p.start_port(1, "echo", 2, echo);
       await p2p.start_port(2, "sink", 1, sink);
+      drain(await p2p.subscribe("topic"));
       return p2p.members().find((m) => m.self).address;
     },
     async connect(p2p) {
       const [echoes, sinks, service] = [await p2p.connect("a", 1, timeout), await p2p.connect("a", 2, timeout), p2p.service("sink")];
-      return { echo: (data) => echoes.request(0, data, timeout), send: (data) => sinks.send(data), service: (data) => service.send(data) };
+      return {
+        echo: (data) => echoes.request(0, data, timeout),
+        send: (data) => sinks.send(data),
+        service: (data) => service.send(data),
+        publish: (data) => p2p.publish("topic", data),
+      };
     },
   },
   nats: {
@@ -59,7 +76,7 @@ const apis = {
         return ++published % 1000 === 0 ? connection.flush() : undefined;
       };
       const request = async (data) => (await connection.request("echo", data, { timeout })).data;
-      return { echo: request, send: publisher("sink"), service: publisher("service") };
+      return { echo: request, send: publisher("sink"), service: publisher("service"), publish: publisher("sink") };
     },
   },
 };

@@ -34,6 +34,8 @@ var caseWords = [][2]string{
 	{NodeAwaited, "send, each awaited"},
 	{`node/service/64B/1000`, "send to a service, 1,000 at a time"},
 	{`node/service/64B/1`, "send to a service, each awaited"},
+	{`node/publish/64B/1000`, "publish, 1,000 at a time"},
+	{`node/publish/64B/1`, "publish, each awaited"},
 	{`cp/touched/(\w+)`, "$1 of 25 touched files"},
 	{`cp/extended/(\w+)`, "$1 of a file that has grown by 1 MB"},
 	{`(?:script/|rlpx/)?echo/(\w+)/1`, "$1, one caller"},

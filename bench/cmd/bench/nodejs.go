@@ -13,7 +13,10 @@ import (
 )
 
 // nodeCases are those of node/bench.js.
-var nodeCases = []string{report.NodeJS, report.NodeBatches, report.NodeAwaited, "node/service/64B/1000", "node/service/64B/1"}
+var nodeCases = []string{
+	report.NodeJS, report.NodeBatches, report.NodeAwaited, "node/service/64B/1000", "node/service/64B/1",
+	"node/publish/64B/1000", "node/publish/64B/1",
+}
 
 // measureNodeJS runs the programs in the directory node, which measure all systems in each round.
 func (s *settings) measureNodeJS(ctx context.Context) (results []report.Result, err error) {
