@@ -1,11 +1,9 @@
 package atomicfile
 
 import (
-	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 	"unsafe"
@@ -85,7 +83,7 @@ func createTemp(path string, a access) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	temp := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+rand.Text()[:10])
+	temp := tempName(path)
 	name, err := windows.UTF16PtrFromString(temp)
 	if err != nil {
 		return nil, err

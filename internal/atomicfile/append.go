@@ -12,18 +12,26 @@ import (
 // fails, the file keeps its contents. After a crash its last line may be incomplete, so Append always begins
 // a new one. The caller excludes other writers. The error has no path, like that of Write.
 func Append(path string, lines []byte, mode fs.FileMode) error {
+	_, err := appendLines(path, lines, mode)
+	return cause(err)
+}
+
+// appendLines returns the previous size of the file.
+func appendLines(path string, lines []byte, mode fs.FileMode) (size int64, err error) {
 	file, err := Open(path, mode)
 	if err != nil {
-		return cause(err)
+		return 0, err
 	}
 	info, err := file.Stat()
 	if err == nil {
-		err = appendAt(file, info.Size(), lines)
+		size = info.Size()
+		err = appendAt(file, size, lines)
 	}
-	if err = cmp.Or(err, file.Close()); err == nil && info.Size() == 0 {
+	err = cmp.Or(err, file.Close())
+	if err == nil && size == 0 {
 		syncDir(filepath.Dir(path))
 	}
-	return cause(err)
+	return size, err
 }
 
 func appendAt(file *os.File, size int64, lines []byte) error {

@@ -40,7 +40,7 @@ func Open(path string, mode fs.FileMode) (*os.File, error) {
 	return file, nil
 }
 
-// MkdirAll is like os.MkdirAll. New directories get their owner like new files.
+// MkdirAll is like os.MkdirAll. New directories get their owner like new files, and their names are synced.
 func MkdirAll(path string, mode fs.FileMode) error {
 	var missing []string
 	for dir := filepath.Clean(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -50,12 +50,15 @@ func MkdirAll(path string, mode fs.FileMode) error {
 		missing = append([]string{dir}, missing...)
 	}
 	for _, dir := range missing {
-		if os.Mkdir(dir, mode) != nil {
-			break // os.MkdirAll reports it, unless another process was faster
-		}
-		if err := handOverDir(dir); err != nil {
+		if err := os.Mkdir(dir, mode); errors.Is(err, fs.ErrExist) {
+			continue // another process was faster
+		} else if err != nil {
 			return err
 		}
+		if err := handOverDir(dir); err != nil {
+			return errors.Join(err, os.Remove(dir)) // the next call would leave it to root
+		}
+		syncDir(filepath.Dir(dir))
 	}
 	return os.MkdirAll(path, mode)
 }

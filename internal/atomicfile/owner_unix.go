@@ -40,10 +40,41 @@ func handOver(file *os.File, target string, secret []byte) error {
 		return nil
 	}
 	err = file.Chown(int(heir.Uid), int(heir.Gid))
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {
-		return nil // in some containers and file systems, root cannot change owners
+	if cannotChown(err) {
+		return nil
 	}
 	return err
+}
+
+// cannotChown also covers the containers and file systems in which root cannot change owners.
+func cannotChown(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
+}
+
+// imitate gives temp the owner of the file at path, which old describes, or returns errIrreplaceable.
+func imitate(temp *os.File, path string, old fs.FileInfo) error {
+	named, err := os.Lstat(path)
+	want := statOf(old)
+	if err != nil || !os.SameFile(named, old) || want.Nlink != 1 || hasACL(path) || hasACL(temp.Name()) {
+		return errIrreplaceable
+	}
+	err = temp.Chown(int(want.Uid), int(want.Gid))
+	if cannotChown(err) {
+		return errIrreplaceable
+	}
+	return err
+}
+
+// isOfMount reports whether a mount prevents the replacement of a file.
+func isOfMount(err error) bool { return errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EBUSY) }
+
+// Owner returns the user to whom the file at path belongs.
+func Owner(path string) (user uint32, known bool) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0, false
+	}
+	return statOf(info).Uid, true
 }
 
 func handOverDir(path string) error {
