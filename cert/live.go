@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"kith/internal/fallback"
 )
 
 // ErrOtherKey means that the source of a running node now has a valid certificate with a different key.
@@ -292,7 +294,7 @@ func (l *Live) save(ctx context.Context, received []*x509.Certificate) error {
 		return l.files.call(ctx, func(w *watcher) error { w.keep(received); return nil })
 	}
 	if err := l.write(received); err != nil {
-		l.log.Warn(notKept, "err", err)
+		l.log.Warn(notKept, "err", fallback.Advise(err))
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kith/internal/atomicfile"
+	"kith/internal/fallback"
 	"kith/internal/textfile"
 )
 
@@ -140,7 +141,7 @@ func (x *extended) save(f *Files, log *slog.Logger, now time.Time) {
 	if x.lost = writeExtended(f.Extended, x.certs); x.lost == nil {
 		log.Info("cannot write the renewed certificate to its file; it is kept in another one", "file", file, "err", err, "kept", f.Extended)
 	} else if !x.failed {
-		log.Warn(notKept, "file", file, "err", errors.Join(err, x.lost))
+		log.Warn(notKept, "file", file, "err", errors.Join(err, fallback.Advise(x.lost)))
 	}
 	x.failed = true
 }

@@ -16,6 +16,7 @@ import (
 	"kith/cluster/internal/invite"
 	"kith/cluster/internal/statefile"
 	"kith/internal/atomicfile"
+	"kith/internal/fallback"
 	"kith/node"
 )
 
@@ -57,7 +58,7 @@ func (f Files) extended() []*x509.Certificate {
 // that in Cert, and moves it there if it can.
 func (f Files) Extend(g *invite.Grant) error {
 	cas := slices.DeleteFunc(f.extended(), func(c *x509.Certificate) bool { return !c.IsCA })
-	return write(f.Extended, cert.EncodeCerts(union(g.Chain, g.CAs, cas)...))
+	return fallback.Advise(write(f.Extended, cert.EncodeCerts(union(g.Chain, g.CAs, cas)...)))
 }
 
 func union(lists ...[]*x509.Certificate) (all []*x509.Certificate) {

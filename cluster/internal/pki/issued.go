@@ -16,6 +16,7 @@ import (
 	"kith/cert"
 	"kith/internal/atomicfile"
 	"kith/internal/deadline"
+	"kith/internal/fallback"
 	"kith/node"
 	"kith/p2p"
 )
@@ -227,7 +228,7 @@ func (s *Issued) save() error {
 		return nil
 	}
 	if err := atomicfile.Append(s.Path, data, 0o644); err != nil {
-		return &fs.PathError{Op: "write", Path: s.Path, Err: err}
+		return &fs.PathError{Op: "write", Path: s.Path, Err: fallback.Advise(err)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,12 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"kith/cert"
 	"kith/internal/atomicfile"
-	"kith/internal/sockerr"
+	"kith/internal/fallback"
 )
 
 // An Enroller appends revisions and certificates to a journal before it answers: to issued.pem, or to a fallback file
@@ -26,17 +25,13 @@ import (
 // takes milliseconds, and Close waits too.
 const lockWait = 3 * time.Second
 
-func isReadOnly(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || sockerr.Is(err, syscall.EROFS)
-}
-
 // lock excludes other processes from issued.pem. The caller has the turn, and calls unlock.
 func (e *Enroller) lock() (unlock func(), err error) {
 	unlock, e.readOnly = atomicfile.LockDir(filepath.Dir(e.Issued.Source), lockWait)
 	switch {
 	case e.readOnly == nil:
 		return unlock, nil
-	case isReadOnly(e.readOnly):
+	case fallback.IsDenied(e.readOnly):
 		return func() {}, nil
 	}
 	return nil, e.readOnly
@@ -68,8 +63,8 @@ func (e *Enroller) record(c *x509.Certificate, journal string) (err error) {
 			s.stamp, _ = os.Stat(s.Source) // without a stamp, it is read again
 		}
 	}
-	if e.FallbackJournal != "" && (journal == e.FallbackJournal || (journal == "" && isReadOnly(err))) {
-		err = appendTo(e.FallbackJournal, data)
+	if e.FallbackJournal != "" && (journal == e.FallbackJournal || (journal == "" && fallback.IsDenied(err))) {
+		err = fallback.Advise(appendTo(e.FallbackJournal, data))
 	}
 	if err != nil {
 		return err
@@ -129,7 +124,7 @@ func (e *Enroller) prune(now time.Time) error {
 	}
 	var errs []error
 	for _, path := range paths {
-		if err := e.pruneFile(path, now); err != nil && !errors.Is(err, fs.ErrNotExist) && !isReadOnly(err) {
+		if err := e.pruneFile(path, now); err != nil && !errors.Is(err, fs.ErrNotExist) && !fallback.IsDenied(err) {
 			errs = append(errs, err)
 		}
 	}

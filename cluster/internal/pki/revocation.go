@@ -18,6 +18,7 @@ import (
 
 	"kith/cert"
 	"kith/internal/atomicfile"
+	"kith/internal/fallback"
 	"kith/node"
 	"kith/p2p"
 )
@@ -330,8 +331,8 @@ func (x *Lists) save() error {
 
 // writeBoth writes a file beside the state file, and its copy beside the key of the CA.
 func writeBoth(path, archive string, data []byte) error {
-	err := writeLists(path, data)
-	if errArchive := writeLists(archive, data); !isReadOnly(errArchive) { // the invitations are then beside path too
+	err := fallback.Advise(writeLists(path, data))
+	if errArchive := writeLists(archive, data); !fallback.IsDenied(errArchive) { // the invitations are then beside path too
 		err = cmp.Or(err, errArchive)
 	}
 	return err

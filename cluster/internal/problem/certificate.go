@@ -171,7 +171,7 @@ func credentials(v *View) (all []*Problem) {
 	}
 	if len(v.Unsaved) > 0 {
 		all = append(all, warning(Files, "unsaved", "a renewed certificate would be missing after a restart",
-			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Free space on the disk, replace the credentials, or set StateFile to a path that can be written."))
+			"The original "+safetext.Line(v.Unsaved[0].Text, maxText)+". "+sentence(v.UnsavedErr.Error())+" Free space on the disk, replace the credentials, or set state_file (StateFile in Go) to a path that can be written."))
 	}
 	return all
 }

@@ -38,6 +38,7 @@ import (
 	"time"
 
 	"kith/internal/atomicfile"
+	"kith/internal/fallback"
 	"kith/node"
 )
 
@@ -173,7 +174,7 @@ func Write(path string, s *State) error {
 		next.Generation = max(next.Generation, old.Generation)
 	}
 	if err := atomicfile.Write(path, next.Append(nil), 0o600); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
+		return fmt.Errorf("write %s: %w", path, fallback.Advise(err))
 	}
 	return nil
 }
