@@ -40,6 +40,9 @@ type Dir struct {
 	Replace bool
 	// ForSigner lets root give the key of a new CA to the owner of the directory, whose node is to use it.
 	ForSigner bool
+	// ForOthers lets root keep the keys of new nodes, because they are not for the owner of the directory. A key
+	// that replaces one of that user's still belongs to the user.
+	ForOthers bool
 	// Logger receives warnings about lost and damaged files that did not prevent the operation. Nil
 	// means slog.Default.
 	Logger *slog.Logger
@@ -90,7 +93,7 @@ func (d Dir) lock() (unlock func(), err error) {
 	return unlock, nil
 }
 
-// CreateCA creates a CA and writes ca.pem, ca.key and an empty ca.crl.
+// CreateCA creates a CA and writes ca.pem, ca.key and an empty ca.crl. If it fails, the files stay as they were.
 func (d Dir) CreateCA(o CAOptions) (*CA, error) {
 	if err := d.prepare(d.CAPath(), d.CAKeyPath(), d.CRLPath()); err != nil {
 		return nil, err
@@ -108,31 +111,27 @@ func (d Dir) CreateCA(o CAOptions) (*CA, error) {
 		return nil, err
 	}
 	defer unlock()
-	if err := d.writeCAKey(key); err != nil {
-		return nil, err
-	}
-	if err := writeFile(d.CAPath(), EncodeCerts(ca.Cert), openMode, d.Replace); err != nil {
-		return nil, err
-	}
 	list, err := ca.emptyList(orNow(o.Now))
 	if err != nil {
 		return nil, err
 	}
-	return ca, d.writeCRL(list)
+	err = writeAll(
+		atomicfile.File{Path: d.CAKeyPath(), Data: key, Mode: keyMode, IfExists: d.policy(), Own: !d.ForSigner},
+		atomicfile.File{Path: d.CAPath(), Data: EncodeCerts(ca.Cert), Mode: openMode, IfExists: d.policy()},
+		atomicfile.File{Path: d.CRLPath(), Data: EncodeCRL(list), Mode: openMode, IfExists: atomicfile.Replace},
+		atomicfile.File{Path: d.savedCRLPath(), Data: EncodeCRL(list), Mode: openMode, IfExists: atomicfile.Replace},
+	)
+	if err != nil {
+		return nil, err
+	}
+	return ca, nil
 }
 
-func (d Dir) writeCAKey(key []byte) error {
-	if d.ForSigner {
-		return writeFile(d.CAKeyPath(), key, keyMode, d.Replace)
-	}
-	write := atomicfile.CreateOwn
+func (d Dir) policy() atomicfile.Policy {
 	if d.Replace {
-		write = atomicfile.WriteOwn
+		return atomicfile.Replace
 	}
-	if err := write(d.CAKeyPath(), key, keyMode); err != nil {
-		return writeError(d.CAKeyPath(), err)
-	}
-	return nil
+	return atomicfile.Fail
 }
 
 // CA reads ca.pem and ca.key. If the key has a passphrase, the error wraps ErrEncrypted; then call
@@ -206,24 +205,21 @@ func (d Dir) readCA(passphrase string) (*CA, []byte, error) {
 
 // Issue creates a certificate for a node and writes NAME.crt and NAME.key. The name may contain
 // letters, digits, ".", "-" and "_", and must not be "ca". If an invited member has it, Issue needs Replace.
+// If it fails, the files of the node stay as they were.
 func (d Dir) Issue(o NodeOptions) (*Pair, error) {
-	if err := checkFileName(o.Name); err != nil {
-		return nil, err
-	}
-	if err := d.prepare(d.KeyPath(o.Name), d.CertPath(o.Name)); err != nil {
-		return nil, err
-	}
-	ca, err := d.CA()
+	pairs, err := d.IssueAll(o)
 	if err != nil {
 		return nil, err
 	}
-	pair, err := ca.Issue(o)
-	if err != nil {
-		return nil, err
-	}
-	key, err := EncodeKey(pair.Key)
-	if err != nil {
-		return nil, err
+	return pairs[0], nil
+}
+
+// IssueAll is Issue for several nodes, and returns those that it has written. If it rejects a node, these are the
+// nodes before it. After an error of the disk there are none, so the same call can be repeated.
+func (d Dir) IssueAll(nodes ...NodeOptions) ([]*Pair, error) {
+	ca, pairs, rejected := d.newPairs(nodes)
+	if len(pairs) == 0 {
+		return nil, rejected
 	}
 	unlock, err := d.lock()
 	if err != nil {
@@ -231,13 +227,71 @@ func (d Dir) Issue(o NodeOptions) (*Pair, error) {
 	}
 	defer unlock()
 	d.maintain(ca)
-	if err := d.checkNotInvited(ca, pair.Cert); err != nil {
+	for i, pair := range pairs {
+		err := d.checkNotInvited(ca, pair.Cert)
+		if err == nil {
+			continue
+		}
+		if _, unreadable := errors.AsType[*FileError](err); unreadable || i == 0 {
+			return nil, err
+		}
+		pairs = pairs[:i]
+		rejected = err
+		break
+	}
+	if err := d.writePairs(nodes, pairs); err != nil {
 		return nil, err
 	}
-	if err := d.appendIssued(pair.Cert); err != nil {
-		return nil, err
+	return pairs, rejected
+}
+
+// newPairs creates keys and certificates in memory, until it rejects a node.
+func (d Dir) newPairs(nodes []NodeOptions) (ca *CA, pairs []*Pair, err error) {
+	taken := map[string]bool{}
+	for _, o := range nodes {
+		if err := checkFileName(o.Name); err != nil {
+			return ca, pairs, err
+		}
+		if err := d.prepare(d.KeyPath(o.Name), d.CertPath(o.Name)); err != nil {
+			return ca, pairs, err
+		}
+		if taken[o.Name] && !d.Replace {
+			return ca, pairs, writeError(d.KeyPath(o.Name), fs.ErrExist)
+		}
+		taken[o.Name] = true
+		d, err = d.withCA()
+		if err != nil {
+			return nil, nil, err
+		}
+		ca = d.unlocked
+		pair, err := ca.Issue(o)
+		if err != nil {
+			return ca, pairs, err
+		}
+		pairs = append(pairs, pair)
 	}
-	return pair, d.writePair(d.KeyPath(o.Name), key, d.CertPath(o.Name), EncodeCerts(pair.Cert))
+	return ca, pairs, nil
+}
+
+// writePairs writes all pairs or none; pairs[i] belongs to nodes[i]. That includes their entries in
+// issued.pem, from which signers would conclude that a name belongs to the new key.
+func (d Dir) writePairs(nodes []NodeOptions, pairs []*Pair) error {
+	var certs []*x509.Certificate
+	var files []atomicfile.File
+	for i, pair := range pairs {
+		key, err := EncodeKey(pair.Key)
+		if err != nil {
+			return err
+		}
+		name := nodes[i].Name
+		_, missing := os.Lstat(d.KeyPath(name))
+		certs = append(certs, pair.Cert)
+		files = append(files,
+			atomicfile.File{Path: d.KeyPath(name), Data: key, Mode: keyMode, IfExists: d.policy(), Own: d.ForOthers && missing != nil},
+			atomicfile.File{Path: d.CertPath(name), Data: EncodeCerts(pair.Cert), Mode: openMode, IfExists: d.policy()},
+		)
+	}
+	return writeAll(slices.Insert(files, 0, d.issuedEntries(certs))...)
 }
 
 // maintain repairs and renews the lists of the CA. What it cannot repair does not prevent new
@@ -401,15 +455,6 @@ func checkFileName(name string) error {
 	return nil
 }
 
-// writePair writes the key first: if the second step fails, a key without a certificate does no
-// harm.
-func (d Dir) writePair(keyPath string, key []byte, certPath string, cert []byte) error {
-	if err := writeFile(keyPath, key, keyMode, d.Replace); err != nil {
-		return err
-	}
-	return writeFile(certPath, cert, openMode, d.Replace)
-}
-
 func readNamed(path string) ([]byte, error) {
 	data, err := readFile(path, maxCRL)
 	if err != nil {
@@ -423,12 +468,9 @@ const (
 	openMode fs.FileMode = 0o644
 )
 
-func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
-	if replace {
-		return replaceFile(path, data, mode)
-	}
-	if err := atomicfile.Create(path, data, mode); err != nil {
-		return writeError(path, err)
+func writeAll(files ...atomicfile.File) error {
+	if err := atomicfile.WriteAll(files...); err != nil {
+		return errorf("%w", err)
 	}
 	return nil
 }

@@ -80,8 +80,10 @@ func TestDir_DoesNotReplaceFiles(t *testing.T) {
 	if _, err := d.Issue(NodeOptions{Name: "a"}); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("Issue with an existing key file = %v, want %v", err, fs.ErrExist)
 	}
-	if err := writeFile(d.KeyPath("a"), []byte("x"), keyMode, false); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("writeFile with an existing file = %v, want %v", err, fs.ErrExist)
+	nodes := []NodeOptions{{Name: "a"}}
+	pair := must[*Pair](t)(must[*CA](t)(d.CA()).Issue(nodes[0]))
+	if err := d.writePairs(nodes, []*Pair{pair}); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("writePairs with an existing file = %v, want %v", err, fs.ErrExist)
 	}
 	d.Replace = true
 	must[*Pair](t)(d.Issue(NodeOptions{Name: "a"}))

@@ -18,10 +18,11 @@ func (d Dir) issuedPath() string { return d.file("issued.pem") }
 // appendIssued adds certificates to issued.pem. It is called before a certificate is written, so
 // that every certificate in use can be revoked. If the disk is full, the file stays as it was.
 func (d Dir) appendIssued(certs ...*x509.Certificate) error {
-	if err := atomicfile.Append(d.issuedPath(), EncodeCerts(certs...), openMode); err != nil {
-		return writeError(d.issuedPath(), err)
-	}
-	return nil
+	return writeAll(d.issuedEntries(certs))
+}
+
+func (d Dir) issuedEntries(certs []*x509.Certificate) atomicfile.File {
+	return atomicfile.File{Path: d.issuedPath(), Data: EncodeCerts(certs...), Mode: openMode, IfExists: atomicfile.AddLines}
 }
 
 // restoreIssued creates a missing issued.pem with the certificates of ca in the directory, if there

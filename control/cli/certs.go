@@ -206,10 +206,12 @@ func (c *certsNodeCmd) options(name string) cert.NodeOptions {
 }
 
 func (c *certsNodeCmd) Run(a *app) error {
+	var nodes []cert.NodeOptions
 	for _, name := range c.Names {
 		if err := checkCertificateSize(c.options(name)); err != nil {
 			return err
 		}
+		nodes = append(nodes, c.options(name))
 	}
 	dir, err := c.open(a)
 	if err != nil {
@@ -217,14 +219,20 @@ func (c *certsNodeCmd) Run(a *app) error {
 	}
 	dir = consulting(a, dir, c.Names)
 	dir.Replace = c.Replace
+	dir.ForOthers, err = issuesForOthers(dir)
+	if err != nil {
+		return exit.With(err, exit.Config, "")
+	}
+	pairs, err := dir.IssueAll(nodes...)
 	doc := newCertificates()
-	for _, name := range c.Names {
-		pair, err := dir.Issue(c.options(name))
-		if err != nil {
-			return doc.incomplete(a, exit.With(err, exit.Config, certhint.Issue(err, dir, name)))
-		}
+	for i, pair := range pairs {
+		name := c.Names[i]
 		c.warnIfShorter(a, name, pair.Cert)
+		noteKeptKey(a, dir, name)
 		doc.add(pair.Cert, dir.CertPath(name), dir.KeyPath(name))
+	}
+	if err != nil {
+		return doc.incomplete(a, exit.With(err, exit.Config, certhint.Issue(err, dir, c.Names[len(pairs)])))
 	}
 	if err := a.Print(doc, doc.table); err != nil {
 		return err

@@ -84,23 +84,25 @@ func (c *initCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	signer := c.signerLines(out)
+	hasCA := exists(cert.Dir{Path: c.Dir}.CAPath())
+	signer, err := c.signerLines(out, hasCA)
+	if err != nil {
+		return exit.Errorf(exit.Failed, "", "init: %w", err)
+	}
 	if _, err := c.configuration(name, signer, anchor); err != nil {
 		return err // before any file is created
 	}
 	if err := checkCertificateSize(cert.NodeOptions{Name: name, Hosts: c.Host}); err != nil {
 		return err
 	}
-	files, err := c.createCertificates(a, name, signer != nil)
-	if err != nil {
-		return err
+	var undo initUndo
+	files, err := c.createCertificates(a, name, hasCA, signer != nil, &undo)
+	if err == nil {
+		err = c.writeConfiguration(out, name, signer, anchor)
 	}
-	conf, err := c.configuration(name, signer, anchor)
 	if err != nil {
+		undo.run(a)
 		return err
-	}
-	if err := writeConfiguration(out, conf); err != nil {
-		return exit.Errorf(exit.Failed, "", "init: %w", err)
 	}
 	files = append(files, initFile{out, "configuration of " + name, true})
 	doc := struct {
@@ -112,19 +114,13 @@ func (c *initCmd) Run(a *app) error {
 	return a.Print(doc, func() *output.Table { return c.table(files, out, signer != nil) })
 }
 
-// writeConfiguration removes a new file if the disk is full, because the next kith init would refuse to replace
-// it. It overwrites an existing file in place, which keeps its owner, mode and links.
-func writeConfiguration(path string, text []byte) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return os.WriteFile(path, text, 0o644)
-	}
-	file, err := atomicfile.Open(path, 0o644)
+func (c *initCmd) writeConfiguration(out, name string, signer, anchor []string) error {
+	conf, err := c.configuration(name, signer, anchor)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(text)
-	if err := errors.Join(err, file.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
+	if err := atomicfile.Save(out, conf, 0o644); err != nil {
+		return exit.Errorf(exit.Failed, "", "init: write %s: %w", out, err)
 	}
 	return nil
 }
@@ -161,33 +157,48 @@ func (c *initCmd) table(files []initFile, out string, isSigner bool) *output.Tab
 
 // signerLines returns the keys that make the node a signer: for a new CA, or if the configuration that is
 // replaced has them. Otherwise it returns nil, so that existing clusters do not change.
-func (c *initCmd) signerLines(out string) []string {
+func (c *initCmd) signerLines(out string, hasCA bool) ([]string, error) {
 	dir := cert.Dir{Path: c.Dir}
 	passphraseFile, days := c.PassphraseFile, renewExpiredDays
-	switch old := readOldConfiguration(out); {
-	case c.OfflineCA, c.Passphrase, isOneTime(passphraseFile):
-		return nil
-	case !exists(dir.CAPath()):
-	case old != nil && isSamePath(old.CAKey, dir.CAKeyPath()):
+	if c.OfflineCA || c.Passphrase || isOneTime(passphraseFile) {
+		return nil, nil
+	}
+	if hasCA {
+		old, err := loadOldConfiguration(out)
+		if old == nil || !isSamePath(old.CAKey, dir.CAKeyPath()) {
+			return nil, err
+		}
 		passphraseFile, days = old.CAPassphrase, int(old.RenewExpired.Hours()/24)
-	default:
-		return nil
 	}
 	lines := []string{jsonLine("ca_key_file", dir.CAKeyPath())}
 	if passphraseFile != "" {
 		lines = append(lines, jsonLine("ca_passphrase_file", passphraseFile))
 	}
-	return append(lines, jsonLine("renew_expired_days", days))
+	return append(lines, jsonLine("renew_expired_days", days)), nil
 }
 
-// readOldConfiguration returns nil if there is no valid one, which is a reason to replace it.
+// readOldConfiguration returns nil if there is no valid and readable one.
 func readOldConfiguration(path string) *cluster.Config {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	data, _ := readFile(path, maxFile)
-	conf, _ := cluster.FromLayers(cluster.Layer{Name: path, Data: data})
+	conf, _ := loadOldConfiguration(path)
 	return conf
+}
+
+// loadOldConfiguration returns nil if there is no valid one, which is a reason to replace it. One that cannot be read
+// is an error, because it may be that of a signer.
+func loadOldConfiguration(path string) (*cluster.Config, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxFile {
+		return nil, err
+	}
+	data, err := readFile(path, maxFile)
+	if err != nil {
+		return nil, err
+	}
+	conf, _ := cluster.FromLayers(cluster.Layer{Name: path, Data: data})
+	return conf, nil
 }
 
 // isOneTime reports whether a configuration cannot name this passphrase file, because it is standard input, a pipe,
@@ -238,9 +249,8 @@ func jsonLine(key string, value any) string {
 }
 
 // createCertificates creates the missing certificates and keys, and returns all files.
-func (c *initCmd) createCertificates(a *app, name string, isSigner bool) ([]initFile, error) {
+func (c *initCmd) createCertificates(a *app, name string, hasCA, isSigner bool, undo *initUndo) ([]initFile, error) {
 	dir := cert.Dir{Path: c.Dir, ForSigner: isSigner, Logger: a.warnings()}
-	hasCA := exists(dir.CAPath())
 	hasNode := exists(dir.CertPath(name)) && exists(dir.KeyPath(name))
 	if err := c.checkCopied(dir, name, hasCA, hasNode); err != nil {
 		return nil, err
@@ -253,7 +263,7 @@ func (c *initCmd) createCertificates(a *app, name string, isSigner bool) ([]init
 	}
 	var err error
 	if !hasCA {
-		dir, err = c.createCA(a, dir)
+		dir, err = c.createCA(a, dir, name, undo)
 	} else if !hasNode {
 		dir, err = openAuthority(a, c.Dir, c.PassphraseFile)
 	}
@@ -287,14 +297,19 @@ func (c *initCmd) issueHint(err error, dir cert.Dir, name string) string {
 	return certhint.CA(dir)
 }
 
-func (c *initCmd) createCA(a *app, dir cert.Dir) (cert.Dir, error) {
+func (c *initCmd) createCA(a *app, dir cert.Dir, name string, undo *initUndo) (cert.Dir, error) {
 	passphrase, err := c.forNewKey(a)
 	if err != nil {
 		return dir, err
 	}
+	planned, err := planUndo(dir, name)
+	if err != nil {
+		return dir, exit.Errorf(exit.Config, "", "init: %w", err)
+	}
 	if _, err := dir.CreateCA(cert.CAOptions{Passphrase: passphrase}); err != nil {
 		return dir, exit.With(err, exit.Config, certhint.CreateCA(err, dir))
 	}
+	*undo = planned // only now, because the files could otherwise be those of a faster process
 	return dir.Unlock(passphrase)
 }
 
