@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"kith/internal/sockerr"
 )
 
 const (
@@ -41,6 +43,7 @@ type committer struct {
 
 	named, naming []*commit     // the arguments of the running step
 	running       chan struct{} // closed when that has returned
+	diskFailed    bool          // belongs to the running step
 }
 
 // committers counts those of the process, which share its file descriptors.
@@ -93,24 +96,28 @@ func (c *committer) rotate() (err error) {
 	c.batch, c.bytes = nil, 0
 	go func() {
 		defer close(running)
-		step(named, naming)
+		c.step(named, naming)
 	}()
 	return err
 }
 
 // step makes the names of one batch permanent, and gives those of the next. One sync serves both, which
 // halves the time that the disk needs for small files. It sets the error of each commit.
-func step(named, naming []*commit) {
+func (c *committer) step(named, naming []*commit) {
 	batch := slices.Clone(named)
-	for _, c := range naming {
-		if c.isNew {
-			batch = append(batch, c)
+	for _, next := range naming {
+		if next.isNew {
+			batch = append(batch, next)
 		}
 	}
 	syncAll(batch)
-	for _, c := range naming {
-		if c.err == nil {
-			c.err = c.finish()
+	for _, next := range naming {
+		if next.err == nil {
+			next.err = next.finish()
+		}
+		_, isDisk := errors.AsType[*DiskError](next.err)
+		if isDisk || isUnwritableDisk(next.err) || sockerr.Is(next.err, syscall.EIO) {
+			c.diskFailed = true
 		}
 	}
 }

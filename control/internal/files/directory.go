@@ -15,7 +15,7 @@ type directory struct {
 	entries ledger
 	// lacks has the owner's permissions that a new directory has only while it is filled.
 	lacks fs.FileMode
-	// claim keeps other copies away from a directory that the command line has named.
+	// claim keeps other copies away from a directory that the command line has named, unless receiver.marker does.
 	claim *partial
 }
 
@@ -31,7 +31,7 @@ func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
 			return err
 		}
 	}
-	if err := at.store(func() error { return d.create(fs.FileMode(m.Mode).Perm()) }); err != nil {
+	if err := at.store(func() error { return d.create(fs.FileMode(m.Mode).Perm(), r.ownsDirs) }); err != nil {
 		return err
 	}
 	d.root, err = r.guard.openDir(at.dir, at.name)
@@ -39,11 +39,16 @@ func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
 }
 
 // create creates the directory with the permissions of its source, less the umask, unless the name exists.
-func (d *directory) create(mode fs.FileMode) error {
-	if err := d.dir.Mkdir(d.name, mode|0o700); err == nil {
+// isOwn means that an earlier attempt has created it in that case.
+func (d *directory) create(mode fs.FileMode, isOwn bool) error {
+	err := d.dir.Mkdir(d.name, mode|0o700)
+	if err != nil {
+		if _, missing := d.dir.Lstat(d.name); missing != nil {
+			return err
+		}
+	}
+	if err == nil || isOwn {
 		d.lacks = 0o700 &^ mode
-	} else if _, missing := d.dir.Lstat(d.name); missing != nil {
-		return err
 	}
 	return nil
 }
@@ -59,16 +64,11 @@ func (r *receiver) claim(ctx context.Context, d *directory) error {
 	} else if failed != nil {
 		return failed
 	}
-	if d.claim = p; r.target.place == placeInto {
+	if r.target.place == placeInto {
+		d.claim = p
 		return nil
 	}
-	if err := p.Truncate(0); err != nil {
-		return err
-	}
-	if err := p.write([]byte(unfinishedText(d.source)), false); err != nil {
-		return err
-	}
-	return p.Sync()
+	return r.mark(p, d.source)
 }
 
 // leave completes a directory, after the files in it have got their names.
@@ -88,7 +88,13 @@ func (r *receiver) leave(m message) error {
 		defer d.close(false)
 		return errors.Join(r.commits.finish(), r.settle(d.path, err))
 	}
-	return r.commits.add(commit{path: d.path, file: f, info: info, finish: func() error { return d.finish(f, m) }, close: func() {
+	finish := func() error {
+		if r.commits.diskFailed {
+			return nil // it must stay writable for the next attempt
+		}
+		return d.finish(f, m)
+	}
+	return r.commits.add(commit{path: d.path, file: f, info: info, finish: finish, close: func() {
 		f.Close()
 		d.close(r.progress.Failures.Load() == 0)
 	}})

@@ -28,6 +28,7 @@ package files
 //	receive.go      follows the messages,
 //	data.go         verifies the data of each file,
 //	directory.go    creates directories and links,
+//	marker.go       marks a new directory until all of the copy has succeeded,
 //	twins.go        notices two names that are one file,
 //	partial.go      keeps a file under another name until it is complete,
 //	permissions.go  decides who may read it,

@@ -35,6 +35,9 @@ type receiver struct {
 	commits  committer
 	unproven []candidate   // in the order in which their proofs arrive
 	offered  []fs.FileInfo // see offer
+
+	marker   *partial // see unfinishedText; may be nil
+	ownsDirs bool     // an earlier attempt has created the directories that exist
 }
 
 // run returns when the sender is done and everything is on the disk.
@@ -48,6 +51,7 @@ func (r *receiver) run(ctx context.Context) error {
 	if err == nil {
 		err = r.conclude()
 	}
+	err = cmp.Or(err, r.closeMarker(err == nil && r.progress.Failures.Load() == 0))
 	if err != nil {
 		return err
 	}
@@ -207,10 +211,14 @@ func (r *receiver) settle(path string, err error) error {
 		return err
 	case isDisk, errors.Is(err, ErrBusy):
 		return &Problem{Path: path, Err: err}
-	case sockerr.Is(err, syscall.ENOSPC), sockerr.Is(err, syscall.EDQUOT), sockerr.Is(err, syscall.EROFS):
+	case isUnwritableDisk(err):
 		return &Problem{Path: path, Err: &DiskError{err}} // all other files would fail too
 	}
 	return r.tell(&Problem{Path: path, Err: err, Warning: isWarning(err)})
+}
+
+func isUnwritableDisk(err error) bool {
+	return sockerr.Is(err, syscall.ENOSPC) || sockerr.Is(err, syscall.EDQUOT) || sockerr.Is(err, syscall.EROFS)
 }
 
 func (r *receiver) receiveFile(ctx context.Context, at slot, m message) error {

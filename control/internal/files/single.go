@@ -256,8 +256,9 @@ func (s *side) storeSingle(ctx context.Context, t *target, name, path string, mo
 
 func (s *side) commitSingle(t *target, c commit) error {
 	defer c.close()
-	step(nil, []*commit{&c})
-	step([]*commit{&c}, nil)
+	var steps committer
+	steps.step(nil, []*commit{&c})
+	steps.step([]*commit{&c}, nil)
 	if isWarning(c.err) {
 		s.note(&Problem{Path: c.path, Err: c.err, Warning: true})
 	} else if c.err != nil {

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -42,13 +41,16 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 		return nil, &Problem{Path: path, Err: err}
 	}
 	dir, name := filepath.Split(followLinks(fsys, local))
-	switch {
-	case place != "":
-	case err == nil && (info.IsDir() || hasSlash) && !isUnfinished(fsys, dir, name, source):
-		place = placeInto
-	default:
-		place = placeAs
+	if place == "" && err == nil && (info.IsDir() || hasSlash) {
+		unfinished, err := isUnfinished(fsys, dir, name, source)
+		if err != nil {
+			return nil, &Problem{Path: path, Err: err}
+		}
+		if !unfinished {
+			place = placeInto
+		}
 	}
+	place = cmp.Or(place, placeAs)
 	t := &target{fsys: fsys, dir: cmp.Or(dir, "."), place: place, name: name, path: path}
 	if place != placeAs {
 		t.dir, t.place = local, placeInto
@@ -80,20 +82,6 @@ func followLinks(fsys fileSystem, path string) string {
 		path = to
 	}
 	return path
-}
-
-// unfinishedText is in the partial file of a directory that a copy is creating under a new name. Without
-// it, the command that continues the copy would find that directory and put a second copy into it.
-func unfinishedText(source string) string { return "kith cp -r " + source + "\n" }
-
-func isUnfinished(fsys fileSystem, dir, name, source string) bool {
-	f, _, err := openRegular(fsys, dir+partialName(name), os.O_RDONLY)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxLine))
-	return err == nil && string(text) == unfinishedText(source)
 }
 
 // entry returns the name that a source gets in the directory, and its path for messages.
