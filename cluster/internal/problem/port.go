@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -80,37 +81,47 @@ func aboutPort(number uint16) *Problem {
 	return &Problem{Kind: Port, Subject: PortSubject(number), Port: number, Do: []Action{{Command: "kith ports self"}}}
 }
 
-// ports reports those that reject calls, those at which more than 5 % of the calls fail, those at which
-// the latest calls have all failed, and those at which many time out.
+// ports reports the most severe symptom of each port, unless missingParts reports that it is down.
 func ports(v *View) (all []*Problem) {
 	for _, c := range v.Ports {
-		name := portName(c.Number, c.Name)
-		p := aboutPort(c.Number)
-		switch {
-		case slices.ContainsFunc(v.Parts, func(s parts.State) bool { return s.Port == c.Number && s.Err != nil }):
-			continue // see missingParts
-		case c.Busy > 0:
-			p.Title = name + " is overloaded"
-			p.Why = fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. Callers can use other members, "+
-				"or the handler must become faster.", c.Busy)
-		case c.Calls >= fewCalls && 20*c.Errors > c.Calls:
-			p.Title = fmt.Sprintf("%s fails %d %% of the calls", name, 100*c.Errors/c.Calls)
-			p.Why = fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, c.Calls, c.lastError())
-			p.Do = append(p.Do, readLog("here"))
-			if 2*c.Errors > c.Calls {
-				p.Severity = Failure
-			}
-		case min(c.Failing, c.Errors) >= manyFailing:
-			p.Title, p.Severity = name+" fails all calls", Failure
-			p.Why = fmt.Sprintf("The last %d calls have failed%s.", c.Failing, c.lastError())
-			p.Do = append(p.Do, readLog("here"))
-		case c.Timeouts >= manyFailing:
-			p.Title = name + " does not answer in time"
-			p.Why = fmt.Sprintf("%d recent calls have reached their deadline. The handler hangs or is too slow, or the callers allow too little time.", c.Timeouts)
-		default:
+		if slices.ContainsFunc(v.Parts, func(s parts.State) bool { return s.Port == c.Number && s.Err != nil }) {
 			continue
 		}
+		if found := c.symptoms(); len(found) > 0 {
+			all = append(all, slices.MaxFunc(found, func(a, b *Problem) int { return cmp.Compare(a.Severity, b.Severity) }))
+		}
+	}
+	return all
+}
+
+// symptoms returns everything that is wrong with the calls. Among equally severe symptoms, the first is reported.
+func (c *PortCount) symptoms() (all []*Problem) {
+	add := func(severity Severity, title, why string, do ...Action) {
+		p := aboutPort(c.Number)
+		p.Severity = severity
+		p.Title = portName(c.Number, c.Name) + " " + title
+		p.Why = why
+		p.Do = append(p.Do, do...)
 		all = append(all, p)
+	}
+	if c.Busy > 0 {
+		add(Warning, "is overloaded", fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. "+
+			"Callers can use other members, or the handler must become faster.", c.Busy))
+	}
+	if c.Calls >= fewCalls && 20*c.Errors > c.Calls {
+		severity := Warning
+		if 2*c.Errors > c.Calls {
+			severity = Failure
+		}
+		add(severity, fmt.Sprintf("fails %d %% of the calls", 100*c.Errors/c.Calls),
+			fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, c.Calls, c.lastError()), readLog("here"))
+	}
+	if c.Failing >= manyFailing && c.Errors > 0 {
+		add(Failure, "fails all calls", fmt.Sprintf("The last %d calls have failed%s.", c.Failing, c.lastError()), readLog("here"))
+	}
+	if c.Timeouts >= manyFailing {
+		add(Warning, "does not answer in time", fmt.Sprintf("%d recent calls have reached their deadline. "+
+			"The handler hangs or is too slow, or the callers allow too little time.", c.Timeouts))
 	}
 	return all
 }

@@ -1,0 +1,25 @@
+package problem
+
+import "testing"
+
+func TestPorts_WorstSymptomWins(t *testing.T) {
+	const failsAll = "failure port: port 80 fails all calls"
+	for _, test := range []struct {
+		name  string
+		count PortCount
+		want  string
+	}{
+		{"after healthy minutes", PortCount{Calls: 3000, Errors: 300, Failing: 300}, failsAll},
+		{"after a rejection", PortCount{Calls: 100, Errors: 5, Failing: 5, Busy: 1}, failsAll},
+		{"after timeouts", PortCount{Calls: 100, Errors: 5, Failing: 5, Timeouts: 50}, failsAll},
+		{"rare calls", PortCount{Calls: 1, Errors: 1, Failing: 5}, failsAll},
+		{"most calls, and a rejection", PortCount{Calls: 100, Errors: 60, Busy: 1}, "failure port: port 80 fails 60 % of the calls"},
+		{"only shedding", PortCount{Calls: 100, Busy: 900, Timeouts: 100}, "warning port: port 80 is overloaded"},
+		{"only timeouts", PortCount{Calls: 100, Timeouts: 100}, "warning port: port 80 does not answer in time"},
+	} {
+		test.count.Number = 80
+		if got := summary(ports(&View{Ports: []PortCount{test.count}})); got != test.want {
+			t.Errorf("%s: the problem is %q, want %q", test.name, got, test.want)
+		}
+	}
+}
