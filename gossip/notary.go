@@ -81,7 +81,9 @@ func certify(current *cert.Snapshot, id node.ID, der []byte, now time.Time) cert
 	if problems := current.Trust.Problems(chain, now); err == nil && len(problems) > 0 { // as a client and as a server
 		err = problems[0]
 		if i := slices.IndexFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Revoked }); i >= 0 {
-			err = revokedError{problems[i]}
+			err = chainError{problems[i], wire.ErrRevoked}
+		} else if problems[0].Reason == cert.Expired {
+			err = chainError{err, wire.ErrExpired}
 		}
 	}
 	if err == nil {
@@ -114,10 +116,13 @@ func newChain(id node.ID, der []byte, chain []*x509.Certificate, expires time.Ti
 	return c, nil
 }
 
-// A revokedError also wraps wire.ErrRevoked, because the machine does not know package cert.
-type revokedError struct{ error }
+// A chainError also wraps wire.ErrRevoked or wire.ErrExpired, because the machine does not know package cert.
+type chainError struct {
+	error
+	reason error
+}
 
-func (e revokedError) Unwrap() []error { return []error{e.error, wire.ErrRevoked} }
+func (e chainError) Unwrap() []error { return []error{e.error, e.reason} }
 
 // CertificateLeft returns the smallest share of its lifetime that the certificate of a living member has left,
 // including this node but no other guest. A lifetime counts as at most 90 days. It is 1 before Start and if

@@ -65,9 +65,13 @@ func (m *Machine) countWasted(now time.Duration, p peer) {
 	m.wasted[p.short] = d
 }
 
-// lacksChain reports whether the certificates for r are missing: r is nil, or was restored from a
-// Mark.
-func (m *Machine) lacksChain(r *row) bool { return r == nil || (r.chain == nil && m.self.chain != nil) }
+// lacksChain reports whether the certificates for r are missing: r is nil, was restored from a
+// Mark, or is dead and needs new ones to return.
+func (m *Machine) lacksChain(r *row) bool {
+	return r == nil || (r.chain == nil && m.self.chain != nil) || r.deadAndLapsed()
+}
+
+func (r *row) deadAndLapsed() bool { return r.lapsed && r.status == wire.Dead }
 
 // chainFor returns valid certificates for the node id, whose row is r: the known ones, or those
 // that p has sent with the record. Missing ones are requested.
@@ -101,7 +105,7 @@ func (m *Machine) learnChain(now time.Duration, p peer, body []byte, w source) e
 		m.offered = offeredChain{short, der}
 		return nil
 	}
-	if r == m.self || m.self.chain == nil || r.chain.Is(der) {
+	if r == m.self || m.self.chain == nil || (r.chain.Is(der) && !r.deadAndLapsed()) { // our clock may have been wrong
 		return nil
 	}
 	chain, err := m.verifyChain(now, p, r.rec.ID, der)
@@ -140,6 +144,9 @@ func (m *Machine) setChain(r *row, chain *wire.Chain) {
 // Such a member loses its sessions, so it looks dead. A revoked one is therefore removed after
 // revokedGrace, before the 4 s after which it would be suspect. Expired certificates are noticed when
 // there is a verdict, which then removes the member instead of declaring it dead.
+//
+// A member that was already dead stays while it is missed. Otherwise an outage would seem to end when its
+// certificates expire, which in a fleet is after 8 to 24 hours.
 const (
 	reviewEvery  = time.Hour
 	reviewStep   = 50 * time.Millisecond
@@ -193,6 +200,9 @@ func (m *Machine) reviewChains(now time.Duration) {
 
 // review verifies the certificates of r, and reports whether they have just lapsed.
 func (m *Machine) review(now time.Duration, r *row) bool {
+	if r.deadAndLapsed() {
+		m.removeAt(r, now+revokedGrace) // if it is revoked by now, or no longer missed
+	}
 	if r == m.self || r.lapsed || r.chain == nil {
 		return false
 	}
@@ -259,7 +269,8 @@ func (m *Machine) removeLapsed(now time.Duration) {
 		}
 		_, err := m.notary.Certify(r.rec.ID, r.chain.DER())
 		r.lapsed = err != nil
-		if r.lapsed {
+		stays := errors.Is(err, wire.ErrExpired) && m.isMissed(now, r)
+		if r.lapsed && !stays {
 			m.expel(now, r, errors.Is(err, wire.ErrRevoked))
 		}
 		return true
@@ -267,6 +278,14 @@ func (m *Machine) removeLapsed(now time.Duration) {
 	if len(m.rows) < rows {
 		m.prune()
 	}
+}
+
+// isMissed reports whether r is dead, and that is still a problem.
+func (m *Machine) isMissed(now time.Duration, r *row) bool {
+	if r.status != wire.Dead || r.guest() || now-r.at > rememberFor {
+		return false
+	}
+	return !r.excused || slices.ContainsFunc(m.vacancies, func(v *vacancy) bool { return v.row == r && len(v.unserved) > 0 })
 }
 
 // maxExpelled limits the members without a row that Past lists. The oldest is forgotten.

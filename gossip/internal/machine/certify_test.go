@@ -302,3 +302,79 @@ func TestCertify_HourlyReview(t *testing.T) {
 		t.Errorf("the next review is in %v", m.reviewAt-s.Now)
 	}
 }
+
+// A datedNotary rejects one certificate with *err, unless that is nil.
+type datedNotary struct {
+	Notary
+	der []byte
+	err *error
+}
+
+func (n datedNotary) Certify(id node.ID, der []byte) (*wire.Chain, error) {
+	if *n.err != nil && bytes.Equal(der, n.der) {
+		return nil, *n.err
+	}
+	return n.Notary.Certify(id, der)
+}
+
+// withExpiredDead returns a cluster whose node 1 is cut off and dead, and what the others find about its certificate.
+func withExpiredDead(t *testing.T, size int) (*sim, *error) {
+	s, reason := newCluster(t, size), new(wire.ErrExpired)
+	s.Cut = func(a, b *simNode) bool { return (a.Index == 1) != (b.Index == 1) }
+	s.Run(2 * time.Minute)
+	for _, x := range s.Nodes {
+		if x.Index != 1 {
+			x.Machine.notary = datedNotary{x.Machine.notary, s.Nodes[1].Notary.Chain(), reason}
+		}
+	}
+	for range 2 {
+		if got := s.deadAfterReview(); got != 1 {
+			t.Fatalf("after the expiry, %d of %d members are dead, want 1", got, size)
+		}
+	}
+	return s, reason
+}
+
+func (s *sim) deadAfterReview() int {
+	s.distrust(func(node.ID, []byte) bool { return false })
+	s.Run(2 * removalGrace)
+	_, dead := s.Nodes[0].Machine.Notable(s.Now)
+	return dead
+}
+
+func TestCertify_ExpiredDeadMemberStaysForADayUnlessRevoked(t *testing.T) {
+	for _, revoked := range []bool{true, false} {
+		s, reason := withExpiredDead(t, 5)
+		if revoked {
+			*reason = wire.ErrRevoked
+		} else {
+			s.row(0, 1).at -= rememberFor
+		}
+		if s.deadAfterReview() != 0 || s.row(0, 1) != nil {
+			t.Errorf("revoked = %v: the member is still known", revoked)
+		}
+	}
+}
+
+func TestCertify_ExpiredDeadMemberReturnsOnlyWithValidCertificate(t *testing.T) {
+	for _, size := range []int{2, 10} { // with two, the verdict is local
+		for _, repair := range []string{"none", "renewal", "clock"} {
+			s, reason := withExpiredDead(t, size)
+			switch repair {
+			case "renewal":
+				s.renew(1)
+			case "clock":
+				*reason = nil
+			}
+			s.Run(time.Minute)
+			s.Cut = nil
+			s.Run(time.Minute)
+			for _, x := range s.Nodes {
+				r := s.row(x.Index, 1)
+				if back := r != nil && r.status == wire.Alive; x.Index != 1 && back != (repair != "none") {
+					t.Errorf("%d members, repair %s: alive at n%d = %v", size, repair, x.Index, back)
+				}
+			}
+		}
+	}
+}

@@ -34,7 +34,7 @@ func (r *row) believed() *wire.Record {
 // IsFullMember reports whether a node, living or dead, is known not to be a guest.
 func (m *Machine) IsFullMember(id node.ID) bool {
 	r := m.rows[wire.Short(id)]
-	return !m.lacksChain(r) && r.rec.ID == id && !r.guest()
+	return r != nil && (r.chain != nil || m.self.chain == nil) && r.rec.ID == id && !r.guest()
 }
 
 // OtherFullMembers returns the number of living members without guests and this node.

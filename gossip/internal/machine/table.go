@@ -120,7 +120,7 @@ func (r *row) entries(now time.Duration) []wire.Entry {
 
 // entriesFor returns the entries, preceded by the certificates if whole is set.
 func (r *row) entriesFor(now time.Duration, whole bool) []wire.Entry {
-	if !whole || r.chain == nil {
+	if !whole || r.chain == nil || r.deadAndLapsed() {
 		return r.entries(now)
 	}
 	return append([]wire.Entry{r.chain.Entry()}, r.entries(now)...)

@@ -261,6 +261,10 @@ func (m *Machine) pingVouched(now time.Duration, r, by *row) {
 }
 
 func (m *Machine) revive(now time.Duration, r *row, came relief) {
+	if r.lapsed { // it stays only if it has newer certificates
+		m.removeAt(r, now+removalGrace)
+		m.send(r.rec.ID, wire.KindWant, (&wire.Want{New: []uint64{r.short()}}).Append(nil))
+	}
 	e := m.eventAbout(now, event.Returned, r)
 	e.Relief, e.Silence = came.how, now-r.at
 	if came.by != nil {

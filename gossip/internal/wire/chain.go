@@ -13,6 +13,9 @@ const MaxChain = 8 << 10
 // ErrRevoked is wrapped by the error of a notary about certificates of which one is revoked.
 var ErrRevoked = errors.New("revoked")
 
+// ErrExpired is like ErrRevoked, for certificates that have expired and are not revoked.
+var ErrExpired = errors.New("expired")
+
 // A Chain has the certificates of a node and of intermediate CAs. It must not be modified.
 // It is nil without a CA.
 //
