@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 
+	"kith/cert"
 	"kith/cluster"
 	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
@@ -92,7 +94,12 @@ func (c *doctorCmd) examine(a *app) ([]admin.Check, error) {
 	if conf.Open != nil && conf.Open.ListenAddr != "" {
 		checks = append(checks, checkAddress(a.ctx, conf.Open.ListenAddr, "open.listen"))
 	}
-	return append(checks, doctor.Examine(a.ctx, n)...), a.ctx.Err()
+	checks = append(checks, doctor.Examine(a.ctx, n)...)
+	if s := outdatedNode(a.ctx, conf); s != nil {
+		live := addLiveChecks(a.ctx, nil, s.Admin)
+		checks = append(checks, slices.DeleteFunc(live, func(c admin.Check) bool { return slices.Contains(checks, c) })...)
+	}
+	return checks, a.ctx.Err()
 }
 
 // addLiveChecks asks the node at a socket for its checks. If it does not answer, that is a failed check.
@@ -128,12 +135,35 @@ func runningNode(ctx context.Context, conf *cluster.Config) *admin.Status {
 	return nil
 }
 
-// mergeChecks adds to the checks of a configuration what only the process of the node knows, such as its limits
-// and problems.
+// outdatedNode returns the status of a node that runs with the name and port of a configuration. Unlike runningNode,
+// it finds one whose files have become invalid or have a new key.
+func outdatedNode(ctx context.Context, conf *cluster.Config) *admin.Status {
+	data, _ := os.ReadFile(conf.Cert) // the check of the certificate reports errors
+	chain, _ := cert.DecodeCerts(data)
+	if len(chain) == 0 {
+		return nil
+	}
+	_, port, _ := net.SplitHostPort(conf.ListenAddr)
+	for _, s := range admin.Running(ctx) {
+		if s.Name == cert.Name(chain[0]) && strings.HasSuffix(s.Listening, ":"+port) {
+			return &s
+		}
+	}
+	return nil
+}
+
+// mergeChecks combines the checks of a configuration with those of its running node, which alone knows its limits and
+// problems. The configuration may name other seeds and files than the node uses.
 func mergeChecks(checks, live []admin.Check) []admin.Check {
-	own := []string{"revocation list", "seed"}
-	checks = slices.DeleteFunc(checks, func(c admin.Check) bool { return !slices.Contains(own, c.Name) })
-	live = slices.DeleteFunc(live, func(c admin.Check) bool { return slices.Contains(own, c.Name) })
+	checks = slices.DeleteFunc(checks, func(c admin.Check) bool {
+		switch c.Name {
+		case "seed":
+			return slices.Contains(live, c)
+		case "revocation list":
+			return c.OK || slices.Contains(live, c)
+		}
+		return true
+	})
 	return append(checks, live...)
 }
 

@@ -6,10 +6,13 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"kith/control/internal/admin"
 )
 
 // scriptLateSeed starts a seed on loopback whose clock is behind, and sets a variable to its address. It only
@@ -58,5 +61,21 @@ func TestDoctor_NodeDoesNotAnswer(t *testing.T) {
 	checks := addLiveChecks(t.Context(), nil, filepath.Join(t.TempDir(), "missing.sock"))
 	if len(checks) != 1 || checks[0].OK {
 		t.Errorf("addLiveChecks = %+v, want a failed check", checks)
+	}
+}
+
+func TestDoctor_ConfigurationHidesNothing(t *testing.T) {
+	type checks = []admin.Check
+	list, badList := admin.Check{Name: "revocation list", OK: true}, admin.Check{Name: "revocation list"}
+	seed, badSeed := admin.Check{Name: "seed", OK: true}, admin.Check{Name: "seed"}
+	for name, test := range map[string]struct{ file, live, want checks }{
+		"both agree":           {checks{list, badSeed}, checks{list, badSeed}, checks{list, badSeed}},
+		"list is not enforced": {checks{list}, checks{badList}, checks{badList}},
+		"file is damaged":      {checks{badList}, checks{list}, checks{badList, list}},
+		"another seed":         {checks{seed}, checks{badSeed}, checks{seed, badSeed}},
+	} {
+		if got := mergeChecks(test.file, test.live); !slices.Equal(got, test.want) {
+			t.Errorf("%s: mergeChecks = %+v, want %+v", name, got, test.want)
+		}
 	}
 }
