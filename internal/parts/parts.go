@@ -37,6 +37,7 @@ const (
 // These errors are wrapped in that of a part which exists but does not work, and so needs another repair.
 var (
 	ErrUnwritable = errors.New("files cannot be written")          // of a Directory
+	ErrHung       = errors.New("the file system does not answer")  // of a Directory or Program
 	ErrRejected   = errors.New("an access rule rejects this node") // of a Target
 )
 
@@ -50,6 +51,8 @@ type Part struct {
 	Address string
 	// To is the target of a forward, such as "@web" or "db:5432".
 	To string
+	// Passive means that the node does not connect to a Service by itself while it is down.
+	Passive bool
 	// Probe tries the part once, and passes the result to Entry.Set before it returns. It may be nil.
 	Probe func(context.Context)
 }

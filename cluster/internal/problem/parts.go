@@ -20,6 +20,9 @@ func missingParts(v *View) (all []*Problem) {
 func missingPart(s *parts.State) *Problem {
 	address, to := safetext.Line(s.Address, maxText), safetext.Line(s.To, maxText)
 	cause := sentence(s.Err.Error())
+	if errors.Is(s.Err, parts.ErrHung) {
+		return downPort(s, cause+" Repair the disk or the file server of "+address+".")
+	}
 	switch s.Kind {
 	case parts.Listener:
 		return &Problem{
@@ -58,5 +61,8 @@ func downPort(s *parts.State, why string) *Problem {
 	p.Severity = Failure
 	p.Title = portName(s.Port, s.Name) + " is down"
 	p.Why = why + " The node tries it again every few seconds."
+	if s.Passive {
+		p.Why = why + " The node sees no listener there, and does not connect by itself: it waits for the next caller, or for kith doctor."
+	}
 	return p
 }

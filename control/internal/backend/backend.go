@@ -58,6 +58,8 @@ type Info struct {
 	Private func() files.Private
 	// MayBeAbsent means that a directory can be exposed before it exists.
 	MayBeAbsent bool
+	// Permanent means that a service is an entry of the key serve, and so tolerates connections that only probe it.
+	Permanent bool
 	// Dial connects to exposed services, as a tunnel.NetDialer. Nil means the network of this machine.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// File is nil if the node has no configuration file to reload.

@@ -35,8 +35,8 @@ type Exposure struct {
 }
 
 // Expose connects a port of a node with a service or a directory, until Close is called or the node stops. It
-// can be called before the node starts. Of info, it uses Private, Embedded, MayBeAbsent and Dial. sockets are the
-// paths that the node's local socket may have, besides the default.
+// can be called before the node starts. Of info, it uses Private, Embedded, MayBeAbsent, Permanent and Dial. sockets
+// are the paths that the node's local socket may have, besides the default.
 func Expose(n *cluster.Node, e admin.Exposed, info Info, sockets ...string) (_ *Exposure, err error) {
 	x := &Exposure{node: n, exposed: e, info: info, sockets: sockets}
 	x.Protection = admin.Protection{Allow: e.Allow, ProgramRules: info.Embedded}

@@ -1,11 +1,7 @@
 package backend
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,8 +13,8 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/command"
 	"kith/control/internal/exit"
-	"kith/control/internal/files"
 	"kith/control/internal/sandbox"
+	"kith/control/internal/sockets"
 	"kith/control/internal/tunnel"
 	"kith/internal/deadline"
 	"kith/internal/endpoint"
@@ -32,6 +28,8 @@ const (
 	// pollInterval is how often a working directory or program is checked. A working service is left alone, because
 	// sshd and databases log each connection.
 	pollInterval = 5 * time.Second
+	// checkTimeout is how long a file system or a name server has to answer a check: as long as a service has for a dial.
+	checkTimeout = 4 * time.Second
 )
 
 // An origin is the service, directory or program behind a port. It is down from a failed attempt until a successful
@@ -39,14 +37,18 @@ const (
 type origin struct {
 	part   parts.Part
 	handle func(context.Context, tunnel.Conn)
+	// listens, unless it is nil, reports whether the system shows a listener at the address of a service.
+	listens func(context.Context) bool
+	hung    bool // its file system has not answered before start
 
 	state   *parts.Entry  // set by start, as is stop
 	stop    func()        // removes the state; open connections continue
 	failed  chan struct{} // wakes watch
 	started atomic.Uint64 // the number of attempts that have begun
 
-	mu     sync.Mutex // protects latest, and orders the changes of state
-	latest uint64     // the number of the attempt that state describes
+	mu       sync.Mutex      // protects the fields below, and orders the changes of state
+	latest   uint64          // the number of the attempt that state describes
+	checking <-chan struct{} // closed when the running check of probeFiles returns; nil after any result
 }
 
 func newOrigin(kind parts.Kind, e admin.Exposed, address string) *origin {
@@ -57,8 +59,11 @@ func newOrigin(kind parts.Kind, e admin.Exposed, address string) *origin {
 func (o *origin) start(ctx context.Context, n *cluster.Node) {
 	o.mu.Lock() // the table can call Probe before Add has returned
 	o.state = parts.Of(n).Add(o.part)
+	if o.hung {
+		o.setLocked(parts.ErrHung)
+	}
 	o.mu.Unlock()
-	if o.part.Kind != parts.Service {
+	if o.part.Kind != parts.Service && !o.hung {
 		o.part.Probe(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -87,25 +92,81 @@ func (o *origin) watch(ctx context.Context, stopped <-chan struct{}) {
 			o.part.Probe(ctx)
 		case <-o.failed:
 			if deadline.Sleep(ctx, RetryInterval) && o.state.Err() != nil {
-				o.part.Probe(ctx) // another failure continues the retries
+				o.retry(ctx)
 			}
 		}
 	}
 }
 
-// attempt records the result of use, unless it was cancelled or a later attempt has overtaken it. A dial that times
-// out after the repair would otherwise begin a second problem.
+// retry finds out whether an origin that is down has come back.
+func (o *origin) retry(ctx context.Context) {
+	number := o.started.Add(1)
+	switch {
+	case o.listens != nil && o.listens(ctx):
+		o.record(number, nil)
+	case o.part.Passive:
+		o.scheduleRetry()
+	default:
+		o.part.Probe(ctx) // another failure continues the retries
+	}
+}
+
+// attempt records the result of use, unless it was cancelled.
 func (o *origin) attempt(ctx context.Context, use func() error) error {
 	number := o.started.Add(1)
 	err := use()
+	if ctx.Err() == nil {
+		o.record(number, err)
+	}
+	return err
+}
+
+// record ignores an attempt that a later one has overtaken. A dial that times out after the repair would otherwise
+// begin a second problem.
+func (o *origin) record(number uint64, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if ctx.Err() != nil || number < o.latest {
-		return err
+	if number > o.latest {
+		o.latest = number
+		o.checking = nil
+		o.setLocked(err)
 	}
-	o.latest = number
-	o.setLocked(err)
-	return err
+}
+
+// probeFiles records the result of a check of the file system, and parts.ErrHung while that is overdue.
+func (o *origin) probeFiles(ctx context.Context, check func() error) {
+	done := o.startCheck(check)
+	select {
+	case <-done:
+	case <-ctx.Done():
+	case <-time.After(checkTimeout):
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if o.checking == done {
+			o.setLocked(parts.ErrHung)
+		}
+	}
+}
+
+// startCheck joins the running check if there is one, because each check that hangs occupies a thread.
+func (o *origin) startCheck(check func() error) (done <-chan struct{}) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.checking == nil {
+		number := o.started.Add(1)
+		o.checking = detach(func() { o.record(number, check()) })
+	}
+	return o.checking
+}
+
+// detach runs f in a goroutine that the caller may abandon. Nothing can cancel a system call on a hung share.
+func detach(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	return done
 }
 
 // inherit keeps the problem of the origin that o replaces until o has been tried, because the new address may be
@@ -121,10 +182,14 @@ func (o *origin) inherit(previous *origin) {
 func (o *origin) setLocked(err error) {
 	o.state.Set(err)
 	if err != nil {
-		select {
-		case o.failed <- struct{}{}:
-		default:
-		}
+		o.scheduleRetry()
+	}
+}
+
+func (o *origin) scheduleRetry() {
+	select {
+	case o.failed <- struct{}{}:
+	default:
 	}
 }
 
@@ -132,7 +197,7 @@ func (o *origin) setLocked(err error) {
 func WatchProgram(ctx context.Context, n *cluster.Node, s cluster.Serve) (stop func()) {
 	o := newOrigin(parts.Program, admin.Exposed{Port: s.Port, Name: s.Name}, s.Command[0])
 	check := command.Handler{Args: s.Command}.Check
-	o.part.Probe = func(ctx context.Context) { _ = o.attempt(ctx, check) } // the state has the error
+	o.part.Probe = func(ctx context.Context) { o.probeFiles(ctx, check) }
 	o.start(ctx, n)
 	return o.stop
 }
@@ -157,7 +222,24 @@ func newService(e admin.Exposed, info Info, sockets []string) (*origin, error) {
 			c.Close()
 		}
 	}
+	if !info.Permanent && info.Dial == nil { // the system knows only the listeners of its own network
+		o.spareListener(sockets)
+	}
 	return o, nil
+}
+
+// spareListener keeps the retries from using up a service that takes only one connection, such as nc -l or a debugger.
+// A port with a name is still probed while no listener is visible, because callers of @NAME avoid it while it is down.
+func (o *origin) spareListener(nodeSockets []string) {
+	o.part.Passive = o.part.Name == ""
+	o.listens = func(ctx context.Context) bool {
+		if path, ok := endpoint.Unix(o.part.Address); ok && admin.IsNodeSocket(path, nodeSockets...) {
+			return false // see serviceDialer
+		}
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		return sockets.Listens(ctx, o.part.Address)
+	}
 }
 
 // serviceDialer rejects the local socket of a node, through which members could do all that its user can. It checks
@@ -193,67 +275,4 @@ func serviceDialer(address string, info Info, sockets []string) (tunnel.Dialer, 
 		}
 		return connect(ctx)
 	}, nil
-}
-
-// newDirectory returns the origin for e.Folder, and adds the files that it protects now to p. The server looks for
-// them again in each call, so they are also protected in a directory that appears later.
-func newDirectory(n *cluster.Node, e admin.Exposed, info Info, p *admin.Protection) (*origin, error) {
-	server := &files.Server{Dir: e.Folder, Write: e.Write, Private: info.Private, Record: recordCopies(n, e)}
-	server.Warn = func(p *files.Problem) {
-		cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
-	}
-	err := server.Check()
-	if err == nil {
-		p.Withheld, p.ReadOnly, err = server.Protected()
-	} else if info.MayBeAbsent && isAbsent(e.Folder) {
-		err = nil
-	}
-	if err != nil {
-		return nil, exit.With(err, exit.Failed, "")
-	}
-	d := &directory{origin: newOrigin(parts.Directory, e, e.Folder), server: server}
-	d.part.Probe = d.probe
-	d.handle = d.serve
-	return d.origin, nil
-}
-
-// A directory is an origin that is also down while its disk takes no data. It still serves downloads then.
-type directory struct {
-	*origin
-	server *files.Server
-	// suspect is set from a failed copy until a successful trial. The node writes nothing to a working disk.
-	suspect atomic.Bool
-}
-
-func (d *directory) probe(ctx context.Context) { _ = d.attempt(ctx, d.check) } // the state has the error
-
-func (d *directory) check() error {
-	if err := d.server.Check(); err != nil || !d.suspect.Load() {
-		return err
-	}
-	err := d.server.CheckDisk()
-	d.suspect.Store(err != nil)
-	if err != nil {
-		return fmt.Errorf("%w: %w", parts.ErrUnwritable, err)
-	}
-	return nil
-}
-
-func (d *directory) serve(ctx context.Context, c tunnel.Conn) {
-	err := d.attempt(ctx, d.check) // before c is used, so that callers of @NAME can try another member
-	if err != nil && !errors.Is(err, parts.ErrUnwritable) {
-		tunnel.Fail(c, err)
-		return
-	}
-	if err := d.server.Handle(ctx, c); err != nil {
-		tunnel.Fail(c, err)
-		d.suspect.Store(d.server.Write)
-		d.probe(ctx)
-	}
-}
-
-// isAbsent accepts any error, because a failed disk or mount has many besides fs.ErrNotExist.
-func isAbsent(path string) bool {
-	_, err := os.Stat(path)
-	return err != nil
 }

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"kith/cluster/clustertest"
 	"kith/control/internal/admin"
 	"kith/control/internal/command"
+	"kith/control/internal/files"
 	"kith/internal/parts"
 	"kith/port"
 )
@@ -244,5 +246,50 @@ func TestWatchProgram(t *testing.T) {
 		noError(t, os.WriteFile(path, nil, 0o700))
 		wantProblem(t, n, 10*time.Second, "")
 		wantOneOutage(t, n)
+	})
+}
+
+func TestOrigin_HungCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.Start(t, nil, "host").Node("host")
+		answer := make(chan struct{})
+		var checks atomic.Int32
+		o := newOrigin(parts.Directory, admin.Exposed{Port: 21}, "share")
+		o.part.Probe = func(ctx context.Context) {
+			o.probeFiles(ctx, func() error {
+				checks.Add(1)
+				<-answer
+				return nil
+			})
+		}
+		o.start(t.Context(), n)
+		defer o.stop()
+		wantProblem(t, n, 0, "port 21 is down")
+		parts.Of(n).Probe(t.Context())
+		wantProblem(t, n, time.Minute, "port 21 is down")
+		if got := checks.Load(); got != 1 {
+			t.Errorf("%d checks hang, want 1", got)
+		}
+		close(answer)
+		wantProblem(t, n, 5*time.Second, "")
+		wantOneOutage(t, n)
+	})
+}
+
+func TestExpose_HungDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.Start(t, nil, "host").Node("host")
+		answer := make(chan files.Private)
+		defer close(answer)
+		e := admin.Exposed{Port: 21, Folder: t.TempDir()}
+		info := Info{Private: func() files.Private { return <-answer }}
+		if _, err := Expose(n, e, info); !errors.Is(err, parts.ErrHung) {
+			t.Errorf("Expose = %v, want ErrHung", err)
+		}
+		info.MayBeAbsent = true
+		x, err := Expose(n, e, info)
+		noError(t, err)
+		defer x.Close()
+		wantProblem(t, n, 0, "port 21 is down")
 	})
 }

@@ -55,7 +55,7 @@ func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, how s
 		return serveWatchedProgram(lifetime, n, s)
 	}
 	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
-	x, err := backend.Expose(n, e, backend.Info{Private: own.Private, MayBeAbsent: how == lenient}, sockets...)
+	x, err := backend.Expose(n, e, backend.Info{Private: own.Private, MayBeAbsent: how == lenient, Permanent: true}, sockets...)
 	if err != nil {
 		return servedPort{}, err
 	}

@@ -2,97 +2,23 @@ package proxy
 
 import (
 	"cmp"
-	"encoding/binary"
-	"errors"
 	"net"
 	"net/netip"
-	"os"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"kith/control/internal/sockets"
 )
 
 // errOwner is why socketOwner never works on this system, or nil.
 var errOwner error
 
-var errSocketClosed = errors.New("the program has closed the connection")
-
-// These are the structures inet_diag_sockid, inet_diag_req_v2 and inet_diag_msg of sock_diag(7), with the
-// header of netlink(7). Ports and addresses are big endian.
-type (
-	diagID struct {
-		LocalPort, RemotePort [2]byte
-		Local, Remote         [16]byte
-		Interface             uint32
-		Cookie                [2]uint32
-	}
-	diagRequest struct {
-		Header                 unix.NlMsghdr
-		Family, Protocol, _, _ uint8
-		States                 uint32
-		ID                     diagID
-	}
-	diagReply struct {
-		Header     unix.NlMsghdr
-		_          [4]uint8
-		ID         diagID
-		_          [3]uint32
-		UID, Inode uint32
-	}
-)
-
 // socketOwner returns the user who has created the TCP socket with these addresses. remote is zero for a
-// listener. The kernel finds the socket in a hash table, whereas /proc/net/tcp lists all sockets and can skip some
-// while others are opened.
+// listener.
 func socketOwner(local, remote netip.AddrPort) (uint32, error) {
-	const loopbackIndex, all = 1, ^uint32(0) // the index also finds sockets that are bound to the interface
-	request := diagRequest{
-		Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all,
-		ID: diagID{Interface: loopbackIndex, Cookie: [2]uint32{all, all}},
-	}
-	request.Header = unix.NlMsghdr{Len: uint32(binary.Size(request)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
-	if local.Addr().Is4() {
-		request.Family = unix.AF_INET
-	}
-	binary.BigEndian.PutUint16(request.ID.LocalPort[:], local.Port())
-	binary.BigEndian.PutUint16(request.ID.RemotePort[:], remote.Port())
-	copy(request.ID.Local[:], local.Addr().AsSlice())
-	copy(request.ID.Remote[:], remote.Addr().AsSlice())
-	reply, err := askKernel(request)
-	if err != nil {
-		return 0, os.NewSyscallError("sock_diag", err)
-	}
-	// A socket that its program has closed has no inode, and can show user 0. If there is no socket, the kernel
-	// answers with a listener on the same port.
-	if reply.Inode == 0 || reply.ID.RemotePort != request.ID.RemotePort {
-		return 0, errSocketClosed
-	}
-	return reply.UID, nil
-}
-
-func askKernel(request diagRequest) (reply diagReply, err error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		return reply, err
-	}
-	defer unix.Close(fd)
-	b, _ := binary.Append(make([]byte, 0, 1024), binary.NativeEndian, request) // never fails for a fixed size
-	if err := unix.Sendto(fd, b, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
-		return reply, err
-	}
-	n, err := unix.Read(fd, b[:cap(b)]) // the kernel has answered during Sendto
-	if err != nil {
-		return reply, err
-	}
-	var failure struct {
-		Header unix.NlMsghdr
-		Errno  int32
-	}
-	if _, err := binary.Decode(b[:n], binary.NativeEndian, &failure); err == nil && failure.Header.Type == unix.NLMSG_ERROR {
-		return reply, unix.Errno(-failure.Errno)
-	}
-	_, err = binary.Decode(b[:n], binary.NativeEndian, &reply)
-	return reply, err
+	s, err := sockets.Find(local, remote)
+	return s.UID, err
 }
 
 // stillConnected returns an error if a TCP connection has been reset.

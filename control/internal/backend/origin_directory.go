@@ -1,0 +1,120 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"kith/cluster"
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/control/internal/files"
+	"kith/control/internal/tunnel"
+	"kith/internal/parts"
+)
+
+// spinUpTimeout replaces checkTimeout where a late answer fails a command, so that a sleeping disk can start.
+const spinUpTimeout = 15 * time.Second
+
+// newDirectory returns the origin for e.Folder, and adds the files that it protects now to p. The server looks for
+// them again in each call, so they are also protected in a directory that appears later.
+func newDirectory(n *cluster.Node, e admin.Exposed, info Info, p *admin.Protection) (*origin, error) {
+	server := &files.Server{Dir: e.Folder, Write: e.Write, Private: info.Private, Record: recordCopies(n, e)}
+	server.Warn = func(p *files.Problem) {
+		cmp.Or(n.Logger, slog.Default()).Warn("a file has arrived with a warning", "port", e.Port, "err", p)
+	}
+	d := &directory{origin: newOrigin(parts.Directory, e, e.Folder), server: server}
+	d.part.Probe = d.probe
+	d.handle = d.serve
+	timeout := spinUpTimeout
+	if info.MayBeAbsent {
+		timeout = checkTimeout
+	}
+	var withheld, readOnly []string
+	var err error
+	select {
+	case <-detach(func() { withheld, readOnly, err = d.protected(info.MayBeAbsent) }):
+		if err != nil {
+			return nil, exit.With(err, exit.Failed, "")
+		}
+		p.Withheld, p.ReadOnly = withheld, readOnly
+	case <-time.After(timeout):
+		if !info.MayBeAbsent {
+			return nil, exit.Errorf(exit.Failed, "", "open %s: %w within %v", e.Folder, parts.ErrHung, timeout)
+		}
+		d.hung = true
+	}
+	return d.origin, nil
+}
+
+// A directory is an origin that is also down while its disk takes no data. It still serves downloads then.
+type directory struct {
+	*origin
+	server *files.Server
+	// suspect is set from a failed copy until a successful trial. The node writes nothing to a working disk.
+	suspect atomic.Bool
+}
+
+func (d *directory) protected(mayBeAbsent bool) (withheld, readOnly []string, err error) {
+	switch err := d.server.Check(); {
+	case err == nil:
+		return d.server.Protected()
+	case mayBeAbsent && isAbsent(d.server.Dir):
+		return nil, nil, nil
+	default:
+		return nil, nil, err
+	}
+}
+
+func (d *directory) probe(ctx context.Context) { d.probeFiles(ctx, d.check) }
+
+func (d *directory) check() error {
+	if err := d.server.Check(); err != nil || !d.suspect.Load() {
+		return err
+	}
+	err := d.server.CheckDisk()
+	d.suspect.Store(err != nil)
+	if err != nil {
+		return fmt.Errorf("%w: %w", parts.ErrUnwritable, err)
+	}
+	return nil
+}
+
+// serve waits for a slow file system as long as the port is open. A copy that hangs does not keep it from closing.
+func (d *directory) serve(ctx context.Context, c tunnel.Conn) {
+	done := detach(func() { d.serveCopy(ctx, c) })
+	select {
+	case <-done:
+		return
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-time.After(checkTimeout):
+		tunnel.Reset(c, parts.ErrHung)
+	}
+}
+
+func (d *directory) serveCopy(ctx context.Context, c tunnel.Conn) {
+	err := d.attempt(ctx, d.check) // before c is used, so that callers of @NAME can try another member
+	if err != nil && !errors.Is(err, parts.ErrUnwritable) {
+		tunnel.Fail(c, err)
+		return
+	}
+	if err := d.server.Handle(ctx, c); err != nil {
+		tunnel.Fail(c, err)
+		d.suspect.Store(d.server.Write)
+		d.probe(ctx)
+	}
+}
+
+// isAbsent accepts any error, because a failed disk or mount has many besides fs.ErrNotExist.
+func isAbsent(path string) bool {
+	_, err := os.Stat(path)
+	return err != nil
+}

@@ -1,0 +1,61 @@
+package backend
+
+import (
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/cluster/clustertest"
+	"kith/control/internal/admin"
+	"kith/internal/parts"
+)
+
+// boundSocket returns a TCP socket that refuses connections until it listens.
+func boundSocket(t *testing.T) (fd int, address string) {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
+	noError(t, err)
+	t.Cleanup(func() { syscall.Close(fd) })
+	noError(t, syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	name, err := syscall.Getsockname(fd)
+	noError(t, err)
+	bound := name.(*syscall.SockaddrInet4)
+	return fd, (&net.TCPAddr{IP: bound.Addr[:], Port: bound.Port}).String()
+}
+
+func TestOrigin_SparesListener(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		permanent, waits bool
+	}{{waits: true}, {name: "web"}, {permanent: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := clustertest.Start(t, nil, "host").Node("host")
+			fd, address := boundSocket(t)
+			x, err := Expose(n, admin.Exposed{Port: 80, Name: test.name, Address: address}, Info{Permanent: test.permanent})
+			noError(t, err)
+			defer x.Close()
+			parts.Of(n).Probe(t.Context())
+			refusal := x.origin.state.Err()
+			time.Sleep(9 * time.Second)
+			if dialled := x.origin.state.Err() != refusal; dialled == test.waits {
+				t.Errorf("%+v: dialled without a listener: %v", test, dialled)
+			}
+			if p := n.Problems(); len(p) != 1 || strings.Contains(p[0].Why, "next caller") != test.waits {
+				t.Errorf("%+v: the problems are %+v", test, p)
+			}
+
+			noError(t, syscall.Listen(fd, 1))
+			time.Sleep(RetryInterval)
+			wantState(t, n, "with a listener", "up")
+			c, _, err := syscall.Accept(fd)
+			if err == nil {
+				syscall.Close(c)
+			}
+			if (err == nil) != test.permanent {
+				t.Errorf("%+v: Accept = %v, want a connection only for the key serve", test, err)
+			}
+		})
+	}
+}
