@@ -21,6 +21,7 @@ type Backend[T any] struct {
 	roundTrips
 	handlerTime
 	errorStats
+	silence silence
 }
 
 // An Outcome is what an attempt shows about its backend.
@@ -100,6 +101,7 @@ func (a Attempt[T]) took(now time.Duration) time.Duration { return max(now-a.beg
 func (b *Backend[T]) Begin(now time.Duration) Attempt[T] {
 	b.running++
 	b.begun(now, b.running)
+	b.silence.extend(now)
 	b.probe = now + b.pause // one call is enough to find out whether it has recovered
 	return Attempt[T]{b, now, b.running}
 }
@@ -109,9 +111,11 @@ func (p *Pool[T]) End(a Attempt[T], o Outcome, now time.Duration) {
 	b := a.Backend
 	b.running--
 	p.budget.earn(now)
+	b.silence.record(o, now)
 	switch o {
 	case Answered:
 		b.errors -= b.errors / errorMemory
+		p.errors -= p.errors / errorMemory
 		p.busy.add(now - a.began)
 		p.answered(a, now)
 	case Declined:

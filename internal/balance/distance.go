@@ -76,11 +76,15 @@ func (p *Pool[T]) nearLimit(c *Call[T], now time.Duration) time.Duration {
 		return limit
 	}
 	for _, b := range p.subset() {
-		if b.samples != nil && b.healthy(now) && !p.failsMoreThanOthers(b) && !c.Tried(b) {
+		if b.samples != nil && p.reliable(b, now) && !c.Tried(b) {
 			limit = min(limit, b.rtt*3/2+sameSite+2*p.expected(b, now))
 		}
 	}
 	return limit
+}
+
+func (p *Pool[T]) reliable(b *Backend[T], now time.Duration) bool {
+	return b.healthy(now) && !b.silence.lasts(now) && !p.failsMoreThanOthers(b)
 }
 
 // A handlerTime says how long the calls of a backend take without the distance.

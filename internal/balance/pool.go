@@ -7,7 +7,7 @@ package balance
 
 //	pool.go      the subset, and the choice of a backend
 //	backend.go   the load and the health of a backend
-//	errors.go    why quick errors attract no calls
+//	errors.go    how error rates are compared, and why quick errors attract no calls
 //	distance.go  which backends are near, and when to measure that
 //	retry.go     whether a rejected call is repeated
 
@@ -36,6 +36,7 @@ type Pool[T any] struct {
 	all        []*Backend[T] // in random order; the first ones are the subset
 	wanted     int           // see Wanted
 	usual      time.Duration // the average time of an answer
+	errors     float64       // their share of the recent calls to all backends
 	busy       busyTime
 	lastAnswer time.Duration
 	next       int // where the search begins, so that equal backends take turns
@@ -48,7 +49,7 @@ type Pool[T any] struct {
 
 	// These describe the subset as of the last Pick.
 	farthest     time.Duration
-	fewestErrors float64
+	fewestErrors float64 // the lowest error rate; see silence
 }
 
 // Add inserts a backend at a position that depends on a random number. Each backend is therefore equally likely
@@ -88,7 +89,7 @@ func (p *Pool[T]) subset() []*Backend[T] { return p.all[:min(len(p.all), p.Wante
 func (p *Pool[T]) Pick(c *Call[T], now time.Duration) *Backend[T] {
 	if !p.OneWay {
 		p.rotate(now)
-		p.review()
+		p.review(now)
 	}
 	i := p.leastLoaded(c, now, p.nearLimit(c, now))
 	if i < 0 {
@@ -108,12 +109,15 @@ func (p *Pool[T]) ReturnTurn(b *Backend[T]) {
 }
 
 // review updates what the Pool knows about the subset as a whole.
-func (p *Pool[T]) review() {
+func (p *Pool[T]) review(now time.Duration) {
 	running, farthest, fewestErrors := 0, time.Duration(0), 1.0
 	for _, b := range p.subset() {
 		running += b.running
 		farthest = max(farthest, b.rtt)
-		fewestErrors = min(fewestErrors, b.errors)
+		p.expireErrors(b, now)
+		if !b.silence.lasts(now) {
+			fewestErrors = min(fewestErrors, b.errors)
+		}
 	}
 	p.wanted = max(p.wanted, 2*running)
 	p.farthest = farthest

@@ -59,7 +59,7 @@ func (s *sim) run(calls int, every time.Duration) (counts []int) {
 		for len(s.ends) > 0 && s.ends[0].at <= s.now {
 			e := s.ends[0]
 			outcome := e.attempt.Backend.Value.outcome
-			if s.rng.Float64() < s.declines {
+			if s.rng.Float64() < s.declines && outcome == Answered {
 				outcome = Declined
 			}
 			s.End(e.attempt, outcome, e.at)
@@ -178,6 +178,35 @@ func TestPick_CommonErrorsStayNear(t *testing.T) {
 		s.declines = share
 		if got := s.run(20000, 100*ms); got[0] < 18000 {
 			t.Errorf("if all servers decline %v of the calls, the shares are %v; want 90 %% for the first", share, got)
+		}
+	}
+}
+
+func TestPick_ServerWithoutAnswersIsNotTheBest(t *testing.T) {
+	for _, outcome := range []Outcome{Rejected, Absent, Busy, TimedOut, Cancelled} {
+		for _, rtt := range []time.Duration{2 * ms, 80 * ms} {
+			s := newSim(seeded.Rand(t, 1), 2*ms, 80*ms, 80*ms, rtt)
+			s.declines = 0.2
+			s.servers[3].outcome = outcome
+			if got := s.run(10000, 100*ms); got[1]+got[2] > 1000 {
+				t.Errorf("with outcome %d at %v, the shares are %v; want at most 10 %% for the second and third", outcome, rtt, got)
+			}
+		}
+	}
+}
+
+// The distant server gets no calls while the near one works, so nothing corrects what the caller knows about it.
+func TestPick_OldFaultsOfADistantServerExpire(t *testing.T) {
+	for _, earlier := range []Outcome{Failed, Declined, Absent, TimedOut} {
+		s := newSim(seeded.Rand(t, 1), 2*ms, 80*ms)
+		phase := func(near, distant Outcome, calls int) []int {
+			s.servers[0].outcome, s.servers[1].outcome = near, distant
+			return s.run(calls, 100*ms)
+		}
+		phase(Failed, earlier, 1000)
+		phase(Answered, Answered, 1000)
+		if got := phase(Failed, Answered, 200); got[0] > 30 {
+			t.Errorf("after outcome %d, the shares are %v; want at most 30 for the failing first server", earlier, got)
 		}
 	}
 }
