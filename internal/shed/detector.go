@@ -1,6 +1,9 @@
 package shed
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // A detector watches for the only sign of a queue inside the handler, a collapse: most requests time out, and none
 // has been answered promptly for a whole timeout. A limit then has no successful calls to harm.
@@ -8,7 +11,9 @@ type detector struct {
 	// These are moving averages of the answered requests.
 	duration    time.Duration
 	concurrency float64       // Ticket.running
-	unloaded    time.Duration // the lowest duration so far; 0 until an answer without a limit
+	unloaded    time.Duration // the lowest duration of this period and the last; 0 until an answer without a limit
+
+	period period
 
 	promptRate float64 // answers per second at the last prompt answer without a limit; see limiter.restore
 
@@ -20,6 +25,12 @@ type detector struct {
 	sparedUntil  time.Duration // there is no collapse before this
 }
 
+// A period is one window of the minimum detector.unloaded.
+type period struct {
+	began  time.Duration
+	lowest time.Duration // of detector.duration
+}
+
 const (
 	// enough is the number of requests from which a conclusion is drawn.
 	enough = 8
@@ -28,12 +39,19 @@ const (
 	// spareFor is the number of timeouts without a limit after a prompt answer among timeouts. It shows that some
 	// requests do not use the bottleneck, and these may be rare. With 1, up to 9 % of long polls are rejected.
 	spareFor = 10
+	// forgetAfter is the length of a period, in timeouts. If a quick phase, such as a run of errors, were never
+	// forgotten, normal answers would look like a queue, and a later pause would lose four times as many calls.
+	forgetAfter = 30
 )
 
 func (d *detector) answered(t Ticket, now time.Duration, limited bool) {
+	if !limited && d.misses < enough/2 { // an overload must not become the normal state
+		d.forget(now, forgetAfter*t.timeout)
+	}
 	took := max(now-t.started, 1)
 	d.duration = average(d.duration, took)
 	d.concurrency = average(d.concurrency, float64(t.running))
+	d.period.lowest = min(cmp.Or(d.period.lowest, d.duration), d.duration)
 	if (d.unloaded == 0 && !limited) || d.duration < d.unloaded {
 		d.unloaded = d.duration
 	}
@@ -53,6 +71,18 @@ func (d *detector) answered(t Ticket, now time.Duration, limited bool) {
 		if !limited {
 			d.promptRate = d.concurrency / d.duration.Seconds()
 		}
+	}
+}
+
+// forget begins a new period when one is due. After a whole period without answers, the averages begin again too.
+func (d *detector) forget(now, length time.Duration) {
+	if now-d.period.began <= length {
+		return
+	}
+	d.unloaded = d.period.lowest
+	d.period = period{began: now}
+	if now-d.lastAnswer > length {
+		d.duration, d.concurrency, d.unloaded = 0, 0, 0
 	}
 }
 
