@@ -10,7 +10,7 @@ import (
 	"kith/internal/shed"
 )
 
-// A Gate hands out places in the order of arrival. It is safe for concurrent use.
+// A Gate hands out places in the order of a shed.Queue. It is safe for concurrent use.
 type Gate struct {
 	maxWaiting int
 	busy       error
@@ -147,7 +147,7 @@ func (g *Gate) admitLocked() {
 		case !start:
 			g.decideLocked(w, g.busy)
 		case w.gone:
-			g.queue.Done(ticket, now, shed.Aborted)
+			g.queue.Skip(ticket, now)
 		default:
 			g.free--
 			w.ticket = ticket

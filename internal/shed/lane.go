@@ -30,6 +30,7 @@ type lane[T any] struct {
 	held    ring.Queue[entry[T]] // requests that a trial delays; see limiter
 	limiter limiter
 	episode episode
+	share   share
 
 	lastWait time.Duration // when a request was last seen in waiting
 	shortest time.Duration // the duration of the quickest recent answer
@@ -38,7 +39,6 @@ type lane[T any] struct {
 
 type entry[T any] struct {
 	value   T
-	order   uint64
 	wasHeld bool
 	arrival
 }

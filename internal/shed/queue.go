@@ -13,15 +13,17 @@ const Tick = 10 * time.Millisecond
 // keptEntries limits the memory of an empty lane, because a peer could fill one lane after the other.
 const keptEntries = 1024
 
-// A Queue holds waiting requests, and returns them in the order of their arrival as far as the limits allow. Its
-// user bounds its length. The zero Queue is empty. It is not safe for concurrent use.
+// A Queue holds waiting requests, and returns them as far as the limits allow. Requests with similar timeouts share
+// a lane and keep their order. Lanes take turns, because the backlog of a batch job can exceed the timeout of others.
+//
+// Its user bounds its length. The zero Queue is empty. It is not safe for concurrent use.
 type Queue[T any] struct {
 	// NoLimit turns the inferred limit off, so that only the queue rule applies.
 	NoLimit bool
 
 	lanes  []*lane[T] // one for each class in use
 	length int
-	pushed uint64
+	turns  uint64
 }
 
 // classOf returns the class of the lane for a timeout. The boundaries are powers of two milliseconds,
@@ -64,9 +66,8 @@ func (q *Queue[T]) PushQuick(v T, now, timeout, trip time.Duration) {
 }
 
 func (q *Queue[T]) push(v T, a arrival) {
-	q.pushed++
 	q.length++
-	q.lane(a.timeout+a.trip, a.quick).push(entry[T]{value: v, order: q.pushed, arrival: a})
+	q.lane(a.timeout+a.trip, a.quick).push(entry[T]{value: v, arrival: a})
 }
 
 // TryStart starts a request with a deadline that needs no worker, so that only the limit of its lane can delay it.
@@ -82,44 +83,78 @@ func (q *Queue[T]) TryStart(now, timeout, trip time.Duration, quick bool) (Ticke
 }
 
 // Ready reports whether Pop may be called.
-func (q *Queue[T]) Ready() bool { return q.oldest(false) != nil }
+func (q *Queue[T]) Ready() bool { return q.next() != nil }
 
-// oldest returns the lane whose first request has waited longest, or nil.
-func (q *Queue[T]) oldest(evenIfLimited bool) (best *lane[T]) {
+// A share decides when a lane has its turn.
+type share struct {
+	running  int    // requests between Pop and Done
+	lastTurn uint64 // Queue.turns at the start of the latest
+}
+
+// precedes prefers the lane that occupies fewer places. If lanes only alternated, a batch whose requests take ten
+// times as long would occupy ten of eleven places.
+func (s share) precedes(other share) bool {
+	if s.running != other.running {
+		return s.running < other.running
+	}
+	return s.lastTurn < other.lastTurn
+}
+
+// next returns the lane whose turn it is, or nil.
+func (q *Queue[T]) next() (best *lane[T]) {
 	for _, l := range q.lanes {
-		if l.waiting.Len() == 0 || (l.limited() && !evenIfLimited) {
+		if l.waiting.Len() == 0 || l.limited() {
 			continue
 		}
-		if best == nil || l.waiting.First().order < best.waiting.First().order {
+		if best == nil || l.share.precedes(best.share) {
 			best = l
 		}
 	}
 	return best
 }
 
-// Pop removes the next request. If start is true, the caller runs it and then calls Done. Otherwise it rejects it.
+// Pop removes the next request. If start is true, the caller runs it and then calls Done, or else calls Skip.
+// Otherwise it rejects it.
 func (q *Queue[T]) Pop(now time.Duration) (v T, t Ticket, start bool) {
-	l := q.oldest(false)
+	l := q.next()
 	e := l.waiting.Pop()
 	q.length--
 	switch {
 	case e.timeout == 0:
-		return e.value, Ticket{}, true
 	case l.sheds(&e, now):
 		return e.value, Ticket{}, false
 	case l.exempt(&e):
-		return e.value, Ticket{arrival: e.arrival}, true
+		t.arrival = e.arrival
+	default:
+		t = l.limiter.start(now, e.arrival)
 	}
-	return e.value, l.limiter.start(now, e.arrival), true
+	q.turns++
+	l.share.lastTurn = q.turns
+	l.share.running++
+	t.share = &l.share
+	return e.value, t, true
+}
+
+// Skip is Done for a result of Pop whose caller has already given up. Its lane keeps the turn.
+func (q *Queue[T]) Skip(t Ticket, now time.Duration) {
+	t.share.lastTurn = 0
+	q.Done(t, now, Aborted)
 }
 
 // Remove removes one of the oldest requests without starting it. The Queue must not be empty.
 func (q *Queue[T]) Remove() T {
+	var oldest *lane[T]
 	for _, l := range q.lanes {
 		l.release(0, true)
+		if l.waiting.Len() == 0 {
+			continue
+		}
+		if oldest == nil || l.waiting.First().arrived < oldest.waiting.First().arrived {
+			oldest = l
+		}
 	}
 	q.length--
-	return q.oldest(true).waiting.Pop().value
+	return oldest.waiting.Pop().value
 }
 
 // DeleteFunc removes the requests for which gone returns true, except those that a trial holds.
@@ -159,6 +194,9 @@ func (q *Queue[T]) Expire(now time.Duration, reject func(T)) {
 
 // Done records that a request has finished.
 func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
+	if t.share != nil {
+		t.share.running--
+	}
 	if t.running == 0 {
 		return
 	}

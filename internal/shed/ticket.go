@@ -21,8 +21,9 @@ func (a arrival) deadline() time.Duration { return a.arrived + a.timeout }
 type Ticket struct {
 	arrival
 	started  time.Duration
-	running  int // requests of its lane at its start, including itself; 0 if it has no deadline or was held
-	timeouts int // of its lane before its start
+	running  int    // requests of its lane at its start, including itself; 0 if it has no deadline or was held
+	timeouts int    // of its lane before its start
+	share    *share // of its lane; nil if it has started without Queue.Pop
 }
 
 // Cutoff returns when to cancel a request that a trial has held, and 0 for others. Its reply would be too late
