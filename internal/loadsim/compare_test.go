@@ -97,6 +97,9 @@ func (c comparison) String() string {
 			fmt.Fprintf(&b, "%+v\n", p)
 		}
 	}
+	for _, f := range c.History {
+		fmt.Fprintf(&b, "history: %+v\n", f)
+	}
 	for i, f := range c.Flows {
 		p, k := &c.plain[i], &c.kith[i]
 		fmt.Fprintf(&b, "%+v: plain %d of %d, Kith %d of %d with %d rejections\n", f, p.successes(), p.calls, k.successes(), k.calls, k.rejected)

@@ -13,7 +13,7 @@ const (
 	maxCalls = 400
 )
 
-// A generator makes a main flow that suits the service, and adds other flows and faults.
+// A generator makes a main flow that suits the service, and adds a history, other flows and faults.
 type generator struct {
 	workload
 	rng           *rand.Rand
@@ -24,11 +24,14 @@ type generator struct {
 func generate(seed uint64) workload {
 	g := &generator{workload: workload{Seed: seed}, rng: rand.New(rand.NewPCG(seed, math.MaxUint64))}
 	g.timeout = choose(g.rng, 500*ms, sec, sec, 2*sec, 5*sec)
-	g.Counted.To = length * g.timeout
 	g.Callers = choose(g.rng, 1, 1, 2, 4, 12)
 	load := choose(g.rng, 0.1, 0.3, 0.5, 0.7, 0.9, 1.2, 2, 5)
 	g.addService(load)
 	g.placeProviders()
+	for range g.rng.IntN(3) {
+		g.addHistory()
+	}
+	g.Counted.To = g.Counted.From + length*g.timeout
 	g.addMainFlow(load)
 	for range g.rng.IntN(4) {
 		g.addOtherFlow()
@@ -51,7 +54,7 @@ func (g *generator) timeouts(low, high float64) time.Duration {
 }
 
 func (g *generator) period(shortest, longest float64) span {
-	from := g.timeouts(5, 30)
+	from := g.Counted.From + g.timeouts(5, 30)
 	return span{from, from + g.timeouts(shortest, longest)}
 }
 
@@ -77,8 +80,25 @@ func (g *generator) placeProviders() {
 	g.Providers[0].Trip = choose(g.rng, 0, 2*ms, trips[0])
 }
 
+// addHistory puts an unusual phase before the counted calls, which can leave wrong estimates behind. A quiet period
+// follows, in which even the plain policy works off its backlog.
+func (g *generator) addHistory() {
+	f := choose(g.rng,
+		flow{Name: "errors", Rate: g.capacity / 2, Work: g.work, Errors: choose(g.rng, 0.3, 1)},
+		flow{Name: "quick answers", Rate: g.capacity / 2, Work: g.work / 100},
+		flow{Name: "slow answers", Rate: g.capacity / 2, Work: g.timeouts(0.7, 1.5), Sigma: 0.1, Bypass: true},
+		flow{Name: "overload", Rate: g.between(1.2, 3) * g.capacity, Work: g.work, Sigma: 0.1},
+	)
+	f.Timeout = g.timeout
+	f.During = span{g.Counted.From, g.Counted.From + g.timeouts(2, 10)}
+	quiet := flow{Name: "quiet", Rate: choose(g.rng, 0, g.capacity/50), Timeout: g.timeout, Work: g.work, Sigma: 0.1}
+	quiet.During = span{f.During.To, f.During.To + g.timeouts(20, 300)}
+	g.History = append(g.History, f, quiet)
+	g.Counted.From = quiet.During.To
+}
+
 func (g *generator) addMainFlow(load float64) {
-	f := flow{Name: "main", Timeout: g.timeout, Work: g.work, Sigma: choose(g.rng, 0, 0.1, 0.3, 1)}
+	f := flow{Name: "main", During: span{From: g.Counted.From}, Timeout: g.timeout, Work: g.work, Sigma: choose(g.rng, 0, 0.1, 0.3, 1)}
 	rate := load * g.capacity / math.Exp(f.Sigma*f.Sigma/2)
 	switch g.rng.IntN(5) {
 	case 0:
@@ -111,6 +131,7 @@ func (g *generator) addOtherFlow() {
 		flow{Name: "long polls", Rate: rate / 4, Timeout: timeout, Work: g.timeouts(0.5, 20), Sigma: 1, Bypass: true, Polls: g.rng.IntN(2) == 0},
 		flow{Name: "jobs", Rate: rate, Timeout: 20 * g.timeout, Work: scale(sec, g.between(0.1, 0.8)*float64(len(g.Providers))/rate), OneWay: true},
 	)
+	f.During.From = g.Counted.From
 	if g.rng.IntN(4) == 0 {
 		f.During = g.period(10, length)
 	}

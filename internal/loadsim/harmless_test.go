@@ -96,6 +96,22 @@ func TestHarmless_PauseSetsNoLimit(t *testing.T) {
 	}
 }
 
+func TestHarmless_QuickPhaseIsForgotten(t *testing.T) {
+	const start = 70 * sec
+	failing := flow{Burst: 30, Errors: 1, Timeout: sec}
+	usual := flow{Rate: 5, Work: 600 * ms, Sigma: 0.1, Timeout: sec, During: span{sec, start}}
+	for name, history := range map[string][]flow{"idle": {failing}, "in use": {failing, usual}} {
+		for seed := range uint64(10) {
+			w := workload{Seed: seed, History: history, Counted: span{start, start + 12*sec}}
+			w.Flows = []flow{{Rate: 100, Work: 600 * ms, Sigma: 0.1, Timeout: sec, During: w.Counted}}
+			w.Service.Slowed = span{start + 3*sec, start + 6*sec}
+			if r := w.run(kith)[0]; r.rejected > 0 {
+				t.Errorf("%s, seed %d: %d calls are rejected after a pause", name, seed, r.rejected)
+			}
+		}
+	}
+}
+
 // Polls fail with the plain policy too, so a comparison does not notice their rejection.
 func TestHarmless_LongPolls(t *testing.T) {
 	tier.Slow(t)

@@ -93,6 +93,25 @@ func TestOverload_MixedDeadlines(t *testing.T) {
 	})
 }
 
+func TestOverload_BatchLeavesWorkersForOthers(t *testing.T) {
+	users := flow{Rate: 60, Work: 100 * ms, Sigma: 0.3, Timeout: sec}
+	batch := flow{Loops: 300, Work: sec, Sigma: 0.3}
+	w := workload{Seed: seeded.Seed(t, 1), Service: bottlenecks["workers"], Flows: []flow{users, batch}, Counted: span{3 * sec, 30 * sec}}
+	if share := w.run(kith)[0].share(); share < 0.97 {
+		t.Errorf("%.0f %% of the users' calls succeed, want 97", 100*share)
+	}
+}
+
+// A standing queue makes the port forget how quick its handler is without load.
+func TestOverload_AfterAStandingQueue(t *testing.T) {
+	tier.Integration(t)
+	underOverload(t, queues, func(t *testing.T, s service, load float64) {
+		standing := flow{Loops: 7 * slots, Work: 100 * ms, Timeout: sec, During: span{To: 100 * sec}}
+		f := flow{Rate: load * 200, Work: 100 * ms, Timeout: sec, During: span{From: 100 * sec}}
+		wantGoodput(t, workload{Service: s, History: []flow{standing}, Flows: []flow{f}, Counted: span{120 * sec, 140 * sec}})
+	})
+}
+
 func TestOverload_AfterAPause(t *testing.T) {
 	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {

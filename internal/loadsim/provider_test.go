@@ -22,7 +22,9 @@ func newPort(s *simulation, p provider) *port {
 	return &port{provider: p, sim: s, bottleneck: newBottleneck(&s.clock, s.Service)}
 }
 
-func (p *port) fails(c *call) bool { return p.Faulty.contains(p.sim.now) && c.luck < p.Errors }
+func (p *port) fails(c *call) bool {
+	return c.luck < c.Errors || (p.Faulty.contains(p.sim.now) && c.luck < p.Errors)
+}
 
 func (p *port) workFor(c *call) time.Duration {
 	switch {

@@ -5,6 +5,7 @@ import (
 	"container/heap"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -38,16 +39,17 @@ func (w workload) run(p policy) []result {
 	for range max(w.Callers, 1) {
 		s.callers = append(s.callers, newCaller(s, rng))
 	}
-	results := make([]result, len(w.Flows))
+	flows := slices.Concat(w.Flows, w.History)
+	results := make([]result, len(flows))
 	var longest time.Duration
-	for i, f := range w.Flows {
+	for i, f := range flows {
 		f.During.To = min(cmp.Or(f.During.To, ever), w.Counted.To)
 		src := &source{flow: f, sim: s, result: &results[i], rng: rand.New(rand.NewPCG(w.Seed, uint64(i+1)))}
 		s.after(f.During.From, src.start)
 		longest = max(longest, f.Timeout, f.Cancel)
 	}
 	s.runUntil(w.Counted.To + 2*longest)
-	return results
+	return results[:len(w.Flows)]
 }
 
 // A source makes the calls of a flow.

@@ -18,7 +18,8 @@ type workload struct {
 	Providers []provider // nil means a single one
 	Callers   int        // 0 means 1
 	Flows     []flow
-	Counted   span // the calls that begin in it are counted, and none begins later
+	History   []flow // earlier flows, which have no results
+	Counted   span   // the calls that begin in it are counted, and none begins later
 }
 
 // A span is a period of time. The zero span is empty.
@@ -72,6 +73,7 @@ type flow struct {
 
 	Work   time.Duration // the median
 	Sigma  float64       // of its logarithm
+	Errors float64       // the share of calls that every provider answers at once with an error
 	Bypass bool          // the work does not use the bottleneck
 	Polls  bool          // the handler returns no error when its context is done
 	OneWay bool          // a job succeeds if it is finished within Timeout
