@@ -1,8 +1,8 @@
 package port
 
 // WorkersInUse returns how many handlers run, and how many may: in all or at one port, whichever is closer to its
-// limit. The handlers that this node's own calls allow in addition do not count; see Mux.Nested. Monitor the
-// ratio to raise Workers before calls have to wait.
+// limit. The additional handlers that Mux.Workers describes do not count. Monitor the ratio
+// to raise Workers before calls have to wait.
 func (m *Mux) WorkersInUse() (used, limit int) {
 	m.setUp()
 	services := m.currentServices()

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"kith/internal/gate"
 	"kith/internal/shed"
 )
 
@@ -123,8 +124,8 @@ func (e externalContext) Done() <-chan struct{} {
 }
 
 func (e externalContext) Value(key any) any {
-	if v := e.call.Value(key); v != nil {
-		return v
+	if _, ok := key.(gate.ReplyBy); ok {
+		return e.call.Value(key)
 	}
 	return e.Context.Value(key)
 }

@@ -6,23 +6,27 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"kith/internal/gate"
+	"kith/internal/shed"
 )
 
 // A Limit keeps a bottleneck, such as a pool of database connections, at its capacity under overload. Handlers put
 // it around the work that needs the bottleneck, so their other calls are never rejected for it. Any number of ports
 // and gRPC methods can share one Limit.
 //
-// Calls wait in the order of their arrival, for as long as they can finish before the deadline of their context.
-// While many wait in vain, they wait only for a tenth of their timeout. Calls without a deadline are rejected only if
-// the queue is full.
+// Calls wait for as long as they can finish before the deadline of their context. While many wait in vain, they wait
+// only for a tenth of their timeout. Calls without a deadline are rejected only if the queue is full.
+//
+// Calls with similar timeouts form a group and keep the order of their arrival. The groups take turns, beginning with
+// the group that occupies the fewest places, so a batch job with long timeouts leaves room for interactive calls.
 //
 // Set the fields before the first use, and do not copy a Limit afterwards. It is safe for concurrent use.
 type Limit struct {
 	// Max is the number of calls that may run at once. It must be at least 1.
 	Max int
-	// Queue is the number of calls that may wait. Each occupies one of the workers of its port. 0 means 1024.
+	// Queue is the number of calls that may wait. 0 means 1024.
 	Queue int
 
 	once sync.Once
@@ -37,6 +41,9 @@ var ErrInvalidLimit = errors.New("invalid limit")
 // Do waits for a place, calls work, and returns its error. If work is not called, the error is [ErrBusy], that of
 // ctx, or [ErrInvalidLimit].
 //
+// Pass the handler's context, or one derived from it. While the call waits, the Mux can then run another handler,
+// unless [Mux.Workers] is a fixed limit.
+//
 // A handler that returns ErrBusy unchanged tells the caller that the request has not run, and another provider may
 // get it. So call Do before the handler changes anything, or else wrap the error.
 func (l *Limit) Do(ctx context.Context, work func() error) error {
@@ -44,11 +51,27 @@ func (l *Limit) Do(ctx context.Context, work func() error) error {
 		return fmt.Errorf("port: %w: Max is %d and must be at least 1; Queue is %d and must be at least 0", ErrInvalidLimit, l.Max, l.Queue)
 	}
 	l.once.Do(func() { l.gate = gate.New(l.Max, cmp.Or(l.Queue, defaultLimitQueue), ErrBusy) })
-	ticket, err := l.gate.Take(ctx)
+	ticket, err := l.wait(ctx)
 	if err != nil {
 		return err
 	}
 	defer l.gate.Add(1)
 	defer l.gate.Done(ctx, ticket)
 	return work()
+}
+
+func (l *Limit) wait(ctx context.Context) (shed.Ticket, error) {
+	if waiters, ok := ctx.Value(limitWaitersKey{}).(*atomic.Int64); ok {
+		waiters.Add(1)
+		defer waiters.Add(-1)
+	}
+	return l.gate.Take(ctx)
+}
+
+// limitWaitersKey finds Mux.limitWaiters in the context of a handler that occupies a worker.
+type limitWaitersKey struct{}
+
+// handlerContext returns the root of the contexts of one-way and unreliable messages.
+func (m *Mux) handlerContext() context.Context {
+	return context.WithValue(context.Background(), limitWaitersKey{}, &m.limitWaiters)
 }

@@ -111,6 +111,120 @@ func TestLimit_OverloadsThatCannotBeInferred(t *testing.T) {
 	}
 }
 
+// Interactive calls need three of ten places, and a batch job keeps 150 calls in progress.
+func TestLimit_BatchLeavesRoom(t *testing.T) {
+	for _, work := range []time.Duration{100 * time.Millisecond, 800 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			limit := &Limit{Max: 10}
+			batch, stop := context.WithCancel(t.Context())
+			var calls sync.WaitGroup
+			var finished, failed atomic.Int64
+			for range 150 {
+				calls.Go(func() {
+					for sleepWithin(batch, limit, work) == nil {
+						finished.Add(1)
+					}
+				})
+			}
+			for range 300 {
+				time.Sleep(time.Second / 30)
+				calls.Go(func() {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+					defer cancel()
+					if sleepWithin(ctx, limit, 100*time.Millisecond) != nil {
+						failed.Add(1)
+					}
+				})
+			}
+			stop()
+			calls.Wait()
+			places := float64(finished.Load()) * work.Seconds() / 10
+			if failed.Load() > 0 || places < 6 {
+				t.Errorf("with batch calls of %v, %d other calls fail and the batch has %.1f places; want 0 and about 7", work, failed.Load(), places)
+			}
+		})
+	}
+}
+
+// Capital letters have a deadline. X gives up while it waits, which must not cost its group the turn.
+func TestLimit_TimeoutsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit, order := &Limit{Max: 1}, ""
+		timed, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		impatient, giveUp := context.WithCancel(timed)
+		var calls sync.WaitGroup
+		call := func(ctx context.Context, names string) {
+			for _, name := range names {
+				calls.Go(func() {
+					limit.Do(ctx, func() error {
+						order += string(name)
+						time.Sleep(time.Second)
+						return nil
+					})
+				})
+				synctest.Wait()
+			}
+		}
+		call(t.Context(), "abcd")
+		call(impatient, "X")
+		call(timed, "AB")
+		giveUp()
+		calls.Wait()
+		if want := "aAbBcd"; order != want {
+			t.Errorf("the order is %s, want %s", order, want)
+		}
+	})
+}
+
+func TestLimit_WaitersAllowFurtherWorkers(t *testing.T) {
+	const calls = 200
+	for name, test := range map[string]struct {
+		mux     *Mux
+		mode    Mode
+		running int
+	}{
+		"requests":            {new(Mux), Request, calls},
+		"one-way messages":    {new(Mux), Send, calls},
+		"unreliable messages": {new(Mux), Unreliable, calls},
+		"nested workers":      {&Mux{Workers: 8, Nested: true}, Request, calls},
+		"fixed workers":       {&Mux{Workers: 8}, Request, 6},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, limit := newRig(t, new(p2ptest.Network), new(Mux), test.mux), &Limit{Max: 1}
+			release := make(chan struct{})
+			handle(t, r.b, 1, test.mode, func(ctx context.Context, _ *Message) ([]byte, error) {
+				return nil, limit.Do(ctx, func() error { <-release; return nil })
+			})
+			var callers sync.WaitGroup
+			for range calls {
+				c := r.connect(t, 1)
+				callers.Go(func() {
+					var err error
+					if test.mode == Request {
+						_, err = c.Request(t.Context(), nil)
+					} else {
+						err = c.Send(t.Context(), nil)
+					}
+					if err != nil {
+						t.Errorf("%s: %v", name, err)
+					}
+				})
+			}
+			time.Sleep(time.Second)
+			if running, _ := r.b.pool.load(); running != test.running {
+				t.Errorf("%s: %d handlers run, want %d", name, running, test.running)
+			}
+			close(release)
+			callers.Wait()
+			synctest.Wait()
+			if n := r.b.limitWaiters.Load(); n != 0 {
+				t.Errorf("%s: %d waiters remain", name, n)
+			}
+		})
+	}
+}
+
 func TestLimit_CancelledCallsMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit, results := &Limit{Max: 1, Queue: 2}, make(chan error)

@@ -115,7 +115,7 @@ func newLink(m *Mux, peer node.Ref, d p2p.Direct, g p2p.Datagrams) *link {
 	}
 	l.lead, _ = d.(leadSession)
 	l.sendWindows.Size = sendWindowBudget
-	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(m.handlerContext())
 	return l
 }
 

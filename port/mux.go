@@ -25,12 +25,13 @@ type Mux struct {
 	// peers that ask for another generation get ErrStale. The zero Ref disables both.
 	Self node.Ref
 	// Workers is the number of handlers that may run at once. A port gets at most three quarters of
-	// them. 0 means 256, and one more for each call of this node that is in progress, up to 16384, so
-	// that handlers can call each other. Any other value is a fixed limit: if handlers that call each
-	// other have used it up, the requests that wait are rejected with ErrBusy after 5 to 10 seconds.
+	// them. 0 means 256 and up to 16384 more: one for each call of this node that is in progress, so that
+	// handlers can call each other, and one for each call that waits in a [Limit]. Any other value is a
+	// fixed limit: if handlers that call each other have used it up, the requests that wait are rejected
+	// with ErrBusy after 5 to 10 seconds.
 	Workers int
-	// Nested allows the additional handlers for calls in progress although Workers is set. Set it if handlers
-	// call each other and need another number of workers than the default.
+	// Nested allows the additional handlers although Workers is set. Set it if handlers call each other or
+	// use a Limit, and need another number of workers than the default.
 	Nested bool
 	// Queue is the number of requests that may wait at each port. Further ones are rejected with
 	// ErrBusy. 0 means 16384. Requests with a deadline are also rejected if they would not be answered in time.
@@ -93,6 +94,8 @@ type Mux struct {
 
 	accessLog *accesslog.Log // may be nil; set by setUp
 
+	limitWaiters atomic.Int64 // calls of handlers that wait in a Limit; see nested.go
+
 	mu        sync.Mutex // protects the fields below; never held while waiting
 	closed    bool
 	done      chan struct{} // closed by Close
@@ -150,7 +153,7 @@ func (m *Mux) setUp() {
 		m.clients = make(map[*Client]struct{})
 		m.absent = make(absentNodes)
 		m.backlogs = make(map[backlogKey]*backlog)
-		m.ctx, m.cancel = context.WithCancel(context.Background())
+		m.ctx, m.cancel = context.WithCancel(m.handlerContext())
 		m.setUpRules()
 		if shared, ok := m.Membership.(accesslog.Source); ok {
 			m.accessLog = shared.AccessLog()

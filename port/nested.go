@@ -23,6 +23,9 @@ import (
 //
 // One-way messages are not rejected, because none may be lost. Client.Send therefore describes how
 // two handlers can block each other.
+//
+// Rules 1 and 2 also count calls that wait in a Limit. Its queue is longer than a port has workers, so an
+// overloaded Limit would otherwise leave none for the requests that do not use it.
 
 const (
 	// maxNested limits the memory of blocked handlers to about 100 MB, if their stacks are small. A
@@ -38,7 +41,9 @@ const (
 )
 
 // nestedLocked returns the number of additional workers, of which there are at most most.
-func (p *pool) nestedLocked(most int) int { return min(p.mux.sent.inProgress(), most) }
+func (p *pool) nestedLocked(most int) int {
+	return min(p.mux.sent.inProgress()+int(p.mux.limitWaiters.Load()), most)
+}
 
 // mayUseLocked reports whether s may use another worker.
 func (p *pool) mayUseLocked(s *service) bool {

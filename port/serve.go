@@ -661,12 +661,17 @@ func (c *serverCall) recycleRequest() {
 
 func (c *serverCall) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
-// Value has only the key gate.ReplyBy, from which a Limit learns the round trip to the caller.
+// Value has only the keys that a Limit needs.
 func (c *serverCall) Value(key any) any {
-	if _, ok := key.(gate.ReplyBy); !ok || c.timeout == 0 {
-		return nil
+	switch key.(type) {
+	case limitWaitersKey:
+		return &c.link.mux.limitWaiters
+	case gate.ReplyBy:
+		if c.timeout > 0 {
+			return c.deadline.Add(-time.Duration(c.link.trip.Load()))
+		}
 	}
-	return c.deadline.Add(-time.Duration(c.link.trip.Load()))
+	return nil
 }
 
 // Done returns a channel that is closed when the caller cancels, the deadline passes, the session
