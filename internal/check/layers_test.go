@@ -106,6 +106,7 @@ var layers = map[string]int{
 	"kith/internal/check":          15,
 	"kith/test/e2e":                15,
 	"kith/internal/manual/example": 15,
+	"kith/test/p2pnat":             15,
 	"kith/test/routerlab":          15,
 	"kith/test/soak":               15,
 	"kith":                         15, // has no code

@@ -1,0 +1,130 @@
+package p2pnat
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/evanw/esbuild/pkg/api"
+
+	"kith/cert"
+	"kith/internal/proctest"
+	"kith/internal/seeded"
+	"kith/internal/tier"
+)
+
+var programs = flag.Int("programs", programsInBatch*len(closes), "the number of programs to generate")
+
+func TestMain(m *testing.M) { os.Exit(proctest.Run(m)) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestGenerated(t *testing.T) {
+	tier.Integration(t)
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skip("SKIP node: no tool")
+	}
+	root := t.TempDir()
+	check(t, os.CopyFS(root, os.DirFS("testdata")))
+	installPackage(t, filepath.Join(root, "node_modules", "kith-p2p"))
+	runtimes := map[string][]string{
+		"kith": {proctest.Kith(t), "run", "--turn", "2m"},
+		"node": {"node", "--require", "kith-p2p/register"},
+	}
+	for n := 0; n*programsInBatch < *programs; n++ {
+		b := generate(seeded.Rand(t, uint64(n)), n)
+		for name, command := range runtimes {
+			name = fmt.Sprintf("%d-%s", n, name)
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				b.run(t, filepath.Join(root, name), command)
+			})
+		}
+	}
+}
+
+// installPackage compiles the sources of the npm package, which needs no registry.
+func installPackage(t *testing.T, dir string) {
+	result := api.Build(api.BuildOptions{
+		EntryPoints: []string{"../../npm/src/**/*.ts"}, Outdir: filepath.Join(dir, "lib"), Write: true,
+		Platform: api.PlatformNode, Format: api.FormatCommonJS, Engines: []api.Engine{{Name: api.EngineNode, Version: "20"}},
+	})
+	if len(result.Errors) > 0 {
+		t.Fatal(api.FormatMessages(result.Errors, api.FormatMessagesOptions{}))
+	}
+	manifest, err := os.ReadFile("../../npm/package.json")
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(dir, "package.json"), manifest, 0o600))
+}
+
+// writeFiles gives each run its own CA, so that parallel runs cannot join each other.
+func (b *batch) writeFiles(t *testing.T, dir string) {
+	ca, err := cert.CreateCA(cert.CAOptions{})
+	check(t, err)
+	files := map[string][]byte{"main.js": []byte(b.mainFile()), "handlers.js": []byte(b.handlerFile()), "ca.pem": cert.EncodeCerts(ca.Cert)}
+	for _, name := range []string{"go", "js"} {
+		pair, err := ca.Issue(cert.NodeOptions{Name: name})
+		check(t, err)
+		files[name+".crt"] = cert.EncodeCerts(pair.Cert)
+		files[name+".key"], err = cert.EncodeKey(pair.Key)
+		check(t, err)
+	}
+	check(t, os.Mkdir(dir, 0o700))
+	for name, data := range files {
+		check(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+	}
+}
+
+func (b *batch) run(t *testing.T, dir string, command []string) {
+	b.writeFiles(t, dir)
+	m := startMember(t, dir)
+	config, err := json.Marshal(map[string]string{
+		"ca_cert_file": "ca.pem", "cert_file": "js.crt", "key_file": "js.key", "local_host": "127.0.0.1:0", "seed_host": m.node.Addr().String(),
+	})
+	check(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Args = append(cmd.Args, "main.js", string(config))
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, &stderr, time.Minute
+	cmd.Env = append(os.Environ(), "KITH_BINARY="+proctest.Kith(t), "XDG_RUNTIME_DIR="+dir)
+	stdout, err := cmd.Output()
+	b.compare(t, strings.Split(string(stdout), "\n"))
+	if err != nil {
+		t.Errorf("the program has failed: %v", err)
+	} else if got, want := m.takeNotes(ctx, len(b.notes)), strings.Join(b.notes, " "); got != want || len(m.notes) > 0 {
+		t.Errorf("at the close, the member has received %q and %d more, want %q", got, len(m.notes), want)
+	}
+	if strings.Contains(stderr.String(), "Not sent: close") {
+		t.Error("close has given up")
+	}
+	if t.Failed() {
+		t.Logf("stderr:\n%s\nmain.js:\n%s\nhandlers.js:\n%s", &stderr, b.mainFile(), b.handlerFile())
+	}
+}
+
+// compare checks the lines of the output, of which the last is empty.
+func (b *batch) compare(t *testing.T, lines []string) {
+	printed := len(lines) - 1
+	for i := range min(printed, len(b.stdout)) {
+		if lines[i] != b.stdout[i] {
+			t.Errorf("printed %q, want %q", lines[i], b.stdout[i])
+		}
+	}
+	if printed != len(b.stdout) {
+		t.Errorf("printed %d lines, want %d", printed, len(b.stdout))
+	}
+}
