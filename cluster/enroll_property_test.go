@@ -36,6 +36,9 @@ func TestSlots_Property(t *testing.T) {
 	tier.Slow(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if seed >= 2 { // each seed takes 0.7 s
+				tier.Integration(t)
+			}
 			withSigner(t, func(t *testing.T, w *joinWorld) {
 				d := &sharedDirectory{joinWorld: w, dir: w.host(), tokens: map[string]*cluster.Token{}, cancelled: map[*cluster.Token]bool{}}
 				programs := []string{"laptop", "web-*", "billing-*"}
