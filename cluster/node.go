@@ -122,6 +122,7 @@ type Node struct {
 	MaxMessage int
 	// Workers is the number of handlers that may run at once, of which a port gets three quarters. 0 means 4096.
 	// Each call of this node that is in progress allows one more, so that handlers can call each other.
+	// So does each call that waits in a [port.Limit].
 	Workers int
 	// NoAdaptiveLimit turns off the concurrency limit that a port infers when its handlers stop answering in time.
 	// Requests are then rejected only while they wait for a worker or in a [port.Limit].
