@@ -15,14 +15,6 @@ var encoders = map[string]func(text []byte) []byte{
 	"hex": parseHex, "base64": parseBase64, "base64url": parseBase64, "percent": unescape,
 }
 
-// nextRune is utf8.DecodeRune for WTF-8.
-func nextRune(text []byte) (r rune, size int) {
-	if text[0] == 0xED && len(text) >= 3 {
-		return 0xD000 | rune(text[1]&0x3F)<<6 | rune(text[2]&0x3F), 3
-	}
-	return utf8.DecodeRune(text)
-}
-
 // encodeUTF8 replaces unpaired surrogates by U+FFFD, which has the same size.
 func encodeUTF8(text []byte) []byte {
 	for rest := text; ; {
@@ -30,27 +22,31 @@ func encodeUTF8(text []byte) []byte {
 		if at < 0 {
 			return text
 		}
-		r, size := nextRune(rest[at:])
-		if utf16.IsSurrogate(r) {
+		if at+3 <= len(rest) && rest[at+1] >= 0xA0 {
 			copy(rest[at:], replacement)
 		}
-		rest = rest[at+size:]
+		rest = rest[at+1:]
 	}
 }
 
+// encodeUTF16 decodes short sequences itself, because package utf8 rejects surrogates.
 func encodeUTF16(text []byte) []byte {
 	data := make([]byte, 0, 2*len(text))
 	for i := 0; i < len(text); {
-		r, size := rune(text[i]), 1
-		if r >= utf8.RuneSelf {
-			r, size = nextRune(text[i:])
-		}
-		if r > 0xFFFF {
+		unit, size := uint16(text[i]), 1
+		switch {
+		case unit < utf8.RuneSelf:
+		case unit < 0xE0 && i+2 <= len(text):
+			unit, size = unit&0x1F<<6|uint16(text[i+1]&0x3F), 2
+		case unit < 0xF0 && i+3 <= len(text):
+			unit, size = unit<<12|uint16(text[i+1]&0x3F)<<6|uint16(text[i+2]&0x3F), 3
+		default:
+			r, n := utf8.DecodeRune(text[i:])
 			high, low := utf16.EncodeRune(r)
 			data = binary.LittleEndian.AppendUint16(data, uint16(high))
-			r = low
+			unit, size = uint16(low), n
 		}
-		data = binary.LittleEndian.AppendUint16(data, uint16(r))
+		data = binary.LittleEndian.AppendUint16(data, unit)
 		i += size
 	}
 	return data
