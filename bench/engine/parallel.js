@@ -1,4 +1,4 @@
-// Prints how much more two VMs of kith run compute than one. It needs two idle cores.
+// Prints how much more two VMs of kith run compute than one. Start it with engine/run, on two idle cores.
 const { P2PNat } = require("native/js_p2p.js");
 const { openPid } = require("p2p_pid.js");
 
@@ -10,7 +10,7 @@ async function rate(clients) {
 }
 
 async function main() {
-  const p2p = await P2PNat.startP2P({ local_host: "127.0.0.1:0" });
+  const p2p = await P2PNat.startP2P({ ca_cert_file: "ca.pem", cert_file: "a.crt", key_file: "a.key", local_host: "127.0.0.1:0" });
   const clients = [];
   for (const vm of [1, 2]) {
     await p2p.start_port(vm, `compute${vm}`, 2, openPid(vm, "./compute.js", "compute"));
