@@ -26,6 +26,7 @@ for (const [version, program] of Object.entries(nodes)) {
       await up.until(/^ready$/m);
       const node = await Node.attach("a");
       t.after(() => node.close());
+      node.on("close", () => {}); // otherwise the loss of the port would fail this process
       await node.serve(1, { name: "slow" }, async () => {
         interrupt(up.child.pid);
         await up.until(/leaving/);
