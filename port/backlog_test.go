@@ -192,3 +192,15 @@ func TestBacklog_WithdrawWaitsForHeldMessages(t *testing.T) {
 		r.expect([]handlerResult{{"a", 5, false}, {"b", 6, false}})
 	})
 }
+
+// The sender has given up on the direct session and uses a relay, while the receiver has not noticed the failure yet.
+func TestBacklog_OrdersSessionsThatAreBothOpen(t *testing.T) {
+	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+		second := &backlogRig{rig: newRig(r.t, new(p2ptest.Network), new(Mux), r.b), t: r.t} // has the same node IDs
+		defer second.srvB.Close()
+		r.send(1, 5, "a", "b")
+		second.send(1, 2, "c")
+		r.send(1, 1, "d")
+		r.expect([]handlerResult{{"a", 5, false}, {"b", 10, false}, {"c", 12, false}, {"d", 13, false}})
+	})
+}
