@@ -47,7 +47,6 @@ func TestWhole(t *testing.T) {
 }
 
 func (p *wholePlan) test(t *testing.T) {
-	t.Parallel()
 	t.Log(p)
 	synctest.Test(t, func(t *testing.T) { newWorld(t, p).run() }) // which fails if a goroutine is left
 }
