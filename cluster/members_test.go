@@ -72,7 +72,7 @@ func TestLeave_PortsStillWork(t *testing.T) {
 	})
 }
 
-// The limits of the tests below are those of docs/MEMBERSHIP.md. Runs with the same seed can
+// The limits of the tests below are those of docs/reference/CLUSTERS.md. Runs with the same seed can
 // differ, because of the scheduling of goroutines.
 
 // join waits until all nodes know each other after one has started. The limit counts from when the
@@ -152,7 +152,7 @@ func TestMembership_CrashedMachine(t *testing.T) {
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
 		s.m.crash()
-		// Usually 6 to 7 s, depending on the keys. docs/MEMBERSHIP.md allows 8 s.
+		// Usually 6 to 7 s, depending on the keys. docs/reference/CLUSTERS.md allows 8 s.
 		most := limit(lossy, 8*time.Second, 9*time.Second)
 		if len(c.all) == 2 {
 			most += 3 * time.Second

@@ -12,7 +12,7 @@ import (
 	"kith/internal/tier"
 )
 
-// With KITH_LONG, these tests measure the figures in docs/MEMBERSHIP.md: 15 devices for ten minutes.
+// With KITH_LONG, these tests measure the figures in docs/reference/CLUSTERS.md: 15 devices for ten minutes.
 func trafficScale() (devices int, period time.Duration) {
 	if long() {
 		return 15, 10 * time.Minute

@@ -25,7 +25,7 @@ var outages = flag.String("outages", "3s,30s", "the lengths of the outages, sepa
 // isolated is set for the process that has a network of its own.
 const isolated = "GRPC_TEST_ISOLATED"
 
-// TestOutage drops all packets between a client and its only provider. With -v, it prints the figures of docs/GRPC.md.
+// TestOutage drops all packets between a client and its only provider. With -v, it prints the figures of docs/reference/SERVICES.md.
 func TestOutage(t *testing.T) {
 	if text := os.Getenv(isolated); text != "" {
 		length, err := time.ParseDuration(text)
