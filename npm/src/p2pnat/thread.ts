@@ -17,6 +17,8 @@ export interface Exported {
 
 /** A port that a function serves; the node has this path. */
 export interface Port {
+  /** A worker cannot find its function by number, because it completes loads for which openPid has stopped waiting. */
+  readonly exported: Exported;
   /** Identifies it in its thread, where several may have asked for port 0. */
   readonly key: number;
   readonly node: string;
@@ -63,7 +65,7 @@ export class Thread {
       const { error } = await this.#run(task);
       if (error === undefined) continue;
       report("openPid: a thread has ended, and cannot be restored", error.message);
-      if ("load" in task) return; // the functions after it would get wrong numbers
+      if ("load" in task) return; // its ports would have no handler
     }
     this.#works = true;
   }
@@ -88,12 +90,12 @@ export class Thread {
     return this.#functions.push(f);
   }
 
-  async serve(wanted: Omit<Port, "key">): Promise<Served> {
-    const port = { ...wanted, key: ++this.#lastKey };
+  async serve(wanted: Omit<Port, "key" | "exported">): Promise<Served> {
+    const port = { ...wanted, key: ++this.#lastKey, exported: this.#functions[wanted.number - 1] as Exported };
     const answer = await this.#run({ serve: port });
     check(answer);
     this.#ports.add(port);
-    const { file, exportName } = this.#functions[port.number - 1] as Exported;
+    const { file, exportName } = port.exported;
     const close = async () => {
       this.#ports.delete(port);
       await this.#run({ close: port });

@@ -14,7 +14,7 @@ Buffer.poolSize = 0;
 
 type Exports = { [name: string]: unknown };
 
-const functions: { exports: Exports; exported: Exported }[] = [];
+const files = new Map<string, Exports>(); // by path
 const nodes = new Map<string, Promise<{ node: Node; p2p: P2PNat }>>(); // by path
 const ports = new Map<number, Served>(); // by key
 
@@ -34,7 +34,7 @@ async function load(exported: Exported): Promise<void> {
       `openPid: ${exported.file} does not export a function ${exported.exportName}; it exports ${names.join(", ") || "nothing"}`,
     );
   }
-  functions.push({ exports, exported });
+  files.set(exported.path, exports);
 }
 
 async function attach(path: string): Promise<{ node: Node; p2p: P2PNat }> {
@@ -44,7 +44,8 @@ async function attach(path: string): Promise<{ node: Node; p2p: P2PNat }> {
 }
 
 async function open(p: Port): Promise<number> {
-  const { exports, exported } = functions[p.number - 1] as (typeof functions)[0];
+  const { exported } = p;
+  const exports = files.get(exported.path) as Exports;
   // The file may replace the function, so it is looked up for each call.
   const handler = (...args: unknown[]) => (exports[exported.exportName] as (...args: unknown[]) => unknown)(...args);
   const attached = nodes.get(p.node) ?? attach(p.node);
