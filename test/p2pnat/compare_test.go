@@ -20,7 +20,7 @@ import (
 	"kith/internal/tier"
 )
 
-var programs = flag.Int("programs", programsInBatch*len(closes), "the number of programs to generate")
+var programs = flag.Int("programs", 25, "the number of programs to generate")
 
 func TestMain(m *testing.M) { os.Exit(proctest.Run(m)) }
 
@@ -43,8 +43,9 @@ func TestGenerated(t *testing.T) {
 		"kith": {proctest.Kith(t), "run", "--turn", "2m"},
 		"node": {"node", "--require", "kith-p2p/register"},
 	}
-	for n := 0; n*programsInBatch < *programs; n++ {
-		b := generate(seeded.Rand(t, uint64(n)), n)
+	size := min(max(*programs/len(closes), 1), 25) // each kind of close gets a batch
+	for n := 0; n*size < *programs; n++ {
+		b := generate(seeded.Rand(t, uint64(n)), n, size)
 		for name, command := range runtimes {
 			name = fmt.Sprintf("%d-%s", n, name)
 			t.Run(name, func(t *testing.T) {
@@ -94,7 +95,7 @@ func (b *batch) run(t *testing.T, dir string, command []string) {
 		"ca_cert_file": "ca.pem", "cert_file": "js.crt", "key_file": "js.key", "local_host": "127.0.0.1:0", "seed_host": m.node.Addr().String(),
 	})
 	check(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)

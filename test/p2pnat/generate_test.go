@@ -19,10 +19,12 @@ type batch struct {
 }
 
 const (
-	programsInBatch = 5
-	imports         = `const { as, digest, failure, notes, patience, pattern, readAll, sleep, takeNotes, text, wipe } = require("../lib.js");` + "\n"
-	mainFrame       = imports + `const { P2PNat } = require("native/js_p2p.js");
+	imports   = `const { as, digest, failure, notes, patience, pattern, readAll, sleep, takeNotes, text, wipe } = require("../lib.js");` + "\n"
+	mainFrame = imports + `const { P2PNat } = require("native/js_p2p.js");
 const { openPid } = require("p2p_pid.js");
+for (let pid; pid === undefined; ) { // a busy machine can take longer to start a thread than openPid waits
+  try { pid = openPid(1, "../lib.js", "text") } catch (e) { if (!e.message.includes("has not loaded")) throw e }
+}
 P2PNat.startP2P(process.argv[2]).then(async (p2p) => {
 const connect = (port) => p2p.connect("go", port, patience);
 const orders = await connect(%d);
@@ -34,9 +36,9 @@ while (!p2p.members().some((m) => m.ports.length === %d)) await sleep(5);
 )
 
 // generate returns batch number n, which selects the kind of close so that a few batches cover all kinds.
-func generate(random *rand.Rand, n int) *batch {
+func generate(random *rand.Rand, n, programs int) *batch {
 	b := &batch{random: random, last: 100}
-	for program := range programsInBatch {
+	for program := range programs {
 		b.code("// Program %d", program)
 		for range 3 + random.IntN(4) {
 			b.block(pick(b, steps...))

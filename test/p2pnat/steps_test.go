@@ -124,7 +124,10 @@ func upload(b *batch) {
 	}
 	beginUpload(b)
 	b.code(`const ignore = () => {}; process.on("unhandledRejection", ignore);`)
-	b.code("%s;", pick(b, "abort.abort()", "c.write(7); c.close()", `c.write(7); await failure(c.end("trailer"))`, "c.end(7)"))
+	b.code("%s;", pick(b,
+		"abort.abort()", "c.write(7); c.close()", `c.write(7); await failure(c.end("trailer"))`, "c.end(7)",
+		"c.write(7).then(ignore); c.close()", "(async () => { try { await c.write(7) } finally { c.close() } })()",
+	))
 	b.expectAtMember("cut")
 	b.code(`process.off("unhandledRejection", ignore);`)
 }
@@ -260,6 +263,8 @@ func serveStream(b *batch) {
 	ending, want := pick(b, "", "await c.end()", "c.end()", "c.close()"), digest(concat(payloads))
 	if b.oneIn(3) {
 		ending, want = `throw new Error("planned")`, "cut"
+	} else if at != inMain && b.oneIn(3) {
+		ending, want = "c.write(7).then(() => {})", "cut"
 	}
 	b.code("%s;", order{Do: "end", Port: b.listen(at, body+ending), Payloads: payloads})
 	b.expectAtMember(want)

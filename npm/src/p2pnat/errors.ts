@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers";
 import { type ErrorCode, errorsOfCalls, KithError } from "../errors.js";
 import { report } from "../serve.js";
 import { type Gap, GapError } from "../topics.js";
@@ -101,7 +102,26 @@ export function ignorable(work: () => Promise<void>): Promise<void> {
 
 /** Returns a rejected promise like those of ignorable. If the program ignores it, ignored is called in this turn of the event loop. */
 export function rejected(e: unknown, ignored: () => void): Promise<void> {
-  return Receipt.of(Promise.reject(e), ignored);
+  const reason = natError(e);
+  if (watched.size === 0) watchRejections();
+  watched.set(reason, ignored);
+  return Receipt.of(Promise.reject(reason), ignored);
+}
+
+/** The callbacks of rejected in this turn, by their errors. */
+const watched = new Map<unknown, () => void>();
+
+/** Finds the errors that a program has asked for, with await or then, but has not caught. */
+function watchRejections(): void {
+  const unhandled = (e: unknown) => watched.get(e)?.();
+  process.on("uncaughtExceptionMonitor", unhandled);
+  // A first listener would keep Node.js from treating rejections as uncaught exceptions.
+  if (process.listenerCount("unhandledRejection") > 0) process.on("unhandledRejection", unhandled);
+  setImmediate(() => {
+    process.off("uncaughtExceptionMonitor", unhandled);
+    process.off("unhandledRejection", unhandled);
+    watched.clear();
+  });
 }
 
 /** It is not async, because a suspended function would keep the payload of each message that waits. */
