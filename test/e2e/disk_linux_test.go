@@ -189,8 +189,8 @@ func TestDisk_RepeatedCopy(t *testing.T) {
 
 var (
 	tracedCall = regexp.MustCompile(`(?m)^\d+ +(\w+)\((.*)`)
-	// tracedPath matches a descriptor with its path, and the name that may follow.
-	tracedPath = regexp.MustCompile(`<([^>]*)>(?:, "([^"]*)")?`)
+	// tracedPath matches a descriptor with its path, and the name that may follow, but not <unfinished ...>.
+	tracedPath = regexp.MustCompile(`<(/[^>]*)>(?:, "([^"]*)")?`)
 )
 
 // unsynced runs a command, and returns what a power failure could damage while it runs or afterwards.
