@@ -1,7 +1,7 @@
 // Prints the time of each built-in function that loops over bytes, for 64 KiB. It runs in kith run and in Node.js.
-const { isAscii } = require("buffer");
-const { randomBytes, timingSafeEqual } = require("crypto");
-const { isDeepStrictEqual } = require("util");
+const { isAscii } = require("node:buffer");
+const { randomBytes, timingSafeEqual } = require("node:crypto");
+const { isDeepStrictEqual } = require("node:util");
 
 const size = 65536;
 const bytes = Buffer.alloc(size, "abcdefg ");

@@ -29,7 +29,9 @@ const part = () => pick(similar(2), new Uint8Array(similar(2)), String(similar(2
 const span = () => [below(11) - 1, below(10)].slice(0, below(3));
 
 /** @type {(name: string) => (target: any, ...args: unknown[]) => unknown} It also returns the memory around the target. */
-const method = (name) => (target, ...args) => [target[name](...args), Buffer.from(target.buffer, target.byteOffset - 1, target.length + 2)];
+const method =
+  (name) =>
+  (target, ...args) => [target[name](...args), Buffer.from(target.buffer, target.byteOffset - 1, target.length + 2)];
 
 /** @type {(data: Buffer, label: string, fatal: boolean, cut: number) => string} */
 function decodeInTwo(data, label, fatal, cut) {
