@@ -190,12 +190,12 @@ func (s *Server) drainAttachment(w http.ResponseWriter, r *http.Request) error {
 	}
 	lost := p.port.withdraw(s.Backend, p.at.Network, p.at.Port).each(ctx, (*port.Withdrawal).Close)
 	p.close()
+	if lost != nil { // it also counts the messages that wait in the node, which p has not seen
+		return fmt.Errorf("the port was still busy after %v, so messages may be lost: %w", DrainTimeout, lost)
+	}
 	finished := func() bool { return p.unfinished() == 0 }
 	if err := deadline.Poll(ctx, drainPoll, finished); err != nil {
 		return fmt.Errorf("%d calls have not ended within %v: %w", p.unfinished(), DrainTimeout, err)
-	}
-	if lost != nil {
-		return fmt.Errorf("the port was still busy after %v, so messages may be lost: %w", DrainTimeout, lost)
 	}
 	writeJSON(w, struct{}{})
 	return nil

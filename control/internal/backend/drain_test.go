@@ -3,6 +3,7 @@ package backend_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/frames"
+	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
 )
@@ -160,6 +162,34 @@ func TestDrain_LongPolling(t *testing.T) {
 				t.Errorf("Serve = %v after %d of %d messages; drain: %v", err, handled.Load(), messages, drained)
 			}
 		})
+	}
+}
+
+func TestDrain_LongPollingCountsWaitingMessages(t *testing.T) {
+	tier.Integration(t) // waits for admin.DrainTimeout
+	_, b := startPair(t)
+	c := admin.Open(b.socket)
+	defer c.Close()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	send := func() {
+		defer stop()
+		for range 20 {
+			if err := c.Send(t.Context(), admin.Target{Peer: "self", Port: 7, Confirm: true}, nil, time.Hour); err != nil {
+				t.Errorf("Send: %v", err)
+			}
+		}
+	}
+	var drained error
+	err := c.Serve(ctx, admin.Service{
+		Port: 7, Mode: port.Send, Ready: send, Drained: func(err error) { drained = err },
+		Handle: func(job context.Context, _ admin.Network, _ *port.Message) ([]byte, error) {
+			<-job.Done()
+			return nil, job.Err()
+		},
+	})
+	if drained == nil || !strings.Contains(drained.Error(), " 20 calls") {
+		t.Errorf("Serve = %v; drain = %v, want an error that counts all 20 messages", err, drained)
 	}
 }
 
