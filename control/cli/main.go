@@ -153,7 +153,8 @@ func (a *app) execute(args []string) error {
 		return usageError(hidePassphrase(err, args))
 	}
 	a.node, a.flags, a.Format = c.Node, givenFlags(parsed), c.Output
-	if cmd, ok := parsed.Selected().Target.Addr().Interface().(loggingCmd); ok {
+	selected := parsed.Selected().Target.Addr().Interface()
+	if cmd, ok := selected.(loggingCmd); ok {
 		cmd.formatNotes(a)
 	}
 	a.invitation = os.Getenv(invitationVariable)
@@ -163,10 +164,12 @@ func (a *app) execute(args []string) error {
 		return err
 	}
 	a.checkFlags(parsed.Selected())
-	if err := parsed.Run(a); err != nil {
-		return err
-	}
-	return closeOutput(os.Stdout)
+	return withReport(selected, os.Stdout, func() error {
+		if err := parsed.Run(a); err != nil {
+			return err
+		}
+		return closeOutput(os.Stdout)
+	})
 }
 
 // closeOutput returns the errors that network file systems report only when a file is closed.
