@@ -228,6 +228,12 @@ export class Node extends EventEmitter<NodeEvents> {
     await this.#session.do({ do: "set", key, value: bytes?.toString("base64") });
   }
 
+  /** Reads metadata of this node, after the earlier calls of set. @internal */
+  async get(key: string): Promise<Buffer | undefined> {
+    const { value } = await this.#session.do<{ value?: string | null }>({ do: "get", key });
+    return value === undefined ? undefined : Buffer.from(value ?? "", "base64");
+  }
+
   /** Connects to a port of a member, for calls whose client is closed by the caller. @internal */
   connect(peer: string, port: number, timeout?: number): Promise<Client> {
     return Client.connect(this.#session, peer, port, timeout);

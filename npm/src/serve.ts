@@ -129,7 +129,7 @@ export class ServedPort {
   #fail(id: number, e: unknown): void {
     const refusal = refusalOf(e);
     if (refusal === undefined && this.mode === "request" && isExpected(e)) {
-      if (this.#calls.delete(id)) this.#session.refuse(id, "EHANDLER", String(e.message ?? e), e.appCode);
+      if (this.#calls.delete(id)) this.#session.refuse(id, "EHANDLER", stringOf(e.message ?? e), e.appCode);
       return;
     }
     const hasCaller = this.mode === "request" || this.mode === "stream";
@@ -154,7 +154,7 @@ export class ServedPort {
       connection.end(() => connection.destroy());
     } catch (e) {
       if (!connection.lost || (e as { code?: unknown } | null)?.code !== "ECONNRESET") report(this.#where, e);
-      connection.destroy(e instanceof Error ? e : new Error(String(e)));
+      connection.destroy(e instanceof Error ? e : new Error(stringOf(e)));
     }
   }
 
@@ -179,7 +179,16 @@ export function isPromise<T>(x: T | PromiseLike<T>): x is PromiseLike<T> {
 
 /** Returns what the caller learns of an error: the message, and its name unless that says nothing. */
 function textOf(e: unknown): string {
-  return e instanceof KithError || (e instanceof Error && e.name === "Error") ? e.message : String(e);
+  return e instanceof KithError || (e instanceof Error && e.name === "Error") ? stringOf(e.message) : stringOf(e);
+}
+
+/** A handler can throw any value, and String fails for some, such as an object without a prototype. */
+function stringOf(value: unknown): string {
+  try {
+    return String(value);
+  } catch {
+    return "[object]";
+  }
 }
 
 /** As long as a node that stops waits for its calls. */

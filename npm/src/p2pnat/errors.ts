@@ -57,6 +57,15 @@ export async function translated<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
+/** Is like translated, for work that does not wait. */
+export function translatedNow<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (e) {
+    throw natError(e);
+  }
+}
+
 /** A promise that knows whether the program has asked for its result. For a subclass, await calls then too. */
 class Receipt extends Promise<void> {
   #asked = false;

@@ -1,25 +1,27 @@
 import { isUtf8 } from "node:buffer";
 import type { EventEmitter } from "node:events";
 import { inspect } from "node:util";
+import type { MessagePort } from "node:worker_threads";
 import type { CallOptions } from "../client.js";
 import type { Connection } from "../connection.js";
 import { invalid, KithError } from "../errors.js";
 import type { Member } from "../members.js";
 import { type Config, Node } from "../node.js";
 import { bytesOf, type Payload, typeName } from "../payload.js";
-import { report } from "../serve.js";
 import type { SubscribeOptions } from "../topics.js";
 import { P2PClientNat } from "./client.js";
 import type { P2PConfig } from "./config.js";
 import { P2PConnection } from "./connection.js";
 import { Connector } from "./connector.js";
-import { natError, translated } from "./errors.js";
+import { natError, translated, translatedNow } from "./errors.js";
 import { flushThreads, ownNodes } from "./flush.js";
 import { natMember, type P2PMember } from "./members.js";
+import { Metadata } from "./metadata.js";
 import { modeNumbers } from "./modes.js";
 import { noteOpened, noteStarted } from "./notes.js";
 import { servePid } from "./pid.js";
-import { type ConnectionHandler, checkService, type InlineHandler, type Served, type Service, serveInline } from "./serve.js";
+import { Ports } from "./ports.js";
+import { type ConnectionHandler, checkService, type InlineHandler, type Service, serveInline } from "./serve.js";
 import { P2PServiceNat } from "./service.js";
 import { P2PSubscription } from "./subscription.js";
 
@@ -46,15 +48,16 @@ export const running = new Set<P2PNat>();
 export class P2PNat {
   readonly #node: Node;
   readonly #connector: Connector;
-  readonly #own = new Map<string, Buffer | undefined>(); // metadata that the list of members does not have yet
+  readonly #metadata: Metadata;
   readonly #listeners = new WeakMap<object, (arg: Member | KithError) => void>();
-  readonly #ports = new Map<number, Served>();
+  readonly #ports: Ports;
   #closed = false;
 
-  private constructor(node: Node) {
+  private constructor(node: Node, parent: MessagePort | null = null) {
     this.#node = node;
     this.#connector = new Connector(node);
-    node.servesInThreads = () => this.#ports.size > 0;
+    this.#metadata = new Metadata(node);
+    this.#ports = new Ports(node, parent);
     node.setMaxListeners(0);
     running.add(this);
     ownNodes.add(node);
@@ -76,12 +79,12 @@ export class P2PNat {
   }
 
   /** @internal */
-  static of(node: Node): P2PNat {
-    return new P2PNat(node);
+  static of(node: Node, parent: MessagePort | null): P2PNat {
+    return new P2PNat(node, parent);
   }
 
   #open(): Node {
-    if (this.#closed) throw natError(new KithError("ECLOSED", "the node is closed"));
+    if (this.#closed) throw natError(new KithError("ECLOSED", "the node is closed", { notRun: true }));
     return this.#node;
   }
 
@@ -105,9 +108,9 @@ export class P2PNat {
     const node = this.#open();
     return await translated(async () => {
       checkService(service, what);
-      const served =
-        typeof handler === "number" ? await servePid(node.path, service, handler) : await serveInline(node, this, service, handler, what);
-      this.#ports.set(served.port, served);
+      const served = await this.#ports.start(service.port, () =>
+        typeof handler === "number" ? servePid(node, service, handler) : serveInline(node, this, service, handler, what),
+      );
       noteOpened({ ...service, port: served.port }, served.handler);
       return service.port === 0 ? served.port : undefined;
     });
@@ -115,10 +118,7 @@ export class P2PNat {
 
   /** Closes a port. The promise resolves to whether it was open. */
   async stop_port(port: number): Promise<boolean> {
-    const served = this.#ports.get(port);
-    this.#ports.delete(port);
-    await served?.close();
-    return served !== undefined;
+    return await this.#ports.stop(port);
   }
 
   /** Connects to a port of a member: its name, its id or "self". The member may join within the timeout, by default 5000 ms. */
@@ -171,26 +171,19 @@ export class P2PNat {
 
   /** Publishes metadata of this node. undefined or null removes the key. */
   set(key: string, value?: Payload | null): void {
-    const node = this.#open();
-    const data = value === undefined || value === null ? undefined : Buffer.from(bytesOf(value, "set: value") as Uint8Array);
+    this.#open();
+    const data =
+      value === undefined || value === null ? undefined : Buffer.from(translatedNow(() => bytesOf(value, "set: value")) as Uint8Array);
     if (typeof key !== "string") throw natError(invalid(`set: key: ${typeName(key)}: want a string`));
     if (data && data.length > maxValue)
       throw new Error(`set: the value of ${JSON.stringify(key)} has ${data.length} bytes; the limit is ${maxValue}`);
-    this.#own.set(key, data);
-    node.set(key, data).catch((e) => {
-      this.#own.delete(key);
-      report(`set ${JSON.stringify(key)}`, natError(e));
-    });
+    this.#metadata.set(key, data);
   }
 
   /** Returns metadata of a member, or of this node. The value is a string if it is valid UTF-8. */
   get(key: string, peer = "self"): string | Uint8Array | undefined {
-    const isPeer = (m: Member) => m.name === peer || m.id === peer || m.id.startsWith(`${peer}/`);
-    const member = this.#open()
-      .members()
-      .find((m) => (peer === "self" ? m.self : isPeer(m)));
-    if (member === undefined) throw natError(new KithError("ENOMEMBER", `get: ${JSON.stringify(peer)} is not a member`));
-    const value = member.self && this.#own.has(key) ? this.#own.get(key) : member.meta[key];
+    this.#open();
+    const value = translatedNow(() => this.#metadata.get(key, peer));
     return value && (isUtf8(value) ? value.toString() : new Uint8Array(value));
   }
 
@@ -211,10 +204,11 @@ export class P2PNat {
   #listen<E extends keyof P2PEvents>(how: "on" | "once", event: E, listener: (this: P2PNat, what: P2PEvents[E]) => void): this {
     if (!events.includes(event)) throw new TypeError(`P2PNat: on ${String(event)}: the events are ${events.join(", ")}`);
     if (typeof listener !== "function") throw new TypeError("P2PNat: on: the listener must be a function");
-    const called = (arg: Member | KithError) => {
+    const convert = (arg: Member | KithError) => {
       const what = arg instanceof KithError ? { reason: arg.message } : natMember(arg);
       listener.call(this, what as P2PEvents[E]);
     };
+    const called = this.#listeners.get(listener) ?? convert; // off must find it for each event
     this.#listeners.set(listener, called);
     (this.#node as EventEmitter)[how](event, called);
     return this;

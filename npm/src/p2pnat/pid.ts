@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { checkNumber } from "../client.js";
 import { invalid } from "../errors.js";
 import { callerFile, resolveFrom } from "../installation.js";
+import type { Node } from "../node.js";
 import { typeName } from "../payload.js";
 import { natError } from "./errors.js";
 import type { Served, Service } from "./serve.js";
@@ -34,11 +35,11 @@ export function openPid(thread: number, file: string, exportName: string): numbe
   }
 }
 
-/** Serves a port of the node at this path with a function of openPid. */
-export async function servePid(node: string, service: Service, pid: number): Promise<Served> {
+/** Serves a port of a node with a function of openPid. */
+export async function servePid({ id, path }: Node, service: Service, pid: number): Promise<Served> {
   const thread = threads.get(Math.floor(pid / 2 ** 32));
   if (!thread?.has(pid % 2 ** 32)) throw invalid(`handler: ${pid}: want a function, or a pid from openPid`);
-  return thread.serve({ node, service, number: pid % 2 ** 32 });
+  return thread.serve({ node: { id, path }, service, number: pid % 2 ** 32 });
 }
 
 /** Finds a file relative to the one that calls openPid, and otherwise in the working directory. */

@@ -2,6 +2,8 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "
 import { workerPath } from "../installation.js";
 import { report } from "../serve.js";
 import { answerFlush, type FlushRequest, neighbours } from "./flush.js";
+import { receiveOutput } from "./output.js";
+import { answerStop, type StopRequest } from "./ports.js";
 import type { Served, Service } from "./serve.js";
 
 /** How long a file may take to load. */
@@ -15,13 +17,13 @@ export interface Exported {
   readonly exportName: string;
 }
 
-/** A port that a function serves; the node has this path. */
+/** A port that a function serves. */
 export interface Port {
   /** A worker cannot find its function by number, because it completes loads for which openPid has stopped waiting. */
   readonly exported: Exported;
   /** Identifies it in its thread, where several may have asked for port 0. */
   readonly key: number;
-  readonly node: string;
+  readonly node: { readonly id: string; readonly path: string };
   readonly service: Service;
   readonly number: number;
 }
@@ -40,11 +42,13 @@ export class Thread {
   #works = false; // its functions are loaded
 
   #start(): Worker {
-    const worker = new Worker(workerPath());
+    const output = receiveOutput();
+    const worker = new Worker(workerPath(), { argv: process.argv.slice(2), workerData: output, transferList: [output.port] });
     neighbours.add(worker);
-    worker.on("message", (message: number | FlushRequest) => {
+    worker.on("message", (message: number | FlushRequest | StopRequest) => {
       if (typeof message === "number") process.exit(message); // it has called process.exit
-      void answerFlush(message, worker);
+      if ("stop" in message) void answerStop(message);
+      else void answerFlush(message, worker);
     });
     worker.on("error", (e) => console.error("Uncaught", e)); // exit follows
     worker.on("exit", () => {

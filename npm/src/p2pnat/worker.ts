@@ -1,10 +1,11 @@
 // Runs in a worker thread of Thread.
 import { pathToFileURL } from "node:url";
-import { parentPort } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import { Node } from "../node.js";
 import { report } from "../serve.js";
 import { answerFlush, type FlushRequest, neighbours } from "./flush.js";
 import { P2PNat } from "./nat.js";
+import { sendOutput } from "./output.js";
 import type { NatHandler } from "./reply.js";
 import { type ConnectionHandler, type Served, serve } from "./serve.js";
 import type { Answer, Exported, Port, Request, Task } from "./thread.js";
@@ -15,7 +16,7 @@ Buffer.poolSize = 0;
 type Exports = { [name: string]: unknown };
 
 const files = new Map<string, Exports>(); // by path
-const nodes = new Map<string, Promise<{ node: Node; p2p: P2PNat }>>(); // by path
+const nodes = new Map<string, Promise<{ node: Node; p2p: P2PNat }>>(); // by id, because the generations of a node share a path
 const ports = new Map<number, Served>(); // by key
 
 async function run(task: Task): Promise<Answer> {
@@ -37,10 +38,10 @@ async function load(exported: Exported): Promise<void> {
   files.set(exported.path, exports);
 }
 
-async function attach(path: string): Promise<{ node: Node; p2p: P2PNat }> {
+async function attach({ id, path }: Port["node"]): Promise<{ node: Node; p2p: P2PNat }> {
   const node = await Node.attach(path);
-  node.on("close", () => {}); // the main program reports the loss of the node
-  return { node, p2p: P2PNat.of(node) };
+  node.on("close", () => nodes.delete(id)); // with a listener, only the main program reports the loss of the node
+  return { node, p2p: P2PNat.of(node, parentPort) };
 }
 
 async function open(p: Port): Promise<number> {
@@ -48,8 +49,8 @@ async function open(p: Port): Promise<number> {
   const exports = files.get(exported.path) as Exports;
   // The file may replace the function, so it is looked up for each call.
   const handler = (...args: unknown[]) => (exports[exported.exportName] as (...args: unknown[]) => unknown)(...args);
-  const attached = nodes.get(p.node) ?? attach(p.node);
-  nodes.set(p.node, attached);
+  const attached = nodes.get(p.node.id) ?? attach(p.node);
+  nodes.set(p.node.id, attached);
   const { node, p2p } = await attached;
   const label = `${exported.file}#${exported.exportName}`;
   const served = await serve(node, p2p, p.service, handler as NatHandler | ConnectionHandler, label);
@@ -78,6 +79,7 @@ async function answerTask({ task, answer, done }: Request): Promise<void> {
 
 const parent = parentPort;
 if (parent !== null) {
+  sendOutput(workerData);
   neighbours.add(parent);
   parent.on("message", (request: Request | FlushRequest) => ("flush" in request ? answerFlush(request, parent) : answerTask(request)));
 }

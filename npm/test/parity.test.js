@@ -1,0 +1,118 @@
+// Programs that manage their node, also from handlers of openPid, print the same under `kith run` and in Node.js.
+const assert = require("node:assert/strict");
+const { writeFileSync } = require("node:fs");
+const { join } = require("node:path");
+const { test } = require("node:test");
+const { binaryPath } = require("kith-p2p");
+const { config, directory, start } = require("./cluster.js");
+
+const runtimes = {
+  "kith run": [binaryPath(), "run", "--turn", "10m"],
+  "Node.js": [process.execPath, "--require", require.resolve("kith-p2p/register")],
+};
+
+writeFileSync(
+  join(directory, "handlers.js"),
+  `exports.args = () => process.argv.slice(2).join(" ");
+  exports.id = (reply) => reply.p2p.id();
+  exports.stop = async (reply) => String(await reply.p2p.stop_port(reply.index));
+  exports.set = (reply) => (reply.p2p.set("state", "busy"), "");
+  exports.flood = async () => {
+    for (let i = 0; i < 3; i++) await new Promise((resolve) => process.stdout.write("x".repeat(2 << 20) + "\\n", resolve));
+    return "";
+  };
+  exports.print = () => {
+    for (let i = 0; i < 100; i++) console.log(i);
+    return "";
+  };`,
+);
+
+/** @param {string} body */
+const program = (body) => `const { P2PNat } = require("native/js_p2p.js");
+  const { openPid } = require("p2p_pid.js");
+  const pid = (name) => openPid(1, "./handlers.js", name);
+  const start = () => P2PNat.startP2P(${JSON.stringify(config("a"))});
+  const code = async (f) => { try { return await f(); } catch (e) { return e.code; } };
+  start().then(async (p2p) => {
+    const request = async (port, index) => (await p2p.connect("self", port, 600000)).request(index, "", 600000);
+    const call = (port, index = 0) => code(async () => String(Buffer.from(await request(port, index))));
+    ${body}
+    await p2p.close();
+  });`;
+
+const lines = Array.from({ length: 100 }, (_, i) => i).join("\n");
+
+for (const [name, body, want] of [
+  [
+    "a handler throws a value that cannot become a string",
+    `const values = [Object.create(null), { toString: 1 }, { appCode: 1, toString: 1 }];
+    await p2p.start_port(1, "", 2, async (_, reply) => { throw values[reply.index]; });
+    await p2p.listen(2, "", async (c) => { await c.read(); throw values[0]; });
+    const connection = await p2p.dial("self", 2, 600000);
+    await connection.write("x");
+    console.log(await call(1, 0), await call(1, 1), await call(1, 2), await code(() => connection.read()));`,
+    "ERR_HANDLER_FAILED ERR_HANDLER_FAILED ERR_HANDLER_FAILED ECONNRESET",
+  ],
+  ["a pid reads the arguments", `await p2p.start_port(1, "", 2, pid("args")); console.log(await call(1));`, "first --second"],
+  ["a pid prints before process.exit", `await p2p.start_port(1, "", 2, pid("print")); await call(1); process.exit();`, lines],
+  [
+    "a pid prints megabytes",
+    `await p2p.start_port(1, "", 2, pid("flood")); await call(1);`,
+    Array(3)
+      .fill("x".repeat(2 << 20))
+      .join("\n"),
+  ],
+  [
+    "a pid serves a node that was started again",
+    `await p2p.start_port(1, "", 2, pid("id"));
+    await p2p.close();
+    p2p = await start();
+    await p2p.start_port(1, "", 2, pid("id"));
+    console.log((await call(1)) === p2p.id());`,
+    "true",
+  ],
+  [
+    "a pid stops ports",
+    `await p2p.start_port(1, "", 2, pid("stop"));
+    await p2p.start_port(2, "", 2, () => "open");
+    console.log(await call(1, 2), await call(1, 2), await call(2), await call(1, 1), await call(1));`,
+    "true false ERR_NO_PORT true ERR_NO_PORT",
+  ],
+  [
+    "ports are started and stopped in the order of the calls",
+    `const steps = [p2p.start_port(1, "", 2, pid("id")), p2p.stop_port(1), p2p.start_port(1, "", 2, () => "second")];
+    console.log((await Promise.all(steps))[1], await call(1));`,
+    "true second",
+  ],
+  [
+    "get returns the latest value of any thread",
+    `await p2p.start_port(1, "", 2, pid("set"));
+    p2p.set("state", "idle");
+    console.log(p2p.get("state"), await code(() => p2p.get("constructor")), await code(() => p2p.set("state", 1)));
+    await call(1);
+    for (let i = 0; i < 1000 && p2p.get("state") !== "busy"; i++) await call(1);
+    console.log(p2p.get("state"));`,
+    "idle undefined ERR_INVALID_ARG_VALUE\nbusy",
+  ],
+  [
+    "off removes a listener of several events",
+    `const listener = () => console.log("called");
+    p2p.on("close", listener).on("leave", listener).off("close", listener).on("close", () => console.log("closed"));`,
+    "closed",
+  ],
+  [
+    "calls of a closed node have not run",
+    `await p2p.close();
+    await p2p.connect("self", 1).catch((e) => console.log(e.code, e.notRun));`,
+    "ERR_CLOSED true",
+  ],
+]) {
+  for (const [runtime, [command, ...flags]] of Object.entries(runtimes)) {
+    test(`${runtime}: ${name}`, async (t) => {
+      writeFileSync(join(directory, "main.js"), program(body));
+      const { exited, output } = start(t, command, [...flags, "main.js", "first", "--second"]);
+      assert.equal(await exited, 0, output.err);
+      assert.equal(output.out, `${want}\n`);
+    });
+  }
+}
