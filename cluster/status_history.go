@@ -48,7 +48,8 @@ type PhiSample struct {
 	Phi float64
 }
 
-// A CallSample has counters of a port since it was added, as in port.PortStats.
+// A CallSample has counters of a port since it was added, as in port.PortStats. For the stream port of a
+// kithgrpc.Server, they include the calls inside its connections.
 type CallSample struct {
 	Port                uint16
 	Calls, Errors, Busy uint64
@@ -166,7 +167,14 @@ func (c *core) sample(now time.Time) (Sample, []port.Port) {
 	}
 	ports := c.mux.Ports()
 	ports = ports[:min(len(ports), maxCallSamples)]
-	for _, p := range ports {
+	for i := range ports {
+		p := &ports[i]
+		if inner, ok := parts.Of(c.node).Calls(p.Number); ok {
+			p.Stats.Calls += inner.Calls
+			p.Stats.Errors += inner.Errors
+			p.Stats.Timeouts += inner.Timeouts
+			p.Stats.Failing, p.Stats.LastError = inner.Failing, inner.LastError
+		}
 		s.Calls = append(s.Calls, CallSample{p.Number, p.Stats.Calls, p.Stats.Errors, p.Stats.Busy})
 	}
 	return s, ports

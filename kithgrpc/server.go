@@ -19,6 +19,7 @@ import (
 
 	"kith/cluster"
 	"kith/internal/access"
+	"kith/internal/parts"
 	"kith/port"
 )
 
@@ -60,6 +61,7 @@ type running struct {
 	unary    *unaryServer
 	listener net.Listener
 	http2    *grpc.Server
+	health   http2Health
 	loops    sync.WaitGroup
 	drained  chan struct{} // closed when all handlers have returned, and the replies are delivered
 }
@@ -121,13 +123,17 @@ func (s *Server) startLocked() error {
 		return err
 	}
 	r := &running{node: s.Node, unary: s.newUnaryServerLocked(), drained: make(chan struct{})}
-	r.http2 = s.registerLocked(grpc.NewServer(s.options(r.unary)...))
+	r.http2 = s.registerLocked(grpc.NewServer(s.options(r)...))
 	r.unary.services = r.http2.GetServiceInfo()
 	if err := s.openPorts(r); err != nil {
 		r.http2.Stop()
 		return err
 	}
-	r.loops.Go(func() { _ = r.http2.Serve(r.listener) }) // fails only if the listener, the server or the node is closed
+	removeTally := parts.Of(s.Node).AddTally(r.listener.Addr().(port.Addr).Port, &r.health.calls)
+	r.loops.Go(func() {
+		defer removeTally()
+		_ = r.http2.Serve(r.listener) // fails only if the listener, the server or the node is closed
+	})
 	s.running = r
 	return nil
 }
@@ -160,10 +166,10 @@ func (s *Server) maxRecv() int { return cmp.Or(s.MaxRecvMsgSize, defaultMaxRecv)
 // often than every five minutes, and a Server has no option to change that.
 var anyPings = keepalive.EnforcementPolicy{MinTime: time.Nanosecond, PermitWithoutStream: true}
 
-func (s *Server) options(unary *unaryServer) []grpc.ServerOption {
+func (s *Server) options(r *running) []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		grpc.Creds(sessionCredentials{serverAddr(s.Name)}), grpc.MaxRecvMsgSize(s.maxRecv()), grpc.KeepaliveEnforcementPolicy(anyPings),
-		grpc.ChainUnaryInterceptor(unary.admit), grpc.ChainStreamInterceptor(convertStreamError),
+		grpc.ChainUnaryInterceptor(r.unary.admit, r.health.unary), grpc.ChainStreamInterceptor(convertStreamError, r.health.stream),
 		grpc.ChainUnaryInterceptor(s.UnaryInterceptors...), grpc.ChainStreamInterceptor(s.StreamInterceptors...),
 	}
 	for _, h := range s.StatsHandlers {

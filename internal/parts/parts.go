@@ -67,6 +67,8 @@ type State struct {
 
 // A Table has the parts of one node. The zero Table is ready to use.
 type Table struct {
+	tallies sync.Map // *Tally by port number
+
 	mu      sync.Mutex // protects entries and their states; never held while waiting
 	entries []*Entry
 }
