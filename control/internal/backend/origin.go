@@ -193,10 +193,10 @@ func (o *origin) scheduleRetry() {
 	}
 }
 
-// WatchProgram reports to a node whether the program of a port exists, until stop is called or ctx is cancelled.
+// WatchProgram reports to a node whether the program of a port can run, until stop is called or ctx is cancelled.
 func WatchProgram(ctx context.Context, n *cluster.Node, s cluster.Serve) (stop func()) {
 	o := newOrigin(parts.Program, admin.Exposed{Port: s.Port, Name: s.Name}, s.Command[0])
-	check := command.Handler{Args: s.Command}.Check
+	check := command.Handler{Args: s.Command}.CheckRunnable
 	o.part.Probe = func(ctx context.Context) { o.probeFiles(ctx, check) }
 	o.start(ctx, n)
 	return o.stop

@@ -2,12 +2,15 @@ package backend
 
 import (
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/cluster"
 	"kith/cluster/clustertest"
 	"kith/control/internal/admin"
 	"kith/internal/parts"
@@ -58,4 +61,21 @@ func TestOrigin_SparesListener(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWatchProgram_Interpreter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.Start(t, nil, "host").Node("host")
+		path := filepath.Join(t.TempDir(), "job")
+		defer WatchProgram(t.Context(), n, cluster.Serve{Port: 81, Command: []string{path}})()
+		for _, step := range []struct{ script, want string }{
+			{"#!/bin/sh\n", ""},
+			{"#!/removed/venv/bin/python -u\n", "port 81 is down"},
+			{"#! /bin/sh -e\n", ""},
+			{"#!/bin/sh\r\n", "port 81 is down"},
+		} {
+			noError(t, os.WriteFile(path, []byte(step.script), 0o700))
+			wantProblem(t, n, 11*time.Second, step.want)
+		}
+	})
 }
