@@ -42,7 +42,7 @@ func checkCluster(n *cluster.Node, status *cluster.Status, seeds []cluster.SeedC
 		slices.Sort(clocks)
 		all = append(all, clock(clocks[len(clocks)/2]))
 	}
-	return slices.Concat(all, workingPorts(n), problems(status), members(status))
+	return all
 }
 
 // workingPorts lists the services and directories that the node has just reached. The others are among its problems.

@@ -8,6 +8,7 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"kith/cluster"
@@ -36,8 +37,8 @@ func Examine(ctx context.Context, n *cluster.Node) []admin.Check {
 	probes.Wait()
 	status := n.Status()
 	all = append(all, certificate(n, &status), revocationList(n, &status))
-	if err != nil { // the check of the certificate says why
-		return all
+	if err == nil { // otherwise the check of the certificate says why
+		all = append(all, checkCluster(n, &status, seeds)...)
 	}
-	return append(all, checkCluster(n, &status, seeds)...)
+	return slices.Concat(all, workingPorts(n), problems(&status), members(&status))
 }
