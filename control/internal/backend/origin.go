@@ -13,6 +13,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/command"
 	"kith/control/internal/exit"
+	"kith/control/internal/hang"
 	"kith/control/internal/sandbox"
 	"kith/control/internal/sockets"
 	"kith/control/internal/tunnel"
@@ -28,8 +29,6 @@ const (
 	// pollInterval is how often a working directory or program is checked. A working service is left alone, because
 	// sshd and databases log each connection.
 	pollInterval = 5 * time.Second
-	// checkTimeout is how long a file system or a name server has to answer a check: as long as a service has for a dial.
-	checkTimeout = 4 * time.Second
 )
 
 // An origin is the service, directory or program behind a port. It is down from a failed attempt until a successful
@@ -139,7 +138,7 @@ func (o *origin) probeFiles(ctx context.Context, check func() error) {
 	select {
 	case <-done:
 	case <-ctx.Done():
-	case <-time.After(checkTimeout):
+	case <-time.After(hang.Timeout):
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		if o.checking == done {
@@ -154,19 +153,9 @@ func (o *origin) startCheck(check func() error) (done <-chan struct{}) {
 	defer o.mu.Unlock()
 	if o.checking == nil {
 		number := o.started.Add(1)
-		o.checking = detach(func() { o.record(number, check()) })
+		o.checking = hang.Detach(func() { o.record(number, check()) })
 	}
 	return o.checking
-}
-
-// detach runs f in a goroutine that the caller may abandon. Nothing can cancel a system call on a hung share.
-func detach(f func()) <-chan struct{} {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f()
-	}()
-	return done
 }
 
 // inherit keeps the problem of the origin that o replaces until o has been tried, because the new address may be
@@ -236,7 +225,7 @@ func (o *origin) spareListener(nodeSockets []string) {
 		if path, ok := endpoint.Unix(o.part.Address); ok && admin.IsNodeSocket(path, nodeSockets...) {
 			return false // see serviceDialer
 		}
-		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+		ctx, cancel := context.WithTimeout(ctx, hang.Timeout)
 		defer cancel()
 		return sockets.Listens(ctx, o.part.Address)
 	}

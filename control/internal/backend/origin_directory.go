@@ -14,12 +14,10 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/files"
+	"kith/control/internal/hang"
 	"kith/control/internal/tunnel"
 	"kith/internal/parts"
 )
-
-// spinUpTimeout replaces checkTimeout where a late answer fails a command, so that a sleeping disk can start.
-const spinUpTimeout = 15 * time.Second
 
 // newDirectory returns the origin for e.Folder, and adds the files that it protects now to p. The server looks for
 // them again in each call, so they are also protected in a directory that appears later.
@@ -31,23 +29,22 @@ func newDirectory(n *cluster.Node, e admin.Exposed, info Info, p *admin.Protecti
 	d := &directory{origin: newOrigin(parts.Directory, e, e.Folder), server: server}
 	d.part.Probe = d.probe
 	d.handle = d.serve
-	timeout := spinUpTimeout
+	timeout := hang.SpinUpTimeout
 	if info.MayBeAbsent {
-		timeout = checkTimeout
+		timeout = hang.Timeout
 	}
 	var withheld, readOnly []string
-	var err error
-	select {
-	case <-detach(func() { withheld, readOnly, err = d.protected(info.MayBeAbsent) }):
-		if err != nil {
-			return nil, exit.With(err, exit.Failed, "")
-		}
+	err := hang.Within(timeout, e.Folder, func() (err error) {
+		withheld, readOnly, err = d.protected(info.MayBeAbsent)
+		return err
+	})
+	switch {
+	case err == nil:
 		p.Withheld, p.ReadOnly = withheld, readOnly
-	case <-time.After(timeout):
-		if !info.MayBeAbsent {
-			return nil, exit.Errorf(exit.Failed, "", "open %s: %w within %v", e.Folder, parts.ErrHung, timeout)
-		}
+	case info.MayBeAbsent && errors.Is(err, parts.ErrHung):
 		d.hung = true
+	default:
+		return nil, exit.With(err, exit.Failed, "")
 	}
 	return d.origin, nil
 }
@@ -87,7 +84,7 @@ func (d *directory) check() error {
 
 // serve waits for a slow file system as long as the port is open. A copy that hangs does not keep it from closing.
 func (d *directory) serve(ctx context.Context, c tunnel.Conn) {
-	done := detach(func() { d.serveCopy(ctx, c) })
+	done := hang.Detach(func() { d.serveCopy(ctx, c) })
 	select {
 	case <-done:
 		return
@@ -95,7 +92,7 @@ func (d *directory) serve(ctx context.Context, c tunnel.Conn) {
 	}
 	select {
 	case <-done:
-	case <-time.After(checkTimeout):
+	case <-time.After(hang.Timeout):
 		tunnel.Reset(c, parts.ErrHung)
 	}
 }

@@ -156,10 +156,11 @@ func searchLAN(n *cluster.Node, conf *cluster.Config) error {
 }
 
 func serveProgram(
-	lifetime context.Context, log *slog.Logger, s cluster.Serve, net admin.Network, handle func(uint16, string, port.Mode, port.Handler) error,
+	lifetime context.Context, log *slog.Logger, s cluster.Serve, how strictness, net admin.Network,
+	handle func(uint16, string, port.Mode, port.Handler) error,
 ) error {
 	h := command.Handler{Args: s.Command, Slots: command.NewSlots(command.DefaultWorkers()), Network: string(net), Losses: &command.Losses{Log: log}}
-	if err := h.Check(); err != nil {
+	if err := checkProgram(h, how); err != nil {
 		return err
 	}
 	return handle(s.Port, s.Name, s.Mode, backend.Outlive(lifetime, h))
@@ -188,7 +189,7 @@ func (d *Daemon) prepareOpen(lifetime context.Context) error {
 		d.Open.Server.NAT = &loggedNAT{NAT: mapper, log: d.Log}
 	}
 	for i, s := range conf.Serve {
-		if err := serveProgram(lifetime, d.Log, s, admin.NetOpen, d.Open.Ports.Handle); err != nil {
+		if err := serveProgram(lifetime, d.Log, s, strict, admin.NetOpen, d.Open.Ports.Handle); err != nil {
 			return keyError(fmt.Sprintf("open.serve[%d]", i), err)
 		}
 	}

@@ -12,9 +12,12 @@ import (
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/backend"
+	"kith/control/internal/command"
 	"kith/control/internal/files"
+	"kith/control/internal/hang"
 	"kith/control/internal/ownfiles"
 	"kith/gossip"
+	"kith/internal/parts"
 	"kith/port"
 )
 
@@ -52,7 +55,7 @@ const (
 // servePort connects a port with a program, a service or a directory.
 func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, how strictness, own *ownfiles.Set, sockets ...string) (servedPort, error) {
 	if s.Command != nil {
-		return serveWatchedProgram(lifetime, n, s)
+		return serveWatchedProgram(lifetime, n, s, how)
 	}
 	e := admin.Exposed{Port: s.Port, Name: s.Name, Address: s.Address, Folder: s.Files, Write: s.Write}
 	x, err := backend.Expose(n, e, backend.Info{Private: own.Private, MayBeAbsent: how == lenient, Permanent: true}, sockets...)
@@ -66,8 +69,8 @@ func servePort(lifetime context.Context, n *cluster.Node, s cluster.Serve, how s
 	return servedPort{entry: s, exposure: x, stop: x.Close}, nil
 }
 
-func serveWatchedProgram(lifetime context.Context, n *cluster.Node, s cluster.Serve) (servedPort, error) {
-	if err := serveProgram(lifetime, n.Logger, s, admin.NetCluster, n.Handle); err != nil {
+func serveWatchedProgram(lifetime context.Context, n *cluster.Node, s cluster.Serve, how strictness) (servedPort, error) {
+	if err := serveProgram(lifetime, n.Logger, s, how, admin.NetCluster, n.Handle); err != nil {
 		return servedPort{}, err
 	}
 	unwatch := backend.WatchProgram(lifetime, n, s)
@@ -75,6 +78,17 @@ func serveWatchedProgram(lifetime context.Context, n *cluster.Node, s cluster.Se
 		unwatch()
 		n.Unhandle(s.Port)
 	}}, nil
+}
+
+// checkProgram fails if the program is missing. If how is lenient, it leaves a hung share to WatchProgram.
+func checkProgram(h command.Handler, how strictness) error {
+	if how == strict {
+		return hang.Within(hang.SpinUpTimeout, h.Args[0], h.Check)
+	}
+	if err := hang.Within(hang.Timeout, h.Args[0], h.Check); !errors.Is(err, parts.ErrHung) {
+		return err
+	}
+	return nil
 }
 
 // openServed opens the entries that are not open yet. It continues after an error, and returns the first.

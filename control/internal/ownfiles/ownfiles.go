@@ -10,19 +10,22 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/files"
+	"kith/control/internal/hang"
 	"kith/internal/accesslog"
 	"kith/mtls"
 )
 
 // A Set collects the files. The zero value is ready to use, also concurrently.
 type Set struct {
-	mu    sync.Mutex // protects roles
-	roles map[string]role
+	mu      sync.Mutex // protects the fields below
+	roles   map[string]role
+	overdue []<-chan struct{} // searches for programs that AddConfig has stopped waiting for
 }
 
 // A role is a set of reasons to protect a path.
@@ -77,9 +80,31 @@ func (o *Set) AddConfig(c *cluster.Config) {
 	if self, err := os.Executable(); err == nil { // some systems cannot tell
 		o.add(readOnly, self)
 	}
-	o.addCommands(c.Serve)
+	entries := slices.Clone(c.Serve)
 	if c.Open != nil {
-		o.addCommands(c.Open.Serve)
+		entries = append(entries, c.Open.Serve...)
+	}
+	o.search(func() { o.addCommands(entries) })
+}
+
+// search runs add, which may use a hung share. The node then starts anyway, and only Private waits for the result.
+func (o *Set) search(add func()) {
+	done := hang.Detach(add)
+	select {
+	case <-done:
+	case <-time.After(hang.Timeout):
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.overdue = append(o.overdue, done)
+	}
+}
+
+func (o *Set) awaitSearches() {
+	o.mu.Lock()
+	overdue := o.overdue
+	o.mu.Unlock()
+	for _, done := range overdue {
+		<-done
 	}
 }
 
@@ -119,6 +144,7 @@ func (o *Set) addCommands(entries []cluster.Serve) {
 
 // Private returns the paths to protect now.
 func (o *Set) Private() (p files.Private) {
+	o.awaitSearches()
 	o.mu.Lock()
 	roles := maps.Clone(o.roles)
 	o.mu.Unlock()

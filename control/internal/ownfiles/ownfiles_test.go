@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
+	"time"
 
 	"kith/cert"
 	"kith/cluster"
@@ -109,4 +111,21 @@ func create(t *testing.T, path string) {
 	if err := os.CopyFS(".", fstest.MapFS{path: {}}); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestSet_ProtectsAProgramOnAHungShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var own Set
+		begin := time.Now()
+		own.search(func() {
+			time.Sleep(time.Hour)
+			own.add(readOnly, "handler")
+		})
+		if took := time.Since(begin); took != 4*time.Second {
+			t.Errorf("search has returned after %v, want 4s", took)
+		}
+		if got := own.Private().ReadOnly; !slices.Equal(got, []string{"handler"}) {
+			t.Errorf("ReadOnly = %q, want the handler", got)
+		}
+	})
 }
