@@ -1,7 +1,7 @@
 // Same output in Node.js, which TestScripts_NodeJS checks. Each line is a checksum of calls with generated arguments.
 // The variable CALLS sets their number, and prints every call instead.
-const { isAscii, isUtf8 } = require("buffer");
-const { inspect, isDeepStrictEqual } = require("util");
+const { isAscii, isUtf8 } = require("node:buffer");
+const { inspect, isDeepStrictEqual } = require("node:util");
 const verbose = process.env.CALLS !== undefined;
 let state = Number(process.env.SEED ?? 1);
 
@@ -62,7 +62,7 @@ const cases = {
   btoa: [btoa, () => [pick(text(), bytes().toString("latin1"))]],
   isDeepStrictEqual: [isDeepStrictEqual, () => [similar(1), Object.assign(similar(1), pick({}, { more: 1 }))]],
   inspect: [inspect, () => [Object.assign(new Uint8Array(similar(2)), pick({}, { more: 1 }))]],
-  unescape: [require("querystring").unescape, () => [some(8, ..."%%4c+z", "%C3", "%a9").join("")]],
+  unescape: [require("node:querystring").unescape, () => [some(8, ..."%%4c+z", "%C3", "%a9").join("")]],
   "parse form": [(s) => [...new URLSearchParams(s)], () => [some(9, ..."%4c+z&=", "%C3", "%a9", "%EF%BB%BF").join("")]],
   "write form": [(...pair) => String(new URLSearchParams([pair, pair])), () => [text(), String.fromCharCode(below(128), below(128))]],
 };
