@@ -5,15 +5,6 @@ import (
 	"time"
 )
 
-// CopyInvitation is for nodes on a simulated network, which have a Transport instead of the paths that Prepare needs.
-func CopyInvitation(to, prepared *Node) {
-	to.rejoin = prepared.rejoin
-	to.StateFile = prepared.statePath()
-}
-
-// CopySlot also gives a node the choice of Prepare, so that it starts as the prepared node would.
-func CopySlot(to, prepared *Node) { to.slot = prepared.slot }
-
 func TestStreak(t *testing.T) {
 	var s streak
 	for _, step := range []struct {

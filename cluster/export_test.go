@@ -67,3 +67,12 @@ func ConfigureRules(n *Node, c *Config) {
 	n.AllowServices = c.AllowServices
 	n.configured = c.rules().Clone()
 }
+
+// CopyInvitation is for nodes on a simulated network, which have a Transport instead of the paths that Prepare needs.
+func CopyInvitation(to, prepared *Node) {
+	to.rejoin = prepared.rejoin
+	to.StateFile = prepared.statePath()
+}
+
+// CopySlot also gives a node the choice of Prepare, so that it starts as the prepared node would.
+func CopySlot(to, prepared *Node) { to.slot = prepared.slot }

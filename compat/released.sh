@@ -17,13 +17,14 @@ external_tests() { git grep -l '^package .*_test$' $release -- '*_test.go' ':!*i
 
 # support_files PACKAGE… prints what their tests need. Some run the examples of the manual.
 support_files() {
-	git ls-tree -r --name-only $release -- "${helpers[@]}" "${@/%//testdata}" "${@/%//export_test.go}"
+	git ls-tree -r --name-only $release -- "${helpers[@]}" "${@/%//testdata}"
 	git ls-tree -r --name-only $release | grep '\.md$'
 }
 
-copy_current_code() {
-	git ls-files --cached --others --exclude-standard -- . ':!*_test.go' ':!*/testdata/*' "${helpers[@]/#/:!}" |
-		grep -vxFf <(git ls-files --deleted) | tar -c -T - | tar -x -C "$copy"
+# current_files includes each export_test.go, which depends on the private parts of its package.
+current_files() {
+	git ls-files --cached --others --exclude-standard -- . ':!*_test.go' ':!*/testdata/*' "${helpers[@]/#/:!}"
+	git ls-files '*/export_test.go'
 }
 
 # apply_exceptions removes the files that are excepted as a whole, and prints a pattern for each excepted test.
@@ -45,7 +46,7 @@ mapfile -t tests < <(external_tests)
 mapfile -t packages < <(dirname "${tests[@]}" | sort -u)
 mapfile -t support < <(support_files "${packages[@]}")
 mkdir "$copy"
-copy_current_code
+current_files | grep -vxFf <(git ls-files --deleted) | tar -c -T - | tar -x -C "$copy"
 git archive $release -- "${tests[@]}" "${support[@]}" | tar -x -C "$copy"
 skipped=$(apply_exceptions | paste -s -d '|')
 printf '%s\n' "-skip=$skipped" "${packages[@]/#/./}"
