@@ -190,8 +190,8 @@ func (p *process) crash() {
 func (p *process) checkSockets() {
 	p.host.mu.Lock()
 	defer p.host.mu.Unlock()
-	if open := len(p.host.listeners) + len(p.host.sockets); open > 0 {
-		p.violation("sockets are left", "%v has %d", p, open)
+	if len(p.host.listeners)+len(p.host.sockets) > 0 {
+		p.violation("sockets are left", "%v has the listeners %v and the UDP sockets %v", p, p.host.listeners, p.host.sockets)
 	}
 }
 

@@ -116,7 +116,15 @@ func (t *Transport) dialConn(ctx context.Context, sock *socket, addr net.Addr, t
 }
 
 func (t *Transport) openQUIC(ctx context.Context, cfg *config, sock *socket, addr net.Addr, peer expectedPeer, onlyDatagrams bool) (*quic.Conn, *quic.Stream, error) {
-	conn, err := t.dialConn(ctx, sock, addr, peer.clientTLS(cfg.credentials), t.quicConfig(cfg, -1, onlyDatagrams))
+	tlsConf := peer.clientTLS(cfg.credentials)
+	conf := t.quicConfig(cfg, -1, onlyDatagrams)
+	var conn *quic.Conn
+	var err error
+	if onlyDatagrams && !sock.ofListener {
+		conn, err = sock.quic.Dial(ctx, addr, tlsConf, conf) // with dialConn, the socket would outlast its session
+	} else {
+		conn, err = t.dialConn(ctx, sock, addr, tlsConf, conf)
+	}
 	if err != nil {
 		return nil, nil, describeError(err)
 	}
