@@ -82,6 +82,26 @@ func TestLayout_SecondGateRelays(t *testing.T) {
 	}
 }
 
+// The second member of a home first names its neighbour as a relay, which no other home can dial, and then the gate.
+func TestLayout_DialFollowsNewRelay(t *testing.T) {
+	tier.Integration(t)
+	for seed := range uint64(4) {
+		withLayout(t, seed, func(l *layout) {
+			l.net.setConditions(time.Millisecond, 0, 0)
+			gate := l.addGate(&simSite{Families: onlyIPv4, Subnets: 1, NAT: portRestricted}, onlyIPv4)
+			gate.advertises = false
+			for range 2 {
+				home := &simSite{Families: onlyIPv4, NAT: symmetric}
+				l.add(home, 0, l.add(home, 0, gate))
+			}
+			l.add(gate.site, 0, gate)
+			l.start()
+			time.Sleep(3 * time.Second)
+			l.callPairs()
+		})
+	}
+}
+
 // A layout is a cluster or an open network on a simInternet.
 type layout struct {
 	*simInternet

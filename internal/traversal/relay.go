@@ -81,7 +81,7 @@ func (a *Agent) isDeadAndPublic(id node.ID) bool {
 	return last.State == gossip.Dead && !last.Local && last.Reach.Relay
 }
 
-var errOutdated = errors.New("an address has changed")
+var errOutdated = errors.New("an address or a relay has changed")
 
 // outdatedEvery is how often a dial is reviewed. Those within a data centre finish before the first time.
 const outdatedEvery = 100 * time.Millisecond
@@ -91,9 +91,8 @@ const outdatedEvery = 100 * time.Millisecond
 func (a *Agent) awaitOutdated(ctx context.Context, was *gossip.Member, moves uint64) error {
 	for deadline.Sleep(ctx, outdatedEvery) {
 		m := a.member(was.ID)
-		added := slices.ContainsFunc(m.Addresses, func(addr string) bool { return !slices.Contains(was.Addresses, addr) })
 		firstRelay := len(was.Reach.Relays) == 0 && len(m.Reach.Relays) > 0
-		if added || firstRelay || a.moves.Load() != moves {
+		if hasNew(m.Addresses, was.Addresses) || firstRelay || a.moves.Load() != moves {
 			return errOutdated
 		}
 	}
@@ -167,11 +166,47 @@ var errNoRelay = fmt.Errorf("no member relays to it: %w", p2p.ErrNoAddress)
 func (t *relayTransport) Dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
 	for try := 1; ; try++ {
 		was, _ := t.agent.progress(n.ID)
-		s, err := t.dial(ctx, n)
+		s, err := t.dialLatest(ctx, n)
 		if err == nil || try == maxRelayedTries || !t.agent.awaitProgress(ctx, n.ID, was) {
 			return s, err
 		}
 	}
+}
+
+// dialLatest starts again when a member names a new relay. All callers share a dial, so one that waits for an
+// unreachable relay would fail them after DialTimeout, although the new relay works.
+func (t *relayTransport) dialLatest(ctx context.Context, n *node.Node) (p2p.Session, error) {
+	if t.agent.Open != nil {
+		return t.dialRanked(ctx, n.ID)
+	}
+	for {
+		was := t.agent.member(n.ID).Reach.Relays
+		attempt, cancel := context.WithCancelCause(ctx)
+		t.agent.loops.Go(func() { cancel(t.agent.awaitNewRelay(attempt, n.ID, was)) })
+		s, err := t.dial(attempt, n)
+		cancel(nil)
+		if err == nil || context.Cause(attempt) != errOutdated {
+			return s, err
+		}
+	}
+}
+
+// stalledAfter is how long a relayed dial runs undisturbed: it may punch first, and then needs a few round trips.
+const stalledAfter = joining + time.Second
+
+// awaitNewRelay returns errOutdated when a dial has stalled and the member has named a relay that is not in was.
+// It returns nil when ctx is cancelled.
+func (a *Agent) awaitNewRelay(ctx context.Context, id node.ID, was []node.ID) error {
+	for pause := stalledAfter; deadline.Sleep(ctx, pause); pause = outdatedEvery {
+		if hasNew(a.member(id).Reach.Relays, was) {
+			return errOutdated
+		}
+	}
+	return nil
+}
+
+func hasNew[T comparable](now, was []T) bool {
+	return slices.ContainsFunc(now, func(v T) bool { return !slices.Contains(was, v) })
 }
 
 // maxRelayedTries allows for a new session on each side, and for one with a second relay.
@@ -221,9 +256,6 @@ func (a *Agent) markDialling(id node.ID) (done func()) {
 
 // dial tries the relays of the node, and then members with which this node has a session.
 func (t *relayTransport) dial(ctx context.Context, n *node.Node) (p2p.Session, error) {
-	if t.agent.Open != nil {
-		return t.dialRanked(ctx, n.ID)
-	}
 	if t.agent.isAbsent(n.ID) {
 		return t.askRelays(ctx, n.ID)
 	}
