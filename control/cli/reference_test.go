@@ -2,7 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,9 +25,12 @@ func TestReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := referenceTable(parser.Model.Node)
-	for _, command := range parser.Model.Leaves(true) {
-		commands += referenceSection(command)
+	leaves := parser.Model.Leaves(true)
+	shared := sharedEntries(leaves)
+	commands := referenceList(referenceEntries(parser.Model.Node), nil) + sharedHeading + referenceList(shared, nil)
+	for _, command := range leaves {
+		commands += fmt.Sprintf("### %s\n\n%s\n\n", command.FullPath(), markdownEscaper.Replace(command.Help))
+		commands += referenceList(referenceEntries(command), shared)
 		if !strings.Contains(string(page), "`"+command.Path()+"`") {
 			t.Errorf("docs/REFERENCE.md: the list under Commands names no guide for %s", command.FullPath())
 		}
@@ -63,18 +68,17 @@ func referenceExitCodes() string {
 
 var markdownEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "|", `\|`, "$", `\$`)
 
-func referenceSection(command *kong.Node) string {
-	return fmt.Sprintf("### %s\n\n%s\n\n%s", command.FullPath(), markdownEscaper.Replace(command.Help), referenceTable(command))
+const sharedHeading = "### Shared flags\n\nThese apply to the commands that list them as shared.\n\n"
+
+// A referenceEntry describes an argument or a flag as the help does.
+type referenceEntry struct {
+	name, usage, help string
+	isFlag            bool
 }
 
-// referenceTable describes the arguments and the flags of a command as its help does. It is empty if there are none.
-func referenceTable(command *kong.Node) string {
-	var rows strings.Builder
-	addRow := func(name, help string) {
-		fmt.Fprintf(&rows, "| `%s` | %s |\n", strings.ReplaceAll(name, "|", `\|`), markdownEscaper.Replace(help))
-	}
+func referenceEntries(command *kong.Node) (entries []referenceEntry) {
 	for _, argument := range command.Positional {
-		addRow(argument.Summary(), describeValue(argument))
+		entries = append(entries, referenceEntry{name: argument.Name, usage: argument.Summary(), help: describeValue(argument)})
 	}
 	for _, flag := range referenceFlags(command) {
 		help := describeValue(flag.Value)
@@ -82,12 +86,46 @@ func referenceTable(command *kong.Node) string {
 			help += " Required."
 		}
 		// Kong marks a list with dots even if its placeholder has them.
-		addRow(strings.Replace(flag.String(), ",…,...", ",…", 1), help)
+		usage := strings.Replace(flag.String(), ",…,...", ",…", 1)
+		entries = append(entries, referenceEntry{name: flag.Name, usage: usage, help: help, isFlag: true})
 	}
-	if rows.Len() == 0 {
+	return entries
+}
+
+// sharedEntries returns the flags that at least three commands describe alike, sorted by name. If a flag has
+// several meanings, only the most common is shared, so that its name identifies it.
+func sharedEntries(commands []*kong.Node) []referenceEntry {
+	uses := make(map[referenceEntry]int)
+	byName := make(map[string]referenceEntry)
+	for _, command := range commands {
+		for _, e := range referenceEntries(command) {
+			uses[e]++
+			if e.isFlag && uses[e] >= 3 && uses[e] > uses[byName[e.name]] {
+				byName[e.name] = e
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b referenceEntry) int { return strings.Compare(a.name, b.name) })
+}
+
+// referenceList describes the entries, but only names the shared flags among them.
+func referenceList(entries, shared []referenceEntry) string {
+	if len(entries) == 0 {
 		return ""
 	}
-	return "| argument or flag | meaning |\n|---|---|\n" + rows.String() + "\n"
+	var list strings.Builder
+	var names []string
+	for _, e := range entries {
+		if slices.Contains(shared, e) {
+			names = append(names, "`--"+e.name+"`")
+		} else {
+			fmt.Fprintf(&list, "- `%s`: %s\n", e.usage, markdownEscaper.Replace(e.help))
+		}
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(&list, "- [Shared](#shared-flags): %s\n", strings.Join(names, ", "))
+	}
+	return list.String() + "\n"
 }
 
 // referenceFlags returns the visible flags of a command, with those that it inherits from a parent such as kith certs.
