@@ -71,6 +71,14 @@ func startScoutWithKey(t *testing.T, k kind, key, listen string, boot ...*scoutN
 	return f
 }
 
+// restart returns a node with the same address and key, but without sessions.
+func (f *scoutNode) restart() *scoutNode {
+	f.t.Helper()
+	at, _ := f.self.UDPEndpoint()
+	f.stop()
+	return startScoutWithKey(f.t, f.kind, f.key, at.String())
+}
+
 func record(t *testing.T, text string) *enode.Node {
 	t.Helper()
 	n, err := enode.Parse(enode.ValidSchemes, text)
@@ -110,17 +118,37 @@ func (f *scoutNode) ask(q scout.Question) scout.Answer {
 
 func (f *scoutNode) await(others ...*scoutNode) {
 	f.t.Helper()
-	for deadline := time.Now().Add(maxWait); ; {
+	if missing := f.missingAfter(maxWait, others...); missing > 0 {
+		f.t.Fatalf("%s does not know %d of %d nodes", f.kind, missing, len(others))
+	}
+}
+
+// missingAfter waits until the others are in the table, and returns how many are not.
+func (f *scoutNode) missingAfter(wait time.Duration, others ...*scoutNode) int {
+	f.t.Helper()
+	for deadline := time.Now().Add(wait); ; {
 		ids := f.ids(f.ask(scout.Question{Do: "table"}).Nodes)
 		missing := slices.DeleteFunc(slices.Clone(others), func(o *scoutNode) bool { return slices.Contains(ids, o.self.ID()) })
-		if len(missing) == 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			f.t.Fatalf("%s does not know %d of %d nodes", f.kind, len(missing), len(others))
+		if len(missing) == 0 || time.Now().After(deadline) {
+			return len(missing)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+// awaitCaller is await for a node that has sent a request. It returns that node, which it may have restarted: geth adds
+// a caller only during a handshake, and not before its table is initialized, which its API does not show.
+func (f *scoutNode) awaitCaller(caller *scoutNode) *scoutNode {
+	f.t.Helper()
+	for wait := 2 * time.Second; f.kind == geth && wait < time.Minute; wait *= 2 {
+		if f.missingAfter(wait, caller) == 0 {
+			return caller
+		}
+		caller = caller.restart()
+		caller.ask(scout.Question{Do: "ping", Node: f.self.String()})
+	}
+	f.await(caller)
+	return caller
 }
 
 func (f *scoutNode) ids(texts []string) (ids []enode.ID) {
@@ -149,7 +177,7 @@ func TestDiscv5_Requests(t *testing.T) {
 					t.Errorf("%d bytes are answered with %.20q…, want them after %q", len(text), got, scout.Heard)
 				}
 			}
-			b.await(a)
+			a = b.awaitCaller(a)
 			if p.dialer != kith {
 				all := []uint{uint(enode.LogDist(a.self.ID(), b.self.ID())), 0}
 				if got := a.ids(a.ask(scout.Question{Do: "find", Node: node, Distances: []uint{0}}).Nodes); !slices.Equal(got, []enode.ID{b.self.ID()}) {
@@ -169,16 +197,11 @@ func TestDiscv5_Restart(t *testing.T) {
 		t.Run(p.String(), func(t *testing.T) {
 			a, b := startScout(t, p.dialer), startScout(t, p.target)
 			a.ask(scout.Question{Do: "ping", Node: b.self.String()})
-			again := func(f *scoutNode) *scoutNode {
-				at, _ := f.self.UDPEndpoint()
-				f.stop()
-				return startScoutWithKey(t, f.kind, f.key, at.String())
-			}
-			b = again(b)
+			b = b.restart()
 			a.ask(scout.Question{Do: "ping", Node: b.self.String()})
-			a = again(a)
+			a = a.restart()
 			a.ask(scout.Question{Do: "ping", Node: b.self.String()})
-			a = again(a)
+			a = a.restart()
 			b.ask(scout.Question{Do: "ping", Node: a.self.String()})
 		})
 	}
