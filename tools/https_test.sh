@@ -6,6 +6,8 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 # shellcheck source=test/https/lab.sh
 . "$root/test/https/lab.sh"
+# shellcheck source=test/https/run.sh
+. "$root/test/https/run.sh"
 url=wss://example.com/kith
 
 # This includes docs/HTTPS.md#a-seed-behind-a-web-server:2.
@@ -212,41 +214,11 @@ scenario_gate() {
 	done
 }
 
-scenario_cpu() {
-	local load tcp web
-	start_nginx
-	start_seed --set advertise=10.0.0.1:24080 # so that each caller knows only the address in its token
-	home_without_udp a 1
-	home_without_udp b 2
-	provider a --at example.com:24080
-	for load in '-callers 64 -calls 1500' '-callers 4 -calls 100 -size 262144' '-calls 5000'; do
-		tcp=$(caller_time example.com:24080 "$load")
-		web=$(caller_time $url "$load")
-		echo "CPU time of the caller with $load: $tcp ms over TCP, $web ms over WebSocket"
-		[ "$web" -le $((2 * tcp)) ] || fail 'WebSocket costs more than twice as much'
-	done
-}
-
-# caller_time ADDRESS FLAGS prints the median of three runs in milliseconds.
-caller_time() {
-	local TIMEFORMAT='%3U %3S' name=caller$BASHPID invitation flags
-	read -ra flags <<<"$2"
-	invitation=$(token $name --at "$1")
-	mkdir $name
-	for _ in 1 2 3; do
-		{ time on b env -C $name KITH_INVITATION="$invitation" https "${flags[@]}" >>callers.log 2>&1; } 2>>$name/times ||
-			fail 'the calls have failed' >&2
-	done
-	awk '{ print int(($1 + $2) * 1000) }' $name/times | sort -n | sed -n 2p
-}
-
 prepare() {
-	mkdir "$work"/{bin,guide,released}
-	go build -o "$work/bin/" ./test/https ./internal/manual/example
-	if [ -n "${KITH:-}" ]; then cp "$KITH" "$work/bin/kith"; else go build -o "$work/bin/" ./cmd/kith; fi
 	if [ -n "${KITH_RELEASED:-}" ]; then
 		cp "$KITH_RELEASED" "$work/bin/kith-released"
 	else
+		mkdir "$work/released"
 		git archive 18cf5e33 | tar -x -C "$work/released"
 		go -C "$work/released" build -o "$work/bin/kith-released" ./cmd/kith
 	fi
@@ -257,41 +229,9 @@ prepare() {
 	example docs/HTTPS.md#a-relay-of-an-open-network >"$work/guide/relay"
 }
 
-# run SCENARIO… runs them at the same time, because they mostly wait.
-run() {
-	local name
-	local -A running
-	for name; do
-		mkdir "$work/$name"
-		env -i -C "$work/$name" PATH="$PATH" timeout -s KILL 1800 unshare --net --pid --mount-proc --kill-child \
-			bash "$root/tools/https_test.sh" --inside "$name" >"$work/$name.out" 2>&1 &
-		running[$name]=$!
-	done
-	for name; do
-		if wait "${running[$name]}"; then echo "ok $name"; else failed+=("$name"); fi
-		sed "s/^/  $name: /" "$work/$name.out"
-	done
+run_all() {
+	run nginx caddy squid relay idle gate
+	run reload # alone, because it measures
 }
 
-if [ "${1:-}" = --inside ] && [ $$ = 1 ]; then
-	enter_lab
-	"scenario_$2"
-	exit
-fi
-cd "$root"
-work=$(mktemp -d) failed=()
-trap 'rm -rf "$work"' EXIT
-chmod 755 "$work" # Squid drops its privileges
-PATH=$work/bin:$PATH:/usr/sbin
-prepare
-if [ $# -gt 0 ]; then
-	run "$@"
-else
-	run nginx caddy squid relay idle gate
-	run reload # alone, because these measure
-	run cpu
-fi
-if [ ${#failed[@]} -gt 0 ]; then
-	echo "FAILED: ${failed[*]}"
-	exit 1
-fi
+main "$@"

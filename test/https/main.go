@@ -1,4 +1,4 @@
-// Https is the member that tools/https_test.sh runs. It joins with the token in KITH_INVITATION:
+// Https is the member that tools/https_test.sh and bench/https.sh run. It joins with the token in KITH_INVITATION:
 //
 //	https -serve                            provides the service echo
 //	https -callers 64 -calls 100 -size 64   makes that many calls with each caller
