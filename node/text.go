@@ -100,7 +100,8 @@ func parseKith(text string) (*Node, error) {
 	rest := text[len(prefix):]
 	n := new(Node)
 	identity, location, found := strings.Cut(rest, "@")
-	if !found && strings.ContainsAny(rest, ".:") { // which no id contains
+	// An id contains no punctuation, and the @ of a URL follows a password, which the error of ParseID would show.
+	if strings.Contains(identity, "://") || (!found && strings.ContainsAny(rest, ".:")) {
 		identity, location = "", rest
 	}
 	if identity != "" {

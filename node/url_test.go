@@ -73,6 +73,15 @@ func TestParse_Web(t *testing.T) {
 	}
 }
 
+func TestParse_HidesPasswordOfURL(t *testing.T) {
+	for _, text := range []string{"kith://wss://ann:secret@example.com/kith", "kith://10.0.0.1:1,wss://ann:secret@example.com"} {
+		_, err := node.Parse(text)
+		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "without a user") {
+			t.Errorf("Parse(%q) = %v, want an error about the user, without the password", text, err)
+		}
+	}
+}
+
 // A clean URL survives in both texts of a node.
 func FuzzCleanAddress(f *testing.F) {
 	for _, texts := range []map[string]string{cleanURLs, badURLs} {
