@@ -14,8 +14,9 @@ import (
 )
 
 // A Mesh is a *mesh.Network. It is an interface so that only programs that import package mesh link TLS and QUIC.
-// Programs must neither implement it nor call its method, whose second argument is internal.
+// Programs must not implement it.
 type Mesh interface {
+	// Deprecated: Only Server.Start may call Attach, whose second argument is internal. Set Server.Mesh instead.
 	Attach(*Server, *meshParts) error
 }
 
