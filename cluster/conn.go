@@ -188,7 +188,9 @@ func (n *Node) limitForBalancer(ctx context.Context, provider node.Ref) context.
 	}
 	if n.ResumeTimeout == 0 && !n.hasResumeKey {
 		ctx = port.WithResumeTimeout(ctx, b.ResumeTimeout)
-		ctx = retry.WithFINTimeout(ctx, b.FINTimeout)
+	} else {
+		b.FINTimeout = 0
+		ctx = inband.WithBalancer(ctx, b)
 	}
 	return retry.WithLimit(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kith/internal/disconnect"
+	"kith/internal/inband"
 	"kith/internal/retry"
 	"kith/p2p"
 )
@@ -81,7 +82,7 @@ type resumption struct {
 	peer       *resumePeer
 	token      uint64
 	timeout    time.Duration               // 0 if the connection only moves
-	finTimeout time.Duration               // see retry.WithFINTimeout; may be 0
+	finTimeout time.Duration               // see inband.Balancer; may be 0
 	events     func(ResumeEvent)           // may be nil
 	limit      func(context.Context) error // may be nil
 
@@ -109,8 +110,9 @@ func (c *Client) offerResumption(ctx context.Context, l *link) *offer {
 		return nil
 	}
 	events, _ := ctx.Value(resumeEventsKey{}).(func(ResumeEvent))
+	balancer, _ := inband.BalancerOf(ctx)
 	return &offer{
-		token: max(rand.Uint64(), 1), timeout: wireTimeout(timeout), finTimeout: wireTimeout(retry.FINTimeoutOf(ctx)),
+		token: max(rand.Uint64(), 1), timeout: wireTimeout(timeout), finTimeout: wireTimeout(balancer.FINTimeout),
 		dialer: c.dialer, node: c.node, events: events, limit: retry.LimitOf(ctx),
 	}
 }

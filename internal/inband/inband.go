@@ -46,7 +46,8 @@ type Caller interface {
 type Balancer struct {
 	Service  string
 	Lifetime context.Context
-	// These apply unless the node has a resume timeout of its own. See retry.WithFINTimeout for the second.
+	// These apply unless the node has a resume timeout of its own. The second replaces the first, on both sides, when a
+	// session has ended with disconnect.ErrFIN. It is sent after the name, so the dial must use port.WithName.
 	ResumeTimeout, FINTimeout time.Duration
 }
 
