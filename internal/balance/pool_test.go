@@ -172,12 +172,22 @@ func TestPick_DistanceMattersOnlyForQuickCalls(t *testing.T) {
 	}
 }
 
+// A caller rarely samples the distant servers, so a lucky estimate lasts long. Of 200 callers, each kept 85 to 100 % of
+// its calls near, and all together 94 %.
 func TestPick_CommonErrorsStayNear(t *testing.T) {
+	const callers, calls = 20, 20000
+	rng := seeded.Rand(t, 1)
 	for _, share := range []float64{0.01, 0.03, 0.3} {
-		s := newSim(seeded.Rand(t, 1), 2*ms, 80*ms, 200*ms)
-		s.declines = share
-		if got := s.run(20000, 100*ms); got[0] < 18000 {
-			t.Errorf("if all servers decline %v of the calls, the shares are %v; want 90 %% for the first", share, got)
+		total, least := 0, calls
+		for range callers {
+			s := newSim(rng, 2*ms, 80*ms, 200*ms)
+			s.declines = share
+			near := s.run(calls, 100*ms)[0]
+			total += near
+			least = min(least, near)
+		}
+		if mean := total / callers; mean < calls*90/100 || least < calls*80/100 {
+			t.Errorf("if all servers decline %v of %d calls, a mean of %d and at least %d stay near; want 90 %% and 80 %%", share, calls, mean, least)
 		}
 	}
 }
