@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	"kith/control/internal/certhint"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/joinrules"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
 )
@@ -41,7 +43,8 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	until := now.Leaf.NotAfter.Local().Format(time.DateTime)
 	final := access.IsFinal(now.Leaf)
 	renewed := isRenewed(status) && !final
-	if left < soon && !renewed && !final {
+	later := isRenewedLater(status, now.Leaf) && !final
+	if left < soon && !renewed && !later && !final {
 		found := fmt.Sprintf("expires in %s, at %s; other members then reject this node", timetext.Rough(left), until)
 		if err := status.RenewalErr; err != nil {
 			found += "; it is not renewed: " + safetext.Line(err.Error(), maxText)
@@ -56,6 +59,8 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 	found := fmt.Sprintf("of %s, valid until %s", now.Name, until)
 	if renewed {
 		found += ", renewed automatically"
+	} else if later && left < soon {
+		found += "; a signer renews it only while the node runs"
 	}
 	return ok(name, found)
 }
@@ -64,6 +69,14 @@ func certificate(n *cluster.Node, status *cluster.Status) admin.Check {
 func isRenewed(status *cluster.Status) bool {
 	renews := func(m gossip.Member) bool { return m.Renewer && m.State == gossip.Alive }
 	return status.RenewalErr == nil && slices.ContainsFunc(status.Members, renews)
+}
+
+// isRenewedLater reports whether a stopped node has a signer's certificate whose renewal is not due yet. A fleet's
+// certificates last only a day, and a stopped node cannot see its signer.
+func isRenewedLater(status *cluster.Status, leaf *x509.Certificate) bool {
+	_, invited := joinrules.InvitationOf(leaf)
+	isStopped := len(status.Members) == 0
+	return invited && isStopped && time.Now().Before(cert.ExtendAt(leaf))
 }
 
 // revocationList reads the list that the node uses: by default, ca.crl next to the CAs if it exists.

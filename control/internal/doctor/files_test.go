@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"crypto/x509/pkix"
 	"os"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/gossip"
+	"kith/internal/seeded"
 )
 
 // A node keeps a renewed certificate elsewhere if it cannot write the file, as with a secret of Kubernetes.
@@ -30,19 +33,64 @@ func TestCertificate_RenewedElsewhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, data := range map[string][]byte{
+	writeFiles(t, map[string][]byte{
 		dir.CAPath(): cert.EncodeCerts(ca.Cert), dir.CertPath("a"): cert.EncodeCerts(a.Cert), dir.KeyPath("a"): key,
 		dir.KeyPath("a") + ".state.crt": cert.EncodeCerts(next),
-	} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 	n := &cluster.Node{CA: dir.CAPath(), Cert: dir.CertPath("a"), Key: dir.KeyPath("a")}
 	if got := certificate(n, new(n.Status())); !got.OK || !strings.Contains(got.Found, next.NotAfter.Local().Format(time.DateOnly)) {
 		t.Errorf("certificate = %+v, want the renewed one, until %v", got, next.NotAfter)
 	}
 	if _, err := n.CheckSeeds(t.Context()); err != nil {
 		t.Errorf("CheckSeeds = %v, want no error", err)
+	}
+}
+
+func TestCertificate_ForOneDay(t *testing.T) {
+	ca, err := cert.CreateCA(cert.CAOptions{Now: time.Now().AddDate(0, 0, -2)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := seeded.Key(t, "a")
+	keyPEM, err := cert.EncodeKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	invitation := strings.Repeat("ab", 16)
+	for _, c := range []struct {
+		name, invitation string
+		age              time.Duration
+		runsAlone        bool
+		do               string // empty if the check passes
+	}{
+		{name: "stopped and fresh", invitation: invitation},
+		{name: "stopped and due", invitation: invitation, age: 20 * time.Hour, do: "a signer"},
+		{name: "running without a signer", invitation: invitation, runsAlone: true, do: "a signer"},
+		{name: "not invited", do: "kith certs renew a"},
+	} {
+		subject := pkix.Name{CommonName: "a", SerialNumber: c.invitation}
+		leaf, err := ca.Certify(key.Public(), subject, nil, 24*time.Hour, time.Now().Add(-c.age))
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir := cert.Dir{Path: t.TempDir()}
+		n := &cluster.Node{CA: dir.CAPath(), Cert: dir.CertPath("a"), Key: dir.KeyPath("a")}
+		writeFiles(t, map[string][]byte{n.CA: cert.EncodeCerts(ca.Cert), n.Cert: cert.EncodeCerts(leaf), n.Key: keyPEM})
+		status := n.Status()
+		if c.runsAlone {
+			status.Members = []gossip.Member{{Self: true}}
+		}
+		if got := certificate(n, &status); got.OK != (c.do == "") || !strings.Contains(got.Do, c.do) {
+			t.Errorf("%s: certificate = %+v, want the remedy %q", c.name, got, c.do)
+		}
+	}
+}
+
+func writeFiles(t *testing.T, files map[string][]byte) {
+	t.Helper()
+	for path, data := range files {
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
