@@ -1,10 +1,12 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"strings"
 )
@@ -18,11 +20,23 @@ func (h Handler) CheckRunnable() error {
 	if err != nil || runtime.GOOS == "windows" {
 		return err
 	}
-	name := interpreter(readHead(path))
+	head := readHead(path)
+	name := interpreter(head)
 	if !strings.Contains(name, "/") { // LookPath would search PATH, unlike the kernel
 		return nil
 	}
-	if _, err := exec.LookPath(name); err == nil {
+	err = checkInterpreter(name, path)
+	if m := envLine.FindStringSubmatch(head); err == nil && m != nil && os.Getenv("PATH") != "" { // env has a default PATH
+		return checkInterpreter(m[1], path)
+	}
+	return err
+}
+
+// envLine matches the usual way to find an interpreter in PATH. With options or variables, only env knows the result.
+var envLine = regexp.MustCompile(`^#![ \t]*/usr/bin/env[ \t]+(\w[\w.-]*\r?)[ \t]*\n`)
+
+func checkInterpreter(name, path string) error {
+	if _, err := exec.LookPath(name); err == nil || errors.Is(err, exec.ErrDot) {
 		return nil
 	}
 	if strings.HasSuffix(name, "\r") {
