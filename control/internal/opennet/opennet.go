@@ -145,7 +145,7 @@ func discoveries(conf *cluster.Open, log *slog.Logger) []p2p.Discovery {
 		all = append(all, d)
 	}
 	if slices.Contains(conf.Discover, "lan") {
-		all = append(all, &lan.Discovery{Optional: len(conf.BootNodes)+len(conf.StaticNodes) > 0, Logger: log})
+		all = append(all, &lan.Discovery{Optional: len(conf.BootNodes)+len(conf.StaticNodes)+len(conf.Relays) > 0, Logger: log})
 	}
 	isURL := func(s string) bool { return strings.Contains(s, "://") }
 	if slices.ContainsFunc(conf.Discover, isURL) {

@@ -10,6 +10,7 @@ import (
 
 	"kith/cluster"
 	"kith/control/internal/opennet"
+	"kith/lan"
 	"kith/node"
 	"kith/port"
 )
@@ -107,5 +108,21 @@ func TestNode_BeforeStartAndAfterClose(t *testing.T) {
 	}
 	if _, err := n.Connect(t.Context(), node.NewV4(key.Public()), 1); err == nil {
 		t.Error("Connect after Close = nil")
+	}
+}
+
+func TestNew_LANIsOptionalBesideRelays(t *testing.T) {
+	key, _, err := opennet.LoadKey(filepath.Join(t.TempDir(), "node.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, relays := range [][]*node.Node{nil, {{ID: node.ID{1}}}} {
+		n, err := opennet.New(&cluster.Open{Discover: []string{"lan"}, Relays: relays}, key, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := n.Server.Discovery[0].(*lan.Discovery).Optional, relays != nil; got != want {
+			t.Errorf("with %d relays, Optional = %t, want %t", len(relays), got, want)
+		}
 	}
 }
