@@ -65,10 +65,16 @@ func (o *openNetwork) allowHint() string {
 func (o *openNetwork) exposedChecks(ctx context.Context) (checks []admin.Check) {
 	o.exposed.Probe(ctx)
 	for _, s := range o.exposed.States() {
-		check := admin.Check{Schema: admin.Schema, Name: "open port", OK: s.Err == nil, Found: fmt.Sprintf("%d leads to %s", s.Port, s.Address)}
-		if s.Err != nil {
+		check := admin.Check{Schema: admin.Schema, Name: "open port", Found: fmt.Sprintf("%d leads to %s", s.Port, s.Address)}
+		switch {
+		case s.Err != nil:
 			check.Found += ": " + s.Err.Error()
 			check.Do = "repair the service or directory, or correct the arguments of kith expose"
+		case s.Conns.Failing > 0: // the probe sends no request, so it misses a service that fails after reading one
+			check.Found += ", which has reset the last connection without answering: " + s.Conns.LastError
+			check.Do = "repair the service; the next successful connection clears this check"
+		default:
+			check.OK = true
 		}
 		checks = append(checks, check)
 	}

@@ -15,6 +15,7 @@ import (
 	"kith/control/internal/exit"
 	"kith/control/internal/opennet"
 	"kith/crypto"
+	"kith/internal/parts"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -231,5 +232,17 @@ func TestWatch_OpenNetworkOnly(t *testing.T) {
 	}
 	if times != 1 {
 		t.Errorf("Watch returned %d lists, want 1", times)
+	}
+}
+
+func TestExposedChecks_FollowTheLastConnection(t *testing.T) {
+	var o openNetwork
+	service := o.exposed.Add(parts.Part{Kind: parts.Service, Port: 80, Address: "localhost:8000"})
+	service.Set(nil)
+	for _, err := range []error{nil, parts.ErrReset, nil} {
+		service.CountConn(err)
+		if got := o.exposedChecks(t.Context()); len(got) != 1 || got[0].OK != (err == nil) {
+			t.Errorf("after a connection with the error %v, exposedChecks = %+v, want OK: %t", err, got, err == nil)
+		}
 	}
 }
