@@ -25,7 +25,6 @@ import (
 
 	"kith/cert"
 	"kith/internal/access"
-	"kith/internal/joinrules"
 	"kith/internal/safetext"
 )
 
@@ -98,10 +97,7 @@ func Renew(f *cert.Files) string {
 		return !ca.NotAfter.After(n.chain[0].NotAfter) || ca.NotAfter.Before(time.Now())
 	}
 	renew := "kith certs renew " + quote(n.name) + n.flags
-	_, invited := joinrules.InvitationOf(n.chain[0]) // then the CA's directory has no file to renew
 	switch i := slices.IndexFunc(n.chain[1:], limits); {
-	case i < 0 && invited && time.Now().Before(n.chain[0].NotAfter):
-		return "run this node and a signer, which then renews the certificate"
 	case i < 0:
 		return renew + n.where + " issues a new certificate for the same key" + n.install(false)
 	case isRoot(n.chain[i+1]):

@@ -61,12 +61,12 @@ func TestCertificate_ForOneDay(t *testing.T) {
 		name, invitation string
 		age              time.Duration
 		runsAlone        bool
-		do               string // empty if the check passes
+		ok               bool
 	}{
-		{name: "stopped and fresh", invitation: invitation},
-		{name: "stopped and due", invitation: invitation, age: 20 * time.Hour, do: "a signer"},
-		{name: "running without a signer", invitation: invitation, runsAlone: true, do: "a signer"},
-		{name: "not invited", do: "kith certs renew a"},
+		{name: "stopped and fresh", invitation: invitation, ok: true},
+		{name: "stopped and due", invitation: invitation, age: 20 * time.Hour},
+		{name: "running without a signer", invitation: invitation, runsAlone: true},
+		{name: "not invited"},
 	} {
 		subject := pkix.Name{CommonName: "a", SerialNumber: c.invitation}
 		leaf, err := ca.Certify(key.Public(), subject, nil, 24*time.Hour, time.Now().Add(-c.age))
@@ -80,8 +80,8 @@ func TestCertificate_ForOneDay(t *testing.T) {
 		if c.runsAlone {
 			status.Members = []gossip.Member{{Self: true}}
 		}
-		if got := certificate(n, &status); got.OK != (c.do == "") || !strings.Contains(got.Do, c.do) {
-			t.Errorf("%s: certificate = %+v, want the remedy %q", c.name, got, c.do)
+		if got := certificate(n, &status); got.OK != c.ok {
+			t.Errorf("%s: certificate = %+v, want OK: %t", c.name, got, c.ok)
 		}
 	}
 }
