@@ -462,6 +462,7 @@ const (
 	vouched                // a node, because another considers it alive
 	dialled                // a node, at its request
 	lost                   // the observers of a node, whose session has broken
+	greeted                // a member that passes on pings, with a hello
 )
 
 // maxActions limits the remembered actions. At the limit all are forgotten.

@@ -70,6 +70,17 @@ func (m *Machine) compare(now time.Duration, p peer, root uint64) {
 	}
 }
 
+// greetEvery is the number of rounds between hellos to an intermediary. The pings through it take ten messages meanwhile.
+const greetEvery = 5
+
+// greetIntermediary lets a member that has passed on a ping compare the tables. A node that reaches its subjects only
+// in this way gets neither their news nor their hashes, and would never learn of a relay that connects it to them.
+func (m *Machine) greetIntermediary(now time.Duration, p peer) {
+	if m.mayRepeat(now, greetEvery*m.cfg.Heartbeat, action{greeted, p.short, 0}) {
+		m.send(p.id, wire.KindHello, m.heartbeat())
+	}
+}
+
 // expect records that p may send a step, and returns false if there are too many repairs.
 func (m *Machine) expect(now time.Duration, p peer, step repairStep) bool {
 	e := expectation{p.short, step}

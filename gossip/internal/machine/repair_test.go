@@ -7,6 +7,7 @@ import (
 
 	"kith/gossip/internal/wire"
 	"kith/internal/tier"
+	"kith/node"
 )
 
 // A node compares its table when it differs from a peer's, at most twice in a heartbeat. Once it has joined, it
@@ -252,4 +253,22 @@ func TestRepair_DigestsFitIntoMessage(t *testing.T) {
 	if d, err := wire.ParseDigests(out[0].Payload); err != nil || len(d.Rows) != wire.MaxDigests {
 		t.Errorf("%d rows, %v; want %d", len(d.Rows), err, wire.MaxDigests)
 	}
+}
+
+// A node that reaches only one member, with which it exchanges no heartbeats, still learns of new members.
+func TestRepair_ThroughIntermediary(t *testing.T) {
+	s := newCluster(t, 30)
+	x := s.Nodes[1]
+	partners := x.Machine.Partners(s.Now)
+	others := slices.DeleteFunc(slices.Clone(s.Nodes[2:]), func(y *simNode) bool {
+		return slices.ContainsFunc(partners, func(r *wire.Record) bool { return r.ID == y.ID })
+	})
+	bridge, restarted := others[0], others[1]
+	s.Cut = func(a, b *simNode) bool { return (a == x || b == x) && a != bridge && b != bridge }
+	for _, y := range s.Nodes {
+		y.Machine.cfg.Peers = func() []node.ID { return []node.ID{bridge.ID} }
+	}
+	s.Run(time.Minute)
+	s.Boot(restarted.Index)
+	s.within(15*time.Second, "the node learns of the restart", func() bool { return x.Machine.holds(restarted) })
 }

@@ -409,6 +409,7 @@ func (m *Machine) onAck(now time.Duration, p peer, payload []byte) error {
 	}
 	if s != nil {
 		s.through, s.asked = p.row, false
+		m.greetIntermediary(now, p)
 	}
 	m.heardFrom(now, r, relief{how: event.Relayed, by: p.row})
 	return nil
