@@ -76,6 +76,7 @@ func chooseAddresses(members []gossip.Member, own []string, inFleet func(node.ID
 			permanent = append(permanent, candidatesOf(m, own)...)
 		}
 	}
+	urls := bestAddresses(slices.DeleteFunc(slices.Clone(permanent), func(c candidate) bool { return !c.isURL() }))
 	permanent, fleet = bestAddresses(permanent), bestAddresses(fleet)
 	if len(permanent) > 0 {
 		fleet = slices.DeleteFunc(fleet, func(c candidate) bool { return c.scope() >= permanent[0].scope() })
@@ -86,12 +87,27 @@ func chooseAddresses(members []gossip.Member, own []string, inFleet func(node.ID
 	}
 	all := append(permanent, fleet...)
 	private = len(all) > 0
-	for _, c := range all[:min(len(all), invite.MaxAddresses)] {
+	for _, c := range keepURL(all[:min(len(all), invite.MaxAddresses)], urls) {
 		chosen = append(chosen, c.address)
 		private = private && c.rank > rankPublic
 	}
 	return wss.Last(chosen), private
 }
+
+// keepURL gives the last place to the best URL if none was chosen, because some machines can use nothing else.
+func keepURL(chosen, urls []candidate) []candidate {
+	if len(urls) == 0 || urls[0].rank == rankLoopback || slices.ContainsFunc(chosen, candidate.isURL) {
+		return chosen
+	}
+	last := len(chosen) - 1
+	if chosen[last].scope() < chosen[0].scope() { // a member of a fleet, which can be reached from further away
+		last--
+	}
+	chosen[last] = urls[0]
+	return chosen
+}
+
+func (c candidate) isURL() bool { return wss.IsURL(c.address) }
 
 // scope is the same for all public addresses, and for all private ones.
 func (c candidate) scope() int {

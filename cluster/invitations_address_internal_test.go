@@ -57,3 +57,23 @@ func TestChooseAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestChooseAddresses_KeepsURL(t *testing.T) {
+	for _, c := range []struct{ own, second, third, fleet, want string }{
+		{"10.0.0.1:1 wss://10.0.0.1/k", "10.0.0.2:1", "10.0.0.3:1", "", "10.0.0.1:1 10.0.0.2:1 wss://10.0.0.1/k"},
+		{"a.example:1 wss://a.example/k", "b.example:1", "c.example:1", "", "a.example:1 b.example:1 wss://a.example/k"},
+		{"10.0.0.1:1 wss://10.0.0.1/k", "10.0.0.2:1", "", "f.example:1", "10.0.0.1:1 f.example:1 wss://10.0.0.1/k"},
+		{"10.0.0.1:1 wss://localhost/k", "", "", "", "10.0.0.1:1"},
+	} {
+		var members []gossip.Member
+		for i, addresses := range []string{c.own, c.second, c.third, c.fleet} {
+			members = append(members, gossip.Member{
+				ID: node.ID{byte(i)}, Self: i == 0, State: gossip.Alive, AcceptsJoins: true, Addresses: strings.Fields(addresses),
+			})
+		}
+		got, _ := chooseAddresses(members, nil, func(id node.ID) bool { return id[0] == 3 })
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
