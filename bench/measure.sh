@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # measure.sh runs all benchmarks of docs/BENCHMARKS.md, and rewrites that page, its charts and README.md. It
-# takes about an hour and needs an idle Linux machine, root, and the programs that README.md lists. If a
+# takes about two hours and needs an idle Linux machine, root, and the programs that README.md lists. If a
 # benchmark fails, the script still publishes the other results, and exits with 1.
 set -euo pipefail
 cd "$(dirname "$0")"
