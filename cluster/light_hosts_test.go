@@ -207,3 +207,21 @@ func TestLight_StartsWithoutItsSeed(t *testing.T) {
 		}
 	})
 }
+
+// Each device tries the seeds in its own random order.
+func TestLight_SilentSeedsDoNotFailTheFirstCall(t *testing.T) {
+	addSilent := func(n *cluster.Node, _ int) {
+		if n.Light {
+			n.Seeds = append(n.Seeds, simAddr(100).String(), simAddr(101).String())
+		}
+	}
+	withFleet(t, 1, 0, addSilent, func(t *testing.T, c *simFleet) {
+		for range 6 {
+			client, err := c.addDevice().ConnectTo(t.Context(), "n0", 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			client.Close()
+		}
+	})
+}
