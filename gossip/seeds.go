@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"kith/gossip/internal/wire"
@@ -127,7 +128,8 @@ func (e *engine) logSeed(s *seed) {
 	}
 	recovered := s.failed && !failed && s.logged != never
 	why := NewJoinError(s.host, s.err)
-	if failed && now-s.logged >= remindEvery && (why.Cause != NoAnswer || now-s.failedSince >= noAnswerFor) {
+	matters := why.Cause != NoAnswer || (now-s.failedSince >= noAnswerFor && !e.answersElsewhereLocked(s))
+	if failed && matters && now-s.logged >= remindEvery {
 		remind, s.logged = true, now
 	}
 	s.failed = failed
@@ -140,6 +142,18 @@ func (e *engine) logSeed(s *seed) {
 	case remind:
 		e.log.Warn("cannot join through seed", "addr", s.host, "err", why)
 	}
+}
+
+// answersElsewhereLocked reports whether a seed is another address of a living member that has answered as a seed.
+// A token may have both a private address and a URL, of which most machines reach only one.
+func (e *engine) answersElsewhereLocked(s *seed) bool {
+	for _, other := range e.seeds {
+		m, ok := e.m.Member(e.now(), other.id)
+		if ok && other.err == nil && !m.Self && m.State == Alive && slices.Contains(m.Record.Addresses, s.host) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkDeniedLocked notifies the machine if err is a rejection by a seed, and reports whether to log

@@ -178,3 +178,27 @@ func TestSeeds_ShortAbsenceIsNotLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestSeeds_AnotherAddressOfAMemberIsNotLogged(t *testing.T) {
+	const url, stranger = "wss://n0.example/kith", "wss://other.example/kith"
+	var log bytes.Buffer
+	logger := logTo(&log)
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{t: t, net: lan(t), configure: func(g *gossip.Gossip) {
+			if g.Name == "n0" {
+				g.Addresses = []string{"n0:30303", url}
+			} else {
+				g.Seeds = append(g.Seeds, url, stranger)
+				g.Logger = logger
+			}
+		}}
+		defer r.close()
+		r.start("n0")
+		r.start("private")
+		time.Sleep(5 * time.Minute)
+	})
+	const warning = `"seed does not answer" addr=`
+	if text := log.String(); strings.Contains(text, warning+url) || !strings.Contains(text, warning+stranger) {
+		t.Errorf("want a warning only about %s:\n%s", stranger, text)
+	}
+}
