@@ -76,3 +76,6 @@ func CopyInvitation(to, prepared *Node) {
 
 // CopySlot also gives a node the choice of Prepare, so that it starts as the prepared node would.
 func CopySlot(to, prepared *Node) { to.slot = prepared.slot }
+
+// ReattachTime is how long a signer keeps the name of a light member without a host.
+const ReattachTime = reattachTime

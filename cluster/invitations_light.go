@@ -8,8 +8,13 @@ import (
 
 	"kith/gossip"
 	"kith/internal/atomicfile"
+	"kith/internal/deadline"
 	"kith/node"
 )
+
+// reattachTime is how long a running light member with a network needs at most to find another host: to notice that
+// its host is silent, for its longest pause, and for dials that get no answer. See gossip/light.go.
+const reattachTime = 90 * time.Second
 
 // mayReattach is pki.Enroller.MayReattach. No member observes a light member, so its absence proves something only if
 // the feeds of all hosts have lacked it for longer than it needs to find another one. A certificate does not say
@@ -26,7 +31,7 @@ func (c *core) mayReattach(holder node.ID, issued time.Time) bool {
 	if m.State == gossip.Left {
 		return false
 	}
-	return min(time.Since(current), time.Since(m.Since), time.Since(issued).Abs()) <= gossip.ReattachTime
+	return min(time.Since(current), time.Since(m.Since), time.Since(issued).Abs()) <= reattachTime
 }
 
 // devicesMark returns the path of an empty file that exists if this signer has known a light member. After a restart
@@ -50,12 +55,17 @@ func (c *core) rememberDevices() {
 	}
 }
 
+// markDevices tries until it succeeds, because the disk may be full only for a while.
 func (c *core) markDevices() {
 	if c.enrollment.hadDevices.Swap(true) || c.devicesMark() == "" {
 		return
 	}
-	if err := atomicfile.Write(c.devicesMark(), nil, 0o644); err != nil {
+	err := atomicfile.Write(c.devicesMark(), nil, 0o644)
+	if err != nil {
 		c.log.Warn("cannot record that there are light members, so after a restart this signer may free their names early; "+
 			"set state_file to a writable path", "err", err)
+	}
+	for err != nil && deadline.Sleep(c.ctx, saveInterval) {
+		err = atomicfile.Write(c.devicesMark(), nil, 0o644)
 	}
 }

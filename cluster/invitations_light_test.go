@@ -1,12 +1,12 @@
 package cluster_test
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"kith/cluster"
-	"kith/gossip"
 )
 
 // A nameContest has the running device dev-1, whose host is the signer, and a machine that wants its name.
@@ -27,7 +27,7 @@ func withNameContest(t *testing.T, f func(c *nameContest)) {
 		c := &nameContest{w, w.host(), w.host(), cluster.Joiner{Invitation: token.Text, Name: "dev-1"}}
 		must(c.device.prepare(c.claim))
 		c.device.startLight()
-		time.Sleep(2 * gossip.ReattachTime)
+		time.Sleep(2 * cluster.ReattachTime)
 		f(c)
 	})
 }
@@ -47,7 +47,7 @@ func (c *nameContest) wantFreed(least, most time.Duration) {
 }
 
 func TestFleet_NameOfADevice(t *testing.T) {
-	const wait, slack = gossip.ReattachTime, 20 * time.Second
+	const wait, slack = cluster.ReattachTime, 20 * time.Second
 	for name, test := range map[string]func(c *nameContest){
 		"runs, and then leaves": func(c *nameContest) {
 			c.rival.refused(c.claim, cluster.RefusedNameTaken)
@@ -74,4 +74,22 @@ func TestFleet_NameOfADevice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { withNameContest(t, test) })
 	}
+}
+
+func TestFleet_SignerRetriesAFailedMark(t *testing.T) {
+	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		w.pub.signs(0).start()
+		mark := cluster.StateFileOf(w.pub.Node) + ".light"
+		must(0, os.Mkdir(mark, 0o700)) // unlike a permission, it also stops root
+		w.member("dev", 0).startLight()
+		time.Sleep(time.Second)
+		if !w.pub.log.has("WARN", "cannot record that there are light members") {
+			t.Errorf("the log lacks the failure:\n%s", &w.pub.log)
+		}
+		must(0, os.Remove(mark))
+		time.Sleep(time.Minute)
+		if _, err := os.Stat(mark); err != nil {
+			t.Errorf("after the repair of the disk: %v", err)
+		}
+	})
 }

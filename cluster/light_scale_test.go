@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/gossip"
 	"kith/internal/deadline"
 	"kith/internal/tier"
 )
@@ -115,7 +114,7 @@ func TestLight_StormFromOneAddress(t *testing.T) {
 		host.m.kill()
 		host.Close()
 		host.restart()
-		c.awaitAllOnline(gossip.ReattachTime, "after the restart")
+		c.awaitAllOnline(cluster.ReattachTime, "after the restart")
 		if s := host.Stats().Server; s.Throttled > devices || s.Accepted > 4*devices {
 			t.Errorf("%+v, want few dials of each device, and at most a short block of their address", s)
 		}

@@ -11,10 +11,6 @@ import (
 // ErrLight is wrapped besides ErrUnknown if a light member does not know a node, which may be another light member.
 var ErrLight = errors.New("this node is a light member, which reaches only full members")
 
-// ReattachTime is how long a running light member with a network needs at most to find another host: to notice that
-// its host is silent, for its longest pause, and for dials that get no answer.
-const ReattachTime = 90 * time.Second
-
 // A Fleet describes the light members of a cluster. At a light member only the last three fields are set.
 type Fleet struct {
 	// Hosts has the number of online light members of each host that has some, including this node.

@@ -19,6 +19,7 @@ import (
 // moveSpread is the time over which the light members of a lost host spread their dials.
 const moveSpread = 2 * time.Second
 
+// maxSearchPause is part of the 90 s for which a signer keeps the name of a light member without a host.
 const maxSearchPause = 30 * time.Second
 
 // A hostSearch keeps a light member attached to one host. One goroutine uses it.
