@@ -254,3 +254,26 @@ func TestJoin_ASecondPlainTokenIsHarmless(t *testing.T) {
 		w.host().refused(cluster.Joiner{Invitation: second.Text, Name: "web", Explicit: true}, cluster.RefusedNameTaken)
 	})
 }
+
+func TestSlots_AnIgnoredURLIsNoProblem(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		token, first := with(w.pub.invite(named("app-*"))), w.host()
+		second := first.process()
+		defer must(second.m.Listen(t.Context(), "tcp", second.addr())).Close()
+		for _, p := range []*joinHost{first, second} {
+			p.configure = func(n *cluster.Node) {
+				cluster.CopySlot(n, p.files)
+				n.Advertise = []string{first.addr(), "wss://" + first.addr() + "/kith"}
+			}
+			must(p.prepare(token))
+			p.start()
+		}
+		second.knows(3)
+		time.Sleep(5 * time.Second)
+		for _, p := range second.Problems() {
+			if strings.Contains(p.Title, "URL") {
+				t.Errorf("a process that ignores Advertise reports: %s", p.Title)
+			}
+		}
+	})
+}

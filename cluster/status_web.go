@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 
 	"kith/cluster/internal/pki"
 	"kith/cluster/internal/problem"
 	"kith/gossip"
+	"kith/internal/buildinfo"
 	"kith/internal/roster"
 	"kith/internal/wss"
 	"kith/node"
@@ -18,7 +18,7 @@ type urlWatch struct{ older, replicas roster.Roster[string] }
 // urlNotices returns why members cannot use the URLs that this node advertises. The caller has locked c.problems.
 func (c *core) urlNotices() (all []problem.Notice) {
 	var urls []string
-	for _, text := range c.node.Advertise {
+	for _, text := range c.traversal.Advertise {
 		if address, err := node.CleanAddress(text); err == nil && wss.IsURL(address) {
 			urls = append(urls, address)
 		}
@@ -35,17 +35,10 @@ func (c *core) urlNotices() (all []problem.Notice) {
 		all = append(all, problem.SharedURL(pki.ListNames(replicas)))
 	}
 	older := w.older.Update(c.gossip, func(m *gossip.Member) (string, bool) {
-		return m.Name, !dialsURLs(m.Kith) && !m.Self && m.State == gossip.Alive
+		return m.Name, buildinfo.Precedes(m.Kith, 0, 5) && !m.Self && m.State == gossip.Alive
 	})
-	if len(older) > 0 && len(urls) == len(c.node.Advertise) {
+	if len(older) > 0 && len(urls) == len(c.traversal.Advertise) {
 		all = append(all, problem.OnlyURLs(pki.ListNames(older)))
 	}
 	return all
-}
-
-// dialsURLs reports whether a version of Kith is at least 0.5.0.
-func dialsURLs(version string) bool {
-	var major, minor int
-	_, err := fmt.Sscanf(version, "v%d.%d", &major, &minor)
-	return err == nil && (major > 0 || minor >= 5)
 }
