@@ -64,8 +64,9 @@ type Table struct {
 	gossipsSince time.Duration
 
 	rows     map[node.ID]*row
-	bytes    int // the sum of their weights
-	online   int // rows that a feed lists
+	bytes    int            // the sum of their weights
+	online   int            // rows that a feed lists
+	named    map[string]int // the number of ports with each name, in all rows
 	tickedAt time.Duration
 
 	gossiping list // the living members that package machine knows: at a light member, only itself
@@ -91,7 +92,7 @@ type Table struct {
 func New(cfg Config, self Listing, rng *rand.Rand) *Table {
 	t := &Table{
 		cfg: cfg, rng: rng, self: self, rows: map[node.ID]*row{}, gossiping: newList(), announced: newList(),
-		hosts: map[node.ID]bool{}, followed: map[*Session]bool{}, reserved: map[node.ID]time.Duration{},
+		hosts: map[node.ID]bool{}, followed: map[*Session]bool{}, reserved: map[node.ID]time.Duration{}, named: map[string]int{},
 	}
 	t.SetMember(0, self.Record.ID, self, wire.Alive)
 	return t

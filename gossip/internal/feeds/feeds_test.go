@@ -335,12 +335,15 @@ func (w *world) wait(d time.Duration) {
 	w.now += d
 	for _, table := range w.tables {
 		table.Tick(w.now)
-		bytes, online := 0, 0
+		bytes, online, named := 0, 0, map[string]int{}
 		for _, r := range table.rows {
 			bytes += r.weight()
+			for _, p := range r.Record.Ports {
+				named[p.Name]++
+			}
 			online += min(1, len(r.feeds))
 		}
-		want(w.t, "bytes, online", []int{table.bytes, table.online}, []int{bytes, online})
+		want(w.t, "bytes, online, named", []any{table.bytes, table.online, table.named}, []any{bytes, online, named})
 	}
 }
 
@@ -382,6 +385,19 @@ func (w *world) check(d int) {
 		if table.state(d) == event.Alive {
 			want(w.t, "its hosts", table.Relays(own), []node.ID{host})
 			want(w.t, "its record", table.rows[own.ID].Record.Raw(), own.Raw())
+		}
+	}
+}
+
+func BenchmarkOffersOfAnotherService(b *testing.B) {
+	table := newTable(listing(0, 0))
+	host := table.followHost(0, 1)
+	for number := range 10_000 {
+		table.Put(0, host, device(2+number))
+	}
+	for b.Loop() {
+		for range table.Offers("api") {
+			b.Fatal("a device offers the service")
 		}
 	}
 }

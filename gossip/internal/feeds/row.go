@@ -43,10 +43,21 @@ func (r *row) isLiving() bool { return r.state == event.Alive || r.state == even
 // weight returns the approximate memory of a row. The record is kept encoded and parsed.
 func (l Listing) weight() int {
 	const rowSize = 512
-	if l.Record == nil {
-		return 0
-	}
 	return rowSize + 2*len(l.Record.Raw()) + l.Chain.Size()
+}
+
+// count adds a listing, which may be zero, to the sums of the table, or with the sign -1 removes it.
+func (t *Table) count(l Listing, sign int) {
+	if l.Record == nil {
+		return
+	}
+	t.bytes += sign * l.weight()
+	for _, p := range l.Record.Ports {
+		t.named[p.Name] += sign
+		if t.named[p.Name] == 0 {
+			delete(t.named, p.Name)
+		}
+	}
 }
 
 // makeRoom reports whether l fits. It evicts those that have been offline for longest, a few more than needed, so that
@@ -88,7 +99,8 @@ func (t *Table) store(now time.Duration, s *Session, l Listing) {
 	if !isNew && l == r.Listing {
 		return
 	}
-	t.bytes += l.weight() - r.weight()
+	t.count(r.Listing, -1)
+	t.count(l, +1)
 	r.Listing = l
 	r.private = r.private && s.Peer.Light && len(l.Record.Ports)+len(l.Record.Roots) == 0
 	r.unlisted = false
@@ -152,7 +164,7 @@ func (t *Table) touch(r *row) { t.out.Touched = append(t.out.Touched, Listing{r.
 // drop removes a row that no feed lists.
 func (t *Table) drop(r *row) {
 	delete(t.rows, r.Record.ID)
-	t.bytes -= r.weight()
+	t.count(r.Listing, -1)
 	t.touch(r)
 }
 

@@ -67,6 +67,9 @@ func (t *Table) Chain(id node.ID) []byte {
 // Offers yields the ports with a name of the living members, in no order.
 func (t *Table) Offers(name string) iter.Seq2[machine.Member, wire.Port] {
 	return func(yield func(machine.Member, wire.Port) bool) {
+		if t.named[name] == 0 { // each service asks after each change, and 10,000 rows take over 1 ms
+			return
+		}
 		for _, r := range t.rows {
 			for _, p := range r.Record.Ports {
 				if p.Name == name && r.isLiving() && !r.isGuest() && !yield(r.member(), p) {
