@@ -88,6 +88,7 @@ func (d callDialer) Retry(id node.ID) { d.core.server.Retry(id) }
 
 func (d callDialer) Dial(ctx context.Context, n *node.Node) (*p2p.Lease, error) {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 500 * time.Millisecond}
+	giveUp := time.Now().Add(reattachTime) // Ping has no other limit, and a host may list a member without relaying for it
 	for {
 		lease, err := d.core.server.Dial(ctx, n)
 		if err == nil {
@@ -97,7 +98,7 @@ func (d callDialer) Dial(ctx context.Context, n *node.Node) (*p2p.Lease, error) 
 		if m.Light && !m.Lapsed && errors.Is(err, p2p.ErrNoAddress) {
 			err = errOffline
 		}
-		if !m.Light || !isLiving(&m) || isFinalDialError(err) || !deadline.Sleep(ctx, backoff.Next()) {
+		if !m.Light || !isLiving(&m) || isFinalDialError(err) || time.Now().After(giveUp) || !deadline.Sleep(ctx, backoff.Next()) {
 			return nil, err
 		}
 		d.Retry(n.ID)

@@ -225,3 +225,16 @@ func TestLight_SilentSeedsDoNotFailTheFirstCall(t *testing.T) {
 		}
 	})
 }
+
+func TestLight_PingEndsIfTheHostHasNoCircuit(t *testing.T) {
+	oneCircuit := func(n *cluster.Node, _ int) { n.Seeds, n.Limits.MaxCircuits = n.Seeds[:1], 1 }
+	withFleet(t, 4, 2, oneCircuit, func(t *testing.T, c *simFleet) {
+		operator := c.servers[3]
+		defer must(operator.ConnectTo(t.Context(), c.devices[0].name, 1)).Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*cluster.ReattachTime)
+		defer cancel()
+		if _, err := operator.Ping(ctx, c.devices[1].ID()); err == nil || ctx.Err() != nil {
+			t.Errorf("Ping = %v, and its context has %v; want an earlier failure", err, ctx.Err())
+		}
+	})
+}
