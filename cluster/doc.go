@@ -94,6 +94,7 @@ package cluster
 //	status.go                  the snapshot, and the answers of the probes
 //	status_problems.go         what is wrong at this node, with internal/problem
 //	status_light.go            what to report about light members
+//	status_web.go              why members cannot use the URLs of this node
 //	status_health.go           what members announce about their problems and ports
 //	status_capacity.go         the limited resources that all peers share
 //	status_history.go          the last events and samples, and the restarts of scripts

@@ -26,7 +26,7 @@ import (
 // have just failed, hung or rejected a call, and distant ones if calls are quick. Of more than 32 providers, a node
 // uses a random subset, which grows with its work. A call that certainly did not run is repeated elsewhere,
 // but after port.ErrBusy only within a budget; port.NotRun reports whether a failed call may be repeated. Such a
-// call does not wait until the node has joined; see [Node.AwaitJoin]. docs/SERVICES.md has the rules.
+// call does not wait until the node has joined; see [Node.AwaitJoin]. docs/reference/SERVICES.md has the rules.
 //
 // A provider that this node no longer hears is suspect, and gets only the calls that no other one can take. What
 // other members suspect does not matter.

@@ -16,6 +16,7 @@ package problem
 //	light.go        a light member without a host, and what does not reach light members
 //	node.go         this node
 //	join.go         why it has not joined
+//	web.go          why members cannot use its URLs
 //	proxy.go        an HTTP proxy that keeps it from its seeds
 //	config.go       mistakes in the configuration
 //	certificate.go  certificates and revocation lists that expire soon or have expired
