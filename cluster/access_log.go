@@ -88,7 +88,7 @@ func (c *core) placeAccessLog(path string) string {
 		return path
 	}
 	path = c.node.slot.ownPath(path)
-	chosen := fallback.Choose(path, c.node.statePath(), ".access.log")
+	chosen := fallback.Choose(path, c.node.StatePath(), ".access.log")
 	if chosen != path {
 		c.log.Warn("the access log is not writable, so the node keeps it beside the state file", "file", path, "kept", chosen)
 	}

@@ -92,7 +92,7 @@ func (n *Node) openCredentials(c *core) error {
 		source, c.opened = files, true
 	}
 	c.files, _ = source.(*cert.Files)
-	c.certs = &cert.Live{Source: source, Extended: beside(n.statePath(), ".crt"), Logger: n.Logger}
+	c.certs = &cert.Live{Source: source, Extended: beside(n.StatePath(), ".crt"), Logger: n.Logger}
 	if err := c.certs.Start(); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (c *core) closeCredentials() {
 // invalid.
 func (n *Node) loadCredentials() (*cert.Snapshot, error) {
 	if n.Credentials != nil {
-		certs := &cert.Live{Source: n.Credentials, Extended: beside(n.statePath(), ".crt"), Logger: slog.New(slog.DiscardHandler)}
+		certs := &cert.Live{Source: n.Credentials, Extended: beside(n.StatePath(), ".crt"), Logger: slog.New(slog.DiscardHandler)}
 		if err := certs.Start(); err != nil {
 			return nil, err
 		}

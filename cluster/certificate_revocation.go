@@ -32,7 +32,7 @@ func (c *core) revocationProtocols() (all []p2p.Protocol) {
 	if c.certs == nil {
 		return nil
 	}
-	lists := pki.NewLists(c.certs, beside(c.node.statePath(), ".crl"), c.log)
+	lists := pki.NewLists(c.certs, beside(c.node.StatePath(), ".crl"), c.log)
 	for _, p := range lists.Protocols() {
 		all = append(all, c.unlessCustom(p)...)
 	}
@@ -49,7 +49,7 @@ func (c *core) revocationProtocols() (all []p2p.Protocol) {
 	}
 	c.issued = &pki.Issued{
 		CA: c.signer.CA, Lists: lists, Members: c.changedCertificates(), Log: c.log,
-		Source: filepath.Join(filepath.Dir(c.node.CAKey), "issued.pem"), Path: beside(c.node.statePath(), ".issued"),
+		Source: filepath.Join(filepath.Dir(c.node.CAKey), "issued.pem"), Path: beside(c.node.StatePath(), ".issued"),
 	}
 	c.signer.Renewed = c.issued.Add
 	return append(all, c.unlessCustom(c.issued.Protocol())...)

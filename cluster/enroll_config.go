@@ -46,7 +46,7 @@ func (c *Config) join(ctx context.Context, log *slog.Logger, j Joiner) (*Admissi
 		return nil, err
 	}
 	if token == "" && c.InvitationFile != "" {
-		c.addSeeds(statefile.Peek(c.Node().statePath()).Seeds)
+		c.addSeeds(statefile.Peek(c.Node().StatePath()).Seeds)
 	}
 	n := c.Node()
 	n.Logger = log

@@ -53,7 +53,7 @@ func (c *core) serveJoins(issuer invite.Issuer, noJoins bool) {
 	}
 	c.enrollment.member = m
 	close(c.enrollment.served)
-	hosts := func() []string { return slices.Concat(c.gossip.Seeds, knownHosts(c.node.statePath())) }
+	hosts := func() []string { return slices.Concat(c.gossip.Seeds, knownHosts(c.node.StatePath())) }
 	c.loops.Go(func() { m.Return(c.ctx, c.certs, c.mtls.Network, hosts, c.enrollment.notRenewed.Store) })
 	if noJoins || c.mtls.NoTCP || c.server.ListenAddr == "" {
 		return

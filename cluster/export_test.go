@@ -71,7 +71,7 @@ func ConfigureRules(n *Node, c *Config) {
 // CopyInvitation is for nodes on a simulated network, which have a Transport instead of the paths that Prepare needs.
 func CopyInvitation(to, prepared *Node) {
 	to.rejoin = prepared.rejoin
-	to.StateFile = prepared.statePath()
+	to.StateFile = prepared.StatePath()
 }
 
 // CopySlot also gives a node the choice of Prepare, so that it starts as the prepared node would.

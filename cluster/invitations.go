@@ -216,7 +216,7 @@ func (v *Invitations) startLocked(c *core) {
 
 func (c *core) newEnroller(v *Invitations) *pki.Enroller {
 	e := &pki.Enroller{
-		Issued: c.issued, FallbackJournal: beside(c.node.statePath(), ".invited"),
+		Issued: c.issued, FallbackJournal: beside(c.node.StatePath(), ".invited"),
 		Members:      roster.Shared(c.gossip, func(m *gossip.Member) (gossip.Member, bool) { return *m, true }),
 		RenewExpired: v.RenewExpired, PerMinute: v.JoinsPerMinute, MayReattach: c.mayReattach,
 	}
@@ -248,7 +248,7 @@ func (v *Invitations) RenewOwn() error {
 	if v.RenewExpired == 0 || n.CAKey == "" || n.Cert == "" {
 		return nil
 	}
-	own := pki.Own{Certs: n.CertFiles(), CAKey: n.CAKey, Passphrase: n.CAPassphrase, Lists: beside(n.statePath(), ".crl"), Log: cmp.Or(n.Logger, slog.Default())}
+	own := pki.Own{Certs: n.CertFiles(), CAKey: n.CAKey, Passphrase: n.CAPassphrase, Lists: beside(n.StatePath(), ".crl"), Log: cmp.Or(n.Logger, slog.Default())}
 	err := own.Revive(v.RenewExpired)
 	if err == nil {
 		return nil
@@ -267,7 +267,7 @@ func (v *Invitations) signer(change bool) (*core, *pki.Enroller, error) {
 	switch {
 	case enroller == nil:
 		return nil, nil, ErrNotSigner
-	case change && c.node.statePath() == "":
+	case change && c.node.StatePath() == "":
 		return nil, nil, operr.New("a signer needs a StateFile, or it would forget a cancellation", ErrNotSigner)
 	}
 	return c, enroller, nil

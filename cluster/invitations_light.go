@@ -36,7 +36,7 @@ func (c *core) mayReattach(holder node.ID, issued time.Time) bool {
 
 // devicesMark returns the path of an empty file that exists if this signer has known a light member. After a restart
 // of the only host, nothing else shows that a fleet is about to return.
-func (c *core) devicesMark() string { return beside(c.node.statePath(), ".light") }
+func (c *core) devicesMark() string { return beside(c.node.StatePath(), ".light") }
 
 func (c *core) recallDevices() {
 	if path := c.devicesMark(); path != "" {

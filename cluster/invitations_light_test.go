@@ -79,7 +79,7 @@ func TestFleet_NameOfADevice(t *testing.T) {
 func TestFleet_SignerRetriesAFailedMark(t *testing.T) {
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
 		w.pub.signs(0).start()
-		mark := cluster.StateFileOf(w.pub.Node) + ".light"
+		mark := w.pub.StatePath() + ".light"
 		must(0, os.Mkdir(mark, 0o700)) // unlike a permission, it also stops root
 		w.member("dev", 0).startLight()
 		time.Sleep(time.Second)

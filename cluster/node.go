@@ -50,7 +50,7 @@ import (
 //   - Monitor: [Node.Status] is a snapshot of the node; [Node.Problems], [Node.Stats], [Node.Joined], [Node.ID] and
 //     [Node.Addr] return parts of it at less cost. [Node.Live] and [Node.Ready] answer probes.
 //   - Diagnose: [Node.JoinErr] and [Node.CheckSeeds] examine the seeds, [Node.Observers] and [Node.Path] a member,
-//     and [Node.Callers] a port.
+//     and [Node.Callers] a port. [Node.StatePath] names the state file.
 //
 // [Node.Server] returns the layer below, and [Node.CountScriptRestart] is for package script.
 type Node struct {

@@ -26,12 +26,14 @@ type stateKeeper struct {
 	failed bool            // whether the last write has failed
 }
 
-// StateFileOf returns the path of the state file that a node uses, or "" if it has none. It differs from
-// [Node.StateFile] if that is empty, or if [Joiner.Prepare] has chosen an additional identity.
-func StateFileOf(n *Node) string { return n.statePath() }
+// StateFileOf returns the path of the state file that a node uses.
+//
+// Deprecated: Use [Node.StatePath].
+func StateFileOf(n *Node) string { return n.StatePath() }
 
-// statePath returns an empty path if there is no state file.
-func (n *Node) statePath() string {
+// StatePath returns the path of the state file that the node uses, or "" if it has none. It differs from
+// [Node.StateFile] if that is empty, or if [Joiner.Prepare] has chosen an additional identity.
+func (n *Node) StatePath() string {
 	if n.slot.isAdditional() {
 		return n.slot.files().State
 	}
@@ -42,7 +44,7 @@ func (n *Node) statePath() string {
 // start has a higher one even if this process crashes. If that fails, the node works without the file, and
 // keepState tries again.
 func (n *Node) openState(id node.ID, log *slog.Logger, now time.Time) *stateKeeper {
-	k := &stateKeeper{path: n.statePath(), log: log}
+	k := &stateKeeper{path: n.StatePath(), log: log}
 	if k.path == "" {
 		k.last = statefile.State{Node: id, Generation: nextGeneration(0, now)}
 		return k

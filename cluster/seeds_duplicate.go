@@ -16,7 +16,7 @@ import (
 // awaitTakeover waits for the join of a node that has met an older process of itself at a seed. A join through any
 // other member stops that process, so neither would continue if the program of this one gave up at once.
 func (n *Node) awaitTakeover(ctx context.Context) error {
-	if len(n.Seeds)+len(n.Finders)+len(knownHosts(n.statePath())) <= 1 {
+	if len(n.Seeds)+len(n.Finders)+len(knownHosts(n.StatePath())) <= 1 {
 		return n.JoinErr()
 	}
 	ctx, cancel := context.WithTimeout(ctx, rejoinDelay+n.dialTimeout())

@@ -131,7 +131,7 @@ func (s *Server) open() (net.Listener, error) {
 	if id.IsZero() {
 		return nil, cluster.ErrNotStarted
 	}
-	return admin.ListenOrBeside(s.Socket, cluster.StateFileOf(s.Node), id.String(), id.Short())
+	return admin.ListenOrBeside(s.Socket, s.Node.StatePath(), id.String(), id.Short())
 }
 
 func (s *Server) serve(ctx context.Context, ln net.Listener) {

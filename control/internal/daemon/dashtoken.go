@@ -3,7 +3,6 @@ package daemon
 import (
 	"os"
 
-	"kith/cluster"
 	"kith/control/internal/exit"
 	"kith/internal/fallback"
 	"kith/internal/safetext"
@@ -14,7 +13,7 @@ func (d *Daemon) statePath() string {
 	if d.Cluster == nil {
 		return d.Config.StateFile
 	}
-	return cluster.StateFileOf(d.Cluster)
+	return d.Cluster.StatePath()
 }
 
 // dashTokenPath returns dash_token_file, unless that is missing and may not be created. The node only reads a token
