@@ -95,7 +95,7 @@ func (d callDialer) Dial(ctx context.Context, n *node.Node) (*p2p.Lease, error) 
 			return lease, nil
 		}
 		m, _ := d.core.gossip.LastKnown(n.ID)
-		if m.Light && !m.Lapsed && errors.Is(err, p2p.ErrNoAddress) {
+		if m.Light && m.State != gossip.Alive && !m.Lapsed && errors.Is(err, p2p.ErrNoAddress) {
 			err = errOffline
 		}
 		if !m.Light || !isLiving(&m) || isFinalDialError(err) || time.Now().After(giveUp) || !deadline.Sleep(ctx, backoff.Next()) {

@@ -233,8 +233,8 @@ func TestLight_PingEndsIfTheHostHasNoCircuit(t *testing.T) {
 		defer must(operator.ConnectTo(t.Context(), c.devices[0].name, 1)).Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*cluster.ReattachTime)
 		defer cancel()
-		if _, err := operator.Ping(ctx, c.devices[1].ID()); err == nil || ctx.Err() != nil {
-			t.Errorf("Ping = %v, and its context has %v; want an earlier failure", err, ctx.Err())
+		if _, err := operator.Ping(ctx, c.devices[1].ID()); err == nil || ctx.Err() != nil || strings.Contains(err.Error(), "offline") {
+			t.Errorf("Ping = %v, and its context has %v; want an earlier failure, with its real cause", err, ctx.Err())
 		}
 	})
 }
