@@ -147,9 +147,11 @@ const (
 	rerouteTime = 3 * time.Second
 )
 
-// leave notifies the members. The light members of this host then look for another one.
+// leave notifies the members. The light members of this host then look for another one. Other light members
+// may be using it as the relay of a server behind NAT.
 func (c *core) leave(ctx context.Context) error {
-	if c.gossip.Fleet().Attached > 0 {
+	isLight := func(p *p2p.Peer) bool { return gossip.IsLight(p.Hello()) }
+	if slices.ContainsFunc(c.server.Peers(), isLight) {
 		c.leftAsHost.Store(true)
 	}
 	return c.gossip.Leave(ctx)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -130,6 +131,40 @@ func TestLight_RollingRestart(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		stop()
 		callers.Wait()
+	})
+}
+
+// The device reaches a server behind NAT through that server's relay, which is not its host.
+func TestLight_RelayOfServerStops(t *testing.T) {
+	tier.Integration(t)
+	slow := port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+		time.Sleep(time.Second)
+		return nil, nil
+	})
+	var host *simNode
+	setUp := func(n *cluster.Node, _ int) {
+		must(0, n.Handle(2, "", port.Request, slow))
+		if n.Light {
+			n.Seeds = []string{simAddr(host.i).String()}
+		}
+	}
+	withFleet(t, 4, 0, setUp, func(t *testing.T, c *simFleet) {
+		hidden := c.servers[3]
+		isRelay := func(s *simNode) bool { return s.ID().ID == hidden.sees(hidden).Reach.Relays[0] }
+		i := slices.IndexFunc(c.servers, isRelay)
+		host = c.servers[(i+1)%3]
+		device := c.addDevice()
+		must(0, device.AwaitJoin(t.Context()))
+		client := must(device.ConnectTo(t.Context(), hidden.name, 2))
+		defer client.Close()
+		var call sync.WaitGroup
+		call.Go(func() {
+			if _, err := client.Request(t.Context(), nil); err != nil {
+				t.Error(err)
+			}
+		})
+		must(0, c.servers[i].Shutdown(t.Context()))
+		call.Wait()
 	})
 }
 
