@@ -201,7 +201,7 @@ func (r *testTable) checks(d time.Duration, alive func(Contact) bool) (asked int
 func TestTable_RemovesFailedNodes(t *testing.T) {
 	r := newTestTable(t, 5)
 	failed := make(map[node.ID]bool)
-	for i := range 100 {
+	for i := range 150 { // about 66 fit into the buckets
 		c := r.newContact()
 		r.AddFound(r.now, c)
 		r.MarkLive(r.now, c)
