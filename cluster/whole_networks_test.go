@@ -102,6 +102,23 @@ func TestLayout_DialFollowsNewRelay(t *testing.T) {
 	}
 }
 
+// Of many public members, only the first has both families. The second gate's private IPv4 address leads nowhere.
+func TestLayout_GateBetweenFamilies(t *testing.T) {
+	tier.Integration(t)
+	withLayout(t, 1, func(l *layout) {
+		l.net.setConditions(10*time.Millisecond, 0, 0)
+		both := l.addGate(nil, dualStack)
+		l.addGate(&simSite{Families: onlyIPv4, Subnets: 1, Isolated: true}, onlyIPv6)
+		seed := l.add(nil, onlyIPv4, both)
+		for range 20 {
+			l.add(nil, onlyIPv4, seed)
+		}
+		l.start()
+		time.Sleep(20 * time.Second)
+		l.callPairs()
+	})
+}
+
 // A layout is a cluster or an open network on a simInternet.
 type layout struct {
 	*simInternet

@@ -149,9 +149,10 @@ func (a *Agent) rankGates(score func(location) int) (ids []node.ID) {
 
 // How well an end of a circuit is connected with a gate, in the score of gatesTo.
 const (
-	byFamily = 2 // it has the family of a public address of the gate
-	byCaller = 3 // the caller has a session with the gate, or is at its site
-	byTarget = 4 // the target is at its site, and may have no other way out
+	byFamily = 4 // it has the family of a public address of the gate
+	byPublic = 5 // the caller is a gate in that family; its private addresses may have no way out
+	byCaller = 6 // the caller has a session with the gate, or is at its site
+	byTarget = 8 // the target is at its site, and may have no other way out
 )
 
 // gatesTo returns the gates that most probably connect this node with a member, except for those that it has named.
@@ -161,11 +162,18 @@ func (a *Agent) gatesTo(m *gossip.Member) []node.ID {
 	if m.State == gossip.Unknown || (selfIsGate && targetIsGate && self.public&target.public != 0) {
 		return nil
 	}
+	if targetIsGate && target.public != 0 {
+		target.all = target.public // it keeps no session with a relay, so the gate must dial it
+	}
 	ids := a.rankGates(func(g location) int {
 		if g.id == m.ID || slices.Contains(m.Reach.Relays, g.id) {
 			return 0
 		}
-		from := max(scoreIf(g.public&self.all != 0, byFamily), scoreIf(g.sharesSite(self) || a.hasDirect(g.id), byCaller))
+		from := max(
+			scoreIf(g.public&self.all != 0, byFamily),
+			scoreIf(selfIsGate && g.public&self.public != 0, byPublic),
+			scoreIf(g.sharesSite(self) || a.hasDirect(g.id), byCaller),
+		)
 		to := max(scoreIf(g.public&target.all != 0, byFamily), scoreIf(g.sharesSite(target), byTarget))
 		return from + to
 	})
