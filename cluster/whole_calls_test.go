@@ -186,6 +186,16 @@ func (l *backlogWorkload) reserve() time.Duration {
 	return l.busyUntil - backlogLength - l.now()
 }
 
+// check waits first, because the handler has no spare time in which it could catch up after an overload.
+func (l *backlogWorkload) check() {
+	for _, e := range l.plan.events {
+		if e.has(overloads) {
+			time.Sleep(e.lasts)
+		}
+	}
+	l.callWorkload.check()
+}
+
 // A callSource is the calling side of a workload in one process.
 type callSource struct {
 	*process
