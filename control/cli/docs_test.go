@@ -51,7 +51,8 @@ func TestDocs_Commands(t *testing.T) {
 	}{
 		{"cluster", example(t, "docs/CLUSTERS.md#first-steps"), `(?s)\balive\b.*\nHELLO`, false},
 		{"groups", example(t, "docs/GROUPS.md#in-the-shell"), `(?s)^.*\n(a: A\nb: B|b: B\na: A)\nA\nA\n`, false},
-		{"authority", machines, `(?s)Next: kith up -c b\.json.*pki/b\.crt +ok.*pki/ca\.crl +1 .*\nb +`, false},
+		{"authority", machines + "until kith --node a members 2>&1 | grep '^1 member'; do sleep 0.5; done\n", `(?s)Next: kith up -c b\.json.*` +
+			`pki/b\.crt +ok.*pki/ca\.crl +1 .*\n1 member: 1 alive`, false},
 		{"doctor", "kith init --name a --listen 127.0.0.1:24080\nkith up -c a.json &\nkith status\n" +
 			mayFail(example(t, "docs/OPERATIONS.md#kith-doctor")), `(?s)\ncertificate +ok.*\naddress +ok`, false},
 		{"paths", memberB + "kith up -c a.json --set local_host=127.0.0.1:0 --set seed_host=127.0.0.1:24081 &\nexport KITH_NODE=a\n" +
