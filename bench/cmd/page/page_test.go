@@ -50,8 +50,11 @@ func TestPublish(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if page := read(t, root, "docs/BENCHMARKS.md"); !strings.Contains(page, "98,700,000") || !strings.Contains(page, "A remark.") {
-		t.Errorf("the page lacks the new figure or the note:\n%s", page)
+	if page := read(t, root, "docs/BENCHMARKS.md"); !strings.Contains(page, "98,700,000") {
+		t.Errorf("the page lacks the new figure:\n%s", page)
+	}
+	if !strings.Contains(read(t, root, "bench/RESULTS.md"), "A remark.") {
+		t.Error("the full results lack the note")
 	}
 }
 
