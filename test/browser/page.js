@@ -279,6 +279,7 @@ test("light members are counted and found", async () => {
   await check("light");
   await page.locator("#find").fill("DEV-1");
   await shows("#device-rows", /^dev-1\s+ok\s+at hub · @sensor$/);
+  await page.goto("about:blank"); // or it would complain about the end of its node
   cluster.signal("SIGKILL", "hub", "dev-1");
 });
 
