@@ -10,6 +10,7 @@ import (
 )
 
 func TestCheckRunnable_AgreesWithEnv(t *testing.T) {
+	t.Setenv("PATH", "/usr/bin:/bin") // the caller's may lack sh
 	for line, runs := range map[string]bool{
 		"#!/usr/bin/env sh\n":                 true,
 		"#! /usr/bin/env\tsh \n":              true,
