@@ -114,8 +114,9 @@ func (c *PortCount) symptoms() (all []*Problem) {
 		if 2*c.Errors > c.Calls {
 			severity = Failure
 		}
-		add(severity, fmt.Sprintf("fails %d %% of the calls", 100*c.Errors/c.Calls),
-			fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, c.Calls, c.lastError()), readLog("here"))
+		calls := max(c.Calls, c.Errors) // a long call may have begun before these minutes
+		add(severity, fmt.Sprintf("fails %d %% of the calls", 100*c.Errors/calls),
+			fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, calls, c.lastError()), readLog("here"))
 	}
 	if c.Failing >= manyFailing || (c.Failing > 0 && c.NeverWorked) {
 		calls := fmt.Sprintf("The last %d calls have", c.Failing)

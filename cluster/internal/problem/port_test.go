@@ -17,6 +17,7 @@ func TestPorts_WorstSymptomWins(t *testing.T) {
 		{"no call", PortCount{NeverWorked: true}, ""},
 		{"a few after a success", PortCount{Calls: 5, Errors: 4, Failing: 4}, ""},
 		{"most calls, and a rejection", PortCount{Calls: 100, Errors: 60, Busy: 1}, "failure port: port 80 fails 60 % of the calls"},
+		{"streams that began earlier", PortCount{Calls: 20, Errors: 300}, "failure port: port 80 fails 100 % of the calls"},
 		{"only shedding", PortCount{Calls: 100, Busy: 900, Timeouts: 100}, "warning port: port 80 is overloaded"},
 		{"only timeouts", PortCount{Calls: 100, Timeouts: 100}, "warning port: port 80 does not answer in time"},
 	} {
