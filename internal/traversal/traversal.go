@@ -12,6 +12,7 @@ package traversal
 //	portmap.go    maps the port on the router
 //	reach.go      decides whether the node relays or needs relays
 //	relay.go      hole punching, and sessions through relays
+//	ranking.go    which relays a dial asks in an open network
 //	gate.go       relays that the target has not named
 //	hidden.go     the relays of a node that only its own site can dial
 //	fallback.go   which dials also try QUIC
