@@ -58,7 +58,11 @@ func TestPace_Deaths(t *testing.T) {
 	s = newPacedCluster(t, "fffs")
 	s.Crash(1, false)
 	s.Crash(2, false)
-	s.within(30*time.Second, "verdicts that need the spared observer", func() bool { return s.allHoldDead(1) && s.allHoldDead(2) })
+	isDead := func(i int) bool { return s.row(0, i).status == wire.Dead }
+	took := s.within(18*time.Second, "the fast survivor's verdicts", func() bool { return isDead(1) && isDead(2) })
+
+	// The spared observer reaches no verdict itself before it has missed three of its rare heartbeats.
+	s.within(40*time.Second-took, "verdicts that need the spared observer", func() bool { return s.allHoldDead(1) && s.allHoldDead(2) })
 	s.checkNoWrongDeaths(t)
 }
 
