@@ -64,7 +64,12 @@ func TestOverload(t *testing.T) {
 	tier.Integration(t)
 	underOverload(t, all, func(t *testing.T, s service, load float64) {
 		for _, work := range []time.Duration{50 * ms, 200 * ms} {
-			r := wantGoodput(t, workload{Service: s, Flows: overload(load, work), Counted: span{20 * sec, 40 * sec}})[0]
+			w := workload{Service: s, Flows: overload(load, work), Counted: span{20 * sec, 40 * sec}}
+			r := wantGoodput(t, w)[0]
+			if load < 2 && s.Slots == 0 { // the queue fills so slowly that one trial of long waits can take most of 20 s
+				w.Counted.To = 400 * sec
+				r = wantGoodput(t, w)[0]
+			}
 			late := r.calls - r.successes() - r.rejected
 			if wait := r.untilRejected / time.Duration(max(r.rejected, 1)); wait > 350*ms || late > r.rejected {
 				t.Errorf("%d requests time out, and %d are rejected after %v", late, r.rejected, wait)
