@@ -73,6 +73,9 @@ type Stats struct {
 
 // Latency is a histogram of durations. Latency[i] counts those below 1 µs << i that are not in
 // Latency[i-1]; the last element also counts all longer ones.
+//
+// While a handler takes under 2 µs, up to 32 consecutive calls are timed together. If it then becomes slow, one
+// call of that batch counts with the time of all. The number of calls and their total duration are exact.
 type Latency [26]uint64
 
 // Quantile returns a duration that the fraction q (0 to 1) of all durations does not exceed,

@@ -35,9 +35,14 @@ func testLatency(t *testing.T, mode Mode, slow float64) {
 	random := seeded.Rand(t, 1)
 	var want Latency
 	var sum time.Duration
-	for range calls {
+	lapEnd, lastSlow := 0, -1
+	for i := range calls {
 		d := time.Duration(0)
-		if random.Float64() < slow {
+		if random.Float64() < slow && i >= lapEnd {
+			if i-lastSlow > manyQuick {
+				lapEnd = i + maxLap // a lap cannot tell two slow calls apart
+			}
+			lastSlow = i
 			d = 64*time.Microsecond + time.Duration(random.Int64N(int64(time.Second)))
 		}
 		sum += d
