@@ -121,8 +121,16 @@ func (e *transferEnd) use(p *process, c net.Conn, run func(*transferEnd)) {
 	e.process, e.conn = p, c.(*port.Conn)
 	e.open.Store(e, true)
 	run(e)
-	e.within(0, "Conn.Close", func(context.Context) error { return c.Close() }) // it fails after a reset
+	e.within(e.closeLimit(), "Conn.Close", func(context.Context) error { return c.Close() }) // it fails after a reset
 	e.open.Delete(e)
+}
+
+// closeLimit is how long Conn.Close may take. As documented, it waits only for a connection that leaves a relay.
+func (l *connWorkload) closeLimit() time.Duration {
+	if !l.resumable && (l.from.needsRelay() || l.to.needsRelay()) {
+		return 2 * time.Second
+	}
+	return 0
 }
 
 func (e *transferEnd) runDialler() {
