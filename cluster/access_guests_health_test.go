@@ -41,7 +41,7 @@ func TestGuest_SleepsBesideOneServer(t *testing.T) {
 		offerIsolationServices(t)(w.pub.Node)
 		guest := w.startGuests(1)[0].knows(2)
 		w.pub.staysHealthy(3 * time.Second)
-		guest.m.crash()
+		guest.m.Crash()
 		w.pub.staysHealthy(30 * time.Second)
 		if got := state(w.pub.Node, guest.Node); got != gossip.Dead {
 			t.Errorf("the guest is listed as %v, want dead", got)
@@ -57,7 +57,7 @@ func TestGuest_SixSleepBesideTwoServers(t *testing.T) {
 		guests := w.startGuests(6)
 		w.pub.knows(8).staysHealthy(3 * time.Second)
 		for _, guest := range guests {
-			guest.m.crash()
+			guest.m.Crash()
 			guest.stop()
 		}
 		w.pub.staysHealthy(80 * time.Second)
@@ -66,7 +66,7 @@ func TestGuest_SixSleepBesideTwoServers(t *testing.T) {
 		offerIsolationServices(t)(w.pub.start().knows(2).Node)
 		w.pub.staysHealthy(10 * time.Second)
 
-		db.m.crash()
+		db.m.Crash()
 		time.Sleep(20 * time.Second)
 		if s := w.pub.Status(); len(s.Problems) != 1 || s.Problems[0].Kind != cluster.ProblemAlone || s.Suspicions != 1 {
 			t.Errorf("without db: %v and %d suspicions, want alone and 1", s.Problems, s.Suspicions)

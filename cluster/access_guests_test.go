@@ -15,6 +15,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/netsim"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -84,7 +85,7 @@ func TestGuest_EndsAtItsDate(t *testing.T) {
 				t.Errorf("the planned end raises an alarm: %v, %v, %v", s.Problems, s.RenewalErr, s.CertificateLeft)
 			}
 			if outage {
-				w.net.partition([]*machine{w.pub.m}, []*machine{bob.m})
+				w.net.Partition([]*netsim.Machine{w.pub.m}, []*netsim.Machine{bob.m})
 			}
 			conn.SetDeadline(time.Now().Add(time.Minute))
 			_, err := io.ReadAll(conn)
@@ -94,7 +95,7 @@ func TestGuest_EndsAtItsDate(t *testing.T) {
 			if !bob.reports("membership has ended") && !errors.Is(bob.Err(), cluster.ErrIdentityLost) {
 				t.Errorf("the guest reports %v", bob.Problems())
 			}
-			w.net.heal()
+			w.net.Heal()
 			time.Sleep(time.Minute) // in which it asks for a renewal
 			if _, err := bob.Dial(t.Context(), "pub:80"); err == nil || time.Now().Before(must(cert.DecodeCerts(getFile(t, bob.files.Cert)))[0].NotAfter) {
 				t.Errorf("the guest has returned after the date; Dial = %v", err)

@@ -160,7 +160,7 @@ func TestReplaceCA_NoCallFails(t *testing.T) {
 		n.Handle(1, "echo", port.Request, echo)
 	}
 	withSimCluster(t, 1, 10, configure, func(t *testing.T, c *simCluster) {
-		c.net.setConditions(time.Millisecond, 30*time.Millisecond, 0)
+		c.net.SetConditions(time.Millisecond, 30*time.Millisecond, 0)
 		ctx, stop := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
 		for _, s := range c.all {

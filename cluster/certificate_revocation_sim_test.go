@@ -12,6 +12,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mtls"
@@ -101,7 +102,7 @@ func (s *revocationSim) disturb() {
 	i := s.random.IntN(simMembers)
 	if s.random.IntN(2) == 0 && !s.revoked[i] {
 		s.t.Logf("n%d restarts", i)
-		s.all[i].m.kill()
+		s.all[i].m.Kill()
 		s.all[i].Close()
 		s.all[i].restart()
 		return
@@ -115,7 +116,7 @@ func (s *revocationSim) disturb() {
 
 // round splits the network so that the signers are in two or three parts.
 func (s *revocationSim) round(victims []int) {
-	groups := make([][]*machine, 2+s.random.IntN(2))
+	groups := make([][]*netsim.Machine, 2+s.random.IntN(2))
 	for i, n := range s.all {
 		group := s.random.IntN(len(groups))
 		if i < simSigners {
@@ -123,7 +124,7 @@ func (s *revocationSim) round(victims []int) {
 		}
 		groups[group] = append(groups[group], n.m)
 	}
-	s.net.partition(groups...)
+	s.net.Partition(groups...)
 	for k, signer := range s.random.Perm(simSigners)[:len(victims)] {
 		s.revoke(signer, victims[k])
 		for range 2 {
@@ -131,7 +132,7 @@ func (s *revocationSim) round(victims []int) {
 			s.disturb()
 		}
 	}
-	s.net.heal()
+	s.net.Heal()
 	time.Sleep(time.Duration(s.random.IntN(5000)) * time.Millisecond)
 }
 
@@ -240,7 +241,7 @@ func TestRevoke_Reaches50Members(t *testing.T) {
 			c.add()
 		}
 		time.Sleep(4*time.Second + time.Millisecond)
-		c.net.setConditions(25*time.Millisecond, 25*time.Millisecond, 0)
+		c.net.SetConditions(25*time.Millisecond, 25*time.Millisecond, 0)
 		if err := os.WriteFile(dir.CRLPath(), cert.EncodeCRL(must(c.ca.Revoke(nil, time.Now(), victim.Cert))), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -294,13 +295,13 @@ func TestRevoke_ClosesReplacedSession(t *testing.T) {
 		}
 		c.add()
 		a, b := c.add(), c.add()
-		c.net.block(a.m, b.m)
+		c.net.Block(a.m, b.m)
 		time.Sleep(30 * time.Second)
 		relayed := must(a.Server().Dial(t.Context(), b.Server().Self())).Peer()
 		time.Sleep(time.Second)
 		defer relayed.Lease().Release()
 		defer b.Server().Peer(a.ID().ID).Lease().Release()
-		c.net.heal()
+		c.net.Heal()
 		direct := must(a.Server().DialDirect(t.Context(), b.Server().Self())).Peer()
 		time.Sleep(30 * time.Second)
 		if direct == relayed || relayed.Err() != nil {

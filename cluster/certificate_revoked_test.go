@@ -13,6 +13,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/mtls"
 	"kith/node"
 	"kith/p2p"
@@ -59,8 +60,8 @@ func withRevoked(t *testing.T, f func(t *testing.T, c *simCluster, revoked *simN
 		}
 	}
 	withSimCluster(t, 1, 2, configure, func(t *testing.T, c *simCluster) {
-		router := c.net.route("203.0.113.1", portRestricted)
-		c.routers = []*simRouter{nil, nil, router, router}
+		router := c.net.Route("203.0.113.1", netsim.PortRestricted)
+		c.routers = []*netsim.Router{nil, nil, router, router}
 		revoked := c.add()
 		eventually(t, time.Minute, "n2 has joined", c.complete)
 		time.Sleep(20 * time.Second)

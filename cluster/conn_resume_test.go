@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"kith/cluster/clustertest"
 	"kith/gossip"
 	"kith/internal/inband"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/mtls"
 	"kith/port"
@@ -34,14 +34,14 @@ type tunnel struct {
 // withTunnel runs f when the session of n1 and n2 uses the carrier. n0 and n3 are public.
 func withTunnel(t *testing.T, carrier string, f func(t *testing.T, u *tunnel), configure ...func(n *cluster.Node, i int)) {
 	t.Helper()
-	routers := func(net *simNet) []*simRouter {
-		kind := map[string]natKind{"tcp": portRestricted, "quic": portRestricted, "relay": symmetric}[carrier]
-		ra, rb := net.route("203.0.113.1", kind), net.route("203.0.113.2", kind)
-		ra.refuses, rb.refuses = true, true
+	routers := func(net *netsim.Net) []*netsim.Router {
+		kind := map[string]netsim.NATKind{"tcp": netsim.PortRestricted, "quic": netsim.PortRestricted, "relay": netsim.Symmetric}[carrier]
+		ra, rb := net.Route("203.0.113.1", kind), net.Route("203.0.113.2", kind)
+		ra.Refuses, rb.Refuses = true, true
 		if carrier == "tcp" {
 			rb = nil
 		}
-		return []*simRouter{ra, rb, nil}
+		return []*netsim.Router{ra, rb, nil}
 	}
 	resume := func(n *cluster.Node, _ int) { n.ResumeTimeout = 10 * time.Minute }
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
@@ -94,7 +94,7 @@ func (u *tunnel) exchange(disturb func(), limit time.Duration) {
 // isolate cuts off a member for long enough that its sessions fail.
 func (u *tunnel) isolate(s *simNode, d time.Duration) {
 	u.t.Helper()
-	u.net.partition([]*machine{s.m})
+	u.net.Partition([]*netsim.Machine{s.m})
 	time.Sleep(d)
 	if a, b := u.a.Stats().Ports.WaitingConns, u.b.Stats().Ports.WaitingConns; d >= 30*time.Second && (a != 1 || b != 1) {
 		u.t.Errorf("%d and %d connections wait after %v, want 1 on each side", a, b, d)
@@ -103,7 +103,7 @@ func (u *tunnel) isolate(s *simNode, d time.Duration) {
 
 // separate breaks the session of the two members, which still reach the others.
 func (u *tunnel) separate() {
-	u.net.block(u.a.m, u.b.m)
+	u.net.Block(u.a.m, u.b.m)
 	time.Sleep(10 * time.Second)
 }
 
@@ -130,7 +130,7 @@ func TestResume_Outages(t *testing.T) {
 				for _, outage := range outages {
 					u.exchange(func() {
 						u.isolate(u.a, outage)
-						u.net.heal()
+						u.net.Heal()
 					}, limit)
 					time.Sleep(5 * time.Second)
 				}
@@ -154,8 +154,8 @@ func TestResume_LostRelay(t *testing.T) {
 		limit time.Duration
 	}{
 		"closed":  {func(s *simNode) { s.Close() }, 2 * time.Second},
-		"killed":  {func(s *simNode) { s.m.kill() }, 2 * time.Second},
-		"crashed": {func(s *simNode) { s.m.crash() }, 10 * time.Second},
+		"killed":  {func(s *simNode) { s.m.Kill() }, 2 * time.Second},
+		"crashed": {func(s *simNode) { s.m.Crash() }, 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTunnel(t, "relay", func(t *testing.T, u *tunnel) {
@@ -175,15 +175,11 @@ func TestResume_LostRelay(t *testing.T) {
 func TestResume_ResetByRouter(t *testing.T) {
 	withTunnel(t, "tcp", func(t *testing.T, u *tunnel) {
 		u.exchange(func() {
-			u.net.partition([]*machine{u.a.m})
-			u.net.mu.Lock()
-			conns := slices.Concat(slices.Collect(maps.Keys(u.a.m.open)), slices.Collect(maps.Keys(u.b.m.open)))
-			u.net.mu.Unlock()
-			for _, c := range conns {
-				c.abort(syscall.ECONNRESET)
-			}
+			u.net.Partition([]*netsim.Machine{u.a.m})
+			u.a.m.AbortConns()
+			u.b.m.AbortConns()
 			time.Sleep(3 * time.Second)
-			u.net.heal()
+			u.net.Heal()
 		}, 5*time.Second)
 	})
 }
@@ -194,13 +190,13 @@ func TestResume_Killed(t *testing.T) {
 		for _, opener := range []int{0, 1} {
 			resume := func(n *cluster.Node, _ int) { n.ResumeTimeout = time.Minute }
 			withSimCluster(t, 1, 2, resume, func(t *testing.T, c *simCluster) {
-				c.net.setConditions(50*time.Millisecond, 0, 0)
+				c.net.SetConditions(50*time.Millisecond, 0, 0)
 				acceptor := c.all[1-opener]
 				ln := must(acceptor.Listen(80, "web"))
 				var ends [2]net.Conn
 				ends[opener] = must(c.all[opener].Dial(t.Context(), acceptor.name+":80"))
 				ends[1-opener] = must(ln.Accept())
-				c.all[killed].m.kill()
+				c.all[killed].m.Kill()
 				began := time.Now()
 				(&tunnel{simCluster: c}).wantReset(ends[1-killed], 2*time.Minute, "")
 				if took := time.Since(began); took < time.Minute {
@@ -234,7 +230,7 @@ func TestResume_GivesUp(t *testing.T) {
 				t.Error(err)
 			}
 			u.wantReset(u.far, 2*time.Second, "revoked")
-			u.net.heal()
+			u.net.Heal()
 			u.wantReset(u.near, 10*time.Second, "revoked")
 		}
 	}
@@ -245,14 +241,14 @@ func TestResume_GivesUp(t *testing.T) {
 		"the acceptor has left":  func(u *tunnel) { u.separate(); u.b.Leave(u.t.Context()); u.wantReset(u.near, time.Second, "has left") },
 		"the opener has left":    func(u *tunnel) { u.separate(); u.a.Leave(u.t.Context()); u.wantReset(u.far, time.Second, "has left") },
 		"the opener has restarted": func(u *tunnel) {
-			u.a.m.crash()
+			u.a.m.Crash()
 			time.Sleep(time.Minute)
 			u.a.Close()
 			u.a.restart()
 			u.wantReset(u.far, 2*time.Second, "restarted")
 		},
 		"the acceptor has restarted": func(u *tunnel) {
-			u.b.m.crash()
+			u.b.m.Crash()
 			u.b.Close()
 			time.Sleep(time.Minute)
 			u.b.restart()
@@ -262,7 +258,7 @@ func TestResume_GivesUp(t *testing.T) {
 			u.isolate(u.a, 30*time.Second)
 			u.b.SetAllow(80, []string{"n3"})
 			u.wantReset(u.far, time.Millisecond, "reset")
-			u.net.heal()
+			u.net.Heal()
 			u.wantReset(u.near, 10*time.Second, fmt.Sprint(port.ErrNotAllowed))
 		},
 	} {
@@ -311,28 +307,16 @@ func TestResume_Failover(t *testing.T) {
 	}
 }
 
-// exit is like kill for a process without unread data, whose connections end with FIN.
-func (m *machine) exit() {
-	m.mu.Lock()
-	conns := m.open
-	m.open = nil
-	m.mu.Unlock()
-	for c := range conns {
-		c.CloseWrite()
-	}
-	m.kill()
-}
-
 func TestResume_OnlyFINShortensDefaultOfBalancer(t *testing.T) {
 	const afterFIN = 8 * time.Second
 	for name, test := range map[string]struct {
-		fault     func(*machine)
+		fault     func(*netsim.Machine)
 		own, want time.Duration
 	}{
-		"FIN":         {(*machine).exit, 0, afterFIN},
-		"reset":       {(*machine).kill, 0, time.Minute},
-		"silence":     {(*machine).crash, 0, time.Minute},
-		"own timeout": {(*machine).exit, time.Minute, time.Minute},
+		"FIN":         {(*netsim.Machine).Exit, 0, afterFIN},
+		"reset":       {(*netsim.Machine).Kill, 0, time.Minute},
+		"silence":     {(*netsim.Machine).Crash, 0, time.Minute},
+		"own timeout": {(*netsim.Machine).Exit, time.Minute, time.Minute},
 	} {
 		for victim := range 2 {
 			withSimCluster(t, 1, 2, func(n *cluster.Node, _ int) { n.ResumeTimeout = test.own }, func(t *testing.T, c *simCluster) {

@@ -13,6 +13,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 )
@@ -118,10 +119,10 @@ func TestIdentity_MembersThatAreRevokedTogetherStop(t *testing.T) {
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		token := w.pub.invite(named("worker-*"))
 		a, b := w.joined(token).start(), w.joined(token).start().knows(3)
-		w.net.partition([]*machine{w.pub.m}, []*machine{a.m, b.m})
+		w.net.Partition([]*netsim.Machine{w.pub.m}, []*netsim.Machine{a.m, b.m})
 		time.Sleep(30 * time.Second)
 		w.cancel(token, true)
-		w.net.heal()
+		w.net.Heal()
 		a.stopsWith(cluster.ErrIdentityLost, "revoked")
 		b.stopsWith(cluster.ErrIdentityLost, "revoked")
 	})

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 )
 
@@ -24,7 +25,7 @@ func TestSigner_MovesWhileAMemberIsBehindARouter(t *testing.T) {
 	for _, has := range []string{"a host name", "another member", "neither"} {
 		t.Run(has, func(t *testing.T) {
 			withSigner(t, func(t *testing.T, w *joinWorld) {
-				inDNS.Store(&w.pub.m.addr)
+				inDNS.Store(&w.pub.m.Addr)
 				o, members := cluster.InvitationOptions{Name: "laptop", At: []string{w.pub.addr()}}, 2
 				switch has {
 				case "a host name":
@@ -34,7 +35,7 @@ func TestSigner_MovesWhileAMemberIsBehindARouter(t *testing.T) {
 					members++
 				}
 				laptop := w.host()
-				laptop.m.placeBehind(w.net.route("198.18.0.1", portRestricted))
+				laptop.m.PlaceBehind(w.net.Route("198.18.0.1", netsim.PortRestricted))
 				laptop.join(must(w.pub.Invitations().Create(t.Context(), o)))
 				laptop.start().knows(members)
 				time.Sleep(10 * time.Second)
@@ -43,7 +44,7 @@ func TestSigner_MovesWhileAMemberIsBehindARouter(t *testing.T) {
 				w.pub.m = w.host().m
 				w.pub.start()
 				time.Sleep(time.Minute) // DNS follows later
-				inDNS.Store(&w.pub.m.addr)
+				inDNS.Store(&w.pub.m.Addr)
 				time.Sleep(time.Minute)
 				if got, want := alive(laptop.Node) == members && alive(w.pub.Node) == members, has != "neither"; got != want {
 					t.Errorf("the member has found the signer: %v, want %v\n%s", got, want, &laptop.log)

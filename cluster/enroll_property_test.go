@@ -79,7 +79,7 @@ func (d *sharedDirectory) end(s *storedIdentity, how string) {
 	s.process, s.program = nil, ""
 	switch how {
 	case "kill":
-		p.m.kill()
+		p.m.Kill()
 	case "restart":
 		p.leavesFor(3 * time.Second)
 		d.start(program)

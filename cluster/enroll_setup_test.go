@@ -15,14 +15,15 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/mtls"
 )
 
-// A joinWorld is a cluster with certificate files on a simNet and virtual time. Its first member is pub.
+// A joinWorld is a cluster with certificate files on a netsim.Net and virtual time. Its first member is pub.
 type joinWorld struct {
 	t   *testing.T
-	net *simNet
+	net *netsim.Net
 	pki cert.Dir
 	pub *joinHost
 
@@ -34,7 +35,7 @@ type joinWorld struct {
 type joinHost struct {
 	*cluster.Node
 	w     *joinWorld
-	m     *machine
+	m     *netsim.Machine
 	files *cluster.Node // has only the paths and the seeds
 	certs *cert.Files
 	log   logBuffer
@@ -46,7 +47,7 @@ type joinHost struct {
 func withJoinWorld(t *testing.T, f func(t *testing.T, w *joinWorld)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &joinWorld{t: t, net: newSimNet(seeded.Seed(t, 1)), pki: cert.Dir{Path: t.TempDir()}}
+		w := &joinWorld{t: t, net: netsim.New(seeded.Seed(t, 1)), pki: cert.Dir{Path: t.TempDir()}}
 		if _, err := w.pki.CreateCA(cert.CAOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +77,7 @@ func (w *joinWorld) host() *joinHost {
 	h.files.Logger = h.log.logger()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h.m = w.net.boot(simAddr(len(w.hosts)).Addr())
+	h.m = w.net.Boot(simAddr(len(w.hosts)).Addr())
 	w.hosts = append(w.hosts, h)
 	return h
 }
@@ -95,7 +96,7 @@ func (w *joinWorld) member(name string, validity time.Duration) *joinHost {
 	return h
 }
 
-func (h *joinHost) addr() string { return netip.AddrPortFrom(h.m.addr, simAddr(0).Port()).String() }
+func (h *joinHost) addr() string { return netip.AddrPortFrom(h.m.Addr, simAddr(0).Port()).String() }
 
 // signs gives the machine its own copy of the key of the CA.
 func (h *joinHost) signs(renewExpired time.Duration) *joinHost {

@@ -20,6 +20,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/cluster/internal/invite"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/internal/timetext"
 )
@@ -57,11 +58,11 @@ func TestJoiner_OnSockets(t *testing.T) {
 
 func TestJoiner_ThroughASeedToASignerBehindARouter(t *testing.T) {
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
-		w.net.setConditions(time.Millisecond, time.Millisecond, 0)
+		w.net.SetConditions(time.Millisecond, time.Millisecond, 0)
 		w.pub.start()
 		home, laptop := w.member("home", 0).signs(0), w.host()
-		home.m.placeBehind(w.net.route("198.18.0.1", symmetric))
-		laptop.m.placeBehind(w.net.route("198.18.0.2", portRestricted))
+		home.m.PlaceBehind(w.net.Route("198.18.0.1", netsim.Symmetric))
+		laptop.m.PlaceBehind(w.net.Route("198.18.0.2", netsim.PortRestricted))
 		token := home.start().knows(2).invite(named("laptop"), w.pub)
 
 		began := time.Now()
@@ -93,7 +94,7 @@ func fleetSize() int {
 func TestJoiner_FiftyWorkersAtOnce(t *testing.T) {
 	tier.Integration(t)
 	withSigner(t, func(t *testing.T, w *joinWorld) {
-		w.net.setConditions(time.Millisecond, time.Millisecond, 0)
+		w.net.SetConditions(time.Millisecond, time.Millisecond, 0)
 		token, began := w.pub.invite(named("worker-*")), time.Now()
 		var joining sync.WaitGroup
 		for range fleetSize() {
@@ -113,7 +114,7 @@ func TestJoiner_FiftyWorkersAtOnce(t *testing.T) {
 		}
 		t.Logf("%d workers are members after %v", fleetSize(), time.Since(began))
 		for _, h := range w.hosts { // so that no member has to verify that the others leave
-			h.m.kill()
+			h.m.Kill()
 		}
 	})
 }
@@ -121,11 +122,11 @@ func TestJoiner_FiftyWorkersAtOnce(t *testing.T) {
 func TestJoiner_FiftyWorkersBehindOneRouter(t *testing.T) {
 	tier.Slow(t)
 	withSigner(t, func(t *testing.T, w *joinWorld) {
-		token, router := w.pub.invite(named("worker-*")), w.net.route("198.18.0.1", portRestricted)
+		token, router := w.pub.invite(named("worker-*")), w.net.Route("198.18.0.1", netsim.PortRestricted)
 		var joining sync.WaitGroup
 		for range 50 {
 			h := w.host()
-			h.m.placeBehind(router)
+			h.m.PlaceBehind(router)
 			joining.Go(func() {
 				if _, err := h.prepare(with(token)); err != nil {
 					t.Error(err)
@@ -341,9 +342,9 @@ func TestJoiner_RefusalsDoNotLockOutNeighbours(t *testing.T) {
 		if _, err := w.pub.Invitations().Cancel(token.ID, false); err != nil {
 			t.Fatal(err)
 		}
-		router, pod, member := w.net.route("198.18.0.1", portRestricted), w.host(), w.member("member", 0)
-		pod.m.placeBehind(router)
-		member.m.placeBehind(router)
+		router, pod, member := w.net.Route("198.18.0.1", netsim.PortRestricted), w.host(), w.member("member", 0)
+		pod.m.PlaceBehind(router)
+		member.m.PlaceBehind(router)
 		for range 25 {
 			pod.refused(with(token), cluster.RefusedCancelled)
 		}
@@ -562,9 +563,9 @@ func TestJoiner_AMemberReturnsWhoseCertificateExpiresWhileItRuns(t *testing.T) {
 		laptop := w.host()
 		laptop.join(w.pub.invite(cluster.InvitationOptions{Name: "laptop", Lifetime: 10 * time.Minute}))
 		laptop.start().knows(2)
-		w.net.partition([]*machine{w.pub.m}, []*machine{laptop.m})
+		w.net.Partition([]*netsim.Machine{w.pub.m}, []*netsim.Machine{laptop.m})
 		time.Sleep(time.Until(laptop.certs.Current().Leaf.NotAfter) + time.Minute)
-		w.net.heal()
+		w.net.Heal()
 		w.pub.knows(2)
 		laptop.knows(2)
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/netsim"
 )
 
 // A nameContest has the running device dev-1, whose host is the signer, and a machine that wants its name.
@@ -55,11 +56,11 @@ func TestFleet_NameOfADevice(t *testing.T) {
 			c.wantFreed(0, 5*time.Second)
 		},
 		"is killed": func(c *nameContest) {
-			c.device.m.kill()
+			c.device.m.Kill()
 			c.wantFreed(wait, wait+slack)
 		},
 		"is slow to return to a restarted signer": func(c *nameContest) {
-			c.net.block(c.device.m, c.pub.m)
+			c.net.Block(c.device.m, c.pub.m)
 			c.pub.stop()
 			c.pub.start()
 			c.wantFreed(wait, wait+slack)
@@ -67,7 +68,7 @@ func TestFleet_NameOfADevice(t *testing.T) {
 		"runs at a host that the signer cannot reach": func(c *nameContest) {
 			web := c.member("web", 0).start().knows(3)
 			time.Sleep(5 * time.Second)
-			c.net.partition([]*machine{c.pub.m, c.rival.m}, []*machine{web.m, c.device.m})
+			c.net.Partition([]*netsim.Machine{c.pub.m, c.rival.m}, []*netsim.Machine{web.m, c.device.m})
 			time.Sleep(2 * wait)
 			c.rival.refused(c.claim, cluster.RefusedBusy)
 		},

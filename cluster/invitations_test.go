@@ -14,6 +14,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/mtls"
 )
 
@@ -89,12 +90,12 @@ func TestInvitations_AtTwoSigners(t *testing.T) {
 			return invitationStates(a) == want && invitationStates(b) == want
 		})
 
-		c.net.partition([]*machine{a.m, plain.m}, []*machine{b.m})
+		c.net.Partition([]*netsim.Machine{a.m, plain.m}, []*netsim.Machine{b.m})
 		must(a.Invitations().Cancel(workers.ID[:8], true))
 		must(b.Invitations().Cancel(web.ID, false))
 		missed := must(redeem(b, workers))
 		time.Sleep(20 * time.Second)
-		c.net.heal()
+		c.net.Heal()
 		eventually(t, 2*time.Minute, "the cancellations and the revocation have reached all members", func() bool {
 			time.Sleep(time.Second)
 			const want = "laptop used by n0, late expired by n0, web-* cancelled by n1, worker-* cancelled by n1"
@@ -109,7 +110,7 @@ func TestInvitations_AtTwoSigners(t *testing.T) {
 func TestInvitations_Errors(t *testing.T) {
 	withSigners(t, 3, func(t *testing.T, c *simCluster) {
 		stateless := &cluster.Node{
-			Transport: &mtls.Transport{Credentials: c.all[0].cert, Network: c.net.boot(simAddr(9).Addr())}, CAKey: c.all[0].CAKey, Logger: discard(),
+			Transport: &mtls.Transport{Credentials: c.all[0].cert, Network: c.net.Boot(simAddr(9).Addr())}, CAKey: c.all[0].CAKey, Logger: discard(),
 		}
 		deaf := &cluster.Node{Transport: stateless.Transport, CAKey: stateless.CAKey, StateFile: filepath.Join(t.TempDir(), "state"), Logger: discard()}
 		for _, one := range []struct {

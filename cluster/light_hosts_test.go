@@ -14,6 +14,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/p2p"
 	"kith/port"
@@ -22,7 +23,7 @@ import (
 func TestLight_HostIsKilled(t *testing.T) {
 	withFleet(t, 4, 6, nil, func(t *testing.T, c *simFleet) {
 		host := c.hostOf(c.devices[0])
-		host.m.kill()
+		host.m.Kill()
 		go host.Close()
 		time.Sleep(100 * time.Millisecond)
 		var calls sync.WaitGroup
@@ -63,7 +64,7 @@ func TestLight_Outage(t *testing.T) {
 	withFleet(t, 2, 1, nil, func(t *testing.T, c *simFleet) {
 		d := c.devices[0]
 		sub := must(c.servers[1].Topics().Subscribe("t"))
-		c.net.partition([]*machine{d.m})
+		c.net.Partition([]*netsim.Machine{d.m})
 		time.Sleep(2 * time.Minute)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -74,7 +75,7 @@ func TestLight_Outage(t *testing.T) {
 		if _, err := d.Service("new").Request(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "lost its host") {
 			t.Errorf("without a host, a call to an unknown service = %v, want that cause", err)
 		}
-		c.net.heal()
+		c.net.Heal()
 		eventually(t, 40*time.Second, "the device is back", c.allOnline)
 		firstOnTopic(t, sub)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 )
 
@@ -15,8 +16,8 @@ func withFirstSeed(n *cluster.Node, _ int) { n.Seeds = n.Seeds[:1] }
 
 func (c *simFleet) separate(s *simNode, others []*simNode) {
 	for _, o := range others {
-		c.net.block(s.m, o.m)
-		c.net.block(o.m, s.m)
+		c.net.Block(s.m, o.m)
+		c.net.Block(o.m, s.m)
 	}
 }
 
@@ -70,7 +71,7 @@ func TestLight_StaysUntilAnotherHostIsBetter(t *testing.T) {
 			}
 		}
 		wantFlushedToTopic(t, d, host)
-		c.net.heal()
+		c.net.Heal()
 		c.separate(c.servers[0], others)
 		eventually(t, 7*time.Minute, "the device has another host", func() bool { return c.hostOf(d) != c.servers[0] })
 	})
@@ -92,10 +93,10 @@ func wantFlushInDoubt(t *testing.T, host, d *simNode) {
 func TestLight_IsolatedHostReturns(t *testing.T) {
 	tier.Integration(t)
 	withFleet(t, 2, 1, withFirstSeed, func(t *testing.T, c *simFleet) {
-		c.net.partition([]*machine{c.servers[1].m})
+		c.net.Partition([]*netsim.Machine{c.servers[1].m})
 		time.Sleep(3 * time.Minute)
 		wantFlushInDoubt(t, c.servers[0], c.devices[0])
-		c.net.heal()
+		c.net.Heal()
 		time.Sleep(time.Minute)
 		host := c.hostOf(c.devices[0])
 		for range 40 {
@@ -114,7 +115,7 @@ func TestLight_JoinWithoutDevicesAwaitsNoFeed(t *testing.T) {
 		n.Light = false
 	}
 	withFleet(t, 3, 0, configure, func(t *testing.T, c *simFleet) {
-		c.net.partition([]*machine{c.servers[2].m})
+		c.net.Partition([]*netsim.Machine{c.servers[2].m})
 		began := time.Now()
 		must(0, c.addBehindNAT(false).AwaitJoin(t.Context()))
 		if took := time.Since(began); took > time.Second {

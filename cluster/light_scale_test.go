@@ -44,7 +44,7 @@ func TestLight_Scale(t *testing.T) {
 
 		host := c.servers[0]
 		defer c.servers[1].keepCalling(c.servers[2])()
-		host.m.kill()
+		host.m.Kill()
 		host.Close()
 		time.Sleep(time.Second)
 		host.restart()
@@ -74,7 +74,7 @@ func TestLight_OnlyHostRestarts(t *testing.T) {
 	}
 	withFleet(t, 2, 6, configure, func(t *testing.T, c *simFleet) {
 		host, other := c.servers[0], c.servers[1]
-		host.m.kill()
+		host.m.Kill()
 		host.Close()
 		time.Sleep(16 * time.Second)
 		if peers := other.Server().Peers(); len(peers) > 0 {
@@ -90,7 +90,7 @@ func TestLight_OnlyHostRestarts(t *testing.T) {
 			}
 		}
 
-		host.m.kill()
+		host.m.Kill()
 		host.Close()
 		time.Sleep(16 * time.Second)
 		c.configure = nil // without seeds, it is a host at once
@@ -108,10 +108,10 @@ func TestLight_StormFromOneAddress(t *testing.T) {
 		defer c.closeDevices()
 		c.addSites(devices, devices)
 		c.awaitAllOnline(time.Second, "after the last start")
-		c.net.setConditions(150*time.Millisecond, 0, 0)
+		c.net.SetConditions(150*time.Millisecond, 0, 0)
 		c.configure = func(n *cluster.Node, _ int) { n.Limits.MaxPendingPeers = devices / 10 }
 		host := c.servers[0]
-		host.m.kill()
+		host.m.Kill()
 		host.Close()
 		host.restart()
 		c.awaitAllOnline(cluster.ReattachTime, "after the restart")

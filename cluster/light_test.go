@@ -16,6 +16,7 @@ import (
 	"kith/cluster"
 	"kith/cluster/clustertest"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
@@ -47,7 +48,7 @@ func withFleet(t *testing.T, servers, devices int, configure func(n *cluster.Nod
 			c.addBehindNAT(len(c.all) == 3)
 		}
 		c.servers = slices.Clone(c.all)
-		c.net.setConditions(20*time.Millisecond, 0, 0)
+		c.net.SetConditions(20*time.Millisecond, 0, 0)
 		time.Sleep(5 * time.Second)
 		for range devices {
 			c.addDevice()
@@ -59,9 +60,9 @@ func withFleet(t *testing.T, servers, devices int, configure func(n *cluster.Nod
 
 func (c *simFleet) addBehindNAT(hidden bool) *simNode {
 	i := len(c.all)
-	c.routers = append(c.routers, make([]*simRouter, i+1-len(c.routers))...)
+	c.routers = append(c.routers, make([]*netsim.Router, i+1-len(c.routers))...)
 	if hidden {
-		c.routers[i] = c.net.route(fmt.Sprintf("198.18.%d.%d", i/250, i%250+1), symmetric)
+		c.routers[i] = c.net.Route(fmt.Sprintf("198.18.%d.%d", i/250, i%250+1), netsim.Symmetric)
 	}
 	return c.add()
 }
@@ -103,7 +104,7 @@ func (s *simNode) callDevice(d *simNode, deadline time.Duration) error {
 	return err
 }
 
-func (s *simNode) meteredBytes() int64 { return s.m.meter.sent.Load() + s.m.meter.received.Load() }
+func (s *simNode) meteredBytes() int64 { return s.m.Meter.Sent.Load() + s.m.Meter.Received.Load() }
 
 func echoConns(ln net.Listener) {
 	for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
@@ -251,7 +252,7 @@ func wantJoinWithDevices(t *testing.T, c *simFleet) {
 func wantOfflineDevice(t *testing.T, c *simFleet) {
 	d, operator := c.devices[1], c.servers[3]
 	host, lost := c.hostOf(d), time.Now()
-	d.m.kill()
+	d.m.Kill()
 	d.Close()
 	time.Sleep(time.Second)
 	if err := operator.Topics().Publish(t.Context(), "t", nil); err != nil {

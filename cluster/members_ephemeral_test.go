@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/mtls"
 	"kith/port"
@@ -29,7 +30,7 @@ func (w *joinWorld) provider(token *cluster.Token) *joinHost {
 }
 
 func (h *joinHost) kill() {
-	h.m.kill()
+	h.m.Kill()
 	h.stop()
 }
 
@@ -71,9 +72,9 @@ func TestEphemeral_ReturnsAfterALongPartition(t *testing.T) {
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		token := w.ephemeralToken(0)
 		near, a, b, lone := w.provider(token), w.provider(token), w.provider(token), w.provider(token)
-		w.net.partition([]*machine{w.pub.m, near.m}, []*machine{a.m, b.m}, []*machine{lone.m})
+		w.net.Partition([]*netsim.Machine{w.pub.m, near.m}, []*netsim.Machine{a.m, b.m}, []*netsim.Machine{lone.m})
 		w.pub.wantProblemAfter(10*time.Minute, "")
-		w.net.heal()
+		w.net.Heal()
 		for _, h := range w.hosts {
 			h.knows(5).wantProblemAfter(5*time.Second, "")
 		}

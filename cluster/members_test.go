@@ -11,6 +11,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/mtls"
 	"kith/node"
@@ -106,7 +107,7 @@ func TestMembership_JoinOnLAN(t *testing.T) {
 func TestMembership_Meta(t *testing.T) {
 	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
-		c.all[0].m.crash() // it works without the seed
+		c.all[0].m.Crash() // it works without the seed
 		time.Sleep(20 * time.Second)
 		sender := c.all[len(c.all)-1]
 		if err := sender.SetMeta("role", []byte("db")); err != nil {
@@ -140,7 +141,7 @@ func TestMembership_KilledProcess(t *testing.T) {
 	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
-		s.m.kill()
+		s.m.Kill()
 		// Usually 1.45 s, and 1.75 s with packet loss; the order of goroutines changes it.
 		t.Log(eventually(t, limit(lossy, 2*time.Second, 3*time.Second), "all nodes see the killed one dead", s.isSeenAs(gossip.Dead)))
 		c.wantNoFalseDeaths(s)
@@ -151,7 +152,7 @@ func TestMembership_CrashedMachine(t *testing.T) {
 	tier.Slow(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
 		s := c.all[1]
-		s.m.crash()
+		s.m.Crash()
 		// Usually 6 to 7 s, depending on the keys. docs/reference/CLUSTERS.md allows 8 s.
 		most := limit(lossy, 8*time.Second, 9*time.Second)
 		if len(c.all) == 2 {
@@ -169,7 +170,7 @@ func TestMembership_FastRestart(t *testing.T) {
 		s := c.all[1]
 		old := s.Node
 		defer old.Close() // after a failure, its goroutines would make synctest panic
-		s.m.kill()
+		s.m.Kill()
 		time.Sleep(100 * time.Millisecond)
 		s.restart()
 		t.Log(eventually(t, limit(lossy, time.Second, 2*time.Second), "all nodes know the new run", func() bool {
@@ -229,7 +230,7 @@ func TestMembership_LeaveAndReturn(t *testing.T) {
 func TestMembership_Partition(t *testing.T) {
 	tier.Integration(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
-		split := func(away, _ []*machine) { c.net.partition(away) }
+		split := func(away, _ []*netsim.Machine) { c.net.Partition(away) }
 		half := c.all[:len(c.all)/2]
 		c.isolate(t, lossy, half, 5*time.Second, split)
 		time.Sleep(time.Minute)
@@ -244,10 +245,10 @@ func TestMembership_Partition(t *testing.T) {
 func TestMembership_OneWayPartition(t *testing.T) {
 	tier.Integration(t)
 	onWAN(t, func(t *testing.T, c *simCluster, lossy bool) {
-		c.isolate(t, lossy, c.all[:len(c.all)/2], time.Minute, func(away, rest []*machine) {
+		c.isolate(t, lossy, c.all[:len(c.all)/2], time.Minute, func(away, rest []*netsim.Machine) {
 			for _, from := range away {
 				for _, to := range rest {
-					c.net.block(from, to)
+					c.net.Block(from, to)
 				}
 			}
 		})
@@ -256,10 +257,10 @@ func TestMembership_OneWayPartition(t *testing.T) {
 
 // isolate separates some nodes from the rest for a while. No node may see one of its own side dead
 // during the partition, nor any other dead afterwards.
-func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration time.Duration, split func(away, rest []*machine)) {
+func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration time.Duration, split func(away, rest []*netsim.Machine)) {
 	t.Helper()
 	isAway := make(map[string]bool)
-	var there, here []*machine
+	var there, here []*netsim.Machine
 	for _, s := range c.all {
 		if isAway[s.name] = slices.Contains(away, s); isAway[s.name] {
 			there = append(there, s.m)
@@ -276,7 +277,7 @@ func (c *simCluster) isolate(t *testing.T, lossy bool, away []*simNode, duration
 			}
 		}
 	}
-	c.net.heal()
+	c.net.Heal()
 	t.Log(c.settled(limit(lossy, 4*time.Second, 6*time.Second), "no node sees another dead after the partition", c.noneDead))
 }
 
@@ -290,13 +291,13 @@ func TestMembership_MixedProfiles(t *testing.T) {
 	}
 	for _, loss := range []float64{0, 0.2} {
 		withSimCluster(t, 1, 6, mixed, func(t *testing.T, c *simCluster) {
-			c.net.setConditions(time.Millisecond, 99*time.Millisecond, loss)
+			c.net.SetConditions(time.Millisecond, 99*time.Millisecond, loss)
 			time.Sleep(10 * time.Minute)
 			c.wantNoFalseDeaths()
 			fast, slow := c.all[4], c.all[5]
-			fast.m.crash()
+			fast.m.Crash()
 			tookFast := eventually(t, 41*time.Second, "all nodes see the node with profile Fast dead", fast.isSeenAs(gossip.Dead))
-			slow.m.crash()
+			slow.m.Crash()
 			tookSlow := eventually(t, 41*time.Second, "the other four nodes see the node with profile Seed dead", func() bool {
 				return alive(c.all[0].Node)+alive(c.all[1].Node)+alive(c.all[2].Node)+alive(c.all[3].Node) == 4*4
 			})
@@ -309,10 +310,10 @@ func TestMembership_MixedProfiles(t *testing.T) {
 func TestMembership_OnlyQUIC(t *testing.T) {
 	noTCP := func(n *cluster.Node, _ int) { n.Transport.(*mtls.Transport).NoTCP = true }
 	withSimCluster(t, 1, 5, noTCP, func(t *testing.T, c *simCluster) {
-		c.net.setConditions(time.Millisecond, 99*time.Millisecond, 0.05)
+		c.net.SetConditions(time.Millisecond, 99*time.Millisecond, 0.05)
 		time.Sleep(time.Minute)
 		s := c.all[1]
-		s.m.crash()
+		s.m.Crash()
 		t.Log(eventually(t, 9*time.Second, "all nodes see the crashed one dead", s.isSeenAs(gossip.Dead)))
 		c.wantNoFalseDeaths(s)
 	})

@@ -7,6 +7,7 @@ import (
 	"net"
 	"testing"
 
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -18,7 +19,7 @@ func TestMesh_RelayedSenderExits(t *testing.T) {
 	for _, side := range []string{"dialler", "acceptor"} {
 		t.Run(side, func(t *testing.T) {
 			withMesh(t, 1, func(t *testing.T, s *simMesh) {
-				a, b := s.online(noUDP), s.online(noUDP)
+				a, b := s.online(netsim.NoUDP), s.online(netsim.NoUDP)
 				ln, err := b.mux.Listen(80, "web")
 				s.check(err)
 				var from, to net.Conn

@@ -7,16 +7,17 @@ import (
 	"io"
 	"testing"
 
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/node"
 )
 
 func TestMesh_ConnectionLeavesRelay(t *testing.T) {
 	tier.Slow(t)
-	for name, kind := range map[string]natKind{"tcp": noRouter, "quic": portRestricted} {
+	for name, kind := range map[string]netsim.NATKind{"tcp": noRouter, "quic": netsim.PortRestricted} {
 		t.Run(name, func(t *testing.T) {
 			withMesh(t, 1, func(t *testing.T, s *simMesh) {
-				a, b := s.online(portRestricted), s.online(kind)
+				a, b := s.online(netsim.PortRestricted), s.online(kind)
 				ln, err := b.mux.Listen(80, "web")
 				s.check(err)
 				near, err := a.mux.Dial(t.Context(), a.Server, &node.Node{ID: b.id}, 0, 80)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mesh"
@@ -109,10 +110,10 @@ func TestMesh_Answers200Callers(t *testing.T) {
 		if !long() {
 			idle /= 10 // each virtual minute of 200 nodes costs seconds of CPU time
 		}
-		service := s.online(noUDP, inSwarm, defaultMaxPeers, func(n *meshNode) { n.IdleTimeout = idle })
+		service := s.online(netsim.NoUDP, inSwarm, defaultMaxPeers, func(n *meshNode) { n.IdleTimeout = idle })
 		arrivals := time.Tick(idle / 25)
 		for i := range 200 {
-			if err := s.online([]natKind{noUDP, noRouter}[i%2]).call(service); err != nil {
+			if err := s.online([]netsim.NATKind{netsim.NoUDP, noRouter}[i%2]).call(service); err != nil {
 				t.Fatalf("caller %d: %v", i, err)
 			}
 			<-arrivals
@@ -125,12 +126,12 @@ func TestMesh_Calls200Nodes(t *testing.T) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
 		var others []*meshNode
 		for i := range 200 {
-			others = append(others, s.start(s.router([]natKind{noUDP, noRouter}[i%2])))
+			others = append(others, s.start(s.router([]netsim.NATKind{netsim.NoUDP, noRouter}[i%2])))
 		}
-		s.net.setConditions(time.Millisecond, 0, 0) // so that replaced sessions still have their circuits
+		s.net.SetConditions(time.Millisecond, 0, 0) // so that replaced sessions still have their circuits
 		time.Sleep(time.Second)
 		for _, policy := range []p2p.Policy{p2p.Fill, p2p.OnDemand} {
-			caller := s.online(noUDP, withMaxPeers(0), func(n *meshNode) { n.Policy = policy })
+			caller := s.online(netsim.NoUDP, withMaxPeers(0), func(n *meshNode) { n.Policy = policy })
 			for i, other := range others {
 				if err := caller.call(other); err != nil {
 					t.Fatalf("policy %d, call %d: %v", policy, i, err)
@@ -150,9 +151,9 @@ func TestMesh_OfficeKeepsCircuitsForDials(t *testing.T) {
 func testOffice(t *testing.T, others int) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
 		for range others {
-			s.start(s.router(noUDP), inSwarm, defaultMaxPeers)
+			s.start(s.router(netsim.NoUDP), inSwarm, defaultMaxPeers)
 		}
-		router := s.router(noUDP)
+		router := s.router(netsim.NoUDP)
 		var office []*meshNode
 		for range 20 {
 			time.Sleep(300 * time.Millisecond)
@@ -160,7 +161,7 @@ func testOffice(t *testing.T, others int) {
 		}
 		time.Sleep(10 * time.Second)
 		for range 3 {
-			service := s.online(noUDP, defaultMaxPeers)
+			service := s.online(netsim.NoUDP, defaultMaxPeers)
 			for i, n := range office {
 				if err, peers := n.call(service), n.mesh.SwarmPeers("test"); err != nil || len(peers) < 2 {
 					t.Errorf("user %d: call = %v with %d peers in the swarm, want nil and at least 2", i, err, len(peers))
@@ -177,7 +178,7 @@ func TestMesh_GuardsCoverAllConnections(t *testing.T) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
 		service := s.online(noRouter, withMaxPeers(slots), func(n *meshNode) { n.Policy, n.IdleTimeout = p2p.OnDemand, time.Second })
 		ln := must(service.mux.Listen(2, "shell"))
-		callers := []*meshNode{s.online(noUDP), s.online(noUDP), s.online(noUDP), s.online(noUDP)}
+		callers := []*meshNode{s.online(netsim.NoUDP), s.online(netsim.NoUDP), s.online(netsim.NoUDP), s.online(netsim.NoUDP)}
 		var open sync.Map // the caller of each connection that the service can still read
 		count := func() map[*meshNode]int {
 			conns := make(map[*meshNode]int)
@@ -227,15 +228,15 @@ func TestMesh_GuardsCoverAllConnections(t *testing.T) {
 func TestMesh_ReturningKeyCountsAtItsNewAddress(t *testing.T) {
 	withMesh(t, 0, func(t *testing.T, s *simMesh) {
 		s.addRelay(mesh.Limits{Sessions: 1}, 0)
-		resident, visitor := s.online(noUDP), s.online(noUDP)
-		restart := func(old *meshNode, r *simRouter) error {
-			old.m.crash()
+		resident, visitor := s.online(netsim.NoUDP), s.online(netsim.NoUDP)
+		restart := func(old *meshNode, r *netsim.Router) error {
+			old.m.Crash()
 			return s.start(r, func(n *meshNode) { n.PrivateKey = old.PrivateKey }).wait()
 		}
-		if err := restart(visitor, resident.m.router); !errors.Is(err, p2p.DiscTooManyPeers) {
+		if err := restart(visitor, resident.m.Router); !errors.Is(err, p2p.DiscTooManyPeers) {
 			t.Errorf("Wait at a full address = %v, want %v", err, p2p.DiscTooManyPeers)
 		}
-		s.check(restart(resident, resident.m.router))
+		s.check(restart(resident, resident.m.Router))
 	})
 }
 
@@ -256,12 +257,12 @@ func TestMesh_UsesTheNextRelayAndReturns(t *testing.T) {
 	}{"five relays fail": {5, true}, "the node cannot reach its two": {2, false}} {
 		t.Run(name, func(t *testing.T) {
 			withMesh(t, 6, func(t *testing.T, s *simMesh) {
-				n, caller := s.online(noUDP), s.online(noUDP)
+				n, caller := s.online(netsim.NoUDP), s.online(netsim.NoUDP)
 				relays := s.relaysOf(n)
 				for _, r := range relays[:c.failed] {
-					s.net.block(r.m, n.m)
+					s.net.Block(r.m, n.m)
 					if c.forAll {
-						s.net.block(r.m, caller.m)
+						s.net.Block(r.m, caller.m)
 					}
 				}
 				time.Sleep(40 * time.Second)
@@ -270,7 +271,7 @@ func TestMesh_UsesTheNextRelayAndReturns(t *testing.T) {
 				if c.forAll {
 					s.checkMeeting(n, caller)
 				}
-				s.net.heal()
+				s.net.Heal()
 				time.Sleep(90 * time.Second)
 				for i, r := range relays {
 					if connected := n.Peer(r.id) != nil; connected != (i < 2) {
@@ -301,7 +302,7 @@ func (s *simMesh) checkMeeting(a, b *meshNode) {
 
 func TestMesh_AbsentNodeCostsFewSessions(t *testing.T) {
 	withMesh(t, 8, func(t *testing.T, s *simMesh) {
-		n := s.online(noUDP)
+		n := s.online(netsim.NoUDP)
 		_, err := n.Dial(t.Context(), &node.Node{ID: node.ID{1}})
 		if relays := len(n.Peers()); err == nil || relays > 5 {
 			t.Errorf("Dial = %v with %d relays, want an error, the node's two relays and at most three others", err, relays)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"kith/crypto"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mesh"
@@ -28,7 +29,7 @@ import (
 	"kith/topic"
 )
 
-// These are the tests of package mesh that need routers. It shares the NAT traversal of clusters, and so their simNet.
+// These are the tests of package mesh that need routers. It shares the NAT traversal of clusters, and so their netsim.Net.
 
 var (
 	meshChatNodes = flag.Int("mesh.chat", 30, "the number of nodes in TestMesh_Chat")
@@ -38,7 +39,7 @@ var (
 // A simMesh is an open network with round trips of 40 ms.
 type simMesh struct {
 	t       *testing.T
-	net     *simNet
+	net     *netsim.Net
 	relays  []*meshNode
 	all     []*meshNode
 	routers int
@@ -49,7 +50,7 @@ type simMesh struct {
 type meshNode struct {
 	*p2p.Server
 	mesh mesh.Network
-	m    *machine
+	m    *netsim.Machine
 	id   node.ID
 	mux  port.Mux
 	hub  topic.Hub
@@ -62,11 +63,11 @@ func (n *meshNode) logged(text string) int {
 
 func withMesh(t *testing.T, relays int, test func(*testing.T, *simMesh)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &simMesh{t: t, net: newSimNet(seeded.Seed(t, 1))}
-		s.net.setConditions(19*time.Millisecond, 2*time.Millisecond, 0)
+		s := &simMesh{t: t, net: netsim.New(seeded.Seed(t, 1))}
+		s.net.SetConditions(19*time.Millisecond, 2*time.Millisecond, 0)
 		defer func() {
 			s.stop(s.all...)
-			time.Sleep(time.Minute) // for the timers of the simNet
+			time.Sleep(time.Minute) // for the timers of the netsim.Net
 		}()
 		for range relays {
 			s.addRelay(mesh.Limits{}, 0)
@@ -91,19 +92,19 @@ func (s *simMesh) addRelay(limits mesh.Limits, maxPeers int) *meshNode {
 	return r
 }
 
-// noRouter is the natKind of a public node.
-const noRouter natKind = -1
+// noRouter is the NATKind of a public node.
+const noRouter netsim.NATKind = -1
 
-func (s *simMesh) router(kind natKind) *simRouter {
+func (s *simMesh) router(kind netsim.NATKind) *netsim.Router {
 	if kind == noRouter {
 		return nil
 	}
 	s.routers++
-	return s.net.route(fmt.Sprintf("198.19.%d.%d", s.routers%256, 1+s.routers/256), kind)
+	return s.net.Route(fmt.Sprintf("198.19.%d.%d", s.routers%256, 1+s.routers/256), kind)
 }
 
 // start starts a node behind the router, or a public one.
-func (s *simMesh) start(r *simRouter, options ...func(*meshNode)) *meshNode {
+func (s *simMesh) start(r *netsim.Router, options ...func(*meshNode)) *meshNode {
 	s.t.Helper()
 	i := len(s.all)
 	addr := netip.AddrFrom4([4]byte{10, byte(i / 256), byte(i), 2})
@@ -112,8 +113,8 @@ func (s *simMesh) start(r *simRouter, options ...func(*meshNode)) *meshNode {
 	}
 	key, err := crypto.ParseKey(seeded.Key(s.t, fmt.Sprint(i)).Seed())
 	s.check(err)
-	n := &meshNode{m: s.net.boot(addr), id: node.V4ID(key.Public())}
-	n.m.placeBehind(r)
+	n := &meshNode{m: s.net.Boot(addr), id: node.V4ID(key.Public())}
+	n.m.PlaceBehind(r)
 	n.hub.PrivateKey = key
 	n.mesh.Net = n.m
 	for _, r := range s.relays {
@@ -133,7 +134,7 @@ func (s *simMesh) start(r *simRouter, options ...func(*meshNode)) *meshNode {
 }
 
 // online is start behind a new router, and waits for a relay.
-func (s *simMesh) online(kind natKind, options ...func(*meshNode)) *meshNode {
+func (s *simMesh) online(kind netsim.NATKind, options ...func(*meshNode)) *meshNode {
 	s.t.Helper()
 	n := s.start(s.router(kind), options...)
 	s.check(n.wait())
@@ -176,16 +177,16 @@ func TestMesh_Paths(t *testing.T) {
 	tier.Slow(t)
 	for _, c := range []struct {
 		name     string
-		from, to natKind
+		from, to netsim.NATKind
 		carrier  string
 	}{
 		{"public to public", noRouter, noRouter, "tcp"},
-		{"home to public", portRestricted, noRouter, "tcp"},
-		{"public to home", noRouter, portRestricted, "tcp"},
-		{"home to home", portRestricted, portRestricted, "quic"},
-		{"mobile to full cone", symmetric, fullCone, "quic"},
-		{"mobile to home", symmetric, portRestricted, "relay"},
-		{"no UDP to home", noUDP, portRestricted, "relay"},
+		{"home to public", netsim.PortRestricted, noRouter, "tcp"},
+		{"public to home", noRouter, netsim.PortRestricted, "tcp"},
+		{"home to home", netsim.PortRestricted, netsim.PortRestricted, "quic"},
+		{"mobile to full cone", netsim.Symmetric, netsim.FullCone, "quic"},
+		{"mobile to home", netsim.Symmetric, netsim.PortRestricted, "relay"},
+		{"no UDP to home", netsim.NoUDP, netsim.PortRestricted, "relay"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			withMesh(t, 2, func(t *testing.T, s *simMesh) {
@@ -211,21 +212,21 @@ func TestMesh_Paths(t *testing.T) {
 
 func TestMesh_CallsContinue(t *testing.T) {
 	tier.Slow(t)
-	usedRelay := func(s *simMesh, a, b *meshNode) *machine {
+	usedRelay := func(s *simMesh, a, b *meshNode) *netsim.Machine {
 		return s.relays[max(0, slices.IndexFunc(s.relays, func(r *meshNode) bool { return r.id == a.Peer(b.id).Relay() }))].m
 	}
 	for name, fault := range map[string]func(s *simMesh, a, b *meshNode){
-		"caller's router": func(s *simMesh, a, _ *meshNode) { s.net.renumber(a.m.router, "203.0.113.1") },
-		"server's router": func(s *simMesh, _, b *meshNode) { s.net.renumber(b.m.router, "203.0.113.1") },
-		"caller roams":    func(s *simMesh, a, _ *meshNode) { a.m.roam(s.router(a.m.router.kind), "192.168.7.7") },
-		"server roams":    func(s *simMesh, _, b *meshNode) { b.m.roam(s.router(portRestricted), "192.168.7.7") },
-		"relay is killed": func(s *simMesh, a, b *meshNode) { usedRelay(s, a, b).kill() },
-		"relay crashes":   func(s *simMesh, a, b *meshNode) { usedRelay(s, a, b).crash() },
+		"caller's router": func(s *simMesh, a, _ *meshNode) { s.net.Renumber(a.m.Router, "203.0.113.1") },
+		"server's router": func(s *simMesh, _, b *meshNode) { s.net.Renumber(b.m.Router, "203.0.113.1") },
+		"caller roams":    func(s *simMesh, a, _ *meshNode) { a.m.Roam(s.router(a.m.Router.Kind), "192.168.7.7") },
+		"server roams":    func(s *simMesh, _, b *meshNode) { b.m.Roam(s.router(netsim.PortRestricted), "192.168.7.7") },
+		"relay is killed": func(s *simMesh, a, b *meshNode) { usedRelay(s, a, b).Kill() },
+		"relay crashes":   func(s *simMesh, a, b *meshNode) { usedRelay(s, a, b).Crash() },
 	} {
-		for carrier, kind := range map[string]natKind{"quic": portRestricted, "relay": symmetric} {
+		for carrier, kind := range map[string]netsim.NATKind{"quic": netsim.PortRestricted, "relay": netsim.Symmetric} {
 			t.Run(name+"/"+carrier, func(t *testing.T) {
 				withMesh(t, 2, func(t *testing.T, s *simMesh) {
-					a, b := s.online(kind), s.online(portRestricted)
+					a, b := s.online(kind), s.online(netsim.PortRestricted)
 					s.check(a.call(b))
 					time.Sleep(20 * time.Second)
 					fault(s, a, b)
@@ -261,8 +262,8 @@ func (slowResolver) Resolve(ctx context.Context, _ node.ID) (*node.Node, error) 
 
 func TestMesh_PunchesDuringLookup(t *testing.T) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
-		b := s.online(portRestricted)
-		a := s.online(portRestricted, func(n *meshNode) { n.Discovery = []p2p.Discovery{slowResolver{}} })
+		b := s.online(netsim.PortRestricted)
+		a := s.online(netsim.PortRestricted, func(n *meshNode) { n.Discovery = []p2p.Discovery{slowResolver{}} })
 		s.check(a.call(b))
 		time.Sleep(time.Second)
 		if path := a.mesh.Path(a.Peer(b.id)); path.Carrier != "quic" {
@@ -287,7 +288,7 @@ func TestMesh_RunStartsAgain(t *testing.T) {
 				return err
 			}}}
 		}
-		a, b := s.online(portRestricted, custom), s.online(portRestricted, custom)
+		a, b := s.online(netsim.PortRestricted, custom), s.online(netsim.PortRestricted, custom)
 		_, err := a.Dial(t.Context(), &node.Node{ID: b.id})
 		time.Sleep(10 * time.Second)
 		if err != nil || started.Load() != 4 || failed.Load() != 2 {
@@ -298,7 +299,7 @@ func TestMesh_RunStartsAgain(t *testing.T) {
 		if p := a.Peer(b.id); p != nil {
 			t.Errorf("%v stays after Run has returned, want it disconnected as over RLPx", p)
 		}
-		if err := s.online(portRestricted).call(b); !errors.Is(err, p2p.DiscUselessPeer) {
+		if err := s.online(netsim.PortRestricted).call(b); !errors.Is(err, p2p.DiscUselessPeer) {
 			t.Errorf("call without a shared protocol = %v, want %v", err, p2p.DiscUselessPeer)
 		}
 	})
@@ -306,8 +307,8 @@ func TestMesh_RunStartsAgain(t *testing.T) {
 
 func TestMesh_IdleServiceStaysReachable(t *testing.T) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
-		service := s.online(portRestricted, func(n *meshNode) { n.Policy, n.ListenAddr = p2p.OnDemand, "" })
-		caller := s.online(portRestricted)
+		service := s.online(netsim.PortRestricted, func(n *meshNode) { n.Policy, n.ListenAddr = p2p.OnDemand, "" })
+		caller := s.online(netsim.PortRestricted)
 		s.check(caller.call(service))
 		time.Sleep(4 * time.Minute)
 		if st := service.Stats(); st.Peers != 1 || st.Connected != 2 {
@@ -319,7 +320,7 @@ func TestMesh_IdleServiceStaysReachable(t *testing.T) {
 
 func TestMesh_KeepsOnlyItsOwnRelays(t *testing.T) {
 	withMesh(t, 4, func(t *testing.T, s *simMesh) {
-		n := s.online(noUDP, func(n *meshNode) { n.MaxPeers = 64 })
+		n := s.online(netsim.NoUDP, func(n *meshNode) { n.MaxPeers = 64 })
 		for _, step := range []struct {
 			change func(string) error
 			relays int
@@ -344,13 +345,13 @@ type meshChatter struct {
 
 // chatter starts a node at home or, for every fifth, in a mobile network.
 func (s *simMesh) chatter(rooms []string) *meshChatter {
-	kind := portRestricted
+	kind := netsim.PortRestricted
 	if len(s.all)%25 < 5 {
-		kind = symmetric
+		kind = netsim.Symmetric
 	}
 	var options []func(*meshNode)
 	if s.noUDP {
-		kind = noUDP
+		kind = netsim.NoUDP
 		options = append(options, defaultMaxPeers)
 	}
 	c := &meshChatter{meshNode: s.start(s.router(kind), options...), rooms: rooms}
@@ -421,11 +422,11 @@ func TestMesh_Chat(t *testing.T) {
 				s.chat(all)
 				var killed []*meshNode
 				for i, c := range all[:len(all)/3] {
-					c.m.kill()
+					c.m.Kill()
 					killed = append(killed, c.meshNode)
 					all[i] = s.chatter(roomsOf(i))
 				}
-				s.relays[0].m.kill()
+				s.relays[0].m.Kill()
 				s.stop(killed...)
 				s.chat(all)
 			})
@@ -435,12 +436,12 @@ func TestMesh_Chat(t *testing.T) {
 
 func TestMesh_JoinAndLeave(t *testing.T) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
-		a := s.online(noUDP, inSwarm)
+		a := s.online(netsim.NoUDP, inSwarm)
 		time.Sleep(time.Minute)
 		if n := a.logged("the relays know no other member"); n != 1 {
 			t.Errorf("the only member has logged the cause %d times, want once", n)
 		}
-		b, c, r := s.online(noUDP, inSwarm), s.online(noUDP), s.relays[0]
+		b, c, r := s.online(netsim.NoUDP, inSwarm), s.online(netsim.NoUDP), s.relays[0]
 		expect := func(toB, toC bool, swarms string) {
 			t.Helper()
 			time.Sleep(3 * time.Second)
@@ -463,18 +464,18 @@ func TestMesh_JoinAndLeave(t *testing.T) {
 func TestMesh_SwarmLetsCallersIn(t *testing.T) {
 	tier.Slow(t)
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
-		service := s.online(noUDP, inSwarm, func(n *meshNode) { n.MaxPeers = 6 })
+		service := s.online(netsim.NoUDP, inSwarm, func(n *meshNode) { n.MaxPeers = 6 })
 		for range 7 {
-			s.online(noUDP, inSwarm, func(n *meshNode) { n.MaxPeers = 50 })
+			s.online(netsim.NoUDP, inSwarm, func(n *meshNode) { n.MaxPeers = 50 })
 		}
 		time.Sleep(3 * time.Second)
 		if peers := service.mesh.Status().Swarms[0].Peers; peers < 5 {
 			t.Fatalf("the swarm has %d slots, want 6, or 5 during a change", peers)
 		}
 		for range 4 {
-			s.check(s.online(noUDP).call(service))
+			s.check(s.online(netsim.NoUDP).call(service))
 		}
-		if err := s.online(noUDP).call(service); !errors.Is(err, p2p.DiscTooManyPeers) {
+		if err := s.online(netsim.NoUDP).call(service); !errors.Is(err, p2p.DiscTooManyPeers) {
 			t.Errorf("the fifth caller gets %v, want that two slots stay with the swarm", err)
 		}
 	})
@@ -484,8 +485,8 @@ func TestMesh_OneAddressCannotFillRelay(t *testing.T) {
 	tier.Slow(t)
 	withMesh(t, 0, func(t *testing.T, s *simMesh) {
 		r := s.addRelay(mesh.Limits{TotalCircuits: 8}, 24)
-		service := s.online(noUDP)
-		shared := s.router(noUDP)
+		service := s.online(netsim.NoUDP)
+		shared := s.router(netsim.NoUDP)
 		var sessions, circuits int
 		for range 16 {
 			switch n := s.start(shared); {
@@ -500,7 +501,7 @@ func TestMesh_OneAddressCannotFillRelay(t *testing.T) {
 		if sessions != 12 || circuits != 4 {
 			t.Errorf("one address has %d sessions and %d circuits, want 12 and 4", sessions, circuits)
 		}
-		s.check(s.online(noUDP).call(service))
+		s.check(s.online(netsim.NoUDP).call(service))
 		if st, warnings := r.mesh.Status(), r.logged("sessions per address"); st.RejectedSessions < 4 || warnings != 1 {
 			t.Errorf("the relay has %+v and %d warnings, want rejected sessions and one warning", st, warnings)
 		}
@@ -519,7 +520,7 @@ func TestMesh_IdleNodes(t *testing.T) {
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
 		empty := memory()
 		for range *meshIdleNodes {
-			s.start(s.router(portRestricted), inSwarm, func(n *meshNode) { n.Filter = func(*node.Node) bool { return false } })
+			s.start(s.router(netsim.PortRestricted), inSwarm, func(n *meshNode) { n.Filter = func(*node.Node) bool { return false } })
 		}
 		time.Sleep(20 * time.Second)
 		early := memory() - empty

@@ -12,6 +12,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
@@ -295,7 +296,7 @@ func TestRequest_DuringPartition(t *testing.T) {
 				}
 				return err
 			}
-			c.net.partition([]*machine{c.all[0].m, a.m})
+			c.net.Partition([]*netsim.Machine{c.all[0].m, a.m})
 			failed := 0
 			for i, began := 0, time.Now(); time.Since(began) < duration; i++ {
 				if err := request(i); err != nil {
@@ -306,7 +307,7 @@ func TestRequest_DuringPartition(t *testing.T) {
 			if failed == 0 {
 				t.Error("no request failed during the partition")
 			}
-			c.net.heal()
+			c.net.Heal()
 			took := eventually(t, 6*time.Second, "a request succeeds", func() bool { return request(1) == nil })
 			t.Logf("partition of %v: %d requests failed; success %v after its end", duration, failed, took)
 			for i := range 100 {
@@ -346,7 +347,7 @@ func TestRequest_DuringRollingRestart(t *testing.T) {
 		withSimCluster(t, i, 6, serve, func(t *testing.T, c *simCluster) {
 			if slowNetwork {
 				pause = 8 * time.Second // a dial of a killed node may take 5 s, and the next node must not fail then
-				c.net.setConditions(time.Millisecond, 99*time.Millisecond, 0.02)
+				c.net.SetConditions(time.Millisecond, 99*time.Millisecond, 0.02)
 			}
 			time.Sleep(20 * time.Second)
 			l := &loadTest{t: t, caller: c.all[0].Node, servers: c.all[1:]}
@@ -359,7 +360,7 @@ func TestRequest_DuringRollingRestart(t *testing.T) {
 			for _, s := range l.servers {
 				time.Sleep(pause)
 				if kill {
-					s.m.kill()
+					s.m.Kill()
 				} else if err := s.Drain(t.Context()); err != nil {
 					t.Error(err)
 				}

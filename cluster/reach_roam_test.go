@@ -9,6 +9,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/mtls"
 )
@@ -16,23 +17,23 @@ import (
 // routedCarriers are the routers of n1 and n2 that lead to each carrier between them.
 var routedCarriers = []struct {
 	name   string
-	a      natKind
+	a      netsim.NATKind
 	public bool // n2 has no router
-}{{"tcp", portRestricted, true}, {"quic", portRestricted, false}, {"relay", symmetric, false}}
+}{{"tcp", netsim.PortRestricted, true}, {"quic", netsim.PortRestricted, false}, {"relay", netsim.Symmetric, false}}
 
 func onAllAddresses(n *cluster.Node, _ int) {
-	n.Transport.(*mtls.Transport).Network.(*machine).wildcard = true
+	n.Transport.(*mtls.Transport).Network.(*netsim.Machine).Wildcard = true
 }
 
 // onEachCarrier runs f with a node a behind a router of this kind, which has a session with b.
-func onEachCarrier(t *testing.T, f func(t *testing.T, c *simCluster, a, b *simNode, kind natKind)) {
+func onEachCarrier(t *testing.T, f func(t *testing.T, c *simCluster, a, b *simNode, kind netsim.NATKind)) {
 	for _, carrier := range routedCarriers {
 		t.Run(carrier.name, func(t *testing.T) {
 			t.Parallel()
-			routers := func(net *simNet) []*simRouter {
-				all := []*simRouter{net.route("203.0.113.1", carrier.a), nil}
+			routers := func(net *netsim.Net) []*netsim.Router {
+				all := []*netsim.Router{net.Route("203.0.113.1", carrier.a), nil}
 				if !carrier.public {
-					all[1] = net.route("203.0.113.2", portRestricted)
+					all[1] = net.Route("203.0.113.2", netsim.PortRestricted)
 				}
 				return all
 			}
@@ -71,15 +72,15 @@ func (s *simNode) wantReplyWithin(limit time.Duration, to *simNode) {
 
 func TestRoam_NewAddress(t *testing.T) {
 	tier.Slow(t)
-	changes := map[string]func(c *simCluster, a *simNode, kind natKind){
-		"router": func(c *simCluster, _ *simNode, _ natKind) { c.net.renumber(c.routers[1], "203.0.113.9") },
-		"laptop": func(c *simCluster, a *simNode, kind natKind) {
-			a.m.roam(c.net.route("203.0.113.9", kind), "192.168.9.2")
+	changes := map[string]func(c *simCluster, a *simNode, kind netsim.NATKind){
+		"router": func(c *simCluster, _ *simNode, _ netsim.NATKind) { c.net.Renumber(c.routers[1], "203.0.113.9") },
+		"laptop": func(c *simCluster, a *simNode, kind netsim.NATKind) {
+			a.m.Roam(c.net.Route("203.0.113.9", kind), "192.168.9.2")
 		},
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, kind natKind) {
+			onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, kind netsim.NATKind) {
 				time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1001 * time.Millisecond))) // just after a look at the routes
 				change(c, a, kind)
 				back := make(chan struct{})
@@ -101,11 +102,9 @@ func TestRoam_NewAddress(t *testing.T) {
 
 // A new default route, as with a cable in addition to Wi-Fi, does not close sessions that still work.
 func TestRoam_KeepsWorkingSessions(t *testing.T) {
-	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {
+	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ netsim.NATKind) {
 		before := a.Server().Peers()
-		a.m.mu.Lock()
-		a.m.roamed = simAddr(99).Addr()
-		a.m.mu.Unlock()
+		a.m.SetSource(simAddr(99).Addr())
 		time.Sleep(4 * time.Second)
 		for _, p := range before {
 			if p.Err() != nil && p.Relay().IsZero() {
@@ -118,19 +117,19 @@ func TestRoam_KeepsWorkingSessions(t *testing.T) {
 // A pair that began on a relay has left a datagram connection to it, which carries the heartbeats and
 // follows a new address silently. So the TCP connection is idle.
 func TestRoam_NewAddressWithIdleRelay(t *testing.T) {
-	routers := func(net *simNet) []*simRouter {
-		return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
+	routers := func(net *netsim.Net) []*netsim.Router {
+		return []*netsim.Router{net.Route("203.0.113.1", netsim.PortRestricted), net.Route("203.0.113.2", netsim.PortRestricted)}
 	}
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
 		a, b := c.all[1], c.all[2]
-		c.net.block(a.m, b.m)
+		c.net.Block(a.m, b.m)
 		relay := a.Server().Peer(c.all[0].ID().ID)
 		eventually(t, 30*time.Second, "datagrams to the relay", func() bool { return relay.Stats().DatagramCarrier != "" })
-		c.net.heal()
+		c.net.Heal()
 		time.Sleep(time.Minute)
 		received := relay.Stats().BytesIn
 		eventually(t, 4*time.Second, "something arrives", func() bool { return relay.Stats().BytesIn > received })
-		c.net.renumber(c.routers[1], "203.0.113.9")
+		c.net.Renumber(c.routers[1], "203.0.113.9")
 		a.wantReplyWithin(3*time.Second, b)
 	})
 }
@@ -138,8 +137,8 @@ func TestRoam_NewAddressWithIdleRelay(t *testing.T) {
 // A session over QUIC follows a new address, so no new session shows it.
 func TestRoam_NewAddressWithRelayOverQUIC(t *testing.T) {
 	tier.Slow(t)
-	routers := func(net *simNet) []*simRouter {
-		return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
+	routers := func(net *netsim.Net) []*netsim.Router {
+		return []*netsim.Router{net.Route("203.0.113.1", netsim.PortRestricted), net.Route("203.0.113.2", netsim.PortRestricted)}
 	}
 	withoutTCP := func(n *cluster.Node, i int) { n.Transport.(*mtls.Transport).NoTCP = i == 1 }
 	for phase := time.Duration(0); phase < time.Second; phase += 250 * time.Millisecond {
@@ -149,7 +148,7 @@ func TestRoam_NewAddressWithRelayOverQUIC(t *testing.T) {
 			isDirect := func() bool { return a.Server().Peer(b.ID().ID).Stats().Carrier == "quic" }
 			eventually(t, time.Second, "the session is direct", isDirect)
 			time.Sleep(phase)
-			c.net.renumber(c.routers[1], "203.0.113.9")
+			c.net.Renumber(c.routers[1], "203.0.113.9")
 			a.wantReplyWithin(3*time.Second, b)
 			eventually(t, 5*time.Second, "the session is direct again", isDirect)
 			if m, _ := b.Member(a.ID().ID); slices.Contains(m.Addresses, "203.0.113.1:38080") {
@@ -164,9 +163,9 @@ func TestRoam_NewAddressWithRelayOverQUIC(t *testing.T) {
 
 // While a machine sleeps, its router forgets the connections.
 func TestRoam_Wake(t *testing.T) {
-	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {
-		a.m.roam(c.routers[1], a.m.addr.String())
-		c.net.forget(c.routers[1])
+	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ netsim.NATKind) {
+		a.m.Roam(c.routers[1], a.m.Addr.String())
+		c.net.Forget(c.routers[1])
 		cluster.CheckSleep(a.Node, 5*time.Minute, time.Second)
 		a.wantReplyWithin(2*time.Second, b)
 	})
@@ -174,12 +173,12 @@ func TestRoam_Wake(t *testing.T) {
 
 // Without evidence of a new address, a silent session has its usual time.
 func TestRoam_OutageKeepsItsTiming(t *testing.T) {
-	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ natKind) {
+	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ netsim.NATKind) {
 		p := a.Server().Peer(b.ID().ID)
-		c.net.partition([]*machine{a.m})
+		c.net.Partition([]*netsim.Machine{a.m})
 		cluster.CheckSleep(a.Node, 3*time.Second, time.Second) // a small step of the clock
 		time.Sleep(3 * time.Second)
-		c.net.heal()
+		c.net.Heal()
 		time.Sleep(10 * time.Second)
 		if p.Err() != nil {
 			t.Errorf("the session has ended: %v", p.Err())
@@ -191,12 +190,12 @@ func TestRoam_NewMemberIsDirectFromTheStart(t *testing.T) {
 	tier.Slow(t)
 	for _, delay := range []time.Duration{time.Millisecond, 25 * time.Millisecond} {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) {
-			routers := func(net *simNet) []*simRouter {
-				return []*simRouter{net.route("203.0.113.1", portRestricted), net.route("203.0.113.2", portRestricted)}
+			routers := func(net *netsim.Net) []*netsim.Router {
+				return []*netsim.Router{net.Route("203.0.113.1", netsim.PortRestricted), net.Route("203.0.113.2", netsim.PortRestricted)}
 			}
 			behindRouters(t, routers, func(t *testing.T, c *simCluster) {
-				c.net.setConditions(delay, delay/4, 0)
-				c.routers = append(c.routers, c.net.route("203.0.113.3", portRestricted))
+				c.net.SetConditions(delay, delay/4, 0)
+				c.routers = append(c.routers, c.net.Route("203.0.113.3", netsim.PortRestricted))
 				joined := c.add()
 				time.Sleep(500*time.Millisecond + 20*delay)
 				for _, s := range c.all[1:3] {

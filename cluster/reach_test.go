@@ -11,6 +11,7 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mtls"
@@ -20,22 +21,22 @@ import (
 )
 
 // behindRouters runs f with a public node n0, and one node behind each of the routers.
-func behindRouters(t *testing.T, routers func(net *simNet) []*simRouter, f func(t *testing.T, c *simCluster), configure ...func(n *cluster.Node, i int)) {
+func behindRouters(t *testing.T, routers func(net *netsim.Net) []*netsim.Router, f func(t *testing.T, c *simCluster), configure ...func(n *cluster.Node, i int)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ca, err := cert.CreateCA(cert.CAOptions{Name: "test"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &simCluster{t: t, net: newSimNet(seeded.Seed(t, 1)), ca: ca, configure: func(n *cluster.Node, i int) {
+		c := &simCluster{t: t, net: netsim.New(seeded.Seed(t, 1)), ca: ca, configure: func(n *cluster.Node, i int) {
 			n.ListenAddr, n.IdleTimeout = "0.0.0.0:38080", 5*time.Second
 			n.Handle(8080, "echo", port.Request, echo)
 			for _, change := range configure {
 				change(n, i)
 			}
 		}}
-		c.net.setConditions(10*time.Millisecond, 5*time.Millisecond, 0)
-		c.routers = append([]*simRouter{nil}, routers(c.net)...)
+		c.net.SetConditions(10*time.Millisecond, 5*time.Millisecond, 0)
+		c.routers = append([]*netsim.Router{nil}, routers(c.net)...)
 		defer func() {
 			for _, s := range c.all {
 				s.Close()
@@ -54,18 +55,18 @@ func TestReach_Routers(t *testing.T) {
 	tier.Slow(t)
 	kinds := []struct {
 		name string
-		kind natKind
-	}{{"full cone", fullCone}, {"port-restricted", portRestricted}, {"symmetric", symmetric}, {"no UDP", noUDP}}
+		kind netsim.NATKind
+	}{{"full cone", netsim.FullCone}, {"port-restricted", netsim.PortRestricted}, {"symmetric", netsim.Symmetric}, {"no UDP", netsim.NoUDP}}
 	for i, a := range kinds {
 		for _, b := range kinds[i:] {
 			for _, refuses := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s and %s, refuses=%v", a.name, b.name, refuses), func(t *testing.T) {
-					routers := func(net *simNet) []*simRouter {
-						ra, rb := net.route("203.0.113.1", a.kind), net.route("203.0.113.2", b.kind)
-						ra.refuses, rb.refuses = refuses, refuses
-						return []*simRouter{ra, rb}
+					routers := func(net *netsim.Net) []*netsim.Router {
+						ra, rb := net.Route("203.0.113.1", a.kind), net.Route("203.0.113.2", b.kind)
+						ra.Refuses, rb.Refuses = refuses, refuses
+						return []*netsim.Router{ra, rb}
 					}
-					direct := a.kind != noUDP && b.kind != noUDP && (a.kind != symmetric || b.kind == fullCone) && (b.kind != symmetric || a.kind == fullCone)
+					direct := a.kind != netsim.NoUDP && b.kind != netsim.NoUDP && (a.kind != netsim.Symmetric || b.kind == netsim.FullCone) && (b.kind != netsim.Symmetric || a.kind == netsim.FullCone)
 					behindRouters(t, routers, func(t *testing.T, c *simCluster) {
 						c.wantCalls(direct)
 					})
@@ -77,8 +78,8 @@ func TestReach_Routers(t *testing.T) {
 
 // Others reach a node that does not listen through its relays.
 func TestReach_NoListener(t *testing.T) {
-	routers := func(net *simNet) []*simRouter {
-		return []*simRouter{net.route("203.0.113.1", fullCone), net.route("203.0.113.2", fullCone)}
+	routers := func(net *netsim.Net) []*netsim.Router {
+		return []*netsim.Router{net.Route("203.0.113.1", netsim.FullCone), net.Route("203.0.113.2", netsim.FullCone)}
 	}
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
 		c.wantCalls(true)
@@ -91,13 +92,13 @@ func TestReach_NoListener(t *testing.T) {
 
 // A router that restarts forgets its ports. Both members behind routers find each other again.
 func TestReach_RouterRestarts(t *testing.T) {
-	var restarted *simRouter
-	routers := func(net *simNet) []*simRouter {
-		restarted = net.route("203.0.113.1", portRestricted)
-		return []*simRouter{restarted, net.route("203.0.113.2", portRestricted)}
+	var restarted *netsim.Router
+	routers := func(net *netsim.Net) []*netsim.Router {
+		restarted = net.Route("203.0.113.1", netsim.PortRestricted)
+		return []*netsim.Router{restarted, net.Route("203.0.113.2", netsim.PortRestricted)}
 	}
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
-		c.net.forget(restarted)
+		c.net.Forget(restarted)
 		time.Sleep(15 * time.Second)
 		c.wantCalls(true)
 	})
@@ -145,8 +146,8 @@ func (s *simNode) call(to node.Ref) ([]byte, error) {
 
 // A node that stops announces that on relayed sessions too, so that no member considers it failed.
 func TestReach_LastMessage(t *testing.T) {
-	routers := func(net *simNet) []*simRouter {
-		return []*simRouter{net.route("203.0.113.1", symmetric), net.route("203.0.113.2", symmetric)}
+	routers := func(net *netsim.Net) []*netsim.Router {
+		return []*netsim.Router{net.Route("203.0.113.1", netsim.Symmetric), net.Route("203.0.113.2", netsim.Symmetric)}
 	}
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
 		a, b := c.all[1], c.all[2]
@@ -168,20 +169,20 @@ func TestReach_FirstReply(t *testing.T) {
 	const roundTrip = 60 * time.Millisecond // at most, see behindRouters
 	for _, test := range []struct {
 		name    string
-		kind    natKind
+		kind    netsim.NATKind
 		refuses bool
 		limit   time.Duration
 	}{
-		{"direct", portRestricted, false, 500*time.Millisecond + 3*roundTrip},
-		{"direct, routers that refuse", portRestricted, true, 500*time.Millisecond + 3*roundTrip},
-		{"through a relay", symmetric, false, 300*time.Millisecond + 4*roundTrip},
-		{"through a relay, no UDP", noUDP, true, 300*time.Millisecond + 4*roundTrip},
+		{"direct", netsim.PortRestricted, false, 500*time.Millisecond + 3*roundTrip},
+		{"direct, routers that refuse", netsim.PortRestricted, true, 500*time.Millisecond + 3*roundTrip},
+		{"through a relay", netsim.Symmetric, false, 300*time.Millisecond + 4*roundTrip},
+		{"through a relay, no UDP", netsim.NoUDP, true, 300*time.Millisecond + 4*roundTrip},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			routers := func(net *simNet) (all []*simRouter) {
+			routers := func(net *netsim.Net) (all []*netsim.Router) {
 				for i := range 13 {
-					r := net.route(fmt.Sprintf("203.0.113.%d", i+1), test.kind)
-					r.refuses = test.refuses
+					r := net.Route(fmt.Sprintf("203.0.113.%d", i+1), test.kind)
+					r.Refuses = test.refuses
 					all = append(all, r)
 				}
 				return all
@@ -215,7 +216,7 @@ func TestReach_FirstReply(t *testing.T) {
 
 // A lateTCP machine gets no answer to the TCP connections that it begins before a time.
 type lateTCP struct {
-	*machine
+	*netsim.Machine
 	worksFrom time.Time
 }
 
@@ -224,19 +225,19 @@ func (m *lateTCP) DialContext(ctx context.Context, network, address string) (net
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return m.machine.DialContext(ctx, network, address)
+	return m.Machine.DialContext(ctx, network, address)
 }
 
 // A session over QUIC does not prove that a node can be dialled from outside, so the node has to ask for a proof.
 func TestReach_FirstOutsiderConnectsOverQUIC(t *testing.T) {
 	delayTCP := func(n *cluster.Node, i int) {
 		if tr := n.Transport.(*mtls.Transport); i == 2 {
-			tr.Network = &lateTCP{tr.Network.(*machine), time.Now().Add(5 * time.Second)}
+			tr.Network = &lateTCP{tr.Network.(*netsim.Machine), time.Now().Add(5 * time.Second)}
 		}
 	}
 	withSimCluster(t, 1, 2, delayTCP, func(t *testing.T, c *simCluster) {
 		time.Sleep(15 * time.Second)
-		c.routers = []*simRouter{2: c.net.route("203.0.113.1", portRestricted)}
+		c.routers = []*netsim.Router{2: c.net.Route("203.0.113.1", netsim.PortRestricted)}
 		outsider := c.add()
 		time.Sleep(20 * time.Second)
 		if m, _ := outsider.Member(outsider.ID().ID); len(m.Reach.Relays) == 0 {
@@ -251,11 +252,11 @@ func TestReach_AllMembersConnectOverQUIC(t *testing.T) {
 		if tr := n.Transport.(*mtls.Transport); i == 0 {
 			n.Seeds = nil // a dial of its own address would arrive over TCP
 		} else {
-			tr.Network = &lateTCP{tr.Network.(*machine), time.Now().Add(5 * time.Second)}
+			tr.Network = &lateTCP{tr.Network.(*netsim.Machine), time.Now().Add(5 * time.Second)}
 		}
 	}
 	withSimCluster(t, 1, 1, delayTCP, func(t *testing.T, c *simCluster) {
-		c.routers = []*simRouter{1: c.net.route("203.0.113.1", portRestricted)}
+		c.routers = []*netsim.Router{1: c.net.Route("203.0.113.1", netsim.PortRestricted)}
 		outsider := c.add()
 		eventually(t, 30*time.Second, "the seed relays for the member behind a router", func() bool {
 			m, _ := outsider.Member(outsider.ID().ID)

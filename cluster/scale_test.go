@@ -15,6 +15,7 @@ import (
 
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/mtls"
 	"kith/p2p"
@@ -31,12 +32,12 @@ func withLargeCluster(t *testing.T, relayed bool, f func(t *testing.T, c *simClu
 		n.Transport.(*mtls.Transport).NoQUIC = relayed && i > 0 // saves time: the router would drop the packets
 	}
 	withSimCluster(t, 1, 1, configure, func(t *testing.T, c *simCluster) {
-		c.routers = []*simRouter{nil}
+		c.routers = []*netsim.Router{nil}
 		c.quiet = true
 		c.phase("form", func() {
 			for i := 1; i < *scaleMembers; i++ {
 				if relayed {
-					c.routers = append(c.routers, c.net.route(fmt.Sprintf("198.18.%d.%d", i/250, i%250+1), noUDP))
+					c.routers = append(c.routers, c.net.Route(fmt.Sprintf("198.18.%d.%d", i/250, i%250+1), netsim.NoUDP))
 				}
 				c.add()
 				if i%25 == 0 {
@@ -60,12 +61,12 @@ func withLargeCluster(t *testing.T, relayed bool, f func(t *testing.T, c *simClu
 // powerOff keeps the members from reacting to each other's end, which would cost as much as forming the cluster.
 func (c *simCluster) powerOff() {
 	for _, s := range c.all {
-		s.m.crash()
+		s.m.Crash()
 	}
 	var closing sync.WaitGroup
 	for _, s := range c.all {
 		closing.Go(func() {
-			s.m.kill()
+			s.m.Kill()
 			s.Close()
 		})
 	}
@@ -96,7 +97,7 @@ func (c *simCluster) spent() (all spent) {
 	all.bytes = make([]float64, *scaleMembers)
 	for i, s := range c.all {
 		all.dials += float64(s.Server().Stats().Dials)
-		all.bytes[i] = float64(s.m.sent.Load())
+		all.bytes[i] = float64(s.m.Sent.Load())
 	}
 	return all
 }
@@ -147,14 +148,14 @@ func TestScale_Relay(t *testing.T) {
 func TestScale_Partition(t *testing.T) {
 	tier.Integration(t)
 	withLargeCluster(t, false, func(t *testing.T, c *simCluster) {
-		var half []*machine
+		var half []*netsim.Machine
 		for _, s := range c.all[len(c.all)/2:] {
 			half = append(half, s.m)
 		}
 		most := c.phase("in all", func() {
-			c.net.partition(half)
+			c.net.Partition(half)
 			c.phase("partition", func() { time.Sleep(40 * time.Second) })
-			c.net.heal()
+			c.net.Heal()
 			healed := time.Now()
 			c.phase("agree", c.awaitAgreement)
 			if took := time.Since(healed); took > 10*time.Second {

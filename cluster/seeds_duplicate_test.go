@@ -147,7 +147,7 @@ func TestDuplicate_OtherMembersNameBothAddresses(t *testing.T) {
 		original.Close()
 		original.restart()
 		time.Sleep(time.Minute)
-		original.m.kill()
+		original.m.Kill()
 		original.Close()
 		original.restart()
 		time.Sleep(time.Minute)

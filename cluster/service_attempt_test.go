@@ -42,7 +42,7 @@ func (b addressBook) Resolve(_ context.Context, id node.ID) (*node.Node, error) 
 func (c *simCluster) outsider(i int, configure func(*mtls.Transport)) *cluster.Service {
 	pair := must(c.ca.Issue(cert.NodeOptions{Name: fmt.Sprint("caller", i)}))
 	material := cert.Material{CA: cert.EncodeCerts(c.ca.Cert), Cert: cert.EncodeCerts(pair.Cert), Key: must(cert.EncodeKey(pair.Key))}
-	m := c.net.boot(netip.AddrFrom4([4]byte{10, 1, byte(i / 250), byte(i%250 + 1)}))
+	m := c.net.Boot(netip.AddrFrom4([4]byte{10, 1, byte(i / 250), byte(i%250 + 1)}))
 	transport := &mtls.Transport{Credentials: must(material.Load(time.Now())), Network: m, Logger: discard()}
 	configure(transport)
 	return cluster.FixedService(c.t, c.all[0].Node, "who", &p2p.Server{
@@ -62,7 +62,7 @@ func TestRequestKey_SimultaneousFirstCalls(t *testing.T) {
 	}
 	for _, carrier := range []string{"tcp", "quic"} {
 		withSimCluster(t, 1, 2, offerWho, func(t *testing.T, c *simCluster) {
-			c.net.setConditions(20*time.Millisecond, 10*time.Millisecond, 0)
+			c.net.SetConditions(20*time.Millisecond, 10*time.Millisecond, 0)
 			key, began := keyOf(c.all[0].Service("who"), "n1"), time.Now()
 			var calls sync.WaitGroup
 			for i := range callers {

@@ -18,6 +18,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/access"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mtls"
@@ -78,12 +79,12 @@ func (c *simCluster) makeGuest(n *cluster.Node, i int) {
 // still in transit at their end.
 func (s *simNode) suffer(ctx context.Context, rng *rand.Rand) {
 	upTo := func(d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
-	for sleep(ctx, upTo(10*time.Second)) == nil {
+	for netsim.Sleep(ctx, upTo(10*time.Second)) == nil {
 		length := 3*time.Second + upTo(6*time.Second)
 		if rng.IntN(3) == 0 {
 			length += upTo(30 * time.Second)
 		}
-		var blocked [][2]*machine
+		var blocked [][2]*netsim.Machine
 		switch rng.IntN(5) {
 		case 0:
 			blocked = s.links(rng, 1, 1)
@@ -92,36 +93,28 @@ func (s *simNode) suffer(ctx context.Context, rng *rand.Rand) {
 		case 2:
 			blocked = s.links(rng, 0, 0.7)
 		case 3: // Its timers keep running, so it votes more than a paused process would.
-			s.m.impair(impairment{heldUntil: time.Now().Add(length)})
+			s.m.Impair(netsim.Impairment{HeldUntil: time.Now().Add(length)})
 		case 4:
-			s.m.impair(impairment{loss: 0.2 * float64(1+rng.IntN(4))})
+			s.m.Impair(netsim.Impairment{Loss: 0.2 * float64(1+rng.IntN(4))})
 		}
-		s.m.setBlocked(blocked, true)
-		_ = sleep(ctx, length) // the loop ends with ctx
-		s.m.setBlocked(blocked, false)
-		s.m.impair(impairment{})
+		s.m.SetBlocked(blocked, true)
+		_ = netsim.Sleep(ctx, length) // the loop ends with ctx
+		s.m.SetBlocked(blocked, false)
+		s.m.Impair(netsim.Impairment{})
 	}
 }
 
 // links returns random shares of the links to and from the node.
-func (s *simNode) links(rng *rand.Rand, in, out float64) (chosen [][2]*machine) {
+func (s *simNode) links(rng *rand.Rand, in, out float64) (chosen [][2]*netsim.Machine) {
 	for _, other := range s.cluster.all {
 		if rng.Float64() < in {
-			chosen = append(chosen, [2]*machine{other.m, s.m})
+			chosen = append(chosen, [2]*netsim.Machine{other.m, s.m})
 		}
 		if rng.Float64() < out {
-			chosen = append(chosen, [2]*machine{s.m, other.m})
+			chosen = append(chosen, [2]*netsim.Machine{s.m, other.m})
 		}
 	}
 	return chosen
-}
-
-func (f *simNet) setBlocked(links [][2]*machine, blocked bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, link := range links {
-		f.blocks[link] = blocked
-	}
 }
 
 // A healthyPair has a service, a lasting connection without resumption, and a topic.
@@ -145,7 +138,7 @@ func newHealthyPair(t *testing.T, web, db *simNode) *healthyPair {
 // run uses everything twice a second. Among guests, the caller must not report a problem either.
 func (p *healthyPair) run(ctx context.Context, guests bool) {
 	uses, excused := 0, 0
-	for sleep(ctx, 500*time.Millisecond) == nil {
+	for netsim.Sleep(ctx, 500*time.Millisecond) == nil {
 		round := timeLimit(p.t, time.Second)
 		results := useWork(round, p.web.Node)
 		results["connection"] = p.transfer()

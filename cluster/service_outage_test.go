@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 )
 
@@ -19,8 +20,8 @@ func TestService_SurvivesAnOutageOfThreeSeconds(t *testing.T) {
 			offerAllModes(t, db.Node)
 			time.Sleep(30 * time.Second)
 			for range 5 {
-				c.net.partition([]*machine{db.m})
-				time.AfterFunc(3*time.Second, c.net.heal)
+				c.net.Partition([]*netsim.Machine{db.m})
+				time.AfterFunc(3*time.Second, c.net.Heal)
 				var calls sync.WaitGroup
 				for range 16 {
 					for _, s := range c.all[:size-1] {
@@ -40,11 +41,11 @@ func TestService_FailsOverInTime(t *testing.T) {
 	tier.Integration(t)
 	for _, tc := range []struct {
 		name             string
-		die              func(*machine)
+		die              func(*netsim.Machine)
 		avoided, verdict time.Duration
 	}{
-		{"killed", (*machine).kill, 100 * time.Millisecond, 2 * time.Second},
-		{"without power", (*machine).crash, 4500 * time.Millisecond, 8 * time.Second},
+		{"killed", (*netsim.Machine).Kill, 100 * time.Millisecond, 2 * time.Second},
+		{"without power", (*netsim.Machine).Crash, 4500 * time.Millisecond, 8 * time.Second},
 	} {
 		for _, size := range []int{3, 6, 12} {
 			t.Run(fmt.Sprintf("%s/n=%d", tc.name, size), func(t *testing.T) {
@@ -64,7 +65,7 @@ func TestService_FailsOverInTime(t *testing.T) {
 	}
 }
 
-func (c *simCluster) loseProvider(die func(*machine)) (lastLost, verdict time.Duration) {
+func (c *simCluster) loseProvider(die func(*netsim.Machine)) (lastLost, verdict time.Duration) {
 	web, victim := c.all[0], c.all[2]
 	offerAllModes(c.t, c.all[1].Node)
 	offerAllModes(c.t, victim.Node)

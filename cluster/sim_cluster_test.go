@@ -13,18 +13,19 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/mtls"
 	"kith/node"
 )
 
-// A simCluster has complete nodes, with mutual TLS, on a simNet and virtual time.
+// A simCluster has complete nodes, with mutual TLS, on a netsim.Net and virtual time.
 type simCluster struct {
 	t         *testing.T
-	net       *simNet
+	net       *netsim.Net
 	ca        *cert.CA
 	configure func(n *cluster.Node, i int) // changes node i before each start; may be nil
-	routers   []*simRouter                 // node i is behind routers[i]; nil or missing: public
+	routers   []*netsim.Router             // node i is behind routers[i]; nil or missing: public
 	quiet     bool                         // new nodes keep no eventLog, which grows with the square of the size
 	all       []*simNode
 }
@@ -37,7 +38,7 @@ type simNode struct {
 	name    string
 	pair    *cert.Pair
 	cert    *cert.Snapshot
-	m       *machine
+	m       *netsim.Machine
 	events  *eventLog // of the latest run
 }
 
@@ -49,7 +50,7 @@ func withSimCluster(t *testing.T, rngSeed uint64, n int, configure func(n *clust
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &simCluster{t: t, net: newSimNet(seeded.Seed(t, rngSeed)), ca: ca, configure: configure}
+		c := &simCluster{t: t, net: netsim.New(seeded.Seed(t, rngSeed)), ca: ca, configure: configure}
 		defer func() {
 			for _, s := range c.all {
 				s.Close()
@@ -77,7 +78,7 @@ func onWAN(t *testing.T, f func(t *testing.T, c *simCluster, lossy bool)) {
 		for _, n := range sizes {
 			t.Run(fmt.Sprintf("n=%d/loss=%v", n, loss), func(t *testing.T) {
 				withSimCluster(t, 1, n, nil, func(t *testing.T, c *simCluster) {
-					c.net.setConditions(time.Millisecond, 99*time.Millisecond, loss)
+					c.net.SetConditions(time.Millisecond, 99*time.Millisecond, loss)
 					time.Sleep(20 * time.Second)
 					f(t, c, loss > 0)
 				})
@@ -125,8 +126,8 @@ func simAddr(i int) netip.AddrPort {
 func (s *simNode) restart() {
 	c := s.cluster
 	c.t.Helper()
-	if s.m = c.net.boot(simAddr(s.i).Addr()); s.i < len(c.routers) {
-		s.m.placeBehind(c.routers[s.i])
+	if s.m = c.net.Boot(simAddr(s.i).Addr()); s.i < len(c.routers) {
+		s.m.PlaceBehind(c.routers[s.i])
 	}
 	s.Node = &cluster.Node{
 		Transport: &mtls.Transport{Credentials: s.cert, Network: s.m, Logger: discard()},

@@ -9,6 +9,7 @@ import (
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
+	"kith/internal/netsim"
 )
 
 // wantShortage checks the gauge, and that a problem names a key that exists.
@@ -49,7 +50,7 @@ func TestCapacity_WorkersOfOnePort(t *testing.T) {
 
 func TestCapacity_Handshakes(t *testing.T) {
 	withSimCluster(t, 1, 1, func(n *cluster.Node, _ int) { n.Limits.MaxPendingPeers = 5 }, func(t *testing.T, c *simCluster) {
-		silent := c.net.boot(simAddr(9).Addr())
+		silent := c.net.Boot(simAddr(9).Addr())
 		for range 4 {
 			conn := must(silent.DialContext(t.Context(), "tcp", simAddr(0).String()))
 			defer conn.Close()
@@ -62,9 +63,9 @@ func TestCapacity_Handshakes(t *testing.T) {
 
 func TestCapacity_Circuits(t *testing.T) {
 	withSimCluster(t, 1, 1, func(n *cluster.Node, _ int) { n.Limits.MaxCircuits = 7 }, func(t *testing.T, c *simCluster) {
-		c.routers = []*simRouter{nil}
+		c.routers = []*netsim.Router{nil}
 		for i := range 4 {
-			c.routers = append(c.routers, c.net.route(fmt.Sprint("198.18.0.", i+1), noUDP))
+			c.routers = append(c.routers, c.net.Route(fmt.Sprint("198.18.0.", i+1), netsim.NoUDP))
 			c.add()
 		}
 		time.Sleep(30 * time.Second)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -51,7 +52,7 @@ func expectStable(t *testing.T, n *cluster.Node, last time.Duration) {
 
 // replace starts a new generation after the last one was killed or its machine has crashed.
 func (s *simNode) replace() {
-	s.m.kill()
+	s.m.Kill()
 	s.Close()
 	s.restart()
 }
@@ -72,12 +73,12 @@ func TestProblems_OneMember(t *testing.T) {
 		for _, s := range c.all {
 			expectProblems(t, s.Node, 0, "")
 		}
-		c.all[4].m.kill()
+		c.all[4].m.Kill()
 		for _, s := range others(c, 4) {
 			expectProblems(t, s.Node, 3*time.Second, "dead: n4 is dead")
 		}
 		time.Sleep(20 * time.Second)
-		c.all[2].m.crash()
+		c.all[2].m.Crash()
 		for _, s := range others(c, 2, 4) {
 			expectProblems(t, s.Node, 12*time.Second, "dead: n2 is dead; dead: n4 is dead")
 		}
@@ -113,9 +114,9 @@ func TestProblems_SeveralMembers(t *testing.T) {
 				time.Sleep(20 * time.Second)
 				for _, i := range c.gone {
 					if c.kill {
-						s.all[i].m.kill()
+						s.all[i].m.Kill()
 					} else {
-						s.all[i].m.crash()
+						s.all[i].m.Crash()
 					}
 				}
 				for _, n := range others(s, c.gone...) {
@@ -132,7 +133,7 @@ func TestProblems_CutOff(t *testing.T) {
 	for _, size := range []int{3, 6, 12} {
 		withSimCluster(t, 1, size, nil, func(t *testing.T, c *simCluster) {
 			time.Sleep(20 * time.Second)
-			c.net.partition([]*machine{c.all[1].m})
+			c.net.Partition([]*netsim.Machine{c.all[1].m})
 			expectProblems(t, c.all[1].Node, 10*time.Second, "cut-off: n1 is cut off")
 			if p := c.all[1].Problems()[0]; time.Since(p.Since) < 3*time.Second || time.Since(p.Since) > 10*time.Second {
 				t.Errorf("cut off since %v", time.Since(p.Since))
@@ -142,7 +143,7 @@ func TestProblems_CutOff(t *testing.T) {
 			}
 			expectStable(t, c.all[1].Node, 3*time.Minute)
 			expectStable(t, c.all[0].Node, time.Minute)
-			c.net.heal()
+			c.net.Heal()
 			for _, s := range c.all {
 				expectProblems(t, s.Node, 30*time.Second, "")
 			}
@@ -156,11 +157,11 @@ func TestProblems_SmallPart(t *testing.T) {
 	tier.Slow(t)
 	withSimCluster(t, 1, 6, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
-		c.net.partition([]*machine{c.all[4].m, c.all[5].m})
+		c.net.Partition([]*netsim.Machine{c.all[4].m, c.all[5].m})
 		expectProblems(t, c.all[4].Node, 10*time.Second, "cut-off: n4 is cut off")
 		expectProblems(t, c.all[0].Node, 20*time.Second, "dead: n4 and n5 are dead")
 		expectStable(t, c.all[4].Node, 3*time.Minute)
-		c.net.heal()
+		c.net.Heal()
 		for _, s := range c.all {
 			expectProblems(t, s.Node, 30*time.Second, "")
 		}
@@ -170,7 +171,7 @@ func TestProblems_SmallPart(t *testing.T) {
 func TestProblems_Alone(t *testing.T) {
 	withSimCluster(t, 1, 2, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
-		c.all[1].m.kill()
+		c.all[1].m.Kill()
 		expectProblems(t, c.all[0].Node, 10*time.Second, "alone: alone: no other member answers")
 		expectStable(t, c.all[0].Node, 3*time.Minute)
 		c.all[1].replace()
@@ -220,9 +221,9 @@ func TestProblems_Log(t *testing.T) {
 	}, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
 		seen := len(log.String())
-		c.net.partition([]*machine{c.all[0].m})
+		c.net.Partition([]*netsim.Machine{c.all[0].m})
 		time.Sleep(2 * time.Minute)
-		c.net.heal()
+		c.net.Heal()
 		time.Sleep(time.Minute)
 		var lines []string
 		for line := range strings.Lines(log.String()[seen:]) {

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/topic"
 )
 
 // n1 publishes to n2, and both are behind routers. n0 relays for them, and would like to read too.
 func TestTopics_ThroughRelay(t *testing.T) {
-	routers := func(net *simNet) []*simRouter {
-		return []*simRouter{net.route("203.0.113.1", noUDP), net.route("203.0.113.2", noUDP)}
+	routers := func(net *netsim.Net) []*netsim.Router {
+		return []*netsim.Router{net.Route("203.0.113.1", netsim.NoUDP), net.Route("203.0.113.2", netsim.NoUDP)}
 	}
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
 		relay, from, to := c.all[0], c.all[1], c.all[2]
@@ -56,8 +57,8 @@ func TestTopics_ThroughRelay(t *testing.T) {
 
 // The routers begin to let UDP through in the middle of a stream.
 func TestTopics_DirectSessionReplacesRelay(t *testing.T) {
-	routers := func(net *simNet) []*simRouter {
-		return []*simRouter{net.route("203.0.113.1", noUDP), net.route("203.0.113.2", noUDP)}
+	routers := func(net *netsim.Net) []*netsim.Router {
+		return []*netsim.Router{net.Route("203.0.113.1", netsim.NoUDP), net.Route("203.0.113.2", netsim.NoUDP)}
 	}
 	behindRouters(t, routers, func(t *testing.T, c *simCluster) {
 		from, to := c.all[1], c.all[2]
@@ -79,9 +80,8 @@ func TestTopics_DirectSessionReplacesRelay(t *testing.T) {
 				t.Fatalf("n2 receives message %d, %v, want %d", m.Seq, err, want)
 			}
 			if want == 10 {
-				c.net.mu.Lock()
-				c.routers[1].kind, c.routers[2].kind = fullCone, fullCone
-				c.net.mu.Unlock()
+				c.net.StopFiltering(c.routers[1])
+				c.net.StopFiltering(c.routers[2])
 			}
 			if p := to.Server().Peer(from.ID().ID); p != nil && p.Relay().IsZero() {
 				if direct++; direct == 500 { // longer than the relayed session stays

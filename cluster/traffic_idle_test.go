@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 	"kith/node"
 	"kith/p2p"
@@ -107,7 +108,7 @@ func wantUsedSessionToStay(t *testing.T, c *simCluster) {
 // A node receives nothing from its observer, so only a ping shows that the path is broken.
 func wantLeaseToEndTheRest(t *testing.T, c *simCluster) {
 	a, observer := c.pair(false, true)
-	c.net.block(observer.m, a.m)
+	c.net.Block(observer.m, a.m)
 	time.Sleep(time.Second)
 	lease := a.dial(observer)
 	defer lease.Release()
@@ -145,7 +146,7 @@ func TestNode_SuspicionEndsTheRest(t *testing.T) {
 		time.Sleep(settleTime)
 		a, observer := c.pair(false, true)
 		session := a.Server().Peer(observer.cert.ID)
-		c.net.partition([]*machine{a.m})
+		c.net.Partition([]*netsim.Machine{a.m})
 		eventually(t, 9*time.Second, "the session with an observer ends", func() bool { return session.Err() != nil })
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/manual"
+	"kith/internal/netsim"
 	"kith/internal/tier"
 )
 
@@ -59,12 +60,12 @@ func withDevices(t *testing.T, uplinks []uplink, metered []int, f func(t *testin
 		}
 	}
 	withSimCluster(t, 1, 1, configure, func(t *testing.T, c *simCluster) {
-		c.net.setConditions(10*time.Millisecond, 0, 0)
-		c.routers = make([]*simRouter, 1+len(uplinks))
+		c.net.SetConditions(10*time.Millisecond, 0, 0)
+		c.routers = make([]*netsim.Router, 1+len(uplinks))
 		for i, link := range uplinks {
-			if kind, ok := map[uplink]natKind{homeUplink: portRestricted, relayedUplink: symmetric}[link]; ok {
-				c.routers[i+1] = c.net.route(fmt.Sprint("198.18.", i, ".1"), kind)
-				c.routers[i+1].udpTimeout = 30 * time.Second
+			if kind, ok := map[uplink]netsim.NATKind{homeUplink: netsim.PortRestricted, relayedUplink: netsim.Symmetric}[link]; ok {
+				c.routers[i+1] = c.net.Route(fmt.Sprint("198.18.", i, ".1"), kind)
+				c.routers[i+1].UDPTimeout = 30 * time.Second
 			}
 			c.add()
 			time.Sleep(1300 * time.Millisecond)
@@ -89,14 +90,14 @@ func nodeNumbers(first, last int) (list []int) {
 // monthlyTraffic returns the gigabytes that each node would send and receive in 30 days.
 func (c *simCluster) monthlyTraffic(period time.Duration) (sent, received []float64) {
 	for _, s := range c.all {
-		s.m.meter.sent.Store(0)
-		s.m.meter.received.Store(0)
+		s.m.Meter.Sent.Store(0)
+		s.m.Meter.Received.Store(0)
 	}
 	time.Sleep(period)
 	scale := 30 * 24 / period.Hours() / 1e9
 	for _, s := range c.all {
-		sent = append(sent, scale*float64(s.m.meter.sent.Load()))
-		received = append(received, scale*float64(s.m.meter.received.Load()))
+		sent = append(sent, scale*float64(s.m.Meter.Sent.Load()))
+		received = append(received, scale*float64(s.m.Meter.Received.Load()))
 	}
 	return sent, received
 }
@@ -109,8 +110,8 @@ func meanTraffic(all []float64) (mean float64) {
 }
 
 func (s *simNode) switchOff() {
-	s.m.crash()
-	s.m.kill()
+	s.m.Crash()
+	s.m.Kill()
 	s.Close()
 }
 
@@ -204,13 +205,13 @@ func TestTraffic_AbsentDevicesReturn(t *testing.T) {
 	tier.Integration(t)
 	uplinks := []uplink{homeUplink, relayedUplink, publicUplink, relayedUplink, homeUplink}
 	withDevices(t, uplinks, nil, func(t *testing.T, c *simCluster) {
-		device := []*machine{c.all[5].m}
-		withRelay := []*machine{c.all[3].m, c.all[4].m, c.all[5].m}
-		for _, part := range [][]*machine{device, withRelay} {
+		device := []*netsim.Machine{c.all[5].m}
+		withRelay := []*netsim.Machine{c.all[3].m, c.all[4].m, c.all[5].m}
+		for _, part := range [][]*netsim.Machine{device, withRelay} {
 			for _, length := range []time.Duration{30 * time.Second, 3 * time.Minute} {
-				c.net.partition(part)
+				c.net.Partition(part)
 				time.Sleep(length)
-				c.net.heal()
+				c.net.Heal()
 				c.settled(8*time.Second, fmt.Sprintf("%d members are back after %v", len(part), length), c.noneDead)
 				eventually(t, 20*time.Second, "the homes are connected directly", func() bool {
 					p := c.all[1].Server().Peer(c.all[5].cert.ID)

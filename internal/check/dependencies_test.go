@@ -31,6 +31,15 @@ func TestDependencies_Cluster(t *testing.T) {
 	}
 }
 
+// go mod tidy also downloads what the tests of an imported package need, and adds it to the program's go.sum.
+func TestDependencies_TestsOfCluster(t *testing.T) {
+	for _, p := range dependencies(t, "-test", "kith/cluster", "kith/mesh") {
+		if p.module == "google.golang.org/grpc" {
+			t.Fatalf("the tests of cluster or mesh depend on %s; move such a test to kithgrpc or test/whole", p.path)
+		}
+	}
+}
+
 func TestDependencies_Control(t *testing.T) {
 	ofCommand := []string{"github.com/alecthomas/kong", "modernc.org/libquickjs", "github.com/evanw/esbuild"}
 	for path, banned := range map[string][]string{

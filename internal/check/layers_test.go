@@ -44,6 +44,7 @@ var layers = map[string]int{
 	"kith/internal/loopback":       0,
 	"kith/internal/manual":         0,
 	"kith/internal/netlab":         0,
+	"kith/internal/netsim":         0,
 	"kith/internal/operr":          0,
 	"kith/internal/optional":       0,
 	"kith/internal/parts":          0,
@@ -111,6 +112,7 @@ var layers = map[string]int{
 	"kith/test/p2pnat":             15,
 	"kith/test/routerlab":          15,
 	"kith/test/soak":               15,
+	"kith/test/whole":              15,
 	"kith":                         15, // has no code
 }
 

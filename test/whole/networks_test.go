@@ -1,13 +1,13 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 // TestWholeNetworks generates private networks, homes and offices around one or two gates, with 3 to 60 members.
 // Its rule: if two members can both dial one relay, each gets its first reply from the other within firstReplyTime.
 //
 // This searches 200 new networks, and -whole.trace prints the logs:
 //
-//	KITH_INTEGRATION=1 KITH_SEED=$RANDOM go test ./cluster -run TestWholeNetworks -whole.networks 200
+//	KITH_INTEGRATION=1 KITH_SEED=$RANDOM go test ./test/whole -run TestWholeNetworks -whole.networks 200
 
 import (
 	"context"
@@ -27,6 +27,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/crypto"
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mesh"
@@ -42,6 +43,8 @@ var (
 )
 
 const firstReplyTime = 5 * time.Second
+
+var echo = port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) { return m.Data, nil })
 
 func TestWholeNetworks(t *testing.T) {
 	tier.Integration(t)
@@ -65,12 +68,12 @@ func TestLayout_SecondGateRelays(t *testing.T) {
 	tier.Integration(t)
 	for seed := range uint64(20) {
 		withLayout(t, seed, func(l *layout) {
-			l.net.setConditions(10*time.Millisecond, 0, 0)
+			l.Net.SetConditions(10*time.Millisecond, 0, 0)
 			for range 2 {
-				l.addGate(&simSite{Families: onlyIPv6, Isolated: true}, onlyIPv6)
+				l.addGate(&netsim.Site{Families: netsim.OnlyIPv6, Isolated: true}, netsim.OnlyIPv6)
 			}
 			for _, g := range l.gates {
-				l.add(g.site, 0, g)
+				l.add(g.Site, 0, g)
 			}
 			l.start()
 			time.Sleep(3 * time.Second)
@@ -87,14 +90,14 @@ func TestLayout_DialFollowsNewRelay(t *testing.T) {
 	tier.Integration(t)
 	for seed := range uint64(4) {
 		withLayout(t, seed, func(l *layout) {
-			l.net.setConditions(time.Millisecond, 0, 0)
-			gate := l.addGate(&simSite{Families: onlyIPv4, Subnets: 1, NAT: portRestricted}, onlyIPv4)
+			l.Net.SetConditions(time.Millisecond, 0, 0)
+			gate := l.addGate(&netsim.Site{Families: netsim.OnlyIPv4, Subnets: 1, NAT: netsim.PortRestricted}, netsim.OnlyIPv4)
 			gate.advertises = false
 			for range 2 {
-				home := &simSite{Families: onlyIPv4, NAT: symmetric}
+				home := &netsim.Site{Families: netsim.OnlyIPv4, NAT: netsim.Symmetric}
 				l.add(home, 0, l.add(home, 0, gate))
 			}
-			l.add(gate.site, 0, gate)
+			l.add(gate.Site, 0, gate)
 			l.start()
 			time.Sleep(3 * time.Second)
 			l.callPairs()
@@ -106,12 +109,12 @@ func TestLayout_DialFollowsNewRelay(t *testing.T) {
 func TestLayout_GateBetweenFamilies(t *testing.T) {
 	tier.Integration(t)
 	withLayout(t, 1, func(l *layout) {
-		l.net.setConditions(10*time.Millisecond, 0, 0)
-		both := l.addGate(nil, dualStack)
-		l.addGate(&simSite{Families: onlyIPv4, Subnets: 1, Isolated: true}, onlyIPv6)
-		seed := l.add(nil, onlyIPv4, both)
+		l.Net.SetConditions(10*time.Millisecond, 0, 0)
+		both := l.addGate(nil, netsim.DualStack)
+		l.addGate(&netsim.Site{Families: netsim.OnlyIPv4, Subnets: 1, Isolated: true}, netsim.OnlyIPv6)
+		seed := l.add(nil, netsim.OnlyIPv4, both)
 		for range 20 {
-			l.add(nil, onlyIPv4, seed)
+			l.add(nil, netsim.OnlyIPv4, seed)
 		}
 		l.start()
 		time.Sleep(20 * time.Second)
@@ -121,7 +124,7 @@ func TestLayout_GateBetweenFamilies(t *testing.T) {
 
 // A layout is a cluster or an open network on a simInternet.
 type layout struct {
-	*simInternet
+	*netsim.Internet
 	t       *testing.T
 	rand    *rand.Rand
 	open    bool
@@ -131,7 +134,7 @@ type layout struct {
 }
 
 type layoutMember struct {
-	*siteHost
+	*netsim.Host
 	name       string
 	secret     [32]byte
 	listenPort uint16
@@ -146,7 +149,7 @@ type layoutMember struct {
 
 func withLayout(t *testing.T, seed uint64, f func(*layout)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &layout{simInternet: newSimInternet(seed), t: t, rand: rand.New(rand.NewPCG(seed, 0))}
+		l := &layout{Internet: netsim.NewInternet(seed), t: t, rand: rand.New(rand.NewPCG(seed, 0))}
 		l.ca = must(cert.CreateCA(cert.CAOptions{Name: "test"}))
 		defer l.powerOff()
 		f(l)
@@ -156,7 +159,7 @@ func withLayout(t *testing.T, seed uint64, f func(*layout)) {
 // powerOff keeps the members from reacting to each other's end, which would cost as much as their start.
 func (l *layout) powerOff() {
 	for _, m := range l.members {
-		m.crash()
+		m.Crash()
 		if l.t.Failed() {
 			l.t.Log(m)
 		}
@@ -168,7 +171,7 @@ func (l *layout) powerOff() {
 }
 
 func (m *layoutMember) String() string {
-	text := fmt.Sprintf("%s at %v in %+v", m.name, m.addresses(), m.site)
+	text := fmt.Sprintf("%s at %v in %+v", m.name, m.addresses(), m.Site)
 	if m.seed != nil {
 		text += ", seed " + m.seed.name
 	}
@@ -185,14 +188,14 @@ func (m *layoutMember) String() string {
 
 func (m *layoutMember) id() node.ID { return m.server.Self().ID }
 
-func (l *layout) add(site *simSite, public ipFamilies, seed *layoutMember) *layoutMember {
-	m := &layoutMember{siteHost: l.addHost(site, public), name: fmt.Sprint("n", len(l.members)), listenPort: 24080, seed: seed, close: func() {}}
-	m.secret = sha256.Sum256(fmt.Append(nil, l.net.seed, m.name))
+func (l *layout) add(site *netsim.Site, public netsim.Families, seed *layoutMember) *layoutMember {
+	m := &layoutMember{Host: l.AddHost(site, public), name: fmt.Sprint("n", len(l.members)), listenPort: 24080, seed: seed, close: func() {}}
+	m.secret = sha256.Sum256(fmt.Append(nil, l.Net.Seed, m.name))
 	l.members = append(l.members, m)
 	return m
 }
 
-func (l *layout) addGate(site *simSite, public ipFamilies) *layoutMember {
+func (l *layout) addGate(site *netsim.Site, public netsim.Families) *layoutMember {
 	g := l.add(site, public, nil)
 	g.advertises = true
 	if len(l.gates) > 0 {
@@ -205,7 +208,7 @@ func (l *layout) addGate(site *simSite, public ipFamilies) *layoutMember {
 func (l *layout) generate() {
 	r := l.rand
 	l.open = r.IntN(8) == 0
-	l.net.setConditions(drawOne[time.Duration](r, 1, 10, 40)*time.Millisecond, 0, 0)
+	l.Net.SetConditions(drawOne[time.Duration](r, 1, 10, 40)*time.Millisecond, 0, 0)
 	l.generateGates()
 	size := 3 + r.IntN(drawOne(r, 6, 6, 12, 12, 12, 12, 24, 24, 24, 58))
 	for len(l.members) < size {
@@ -215,11 +218,11 @@ func (l *layout) generate() {
 
 func (l *layout) generateGates() {
 	r := l.rand
-	var site *simSite
-	families := dualStack
+	var site *netsim.Site
+	families := netsim.DualStack
 	for range 1 + r.IntN(2) {
-		families = drawOne(r, dualStack, l.drawFamilies(families))
-		private := &simSite{Families: l.drawFamilies(dualStack), Range: r.IntN(2), Isolated: r.IntN(2) == 0, NAT: drawOne(r, portRestricted, symmetric)}
+		families = drawOne(r, netsim.DualStack, l.drawFamilies(families))
+		private := &netsim.Site{Families: l.drawFamilies(netsim.DualStack), Range: r.IntN(2), Isolated: r.IntN(2) == 0, NAT: drawOne(r, netsim.PortRestricted, netsim.Symmetric)}
 		private.Subnets = drawOne(r, 1, 3)
 		site = drawOne(r, site, private, private)
 		l.addGate(site, families).listenPort = drawOne[uint16](r, 443, 24080)
@@ -229,9 +232,9 @@ func (l *layout) generateGates() {
 }
 
 // drawFamilies returns families that overlap with the given ones.
-func (l *layout) drawFamilies(with ipFamilies) ipFamilies {
+func (l *layout) drawFamilies(with netsim.Families) netsim.Families {
 	for {
-		if f := drawOne(l.rand, onlyIPv4, onlyIPv4, onlyIPv6, dualStack); f&with != 0 {
+		if f := drawOne(l.rand, netsim.OnlyIPv4, netsim.OnlyIPv4, netsim.OnlyIPv6, netsim.DualStack); f&with != 0 {
 			return f
 		}
 	}
@@ -240,18 +243,18 @@ func (l *layout) drawFamilies(with ipFamilies) ipFamilies {
 // generateSite adds up to most members that can dial the gate. They join through it, or through the first of them.
 func (l *layout) generateSite(gate *layoutMember, most int) {
 	r := l.rand
-	site := &simSite{Families: l.drawFamilies(gate.families), Range: r.IntN(2), NAT: drawOne(r, fullCone, portRestricted, portRestricted, symmetric)}
-	var public ipFamilies
+	site := &netsim.Site{Families: l.drawFamilies(gate.Families), Range: r.IntN(2), NAT: drawOne(r, netsim.FullCone, netsim.PortRestricted, netsim.PortRestricted, netsim.Symmetric)}
+	var public netsim.Families
 	switch drawOne(r, "private", "private", "home", "home", "office", "public") {
 	case "private":
 		site.Subnets = drawOne(r, 1, 3)
-		if gate.site != nil {
-			site = gate.site
+		if gate.Site != nil {
+			site = gate.Site
 		}
 	case "home":
 		most = min(most, 3)
 	case "office":
-		site.NAT = noUDP
+		site.NAT = netsim.NoUDP
 		site.Subnets = drawOne(r, 1, 3)
 		site.OnlyPort = drawOne(r, 0, gate.listenPort)
 	case "public":
@@ -265,7 +268,7 @@ func (l *layout) generateSite(gate *layoutMember, most int) {
 }
 
 func (m *layoutMember) addresses() (all []string) {
-	for _, a := range slices.Concat(m.lan, m.public) {
+	for _, a := range slices.Concat(m.LAN, m.Public) {
 		all = append(all, netip.AddrPortFrom(a, m.listenPort).String())
 	}
 	return all
@@ -273,12 +276,12 @@ func (m *layoutMember) addresses() (all []string) {
 
 // dialable returns the addresses at which m can dial another member, or itself.
 func (m *layoutMember) dialable(other *layoutMember) []string {
-	return slices.DeleteFunc(other.addresses(), func(a string) bool { return m.routeTo(netip.MustParseAddrPort(a)).peer != other.siteHost })
+	return slices.DeleteFunc(other.addresses(), func(a string) bool { return m.PeerAt(netip.MustParseAddrPort(a)) != other.Host })
 }
 
 func (l *layout) start() {
 	for _, m := range l.members {
-		log := discard()
+		log := slog.New(slog.DiscardHandler)
 		if *wholeTrace {
 			log = slog.New(slog.NewTextHandler(l.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", m.name)
 		}
@@ -289,9 +292,17 @@ func (l *layout) start() {
 		}
 	}
 	if !l.open {
-		eventually(l.t, 20*time.Second, "all members know each other", func() bool {
-			return !slices.ContainsFunc(l.members, func(m *layoutMember) bool { return len(m.node.Members()) < len(l.members) })
-		})
+		l.awaitMembers()
+	}
+}
+
+func (l *layout) awaitMembers() {
+	const limit = 20 * time.Second
+	lacksMembers := func(m *layoutMember) bool { return len(m.node.Members()) < len(l.members) }
+	for began := time.Now(); slices.ContainsFunc(l.members, lacksMembers); time.Sleep(5 * time.Millisecond) {
+		if time.Since(began) > limit {
+			l.t.Fatalf("the members do not know each other within %v", limit)
+		}
 	}
 }
 
@@ -306,7 +317,7 @@ func (l *layout) startCluster(m *layoutMember, log *slog.Logger) {
 	pair := must(l.ca.Issue(cert.NodeOptions{Name: m.name, Key: ed25519.NewKeyFromSeed(m.secret[:])}))
 	material := cert.Material{CA: cert.EncodeCerts(l.ca.Cert), Cert: cert.EncodeCerts(pair.Cert), Key: must(cert.EncodeKey(pair.Key))}
 	n := &cluster.Node{
-		Transport:  &mtls.Transport{Credentials: must(material.Load(time.Now())), Network: m.siteHost, Logger: log},
+		Transport:  &mtls.Transport{Credentials: must(material.Load(time.Now())), Network: m.Host, Logger: log},
 		ListenAddr: fmt.Sprint("0.0.0.0:", m.listenPort), Logger: log,
 		IdleTimeout: 5 * time.Second, // so that the sessions of the joins close as in an old network
 	}
@@ -324,7 +335,7 @@ func (l *layout) startCluster(m *layoutMember, log *slog.Logger) {
 }
 
 func (l *layout) startMesh(m *layoutMember, log *slog.Logger) {
-	network := &mesh.Network{Net: m.siteHost}
+	network := &mesh.Network{Net: m.Host}
 	for _, g := range l.gates {
 		id := node.V4ID(must(crypto.ParseKey(g.secret[:])).Public())
 		network.Relays = append(network.Relays, &node.Node{ID: id, Scheme: node.V4, Hosts: g.addresses()})

@@ -1,6 +1,6 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/crypto"
+	"kith/internal/netsim"
 	"kith/kithgrpc"
 	"kith/mesh"
 	"kith/mtls"
@@ -63,7 +64,7 @@ type process struct {
 	*world
 	member     *worldMember
 	generation int
-	host       *machine
+	host       *netsim.Machine
 	program    nodeProgram
 	node       *cluster.Node    // nil in an open network
 	rpc        *kithgrpc.Server // likewise
@@ -125,7 +126,7 @@ func (p *process) pace(r *rand.Rand) bool {
 
 // pause waits for d, and reports whether the workloads continue.
 func (p *process) pause(d time.Duration) bool {
-	return sleep(p.working, d) == nil && p.working.Err() == nil
+	return netsim.Sleep(p.working, d) == nil && p.working.Err() == nil
 }
 
 // isHealthy reports whether the process is still a running member.
@@ -180,20 +181,18 @@ func (p *process) close() {
 
 func (p *process) kill() {
 	p.abandonWork()
-	p.host.kill()
+	p.host.Kill()
 	go p.close() // only to end its goroutines
 }
 
 func (p *process) crash() {
-	p.host.crash()
+	p.host.Crash()
 	p.kill()
 }
 
 func (p *process) checkSockets() {
-	p.host.mu.Lock()
-	defer p.host.mu.Unlock()
-	if len(p.host.listeners)+len(p.host.sockets) > 0 {
-		p.violation("sockets are left", "%v has the listeners %v and the UDP sockets %v", p, p.host.listeners, p.host.sockets)
+	if tcp, udp := p.host.OpenPorts(); len(tcp)+len(udp) > 0 {
+		p.violation("sockets are left", "%v has the listeners %v and the UDP sockets %v", p, tcp, udp)
 	}
 }
 
@@ -217,7 +216,7 @@ func newClusterProgram(p *process) nodeProgram {
 		Logger:      log,
 	}
 	if p.member.index > 0 {
-		p.node.Seeds = []string{p.members[0].current.Load().host.addr.String() + wholeListenPort}
+		p.node.Seeds = []string{p.members[0].current.Load().host.Addr.String() + wholeListenPort}
 	}
 	p.serveGRPC()
 	return clusterProgram{p.node, p}
@@ -298,7 +297,7 @@ func newMeshProgram(p *process) nodeProgram {
 		m.network.Relays = []*node.Node{p.members[0].record.Load()}
 	}
 	m.server = &p2p.Server{
-		PrivateKey: key, ListenAddr: p.host.addr.String() + wholeListenPort, Mesh: m.network, MaxPeers: 25,
+		PrivateKey: key, ListenAddr: p.host.Addr.String() + wholeListenPort, Mesh: m.network, MaxPeers: 25,
 		Protocols: []p2p.Protocol{m.Protocol(), m.hub.Protocol()}, Logger: log,
 	}
 	return m

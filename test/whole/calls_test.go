@@ -1,6 +1,6 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 	pb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/status"
 
+	"kith/internal/netsim"
 	"kith/kithgrpc"
 	"kith/port"
 )
@@ -281,7 +282,7 @@ func (p *process) offerPorts() {
 }
 
 func (p *process) handleCall(ctx context.Context, caller string, data []byte) ([]byte, error) {
-	if p.host.gone() {
+	if p.host.Gone() {
 		return nil, errors.New("the process was killed")
 	}
 	c := operationOf[*callRecord](p.world, data)
@@ -291,7 +292,7 @@ func (p *process) handleCall(ctx context.Context, caller string, data []byte) ([
 		ctx = context.WithoutCancel(ctx)
 	}
 	p.suffer(ctx, overloads)
-	err := sleep(ctx, c.takes)
+	err := netsim.Sleep(ctx, c.takes)
 	l.noteReturn(c, p, err)
 	switch {
 	case !bytes.Equal(data, payloadOf(c.id, c.size)): // checked last, in case the memory is reused too early

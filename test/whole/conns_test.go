@@ -1,6 +1,6 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"bytes"

@@ -1,14 +1,14 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"syscall"
 	"time"
+
+	"kith/internal/netsim"
 )
 
 // An eventKind is a fault, or an orderly operation that must cause no loss. run returns when it is over.
@@ -57,12 +57,12 @@ var eventKinds = []eventKind{
 	{"partition", hitsPeer, (*worldEvent).partition},
 	{"broken link", hitsPeer, func(e *worldEvent) { e.block(e.outward(), e.inward()) }},
 	{"one-way partition", hitsPeer, func(e *worldEvent) { e.block(e.outward()) }},
-	{"held packets", 0, func(e *worldEvent) { e.impair(impairment{heldUntil: time.Now().Add(e.lasts)}) }},
-	{"packet loss", 0, func(e *worldEvent) { e.impair(impairment{loss: 0.25}) }},
+	{"held packets", 0, func(e *worldEvent) { e.impair(netsim.Impairment{HeldUntil: time.Now().Add(e.lasts)}) }},
+	{"packet loss", 0, func(e *worldEvent) { e.impair(netsim.Impairment{Loss: 0.25}) }},
 	{"TCP reset", 0, (*worldEvent).resetTCP},
 	{"roaming", exclusive | needsRouter, (*worldEvent).roam},
-	{"new public address", exclusive | needsRouter, func(e *worldEvent) { e.net.renumber(e.router(), e.newAddr("198.19")) }},
-	{"router restart", exclusive | needsRouter, func(e *worldEvent) { e.net.forget(e.router()) }},
+	{"new public address", exclusive | needsRouter, func(e *worldEvent) { e.net.Renumber(e.router(), e.newAddr("198.19")) }},
+	{"router restart", exclusive | needsRouter, func(e *worldEvent) { e.net.Forget(e.router()) }},
 }
 
 func (e eventPlan) String() string {
@@ -147,7 +147,7 @@ func (w *world) absent(m *worldMember, from, to time.Duration) bool {
 // suffer blocks while an event with the trait is in progress at the member, or until ctx is cancelled.
 func (p *process) suffer(ctx context.Context, trait eventTrait) {
 	for p.alive.Err() == nil && p.happened(p.now(), p.now(), withTrait(trait, p.member)) {
-		if sleep(ctx, 100*time.Millisecond) != nil {
+		if netsim.Sleep(ctx, 100*time.Millisecond) != nil {
 			return
 		}
 	}
@@ -204,56 +204,40 @@ func (e *worldEvent) deny() {
 }
 
 func (e *worldEvent) partition() {
-	e.net.partition([]*machine{e.target.host, e.other.host})
+	e.net.Partition([]*netsim.Machine{e.target.host, e.other.host})
 	e.wait()
-	e.net.partition()
+	e.net.Partition()
 }
 
-func (e *worldEvent) outward() [2]*machine { return [2]*machine{e.target.host, e.other.host} }
+func (e *worldEvent) outward() [2]*netsim.Machine {
+	return [2]*netsim.Machine{e.target.host, e.other.host}
+}
 
-func (e *worldEvent) inward() [2]*machine { return [2]*machine{e.other.host, e.target.host} }
+func (e *worldEvent) inward() [2]*netsim.Machine {
+	return [2]*netsim.Machine{e.other.host, e.target.host}
+}
 
-func (e *worldEvent) block(directions ...[2]*machine) {
-	for _, d := range directions {
-		e.net.block(d[0], d[1])
-	}
+func (e *worldEvent) block(directions ...[2]*netsim.Machine) {
+	e.net.SetBlocked(directions, true)
 	e.wait()
-	e.net.mu.Lock()
-	defer e.net.mu.Unlock()
-	for _, d := range directions {
-		delete(e.net.blocks, d)
-	}
+	e.net.SetBlocked(directions, false)
 }
 
-func (e *worldEvent) impair(with impairment) {
-	e.target.host.impair(with)
+func (e *worldEvent) impair(with netsim.Impairment) {
+	e.target.host.Impair(with)
 	e.wait()
-	e.target.host.impair(impairment{})
+	e.target.host.Impair(netsim.Impairment{})
 }
 
-func (e *worldEvent) resetTCP() {
-	e.net.mu.Lock()
-	conns := slices.Collect(maps.Keys(e.target.host.open))
-	e.net.mu.Unlock()
-	for _, c := range conns {
-		c.out.send(nil, syscall.ECONNRESET)
-		c.abort(syscall.ECONNRESET)
-	}
-}
+func (e *worldEvent) resetTCP() { e.target.host.ResetConns() }
 
-func (e *worldEvent) router() *simRouter { return e.target.member.router }
+func (e *worldEvent) router() *netsim.Router { return e.target.member.router }
 
 func (e *worldEvent) roam() {
-	kind := natKind(e.lasts % time.Duration(noUDP+1)) // the duration is random and has no other use here
+	kind := netsim.NATKind(e.lasts % time.Duration(netsim.NoUDP+1)) // the duration is random and has no other use here
 	e.target.member.router = e.newRouter(kind)
-	e.target.host.roam(e.router(), e.newAddr("192.168"))
+	e.target.host.Roam(e.router(), e.newAddr("192.168"))
 }
 
-// openRouter lets sessions move from a relay to a direct path. Changing a symmetric NAT would break its mappings.
-func (e *worldEvent) openRouter() {
-	e.net.mu.Lock()
-	defer e.net.mu.Unlock()
-	if r := e.router(); r.kind != symmetric {
-		r.kind = fullCone
-	}
-}
+// openRouter lets sessions move from a relay to a direct path.
+func (e *worldEvent) openRouter() { e.net.StopFiltering(e.router()) }

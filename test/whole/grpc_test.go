@@ -1,6 +1,6 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	pb "google.golang.org/grpc/interop/grpc_testing"
 
+	"kith/internal/netsim"
 	"kith/kithgrpc"
 )
 
@@ -41,7 +42,7 @@ func (s processRPC) StreamingOutputCall(in *pb.StreamingOutputCallRequest, out p
 		if err := out.Send(&pb.StreamingOutputCallResponse{Payload: &pb.Payload{Body: part}}); err != nil {
 			return err
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := netsim.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}

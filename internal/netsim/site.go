@@ -1,6 +1,4 @@
-//go:build !nosecp256k1
-
-package cluster_test
+package netsim
 
 import (
 	"bytes"
@@ -14,44 +12,45 @@ import (
 	"time"
 )
 
-// This file adds routing to a simNet: machines with several addresses, and local networks that use the same ones.
+// This file adds routing to a Net: machines with several addresses, and local networks that use the same ones.
 
-type ipFamilies int
+// Families is a set of IP versions.
+type Families int
 
 const (
-	onlyIPv4 ipFamilies = 1 + iota
-	onlyIPv6
-	dualStack
+	OnlyIPv4 Families = 1 + iota
+	OnlyIPv6
+	DualStack
 )
 
-func (f ipFamilies) String() string { return [...]string{"none", "IPv4", "IPv6", "IPv4+IPv6"}[f] }
+func (f Families) String() string { return [...]string{"none", "IPv4", "IPv6", "IPv4+IPv6"}[f] }
 
 // choose returns the addresses of these families.
-func (f ipFamilies) choose(v6, v4 string) (addrs []netip.Addr) {
-	if f&onlyIPv6 != 0 {
+func (f Families) choose(v6, v4 string) (addrs []netip.Addr) {
+	if f&OnlyIPv6 != 0 {
 		addrs = append(addrs, netip.MustParseAddr(v6))
 	}
-	if f&onlyIPv4 != 0 {
+	if f&OnlyIPv4 != 0 {
 		addrs = append(addrs, netip.MustParseAddr(v4))
 	}
 	return addrs
 }
 
-// A simSite is a local network. Its router translates IPv4, and is a stateful firewall for IPv6.
-type simSite struct {
-	Families ipFamilies
+// A Site is a local network. Its router translates IPv4, and is a stateful firewall for IPv6.
+type Site struct {
+	Families Families
 	Range    int     // sites with the same one use the same private addresses
 	Subnets  int     // that can dial each other; 0 means one
 	Isolated bool    // there is no router
-	NAT      natKind // of the router
+	NAT      NATKind // of the router
 	OnlyPort uint16  // if it is set, the router drops packets to other ports
 }
 
-// A simInternet connects sites and public hosts. Add all hosts before the first one is used.
-type simInternet struct {
-	net   *simNet
-	sites []*simSite
-	hosts []*siteHost
+// An Internet connects sites and public hosts. Add all hosts before the first one is used.
+type Internet struct {
+	Net   *Net
+	sites []*Site
+	hosts []*Host
 
 	mu       sync.Mutex // protects the fields below; taken last
 	outside  map[siteFlow]netip.AddrPort
@@ -69,23 +68,26 @@ type siteMapping struct {
 	contacted map[netip.AddrPort]time.Time
 }
 
-func newSimInternet(seed uint64) *simInternet {
-	return &simInternet{net: newSimNet(seed), outside: make(map[siteFlow]netip.AddrPort), mappings: make(map[netip.AddrPort]*siteMapping)}
+// NewInternet returns an internet without hosts.
+func NewInternet(seed uint64) *Internet {
+	return &Internet{Net: New(seed), outside: make(map[siteFlow]netip.AddrPort), mappings: make(map[netip.AddrPort]*siteMapping)}
 }
 
-// A siteHost implements mtls.Network. The address of its machine only identifies it in the simNet.
-type siteHost struct {
-	*machine
-	internet    *simInternet
-	site        *simSite     // may be nil
-	lan, public []netip.Addr // of its interfaces in the site and on the internet
-	families    ipFamilies   // of public
+// A Host implements mtls.Network. The address of its machine only identifies it in the Net.
+type Host struct {
+	*Machine
+	internet    *Internet
+	Site        *Site        // may be nil
+	LAN, Public []netip.Addr // of its interfaces in the site and on the internet
+	Families    Families     // of Public
 }
 
-func (in *simInternet) addHost(site *simSite, public ipFamilies) *siteHost {
+// AddHost adds a host with public addresses of these families. The site may be nil.
+func (in *Internet) AddHost(site *Site, public Families) *Host {
 	n := len(in.hosts) + 1
-	h := &siteHost{machine: in.net.boot(simAddr(n).Addr()), internet: in, site: site, families: public}
-	h.public = public.choose(fmt.Sprintf("2001:db8:%d::1", n), fmt.Sprintf("198.18.%d.1", n))
+	id := netip.AddrFrom4([4]byte{10, 0, byte(n / 254), byte(n%254 + 1)})
+	h := &Host{Machine: in.Net.Boot(id), internet: in, Site: site, Families: public}
+	h.Public = public.choose(fmt.Sprintf("2001:db8:%d::1", n), fmt.Sprintf("198.18.%d.1", n))
 	in.hosts = append(in.hosts, h)
 	if site == nil {
 		return h
@@ -97,9 +99,9 @@ func (in *simInternet) addHost(site *simSite, public ipFamilies) *siteHost {
 	if site.Isolated {
 		prefix = fmt.Sprint("fd77:0:", site.Range)
 	}
-	n = len(slices.DeleteFunc(slices.Clone(in.hosts), func(o *siteHost) bool { return o.site != site }))
+	n = len(slices.DeleteFunc(slices.Clone(in.hosts), func(o *Host) bool { return o.Site != site }))
 	subnet := n % max(site.Subnets, 1)
-	h.lan = site.Families.choose(fmt.Sprintf("%s:%d::%d", prefix, subnet, n), fmt.Sprintf("10.7%d.%d.%d", site.Range, subnet, n))
+	h.LAN = site.Families.choose(fmt.Sprintf("%s:%d::%d", prefix, subnet, n), fmt.Sprintf("10.7%d.%d.%d", site.Range, subnet, n))
 	return h
 }
 
@@ -108,12 +110,12 @@ type siteRoute struct {
 	source, seenAs netip.Addr // zero if there is no route
 	routed         bool       // it passes the router of the site
 	dropped        bool       // by that router
-	peer           *siteHost  // that has the address, unless it is behind another router
+	peer           *Host      // that has the address, unless it is behind another router
 }
 
-func (h *siteHost) routeTo(to netip.AddrPort) (r siteRoute) {
+func (h *Host) routeTo(to netip.AddrPort) (r siteRoute) {
 	ip := to.Addr()
-	lan, public := inFamilyOf(ip, h.lan), inFamilyOf(ip, h.public)
+	lan, public := inFamilyOf(ip, h.LAN), inFamilyOf(ip, h.Public)
 	bits := 48
 	if ip.Is4() {
 		bits = 16
@@ -123,21 +125,24 @@ func (h *siteHost) routeTo(to netip.AddrPort) (r siteRoute) {
 		r.source, r.seenAs = lan, lan
 	case public.IsValid():
 		r.source, r.seenAs = public, public
-	case !lan.IsValid() || h.site.Isolated:
+	case !lan.IsValid() || h.Site.Isolated:
 		return r
 	default:
-		r = siteRoute{source: lan, seenAs: lan, routed: true, dropped: h.site.OnlyPort != 0 && h.site.OnlyPort != to.Port()}
+		r = siteRoute{source: lan, seenAs: lan, routed: true, dropped: h.Site.OnlyPort != 0 && h.Site.OnlyPort != to.Port()}
 		if ip.Is4() {
-			r.seenAs = netip.AddrFrom4([4]byte{198, 19, byte(slices.Index(h.internet.sites, h.site)), 1})
+			r.seenAs = netip.AddrFrom4([4]byte{198, 19, byte(slices.Index(h.internet.sites, h.Site)), 1})
 		}
 	}
 	for _, o := range h.internet.hosts {
-		if (slices.Contains(o.public, ip) && !r.dropped) || (o.site == h.site && slices.Contains(o.lan, ip)) {
+		if (slices.Contains(o.Public, ip) && !r.dropped) || (o.Site == h.Site && slices.Contains(o.LAN, ip)) {
 			r.peer = o
 		}
 	}
 	return r
 }
+
+// PeerAt returns the host that this one can dial at an address, or nil.
+func (h *Host) PeerAt(to netip.AddrPort) *Host { return h.routeTo(to).peer }
 
 func inFamilyOf(ip netip.Addr, addrs []netip.Addr) netip.Addr {
 	for _, a := range addrs {
@@ -148,11 +153,11 @@ func inFamilyOf(ip netip.Addr, addrs []netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-func (h *siteHost) Source(_ context.Context, to netip.AddrPort) netip.Addr {
+func (h *Host) Source(_ context.Context, to netip.AddrPort) netip.Addr {
 	return h.routeTo(to).source
 }
 
-func (h *siteHost) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
@@ -163,15 +168,15 @@ func (h *siteHost) DialContext(ctx context.Context, network, address string) (ne
 	case !r.source.IsValid():
 		return nil, syscall.ENETUNREACH
 	case network == "udp":
-		return newProbe(h.machine, from, to), nil
+		return newProbe(h.Machine, from, to), nil
 	}
-	h.meter.sent.Add(synSize)
-	if r.peer == nil || !h.passes(h.machine, r.peer.machine) {
+	h.Meter.Sent.Add(synSize)
+	if r.peer == nil || !h.passes(h.Machine, r.peer.Machine) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
 	took, _ := h.transit(h.newPath(from, to))
-	if err := sleep(ctx, 2*took); err != nil {
+	if err := Sleep(ctx, 2*took); err != nil {
 		return nil, err
 	}
 	h.mu.Lock()
@@ -180,7 +185,7 @@ func (h *siteHost) DialContext(ctx context.Context, network, address string) (ne
 	if l == nil {
 		return nil, syscall.ECONNREFUSED
 	}
-	near, far := connect(h.machine, r.peer.machine, from, to)
+	near, far := connect(h.Machine, r.peer.Machine, from, to)
 	far.remote = netip.AddrPortFrom(r.seenAs, port)
 	l.queue <- far
 	return near, nil
@@ -189,8 +194,8 @@ func (h *siteHost) DialContext(ctx context.Context, network, address string) (ne
 // A siteListener listens on all addresses of both families, as does a siteSocket.
 type siteListener struct{ *listener }
 
-func (h *siteHost) Listen(ctx context.Context, network, address string) (net.Listener, error) {
-	l, err := h.machine.Listen(ctx, network, address)
+func (h *Host) Listen(ctx context.Context, network, address string) (net.Listener, error) {
+	l, err := h.Machine.Listen(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -203,12 +208,12 @@ func (l siteListener) Addr() net.Addr {
 
 type siteSocket struct {
 	*socket
-	host *siteHost
+	host *Host
 	path *simPath
 }
 
-func (h *siteHost) ListenPacket(ctx context.Context, network, address string) (net.PacketConn, error) {
-	c, err := h.machine.ListenPacket(ctx, network, address)
+func (h *Host) ListenPacket(ctx context.Context, network, address string) (net.PacketConn, error) {
+	c, err := h.Machine.ListenPacket(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
@@ -226,8 +231,8 @@ func (s *siteSocket) WriteTo(b []byte, addr net.Addr) (int, error) {
 	if !r.source.IsValid() {
 		return 0, syscall.ENETUNREACH
 	}
-	h.meter.sent.Add(int64(udpHeaders + len(b)))
-	if r.dropped || (r.routed && h.site.NAT == noUDP) {
+	h.Meter.Sent.Add(int64(udpHeaders + len(b)))
+	if r.dropped || (r.routed && h.Site.NAT == NoUDP) {
 		return len(b), nil
 	}
 	p := packet{netip.AddrPortFrom(r.seenAs, s.addr.Port()), bytes.Clone(b)}
@@ -237,10 +242,10 @@ func (s *siteSocket) WriteTo(b []byte, addr net.Addr) (int, error) {
 	took, _ := h.transit(s.path)
 	time.AfterFunc(took, func() {
 		peer, port := r.peer, to.Port()
-		if inside := h.internet.mapIn(p.from, to); inside != nil && inside.host.site != h.site { // no hairpinning
+		if inside := h.internet.mapIn(p.from, to); inside != nil && inside.host.Site != h.Site { // no hairpinning
 			peer, port = inside.host, inside.addr.Port()
 		}
-		if peer != nil && h.passes(h.machine, peer.machine) {
+		if peer != nil && h.passes(h.Machine, peer.Machine) {
 			peer.receive(port, p)
 		}
 	})
@@ -248,11 +253,11 @@ func (s *siteSocket) WriteTo(b []byte, addr net.Addr) (int, error) {
 }
 
 // mapOut returns the source of a packet outside of the router, which is wanted if that is free.
-func (in *simInternet) mapOut(s *siteSocket, wanted, to netip.AddrPort) netip.AddrPort {
+func (in *Internet) mapOut(s *siteSocket, wanted, to netip.AddrPort) netip.AddrPort {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	flow := siteFlow{socket: s, source: wanted.Addr()}
-	if s.host.site.NAT == symmetric && to.Addr().Is4() {
+	if s.host.Site.NAT == Symmetric && to.Addr().Is4() {
 		flow.peer = to
 	}
 	if !in.outside[flow].IsValid() {
@@ -267,11 +272,11 @@ func (in *simInternet) mapOut(s *siteSocket, wanted, to netip.AddrPort) netip.Ad
 }
 
 // mapIn returns the socket to which a router lets a packet in, or nil.
-func (in *simInternet) mapIn(from, to netip.AddrPort) *siteSocket {
+func (in *Internet) mapIn(from, to netip.AddrPort) *siteSocket {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	m := in.mappings[to]
-	if m == nil || (m.socket.host.site.NAT != fullCone && time.Since(m.contacted[from]) > 30*time.Second) {
+	if m == nil || (m.socket.host.Site.NAT != FullCone && time.Since(m.contacted[from]) > 30*time.Second) {
 		return nil
 	}
 	return m.socket

@@ -1,6 +1,6 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"fmt"
@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
 // addSite adds n members, of which all but the first join through the first, so that they need not contact the gate.
-func (l *layout) addSite(site *simSite, n int, gate *layoutMember) []*layoutMember {
+func (l *layout) addSite(site *netsim.Site, n int, gate *layoutMember) []*layoutMember {
 	all := []*layoutMember{l.add(site, 0, gate)}
 	for len(all) < n {
 		all = append(all, l.add(site, 0, all[0]))
@@ -24,10 +25,10 @@ func (l *layout) addSite(site *simSite, n int, gate *layoutMember) []*layoutMemb
 func TestReach_ServersBehindGate(t *testing.T) {
 	tier.Integration(t)
 	withLayout(t, seeded.Seed(t, 1), func(l *layout) {
-		cloud := &simSite{Families: onlyIPv4, Isolated: true}
-		gate := l.addGate(cloud, onlyIPv4)
+		cloud := &netsim.Site{Families: netsim.OnlyIPv4, Isolated: true}
+		gate := l.addGate(cloud, netsim.OnlyIPv4)
 		servers := l.addSite(cloud, 24, gate)
-		laptop := l.add(&simSite{Families: onlyIPv4, NAT: portRestricted}, 0, gate)
+		laptop := l.add(&netsim.Site{Families: netsim.OnlyIPv4, NAT: netsim.PortRestricted}, 0, gate)
 		l.start()
 		time.Sleep(2 * time.Second)
 		if seen, _ := gate.node.Member(laptop.id()); len(seen.Reach.Relays) != 1 {
@@ -46,8 +47,8 @@ func TestReach_ServersBehindGate(t *testing.T) {
 // The gate cannot dial these servers, although members of other subnets can.
 func TestReach_SubnetsNameDistantGate(t *testing.T) {
 	withLayout(t, seeded.Seed(t, 1), func(l *layout) {
-		gate := l.addGate(nil, onlyIPv4)
-		servers := l.addSite(&simSite{Families: onlyIPv4, Subnets: 3, NAT: noUDP}, 4, gate)
+		gate := l.addGate(nil, netsim.OnlyIPv4)
+		servers := l.addSite(&netsim.Site{Families: netsim.OnlyIPv4, Subnets: 3, NAT: netsim.NoUDP}, 4, gate)
 		l.start()
 		time.Sleep(5 * time.Second)
 		for _, s := range servers {
@@ -62,8 +63,8 @@ func TestReach_SubnetsNameDistantGate(t *testing.T) {
 func TestReach_GateKeepsIdleClients(t *testing.T) {
 	tier.Integration(t)
 	withLayout(t, seeded.Seed(t, 1), func(l *layout) {
-		gate := l.addGate(nil, onlyIPv4)
-		servers := l.addSite(&simSite{Families: onlyIPv4, Subnets: 3, NAT: noUDP}, 16, gate)
+		gate := l.addGate(nil, netsim.OnlyIPv4)
+		servers := l.addSite(&netsim.Site{Families: netsim.OnlyIPv4, Subnets: 3, NAT: netsim.NoUDP}, 16, gate)
 		l.start()
 		time.Sleep(15 * time.Second)
 		for _, s := range servers {
@@ -76,8 +77,8 @@ func TestReach_GateKeepsIdleClients(t *testing.T) {
 
 func TestReach_OtherFamily(t *testing.T) {
 	for _, open := range []bool{false, true} {
-		for _, nat := range []natKind{portRestricted, noUDP} {
-			t.Run(fmt.Sprintf("open=%v/UDP=%v", open, nat != noUDP), func(t *testing.T) {
+		for _, nat := range []netsim.NATKind{netsim.PortRestricted, netsim.NoUDP} {
+			t.Run(fmt.Sprintf("open=%v/UDP=%v", open, nat != netsim.NoUDP), func(t *testing.T) {
 				withLayout(t, seeded.Seed(t, 1), func(l *layout) {
 					l.open = open
 					l.testOtherFamily(nat)
@@ -88,17 +89,17 @@ func TestReach_OtherFamily(t *testing.T) {
 }
 
 // Ann's home has two nodes, so its router changes the port of one.
-func (l *layout) testOtherFamily(nat natKind) {
-	gate := l.addGate(nil, dualStack)
-	home := &simSite{Families: dualStack, NAT: nat}
+func (l *layout) testOtherFamily(nat netsim.NATKind) {
+	gate := l.addGate(nil, netsim.DualStack)
+	home := &netsim.Site{Families: netsim.DualStack, NAT: nat}
 	anns := []*layoutMember{l.add(home, 0, gate), l.add(home, 0, gate)}
-	bob := l.add(&simSite{Families: onlyIPv4, Range: 1, NAT: portRestricted}, 0, gate)
+	bob := l.add(&netsim.Site{Families: netsim.OnlyIPv4, Range: 1, NAT: netsim.PortRestricted}, 0, gate)
 	l.start()
 	time.Sleep(10 * time.Second)
 	for _, ann := range anns {
 		l.wantReply(bob, ann)
 		time.Sleep(3 * time.Second)
-		if direct := bob.server.Peer(ann.id()).Stats().Carrier == "quic"; direct != (nat != noUDP) {
+		if direct := bob.server.Peer(ann.id()).Stats().Carrier == "quic"; direct != (nat != netsim.NoUDP) {
 			l.t.Errorf("the session with %s is direct: %v", ann.name, direct)
 		}
 		if p := gate.server.Peer(ann.id()); !p.RemoteAddr().Addr().Is6() || time.Since(p.Since()) < 12*time.Second {

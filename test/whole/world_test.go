@@ -1,6 +1,6 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 
 	"kith/cert"
 	"kith/gossip"
+	"kith/internal/netsim"
 	"kith/node"
 )
 
@@ -41,7 +42,7 @@ type world struct {
 	t         *testing.T
 	plan      *wholePlan
 	began     time.Time
-	net       *simNet
+	net       *netsim.Net
 	ca        *cert.CA
 	members   []*worldMember
 	workloads []workload
@@ -69,14 +70,14 @@ type worldMember struct {
 	revoked atomic.Bool
 
 	busy   atomic.Bool // an exclusive event is in progress, which may use router
-	router *simRouter
+	router *netsim.Router
 }
 
 func newWorld(t *testing.T, plan *wholePlan) *world {
-	w := &world{t: t, plan: plan, began: time.Now(), net: newSimNet(plan.seed)}
+	w := &world{t: t, plan: plan, began: time.Now(), net: netsim.New(plan.seed)}
 	w.ctx, w.finish = context.WithCancel(context.Background())
 	w.ca = must(cert.CreateCA(cert.CAOptions{Name: "test"}))
-	w.net.setConditions(plan.Delay, plan.Jitter, 0)
+	w.net.SetConditions(plan.Delay, plan.Jitter, 0)
 	for i, planned := range plan.members {
 		m := &worldMember{memberPlan: planned, index: i, name: fmt.Sprint("n", i), router: w.newRouter(planned.nat)}
 		m.secret = sha256.Sum256(fmt.Append(nil, plan.seed, i))
@@ -120,22 +121,22 @@ func (w *world) run() {
 func (w *world) now() time.Duration { return time.Since(w.began) }
 
 // boot returns the network of a new process.
-func (w *world) boot(m *worldMember) *machine {
+func (w *world) boot(m *worldMember) *netsim.Machine {
 	addr := [4]byte{10, 0, byte(m.index), 2}
 	if m.router == nil {
 		addr = [4]byte{198, 18, byte(m.index), 1}
 	}
-	host := w.net.boot(netip.AddrFrom4(addr))
-	host.placeBehind(m.router)
+	host := w.net.Boot(netip.AddrFrom4(addr))
+	host.PlaceBehind(m.router)
 	return host
 }
 
-func (w *world) newRouter(kind natKind) *simRouter {
+func (w *world) newRouter(kind netsim.NATKind) *netsim.Router {
 	if kind == withoutNAT {
 		return nil
 	}
-	r := w.net.route(w.newAddr("198.19"), kind)
-	r.udpTimeout = 30 * time.Second
+	r := w.net.Route(w.newAddr("198.19"), kind)
+	r.UDPTimeout = 30 * time.Second
 	return r
 }
 
@@ -181,7 +182,7 @@ func (w *world) faultless() bool {
 
 // watchProblems applies the rule of the test to the problems that a member of a cluster reports.
 func (p *process) watchProblems() {
-	for sleep(p.alive, 2*time.Second) == nil && p.faultless() {
+	for netsim.Sleep(p.alive, 2*time.Second) == nil && p.faultless() {
 		for _, problem := range p.node.Problems() {
 			p.violation("problem without a fault", "%v: %s: %s", p, problem.Title, problem.Why)
 		}
@@ -231,7 +232,7 @@ func (p *process) logger() *slog.Logger {
 }
 
 func (l processLog) Write(b []byte) (int, error) {
-	if l.host.gone() {
+	if l.host.Gone() {
 		return len(b), nil
 	}
 	_, line, _ := strings.Cut(strings.TrimSpace(string(b)), "level=")
@@ -265,4 +266,11 @@ func payloadOf(id uint64, size int) []byte {
 func operationOf[T any](w *world, payload []byte) T {
 	record, _ := w.operations.Load(binary.BigEndian.Uint64(payload))
 	return record.(T)
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
 }

@@ -1,8 +1,8 @@
 //go:build !nosecp256k1
 
-package cluster_test
+package whole
 
-// TestWhole runs generated histories of complete nodes, through the public API, on a simNet and virtual time.
+// TestWhole runs generated histories of complete nodes, through the public API, on a netsim.Net and virtual time.
 //
 // Its rule: without an injected fault, nothing may be lost, and no node may report a loss or a problem. Overload,
 // slow subscribers and abrupt stops count as faults; unreliable messages may always be lost. Even with faults, no
@@ -11,13 +11,13 @@ package cluster_test
 // A seed determines a wholePlan, and a world carries it out. To extend the test, add
 //
 //	a workload               a row to workloadKinds below, with a type that implements workload
-//	a fault or an operation  a row to eventKinds in whole_events_test.go
+//	a fault or an operation  a row to eventKinds in events_test.go
 //	a network                a function to topologies below; world.boot connects a member's machine
-//	a role                   a nodeRole in whole_roles_test.go, and a topology that assigns it
+//	a role                   a nodeRole in roles_test.go, and a topology that assigns it
 //
 // A seed does not fix the order of goroutines, so a failure may need several attempts. This prints history 7:
 //
-//	KITH_INTEGRATION=1 go test ./cluster -run 'TestWhole/^7$' -count 5 -whole.trace
+//	KITH_INTEGRATION=1 go test ./test/whole -run 'TestWhole/^7$' -count 5 -whole.trace
 
 import (
 	"flag"
@@ -29,6 +29,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
 )
@@ -100,29 +101,31 @@ var workloadKinds = []workloadKind{
 // A memberPlan says what a member runs, and where. The first member is public, and the others join through it.
 type memberPlan struct {
 	role *nodeRole
-	nat  natKind
+	nat  netsim.NATKind
 }
 
 func (m memberPlan) isLight() bool { return m.role.light }
 
 func (m memberPlan) needsRelay() bool { return m.nat != withoutNAT || m.isLight() }
 
-// withoutNAT is the natKind of a public member.
-const withoutNAT natKind = -1
+// withoutNAT is the NATKind of a public member.
+const withoutNAT netsim.NATKind = -1
 
 var topologies = []func(*rand.Rand) []memberPlan{
 	func(r *rand.Rand) []memberPlan { return placeMembers(r, clusterRole, withoutNAT) },
 	func(r *rand.Rand) []memberPlan {
-		return placeMembers(r, clusterRole, withoutNAT, fullCone, portRestricted)
+		return placeMembers(r, clusterRole, withoutNAT, netsim.FullCone, netsim.PortRestricted)
 	},
-	func(r *rand.Rand) []memberPlan { return placeMembers(r, clusterRole, portRestricted, symmetric, noUDP) },
+	func(r *rand.Rand) []memberPlan {
+		return placeMembers(r, clusterRole, netsim.PortRestricted, netsim.Symmetric, netsim.NoUDP)
+	},
 	func(r *rand.Rand) []memberPlan { return placeMembers(r, clusterRole, everyNAT...) },
 	func(r *rand.Rand) []memberPlan { return placeMembers(r, meshRole, everyNAT...) },
 }
 
-var everyNAT = []natKind{withoutNAT, fullCone, portRestricted, symmetric, noUDP}
+var everyNAT = []netsim.NATKind{withoutNAT, netsim.FullCone, netsim.PortRestricted, netsim.Symmetric, netsim.NoUDP}
 
-func placeMembers(r *rand.Rand, role *nodeRole, kinds ...natKind) []memberPlan {
+func placeMembers(r *rand.Rand, role *nodeRole, kinds ...netsim.NATKind) []memberPlan {
 	members := []memberPlan{{role, withoutNAT}}
 	for range drawOne(r, 1, 2, 2, 2, 3, 4) {
 		members = append(members, memberPlan{role, drawOne(r, kinds...)})
@@ -274,7 +277,7 @@ func (p *wholePlan) drawPair(r *rand.Rand) (a, b int) {
 func (p *wholePlan) String() string {
 	lines := []string{fmt.Sprintf("%+v", p.wholeSettings)}
 	for i, m := range p.members {
-		lines = append(lines, fmt.Sprintf("n%d: %s, natKind %d", i, m.role.name, m.nat))
+		lines = append(lines, fmt.Sprintf("n%d: %s, NAT kind %d", i, m.role.name, m.nat))
 	}
 	for _, l := range p.workloads {
 		lines = append(lines, fmt.Sprintf("%s from n%d to n%d", l.name, l.from, l.to))
