@@ -76,7 +76,7 @@ func (m *Machine) leave(from, to netip.AddrPort) (netip.AddrPort, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.Router
-	if r == nil || m.machines[to.Addr()] != nil && m.machines[to.Addr()].Router == r {
+	if r == nil || (m.machines[to.Addr()] != nil && m.machines[to.Addr()].Router == r) {
 		return from, true
 	}
 	if r.Kind == NoUDP {
@@ -115,7 +115,7 @@ func (f *Net) enter(from *Machine, seenAs, to netip.AddrPort, udp bool) (m *Mach
 		return nil, 0, r.Refuses
 	}
 	m = f.machines[to.Addr()]
-	if m == nil || m.Router != nil && m.Router != from.Router {
+	if m == nil || (m.Router != nil && m.Router != from.Router) {
 		return nil, 0, false // private addresses are not routed
 	}
 	return m, to.Port(), false

@@ -51,7 +51,7 @@ func (m *Machine) tryConnect(from, to netip.AddrPort, path *simPath) (c net.Conn
 	there, lost := m.transit(path)
 	back, lostToo := m.transit(path)
 	peer, port, refused := m.enter(m, from, to, false)
-	if lost || lostToo || !refused && (peer == nil || !m.passes(m, peer) || !m.passes(peer, m)) {
+	if lost || lostToo || (!refused && (peer == nil || !m.passes(m, peer) || !m.passes(peer, m))) {
 		return nil, 0, nil
 	}
 	var l *listener

@@ -162,7 +162,7 @@ func (p *probe) Write(b []byte) (int, error) {
 	time.AfterFunc(2*took, func() {
 		from, ok := p.m.leave(p.from, p.to)
 		peer, port, refused := p.m.enter(p.m, from, p.to, true)
-		if lost || !ok || !refused && (peer == nil || !p.m.passes(p.m, peer) || !p.m.passes(peer, p.m) || peer.receive(port, packet{from, b})) {
+		if lost || !ok || (!refused && (peer == nil || !p.m.passes(p.m, peer) || !p.m.passes(peer, p.m) || peer.receive(port, packet{from, b}))) {
 			return
 		}
 		select {
