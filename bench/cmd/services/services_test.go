@@ -98,10 +98,11 @@ func TestGroups_CoverTargetsAndPage(t *testing.T) {
 		for _, c := range g.cases {
 			for i, system := range g.systems {
 				s := sample{Succeeded: 1, Bytes: 1, Cores: float64(1 + i), P50: ms, Noticed: 1}
-				if c.name == report.ServiceEcho && system == "kith" {
-					s.Succeeded = 4 // the page claims a lead in this case
+				capacity := s
+				if system == "kith" && (c.name == report.ServiceEcho || c.overload > 0) {
+					s.Succeeded = 4 // the page claims a lead in these cases
 				}
-				run.Results = append(run.Results, report.Result{System: system, Case: c.name, Values: get(c.values(s, s, 1))})
+				run.Results = append(run.Results, report.Result{System: system, Case: c.name, Values: get(c.values(s, capacity, 1))})
 			}
 		}
 	}
@@ -112,7 +113,7 @@ func TestGroups_CoverTargetsAndPage(t *testing.T) {
 	}
 	archive := get(report.ReadArchive("../../../" + report.ArchiveFile))
 	files, err := get(archive.Add(run)).Files()
-	if n := strings.Count(string(files["docs/BENCHMARKS.md"]), "\n## Services"); err != nil || n != 4 {
+	if n := strings.Count(string(files["bench/RESULTS.md"]), "\n## Services"); err != nil || n != 4 {
 		t.Errorf("Files = %v, and the page has %d sections on services, want 4", err, n)
 	}
 }
