@@ -98,11 +98,11 @@ func TestGroups_CoverTargetsAndPage(t *testing.T) {
 		for _, c := range g.cases {
 			for i, system := range g.systems {
 				s := sample{Succeeded: 1, Bytes: 1, Cores: float64(1 + i), P50: ms, Noticed: 1}
-				capacity := s
+				server := s
 				if system == "kith" && (c.name == report.ServiceEcho || c.overload > 0) {
 					s.Succeeded = 4 // the page claims a lead in these cases
 				}
-				run.Results = append(run.Results, report.Result{System: system, Case: c.name, Values: get(c.values(s, capacity, 1))})
+				run.Results = append(run.Results, report.Result{System: system, Case: c.name, Values: get(c.values(s, server, 1))})
 			}
 		}
 	}
