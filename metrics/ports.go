@@ -68,7 +68,7 @@ func (s sink) ports(now *cluster.Status) {
 	s.counter(resumedConns, st.ResumedConns)
 }
 
-// firstBucket is the index of the shortest duration that a port.Latency measures accurately: 64 µs.
+// firstBucket is the element of a port.Latency with which the metric begins: 64 µs.
 const firstBucket = 6
 
 func (s sink) durations(st *port.PortStats, number string) {

@@ -483,7 +483,7 @@ func (c *serverCall) handle(j *job) {
 	s.bytesIn.Add(uint64(len(c.data)))
 	m := j.message(c.link, c.data)
 	m.Index = c.index
-	reply, err := s.callHandler(c, m, &j.lap)
+	reply, err := j.callHandler(c, m)
 	cause := c.cause()
 	if err != nil {
 		cause = c.Err() // a context that is derived from c may have expired first
@@ -767,12 +767,15 @@ type counters struct {
 // errGoexit is the error of a handler that has called runtime.Goexit.
 var errGoexit = errors.New("the handler ended its goroutine")
 
-// callHandler converts a panic into an error.
-func (s *service) callHandler(ctx context.Context, m *Message, lap *lap) (reply []byte, err error) {
+// callHandler times the handler, and converts a panic into an error. In a batch of messages, one reading of the clock
+// ends a call and begins the next, because a reading costs about a tenth of a small message.
+func (j *job) callHandler(ctx context.Context, m *Message) (reply []byte, err error) {
+	s := j.svc
 	s.calls.Add(1)
-	lap.begin(&s.latency)
 	defer func() {
-		lap.next()
+		now := s.mux.pool.now()
+		s.latency.add(now - j.began)
+		j.began = now
 		if v := recover(); v != nil {
 			reply, err = nil, s.logPanic(v)
 		}

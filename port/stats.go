@@ -28,7 +28,7 @@ type PortStats struct {
 	Running  int     `json:"running"`  // workers that handle messages of the port
 	Waiting  int     `json:"waiting"`  // requests, streams and unreliable messages that wait for a worker
 	Conns    int     `json:"conns"`    // open connections, with those that wait for Accept; they also count as calls
-	Latency  Latency `json:"latency"`  // of the handler calls that have returned, without the wait for a worker; accurate to 64 µs
+	Latency  Latency `json:"latency"`  // of the handler calls that have returned, without the wait for a worker
 
 	// Duration is the sum of the durations that Latency counts; in JSON in nanoseconds.
 	Duration time.Duration `json:"duration"`
@@ -73,9 +73,6 @@ type Stats struct {
 
 // Latency is a histogram of durations. Latency[i] counts those below 1 µs << i that are not in
 // Latency[i-1]; the last element also counts all longer ones.
-//
-// While a handler takes under 2 µs, up to 32 consecutive calls are timed together. If it then becomes slow, one
-// call of that batch counts with the time of all. The number of calls and their total duration are exact.
 type Latency [26]uint64
 
 // Quantile returns a duration that the fraction q (0 to 1) of all durations does not exceed,
@@ -102,7 +99,6 @@ func (h *Latency) Quantile(q float64) time.Duration {
 type latency struct {
 	counts [len(Latency{})]atomic.Uint64
 	sum    atomic.Int64
-	quick  atomic.Int64 // quick calls that were measured one by one since the last slow one
 	waits  atomic.Int32 // rises with calls that are not brief, and falls with the others
 }
 
@@ -120,80 +116,14 @@ func bucket(d time.Duration) int {
 	return min(bits.Len64(uint64(max(d, 0)/time.Microsecond)), len(Latency{})-1)
 }
 
-// A lap measures the handler calls of a worker. Reading the clock for every call would cost a twentieth
-// of a small request and a third of a small one-way message. So if the last manyQuick calls of the port
-// were quick, the worker reads it only after maxLap calls in a row, or when it has to wait for work.
-// Then each of them counts with the average; but if they took longer than quick calls, one of them
-// was slow, and the next ones are measured one by one.
-//
-// The zero lap measures every call on its own.
-type lap struct {
-	together bool     // the owner calls end before it waits
-	port     *latency // nil if no call has begun
-	limit    int      // calls to measure together
-	calls    int
-	began    time.Duration
-	start    time.Time // of the clock
-}
-
-const (
-	maxLap    = 32
-	quickCall = 2 * time.Microsecond
-	manyQuick = 256
-)
-
-// now needs half the time of time.Now.
-func (p *lap) now() time.Duration { return time.Since(p.start) }
-
-// begin is called before each call.
-func (p *lap) begin(port *latency) {
-	if p.port != port {
-		p.change(port)
-	}
-	p.calls++
-}
-
-func (p *lap) change(port *latency) {
-	p.end()
-	if p.start.IsZero() {
-		p.start = time.Now()
-	}
-	p.port, p.limit, p.began = port, 1, p.now()
-	if p.together && port.quick.Load() >= manyQuick {
-		p.limit = maxLap
-	}
-}
-
-// next is called after each call.
-func (p *lap) next() {
-	if p.calls == p.limit {
-		p.end()
-	}
-}
-
-// end counts the calls until now.
-func (p *lap) end() {
-	h, n := p.port, p.calls
-	p.port, p.calls = nil, 0
-	if n == 0 {
-		return
-	}
-	d := p.now() - p.began
+// add counts a handler call that took d.
+func (h *latency) add(d time.Duration) {
+	h.counts[bucket(d)].Add(1)
 	h.sum.Add(int64(d))
 	if d >= briefCall {
 		h.waits.Store(manyBrief)
 	} else if !h.isBrief() {
 		h.waits.Add(-1)
-	}
-	if d >= time.Duration(p.limit)*quickCall {
-		h.quick.Store(0)
-		h.counts[bucket(d)].Add(1)
-		d, n = 0, n-1
-	} else if p.limit == 1 {
-		h.quick.Add(1)
-	}
-	if n > 0 {
-		h.counts[bucket(d/time.Duration(n))].Add(uint64(n))
 	}
 }
 

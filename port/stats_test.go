@@ -23,7 +23,7 @@ func TestLatency_CountsEveryCall(t *testing.T) {
 }
 
 // testLatency calls a port whose handler sleeps for the time in the message, which is at least 64 µs
-// for the given share of the calls, and otherwise zero.
+// for the given share of the calls, and otherwise zero. Unless the share is 0, each thousand ends with ten slow calls.
 func testLatency(t *testing.T, mode Mode, slow float64) {
 	const calls = 5000
 	var m Mux
@@ -35,14 +35,9 @@ func testLatency(t *testing.T, mode Mode, slow float64) {
 	random := seeded.Rand(t, 1)
 	var want Latency
 	var sum time.Duration
-	lapEnd, lastSlow := 0, -1
 	for i := range calls {
 		d := time.Duration(0)
-		if random.Float64() < slow && i >= lapEnd {
-			if i-lastSlow > manyQuick {
-				lapEnd = i + maxLap // a lap cannot tell two slow calls apart
-			}
-			lastSlow = i
+		if random.Float64() < slow || (slow > 0 && i%1000 >= 990) {
 			d = 64*time.Microsecond + time.Duration(random.Int64N(int64(time.Second)))
 		}
 		sum += d

@@ -172,7 +172,6 @@ func (p *pool) wakeLocked() {
 // that another worker could not finish.
 func (p *pool) runWorker(j *job) {
 	park := make(chan struct{}, 1)
-	j.lap.together = true
 	defer func() {
 		if j.svc != nil { // the handler has called runtime.Goexit
 			p.continueJob(j)
@@ -209,12 +208,10 @@ func (p *pool) next(j *job, park chan struct{}) bool {
 		if p.closed || p.links == 0 || len(p.idle) >= maxIdle {
 			p.workers--
 			p.mu.Unlock()
-			j.lap.end()
 			return false
 		}
 		p.idle = append(p.idle, park)
 		p.mu.Unlock()
-		j.lap.end()
 		if _, ok := <-park; !ok {
 			return false
 		}
@@ -280,7 +277,7 @@ func (p *pool) doneLocked(j *job, now time.Duration) {
 		p.queueLocked(work{svc: s, stream: j.stream, followUp: j.stream.link.followsUp()}, now)
 	}
 	p.scheduleLocked(s)
-	*j = job{slab: j.slab, lap: j.lap}
+	*j = job{slab: j.slab}
 }
 
 // A job is one request, the waiting one-way messages of a stream, or an unreliable message.
@@ -294,14 +291,18 @@ type job struct {
 	messages *messageBatch
 	next     int           // the message of messages that is being handled
 	owed     int           // credit to return to the peer
-	credited time.Duration // lap.began of the first message, or of the last one whose credit was overdue
+	credited time.Duration // when the first message began, or when credit was last overdue
 	more     bool          // stream has more messages by now
-	lap      lap           // kept by the worker
+	began    time.Duration // when the next handler call begins, see callHandler
 	slab     []Message     // unused ones; kept by the worker
 	reused   Message       // the argument of every handler, with ReuseData
 }
 
+// restartClock keeps the time until now out of the duration of the next handler call.
+func (j *job) restartClock() { j.began = j.svc.mux.pool.now() }
+
 func (j *job) run() {
+	j.restartClock()
 	switch {
 	case j.call != nil && !j.admitted:
 		j.call.reject(overloaded)
@@ -334,6 +335,7 @@ func (j *job) runMessages() {
 		if j.messages == nil {
 			return
 		}
+		j.credited = j.began
 		s.bytesIn.Add(uint64(j.messages.bytes))
 		st.countCalls(uint64(len(j.messages.items)))
 	}
@@ -357,16 +359,14 @@ func (j *job) handled() {
 	it.data, it.large = nil, nil
 	j.stream.inbox.noteProgress()
 	j.owed += it.cost
-	if j.next == 0 {
-		j.credited = j.lap.began
-	}
-	overdue := j.lap.began-j.credited >= creditInterval
+	overdue := j.began-j.credited >= creditInterval
 	if overdue || j.owed >= firstSendWindow/4 {
 		l.consume(&j.stream.window, kindCredit, j.stream.id, j.owed, overdue)
 		j.owed = 0
+		j.restartClock()
 	}
 	if overdue {
-		j.credited = j.lap.began
+		j.credited = j.began
 	}
 }
 
@@ -381,13 +381,14 @@ func (j *job) handle(ctx context.Context, l *link, data []byte) {
 		s.noteLoss()
 		return
 	}
-	if _, err := s.callHandler(ctx, j.message(l, data), &j.lap); err != nil && expected(err) == nil {
+	if _, err := j.callHandler(ctx, j.message(l, data)); err != nil && expected(err) == nil {
 		if err == ErrDraining && s.removed.Load() {
 			s.sends.declined.Add(1)
 			s.noteLoss()
 		}
 		s.countFailure(err)
 		s.mux.log().Debug("port handler failed", "port", s.number, "peer", l.peerName, "err", err)
+		j.restartClock()
 		return
 	}
 	s.countSuccess()
