@@ -8,10 +8,13 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/p2p/p2ptest"
 )
 
 // The events explain why a node was suspect, which members voted against it, and how that ended.
 func TestEvents_Explanations(t *testing.T) {
+	// The limits are estimated from the heartbeats, so jitter would change their last digit.
+	steady := func() *p2ptest.Network { return &p2ptest.Network{Delay: 50 * time.Millisecond} }
 	expect := func(t *testing.T, events *[]gossip.Event, about string, want ...string) {
 		t.Helper()
 		synctest.Wait()
@@ -29,7 +32,7 @@ func TestEvents_Explanations(t *testing.T) {
 		}
 	}
 	t.Run("messages are blocked in one direction", func(t *testing.T) {
-		runCluster(t, 4, wan(t), func(t *testing.T, r *rig) {
+		runCluster(t, 4, steady(), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			events := r.nodes[0].watch(t)
 			r.net.Block("n1", "n0")
@@ -38,7 +41,7 @@ func TestEvents_Explanations(t *testing.T) {
 		})
 	})
 	t.Run("a partition, and later a death", func(t *testing.T) {
-		runCluster(t, 4, wan(t), func(t *testing.T, r *rig) {
+		runCluster(t, 4, steady(), func(t *testing.T, r *rig) {
 			time.Sleep(20 * time.Second)
 			events := r.nodes[0].watch(t)
 			r.net.Partition([]string{"n0", "n2"}, []string{"n1", "n3"})

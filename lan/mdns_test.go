@@ -10,6 +10,7 @@ import (
 
 	"kith/crypto"
 	"kith/internal/seeded"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -35,7 +36,12 @@ type host struct {
 
 func newNetwork(t testing.TB, hosts int, loss float64) *network {
 	t.Helper()
-	w := &network{t: t, now: time.Unix(1_700_000_000, 0), loss: loss, rng: seeded.Rand(t, uint64(hosts))}
+	return newNetworkWith(t, hosts, loss, seeded.Rand(t, uint64(hosts)))
+}
+
+func newNetworkWith(t testing.TB, hosts int, loss float64, rng *rand.Rand) *network {
+	t.Helper()
+	w := &network{t: t, now: time.Unix(1_700_000_000, 0), loss: loss, rng: rng}
 	for range hosts {
 		w.join()
 	}
@@ -142,7 +148,11 @@ func TestMDNS_NodesFindEachOther(t *testing.T) {
 		{15, 0, 200 * time.Millisecond},
 		{15, 0.2, 30 * time.Second},
 	} {
-		w := newNetwork(t, c.hosts, c.loss)
+		rng := seeded.Rand(t, uint64(c.hosts))
+		if c.loss > 0 { // no deadline holds for every pattern of losses: see TestMDNS_RandomLoss
+			rng = rand.New(rand.NewPCG(uint64(c.hosts), 0))
+		}
+		w := newNetworkWith(t, c.hosts, c.loss, rng)
 		w.run(c.after)
 		if n := w.missing(); n > 0 {
 			t.Errorf("%d nodes, loss %v: %d pairs have not found each other after %v", c.hosts, c.loss, n, c.after)
@@ -157,6 +167,25 @@ func TestMDNS_NodesFindEachOther(t *testing.T) {
 				t.Errorf("found at %v, want %v", n.addrs[0].addr, want)
 			}
 		}
+	}
+}
+
+// At 30 % loss, a query or its response is lost with a probability of 0.51. A new node sends five queries in 16 s, so
+// it misses a silent neighbour in up to 3.5 % of the networks. Three queries would allow 13 %.
+func TestMDNS_RandomLoss(t *testing.T) {
+	tier.Slow(t)
+	const networks, limit = 500, 40
+	rng, missing := seeded.Rand(t, 1), 0
+	for range networks {
+		w := newNetworkWith(t, 1, 0.3, rng)
+		w.run(time.Minute)
+		w.join()
+		w.run(16 * time.Second)
+		missing += min(w.missing(), 1)
+	}
+	t.Logf("a node was missing in %d of %d networks", missing, networks)
+	if missing > limit {
+		t.Errorf("want at most %d", limit)
 	}
 }
 
