@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"kith/internal/congestion"
-	"kith/internal/deadline"
 )
 
 // runTLS performs a TLS handshake, which in a cluster may outlast the deadline of ctx if it has made progress. It has
@@ -19,7 +18,7 @@ func (t *Transport) runTLS(ctx context.Context, cfg *config, c *tcpCarrier, prog
 			c.began = time.Now()
 			c.stopProbes = probeWhenOverdue(c.raw.Conn, cfg.log)
 		}
-		if err := deadline.Call(ctx, t.stepLimit(ctx), c.raw, c.Handshake); err != nil {
+		if err := c.handshakeUnlessLost(ctx, t.stepLimit(ctx)); err != nil {
 			return err
 		}
 		return check()

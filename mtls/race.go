@@ -69,7 +69,11 @@ func (r *race) dialTCP(ctx context.Context) (*session, error) {
 	}
 	close(r.connected)
 	held := r.t.awaitTurn(ctx, r.cfg, r.turn)
-	s, err := r.t.handshakeTCP(ctx, r.cfg, conn, r.peer)
+	peer := r.peer
+	if peer.id.IsZero() { // a known node gets a second handshake, and has other paths
+		peer.probe = r.probeOf(r.addr)
+	}
+	s, err := r.t.handshakeTCP(ctx, r.cfg, conn, peer)
 	if err != nil {
 		conn.Close()
 		r.tcpFailed(dialrace.AfterConnect(err))

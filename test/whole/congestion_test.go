@@ -11,6 +11,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -402,6 +403,50 @@ func TestCongestion_SeedRestartsDuringHandshake(t *testing.T) {
 			c.t.Error("the node has not joined 5 s after the restart of its seed")
 		}
 	})
+}
+
+// A holdingBalancer passes the connections of its first seconds to a frozen seed, and no UDP to any.
+type holdingBalancer struct {
+	mtls.Network
+	frozen, working netip.Addr
+	until           time.Time
+}
+
+const balancerAddress = "198.19.0.1" + wholeListenPort
+
+func (b *holdingBalancer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if network == "tcp" && address == balancerAddress {
+		address = b.working.String() + wholeListenPort
+		if time.Now().Before(b.until) {
+			address = b.frozen.String() + wholeListenPort
+		}
+	}
+	return b.Network.DialContext(ctx, network, address)
+}
+
+func TestCongestion_BalancerHoldsHandshake(t *testing.T) {
+	tier.Integration(t)
+	for _, light := range []bool{false, true} {
+		for _, holds := range []time.Duration{time.Second, 8 * time.Second, 18 * time.Second} {
+			withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+				seeds := c.add(2, publicMember)
+				c.start(seeds, 0)
+				c.freeze(seeds[1:])
+				m := c.add(1, publicMember)[0]
+				balancer := &holdingBalancer{m.host, seeds[1].host.Addr, seeds[0].host.Addr, time.Now().Add(holds)}
+				log := slog.New(slog.DiscardHandler)
+				m.node = &cluster.Node{
+					Transport:  &mtls.Transport{Credentials: m.credentials, Network: balancer, Logger: log},
+					ListenAddr: "0.0.0.0" + wholeListenPort, Seeds: []string{balancerAddress}, Light: light, Logger: log,
+				}
+				must(0, m.node.Start())
+				time.Sleep(holds + 8*time.Second)
+				if !m.lists(seeds[0]) {
+					c.t.Errorf("light = %v: the node has not joined 8 s after a fault of %v", light, holds)
+				}
+			})
+		}
+	}
 }
 
 // stalledDial returns two members after the first has dialled the second in vain. That will answer in 5 s.
