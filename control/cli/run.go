@@ -50,7 +50,7 @@ kith status, kith members and kith call can use that node.
 Scripts reach other nodes, but files and other servers only with --allow-files and --allow-fetch.
 
 The command exits when the script has nothing left to do, calls process.exit or is interrupted. Then it
-finishes the calls that it is handling and notifies the other nodes, which takes at most ten seconds, or
+finishes the calls that it is handling and notifies the other nodes, by default within ten seconds, or
 twenty if the script handles the signal itself. SIGHUP makes its nodes load changed certificates now, and
 stops the script if its terminal was closed.
 
@@ -91,7 +91,12 @@ func (c *runCmd) checkFolders() error {
 
 // exitTimeout is longer than a script needs to stop. It stops scripts that block forever because no
 // process reads their output.
-const exitTimeout = 20 * time.Second
+func (n *scriptNodes) exitTimeout() time.Duration {
+	const besidesDrain = 12 * time.Second // a listener for the signal has 8 s, and leaving takes 2 s
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return max(20*time.Second, n.longestDrain+besidesDrain)
+}
 
 func (c *runCmd) Run(a *app) error {
 	if err := c.checkFolders(); err != nil {
@@ -131,14 +136,22 @@ func (c *runCmd) Run(a *app) error {
 		n.loops.Wait()
 		done <- n.result(code, err)
 	}()
-	late := make(chan struct{})
-	context.AfterFunc(ctx, func() { time.AfterFunc(exitTimeout, func() { close(late) }) })
+	return n.awaitExit(ctx, done)
+}
+
+// awaitExit returns the result of the script, or an error if that is overdue after ctx was cancelled.
+func (n *scriptNodes) awaitExit(ctx context.Context, done <-chan error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-late:
-		return exit.Errorf(exit.Failed, "check that a process reads the output",
-			"the script has not ended within %v", exitTimeout)
+	case <-ctx.Done():
+	}
+	limit := n.exitTimeout()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(limit):
+		return exit.Errorf(exit.Failed, "check that a process reads the output", "the script has not ended within %v", limit)
 	}
 }
 
@@ -221,6 +234,7 @@ type scriptNodes struct {
 	mu            sync.Mutex // protects the fields below
 	count         int
 	running       []*daemon.Daemon
+	longestDrain  time.Duration
 	invalidConfig bool // a node has not started because of its configuration or certificates
 	hints         []string
 	failure       error // why the script was stopped
@@ -246,6 +260,7 @@ func (n *scriptNodes) started(node *cluster.Node, conf *cluster.Config) {
 	d := &daemon.Daemon{Config: conf, Cluster: node, Log: n.log, Note: n.app.Note, Own: &n.own}
 	n.mu.Lock()
 	n.running = append(n.running, d)
+	n.longestDrain = max(n.longestDrain, conf.DrainTimeout)
 	if n.count++; n.count == 1 {
 		conf.Admin = cmp.Or(n.admin, conf.Admin)
 	}

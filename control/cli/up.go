@@ -52,7 +52,7 @@ func (upCmd) Help() string {
 	return `
 Runs a node of a private cluster, of an open network or of both, as the configuration says. It prints one
 line for each event in its networks. Ctrl-C, SIGTERM and kith leave stop it: the node finishes the calls
-that it is handling and notifies the other nodes, which takes at most ten seconds. A second Ctrl-C stops it
+that it is handling and notifies the other nodes, by default within ten seconds. A second Ctrl-C stops it
 at once.
 
 With --relays it reads no configuration file, keeps its key in node.key, and prints its open id. Nodes with the
