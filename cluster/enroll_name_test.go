@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/cert"
 	"kith/cluster"
 	"kith/cluster/internal/statefile"
 )
@@ -101,5 +102,24 @@ func TestJoiner_PowerCutAfterTheSignerHasFreedTheName(t *testing.T) {
 		must(w.pki.Revoke("dev-1"))
 		time.Sleep(time.Minute)
 		cut.refused(j, cluster.RefusedRevoked)
+	})
+}
+
+// The key of a join that never reached a signer must not let a replaced machine lock its successor out.
+func TestJoiner_UnfinishedJoinOfReplacedMachine(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		old, successor := w.host(), w.host()
+		j := cluster.Joiner{Invitation: w.pub.invite(cluster.InvitationOptions{Name: "dev-*", ChooseNames: true}).Text, Name: "dev-1"}
+		must(old.prepare(j))
+		w.pub.stop()
+		time.Sleep(2 * lifeDay)
+		w.pub.start()
+		putFile(t, old.files.Key+".new", must(cert.EncodeKey(must(cert.GenerateKey(cert.Ed25519)))))
+		must(successor.prepare(j))
+		successor.start().knows(2).stop()
+		time.Sleep(time.Minute)
+		old.clone().refused(j, cluster.RefusedRevoked)
+		successor.start().knows(2)
+		old.refused(j, cluster.RefusedRevoked)
 	})
 }

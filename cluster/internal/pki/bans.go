@@ -90,7 +90,8 @@ func (p *enrollPolicy) banned(inv *invitationState, r *invite.Request) bool {
 		return false
 	}
 	_, known := p.bans[r.Previous.Text(16)]
-	if inv.ChooseNames { // an attempt that has failed may have called handOver
+	// The machine's own attempt may have called handOver and then failed, but not if the name went to another key.
+	if inv.ChooseNames && (r.Name == "" || len(p.holders(r.Name, r.Node)) == 0) {
 		return known || p.revocations.Withdrawn(r.Previous)
 	}
 	return known || p.revocations.Revoked(r.Previous)
