@@ -81,3 +81,6 @@ func CopySlot(to, prepared *Node) { to.slot = prepared.slot }
 
 // ReattachTime is how long a signer keeps the name of a light member without a host.
 const ReattachTime = reattachTime
+
+// SurveySeed is CheckSeeds for one seed on a simulated network.
+var SurveySeed = (*Node).surveySeed

@@ -58,16 +58,20 @@ func (n *Node) CheckSeeds(ctx context.Context) ([]SeedCheck, error) {
 	checks := make([]SeedCheck, len(seeds.hosts))
 	var dials sync.WaitGroup
 	for i, host := range seeds.hosts {
-		dials.Go(func() {
-			seed := &node.Node{ID: seeds.pinned[host], Hosts: []string{host}}
-			checks[i] = n.checkSeed(ctx, t, seed)
-			if checks[i].Err == nil && checks[i].Outsider.IsZero() && n.knowsAllMembers() {
-				checks[i].Outsider = n.findOutsider(ctx, t, seed)
-			}
-		})
+		seed := &node.Node{ID: seeds.pinned[host], Hosts: []string{host}}
+		dials.Go(func() { checks[i] = n.surveySeed(ctx, t, seed) })
 	}
 	dials.Wait()
 	return checks, nil
+}
+
+// surveySeed is checkSeed with further dials, which may reach other nodes.
+func (n *Node) surveySeed(ctx context.Context, t *mtls.Transport, seed *node.Node) SeedCheck {
+	c := n.checkSeed(ctx, t, seed)
+	if c.Err == nil && c.Outsider.IsZero() && n.knowsAllMembers() {
+		c.Outsider = n.findOutsider(ctx, t, seed)
+	}
+	return c
 }
 
 const (

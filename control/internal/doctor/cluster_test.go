@@ -1,11 +1,8 @@
 package doctor
 
 import (
-	"io"
 	"log/slog"
-	"net"
 	"strings"
-	"sync"
 	"testing"
 
 	"kith/cert"
@@ -13,35 +10,7 @@ import (
 	"kith/internal/tier"
 )
 
-// balance returns an address that passes the first connections to the given nodes, and all others to the last one.
-func balance(t *testing.T, nodes ...*cluster.Node) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	t.Cleanup(func() { ln.Close() })
-	pass := func(to, from net.Conn) {
-		io.Copy(to, from)
-		to.Close()
-	}
-	running.Go(func() {
-		for front, err := ln.Accept(); err == nil; front, err = ln.Accept() {
-			back, err := net.Dial("tcp", nodes[0].Addr().String())
-			if err != nil {
-				t.Error(err)
-				front.Close()
-				return
-			}
-			nodes = nodes[min(1, len(nodes)-1):]
-			running.Go(func() { pass(front, back) })
-			running.Go(func() { pass(back, front) })
-		}
-	})
-	return ln.Addr().String()
-}
-
+// The first dial decides here, because the others have a time limit. Package cluster tests those on virtual time.
 func TestSeed_Split(t *testing.T) {
 	tier.Integration(t)
 	quiet := slog.New(slog.DiscardHandler)
@@ -63,7 +32,8 @@ func TestSeed_Split(t *testing.T) {
 	}
 	member, outsider := start("member"), start("outsider")
 	for name, last := range map[string]*cluster.Node{"whole": member, "split": outsider} {
-		n := start(name, balance(t, member, member, last)) // the join and the first dial of the check reach the member
+		n := start(name, member.Addr().String())
+		n.Seeds[0] = last.Addr().String() // as if a load balancer led there after the join
 		seeds, err := n.CheckSeeds(t.Context())
 		check(nil, err)
 		got := seed(&seeds[0], n)
