@@ -72,10 +72,8 @@ func (r *Revocations) Revoked(serial *big.Int) bool {
 	return found
 }
 
-// RevokedPermanently is like Revoked, but false for a certificate on hold, which a later list can release.
-//
-// It is for Kith's package cluster, not for programs.
-func (r *Revocations) RevokedPermanently(serial *big.Int) bool {
+// revokedPermanently is like Revoked, but false for a certificate on hold, which a later list can release.
+func (r *Revocations) revokedPermanently(serial *big.Int) bool {
 	e, found := r.find(serialKey(serial))
 	return found && e.reason != reasonHold
 }

@@ -23,6 +23,7 @@ import (
 	"kith/internal/disconnect"
 	"kith/internal/safetext"
 	"kith/internal/timetext"
+	"kith/internal/wiring"
 )
 
 // A Role is the side of a TLS session on which a certificate is used.
@@ -308,7 +309,9 @@ func (t *Trust) pathProblems(path []*x509.Certificate, now time.Time, roles []Ro
 	for i, child := range path[:len(path)-1] {
 		ca := path[i+1]
 		if when, ok := t.revokedAt(ca, child); ok {
-			all = append(all, revokedProblem(leaf, child, when))
+			p := revokedProblem(leaf, child, when)
+			wiring.Of(p).Permanent = t.RevocationsOf(ca).revokedPermanently(child.SerialNumber)
+			all = append(all, p)
 		}
 		anchor := i+2 == len(path)
 		all = append(all, authorityProblems(leaf, ca, i, anchor, now, roles)...)

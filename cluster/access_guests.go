@@ -10,6 +10,7 @@ import (
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/roster"
+	"kith/internal/wiring"
 	"kith/p2p"
 	"kith/port"
 )
@@ -49,7 +50,7 @@ func (c *core) obeyLimits() error {
 // restrictProtocols makes sessions with a guest drop the messages of all protocols that it may not run. It selects
 // among the built-in ones, because a custom protocol can have the same name.
 func (c *core) restrictProtocols(builtin []p2p.Protocol, names *protocolNames) {
-	c.circuits.Hide = c.hidesLight
+	wiring.Of(c.circuits).Hide = c.hidesLight
 	c.server.Substitute = func(s p2p.Session, theirs p2p.Hello, shared p2p.Protocol) p2p.Protocol {
 		if !access.PeerLimits(s).IsGuest() && !c.ownLimits().IsGuest() {
 			return names.resolve(s, theirs, shared)

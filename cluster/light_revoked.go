@@ -11,6 +11,7 @@ import (
 	"kith/cert"
 	"kith/cluster/internal/enroll"
 	"kith/cluster/internal/invite"
+	"kith/internal/wallclock"
 	"kith/node"
 	"kith/p2p"
 )
@@ -74,7 +75,7 @@ func (w *identityWatch) brakeIfRevoked() {
 	}
 	rejection, rejected := errors.AsType[*p2p.DisconnectError](w.rejection())
 	chain := append([]*x509.Certificate{w.proof.own.Leaf}, w.proof.own.Issuers()...)
-	w.proof.found = rejected && (invite.RevokedPermanently(w.proof.own.Trust, chain) || w.askForProof())
+	w.proof.found = rejected && (invite.RevokedPermanently(w.proof.own.Trust.Problems(chain, wallclock.Now())) || w.askForProof())
 	if w.proof.found {
 		w.enrollment.brake.set(rejection, time.Now())
 		w.log.Warn("this node is revoked permanently, so it dials only every 15 minutes until its certificate changes")

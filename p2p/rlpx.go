@@ -17,6 +17,7 @@ import (
 	"kith/internal/optional"
 	"kith/internal/retry"
 	"kith/internal/tcpport"
+	"kith/internal/wiring"
 	"kith/internal/wss"
 	"kith/node"
 	"kith/rlpx"
@@ -263,7 +264,7 @@ func (s *rlpxSession) Shutdown(ctx context.Context, reason error) error {
 
 var _ closeReporter = (*rlpxSession)(nil)
 
-func (s *rlpxSession) closing() bool { return s.s.Closing() }
+func (s *rlpxSession) closing() bool { return wiring.Of(s.s).Closing() }
 
 var _ verifier = (*rlpxSession)(nil)
 
@@ -361,7 +362,7 @@ func (c *rlpxChannel) Stranded() int {
 	if !c.wroteLate.Load() {
 		return 0
 	}
-	return c.c.Buffered()
+	return int(wiring.Of(c.c).Buffered())
 }
 
 // Package rlpx sends DiscRequested instead of a reason that devp2p does not define.

@@ -4,12 +4,18 @@ import (
 	"context"
 	"time"
 
+	"kith/internal/wiring"
 	"kith/node"
 )
 
 // connectWait is how long circuits wait for Relay.Connect. It allows for a node that has to be asked to dial back, or
 // for a lost SYN, and leaves a caller more than half of the usual dial timeout for its handshake.
 const connectWait = 2 * time.Second
+
+func (r *Relay) mayConnect(id node.ID) bool {
+	may := wiring.Of(r).MayConnect
+	return r.Connect != nil && (may == nil || may(id))
+}
 
 // awaitLink returns a link without a session, on which circuits and their first data wait while Connect runs. They
 // count towards the limits like other circuits, which also bounds the calls of Connect.

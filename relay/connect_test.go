@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/wiring"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
@@ -119,13 +120,14 @@ func TestHide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, new(p2ptest.Network), "a", "b", "guest")
 		a, b, guest := w.nodes["a"], w.nodes["b"], w.nodes["guest"]
-		r := w.start("r", &Relay{
-			Hide: func(target, from *p2p.Peer) bool { return target.ID() == b.id && from.ID() == guest.id },
+		hiding := &Relay{
 			Connect: func(ctx context.Context, _ node.ID) error {
 				<-ctx.Done()
 				return ctx.Err()
 			},
-		})
+		}
+		wiring.Of(hiding).Hide = func(target, from *p2p.Peer) bool { return target.ID() == b.id && from.ID() == guest.id }
+		r := w.start("r", hiding)
 		w.connect("r", "a")
 		w.connect("r", "guest")
 		for _, circuitsWait := range []bool{true, false} {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"kith/internal/wiring"
 )
 
 // A circuit connects two other nodes through this one. It also counts while one node still reads what
@@ -38,7 +40,7 @@ func (r *Relay) forward(from *link, f *frame) error {
 		reason = Quitting
 	case r.NoRelay:
 		reason = NotRelaying
-	case f.node == from.id, to == nil && r.Connect == nil:
+	case f.node == from.id, to == nil && !r.mayConnect(f.node):
 		reason = NoSession
 	case len(r.circuits) >= r.maxCircuits():
 		reason, text = Busy, fmt.Sprintf("the relay has %d circuits", r.maxCircuits())
@@ -64,7 +66,8 @@ func (r *Relay) forward(from *link, f *frame) error {
 }
 
 func (r *Relay) hides(target, from *link) bool {
-	return r.Hide != nil && r.Hide(target.peer, from.peer)
+	hide := wiring.Of(r).Hide
+	return hide != nil && hide(target.peer, from.peer)
 }
 
 func (r *Relay) countLimited(l limit, value int, from *link) {

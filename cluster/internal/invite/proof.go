@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"kith/cert"
+	"kith/internal/wiring"
 )
 
 // Any member can claim that a certificate is revoked. A proof is the signature of a CA under that claim, because the
@@ -25,16 +26,9 @@ func FinalProofRequest(own *cert.Snapshot) ([]byte, error) {
 	return showCertificate(kindFinalProof, own)
 }
 
-// RevokedPermanently reports whether a list revokes the first certificate of a chain or one of its CAs, and not by a hold.
-func RevokedPermanently(trust *cert.Trust, chain []*x509.Certificate) bool {
-	child := chain[0]
-	for _, ca := range trust.Issuers(chain) {
-		if trust.RevocationsOf(ca).RevokedPermanently(child.SerialNumber) {
-			return true
-		}
-		child = ca
-	}
-	return false
+// RevokedPermanently reports whether a result of cert.Trust.Problems has a revocation that is not a hold.
+func RevokedPermanently(problems []*cert.CheckError) bool {
+	return slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return wiring.Of(p).Permanent })
 }
 
 // SealProof returns the reply to a ProofRequest that OpenRequest has accepted. The key is that of a CA.

@@ -154,7 +154,7 @@ func OpenRequest(b []byte, trust *cert.Trust, now time.Time) (*Request, *Refusal
 		if !slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Revoked }) {
 			return nil, Refuse(Unknown, "", "no revocation of the certificate is known")
 		}
-		if b[0] == kindFinalProof && !RevokedPermanently(trust, r.Expired) {
+		if b[0] == kindFinalProof && !RevokedPermanently(problems) {
 			return nil, Refuse(Unknown, "", "no permanent revocation of the certificate is known")
 		}
 		return r, nil

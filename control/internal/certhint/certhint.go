@@ -26,6 +26,7 @@ import (
 	"kith/cert"
 	"kith/internal/access"
 	"kith/internal/safetext"
+	"kith/internal/wiring"
 )
 
 var quote = safetext.Quote
@@ -67,13 +68,13 @@ func Load(err error, f *cert.Files) string {
 // unsuitable returns how to replace a certificate that does not meet the requirements, if possible for the same key.
 func unsuitable(problems []*cert.CheckError, f *cert.Files) string {
 	needsKey := func(p *cert.CheckError) bool {
-		return !p.OfCA && (p.Reason == cert.WeakKey || p.Reason == cert.CAAsLeaf)
+		return !wiring.Of(p).OfCA && (p.Reason == cert.WeakKey || p.Reason == cert.CAAsLeaf)
 	}
 	switch {
 	case slices.ContainsFunc(problems, needsKey):
 		return "a node needs a certificate of its own for an ed25519, P-256 or P-384 key, with the usages serverAuth and clientAuth; " +
 			"kith certs node NAME, in the directory of the CA, issues one"
-	case slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return p.OfCA && p.Reason != cert.Expired }):
+	case slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return wiring.Of(p).OfCA && p.Reason != cert.Expired }):
 		return "the node can keep its key: correct the certificate of that CA, or have another CA certify the key"
 	case slices.ContainsFunc(problems, func(p *cert.CheckError) bool { return p.Reason == cert.Expired }):
 		return Renew(f)
