@@ -26,6 +26,7 @@ import (
 	"kith/node"
 	"kith/p2p"
 	"kith/port"
+	"kith/relay"
 	"kith/topic"
 )
 
@@ -504,6 +505,20 @@ func TestMesh_OneAddressCannotFillRelay(t *testing.T) {
 		s.check(s.online(netsim.NoUDP).call(service))
 		if st, warnings := r.mesh.Status(), r.logged("sessions per address"); st.RejectedSessions < 4 || warnings != 1 {
 			t.Errorf("the relay has %+v and %d warnings, want rejected sessions and one warning", st, warnings)
+		}
+	})
+}
+
+func TestMesh_FullRelayReportsAbsentNode(t *testing.T) {
+	withMesh(t, 0, func(t *testing.T, s *simMesh) {
+		s.addRelay(mesh.Limits{TotalCircuits: 1, Circuits: -1}, 24)
+		service, caller := s.online(netsim.NoUDP), s.online(netsim.NoUDP)
+		s.check(s.online(netsim.NoUDP).call(service))
+		if _, err := caller.Dial(t.Context(), &node.Node{ID: node.ID{1}}); !errors.Is(err, relay.NoSession) {
+			t.Errorf("Dial of an absent node = %v, want NoSession", err)
+		}
+		if err := caller.call(service); !errors.Is(err, relay.Busy) {
+			t.Errorf("the call of a connected node = %v, want Busy", err)
 		}
 	})
 }
