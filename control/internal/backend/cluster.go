@@ -126,6 +126,9 @@ func (c *clusterNetwork) find(peer string) (node.Ref, error) {
 			ref, err = node.ParseRef(strings.TrimSuffix(ids[0]+"/"+generation, "/"))
 		}
 	}
+	if errors.Is(err, gossip.ErrUnknown) && !c.node.Joined() {
+		return ref, exit.With(err, exit.NotFound, "this node has not joined its cluster; kith status says why")
+	}
 	return ref, findError(peer, err)
 }
 
