@@ -100,6 +100,32 @@ func TestPaths_SearchFindsHub(t *testing.T) {
 	})
 }
 
+// The gate's own session with the device passes the host, which the server cannot dial.
+func TestPaths_RelayHasRelayedSession(t *testing.T) {
+	withLayout(t, 1, func(l *layout) {
+		l.Net.SetConditions(time.Millisecond, 0, 0)
+		gate := l.addGate(&netsim.Site{Families: netsim.OnlyIPv4, Isolated: true}, netsim.OnlyIPv4)
+		server := l.add(gate.Site, 0, gate)
+		device := l.add(nil, netsim.OnlyIPv4, l.addGate(nil, netsim.OnlyIPv4))
+		device.light = true
+		l.start()
+		time.Sleep(idleTime)
+		l.wantReply(gate, device)
+		isRelayed := func() bool { return !gate.server.Peer(device.id()).Relay().IsZero() }
+		if !isRelayed() {
+			l.t.Fatal("the gate has a direct session already")
+		}
+		time.AfterFunc(900*time.Millisecond, func() {
+			if isRelayed() {
+				l.t.Error("the gate has not asked the device to dial back")
+			}
+		})
+		l.patience = firstReplyTime
+		l.wantReply(server, device)
+		time.Sleep(time.Second)
+	})
+}
+
 func TestPaths_ErrorNamesThem(t *testing.T) {
 	for _, verdict := range []netsim.Verdict{netsim.Drop, netsim.Refuse} {
 		withLayout(t, 1, func(l *layout) {
