@@ -70,7 +70,8 @@ func (r *race) dialTCP(ctx context.Context) (*session, error) {
 	close(r.connected)
 	held := r.t.awaitTurn(ctx, r.cfg, r.turn)
 	peer := r.peer
-	if peer.id.IsZero() { // a known node gets a second handshake, and has other paths
+	// A known node gets a second handshake, and has other paths. A program that sets the timeout expects a slow peer.
+	if peer.id.IsZero() && r.t.HandshakeTimeout == 0 {
 		peer.probe = r.probeOf(r.addr)
 	}
 	s, err := r.t.handshakeTCP(ctx, r.cfg, conn, peer)

@@ -13,8 +13,10 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -447,6 +449,69 @@ func TestCongestion_BalancerHoldsHandshake(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A slowProxy passes TCP to a seed, whose first answer on each connection then takes 8 s, as with a slow signing key.
+type slowProxy struct {
+	mtls.Network
+	seed netip.Addr
+}
+
+func (p *slowProxy) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if network != "tcp" || address != balancerAddress {
+		return p.Network.DialContext(ctx, network, address)
+	}
+	conn, err := p.Network.DialContext(ctx, network, p.seed.String()+wholeListenPort)
+	if err != nil {
+		return nil, err
+	}
+	return &slowAnswer{Conn: conn}, nil
+}
+
+type slowAnswer struct {
+	net.Conn
+	answered bool
+	expired  atomic.Bool
+}
+
+func (c *slowAnswer) SetDeadline(t time.Time) error {
+	c.expired.Store(!t.IsZero() && t.Before(time.Now()))
+	return c.Conn.SetDeadline(t)
+}
+
+func (c *slowAnswer) CloseWrite() error { return c.Conn.(interface{ CloseWrite() error }).CloseWrite() }
+
+func (c *slowAnswer) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 && !c.answered {
+		c.answered = true
+		time.Sleep(8 * time.Second)
+	}
+	if c.expired.Load() {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return n, err
+}
+
+func TestCongestion_HandshakeTimeoutIsNotCutShort(t *testing.T) {
+	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+		seeds := c.add(1, publicMember)
+		c.start(seeds, 0)
+		m := c.add(1, publicMember)[0]
+		log := slog.New(slog.DiscardHandler)
+		m.node = &cluster.Node{
+			Transport: &mtls.Transport{
+				Credentials: m.credentials, Network: &slowProxy{m.host, seeds[0].host.Addr}, Logger: log,
+				DialTimeout: 30 * time.Second, HandshakeTimeout: 30 * time.Second,
+			},
+			ListenAddr: "0.0.0.0" + wholeListenPort, Seeds: []string{balancerAddress}, DialTimeout: 30 * time.Second, Logger: log,
+		}
+		must(0, m.node.Start())
+		time.Sleep(10 * time.Second)
+		if !m.lists(seeds[0]) {
+			c.t.Error("the node has not joined")
+		}
+	})
 }
 
 // stalledDial returns two members after the first has dialled the second in vain. That will answer in 5 s.
