@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -82,6 +83,29 @@ func TestJoiner_FormerNameWithRestoredDisk(t *testing.T) {
 			t.Errorf("Renew beside the expired certificate = %v", err)
 		}
 	})
+}
+
+// The overlay root has a certificate of the previous CA, and the signer has kept its records.
+func TestJoiner_RestoredDiskAfterNewCA(t *testing.T) {
+	for _, configured := range []string{"", "dev-1"} {
+		withSigner(t, func(t *testing.T, w *joinWorld) {
+			image, fleet := w.host(), cluster.InvitationOptions{Name: "dev-*", ChooseNames: true}
+			must(image.prepare(cluster.Joiner{Invitation: w.pub.invite(fleet).Text, Name: "dev-1"}))
+			image.start().knows(2).stop()
+			records := getFile(t, filepath.Join(w.pki.Path, "issued.pem"))
+			w.replaceCA()
+			w.pub.stop()
+			putFile(t, filepath.Join(w.pki.Path, "issued.pem"), records)
+			w.pub.start()
+			j := cluster.Joiner{Invitation: w.pub.invite(fleet).Text, Name: configured}
+			for boot := range 3 {
+				time.Sleep(time.Minute)
+				if a, err := image.clone().prepare(j); err != nil || a.Name != "dev-1" {
+					t.Errorf("at boot %d, Prepare with the name %q = %+v, %v", boot, configured, a, err)
+				}
+			}
+		})
+	}
 }
 
 func TestJoiner_PowerCutAfterTheSignerHasFreedTheName(t *testing.T) {
