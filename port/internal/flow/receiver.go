@@ -37,11 +37,6 @@ func (r *Receiver) NoteUse(w *Window, now time.Time) {
 // Grant adapts the size of w after [Window.Consume] has returned true, and returns the credit to send. That may
 // be 0 if the window shrinks.
 func (r *Receiver) Grant(w *Window, now time.Time) int {
-	if now.Sub(r.lastReturn) > smallWithin+2*r.RTT.delay(now) {
-		// After a pause, a small message may be hours old, or the first frame of this very transfer. One retransmission
-		// would then keep the window tight for 4 s, at a tenth of the rate of a long link.
-		r.smallArrived.Store(false)
-	}
 	before := w.size
 	credit := w.grant(now, r.conditions(w, now))
 	isLongConn := w.conn && w.drain != nil

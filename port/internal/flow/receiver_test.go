@@ -73,27 +73,21 @@ func TestReceiver_SmallMessages(t *testing.T) {
 	}
 }
 
-func TestReceiver_StartOfTransferIsNoSmallMessage(t *testing.T) {
+// A key may precede the first credit of a transfer. And after a link has slowed down, a large window returns credit only
+// after seconds, while the latest ping is still short.
+func TestReceiver_KeyCountsAfterLongTimeWithoutCredit(t *testing.T) {
 	var r Receiver
-	var w Window
-	w.Init(FirstWindow, MaxWindow)
+	var upload Window
+	upload.Init(FirstWindow, MaxWindow)
 	now := time.Now()
-	small := func(after time.Duration, arrivals ...*Window) bool {
-		for _, a := range arrivals {
-			r.NoteArrival(a)
+	for grant := range 2 {
+		r.NoteArrival(&upload)
+		upload.Charge(MaxFragment)
+		r.NoteArrival(nil)
+		now = now.Add(2 * smallWithin)
+		r.Grant(&upload, now)
+		if !r.conditions(&upload, now).small {
+			t.Errorf("grant %d ignores the key", grant)
 		}
-		now = now.Add(after)
-		r.Grant(&w, now)
-		return r.conditions(&w, now).small
-	}
-	if small(0, &w) {
-		t.Error("the first frame of a transfer counts as a small message beside it")
-	}
-	if !small(time.Second, nil, &w) {
-		t.Error("a small message during the transfer does not count")
-	}
-	r.RTT.latest = 5 * time.Second
-	if !small(8*time.Second, nil, &w) {
-		t.Error("on a slow link, the time between two grants counts as a pause")
 	}
 }
