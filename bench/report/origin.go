@@ -50,7 +50,7 @@ func (p *page) origin() string {
 
 // runs returns a table of the runs that have supplied the figures above.
 func (p *page) runs() string {
-	t := Table{Head: []string{"figures", "Kith", "command", "conditions"}}
+	t := Table{Head: []string{"figures", "Kith", "command"}}
 	for _, run := range p.archive {
 		figures := p.figuresOf(run)
 		if len(figures) == 0 {
@@ -60,14 +60,19 @@ func (p *page) runs() string {
 		if len(p.machines()) > 1 {
 			version += " on " + run.Machine
 		}
-		conditions := run.Note
-		for _, failure := range run.Errors() {
-			conditions += " Failed: " + failure + "."
-		}
-		conditions = strings.Join(strings.Fields(conditions), " ") // an error can have several lines
-		t.Rows = append(t.Rows, []string{strings.Join(figures, "; "), version, "`" + run.Command + "`", conditions})
+		t.Rows = append(t.Rows, []string{strings.Join(figures, "; "), version, describeRun(run)})
 	}
 	return t.markdown(len(t.Head))
+}
+
+// describeRun returns the command of a run, followed by its note and its failures.
+func describeRun(run *Report) string {
+	remarks := run.Note
+	for _, failure := range run.Errors() {
+		remarks += " Failed: " + failure + "."
+	}
+	words := strings.Fields(remarks) // an error can have several lines
+	return strings.Join(append([]string{"`" + run.Command + "`"}, words...), " ")
 }
 
 // figuresOf returns the sections that show a run. Where a section shows other runs too, it adds the rows.

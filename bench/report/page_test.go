@@ -122,7 +122,7 @@ func TestFiles_FollowNewResults(t *testing.T) {
 	if !strings.Contains(tables, "98,700,000") {
 		t.Error("the full results lack the new figure")
 	}
-	const row = "| Services (64 callers, echo) | 9.9.9 on a laptop | `the rerun` | It was busy. |"
+	const row = "| Services (64 callers, echo) | 9.9.9 on a laptop | `the rerun` It was busy. |"
 	if !strings.Contains(method, row) {
 		t.Errorf("the method lacks the row %s:\n%s", row, method)
 	}
