@@ -9,8 +9,10 @@ import (
 
 func TestRelayedDial_ListsEachErrorOnce(t *testing.T) {
 	var d relayedDial
+	var relays [2]request
 	for i := range 12 {
-		d.finish(result{request: new(request), err: fmt.Errorf("through n%d: %w", i%2, relay.NoSession)})
+		relays[i%2].begin(0, 0)
+		d.finish(result{request: &relays[i%2], err: fmt.Errorf("through n%d: %w", i%2, relay.NoSession)})
 	}
 	if len(d.failed) != 2 {
 		t.Errorf("the error is %q, want one cause for each relay", d.failed)
