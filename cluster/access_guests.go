@@ -11,6 +11,7 @@ import (
 	"kith/internal/access"
 	"kith/internal/roster"
 	"kith/internal/wiring"
+	"kith/node"
 	"kith/p2p"
 	"kith/port"
 )
@@ -73,6 +74,14 @@ func (c *core) restrictProtocols(builtin []p2p.Protocol, names *protocolNames) {
 func (c *core) hidesLight(target, from *p2p.Peer) bool {
 	limits := access.PeerLimits(from.Session())
 	return limits.IsGuest() && gossip.IsLight(target.Hello()) && !limits.Names(c.mux.CallerName(target))
+}
+
+// isGuest takes the Peer of a congestion.Path, which begins with the ID.
+func (c *core) isGuest(peer string) bool {
+	var id node.ID
+	copy(id[:], peer)
+	m, known := c.gossip.LastKnown(id)
+	return known && m.Guest
 }
 
 // A guestWatch has the names of the members that matter for guestNotices.

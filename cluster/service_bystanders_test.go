@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/mtls"
+	"kith/p2p"
 	"kith/topic"
 )
 
@@ -64,6 +66,31 @@ func runBystanders(t *testing.T, seed uint64, size, faulty int, guests bool) {
 			reportVerdicts(t, healthy)
 		})
 	})
+}
+
+// Two members answer dials only after the deadline. That is congestion, unless they are guests.
+func TestBystanders_SlowHandshakes(t *testing.T) {
+	for _, guests := range []bool{false, true} {
+		withSimCluster(t, 1, 1, nil, func(t *testing.T, c *simCluster) {
+			if guests {
+				c.configure = c.makeGuest
+			}
+			server, slow := c.all[0], []*simNode{c.add(), c.add()}
+			time.Sleep(10 * time.Second)
+			c.net.SetConditions(1500*time.Millisecond, 0, 0)
+			for _, s := range slow {
+				server.Server().Peer(s.ID().ID).Disconnect(p2p.DiscRequested)
+			}
+			warned := false
+			for range 30 {
+				time.Sleep(time.Second)
+				warned = warned || strings.Contains(titles(server.Node), "congestion")
+			}
+			if warned == guests {
+				t.Errorf("guests = %v: the server warns of congestion: %v", guests, warned)
+			}
+		})
+	}
 }
 
 // makeGuest gives node i the certificate of a guest.

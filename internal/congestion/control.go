@@ -21,6 +21,10 @@ const connectTime = time.Second
 
 // A Control governs the attempts of one node. It is safe for concurrent use.
 type Control struct {
+	// IsGuest reports whether a Path.Peer is a guest, whose bad link must not slow down this node or cause a warning.
+	// It may be nil, and is set before the first attempt.
+	IsGuest func(peer string) bool
+
 	mu     sync.Mutex // protects the fields below and all tickets; never held while waiting
 	window window
 }
@@ -98,6 +102,7 @@ type attemptKey struct{}
 // The caller must call End.
 func (c *Control) Begin(ctx, life context.Context, path Path) (context.Context, *Attempt, error) {
 	a := &Attempt{ticket: ticket{Path: path}, control: c}
+	a.guest = c.IsGuest != nil && c.IsGuest(path.Peer)
 	if err := a.awaitTurn(ctx); err != nil {
 		c.do(func(w *window, now time.Time) { w.end(&a.ticket, unknown, now) })
 		return nil, nil, err

@@ -55,6 +55,7 @@ type ticket struct {
 	began    time.Time // when it got its turn
 	answered bool      // see window.answer
 	several  bool      // its Hosts have resolved to more than one address
+	guest    bool      // its delays are no signs; see Control.IsGuest
 	granted  func()    // is called when it gets its turn
 	stop     func()    // ends its extension; is set before it can become overdue
 }
@@ -199,7 +200,7 @@ func (w *window) advance(t *ticket, to stage, now time.Time) {
 			w.answer(t, now)
 		}
 		if t.answered || !t.peer.stalled {
-			w.stall(t.peer, now)
+			w.stall(t, now)
 		}
 		t.peer.failed, t.peer.stalled = now, true
 		if t.began.Sub(t.peer.busyAt) >= forgetAfter {
@@ -212,27 +213,29 @@ func (w *window) advance(t *ticket, to stage, now time.Time) {
 // answer records that the peer of a ticket takes part in the handshake, which a dead or frozen one does not.
 func (w *window) answer(t *ticket, now time.Time) {
 	t.answered = true
-	if now.Sub(t.began) >= w.timeout/2 {
+	if now.Sub(t.began) >= w.timeout/2 && !t.guest {
 		w.slowAt, w.proven = now, true
 	}
 	if t.stage == overdue {
-		w.stall(t.peer, now)
+		w.stall(t, now)
 	}
 	w.advance(t, shaking, now)
 }
 
 // stall records a sign of congestion. A single slow peer says nothing about this node.
-func (w *window) stall(p *peer, now time.Time) {
+func (w *window) stall(t *ticket, now time.Time) {
 	switch {
+	case t.guest:
+		return
 	case w.cautious(now):
 		w.size = max(w.size/2, minTurns)
 		w.prolong(now)
-	case p != w.stalled && now.Sub(w.stallAt) < lasts:
+	case t.peer != w.stalled && now.Sub(w.stallAt) < lasts:
 		w.size = minTurns
 		w.proven = now.Sub(w.slowAt) < lasts
 		w.prolong(now)
 	}
-	w.stalled, w.stallAt = p, now
+	w.stalled, w.stallAt = t.peer, now
 }
 
 // prolong keeps the window in force. A congested node waits until its overdue handshakes must have ended. After 15 s,
