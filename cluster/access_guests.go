@@ -76,7 +76,7 @@ func (c *core) hidesLight(target, from *p2p.Peer) bool {
 	return limits.IsGuest() && gossip.IsLight(target.Hello()) && !limits.Names(c.mux.CallerName(target))
 }
 
-// isGuest takes the Peer of a congestion.Path, which begins with the ID.
+// isGuest reports whether the Peer of a congestion.Path is a guest. That string begins with the ID.
 func (c *core) isGuest(peer string) bool {
 	var id node.ID
 	copy(id[:], peer)

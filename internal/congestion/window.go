@@ -55,7 +55,7 @@ type ticket struct {
 	began    time.Time // when it got its turn
 	answered bool      // see window.answer
 	several  bool      // its Hosts have resolved to more than one address
-	guest    bool      // its delays are no signs; see Control.IsGuest
+	guest    bool      // its delays do not count as congestion; see Control.IsGuest
 	granted  func()    // is called when it gets its turn
 	stop     func()    // ends its extension; is set before it can become overdue
 }
