@@ -190,22 +190,38 @@ func TestPaths_OtherNodeIsNotSlow(t *testing.T) {
 // Without a route, only the missing answer to its request tells the caller not to wait for the search.
 func TestPaths_KilledMemberFailsEarly(t *testing.T) {
 	tier.Integration(t)
-	withLayout(t, 1, func(l *layout) {
-		l.Net.SetConditions(time.Millisecond, 0, 0)
-		gate := l.addGate(nil, netsim.DualStack)
-		for range 26 { // more than the caller has sessions
-			l.add(nil, netsim.OnlyIPv4, gate)
-		}
-		caller := l.add(nil, netsim.OnlyIPv6, gate)
-		caller.delay = 3 * time.Second
-		l.start()
-		time.Sleep(3 * time.Second)
-		target := l.members[slices.IndexFunc(l.members, func(m *layoutMember) bool { return m != caller && caller.server.Peer(m.id()) == nil })]
-		target.Kill()
-		began := time.Now()
-		err := caller.call(l.t.Context(), target)
-		if took := time.Since(began); err == nil || took > 250*time.Millisecond {
-			l.t.Errorf("the call returns %v after %v, want an error within 250ms", err, took)
-		}
-	})
+	for name, test := range map[string]struct{ killAt, callAt, limit time.Duration }{
+		"the gate still has a session": {killAt: 500 * time.Microsecond, limit: 250 * time.Millisecond},
+		// After a refusal over TCP, its dial waits 500 ms for QUIC.
+		"the gate dials": {callAt: 500 * time.Microsecond, limit: 750 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLayout(t, 1, func(l *layout) {
+				caller, target := l.startPairWithoutRoute()
+				time.AfterFunc(test.killAt, target.Kill)
+				time.Sleep(test.callAt)
+				began := time.Now()
+				err := caller.call(l.t.Context(), target)
+				if took := time.Since(began); err == nil || took > test.limit {
+					l.t.Errorf("the call returns %v after %v, want an error within %v", err, took, test.limit)
+				}
+			})
+		})
+	}
+}
+
+// startPairWithoutRoute returns two members that have sessions with the gate, but none with each other.
+func (l *layout) startPairWithoutRoute() (caller, target *layoutMember) {
+	l.Net.SetConditions(time.Millisecond, 0, 0)
+	gate := l.addGate(nil, netsim.DualStack)
+	for range 26 { // more than the caller has sessions
+		l.add(nil, netsim.OnlyIPv4, gate)
+	}
+	caller = l.add(nil, netsim.OnlyIPv6, gate)
+	caller.delay = 3 * time.Second
+	l.start()
+	time.Sleep(3 * time.Second)
+	return caller, l.members[slices.IndexFunc(l.members, func(m *layoutMember) bool {
+		return m != caller && caller.server.Peer(m.id()) == nil && gate.server.Peer(m.id()) != nil
+	})]
 }
