@@ -53,7 +53,7 @@ func (h *resumeHelper) Retry(id node.ID) { h.server.Retry(id) }
 func (h *resumeHelper) AwaitEnd(ctx context.Context, lost *p2p.Peer) error {
 	var verified *cert.Snapshot
 	for round := 0; ; round++ {
-		if err := h.departure(lost.Ref()); err != nil {
+		if err := h.departure(lost); err != nil {
 			return err
 		}
 		if access.PeerLimits(lost.Session()).Ended(time.Now()) {
@@ -77,7 +77,8 @@ func (h *resumeHelper) AwaitEnd(ctx context.Context, lost *p2p.Peer) error {
 }
 
 // departure returns nil unless the generation has left or has been replaced.
-func (h *resumeHelper) departure(ref node.Ref) error {
+func (h *resumeHelper) departure(lost *p2p.Peer) error {
+	ref := lost.Ref()
 	m, _ := h.gossip.LastKnown(ref.ID)
 	switch {
 	case m.Generation > ref.Generation:
@@ -88,6 +89,8 @@ func (h *resumeHelper) departure(ref node.Ref) error {
 		return errMemberRevoked
 	case m.Lapsed:
 		return errMemberLapsed
+	case lost.Session().Err() == nil: // the session was only replaced, so the member is still draining
+		return nil
 	}
 	return errMemberLeft
 }

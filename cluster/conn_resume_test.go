@@ -171,6 +171,21 @@ func TestResume_LostRelay(t *testing.T) {
 	}
 }
 
+// During Shutdown, a member has left but still serves its connections.
+func TestResume_MovesAfterMemberHasLeft(t *testing.T) {
+	withTunnel(t, "relay", func(t *testing.T, u *tunnel) {
+		if err := u.b.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, time.Second, "the opener knows that", func() bool {
+			m, _ := u.a.Member(u.b.ID().ID)
+			return m.State == gossip.Left
+		})
+		u.exchange(u.a.Server().Peer(u.b.ID().ID).Retire, 2*time.Second)
+		u.exchange(func() {}, time.Second)
+	})
+}
+
 // A router that sends a reset, and refuses connections to the member behind it, proves nothing.
 func TestResume_ResetByRouter(t *testing.T) {
 	withTunnel(t, "tcp", func(t *testing.T, u *tunnel) {
