@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -46,7 +47,7 @@ func AwaitSending(ctx context.Context, n *cluster.Node, peers []string) error {
 
 // Await returns nil when the nodes of these peers have received what their sessions have accepted so far. A peer is
 // an argument of [cluster.Node.Find], or "@NAME" for all providers of a service. Nothing is on its way to a peer that is
-// unknown, has left or has no session, so those are skipped.
+// unknown or has no session, so those are skipped. One that has left still receives while it drains, and causes no error.
 //
 // It waits while bytes reach the peer, however slowly: a session on which none arrive is closed by its keepalive.
 func Await(ctx context.Context, n *cluster.Node, peers []string) error {
@@ -74,6 +75,7 @@ func resolve(n *cluster.Node, peers []string) map[node.ID]bool {
 			for _, p := range n.Service(name).Owners("") { // unlike Providers, it includes suspect members
 				ids[p.Member.ID] = true
 			}
+			addDraining(ids, n, name)
 		} else if ref, err := n.Find(peer); err == nil {
 			ids[ref.ID] = true
 		}
@@ -81,20 +83,51 @@ func resolve(n *cluster.Node, peers []string) map[node.ID]bool {
 	return ids
 }
 
+// addDraining adds the providers of a service that have left, but still have a session.
+func addDraining(ids map[node.ID]bool, n *cluster.Node, service string) {
+	for _, peer := range n.Server().Peers() {
+		m, _ := n.Member(peer.ID())
+		if m.State == gossip.Left && slices.ContainsFunc(m.Ports, func(p gossip.Port) bool { return p.Name == service }) {
+			ids[m.ID] = true
+		}
+	}
+}
+
 func confirm(ctx context.Context, n *cluster.Node, id node.ID) error {
 	peer := n.Server().Peer(id)
 	if peer == nil {
 		return nil
 	}
-	for range pings {
-		if hasLeft(n, peer) {
-			return nil
-		}
-		if err := ping(ctx, n, peer); err != nil && !hasLeft(n, peer) {
-			return err
-		}
+	hadLeft := hasLeft(n, peer) // it may have restarted before a ping fails
+	ctx, stop := untilGone(ctx, n, peer)
+	defer stop()
+	var err error
+	for i := 0; i < pings && err == nil; i++ {
+		err = ping(ctx, n, peer)
 	}
-	return nil
+	if hadLeft || hasLeft(n, peer) {
+		return nil
+	}
+	return err
+}
+
+// untilGone returns a context that ends with the session of a peer that has left. A ping would dial it again.
+func untilGone(ctx context.Context, n *cluster.Node, peer *p2p.Peer) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		select {
+		case <-peer.Session().Done():
+			if hasLeft(n, peer) {
+				cancel()
+			}
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watching.Wait()
+	}
 }
 
 // ping repeats a ping that has timed out behind the data of a live session.
