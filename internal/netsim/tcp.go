@@ -185,7 +185,7 @@ func (c *conn) SetKeepAliveConfig(config net.KeepAliveConfig) error {
 
 func (c *conn) scheduleProbe(config *net.KeepAliveConfig) {
 	time.AfterFunc(config.Idle, func() {
-		if config.Enable && c.probes.Load() == config {
+		if config.Enable && c.probes.Load() == config && !c.in.isClosed() {
 			c.provokeReset()
 			c.scheduleProbe(config)
 		}
@@ -211,7 +211,6 @@ func (c *conn) CloseWrite() error {
 }
 
 func (c *conn) Close() error {
-	c.probes.Store(nil)
 	c.CloseWrite()
 	c.abort(net.ErrClosed)
 	c.m.mu.Lock()
@@ -395,6 +394,12 @@ func (h *stream) waitLocked(d time.Duration, by time.Time) error {
 	case <-t.C:
 	}
 	return nil
+}
+
+func (h *stream) isClosed() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.closed != nil
 }
 
 func (h *stream) set(f func()) {
