@@ -142,7 +142,7 @@ func (a *Attempt) advance(to stage) {
 func (a *Attempt) beginHandshake() {
 	a.control.do(func(w *window, now time.Time) {
 		a.shakes++
-		w.advance(&a.ticket, shaking, now)
+		w.shake(&a.ticket, now)
 	})
 }
 

@@ -52,7 +52,7 @@ type ticket struct {
 	Path
 	peer     *peer
 	stage    stage
-	began    time.Time // when it got its turn
+	began    time.Time // when it got its turn; see also window.shake
 	answered bool      // see window.answer
 	several  bool      // its Hosts have resolved to more than one address
 	guest    bool      // its delays do not count as congestion; see Control.IsGuest
@@ -210,10 +210,22 @@ func (w *window) advance(t *ticket, to stage, now time.Time) {
 	w.move(t, to, now)
 }
 
+// shake records the start of a handshake. An attempt through relays may have spent its time on those that lead nowhere,
+// so its clock starts again; otherwise 58 members with one strict firewall saw 50 stalls on idle links. For a direct
+// attempt, the wait for the connection counts, because a full link drops SYNs.
+func (w *window) shake(t *ticket, now time.Time) {
+	if t.Hosts == "" && !t.answered {
+		t.began = now
+	}
+	w.advance(t, shaking, now)
+}
+
+func (w *window) isSlow(t *ticket, now time.Time) bool { return now.Sub(t.began) >= w.timeout/2 }
+
 // answer records that the peer of a ticket takes part in the handshake, which a dead or frozen one does not.
 func (w *window) answer(t *ticket, now time.Time) {
 	t.answered = true
-	if now.Sub(t.began) >= w.timeout/2 && !t.guest {
+	if w.isSlow(t, now) && !t.guest {
 		w.slowAt, w.proven = now, true
 	}
 	if t.stage == overdue {
@@ -230,6 +242,8 @@ func (w *window) stall(t *ticket, now time.Time) {
 	case w.cautious(now):
 		w.size = max(w.size/2, minTurns)
 		w.prolong(now)
+	case !w.isSlow(t, now): // it has begun just before its deadline
+		return
 	case t.peer != w.stalled && now.Sub(w.stallAt) < lasts:
 		w.size = minTurns
 		w.proven = now.Sub(w.slowAt) < lasts

@@ -1,0 +1,48 @@
+package congestion
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestControl_HandshakesBeginJustBeforeDeadline(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hosts string
+		takes time.Duration
+		want  bool
+	}{
+		"after relays that lead nowhere": {"", 300 * time.Millisecond, false},
+		"slow through a relay":           {"", 3 * time.Second, true},
+		"after lost SYNs":                {"here", 300 * time.Millisecond, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(timeout)
+			shakeLate(t, c, Path{Peer: "a", Hosts: tt.hosts}, tt.takes)
+			shakeLate(t, c, Path{Peer: "b", Hosts: tt.hosts}, tt.takes)
+			if stalled, congested := c.Recently(); stalled != tt.want || congested != tt.want {
+				t.Errorf("%s: stalled = %v and congested = %v, want %v", name, stalled, congested, tt.want)
+			}
+		})
+	}
+}
+
+func shakeLate(t *testing.T, c *Control, path Path, takes time.Duration) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	ctx, attempt, err := c.Begin(ctx, t.Context(), path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(timeout - time.Millisecond)
+	attempt.End(Handshake(ctx, func() bool { return true }, func(context.Context) error {
+		<-ctx.Done()
+		if !Continues(ctx) {
+			t.Error("the handshake ends at the deadline")
+		}
+		time.Sleep(takes)
+		return nil
+	}))
+}
