@@ -48,6 +48,7 @@ type lifeDevice struct {
 	*joinHost
 	light   bool
 	token   string
+	state   string // the path of its state file; the service changes the fields of files while it runs
 	cancel  context.CancelFunc
 	service sync.WaitGroup
 	node    atomic.Pointer[cluster.Node] // the latest
@@ -70,6 +71,7 @@ func withLife(t *testing.T, light, fleet bool, f func(l *life)) {
 		}
 		l.device = &lifeDevice{joinHost: w.host(), light: light, token: w.pub.invite(o, w.pub, l.api).Text, cancel: func() {}}
 		must(l.device.prepare(cluster.Joiner{Invitation: l.device.token, Name: "dev-1"}))
+		l.device.state = l.device.files.StatePath()
 		defer l.device.cutPower()
 		l.skip(lifeDay)
 		l.device.boot()
@@ -173,16 +175,16 @@ func (d *lifeDevice) shutDown() {
 
 // cutPower also undoes what the node writes to its state file when it is closed.
 func (d *lifeDevice) cutPower() {
-	state, err := os.ReadFile(d.files.StatePath())
+	state, err := os.ReadFile(d.state)
 	d.m.Crash()
 	d.m.Kill()
 	d.shutDown()
 	if err == nil {
-		putFile(d.w.t, d.files.StatePath(), state)
+		putFile(d.w.t, d.state, state)
 	}
 }
 
-func (d *lifeDevice) resetState() { must(0, os.RemoveAll(d.files.StatePath())) }
+func (d *lifeDevice) resetState() { must(0, os.RemoveAll(d.state)) }
 
 // whyNotBack returns nil if the device sees both servers, and both can call it.
 func (l *life) whyNotBack() error {
@@ -325,6 +327,7 @@ func TestLife_CloneWithEarlierClock(t *testing.T) {
 	inBothRoles(t, func(l *life) {
 		original := l.device.node.Load()
 		clone := &lifeDevice{joinHost: l.host(), light: l.device.light, token: l.device.token}
+		clone.state = clone.files.StatePath()
 		from, to := l.device.files, clone.files
 		for source, target := range map[string]string{from.CA: to.CA, from.Cert: to.Cert, from.Key: to.Key} {
 			putFile(l.t, target, getFile(l.t, source))
