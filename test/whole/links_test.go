@@ -50,6 +50,10 @@ func drawLinkPlan(seed uint64) linkPlan {
 	r := rand.New(rand.NewPCG(seed, 2))
 	p := linkPlan{Seed: seed, Outside: 5 + r.IntN(4), Site: 4 + r.IntN(5), NAT: r.IntN(2) == 0, Silent: r.IntN(2) == 0}
 	p.Queue = drawOne[time.Duration](r, 50, 200, 1000, 2000, 3000) * time.Millisecond
+	headroom := drawOne(r, 1, 1, 2, 4)
+	if r.IntN(3) == 0 { // a collapse needs all of these at their limits, which independent draws reach once in 200 worlds
+		p.Outside, p.Site, p.Queue, headroom = 8, 8, longQueue, 1
+	}
 	each := slowestUplink
 	switch {
 	case p.Queue > longQueue:
@@ -57,7 +61,7 @@ func drawLinkPlan(seed uint64) linkPlan {
 	case p.NAT:
 		each = natUplink
 	}
-	p.Up = p.Site * each * drawOne(r, 1, 1, 2, 4)
+	p.Up = p.Site * each * headroom
 	p.Down = p.Up * drawOne(r, 1, 8)
 	p.Fault = []linkFault{linkOutage, twoPause, massStart, linkJam}[seed%4] // so that few worlds have them all
 	p.Lasts = 15*time.Second + drawBelow(r, 25*time.Second)
