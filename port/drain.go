@@ -56,7 +56,7 @@ func (l *link) drainStreams(closing func(*serverStream) bool) {
 		switch {
 		case !closing(st):
 		case st.ack == nil:
-			st.ack = &drainAck{closed: time.Now()}
+			st.ack = &drainAck{closed: time.Now(), uploads: l.waitingUploads(st)}
 			l.closeStream(st, codeDraining, 0, "")
 		case st.ack.overdue():
 			st.closed.CompareAndSwap(uint32(codeDraining), uint32(codeNoPort)) // which drops further messages
@@ -125,6 +125,8 @@ type drainAck struct {
 	asked  bool      // the ping that is on its way counts
 	pongs  int       // since the last frame of a call
 	since  time.Time // when the wait for them began, or zero
+
+	uploads int // large requests that may still begin; see waitingUploads
 }
 
 const (
@@ -196,7 +198,11 @@ func (l *link) acknowledged(closing func(*serverStream) bool, idle bool) bool {
 	defer l.reading.Unlock()
 	all := true
 	for _, st := range l.serverStreams {
-		if closing(st) && (st.ack == nil || !st.ack.complete(idle)) {
+		switch {
+		case !closing(st):
+		case st.ack != nil && st.ack.complete(idle):
+			st.ack.uploads = 0 // Drain would not wait for them
+		default:
 			all = false
 		}
 	}

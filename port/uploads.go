@@ -105,3 +105,30 @@ func (q *sendQueue) hasBegun() bool {
 	}
 	return false
 }
+
+// waitingUploads returns how many requests of a stream may be waiting for a place at the peer when draining begins. They
+// would have begun without places, so they count as accepted work. Otherwise a stop fails 22 of 30 uploads.
+func (l *link) waitingUploads(st *serverStream) int {
+	if closed := code(st.closed.Load()); closed != 0 && closed != codeDraining {
+		return 0
+	}
+	own := 0
+	for _, a := range l.partialRequests {
+		if a.call != nil && a.call.stream == st {
+			own++
+		}
+	}
+	if own == len(l.partialRequests) { // no other stream has a place
+		return 0
+	}
+	return max(maxInterleaved-own, 0)
+}
+
+// takeWaitingUpload reports whether a large request that begins is one of these. The caller holds link.reading.
+func (st *serverStream) takeWaitingUpload() bool {
+	if st.ack == nil || st.ack.uploads == 0 || st.svc.removed.Load() {
+		return false
+	}
+	st.ack.uploads--
+	return true
+}

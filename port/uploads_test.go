@@ -1,8 +1,16 @@
 package port
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"kith/p2p/p2ptest"
 )
 
 // An uploadRig queues requests on a link, and writes them one fragment at a time.
@@ -96,5 +104,42 @@ func TestUploads_CancelledRequestsFreeTheirPlaces(t *testing.T) {
 	r.writeUntil(t, last)
 	if c := r.link.uploads.classOf(1 << 20); c.places != 0 || c.bytes != 0 || r.link.uploads.waiting != 0 {
 		t.Errorf("%+v remains, and %d streams wait", *c, r.link.uploads.waiting)
+	}
+}
+
+// The requests of one Client wait for each other instead of a place, and can still go to another provider.
+func TestUploads_DrainCompletesThoseThatWait(t *testing.T) {
+	for name, tt := range map[string]struct{ clients, each, bandwidth, want int }{
+		"a Client for each":     {30, 1, 10 << 20, 30},
+		"for longer than 10 s":  {30, 1, 1 << 20, 30},
+		"two for each Client":   {12, 2, 10 << 20, 24},
+		"one Client for all 30": {1, 30, 10 << 20, maxInterleaved},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, &p2ptest.Network{Delay: time.Millisecond, Bandwidth: tt.bandwidth}, new(Mux), new(Mux))
+			handle(t, r.b, 1, Request, func(context.Context, *Message) ([]byte, error) { return nil, nil })
+			var clients []*Client
+			for range tt.clients {
+				clients = append(clients, r.connect(t, 1))
+			}
+			var calls sync.WaitGroup
+			var answered atomic.Int32
+			data := make([]byte, 1<<20)
+			for _, c := range slices.Repeat(clients, tt.each) {
+				calls.Go(func() {
+					if _, err := c.Request(t.Context(), data); err == nil {
+						answered.Add(1)
+					} else if !errors.Is(err, ErrDraining) {
+						t.Errorf("%s: Request = %v, want nil or ErrDraining", name, err)
+					}
+				})
+			}
+			time.Sleep(500 * time.Millisecond)
+			err := errors.Join(r.b.Drain(t.Context()), r.srvB.Close())
+			calls.Wait()
+			if got := int(answered.Load()); err != nil || got != tt.want {
+				t.Errorf("%s: Drain = %v with %d replies, want %d", name, err, got, tt.want)
+			}
+		})
 	}
 }
