@@ -15,6 +15,7 @@ import (
 // updatesOverSession are unreliable messages between members without UDP on a link of 500 kbit/s.
 type updatesOverSession struct {
 	t               *testing.T
+	sender          *cluster.Node
 	updates, probes *port.Client
 	handled         atomic.Int64
 }
@@ -22,7 +23,7 @@ type updatesOverSession struct {
 func withUpdatesOverSession(t *testing.T, f func(*testing.T, *updatesOverSession)) {
 	noUDP := func(n *cluster.Node, _ int) { n.Transport.(*mtls.Transport).NoQUIC = true }
 	withSimCluster(t, 1, 2, noUDP, func(t *testing.T, c *simCluster) {
-		u, sender, receiver := &updatesOverSession{t: t}, c.all[0], c.all[1]
+		u, sender, receiver := &updatesOverSession{t: t, sender: c.all[0].Node}, c.all[0], c.all[1]
 		c.net.AddLink(500, 100*time.Millisecond, receiver.m)
 		connect := func(number uint16, mode port.Mode, h port.Handler) *port.Client {
 			if err := receiver.Handle(number, "", mode, h); err != nil {
@@ -85,6 +86,29 @@ func TestUnreliable_BurstOverSession(t *testing.T) {
 			time.Sleep(time.Minute)
 			if got := u.handled.Load(); got != int64(count) {
 				t.Errorf("%d of %d messages of %d bytes have arrived", got, count, size)
+			}
+		})
+	}
+}
+
+func TestUnreliable_CloseFollowsBurst(t *testing.T) {
+	closeClient := func(u *updatesOverSession) error { return u.updates.Close() }
+	for name, tt := range map[string]struct {
+		count int64
+		close func(*updatesOverSession) error
+	}{
+		"Client":                     {40, closeClient},
+		"Client, after a full queue": {700, closeClient},
+		"Node":                       {40, func(u *updatesOverSession) error { return u.sender.Close() }},
+	} {
+		withUpdatesOverSession(t, func(t *testing.T, u *updatesOverSession) {
+			for range tt.count {
+				u.send(1000)
+			}
+			err := tt.close(u)
+			time.Sleep(time.Minute)
+			if got := u.handled.Load(); err != nil || got != tt.count {
+				t.Errorf("%s: Close = %v, and %d of %d messages have arrived", name, err, got, tt.count)
 			}
 		})
 	}
