@@ -311,6 +311,7 @@ func TestShutdown_WaitsForSentMessages(t *testing.T) {
 func TestShutdown_SilentReceiverIsNoError(t *testing.T) {
 	for name, tt := range map[string]struct{ age, timeout, most time.Duration }{
 		"until the session closes": {time.Second, time.Hour, 10 * time.Second},
+		"half of the time":         {time.Second, 6 * time.Second, 5 * time.Second},
 		"until the deadline":       {time.Second, 2 * time.Second, 4 * time.Second},
 		"not for an old message":   {31 * time.Second, time.Hour, 3 * time.Second},
 	} {
