@@ -55,6 +55,7 @@ type emission struct {
 	done    <-chan error // receives the result of runMain
 	began   time.Time
 	busy    time.Duration // runner.writeTime at began
+	waited  time.Duration // for the reader of the output, until all VMs had answered
 	answers chan bool     // from each VM, whether it has a listener
 	pending int           // the VMs that have not answered
 	handled bool
@@ -82,6 +83,7 @@ func (e *emission) wait(limit time.Duration) outcome {
 	for e.pending > 0 {
 		select {
 		case handled := <-e.answers:
+			e.noteWaiting()
 			e.pending--
 			e.handled = e.handled || handled
 		case <-timer.C: // a script does not return
@@ -111,18 +113,26 @@ func (e *emission) exit() outcome {
 	}
 }
 
+// noteWaiting counts only until the listeners have returned. Otherwise a timer that prints would prolong the stop.
+func (e *emission) noteWaiting() {
+	if e.pending > 0 {
+		busy, _ := e.run.writeTime.read()
+		e.waited = busy - e.busy
+	}
+}
+
 // waitForOutput gives the listeners the time back that they have waited for the reader of the output. A script that
 // still prints after maxListenerTime fails, because the reader has cost it the end of its output.
 func (e *emission) waitForOutput() outcome {
 	for e.pending > 0 || e.handled {
 		elapsed := time.Since(e.began)
-		busy, idle := e.run.writeTime.read()
-		owed := drainTimeout + (busy - e.busy) - elapsed
+		e.noteWaiting()
+		owed := drainTimeout + e.waited - elapsed
 		if owed <= 0 {
 			return nil
 		}
 		if elapsed >= maxListenerTime {
-			if idle < time.Second {
+			if _, idle := e.run.writeTime.read(); idle < time.Second {
 				e.run.loseOutput(errSlowReader)
 			}
 			return nil

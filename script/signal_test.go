@@ -53,3 +53,16 @@ start().then((p2p) => { process.on("SIGINT", async () => { `+c.listener+` }); co
 		})
 	}
 }
+
+func TestProgram_TimerThatPrintsDoesNotDelayTheStop(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		dir := files(t, "main.js", `process.on("SIGINT", () => {}); setInterval(() => console.log("line"), 1); console.error("ready")`)
+		r := runProgram(t, nil, "a", dir+"/main.js", func(p *script.Program) { p.Stdout = slowReader{p.Stdout} })
+		r.waitStderr("ready")
+		began := time.Now()
+		r.interrupt()
+		if code, err := r.wait(); code != 0 || err != nil || time.Since(began) > 12*time.Second {
+			t.Errorf("Run = %d, %v after %v, want 0 within 12s", code, err, time.Since(began))
+		}
+	})
+}
