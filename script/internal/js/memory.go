@@ -49,9 +49,10 @@ type page struct {
 	firstFree uint16 // offset of the first free part; 1: none
 }
 
+// newArenaWithReserve omits the reserve if other VMs may need the address space. With it, 4 GiB hold 5 VMs instead of 16.
 func newArenaWithReserve(limits Limits) (*arena, error) {
-	if limits.Reserve > limits.Memory && bits.UintSize == 64 {
-		if a, err := newArena(limits.Reserve); err == nil { // it can fail under ulimit -v
+	if limits.Reserve > limits.Memory && bits.UintSize == 64 && !isAddressSpaceLimited() {
+		if a, err := newArena(limits.Reserve); err == nil {
 			return a, nil
 		}
 	}

@@ -3,6 +3,7 @@ package js
 import (
 	"bytes"
 	"os"
+	"syscall"
 	"testing"
 )
 
@@ -43,5 +44,25 @@ func checkDiscard(t *testing.T, systemPage, offset, size, kept int) {
 	}
 	if a.committed%systemPage != 0 {
 		t.Errorf("pages of %d bytes: the next commit begins at %d", systemPage, a.committed)
+	}
+}
+
+func TestArena_NoReserveInLimitedAddressSpace(t *testing.T) {
+	var before syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_AS, &before); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Setrlimit(syscall.RLIMIT_AS, &syscall.Rlimit{Cur: min(before.Cur, 1<<60), Max: before.Max}); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Setrlimit(syscall.RLIMIT_AS, &before)
+	const spare = 256 << 20
+	a, err := newArenaWithReserve(Limits{Memory: 4 << 20, Reserve: spare})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.close()
+	if len(a.reserved) >= spare {
+		t.Errorf("a heap of 4 MiB has %d bytes of address space", len(a.reserved))
 	}
 }

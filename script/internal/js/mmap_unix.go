@@ -2,7 +2,16 @@
 
 package js
 
-import "syscall"
+import (
+	"math"
+	"syscall"
+)
+
+// isAddressSpaceLimited detects ulimit -v. Depending on the system, the value for no limit has 63 or 64 bits.
+func isAddressSpaceLimited() bool {
+	var limit syscall.Rlimit
+	return syscall.Getrlimit(syscall.RLIMIT_AS, &limit) != nil || limit.Cur < math.MaxInt64
+}
 
 // reserve returns n bytes of address space that are not accessible yet.
 func reserve(n int) ([]byte, error) {

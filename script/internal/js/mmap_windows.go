@@ -21,6 +21,8 @@ func kernel(name string, args ...uintptr) (uintptr, error) {
 	return r, nil
 }
 
+func isAddressSpaceLimited() bool { return false }
+
 // reserve returns n bytes of address space that are not accessible yet.
 func reserve(n int) ([]byte, error) {
 	p, err := kernel("VirtualAlloc", 0, uintptr(n), memReserve, pageNoAccess)
