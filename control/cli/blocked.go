@@ -16,7 +16,7 @@ import (
 
 // A reader of the output may stop, like a paused terminal or a stuck log collector. A command that serves callers then
 // continues without its log. Any other command waits, because its output is its result, but still obeys a signal.
-// After a signal, every reader has the time that the command has to stop.
+// After a signal, every reader has at least the time that the command has to stop.
 
 // defaultStopTime leaves a second of the ten that Docker gives a process after SIGTERM.
 const defaultStopTime = 9 * time.Second
@@ -81,8 +81,8 @@ func (a *app) finishLog(out io.Writer) {
 // isOverdue reports whether the time to stop has passed since a signal that the command does not ignore.
 func (a *app) isOverdue() bool { return a.ctx.Err() != nil && a.sinceSignal() >= a.stopTime }
 
-// unlessBlocked returns the result of command. It abandons a command that still waits for its reader when the time
-// to stop has passed since ctx was cancelled.
+// unlessBlocked returns the result of command. It abandons the command when the time to stop has passed both since
+// ctx was cancelled and since its reader last made progress. A reply must reach a slow reader, because the call has run.
 func unlessBlocked(ctx context.Context, command func() exit.Code, outputs ...*stall.Output) exit.Code {
 	var code exit.Code
 	done := make(chan struct{})
@@ -101,7 +101,7 @@ func unlessBlocked(ctx context.Context, command func() exit.Code, outputs ...*st
 			return code
 		case <-time.After(pause):
 		}
-		if slices.ContainsFunc(outputs, (*stall.Output).IsBlocked) {
+		if slices.ContainsFunc(outputs, func(o *stall.Output) bool { return o.Blocked() >= defaultStopTime }) {
 			return exit.Interrupted
 		}
 	}

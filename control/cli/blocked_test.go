@@ -45,6 +45,31 @@ func TestUnlessBlocked_WaitsUntilTheStopTime(t *testing.T) {
 	}
 }
 
+func TestUnlessBlocked_WaitsForAReaderThatAdvances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const seconds, rate = 60, 8 << 10
+		r, w := io.Pipe()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		out, code := stall.NewOutput(w), make(chan exit.Code, 1)
+		go func() {
+			code <- unlessBlocked(ctx, func() exit.Code {
+				_, err := out.Write(make([]byte, seconds*rate))
+				return exit.CodeOf(err)
+			}, out)
+		}()
+		for range seconds {
+			time.Sleep(time.Second)
+			if _, err := io.CopyN(io.Discard, r, rate); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := <-code; got != exit.OK {
+			t.Errorf("unlessBlocked = %v, want %v", got, exit.OK)
+		}
+	})
+}
+
 func TestFinishLog_EndsAtTheStopTime(t *testing.T) {
 	for _, test := range []struct {
 		name     string

@@ -2,6 +2,7 @@ package stall
 
 import (
 	"io"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -9,7 +10,7 @@ import (
 )
 
 // A mutex that is held during the first write would stop the virtual time.
-func TestOutput_IsBlockedUntilAllWritesHaveReturned(t *testing.T) {
+func TestOutput_ShowsProgressOfLongWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines := make(lineChannel)
 		out := NewOutput(struct {
@@ -18,30 +19,28 @@ func TestOutput_IsBlockedUntilAllWritesHaveReturned(t *testing.T) {
 		}{Writer: lines})
 		const size = 1 << 20
 		var writers sync.WaitGroup
-		for range 2 {
+		for writer := range byte(2) {
 			writers.Go(func() {
-				if n, err := out.Write(make([]byte, size)); n != size || err != nil {
+				if n, err := out.Write(slices.Repeat([]byte{writer}, size)); n != size || err != nil {
 					t.Errorf("Write = %d, %v", n, err)
 				}
 			})
 		}
-		for range 2 {
-			synctest.Wait()
-			if out.IsBlocked() {
-				t.Error("IsBlocked = true without a wait")
+		var received []byte
+		for len(received) < 2*size {
+			time.Sleep(time.Second)
+			if got := out.Blocked(); got != time.Second {
+				t.Errorf("Blocked = %v a second after the last read", got)
 			}
-			time.Sleep(CheckEvery)
-			if !out.IsBlocked() {
-				t.Error("IsBlocked = false while a write waits")
-			}
-			if got := len(<-lines); got != size {
-				t.Errorf("a write has %d bytes, want %d", got, size)
-			}
+			received = append(received, <-lines...)
 		}
 		writers.Wait()
+		if runs := slices.Compact(received); len(runs) != 2 {
+			t.Errorf("the writes have arrived in the order %v", runs)
+		}
 		time.Sleep(time.Hour)
-		if out.IsBlocked() {
-			t.Error("IsBlocked = true without a write")
+		if got := out.Blocked(); got != 0 {
+			t.Errorf("Blocked = %v without a write", got)
 		}
 	})
 }
