@@ -212,3 +212,39 @@ func TestConnectTo_FollowsNameAfterCrash(t *testing.T) {
 		t.Logf("after %v", time.Since(began))
 	})
 }
+
+// Until the members have joined it again, they dial its old key at the same address.
+func TestConnectTo_SeedReturnsWithNewKey(t *testing.T) {
+	for down := 2 * time.Second; down < 3*time.Second; down += 300 * time.Millisecond {
+		testSeedReturnsWithNewKey(t, down)
+	}
+}
+
+func testSeedReturnsWithNewKey(t *testing.T, down time.Duration) {
+	serve := func(n *cluster.Node, _ int) { n.Handle(1, "echo", port.Request, echo) }
+	withSimCluster(t, 1, 6, serve, func(t *testing.T, c *simCluster) {
+		seed := c.all[0]
+		var clients []*port.Client
+		for _, s := range c.all[1:] {
+			client, err := s.ConnectTo(t.Context(), seed.name, 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			clients = append(clients, client)
+		}
+		seed.Close()
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		for _, client := range clients {
+			calls.Go(func() {
+				_, first := client.Request(t.Context(), nil)
+				if _, second := client.Request(t.Context(), nil); first == nil || second != nil {
+					t.Errorf("Request = %v and then %v, want only the first to fail", first, second)
+				}
+			})
+		}
+		time.Sleep(down)
+		seed.issue("another key")
+		seed.restart()
+	})
+}

@@ -106,7 +106,17 @@ func limit(lossy bool, without, with time.Duration) time.Duration {
 func (c *simCluster) add() *simNode {
 	c.t.Helper()
 	s := &simNode{cluster: c, i: len(c.all), name: fmt.Sprintf("n%d", len(c.all))}
-	pair, err := c.ca.Issue(cert.NodeOptions{Name: s.name, Key: seeded.Key(c.t, s.name)})
+	s.issue(s.name)
+	c.all = append(c.all, s)
+	s.restart()
+	return s
+}
+
+// issue gives the next generation of the node a certificate for the key with this label.
+func (s *simNode) issue(label string) {
+	c := s.cluster
+	c.t.Helper()
+	pair, err := c.ca.Issue(cert.NodeOptions{Name: s.name, Key: seeded.Key(c.t, label)})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -119,9 +129,6 @@ func (c *simCluster) add() *simNode {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.all = append(c.all, s)
-	s.restart()
-	return s
 }
 
 func simAddr(i int) netip.AddrPort {
