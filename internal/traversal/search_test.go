@@ -2,7 +2,11 @@ package traversal
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"kith/internal/selfaddr"
+	"kith/p2p/p2ptest"
 )
 
 func TestStepPace(t *testing.T) {
@@ -36,4 +40,20 @@ func TestSetback_Expires(t *testing.T) {
 			t.Fatalf("the setback lasts %v, want %d s", s.pause, seconds)
 		}
 	}
+}
+
+func TestSearch_AwaitsVerdictAfterBrokenSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, self := startAskingAgent(t)
+		a.Self = self
+		id := p2ptest.ID("public")
+		for _, broken := range []bool{false, true} {
+			began := time.Now()
+			a.observed.End(a.observed.Add(selfaddr.Observation{By: id}), began, broken)
+			a.search(id)
+			if took := time.Since(began); (took >= verdictRounds*a.slowerHeartbeat(id)) != broken {
+				t.Errorf("broken = %v: the search has failed after %v", broken, took)
+			}
+		}
+	})
 }
