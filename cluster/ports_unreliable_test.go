@@ -23,22 +23,25 @@ type updatesOverSession struct {
 func withUpdatesOverSession(t *testing.T, f func(*testing.T, *updatesOverSession)) {
 	noUDP := func(n *cluster.Node, _ int) { n.Transport.(*mtls.Transport).NoQUIC = true }
 	withSimCluster(t, 1, 2, noUDP, func(t *testing.T, c *simCluster) {
-		u, sender, receiver := &updatesOverSession{t: t, sender: c.all[0].Node}, c.all[0], c.all[1]
-		c.net.AddLink(500, 100*time.Millisecond, receiver.m)
-		connect := func(number uint16, mode port.Mode, h port.Handler) *port.Client {
-			if err := receiver.Handle(number, "", mode, h); err != nil {
-				t.Fatal(err)
-			}
-			client, err := sender.ConnectTo(t.Context(), receiver.name, number)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return client
-		}
-		u.updates = connect(11, port.Unreliable, port.HandlerFunc(u.receive))
-		u.probes = connect(12, port.Request, echo)
+		c.net.AddLink(500, 100*time.Millisecond, c.all[1].m)
+		u := &updatesOverSession{t: t, sender: c.all[0].Node}
+		u.updates = offerAndConnect(t, c, 11, port.Unreliable, port.HandlerFunc(u.receive))
+		u.probes = offerAndConnect(t, c, 12, port.Request, echo)
 		f(t, u)
 	})
+}
+
+// offerAndConnect opens a port at the second member, and returns the first member's Client for it.
+func offerAndConnect(t *testing.T, c *simCluster, number uint16, mode port.Mode, h port.Handler) *port.Client {
+	t.Helper()
+	if err := c.all[1].Handle(number, "", mode, h); err != nil {
+		t.Fatal(err)
+	}
+	client, err := c.all[0].ConnectTo(t.Context(), c.all[1].name, number)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
 }
 
 func (u *updatesOverSession) send(size int) {
@@ -112,4 +115,36 @@ func TestUnreliable_CloseFollowsBurst(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Messages that are sent together share packets, from which each must reach its own port.
+func TestUnreliable_PacksForSeveralPorts(t *testing.T) {
+	withSimCluster(t, 1, 2, nil, func(t *testing.T, c *simCluster) {
+		var arrivals [200]atomic.Int32
+		portOf := func(i int) uint16 { return uint16(11 + i%5/3) }
+		receive := func(_ context.Context, m *port.Message) ([]byte, error) {
+			if i := int(m.Data[0]); m.Port == portOf(i) && len(m.Data) == 1 {
+				arrivals[i].Add(1)
+			}
+			return nil, nil
+		}
+		clients := make(map[uint16]*port.Client)
+		for _, number := range []uint16{11, 12} {
+			clients[number] = offerAndConnect(t, c, number, port.Unreliable, port.HandlerFunc(receive))
+		}
+		for i := range arrivals {
+			if err := clients[portOf(i)].Send(t.Context(), []byte{byte(i)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		for i := range arrivals {
+			if n := arrivals[i].Load(); n != 1 {
+				t.Errorf("message %d has reached its port %d times", i, n)
+			}
+		}
+		if n := c.all[1].Server().Peers()[0].Stats().DatagramsIn; n < uint64(len(arrivals)) { // heartbeats count too
+			t.Errorf("DatagramsIn = %d, want at least %d", n, len(arrivals))
+		}
+	})
 }

@@ -102,7 +102,7 @@ func (c *channel) Stranded() int {
 }
 
 func (c *channel) dropReceived() {
-	c.onDatagram.Store(nil)
+	c.onPack.Store(nil)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queue, c.head = nil, 0

@@ -42,7 +42,8 @@ type datagramQueue struct {
 	pauses          int
 }
 
-func (p *pool) pushDatagram(st *serverStream, data []byte, now time.Duration) {
+func (p *pool) pushDatagrams(st *serverStream, now time.Duration, messages ...[]byte) {
+	st.countCalls(uint64(len(messages)))
 	s := st.svc
 	q := &s.datagrams
 	p.mu.Lock()
@@ -50,21 +51,29 @@ func (p *pool) pushDatagram(st *serverStream, data []byte, now time.Duration) {
 	if p.closed {
 		return
 	}
-	q.arrived++
+	q.arrived += int64(len(messages))
 	if q.Len() == 0 {
 		q.burstBegan, q.heldBack = 0, false
 	}
 	overloaded := s.isOverloadedLocked(now)
-	for q.Len() > 0 && (q.isFull(now, len(data), s.unusedWorkersLocked()) || (overloaded && now-q.First().arrived > fresh.MaxWait)) {
+	for _, data := range messages {
+		p.queueDatagramLocked(inDatagram{st, data, now}, overloaded)
+	}
+	p.scheduleLocked(s)
+	p.wakeLocked()
+}
+
+func (p *pool) queueDatagramLocked(d inDatagram, overloaded bool) {
+	s, now := d.stream.svc, d.arrived
+	q := &s.datagrams
+	for q.Len() > 0 && (q.isFull(now, len(d.data), s.unusedWorkersLocked()) || (overloaded && now-q.First().arrived > fresh.MaxWait)) {
 		q.pop()
 		p.waiting--
 		s.drops.Add(1)
 	}
 	p.waiting++
-	q.Push(inDatagram{st, data, now})
-	q.bytes += len(data)
-	p.scheduleLocked(s)
-	p.wakeLocked()
+	q.Push(d)
+	q.bytes += len(d.data)
 }
 
 func (s *service) isOverloadedLocked(now time.Duration) bool {

@@ -1,9 +1,9 @@
 package optional
 
-// A PackCounter is a p2p.Datagrams whose datagrams arrive in packs.
-type PackCounter interface {
-	// Packs returns how many have arrived, including the one that is being delivered.
-	Packs() uint64
+// A PackReceiver is a p2p.Datagrams whose datagrams arrive in packs.
+type PackReceiver interface {
+	// OnPack replaces OnDatagram, and passes the datagrams that have arrived together. f may overwrite the list.
+	OnPack(f func(datagrams [][]byte))
 }
 
 // A QueueReporter is a p2p.Direct whose posted messages wait in one queue, in which none can overtake another.
