@@ -215,3 +215,21 @@ func TestUnreliable_Burst(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreliable_WaitingLeavesUseNoStream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, &p2ptest.Network{Bandwidth: 100 << 10, NoDatagrams: true}, new(Mux), new(Mux))
+		handle(t, r.b, 1, Unreliable, echo)
+		var c *Client
+		for range maxStreams {
+			c = r.connect(t, 1)
+		}
+		for range 2000 {
+			if err := c.Send(t.Context(), make([]byte, 1000)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.Close()
+		r.connect(t, 1)
+	})
+}
