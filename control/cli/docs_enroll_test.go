@@ -77,7 +77,8 @@ func TestDocs_OfficeProxy(t *testing.T) {
 	proxy := httptest.NewServer(tunnelTo(seed))
 	defer proxy.Close()
 	transcript := "pub$ unset NO_PROXY no_proxy; kith init --name pub; KITH_LOCAL_HOST=" + fixedAddress(seed) + "\n" +
-		example(t, "docs/ROUTERS.md#share-port-443-with-a-web-server") + "office$ KITH_LOCAL_HOST=127.0.0.1:0\n" +
+		example(t, "docs/ROUTERS.md#share-port-443-with-a-web-server") + "pub$ await 'advertised +kith' kith status\n" +
+		"office$ KITH_LOCAL_HOST=127.0.0.1:0\n" +
 		example(t, "docs/ROUTERS.md#behind-an-http-proxy") + "office$ reaches pub\n" +
 		example(t, "docs/INVITATIONS.md#addresses")
 	transcript = strings.NewReplacer("http://proxy.example.com:3128", fixedAddress(proxy.URL), "example.com", "invalid").Replace(transcript)
