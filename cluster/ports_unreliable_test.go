@@ -8,23 +8,24 @@ import (
 	"time"
 
 	"kith/cluster"
+	"kith/gossip"
 	"kith/mtls"
 	"kith/port"
 )
 
 // updatesOverSession are unreliable messages between members without UDP on a link of 500 kbit/s.
 type updatesOverSession struct {
-	t               *testing.T
-	sender          *cluster.Node
-	updates, probes *port.Client
-	handled         atomic.Int64
+	t                *testing.T
+	sender, receiver *cluster.Node
+	updates, probes  *port.Client
+	handled          atomic.Int64
 }
 
 func withUpdatesOverSession(t *testing.T, f func(*testing.T, *updatesOverSession)) {
 	noUDP := func(n *cluster.Node, _ int) { n.Transport.(*mtls.Transport).NoQUIC = true }
 	withSimCluster(t, 1, 2, noUDP, func(t *testing.T, c *simCluster) {
 		c.net.AddLink(500, 100*time.Millisecond, c.all[1].m)
-		u := &updatesOverSession{t: t, sender: c.all[0].Node}
+		u := &updatesOverSession{t: t, sender: c.all[0].Node, receiver: c.all[1].Node}
 		u.updates = offerAndConnect(t, c, 11, port.Unreliable, port.HandlerFunc(u.receive))
 		u.probes = offerAndConnect(t, c, 12, port.Request, echo)
 		f(t, u)
@@ -145,6 +146,29 @@ func TestUnreliable_PacksForSeveralPorts(t *testing.T) {
 		}
 		if n := c.all[1].Server().Peers()[0].Stats().DatagramsIn; n < uint64(len(arrivals)) { // heartbeats count too
 			t.Errorf("DatagramsIn = %d, want at least %d", n, len(arrivals))
+		}
+	})
+}
+
+// A member asks to be dialled to learn whether it is reachable. A ping to it would wait for seconds behind the burst.
+func TestUnreliable_BurstOutlastsRequestToDial(t *testing.T) {
+	for delay := time.Second; delay < 2*time.Second; delay += time.Second / 4 { // a heartbeat would count as the answer
+		testRequestToDialDuringBurst(t, delay)
+	}
+}
+
+func testRequestToDialDuringBurst(t *testing.T, delay time.Duration) {
+	withUpdatesOverSession(t, func(t *testing.T, u *updatesOverSession) {
+		time.Sleep(time.Minute)
+		const count = 500
+		for range count {
+			u.send(1000)
+		}
+		time.Sleep(delay)
+		u.receiver.Server().Discovery[0].(*gossip.Gossip).RequestDial(u.sender.ID().ID)
+		time.Sleep(time.Minute)
+		if got := u.handled.Load(); got != count {
+			t.Errorf("%d of %d messages have arrived", got, count)
 		}
 	})
 }

@@ -24,6 +24,8 @@ type Options struct {
 	TCPSufficient bool
 	// WaitForTCP is TCPSufficient for a node whose answer may wait in a full queue, so TCP gets the whole time of the dial.
 	WaitForTCP bool
+	// RequestedDirectly means that the node has asked for this dial over a direct session with this node.
+	RequestedDirectly bool
 }
 
 type optionsKey struct{}
@@ -32,10 +34,11 @@ type optionsKey struct{}
 func With(ctx context.Context, o Options) context.Context {
 	outer := OptionsOf(ctx)
 	return context.WithValue(ctx, optionsKey{}, Options{
-		Quiet:         cmp.Or(o.Quiet, outer.Quiet),
-		SmallSegments: o.SmallSegments || outer.SmallSegments,
-		TCPSufficient: o.TCPSufficient || outer.TCPSufficient,
-		WaitForTCP:    o.WaitForTCP || outer.WaitForTCP,
+		Quiet:             cmp.Or(o.Quiet, outer.Quiet),
+		SmallSegments:     o.SmallSegments || outer.SmallSegments,
+		TCPSufficient:     o.TCPSufficient || outer.TCPSufficient,
+		WaitForTCP:        o.WaitForTCP || outer.WaitForTCP,
+		RequestedDirectly: o.RequestedDirectly || outer.RequestedDirectly,
 	})
 }
 
