@@ -115,12 +115,13 @@ func TestLookup_WithAttackers(t *testing.T) {
 	one := func() netip.Addr { return netip.AddrFrom4([4]byte{93, 184, 216, byte(r.Uint32())}) }
 	any := func() netip.Addr { return netip.AddrFrom4([4]byte{93, byte(r.Uint32()), byte(r.Uint32()), 1}) }
 
+	const reported = 10 // by each honest node, so further ones may stay unknown
 	l := NewLookup(randomID(r), target, append(fakeNodes(one), c.all[:3]...))
 	c.run(l, func(id node.ID) []Contact {
 		if attackers[id] {
 			return fakeNodes(one)
 		}
-		return append(fakeNodes(one), c.closest(id, target)[:10]...)
+		return append(fakeNodes(one), c.closest(id, target)[:reported]...)
 	})
 	bad := 0
 	for _, n := range l.Found() {
@@ -128,8 +129,13 @@ func TestLookup_WithAttackers(t *testing.T) {
 			bad++
 		}
 	}
-	if found := len(l.Found()); found != BucketSize || bad > perBucket {
-		t.Errorf("%d of %d nodes found belong to the attacker's network, want at most %d of %d", bad, found, perBucket, BucketSize)
+	if bad > perBucket {
+		t.Errorf("%d nodes found belong to the attacker's network, want at most %d", bad, perBucket)
+	}
+	for rank, id := range c.nearest(target)[:reported] {
+		if !slices.ContainsFunc(l.Found(), func(n Contact) bool { return n.ID == id }) {
+			t.Errorf("the honest node of rank %d was not found", rank)
+		}
 	}
 
 	l = NewLookup(randomID(r), target, fakeNodes(any))
