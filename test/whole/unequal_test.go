@@ -6,6 +6,7 @@ package whole
 // few, so the others have never needed a path.
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"kith/internal/netsim"
 	"kith/internal/seeded"
 	"kith/internal/tier"
+	"kith/node"
 )
 
 // An unequalNetwork has hubs that all can dial, and two groups with a firewall between them.
@@ -60,6 +62,37 @@ func TestPaths_TargetDialsBackThroughRelay(t *testing.T) {
 	t.Setenv("GODEBUG", "tlsmlkem=0")
 	withLayout(t, 1, func(l *layout) {
 		l.testUnequal(unequalNetwork{hubs: 1, many: 40, few: 1, private: true, verdict: netsim.Drop, delay: time.Millisecond})
+	})
+}
+
+// The gate has an address at both sites, so a caller asks it first, and the target opens no session through it.
+func TestPaths_NoDialBackThroughGateOfBothSites(t *testing.T) {
+	tier.Integration(t)
+	withLayout(t, 1, func(l *layout) {
+		gate := l.addGate(&netsim.Site{Families: netsim.OnlyIPv4, Isolated: true}, netsim.OnlyIPv4)
+		target := l.addSite(gate.Site, 4, gate)[0]
+		var callers []*layoutMember
+		for at := gate.Public[0].Next(); len(callers) < 16; at = at.Next() {
+			m := l.add(nil, netsim.OnlyIPv4, gate)
+			m.Public[0] = at
+			callers = append(callers, m)
+		}
+		l.start()
+		time.Sleep(idleTime)
+		lacksSession := func(m *layoutMember) bool { return m.server.Peer(target.id()) == nil }
+		i := slices.IndexFunc(callers, lacksSession)
+		if i < 0 || !slices.ContainsFunc(callers, func(m *layoutMember) bool { return !lacksSession(m) }) {
+			l.t.Fatal("the target needs sessions with some callers, but not with all")
+		}
+		ctx, cancel := context.WithTimeout(l.t.Context(), 2*time.Second) // before a new session is idle
+		defer cancel()
+		if _, err := callers[i].server.DialDirect(ctx, &node.Node{ID: target.id()}); err == nil {
+			l.t.Fatal("the caller can dial the other site")
+		}
+		if p := target.server.Peer(callers[i].id()); p != nil && !p.Inbound() {
+			l.t.Error("the target has dialled back through the gate")
+		}
+		l.wantReply(callers[i], target)
 	})
 }
 
