@@ -12,29 +12,40 @@ import (
 	"kith/script"
 )
 
-// The messages together are twice as large as the heap.
 func TestHandler_WaitsWhileTheHeapIsShort(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		h := newHandler(t, `exports.handle = (_, msg) => new Promise((resolve) => setTimeout(resolve, 100, msg))`, "handle")
-		h.Limits.Memory = 8 << 20
-		if err := h.Start(); err != nil {
-			t.Fatal(err)
-		}
-		var calls sync.WaitGroup
-		var failed atomic.Int32
-		for range 1000 {
-			calls.Go(func() {
-				if reply, _ := h.Handle(t.Context(), &port.Message{Data: make([]byte, 16<<10), Mode: port.Request}); len(reply) != 16<<10 {
-					failed.Add(1)
+	for name, test := range map[string]struct {
+		requests, size int
+		within         time.Duration
+	}{
+		"twice the heap":              {1000, 16 << 10, 2 * time.Second},
+		"twice the heap in few":       {64, 256 << 10, 2 * time.Second},
+		"three quarters of it, few":   {24, 256 << 10, 100 * time.Millisecond},
+		"each is a third of the heap": {4, 8 << 20 / 3, 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				h := newHandler(t, `exports.handle = (_, msg) => new Promise((resolve) => setTimeout(resolve, 100, msg))`, "handle")
+				h.Limits.Memory = 8 << 20
+				if err := h.Start(); err != nil {
+					t.Fatal(err)
+				}
+				var calls sync.WaitGroup
+				var failed atomic.Int32
+				for range test.requests {
+					calls.Go(func() {
+						if reply, _ := h.Handle(t.Context(), &port.Message{Data: make([]byte, test.size), Mode: port.Request}); len(reply) != test.size {
+							failed.Add(1)
+						}
+					})
+				}
+				began := time.Now()
+				calls.Wait()
+				if took := time.Since(began); failed.Load() > 0 || took > test.within {
+					t.Errorf("%d calls have failed, and all took %v", failed.Load(), took)
 				}
 			})
-		}
-		began := time.Now()
-		calls.Wait()
-		if took := time.Since(began); failed.Load() > 0 || took > 2*time.Second {
-			t.Errorf("%d calls have failed, and all took %v", failed.Load(), took)
-		}
-	})
+		})
+	}
 }
 
 func TestHandler_OneWayMessagesWaitOnlyIfTheyFillTheHeap(t *testing.T) {
