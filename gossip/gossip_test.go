@@ -210,15 +210,49 @@ func TestSuperseded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer fresh.srv.Close()
-		r.within(10*time.Second, "superseded", func() bool {
-			select {
-			case <-old.g.Superseded():
-				return true
-			default:
-				return false
+		r.within(10*time.Second, "superseded", func() bool { return hasFired(old.g.Superseded()) })
+	})
+}
+
+// Copies of a disk that start together reach the seed in any order. An older one that comes late is never accepted.
+func TestSuperseded_AtTheSeed(t *testing.T) {
+	for _, seedStays := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &rig{t: t, net: lan(t)}
+			defer r.close()
+			r.start("n0")
+			newer := r.start("n1")
+			r.within(time.Second, "both", r.allSeeAlive(2))
+			older := r.make("n1")
+			older.srv.ListenAddr = ""
+			older.g.Generation -= 100
+			older.srv.Epoch = older.g.Generation
+			if err := older.srv.Start(); err != nil {
+				t.Fatal(err)
+			}
+			defer older.srv.Close()
+			time.Sleep(40 * time.Second)
+			if hasFired(older.g.Superseded()) {
+				t.Fatal("it stops while the seed may only have the session of a process that has lost its power")
+			}
+			if !seedStays {
+				r.nodes[0].srv.Close()
+			}
+			time.Sleep(20 * time.Second)
+			if got := hasFired(older.g.Superseded()); got != seedStays || hasFired(newer.g.Superseded()) {
+				t.Errorf("the seed still rejects it: %v, but it has stopped: %v", seedStays, got)
 			}
 		})
-	})
+	}
+}
+
+func hasFired(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 func TestIdleCost(t *testing.T) {

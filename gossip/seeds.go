@@ -122,6 +122,9 @@ func (e *engine) dialSeed(s *seed, rejected bool) {
 		default:
 			e.count.DialFailures++
 		}
+		if errors.Is(err, p2p.DiscSuperseded) && !errors.Is(err, p2p.ErrBackOff) {
+			e.m.NoteRejectingSeed(now, s.host)
+		}
 		if errors.Is(err, ErrSameCertificate) && !errors.Is(s.err, ErrSameCertificate) {
 			e.m.Duplicate(now, s.host)
 		}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"kith/gossip/internal/wire"
@@ -51,6 +52,15 @@ func (m *Machine) mayPrecede(now time.Duration, rec *wire.Record) bool {
 func (m *Machine) DoubtsRejection(now time.Duration) bool {
 	m.rejectedAt = min(m.rejectedAt, now)
 	return m.cfg.Predecessor != nil && m.acceptedAt == unset && now-m.rejectedAt < m.rivalTime()
+}
+
+// NoteRejectingSeed records that the seed at host has a session with a higher generation. A node that no member has
+// accepted gives way when that session cannot be stale any more. Only a configured seed is trusted that far.
+func (m *Machine) NoteRejectingSeed(now time.Duration, host string) {
+	m.rejectedAt = min(m.rejectedAt, now)
+	if m.acceptedAt == unset && now-m.rejectedAt >= m.rivalTime() && slices.Contains(m.cfg.Seeds, host) {
+		m.GiveWay(now)
+	}
 }
 
 // askAboutRival replaces Tick.
