@@ -212,6 +212,13 @@ func TestFromLayers_Open(t *testing.T) {
 	}
 }
 
+func TestFromLayers_ModeOfACommand(t *testing.T) {
+	c := mustRead(t, `{"open": {"serve": [{"port": 1, "command": ["cat"]}, {"port": 2, "mode": "send", "command": ["cat"]}]}}`)
+	if s := c.Open.Serve; len(s) != 2 || s[0].Mode != port.Request || s[1].Mode != port.Send {
+		t.Errorf("Serve = %+v, want the modes request and send", s)
+	}
+}
+
 func TestFromLayers_OpenDefaults(t *testing.T) {
 	for _, data := range []string{`{"open": {}}`, `{"open": {"listen": null, "protocols": null, "static_nodes": null, "serve": null}}`} {
 		o := mustRead(t, data).Open
