@@ -205,7 +205,8 @@ func ServiceTargets() []Target {
 	return []Target{
 		ratio(ServiceBurst, load.P50, kith, arpc).most(1.15),
 		ratio(ServiceEcho, load.CPU, kith, arpc).most(0.55),
-		ratio(ServiceRate, load.CPU, kith, arpc).most(1.05),
+		ratio(ServiceRate, load.CPU, kith, arpc).most(1.05).
+			limit("unknown, but it depends on the processor: on the Xeon of 2.00 GHz, the figure is 1"),
 		ratio(FarOneWay, load.Bulk, kith, grpc).least(0.85),
 		ratio(FarTopic, load.Bulk, kith, nats).least(0.85),
 		ratio(FarConn, load.Bulk, kith, tls).least(0.85),
