@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -211,13 +212,15 @@ func TestNAT_NodeIsReachable(t *testing.T) {
 func (h *natLab) testCommand(t *testing.T) {
 	t.Helper()
 	kith := proctest.Kith(t)
-	c := h.home.launch(kith, "devp2p", "nat", "status")
-	code := c.exit()
-	for _, way := range []string{"pcp", "pmp", "upnp"} {
-		if !strings.Contains(fmt.Sprint(strings.Fields(c.stdout.String())), way+" external address "+outsideIP) {
-			t.Errorf("nat status exited with %d and does not report that %s works:\n%s", code, way, c.stdout.String())
-		}
-	}
+	var c *child
+	missing := []string{"pcp", "pmp", "upnp"}
+	eventually(t, maxWait, "nat status reports each protocol", func() bool { // the router of a busy machine can answer too late
+		c = h.home.launch(kith, "devp2p", "nat", "status")
+		c.exit()
+		words := fmt.Sprint(strings.Fields(c.stdout.String()))
+		missing = slices.DeleteFunc(missing, func(way string) bool { return strings.Contains(words, way+" external address "+outsideIP) })
+		return len(missing) == 0
+	})
 	eventually(t, maxWait, "the command maps a port", func() bool {
 		if c.hasExited() { // at first, and if the router of a busy machine has answered too late
 			c = h.home.launch(kith, "devp2p", "nat", "map", "30303")
