@@ -32,10 +32,12 @@ const (
 	// minRunning requests are admitted if they fit, because the heap may be full of other data. So is one more for each
 	// call that the script waits for, which may need this port.
 	minRunning = 192
+	// To fit, a request must leave its size again, or requestRoom. More would block handlers that wait for a later one.
+	requestRoom = 256 << 10
 	// minMessages one-way messages are admitted if they fit. Each counts for at most maxHeld, so handlers that wait for
 	// a later message cannot deadlock.
 	minMessages = 32
-	// To fit, a call must leave room for roomForOthers of its kind, or a sixteenth of the heap. Each further port starts
+	// To fit, one must leave room for roomForOthers of its kind, or a sixteenth of the heap. Each further port starts
 	// two jobs before it knows what they need.
 	roomForOthers = 8
 	// A further one must leave room for roomFor of its kind, or an eighth of the heap. So the default heap takes
@@ -70,20 +72,20 @@ func (a *admission) mustWait(c *call) bool {
 	v, running := c.vm, a.running.Load()
 	used := v.engine.Memory()
 	if c.handler.mode == port.Request {
-		many := used > v.maxMemory/2 && running >= minRunning+v.pending.Load()+v.unsentCount()
-		return many || (running > 0 && !fits(int64(len(c.m.Data)), used, v.maxMemory))
+		size, awaited := int64(len(c.m.Data)), v.pending.Load()+v.unsentCount()
+		many := used > v.maxMemory/2 && running >= minRunning+awaited
+		return many || (running > awaited && v.maxMemory-used-size < min(size, requestRoom))
 	}
 	if running <= baseMessages {
 		a.base.Store(used)
 	}
 	if running < minMessages { // the jobs of another port may have left only an eighth of the heap
-		return running > 0 && !fits(a.need.Load(), used, v.maxMemory)
+		need := a.need.Load()
+		return running > 0 && v.maxMemory-used-need < min(roomForOthers*need, v.maxMemory/16)
 	}
 	cost := max(int64(len(c.m.Data)), (used-a.base.Load())/(running-baseMessages))
 	return v.maxMemory-used-cost < min(roomFor*cost, v.maxMemory/8)
 }
-
-func fits(need, used, heap int64) bool { return heap-used-need >= min(roomForOthers*need, heap/16) }
 
 // started records how much the heap has grown until a handler first waited. The smaller of two results counts, because
 // one handler may load data that all share.

@@ -20,6 +20,7 @@ func TestHandler_WaitsWhileTheHeapIsShort(t *testing.T) {
 		"twice the heap":              {1000, 16 << 10, 2 * time.Second},
 		"twice the heap in few":       {64, 256 << 10, 2 * time.Second},
 		"three quarters of it, few":   {24, 256 << 10, 100 * time.Millisecond},
+		"nearly all of it":            {28, 256 << 10, 100 * time.Millisecond},
 		"each is a third of the heap": {4, 8 << 20 / 3, 2 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
