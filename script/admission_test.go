@@ -3,6 +3,7 @@ package script_test
 import (
 	"fmt"
 	"math/bits"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,6 +48,34 @@ func TestHandler_WaitsWhileTheHeapIsShort(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The outer request cannot end before the inner one, which must therefore not wait for room. The other data grows in
+// steps that are smaller than the margin of a request, until the inner one does not fit at all.
+func TestProgram_CallsItsOwnPortInAFullHeap(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		dir := files(t, "main.js", preamble+`globalThis.data = new ArrayBuffer(Number(process.argv[2]));
+start().then(async (p2p) => {
+  let client;
+  await p2p.start_port(1, "n", 2, (msg) => (msg.byteLength > 5 ? "inner" : client.request(2, new ArrayBuffer(512 << 10), 5000)));
+  client = await p2p.connect("a", 1, 5000);
+  console.log(new TextDecoder().decode(await client.request(1, "outer", 10000)));
+  await p2p.close();
+})`)
+		for size := 6 << 20; ; size += 128 << 10 {
+			r := runProgram(t, nil, "a", dir+"/main.js", func(p *script.Program) {
+				withArgs(fmt.Sprint(size))(p)
+				p.Limits.Memory = 8 << 20
+			})
+			if code, err := r.wait(); code == 0 && err == nil && r.out.String() == "inner\n" {
+				continue
+			}
+			if size == 6<<20 || !strings.Contains(r.err.String(), "out of memory") {
+				t.Errorf("the call has failed beside %d KiB of data", size>>10)
+			}
+			return
+		}
+	})
 }
 
 func TestHandler_OneWayMessagesWaitOnlyIfTheyFillTheHeap(t *testing.T) {
