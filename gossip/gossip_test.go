@@ -246,6 +246,27 @@ func TestSuperseded_AtTheSeed(t *testing.T) {
 	}
 }
 
+// Anyone on the LAN can announce an address, so the node there must not be able to stop a member.
+func TestSuperseded_NotAtAFoundAddress(t *testing.T) {
+	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
+		older := r.make("n1")
+		older.srv.ListenAddr, older.g.Seeds = "", nil
+		older.g.Generation -= 100
+		older.srv.Epoch = older.g.Generation
+		if err := older.srv.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer older.srv.Close()
+		if err := older.g.Join("n0:30303"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
+		if stopped, rejected := hasFired(older.g.Superseded()), older.g.Stats().DialFailures; stopped || rejected == 0 {
+			t.Errorf("after %d failed dials, it has stopped: %v", rejected, stopped)
+		}
+	})
+}
+
 func hasFired(c <-chan struct{}) bool {
 	select {
 	case <-c:
