@@ -18,6 +18,8 @@ type admission struct {
 	base    atomic.Int64 // the size of the heap when no more than baseMessages ran
 	need    atomic.Int64 // see started
 	grown   atomic.Int64 // by the latest start
+	ends    atomic.Int64 // the calls that have ended
+	overdue atomic.Int64 // the number of the end that has not come within admitAgain
 	once    sync.Once
 	wake    chan struct{} // see ended
 }
@@ -32,7 +34,7 @@ const (
 	// minRunning requests are admitted if they fit, because the heap may be full of other data. So is one more for each
 	// call that the script waits for, which may need this port.
 	minRunning = 192
-	// To fit, a request must leave its size again, or requestRoom. More would block handlers that wait for a later one.
+	// requestRoom is the largest margin of a request.
 	requestRoom = 256 << 10
 	// minMessages one-way messages are admitted if they fit. Each counts for at most maxHeld, so handlers that wait for
 	// a later message cannot deadlock.
@@ -74,7 +76,7 @@ func (a *admission) mustWait(c *call) bool {
 	if c.handler.mode == port.Request {
 		size, awaited := int64(len(c.m.Data)), v.pending.Load()+v.unsentCount()
 		many := used > v.maxMemory/2 && running >= minRunning+awaited
-		return many || (running > awaited && v.maxMemory-used-size < min(size, requestRoom))
+		return many || (running > awaited && v.maxMemory-used-size < a.margin(size))
 	}
 	if running <= baseMessages {
 		a.base.Store(used)
@@ -85,6 +87,15 @@ func (a *admission) mustWait(c *call) bool {
 	}
 	cost := max(int64(len(c.m.Data)), (used-a.base.Load())/(running-baseMessages))
 	return v.maxMemory-used-cost < min(roomFor*cost, v.maxMemory/8)
+}
+
+// margin returns the room that a request must leave for the handlers. It is 0 while no call ends, because the running
+// ones may be waiting for this request.
+func (a *admission) margin(size int64) int64 {
+	if a.overdue.Load() > a.ends.Load() {
+		return 0
+	}
+	return min(size, requestRoom)
 }
 
 // started records how much the heap has grown until a handler first waited. The smaller of two results counts, because
@@ -102,6 +113,7 @@ func (a *admission) release(c *call) {
 	}
 	c.admitted = false
 	a.running.Add(-1)
+	a.ends.Add(1)
 	if c.handler.mode == port.Send {
 		c.vm.heap.end()
 	}
@@ -116,9 +128,11 @@ func (a *admission) await(ctx context.Context, mode port.Mode) error {
 	if mode == port.Send {
 		ctx = context.WithoutCancel(ctx) // call.cancelled decides at the next attempt
 	}
+	next := a.ends.Load() + 1
 	select {
 	case <-a.ended():
 	case <-time.After(admitAgain):
+		a.overdue.Store(next)
 	case <-ctx.Done():
 	}
 	return ctx.Err()

@@ -1,8 +1,11 @@
 package script_test
 
 import (
+	"context"
 	"fmt"
 	"math/bits"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,6 +51,43 @@ func TestHandler_WaitsWhileTheHeapIsShort(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The handlers answer when four requests have arrived. The other data grows in steps that are smaller than the margin of
+// a request, until the heap is full.
+func TestHandler_RequestsMayWaitForEachOtherInAFullHeap(t *testing.T) {
+	const limit, size = 8 << 20, 512 << 10
+	inVirtualTime(t, func(t *testing.T) {
+		for data := 5 << 20; ; data += 64 << 10 {
+			h := newHandler(t, fmt.Sprintf(`exports.data = new ArrayBuffer(%d);
+const waiting = [];
+exports.handle = (_, msg) => new Promise((resolve) => {
+  if (waiting.push({ msg, resolve }) === 4) waiting.forEach((w) => w.resolve(String(process.memoryUsage().heapUsed)));
+})`, data), "handle")
+			h.Limits.Memory = limit
+			if err := h.Start(); err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			used := make([]int, 4)
+			var calls sync.WaitGroup
+			for i := range used {
+				calls.Go(func() {
+					if reply, err := h.Handle(ctx, &port.Message{Data: make([]byte, size), Mode: port.Request}); err == nil {
+						used[i], _ = strconv.Atoi(string(reply))
+					}
+				})
+			}
+			calls.Wait()
+			cancel()
+			if slices.Contains(used, 0) {
+				t.Fatalf("the requests have failed beside %d KiB of data, although they fit", data>>10)
+			}
+			if limit-slices.Max(used) < 96<<10 {
+				return
+			}
+		}
+	})
 }
 
 // The outer request cannot end before the inner one, which must therefore not wait for room. The other data grows in
