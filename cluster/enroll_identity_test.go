@@ -198,6 +198,55 @@ func TestIdentity_AWorkerStopsAfterItsExpiry(t *testing.T) {
 	})
 }
 
+// withLateCopy starts two copies of a disk. The older one reaches the seed when the newer one has joined.
+func withLateCopy(t *testing.T, invited string, f func(w *joinWorld, token *cluster.Token, older, newer *joinHost)) {
+	t.Helper()
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		token := w.pub.invite(named(invited))
+		older := w.joined(token)
+		newer := older.clone()
+		newer.join(token)
+		older.configure = func(n *cluster.Node) { cluster.CopySlot(n, older.files) }
+		older.m.Impair(netsim.Impairment{Loss: 1})
+		older.start()
+		time.Sleep(time.Second)
+		newer.start().knows(2)
+		older.m.Impair(netsim.Impairment{})
+		f(w, token, older, newer)
+	})
+}
+
+func TestIdentity_LateCopyBecomesASeparateMember(t *testing.T) {
+	withLateCopy(t, "db-*", func(_ *joinWorld, token *cluster.Token, older, _ *joinHost) {
+		older.stopsWith(cluster.ErrSuperseded, "").replaces(with(token)).start().knows(3)
+	})
+}
+
+// It can then take over when the newer copy stops.
+func TestIdentity_LateCopyWithoutAReusableTokenKeepsWaiting(t *testing.T) {
+	withLateCopy(t, "db", func(w *joinWorld, _ *cluster.Token, older, newer *joinHost) {
+		time.Sleep(2 * time.Minute)
+		if err := errors.Join(older.Err(), newer.Err()); err != nil {
+			w.t.Errorf("a copy has stopped: %v", err)
+		}
+	})
+}
+
+// A seed that was paused may still have the session of a process that has lost its power.
+func TestIdentity_LateCopyWaitsAgainAfterASilenceOfTheSeed(t *testing.T) {
+	withLateCopy(t, "db-*", func(w *joinWorld, _ *cluster.Token, older, _ *joinHost) {
+		time.Sleep(10 * time.Second)
+		older.m.Impair(netsim.Impairment{Loss: 1})
+		time.Sleep(50 * time.Second)
+		older.m.Impair(netsim.Impairment{})
+		time.Sleep(30 * time.Second)
+		if err := older.Err(); err != nil {
+			w.t.Fatalf("it has stopped 30 s after the seed has answered again: %v", err)
+		}
+		older.stopsWith(cluster.ErrSuperseded, "")
+	})
+}
+
 func TestIdentity_ClonesBecomeSeparateMembers(t *testing.T) {
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		token := w.pub.invite(cluster.InvitationOptions{Name: "db-*", ChooseNames: true})

@@ -30,6 +30,9 @@ type slot struct {
 
 func (s *slot) isAdditional() bool { return s.number > enroll.FirstSlot }
 
+// isReplaceable reports whether the token would make a copy of another machine a separate member.
+func (s *slot) isReplaceable() bool { return s.claim != nil && s.claim.Fleet && s.claim.Name == "" }
+
 // isShared reports whether the node is one of several in its directory, which may all have the same address.
 func (s *slot) isShared() bool {
 	return s.isAdditional() || (s.claim != nil && s.claim.Fleet && slices.ContainsFunc(s.configured.Slots(), s.otherRuns))

@@ -12,6 +12,7 @@ import (
 
 	"kith/gossip"
 	"kith/internal/tier"
+	"kith/internal/wiring"
 	"kith/node"
 	"kith/p2p/p2ptest"
 )
@@ -216,32 +217,27 @@ func TestSuperseded(t *testing.T) {
 
 // Copies of a disk that start together reach the seed in any order. An older one that comes late is never accepted.
 func TestSuperseded_AtTheSeed(t *testing.T) {
-	for _, seedStays := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			r := &rig{t: t, net: lan(t)}
-			defer r.close()
-			r.start("n0")
-			newer := r.start("n1")
-			r.within(time.Second, "both", r.allSeeAlive(2))
-			older := r.make("n1")
-			older.srv.ListenAddr = ""
-			older.g.Generation -= 100
-			older.srv.Epoch = older.g.Generation
-			if err := older.srv.Start(); err != nil {
-				t.Fatal(err)
-			}
-			defer older.srv.Close()
-			time.Sleep(40 * time.Second)
-			if hasFired(older.g.Superseded()) {
-				t.Fatal("it stops while the seed may only have the session of a process that has lost its power")
-			}
-			if !seedStays {
-				r.nodes[0].srv.Close()
-			}
-			time.Sleep(20 * time.Second)
-			if got := hasFired(older.g.Superseded()); got != seedStays || hasFired(newer.g.Superseded()) {
-				t.Errorf("the seed still rejects it: %v, but it has stopped: %v", seedStays, got)
-			}
+	for name, test := range map[string]struct {
+		after40s func(r *rig)
+		stops    bool
+	}{
+		"the seed keeps rejecting it": {func(*rig) {}, true},
+		"the seed stops":              {func(r *rig) { r.nodes[0].srv.Close() }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
+				older := r.startOlderCopy("n0:30303")
+				defer older.srv.Close()
+				time.Sleep(40 * time.Second)
+				if hasFired(older.g.Superseded()) {
+					t.Fatal("it stops while the seed may only have the session of a process that has lost its power")
+				}
+				test.after40s(r)
+				time.Sleep(20 * time.Second)
+				if got := hasFired(older.g.Superseded()); got != test.stops || hasFired(r.node("n1").g.Superseded()) {
+					t.Errorf("the older copy has stopped: %v, want %v, and the newer one must run", got, test.stops)
+				}
+			})
 		})
 	}
 }
@@ -249,13 +245,7 @@ func TestSuperseded_AtTheSeed(t *testing.T) {
 // Anyone on the LAN can announce an address, so the node there must not be able to stop a member.
 func TestSuperseded_NotAtAFoundAddress(t *testing.T) {
 	runCluster(t, 2, lan(t), func(t *testing.T, r *rig) {
-		older := r.make("n1")
-		older.srv.ListenAddr, older.g.Seeds = "", nil
-		older.g.Generation -= 100
-		older.srv.Epoch = older.g.Generation
-		if err := older.srv.Start(); err != nil {
-			t.Fatal(err)
-		}
+		older := r.startOlderCopy()
 		defer older.srv.Close()
 		if err := older.g.Join("n0:30303"); err != nil {
 			t.Fatal(err)
@@ -265,6 +255,20 @@ func TestSuperseded_NotAtAFoundAddress(t *testing.T) {
 			t.Errorf("after %d failed dials, it has stopped: %v", rejected, stopped)
 		}
 	})
+}
+
+// startOlderCopy starts a node with the key of n1, as if it had a reusable token.
+func (r *rig) startOlderCopy(seeds ...string) *member {
+	r.t.Helper()
+	older := r.make("n1")
+	older.srv.ListenAddr, older.g.Seeds = "", seeds
+	older.g.Generation -= 1000
+	older.srv.Epoch = older.g.Generation
+	wiring.Of(older.g).Replaceable = true
+	if err := older.srv.Start(); err != nil {
+		r.t.Fatal(err)
+	}
+	return older
 }
 
 func hasFired(c <-chan struct{}) bool {

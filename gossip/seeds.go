@@ -59,7 +59,9 @@ type seed struct { // protected by engine.mu
 
 	err          error         // see recordDialLocked; nil if this node has answered
 	rejectedAt   time.Duration // the last mismatch, if err is one
-	failed       bool          // err was set when logSeed last looked
+	superseded   bool          // see timeRejectionsLocked
+	supersededAt time.Duration
+	failed       bool // err was set when logSeed last looked
 	failedSince  time.Duration
 	logged       time.Duration // when logSeed last logged err, or never
 	denial       error         // why the seed has closed a session to reject this node
@@ -122,8 +124,8 @@ func (e *engine) dialSeed(s *seed, rejected bool) {
 		default:
 			e.count.DialFailures++
 		}
-		if errors.Is(err, p2p.DiscSuperseded) && !errors.Is(err, p2p.ErrBackOff) {
-			e.m.NoteRejectingSeed(now, s.host)
+		if e.replaceable && !errors.Is(err, p2p.ErrBackOff) {
+			e.timeRejectionsLocked(now, s, err)
 		}
 		if errors.Is(err, ErrSameCertificate) && !errors.Is(s.err, ErrSameCertificate) {
 			e.m.Duplicate(now, s.host)
@@ -134,6 +136,18 @@ func (e *engine) dialSeed(s *seed, rejected bool) {
 		}
 	})
 	e.logSeed(s)
+}
+
+// timeRejectionsLocked tells the machine for how long a seed has rejected this node as superseded. Any other result of a
+// dial begins the count again, because a seed that was paused has yet to notice a stale session.
+func (e *engine) timeRejectionsLocked(now time.Duration, s *seed, err error) {
+	if !s.superseded {
+		s.supersededAt = now
+	}
+	s.superseded = errors.Is(err, p2p.DiscSuperseded)
+	if s.superseded {
+		e.m.NoteRejectingSeed(now, s.supersededAt, s.host)
+	}
 }
 
 const (

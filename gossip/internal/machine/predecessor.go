@@ -54,11 +54,11 @@ func (m *Machine) DoubtsRejection(now time.Duration) bool {
 	return m.cfg.Predecessor != nil && m.acceptedAt == unset && now-m.rejectedAt < m.rivalTime()
 }
 
-// NoteRejectingSeed records that the seed at host has a session with a higher generation. A node that no member has
-// accepted gives way when that session cannot be stale any more. Only a configured seed is trusted that far.
-func (m *Machine) NoteRejectingSeed(now time.Duration, host string) {
-	m.rejectedAt = min(m.rejectedAt, now)
-	if m.acceptedAt == unset && now-m.rejectedAt >= m.rivalTime() && slices.Contains(m.cfg.Seeds, host) {
+// NoteRejectingSeed reports that the seed at host has rejected every dial since a time, because it has a session with a
+// higher generation. A node that no member has accepted gives way when that session cannot be stale any more. Only a
+// configured seed is trusted that far.
+func (m *Machine) NoteRejectingSeed(now, since time.Duration, host string) {
+	if m.acceptedAt == unset && now-since >= m.rivalTime() && slices.Contains(m.cfg.Seeds, host) {
 		m.GiveWay(now)
 	}
 }
