@@ -3,7 +3,10 @@ package interop
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"regexp"
 	"testing"
+	"time"
 
 	"kith/interop/puppet"
 )
@@ -52,8 +55,8 @@ func TestNetwork_Flood(t *testing.T) {
 
 // 50 Kith nodes and 20 geth nodes know only one boot node.
 //
-// They start in groups, at the pace of the machine. Discovery waits 500 ms for an answer and then asks again, so a boot
-// node with a fiftieth of a busy process would answer every request too late.
+// They start in groups, at the pace of the machine. Discovery waits 500 ms for an answer and then asks again, so nodes
+// that all start at once on a busy machine would answer every request too late, and never catch up.
 func TestNetwork_Discovery(t *testing.T) {
 	all := nodesOf(start(t, kith, 1, "-listen", "127.0.1.1", "-boot", "-"))
 	join := func(k kind, count int) {
@@ -62,6 +65,7 @@ func TestNetwork_Discovery(t *testing.T) {
 			a.p.await("connection", puppet.Event{Event: puppet.Runs, Node: a.n, Proto: puppet.Flood})
 		}
 		all = append(all, group...)
+		awaitShortQueues(t)
 	}
 	for range 7 {
 		join(kith, 7)
@@ -73,6 +77,22 @@ func TestNetwork_Discovery(t *testing.T) {
 	last.p.order(puppet.Order{Do: "flood", Node: last.n, Text: "news"})
 	for _, a := range all {
 		a.p.await("news", puppet.Event{Event: puppet.Flooded, Node: a.n, Text: "news"})
+	}
+}
+
+// awaitShortQueues waits until no UDP socket in 127.0.1.0/24 has had more than a few unread packets for half a second.
+func awaitShortQueues(t *testing.T) {
+	t.Helper()
+	long := regexp.MustCompile(`(?m)^ *\d+: ..01007F:\S+ \S+ \S+ \S+:0{0,4}[1-9A-F]`) // rx_queue is at least 0x1000
+	began := time.Now()
+	for lastLong := began; time.Since(lastLong) < time.Second/2; time.Sleep(50 * time.Millisecond) {
+		sockets, err := os.ReadFile("/proc/net/udp")
+		if err != nil || time.Since(began) > maxWait {
+			t.Fatalf("the nodes do not catch up with their packets: %v\n%s", err, sockets)
+		}
+		if long.Match(sockets) {
+			lastLong = time.Now()
+		}
 	}
 }
 
