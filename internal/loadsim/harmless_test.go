@@ -126,22 +126,23 @@ func TestHarmless_LongPolls(t *testing.T) {
 	}
 }
 
-// By chance, polls that fail at their deadline can time out in a row, as in a collapse. So a few are rejected.
+// By chance, polls that fail at their deadline can time out in a row, as in a collapse. So a few are rejected: 0.07 % on
+// average. A single run can lose 8 %, so each rate gets so many polls that the mean varies by about 0.02 between seeds.
 func TestHarmless_PollsWithEvents(t *testing.T) {
 	tier.Integration(t)
-	var percent, runs float64
+	var percent, cases float64
 	for _, rate := range []float64{3, 30, 100} {
 		for _, wait := range []time.Duration{sec, 3 * sec, 10 * sec} {
-			polls := flow{Rate: rate, Work: wait, Sigma: 1.5, Timeout: sec}
-			for seed := range uint64(8) {
+			polls, runs := flow{Rate: rate, Work: wait, Sigma: 1.5, Timeout: sec}, 2400/rate
+			for seed := range uint64(runs) {
 				r := workload{Seed: seeded.Seed(t, seed), Flows: []flow{polls}, Counted: span{To: 200 * sec}}.run(kith)[0]
-				percent += 100 * float64(r.rejected) / float64(r.calls)
-				runs++
+				percent += 100 * float64(r.rejected) / float64(r.calls) / runs
 			}
+			cases++
 		}
 	}
-	if mean := percent / runs; mean > 0.4 {
-		t.Errorf("on average, %.2f %% of the polls are rejected, want at most 0.4", mean)
+	if mean := percent / cases; mean > 0.2 {
+		t.Errorf("on average, %.2f %% of the polls are rejected, want at most 0.2", mean)
 	}
 }
 

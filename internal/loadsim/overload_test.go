@@ -225,7 +225,7 @@ func TestOverload_TinyBottleneckIgnoresDeadlines(t *testing.T) {
 
 // Under a slight overload, the queue can drain once by chance. Its prompt answer delays the limit, until the timeouts
 // look like long polls. The port then only makes trials, which do not reduce abandoned work, so it answers nothing.
-// That happened in 3 of 200 runs. At that rate, fewer than 1 seed in 100,000 exceeds the limit below.
+// That happened in 13 of 300 runs. At that rate, fewer than 1 seed in 100,000 exceeds the limit below.
 func TestOverload_SlightWithAbandonedWork(t *testing.T) {
 	tier.Integration(t)
 	const runs, limit = 200, 24

@@ -107,7 +107,7 @@ func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
 	case l.active() && overran: // without the limit, such handlers would take 30 % of the capacity from other lanes
 		l.renew(now)
 	case mayBegin && (l.slowed() || surged): // otherwise a dependency has paused, and a limit would triple the lost calls
-		queued := l.slowed() && now-max(l.lastHealthy, l.sparedUntil) < leaseFor*l.patience
+		queued := l.slowed() && now-l.lastHealthy < leaseFor*l.patience
 		l.begin(now, !queued && !overran)
 	}
 }
