@@ -230,13 +230,22 @@ func (r *topicReader) checkUpTo(s topicStream, index int) {
 	from := r.refs[s.publisher]
 	position, lost := r.positions[positionKey{from, s.topic}], 0
 	for _, post := range r.published[s][min(position.next, index):index] {
-		if post.at > r.since {
+		if post.at > r.since && !r.ignoredGap(post) {
 			lost++
 		}
 	}
 	if lost > position.missed && r.unknownGaps[from] == position.unknownGaps {
 		r.violation("publications are lost silently", "%v: %d before message %d of %s from %v", r, lost, index, s.topic, s.publisher)
 	}
+}
+
+// ignoredGap reports whether the reader's own access rule has excluded the publisher after a message had left the log.
+// A node accepts no gaps from such a publisher either.
+func (r *topicReader) ignoredGap(post *topicPost) bool {
+	expired := post.at + time.Minute
+	return expired < r.now() && r.happened(expired, r.now(), func(e *worldEvent) bool {
+		return e.has(denies) && e.target == r.process && e.other.member != post.publisher.member
+	})
 }
 
 func (l *topicWorkload) check() {
