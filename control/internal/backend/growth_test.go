@@ -137,12 +137,13 @@ func (c *crowd) operations(b *Backend) map[string]func() error {
 	return all
 }
 
-// allocated returns the fewest bytes that each operation allocates in all nodes.
+// allocated returns the fewest bytes that each operation allocates in all nodes. With the race detector, a sync.Pool
+// discards buffers at random, so two of three dials allocate one. One of 48 almost certainly does not.
 func (c *crowd) allocated(operations map[string]func() error) map[string]uint64 {
 	least := map[string]uint64{}
 	for name, run := range operations {
 		least[name] = math.MaxUint64
-		for range 8 {
+		for range 48 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			if err := run(); err != nil {
