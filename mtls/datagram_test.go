@@ -249,6 +249,46 @@ func TestDatagrams_PathShrinks(t *testing.T) {
 	}
 }
 
+// A sender that pauses gives the watch only a few checks in a row, also on a connection that has replaced another.
+func TestDatagrams_PathShrinksTwiceBetweenBursts(t *testing.T) {
+	tier.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		w, u := newWorld(t), newUDPNet(t)
+		a, b := w.transport("a"), w.transport("b")
+		from, at := u.socket(a), u.socket(b)
+		l, stop := u.serve(b, at)
+		_, x, y, as, bs := attachedPair(t, u, a, b, from, l)
+		var arrived atomic.Int64
+		bs[0].(p2p.Datagrams).OnDatagram(func([]byte) { arrived.Add(1) })
+		burst := func() int64 {
+			arrived.Store(0)
+			for i := range 2000 {
+				as[0].(p2p.Datagrams).SendDatagram(make([]byte, 100), nil)
+				if i%20 == 19 {
+					time.Sleep(10 * time.Millisecond)
+				}
+			}
+			time.Sleep(2 * time.Second)
+			return arrived.Load()
+		}
+		for _, mtu := range []int64{0, 1340, 1232} {
+			u.mtu.Store(mtu)
+			for range 5 {
+				burst()
+			}
+			if n := burst(); n < 1800 {
+				t.Errorf("with a limit of %d bytes, %d of 2000 datagrams arrive, want nearly all", mtu, n)
+			}
+		}
+		closeBoth(x, y)
+		stop()
+		from.stop()
+		a.release(from)
+		b.release(at)
+		u.net.Close()
+	})
+}
+
 // attachedPair returns both ends of a session over a wire, with datagrams over u.
 func attachedPair(t *testing.T, u *udpNet, a, b *Transport, from *socket, l *listener) (w *wire, x, y *session, as, bs []p2p.MsgReadWriter) {
 	t.Helper()

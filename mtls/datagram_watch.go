@@ -24,10 +24,6 @@ const (
 	// notice a loss. After maxFailures, less than a second on most paths, the connection is replaced.
 	watchEvery  = 200 * time.Millisecond
 	maxFailures = 2
-	// A slow link can look the same, and a new connection does not help there. So later connections get
-	// maxLaterFailures. In 16 round trips, QUIC adapts its window, and even the smallest one carries reportEvery packs.
-	// With maxFailures, 31 of 72 simulated links of 150 to 2000 kbit/s never keep a connection; with this, 6 do not.
-	maxLaterFailures = 8
 	// minLost packets must be lost between two checks, so that a slow sender tolerates some.
 	minLost = 8
 )
@@ -44,7 +40,7 @@ func (d *datagrams) checkLater(c *datagramConn, now quic.ConnectionStats) {
 // checkLoss stops the watch if nothing is being sent. The next pack starts it again.
 func (d *datagrams) checkLoss(c *datagramConn) {
 	d.mu.Lock()
-	sending, limit := d.writing && d.conn == c, d.maxFailures
+	sending := d.writing && d.conn == c
 	d.mu.Unlock()
 	now := c.conn.ConnectionStats()
 	c.mu.Lock()
@@ -60,7 +56,7 @@ func (d *datagrams) checkLoss(c *datagramConn) {
 		w.failures = 0
 	}
 	w.last, w.reported = now, false
-	w.stuck = w.failures == limit
+	w.stuck = w.failures == maxFailures
 	stuck := w.stuck
 	c.mu.Unlock()
 	if stuck {

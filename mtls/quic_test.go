@@ -389,7 +389,6 @@ type gate struct {
 	blocked atomic.Bool
 	mtu     atomic.Int64
 	largest atomic.Int64 // of the packets
-	slow    atomic.Pointer[bottleneck]
 }
 
 func (g *gate) SendPacket(p simnet.Packet) error {
@@ -398,33 +397,7 @@ func (g *gate) SendPacket(p simnet.Packet) error {
 		return nil
 	}
 	g.largest.Store(max(n, g.largest.Load()))
-	if b := g.slow.Load(); b != nil && p.From.String() == b.from {
-		b.pass(len(p.Data), func() { _ = g.PerfectRouter.SendPacket(p) }) // it fails only for an unknown address
-		return nil
-	}
 	return g.PerfectRouter.SendPacket(p)
-}
-
-// A bottleneck limits the bandwidth of one sender, and drops the packets that would wait for longer than queue.
-type bottleneck struct {
-	from  string
-	kbit  int
-	queue time.Duration
-
-	mu    sync.Mutex
-	empty time.Time // when the last packet leaves
-}
-
-func (b *bottleneck) pass(size int, deliver func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	wait := max(time.Until(b.empty), 0)
-	if wait > b.queue {
-		return
-	}
-	wait += time.Duration(size) * 8 * time.Millisecond / time.Duration(b.kbit)
-	b.empty = time.Now().Add(wait)
-	time.AfterFunc(wait, deliver)
 }
 
 // A udpNet is a UDP network in memory with virtual time.
