@@ -203,16 +203,7 @@ func TestDatagrams_PathShrinks(t *testing.T) {
 	tier.Slow(t)
 	for side, name := range []string{"dialling side", "accepting side"} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				a, b := w.transport("a"), w.transport("b")
-				a.Network = new(path)
-				u := newUDPNet(t)
-				u.latency = 20 * time.Millisecond
-				from, at := u.socket(a), u.socket(b)
-				l, stop := u.serve(b, at)
-				_, x, y, as, bs := attachedPair(t, u, a, b, from, l)
-				sender, receiver := as[0].(p2p.Datagrams), bs[0].(p2p.Datagrams)
+			withDatagrams(t, 20*time.Millisecond, func(t *testing.T, u *udpNet, sender, receiver p2p.Datagrams) {
 				if side == 1 {
 					sender, receiver = receiver, sender
 				}
@@ -238,12 +229,6 @@ func TestDatagrams_PathShrinks(t *testing.T) {
 				if share := send(time.Second); share < 0.9 {
 					t.Errorf("%.2f of the datagrams arrive later, want nearly all", share)
 				}
-				closeBoth(x, y)
-				stop()
-				from.stop()
-				a.release(from)
-				b.release(at)
-				u.net.Close()
 			})
 		})
 	}
@@ -252,18 +237,13 @@ func TestDatagrams_PathShrinks(t *testing.T) {
 // A sender that pauses gives the watch only a few checks in a row, also on a connection that has replaced another.
 func TestDatagrams_PathShrinksTwiceBetweenBursts(t *testing.T) {
 	tier.Slow(t)
-	synctest.Test(t, func(t *testing.T) {
-		w, u := newWorld(t), newUDPNet(t)
-		a, b := w.transport("a"), w.transport("b")
-		from, at := u.socket(a), u.socket(b)
-		l, stop := u.serve(b, at)
-		_, x, y, as, bs := attachedPair(t, u, a, b, from, l)
+	withDatagrams(t, time.Millisecond, func(t *testing.T, u *udpNet, sender, receiver p2p.Datagrams) {
 		var arrived atomic.Int64
-		bs[0].(p2p.Datagrams).OnDatagram(func([]byte) { arrived.Add(1) })
+		receiver.OnDatagram(func([]byte) { arrived.Add(1) })
 		burst := func() int64 {
 			arrived.Store(0)
 			for i := range 2000 {
-				as[0].(p2p.Datagrams).SendDatagram(make([]byte, 100), nil)
+				sender.SendDatagram(make([]byte, 100), nil)
 				if i%20 == 19 {
 					time.Sleep(10 * time.Millisecond)
 				}
@@ -280,6 +260,21 @@ func TestDatagrams_PathShrinksTwiceBetweenBursts(t *testing.T) {
 				t.Errorf("with a limit of %d bytes, %d of 2000 datagrams arrive, want nearly all", mtu, n)
 			}
 		}
+	})
+}
+
+// withDatagrams runs test in virtual time on both ends of a session whose datagrams have this latency.
+func withDatagrams(t *testing.T, latency time.Duration, test func(t *testing.T, u *udpNet, dialling, accepting p2p.Datagrams)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, b := w.transport("a"), w.transport("b")
+		a.Network = new(path)
+		u := newUDPNet(t)
+		u.latency = latency
+		from, at := u.socket(a), u.socket(b)
+		l, stop := u.serve(b, at)
+		_, x, y, as, bs := attachedPair(t, u, a, b, from, l)
+		test(t, u, as[0].(p2p.Datagrams), bs[0].(p2p.Datagrams))
 		closeBoth(x, y)
 		stop()
 		from.stop()
