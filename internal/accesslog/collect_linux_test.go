@@ -83,6 +83,7 @@ func stallAndExit(t *testing.T, reader int) {
 
 	drain(t, reader)
 	must(t, syscall.Close(reader))
+	l.Record(Entry{Event: Closed}) // the log may already have written the rest
 	wantFlush(t, l, errNoReader)
 }
 
