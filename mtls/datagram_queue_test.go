@@ -273,31 +273,6 @@ func TestDatagrams_BurstDoesNotDelayAnotherPort(t *testing.T) {
 	}
 }
 
-// The burst fills a queue of 2 s. That must neither end the connection nor multiply the time in which an outage is noticed.
-func TestDatagrams_OutageBehindALongQueue(t *testing.T) {
-	withLink(t, &udpsim.Link{Mbit: 0.5, Trip: homeTrip, Queue: 2 * time.Second}, func(h *homes, from, _ *channel) {
-		d := &from.s.datagrams
-		d.mu.Lock()
-		c := d.conn
-		c.alone = true // as beside TCP, which the link lacks
-		d.mu.Unlock()
-		for range 1000 {
-			from.SendDatagram(make([]byte, 1000), nil)
-		}
-		time.Sleep(4 * time.Second)
-		if c.silent.Load() {
-			t.Fatal("a connection that works was given up")
-		}
-		h.link.SetLoss(1)
-		time.Sleep(c.conn.ConnectionStats().SmoothedRTT + homeTrip) // what is on its way still arrives
-		trip := c.conn.ConnectionStats().SmoothedRTT
-		time.Sleep(time.Second + 2*trip)
-		if trip < 10*homeTrip || !c.silent.Load() {
-			t.Errorf("with a round trip of %v, silent = %v", trip, c.silent.Load())
-		}
-	})
-}
-
 // Only a port whose own backlog grows on an overloaded link loses its old datagrams.
 func TestDatagrams_BurstBesideAStream(t *testing.T) {
 	for _, perSecond := range []int{80, 240} { // the link carries 115
@@ -320,30 +295,4 @@ func TestDatagrams_BurstBesideAStream(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A stream fills QUIC's buffers long after the silence has begun, and that time counts.
-func TestDatagrams_OutageOfAStream(t *testing.T) {
-	withLink(t, &udpsim.Link{Mbit: 10, Trip: homeTrip, Queue: time.Second}, func(h *homes, from, _ *channel) {
-		d := &from.s.datagrams
-		d.mu.Lock()
-		c := d.conn
-		c.alone = true // as beside TCP, which the link lacks
-		d.mu.Unlock()
-		h.link.SetLoss(1)
-		for waiting := 0; waiting == 0; {
-			from.SendDatagram(make([]byte, 1000), nil)
-			time.Sleep(23 * time.Millisecond)
-			d.mu.Lock()
-			waiting = d.queue.packs
-			d.mu.Unlock()
-		}
-		if c.silent.Load() {
-			t.Fatal("the connection was given up before packs waited")
-		}
-		time.Sleep(minWait + watchEvery)
-		if !c.silent.Load() {
-			t.Error("the outage was not noticed")
-		}
-	})
 }

@@ -14,15 +14,14 @@ const (
 	minSilence = 400 * time.Millisecond
 	// minWait tells packs that wait from one that the writer is about to take.
 	minWait = 2 * watchEvery
-	// With usualQueue, a burst at 2 Mbit/s outlasts a pause of its receiver of 1.2 s instead of 1 s.
-	usualQueue = 200 * time.Millisecond
 )
 
-// maxSilence allows for four round trips, so that QUIC can probe after losses. Beyond usualQueue, the queue of the link
-// counts only twice, because it can hold seconds, and would prolong each outage after a burst.
-func maxSilence(s quic.ConnectionStats) time.Duration {
-	return minSilence + 2*s.SmoothedRTT + 2*min(s.SmoothedRTT, s.MinRTT+usualQueue)
-}
+// maxSilence allows for two round trips, so that QUIC can probe after a loss.
+func maxSilence(s quic.ConnectionStats) time.Duration { return minSilence + 2*s.SmoothedRTT }
+
+// grace is how long the packs wait for a silent connection, whose receiver may only have paused. With it, a burst at
+// 2 Mbit/s outlasts a pause of 1.7 s. It is short because these packs arrive behind newer messages from the session.
+func grace(s quic.ConnectionStats) time.Duration { return minSilence + 4*s.SmoothedRTT }
 
 // watchLocked is called before packs are sent, and starts the watch. A session watches its own connection.
 func (d *datagrams) watchLocked(c *datagramConn, stats quic.ConnectionStats) {
@@ -41,21 +40,26 @@ func (d *datagrams) watchLocked(c *datagramConn, stats quic.ConnectionStats) {
 	}
 }
 
-// watch closes a connection on which packs wait while nothing at all arrives, so that messages use the session long
-// before QUIC's idle timeout. A slow or lossy link still carries acknowledgements. watch returns when no pack waits.
+// watch marks a connection as silent while packs wait and nothing at all arrives, so that new messages use the session
+// long before QUIC's idle timeout, and closes it after the grace. A slow or lossy link still carries acknowledgements.
+// watch returns when no pack waits.
 func (d *datagrams) watch(c *datagramConn, last quic.ConnectionStats, silent time.Duration) {
-	for waited := time.Duration(0); waited < minWait || silent < maxSilence(last); waited += watchEvery {
+	var paused time.Duration // since c.silent was set
+	for waited := watchEvery; paused < grace(last); waited += watchEvery {
 		if !deadline.Sleep(c.conn.Context(), watchEvery) || !d.continueWatch(c) {
 			return
 		}
 		now := c.conn.ConnectionStats()
 		silent += watchEvery // not the elapsed time, which includes a pause of this process
-		if now.PacketsReceived != last.PacketsReceived {
-			silent = 0
+		switch {
+		case now.PacketsReceived != last.PacketsReceived:
+			silent, paused = 0, 0
+		case c.silent.Load():
+			paused += watchEvery
 		}
+		c.silent.Store(waited >= minWait && silent >= maxSilence(now))
 		last = now
 	}
-	c.silent.Store(true)
 	c.conn.CloseWithError(0, "")
 }
 
@@ -64,5 +68,8 @@ func (d *datagrams) continueWatch(c *datagramConn) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c.watched = d.writing
+	if !c.watched {
+		c.silent.Store(false)
+	}
 	return c.watched
 }

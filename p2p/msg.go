@@ -73,7 +73,7 @@ type Datagrams interface {
 	// OpenDatagrams dials a connection for datagrams unless there is one. If that fails, the
 	// session continues.
 	OpenDatagrams(ctx context.Context) error
-	// HaveDatagrams reports whether there is a connection for datagrams.
+	// HaveDatagrams reports whether there is a connection for datagrams that seems to work.
 	HaveDatagrams() bool
 	// MaxDatagram returns the maximum size of head and body together, with or without a connection.
 	MaxDatagram() int

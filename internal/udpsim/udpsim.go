@@ -45,6 +45,17 @@ func (l *Link) Lose(loss float64, d time.Duration) {
 	l.SetLoss(0)
 }
 
+// Pause lets no packet begin its way for a time. They wait in the queue.
+func (l *Link) Pause(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.sockets {
+		if resume := time.Now().Add(d); s.host.busyUntil.Before(resume) {
+			s.host.busyUntil = resume
+		}
+	}
+}
+
 // BlockHandshakes drops or passes the packets of QUIC handshakes.
 func (l *Link) BlockHandshakes(blocked bool) {
 	l.mu.Lock()
