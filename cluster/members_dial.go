@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"kith/cert"
 	"kith/gossip"
 	"kith/internal/access"
 	"kith/internal/deadline"
@@ -146,7 +145,7 @@ func (c *core) verifyPredecessors(e *gossip.Event) {
 	if leaf == nil {
 		return
 	}
-	name := cmp.Or(access.AliasesOf(leaf).Whole, cert.Name(leaf))
+	name := access.WholeName(leaf)
 	successor, err := c.findName(name)
 	if err != nil || time.Since(wiring.Of(c.gossip).JoinedAt(successor)) > c.node.dialTimeout() {
 		return // without a recent start, a replica may just be slow

@@ -21,16 +21,30 @@ type Aliases struct {
 	SPIFFE string // the SPIFFE ID, or empty
 }
 
+// Name implements cert.Name.
+func Name(c *x509.Certificate) string { return safetext.Line(writtenName(c), ShortName) }
+
+// WholeName returns the name in a certificate without shortening it.
+func WholeName(c *x509.Certificate) string { return cmp.Or(AliasesOf(c).Whole, Name(c)) }
+
+func writtenName(c *x509.Certificate) string {
+	switch {
+	case c.Subject.CommonName != "":
+		return c.Subject.CommonName
+	case len(c.DNSNames) > 0:
+		return c.DNSNames[0]
+	case len(c.IPAddresses) > 0:
+		return c.IPAddresses[0].String()
+	}
+	return ""
+}
+
 // AliasesOf returns the aliases in a certificate, which may be nil.
 func AliasesOf(c *x509.Certificate) (a Aliases) {
 	if c == nil {
 		return a
 	}
-	name := c.Subject.CommonName
-	if name == "" && len(c.DNSNames) > 0 {
-		name = c.DNSNames[0]
-	}
-	if len(name) > ShortName {
+	if name := writtenName(c); len(name) > ShortName {
 		a.Whole = name
 	}
 	if len(c.URIs) == 1 && strings.HasPrefix(c.URIs[0].String(), spiffePrefix) { // an X509-SVID has exactly one URI

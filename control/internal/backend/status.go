@@ -41,7 +41,7 @@ func (c *clusterNetwork) addStatus(s *admin.Status) {
 		info := cert.Inspect(now.Certificate, now.Time)
 		s.Expires, s.DaysLeft = info.NotAfter, &info.DaysLeft
 		s.Issuer = cmp.Or(safetext.Line(now.Certificate.Issuer.CommonName, 64), info.Issuer)
-		s.CertifiedName, s.Serial = cmp.Or(access.AliasesOf(now.Certificate).Whole, cert.Name(now.Certificate)), info.Serial
+		s.CertifiedName, s.Serial = access.WholeName(now.Certificate), info.Serial
 	}
 	for _, ca := range now.CAs {
 		s.Trusts = append(s.Trusts, admin.TrustedCA{
