@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -133,27 +134,20 @@ func (d nameFollower) dialWhileNamed(ctx context.Context, id node.ID) (lease *p2
 	return lease, moved && err != nil, err
 }
 
-// verifyPredecessors closes the dead sessions of a name that has just moved to a new member with a process key, so that
-// the calls that wait there dial again. Nothing resets such a session over QUIC, or after a loss of power, and its
-// timeout is longer than DialTimeout. The session of a replica that still runs answers, and stays.
+// verifyPredecessors closes the dead sessions of a member with a process key that has restarted at the same addresses, so
+// that the calls that wait there dial again. Nothing resets such a session over QUIC, or after a loss of power, and its
+// timeout is longer than DialTimeout.
 func (c *core) verifyPredecessors(e *gossip.Event) {
 	m, _ := c.gossip.Member(e.ID)
 	if !m.ProcessKey || m.Light { // a host ends the sessions of a light member that it has lost
 		return
 	}
-	leaf := c.gossip.Certificate(e.ID)
-	if leaf == nil {
-		return
-	}
-	name := access.WholeName(leaf)
-	successor, err := c.findName(name)
-	if err != nil || time.Since(wiring.Of(c.gossip).JoinedAt(successor)) > c.node.dialTimeout() {
-		return // without a recent start, a replica may just be slow
-	}
-	namesakes, _ := c.named(c.index.Named(m.Name), name)
-	for _, old := range namesakes {
+	for _, old := range c.index.Named(m.Name) {
+		if !slices.Equal(old.Addresses, m.Addresses) { // a replica elsewhere may only have paused
+			continue
+		}
 		p := c.server.Peer(old.ID)
-		if p == nil || old.ID == successor || !old.ProcessKey {
+		if p == nil || !wiring.Of(c.gossip).RestartedInPlace(old.ID) {
 			continue
 		}
 		if s, ok := p.Session().(mtls.Verifier); ok {

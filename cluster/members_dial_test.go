@@ -7,15 +7,18 @@ import (
 	"time"
 
 	"kith/cert"
+	"kith/cluster"
 	"kith/internal/netsim"
+	"kith/mtls"
 	"kith/port"
 )
 
-// The name is ambiguous until the old id is suspect, and its session would time out only after DialTimeout.
+// Nothing resets the old session over QUIC, and it would time out only after DialTimeout.
 func TestProcessKeys_CallLeavesADeadSession(t *testing.T) {
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		noTCP := func(n *cluster.Node) { n.Transport.(*mtls.Transport).NoTCP = true }
 		w.pub.processKeys(cert.ProcessKeysUse).start()
-		old := w.endorsed("web").start().knows(2)
+		old := w.endorsed("web", noTCP).start().knows(2)
 		time.Sleep(time.Minute)
 		old.m.Crash()
 		var call sync.WaitGroup
@@ -28,7 +31,32 @@ func TestProcessKeys_CallLeavesADeadSession(t *testing.T) {
 			}
 			client.Close()
 		})
-		old.replica("next").start()
+		old.reboot()
+		old.processKeys(cert.ProcessKeysUse, noTCP).start()
+	})
+}
+
+func TestProcessKeys_RequestOutlastsAPauseWhileAReplicaStarts(t *testing.T) {
+	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
+		w.pub.processKeys(cert.ProcessKeysUse).start()
+		web := w.endorsed("web").start().knows(2)
+		echo := func(_ context.Context, m *port.Message) ([]byte, error) { return m.Data, nil }
+		must(0, web.Handle(81, "", port.Request, port.HandlerFunc(echo)))
+		client := must(w.pub.Connect(t.Context(), web.ID(), 81))
+		defer client.Close()
+		time.Sleep(time.Minute)
+		web.m.Impair(netsim.Impairment{HeldUntil: time.Now().Add(5 * time.Second)})
+		var running sync.WaitGroup
+		defer running.Wait()
+		running.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if _, err := client.Request(ctx, nil); err != nil {
+				t.Errorf("Request = %v, want the reply after the pause", err)
+			}
+		})
+		time.Sleep(1500 * time.Millisecond)
+		web.replica("next").start()
 	})
 }
 
