@@ -65,22 +65,28 @@ func (c *clusterNetwork) locate(ctx context.Context, to admin.Target) (location,
 	ref, err := c.find(to.Peer)
 	var follows string
 	if c.mayHaveSuccessor(to.Peer, ref.ID) {
-		follows, ctx = to.Peer, roster.WithResolved(ctx, to.Peer)
+		follows = to.Peer
 	}
 	host := ref.ID.String
 	if ref.Generation != 0 {
 		host = ref.String
 	}
-	connect := func() (*port.Client, error) { return c.node.Connect(ctx, ref, to.Port) }
-	if to.Wait { // otherwise the call may be an unreliable send, which never waits
-		connect = func() (*port.Client, error) { return c.node.ConnectTo(ctx, host(), to.Port) }
+	connect := func(ctx context.Context) (*port.Client, error) {
+		if !to.Wait { // the call may be an unreliable send, which never waits
+			return c.node.Connect(ctx, ref, to.Port)
+		}
+		return c.node.ConnectTo(ctx, host(), to.Port)
 	}
-	dial := func() (net.Conn, error) { return c.node.Dial(ctx, fmt.Sprint(host(), ":", to.Port)) }
+	dial := func() (net.Conn, error) {
+		return c.node.Dial(roster.WithResolved(ctx, follows), fmt.Sprint(host(), ":", to.Port))
+	}
 	return location{
 		peer:    ref,
 		follows: follows,
-		connect: func() (*port.Client, error) { return latecomer.Open(ctx, connect) },
-		dial:    func() (net.Conn, error) { return latecomer.Open(ctx, dial) },
+		connect: func(follows string) (*port.Client, error) {
+			return latecomer.Open(ctx, func() (*port.Client, error) { return connect(roster.WithResolved(ctx, follows)) })
+		},
+		dial: func() (net.Conn, error) { return latecomer.Open(ctx, dial) },
 	}, cmp.Or(err, waitErr)
 }
 

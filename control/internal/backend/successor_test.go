@@ -95,3 +95,30 @@ func TestCall_OnlyANameFollowsToTheSuccessor(t *testing.T) {
 		e.start("web", "198.18.0.3")
 	})
 }
+
+func TestCall_MessagesByNameAndByIDStayInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, err := cert.CreateCA(cert.CAOptions{Name: "test"})
+		noError(t, err)
+		e := endorsedNet{t, netsim.New(1), ca}
+		caller, _ := e.start("a", seedAddress)
+		web, _ := e.start("web", "198.18.0.2")
+		handled := make(chan string, 2)
+		noError(t, web.Handle(82, "", port.Send, port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) {
+			if string(m.Data) == "web" {
+				time.Sleep(time.Second)
+			}
+			handled <- string(m.Data)
+			return nil, nil
+		})))
+		b := New(caller, nil, Info{})
+		defer b.Close()
+		time.Sleep(10 * time.Second)
+		for _, peer := range []string{"web", web.ID().ID.String()} {
+			noError(t, errorOf(b.Call(t.Context(), admin.Target{Peer: peer, Port: 82}, port.Send, []byte(peer))))
+		}
+		if first, _ := <-handled, <-handled; first != "web" {
+			t.Errorf("the message to %s has overtaken the earlier one", first)
+		}
+	})
+}
