@@ -61,6 +61,14 @@ for (const [name, signal, setup, out, code] of [
   ],
   ["after a listener for one signal", "SIGTERM", `process.once(signal, () => console.log("own")); ${register}`, "own\ncompleted\n", 0],
   [
+    "after a listener that removes itself",
+    "SIGTERM",
+    `process.on(signal, function f() { process.off(signal, f); console.log("own") }); ${register}`,
+    "own\ncompleted\n",
+    0,
+  ],
+  ["after the program's listener", "SIGTERM", `process.on(signal, () => { ${exitsLater} }); ${register}`, "own\n", 7],
+  [
     "beside a listener that passes the signal on",
     "SIGTERM",
     `${register} process.once(signal, () => process.kill(process.pid, signal));`,

@@ -1,18 +1,32 @@
 // Ends the program like `kith run` after a signal, unless the program handles the signal itself.
 import { running } from "../p2pnat/nat.js";
 import { printError } from "../print.js";
-import { nextTick } from "../timers.js";
+import { nextTick, setImmediate } from "../timers.js";
 
 export function stopOnSignal(signal: NodeJS.Signals): void {
   // What was added with once before this package was loaded runs before the stop, which delivers its messages.
-  const earlier = new Set<unknown>(process.rawListeners(signal).filter((listener) => "listener" in listener));
-  const ignored = () => process.rawListeners(signal).filter((listener) => listener === onSignal || earlier.has(listener)).length;
+  const earlier = new Set<unknown>(process.rawListeners(signal));
+  const isEarlierOnce = (listener: object) => earlier.has(listener) && "listener" in listener;
+  const ignored = () => process.rawListeners(signal).filter((listener) => listener === onSignal || isEarlierOnce(listener)).length;
   const others = () => process.listenerCount(signal) - ignored(); // unlike rawListeners, it omits the listener that tsx hides
+  const stopIfAlone = () => others() === 0 && stop(signal);
   const onSignal = (): void => {
-    if (others() > 0) hideWhileOthersRun(signal, onSignal, others);
-    else nextTick(() => others() === 0 && stop(signal));
+    if (others() === 0) {
+      nextTick(stopIfAlone);
+      return;
+    }
+    // So does an earlier listener that removes itself. If it sends the signal again, that must not count as the second time.
+    if (process.rawListeners(signal).every((listener) => listener === onSignal || earlier.has(listener))) {
+      nextTick(() => others() === 0 && afterPendingSignals(stopIfAlone));
+    }
+    hideWhileOthersRun(signal, onSignal, others);
   };
   process.prependListener(signal, onSignal);
+}
+
+/** The event loop reads signals between two rounds of immediates. */
+function afterPendingSignals(callback: () => void): void {
+  setImmediate(() => setImmediate(callback));
 }
 
 /**
