@@ -110,6 +110,16 @@ func (o *operations) setRemote(id uint32, op *operation, r *remote) bool {
 	return true
 }
 
+// sent records that the message of an operation no longer waits.
+func (o *operations) sent(id uint32, op *operation) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.open[id] == op {
+		o.size -= op.size
+		op.size = 0
+	}
+}
+
 // end removes an operation. It returns false if the program has cancelled it and expects no answer.
 func (o *operations) end(id uint32, op *operation) bool {
 	o.mu.Lock()

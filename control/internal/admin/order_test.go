@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/control/internal/frames"
 	"kith/node"
 	"kith/port"
 )
@@ -80,5 +83,42 @@ func TestBacklog_StallsOnce(t *testing.T) {
 		waits("after progress", true)
 		done()
 		waits("without messages", false)
+	})
+}
+
+// promptMember is a member that answers each request at once. A Tracer leaves its id zero.
+type promptMember struct{ Sender }
+
+func (promptMember) RequestIndex(context.Context, uint32, []byte) ([]byte, error) { return nil, nil }
+
+func TestProgramConn_HeldReplyLeavesRoomForOtherCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, _ := net.Pipe()
+		defer conn.Close()
+		c := &programConn{out: frames.NewWriter(conn), workers: newWorkers(), order: order{wanted: true}}
+		g := &portGroup{terms: portTerms{mode: port.Send}}
+		g.set(nil)
+		c.order.add(g)
+		passOn := g.BeginBatch(node.ID{})
+		connect := &operation{remote: &remote{Remote: &Remote{Sender: promptMember{}, Explain: func(err error) error { return err }}}}
+		if err := c.operations.begin(0, connect); err != nil {
+			t.Fatal(err)
+		}
+		const calls = 3
+		for id := range uint32(calls) {
+			if err := c.request(&frames.Frame{ID: 1 + id, Body: make([]byte, maxOutgoing/2)}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		if held := len(c.operations.open) - 1; held != calls {
+			t.Errorf("%d replies are held, want %d and no refused call", held, calls)
+		}
+		passOn()
+		c.workers.close()
+		c.loops.Wait()
+		if c.operations.size != 0 {
+			t.Errorf("%d bytes still count after the calls", c.operations.size)
+		}
 	})
 }

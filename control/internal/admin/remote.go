@@ -103,17 +103,19 @@ func (c *programConn) request(f *frames.Frame) error {
 		cancel()
 		return c.refuse(f.ID, err)
 	}
-	nested := c.order.beginCall()
+	id, nested := f.ID, c.order.beginCall()
 	c.workers.run(&c.loops, func() {
 		defer cancel()
 		defer remote.calls.Done()
 		reply, from, err := remote.request(ctx, r.Index, r.Data)
 		if isReply(err) {
-			c.holdReply(ctx, f.ID, from, timeout)
+			r.Data = nil // a held reply must neither keep its request nor make other calls exceed maxOutgoing
+			c.operations.sent(id, op)
+			c.holdReply(ctx, id, from, timeout)
 		}
 		c.order.endCall(nested)
-		if c.operations.end(f.ID, op) {
-			c.answer(f.ID, reply, remote.Explain(err))
+		if c.operations.end(id, op) {
+			c.answer(id, reply, remote.Explain(err))
 		}
 	})
 	return nil
