@@ -51,7 +51,8 @@ for (const [name, signal, setup, out, code] of [
     "own\n",
     7,
   ],
-  ["after both kinds", "SIGTERM", `process.once(signal, () => console.log("own")); ${polite} ${register}`, "own\ncleaned\ncompleted\n", 0],
+  ["after both kinds", "SIGTERM", `process.once(signal, () => { ${exitsLater} }); ${polite} ${register}`, "own\n", 7],
+  ["between both kinds", "SIGTERM", `process.once(signal, () => { ${exitsLater} }); ${register} ${polite}`, "own\n", 7],
   [
     "after a listener for one signal that adds another",
     "SIGINT",
@@ -64,6 +65,13 @@ for (const [name, signal, setup, out, code] of [
     "after a listener that removes itself",
     "SIGTERM",
     `process.on(signal, function f() { process.off(signal, f); console.log("own") }); ${register}`,
+    "own\ncompleted\n",
+    0,
+  ],
+  [
+    "after a listener for one signal, beside one that is not counted",
+    "SIGTERM",
+    `process.once(signal, () => console.log("own")); ${register} ${hidden}`,
     "own\ncompleted\n",
     0,
   ],

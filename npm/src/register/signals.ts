@@ -4,21 +4,19 @@ import { printError } from "../print.js";
 import { nextTick, setImmediate } from "../timers.js";
 
 export function stopOnSignal(signal: NodeJS.Signals): void {
-  // What was added with once before this package was loaded runs before the stop, which delivers its messages.
   const earlier = new Set<unknown>(process.rawListeners(signal));
-  const isEarlierOnce = (listener: object) => earlier.has(listener) && "listener" in listener;
-  const ignored = () => process.rawListeners(signal).filter((listener) => listener === onSignal || isEarlierOnce(listener)).length;
-  const others = () => process.listenerCount(signal) - ignored(); // unlike rawListeners, it omits the listener that tsx hides
+  const counted = process.listenerCount(signal); // unlike rawListeners, it omits the listener that tsx hides
+  const earlierOnes = () => Math.min(counted, process.rawListeners(signal).filter((listener) => earlier.has(listener)).length);
+  const others = () => process.listenerCount(signal) - (process.rawListeners(signal).includes(onSignal) ? 1 : 0);
   const stopIfAlone = () => others() === 0 && stop(signal);
   const onSignal = (): void => {
     if (others() === 0) {
       nextTick(stopIfAlone);
       return;
     }
-    // So does an earlier listener that removes itself. If it sends the signal again, that must not count as the second time.
-    if (process.rawListeners(signal).every((listener) => listener === onSignal || earlier.has(listener))) {
-      nextTick(() => others() === 0 && afterPendingSignals(stopIfAlone));
-    }
+    // Listeners from before this package was loaded do not prevent the stop if they remove themselves, as with once. If they
+    // send the signal again, that must not count as the second time.
+    if (others() <= earlierOnes()) nextTick(() => others() === 0 && afterPendingSignals(stopIfAlone));
     hideWhileOthersRun(signal, onSignal, others);
   };
   process.prependListener(signal, onSignal);
