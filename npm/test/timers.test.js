@@ -1,8 +1,9 @@
 // These tests have their own file, because they replace the timers of the process.
 const assert = require("node:assert/strict");
-const { writeFileSync } = require("node:fs");
-const { join } = require("node:path");
+const { readFileSync, writeFileSync } = require("node:fs");
+const { dirname, join } = require("node:path");
 const { test } = require("node:test");
+const { runInNewContext } = require("node:vm");
 const { openPid } = require("kith-p2p");
 const { testCluster } = require("kith-p2p/testing");
 const { directory } = require("./cluster.js");
@@ -41,4 +42,14 @@ test("fake timers that never advance stop neither the nodes nor their calls", as
   const results = await Promise.all([...requests, message, (await b.dial("a", 4, 600_000)).read()]);
   assert.equal(results.map((data) => Buffer.from(data)).join(), "thread,inline,message,stream");
   await cluster.close();
+});
+
+// Jest runs each module in a sandbox. With enableGlobally, that has fakes from the start.
+test("a sandbox's fakes are not kept", () => {
+  const fake = () => assert.fail("a fake was called");
+  const sandbox = { require, exports: {}, process: { nextTick: fake }, queueMicrotask: fake, performance: { now: fake } };
+  runInNewContext(readFileSync(join(dirname(require.resolve("kith-p2p")), "timers.js"), "utf8"), sandbox);
+  assert.equal(sandbox.exports.nextTick, process.nextTick);
+  assert.equal(sandbox.exports.queueMicrotask, queueMicrotask);
+  assert.equal(sandbox.exports.performance, performance);
 });
