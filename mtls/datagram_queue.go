@@ -16,9 +16,9 @@ const (
 	crowdedPacks = 1024
 )
 
-// A packQueue has the packs that wait for the writer, in one lane for each port. The lanes take turns, so that a burst to
-// one port does not delay the others. A lane that was idle goes first, as in RFC 8290, so that heartbeats do not wait for
-// a whole round. datagrams.mu protects it.
+// A packQueue has the packs that wait for the writer, in one lane for each protocol, and one for each port with a maximum
+// age. The lanes take turns, because such messages would all become outdated behind a burst. A lane that was idle goes
+// first, as in RFC 8290, so that heartbeats do not wait for a whole round. datagrams.mu protects it.
 type packQueue struct {
 	lanes map[laneKey]*lane // also the empty ones, until datagrams.onTimer releases them
 	woken ring.Queue[*lane] // were idle, and have had no turn since
@@ -27,13 +27,13 @@ type packQueue struct {
 	spare []*pack // have been sent
 }
 
-// A laneKey has the port 0 if the protocol has no ports.
+// A laneKey has the port 0 for datagrams without a maximum age.
 type laneKey struct {
 	channel uint8
 	port    uint16
 }
 
-// A lane has the packs of one port, in order.
+// A lane has packs in order.
 type lane struct {
 	ring.Queue[*pack]
 	last *pack // takes further datagrams; nil if the lane is empty

@@ -244,36 +244,52 @@ func TestDatagrams_StreamBelowTheCapacityOfANearLink(t *testing.T) {
 }
 
 // The burst needs 12 s. Positions wait only for the packs that QUIC and the link have taken.
-func TestDatagrams_BurstDoesNotDelayAnotherPort(t *testing.T) {
-	for _, maxAge := range []time.Duration{0, 100 * time.Millisecond} {
-		withLink(t, &udpsim.Link{Mbit: 0.5, Trip: homeTrip, Queue: 200 * time.Millisecond}, func(h *homes, from, to *channel) {
-			var positions ageLog
-			var burst atomic.Int64
-			to.OnDatagram(func(b []byte) {
-				if len(b) == 100 {
-					positions.add(b)
-				} else {
-					burst.Add(1)
-				}
-			})
-			for range 1000 {
-				from.SendDatagramTo(1, nil, nil, make([]byte, 700))
-			}
-			sender := fresh.NewSender(maxAge)
-			for range 200 {
-				from.SendDatagramTo(2, sender, nil, stamped(100))
-				time.Sleep(50 * time.Millisecond)
-			}
-			time.Sleep(10 * time.Second)
-			positions.want(t, 170, 1500*time.Millisecond)
-			if n := burst.Load(); n < 850 {
-				t.Errorf("%d datagrams of the burst have arrived, want all but the losses of congestion control", n)
+func TestDatagrams_BurstDoesNotDelayAPortWithAMaximumAge(t *testing.T) {
+	withLink(t, &udpsim.Link{Mbit: 0.5, Trip: homeTrip, Queue: 200 * time.Millisecond}, func(h *homes, from, to *channel) {
+		var positions ageLog
+		var burst atomic.Int64
+		to.OnDatagram(func(b []byte) {
+			if len(b) == 100 {
+				positions.add(b)
+			} else {
+				burst.Add(1)
 			}
 		})
-	}
+		for range 1000 {
+			from.SendDatagramTo(1, nil, nil, make([]byte, 700))
+		}
+		sender := fresh.NewSender(100 * time.Millisecond)
+		for range 200 {
+			from.SendDatagramTo(2, sender, nil, stamped(100))
+			time.Sleep(50 * time.Millisecond)
+		}
+		time.Sleep(10 * time.Second)
+		positions.want(t, 170, 1500*time.Millisecond)
+		if n := burst.Load(); n < 850 {
+			t.Errorf("%d datagrams of the burst have arrived, want all but the losses of congestion control", n)
+		}
+	})
 }
 
-// Only a port whose own backlog grows on an overloaded link loses its old datagrams.
+// As in version 0.7.0, later messages without a maximum age wait behind the burst, which needs 3.5 s.
+func TestDatagrams_BurstGoesBeforeBusyPorts(t *testing.T) {
+	withLink(t, &udpsim.Link{Mbit: 1, Trip: homeTrip, Queue: time.Minute}, func(_ *homes, from, to *channel) {
+		var burst atomic.Int64
+		to.OnDatagram(func(b []byte) { burst.Add(int64(b[0])) })
+		for range 400 {
+			from.SendDatagramTo(1, nil, []byte{1}, make([]byte, 999))
+		}
+		for i := range uint16(480) {
+			from.SendDatagramTo(2+i%4, nil, nil, make([]byte, 1000))
+			time.Sleep(time.Second / 120)
+		}
+		if n := burst.Load(); n != 400 {
+			t.Errorf("%d of 400 datagrams have arrived after 4 s", n)
+		}
+	})
+}
+
+// Only a lane whose own backlog grows on an overloaded link loses its old datagrams.
 func TestDatagrams_BurstBesideAStream(t *testing.T) {
 	for _, perSecond := range []int{80, 240} { // the link carries 115
 		withLink(t, &udpsim.Link{Mbit: 1, Trip: homeTrip, Queue: time.Minute}, func(_ *homes, from, to *channel) {
@@ -282,11 +298,12 @@ func TestDatagrams_BurstBesideAStream(t *testing.T) {
 			for range 900 {
 				from.SendDatagramTo(1, nil, nil, make([]byte, 1000))
 			}
+			sender := fresh.NewSender(time.Hour)
 			for i := range 20 * perSecond {
 				if i%perSecond == 0 {
 					from.SendDatagramTo(1, nil, nil, make([]byte, 1000)) // a trickle follows the burst
 				}
-				from.SendDatagramTo(2, nil, []byte{1}, make([]byte, 999))
+				from.SendDatagramTo(2, sender, []byte{1}, make([]byte, 999))
 				time.Sleep(time.Second / time.Duration(perSecond))
 			}
 			time.Sleep(time.Minute)

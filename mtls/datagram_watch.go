@@ -17,11 +17,22 @@ const (
 )
 
 // maxSilence allows for two round trips, so that QUIC can probe after a loss.
-func maxSilence(s quic.ConnectionStats) time.Duration { return minSilence + 2*s.SmoothedRTT }
+func maxSilence(trip time.Duration) time.Duration { return minSilence + 2*trip }
 
-// grace is how long the packs wait for a silent connection, whose receiver may only have paused. With it, a burst at
-// 2 Mbit/s outlasts a pause of 1.7 s. It is short because these packs arrive behind newer messages from the session.
-func grace(s quic.ConnectionStats) time.Duration { return minSilence + 4*s.SmoothedRTT }
+// grace is how long packs wait for a silent connection while the session works. With it, a burst at 2 Mbit/s outlasts a
+// gap of 1.7 s in UDP alone. It is short because these packs arrive behind newer messages from the session.
+func grace(trip time.Duration) time.Duration { return minSilence + 4*trip }
+
+// An answers changes when the peer acknowledges something. Received packets prove less: if UDP fails in one direction, the
+// peer's own packs and probes still arrive.
+type answers struct {
+	latest, smoothed time.Duration // each acknowledgement gives a new sample of the round trip
+	reports          uint64        // for fast links, whose samples can be equal with a coarse clock
+}
+
+func (c *datagramConn) answers(s quic.ConnectionStats) answers {
+	return answers{s.LatestRTT, s.SmoothedRTT, c.reports.Load()}
+}
 
 // watchLocked is called before packs are sent, and starts the watch. A session watches its own connection.
 func (d *datagrams) watchLocked(c *datagramConn, stats quic.ConnectionStats) {
@@ -30,46 +41,80 @@ func (d *datagrams) watchLocked(c *datagramConn, stats quic.ConnectionStats) {
 	}
 	// The silence begins with the first unanswered pack. A stream of 60 a second waits only 1.5 s later, when QUIC's
 	// buffers are full.
-	if stats.PacketsReceived != c.answers {
-		c.answers, c.unanswered = stats.PacketsReceived, time.Now()
+	now := c.answers(stats)
+	if now != c.answered {
+		c.answered, c.unanswered = now, time.Now()
 	}
 	if !c.watched {
 		c.watched = true
-		silent := time.Since(c.unanswered)
-		d.loops.Go(func() { d.watch(c, stats, silent) })
+		w := &watch{d: d, c: c, last: now, silence: time.Since(c.unanswered)}
+		d.loops.Go(w.run)
 	}
 }
 
-// watch marks a connection as silent while packs wait and nothing at all arrives, so that new messages use the session
-// long before QUIC's idle timeout, and closes it after the grace. A slow or lossy link still carries acknowledgements.
-// watch returns when no pack waits.
-func (d *datagrams) watch(c *datagramConn, last quic.ConnectionStats, silent time.Duration) {
-	var paused time.Duration // since c.silent was set
-	for waited := watchEvery; paused < grace(last); waited += watchEvery {
-		if !deadline.Sleep(c.conn.Context(), watchEvery) || !d.continueWatch(c) {
+// A watch marks a connection as silent while packs wait and the peer acknowledges nothing, so that new messages use the
+// session long before QUIC's idle timeout. A slow or lossy link still carries acknowledgements.
+type watch struct {
+	d       *datagrams
+	c       *datagramConn
+	last    answers
+	silence time.Duration // since they have changed
+}
+
+// run returns when no pack waits, or the connection is closed.
+func (w *watch) run() {
+	for w.awaitSilence() {
+		w.c.silent.Store(true)
+		if !w.awaitAnswer() {
+			w.c.conn.CloseWithError(0, "")
 			return
 		}
-		now := c.conn.ConnectionStats()
-		silent += watchEvery // not the elapsed time, which includes a pause of this process
-		switch {
-		case now.PacketsReceived != last.PacketsReceived:
-			silent, paused = 0, 0
-		case c.silent.Load():
-			paused += watchEvery
-		}
-		c.silent.Store(waited >= minWait && silent >= maxSilence(now))
-		last = now
+		w.c.silent.Store(false)
 	}
-	c.conn.CloseWithError(0, "")
 }
 
-// continueWatch reports whether packs wait. Otherwise the next pack starts another watch.
-func (d *datagrams) continueWatch(c *datagramConn) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	c.watched = d.writing
-	if !c.watched {
-		c.silent.Store(false)
+func (w *watch) awaitSilence() bool {
+	for waited := time.Duration(0); waited < minWait || w.silence < maxSilence(w.last.smoothed); waited += watchEvery {
+		if !w.step() || !w.packsWait() {
+			return false
+		}
 	}
-	return c.watched
+	return true
+}
+
+// awaitAnswer returns false after the grace. That does not run while the session is silent too: the peer may only have
+// paused, and no message can overtake the packs.
+func (w *watch) awaitAnswer() bool {
+	s := w.d.s
+	asked := time.Since(s.began)
+	s.Ping()
+	for left := grace(w.last.smoothed); left > 0 && w.step(); {
+		if w.silence == 0 {
+			return true
+		}
+		if s.alive.answered(asked, w.last.smoothed) {
+			left -= watchEvery
+		}
+	}
+	return false
+}
+
+// step waits for the next check, or returns false if the connection is closed.
+func (w *watch) step() bool {
+	if !deadline.Sleep(w.c.conn.Context(), watchEvery) {
+		return false
+	}
+	w.silence += watchEvery // not the elapsed time, which includes a pause of this process
+	if now := w.c.answers(w.c.conn.ConnectionStats()); now != w.last {
+		w.last, w.silence = now, 0
+	}
+	return true
+}
+
+// If packsWait returns false, the next pack starts another watch.
+func (w *watch) packsWait() bool {
+	w.d.mu.Lock()
+	defer w.d.mu.Unlock()
+	w.c.watched = w.d.writing
+	return w.c.watched
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/internal/udpsim"
+	"kith/p2p"
 )
 
 // watched returns the datagram connection, and has it watched as beside a session over TCP, which the link lacks.
@@ -60,44 +61,98 @@ func TestDatagrams_OutageOfAStream(t *testing.T) {
 	})
 }
 
-// Version 0.7.0 keeps a burst through a pause of up to 600 ms and six round trips.
 func TestDatagrams_BurstOutlastsAPause(t *testing.T) {
 	for _, link := range []*udpsim.Link{{Mbit: 8, Trip: 2 * time.Millisecond}, {Mbit: 8, Trip: homeTrip}, {Mbit: 1, Trip: homeTrip}} {
 		link.Queue = time.Minute
 		withLink(t, link, func(_ *homes, from, to *channel) {
-			c := watched(from)
+			watched(from)
 			var arrived atomic.Int64
 			to.OnDatagram(func([]byte) { arrived.Add(1) })
-			for range 900 {
-				from.SendDatagram(make([]byte, 1000), nil)
-			}
+			sendBurst(from, 900)
 			time.Sleep(300 * time.Millisecond)
-			pause := 600*time.Millisecond + 6*c.conn.ConnectionStats().SmoothedRTT
-			link.Pause(pause)
-			time.Sleep(pause)
+			link.Pause(4 * time.Second)
+			time.Sleep(3 * time.Second)
 			if from.HaveDatagrams() {
-				t.Errorf("%v Mbit/s: new messages do not use the session after a pause of %v", link.Mbit, pause)
+				t.Errorf("%v Mbit/s: new messages do not use the session during the pause", link.Mbit)
 			}
 			time.Sleep(20 * time.Second)
 			if n := arrived.Load(); n != 900 || !from.HaveDatagrams() {
-				t.Errorf("%v Mbit/s: after a pause of %v, %d of 900 have arrived, and HaveDatagrams() = %v",
-					link.Mbit, pause, n, from.HaveDatagrams())
+				t.Errorf("%v Mbit/s: %d of 900 have arrived, and HaveDatagrams() = %v", link.Mbit, n, from.HaveDatagrams())
 			}
 		})
 	}
 }
 
-// Its packs would otherwise arrive seconds after newer messages.
-func TestDatagrams_SilentConnectionIsClosed(t *testing.T) {
-	withLink(t, &udpsim.Link{Mbit: 10, Trip: homeTrip, Queue: time.Second}, func(h *homes, from, _ *channel) {
-		c := watched(from)
+func sendBurst(from p2p.Datagrams, count int) {
+	for range count {
+		from.SendDatagram(make([]byte, 1000), nil)
+	}
+}
+
+// When a receiver continues, QUIC may keep only 128 packs of those that have waited in its socket.
+func TestDatagrams_PausedReceiverGetsNoMoreThanItKeeps(t *testing.T) {
+	withLink(t, &udpsim.Link{Mbit: 1000, Trip: time.Millisecond, Queue: time.Minute}, func(h *homes, from, to *channel) {
+		var arrived atomic.Int64
+		to.OnDatagram(func([]byte) { arrived.Add(1) })
+		sendBurst(from, 2000) // it enlarges the congestion window
+		time.Sleep(time.Second)
+		before, sent := arrived.Load(), from.s.datagrams.out.Load()
+		h.link.Pause(time.Second)
+		sendBurst(from, 200)
+		time.Sleep(900 * time.Millisecond)
+		if n := from.s.datagrams.out.Load() - sent; n > maxInFlight {
+			t.Errorf("%d packs were sent during the pause", n)
+		}
+		time.Sleep(time.Second)
+		if n := arrived.Load() - before; n != 200 {
+			t.Errorf("%d of 200 datagrams have arrived", n)
+		}
+	})
+}
+
+// Without the report, the sender continues as soon as the peer answers its probe.
+func TestDatagrams_AllPacksInFlightAreLost(t *testing.T) {
+	withLink(t, &udpsim.Link{Mbit: 1000, Trip: time.Millisecond, Queue: time.Minute}, func(h *homes, from, to *channel) {
+		var arrived atomic.Int64
+		to.OnDatagram(func([]byte) { arrived.Add(1) })
+		sendBurst(from, 2000)
+		time.Sleep(time.Second)
+		arrived.Store(0)
 		h.link.SetLoss(1)
-		for range 900 {
-			from.SendDatagram(make([]byte, 1000), nil)
+		sendBurst(from, 200)
+		h.link.Lose(1, 10*time.Millisecond)
+		time.Sleep(3 * reportTimeout)
+		if n := arrived.Load(); n < 200-maxInFlight {
+			t.Errorf("%d of 200 datagrams have arrived, want all but the first %d", n, maxInFlight)
 		}
-		time.Sleep(time.Second + 6*homeTrip)
-		if dropped := from.s.datagrams.dropped.Load(); c.conn.Context().Err() == nil || dropped < 800 {
-			t.Errorf("the connection has the error %v, and %d of 900 datagrams were dropped", c.conn.Context().Err(), dropped)
+	})
+}
+
+// The session works, so the waiting packs would otherwise arrive seconds after newer messages.
+func TestDatagrams_SilentConnectionIsClosed(t *testing.T) {
+	withDatagrams(t, 10*time.Millisecond, func(t *testing.T, u *udpNet, sender, _ p2p.Datagrams) {
+		u.blocked.Store(true)
+		sendBurst(sender, 900)
+		time.Sleep(1500 * time.Millisecond)
+		if st := sender.(*channel).s.Stats(); st.DatagramCarrier != "" || st.DatagramsDropped < 800 {
+			t.Errorf("Stats() = %+v, want no carrier, and most datagrams dropped", st)
 		}
+		u.blocked.Store(false)
+	})
+}
+
+// The receiver's own datagrams still arrive.
+func TestDatagrams_OutageInOneDirection(t *testing.T) {
+	withDatagrams(t, 10*time.Millisecond, func(t *testing.T, u *udpNet, sender, receiver p2p.Datagrams) {
+		u.oneWay.Store(true)
+		for range 100 {
+			sendBurst(sender, 2)
+			receiver.SendDatagram([]byte("input"), nil)
+			time.Sleep(15 * time.Millisecond)
+		}
+		if sender.HaveDatagrams() {
+			t.Error("datagrams still wait for the connection after 1.5 s")
+		}
+		u.oneWay.Store(false)
 	})
 }

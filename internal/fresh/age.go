@@ -29,7 +29,8 @@ type Aging interface {
 	MaxAge() time.Duration
 }
 
-// A Carrier is a p2p.Datagrams in whose queue ports take turns, and that can drop a waiting datagram for its age.
+// A Carrier is a p2p.Datagrams in whose queue ports with a maximum age take turns, and that can drop a waiting
+// datagram for its age.
 type Carrier interface {
 	// SendDatagramTo is like SendDatagram, but drops the datagram if it becomes outdated. The sender may be nil.
 	SendDatagramTo(port uint16, sender *Sender, head, body []byte) bool
