@@ -144,7 +144,7 @@ func TestDatagrams_SilentConnectionIsClosed(t *testing.T) {
 // The receiver's own datagrams still arrive.
 func TestDatagrams_OutageInOneDirection(t *testing.T) {
 	withDatagrams(t, 10*time.Millisecond, func(t *testing.T, u *udpNet, sender, receiver p2p.Datagrams) {
-		u.oneWay.Store(true)
+		u.muted.Store(1)
 		for range 100 {
 			sendBurst(sender, 2)
 			receiver.SendDatagram([]byte("input"), nil)
@@ -153,6 +153,24 @@ func TestDatagrams_OutageInOneDirection(t *testing.T) {
 		if sender.HaveDatagrams() {
 			t.Error("datagrams still wait for the connection after 1.5 s")
 		}
-		u.oneWay.Store(false)
+		u.muted.Store(0)
+	})
+}
+
+// The session shows that the receiver has not paused.
+func TestDatagrams_BurstWhileNoReportArrives(t *testing.T) {
+	withDatagrams(t, 500*time.Microsecond, func(t *testing.T, u *udpNet, sender, receiver p2p.Datagrams) {
+		var arrived atomic.Int64
+		receiver.OnDatagram(func([]byte) { arrived.Add(1) })
+		sendBurst(sender, 500) // it enlarges the congestion window
+		time.Sleep(time.Second)
+		arrived.Store(0)
+		u.muted.Store(2)
+		sendBurst(sender, 150)
+		time.Sleep(2 * time.Second)
+		if n := arrived.Load(); n != 150 {
+			t.Errorf("%d of 150 datagrams have arrived", n)
+		}
+		u.muted.Store(0)
 	})
 }

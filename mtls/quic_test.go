@@ -387,15 +387,15 @@ func TestSocket_RetryAboveLimit(t *testing.T) {
 type gate struct {
 	simnet.PerfectRouter
 	blocked atomic.Bool
-	oneWay  atomic.Bool // it blocks the packets of the first socket
+	muted   atomic.Uint32 // the number of a socket whose packets it blocks, from 1
 	mtu     atomic.Int64
 	largest atomic.Int64 // of the packets
 }
 
 func (g *gate) SendPacket(p simnet.Packet) error {
 	n, mtu := int64(len(p.Data)), g.mtu.Load()
-	isFirst := p.From.(*net.UDPAddr).IP.Equal(net.IPv4(10, 0, 0, 1))
-	if g.blocked.Load() || g.oneWay.Load() && isFirst || mtu > 0 && n > mtu {
+	isMuted := p.From.(*net.UDPAddr).IP.Equal(net.IPv4(10, 0, 0, byte(g.muted.Load())))
+	if g.blocked.Load() || isMuted || mtu > 0 && n > mtu {
 		return nil
 	}
 	g.largest.Store(max(n, g.largest.Load()))
