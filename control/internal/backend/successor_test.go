@@ -27,6 +27,12 @@ type endorsedNet struct {
 
 const seedAddress = "198.18.0.1"
 
+func newEndorsedNet(t *testing.T) endorsedNet {
+	ca, err := cert.CreateCA(cert.CAOptions{Name: "test"})
+	noError(t, err)
+	return endorsedNet{t, netsim.New(1), ca}
+}
+
 // start returns a member with a port 80 of mode request and a port 81 of mode stream.
 func (e endorsedNet) start(name, address string) (*cluster.Node, *netsim.Machine) {
 	pair, err := e.ca.Issue(cert.NodeOptions{Name: name})
@@ -52,9 +58,7 @@ func (e endorsedNet) start(name, address string) (*cluster.Node, *netsim.Machine
 // The old address drops all packets, so a call that stays with the old id can only time out.
 func TestCall_OnlyANameFollowsToTheSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, err := cert.CreateCA(cert.CAOptions{Name: "test"})
-		noError(t, err)
-		e := endorsedNet{t, netsim.New(1), ca}
+		e := newEndorsedNet(t)
 		caller, _ := e.start("a", seedAddress)
 		old, machine := e.start("web", "198.18.0.2")
 		b := New(caller, nil, Info{})
@@ -98,9 +102,7 @@ func TestCall_OnlyANameFollowsToTheSuccessor(t *testing.T) {
 
 func TestCall_MessagesByNameAndByIDStayInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, err := cert.CreateCA(cert.CAOptions{Name: "test"})
-		noError(t, err)
-		e := endorsedNet{t, netsim.New(1), ca}
+		e := newEndorsedNet(t)
 		caller, _ := e.start("a", seedAddress)
 		web, _ := e.start("web", "198.18.0.2")
 		handled := make(chan string, 2)
