@@ -153,7 +153,9 @@ func (c *Client) receive(f *frames.Frame) error {
 		c.mu.Lock()
 		op := c.open[m.Serve]
 		c.mu.Unlock()
-		op.handle(&m, func(reply []byte, err error) { c.reply(f.ID, reply, err) })
+		if op != nil { // nil if the message was on its way during Cancel
+			op.handle(&m, func(reply []byte, err error) { c.reply(f.ID, reply, err) })
+		}
 	case frames.Event, frames.Publication:
 		c.mu.Lock()
 		op := c.open[f.ID]
