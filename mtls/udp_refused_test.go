@@ -35,18 +35,21 @@ func (c *firewalledConn) WriteTo(b []byte, to net.Addr) (int, error) {
 
 // dialThrough makes tr dial over QUIC, with c between its socket and the system.
 func dialThrough(t *testing.T, tr *Transport, c *firewalledConn) *Transport {
+	return dialWrapped(t, tr, func(system systemUDP) systemUDP {
+		c.systemUDP = system
+		return c
+	})
+}
+
+func dialWrapped(t *testing.T, tr *Transport, wrap func(systemUDP) systemUDP) *Transport {
 	tr.NoTCP = true
 	sock, err := tr.openSocket(t.Context(), tr.mustConfig(t), "127.0.0.1:0", false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { tr.release(sock) })
-	tolerant, ok := sock.quic.Conn.(tolerantConn)
-	if !ok {
-		t.Fatalf("quic-go uses a %T, want a tolerantConn", sock.quic.Conn)
-	}
-	c.systemUDP = tolerant.systemUDP
-	sock.quic.Conn = tolerantConn{c}
+	portioned := sock.quic.Conn.(*portionedConn)
+	portioned.systemUDP = tolerantConn{wrap(portioned.systemUDP.(tolerantConn).systemUDP)}
 	return tr
 }
 
