@@ -51,7 +51,7 @@ func TestPairNamesakes_AtTheSameAddresses(t *testing.T) {
 			rec:   &wire.Record{Generation: generation, Addresses: []string{c.address}},
 			chain: chain, status: wire.Alive, added: started, hasExcused: true,
 		}
-		m.pairNamesakes([]*row{second, third})
+		m.pairNamesakes(second.at, []*row{second, third})
 		if second.excused != c.want {
 			t.Errorf("%s: excused = %t, want %t", name, second.excused, c.want)
 		}

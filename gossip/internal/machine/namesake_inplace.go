@@ -1,0 +1,100 @@
+package machine
+
+import (
+	"slices"
+	"time"
+
+	"kith/gossip/internal/wire"
+	"kith/node"
+)
+
+// With process keys, a namesake that starts at the same addresses has restarted in place. It stands for any number of
+// earlier processes there, and for no replica elsewhere. Replicas in different networks can have equal addresses too, so
+// that never makes a member suspect or dead.
+
+// samePlace reports whether a has a process key, and the same addresses as b.
+func samePlace(a, b *row) bool {
+	return a.chain.Endorsed() && len(a.rec.Addresses) > 0 && slices.Equal(a.rec.Addresses, b.rec.Addresses)
+}
+
+// pairInPlace pairs the departed members that have a successor at their own addresses, and returns the other rows. A
+// replica that is dead or cut off would otherwise take that successor.
+func (m *Machine) pairInPlace(departed, free []*row) (otherDeparted, otherFree []*row) {
+	lastCrash := never
+	for _, r := range departed {
+		if r.status == wire.Dead {
+			lastCrash = max(lastCrash, m.lastHeard(r))
+		}
+	}
+	for _, r := range departed {
+		i := slices.IndexFunc(free, func(next *row) bool { return samePlace(r, next) && m.firstSuccessor(r, []*row{next}) == 0 })
+		switch {
+		case i < 0:
+			otherDeparted = append(otherDeparted, r)
+		case r.status == wire.Left && r.at < lastCrash: // the replica that has crashed since may have got its addresses
+			otherDeparted = append(otherDeparted, r)
+		default:
+			free = m.pair(r, free, i)
+		}
+	}
+	return otherDeparted, free
+}
+
+// awaitsVerdictInPlace reports whether next may be the successor of a member that still counts as alive. That ends after
+// the time for a verdict, because the silent one may be a replica that this node does not observe.
+func (m *Machine) awaitsVerdictInPlace(now time.Duration, next *row, family []*row) bool {
+	return slices.ContainsFunc(family, func(r *row) bool {
+		if r.status != wire.Alive || r == m.self || !samePlace(r, next) {
+			return false
+		}
+		return now-next.added < m.longestSilence(r) && next.rec.Generation > r.rec.Generation && m.startedAfter(next, r.heard)
+	})
+}
+
+// excuseEarlierProcess excuses a dead member that has restarted in place, although no successor is free. That one may have
+// excused an earlier process, whose own successor was unknown then, or came from a Mark.
+func (m *Machine) excuseEarlierProcess(r *row, family []*row) {
+	r.hadTwin = slices.ContainsFunc(family, func(other *row) bool { return samePlace(r, other) && ranTogether(r, other) })
+	if m.hasRestartedInPlace(r, family) {
+		m.excuse(r)
+	}
+}
+
+// ranTogether reports whether this node has heard the older of two members after it had learned of the newer one.
+func ranTogether(a, b *row) bool {
+	if a.rec.Generation > b.rec.Generation {
+		a, b = b, a
+	}
+	return a != b && a.heard > b.added
+}
+
+// awaitsExcuse reports whether a dead member has restarted in place, so that the next round will excuse it.
+func (m *Machine) awaitsExcuse(r *row) bool { return m.placed && m.hasRestartedInPlace(r, m.living) }
+
+// hasRestartedInPlace reports whether one of the rows may be a later process of r, and has the same addresses.
+func (m *Machine) hasRestartedInPlace(r *row, rows []*row) bool {
+	return r.chain.Endorsed() && !r.hadTwin && slices.ContainsFunc(rows, func(next *row) bool {
+		return m.mayFollow(next, r) && samePlace(r, next)
+	})
+}
+
+// mayFollow reports whether both have process keys, and next is a living namesake that has started since r was heard.
+func (m *Machine) mayFollow(next, r *row) bool {
+	if r == m.self || !r.chain.Endorsed() || r.chain.Name == "" || len(r.rec.Addresses) == 0 {
+		return false
+	}
+	heard := r.heard
+	wasObserved := r.evidence != nil && r.evidence.Limits[1] > 0
+	if r.status != wire.Alive && !wasObserved { // an observer needs no estimate, which a late verdict would exceed
+		heard = m.lastHeard(r)
+	}
+	isNamesake := next.status == wire.Alive && next.chain.Endorsed() && next.chain.Name == r.chain.Name
+	return isNamesake && next.rec.Generation > r.rec.Generation && m.startedAfter(next, heard)
+}
+
+// RestartedInPlace reports whether a member with a process key has been silent since a namesake started at its
+// addresses.
+func (m *Machine) RestartedInPlace(id node.ID) bool {
+	r := m.rowOf(id)
+	return r != nil && m.hasRestartedInPlace(r, m.living)
+}
