@@ -13,10 +13,13 @@ const (
 	// grownHeaps times as many can come from the 1,280 streams of one member.
 	grownHeaps = 5
 
-	// largeHeap replaces DefaultMemory on a machine with at least largeMachine bytes. A script that leaks then takes an
+	// largeHeap replaces DefaultMemory on a machine with at least largeMachine bytes. A VM that leaks then takes an
 	// eighth of the machine at most before it is stopped.
 	largeHeap    = 512 << 20
 	largeMachine = 4 << 30
+	// One VM gets it for each machinePerHeap bytes. A VM keeps its pages after a burst, so 16 large heaps exceeded 4 GiB
+	// under a load for which small ones need 800 MiB.
+	machinePerHeap = 2 * largeHeap
 )
 
 // programWiring has what kith run knows about a Program, but other programs do not set.
@@ -32,11 +35,12 @@ type heapSizes struct {
 	budget  int64 // what the one-way handlers of a port may take beyond the script's data; it also scales the requests
 }
 
-func (p *Program) heapSizes() heapSizes {
-	switch chosen := p.Limits.Memory; {
+// heapSizes returns the limits of a VM with this vmSlot.rank.
+func (p *Program) heapSizes(rank int) heapSizes {
+	switch chosen, machine := p.Limits.Memory, wiring.Of(p).MachineMemory; {
 	case chosen > 0:
 		return heapSizes{limit: chosen, budget: chosen}
-	case wiring.Of(p).MachineMemory >= largeMachine && js.HasAmpleAddressSpace():
+	case machine >= largeMachine && int64(rank) < machine/machinePerHeap && js.HasAmpleAddressSpace():
 		// This is more than a heap can grow to. The budget leaves the rest for what handlers allocate after an await.
 		return heapSizes{limit: largeHeap, budget: DefaultMemory}
 	}

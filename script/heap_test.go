@@ -81,6 +81,22 @@ func TestProgram_DefaultHeapDependsOnTheMachine(t *testing.T) {
 	}
 }
 
+func TestProgram_LargeHeapsTakeHalfOfTheMachine(t *testing.T) {
+	want := "true true true false false"
+	if !js.HasAmpleAddressSpace() {
+		want = "false false false false false"
+	}
+	dir := files(t, "main.js", preamble+`console.log([9, 7, 5, 3, 1].map((id) => {
+  try { return openPid(id, "./large.js", "handle") > 0 } catch { return false }
+}).join(" "))`, "large.js", `exports.data = new ArrayBuffer(100 << 20); exports.handle = () => {}`)
+	inVirtualTime(t, func(t *testing.T) {
+		runProgram(t, nil, "a", dir+"/main.js", func(p *script.Program) {
+			unlimitedTurn(p)
+			wiring.Of(p).MachineMemory = largeMachine
+		}).expect(0, want+"\n")
+	})
+}
+
 // 100 handlers at a time need 2 s. They would need 4 s if the cache counted against them for good.
 func TestProgram_OneWayMessagesFillALargeCache(t *testing.T) {
 	for name, handler := range map[string]string{

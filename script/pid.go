@@ -18,6 +18,7 @@ import (
 // A vmSlot holds the current VM of a VM id. With Program.Watch, a changed file replaces the VM.
 type vmSlot struct {
 	id      uint32
+	rank    int      // the VMs that the program had before, including the main one
 	env     []string // the variables that the first caller of openPid had at that time, as for a Worker of Node.js
 	current atomic.Pointer[vm]
 
@@ -147,7 +148,7 @@ func (r *runner) slot(ctx context.Context, caller *vm, id uint32) (*vmSlot, erro
 	if err != nil {
 		return nil, err
 	}
-	s = &vmSlot{id: id, env: env}
+	s = &vmSlot{id: id, rank: n + 1, env: env}
 	v, err := r.newVM(s)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ import (
 
 type runCmd struct {
 	Watch  bool          `help:"Reload handlers when their files change."`
-	Memory *size         `help:"Memory limit of each VM (default: 512MiB if the machine or its container has at least 4GiB, and otherwise 64MiB)." placeholder:"SIZE"`
+	Memory *size         `help:"Memory limit of each VM (default: 64MiB; if the machine or its container has at least 4GiB, 512MiB for one VM per GiB)." placeholder:"SIZE"`
 	Stack  size          `default:"512KiB" help:"Stack limit of each VM." placeholder:"SIZE"`
 	Turn   time.Duration `default:"5s" help:"How long code can compute without returning to the event loop." placeholder:"DURATION"`
 	Queue  int           `default:"4096" help:"How many messages can wait for a VM; more are rejected." placeholder:"N"`
