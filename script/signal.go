@@ -30,7 +30,9 @@ func (r *runner) interrupted(ctx context.Context, done <-chan error) (int, error
 	}
 	r.signalled.Store(true)
 	draining := r.longestDrainTime()
-	defer time.AfterFunc(draining, r.endCloses).Stop()
+	if e.handled { // without a listener, the code after close may take it for proof that all was sent
+		defer time.AfterFunc(draining, r.endCloses).Stop()
+	}
 	r.eachNode(func(in *instance) {
 		ctx, cancel := context.WithTimeout(context.Background(), in.drainTime)
 		defer cancel()
@@ -77,6 +79,7 @@ type emission struct {
 }
 
 func (r *runner) emitSignal(signal string, done <-chan error) *emission {
+	r.emitted.Store(true)
 	vms := r.vms()
 	e := &emission{run: r, done: done, began: time.Now(), answers: make(chan bool, len(vms)), pending: len(vms)}
 	e.busy, _ = r.writeTime.read()

@@ -115,3 +115,31 @@ func TestProgram_CodeAfterCloseRuns(t *testing.T) {
 		})
 	}
 }
+
+// The messages need a minute, so the signal ends the program first. It must not go on as if they had been sent.
+func TestProgram_SignalDoesNotCompleteTheCloseOfAJob(t *testing.T) {
+	for name, before := range map[string]string{
+		"no listener":                  "",
+		"a listener":                   `process.on("SIGINT", () => {})`,
+		"close comes after the signal": "await new Promise((r) => setTimeout(r, 1000))",
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+				net.Bandwidth = 20_000
+				dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  const client = await p2p.connect("a", 1);
+  for (let i = 0; i < 1200; i++) client.send(new Uint8Array(1000));
+  setTimeout(() => console.error("ready"), 100);
+  `+before+`;
+  await p2p.close();
+  console.log("all sent");
+})`)
+				runProgram(t, net, "a", dir+"/sink.js", withArgs("0")).waitStarted(1)
+				b := runProgram(t, net, "b", dir+"/main.js", unlimitedTurn)
+				b.waitStderr("ready")
+				b.interrupt()
+				b.expect(0, "")
+			})
+		})
+	}
+}
