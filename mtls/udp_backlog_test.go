@@ -15,32 +15,21 @@ import (
 
 func TestSocketBacklog_Delays(t *testing.T) {
 	const batch = 8
-	for _, row := range []struct {
-		name    string
-		pause   time.Duration
-		emptied int // after so many packets
-		want    []int
-	}{
-		{"after a pause", minReadGap, 0, []int{portion, 2 * portion}},
-		{"without a pause", minReadGap - 1, 0, nil},
-		{"the reader keeps up", time.Second, portion, nil},
-		{"the backlog ends", time.Second, portion + batch, []int{portion}},
-	} {
+	for gap, want := range map[time.Duration][]int{minReadGap: {portion, 2 * portion}, minReadGap - 1: nil} {
 		synctest.Test(t, func(t *testing.T) {
-			var b socketBacklog
+			b := socketBacklog{lastRead: time.Now()}
 			var delayed []int // after so many packets
-			b.afterRead(1, true)
-			time.Sleep(row.pause)
+			time.Sleep(gap)
 			for packets := 0; packets < 10*portion; packets += batch {
 				began := time.Now()
 				b.beforeRead()
 				if time.Since(began) > 0 {
 					delayed = append(delayed, packets)
 				}
-				b.afterRead(batch, packets+batch == row.emptied)
+				b.afterRead(batch)
 			}
-			if !slices.Equal(delayed, row.want) {
-				t.Errorf("%s: delays after %v packets, want %v", row.name, delayed, row.want)
+			if !slices.Equal(delayed, want) {
+				t.Errorf("gap of %v: delays after %v packets, want %v", gap, delayed, want)
 			}
 		})
 	}
