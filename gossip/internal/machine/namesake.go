@@ -65,8 +65,9 @@ func (m *Machine) excuseReplaced(now time.Duration) {
 func (m *Machine) pairNamesakes(now time.Duration, family []*row) {
 	departed := slices.DeleteFunc(slices.Clone(family), func(r *row) bool { return r.status == wire.Alive || r.excused })
 	slices.SortStableFunc(departed, func(a, b *row) int { return cmp.Compare(b.at, a.at) })
+	slices.SortStableFunc(family, func(a, b *row) int { return cmp.Compare(a.rec.Generation, b.rec.Generation) })
 	free := slices.DeleteFunc(slices.Clone(family), func(r *row) bool { return r.hasExcused || r.chain == nil })
-	slices.SortStableFunc(free, func(a, b *row) int { return cmp.Compare(a.rec.Generation, b.rec.Generation) })
+	markSharedPlaces(family)
 	departed, free = m.pairInPlace(departed, free)
 	for _, r := range departed {
 		i := m.firstSuccessor(r, free)
@@ -75,10 +76,12 @@ func (m *Machine) pairNamesakes(now time.Duration, family []*row) {
 			free = slices.Delete(free, i, i+1)
 			i = m.firstSuccessor(r, free)
 		}
-		if i >= 0 {
+		switch {
+		case i >= 0:
 			free = m.pair(r, free, i)
-		} else if r.status == wire.Dead {
-			m.excuseEarlierProcess(r, family)
+		case r.status == wire.Dead && m.hasRestartedInPlace(r, family):
+			// Its successor may have excused an earlier process, whose own was unknown then, or came from a Mark.
+			m.excuse(r)
 		}
 	}
 }

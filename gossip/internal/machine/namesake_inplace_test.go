@@ -55,6 +55,12 @@ func TestPairNamesakes_Replicas(t *testing.T) {
 		"two with equal addresses die, and the newer is replaced": {
 			[]replica{{"a", dead, 1, 500, 505}, {"a", dead, 2, 500, 506}, {"a", alive, 510, 511, 0}}, 511, []int{0}, false,
 		},
+		"two with equal addresses die, and one of them twice": {
+			[]replica{{"a", dead, 1, 500, 505}, {"a", dead, 2, 510, 515}, {"a", dead, 520, 521, 526}, {"a", alive, 530, 531, 0}},
+			531,
+			[]int{0},
+			false,
+		},
 		"b dies, and a crashes again and again": {
 			[]replica{
 				{"a", dead, 1, 510, 530},
@@ -72,7 +78,7 @@ func TestPairNamesakes_Replicas(t *testing.T) {
 			family = append(family, p.row(m))
 		}
 		m.placed = false
-		m.pairNamesakes(m.self.added+time.Duration(c.now)*time.Second, family)
+		m.pairNamesakes(m.self.added+time.Duration(c.now)*time.Second, slices.Clone(family))
 		var missed []int
 		for i, r := range family {
 			if r.status == wire.Dead && !r.excused && !m.hasRestartedInPlace(r, family) {

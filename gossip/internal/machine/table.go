@@ -55,7 +55,7 @@ type row struct {
 	unlisted       bool // no longer among Members
 	excused, faded bool // only while an ephemeral or replaced member is dead
 	hasExcused     bool // it has replaced a dead namesake
-	hadTwin        bool // a namesake with the same addresses ran at the same time, so they are replicas
+	sharesPlace    bool // namesakes with its addresses have run at the same time
 	bypassed       bool // alive, but probably an earlier process of a namesake: see bypass.go
 }
 
