@@ -121,6 +121,7 @@ func TestProgram_SignalDoesNotCompleteTheCloseOfAJob(t *testing.T) {
 	for name, before := range map[string]string{
 		"no listener":                  "",
 		"a listener":                   `process.on("SIGINT", () => {})`,
+		"a listener that closes too":   `process.on("SIGINT", () => p2p.close())`,
 		"close comes after the signal": "await new Promise((r) => setTimeout(r, 1000))",
 	} {
 		t.Run(name, func(t *testing.T) {
