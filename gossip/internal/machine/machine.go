@@ -55,6 +55,7 @@
 //	guest.go      what a guest cannot announce
 //	ephemeral.go  dead members that are not expected to return
 //	namesake.go   dead members that have returned with a new key
+//	inplace.go    those of them that have returned at the same addresses
 //	bypass.go     old ids of a crash loop, which would observe each other
 //	failure.go    members that leave because their program has crashed
 //	orphan.go     members whose death no observer can prove
