@@ -1,7 +1,13 @@
 // A sender whose heap is smaller than a full send queue.
 const assert = require("node:assert/strict");
 const { test } = require("node:test");
-const { config, nodes, start } = require("./cluster.js");
+const { config, nodes, start: startProcess } = require("./cluster.js");
+
+// With a full heap, Node.js can hang at its exit while another thread compiles code (nodejs/node#54918).
+const compileInForeground = ["--no-concurrent-recompilation", "--no-concurrent-sparkplug"];
+
+/** @type {typeof startProcess} */
+const start = (t, node, args) => startProcess(t, node, [...compileInForeground, ...args]);
 
 // Only microtasks run during the loop, so no message leaves the queue.
 const program = `require(${JSON.stringify(require.resolve("kith-p2p"))}).P2PNat.startP2P(${JSON.stringify(config("a"))}).then(async (p2p) => {
