@@ -164,9 +164,10 @@ func TestJoin_LargeTable(t *testing.T) {
 	t.Logf("%.1f MB in %v", float64(x.Machine.bytes)/2e6, s.Now-start)
 }
 
-// The test counts the hellos to random members, to seeds and to dead members in a thousand rounds.
+// The test counts the hellos to random members, to seeds and to dead members in 10,000 rounds. With 1,000, chance
+// alone exceeded the tolerance for about one seed in 200.
 func TestHello_Frequency(t *testing.T) {
-	const rounds, n = 1000, 50
+	const rounds, n = 10_000, 50
 	for _, c := range []struct {
 		name                string
 		dead                int
@@ -174,11 +175,11 @@ func TestHello_Frequency(t *testing.T) {
 		members, seed, gone int // approximate counts
 	}{
 		{name: "stable"},
-		{name: "after a repair", repaired: true, members: 100, seed: 160},
-		{name: "some are dead", dead: 10, gone: 244},
-		{name: "half are dead", dead: 25, members: 100, seed: rounds * 16 / 25, gone: rounds * 25 / 26},
-		{name: "most are dead", dead: 40, members: 100, seed: rounds, gone: rounds},
-		{name: "isolated", alone: true, members: 100, seed: rounds},
+		{name: "after a repair", repaired: true, members: rounds / 10, seed: 1600},
+		{name: "some are dead", dead: 10, gone: 2440},
+		{name: "half are dead", dead: 25, members: rounds / 10, seed: rounds * 16 / 25, gone: rounds * 25 / 26},
+		{name: "most are dead", dead: 40, members: rounds / 10, seed: rounds, gone: rounds},
+		{name: "isolated", alone: true, members: rounds / 10, seed: rounds},
 	} {
 		s := newCluster(t, n)
 		m := s.Nodes[1].Machine
