@@ -107,7 +107,7 @@ func TestOverload_MixedDeadlines(t *testing.T) {
 		for _, timeout := range []time.Duration{2 * sec, 3 * sec} {
 			flows := []flow{{Rate: load * 100, Work: 100 * ms, Timeout: sec}, {Rate: load * 100, Work: 100 * ms, Timeout: timeout}}
 			w := workload{Service: s, Flows: flows, Counted: span{30 * sec, 90 * sec}}
-			if s.Reaction == continues { // goodput dips for seconds at random, and a minute can have several dips
+			if s.Shared && s.Reaction == continues { // goodput dips for seconds at random, and a minute can have several dips
 				wantGoodputOfFixedRun(t, w)
 				w.Counted.To = 330 * sec
 			}
