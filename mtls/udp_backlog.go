@@ -9,7 +9,7 @@ import (
 )
 
 // When a process continues after a pause, quic-go reads all packets that have waited in its socket at once. It keeps only
-// 128 datagrams of a connection, and their reader often gets a processor too late. So the first packets after a pause are
+// 128 datagrams of a connection, and their reader often gets a processor too late. So the first packets after any gap are
 // passed on in portions. With one or two processors, a burst of 200 packs arrives whole in 32 of 32 runs instead of 6.
 const (
 	// portion is less than those 128, because it ends only with a batch, and small packs can share a packet.
@@ -19,7 +19,7 @@ const (
 	maxDelays = 2
 	// portionDelay is the time for the reader of a portion. With 50 µs, a quarter of the bursts were still cut.
 	portionDelay = time.Millisecond
-	// minReadGap without a packet may have been a pause of this process.
+	// After minReadGap without a packet, this process may have paused, or a burst may begin.
 	minReadGap = 5 * time.Millisecond
 )
 
