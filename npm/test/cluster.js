@@ -6,7 +6,17 @@ const { join } = require("node:path");
 const { binaryPath } = require("kith-p2p");
 
 const directory = mkdtempSync(join(tmpdir(), "kith-"));
-process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
+process.on("exit", removeDirectory);
+
+/** The node of a killed program still saves its state. The option maxRetries would not remove a file that is new. */
+function removeDirectory() {
+  try {
+    rmSync(directory, { recursive: true, force: true });
+  } catch (error) {
+    if (error.code !== "ENOTEMPTY") throw error;
+    removeDirectory();
+  }
+}
 
 // The commands and nodes of these tests find only each other.
 process.env.XDG_RUNTIME_DIR = directory;
