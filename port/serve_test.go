@@ -332,3 +332,25 @@ func TestRequest_CanceledWithoutCredit(t *testing.T) {
 	close(release)
 	p.waitFor(t, "the request is answered", func() bool { return p.b.callSlot(9).Load() == nil })
 }
+
+// The caller cancels a request while its answer is under way, so the next request may take the slot before the cancel is sent.
+func TestRequest_LateCancelSparesTheNextRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const earlier, next = 1<<slotBits | 9, 2<<slotBits | 9
+		far, handled := new(Mux), 0
+		handle(t, far, 1, Request, func(_ context.Context, m *Message) ([]byte, error) {
+			handled = len(m.Data)
+			return nil, nil
+		})
+		p := newPair(t, new(Mux), far, 0, 0)
+		stream, half := p.connect(t, 1).current.Load().id, make([]byte, 5000)
+		p.raw(t,
+			frame{kind: kindRequestFirst, id: next, stream: stream, total: 10_000, body: half},
+			frame{kind: kindCancel, id: earlier},
+			frame{kind: kindRequestMore, id: next, stream: stream, body: half})
+		synctest.Wait()
+		if handled != 10_000 {
+			t.Errorf("the handler has received %d of 10000 bytes", handled)
+		}
+	})
+}
