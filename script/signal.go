@@ -16,7 +16,7 @@ const drainTimeout = 8 * time.Second
 // time after which kith run exits.
 const maxListenerTime = 18 * time.Second
 
-// minAfterClose is left of that time for the code after a close that had to give up.
+// minAfterClose is left of that time for the code after a close that has needed all of drain_timeout.
 const minAfterClose = 2 * time.Second
 
 var errSlowReader = errors.New("it was not read in time after the signal")
@@ -29,17 +29,14 @@ func (r *runner) interrupted(ctx context.Context, done <-chan error) (int, error
 		return result()
 	}
 	r.signalled.Store(true)
-	draining := r.longestDrainTime()
-	if e.handled { // without a listener, the code after close may take it for proof that all was sent
-		defer time.AfterFunc(draining, r.endCloses).Stop()
-	}
+	limit := max(maxListenerTime, drainTimeout+r.longestDrainTime()+minAfterClose)
 	r.eachNode(func(in *instance) {
 		ctx, cancel := context.WithTimeout(context.Background(), in.drainTime)
 		defer cancel()
 		r.drain(ctx, in)
 		r.flush(ctx, in)
 	})
-	if result := e.waitForRest(max(maxListenerTime, drainTimeout+draining+minAfterClose)); result != nil {
+	if result := e.waitForRest(limit); result != nil {
 		return result()
 	}
 	if e.handled {
@@ -79,7 +76,6 @@ type emission struct {
 }
 
 func (r *runner) emitSignal(signal string, done <-chan error) *emission {
-	r.emitted.Store(true)
 	vms := r.vms()
 	e := &emission{run: r, done: done, began: time.Now(), answers: make(chan bool, len(vms)), pending: len(vms)}
 	e.busy, _ = r.writeTime.read()

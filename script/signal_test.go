@@ -80,7 +80,8 @@ func TestProgram_CodeAfterCloseRuns(t *testing.T) {
 	}{
 		{"everything is confirmed", "", "1000", 0, 3, "saved\n", false, 5 * time.Second},
 		{"a message is unconfirmed", "client.send('x')", "7000", 0, 3, "saved\n", true, 18 * time.Second},
-		{"the link is too slow", "client.send(new Uint8Array(1 << 20))", "1000", 20_000, 3, "saved\n", true, 20 * time.Second},
+		{"the link needs 15 s", "client.send(new Uint8Array(300_000))", "1000", 20_000, 3, "saved\n", false, 18 * time.Second},
+		{"the link is too slow", "client.send(new Uint8Array(1 << 20))", "1000", 20_000, 0, "", true, 20 * time.Second},
 		{"the listener needs more than its own time", "", "9000", 0, 0, "", false, 12 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -123,6 +124,7 @@ func TestProgram_SignalDoesNotCompleteTheCloseOfAJob(t *testing.T) {
 		"a listener":                   `process.on("SIGINT", () => {})`,
 		"a listener that closes too":   `process.on("SIGINT", () => p2p.close())`,
 		"close comes after the signal": "await new Promise((r) => setTimeout(r, 1000))",
+		"a listener ends the job":      `await new Promise((r) => process.on("SIGINT", r))`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
