@@ -3,6 +3,7 @@ package topic
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -252,5 +253,94 @@ func passOutput(t *testing.T, from *machine, out *link, to *machine, in *link, n
 			}
 			afterBatch()
 		}
+	}
+}
+
+// A crossing is a publisher whose open is on its way to a reader that has unsubscribed in the meantime.
+type crossing struct {
+	t              *testing.T
+	source, reader *machine
+	down, up       *link
+	stream         *stream
+	open           record
+	now            time.Duration
+}
+
+func newCrossing(t *testing.T) *crossing {
+	c := &crossing{t: t, source: newMachine(false, time.Now()), reader: newMachine(false, time.Now()), now: time.Second}
+	c.source.setMembers(nil, c.now)
+	c.stream, _ = c.source.ownStream("t", c.now)
+	c.source.publish(c.stream, nil, c.now)
+	c.now += time.Second
+	c.down = c.source.connect(node.Ref{ID: node.ID{1}}, identity{name: "reader", admitted: true}, c.now)
+	c.up = c.reader.connect(node.Ref{ID: node.ID{2}}, identity{name: "source", admitted: true}, c.now)
+	sub, _ := c.reader.subscribe("t", c.now)
+	c.toReader()
+	c.toSource()
+	var out output
+	c.source.output(c.down, &out, c.now)
+	if c.open, _, _ = parseRecord(out.records); c.open.kind != kindOpen {
+		t.Fatalf("the source sends %+v, want an open", c.open)
+	}
+	c.reader.unsubscribe(sub, c.now)
+	return c
+}
+
+func (c *crossing) toReader() { passOutput(c.t, c.source, c.down, c.reader, c.up, c.now, func() {}) }
+func (c *crossing) toSource() { passOutput(c.t, c.reader, c.up, c.source, c.down, c.now, nil) }
+
+// A subscription that begins while an open is on its way takes that open for its own.
+func TestMachine_OpenCrossesUnwant(t *testing.T) {
+	for _, test := range []struct {
+		name               string
+		publishes, crashes bool
+		want               []string
+	}{
+		{name: "close"},
+		{name: "close after a message", publishes: true, want: []string{"message 2"}},
+		{name: "crash after a message", publishes: true, crashes: true, want: []string{Ended.String()}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCrossing(t)
+			c.toSource()
+			sub, _ := c.reader.subscribe("t", c.now)
+			c.reader.onOpen(c.up, &c.open, c.now)
+			if test.publishes {
+				c.source.publish(c.stream, nil, c.now)
+			}
+			end := c.source.end(c.now)[0]
+			for trips := 0; !test.crashes && !c.source.isSettled(end); trips++ {
+				if trips == 3 {
+					t.Fatal("Close still waits after 3 round trips")
+				}
+				c.toSource()
+				c.toReader()
+			}
+			c.reader.member(node.Ref{ID: node.ID{2}, Generation: 1}, c.now)
+			var got []string
+			for d, _ := c.reader.read(sub, c.now); !d.isEmpty(); d, _ = c.reader.read(sub, c.now) {
+				if d.gap != nil {
+					got = append(got, d.gap.Reason.String())
+				} else {
+					got = append(got, fmt.Sprint("message ", d.next.Seq))
+				}
+			}
+			if !slices.Equal(got, test.want) {
+				t.Errorf("after the restart of the publisher, the subscription yields %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestMachine_StopAfterUnwantReleasesFlush(t *testing.T) {
+	for name, mode := range map[string]stopMode{"forget": stopForget, "decline": stopDecline} {
+		t.Run(name, func(t *testing.T) {
+			c := newCrossing(t)
+			c.up.post(record{kind: kindStop, stream: c.open.stream, reason: uint64(mode)})
+			c.toSource()
+			if f := c.source.shortfallOf(c.stream.flushTarget()); f != nil || len(c.down.sendStreams) != 0 {
+				t.Errorf("Flush lacks %+v, and %d streams are offered; want neither", f, len(c.down.sendStreams))
+			}
+		})
 	}
 }
