@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
 )
 
@@ -114,6 +115,24 @@ func compareOptional[T any](a, b *T, compare func(a, b T) int) int {
 		return -1
 	}
 	return compare(*a, *b)
+}
+
+// addSPIFFEColumn adds a last column if a row is about a member that is known by its SPIFFE ID. Its name, which is its
+// short id, stays in place, because scripts pass that to other commands.
+func addSPIFFEColumn[T any](t *output.Table, rows []T, names func(*T) (name, label string)) {
+	ids := make([]string, len(rows))
+	for i := range rows {
+		if name, label := names(&rows[i]); label != name {
+			ids[i] = label
+		}
+	}
+	if cmp.Or(ids...) == "" {
+		return
+	}
+	t.Columns = append(t.Columns, output.Column{Name: "SPIFFE ID"})
+	for i, id := range ids {
+		t.Rows[i] = append(t.Rows[i], output.Cell{Text: id})
+	}
 }
 
 func shortID(id string) string {

@@ -218,7 +218,7 @@ func membersTable(members []admin.Member, now time.Time) *output.Table {
 			seen = "now"
 		}
 		t.Cells(
-			output.Cell{Text: markSelf(memberLabel(&m), m.Self)},
+			output.Cell{Text: markSelf(m.Name, m.Self)},
 			output.Cell{Text: shortID(m.ID)},
 			output.Cell{Text: strconv.FormatUint(m.Generation, 10)},
 			output.Cell{Text: cmp.Or(viaText(m.Relayed), m.Address, hostText(m.Attachment))},
@@ -240,6 +240,7 @@ func membersTable(members []admin.Member, now time.Time) *output.Table {
 			output.Cell{Text: servicesText(m.Ports)},
 		)
 	}
+	addSPIFFEColumn(t, members, memberNames)
 	t.Notes = membersNotes(members)
 	return t
 }
@@ -258,6 +259,8 @@ func servicesText(ports []admin.OwnPort) string {
 }
 
 func memberLabel(m *admin.Member) string { return admin.Label(m.Name, m.SPIFFEID, m.ID) }
+
+func memberNames(m *admin.Member) (name, label string) { return m.Name, memberLabel(m) }
 
 // memberArgument returns what selects a member in a command.
 func memberArgument(m *admin.Member) string {
@@ -315,7 +318,7 @@ func pastTable(members []admin.Member, now time.Time) *output.Table {
 	), Spare: []string{"GEN", "ID"}}
 	for _, m := range members {
 		t.Cells(
-			output.Cell{Text: memberLabel(&m)},
+			output.Cell{Text: m.Name},
 			output.Cell{Text: shortID(m.ID)},
 			output.Cell{Text: strconv.FormatUint(m.Generation, 10)},
 			stateCell(&m),
@@ -325,6 +328,7 @@ func pastTable(members []admin.Member, now time.Time) *output.Table {
 			output.Cell{Text: m.ID},
 		)
 	}
+	addSPIFFEColumn(t, members, memberNames)
 	if len(members) == 0 {
 		t.Notes = []string{"No other member has failed or left in the last 24 hours"}
 	}

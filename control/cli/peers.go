@@ -75,7 +75,7 @@ func peersTable(peers []admin.Peer, now time.Time) *output.Table {
 		}
 		t.Row(
 			string(p.Network),
-			nodeLabel(p.Name, p.SPIFFEID, p.ID),
+			safetext.Line(p.Name, maxName),
 			shortPeerID(p.Network, p.ID),
 			cmp.Or(viaText(p.Relayed), p.Address),
 			dialled,
@@ -91,6 +91,7 @@ func peersTable(peers []admin.Peer, now time.Time) *output.Table {
 			p.Enode,
 		)
 	}
+	addSPIFFEColumn(t, peers, func(p *admin.Peer) (name, label string) { return p.Name, admin.Label(p.Name, p.SPIFFEID, p.ID) })
 	summary := plural(len(peers), "peer")
 	var parts []string
 	if n := counts[admin.NetCluster]; n > 0 {

@@ -47,7 +47,9 @@ func (c *portsCmd) Run(a *app, client *admin.Client) error {
 		return doc, err
 	}
 	return show(a, c.watchFlag, get, func(doc admin.Ports) *output.Table {
-		return withHealth(withRules(portsTable(doc.Ports), doc), doc.Ports)
+		t := withHealth(withRules(portsTable(doc.Ports), doc), doc.Ports)
+		addSPIFFEColumn(t, doc.Ports, func(p *admin.Port) (name, label string) { return p.Node, admin.Label(p.Node, p.SPIFFEID, p.ID) })
+		return t
 	})
 }
 
@@ -89,7 +91,7 @@ func portsTable(ports []admin.Port) *output.Table {
 		t.Columns = append(t.Columns, output.Columns("BUSY", "TIMEOUTS")...)
 	}
 	for _, p := range ports {
-		row := []string{admin.Label(p.Node, p.SPIFFEID, p.ID), strconv.Itoa(int(p.Number)), p.Name, p.Mode, string(p.Network), p.ID, strconv.FormatUint(p.Calls, 10), callersText(p.Callers)}
+		row := []string{p.Node, strconv.Itoa(int(p.Number)), p.Name, p.Mode, string(p.Network), p.ID, strconv.FormatUint(p.Calls, 10), callersText(p.Callers)}
 		if overloaded {
 			row = append(row, countText(p.Busy), countText(p.Timeouts))
 		}

@@ -71,9 +71,11 @@ func TestProcessKeys_SPIFFEMemberIsShown(t *testing.T) {
 		for list in members peers ports; do echo $list $(kith --node $db $list -o wide 2>/dev/null | grep -o 'spiffe[^ ]*'); done
 		kith --node $db members -o json | grep spiffe
 		kith --node $db log --member 'spiffe://example.org/*'
-		kith --node $db log -o json`,
+		kith --node $db log -o json
+		listed() { kith --node $db $1 -o wide 2>/dev/null | awk "/spiffe/ { print \$$2 }"; }
+		for member in $(listed members 1) $(listed peers 2); do kith --node $db ping -n 1 $member >/dev/null 2>&1 && echo answers; done`,
 		regexp.MustCompile(`name=`+id+` serial=abc123 .*\nnode +`+id+`\nserial +abc123\nmembers `+id+`\npeers `+id+`\nports `+id+`\n`+
-			` *"spiffe_id": "`+id+`",\n.*  `+id+`  80.*\n.*"event":"requests","spiffe_id":"`+id+`"`), false)
+			` *"spiffe_id": "`+id+`",\n.*  `+id+`  80.*\n.*"event":"requests","spiffe_id":"`+id+`"(?s:.*)\nanswers\nanswers\n`), false)
 }
 
 func TestProcessKeys_RefusalNamesTheSPIFFEID(t *testing.T) {
