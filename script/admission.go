@@ -17,7 +17,7 @@ import (
 // would fail them all. The zero value is ready to use.
 type admission struct {
 	running atomic.Int64
-	base    atomic.Int64 // the size of the heap when no more than baseMessages ran
+	base    atomic.Int64 // the size of the heap when no more than baseMessages calls ran
 	need    atomic.Int64 // the heap that a handler takes until it first waits
 	grown   atomic.Int64 // by the latest start
 	ends    atomic.Int64 // the calls that have ended
@@ -36,8 +36,7 @@ const (
 	// minRunning requests are admitted if they fit, because the heap may be full of other data. So is one more for each
 	// call that the script waits for, which may need this port.
 	minRunning = 192
-	// While more than one part in partsForRequests of the budget is in use, minRunning are admitted for each such part
-	// that is free. So a request has as much room after an await in the large default heap as in the small one: 170 kB.
+	// The requests of a port may take one part in partsForRequests of the budget before they are limited.
 	partsForRequests = 2
 	// requestRoom is the largest margin of a request.
 	requestRoom = 256 << 10
@@ -91,14 +90,13 @@ func (a *admission) admit(c *call) error {
 func (a *admission) mustWait(c *call) bool {
 	v, running := c.vm, a.running.Load()
 	used, limit, budget := v.engine.Memory(), v.heap.limit, v.heap.budget
-	if c.handler.mode == port.Request {
-		size, awaited := int64(len(c.m.Data)), v.pending.Load()+v.unsentCount()
-		share := budget / partsForRequests
-		many := used > share && running >= max(minRunning, minRunning*(limit-used)/share)+awaited
-		return many || (running > awaited && limit-used-size < a.margin(size))
-	}
 	if running <= baseMessages {
 		a.base.Store(used)
+	}
+	if c.handler.mode == port.Request {
+		size, awaited := int64(len(c.m.Data)), v.pending.Load()+v.unsentCount()
+		many := a.hasEnoughRequests(running-awaited, used, limit, budget/partsForRequests)
+		return many || (running > awaited && limit-used-size < a.margin(size))
 	}
 	// Data that the handlers store counts against the budget too. The budget therefore also applies to fewer than
 	// minMessages: once they have dropped to baseMessages, that data is part of base.
@@ -109,6 +107,19 @@ func (a *admission) mustWait(c *call) bool {
 	}
 	cost := max(int64(len(c.m.Data)), (used-a.base.Load())/(running-baseMessages))
 	return room-cost < min(roomFor*cost, budget/partsFor)
+}
+
+// hasEnoughRequests reports whether a further request must wait. share is the memory that minRunning may need.
+func (a *admission) hasEnoughRequests(running, used, limit, share int64) bool {
+	switch {
+	case used <= share || running < minRunning:
+		return false
+	case used-a.base.Load() > share:
+		// The requests may hold that memory. With seven times as many, a large heap overflowed the queue of their sends.
+		return true
+	}
+	// The heap has other data. A request gets as much room after an await as in the small default heap: 170 kB.
+	return running >= minRunning*(limit-used)/share
 }
 
 // A shortage is what a VM does about calls that wait for memory. It belongs to the VM's goroutine.

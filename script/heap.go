@@ -32,7 +32,7 @@ type programWiring = wiring.Slot[struct {
 type heapSizes struct {
 	limit   int64
 	ceiling int64 // of a heapGrowth; 0 if the limit is fixed
-	budget  int64 // what the one-way handlers of a port may take beyond the script's data; it also scales the requests
+	budget  int64 // what the one-way handlers of a port may take beyond the script's data; see also partsForRequests
 }
 
 // heapSizes returns the limits of a VM with this vmSlot.rank.

@@ -145,6 +145,29 @@ await client.request(0, "publish", 1000);
 console.log(waiting.length);`, "200")
 }
 
+// The small default heap admits 192 of these. More would also fill the process and the queues of what the handlers call.
+func TestProgram_RequestsHaveABudgetBeyondTheData(t *testing.T) {
+	dir := files(t, "main.js", preamble+`start().then(async (p2p) => {
+  await p2p.start_port(1, "work", 2, openPid(1, "./handler.js", "handle"));
+  const client = await p2p.connect("a", 1, 5000);
+  const running = await Promise.all(Array.from({ length: 2000 }, () => client.request(0, "", 60_000)));
+  console.log(Math.max(...running.map((n) => Buffer.from(n).toString())) < 250);
+  process.exit(0);
+})`, "handler.js", `let running = 0;
+exports.handle = async () => {
+  const work = new ArrayBuffer(200_000);
+  running++;
+  await new Promise((resolve) => setTimeout(resolve, 500));
+  return work && String(running--);
+}`)
+	inVirtualTime(t, func(t *testing.T) {
+		runProgram(t, nil, "a", dir+"/main.js", func(p *script.Program) {
+			unlimitedTurn(p)
+			wiring.Of(p).MachineMemory = largeMachine
+		}).expect(0, "true\n")
+	})
+}
+
 // The small default heap survives this load, because it admits only 192. All at once would take 570 MiB. The handler has
 // its own VM, because each call that a VM waits for admits a further request.
 func TestProgram_RequestsThatAllocateLateFitTheLargeHeap(t *testing.T) {
