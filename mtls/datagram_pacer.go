@@ -10,9 +10,10 @@ const (
 	// round-trip time. It is a little less than the 128 that quic-go keeps.
 	maxInFlight = 120
 	inFlightRTT = 2 * time.Millisecond
-	// A round trip below reportTimeout counts only after firstPacks. On a busy machine, the few samples of a new
-	// connection gave up to 16 ms for a LAN, and its first bursts overran the receiver in 8 of 12 runs.
+	// For the firstPacks, the round trip counts without firstError. On a busy machine, the few samples of a new
+	// connection gave that much for a LAN, and its first bursts overran the receiver in 8 of 12 runs.
 	firstPacks = 1024
+	firstError = 16 * time.Millisecond
 	// reportEvery is how many packs are received before a report is sent, if no pack carries it.
 	reportEvery = 32
 	// reportTimeout is how long a sender at maxInFlight waits for a report before it probes. If the peer then
@@ -33,8 +34,8 @@ func (p *pacer) inFlight() int { return int(p.sent - p.reported) }
 
 // limit returns how many packs may be in flight on a path with this round-trip time.
 func (p *pacer) limit(trip time.Duration) int {
-	if p.sent < firstPacks && trip < reportTimeout {
-		return maxInFlight
+	if p.sent < firstPacks {
+		trip -= firstError
 	}
 	return maxInFlight * max(1, int(trip/inFlightRTT))
 }

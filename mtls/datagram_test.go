@@ -468,3 +468,10 @@ func TestPacer_LimitOfANewConnection(t *testing.T) {
 		p.stamp(make([]byte, maxPack))
 	}
 }
+
+func TestPacer_NewConnectionFillsALongPath(t *testing.T) {
+	var p pacer
+	if limit := p.limit(40 * time.Millisecond); limit < firstPacks {
+		t.Errorf("%d packs may be in flight, want %d", limit, firstPacks)
+	}
+}
