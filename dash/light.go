@@ -54,7 +54,7 @@ func separate(all []gossip.Member) (devices, rest []gossip.Member) {
 
 func (v *view) hostName(id node.ID) string {
 	if i := slices.IndexFunc(v.members, func(m gossip.Member) bool { return m.ID == id }); i >= 0 {
-		return labelOf(&v.members[i])
+		return nameOf(&v.members[i])
 	}
 	return id.Short()
 }

@@ -73,7 +73,7 @@ func (v *view) serviceList() (list []Service, more int) {
 }
 
 func (v *view) provider(m *gossip.Member, offered gossip.Port, ignored []gossip.Port) Provider {
-	p := Provider{Member: labelOf(m), Port: offered.Number, State: v.state(m)}
+	p := Provider{Member: nameOf(m), Port: offered.Number, State: v.state(m)}
 	switch health := v.portHealth(m, offered.Number); {
 	case slices.Contains(ignored, offered):
 		p.State = "ignored"

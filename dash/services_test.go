@@ -91,3 +91,14 @@ func TestOverview_ProblemEvents(t *testing.T) {
 		t.Errorf("the stream sends %+v, want %+v", got, want)
 	}
 }
+
+// A provider has no other field by which a program could find its member.
+func TestServices_ProviderHasTheNameOfItsMember(t *testing.T) {
+	v := viewOf(gossip.Alive)
+	m := &v.members[0]
+	m.Name, m.SPIFFEID, m.Ports = m.ID.Short(), "spiffe://example.org/web", []gossip.Port{{Number: 80}}
+	o := v.overview()
+	if got, want := o.Services[0].Providers[0].Member, o.Members[0].Name; got != want {
+		t.Errorf("the provider is %q, want %q", got, want)
+	}
+}

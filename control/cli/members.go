@@ -345,7 +345,7 @@ func observersTable(doc admin.Observers, now time.Time) *output.Table {
 	), Spare: []string{"PROBES", "MEAN"}}
 	for _, o := range doc.Observers {
 		t.Cells(
-			output.Cell{Text: markSelf(admin.Label(o.Name, o.SPIFFEID, o.ID), o.Self)},
+			output.Cell{Text: markSelf(o.Name, o.Self)},
 			observerState(o),
 			output.Cell{Text: optional(o.Phi, formatPhi)},
 			output.Cell{Text: optional(o.Mean, formatSeconds)},
@@ -356,6 +356,7 @@ func observersTable(doc admin.Observers, now time.Time) *output.Table {
 			output.Cell{Text: o.ID},
 		)
 	}
+	addSPIFFEColumn(t, doc.Observers, func(o *admin.Observer) (name, label string) { return o.Name, admin.Label(o.Name, o.SPIFFEID, o.ID) })
 	t.Notes = observersNotes(doc)
 	return t
 }

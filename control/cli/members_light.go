@@ -68,7 +68,7 @@ func devicesTable(members []admin.Member, now time.Time) *output.Table {
 	), Spare: []string{"ID", "CERT", "KITH", "SERVICES"}}
 	for _, m := range members {
 		t.Cells(
-			output.Cell{Text: markSelf(memberLabel(&m), m.Self)},
+			output.Cell{Text: markSelf(m.Name, m.Self)},
 			output.Cell{Text: shortID(m.ID)},
 			stateCell(&m),
 			output.Cell{Text: m.Host},
@@ -80,6 +80,7 @@ func devicesTable(members []admin.Member, now time.Time) *output.Table {
 			output.Cell{Text: m.ID},
 		)
 	}
+	addSPIFFEColumn(t, members, memberNames)
 	if len(members) == 0 {
 		t.Notes = []string{"No light member is listed"}
 	}

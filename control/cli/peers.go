@@ -106,7 +106,7 @@ func peersTable(peers []admin.Peer, now time.Time) *output.Table {
 	t.Notes = []string{summary + "."}
 	for _, p := range peers {
 		if text := noDirectText("", p.Relayed); text != "" {
-			t.Notes = append(t.Notes, nodeLabel(p.Name, p.SPIFFEID, p.ID)+": "+text)
+			t.Notes = append(t.Notes, admin.Label(safetext.Line(p.Name, maxName), p.SPIFFEID, p.ID)+": "+text)
 		}
 	}
 	return t
@@ -137,9 +137,4 @@ func keptText(p admin.Peer) string {
 		words = append(words, "trusted")
 	}
 	return strings.Join(words, ",")
-}
-
-// nodeLabel is admin.Label for a name that may come from any node of an open network.
-func nodeLabel(name, spiffeID, id string) string {
-	return admin.Label(safetext.Line(name, maxName), spiffeID, id)
 }

@@ -9,6 +9,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/internal/deadline"
+	"kith/internal/safetext"
 	"kith/internal/wss"
 )
 
@@ -72,7 +73,7 @@ func (c *pingCmd) Run(a *app, client *admin.Client) error {
 			continue
 		}
 		err = a.Line(pong, func() string {
-			name, id := nodeLabel(pong.Name, pong.SPIFFEID, pong.ID), shortPeerID(pong.Network, pong.ID)
+			name, id := safetext.Line(pong.Name, maxName), shortPeerID(pong.Network, pong.ID)
 			if pong.Relay != "" {
 				return fmt.Sprintf("%s  %s  %s, %s%s", name, id, viaText(pong.Relayed), formatMillis(pong.RTT), noDirectText("; ", pong.Relayed))
 			}

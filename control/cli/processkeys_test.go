@@ -67,14 +67,14 @@ func TestProcessKeys_SPIFFEMemberIsShown(t *testing.T) {
 		KITH_SEED_HOST=$(field $db listening) up svid svid.json
 		until kith --node $socket call db 80 hi >/dev/null 2>&1; do sleep 0.1; done
 		grep 'certificate in use' svid.log
-		kith --node $socket status | grep -E '^(node|serial)'
+		kith --node $socket status | grep -E '^(serial|spiffe)'
 		for list in members peers ports; do echo $list $(kith --node $db $list -o wide 2>/dev/null | grep -o 'spiffe[^ ]*'); done
 		kith --node $db members -o json | grep spiffe
 		kith --node $db log --member 'spiffe://example.org/*'
 		kith --node $db log -o json
 		listed() { kith --node $db $1 -o wide 2>/dev/null | awk "/spiffe/ { print \$$2 }"; }
 		for member in $(listed members 1) $(listed peers 2); do kith --node $db ping -n 1 $member >/dev/null 2>&1 && echo answers; done`,
-		regexp.MustCompile(`name=`+id+` serial=abc123 .*\nnode +`+id+`\nserial +abc123\nmembers `+id+`\npeers `+id+`\nports `+id+`\n`+
+		regexp.MustCompile(`name=`+id+` serial=abc123 .*\nserial +abc123\nspiffe +`+id+`\nmembers `+id+`\npeers `+id+`\nports `+id+`\n`+
 			` *"spiffe_id": "`+id+`",\n.*  `+id+`  80.*\n.*"event":"requests","spiffe_id":"`+id+`"(?s:.*)\nanswers\nanswers\n`), false)
 }
 

@@ -49,7 +49,7 @@ func (c *statusCmd) Run(a *app) error {
 
 func statusTable(s admin.Status, now time.Time) *output.Table {
 	t := new(output.Table)
-	t.Row("node", admin.Label(s.Name, s.SPIFFEID, s.ID))
+	t.Row("node", s.Name)
 	running := fmt.Sprintf("%s, process %d, kith %s", formatDuration(now.Sub(s.Started)), s.PID, s.Kith)
 	if s.Network == admin.NetCluster {
 		expires := s.Expires.Local().Format(time.DateTime)
@@ -162,6 +162,7 @@ func addCAs(t *output.Table, s admin.Status) {
 		t.Row("trusts", ca.Name+", until "+ca.Expires.Local().Format(time.DateOnly))
 	}
 	t.Field("serial", s.Serial)
+	t.Field("spiffe", s.SPIFFEID)
 }
 
 func addPorts(t *output.Table, s admin.Status, net admin.Network, label string) {

@@ -21,8 +21,9 @@ func (c *statusCmd) showMember(a *app, client *admin.Client) error {
 
 func memberStatusTable(m *admin.Member, now time.Time) *output.Table {
 	t := new(output.Table)
-	t.Row("member", memberLabel(m))
+	t.Row("member", m.Name)
 	t.Row("id", fmt.Sprint(m.ID, "/", m.Generation))
+	t.Field("spiffe", m.SPIFFEID)
 	t.Cells(output.Cell{Text: "state"}, stateCell(m))
 	t.Field("  why", m.Why)
 	t.Field("offline since", offlineSince(m, now))
