@@ -134,15 +134,27 @@ for (let i = 0; i < 10 && done < 300; i++) await sleep(1000);
 console.log(done, most >= 32 && most <= 48);`, want)
 }
 
+// The handler has its own VM, because each call that a VM waits for admits a further request.
 func TestProgram_LongPollsBesideMuchData(t *testing.T) {
-	checkLargeHeap(t, `globalThis.data = new ArrayBuffer(35 << 20);
+	dir := files(t, "main.js", preamble+`start().then(async (p2p) => {
+  await p2p.start_port(1, "news", 2, openPid(1, "./handler.js", "handle"));
+  const client = await p2p.connect("a", 1, 5000);
+  for (let i = 0; i < 200; i++) client.request(0, "wait", 60_000);
+  await new Promise((resolve) => setTimeout(resolve, 1000));
+  console.log(Buffer.from(await client.request(0, "count", 1000)).toString());
+  process.exit(0);
+})`, "handler.js", `exports.data = new ArrayBuffer(35 << 20);
 const waiting = [];
-await p2p.start_port(1, "news", 2, (msg) => (msg.byteLength === 4 ? new Promise((resolve) => waiting.push(resolve)) : "published"));
-const [client] = await connect(1);
-for (let i = 0; i < 200; i++) client.request(0, "wait", 60_000);
-await sleep(1000);
-await client.request(0, "publish", 1000);
-console.log(waiting.length);`, "200")
+exports.handle = (_, msg) => (msg.byteLength === 4 ? new Promise((resolve) => waiting.push(resolve)) : String(waiting.length));`)
+	inVirtualTime(t, func(t *testing.T) {
+		runProgram(t, nil, "a", dir+"/main.js", func(p *script.Program) {
+			unlimitedTurn(p)
+			wiring.Of(p).MachineMemory = largeMachine
+			if !js.HasAmpleAddressSpace() { // as in checkLargeHeap
+				p.Limits.Memory = 256 << 20
+			}
+		}).expect(0, "200\n")
+	})
 }
 
 // The small default heap admits 192 of these. More would also fill the process and the queues of what the handlers call.

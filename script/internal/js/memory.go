@@ -348,12 +348,26 @@ func (vm *VM) pinBlocks() {
 
 // lowerGCThreshold makes the engine collect garbage before that fills half of the free room. The engine's default, when
 // the heap has grown by half, may be too late. The smallest step keeps it from collecting all the time in a full heap.
-func (vm *VM) lowerGCThreshold(used lib.Tsize_t) {
+// It acts once after each collection: if it followed the heap down, each large temporary buffer would cause another.
+func (vm *VM) lowerGCThreshold() {
 	if vm.rt == 0 {
 		return // this is the allocation of the runtime itself
 	}
-	rt, step := ptr[lib.TJSRuntime](vm.rt), max((vm.memoryLimit-int64(used))/2, vm.memoryLimit/32)
-	rt.Fmalloc_gc_threshold = min(rt.Fmalloc_gc_threshold, used+lib.Tsize_t(step))
+	if rt := ptr[lib.TJSRuntime](vm.rt); rt.Fmalloc_gc_threshold != vm.gcThreshold {
+		used := rt.Fmalloc_gc_threshold / 3 * 2 // what that collection has left; the engine has added half
+		step := max((vm.memoryLimit-int64(used))/2, vm.memoryLimit/32)
+		vm.gcThreshold = min(rt.Fmalloc_gc_threshold, used+lib.Tsize_t(step))
+		rt.Fmalloc_gc_threshold = vm.gcThreshold
+	}
+}
+
+// renewGCThreshold lowers the threshold after a turn, because data may have been freed since the last collection. It spares
+// a heap that is so full that it would be collected in every turn.
+func (vm *VM) renewGCThreshold() {
+	rt, soon := ptr[lib.TJSRuntime](vm.rt), lib.Tsize_t(vm.memoryLimit/4*3)
+	if rt.Fmalloc_gc_threshold > soon && rt.Fmalloc_ctx.Fmalloc_state.Fmalloc_size < soon {
+		rt.Fmalloc_gc_threshold, vm.gcThreshold = soon, soon
+	}
 }
 
 func (vm *VM) failAlloc() uintptr {
@@ -378,7 +392,7 @@ func mallocCallback(tls *libc.TLS, state uintptr, n lib.Tsize_t) uintptr {
 		return vm.failAlloc()
 	}
 	vm.allocations++
-	vm.lowerGCThreshold(s.Fmalloc_size)
+	vm.lowerGCThreshold()
 	s.Fmalloc_count++
 	s.Fmalloc_size += lib.Tsize_t(vm.arena.size(p))
 	return p
@@ -410,7 +424,7 @@ func reallocCallback(tls *libc.TLS, state, p uintptr, n lib.Tsize_t) uintptr {
 	if n > noLimit || (n > old && s.Fmalloc_size+(n-old) > s.Fmalloc_limit) {
 		return vm.failAlloc()
 	}
-	vm.lowerGCThreshold(s.Fmalloc_size)
+	vm.lowerGCThreshold()
 	if vm.arena.resize(p, int(n)) {
 		s.Fmalloc_size += lib.Tsize_t(vm.arena.size(p)) - old
 		return p

@@ -27,6 +27,19 @@ func TestMemoryLimit_IgnoresGarbage(t *testing.T) {
 	}
 }
 
+// The marker is garbage, so it remains only if no round has caused a collection.
+func TestMemoryLimit_TemporaryBuffersCauseNoCollections(t *testing.T) {
+	vm := newVM(t, Limits{Memory: 64 << 20})
+	run(vm, `var live = new ArrayBuffer(51 << 20);
+function rounds(n) { while (n--) { const buffer = new ArrayBuffer(8 << 20); [{ buffer }, {}] } }
+rounds(3)`)
+	before := vm.Memory()
+	run(vm, "(() => { const marker = { b: new ArrayBuffer(1 << 20) }; marker.self = marker })(); rounds(20)")
+	if grown := vm.Memory() - before; grown < 1<<19 {
+		t.Errorf("the heap has grown by %d bytes, so the marker was collected", grown)
+	}
+}
+
 func TestMemoryLimit_IgnoresGarbageOfOneTurnInAFullHeap(t *testing.T) {
 	for _, kept := range []int{13 << 20, 15 << 20} {
 		vm := newVM(t, Limits{Memory: 16 << 20})

@@ -70,6 +70,7 @@ func (vm *VM) closeScope() {
 	if vm.allocations > 1000 {
 		vm.pinBlocks()
 	}
+	vm.renewGCThreshold()
 }
 
 // A Value is a JavaScript value. Using an object, string or symbol after the end of the scope in

@@ -45,7 +45,8 @@ type VM struct {
 	nextCause   int // index in causes
 	loader      Loader
 	dates       dates
-	skipResolve bool // the next module name is already resolved
+	gcThreshold lib.Tsize_t // as lowerGCThreshold has left it; the engine changes it when it collects
+	skipResolve bool        // the next module name is already resolved
 	onReject    func(promise, reason Value, handled bool)
 
 	created         time.Time
