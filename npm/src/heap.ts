@@ -7,7 +7,13 @@ const heapPerMessage = 16_000;
 /** What a waiting message takes at least, with its promises. */
 const messageSize = 400;
 
+/** With less than this share free, V8 aborts if several collections in a row free little. */
+const ampleShare = 0.2;
+
 let capacity: number | undefined;
+
+/** The heap in use when a queue last became long. It includes all young objects, whose promotion is no growth. */
+let usedBefore = 0;
 
 /**
  * Reports whether a queue of so many messages takes more of the heap than remains free. The rest is needed for the calls that are
@@ -15,8 +21,19 @@ let capacity: number | undefined;
  */
 export function fillsHeap(count: number): boolean {
   capacity ??= heapCapacity();
+  const long = Math.floor(capacity / heapPerMessage);
+  if (count < long) return false;
   const size = count * messageSize;
-  return count * heapPerMessage > capacity && size > capacity - heapInUse(size);
+  const used = heapInUse(size);
+  if (count === long) usedBefore = getHeapStatistics().used_heap_size;
+  // Callers that keep 4 kB for each message, such as its record for a retry, would abort Node.js if only messageSize counted.
+  const growth = Math.min(used - usedBefore, capacity * ampleShare);
+  return Math.max(size, growth) > capacity - used;
+}
+
+export function isHeapHalfFull(): boolean {
+  capacity ??= heapCapacity();
+  return getHeapStatistics().used_heap_size > capacity / 2;
 }
 
 /** Of the young objects, up to 64 MiB in Node.js 24, it counts only as many as can belong to the queue. Most others are garbage. */

@@ -72,6 +72,22 @@ started.then(async (p2p) => {
   }
 })`;
 
+const keeper = `${prelude}
+started.then(async (p2p) => {
+  await p2p.start_port(1, "", 1, () => {});
+  const client = await p2p.connect("self", 1, 600000);
+  let failure;
+  while (!failure) {
+    const record = Array.from({ length: 150 }, (_, time) => ({ time, value: 1 }));
+    client.send("record").catch(({ code }) => { failure = { code, record } });
+    await null;
+  }
+  gc();
+  const share = process.memoryUsage().heapUsed / (128 << 20);
+  require("node:fs").writeSync(1, JSON.stringify({ code: failure.code, share }));
+  process.exit();
+})`;
+
 for (const [version, node] of Object.entries(nodes)) {
   /** @type {(t: import("node:test").TestContext, heap: number, options: Parameters<typeof loop>[0]) => Promise<{ sent: number }>} */
   const run = async (t, heap, options) => {
@@ -95,7 +111,30 @@ for (const [version, node] of Object.entries(nodes)) {
   test(`${version}: long strings wait outside the heap`, async (t) => {
     assert.equal((await run(t, 64, { count: 1500, size: 60000 })).sent, 1500);
   });
+
+  test(`${version}: a sender that keeps a record for each message gets ERR_BUSY`, async (t) => {
+    const { exited, output } = start(t, node, ["--max-old-space-size=128", "--expose-gc", "-e", keeper]);
+    assert.equal(await exited, 0, output.err);
+    const { code, share } = JSON.parse(output.out);
+    assert.equal(code, "ERR_BUSY");
+    assert.ok(share < 0.9, `${share} of the heap is in use, where V8 may abort`);
+  });
 }
+
+const fanOut = `${prelude}
+started.then(async (p2p) => {
+  await p2p.start_port(1, "", 1, () => {});
+  const client = await p2p.connect("self", 1, 600000), text = "x".repeat(100000);
+  for (let i = 0; i < 1000; i++) client.send(text);
+  require("node:fs").writeSync(1, String(process.memoryUsage().arrayBuffers >> 20));
+  process.exit();
+})`;
+
+test("a string is not copied for each message that waits with it", async (t) => {
+  const { exited, output } = start(t, process.execPath, ["-e", fanOut]);
+  assert.equal(await exited, 0, output.err);
+  assert.ok(Number(output.out) < 40, `the buffers take ${output.out} MiB`);
+});
 
 // The bytes of a waiting call in version 0.6.0, whose queues could fill the whole heap. Each now also needs 400 free bytes.
 const formerSizes = { client: 1100, service: 1870, serviceAll: 1860, topic: 1810, send: 1380, sendAll: 1400, publish: 1280 };
