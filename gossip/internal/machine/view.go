@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"iter"
 	"math"
 	"slices"
@@ -8,7 +9,6 @@ import (
 
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/wire"
-	"kith/internal/access"
 	"kith/node"
 )
 
@@ -405,7 +405,7 @@ func (m *Machine) addObservation(now time.Duration, r *row, e *event.Evidence) {
 	}
 	e.Silence, e.Limits, e.Closed, e.Pings = s.win.Silence(now), m.limits(s), s.closed, s.pings
 	for _, o := range s.relays {
-		e.Through = append(e.Through, access.Label(o.believed().Name, o.chain.SPIFFEID(), o.rec.ID.Short()))
+		e.Through = append(e.Through, cmp.Or(o.believed().Name, o.rec.ID.Short()))
 	}
 }
 
