@@ -12,23 +12,26 @@ const ampleShare = 0.2;
 
 let capacity: number | undefined;
 
-/** The heap in use when a queue last became long. It includes all young objects, whose promotion is no growth. */
-let usedBefore = 0;
+/** Watches the heap for one queue. */
+export class HeapGuard {
+  /** The heap in use when the queue began to grow. It includes all young objects, whose promotion is no growth. */
+  #usedBefore = 0;
 
-/**
- * Reports whether a queue of so many messages takes more of the heap than remains free. The rest is needed for the calls that are
- * rejected before the event loop continues. A fixed share of the heap would reject short queues beside large data of the program.
- */
-export function fillsHeap(count: number): boolean {
-  capacity ??= heapCapacity();
-  const long = Math.floor(capacity / heapPerMessage);
-  if (count < long) return false;
-  const size = count * messageSize;
-  const used = heapInUse(size);
-  if (count === long) usedBefore = getHeapStatistics().used_heap_size;
-  // Callers that keep 4 kB for each message, such as its record for a retry, would abort Node.js if only messageSize counted.
-  const growth = Math.min(used - usedBefore, capacity * ampleShare);
-  return Math.max(size, growth) > capacity - used;
+  /**
+   * Reports whether so many messages take more of the heap than remains free. The rest is needed for the calls that are rejected
+   * before the event loop continues. A fixed share of the heap would reject short queues beside large data of the program.
+   */
+  isFull(count: number): boolean {
+    capacity ??= heapCapacity();
+    const long = Math.floor(capacity / heapPerMessage);
+    if (count === long >> 3) this.#usedBefore = getHeapStatistics().used_heap_size; // early, but not in every short burst
+    if (count < long) return false;
+    const size = count * messageSize;
+    const used = heapInUse(size);
+    // Callers that keep 4 kB for each message, such as its record for a retry, would abort Node.js if only messageSize counted.
+    const growth = Math.min(used - this.#usedBefore, capacity * ampleShare);
+    return Math.max(size, growth) > capacity - used;
+  }
 }
 
 export function isHeapHalfFull(): boolean {

@@ -121,20 +121,23 @@ for (const [version, node] of Object.entries(nodes)) {
   });
 }
 
-const fanOut = `${prelude}
+const fanOut = (/** @type {number} */ keep) => `${prelude}
 started.then(async (p2p) => {
   await p2p.start_port(1, "", 1, () => {});
   const client = await p2p.connect("self", 1, 600000), text = "x".repeat(100000);
+  globalThis.kept = Array.from({ length: ${keep} * 128 }, () => Array(1024).fill(0.5));
   for (let i = 0; i < 1000; i++) client.send(text);
   require("node:fs").writeSync(1, String(process.memoryUsage().arrayBuffers >> 20));
   process.exit();
 })`;
 
-test("a string is not copied for each message that waits with it", async (t) => {
-  const { exited, output } = start(t, process.execPath, ["-e", fanOut]);
-  assert.equal(await exited, 0, output.err);
-  assert.ok(Number(output.out) < 40, `the buffers take ${output.out} MiB`);
-});
+for (const keep of [0, 80]) {
+  test(`beside ${keep} MiB of data, a string is not copied for each message that waits with it`, async (t) => {
+    const { exited, output } = start(t, process.execPath, ["--max-old-space-size=128", "-e", fanOut(keep)]);
+    assert.equal(await exited, 0, output.err);
+    assert.ok(Number(output.out) < 40, `the buffers take ${output.out} MiB`);
+  });
+}
 
 // The bytes of a waiting call in version 0.6.0, whose queues could fill the whole heap. Each now also needs 400 free bytes.
 const formerSizes = { client: 1100, service: 1870, serviceAll: 1860, topic: 1810, send: 1380, sendAll: 1400, publish: 1280 };
