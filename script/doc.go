@@ -36,7 +36,8 @@ package script
 //	native.js      the JavaScript side of the built-in modules
 //	bindings.go    the Go functions that native.js calls, their arguments and promises
 //	pid.go         openPid: load functions of other files into VMs
-//	node.go        P2PNat: start nodes, open ports, list members, emit events
+//	node.go        P2PNat: start nodes, open ports, list members
+//	events.go      its events
 //	client.go      P2PClientNat: connect, send and request
 //	clientpool.go  shares the streams of clients when a script has very many
 //	service.go     P2PServiceNat: calls to any member of a service
