@@ -53,12 +53,10 @@ test("100,000 sends fit into a heap of 120 MiB", async (t) => {
 });
 
 /** Returns a program that keeps some MiB of its own, sends count messages in one loop, and prints how they have ended. */
-const loop = (
-  /** @type {{ keep?: number, count: number, size?: number, pause?: boolean }} */ { keep = 0, count, size = 50, pause },
-) => `${prelude}
+const loop = (/** @type {{ keep?: number, count: number, pause?: boolean }} */ { keep = 0, count, pause }) => `${prelude}
 started.then(async (p2p) => {
   await p2p.start_port(1, "", 1, () => {});
-  const client = await p2p.connect("self", 1, 600000), padding = "x".repeat(${size}), results = { sent: 0, ERR_BUSY: 0 };
+  const client = await p2p.connect("self", 1, 600000), padding = "x".repeat(50), results = { sent: 0, ERR_BUSY: 0 };
   globalThis.kept = Array.from({ length: ${keep} * 128 }, () => Array(1024).fill(0.5));
   const end = (result) => {
     results[result]++;
@@ -96,20 +94,18 @@ for (const [version, node] of Object.entries(nodes)) {
     return JSON.parse(output.out);
   };
 
-  test(`${version}: a queue fits beside data that takes over four fifths of the heap`, async (t) => {
-    assert.equal((await run(t, 256, { keep: 210, count: 25000 })).sent, 25000);
+  test(`${version}: beside data that takes over four fifths of the heap, a slow sender gets ERR_BUSY`, async (t) => {
+    assert.ok((await run(t, 256, { keep: 210, count: 150000, pause: true })).sent < 150000);
   });
 
-  test(`${version}: beside such data, a slow sender gets ERR_BUSY`, async (t) => {
-    assert.ok((await run(t, 256, { keep: 210, count: 150000, pause: true })).sent < 150000);
+  // With a fuller heap, V8 aborts if the collections take most of the time.
+  test(`${version}: beside less data, the queue stops at four fifths of the heap`, async (t) => {
+    const { sent } = await run(t, 256, { keep: 190, count: 60000, pause: true });
+    assert.ok(sent < 45000, `${sent} messages were accepted`);
   });
 
   test(`${version}: the calls that one loop makes after the queue is full get ERR_BUSY`, async (t) => {
     assert.ok((await run(t, 64, { count: 90000 })).sent < 90000);
-  });
-
-  test(`${version}: long strings wait outside the heap`, async (t) => {
-    assert.equal((await run(t, 64, { count: 1500, size: 60000 })).sent, 1500);
   });
 
   test(`${version}: a sender that keeps a record for each message gets ERR_BUSY`, async (t) => {
@@ -124,9 +120,9 @@ for (const [version, node] of Object.entries(nodes)) {
 const fanOut = (/** @type {number} */ keep) => `${prelude}
 started.then(async (p2p) => {
   await p2p.start_port(1, "", 1, () => {});
-  const client = await p2p.connect("self", 1, 600000), text = "x".repeat(100000);
+  const client = await p2p.connect("self", 1, 600000), texts = ["x", "y"].map((c) => c.repeat(100000));
   globalThis.kept = Array.from({ length: ${keep} * 128 }, () => Array(1024).fill(0.5));
-  for (let i = 0; i < 1000; i++) client.send(text);
+  for (let i = 0; i < 1000; i++) client.send(texts[i % 2]);
   require("node:fs").writeSync(1, String(process.memoryUsage().arrayBuffers >> 20));
   process.exit();
 })`;
@@ -139,7 +135,7 @@ for (const keep of [0, 80]) {
   });
 }
 
-// The bytes of a waiting call in version 0.6.0, whose queues could fill the whole heap. Each now also needs 400 free bytes.
+// The bytes of a waiting call in version 0.6.0, whose queues could fill the whole heap. A queue is now full at four fifths.
 const formerSizes = { client: 1100, service: 1870, serviceAll: 1860, topic: 1810, send: 1380, sendAll: 1400, publish: 1280 };
 
 const measure = `${prelude}
@@ -175,6 +171,6 @@ for (const [version, node] of Object.entries(nodes)) {
     const { exited, output } = start(t, node, ["--expose-gc", "-e", measure]);
     assert.equal(await exited, 0, output.err);
     const sizes = JSON.parse(output.out);
-    for (const [name, former] of Object.entries(formerSizes)) assert.ok(sizes[name] + 400 < former, `${name} takes ${sizes[name]} bytes`);
+    for (const [name, former] of Object.entries(formerSizes)) assert.ok(sizes[name] < former * 0.7, `${name} takes ${sizes[name]} bytes`);
   });
 }

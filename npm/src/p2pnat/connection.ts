@@ -4,7 +4,6 @@ import { inspect } from "node:util";
 import { countUnsent } from "../backlog.js";
 import type { Connection } from "../connection.js";
 import { KithError } from "../errors.js";
-import { HeapGuard } from "../heap.js";
 import { checkRoom, type Outcome } from "../outbox.js";
 import { bytesOf, type Payload } from "../payload.js";
 import { nextTurn } from "../timers.js";
@@ -26,7 +25,6 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   #reading = true;
   #closed = false;
   #writes = 0; // in progress
-  readonly #heap = new HeapGuard();
 
   /** @internal */
   constructor(connection: Connection, p2p: P2PNat, signal?: AbortSignal) {
@@ -89,7 +87,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     if (stream.errored) throw stream.errored;
     // The stream would fail, and drop the earlier writes.
     if (stream.writableEnded) throw Object.assign(new Error("write after end"), { code: "EPIPE" });
-    checkRoom(this.#heap, this.#writes, stream.writableLength, bytes.length);
+    checkRoom(this.#writes, stream.writableLength, bytes.length);
     this.#count(1);
     stream.write(bytes, (e) => {
       this.#count(-1);
