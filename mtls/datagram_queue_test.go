@@ -215,6 +215,15 @@ func (a *ageLog) add(b []byte) {
 	a.ages = append(a.ages, time.Since(time.Unix(0, int64(binary.BigEndian.Uint64(b)))))
 }
 
+func (a *ageLog) median() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.ages) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(a.ages))[len(a.ages)/2]
+}
+
 func (a *ageLog) want(t *testing.T, count int, age time.Duration) {
 	t.Helper()
 	a.mu.Lock()

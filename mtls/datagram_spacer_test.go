@@ -28,7 +28,7 @@ func TestDatagrams_SessionPassesAnOverload(t *testing.T) {
 				}
 			}()
 			sender, interval := fresh.NewSender(tt.maxAge), time.Duration(tt.size)*8*time.Microsecond // twice the capacity
-			for i := range messages + 2 {
+			for i := range messages + 5 {
 				for range time.Second / interval {
 					from.SendDatagramTo(1, sender, nil, make([]byte, tt.size))
 					time.Sleep(interval)
@@ -37,7 +37,11 @@ func TestDatagrams_SessionPassesAnOverload(t *testing.T) {
 					h.must(from.WriteMsg(p2p.Msg{Payload: stamped(100)}))
 				}
 			}
-			log.want(t, messages, 1500*time.Millisecond)
+			// The link also drops packets of the session. Each repetition waits for another spacer, which took up to 2.2 s in 2,500 runs.
+			log.want(t, messages, 5*time.Second)
+			if median := log.median(); median > 700*time.Millisecond {
+				t.Errorf("half of the messages took at least %v, want the time between two spacers", median)
+			}
 		})
 	}
 }
