@@ -353,6 +353,62 @@ func TestPatience_SecondCallWaitsAfterDrain(t *testing.T) {
 	})
 }
 
+// The node accepts a connection that was dialled before it began to drain.
+func TestPatience_EarlierDialDoesNotEndTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, c := newPatientRig(t)
+		ln, err := r.b.ListenDeferred(80, "web")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var others sync.WaitGroup
+		others.Go(func() {
+			if conn, err := r.a.Dial(t.Context(), r.srvA, r.nodeB, 0, 80); err != nil {
+				t.Errorf("Dial before the drain = %v", err)
+			} else {
+				conn.Close()
+			}
+		})
+		accepted, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		others.Go(func() {
+			if err := r.b.Drain(t.Context()); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Second)
+			r.kill(t)
+			r.restart(t)
+		})
+		synctest.Wait()
+		if _, err := r.request(t.Context(), c); !errors.Is(err, ErrDraining) {
+			t.Errorf("first call = %v, want ErrDraining", err)
+		}
+		accepted.Close()
+		time.Sleep(100 * time.Millisecond) // until Dial has returned
+		if _, err := r.request(t.Context(), c); err != nil {
+			t.Errorf("second call = %v, want it to wait for the restart", err)
+		}
+		others.Wait()
+	})
+}
+
+// A port that is withdrawn also answers ErrDraining, and its node stays.
+func TestPatience_LaterDialEndsTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, c := newPatientRig(t)
+		c.noteFailure(ErrDraining)
+		if _, err := r.request(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		r.kill(t)
+		if took, err := r.request(t.Context(), c); err == nil || took > 100*time.Millisecond {
+			t.Errorf("first call after the node has stopped = %v after %v, want an error at once", err, took)
+		}
+	})
+}
+
 func TestPatience_UnreliableNeverWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newPatientRig(t)

@@ -35,7 +35,6 @@ func (m *Mux) Dial(ctx context.Context, d p2p.Dialer, n *node.Node, generation u
 		return nil, &net.OpError{Op: "dial", Net: network, Err: cl.wrapError("dial", err, true)}
 	}
 	m.sent.conns.Add(1)
-	m.noteReachable(n.ID)
 	return c, nil
 }
 
@@ -51,8 +50,12 @@ func (c *Client) dialConn(ctx context.Context) (*Conn, error) {
 			return l.dial(ctx, c.number, c.generation, c.offerResumption(ctx, l))
 		})
 		release() // conn has a lease that stays on its session
-		if err == nil || try > 0 || !errors.Is(err, ErrClosed) || ctx.Err() != nil {
-			return conn, err
+		if err == nil {
+			c.noteReachable(wait)
+			return conn, nil
+		}
+		if try > 0 || !errors.Is(err, ErrClosed) || ctx.Err() != nil {
+			return nil, err
 		}
 	}
 }
