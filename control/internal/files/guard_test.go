@@ -2,12 +2,15 @@ package files
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 )
@@ -259,6 +262,28 @@ func TestSurvey_LoopOfLinks(t *testing.T) {
 	s, err := takeSurvey(Private{Withheld: []string{at + "/a/key", at + "/c", at + "/pki/"}})
 	if err != nil || has(s.withheld, stat(t, at, "public")) || !has(s.withheld, stat(t, at, "pki")) {
 		t.Errorf("takeSurvey = %v, %v, want pki without public", s, err)
+	}
+}
+
+// Commands create and remove directories among the files of their node while it serves others.
+func TestSurvey_DirectoryIsRemovedMeanwhile(t *testing.T) {
+	at := t.TempDir()
+	var commands sync.WaitGroup
+	ctx, stop := context.WithCancel(t.Context())
+	defer commands.Wait()
+	defer stop()
+	commands.Go(func() {
+		for brief := filepath.Join(at, "brief"); ctx.Err() == nil; {
+			if err := errors.Join(os.Mkdir(brief, 0o700), os.Remove(brief)); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	for range 3000 {
+		if _, err := takeSurvey(Private{Withheld: []string{at}}); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

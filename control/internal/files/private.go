@@ -241,13 +241,13 @@ func (s *surveyor) addMatch(path string) (entries []string, err error) {
 // namesIn returns no names for a directory that callers could not list either.
 func namesIn(path string) (names []string, err error) {
 	dir, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	} else if err == nil {
 		defer dir.Close()
 		names, err = dir.Readdirnames(0)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // it can also be removed while it is open
 		return nil, fmt.Errorf("look for the files of the node: %w", err)
 	}
 	return names, nil
