@@ -32,8 +32,8 @@
 //  3. After a network partition or the crash of a forwarder, a node continues at its position if a log
 //     still has it: for 60 seconds, or Buffer bytes.
 //  4. Loss is reported by a [GapError] at its place in the stream. If a member fails without closing its
-//     streams, subscribers get a gap of unknown size when it restarts, or 60 seconds after its death. In an
-//     open network, only a later message reveals a loss.
+//     streams, subscribers get a gap of unknown size when it restarts with the same ID, or 60 seconds after
+//     its death. In an open network, only a later message reveals a loss.
 //  5. A slow reader costs the others at most one second each time it falls behind, and no memory beyond the
 //     log.
 //  6. In a cluster, a member that [Hub.Allow] does not admit never receives the messages. Open networks have

@@ -21,6 +21,7 @@ import (
 	"kith/cert"
 	"kith/gossip"
 	"kith/internal/netsim"
+	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -102,7 +103,11 @@ func (w *world) run() {
 	time.Sleep(w.plan.recoveryTime() + 10*time.Second)
 	w.finish()
 	time.Sleep(callTimeout + 2*time.Second)
-	if w.happened(0, notYet, withTrait(revokes)) {
+	switch {
+	case tier.ProcessKeys(w.t) != "" && !w.faultless():
+		// A publisher returns with another ID, so its gap comes a minute after the verdict, which can take 45 s.
+		time.Sleep(75 * time.Second)
+	case w.happened(0, notYet, withTrait(revokes)):
 		time.Sleep(30 * time.Second) // subscribers report the gap of a lost publisher after a minute
 	}
 	for _, l := range w.workloads {
