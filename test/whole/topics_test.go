@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"kith/internal/tier"
 	"kith/node"
 	"kith/topic"
 )
@@ -253,11 +254,24 @@ func (l *topicWorkload) check() {
 	defer l.mu.Unlock()
 	for _, r := range l.readers {
 		for s, posts := range l.published {
-			if r.process.isHealthy() && r.mustReachEnd(s) {
+			switch {
+			case !r.process.isHealthy() || !r.mustReachEnd(s):
+			case tier.ProcessKeys(l.t) != "" && !l.faultless() && !s.publisher.isHealthy():
+				l.lateChecks.Go(func() { r.checkAfterVerdict(s) })
+			default:
 				r.checkUpTo(s, len(posts))
 			}
 		}
 	}
+}
+
+// checkAfterVerdict checks a stream whose publisher has returned with another ID. Its gap comes a minute after the
+// verdict, which can take 45 s.
+func (r *topicReader) checkAfterVerdict(s topicStream) {
+	time.Sleep(time.Minute) // more than 45 s have passed since the last fault
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.checkUpTo(s, len(r.published[s]))
 }
 
 // mustReachEnd reports whether the reader must know of the last messages of a stream. After a fault, a publisher may

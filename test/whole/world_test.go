@@ -21,7 +21,6 @@ import (
 	"kith/cert"
 	"kith/gossip"
 	"kith/internal/netsim"
-	"kith/internal/tier"
 	"kith/node"
 )
 
@@ -54,6 +53,7 @@ type world struct {
 	operations sync.Map // by ID, so that a receiver finds the record of what it has received
 	violated   sync.Map // the rules that have been reported
 	judged     atomic.Bool
+	lateChecks sync.WaitGroup // of results that are due after the other checks
 
 	mu     sync.Mutex // protects events; taken last
 	events []*worldEvent
@@ -103,11 +103,7 @@ func (w *world) run() {
 	time.Sleep(w.plan.recoveryTime() + 10*time.Second)
 	w.finish()
 	time.Sleep(callTimeout + 2*time.Second)
-	switch {
-	case tier.ProcessKeys(w.t) != "" && !w.faultless():
-		// A publisher returns with another ID, so its gap comes a minute after the verdict, which can take 45 s.
-		time.Sleep(75 * time.Second)
-	case w.happened(0, notYet, withTrait(revokes)):
+	if w.happened(0, notYet, withTrait(revokes)) {
 		time.Sleep(30 * time.Second) // subscribers report the gap of a lost publisher after a minute
 	}
 	for _, l := range w.workloads {
@@ -116,6 +112,7 @@ func (w *world) run() {
 	for _, m := range w.members {
 		m.current.Load().checkSettled()
 	}
+	w.lateChecks.Wait()
 	w.judged.Store(true)
 	for _, m := range w.members {
 		go m.current.Load().close()
