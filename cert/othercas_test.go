@@ -23,6 +23,10 @@ import (
 )
 
 // An otherCA checks the lists of another program at the node a, whose peers are b and c.
+//
+// The lists of Easy-RSA 3.1.0 have no number. Those of OpenSSL 3.0 have version 1 unless crlnumber is set, and may put
+// certificates on hold. Those of Vault 2.0.1 and step-ca 0.31.0 are signed by an intermediate, and step-ca's have a
+// critical distribution point.
 type otherCA struct {
 	t     *testing.T
 	a     Material

@@ -12,7 +12,7 @@ import (
 const defaultWorkers = 4096
 
 // defaultCircuits has room for 1,000 members behind routers. They need 5,000 circuits for their heartbeats, and
-// more while they join or call each other.
+// more while they join or call each other. They take 16 MiB while they are idle, and 1 GiB if no end reads.
 const defaultCircuits = 16384
 
 // Limits are the settings of a Node's parts that few programs need to change. Zero selects the default of that

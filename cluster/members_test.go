@@ -57,8 +57,9 @@ func TestLeave_PortsStillWork(t *testing.T) {
 	})
 }
 
-// The limits of the tests below are those of docs/reference/CLUSTERS.md. Runs with the same seed can
-// differ, because of the scheduling of goroutines.
+// The limits of the tests below are those of docs/reference/CLUSTERS.md: a killed process takes 3 s behind NAT, and a
+// silent crash 9 s while an observer joins and 10 s in a cluster of two. Runs with the same seed can differ, because
+// of the scheduling of goroutines.
 
 // join waits until all nodes know each other after one has started. The limit counts from when the
 // seed knows the node, because the handshakes of TCP and TLS take long if a fifth of the packets is

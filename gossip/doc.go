@@ -54,3 +54,7 @@ package gossip
 //	feed_follow.go  asks a host for its feed
 //	light.go        how a light member finds its host
 //	light_pause.go  how long it waits between its attempts
+
+// Every full member knows all others. By extrapolation, a node that joins 10,000 members would receive 2.7 MB and verify
+// signatures for 2 s, and a rolling restart would cost each member 31 MB. A member that calls all others would need
+// 1.5 GB for its sessions. That size needs light members, and forwarding trees for topics, which Kith does not have.

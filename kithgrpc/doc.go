@@ -17,6 +17,25 @@
 //   - The codes Unknown, Unimplemented, Internal, Unavailable and DataLoss are failures of the provider, which
 //     clients then avoid.
 //
+// # Differences between the paths
+//
+// The fast path implements the call options Header, Trailer, Peer, OnFinish, PerRPCCredentials, WaitForReady,
+// MaxCallRecvMsgSize, MaxCallSendMsgSize and StaticMethod. A request uses HTTP/2 if it exceeds the provider's
+// Node.MaxMessage, or has more than 2,048 pairs or 512 KiB of metadata. On the fast path, unlike over HTTP/2:
+//
+//   - Quick calls prefer nearby providers, and Node.Workers limits the handlers.
+//   - A panic in a handler is logged, and the call fails with Internal.
+//   - A reply above Node.MaxMessage of either node fails with ResourceExhausted. One with more than 1 MiB of metadata
+//     and status, or 4,096 pairs in its header or trailer, fails with Internal.
+//   - A handler's deadline is rounded up to a millisecond, and its context lacks the values from TagConn.
+//   - The header of grpc.SendHeader travels with the reply, so a call that times out has none.
+//   - grpc.SetSendCompressor and grpc.ClientSupportedCompressors return an error.
+//   - Upper-case keys in a client's literal metadata.MD become lower case.
+//   - Channelz and binary logs do not see the call.
+//
+// A JSON call carries no metadata or status details. Its error text has the status code and message. A code that is no
+// failure of the provider, such as NotFound, becomes the Code of a port.Error.
+//
 // # Stats handlers
 //
 // On the fast path, the events differ from those of grpc-go:

@@ -11,7 +11,9 @@ import (
 )
 
 const (
-	// maxNeighbours limits the remembered nodes. A further one replaces an arbitrary node.
+	// maxNeighbours limits the remembered nodes. A further one replaces an arbitrary node. A hostile machine can fill
+	// the list, and so cause a dial of maxAddrs private addresses for each entry in every nodeInterval, or more often
+	// at addresses of the link that it can impersonate.
 	maxNeighbours = 256
 	// maxAddrs limits the remembered addresses of a node. The newest are kept.
 	maxAddrs = 4

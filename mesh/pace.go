@@ -18,7 +18,8 @@ var (
 	punchPace = pace{burst: 4, interval: 10 * time.Second}
 	// messagePace limits the messages of a peer. Its burst lets a program join all its swarms one by one.
 	messagePace = pace{burst: 4 * maxSwarms, interval: time.Second / 10}
-	// acceptPace limits relayed handshakes, which have no address that the server could throttle.
+	// acceptPace limits relayed handshakes, which have no address that the server could throttle. A flood can therefore
+	// keep other relayed callers out, but not direct ones.
 	acceptPace = pace{burst: 128, interval: time.Second / 100}
 	// listPace limits the lists of members that a relay sends to one node, to about 2 kB per second.
 	listPace = pace{burst: 2 * maxSwarms, interval: time.Second / 4}

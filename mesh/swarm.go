@@ -20,7 +20,8 @@ var ErrTooManySwarms = errors.New("too many swarms")
 // that knows the name can join, so put that of the application into it.
 //
 // The server must be running, with Policy Fill. Each swarm needs two slots of its MaxPeers, and a large one is faster
-// with six. A node can join at most 32.
+// with six: with only two it forms a ring, in which a message may pass through half of the members. A node can join
+// at most 32.
 func (n *Network) Join(name string) error {
 	c, err := n.running()
 	if err != nil {

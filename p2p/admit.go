@@ -253,6 +253,9 @@ func (c *core) waitLocked(ctx context.Context, until time.Time) bool {
 //
 // Over RLPx, which has no generations, the first one that both sides have accepted stays, because other
 // implementations keep that one and reject the second; see errCrossing.
+//
+// While this node dials a false address of a node with a larger ID, it rejects the real node as already connected, for
+// up to 5 s. If the false address knows this node's key and answers first, the dial fails.
 func (c *core) admit(n *conn, theirs Hello) (old *conn, err error) {
 	id := n.session.Remote()
 	switch {

@@ -143,6 +143,7 @@ func (c *config) limitsLikeRLPx() bool { return c.mesh == nil || (c.mesh.UsesRLP
 
 // These limit the connections of one address to a node with a mesh.
 // With the rate of RLPx, a relay would admit 64 nodes behind one router in 28 minutes.
+// QUIC performs its handshake before this check.
 const (
 	meshBurst    = 128
 	meshInterval = time.Second / 4

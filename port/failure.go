@@ -33,6 +33,8 @@ type pastPort struct {
 	streak *streak
 }
 
+// maxPastPorts limits the removed ports whose consecutive failures pass to the next handler with the same number and
+// name.
 const maxPastPorts = 256
 
 func (m *Mux) keepStreakLocked(s *service) {

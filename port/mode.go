@@ -7,7 +7,7 @@ type Mode uint8
 
 const (
 	// Send accepts one-way messages. Those of one Client are handled in order, one after the other,
-	// and none is lost while the session lasts.
+	// and each arrives once, or its sender gets an error.
 	Send Mode = 1
 	// Request accepts requests, handles many at once, and replies to each.
 	Request Mode = 2
@@ -65,3 +65,12 @@ func (m Mode) maxMessage(limit int) int {
 	}
 	return limit
 }
+
+// A new mode needs a constant and a row of modes, and a case in maxMessage if it has its own limit. The uses of Send in this
+// package decide what a port accepts, its order and its window. One-way messages wait in serverStream.addLocked; release a
+// dropped one as job.handled does. The uses of port.Send and port.Unreliable are the decisions in other packages, whose
+// ranges must exclude Stream. control/cli/serve.go, cluster/internal/config, script and npm/src also list the names. Test
+// with newRig, and change the invalid mode in TestMux_HandleRejects. Older callers get a ModeError.
+//
+// A new frame needs a kind and a headSize in frame.go (raise kinds), a case in link.receive and an example in oneOfEach.
+// Tests with -update record it and the API. Older nodes ignore unknown frames.

@@ -56,7 +56,8 @@ func (p *pool) mayStartLocked() bool {
 }
 
 // raiseLimitsLocked makes ports ready that may use another worker by now. It returns the requests to
-// reject because there will be none.
+// reject because there will be none. While the additional workers are used up, these are half of the waiting requests
+// at each tick.
 func (p *pool) raiseLimitsLocked() (rejected []*serverCall) {
 	full := p.full
 	p.full = nil

@@ -19,7 +19,8 @@ const (
 	// defaultCircuits bounds the memory of windows: if no node reads, 2048 circuits with two directions
 	// of 32 KiB occupy 128 MiB, besides the budget.
 	defaultCircuits = 2048
-	// minOpened lets a node reach all members of a cluster of 257 through one relay.
+	// minOpened lets a node reach all members of a cluster of 257 through one relay. With 32 KiB each, the circuits of
+	// one node then take 8 MiB in each direction.
 	minOpened = 256
 )
 

@@ -42,6 +42,12 @@
 // Nothing is durable. An acknowledgement means that the node has a message, not that its program has
 // handled it.
 //
+// # Speed
+//
+// With the defaults, a stream carries up to about 5 MB in each round trip, and reaches that rate within about 20 round
+// trips. For more, raise the subscriber's Buffer and Budget by the same factor. A subscriber has room for about 900 new
+// topics a second from all publishers together.
+//
 // # Many topics
 //
 // A member that publishes on more than 32 topics of one root, or on more than 64 roots, closes their streams a

@@ -15,6 +15,10 @@ import "time"
 //	  ▲                  │                             │
 //	  └──────────────────┴─────────────────────────────┘
 //	   a short ping; two long and quiet ones, which raise the minimum; or the limits of a drain
+//
+// After a rise from 2 to 100 ms, the first large reply takes five more round trips than on a new session. A relayed
+// session measures after its two legs, which takes several seconds more. A route above 333 ms is too long for a drain,
+// so it is noticed only while the session is quiet.
 type Trip struct {
 	min   time.Duration
 	long  int           // pings in a row that were long

@@ -22,7 +22,8 @@ const connectTime = time.Second
 // A Control governs the attempts of one node. It is safe for concurrent use.
 type Control struct {
 	// IsGuest reports whether a Path.Peer is a guest, whose bad link must not slow down this node or cause a warning.
-	// It may be nil, and is set before the first attempt.
+	// A node that dials only guests therefore detects no congestion, even on its own link. IsGuest may be nil, and is
+	// set before the first attempt.
 	IsGuest func(peer string) bool
 
 	mu     sync.Mutex // protects the fields below and all tickets; never held while waiting

@@ -1,14 +1,3 @@
-// Package endorsement creates and verifies the statement that a key of a process acts for a certificate.
-//
-// An endorsement has the form of a self-signed certificate, so that TLS and gossip carry it in front of the real ones.
-// Only its key says anything about the member: code that needs names, dates or rights must call Strip. Package cert
-// decides which certificates may endorse, and SECURITY.md has the argument.
-//
-//	subject, issuer         the common name Name
-//	key                     the ed25519 key of the process, which signs the endorsement
-//	serial number           1 for the first endorsement of that key, and so on
-//	authorityKeyIdentifier  the SHA-256 of the real certificate
-//	subjectKeyIdentifier    the signature of the real certificate's key under statement
 package endorsement
 
 import (
@@ -61,7 +50,8 @@ func Sequence(chain []*x509.Certificate) uint64 {
 	return 0
 }
 
-// New uses signer, the key of leaf, once.
+// New uses signer, the key of leaf, once. The result adds about 380 bytes to the certificates of a member's record, or
+// 580 with RSA-2048.
 func New(process ed25519.PrivateKey, sequence uint64, leaf *x509.Certificate, signer crypto.Signer) (*x509.Certificate, error) {
 	public := process.Public().(ed25519.PublicKey)
 	_, options := algorithmOf(leaf)

@@ -8,6 +8,11 @@
 // messages of a sender at the port.
 //
 // Backlog, Window and Stamp have no clock and no lock. Their times count from any fixed moment.
+//
+// Messages that a handler or a session has already taken cannot be dropped. Without a maximum age, a handler keeps the
+// excess of its first four seconds, which becomes about 7 s old at twice its capacity, and 30 s at eight times. QUIC
+// holds 32 packets, which take 2 s at about 150 kbit/s. A session without datagrams takes 66 KiB at a time, so requests
+// wait behind them for about a second at 500 kbit/s.
 package fresh
 
 import "time"
@@ -19,7 +24,8 @@ const (
 	// period is the shortest time over which arrivals and completions are compared.
 	period = time.Second
 	// overloadAfter periods of growth make an overload. Anything shorter is a burst, however long it takes to handle.
-	// After the 4 s that a Window needs, messages are thus recent from about the 14th second on.
+	// After the 4 s that a Window needs, messages are thus recent from about the 14th second on. Until then, they may
+	// be 8 s old at the sender and 30 s at a handler.
 	overloadAfter = 9
 )
 

@@ -107,6 +107,9 @@ func parse(text string) (*Proxy, error) {
 }
 
 // Exempts reports whether "host:port" is dialled directly: it is local, or listed in NO_PROXY.
+//
+// Unlike in net/http, ".corp.test" also matches corp.test itself, an entry with a port matches no subdomain, spaces
+// separate entries too, and IPv6 addresses and international names match only in the spelling of the entry.
 func (p *Proxy) Exempts(address string) bool {
 	address = strings.ToLower(address)
 	host, _, _ := net.SplitHostPort(address) // the dial reports an invalid address

@@ -50,7 +50,7 @@ func TestFind_Environment(t *testing.T) {
 	}
 }
 
-// These are the entries that docs/reference/NETWORKS.md lists, because net/http reads them differently.
+// These are the entries that net/http reads differently.
 func TestExempts_UnlikeGo(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "p:1")
 	for _, tt := range []struct {

@@ -30,7 +30,7 @@ func Stalled(conn net.Conn) bool {
 	})
 }
 
-// askSocket returns false unless conn is an open TCP socket.
+// askSocket returns false unless conn is an open TCP socket. A custom dialler must not wrap it.
 func askSocket(conn net.Conn, question func(fd uintptr) bool) (answer bool) {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {

@@ -19,7 +19,7 @@ import (
 // a whole input of ten times 16 MiB would take another 320 MiB.
 const memoryCap = 384 << 10
 
-// An inputLimit is a limit of docs/LIMITS.md that a command enforces.
+// An inputLimit is a limit that a command enforces on its input.
 type inputLimit struct {
 	what  string
 	limit int

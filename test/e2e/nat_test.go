@@ -178,7 +178,7 @@ func runNATClient(arg string) error {
 }
 
 // A node behind a router can be reached from outside with each protocol for port forwarding, and
-// removes its mapping when it stops.
+// removes its mapping when it stops. It needs a router that gets CPU time, so test/integration.sh runs it alone.
 func TestNAT_NodeIsReachable(t *testing.T) {
 	tier.Integration(t)
 	t.Parallel()

@@ -86,8 +86,8 @@ func (c Claim) Names(o Occupant) bool {
 	return !c.Fleet && c.Admitted(o)
 }
 
-// choose is the rule that gives a process its slot; docs/reference/IDENTITIES.md has it for users. The result is a
-// busy slot only if the claim allows no other.
+// choose returns the slot of a process, by the first preference that a slot meets. The result is a busy slot only if
+// the claim allows no other.
 func (c Claim) choose(slots map[int]Occupant, busy map[int]bool) int {
 	isOwn := func(n int) bool { return !busy[n] && c.Name == "" && c.Admitted(slots[n]) }
 	// With one prefix, an unknown token is probably a rotated one. With several, it may belong to any of the fleets.

@@ -41,7 +41,8 @@ const (
 
 // retire returns the ids of the invitations that can no longer matter, and releases what the policy has cached. The
 // latest of a fleet or a guest stays, because a successor inherits from it. So does each cancellation, in the
-// revocation list, because a backup may bring its invitation back.
+// revocation list, because a backup may bring its invitation back. Its entry takes about 70 bytes until the CA is
+// replaced.
 func (p *enrollPolicy) retire(now time.Time) map[string]bool {
 	clear(p.revisions)
 	for id := range p.recent {

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unacknowledged returns the number of written bytes that the peer has not acknowledged, or 0 if it is unknown.
+// unacknowledged returns the number of written bytes that the peer has not acknowledged, or 0 if it is unknown. On a
+// Unix socket, data counts as delivered once the system has accepted it, even if the program closes without reading it.
 func unacknowledged(fd uintptr) int {
 	n, err := syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_NWRITE)
 	if err != nil {

@@ -4,7 +4,7 @@ package tunnel
 
 import "syscall"
 
-// On other systems, data that the system has accepted counts as delivered.
+// On other systems, data that the system has accepted counts as delivered. A reset can therefore discard the end of a reply.
 
 func closedState(uintptr) (closed bool, err error) { return true, nil }
 

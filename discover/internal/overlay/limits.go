@@ -12,7 +12,7 @@ const (
 	// takes about 0.2 ms, and so does signing the response.
 	verifyRate = 1000
 	// verifyRatePerNetwork is the limit for a single /24 of IPv4 or /48 of IPv6. Local addresses
-	// have none.
+	// have none. Forged packets from twenty networks exhaust verifyRate, so that joining nodes have to wait.
 	verifyRatePerNetwork = 50
 	// networkSlots is the size of the hash table for networks, of which those with the same hash
 	// share a limit.

@@ -26,7 +26,8 @@ const (
 	nearest = 240
 	// maxInbound is how many nodes that contacted us first keep their place in a bucket when there
 	// are nodes that we have found. Otherwise an attacker could fill the table of a new node by
-	// contacting it from many addresses.
+	// contacting it from many addresses. With many networks it still gets this fifth of the table, and a share of the
+	// rest in proportion to its share of all nodes.
 	maxInbound = 3
 	// perBucket and perTable limit the nodes of one network, including spares.
 	perBucket, perTable = 2, 10

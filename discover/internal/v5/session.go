@@ -21,7 +21,8 @@ const (
 	// maxChallenges limits the unanswered challenges, of about 400 bytes each. The least recently
 	// used one is evicted.
 	maxChallenges = 4096
-	// challengeTimeout is how long a challenge can be answered.
+	// challengeTimeout is how long a challenge can be answered. An endpoint gets the same challenge for that long, so
+	// one forged packet a second can prevent the first handshake between two nodes.
 	challengeTimeout = time.Second
 )
 

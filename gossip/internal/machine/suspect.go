@@ -341,7 +341,8 @@ func (m *Machine) probe(now time.Duration, s *subject) {
 }
 
 // pingThrough pings a subject that this node reaches only through another member, before it becomes
-// suspect. Otherwise it would be suspect every 4 s for as long as that lasts.
+// suspect. Otherwise it would be suspect every 4 s for as long as that lasts. A member that contacts only one of its
+// observers can make that one send 2.4 kB a second.
 func (m *Machine) pingThrough(now time.Duration, s *subject) {
 	if s.through.status != wire.Alive {
 		s.through = nil

@@ -1,5 +1,19 @@
-// Package porting compares the names that Kith shares with go-ethereum. Every difference that these tests expect
-// is in the tables of docs/GETH.md and docs/reference/OPEN-NETWORKS.md.
+// Package porting compares the names that Kith shares with go-ethereum. The tables of docs/GETH.md and
+// docs/reference/OPEN-NETWORKS.md have the differences that a ported program is likely to meet. Kith also differs in
+// these:
+//
+//   - A Run that returns the error of Msg.Decode sends DiscSubprotocolError, and one that wraps a DiscReason sends
+//     that.
+//   - Unread messages of a closed MsgPipe can still be read, and ExpectMsg wraps the error of ReadMsg.
+//   - Peer.Name is not cut after 20 bytes. Peer.String, Peer.Log, a printed Msg and rlp.Kind.String have other texts.
+//   - Beyond MaxPendingPeers, a connection is closed instead of waiting. A public address may connect eight times at
+//     once, and then once in 30 s.
+//   - An empty Name is "kith", a nil Logger is slog.Default, and Self has an address of the machine instead of
+//     127.0.0.1.
+//   - Start rejects a Length of 0, a protocol that appears twice, NoDial with StaticNodes, and a stopped server.
+//   - NodeInfo asks the last version of a protocol that has the function, instead of the first.
+//   - The enode URL of a record without a UDP port has no discport.
+//   - Decoding wraps rlp.ErrExpectedList. A raw value must be exactly one value, and lists nest at most 64 deep.
 package porting
 
 import (
