@@ -58,6 +58,9 @@ func (d *Decoder) Next() (Raw, error) {
 	return d.buf[:len(d.buf):len(d.buf)], nil
 }
 
+// maxScratch is the largest buffer that a Decoder keeps for reuse.
+const maxScratch = 64 << 10
+
 // reset empties the buffer. It frees a large one.
 func (d *Decoder) reset() {
 	if cap(d.buf) > maxScratch {

@@ -16,16 +16,23 @@ func Marshal(v any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cap(b) <= maxScratch {
-		s.b = b
-	}
+	s.keep(b)
 	return clone(b), nil
 }
 
-// maxScratch is the largest buffer that is kept for reuse.
-const maxScratch = 64 << 10
-
+// A scratch has the buffer of an earlier Marshal. Growing a new one takes longer than the encoding itself.
 type scratch struct{ b []byte }
+
+// maxIdleScratch is the largest buffer that is kept although the values have become small.
+const maxIdleScratch = 1 << 20
+
+// keep keeps a larger buffer only while the values fill a quarter of it. Without calls, the pool drops it.
+func (s *scratch) keep(b []byte) {
+	s.b = nil
+	if cap(b) <= max(maxIdleScratch, 4*len(b)) {
+		s.b = b
+	}
+}
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 

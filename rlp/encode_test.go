@@ -292,3 +292,16 @@ func TestAppend_DoesNotAllocate(t *testing.T) {
 		}
 	}
 }
+
+func TestScratch_Keep(t *testing.T) {
+	for _, c := range []struct {
+		used, size int
+		kept       bool
+	}{{10, 300_000, true}, {5 << 20, 6 << 20, true}, {10, 6 << 20, false}} {
+		s := scratch{make([]byte, c.used, c.size)}
+		s.keep(s.b)
+		if kept := s.b != nil; kept != c.kept {
+			t.Errorf("after a value of %d bytes, a buffer of %d is kept: %v, want %v", c.used, c.size, kept, c.kept)
+		}
+	}
+}
