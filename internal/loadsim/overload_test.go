@@ -116,6 +116,20 @@ func TestOverload_MixedDeadlines(t *testing.T) {
 	})
 }
 
+// The patient callers keep a queue of a second inside the handler. They need no limit, but the others answer nothing,
+// and their abandoned work stops both unless their limit stays and rejects them.
+func TestOverload_BesidePatientCallers(t *testing.T) {
+	tier.Slow(t)
+	for name, rate := range map[string]float64{"a trial becomes a limit": 200, "the limit stays": 400} {
+		t.Run(name, func(t *testing.T) {
+			flows := []flow{{Loops: 10 * slots, Work: 100 * ms, Timeout: 2 * sec}, {Rate: rate, Work: 100 * ms, Timeout: sec}}
+			for seed := range uint64(3) {
+				wantGoodput(t, workload{Seed: seed, Service: bottlenecks["pool, continues"], Flows: flows, Counted: span{30 * sec, 70 * sec}})
+			}
+		})
+	}
+}
+
 func TestOverload_BatchLeavesWorkersForOthers(t *testing.T) {
 	users := flow{Rate: 60, Work: 100 * ms, Sigma: 0.3, Timeout: sec}
 	batch := flow{Loops: 300, Work: sec, Sigma: 0.3}
@@ -217,7 +231,7 @@ func TestOverload_TinyBottleneckIgnoresDeadlines(t *testing.T) {
 		for _, load := range []float64{1.2, 2, 10} {
 			t.Run(fmt.Sprintf("%s at %v", r, load), func(t *testing.T) {
 				want := wantGoodput
-				if r == abandons && load < 2 { // see TestOverload_SlightWithAbandonedWork
+				if r == abandons { // see TestOverload_RareCollapseWithAbandonedWork
 					want = wantGoodputOfFixedRun
 				}
 				for seed := range uint64(3) {
@@ -228,21 +242,23 @@ func TestOverload_TinyBottleneckIgnoresDeadlines(t *testing.T) {
 	}
 }
 
-// Under a slight overload, the queue can drain once by chance. Its prompt answer delays the limit, until the timeouts
-// look like long polls. The port then only makes trials, which do not reduce abandoned work, so it answers nothing.
-// That happened in 13 of 300 runs. At that rate, fewer than 1 seed in 100,000 exceeds the limit below.
-func TestOverload_SlightWithAbandonedWork(t *testing.T) {
+// The queue of a tiny bottleneck can drain once by chance. Its prompt answer delays the limit, until the timeouts look
+// like long polls. The port then only makes trials, which do not reduce abandoned work, so it answers nothing. In 1,000
+// runs, that happened 37 times at 1.2 times the capacity, and once or twice at the higher loads. At those rates, fewer
+// than 1 seed in 100,000 exceeds the limits below.
+func TestOverload_RareCollapseWithAbandonedWork(t *testing.T) {
 	tier.Integration(t)
-	const runs, limit = 200, 24
-	collapsed := 0
-	for seed := range uint64(runs) {
-		w := tinyBottleneck(seeded.Seed(t, seed), abandons, 1.2)
-		if w.goodput(w.run(kith)) < leastGoodput {
-			collapsed++
+	const runs = 200
+	for load, limit := range map[float64]int{1.2: 24, 2: 7, 10: 7} {
+		collapsed := 0
+		for seed := range uint64(runs) {
+			w := tinyBottleneck(seeded.Seed(t, seed), abandons, load)
+			if w.goodput(w.run(kith)) < leastGoodput {
+				collapsed++
+			}
 		}
-	}
-	t.Logf("%d of %d runs answer less than %d %% of the capacity", collapsed, runs, leastGoodput)
-	if collapsed > limit {
-		t.Errorf("want at most %d", limit)
+		if collapsed > limit {
+			t.Errorf("at %v times the capacity, %d of %d runs answer less than %d %% of it, want at most %d", load, collapsed, runs, leastGoodput, limit)
+		}
 	}
 }

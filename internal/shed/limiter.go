@@ -106,6 +106,7 @@ func (l *limiter) onTimeout(now time.Duration, overran, crowdedOut bool) {
 	switch {
 	case l.active() && overran: // without the limit, such handlers would take 30 % of the capacity from other lanes
 		l.renew(now)
+		l.trial = false // they are no long polls, and the requests that a trial holds would fill the bottleneck
 	case mayBegin && (l.slowed() || surged): // otherwise a dependency has paused, and a limit would triple the lost calls
 		queued := l.slowed() && now-l.lastHealthy < leaseFor*l.patience
 		l.begin(now, !queued && !overran)

@@ -211,13 +211,13 @@ func (q *Queue[T]) Done(t Ticket, now time.Duration, o Outcome) {
 	}
 }
 
-// crowdsOut reports whether a lane with longer timeouts has a limit. The queue that it allows inside the handler may
-// be too long for l, whose requests then only waste the bottleneck. If l lost its limit for that, both together would
-// answer 55 % of what is possible.
+// crowdsOut reports whether a lane with longer timeouts has a limit, or more running requests. Its queue inside the
+// handler may be too long for l, whose requests then only waste the bottleneck. If l lost its limit for that, both
+// together would answer 55 % of what is possible.
 func (q *Queue[T]) crowdsOut(l *lane[T], now time.Duration) bool {
 	for _, other := range q.lanes {
 		other.limiter.expire(now)
-		if other.class > l.class && other.quick == l.quick && other.limiter.active() {
+		if other.class > l.class && other.quick == l.quick && (other.limiter.active() || other.limiter.running > l.limiter.running) {
 			return true
 		}
 	}
