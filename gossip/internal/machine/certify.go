@@ -3,6 +3,7 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -201,10 +202,7 @@ func (m *Machine) Recertify(now time.Duration) error {
 	return err
 }
 
-func (m *Machine) startReview() {
-	m.rings.sortNew()
-	m.toReview = slices.Clone(m.rings.order[0])
-}
+func (m *Machine) startReview() { m.toReview = slices.Sorted(maps.Keys(m.rows)) }
 
 // reviewChains verifies the next few certificates, and starts a new review when none are left.
 func (m *Machine) reviewChains(now time.Duration) {
@@ -213,8 +211,8 @@ func (m *Machine) reviewChains(now time.Duration) {
 	}
 	n := min(reviewRows, len(m.toReview))
 	var doubtful []uint64
-	for _, key := range m.toReview[:n] {
-		if r := m.rows[shortAt(0, key)]; r != nil && m.review(now, r) {
+	for _, short := range m.toReview[:n] {
+		if r := m.rows[short]; r != nil && m.review(now, r) {
 			doubtful = append(doubtful, r.short())
 		}
 	}
@@ -285,7 +283,6 @@ func (m *Machine) removeAt(r *row, due time.Duration) {
 }
 
 func (m *Machine) removeLapsed(now time.Duration) {
-	rows := len(m.rows)
 	m.removalAt = unset
 	m.removals = slices.DeleteFunc(m.removals, func(l pendingRemoval) bool {
 		r := l.row
@@ -304,9 +301,6 @@ func (m *Machine) removeLapsed(now time.Duration) {
 		}
 		return true
 	})
-	if len(m.rows) < rows {
-		m.prune()
-	}
 }
 
 // isMissed reports whether r is dead, and that is still a problem.

@@ -199,7 +199,8 @@ func TestHostile_VotesOfInventedMembers(t *testing.T) {
 	for i := 0; len(voters) < 2; i++ {
 		rec := invented(t, i, 0)
 		for k := range K {
-			if walked := s.Nodes[reader].Machine.rings.find(k, wire.Short(rec.ID)); walked == s.Nodes[reader].Machine.rings.find(k, target.short()) {
+			before, _ := s.Nodes[reader].Machine.rings.find(k, wire.Short(rec.ID))
+			if at, _ := s.Nodes[reader].Machine.rings.find(k, target.short()); at == before {
 				voters = append(voters, rec)
 				break
 			}
@@ -340,7 +341,6 @@ func TestHostile_NoticesToAllMembers(t *testing.T) {
 					for _, r := range append([]*row(nil), x.Machine.dead...) {
 						x.Machine.drop(r.short(), r)
 					}
-					x.Machine.prune()
 				}
 				x.Machine.collect(s.Now)
 			}

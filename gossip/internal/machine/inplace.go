@@ -21,13 +21,23 @@ func samePlace(a, b *row) bool {
 	return a.chain.Endorsed() && !a.sharesPlace && len(a.rec.Addresses) > 0 && slices.Equal(a.rec.Addresses, b.rec.Addresses)
 }
 
+func (r *row) addresses() string { return strings.Join(r.rec.Addresses, " ") }
+
+// byPlace groups rows by their addresses, in the same order, so that no rule has to search the whole family for each row.
+func byPlace(rows []*row) map[string][]*row {
+	places := make(map[string][]*row)
+	for _, r := range rows {
+		places[r.addresses()] = append(places[r.addresses()], r)
+	}
+	return places
+}
+
 // markSharedPlaces finds the addresses at which this node has heard a namesake after it had learned of a newer one. These
 // are replicas, so one that returns must not stand for both. The rows are sorted by generation.
 func markSharedPlaces(family []*row) {
 	lastHeard, shared := map[string]time.Duration{}, map[string]bool{}
-	place := func(r *row) string { return strings.Join(r.rec.Addresses, " ") }
 	for _, r := range family {
-		key := place(r)
+		key := r.addresses()
 		heard, known := lastHeard[key]
 		if !known {
 			heard = never
@@ -36,7 +46,7 @@ func markSharedPlaces(family []*row) {
 		lastHeard[key] = max(heard, r.heard)
 	}
 	for _, r := range family {
-		r.sharesPlace = r.sharesPlace || shared[place(r)]
+		r.sharesPlace = r.sharesPlace || shared[r.addresses()]
 	}
 }
 
@@ -49,18 +59,21 @@ func (m *Machine) pairInPlace(departed, free []*row) (otherDeparted, otherFree [
 			lastCrash = max(lastCrash, m.lastHeard(r))
 		}
 	}
+	places, taken := byPlace(free), make(map[*row]bool)
 	for _, r := range departed {
-		i := slices.IndexFunc(free, func(next *row) bool { return samePlace(r, next) && m.firstSuccessor(r, []*row{next}) == 0 })
+		here := places[r.addresses()]
+		i := m.firstSuccessor(r, here)
 		switch {
-		case i < 0:
+		case i < 0 || !samePlace(r, here[i]):
 			otherDeparted = append(otherDeparted, r)
 		case r.status == wire.Left && r.at < lastCrash: // the replica that has crashed since may have got its addresses
 			otherDeparted = append(otherDeparted, r)
 		default:
-			free = m.pair(r, free, i)
+			taken[here[i]] = true
+			places[r.addresses()] = m.pair(r, here, i)
 		}
 	}
-	return otherDeparted, free
+	return otherDeparted, slices.DeleteFunc(free, func(r *row) bool { return taken[r] })
 }
 
 // awaitsVerdictInPlace reports whether next may be the successor of a member that still counts as alive. That ends after

@@ -155,7 +155,6 @@ type Machine struct {
 	evictionFailed time.Duration // when makeRoom last found no row to evict
 
 	// ring.go
-	rings     rings
 	eligible  eligibleVoters
 	observers []*row     // the members that observe this node
 	subjects  []*subject // the members that this node observes
@@ -207,7 +206,7 @@ type Machine struct {
 	// certify.go
 	offered  offeredChain
 	wasted   map[uint64]wastedChecks // by the peer that sent the certificates
-	toReview []uint64                // members whose certificates are still to be reviewed, by ring key
+	toReview []uint64                // members whose certificates are still to be reviewed, by short id
 	removals []pendingRemoval
 	expelled []*Member // removed because of their certificates, the latest last
 

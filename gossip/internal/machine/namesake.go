@@ -69,9 +69,10 @@ func (m *Machine) pairNamesakes(now time.Duration, family []*row) {
 	free := slices.DeleteFunc(slices.Clone(family), func(r *row) bool { return r.hasExcused || r.chain == nil })
 	markSharedPlaces(family)
 	departed, free = m.pairInPlace(departed, free)
+	living := byPlace(slices.DeleteFunc(slices.Clone(family), func(r *row) bool { return r.status != wire.Alive }))
 	for _, r := range departed {
 		i := m.firstSuccessor(r, free)
-		for i >= 0 && m.awaitsVerdictInPlace(now, free[i], family) {
+		for i >= 0 && m.awaitsVerdictInPlace(now, free[i], living[free[i].addresses()]) {
 			m.placed = true // the next round checks again
 			free = slices.Delete(free, i, i+1)
 			i = m.firstSuccessor(r, free)
@@ -79,7 +80,7 @@ func (m *Machine) pairNamesakes(now time.Duration, family []*row) {
 		switch {
 		case i >= 0:
 			free = m.pair(r, free, i)
-		case r.status == wire.Dead && m.hasRestartedInPlace(r, family):
+		case r.status == wire.Dead && m.hasRestartedInPlace(r, living[r.addresses()]):
 			// Its successor may have excused an earlier process, whose own was unknown then, or came from a Mark.
 			m.excuse(r)
 		}
@@ -103,10 +104,13 @@ func (m *Machine) excuse(r *row) {
 
 // firstSuccessor returns the index of the first row that can have replaced r, or -1. The rows are sorted by generation.
 func (m *Machine) firstSuccessor(r *row, rows []*row) int {
-	newer := sort.Search(len(rows), func(i int) bool { return rows[i].rec.Generation > r.rec.Generation })
-	for i, next := range rows[newer:] {
-		if (r.chain == nil || r.chain.Name == next.chain.Name) && m.startedAfter(next, m.lastHeard(r)) {
-			return newer + i
+	heard := m.lastHeard(r)
+	first := sort.Search(len(rows), func(i int) bool {
+		return rows[i].rec.Generation > r.rec.Generation && m.claimsStartAfter(rows[i], heard)
+	})
+	for i, next := range rows[first:] {
+		if m.startedAfter(next, heard) && (r.chain == nil || r.chain.Name == next.chain.Name) {
+			return first + i
 		}
 	}
 	return -1
@@ -130,6 +134,11 @@ func (m *Machine) longestSilence(r *row) time.Duration {
 // startedAfter relies on when this node has learned of a member, which needs no common clock. The generation, a time
 // in milliseconds, exposes an old member of which it has learned late: at its own start, or after a partition.
 func (m *Machine) startedAfter(r *row, t time.Duration) bool {
+	return r.added >= t && m.claimsStartAfter(r, t)
+}
+
+// claimsStartAfter reports whether the generation of r fits a start after t.
+func (m *Machine) claimsStartAfter(r *row, t time.Duration) bool {
 	sinceOwnStart := (float64(r.rec.Generation) - float64(m.self.rec.Generation)) * float64(time.Millisecond)
-	return r.added >= t && sinceOwnStart >= float64(t-m.self.added-clockSlack)
+	return sinceOwnStart >= float64(t-m.self.added-clockSlack)
 }

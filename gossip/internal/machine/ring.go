@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -11,8 +12,8 @@ import (
 // each other.
 const K = 5
 
-// Rings order all rows, living or not, by K different hashes of their short ids, so every node
-// computes the same orders from its table.
+// Rings order the living members by K different hashes of their short ids, so every node computes the same orders
+// from its table. The others are left out, because a day of short jobs leaves thousands for each living member.
 type rings struct {
 	order    [K][]uint64 // for each ring, the sorted positions of the members, from which shortAt recovers their ids
 	unsorted []uint64    // short ids of rows not yet in order
@@ -24,6 +25,9 @@ var salts = [K]uint64{mix(1), mix(2), mix(3), mix(4), mix(5)}
 func ringKey(k int, short uint64) uint64 { return mix(short ^ salts[k]) }
 
 func shortAt(k int, key uint64) uint64 { return unmix(key) ^ salts[k] }
+
+// distance returns how far it is forward on ring k from a to b.
+func distance(k int, a, b *row) uint64 { return ringKey(k, b.short()) - ringKey(k, a.short()) }
 
 // isLink reports whether r counts on the rings.
 func (r *row) isLink() bool { return r.status == wire.Alive && !r.bypassed }
@@ -77,7 +81,12 @@ func (m *Machine) mayObserve(voter, r *row) bool {
 	if m.eligible.of != r || m.eligible.version != m.version {
 		m.fillEligible(r)
 	}
-	return slices.Contains(m.eligible.list, voter)
+	for k, farthest := range m.eligible.farthest {
+		if voter != r && distance(k, voter, r) <= farthest {
+			return true
+		}
+	}
+	return slices.Contains(m.eligible.observers, voter)
 }
 
 // slack is how many recent deaths or joins, known to a voter already, a table may lack on each ring
@@ -87,19 +96,23 @@ const slack = 2
 // eligibleVoters caches which members may observe one member, because a verdict asks for each
 // voter.
 type eligibleVoters struct {
-	of      *row
-	version uint64 // table.version
-	list    []*row
+	of        *row
+	version   uint64 // table.version
+	observers []*row
+	farthest  [K]uint64 // the distance up to which others may vote too, whether they are alive or not
 }
 
 func (m *Machine) fillEligible(r *row) {
-	m.eligible = eligibleVoters{r, m.version, m.appendObservers(m.eligible.list, r)}
+	m.eligible = eligibleVoters{of: r, version: m.version, observers: m.appendObservers(m.eligible.observers, r)}
 	for k := range K {
+		m.eligible.farthest[k] = math.MaxUint64
 		living := 0
 		m.walk(k, r, -1, func(o *row) bool {
-			m.eligible.list = append(m.eligible.list, o)
 			if o.isLink() {
 				living++
+			}
+			if living > slack {
+				m.eligible.farthest[k] = distance(k, o, r)
 			}
 			return living <= slack
 		})
@@ -134,29 +147,40 @@ func (m *Machine) subjectFor(now time.Duration, r *row, present []*subject) *sub
 	return m.newSubject(now, r)
 }
 
-// walk visits the other members on ring k, starting next to r, until visit returns false. step is 1
-// or -1.
+// walk visits the other living members on ring k, starting next to r, until visit returns false. step is 1
+// or -1. r need not be alive.
 func (m *Machine) walk(k int, r *row, step int, visit func(*row) (more bool)) {
 	m.rings.sortNew()
 	order := m.rings.order[k]
-	n := len(order)
-	at := m.rings.find(k, r.short())
-	for range n - 1 {
-		at = (at + step + n) % n
+	at, onRing := m.rings.find(k, r.short())
+	others := len(order)
+	switch {
+	case onRing:
+		others--
+	case step > 0:
+		at-- // find has returned the member after r
+	}
+	for range others {
+		at = (at + step + len(order)) % len(order)
 		if !visit(m.rows[shortAt(k, order[at])]) {
 			return
 		}
 	}
 }
 
-func (m *Machine) prune() {
-	m.rings.sortNew()
-	for k, order := range m.rings.order {
-		m.rings.order[k] = slices.DeleteFunc(order, func(key uint64) bool { return m.rows[shortAt(k, key)] == nil })
+func (g *rings) add(r *row) { g.unsorted = append(g.unsorted, r.short()) }
+
+// remove does not call sortNew, because a table with many departed members would be sorted for each of them.
+func (g *rings) remove(r *row) {
+	if i := slices.Index(g.unsorted, r.short()); i >= 0 {
+		g.unsorted = slices.Delete(g.unsorted, i, i+1)
+		return
+	}
+	for k, order := range g.order {
+		at, _ := g.find(k, r.short())
+		g.order[k] = slices.Delete(order, at, at+1)
 	}
 }
-
-func (g *rings) add(r *row) { g.unsorted = append(g.unsorted, r.short()) }
 
 // maxInserted is the number of new rows up to which a ring is not sorted again.
 const maxInserted = 8
@@ -171,7 +195,8 @@ func (g *rings) sortNew() {
 		g.order[k] = slices.Grow(g.order[k], len(g.unsorted))
 		for _, short := range g.unsorted {
 			if few {
-				g.order[k] = slices.Insert(g.order[k], g.find(k, short), ringKey(k, short))
+				at, _ := g.find(k, short)
+				g.order[k] = slices.Insert(g.order[k], at, ringKey(k, short))
 			} else {
 				g.order[k] = append(g.order[k], ringKey(k, short))
 			}
@@ -183,7 +208,6 @@ func (g *rings) sortNew() {
 	g.unsorted = nil
 }
 
-func (g *rings) find(k int, short uint64) int {
-	at, _ := slices.BinarySearch(g.order[k], ringKey(k, short))
-	return at
+func (g *rings) find(k int, short uint64) (at int, found bool) {
+	return slices.BinarySearch(g.order[k], ringKey(k, short))
 }

@@ -58,6 +58,56 @@ func TestObserversOf(t *testing.T) {
 	}
 }
 
+// A member that has died or left may have voted just before, so it may vote where it would if it were alive.
+func TestMayObserve_DepartedMembers(t *testing.T) {
+	s := newCluster(t, 50)
+	m := s.Nodes[0].Machine
+	for i := 1; i < 50; i++ {
+		voter, want := s.row(0, i), map[*row]bool{}
+		for _, r := range m.living {
+			for k := range K {
+				want[r] = want[r] || slices.Contains(m.before(k, r)[:slack+1], voter)
+			}
+		}
+		m.set(voter, voter.rec, voter.inc, wire.Left, nil, s.Now)
+		for _, r := range m.living {
+			if got := m.mayObserve(voter, r); got != want[r] {
+				t.Errorf("n%d has left, and may vote on %s: %v, want %v", i, r.rec.Name, got, want[r])
+			}
+		}
+		m.set(voter, voter.rec, voter.inc, wire.Alive, nil, s.Now)
+	}
+}
+
+// Departed members are remembered for a day. If walks passed them, each join would cost more than the one before.
+func TestWalk_VisitsOnlyTheLiving(t *testing.T) {
+	s := newCluster(t, 12)
+	m := s.Nodes[0].Machine
+	for i, changes := range [][]wire.Status{{wire.Left}, {wire.Dead}, {wire.Dead, wire.Alive}, {wire.Dead, wire.Alive, wire.Left}} {
+		for _, status := range changes {
+			r := s.row(0, 1+i)
+			m.set(r, r.rec, r.inc, status, nil, s.Now)
+		}
+	}
+	for _, from := range m.rows {
+		for k := range K {
+			want := slices.DeleteFunc(slices.Clone(m.living), func(o *row) bool { return o == from })
+			slices.SortFunc(want, func(a, b *row) int { return cmp.Compare(distance(k, from, a), distance(k, from, b)) })
+			for _, step := range []int{1, -1} {
+				var got []*row
+				m.walk(k, from, step, func(o *row) bool {
+					got = append(got, o)
+					return true
+				})
+				if !slices.Equal(got, want) {
+					t.Errorf("walk(%d, %s, %d) visits %v, want %v", k, from.rec.Name, step, indices(s, got), indices(s, want))
+				}
+				slices.Reverse(want)
+			}
+		}
+	}
+}
+
 func TestRingKey_IsReversible(t *testing.T) {
 	for k := range K {
 		for _, short := range []uint64{0, 1, 1 << 63, 0x0123456789abcdef} {

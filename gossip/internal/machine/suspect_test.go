@@ -384,7 +384,6 @@ func TestAck_PassedBack(t *testing.T) {
 	check("the answer of the target", target, 1)
 	s.deliver(at, origin, wire.KindPingRequest, q.Append(nil))
 	m.expel(s.Now, s.row(at, origin), true)
-	m.prune()
 	check("an answer for a removed member", target, 0)
 }
 

@@ -19,6 +19,7 @@ type table struct {
 	dead    []*row
 	faded   []*row // dead ephemeral or replaced members that get no more hellos; they are not in dead
 	left    []*row
+	rings   rings
 	buckets wire.Buckets         // one hash for each 64th of the living rows
 	counts  [wire.NumBuckets]int // living rows in each bucket
 	root    uint64               // hash of all living rows
@@ -177,7 +178,6 @@ func (m *Machine) add(rec *wire.Record, chain *wire.Chain, now time.Duration) *r
 	r := &row{rec: rec, chain: chain, at: now, added: now, joined: never, heard: never}
 	m.rows[r.short()] = r
 	m.bytes += r.weight()
-	m.rings.add(r)
 	return r
 }
 
@@ -213,6 +213,7 @@ func (t *table) place(r *row) {
 	case wire.Alive:
 		r.place = uint16(len(t.living))
 		t.living = append(t.living, r)
+		t.rings.add(r)
 		t.counts[bucketOf(r.short())]++
 	case wire.Dead:
 		r.place = uint16(len(t.dead))
@@ -230,6 +231,7 @@ func (t *table) unplace(r *row) {
 	switch r.status {
 	case wire.Alive:
 		t.living = removeRow(t.living, r)
+		t.rings.remove(r)
 		t.counts[bucketOf(r.short())]--
 	case wire.Dead:
 		if r.faded {
@@ -297,7 +299,7 @@ func (t *table) toggle(r *row) {
 // reunite the cluster, even if its seeds have failed.
 func (m *Machine) collect(now time.Duration) {
 	m.collectAt = now + m.cfg.Collect
-	gone, most := false, max(minLongDead, len(m.living)/livingPerLongDead)
+	most := max(minLongDead, len(m.living)/livingPerLongDead)
 	m.longDead = 0
 	for _, r := range slices.Concat(m.dead, m.faded, m.left) {
 		if r == m.self {
@@ -312,13 +314,9 @@ func (m *Machine) collect(now time.Duration) {
 		}
 		if r.status == wire.Left || r.faded || m.longDead == most {
 			m.drop(r.short(), r)
-			gone = true
 		} else {
 			m.longDead++
 		}
-	}
-	if gone {
-		m.prune()
 	}
 }
 
@@ -406,7 +404,6 @@ func (m *Machine) makeRoom(now time.Duration, rows, bytes int) bool {
 		}
 		m.drop(r.short(), r)
 	}
-	m.prune()
 	return true
 }
 

@@ -64,8 +64,8 @@ func TestCollect(t *testing.T) {
 		t.Errorf("a day later %d are past, %d dead and %d left members are kept; want 0, %d and 0", past, len(m.dead), len(m.left), minLongDead)
 	}
 	for k := range K {
-		if got := len(m.rings.order[k]); got != len(m.rows) {
-			t.Errorf("ring %d has %d rows, want %d", k, got, len(m.rows))
+		if got := len(m.rings.order[k]); got != len(m.living) {
+			t.Errorf("ring %d has %d rows, want %d", k, got, len(m.living))
 		}
 	}
 	hellos := 0
@@ -111,7 +111,7 @@ func TestMakeRoom_FullTable(t *testing.T) {
 	join := wire.Join{Entries: chainAndRecord(late)}
 	err := m.Receive(s.Now, node.Ref{ID: late.ID, Generation: 5}, wire.KindJoin, join.Append(nil))
 	var full *RefusedError
-	if want := fmt.Sprintf("gossip: no room for another member: %d of 65536 members, %d of 1048576 bytes", len(m.rows), m.bytes); !errors.As(err, &full) || !full.Full || err.Error() != want {
+	if want := fmt.Sprintf("gossip: no room for another member: %d of 65536 members, %d of 1048576 bytes (MaxTable in Go)", len(m.rows), m.bytes); !errors.As(err, &full) || !full.Full || err.Error() != want {
 		t.Errorf("Receive of a join = %v, want %s", err, want)
 	}
 	// A longer record of a member is rejected too, and the previous one is kept.
@@ -149,8 +149,8 @@ func TestMakeRoom_EvictsDeadMembers(t *testing.T) {
 	}
 	for k := range K {
 		m.rings.sortNew()
-		if got := len(m.rings.order[k]); got != len(m.rows) {
-			t.Errorf("ring %d has %d rows, want %d", k, got, len(m.rows))
+		if got := len(m.rings.order[k]); got != len(m.living) {
+			t.Errorf("ring %d has %d rows, want %d", k, got, len(m.living))
 		}
 	}
 }
