@@ -20,6 +20,7 @@ type assembly struct {
 	keep     bool        // the receiver may keep the message, so its buffer is not reused
 	discard  bool        // rejected or given up; the rest is read and dropped
 	active   bool        // data has arrived since the last dropStalled
+	headed   bool        // of a one-way message: it begins with a header
 	call     *serverCall // nil if it is no request
 }
 

@@ -101,8 +101,8 @@ func TestDropStalled(t *testing.T) {
 		p.raw(t, frame{kind: kindRequestFirst, id: 5000, stream: stream, total: uint32(half), body: some},
 			frame{kind: kindSendFirst, id: sendStream.id, total: uint32(half), body: some})
 		p.settle(t)
-		if _, err := requests.Request(t.Context(), make([]byte, 1<<20)); !errors.Is(err, ErrBusy) {
-			t.Errorf("request without memory in the budget = %v, want ErrBusy", err)
+		if _, err := requests.Request(t.Context(), make([]byte, 1<<20)); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "Mux.Budget") {
+			t.Errorf("request without memory in the budget = %v, want ErrBusy that names Mux.Budget", err)
 		}
 		time.Sleep(stallTimeout - time.Second)
 		if held := m.Stats().Held; held != int64(2*half) {

@@ -310,7 +310,7 @@ func (c *Conn) awaitSession() error {
 		case err := <-limited:
 			return err
 		case <-timeout.C:
-			return fmt.Errorf("%w (%v) after %v", ErrResumeTimeout, wait, cmp.Or(reported, errSlowMove))
+			return fmt.Errorf("%w (%v, set by resume_timeout and max_resume_timeout) after %v", ErrResumeTimeout, wait, cmp.Or(reported, errSlowMove))
 		case <-c.mux.done:
 			return ErrClosed
 		}

@@ -205,7 +205,12 @@ func (s cutScript) data(opener bool) (b []byte, r *rand.Rand) {
 func (s cutScript) write(c *Conn) {
 	for b, r := s.data(c.opener); len(b) > 0; {
 		c.SetWriteDeadline(time.Now().Add(time.Duration(1+r.IntN(500)) * time.Millisecond))
-		n, err := c.Write(b[:min(len(b), 1+r.IntN([]int{10, 20_000, 400_000}[r.IntN(3)]))])
+		piece := b[:min(len(b), 1+r.IntN([]int{10, 20_000, 400_000}[r.IntN(3)]))]
+		if len(piece)%2 == 0 && c.TryWrite(piece) {
+			b = b[len(piece):]
+			continue
+		}
+		n, err := c.Write(piece)
 		if b = b[n:]; err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			s.t.Errorf("%s: Write = %v", s.name, err)
 			return

@@ -165,8 +165,8 @@ func TestResume_Wait(t *testing.T) {
 		r.net.Cut("a", "b")
 		r.near.Write([]byte("lost"))
 		r.near.CloseWrite()
-		if err := r.near.Wait(t.Context()); !errors.Is(err, ErrResumeTimeout) {
-			t.Errorf("Wait = %v, want ErrResumeTimeout", err)
+		if err := r.near.Wait(t.Context()); !errors.Is(err, ErrResumeTimeout) || !strings.Contains(err.Error(), "resume_timeout") {
+			t.Errorf("Wait = %v, want ErrResumeTimeout that names resume_timeout", err)
 		}
 	})
 }

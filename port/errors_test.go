@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -127,6 +128,39 @@ func TestNotRun_Calls(t *testing.T) {
 			t.Errorf("Request after Close = %v, want net.ErrClosed", err)
 		}
 	})
+}
+
+func TestTooLargeError_NamesSetting(t *testing.T) {
+	onAllSessions(t, func(t *testing.T, connect func(*Mux, uint16) *Client) {
+		m, large := &Mux{MaxMessage: 1 << 20}, make([]byte, 1<<20+1)
+		handle(t, m, 1, Request, func(context.Context, *Message) ([]byte, error) { return large, nil })
+		handle(t, m, 2, Send, echo)
+		handle(t, m, 3, Unreliable, echo)
+		c := connect(m, 1)
+		_, request := c.Request(withTimeout(t), large)
+		_, reply := c.Request(withTimeout(t), nil)
+		for _, test := range []struct {
+			name string
+			err  error
+			want bool
+		}{
+			{"request", request, true},
+			{"reply", reply, true},
+			{"one-way", connect(m, 2).Send(withTimeout(t), large), true},
+			{"unreliable", connect(m, 3).Send(withTimeout(t), large), false}, // no setting raises its limit
+		} {
+			if !errors.Is(test.err, ErrTooLarge) || strings.Contains(test.err.Error(), "MaxMessage") != test.want {
+				t.Errorf("%s: %v, want ErrTooLarge that names MaxMessage: %v", test.name, test.err, test.want)
+			}
+		}
+	})
+}
+
+func TestUnreachableError_NamesLimitOfPeers(t *testing.T) {
+	err := &UnreachableError{&p2p.DisconnectError{Reason: p2p.DiscTooManyPeers, Remote: true, Text: "too many peers: 3 of 3"}}
+	if want := "unreachable: too many peers (usually max_sessions, open.max_peers, or MaxPeers in Go)"; err.Error() != want {
+		t.Errorf("Error() = %q, want %q", err, want)
+	}
 }
 
 func TestUnreachableError_SameTextForAllAttempts(t *testing.T) {

@@ -23,7 +23,7 @@ func (c *serverCall) isQuick() bool {
 		return c.quick
 	}
 	sorter, ok := c.stream.svc.handler.(inband.Sorter)
-	return ok && sorter.Quick(c.data)
+	return ok && sorter.Quick(c.payload().withoutHeader().data)
 }
 
 // carriesError reports whether the reply of a handler is sent in place of its error.

@@ -47,8 +47,12 @@ func (a aging) Callers() inband.List { return inband.ListOf(a.handler) }
 
 var _ optional.Numbered = aging{}
 
-func (a aging) SetChosenPort(number uint16) {
-	if numbered, ok := a.handler.(optional.Numbered); ok {
+func (a aging) SetChosenPort(number uint16) { setChosenPort(a.handler, number) }
+
+func (r reusing) SetChosenPort(number uint16) { setChosenPort(r.Handler, number) }
+
+func setChosenPort(h Handler, number uint16) {
+	if numbered, ok := h.(optional.Numbered); ok {
 		numbered.SetChosenPort(number)
 	}
 }

@@ -368,7 +368,7 @@ func TestRequest_LeftWhileTheSessionEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup
-	all.Go(func() { _, _, err = s.request(t.Context(), 0, nil, nil) })
+	all.Go(func() { _, _, err = s.request(t.Context(), 0, payload{}, nil) })
 	<-running
 	ended := closedError(p2p.DiscReadTimeout)
 	l.reading.Lock() // stops fail between the streams and the calls

@@ -49,8 +49,8 @@ func (k kind) isMessage() bool { return k == kindSend || k == kindSendFirst || k
 func (s *clientStream) isOld() bool { return s.mode == Send && s.outbox == nil }
 
 // postOld passes a message to the session.
-func (s *clientStream) postOld(data []byte) bool {
-	posted := s.link.direct.TryPost(uint64(kindSend), s.sendHead[:], data)
+func (s *clientStream) postOld(p payload) bool {
+	posted := s.tryPost(p)
 	if posted {
 		s.link.noteOldMessage()
 	}

@@ -249,7 +249,7 @@ func TestRequest_StalledReplyDelaysNoOther(t *testing.T) {
 		}
 		defer s.leave()
 		for _, n := range []int{10, 1 << 20} {
-			if reply, _, err := s.request(withTimeout(t), 0, make([]byte, n), nil); err != nil || len(reply) != n {
+			if reply, _, err := s.request(withTimeout(t), 0, payload{data: make([]byte, n)}, nil); err != nil || len(reply) != n {
 				t.Errorf("reply on another stream: %d bytes, %v", len(reply), err)
 			}
 		}

@@ -73,7 +73,7 @@ func (r *roundWriter) sendLarge(t *testing.T, s *clientStream) <-chan error {
 	t.Helper()
 	done := make(chan error, 1)
 	go func() {
-		_, err := s.send(context.Background(), make([]byte, maxFragment+100))
+		_, err := s.send(context.Background(), payload{data: make([]byte, maxFragment+100)})
 		done <- err
 	}()
 	for waits := false; !waits; runtime.Gosched() {
@@ -90,7 +90,7 @@ var smallThenLarge = []kind{kindSend, kindSendFirst, kindSendMore}
 func TestFill_OrderAfterPost(t *testing.T) {
 	r, s := newRoundWriter()
 	r.take()
-	if _, err := s.send(t.Context(), []byte("small")); err != nil {
+	if _, err := s.send(t.Context(), payload{data: []byte("small")}); err != nil {
 		t.Fatal(err)
 	}
 	done := r.sendLarge(t, s)
@@ -114,7 +114,7 @@ func TestFill_OrderDuringPost(t *testing.T) {
 			r.write()
 		}
 	}
-	if _, err := s.send(t.Context(), []byte("small")); err != nil {
+	if _, err := s.send(t.Context(), payload{data: []byte("small")}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

@@ -73,10 +73,11 @@ type Stats struct {
 
 // Latency is a histogram of durations. Latency[i] counts those below 1 µs << i that are not in
 // Latency[i-1]; the last element also counts all longer ones.
-type Latency [26]uint64
+type Latency [30]uint64
 
 // Quantile returns a duration that the fraction q (0 to 1) of all durations does not exceed,
-// accurate to a factor of two. It is 0 if nothing was counted.
+// accurate to a factor of two. It is 0 if nothing was counted. A result above 269 s means only that they are longer
+// than 268 s.
 func (h *Latency) Quantile(q float64) time.Duration {
 	var all uint64
 	for _, n := range h {

@@ -178,7 +178,7 @@ func (j *job) runDatagram() {
 	if j.turn != nil {
 		ctx = fresh.WithPort(d.stream.link.ctx, j.turn)
 	}
-	j.handle(ctx, d.stream.link, d.data)
+	j.handle(ctx, d.stream.link, payload{data: d.data})
 }
 
 var _ fresh.Port = (*service)(nil)

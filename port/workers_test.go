@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -34,8 +35,8 @@ func TestPool_SlowHandlerDelaysNoOtherPort(t *testing.T) {
 				switch _, err := slow.Request(t.Context(), nil); {
 				case err == nil:
 					done.Add(1)
-				case !errors.Is(err, ErrBusy):
-					t.Errorf("Request = %v, want ErrBusy", err)
+				case !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "Mux.Queue"):
+					t.Errorf("Request = %v, want ErrBusy that names Mux.Queue", err)
 				case time.Since(began) > 100*time.Millisecond:
 					t.Errorf("ErrBusy after %v, want at most 100ms", time.Since(began))
 				default:

@@ -54,6 +54,7 @@ type State struct {
 	Part
 	Err     error     // why it is down, or nil
 	Reached bool      // whether it has ever worked
+	Unseen  bool      // the system shows no listener of a Service, which does not prove that it is down
 	Since   time.Time // when it last went down or came back; zero if it has never been down
 	Conns   CallCount // the connections that a Service has accepted, and then served or reset
 }
@@ -90,6 +91,13 @@ func (e *Entry) Set(err error) {
 	}
 	e.state.Err = err
 	e.state.Reached = e.state.Reached || err == nil
+}
+
+// SetUnseen records whether the listener of a Service is missing from those that the system shows.
+func (e *Entry) SetUnseen(unseen bool) {
+	e.table.mu.Lock()
+	defer e.table.mu.Unlock()
+	e.state.Unseen = unseen
 }
 
 // CountConn records whether a Service has served a connection that it had accepted: err is nil if it has.
