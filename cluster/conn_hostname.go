@@ -11,6 +11,7 @@ import (
 	"kith/gossip"
 	"kith/internal/hostname"
 	"kith/internal/roster"
+	"kith/internal/wiring"
 	"kith/node"
 )
 
@@ -72,6 +73,7 @@ func (c *core) serviceNamed(name string) (*Service, error) {
 	case why != nil:
 		return nil, fmt.Errorf("%w; this node has not joined: %v", ErrNoProvider, why)
 	}
+	wiring.Of(c.node).CountUnknownHost(c.node, name)
 	return nil, ErrNoProvider
 }
 

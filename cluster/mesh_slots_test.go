@@ -10,6 +10,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -92,8 +93,8 @@ func TestMesh_OnlyUnneededPeersYield(t *testing.T) {
 				}
 				time.Sleep(2 * shortIdle)
 				err := s.online(noRouter).call(a)
-				if err := a.call(s.online(noRouter)); !errors.Is(err, p2p.DiscTooManyPeers) {
-					t.Errorf("a dial beside a needed peer or a recent caller = %v, want %v", err, p2p.DiscTooManyPeers)
+				if err := a.call(s.online(noRouter)); !errors.Is(err, p2p.DiscTooManyPeers) || !strings.Contains(err.Error(), "open.max_peers") {
+					t.Errorf("a dial beside a needed peer or a recent caller = %v, want %v with its setting", err, p2p.DiscTooManyPeers)
 				}
 				if p := a.Peer(b.id); (err == nil) != c.yields || (p == nil) != c.yields {
 					t.Errorf("a later call = %v, and the first peer is %v; want that it yields: %v", err, p, c.yields)
@@ -233,8 +234,8 @@ func TestMesh_ReturningKeyCountsAtItsNewAddress(t *testing.T) {
 			old.m.Crash()
 			return s.start(r, func(n *meshNode) { n.PrivateKey = old.PrivateKey }).wait()
 		}
-		if err := restart(visitor, resident.m.Router); !errors.Is(err, p2p.DiscTooManyPeers) {
-			t.Errorf("Wait at a full address = %v, want %v", err, p2p.DiscTooManyPeers)
+		if err := restart(visitor, resident.m.Router); !errors.Is(err, p2p.DiscTooManyPeers) || !strings.Contains(err.Error(), "open.relay_sessions") {
+			t.Errorf("Wait at a full address = %v, want %v with its setting", err, p2p.DiscTooManyPeers)
 		}
 		s.check(restart(resident, resident.m.Router))
 	})

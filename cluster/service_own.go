@@ -5,6 +5,7 @@ package cluster
 func (*nodeInternals) OwnService(n *Node, name string) (s *Service, release func()) {
 	s = newService(n, name)
 	s.shared = n.Service(name)
+	s.counters = s.shared.counters
 	s.losses.Own = true
 	return s, s.closeClients
 }

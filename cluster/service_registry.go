@@ -47,14 +47,27 @@ func (n *Node) Services() []*Service {
 	return all
 }
 
-// A registry has the Services of a node. Each takes about 650 bytes, and names may come from clients of the local
+// A registry has the Services of a node. Each takes about 1 KB, and names may come from clients of the local
 // socket. Only the garbage collector knows whether the program still holds one, so the registry keeps alive just
 // those that are in use or have counters to lose. The zero registry is empty.
 type registry struct {
+	misses missTable
+
 	mu      sync.Mutex // protects the fields below; no other lock is taken while it is held
 	all     map[string]weak.Pointer[Service]
 	recent  map[string]*Service // requested since the last call of age, or offered then
 	earlier map[string]*Service // what was recent before that
+}
+
+// known returns the Service with this name and keeps it, or returns nil instead of creating one.
+func (r *registry) known(name string) *Service {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.all[name].Value()
+	if s != nil {
+		r.recent[name] = s
+	}
+	return s
 }
 
 // age begins the next period. It builds new maps, because a map keeps its size after deletions.

@@ -27,29 +27,40 @@ func ReportedProblems(members ...gossip.Member) []NodeProblem {
 // A PortHealth says whether the calls of a port succeed, as far as its member knows.
 type PortHealth string
 
-// The values of PortHealth.
+// The values of PortHealth. If several apply, a port has the last.
 const (
-	PortOK      PortHealth = "ok"
-	PortUntried PortHealth = "untried" // the member has not yet connected to the exposed service
-	PortFailing PortHealth = "failing" // its service or directory is down, or most calls fail
+	PortOK         PortHealth = "ok"
+	PortUntried    PortHealth = "untried"     // the member has not yet connected to the exposed service
+	PortNoListener PortHealth = "no-listener" // see ProblemNoListener; it still gets calls
+	PortDegraded   PortHealth = "degraded"    // it is overloaded, or some calls fail or time out
+	PortFailing    PortHealth = "failing"     // its service or directory is down, or most calls fail
 )
 
 // PortHealth returns the health of a port of one of s.Members. For another member, it is what that member has
 // announced, whatever its State is.
 func (s *Status) PortHealth(m *gossip.Member, number uint16) PortHealth {
-	failing := slices.ContainsFunc(m.Problems, func(p gossip.Problem) bool { return p.Failure && p.Port == number })
-	if m.Self { // its announcement can be 30 s old
-		failing = slices.ContainsFunc(s.Problems, func(p NodeProblem) bool {
-			return p.Kind == ProblemPort && p.Severity == Failure && p.Subject == problem.PortSubject(number)
-		})
-	}
 	switch {
-	case failing:
+	case s.portHas(m, number, ProblemPort, Failure):
 		return PortFailing
+	case s.portHas(m, number, ProblemPort, Warning):
+		return PortDegraded
+	case s.portHas(m, number, ProblemNoListener, Warning):
+		return PortNoListener
 	case slices.Contains(m.Untried, number):
 		return PortUntried
 	}
 	return PortOK
+}
+
+func (s *Status) portHas(m *gossip.Member, number uint16, kind ProblemKind, severity Severity) bool {
+	if m.Self { // its announcement can be 30 s old
+		return slices.ContainsFunc(s.Problems, func(p NodeProblem) bool {
+			return p.Kind == kind && p.Severity == severity && p.Subject == problem.PortSubject(number)
+		})
+	}
+	return slices.ContainsFunc(m.Problems, func(p gossip.Problem) bool {
+		return p.Kind == string(kind) && p.Failure == (severity == Failure) && p.Port == number
+	})
 }
 
 // untriedPorts includes a service that has been down from the start, so that it does not seem healthy to other members

@@ -27,6 +27,23 @@ func (s *session) Shutdown(ctx context.Context, reason error) error {
 	return nil
 }
 
+var _ optional.Exemptible = (*channel)(nil)
+
+// Exempt implements optional.Exemptible.
+func (c *channel) Exempt() {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	c.exempt = true
+}
+
+// countLocked records that the session has accepted n messages of c.
+func (c *channel) countLocked(n uint64) {
+	c.s.out.msgs += n
+	if !c.exempt {
+		c.s.out.awaited += n
+	}
+}
+
 var _ optional.StallReporter = (*session)(nil)
 
 // Stalled implements optional.StallReporter. A circuit has no measure of its own: its credit also stops for a slow
@@ -74,5 +91,5 @@ func (s *session) recordPongLocked() {
 
 func (s *session) sentLocked() linger.Position {
 	_, bytes := s.conn.counts()
-	return linger.Position{Msgs: s.out.msgs, Bytes: bytes}
+	return linger.Position{Msgs: s.out.awaited, Bytes: bytes}
 }

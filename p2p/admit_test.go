@@ -261,9 +261,10 @@ func TestAdmit_InboundLimit(t *testing.T) {
 			c.conns[id] = &conn{session: newFakeSession(id), inbound: true, stage: open}
 			c.occupyLocked(c.conns[id])
 		}
+		const setting = " (max_sessions, open.max_peers, or MaxPeers in Go)"
 		_, err := c.admit(&conn{session: newFakeSession(node.ID{2}), inbound: tt.inbound}, Hello{Caps: []Cap{{"x", 0}}})
-		if (tt.want == "") != (err == nil) || err != nil && (err.Error() != tt.want || !errors.Is(err, DiscTooManyPeers)) {
-			t.Errorf("%s: admit = %v, want %q", tt.name, err, tt.want)
+		if (tt.want == "") != (err == nil) || err != nil && (err.Error() != tt.want+setting || !errors.Is(err, DiscTooManyPeers)) {
+			t.Errorf("%s: admit = %v, want %q", tt.name, err, tt.want+setting)
 		}
 	}
 }

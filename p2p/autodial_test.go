@@ -322,7 +322,7 @@ func TestStaticNodes_SlotsAreReserved(t *testing.T) {
 			if !errors.Is(err, want) || (err == nil) != (want == nil) {
 				t.Errorf("Dial of node %d = %v, want %v", i, err, want)
 			}
-			if err != nil && !strings.HasSuffix(err.Error(), "too many peers: 2 of 3, 1 reserved for static nodes") {
+			if err != nil && !strings.Contains(err.Error(), "too many peers: 2 of 3, 1 reserved for static nodes (max_sessions") {
 				t.Errorf("Dial of node %d = %v", i, err)
 			}
 		}

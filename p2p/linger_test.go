@@ -132,23 +132,24 @@ func TestClose_DeliversOrFails(t *testing.T) {
 		})
 	}
 	for _, tt := range []struct {
-		name           string
-		protocol       p2p.Protocol
-		reads          int
-		confirmsItself bool
-		within         time.Duration
-		want           error
+		name     string
+		protocol p2p.Protocol
+		reads    int
+		builtin  func(p2p.Cap) bool
+		within   time.Duration
+		want     error
 	}{
-		{"a slow peer after Run", sendsAndReturns(100, nil), 100, false, 16 * time.Second, nil},
-		{"a silent peer after Run", sendsAndReturns(100, nil), 0, false, 20 * time.Second, p2p.ErrUnconfirmed},
-		{"a silent peer during Run", staysAfter(100), 0, false, time.Second, p2p.ErrUnconfirmed},
-		{"a silent peer without messages", staysAfter(0), 0, false, time.Second, nil},
-		{"an owner with its own limit", sendsAndReturns(100, nil), 0, true, time.Second, nil},
+		{"a slow peer after Run", sendsAndReturns(100, nil), 100, nil, 16 * time.Second, nil},
+		{"a silent peer after Run", sendsAndReturns(100, nil), 0, nil, 20 * time.Second, p2p.ErrUnconfirmed},
+		{"a silent peer during Run", staysAfter(100), 0, nil, time.Second, p2p.ErrUnconfirmed},
+		{"a silent peer without messages", staysAfter(0), 0, nil, time.Second, nil},
+		{"an owner with its own limit", sendsAndReturns(100, nil), 0, func(p2p.Cap) bool { return false }, time.Second, p2p.ErrUnconfirmed},
+		{"a protocol of that owner", sendsAndReturns(100, nil), 0, func(p2p.Cap) bool { return true }, time.Second, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, _, raw := dialScripted(t, tt.protocol)
-				wiring.Of(s).ConfirmsItself = tt.confirmsItself
+				wiring.Of(s).Builtin = tt.builtin
 				time.Sleep(3 * time.Second)
 				began, closed := time.Now(), make(chan error, 1)
 				go func() { closed <- s.Close() }()

@@ -65,7 +65,7 @@ func (c *core) checkAddressLocked(id node.ID, n *conn) error {
 		return nil
 	}
 	c.reportLimit("sessions per address", m.Sessions, n)
-	return fmt.Errorf("%w: the relay has %d sessions with this address", DiscTooManyPeers, m.Sessions)
+	return fmt.Errorf("%w: the relay has %d sessions with this address (open.relay_sessions, or Limits.Sessions in Go)", DiscTooManyPeers, m.Sessions)
 }
 
 // A room has the slots that other nodes use, and the limits that apply to a new one.
@@ -109,14 +109,14 @@ func (c *core) makeRoomLocked(id node.ID, n *conn) error {
 		return nil
 	}
 	if r.used.callers >= r.maxCallers {
-		return fmt.Errorf("%w: %d of %d inbound", DiscTooManyPeers, r.used.callers, r.maxCallers)
+		return fmt.Errorf("%w: %d of %d inbound%s", DiscTooManyPeers, r.used.callers, r.maxCallers, peersSetting)
 	}
 	if other := c.displaceableLocked(id, !n.inbound || r.used.chosen > c.swarm.Reserved); !other.IsZero() {
 		c.dismissLocked(other, errDisplaced)
 		return nil
 	}
 	c.reportLimit("total sessions", c.cfg.MaxPeers, n)
-	return fmt.Errorf("%w: %d of %d", DiscTooManyPeers, r.used.all, r.limit)
+	return fmt.Errorf("%w: %d of %d%s", DiscTooManyPeers, r.used.all, r.limit, peersSetting)
 }
 
 // displaceUnneededLocked dismisses unneeded nodes if n then fits, and reports whether it did. That can take

@@ -172,19 +172,22 @@ func (c *core) takeSlotLocked(id node.ID, n *conn) error {
 	return c.checkLimitsLocked(id, n.inbound)
 }
 
+// peersSetting ends the text of a DiscTooManyPeers for which MaxPeers is the cause.
+const peersSetting = " (max_sessions, open.max_peers, or MaxPeers in Go)"
+
 func (c *core) checkLimitsLocked(id node.ID, inbound bool) error {
 	used := c.slots.usedByOthers(id)
 	if limit := c.slotsLocked(id); used.all >= limit {
 		if reserved := c.cfg.MaxPeers - limit; reserved > 0 {
-			return fmt.Errorf("%w: %d of %d, %d reserved for static nodes", DiscTooManyPeers, used.all, c.cfg.MaxPeers, reserved)
+			return fmt.Errorf("%w: %d of %d, %d reserved for static nodes%s", DiscTooManyPeers, used.all, c.cfg.MaxPeers, reserved, peersSetting)
 		}
-		return fmt.Errorf("%w: %d of %d", DiscTooManyPeers, used.all, limit)
+		return fmt.Errorf("%w: %d of %d%s", DiscTooManyPeers, used.all, limit, peersSetting)
 	}
 	if c.isStaticLocked(id) || !inbound {
 		return nil
 	}
 	if limit := c.maxInbound(); used.callers >= limit {
-		return fmt.Errorf("%w: %d of %d inbound", DiscTooManyPeers, used.callers, limit)
+		return fmt.Errorf("%w: %d of %d inbound%s", DiscTooManyPeers, used.callers, limit, peersSetting)
 	}
 	if c.plan.wasChurned(target{id: id}, time.Now()) {
 		return errChurned

@@ -94,6 +94,9 @@ func TestHub_Errors(t *testing.T) {
 				t.Errorf("Publish(%q, %q) = %v, want %v", c.name, c.data, err, c.want)
 			}
 		}
+		if err := hub.Publish(t.Context(), "t", []byte("12345")); err == nil || !strings.Contains(err.Error(), "Hub.MaxMessage") {
+			t.Errorf("Publish of too large a message = %v, want an error that names Hub.MaxMessage", err)
+		}
 		for pattern, want := range map[string]string{"chat.>": `write "chat.*"`, ">": `write "*"`} {
 			if _, err := hub.Subscribe(pattern); !errors.Is(err, topic.ErrBadTopic) || !strings.HasSuffix(err.Error(), want) {
 				t.Errorf("Subscribe(%q) = %v, want ErrBadTopic and %s", pattern, err, want)

@@ -58,6 +58,7 @@ func (a *Agent) moveSessions(now time.Time) {
 
 // leaveRelay moves a session away from a relay that is stopping, while that still relays.
 func (a *Agent) leaveRelay(p *p2p.Peer, m *gossip.Member) {
+	wiring.Of(p).RelayStops()
 	if (m.Light || a.Light) && len(m.Reach.Relays) > 0 {
 		// The handshakes of a fleet can outlast its old host, so new calls wait for the new session.
 		if m.State == gossip.Alive && !slices.Contains(m.Reach.Relays, p.Relay()) {

@@ -119,6 +119,11 @@ func (p linkPlan) test(t *testing.T, recovery time.Duration) {
 			outside[2].host.Pause(p.Lasts)
 			outside[3].host.Pause(p.Lasts)
 			time.Sleep(p.Lasts + 5*time.Second)
+			// Two members that resume together make others congested. If the victim relays for the site, one of
+			// these misses a second member, and cannot tell that from a full link.
+			if p.NAT {
+				limit += congestedDelay
+			}
 		} else {
 			p.fillLink(c, site)
 			c.wantCalm(recovery)

@@ -144,14 +144,73 @@ func TestMove_StaysIfNoOtherRelayWorks(t *testing.T) {
 	})
 }
 
+// timeShutdown returns how long the pair's relay needs to stop, if it may take limit.
+func (p relayedPair) timeShutdown(limit time.Duration) time.Duration {
+	ctx, cancel := context.WithTimeout(p.t.Context(), limit)
+	defer cancel()
+	began := time.Now()
+	p.check(p.relay().node.Shutdown(ctx))
+	return time.Since(began)
+}
+
+// The handshake through the other relay takes several seconds.
+func TestMove_RelayWaitsForSlowMove(t *testing.T) {
+	withLayout(t, 1, func(l *layout) {
+		p := l.addRelayedPair()
+		p.startPair()
+		defer p.keepCalling(p.a, p.b, 300*time.Millisecond)()
+		for _, g := range l.gates {
+			if g != p.relay() {
+				g.SetDistance(300 * time.Millisecond)
+			}
+		}
+		if took := p.timeShutdown(time.Minute); took < 5*time.Second {
+			l.t.Errorf("Shutdown takes %v, which is too short for the move", took)
+		}
+		time.Sleep(5 * time.Second)
+	})
+}
+
+func TestMove_RelayStopsWhenSessionsHaveMoved(t *testing.T) {
+	for _, light := range []bool{false, true} {
+		for _, opener := range []int{0, 1} {
+			t.Run(fmt.Sprintf("light=%v/opener=%d", light, opener), func(t *testing.T) {
+				withLayout(t, uint64(opener), func(l *layout) {
+					p := l.addRelayedPair()
+					p.b.light = light
+					p.startPair()
+					ends := []*layoutMember{p.a, p.b}
+					l.wantReply(ends[opener], ends[1-opener])
+					defer p.keepCalling(ends[1-opener], ends[opener], 100*time.Millisecond)()
+					if took := p.timeShutdown(time.Minute); took > 7*time.Second {
+						l.t.Errorf("Shutdown takes %v, although the session moves at once", took)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestMove_RelayWaitsWithinItsLimits(t *testing.T) {
+	for limit, want := range map[time.Duration]time.Duration{time.Minute: 10 * time.Second, 5 * time.Second: 5 * time.Second} {
+		withLayout(t, 1, func(l *layout) {
+			p := l.addRelayedPair()
+			l.gates[1].block(netsim.Refuse, p.b)
+			p.startPair()
+			l.wantReply(p.a, p.b)
+			if took := p.timeShutdown(limit); took < want || took > want+time.Second {
+				l.t.Errorf("with a limit of %v and a session that cannot move, Shutdown takes %v, want %v", limit, took, want)
+			}
+		})
+	}
+}
+
 func TestMove_OnlyRelayStopsAtOnce(t *testing.T) {
 	withLayout(t, 1, func(l *layout) {
 		p := l.addRelayedPair()
 		l.gates[1].noRelay = true
 		p.startPair()
-		began := time.Now()
-		l.check(p.relay().node.Shutdown(l.t.Context()))
-		if took := time.Since(began); took >= 3*time.Second {
+		if took := p.timeShutdown(time.Minute); took >= 3*time.Second {
 			l.t.Errorf("Shutdown takes %v, although no session can move", took)
 		}
 	})

@@ -89,6 +89,11 @@ func on(m *gossip.Member) string {
 	return "on " + nameOf(m)
 }
 
+// statusOf names the node, because its machine may run several.
+func statusOf(m *gossip.Member) Action {
+	return Action{"kith --node " + argument(m) + " status", on(m)}
+}
+
 // argument returns the name of a member for a command, or its id if a shell could understand the name as
 // anything but one plain word. Members announce any name, and operators copy the command.
 func argument(m *gossip.Member) string {

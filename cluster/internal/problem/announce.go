@@ -15,6 +15,7 @@ const announceEvery = 30 * time.Second
 type Announcer struct {
 	announced []gossip.Problem
 	last      time.Time // of the latest announcement
+	lastFact  time.Time // of the latest one that changed more than the missing listeners
 	differs   time.Time // since when the problems are others, or zero
 
 	untried      []uint16  // as announced
@@ -31,10 +32,18 @@ func (a *Announcer) Update(now time.Time, all []*Problem, announce func([]gossip
 	if a.differs.IsZero() {
 		a.differs = now
 	}
-	if now.Sub(a.differs) < settle || now.Sub(a.last) < announceEvery {
+	// A missing listener is often followed by a failed connection, whose announcement it must not delay.
+	isFact, last := !slices.EqualFunc(facts(summary), facts(a.announced), sameSummary), a.last
+	if isFact {
+		last = a.lastFact
+	}
+	if now.Sub(a.differs) < settle || now.Sub(last) < announceEvery {
 		return nil
 	}
 	a.last = now
+	if isFact {
+		a.lastFact = now
+	}
 	if err := announce(summary); err != nil {
 		return err
 	}
@@ -65,6 +74,11 @@ func summarize(all []*Problem) (summary []gossip.Problem) {
 		}
 	}
 	return summary
+}
+
+// facts leaves out the problems that prove nothing.
+func facts(summary []gossip.Problem) []gossip.Problem {
+	return slices.DeleteFunc(slices.Clone(summary), func(p gossip.Problem) bool { return Kind(p.Kind) == NoListener })
 }
 
 func sameSummary(a, b gossip.Problem) bool {

@@ -76,10 +76,13 @@ func (o *lasting) continueAs(p *Problem, now time.Time) {
 
 func (o *lasting) affects(m node.Ref) bool { return slices.Contains(o.Members, m) }
 
-// isReplacedBy reports whether a problem has left the list because of p, and not because it is solved. The death of a
-// member solves no problem about it.
+// isReplacedBy reports whether a problem has left the list because of p, and not because it has ended. The death of a
+// member ends no problem about it.
 func (o *lasting) isReplacedBy(p *Problem) bool {
-	if p.remote {
+	switch {
+	case o.Kind == NoListener && p.Kind == Port && p.Severity == Failure && p.Subject == o.Subject:
+		return true // a connection has confirmed it
+	case p.remote:
 		return false
 	}
 	silent := p.Kind == Dead || isIsolation(p)

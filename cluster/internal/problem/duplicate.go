@@ -29,6 +29,10 @@ func (t *Tracker) Event(e *gossip.Event) {
 		t.newer = e
 	case gossip.Duplicate:
 		t.addTwins(e)
+	case gossip.Died, gossip.Departed:
+		if e.Kind == gossip.Died || e.Restarted {
+			t.noteFailure(e)
+		}
 	}
 }
 

@@ -24,6 +24,8 @@ const (
 	Duplicate   Kind = "duplicate"
 	Unreachable Kind = "unreachable"
 	Port        Kind = "port"
+	NoListener  Kind = "no-listener"
+	Service     Kind = "service"
 	Forward     Kind = "forward"
 	NoProvider  Kind = "no-provider"
 	Topic       Kind = "topic"
@@ -51,6 +53,8 @@ type declaration struct {
 	// neither announces it nor believes others.
 	announced string
 	log       logging
+	// endsWithSuccess means that only a repair ends the problem, and neither time nor the removal of its subject.
+	endsWithSuccess bool
 }
 
 // A logging says when the start of a problem is logged. Its end is logged if its start was.
@@ -77,23 +81,26 @@ const (
 // kinds is in the order of rank: of two problems with the same severity, the one that may explain the other comes first.
 var kinds = []declaration{
 	{kind: Superseded, severity: Failure, notReady: true, log: elsewhere},
-	{kind: CutOff, severity: Failure},
-	{kind: NotJoined, severity: Failure, notReady: true, log: elsewhere},
+	{kind: CutOff, severity: Failure, endsWithSuccess: true},
+	{kind: NotJoined, severity: Failure, notReady: true, log: elsewhere, endsWithSuccess: true},
 	{kind: Alone, severity: Failure},
 	{kind: NewKey, announced: "a new key that needs a restart"},
-	{kind: Certificate, log: elsewhere, announced: "a certificate or revocation list that expires soon or is invalid"},
+	{kind: Certificate, log: elsewhere, endsWithSuccess: true, announced: "a certificate or revocation list that expires soon or is invalid"},
 	{kind: Dead, severity: Failure, log: whenGrown},
 	{kind: Duplicate, severity: Failure, log: elsewhere},
 	{kind: Congestion}, // it ends by itself, and announcing it would add to the load
 	{kind: Suspect},
-	{kind: NoSigner, grace: signerGrace, hiddenBy: []Kind{CutOff, Alone, NotJoined}},
-	{kind: Files, log: elsewhere, announced: "certificates or keys that cannot be used or saved"},
+	{kind: NoSigner, grace: signerGrace, endsWithSuccess: true, hiddenBy: []Kind{CutOff, Alone, NotJoined}},
+	{kind: Files, log: elsewhere, endsWithSuccess: true, announced: "certificates or keys that cannot be used or saved"},
 	{kind: Revocation, announced: "a revocation list that is not in effect"},
-	{kind: Unreachable, grace: relayTime, hiddenBy: []Kind{CutOff, Alone}, announced: "being unreachable for other members"},
-	{kind: Limit, announced: "ports, addresses or certificates that do not fit into a record"},
+	{kind: Unreachable, grace: relayTime, endsWithSuccess: true, hiddenBy: []Kind{CutOff, Alone}, announced: "being unreachable for other members"},
+	{kind: Limit, endsWithSuccess: true, announced: "ports, addresses or certificates that do not fit into a record"},
 	{kind: Port, announced: "a problem with a port"},
 	{kind: Forward, severity: Failure, announced: "a forward that cannot listen"},
 	{kind: NoProvider, severity: Failure, grace: providerGrace, announced: "a forward without a provider"},
+	// It is not announced, because one outage would change the records of all callers.
+	{kind: Service, grace: providerGrace, hiddenBy: []Kind{CutOff, NotJoined}},
+	{kind: NoListener, announced: "no listener seen"},
 	{kind: Capacity, announced: "a capacity that is nearly used up"},
 	{kind: Topic, announced: "lost messages of a topic"},
 	{kind: Invitation, announced: "an invitation that expires or is unknown"},

@@ -36,6 +36,9 @@ func (t *Tracker) members(v *View) (all []*Problem) {
 		all = append(all, t.suspect(v, suspects))
 	}
 	all = append(all, t.deadGroups(v, dead)...)
+	for _, p := range all {
+		p.works = answersAgain(p.Members)
+	}
 	if !cut && len(v.Cluster.LostServices) > 0 {
 		all = append(all, lostServices(v))
 	}
@@ -150,7 +153,7 @@ func (t *Tracker) cutOff(v *View, c *circle) *Problem {
 		p.Why = fmt.Sprintf("This node hears %s of the %d members that it observes. Their sessions have ended, so either they have failed "+
 			"together or the network of this node has.", countOrNone(len(c.heard)), c.size())
 	}
-	p.Do = append(p.Do, Action{"kith status", on(first)})
+	p.Do = append(p.Do, statusOf(first))
 	blameProxy(p, v, v.Cluster.SeedErr)
 	return p
 }
@@ -252,8 +255,8 @@ func (t *Tracker) subjectOfDead(members []node.Ref, taken map[string]bool) strin
 	return fmt.Sprint(t.lastDeath)
 }
 
-// dead describes members that died at the same time. If they are half of the cluster, the network is
-// probably divided.
+// dead describes members that died at the same time. Silence has no known cause: a process that is killed
+// also just seems silent to the members that had no session with it.
 func (t *Tracker) dead(v *View, members []*gossip.Member) *Problem {
 	p := &Problem{Kind: Dead, Since: members[0].Since}
 	byName(members)
@@ -265,15 +268,15 @@ func (t *Tracker) dead(v *View, members []*gossip.Member) *Problem {
 	switch {
 	case n > 1 && 2*n >= v.Cluster.Alive+n && !ended:
 		p.Title = fmt.Sprintf("%d of %d members do not answer", n, v.Cluster.Alive+n)
-		p.Why = fmt.Sprintf("%s stopped answering at the same time, so the network is probably divided. Each part considers the other dead, and they "+
-			"reunite by themselves.", names(members))
+		p.Why = fmt.Sprintf("%s stopped answering at the same time. Either they have failed together, or the network is divided; "+
+			"then each part considers the other dead, and they reunite by themselves.", names(members))
 	case n > 1:
 		p.Title = names(members) + " are dead" + whichReplicas(members)
 		p.Why = "They failed at the same time, so look for a common cause, such as a machine, a switch or a deployment."
 	case ended:
 		p.Why = "Its session has ended, so its process was probably killed or has crashed."
 	default:
-		p.Why = "None of its observers gets an answer, so its machine or network has probably failed."
+		p.Why = "None of its observers gets an answer. This node cannot tell whether its process, its machine or the network has failed."
 	}
 	return p
 }
@@ -298,11 +301,11 @@ func (t *Tracker) allEnded(members ...*gossip.Member) bool {
 // checkMember returns how to find out why a member does not answer. If its session was closed, its machine
 // works.
 func checkMember(m *gossip.Member, ended bool) []Action {
-	status := Action{"kith status", on(m)}
+	start := Action{"kith up -c FILE", on(m) + ", if it is not running"}
 	if a := addressOf(m); a != "" && !ended {
-		return []Action{{Command: "ping -c 3 " + a}, status}
+		return []Action{{Command: "ping -c 3 " + a}, statusOf(m), start}
 	}
-	return []Action{status, readLog(on(m))}
+	return []Action{statusOf(m), readLog(on(m)), start}
 }
 
 // checkMembers returns one command for each of the first members.

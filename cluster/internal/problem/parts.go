@@ -7,14 +7,32 @@ import (
 	"kith/internal/safetext"
 )
 
-// missingParts reports the services, directories, programs and forwards that are down.
+// missingParts reports the services, directories, programs and forwards that are down, or seem to be.
 func missingParts(v *View) (all []*Problem) {
 	for i := range v.Parts {
-		if s := &v.Parts[i]; s.Err != nil {
-			all = append(all, missingPart(s))
+		var p *Problem
+		switch s := &v.Parts[i]; {
+		case s.Err != nil:
+			p = missingPart(s)
+		case s.Unseen:
+			p = noListener(s)
+		default:
+			continue
 		}
+		p.works = partWorks(v.Parts[i].Part)
+		all = append(all, p)
 	}
 	return all
+}
+
+// noListener is only a warning, because a rule of the firewall can lead connections to a listener elsewhere.
+func noListener(s *parts.State) *Problem {
+	p := warning(NoListener, PortSubject(s.Port), "no listener seen for "+portName(s.Port, s.Name),
+		"The system shows no listener at "+safetext.Line(s.Address, maxText)+". Start the service, or correct the address. "+
+			"Only a connection can prove that it is down, and kith doctor makes one.",
+		Action{Command: "ss -lntx"}, Action{Command: "kith doctor"})
+	p.Port = s.Port
+	return p
 }
 
 func missingPart(s *parts.State) *Problem {

@@ -19,6 +19,8 @@ type PortCount struct {
 	Failing             uint64 // calls that have failed since the last successful one, however long ago
 	LastError           string
 	Timeouts            uint64 // the result of Timeouts.Update
+	InTime              bool   // the result of Timeouts.InTime
+	HasSucceeded        bool   // a call has succeeded since the port was added
 }
 
 // Timeouts follows the counters of a port, to find periods in which many calls time out. A share of the calls of
@@ -27,6 +29,7 @@ type Timeouts struct {
 	calls, timeouts uint64    // at the last Update
 	lasting         uint64    // timeouts in the current period
 	last            time.Time // when lasting has last risen
+	inTime          bool      // calls have been made since then
 }
 
 const (
@@ -43,13 +46,19 @@ func (t *Timeouts) Update(now time.Time, calls, timeouts uint64) uint64 {
 	}
 	if added := timeouts - t.timeouts; added*timeoutShare > calls-t.calls {
 		t.lasting += added
-		t.last = now
-	} else if now.Sub(t.last) > timeoutsOver {
+		t.last, t.inTime = now, false
+	} else if calls > t.calls {
+		t.inTime = true
+	}
+	if now.Sub(t.last) > timeoutsOver {
 		t.lasting = 0
 	}
 	t.calls, t.timeouts = calls, timeouts
 	return t.lasting
 }
+
+// InTime reports whether calls have been made since the last period, with few timeouts.
+func (t *Timeouts) InTime() bool { return t.inTime }
 
 const (
 	// fewCalls is the number of calls below which the share of failures says little.
@@ -96,8 +105,9 @@ func ports(v *View) (all []*Problem) {
 
 // symptoms returns everything that is wrong with the calls. Among equally severe symptoms, the first is reported.
 func (c *PortCount) symptoms() (all []*Problem) {
-	add := func(severity Severity, title, why string, do ...Action) {
+	add := func(severity Severity, isCured func(*PortCount) bool, title, why string, do ...Action) {
 		p := aboutPort(c.Number)
+		p.works = callsWork(c.Number, isCured)
 		p.Severity = severity
 		p.Title = portName(c.Number, c.Name) + " " + title
 		p.Why = why
@@ -105,25 +115,31 @@ func (c *PortCount) symptoms() (all []*Problem) {
 		all = append(all, p)
 	}
 	if c.Busy > 0 {
-		add(Warning, "is overloaded", fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. "+
-			"Callers can use other members, or the handler must become faster.", c.Busy))
+		add(Warning, (*PortCount).mostSucceed, "is overloaded", fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. "+
+			"Callers can use other members, or the handler must become faster. "+
+			"To take more calls, raise kith serve --workers, kith run --queue, or the fields of its port.Limit.", c.Busy))
 	}
-	if c.Calls >= fewCalls && 20*c.Errors > c.Calls {
+	if c.Calls >= fewCalls && !c.mostSucceed() {
 		severity := Warning
 		if 2*c.Errors > c.Calls {
 			severity = Failure
 		}
 		calls := max(c.Calls, c.Errors) // a long call may have begun before these minutes
-		add(severity, fmt.Sprintf("fails %d %% of the calls", 100*c.Errors/calls),
+		add(severity, (*PortCount).mostSucceed, fmt.Sprintf("fails %d %% of the calls", 100*c.Errors/calls),
 			fmt.Sprintf("%d of %d calls in the last minutes have failed%s.", c.Errors, calls, c.lastError()), readLog("here"))
 	}
 	if c.Failing >= manyFailing {
-		add(Failure, "fails all calls",
+		add(Failure, (*PortCount).lastSucceeded, "fails all calls",
 			fmt.Sprintf("The last %d calls have failed%s. The next successful call ends this problem.", c.Failing, c.lastError()), readLog("here"))
 	}
 	if c.Timeouts >= manyFailing {
-		add(Warning, "does not answer in time", fmt.Sprintf("%d recent calls have reached their deadline. "+
+		add(Warning, (*PortCount).answersInTime, "does not answer in time", fmt.Sprintf("%d recent calls have reached their deadline. "+
 			"The handler hangs or is too slow, or the callers allow too little time.", c.Timeouts))
 	}
 	return all
 }
+
+// mostSucceed reports whether at most 5 % of the calls have failed.
+func (c *PortCount) mostSucceed() bool   { return c.Calls > 0 && 20*c.Errors <= c.Calls }
+func (c *PortCount) lastSucceeded() bool { return c.Failing == 0 && c.HasSucceeded }
+func (c *PortCount) answersInTime() bool { return c.InTime }

@@ -1,6 +1,9 @@
 package problem
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestPorts_WorstSymptomWins(t *testing.T) {
 	const failsAll = "failure port: port 80 fails all calls"
@@ -25,5 +28,13 @@ func TestPorts_WorstSymptomWins(t *testing.T) {
 		if got := summary(ports(&View{Ports: []PortCount{test.count}})); got != test.want {
 			t.Errorf("%s: the problem is %q, want %q", test.name, got, test.want)
 		}
+	}
+}
+
+// A handler's ErrBusy has no text, so only the problem can name the settings.
+func TestPorts_OverloadNamesSettings(t *testing.T) {
+	all := new(Tracker).Update(view(func(v *View) { v.Ports = []PortCount{{Number: 80, Calls: 100, Busy: 1}} }))
+	if len(all) != 1 || !strings.Contains(all[0].Why, "--workers") || !strings.Contains(all[0].Why, "--queue") {
+		t.Errorf("the problems are %+v, want one that names --workers and --queue", all)
 	}
 }

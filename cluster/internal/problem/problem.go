@@ -9,7 +9,8 @@ package problem
 //	problem.go      the types, and the order of the list
 //	kinds.go        the table of kinds: rank, severity, announcement and logging
 //	tracker.go      the detectors, and what is remembered from one View to the next
-//	changes.go      which problems have begun or are solved, for the log
+//	changes.go      which problems have begun or ended, for the log
+//	solved.go       whether a problem that has ended is solved
 //	announce.go     what other members learn about them, and when
 //	reported.go     what other members have announced, in words
 //	members.go      other members: dead, suspect, or silent because this node is cut off
@@ -25,6 +26,7 @@ package problem
 //	duplicate.go    two processes with one certificate
 //	port.go         ports that reject or fail many calls
 //	parts.go        services, directories and forwards that are down
+//	service.go      services that have lost their last provider, and calls that find none
 //	capacity.go     limited resources that are nearly used up
 //	topic.go        subscribers that lose messages
 //	invitation.go   reusable invitations that expire or are unknown
@@ -54,8 +56,14 @@ type Problem struct {
 	NotReady bool
 	// Port is the affected port of this node, or 0.
 	Port uint16
+	// Service is the name of the service without a provider, or "".
+	Service string
+	// FailsCalls means that the calls of this node to Service keep failing.
+	FailsCalls bool
 
 	remote bool // other members have announced it
+	// works reports, after the end of the problem, whether its subject has worked. If it is nil, the kind decides.
+	works func(*View) bool
 }
 
 // An identity is equal for all descriptions of one problem.

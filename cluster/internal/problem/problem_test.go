@@ -40,7 +40,7 @@ func leaf(lifetime, left time.Duration) *x509.Certificate {
 }
 
 func view(change func(v *View), members ...gossip.Member) *View {
-	v := &View{Now: now, Name: "a", Cert: "a.crt", CA: "ca.pem"}
+	v := &View{Now: now, Name: "a", Cert: "a.crt", CA: "ca.pem", Member: findIn(members)}
 	v.Cluster.Notable = members
 	v.Cluster.Alive = 1
 	for _, m := range members {
@@ -103,7 +103,7 @@ func TestUpdate(t *testing.T) {
 		{"cut off after a death", view(nil, observed("b", 5*time.Second), observed("c", 5*time.Second), died("d", time.Hour)), "failure cut-off: a is cut off; failure dead: d is dead"},
 		{"the only other member", view(nil, observed("b", 5*time.Second)), "failure alone: alone: no other member answers"},
 		{"the only other member, later", view(nil, local(died("b", time.Hour))), "failure alone: alone: no other member answers"},
-		{"not joined", view(func(v *View) { v.JoinErr = &gossip.JoinError{Seed: "10.0.0.1:1", Cause: gossip.NoAnswer} }), "failure not-joined: cannot join through 10.0.0.1:1: no answer yet (not ready)"},
+		{"not joined", view(func(v *View) { v.JoinErr = &gossip.JoinError{Seed: "10.0.0.1:1", Cause: gossip.NoAnswer} }), "failure not-joined: a is still joining: no answer yet from 10.0.0.1:1 (not ready)"},
 		{"certificate for a year", view(func(v *View) { v.Leaf = leaf(365*day, 31*day) }), ""},
 		{"certificate for a year, a month left", view(func(v *View) { v.Leaf = leaf(365*day, 29*day) }), "warning certificate: the certificate expires in 29 days"},
 		{"certificate for 90 days, renewed at 30", view(func(v *View) { v.Leaf = leaf(90*day, 29*day) }), ""},

@@ -16,26 +16,31 @@ type report struct {
 	text     string
 }
 
-func reportOf(m *gossip.Member, p gossip.Problem) report {
+// reportOf returns false for a problem that is not to be shown.
+func reportOf(m *gossip.Member, p gossip.Problem) (report, bool) {
 	r := report{kind: Kind(safetext.Line(p.Kind, maxName)), subject: "reported"}
 	if p.Failure {
 		r.severity = Failure
 	}
-	if r.kind != Port {
-		r.text = r.kind.declaration().announced
-		return r
+	r.text = r.kind.declaration().announced
+	if r.kind != Port && r.kind != NoListener {
+		return r, r.text != ""
 	}
-	name := ""
-	if i := slices.IndexFunc(m.Ports, func(o gossip.Port) bool { return o.Number == p.Port }); i >= 0 {
-		name = m.Ports[i].Name
+	i := slices.IndexFunc(m.Ports, func(o gossip.Port) bool { return o.Number == p.Port })
+	if i < 0 {
+		return r, false // a member announces the end of a port at once, but that of its problem up to 30 s later
 	}
-	r.subject = fmt.Sprintf("reported %d %q", p.Port, name)
-	if p.Failure {
-		r.text = "that " + portName(p.Port, name) + " is failing"
-	} else {
-		r.text = "that " + portName(p.Port, name) + " is overloaded or fails some calls"
+	name := portName(p.Port, m.Ports[i].Name)
+	r.subject = fmt.Sprintf("reported %d %q", p.Port, m.Ports[i].Name)
+	switch {
+	case r.kind == NoListener:
+		r.text += " for " + name
+	case p.Failure:
+		r.text = "that " + name + " is failing"
+	default:
+		r.text = "that " + name + " is overloaded or fails some calls"
 	}
-	return r
+	return r, true
 }
 
 // Reported implements cluster.ReportedProblems.
@@ -44,14 +49,14 @@ func Reported(members []gossip.Member) (all []*Problem) {
 	problems := make(map[report]*Problem)
 	for i := range members {
 		m := &members[i]
-		if m.State != gossip.Alive && m.State != gossip.Suspect {
+		if !isLiving(m.State) {
 			continue
 		}
 		for _, p := range m.Problems {
-			if Kind(p.Kind).declaration().announced == "" {
+			r, ok := reportOf(m, p)
+			if !ok {
 				continue
 			}
-			r := reportOf(m, p)
 			reporters[r] = append(reporters[r], m)
 			if first := problems[r]; first == nil || p.Since.Before(first.Since) {
 				problems[r] = &Problem{Kind: r.kind, Subject: r.subject, Severity: r.severity, Since: p.Since, remote: true}
@@ -67,7 +72,7 @@ func Reported(members []gossip.Member) (all []*Problem) {
 		}
 		p.Title = names(by) + verb + r.text
 		p.Why = "Members announce only a summary. The status on their own machine has the cause, and what to do."
-		p.Do = []Action{{"kith status", on(by[0])}}
+		p.Do = []Action{statusOf(by[0])}
 		p.Members = refs(by)
 		all = append(all, p)
 	}

@@ -14,7 +14,7 @@ const lossMemory = 5 * time.Minute
 // lossCauses has the end of the title for each reason, and the explanation.
 var lossCauses = [...]struct{ title, why, command string }{
 	topic.Slow: {
-		"it reads too slowly", "Publishers wait for a reader for at most a second. The subscriber must become faster, or the topic needs a larger buffer.", "kith topics --watch",
+		"it reads too slowly", "Publishers wait for a reader for at most a second. The subscriber must become faster, or the topic needs a larger buffer (Limits.TopicBuffer in Go).", "kith topics --watch",
 	},
 	topic.Unreachable: {"a publisher was unreachable", "The messages had left the publisher's buffer when the nodes were in contact again.", "kith members"},
 	topic.Ended:       {"a publisher has stopped", "It has failed or restarted, and its last messages may not have arrived.", "kith members"},

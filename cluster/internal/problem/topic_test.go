@@ -2,6 +2,7 @@ package problem
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +27,9 @@ func TestLosses(t *testing.T) {
 		if titles = append(titles, p.Title); p.Kind != Topic || p.Severity != Warning || p.NotReady || !p.Since.Equal(now) {
 			t.Errorf("the problem is %+v", p)
 		}
+	}
+	if advice := tracker.Update(view(func(v *View) { v.Now, v.Topics = now.Add(time.Second), topics }))[0].Why; !strings.Contains(advice, "TopicBuffer") {
+		t.Errorf("the advice for a slow reader is %q, want it to name TopicBuffer", advice)
 	}
 	want := []string{"billing loses messages of orders and 1 more: it reads too slowly", "y?[2J may have lost messages of x?: a publisher has stopped"}
 	if !slices.Equal(titles, want) {

@@ -20,6 +20,10 @@ type View struct {
 	Name    string // of this node
 	Cluster gossip.Summary
 	Fleet   Fleet
+	// Member returns a current or past member. For another id, the State is gossip.Unknown.
+	Member func(node.ID) gossip.Member
+	// Misses has the calls of the node that have found no provider.
+	Misses Misses
 	// JoinErr is why the node has not joined, or nil.
 	JoinErr error
 	// NoProxyVariable is true if the node should use the HTTP proxy of its environment, and that has none.
@@ -80,6 +84,7 @@ type Tracker struct {
 	deaths        map[node.Ref]string    // the subject of the problem of each dead member
 	lastDeath     int                    // the latest of these subjects
 	shortages     map[string]shortage    // by Usage.Name
+	offered, lost map[string]provision   // by service
 	twins         map[node.ID]*twins
 	newer         *gossip.Event // that a newer generation has replaced this one, or nil
 }
@@ -112,7 +117,7 @@ func (t *Tracker) detect(v *View) []*Problem {
 		return []*Problem{superseded(t.newer)}
 	}
 	all := slices.Concat(
-		t.members(v), t.duplicates(v), t.revocations(v), t.scarcities(v),
+		t.members(v), t.duplicates(v), t.revocations(v), t.scarcities(v), t.services(v),
 		ownProblems(v), authorities(v), credentials(v), configuration(v), noSigner(v), noHost(v), unreachedDevices(v),
 		missingParts(v), ports(v), losses(v.Topics, v.Now), endingInvitations(v.EndingInvitations, v.Now),
 	)
