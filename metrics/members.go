@@ -108,7 +108,9 @@ func (s sink) problemCounts(all []cluster.NodeProblem) {
 	}
 	for severity, byKind := range counts {
 		for _, kind := range cluster.ProblemKinds() {
-			s.gauge(problems, float64(byKind[kind]), string(kind), severity.String())
+			if kind != cluster.ProblemNoListener { // it is no proof, and alert rules cover all kinds that they do not know
+				s.gauge(problems, float64(byKind[kind]), string(kind), severity.String())
+			}
 		}
 	}
 }

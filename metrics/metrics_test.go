@@ -61,20 +61,25 @@ func TestHandler(t *testing.T) {
 			`kith_peers 1`,
 			`kith_capacity_used{capacity="peers"} 1`,
 			`kith_capacity_limit{capacity="peers"} 4096`,
-			`kith_port_calls_total{port="80"} 3`,
-			`kith_port_errors_total{port="80"} 1`,
-			`kith_port_timeouts_total{port="80"} 0`,
-			`kith_port_refused_total{port="80",reason="busy"} 0`,
-			`kith_port_call_duration_seconds_bucket{port="80",le="6.4e-05"} 1`,
-			`kith_port_call_duration_seconds_bucket{port="80",le="0.262144"} 2`,
-			`kith_port_call_duration_seconds_bucket{port="80",le="+Inf"} 3`,
-			`kith_port_call_duration_seconds_sum{port="80"} 1.25`,
-			`kith_port_call_duration_seconds_count{port="80"} 3`,
+			`kith_port_calls_total{kith_service="slow",port="80"} 3`,
+			`kith_port_errors_total{kith_service="slow",port="80"} 1`,
+			`kith_port_timeouts_total{kith_service="slow",port="80"} 0`,
+			`kith_port_refused_total{kith_service="slow",port="80",reason="busy"} 0`,
+			`kith_port_call_duration_seconds_bucket{kith_service="slow",port="80",le="6.4e-05"} 1`,
+			`kith_port_call_duration_seconds_bucket{kith_service="slow",port="80",le="0.262144"} 2`,
+			`kith_port_call_duration_seconds_bucket{kith_service="slow",port="80",le="33.554432"} 3`, // for long polls
+			`kith_port_call_duration_seconds_bucket{kith_service="slow",port="80",le="268.435456"} 3`,
+			`kith_port_call_duration_seconds_bucket{kith_service="slow",port="80",le="+Inf"} 3`,
+			`kith_port_call_duration_seconds_sum{kith_service="slow",port="80"} 1.25`,
+			`kith_port_call_duration_seconds_count{kith_service="slow",port="80"} 3`,
 			`kith_script_restarts_total{reason="memory"} 0`,
 		} {
 			if !strings.Contains(text, line+"\n") {
 				t.Errorf("the metrics do not have the line %s", line)
 			}
+		}
+		if strings.Contains(text, string(cluster.ProblemNoListener)) {
+			t.Error("a missing listener has a series, for which alert rules would fire")
 		}
 		if t.Failed() {
 			t.Log(text)
@@ -131,7 +136,9 @@ func TestCollector_BeforeStartAndAfterClose(t *testing.T) {
 }
 
 // live returns the metrics of a node that has certificates, a port, a topic, and a call from another member.
-func live(t *testing.T) string {
+func live(t *testing.T) string { return scrape(t, liveNode(t)) }
+
+func liveNode(t *testing.T) *cluster.Node {
 	t.Helper()
 	dir := cert.Dir{Path: t.TempDir()}
 	if _, err := dir.CreateCA(cert.CAOptions{}); err != nil {
@@ -161,10 +168,13 @@ func live(t *testing.T) string {
 		t.Fatal(err)
 	}
 	call(t, nodes[1], nodes[0], 80, "1ms", "fail")
+	if _, err := nodes[0].Service("slow").Request(t.Context(), []byte("1ms")); err != nil {
+		t.Fatal(err)
+	}
 	if err := nodes[0].Topics().Publish(t.Context(), "t", nil); err != nil {
 		t.Fatal(err)
 	}
-	return scrape(t, nodes[0])
+	return nodes[0]
 }
 
 func promtool(t *testing.T, input string, args ...string) {

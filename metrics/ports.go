@@ -19,12 +19,12 @@ var (
 	waitingConns = describe("connections_waiting", "Connections to and from ports that wait for a new session.")
 	resumedConns = describe("connections_resumed_total", "How often a connection has continued on a new session after waiting.")
 
-	calls       = describe("port_calls_total", "Calls that handlers have begun, and accepted connections.", "port")
-	failed      = describe("port_errors_total", "Calls whose handler has failed.", "port")
-	timeouts    = describe("port_timeouts_total", "Requests that were not answered before their deadline.", "port")
-	refused     = describe("port_refused_total", "Calls that did not reach the handler, by reason.", "port", "reason")
-	duration    = describe("port_call_duration_seconds", "Time that handlers needed, without the wait for a worker.", "port")
-	waiting     = describe("port_waiting", "Calls that wait for a worker, and connections that wait until they are accepted.", "port")
+	calls       = describe("port_calls_total", "Calls that handlers have begun, and accepted connections.", "port", serviceLabel)
+	failed      = describe("port_errors_total", "Calls whose handler has failed.", "port", serviceLabel)
+	timeouts    = describe("port_timeouts_total", "Requests that were not answered before their deadline.", "port", serviceLabel)
+	refused     = describe("port_refused_total", "Calls that did not reach the handler, by reason.", "port", serviceLabel, "reason")
+	duration    = describe("port_call_duration_seconds", "Time that handlers needed, without the wait for a worker.", "port", serviceLabel)
+	waiting     = describe("port_waiting", "Calls that wait for a worker, and connections that wait until they are accepted.", "port", serviceLabel)
 	clientCalls = describe("client_calls_total", "Calls and connections from this node to ports of all members, by result.", "result")
 
 	restarts = describe("script_restarts_total", "VMs of scripts that were replaced, which loses their variables, by reason.", "reason")
@@ -48,16 +48,16 @@ func (s sink) sessions(now *cluster.Status) {
 
 func (s sink) ports(now *cluster.Status) {
 	for _, p := range now.Ports {
-		number, st := strconv.Itoa(int(p.Number)), &p.Stats
-		s.counter(calls, st.Calls, number)
-		s.counter(failed, st.Errors, number)
-		s.counter(timeouts, st.Timeouts, number)
-		s.counter(refused, st.Busy, number, "busy")
-		s.counter(refused, st.Dropped, number, "dropped")
-		s.counter(refused, st.Refused, number, "not_allowed")
-		s.gauge(waiting, float64(st.Waiting), number)
+		number, name, st := strconv.Itoa(int(p.Number)), strings.ToValidUTF8(p.Name, "?"), &p.Stats
+		s.counter(calls, st.Calls, number, name)
+		s.counter(failed, st.Errors, number, name)
+		s.counter(timeouts, st.Timeouts, number, name)
+		s.counter(refused, st.Busy, number, name, "busy")
+		s.counter(refused, st.Dropped, number, name, "dropped")
+		s.counter(refused, st.Refused, number, name, "not_allowed")
+		s.gauge(waiting, float64(st.Waiting), number, name)
 		if p.Mode != port.Stream {
-			s.durations(st, number)
+			s.durations(duration, &st.Latency, st.Duration, number, name)
 		}
 	}
 	st := now.Stats.Ports
@@ -71,15 +71,15 @@ func (s sink) ports(now *cluster.Status) {
 // firstBucket is the element of a port.Latency with which the metric begins: 64 µs.
 const firstBucket = 6
 
-func (s sink) durations(st *port.PortStats, number string) {
+func (s sink) durations(d *prometheus.Desc, h *port.Latency, sum time.Duration, labels ...string) {
 	buckets, total := make(map[float64]uint64), uint64(0)
-	for i, n := range st.Latency {
+	for i, n := range h {
 		total += n
-		if i >= firstBucket && i < len(st.Latency)-1 { // the last one has no upper bound
+		if i >= firstBucket && i < len(h)-1 { // the last one has no upper bound
 			buckets[(time.Microsecond << i).Seconds()] = total
 		}
 	}
-	s <- prometheus.MustNewConstHistogram(duration, total, st.Duration.Seconds(), buckets, number)
+	s <- prometheus.MustNewConstHistogram(d, total, sum.Seconds(), buckets, labels...)
 }
 
 func (s sink) scripts(now *cluster.Status) {

@@ -178,11 +178,11 @@ tests:
         values: '0+600x30'
       - series: 'kith_port_errors_total{job="kith", instance="a", port="80"}'
         values: '0+60x30'
-      - series: 'kith_port_calls_total{job="kith", instance="a", port="81"}'
+      - series: 'kith_port_calls_total{job="kith", instance="a", port="81", kith_service="jobs"}'
         values: '0+600x30'
-      - series: 'kith_port_errors_total{job="kith", instance="a", port="81"}'
+      - series: 'kith_port_errors_total{job="kith", instance="a", port="81", kith_service="jobs"}'
         values: '0+6x30'
-      - series: 'kith_port_refused_total{job="kith", instance="a", port="81", reason="busy"}'
+      - series: 'kith_port_refused_total{job="kith", instance="a", port="81", kith_service="jobs", reason="busy"}'
         values: '0+1x30'
       - series: 'kith_port_refused_total{job="kith", instance="a", port="80", reason="not_allowed"}'
         values: '0+1x30'
@@ -197,26 +197,52 @@ tests:
       - eval_time: 20m
         alertname: KithPortBusy
         exp_alerts:
-          - exp_labels: {job: kith, port: "81", severity: ticket}
+          - exp_labels: {job: kith, port: "81", kith_service: jobs, severity: ticket}
             exp_annotations:
-              summary: Port 81 in kith rejects calls, because too many are waiting
+              summary: Port 81 (jobs) in kith rejects calls, because too many are waiting
               description: The handlers are too slow for the load. kith ports self shows who calls the port.
 
-  - name: a port at which every second call times out
+  - name: a port at which every second call times out, and one at which all expire in the queue
     interval: 1m
     input_series:
       - series: 'kith_port_calls_total{job="kith", instance="a", port="80"}'
         values: 0+100x30
       - series: 'kith_port_timeouts_total{job="kith", instance="a", port="80"}'
         values: 0+50x30
+      - {series: 'kith_port_calls_total{job="kith", instance="a", port="81"}', values: 7x30}
+      - {series: 'kith_port_timeouts_total{job="kith", instance="a", port="81"}', values: 0+120x30}
     alert_rule_test:
       - eval_time: 20m
         alertname: KithPortTimeouts
         exp_alerts:
           - exp_labels: {severity: ticket, job: kith, port: "80"}
             exp_annotations:
-              summary: 50% of the calls to port 80 in kith time out
+              summary: 0.83 calls per second to port 80 in kith time out
               description: The handler hangs or is too slow, or the callers allow too little time.
+          - exp_labels: {severity: ticket, job: kith, port: "81"}
+            exp_annotations:
+              summary: 2.00 calls per second to port 81 in kith time out
+              description: The handler hangs or is too slow, or the callers allow too little time.
+
+  - name: calls that keep finding no provider, a short outage, and a mistyped name
+    interval: 1m
+    input_series:
+      - {series: 'kith_service_no_provider{job="kith", instance="a", kith_service="jobs"}', values: 1x15 0x5}
+      - {series: 'kith_service_no_provider{job="kith", instance="b", kith_service="jobs"}', values: 0x20}
+      - {series: 'kith_problems{job="kith", instance="a", kind="service", severity="warning"}', values: 1x15 0x5}
+      - {series: 'kith_service_no_provider{job="kith", instance="a", kith_service="web"}', values: 0 0 1 1 0x16}
+      - {series: 'kith_service_no_provider{job="kith", instance="a", kith_service="jbos"}', values: 0x20}
+      - {series: 'kith_service_calls_total{job="kith", instance="a", kith_service="jbos", result="no_provider"}', values: 0 1x19}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: KithNoProvider
+        exp_alerts:
+          - exp_labels: {job: kith, kith_service: jobs, severity: page}
+            exp_annotations:
+              summary: Calls to @jobs in kith find no provider
+              description: "Run kith status on a node where kith_service_no_provider is 1: it has the reason and the next command."
+      - {eval_time: 15m, alertname: KithWarning, exp_alerts: []}
+      - {eval_time: 17m, alertname: KithNoProvider, exp_alerts: []}
 
   - name: problems with and without an alert of their own
     interval: 1m
