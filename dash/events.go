@@ -38,8 +38,20 @@ func (v *view) problemEvents() []ProblemEvent {
 	out := []ProblemEvent{}
 	for _, e := range v.history.Problems {
 		if p := e.Problem; p.Kind != cluster.ProblemDead && p.Kind != cluster.ProblemSuspect {
-			out = append(out, ProblemEvent{millis(e.Time), string(p.Kind), Level(p.Severity.String()), p.Title, e.Solved})
+			out = append(out, ProblemEvent{millis(e.Time), string(p.Kind), Level(p.Severity.String()), p.Title, e.Ended, e.Solved})
 		}
+	}
+	return out
+}
+
+func (v *view) serviceEvents() []ServiceEvent {
+	out := []ServiceEvent{}
+	for _, e := range v.history.Services {
+		text := "is offered again, by "
+		if e.Lost {
+			text = "has lost its last provider, "
+		}
+		out = append(out, ServiceEvent{millis(e.Time), safetext.Line(e.Name, maxName), e.Lost, text + e.Member})
 	}
 	return out
 }

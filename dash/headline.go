@@ -64,7 +64,7 @@ func (v *view) trouble() (text, cause string) {
 	first := v.problems[0]
 	switch first.Kind {
 	case cluster.ProblemNotJoined:
-		if e, ok := errors.AsType[*gossip.JoinError](v.joinErr); ok {
+		if e, ok := errors.AsType[*gossip.JoinError](v.joinErr); ok && e.Err != nil { // without Err, no attempt has failed yet
 			return labelOf(v.own()) + " cannot join through " + safetext.Line(e.Seed, maxText), joinCauses[e.Cause]
 		}
 	case cluster.ProblemAlone:

@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -60,11 +61,20 @@ func TestHeadline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.view.problems = test.problems
-			test.view.joinErr = gossip.NewJoinError("x:1", nil)
+			test.view.joinErr = gossip.NewJoinError("x:1", context.DeadlineExceeded)
 			if got := test.view.headline(); *got != test.want {
 				t.Errorf("headline() = %+v, want %+v", *got, test.want)
 			}
 		})
+	}
+}
+
+func TestHeadline_StillJoining(t *testing.T) {
+	v := viewOf(gossip.Alive)
+	v.problems = []cluster.NodeProblem{problem(cluster.ProblemNotJoined, cluster.Failure, "a is still joining")}
+	v.joinErr = gossip.NewJoinError("x:1", nil)
+	if got := v.headline(); got.Text != "a is still joining" || got.Rest != "" {
+		t.Errorf("before any attempt has failed, the headline is %+v", got)
 	}
 }
 

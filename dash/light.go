@@ -81,7 +81,7 @@ func (v *view) offering() (all []*gossip.Member) {
 	return all
 }
 
-// serveDevices lists the light members whose name contains the parameter find.
+// serveDevices lists the light members whose name contains the parameter find, or whose id begins with it.
 func (s *Server) serveDevices(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, s.shared.latest(s).view.findDevices(r.URL.Query().Get("find")))
 }
@@ -92,7 +92,7 @@ func (v *view) findDevices(text string) foundDevices {
 	text = strings.ToLower(strings.TrimSpace(text))
 	var matches []*gossip.Member
 	for i := range v.devices {
-		if m := &v.devices[i]; strings.Contains(strings.ToLower(m.Name+"\n"+m.SPIFFEID), text) {
+		if m := &v.devices[i]; strings.Contains(strings.ToLower(m.Name+"\n"+m.SPIFFEID), text) || hasID(m, text) {
 			matches = append(matches, m)
 		}
 	}
@@ -110,6 +110,13 @@ func (v *view) findDevices(text string) foundDevices {
 		})
 	}
 	return found
+}
+
+// minIDPrefix is the length below which the beginning of a name would match ids by chance.
+const minIDPrefix = 4
+
+func hasID(m *gossip.Member, prefix string) bool {
+	return len(prefix) >= minIDPrefix && strings.HasPrefix(strings.ToLower(m.ID.String()), prefix)
 }
 
 func offlineSince(m *gossip.Member) time.Time {

@@ -53,6 +53,9 @@ func TestLight_CountedAndFound(t *testing.T) {
 		if found := searchDevices(t, s, "DEV-1"); found.Total != 21 || len(found.Members) != maxDevices || found.Members[0].Name != "dev-1" {
 			t.Errorf("found %+v, want 20 of 21 with dev-1 first", found)
 		}
+		if found := searchDevices(t, s, c.Node("dev-1").ID().ID.Short()); found.Total != 1 || found.Members[0].Name != "dev-1" {
+			t.Errorf("found %+v by the beginning of an id, want dev-1", found)
+		}
 		if first := searchDevices(t, s, "").Members[0]; first.Host != "hub" || first.Offline.Sub(killed).Abs() > time.Second {
 			t.Errorf("the first device is %+v, want the one that is offline since %v", first, killed)
 		}

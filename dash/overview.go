@@ -37,6 +37,8 @@ type Overview struct {
 	// both are sent together.
 	Services     []Service `json:"services,omitzero"`
 	MoreServices int       `json:"more_services,omitempty"`
+	// Calls are those of this node to at most 200 services. A stream sends them when one has changed.
+	Calls []ServiceCalls `json:"calls,omitzero"`
 	// Ports are those of this node.
 	Ports []Port `json:"ports,omitzero"`
 	// Links are at most 100 HTTP services of members. They are empty unless the node runs a proxy.
@@ -51,6 +53,8 @@ type Overview struct {
 	Events []Event `json:"events,omitzero"`
 	// ProblemEvents are the last ones, the oldest first. A stream sends all of them when there is a new one.
 	ProblemEvents []ProblemEvent `json:"problem_events,omitzero"`
+	// ServiceEvents are listed and sent in the same way.
+	ServiceEvents []ServiceEvent `json:"service_events,omitzero"`
 	// Samples are those of the last five minutes, the oldest first.
 	Samples []Sample `json:"samples,omitzero"`
 
@@ -152,7 +156,7 @@ type Member struct {
 
 // Measured has what changes all the time. A stream sends it every five seconds.
 type Measured struct {
-	// Seen is when this node last received something from the member.
+	// Seen is when this node last received gossip from the member. Unless that is Observed, an old time means nothing.
 	Seen time.Time `json:"seen,omitzero"`
 	// RTT is the round trip time in milliseconds, and Carrier, BytesIn and BytesOut are about the session
 	// with the member. They are missing if there is none.
@@ -171,8 +175,8 @@ type Port struct {
 	// the last five minutes.
 	Rate   float64 `json:"rate"`
 	Failed float64 `json:"failed"`
-	// P50 and P99 are upper limits in milliseconds for half of all calls and for 99 %. They are missing if
-	// there were too few calls.
+	// P50 and P99 are upper limits in milliseconds for half of the calls of the last five minutes and for 99 %.
+	// They are missing if there were too few calls. A value above 269 s means only that they took longer than 268 s.
 	P50 float64 `json:"p50,omitempty"`
 	P99 float64 `json:"p99,omitempty"`
 	// Callers are the members that call the port, the most frequent first.
@@ -181,6 +185,8 @@ type Port struct {
 	// answered in time.
 	Busy     uint64 `json:"busy,omitempty"`
 	Timeouts uint64 `json:"timeouts,omitempty"`
+	// LastError is that of the latest call that has failed.
+	LastError string `json:"last_error,omitempty"`
 	// Health says whether a call would succeed now.
 	Health cluster.PortHealth `json:"health"`
 }
@@ -211,7 +217,17 @@ type ProblemEvent struct {
 	Kind     string    `json:"kind"`
 	Severity Level     `json:"severity"`
 	Title    string    `json:"title"`
-	Solved   bool      `json:"solved,omitempty"`
+	// Ended is set for each end, and Solved too if something has worked since.
+	Ended  bool `json:"ended,omitempty"`
+	Solved bool `json:"solved,omitempty"`
+}
+
+// A ServiceEvent reports that a service has Lost its last provider, or else that it has one again.
+type ServiceEvent struct {
+	Time    time.Time `json:"time"`
+	Service string    `json:"service"`
+	Lost    bool      `json:"lost,omitempty"`
+	Text    string    `json:"text"` // continues the name: "has lost its last provider, bee"
 }
 
 // A Sample has measurements of one moment.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"kith/cluster"
 	"kith/gossip"
@@ -23,13 +24,29 @@ const (
 type Service struct {
 	Name string `json:"name,omitempty"`
 	Port uint16 `json:"port,omitempty"` // only without a name
-	// Providers are at most 20 of the Total, those that are not available first. Available is the number of those
+	// Providers are at most 20 of the Total, the worst first. Available is the number of those
 	// with the state Alive.
 	Providers []Provider `json:"providers"`
 	Total     int        `json:"total"`
 	Available int        `json:"available"`
 	// Untried is the number of the available providers that are not known to work.
 	Untried int `json:"untried,omitempty"`
+	// Level is OK if nothing is wrong and a provider is known to work. Summary is for people: "2 of 3", "not yet tried".
+	Level   Level  `json:"level"`
+	Summary string `json:"summary"`
+	// LostSince and LastProvider are set if the service has had a provider in the last 24 hours, and Total is now 0.
+	LostSince    time.Time `json:"lost_since,omitzero"`
+	LastProvider string    `json:"last_provider,omitempty"`
+}
+
+// ServiceCalls are the calls of this node to a service, as in cluster.ServiceStats.
+type ServiceCalls struct {
+	Service string `json:"service"`
+	// Results counts the calls by their result, such as "ok", "failed" or "no_provider".
+	Results map[string]uint64 `json:"results"`
+	// P50 and P99 are as in a Port, but cover all requests.
+	P50 float64 `json:"p50,omitempty"`
+	P99 float64 `json:"p99,omitempty"`
 }
 
 // A Provider is a member that offers a Service.
@@ -41,15 +58,49 @@ type Provider struct {
 	State string `json:"state"`
 	// Untried reports that the member is alive, but has not yet connected to the service that it exposes.
 	Untried bool `json:"untried,omitempty"`
+	// Health is that of the port. It is missing unless State is Alive.
+	Health cluster.PortHealth `json:"health,omitempty"`
 }
 
-// serviceList returns the services in the order of their names, and the number of those beyond the limit.
+// serviceList returns the services in the order of their names, and the number of those beyond the limit. It includes
+// those that have lost their providers, and those for which the calls of this node find none.
 func (v *view) serviceList() (list []Service, more int) {
+	services := make(map[gossip.Port]Service)
+	for _, l := range v.lost {
+		services[gossip.Port{Name: l.Name}] = Service{Level: Info, LostSince: millis(l.Since), LastProvider: l.Member}
+	}
+	for _, p := range v.problems {
+		if p.Kind == cluster.ProblemService {
+			s := services[gossip.Port{Name: p.Service}]
+			s.Level = Level(p.Severity.String())
+			services[gossip.Port{Name: p.Service}] = s
+		}
+	}
+	for key, providers := range v.providers() {
+		services[key] = newService(providers)
+	}
+	keys := slices.SortedFunc(maps.Keys(services), func(a, b gossip.Port) int {
+		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
+	})
+	list = []Service{}
+	for _, key := range keys[:min(len(keys), maxServices)] {
+		s := services[key]
+		s.Name, s.Port = safetext.Line(key.Name, maxName), key.Number
+		if s.Total == 0 {
+			s.Providers, s.Summary = []Provider{}, "no provider"
+		}
+		list = append(list, s)
+	}
+	return list, len(keys) - len(list)
+}
+
+// providers returns those of each service, by its name or else by its number.
+func (v *view) providers() map[gossip.Port][]Provider {
 	ignored := make(map[node.ID][]gossip.Port)
 	for _, o := range v.ignored {
 		ignored[o.Member.ID] = append(ignored[o.Member.ID], o.Port)
 	}
-	providers := make(map[gossip.Port][]Provider) // by name or by number
+	providers := make(map[gossip.Port][]Provider)
 	for _, m := range v.offering() {
 		if m.State == gossip.Left || m.Replaced || (m.State == gossip.Dead && m.Ephemeral) { // they are not expected to return
 			continue
@@ -62,14 +113,7 @@ func (v *view) serviceList() (list []Service, more int) {
 			providers[key] = append(providers[key], v.provider(m, p, ignored[m.ID]))
 		}
 	}
-	keys := slices.SortedFunc(maps.Keys(providers), func(a, b gossip.Port) int {
-		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
-	})
-	list = []Service{}
-	for _, key := range keys[:min(len(keys), maxServices)] {
-		list = append(list, newService(key, providers[key]))
-	}
-	return list, len(keys) - len(list)
+	return providers
 }
 
 func (v *view) provider(m *gossip.Member, offered gossip.Port, ignored []gossip.Port) Provider {
@@ -80,8 +124,8 @@ func (v *view) provider(m *gossip.Member, offered gossip.Port, ignored []gossip.
 	case p.State != Alive:
 	case health == cluster.PortFailing:
 		p.State = "failing"
-	case health == cluster.PortUntried:
-		p.Untried = true
+	default:
+		p.Health, p.Untried = health, health == cluster.PortUntried || health == cluster.PortNoListener
 	}
 	return p
 }
@@ -99,21 +143,40 @@ func servicesOf(m *gossip.Member) string {
 	return strings.Join(names, ", ")
 }
 
-func newService(key gossip.Port, providers []Provider) Service {
-	var unavailable, untried, working []Provider
+// newService counts the providers, of which there is at least one, and judges them.
+func newService(providers []Provider) Service {
+	by := make(map[cluster.PortHealth][]Provider) // those that are not available have no health
 	for _, p := range providers {
-		switch {
-		case p.State != Alive:
-			unavailable = append(unavailable, p)
-		case p.Untried:
-			untried = append(untried, p)
-		default:
-			working = append(working, p)
-		}
+		by[p.Health] = append(by[p.Health], p)
 	}
-	return Service{
-		Name: safetext.Line(key.Name, maxName), Port: key.Number,
-		Total: len(providers), Available: len(untried) + len(working), Untried: len(untried),
-		Providers: slices.Concat(unavailable, untried, working)[:min(len(providers), maxProviders)],
+	unavailable, degraded, unseen, untried := by[""], by[cluster.PortDegraded], by[cluster.PortNoListener], by[cluster.PortUntried]
+	s := Service{
+		Total: len(providers), Available: len(providers) - len(unavailable), Untried: len(unseen) + len(untried),
+		Providers: slices.Concat(unavailable, degraded, unseen, untried, by[cluster.PortOK])[:min(len(providers), maxProviders)],
 	}
+	s.Level, s.Summary = OK, fmt.Sprintf("%d of %d", s.Available, s.Total)
+	switch {
+	case s.Available == 0:
+		s.Level = Failure
+	case len(degraded) == s.Total:
+		s.Level, s.Summary = Warning, "degraded"
+	case len(unseen) == s.Total:
+		s.Level, s.Summary = Warning, "no listener seen"
+	case len(unavailable)+len(degraded)+len(unseen) > 0:
+		s.Level = Warning
+	case len(untried) == s.Total:
+		s.Level, s.Summary = Info, "not yet tried"
+	}
+	return s
+}
+
+func (v *view) serviceCalls() []ServiceCalls {
+	out := []ServiceCalls{}
+	for i := range v.called {
+		s := &v.called[i]
+		one := ServiceCalls{Service: safetext.Line(s.Name, maxName), Results: s.Calls}
+		one.P50, one.P99 = quantiles(&s.Latency)
+		out = append(out, one)
+	}
+	return out
 }

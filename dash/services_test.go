@@ -41,14 +41,73 @@ func TestOverview_OtherMembers(t *testing.T) {
 		t.Errorf("b offers %q, want @web and port 22", got)
 	}
 	want := []Service{
-		{Name: "web", Total: 4, Available: 1, Providers: []Provider{{"b", 80, "failing", false}, {"c", 80, "ignored", false}, {"d", 80, Dead, false}, {"a", 80, Alive, false}}},
-		{Port: 22, Total: 1, Available: 1, Untried: 1, Providers: []Provider{{"b", 22, Alive, true}}},
+		{Name: "web", Total: 4, Available: 1, Level: Warning, Summary: "1 of 4", Providers: []Provider{
+			{"b", 80, "failing", false, ""}, {"c", 80, "ignored", false, ""}, {"d", 80, Dead, false, ""}, {"a", 80, Alive, false, cluster.PortOK},
+		}},
+		{Port: 22, Total: 1, Available: 1, Untried: 1, Level: Info, Summary: "not yet tried", Providers: []Provider{{"b", 22, Alive, true, cluster.PortUntried}}},
 	}
 	if got := o.since(before).Services; !reflect.DeepEqual(got, want) {
 		t.Errorf("the services are %+v, want %+v", got, want)
 	}
 	if change := v.overview().since(o); change != nil {
 		t.Errorf("without a change, the stream sends %+v", change)
+	}
+}
+
+func TestService_Level(t *testing.T) {
+	const ok, untried, unseen, degraded, dead = cluster.PortOK, cluster.PortUntried, cluster.PortNoListener, cluster.PortDegraded, ""
+	for _, test := range []struct {
+		health  []cluster.PortHealth // the worst last
+		level   Level
+		summary string
+	}{
+		{[]cluster.PortHealth{ok, untried}, OK, "2 of 2"},
+		{[]cluster.PortHealth{untried, untried}, Info, "not yet tried"},
+		{[]cluster.PortHealth{unseen}, Warning, "no listener seen"},
+		{[]cluster.PortHealth{untried, unseen}, Warning, "2 of 2"},
+		{[]cluster.PortHealth{degraded}, Warning, "degraded"},
+		{[]cluster.PortHealth{ok, degraded}, Warning, "2 of 2"},
+		{[]cluster.PortHealth{degraded, dead}, Warning, "1 of 2"},
+		{[]cluster.PortHealth{dead}, Failure, "0 of 1"},
+	} {
+		var providers []Provider
+		for _, h := range test.health {
+			providers = append(providers, Provider{Health: h})
+		}
+		if s := newService(providers); s.Level != test.level || s.Summary != test.summary || s.Providers[0] != providers[len(providers)-1] {
+			t.Errorf("the service of %q is %+v, want %s and %q, with the worst provider first", test.health, s, test.level, test.summary)
+		}
+	}
+}
+
+func TestServices_WithoutProvider(t *testing.T) {
+	v := viewOf(gossip.Alive, gossip.Dead)
+	before := v.overview()
+	v.members[1].Ports = []gossip.Port{{Number: 1, Name: "dead"}}
+	for _, name := range []string{"crashed", "dead", "job"} {
+		v.lost = append(v.lost, cluster.LostService{Name: name, Since: start, Member: "b"})
+	}
+	for _, name := range []string{"crashed", "never"} {
+		v.problems = append(v.problems, cluster.NodeProblem{Kind: cluster.ProblemService, Severity: cluster.Warning, Service: name})
+	}
+	v.history.Services = []cluster.ServiceEvent{{Time: start, Name: "job", Member: "b", Lost: true}}
+	v.called = []cluster.ServiceStats{{Name: "never", Calls: map[string]uint64{"no_provider": 7}}}
+	change := v.overview().since(before)
+
+	want := []Service{
+		{Name: "crashed", Level: Warning, Summary: "no provider", Providers: []Provider{}, LostSince: start, LastProvider: "b"},
+		{Name: "dead", Level: Failure, Summary: "0 of 1", Total: 1, Providers: []Provider{{Member: "b", Port: 1, State: Dead}}},
+		{Name: "job", Level: Info, Summary: "no provider", Providers: []Provider{}, LostSince: start, LastProvider: "b"},
+		{Name: "never", Level: Warning, Summary: "no provider", Providers: []Provider{}},
+	}
+	if !reflect.DeepEqual(change.Services, want) {
+		t.Errorf("the services are %+v, want %+v", change.Services, want)
+	}
+	if want := []ServiceEvent{{start, "job", true, "has lost its last provider, b"}}; !slices.Equal(change.ServiceEvents, want) {
+		t.Errorf("the events are %+v, want %+v", change.ServiceEvents, want)
+	}
+	if len(change.Calls) != 1 || change.Calls[0].Results["no_provider"] != 7 {
+		t.Errorf("the calls are %+v, want 7 without a provider", change.Calls)
 	}
 }
 
@@ -84,9 +143,10 @@ func TestOverview_ProblemEvents(t *testing.T) {
 	before := v.overview()
 	v.history.Problems = []cluster.ProblemEvent{
 		{Time: start, Problem: problem(cluster.ProblemDead, cluster.Failure, "b is dead")},
-		{Time: start, Problem: problem(cluster.ProblemPort, cluster.Failure, "down"), Solved: true},
+		{Time: start, Problem: problem(cluster.ProblemPort, cluster.Failure, "down"), Ended: true, Solved: true},
+		{Time: start, Problem: problem(cluster.ProblemPort, cluster.Failure, "gone"), Ended: true},
 	}
-	want := []ProblemEvent{{start, "port", Failure, "down", true}}
+	want := []ProblemEvent{{start, "port", Failure, "down", true, true}, {start, "port", Failure, "gone", true, false}}
 	if got := v.overview().since(before).ProblemEvents; !slices.Equal(got, want) {
 		t.Errorf("the stream sends %+v, want %+v", got, want)
 	}

@@ -56,7 +56,7 @@ func (c *snapshots) latest(s *Server) *Overview {
 		conns: Connections{status.Stats.Ports.WaitingConns, status.Stats.Ports.ResumedConns},
 	}
 	v.devices, v.members = separate(listed(status.Members, status.Past))
-	v.ignored = status.IgnoredOffers
+	v.ignored, v.lost, v.called = status.IgnoredOffers, status.LostServices, status.Services
 	v.portHealth = status.PortHealth
 	v.joinErr = s.Node.JoinErr()
 	v.proxy = s.proxyPort()
@@ -144,6 +144,8 @@ type view struct {
 	joinErr    error
 	portHealth func(*gossip.Member, uint16) cluster.PortHealth
 	ignored    []gossip.Offer
+	lost       []cluster.LostService
+	called     []cluster.ServiceStats
 	history    cluster.History
 	ports      []port.Port
 	conns      Connections
@@ -161,7 +163,8 @@ func (v *view) overview() *Overview {
 		Members: []Member{}, Ports: v.portList(), Events: v.events(), Samples: v.samples(), run: v.self.Generation,
 	}
 	o.Services, o.MoreServices = v.serviceList()
-	o.ProblemEvents = v.problemEvents()
+	o.Calls = v.serviceCalls()
+	o.ProblemEvents, o.ServiceEvents = v.problemEvents(), v.serviceEvents()
 	o.Fleet, o.view = v.fleetCounts(), v
 	o.Links = v.links()
 	o.Connections = new(v.conns)

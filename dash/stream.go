@@ -99,26 +99,21 @@ func (o *Overview) samplesAfter(t time.Time) []Sample {
 	return slices.DeleteFunc(slices.Clone(o.Samples), func(s Sample) bool { return !s.Time.After(t) })
 }
 
-// since returns what has changed since old, or nil. What changes all the time is included only after a new
-// sample.
+// since returns what has changed since old, or nil. The measurements of members and ports are included only after
+// a new sample.
 func (o *Overview) since(old *Overview) *Overview {
 	out := &Overview{Schema: Schema, Now: o.Now, run: o.run, sampled: o.sampled}
 	empty := *out
-	if !reflect.DeepEqual(o.Node, old.Node) {
-		out.Node = o.Node
-	}
-	if *o.Headline != *old.Headline {
-		out.Headline = o.Headline
-	}
-	if !reflect.DeepEqual(o.Problems, old.Problems) {
-		out.Problems = o.Problems
-	}
-	if !reflect.DeepEqual(o.Steps, old.Steps) {
-		out.Steps = o.Steps
-	}
-	if !reflect.DeepEqual(o.Fleet, old.Fleet) {
-		out.Fleet = o.Fleet
-	}
+	out.Node = ifChanged(o.Node, old.Node)
+	out.Headline = ifChanged(o.Headline, old.Headline)
+	out.Problems = ifChanged(o.Problems, old.Problems)
+	out.Steps = ifChanged(o.Steps, old.Steps)
+	out.Fleet = ifChanged(o.Fleet, old.Fleet)
+	out.Calls = ifChanged(o.Calls, old.Calls)
+	out.Links = ifChanged(o.Links, old.Links)
+	out.Connections = ifChanged(o.Connections, old.Connections)
+	out.ProblemEvents = ifChanged(o.ProblemEvents, old.ProblemEvents)
+	out.ServiceEvents = ifChanged(o.ServiceEvents, old.ServiceEvents)
 	sampled := o.sampled.After(old.sampled)
 	if sampled {
 		out.Samples = o.samplesAfter(old.sampled)
@@ -129,17 +124,8 @@ func (o *Overview) since(old *Overview) *Overview {
 	if !reflect.DeepEqual(o.Services, old.Services) || o.MoreServices != old.MoreServices {
 		out.Services, out.MoreServices = o.Services, o.MoreServices
 	}
-	if !slices.Equal(o.Links, old.Links) {
-		out.Links = o.Links
-	}
-	if !reflect.DeepEqual(o.Connections, old.Connections) {
-		out.Connections = o.Connections
-	}
 	if !slices.Equal(o.Topics, old.Topics) || o.MoreTopics != old.MoreTopics {
 		out.Topics, out.MoreTopics = o.Topics, o.MoreTopics
-	}
-	if !slices.Equal(o.ProblemEvents, old.ProblemEvents) {
-		out.ProblemEvents = o.ProblemEvents
 	}
 	out.Members, out.Gone = changedMembers(old.Members, o.Members, sampled)
 	out.Events = newEvents(old.Events, o.Events)
@@ -147,6 +133,14 @@ func (o *Overview) since(old *Overview) *Overview {
 		return nil
 	}
 	return out
+}
+
+// ifChanged returns now, or the zero value if it equals old.
+func ifChanged[T any](now, old T) (changed T) {
+	if !reflect.DeepEqual(now, old) {
+		changed = now
+	}
+	return changed
 }
 
 // changedMembers returns the new and changed members, and the ids of those that are no longer listed.

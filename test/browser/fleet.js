@@ -22,9 +22,9 @@ function member(_, i) {
 function services(workers) {
   const providers = workers.slice(0, 20).map(m => ({member: m.name, port: 80, state: "alive"}));
   return [
-    {name: "orders", total: workers.length, available: workers.length, providers},
-    {name: "postgres", total: 1, available: 0, providers: [{member: "db", port: 5432, state: "failing"}]},
-    {name: "ssh", total: 1, available: 1, untried: 1, providers: [{member: "gateway", port: 22, state: "alive", untried: true}]},
+    {name: "orders", level: "ok", summary: `${workers.length} of ${workers.length}`, total: workers.length, available: workers.length, providers},
+    {name: "postgres", level: "failure", summary: "0 of 1", total: 1, available: 0, providers: [{member: "db", port: 5432, state: "failing"}]},
+    {name: "ssh", level: "info", summary: "not yet tried", total: 1, providers: [{member: "gateway", port: 22, state: "alive", health: "untried"}]},
   ];
 }
 

@@ -1,4 +1,4 @@
-// Starts clusters of real nodes and a browser, for page.js, proxy.js and picture.js.
+// Starts clusters of real nodes and a browser, for the tests in this directory and picture.js.
 //
 // The command kith is taken from the PATH, and playwright-core from NODE_PATH.
 "use strict";
@@ -19,13 +19,14 @@ class Cluster {
   constructor(...names) {
     this.dir = fs.mkdtempSync(path.join(os.tmpdir(), "kith-page-"));
     this.nodes = {};
+    this.options = {cwd: this.dir, env: {...process.env, XDG_RUNTIME_DIR: this.dir}}; // commands find only these nodes
     this.run("certs", "ca", "--dir", ".");
     if (names.length) this.run("certs", "node", ...names, "--dir", ".");
   }
 
   // run runs a command of kith in the directory, and returns its output.
   run(...args) {
-    return execFileSync("kith", args, {cwd: this.dir, encoding: "utf8", stdio: ["ignore", "pipe", "pipe"]});
+    return execFileSync("kith", args, {...this.options, encoding: "utf8", stdio: ["ignore", "pipe", "pipe"]});
   }
 
   // issue creates NAME.crt for a common name that kith itself rejects.
@@ -37,24 +38,24 @@ class Cluster {
   }
 
   // start starts a node. With traffic, it serves ports and calls those of all members; with the traffic "fails",
-  // its ports fail.
-  async start(name, {seed, traffic, ...keys} = {}) {
+  // its ports fail. Commands find it with --node NAME.sock, or if it is findable with --node NAME.
+  async start(name, {seed, traffic, findable, ...keys} = {}) {
     const config = {
       ca_cert_file: "ca.pem", cert_file: name + ".crt", key_file: name + ".key",
       local_host: "127.0.0.1:0", seed_host: seed?.address ?? seed ?? "", dash: "127.0.0.1:0", ...keys,
     };
     fs.writeFileSync(path.join(this.dir, name + ".json"), JSON.stringify(config));
-    const admin = ["--admin", name + ".sock"];
+    const socket = findable ? name : name + ".sock", admin = findable ? [] : ["--admin", socket];
     const args = traffic ? ["run", ...admin, path.join(__dirname, "member.js"), JSON.stringify(config), String(traffic)] : ["up", "-c", name + ".json", ...admin];
     const log = fs.openSync(path.join(this.dir, name + ".log"), "a");
-    const node = this.nodes[name] = {name, process: spawn("kith", args, {cwd: this.dir, stdio: ["ignore", log, log]})};
+    const node = this.nodes[name] = {name, process: spawn("kith", args, {...this.options, stdio: ["ignore", log, log]})};
     fs.closeSync(log);
     const status = await eventually(`${name} starts`, () => {
       if (node.process.exitCode !== null) console.error(fs.readFileSync(path.join(this.dir, name + ".log"), "utf8"));
-      return JSON.parse(this.run("--node", name + ".sock", "status", "-o", "json"));
+      return JSON.parse(this.run("--node", socket, "status", "-o", "json"));
     });
     node.address = status.listening;
-    if (config.dash) node.page = this.run("--node", name + ".sock", "dash").trim();
+    if (config.dash) node.page = this.run("--node", socket, "dash").trim();
     return node;
   }
 
@@ -64,7 +65,7 @@ class Cluster {
       ca_cert_file: "ca.pem", cert_file: name + ".crt", key_file: name + ".key", local_host: "127.0.0.1:0", seed_host: seed.address,
     }));
     const args = ["run", "--admin", "many.sock", path.join(__dirname, "many.js"), JSON.stringify(configs)];
-    this.nodes.many = {process: spawn("kith", args, {cwd: this.dir, stdio: "ignore"})};
+    this.nodes.many = {process: spawn("kith", args, {...this.options, stdio: "ignore"})};
   }
 
   // forward starts kith dash for a node without a page, and returns the address.
@@ -74,20 +75,25 @@ class Cluster {
 
   // background starts a command for a node, under the name "COMMAND NODE", and returns its first output.
   async background(name, ...args) {
-    const command = this.nodes[`${args[0]} ${name}`] = {process: spawn("kith", ["--node", name + ".sock", ...args], {cwd: this.dir})};
+    const command = this.nodes[`${args[0]} ${name}`] = {process: spawn("kith", ["--node", name + ".sock", ...args], this.options)};
     return new Promise(resolve => command.process.stdout.once("data", data => resolve(String(data).trim())));
+  }
+
+  // launch starts any command of kith under a name.
+  launch(name, ...args) {
+    this.nodes[name] = {process: spawn("kith", args, {...this.options, stdio: "ignore"})};
   }
 
   signal(signal, ...names) {
     for (const name of names) this.nodes[name].process.kill(signal);
   }
 
-  // end kills a process and waits until it has ended.
-  async end(name) {
+  // end signals a process and waits until it has exited.
+  async end(name, signal = "SIGKILL") {
     const {process} = this.nodes[name];
     if (process.exitCode !== null || process.signalCode !== null) return;
     const ended = new Promise(resolve => process.once("exit", resolve));
-    process.kill("SIGKILL");
+    process.kill(signal);
     await ended;
   }
 

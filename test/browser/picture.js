@@ -18,7 +18,7 @@ async function main() {
     await seconds((start + FIVE_MINUTES - Date.now()) / 1000 - 100);
     cluster.signal("SIGKILL", "ams-2");
     await seconds(100);
-    const browser = await openBrowser(cluster, {viewport: {width: 1200, height: 700}, colorScheme: "light"});
+    const browser = await openBrowser(cluster, {viewport: {width: 1200, height: 679}, colorScheme: "light"});
     const page = await browser.newPage();
     await page.goto(seed.page);
     await page.locator("h1", {hasText: "ams-2 is dead"}).waitFor();
