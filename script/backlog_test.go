@@ -112,6 +112,29 @@ func TestSendAll_StuckProviderDelaysNoOther(t *testing.T) {
 	})
 }
 
+// The slow provider often has no room, while the other one takes each message at once.
+func TestSendAll_OnceAtEachProvider(t *testing.T) {
+	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+		dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  const sleep = (ms) => new Promise((r) => setTimeout(r, ms)), service = p2p.service("sink");
+  await sleep(1000);
+  for (let i = 0; i < 500; i++) await service.sendAll(new Uint8Array(8 << 10));
+  await sleep(20000);
+  console.log(await Promise.race([service.sendAll("x"), Promise.resolve().then(() => "in a later turn")]));
+  await p2p.close();
+})`)
+		fast := runProgram(t, net, "a", dir+"/sink.js", withArgs("0"))
+		fast.waitStarted(1)
+		slow := runProgram(t, net, "b", dir+"/sink.js", withArgs("10"))
+		slow.waitStarted(1)
+		runProgram(t, net, "c", dir+"/main.js", unlimitedTurn).expect(0, "undefined\n")
+		time.Sleep(10 * time.Second)
+		if a, b := len(fast.out.String()), len(slow.out.String()); a != 501 || b != 501 {
+			t.Errorf("the providers have handled %d and %d messages, want 501 each", a, b)
+		}
+	})
+}
+
 // The burst begins before the service has a client for either provider.
 func TestSends_OrderAtEachProvider(t *testing.T) {
 	for name, absent := range map[string]bool{"both answer": false, "one is absent": true} {

@@ -29,7 +29,7 @@ func (v *vm) natives() map[string]native {
 		"members": of(v.members), "setMeta": of(v.setMeta), "getMeta": of(v.getMeta), "closeNode": of(v.closeNode),
 		"connect": of(v.connect), "send": of(v.send), "request": of(v.request), "clientInfo": of(v.clientInfo), "closeEndpoint": of(v.closeEndpoint),
 		"sendNow": of(v.sendNow), "sendServiceNow": of(v.sendServiceNow), "nextTurn": of(v.nextTurn),
-		"publishNow": of(v.publishNow), "messageNow": of(v.messageNow),
+		"publishNow": of(v.publishNow), "writeNow": of(v.writeNow), "readNow": of(v.readNow), "sendAllNow": of(v.sendAllNow), "messageNow": of(v.messageNow),
 		"dialService": of(v.dialService), "sendService": of(v.sendService), "requestService": of(v.requestService),
 		"requestAll": of(v.requestAll), "nextReply": of(v.nextReply), "endReplies": of(v.endReplies), "sendAll": of(v.sendAll),
 		"requestKey": of(v.requestKey), "requestTo": of(v.requestTo), "owners": of(v.owners),

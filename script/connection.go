@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -29,7 +30,6 @@ type connection struct {
 	peer    string    // its ID
 	port    uint16
 	reading atomic.Bool
-	full    bool    // the last chunk was; belongs to the Read in progress
 	served  callRef // of the handler; zero if the script has dialled
 	ended   bool    // by end; belongs to the VM's goroutine
 	state   atomic.Int32
@@ -53,7 +53,7 @@ const (
 func (c *connection) closed() bool { return c.state.Load() != connOpen }
 
 // A script receives chunks of at most maxChunk bytes. Reads that wait use minChunk, because most
-// connections are idle most of the time. After a full chunk, more data is likely to be there.
+// connections are idle most of the time. readNow takes what has arrived beyond that.
 //
 //	size of all chunks          4 KiB   16 KiB   64 KiB
 //	MB in a second of CPU time    160      450      530
@@ -238,6 +238,23 @@ func (r *runner) cutShort(accepted bool) error {
 // because the engine keeps the causes of only its latest errors.
 const ownReset = "the connection was reset because its node was closed or its handler has failed"
 
+var chunks = sync.Pool{New: func() any { return new([maxChunk]byte) }}
+
+// readNow returns a chunk that has arrived, without a promise and a goroutine. It leaves everything else to read.
+func (v *vm) readNow(a args) (js.Value, error) {
+	c, err := v.connection(a, 0)
+	if err != nil || c.reading.Load() || c.stream.Buffered() == 0 || v.host.TurnIsLong() {
+		return js.Value{}, nil
+	}
+	chunk := chunks.Get().(*[maxChunk]byte)
+	defer chunks.Put(chunk)
+	n, err := c.stream.Read(chunk[:])
+	if err != nil { // the connection has just been stopped, which read reports
+		return js.Value{}, nil
+	}
+	return v.engine.Bytes(chunk[:n]), nil
+}
+
 // read resolves to the next chunk, or to undefined at the end of the data. Its last argument is that of cutShort.
 func (v *vm) read(a args) (js.Value, error) {
 	accepted := a.at(2).Bool()
@@ -258,11 +275,7 @@ func (v *vm) read(a args) (js.Value, error) {
 	err = v.async(a.float(0), func(context.Context) (result, error) {
 		defer c.reading.Store(false)
 		chunk := make([]byte, minChunk)
-		if c.full {
-			chunk = make([]byte, maxChunk)
-		}
 		n, err := c.stream.Read(chunk)
-		c.full = n == len(chunk)
 		switch {
 		case n > 0:
 			return func(engine *js.VM) js.Value { return engine.Bytes(chunk[:n]) }, nil

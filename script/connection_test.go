@@ -42,6 +42,14 @@ console.log(await all(await p2p.dial("self", 7)))`, "late\n",
 const got = await all(await p2p.dial("self", 7)); console.log(got === Array.from({ length: 1000 }, (_, i) => i + " ").join(""))`, "true\n",
 		},
 		{
+			"a small write follows a large one", `await p2p.listen(7, "n", async (c) => { c.write("a"); c.write("b".repeat(100000)); c.write("c") });
+console.log((await all(await p2p.dial("self", 7))).replace(/b+/g, "b"))`, "abc\n",
+		},
+		{
+			"a write that has room needs no turn", `await p2p.listen(7, "n", all); const c = await p2p.dial("self", 7); await sleep(100);
+console.log(await Promise.race([c.write("x"), Promise.resolve().then(() => "later")])); await c.end()`, "undefined\n",
+		},
+		{
 			"break closes the reading side", `await p2p.listen(7, "n", async (c) => { await c.write("one"); console.log(await all(c)); await c.write("two") });
 const c = await p2p.dial("self", 7); for await (const chunk of c) { console.log(text(chunk)); break } console.log(await c.read()); for await (const chunk of c) console.log("more"); await c.end("bye"); await sleep(100); console.log(await failure(c.write("x")))`,
 			"one\nnull\nbye\nERR_CLOSED the connection is closed\n",
@@ -52,7 +60,7 @@ const c = await p2p.dial("self", 7); await c.end(); for await (const chunk of c)
 		},
 		{
 			"the peer waits for a slow reader", `let sent = 0; await p2p.listen(7, "n", async (c) => { for (let i = 0; i < 100; i++) { await c.write(new Uint8Array(100000)); sent++ } });
-const c = await p2p.dial("self", 7); await sleep(60000); console.log(sent < 10); let n = 0, most = 0; for await (const chunk of c) { n += chunk.length; most = Math.max(most, chunk.length) } console.log(n, sent, most <= 65536)`,
+const c = await p2p.dial("self", 7); await sleep(60000); console.log(sent < 10); let n = 0, most = 0; for await (const chunk of c) { n += chunk.length; most = Math.max(most, chunk.length) } console.log(n, sent, most === 65536)`,
 			"true\n10000000 100 true\n",
 		},
 		{

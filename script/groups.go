@@ -12,9 +12,15 @@ import (
 
 // sendAll keeps no order, because a member that is stuck would then delay each message to the others by 10 s.
 func (v *vm) sendAll(a args) (js.Value, error) {
+	finish := v.finishSendAll
+	v.finishSendAll = nil
 	return v.postToService(a, "sendAll", func(s *cluster.Service, data []byte) outgoing {
-		return outgoing{size: len(data), unordered: true, send: func(ctx context.Context) error {
-			_, err := within(ctx, requestTimeout, func(ctx context.Context) (result, error) { return nil, s.SendAll(ctx, data) })
+		begun := finish != nil
+		if !begun {
+			finish = func(ctx context.Context) error { return s.SendAll(ctx, data) }
+		}
+		return outgoing{size: len(data), unordered: true, begun: begun, send: func(ctx context.Context) error {
+			_, err := within(ctx, requestTimeout, func(ctx context.Context) (result, error) { return nil, finish(ctx) })
 			return err
 		}}
 	})

@@ -24,6 +24,7 @@ type outbox struct {
 type outgoing struct {
 	size      int
 	unordered bool // it need not wait for the earlier ones
+	begun     bool // some receivers may have it, so closing the node cannot refuse it as not sent
 	send      func(context.Context) error
 	done      func(error)
 }

@@ -64,6 +64,7 @@ func testExitStatus(t *testing.T, loops bool) {
 		{"a node and a loop of microtasks", node + `(async () => { for (;;) await null })() })`, 1, "", "it ran for"},
 		{"a node and too much memory", node + `const all = []; for (;;) all.push(new Uint8Array(1 << 20)) })`, 1, "", "memory"},
 		{"advice for too much memory", node + `const all = []; for (;;) all.push(new Uint8Array(1 << 20)) })`, 1, "", "kith run --memory"},
+		{"advice for too deep a recursion", `(function f() { f() })()`, 1, "", "kith run --stack"},
 		{"a node and too much memory in a try", node + `const all = []; try { for (;;) all.push(new Uint8Array(1 << 20)) } catch { all.length = 0 } })`, 1, "", "out of memory"},
 		{"a handler function in a loop", node + `p2p.start_port(1, "n", 2, () => { for (;;) ; }); p2p.connect(p2p.id(), 1).then((c) => c.request(0, "", 600000)).catch((e) => { console.log(e.code); p2p.close() }) })`, 0, "ERR_HANDLER_FAILED\n", "it ran for"},
 		{"a handler function in a loop of the engine", node + `p2p.start_port(1, "n", 2, () => [].indexOf.call({ length: 2 ** 53 - 1 }, 1)); p2p.connect(p2p.id(), 1).then((c) => c.request(0, "")).catch(() => {}) })`, 1, "", "Uncaught Error: the main script did not stop\n"},
