@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -28,9 +29,9 @@ type memberReply struct {
 }
 
 // callAll prints the replies of all members of a service as they arrive.
-func callAll(a *app, client *admin.Client, service string, data []byte, timeout time.Duration) error {
+func callAll(ctx context.Context, a *app, client *admin.Client, service string, data []byte, timeout time.Duration) error {
 	var all, failed int
-	err := client.CallAll(a.ctx, service, data, timeout, func(r *admin.MemberReply) error {
+	err := client.CallAll(ctx, service, data, timeout, func(r *admin.MemberReply) error {
 		if all++; r.Error != nil {
 			failed++
 		}

@@ -59,7 +59,7 @@ func (c *demoCmd) Run(a *app) error {
 // table too wide.
 func demoTable(color bool) func([]admin.Member) string {
 	return func(members []admin.Member) string {
-		t := membersTable(members, time.Now())
+		t := membersTable(members)
 		for i := range t.Columns {
 			t.Columns[i].Wide = t.Columns[i].Wide || slices.Contains([]string{"GEN", "CARRIER", "HEALTH", "KITH", "SERVICES"}, t.Columns[i].Name)
 		}

@@ -25,7 +25,7 @@ func TestDocs_Operations(t *testing.T) {
 		` --set 'serve=[{"port": 5432, "name": "postgres", "address": "127.0.0.1:5432"}]' 2>db.log &
 		kith up -c app.json &
 		export KITH_NODE=app
-		until kith ports | grep 'not yet tried'; do sleep 0.2; done
+		until kith ports | grep 'no listener seen'; do sleep 0.2; done
 		kith config show app.json | grep 'phi_threshold.* 16'
 		` + replayConsole(t, "docs/MEMBERSHIP.md#what-members-see", "docs/MEMBERSHIP.md#how-a-failure-is-detected") +
 		"KITH_NODE=db\n" + replayConsole(t,

@@ -22,7 +22,7 @@ type membersCmd struct {
 	Past  bool     `help:"List members that failed or left in the last 24 hours."`
 	Light bool     `help:"Only list light members, with those that went offline in the last 24 hours."`
 	State []string `enum:"alive,suspect,dead,left" help:"Only list members in these states (default: all). With dead and left, this includes those of --past." placeholder:"STATE,…"`
-	Sort  string   `enum:"name,state,phi,rtt,seen,cert" default:"name" help:"Order; problems come first." placeholder:"COLUMN"`
+	Sort  string   `enum:"name,state,phi,rtt,cert" default:"name" help:"Order; problems come first." placeholder:"COLUMN"`
 }
 
 func (membersCmd) Help() string {
@@ -99,7 +99,7 @@ func (c *membersCmd) table(members []admin.Member) *output.Table {
 	if c.Light {
 		return devicesTable(members, time.Now())
 	}
-	return membersTable(members, time.Now())
+	return membersTable(members)
 }
 
 // pastMembers returns the members that have failed or left, the latest first. For its grace period, the node
@@ -170,7 +170,6 @@ var memberOrders = map[string]func(a, b admin.Member) int{
 	},
 	"phi":  func(a, b admin.Member) int { return compareOptional(a.Phi, b.Phi, descending) },
 	"rtt":  func(a, b admin.Member) int { return compareOptional(a.RTT, b.RTT, descending) },
-	"seen": func(a, b admin.Member) int { return compareOptional(a.Seen, b.Seen, time.Time.Compare) },
 	"cert": func(a, b admin.Member) int { return compareOptional(a.DaysLeft, b.DaysLeft, cmp.Compare) },
 }
 
@@ -181,7 +180,7 @@ func (c *membersCmd) statusNotes(a *app, client *admin.Client, members []admin.M
 	case err != nil:
 		return []string{"Light members and open networks are not counted: " + err.Error()}
 	case status.Light && slices.ContainsFunc(members, func(m admin.Member) bool { return m.Self && m.Only != nil }):
-		notes = append(notes, "This guest is a light member, so it sees only its host, the signers, and the full members among its ports")
+		notes = append(notes, "This guest is a light member, so it sees only its host, the signers, the full members among its ports, and their relays")
 	case status.Light:
 		notes = append(notes, "This node is a light member, so it sees no other light member")
 	case status.Fleet != nil && c.Light:
@@ -208,17 +207,13 @@ var stateTones = map[string]output.Tone{
 	"alive": output.Good, "suspect": output.Warn, "dead": output.Bad, "left": output.Faint,
 }
 
-func membersTable(members []admin.Member, now time.Time) *output.Table {
+func membersTable(members []admin.Member) *output.Table {
 	t := &output.Table{Columns: slices.Concat(
-		output.Columns("NODE", "ID", "GEN", "ADDRESS", "STATE", "PHI", "RTT", "CERT", "SEEN", "LIMIT", "CARRIER"),
+		output.Columns("NODE", "ID", "GEN", "ADDRESS", "STATE", "PHI", "RTT", "CERT", "LIMIT", "CARRIER"),
 		output.WideColumns("SURE", "MEAN", "VERSION", "ADDRESSES", "NETWORK", "WHOLE ID"),
 		output.Columns("HEALTH", "KITH", "SERVICES"), // last, because scripts count the columns
-	), Spare: []string{"GEN", "LIMIT", "PHI", "CARRIER", "ID", "CERT", "RTT", "SEEN", "KITH"}}
+	), Spare: []string{"GEN", "LIMIT", "PHI", "CARRIER", "ID", "CERT", "RTT", "KITH"}}
 	for _, m := range members {
-		seen := optional(m.Seen, func(at time.Time) string { return formatAge(now.Sub(at)) })
-		if m.Self {
-			seen = "now"
-		}
 		t.Cells(
 			output.Cell{Text: markSelf(m.Name, m.Self)},
 			output.Cell{Text: shortID(m.ID)},
@@ -228,7 +223,6 @@ func membersTable(members []admin.Member, now time.Time) *output.Table {
 			output.Cell{Text: optional(m.Phi, formatPhi)},
 			output.Cell{Text: optional(m.RTT, formatMillis)},
 			output.Cell{Text: optional(m.DaysLeft, formatDays)},
-			output.Cell{Text: seen},
 			output.Cell{Text: optional(m.Limit, formatSeconds)},
 			output.Cell{Text: m.Carrier},
 			output.Cell{Text: optional(m.Sure, formatSeconds)},

@@ -41,12 +41,12 @@ func TestMembersTable(t *testing.T) {
 			Why: "2 of 2 votes, phi 6.0-6.3, probes 0 of 20; by a, b",
 		},
 	}
-	table := membersTable(members, noon)
-	compareTable(t, table, 10, `
-NODE  ID  GEN  ADDRESS     STATE  PHI  RTT    CERT  SEEN  LIMIT
-a *   a1  7    10.0.0.1:1  alive  -    -      -     now   -
-b     b2  8    10.0.0.2:1  alive  0.4  1.2ms  -     now   12.1s
-c     c3  9    10.0.0.3:1  dead   6.3  -      -     44s   -`)
+	table := membersTable(members)
+	compareTable(t, table, 9, `
+NODE  ID  GEN  ADDRESS     STATE  PHI  RTT    CERT  LIMIT
+a *   a1  7    10.0.0.1:1  alive  -    -      -     -
+b     b2  8    10.0.0.2:1  alive  0.4  1.2ms  -     12.1s
+c     c3  9    10.0.0.3:1  dead   6.3  -      -     -`)
 	compare(t, "notes", strings.Join(table.Notes, "\n"), `
 3 members: 2 alive, 1 dead.
 b: patience x2: wrong verdict 4 min ago
@@ -56,7 +56,7 @@ c: 2 of 2 votes, phi 6.0-6.3, probes 0 of 20; by a, b.  Try: kith members c`)
 func TestOlderMemberIsUnknown(t *testing.T) {
 	old := admin.Member{Name: "b", State: "alive", Ports: []admin.OwnPort{{Number: 22}, {Name: "web"}, {Name: "pg"}, {Name: "mail"}}}
 	for want, table := range map[string]*output.Table{
-		"unknown unknown 22,web,pg,+1": membersTable([]admin.Member{old}, noon),
+		"unknown unknown 22,web,pg,+1": membersTable([]admin.Member{old}),
 		"health unknown":               memberStatusTable(&old, noon),
 	} {
 		if got := strings.Join(strings.Fields(table.String()), " "); !strings.HasSuffix(got, want) {

@@ -128,8 +128,10 @@ func withRules(t *output.Table, doc admin.Ports) *output.Table {
 }
 
 var portHealthCells = map[string]output.Cell{
-	string(cluster.PortUntried): {Text: "not yet tried", Tone: output.Faint},
-	string(cluster.PortFailing): {Text: "failing", Tone: output.Bad},
+	string(cluster.PortUntried):    {Text: "not yet tried", Tone: output.Faint},
+	string(cluster.PortNoListener): {Text: "no listener seen", Tone: output.Warn},
+	string(cluster.PortDegraded):   {Text: "degraded", Tone: output.Warn},
+	string(cluster.PortFailing):    {Text: "failing", Tone: output.Bad},
 }
 
 // withHealth adds the column HEALTH, unless all ports are healthy.

@@ -168,7 +168,7 @@ func readLines(r *bufio.Reader) (lines []byte, n int, end error) {
 		case err != nil && err != io.EOF:
 			return lines, n, fmt.Errorf("standard input: %w", err)
 		case len(line) > 0:
-			lines, n = append(lines, line...), n+1
+			lines, n = append(slices.Grow(lines, len(line)+r.Buffered()), line...), n+1
 		}
 		if rest, _ := r.Peek(r.Buffered()); err != nil || bytes.IndexByte(rest, '\n') < 0 { // Peek does not read
 			return lines, n, err

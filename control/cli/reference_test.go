@@ -2,9 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,12 +23,9 @@ func TestReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaves := parser.Model.Leaves(true)
-	shared := sharedEntries(leaves)
-	commands := referenceList(referenceEntries(parser.Model.Node), nil) + sharedHeading + referenceList(shared, nil)
-	for _, command := range leaves {
-		commands += fmt.Sprintf("### %s\n\n%s\n\n", command.FullPath(), markdownEscaper.Replace(command.Help))
-		commands += referenceList(referenceEntries(command), shared)
+	commands := referenceGlobals(parser.Model.Node)
+	for _, command := range parser.Model.Leaves(true) {
+		commands += referenceCommand(command)
 		if !strings.Contains(string(page), "`"+command.Path()+"`") {
 			t.Errorf("docs/REFERENCE.md: the list under Commands names no guide for %s", command.FullPath())
 		}
@@ -68,63 +63,30 @@ func referenceExitCodes() string {
 
 var markdownEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "|", `\|`, "$", `\$`)
 
-const sharedHeading = "### Shared arguments and flags\n\nThese apply to the commands that list them as shared.\n\n"
-
-// A referenceEntry describes an argument or a flag as the help does.
-type referenceEntry struct {
-	name, usage, help string // the name is --flag, or the usage of an argument
-}
-
-func referenceEntries(command *kong.Node) (entries []referenceEntry) {
-	for _, argument := range command.Positional {
-		entries = append(entries, referenceEntry{name: argument.Summary(), usage: argument.Summary(), help: describeValue(argument)})
-	}
-	for _, flag := range referenceFlags(command) {
-		help := describeValue(flag.Value)
-		if flag.Required {
-			help += " Required."
-		}
-		// Kong marks a list with dots even if its placeholder has them.
-		usage := strings.Replace(flag.String(), ",…,...", ",…", 1)
-		entries = append(entries, referenceEntry{name: "--" + flag.Name, usage: usage, help: help})
-	}
-	return entries
-}
-
-// sharedEntries returns the entries that at least three commands describe alike, sorted by name. If a name has
-// several meanings, only the most common is shared, so that the name identifies it.
-func sharedEntries(commands []*kong.Node) []referenceEntry {
-	uses := make(map[referenceEntry]int)
-	byName := make(map[string]referenceEntry)
-	for _, command := range commands {
-		for _, e := range referenceEntries(command) {
-			uses[e]++
-			if uses[e] >= 3 && uses[e] > uses[byName[e.name]] {
-				byName[e.name] = e
-			}
-		}
-	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b referenceEntry) int { return strings.Compare(a.name, b.name) })
-}
-
-// referenceList describes the entries, but only names those that are shared.
-func referenceList(entries, shared []referenceEntry) string {
-	if len(entries) == 0 {
-		return ""
-	}
+// referenceGlobals describes the flags that every command accepts, as the help does.
+func referenceGlobals(root *kong.Node) string {
 	var list strings.Builder
-	var names []string
-	for _, e := range entries {
-		if slices.Contains(shared, e) {
-			names = append(names, "`"+e.name+"`")
-		} else {
-			fmt.Fprintf(&list, "- `%s`: %s\n", e.usage, markdownEscaper.Replace(e.help))
-		}
-	}
-	if len(names) > 0 {
-		fmt.Fprintf(&list, "- [Shared](#shared-arguments-and-flags): %s\n", strings.Join(names, ", "))
+	for _, flag := range referenceFlags(root) {
+		fmt.Fprintf(&list, "- `%s`: %s\n", flag, markdownEscaper.Replace(describeValue(flag.Value)))
 	}
 	return list.String() + "\n"
+}
+
+// referenceCommand describes a command, but only names its arguments and flags, which its help explains.
+func referenceCommand(command *kong.Node) string {
+	section := fmt.Sprintf("### %s\n\n%s\n\n", command.FullPath(), markdownEscaper.Replace(command.Help))
+	var usage []string
+	for _, argument := range command.Positional {
+		usage = append(usage, argument.Summary())
+	}
+	for _, flag := range referenceFlags(command) {
+		// Kong marks a list with dots even if its placeholder has them.
+		usage = append(usage, strings.Replace(flag.String(), ",…,...", ",…", 1))
+	}
+	if len(usage) == 0 {
+		return section
+	}
+	return section + "`" + strings.Join(usage, "`, `") + "`\n\n"
 }
 
 // referenceFlags returns the visible flags of a command, with those that it inherits from a parent such as kith certs.

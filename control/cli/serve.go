@@ -32,8 +32,9 @@ receives the code, and the call does not count as a failure of the port.
 After Ctrl-C or SIGTERM, the calls in progress have 6 s to finish. If accepted messages of the mode send
 are left then, the command prints their number, and the exit code is 8.
 
-The variables KITH_FROM and KITH_NETWORK contain the sender and its network. On a node without a
-cluster, --net open is needed unless open.admit is set, because any node can then call the port.
+The variables KITH_FROM and KITH_NETWORK contain the sender and its network. A header such as
+request-id is in KITH_HEADER_REQUEST_ID. On a node without a cluster, --net open is needed unless
+open.admit is set, because any node can then call the port.
 
 Example:
 

@@ -76,6 +76,7 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 	for _, f := range s.Forwards {
 		t.Row("forward", f.Listen+" to "+f.To)
 	}
+	addLostServices(t, s.LostServices, now)
 	if o := s.Open; o != nil {
 		t.Row("open id", o.ID)
 		t.Row("open enode", o.Enode)
@@ -100,6 +101,18 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		addProblem(t, &p, now)
 	}
 	return t
+}
+
+// addLostServices lists the latest, so that many short jobs do not bury the rest.
+func addLostServices(t *output.Table, lost []admin.LostService, now time.Time) {
+	const listed = 10
+	lost = slices.SortedStableFunc(slices.Values(lost), func(a, b admin.LostService) int { return b.Since.Compare(a.Since) })
+	for _, s := range lost[:min(len(lost), listed)] {
+		t.Row("no provider", fmt.Sprintf("%q since %s, last on %s", "@"+s.Name, sinceText(s.Since, now), s.Member))
+	}
+	if len(lost) > listed {
+		t.Row("no provider", fmt.Sprintf("%d more, which -o json lists", len(lost)-listed))
+	}
 }
 
 func addMesh(t *output.Table, m admin.MeshStatus) {

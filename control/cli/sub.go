@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"strconv"
 	"strings"
@@ -10,8 +10,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/control/internal/frames"
 	"kith/internal/safetext"
 	"kith/topic"
 )
@@ -57,7 +59,8 @@ func (c *subCmd) Run(a *app) error {
 		return err
 	}
 	defer client.Close()
-	s := &subscription{subCmd: c, app: a, left: c.Count}
+	s := &subscription{subCmd: c, app: a, left: c.Count, printer: *a.Printer}
+	s.printer.Out = &s.lines
 	err = interruptible(a.ctx, func() error { return s.run(client, ready) })
 	if n := s.gaps.Load(); n > 0 && (err == nil || a.ctx.Err() != nil) {
 		return exit.Errorf(exit.Partly, "kith topics shows the losses", "the output is incomplete: it has %s", plural(int(n), "gap"))
@@ -71,6 +74,10 @@ type subscription struct {
 	app  *app
 	gaps atomic.Int64
 	left uint64 // of Count
+
+	printer output.Printer // writes to lines
+	lines   bytes.Buffer   // whole ones, which wait for flush
+	failed  error          // of the output
 }
 
 func (s *subscription) run(client *admin.Client, ready func()) error {
@@ -78,59 +85,71 @@ func (s *subscription) run(client *admin.Client, ready func()) error {
 	if err != nil {
 		return err
 	}
-	ctx, fail := context.WithCancelCause(s.app.ctx)
-	defer fail(nil)
-	show := func(p *admin.Publication) bool {
-		err := s.print(s.app, p)
-		if err != nil {
-			fail(err)
-		}
-		return err == nil
-	}
+	ctx, to := s.app.ctx, admin.Subscriber{Ready: ready, Message: s.message, Gap: s.gap, Idle: s.flush}
 	for started := status.Started; ; {
-		err := client.Subscribe(ctx, s.Net.network(), s.Pattern, ready, func(p *admin.Publication) bool {
-			more := s.count(p)
-			return show(p) && more
-		})
-		if ctx.Err() != nil || !s.resumes(err) {
-			return cmp.Or(s.app.ctx.Err(), context.Cause(ctx), err)
+		err := client.Subscribe(ctx, s.Net.network(), s.Pattern, to)
+		if !s.flush() || ctx.Err() != nil || !s.resumes(err) {
+			return cmp.Or(ctx.Err(), s.failed, err)
 		}
 		s.gaps.Add(1)
 		if started, err = s.awaitRestart(s.app, client, started); err != nil {
 			return err
 		}
-		ready = func() { show(s.restartGap()) } // not earlier, because a reader may reload its state after a gap
+		to.Ready = func() { s.printGap(s.restartGap()) } // not earlier, because a reader may reload its state after a gap
 	}
 }
 
-// count reports whether more messages are wanted after p.
-func (s *subscription) count(p *admin.Publication) bool {
-	n := uint64(1)
-	if p.Gap != nil {
-		n = p.Gap.Count
-		s.gaps.Add(1)
+// flush reports whether the output still works. It is called whenever the command would wait for the node, so a single
+// message appears at once, and the buffer holds little more than one read.
+func (s *subscription) flush() bool {
+	if s.failed == nil {
+		_, s.failed = s.lines.WriteTo(s.app.Out)
 	}
+	return s.failed == nil
+}
+
+// count reports whether more messages are wanted after n further ones.
+func (s *subscription) count(n uint64) bool {
 	s.left -= min(n, s.left)
-	return s.Count == 0 || s.left > 0
+	return s.failed == nil && (s.Count == 0 || s.left > 0)
+}
+
+func (s *subscription) message(m *frames.PublicationBody) bool {
+	switch {
+	case !s.printer.IsTable():
+		s.print(admin.NewPublication(m), nil)
+	case s.Raw:
+		s.lines.Write(m.Data)
+		s.lines.WriteByte('\n')
+	default:
+		s.print(nil, func() string {
+			return printable(m.Topic) + " " + printable(m.Publisher) + " " + printable(string(m.Data))
+		})
+	}
+	return s.count(1)
+}
+
+func (s *subscription) print(doc any, line func() string) {
+	s.failed = cmp.Or(s.failed, s.printer.Line(doc, line))
+}
+
+func (s *subscription) gap(p *admin.Publication) bool {
+	s.gaps.Add(1)
+	s.printGap(p)
+	return s.count(p.Gap.Count)
+}
+
+func (s *subscription) printGap(p *admin.Publication) {
+	if !s.printer.IsTable() {
+		s.print(p, nil)
+	} else if s.flush() { // the warning follows the earlier messages
+		s.printer.Note("kith: warning: %s", safetext.Line(p.Gap.Message, 1000))
+	}
 }
 
 func (c *subCmd) restartGap() *admin.Publication {
 	text := "may have missed messages of " + c.Pattern + ": the node has restarted"
 	return &admin.Publication{Schema: admin.Schema, Topic: c.Pattern, Gap: &admin.Gap{Reason: topic.Unreachable.String(), Message: text}}
-}
-
-func (c *subCmd) print(a *app, p *admin.Publication) error {
-	switch {
-	case a.IsTable() && p.Gap != nil:
-		a.Note("kith: warning: %s", safetext.Line(p.Gap.Message, 1000))
-		return nil
-	case a.IsTable() && c.Raw:
-		_, err := a.stdout.Write(append(p.Data(), '\n'))
-		return err
-	}
-	return a.Line(p, func() string {
-		return printable(p.Topic) + " " + printable(p.Publisher) + " " + printable(string(p.Data()))
-	})
 }
 
 // printable quotes a text unless a terminal shows all of it in one line.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"kith/control/internal/admin"
@@ -67,6 +68,25 @@ func (a *app) retry(code exit.Code, f func() error) error {
 			return a.ctx.Err()
 		}
 	}
+}
+
+// retryCall is retry for a call. A service is called again only once it is offered, because the node counts each call
+// without a provider in its metrics.
+func (a *app) retryCall(client *admin.Client, to admin.Target, call func() error) (err error) {
+	service, isService := to.Service()
+	return a.retry(exit.NotFound, func() error {
+		if err != nil && isService {
+			all, listErr := client.Ports(a.ctx, to.Network, "")
+			if listErr != nil {
+				return listErr
+			}
+			if !slices.ContainsFunc(all.Ports, func(p admin.Port) bool { return p.Name == service }) {
+				return err
+			}
+		}
+		err = call()
+		return err
+	})
 }
 
 // offer runs a command that offers a port of the running node until Ctrl-C. Other commands wait until run has

@@ -29,9 +29,14 @@ package admin
 //	choose.go       which of several nodes a command uses without --node
 //	starting.go     lets commands that run at the same time wait for each other
 //	client.go       the Client
+//	subscriber.go   its subscriptions, which use frames
 //	errors.go       errors in HTTP responses and frames
 //	operation.go    the operations that a program has started with frames
 //	remote.go       the ports and services to which it has connected
+//	credit.go       lets it post messages to them, which get no answer
+//	posts.go        sends those whatever happens to the program, and reports refusals later
+//	reader_*.go     knows whether the node has read all that a program has written
+//	header.go       the headers of calls, in frames and over HTTP
 //	window.go       paces the documents of a subscription
 //	workers.go      reuses the goroutines for requests
 //	delivery.go     passes the messages of a port to the program
@@ -79,11 +84,15 @@ type Backend interface {
 	// Open opens a port of a member, or a service, for many messages. It waits for a member that has not
 	// joined yet.
 	Open(ctx context.Context, to Target) (*Remote, error)
+	// OpenAll opens a service for messages to all its members, each of which has the timeout. It does not wait.
+	OpenAll(ctx context.Context, service string, timeout Timeout) (*Remote, error)
 	// OpenTopic opens a topic for publishing. It does not wait.
 	OpenTopic(net Network, topic string) (*Remote, error)
+	// OpenTopics is like OpenTopic for messages that each name their topic.
+	OpenTopics(net Network) (*Remote, error)
 	// ServingNetwork returns the network in which a port is served if net is asked for. The result is not empty.
 	ServingNetwork(net Network, number uint16) (Network, error)
-	// Serve serves a port until stop is called, with a handler for each network.
+	// Serve serves a port until stop is called, with a handler for each network. It must not keep a message, as with port.ReuseData.
 	Serve(
 		net Network, number uint16, name string, mode port.Mode, handler func(Network) port.Handler,
 	) (stop func(), err error)

@@ -47,8 +47,9 @@ type sendingClient struct {
 	// These are protected by sendingClients.mu.
 	program   *programPort // has its unanswered messages; may be nil if there are none
 	load      load
-	suspended bool // a handler has yielded since load was last empty
-	recent    bool // it has sent since the last sweep
+	since     time.Time // when the program could begin with the oldest of them
+	suspended bool      // a handler has yielded since load was last empty
+	recent    bool      // it has sent since the last sweep
 }
 
 // sendingClients are those of one port. The zero value is ready to use.
@@ -95,9 +96,12 @@ func (g *portGroup) admit(id clientID, weight int) delivery {
 	if p == nil || !c.fitsLocked(p) {
 		return delivery{client: c}
 	}
+	if c.load.messages == 0 {
+		c.since = time.Now()
+	}
 	c.program = p
 	c.countLocked(p, load{1, weight})
-	return delivery{client: c, port: p, weight: weight}
+	return delivery{client: c, port: p, group: g, weight: weight}
 }
 
 func (g *portGroup) clientLocked(id clientID) *sendingClient {
@@ -177,6 +181,10 @@ func (c *sendingClient) countLocked(p *programPort, change load) {
 func (c *sendingClient) uncount(d delivery) {
 	c.group.clients.mu.Lock()
 	defer c.group.clients.mu.Unlock()
+	c.uncountLocked(d)
+}
+
+func (c *sendingClient) uncountLocked(d delivery) {
 	c.countLocked(d.port, load{-1, -d.weight})
 	if c.suspended && c.load.messages == 0 {
 		c.suspended = false
@@ -184,13 +192,18 @@ func (c *sendingClient) uncount(d delivery) {
 	}
 }
 
-// release records the answer to a message.
-func (c *sendingClient) release(d delivery) {
-	c.uncount(d)
+// release records the answer to a message, and returns its time without the wait behind the client's earlier ones.
+func (c *sendingClient) release(d delivery) (took time.Duration) {
+	c.group.clients.mu.Lock()
+	defer c.group.clients.mu.Unlock()
+	took = time.Since(c.since)
+	c.since = c.since.Add(took)
+	c.uncountLocked(d)
 	select {
 	case c.answered <- struct{}{}:
 	default:
 	}
+	return took
 }
 
 // suspend records that a handler waits, perhaps for a reply of the client's member.

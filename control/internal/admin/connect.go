@@ -3,6 +3,7 @@ package admin
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -129,7 +130,10 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn, 
 	stream := tunnel.NewStream(conn, in)
 	stream.SendNotices(notices)
 	defer notices.Close()
-	_ = tunnel.Join(r.Context(), stream, counted) // both sides have seen the error
+	// Both sides have seen any error. A reset by the program is how its handler fails, so an accepting port counts it.
+	if reset, ok := errors.AsType[tunnel.ResetError](tunnel.Join(r.Context(), stream, counted)); ok {
+		tunnel.Fail(peer, reset)
+	}
 	return nil
 }
 

@@ -38,6 +38,14 @@ func TestDash(t *testing.T) {
 					t.Errorf("%s: %.100s, %v; want %s", path, body, err, want)
 				}
 			}
+			s.Close()
+			for path, want := range map[string]int{"/": 200, "/api/v1/stream": 502, "/readyz": 502} {
+				w := httptest.NewRecorder()
+				c.DashHandler().ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+				if isPage := strings.Contains(w.Body.String(), "<!doctype html>"); w.Code != want || isPage != (want == 200) {
+					t.Errorf("%s without the node: %d %.100s; want %d", path, w.Code, w.Body, want)
+				}
+			}
 		})
 	}
 }

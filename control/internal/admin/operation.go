@@ -97,6 +97,16 @@ func (o *operations) remoteFor(id, connect uint32) *remote {
 	return nil
 }
 
+// remoteOf returns nil unless the operation is open for messages.
+func (o *operations) remoteOf(id uint32) *remote {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if op := o.open[id]; op != nil {
+		return op.remote
+	}
+	return nil
+}
+
 var errNotConnected = operr.New("the message names no successful connect operation that is still open", operr.ErrNotOpen)
 
 // setRemote lets calls use a remote until its operation is cancelled. It returns false if that has happened.
@@ -174,6 +184,10 @@ func (c *programConn) answer(id uint32, result []byte, err error) {
 
 // answerJSON is like answer with a document.
 func (c *programConn) answerJSON(id uint32, doc any, err error) {
+	if body, ok := doc.(encoded); ok && err == nil {
+		c.out.Add(frames.Result, id, body.text, body.data)
+		return
+	}
 	var text []byte
 	if err == nil {
 		text, err = json.Marshal(doc)

@@ -20,13 +20,16 @@ import (
 
 // Members send records and then a reply that says "done". A program keeps that order among the frames that it has
 // received, but a port passes on only maxUnanswered messages of a client. This file holds replies back until the earlier
-// messages of their member are in the program too, unless a handler of those has suspended. Requests are never held: they
-// would use up their handler's time, and the workers that other members need.
+// messages of their member are in the program too, unless a handler of those has suspended. Requests are held only briefly:
+// they use up their handler's time, and the workers that other members need.
 
 const (
 	// stallAfter is how long a port may pass on no message before nothing waits for it, as in a thread that loops.
 	stallAfter = 6 * time.Second
 	stallPoll  = 250 * time.Millisecond
+	// requestPatience is the age of a backlog from which requests overtake it. It covers a burst of posts, which a
+	// program that keeps up handles in far less time.
+	requestPatience = time.Second
 )
 
 // A backlog has the one-way messages that a port has not passed on to its programs. The zero value is ready to use.
@@ -198,6 +201,19 @@ func (o *order) holdCall(ctx context.Context, from node.ID, timeout time.Duratio
 		p.await(limited)
 		cancel()
 	}
+}
+
+// holdRequest delays the request of a member, which may commit its messages. Each port has goroutines of its own, so
+// the request would otherwise overtake the messages that have arrived with it.
+func (o *order) holdRequest(ctx context.Context, from node.ID) {
+	if len(o.list()) == 0 {
+		return
+	}
+	timeout := 2 * requestPatience
+	if until, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(until))
+	}
+	o.holdCall(ctx, from, timeout)
 }
 
 // holdReply delays the answer of an operation. If the program then has messages to handle, it learns whose reply

@@ -62,6 +62,26 @@ func TestOrder_HoldCall(t *testing.T) {
 	}
 }
 
+func TestOrder_HoldRequest(t *testing.T) {
+	for _, tt := range []struct{ backlog, timeout, want time.Duration }{
+		{backlog: time.Millisecond, timeout: time.Hour, want: time.Millisecond},
+		{backlog: time.Minute, timeout: time.Hour, want: time.Second},
+		{backlog: time.Minute, timeout: time.Second, want: time.Second / 2},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g, o, sender := &portGroup{terms: portTerms{mode: port.Send}}, &order{wanted: true}, node.ID{1}
+			o.add(g)
+			time.AfterFunc(tt.backlog, g.BeginBatch(sender))
+			ctx, cancel := context.WithTimeout(t.Context(), tt.timeout)
+			defer cancel()
+			began := time.Now()
+			if o.holdRequest(ctx, sender); time.Since(began) != tt.want {
+				t.Errorf("%+v: the request has waited for %v", tt, time.Since(began))
+			}
+		})
+	}
+}
+
 func TestBacklog_StallsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, sender := new(portGroup), node.ID{1}

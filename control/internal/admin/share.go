@@ -28,6 +28,7 @@ type portGroup struct {
 	turn     atomic.Uint32
 	backlog  backlog
 	clients  sendingClients
+	count    atomic.Pointer[func(time.Duration, error)] // see CountWith
 }
 
 // portTerms are the fields of a serve operation on which programs must agree to share a port.
@@ -233,7 +234,7 @@ func (g *portGroup) Handle(ctx context.Context, m *port.Message) (reply []byte, 
 
 // sendUnreliable pauses the port while no program has room, so that the backlog stays where the oldest can be dropped.
 func (g *portGroup) sendUnreliable(ctx context.Context, m *port.Message) error {
-	err := g.try(func(p *programPort) error { return p.notify(ctx, m, len(g.list()) > 1) })
+	err := g.try(func(p *programPort) error { return p.notify(ctx, m, g) })
 	if err == nil {
 		return nil
 	}
@@ -256,7 +257,7 @@ func (g *portGroup) notifyWhenRoom(ctx context.Context, m *port.Message) error {
 		}
 		var full *programPort
 		err := g.try(func(p *programPort) error {
-			err := p.notify(ctx, m, len(g.list()) > 1)
+			err := p.notify(ctx, m, g)
 			if errors.Is(err, port.ErrBusy) {
 				full = p
 			}

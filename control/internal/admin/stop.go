@@ -20,6 +20,7 @@ type stopReport struct {
 	Sends        *frameError `json:"sends,omitempty"`
 	Publications *frameError `json:"publications,omitempty"`
 	Unhandled    int         `json:"unhandled,omitempty"`
+	Posts        uint64      `json:"posts,omitempty"` // that the node has read; the program may have written more
 }
 
 // CloseAfter is Close for a node that has stopped in order. It tells the programs the result.
@@ -34,12 +35,12 @@ func (c *programConn) reportStop() {
 	if stop == nil {
 		return
 	}
-	report := stopReport{Unhandled: stop.Unhandled}
+	report := stopReport{Unhandled: stop.Unhandled, Posts: c.posts.read}
 	if err := c.flushSent(c.ctx); err != nil {
 		report.Sends = new(describe(err))
 	}
-	if stop.Publications != nil {
-		report.Publications = new(describe(stop.Publications))
+	if err := joinErrors(c.takeRefusals(topicKind), stop.Publications); err != nil {
+		report.Publications = new(describe(err))
 	}
 	text, _ := json.Marshal(report) // it has only texts and numbers
 	c.out.Add(frames.Event, 0, nil, text)

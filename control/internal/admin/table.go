@@ -27,7 +27,7 @@ type Operation struct {
 	// InOrder makes later frames of the program wait for the operation, which therefore must not block.
 	InOrder bool
 	// Paced makes a Stream over frames wait for the acks of the program. Its first item is nil, and the
-	// others are documents or of type *frames.PublicationBody.
+	// others are documents or of type *frames.PublicationBody, which the Stream may reuse for the next one.
 	Paced bool
 	// FrameDefaults is a JSON object with arguments whose defaults differ from those over HTTP.
 	FrameDefaults string
@@ -38,6 +38,8 @@ type Func struct {
 	Args  reflect.Type // a struct whose json tags name the arguments
 	call  func(ctx context.Context, args any) (any, error)
 	start func(c *programConn, id uint32, args any) error // instead of call: see FrameOperations
+
+	takesHeader bool // it calls a service
 }
 
 // Bind returns the Func for f, whose result is a document or a Stream.

@@ -41,6 +41,7 @@ type program struct {
 	*framestest.Client
 	socket string
 	node   *cluster.Node
+	server *admin.Server
 }
 
 func startMember(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *cluster.Node {
@@ -59,6 +60,12 @@ func startMember(t *testing.T, network *p2ptest.Network, name string, seeds ...s
 func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *program {
 	t.Helper()
 	n := startMember(t, network, name, seeds...)
+	return serveSocket(t, n, name, n.Logger)
+}
+
+// serveSocket gives a member a local socket.
+func serveSocket(t *testing.T, n *cluster.Node, name string, log *slog.Logger) *program {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "k") // short enough for the path of a socket
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +76,7 @@ func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...str
 		t.Fatal(err)
 	}
 	b := backend.New(n, nil, backend.Info{})
-	s := &admin.Server{Backend: b, Listener: ln, Logger: n.Logger}
+	s := &admin.Server{Backend: b, Listener: ln, Logger: log}
 	s.Start()
 	t.Cleanup(func() { s.Close(); b.Close() })
 	c, err := framestest.Dial(ln.Addr().String())
@@ -77,7 +84,7 @@ func startNode(t *testing.T, network *p2ptest.Network, name string, seeds ...str
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return &program{c, ln.Addr().String(), n}
+	return &program{c, ln.Addr().String(), n, s}
 }
 
 // do runs an operation, which must succeed.

@@ -13,7 +13,7 @@ func (b *Backend) ServeFree(net admin.Network, name string, mode port.Mode, hand
 		return 0, nil, exit.Errorf(exit.Usage, "", "serve port 0: callers in an open network cannot find a port by its name; choose a number")
 	}
 	h := &numbered{outliving: outliving{b.ctx, handler}}
-	if err := b.cluster.node.Handle(0, name, mode, withMaxAgeOf(handler, h)); err != nil {
+	if err := b.cluster.node.Handle(0, name, mode, port.ReuseData(withMaxAgeOf(handler, h))); err != nil {
 		return 0, nil, serveError(err, "")
 	}
 	return h.number, func() { b.cluster.unhandle(h.number) }, nil

@@ -72,8 +72,9 @@ func (c *crowd) start(name string) *cluster.Node {
 func (c *crowd) grow(size int) {
 	for i := len(c.others); i < size; i++ {
 		c.others = append(c.others, c.start(fmt.Sprint("device-", i)))
-		for _, n := range []*cluster.Node{c.server, c.first} {
-			c.must(n.Handle(uint16(1000+i), "", port.Request, crowdEcho))
+		if i < 250 { // a member can announce only 256
+			c.must(c.server.Handle(uint16(1000+i), "", port.Request, crowdEcho))
+			c.must(c.first.Handle(uint16(1000+i), "", port.Request, crowdEcho))
 		}
 		_, err := c.server.Topics().Subscribe(fmt.Sprint("room.", i/2))
 		c.must(err)

@@ -23,9 +23,19 @@ import (
 // rejects it at once.
 const joinWait = 3 * time.Second
 
-// expandHost replaces a peer such as db1.kith or web.service.kith by the member or service. It leaves other peers
+// expandHost is lookUpHost for a connection, which counts as a call if it finds no provider.
+func (b *Backend) expandHost(ctx context.Context, to admin.Target) (admin.Target, error) {
+	found, err := b.lookUpHost(ctx, to)
+	if errors.Is(err, cluster.ErrNoProvider) {
+		host, _ := hostname.Parse(to.Peer) // only a host name has that error
+		wiring.Of(b.cluster.node).CountUnknownHost(b.cluster.node, host.Name)
+	}
+	return found, err
+}
+
+// lookUpHost replaces a peer such as db1.kith or web.service.kith by the member or service. It leaves other peers
 // unchanged, and so a member whose own name ends in .kith, unless that would bypass a list of providers.
-func (b *Backend) expandHost(ctx context.Context, to admin.Target) (_ admin.Target, err error) {
+func (b *Backend) lookUpHost(ctx context.Context, to admin.Target) (_ admin.Target, err error) {
 	host, err := hostname.Parse(to.Peer)
 	if err != nil || host.Localhost || b.isOpen(to) {
 		return to, nil

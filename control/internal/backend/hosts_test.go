@@ -153,3 +153,20 @@ func TestConnect_HostNameReachesOnlyListedProviders(t *testing.T) {
 		})
 	}
 }
+
+func TestConnect_HostNameWithoutProviderCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, b := startNamed(t, "web")
+		to := admin.Target{Peer: "web.service.kith"}
+		conn, err := b.Connect(t.Context(), to)
+		noError(t, err)
+		conn.Close()
+		c.Node("web").Close()
+		c.Wait()
+		_, err = b.Connect(t.Context(), to)
+		_, lookup := b.checkTarget(t.Context(), to) // which is no call
+		if calls := c.Node("a").Status().Services[0].Calls; err == nil || lookup == nil || calls["ok"] != 1 || calls["no_provider"] != 1 {
+			t.Errorf("Connect = %v, checkTarget = %v, and the calls are %v, want one of ok and of no_provider", err, lookup, calls)
+		}
+	})
+}

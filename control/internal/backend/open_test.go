@@ -53,6 +53,8 @@ func TestFindNode(t *testing.T) {
 		{c.IDText()[:9], c},
 		{"twin", nil},
 		{"nobody", nil},
+		{c.IDText()[:2], nil}, // may be the name of a node that is away, such as db
+		{key[:2], nil},
 	} {
 		got, err := findNode(test.peer, known)
 		if got != test.want || (err == nil) != (test.want != nil) {

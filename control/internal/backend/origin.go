@@ -32,8 +32,8 @@ const (
 	// RetryInterval is the pause between attempts to use something that is down. With the 4 seconds of a dial that
 	// gets no answer, a repair shows within 6 seconds.
 	RetryInterval = 2 * time.Second
-	// pollInterval is how often a working directory or program is checked. A working service is left alone, because
-	// sshd and databases log each connection.
+	// pollInterval is how often a working directory or program is checked, and the system is asked for the listener of a
+	// service. A working service gets no connection, because sshd and databases log each.
 	pollInterval = 5 * time.Second
 )
 
@@ -56,6 +56,8 @@ type origin struct {
 	handle func(context.Context, tunnel.Conn)
 	// listens, unless it is nil, reports whether the system shows a listener at the address of a service.
 	listens func(context.Context) bool
+	// visible means that the system can be asked whether nothing listens there.
+	visible bool
 	hung    bool // its file system has not answered before start
 
 	state   *parts.Entry  // set by start, as is stop
@@ -66,6 +68,8 @@ type origin struct {
 	mu       sync.Mutex      // protects the fields below, and orders the changes of state
 	latest   uint64          // the number of the attempt that state describes
 	checking <-chan struct{} // closed when the running check of probeFiles returns; nil after any result
+	unseen   bool            // the system has shown no listener when it was last asked
+	hidden   bool            // an attempt has succeeded nevertheless
 }
 
 func newOrigin(kind parts.Kind, e admin.Exposed, address string) *origin {
@@ -97,8 +101,11 @@ func (o *origin) start(ctx context.Context, h host) {
 
 func (o *origin) watch(ctx context.Context, stopped <-chan struct{}) {
 	for ctx.Err() == nil {
+		if o.visible {
+			o.lookForListener()
+		}
 		var poll <-chan time.Time
-		if o.part.Kind != parts.Service {
+		if o.part.Kind != parts.Service || o.visible {
 			poll = time.After(deadline.Align(pollInterval))
 		}
 		select {
@@ -106,13 +113,25 @@ func (o *origin) watch(ctx context.Context, stopped <-chan struct{}) {
 		case <-stopped:
 			return
 		case <-poll:
-			o.part.Probe(ctx)
+			if o.part.Kind != parts.Service {
+				o.part.Probe(ctx)
+			}
 		case <-o.failed:
 			if deadline.Sleep(ctx, RetryInterval) && o.state.Err() != nil {
 				o.retry(ctx)
 			}
 		}
 	}
+}
+
+// lookForListener reports a missing listener, unless connections succeed without one, as they do through a rule of the
+// firewall. That never makes the origin down.
+func (o *origin) lookForListener() {
+	unseen := sockets.Absent(o.part.Address)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.unseen, o.hidden = unseen, unseen && o.hidden
+	o.state.SetUnseen(unseen && !o.hidden)
 }
 
 // retry finds out whether an origin that is down has come back.
@@ -189,6 +208,10 @@ func (o *origin) inherit(previous *origin) {
 }
 
 func (o *origin) setLocked(err error) {
+	if err == nil && o.unseen {
+		o.hidden = true
+		o.state.SetUnseen(false)
+	}
 	o.state.Set(err)
 	if err != nil {
 		o.scheduleRetry()
@@ -212,8 +235,8 @@ func WatchProgram(ctx context.Context, n *cluster.Node, s cluster.Serve) (stop f
 }
 
 // newService returns the origin for e.Address.
-func newService(e admin.Exposed, info Info, sockets []string) (*origin, error) {
-	dial, err := serviceDialer(e.Address, info, sockets)
+func newService(e admin.Exposed, info Info, nodeSockets []string) (*origin, error) {
+	dial, err := serviceDialer(e.Address, info, nodeSockets)
 	if err != nil {
 		return nil, err
 	}
@@ -229,8 +252,10 @@ func newService(e admin.Exposed, info Info, sockets []string) (*origin, error) {
 	o.part.Probe = func(ctx context.Context) {
 		_ = o.attempt(ctx, func() error { return o.probeService(ctx, dial) }) // the state has the error
 	}
-	if !info.Permanent && info.Dial == nil { // the system knows only the listeners of its own network
-		o.spareListener(sockets)
+	isOwnNetwork := info.Dial == nil // the system knows only its own listeners
+	o.visible = isOwnNetwork && sockets.Checkable(e.Address)
+	if !info.Permanent && isOwnNetwork {
+		o.spareListener(nodeSockets)
 	}
 	return o, nil
 }

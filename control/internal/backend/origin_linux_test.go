@@ -79,3 +79,42 @@ func TestWatchProgram_Interpreter(t *testing.T) {
 		}
 	})
 }
+
+func TestOrigin_NoListenerSeen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.Start(t, nil, "db", "web")
+		db, web := c.Node("db"), c.Node("web")
+		wantHealth := func(want cluster.PortHealth) {
+			t.Helper()
+			time.Sleep(45 * time.Second)
+			for _, n := range []*cluster.Node{db, web} {
+				m, _ := n.Member(db.ID().ID)
+				if got := new(n.Status()).PortHealth(&m, 5432); got != want {
+					t.Errorf("at %s, the port is %s, want %s", n.Name, got, want)
+				}
+			}
+		}
+		fd, address := boundSocket(t)
+		x, err := Expose(db, admin.Exposed{Port: 5432, Name: "postgres", Address: address}, Info{Permanent: true})
+		noError(t, err)
+		defer x.Close()
+		wantHealth(cluster.PortNoListener)
+		wantProblem(t, db, 0, "no listener seen for port 5432 (postgres)")
+		wantState(t, db, "without a connection", "untried")
+		now := web.Status()
+		if p := now.MemberProblems(); len(p) != 1 || p[0].Severity != cluster.Warning || p[0].Title != "db reports no listener seen for port 5432 (postgres)" {
+			t.Errorf("the reports are %+v", p)
+		}
+
+		noError(t, syscall.Listen(fd, 1))
+		wantHealth(cluster.PortUntried)
+		if _, _, err := syscall.Accept(fd); err != syscall.EAGAIN {
+			t.Errorf("Accept = %v, want no connection", err)
+		}
+
+		noError(t, syscall.Shutdown(fd, syscall.SHUT_RD)) // it no longer listens
+		wantHealth(cluster.PortNoListener)
+		x.origin.attempt(t.Context(), func() error { return nil }) // as through a rule of the firewall
+		wantHealth(cluster.PortOK)
+	})
+}

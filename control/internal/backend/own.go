@@ -7,21 +7,25 @@ import (
 
 	"kith/cluster"
 	"kith/control/internal/admin"
+	"kith/internal/oneway"
 	"kith/internal/wiring"
+	"kith/node"
 	"kith/port"
 )
 
 // A programService is a service as one program calls it. Requests use the node's Service, which knows the load of all.
 type programService struct {
+	node   *cluster.Node
 	shared *cluster.Service
-	own    func() admin.OwnService // creates it for the first one-way message
+	own    func() *cluster.Service // creates it for the first one-way message
 }
 
 func (b *Backend) programService(program *admin.OwnServices, shared *cluster.Service) programService {
 	open := func() (admin.OwnService, func()) {
 		return wiring.Of(b.cluster.node).OwnService(b.cluster.node, shared.Name())
 	}
-	return programService{shared, sync.OnceValue(func() admin.OwnService { return program.Get(shared.Name(), open) })}
+	own := func() *cluster.Service { return program.Get(shared.Name(), open).(*cluster.Service) }
+	return programService{b.cluster.node, shared, sync.OnceValue(own)}
 }
 
 func (s programService) RequestIndex(ctx context.Context, index uint32, data []byte) ([]byte, error) {
@@ -31,6 +35,17 @@ func (s programService) RequestIndex(ctx context.Context, index uint32, data []b
 func (s programService) Send(ctx context.Context, data []byte) error { return s.own().Send(ctx, data) }
 
 func (s programService) TrySend(data []byte) bool { return s.own().TrySend(data) }
+
+func (s programService) room(all bool) oneway.Room {
+	return wiring.Of(s.node).ServiceRoom(s.own(), all)
+}
+
+func (s programService) members() (all []node.ID) {
+	for _, p := range s.shared.Providers() {
+		all = append(all, p.Member.ID)
+	}
+	return all
+}
 
 // sendAll uses the clients of the program whose operation has the context.
 func (g group) sendAll(ctx context.Context, data []byte) error {

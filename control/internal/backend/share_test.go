@@ -19,7 +19,7 @@ func (p *program) sibling(t *testing.T) *program {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	return &program{c, p.socket, p.node}
+	return &program{c, p.socket, p.node, p.server}
 }
 
 func shared(mode string) string {

@@ -74,7 +74,7 @@ func (b *Backend) checkAccess(ctx context.Context, to admin.Target) error {
 
 // isAdmitted reports whether any provider of the target admits this node.
 func (b *Backend) isAdmitted(ctx context.Context, to admin.Target) bool {
-	to, err := b.expandHost(ctx, to)
+	to, err := b.lookUpHost(ctx, to)
 	if err != nil {
 		return false // checkTarget reports it
 	}
@@ -100,7 +100,7 @@ var noMember = gossip.Member{State: gossip.Unknown}
 
 // checkTarget returns why no member would accept a connection, and the member if the target names a known one.
 func (b *Backend) checkTarget(ctx context.Context, to admin.Target) (gossip.Member, error) {
-	to, err := b.expandHost(ctx, to)
+	to, err := b.lookUpHost(ctx, to)
 	if err != nil {
 		return noMember, unknownTarget(err)
 	}

@@ -1,15 +1,17 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
-	"time"
 
 	"kith/cluster/errcode"
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
+	"kith/internal/oneway"
+	"kith/node"
 	"kith/port"
 	"kith/topic"
 )
@@ -49,7 +51,7 @@ func topicError(err error) error {
 
 var topicHints = map[string]string{
 	"EMSGSIZE":     "split the data into several messages",
-	"ENOTALLOWED":  "the key allow_topics in the configuration of this node must list it as a publisher; a guest cannot use topics",
+	"ENOTALLOWED":  "the key allow_topics of this node must list it to publish; a guest can neither publish nor subscribe",
 	"EUNCONFIRMED": "kith topics shows the slowest reader, and kith members whether it is alive; --timeout waits longer",
 }
 
@@ -61,10 +63,17 @@ func (b *Backend) OpenTopic(net admin.Network, name string) (*admin.Remote, erro
 	if err != nil {
 		return nil, topicError(err)
 	}
-	return &admin.Remote{
-		Sender: publisher{hub, name}, Explain: topicError, Close: func() {},
-		Info: admin.Connected{Name: name, Mode: port.Send.String(), MaxMessage: topic.MaxMessage},
-	}, nil
+	return publisher{hub, name}.remote(), nil
+}
+
+func (b *Backend) OpenTopics(net admin.Network) (*admin.Remote, error) {
+	hub, err := b.hub(net)
+	if err != nil {
+		return nil, topicError(err)
+	}
+	r := publisher{hub: hub}.remote()
+	r.Topic = func(name string) admin.Sender { return publisher{hub, name} } // the hub checks the name
+	return r, nil
 }
 
 // A publisher makes a topic look like a port of mode send.
@@ -73,11 +82,27 @@ type publisher struct {
 	topic string
 }
 
+func (p publisher) remote() *admin.Remote {
+	return &admin.Remote{
+		Sender: p, Explain: topicError, Close: func() {}, Room: p.room,
+		Info: admin.Connected{Name: p.topic, Mode: port.Send.String(), MaxMessage: topic.MaxMessage},
+	}
+}
+
 func (p publisher) Send(ctx context.Context, data []byte) error {
 	return p.hub.Publish(ctx, p.topic, data)
 }
 
 func (p publisher) TrySend(data []byte) bool { return p.hub.TryPublish(p.topic, data) }
+
+// room has no limit of its own, because a full log makes room within a second. Validate may reject any message, which
+// has to fail its own call.
+func (p publisher) room() oneway.Room {
+	if p.hub.Validate != nil {
+		return oneway.Room{}
+	}
+	return oneway.Room{Bytes: math.MaxInt32, MaxMessage: cmp.Or(p.hub.MaxMessage, topic.MaxMessage)}
+}
 
 func (publisher) RequestIndex(context.Context, uint32, []byte) ([]byte, error) {
 	return nil, &port.ModeError{Mode: port.Send}
@@ -94,7 +119,7 @@ func (o operations) flush(ctx context.Context, a flushArgs) (none, error) {
 	if err != nil {
 		return none{}, err
 	}
-	ctx, cancel := a.Timeout.Context(ctx, 30*time.Second)
+	ctx, cancel := a.Timeout.Context(ctx, admin.FlushTimeout)
 	defer cancel()
 	if a.Topic == "" {
 		return none{}, topicError(hub.Flush(ctx))
@@ -121,12 +146,18 @@ func (o operations) subscribe(ctx context.Context, a topicArgs) (admin.Stream, e
 		if !yield(nil) {
 			return
 		}
+		var from node.Ref
+		body := &frames.PublicationBody{From: from.String()} // for all messages, because that text takes a microsecond
 		for m, err := range sub.Messages(ctx) {
 			var item any
 			if gap, ok := errors.AsType[*topic.GapError](err); ok {
 				item = gapOf(gap)
 			} else if err == nil {
-				item = &frames.PublicationBody{Seq: m.Seq, Topic: m.Topic, From: m.From.String(), Publisher: m.Publisher, Data: m.Data}
+				if m.From != from {
+					from, body.From = m.From, m.From.String()
+				}
+				body.Seq, body.Topic, body.Publisher, body.Data = m.Seq, m.Topic, m.Publisher, m.Data
+				item = body
 			}
 			if item == nil || !yield(item) { // other errors mean that the node or the caller has stopped
 				return

@@ -20,6 +20,10 @@ func members(status *cluster.Status) (all []admin.Check) {
 		return nil
 	}
 	for _, p := range status.MemberProblems() {
+		if p.Kind == cluster.ProblemNoListener { // it is no proof
+			all = append(all, ok("members", "warning: "+p.Title))
+			continue
+		}
 		all = append(all, failedBy("members", &p))
 	}
 	return append(all, versions(status.Members))

@@ -2,6 +2,7 @@ package frames
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"math"
 	"time"
@@ -38,6 +39,37 @@ func ParseSend(b []byte) (connect uint32, data []byte, err error) {
 		return 0, nil, tooShort("send", len(b), 4)
 	}
 	return binary.BigEndian.Uint32(b), b[4:], nil
+}
+
+// CutTopic parses the data of a Send or Post for publish_any: the length of a topic in 4 bytes, the topic, and the message.
+func CutTopic(b []byte) (topic string, message []byte, err error) {
+	if len(b) < 4 {
+		return "", nil, tooShort("publication", len(b), 4)
+	}
+	length, b := binary.BigEndian.Uint32(b), b[4:]
+	if uint64(length) > uint64(len(b)) {
+		return "", nil, &FormatError{Reason: fmt.Sprintf("a topic of %d bytes, of which its frame has %d", length, len(b))}
+	}
+	return string(b[:length]), b[length:], nil
+}
+
+// ParseHeader parses the body of a Header or Trace, a JSON object of strings. It does not check the entries.
+func ParseHeader(b []byte) (h map[string]string, err error) {
+	if json.Unmarshal(b, &h) != nil { // its error may quote a value
+		return nil, &FormatError{"a header that is not a JSON object of strings"}
+	}
+	return h, nil
+}
+
+// A CreditBody is the body of a Credit, whose id is that of the operation that may post:
+//
+//	4 bytes  by how much its room grows, or if negative, shrinks
+//	4 bytes  the size of the largest message that it may post; 0: none
+type CreditBody struct{ More, MaxMessage int32 }
+
+// Append appends the body.
+func (c CreditBody) Append(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, uint32(c.More)), uint32(c.MaxMessage))
 }
 
 // A MessageBody is the body of a Message:

@@ -34,6 +34,16 @@ func (f *Frame) Keep() []byte {
 	return f.Body
 }
 
+// Append appends a whole frame, for a caller that writes few of them and needs no [Writer].
+func Append(b []byte, t Type, id uint32, body []byte) []byte {
+	return append(appendHead(b, t, id, len(body)), body...)
+}
+
+func appendHead(b []byte, t Type, id uint32, bodySize int) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(headSize-4+bodySize))
+	return binary.BigEndian.AppendUint32(append(b, byte(t)), id)
+}
+
 // A Type says what a frame contains. Both sides ignore unknown types.
 type Type uint8
 
@@ -52,6 +62,11 @@ const (
 	Ack         Type = 10 // from the program: see ParseAck
 	Yield       Type = 11 // from the program: the handler of a message continues, but its sender's next one may start
 	Source      Type = 12 // from the node: 4 bytes timeout in ms, and the member whose reply follows
+
+	Header Type = 13 // for the next frame, which has the same id: see ParseHeader
+	Post   Type = 14 // from the program: a message within its credit, with the id of the operation that sends it; no answer
+	Credit Type = 15 // from the node: see CreditBody
+	Trace  Type = 16 // from the program: like Header, with the entries of its tracer
 )
 
 const (
@@ -96,6 +111,13 @@ func (r *Reader) Next() (Frame, error) {
 	f := Frame{Type: Type(head[4]), ID: binary.BigEndian.Uint32(head[5:])}
 	f.Body, f.owned, err = r.body(int(length) - (headSize - 4))
 	return f, err
+}
+
+// HasNext reports whether Next would return without waiting for more bytes.
+func (r *Reader) HasNext() bool {
+	b, _ := r.in.Peek(r.in.Buffered()) // never fails: the bytes are in the buffer
+	b = b[r.used:]
+	return len(b) >= headSize && uint32(len(b)-4) >= binary.BigEndian.Uint32(b)
 }
 
 // body returns what follows the head of a frame: a part of the buffer, or new memory if it is large.

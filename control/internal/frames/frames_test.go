@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -15,6 +17,91 @@ import (
 
 // FuzzReader checks that no input makes a Reader allocate more than it may, and that a frame that was read
 // is the one that a Writer would send.
+func FuzzParseHeader(f *testing.F) {
+	for _, seed := range []string{`{"a":"b"}`, `{}`, `null`, `{"a":1}`, `["secret"]`, `{"a":secret}`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		h, err := ParseHeader(body)
+		if err != nil {
+			if h != nil || err.Error() != "invalid frame: a header that is not a JSON object of strings" {
+				t.Fatalf("ParseHeader(%q) = %q, %v", body, h, err)
+			}
+			return
+		}
+		text, _ := json.Marshal(h)
+		if again, err := ParseHeader(text); err != nil || !maps.Equal(h, again) {
+			t.Fatalf("ParseHeader(%q) = %q, which is read again as %q, %v", body, h, again, err)
+		}
+	})
+}
+
+func FuzzPublicationBody(f *testing.F) {
+	whole := append((&PublicationBody{Seq: 7, Topic: "t", From: "id/1"}).AppendHead(nil), "data"...)
+	for i := range len(whole) + 1 {
+		f.Add(whole[:i])
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		p := PublicationBody{Topic: "t", From: "earlier", Publisher: "earlier"}
+		if p.Parse(body) != nil {
+			return
+		}
+		if again := append(p.AppendHead(nil), p.Data...); !bytes.Equal(again, body) {
+			t.Fatalf("read %+v from %x, which is sent as %x", p, body, again)
+		}
+	})
+}
+
+func FuzzCutTopic(f *testing.F) {
+	for _, seed := range []string{"", "\x00\x00\x00\x00", "\x00\x00\x00\x01tdata", "\x00\x00\x00\x02t", "\xff\xff\xff\xfft"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		topic, message, err := CutTopic(body)
+		if err != nil {
+			return
+		}
+		again := append(binary.BigEndian.AppendUint32(nil, uint32(len(topic))), topic...)
+		if again = append(again, message...); !bytes.Equal(again, body) {
+			t.Fatalf("the publication %x is sent as %x", body, again)
+		}
+	})
+}
+
+// The ports of programs reuse the memory of a message as soon as Add has returned.
+func TestWriter_CopiesData(t *testing.T) {
+	node, program := net.Pipe()
+	defer node.Close()
+	w, sizes := NewWriter(node), []int{0, 100, len(chunk{}) - 2*headSize - 100, 1, 3*len(chunk{}) + 1}
+	for i, size := range sizes {
+		data := bytes.Repeat([]byte{byte(i + 1)}, size)
+		w.Add(Message, uint32(i), nil, data)
+		clear(data)
+	}
+	w.Close()
+	done := make(chan error)
+	go func() { done <- w.Run() }()
+	r := NewReader(program)
+	for i, size := range sizes {
+		if f, err := r.Next(); err != nil || f.ID != uint32(i) || !bytes.Equal(f.Body, bytes.Repeat([]byte{byte(i + 1)}, size)) {
+			t.Fatalf("frame %d has the id %d and %d bytes, want %d unchanged ones (%v)", i, f.ID, len(f.Body), size, err)
+		}
+	}
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestReader_HasNext(t *testing.T) {
+	two := Append(Append(nil, Event, 1, []byte("first")), Event, 1, []byte("second"))
+	for size := headSize + len("first"); size <= len(two); size++ {
+		r := NewReader(bytes.NewReader(two[:size]))
+		if _, err := r.Next(); err != nil || r.HasNext() != (size == len(two)) {
+			t.Errorf("with %d of %d bytes, HasNext = %v after the first frame (%v)", size, len(two), r.HasNext(), err)
+		}
+	}
+}
+
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x07\x02\x00\x00\x00\x09ok"))
 	f.Add([]byte("\x00\x00\x00\x11\x02\x00\x00\x00\x09aaaabbbbcccc"))
@@ -29,7 +116,7 @@ func FuzzReader(f *testing.F) {
 			}
 			var w Writer
 			w.Add(frame.Type, frame.ID, nil, frame.Body)
-			want := append(bytes.Join(w.full, nil), w.last...)
+			want := bytes.Join(w.queued, nil)
 			if !bytes.HasPrefix(rest, want) {
 				t.Fatalf("read %+v from %x, which is sent as %x", frame, rest, want)
 			}

@@ -2,9 +2,9 @@ package frames
 
 import (
 	"context"
-	"encoding/binary"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -16,48 +16,63 @@ type Writer struct {
 	wake chan struct{} // has room for one
 	size atomic.Int64  // of what waits and of what is being written
 
-	mu     sync.Mutex  // protects the fields below; never held while waiting
-	full   net.Buffers // what precedes last
-	last   []byte      // small frames, and the heads of large ones
+	mu     sync.Mutex // protects the fields below; never held while waiting
+	queued [][]byte   // the used parts of chunks; all but the last are full
 	room   chan struct{}
 	closed bool
 }
 
-const (
-	// maxCopied is the size up to which copying data costs less than another part of a write.
-	maxCopied = 8 << 10
-	// maxSpare is the size up to which buffers are reused.
-	maxSpare = 256 << 10
-	// Limit is how many bytes may wait before WaitForRoom waits.
-	Limit = 64 << 20
-)
+// chunks are shared by all Writers, so that a burst leaves no garbage, and an idle Writer has no buffer.
+var chunks = sync.Pool{New: func() any { return new(chunk) }}
+
+type chunk = [64 << 10]byte
+
+// Limit is how many bytes may wait before WaitForRoom waits.
+const Limit = 64 << 20
 
 // NewWriter returns a Writer to conn. It writes nothing before Run.
 func NewWriter(conn net.Conn) *Writer { return &Writer{conn: conn, wake: make(chan struct{}, 1)} }
 
-// Add queues a frame whose body is head and data. It does not wait. data must not change afterwards,
-// because it is only copied if it is small. After Close, Add does nothing.
+// Add queues a frame whose body is head and data. It copies both, and does not wait. After Close, it does nothing.
 func (w *Writer) Add(t Type, id uint32, head, data []byte) {
-	n := len(head) + len(data)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.addLocked(t, id, head, data)
+}
+
+// AddWithHeader is Add for a frame that directly follows a Header with this body, unless that is nil.
+func (w *Writer) AddWithHeader(header []byte, t Type, id uint32, head, data []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if header != nil {
+		w.addLocked(Header, id, header, nil)
+	}
+	w.addLocked(t, id, head, data)
+}
+
+func (w *Writer) addLocked(t Type, id uint32, head, data []byte) {
 	if w.closed {
 		return
 	}
-	w.last = binary.BigEndian.AppendUint32(w.last, uint32(headSize-4+n))
-	w.last = append(w.last, byte(t))
-	w.last = binary.BigEndian.AppendUint32(w.last, id)
-	w.last = append(w.last, head...)
-	if len(data) <= maxCopied {
-		w.last = append(w.last, data...)
-	} else {
-		w.full = append(w.full, w.last, data)
-		w.last = nil
-	}
+	n := len(head) + len(data)
+	w.copyLocked(appendHead(make([]byte, 0, headSize), t, id, n))
+	w.copyLocked(head)
+	w.copyLocked(data)
 	w.size.Add(int64(headSize + n))
 	select {
 	case w.wake <- struct{}{}:
 	default:
+	}
+}
+
+func (w *Writer) copyLocked(p []byte) {
+	for len(p) > 0 {
+		if n := len(w.queued); n == 0 || len(w.queued[n-1]) == len(chunk{}) {
+			w.queued = append(w.queued, chunks.Get().(*chunk)[:0])
+		}
+		last := &w.queued[len(w.queued)-1]
+		n := min(len(p), cap(*last)-len(*last))
+		*last, p = append(*last, p[:n]...), p[n:]
 	}
 }
 
@@ -91,20 +106,15 @@ func (w *Writer) WaitForRoom(ctx context.Context) error {
 // Run writes frames until Close, or until the connection fails.
 func (w *Writer) Run() error {
 	defer w.Close()
-	var spare []byte
+	var parts [][]byte
 	for range w.wake {
 		for {
 			runtime.Gosched() // lets goroutines that are ready add their frames: a fifth of the system calls
-			full, last := w.take(spare)
-			if len(full)+len(last) == 0 {
-				spare = last
+			if parts = w.take(parts[:0]); len(parts) == 0 {
 				break
 			}
-			if err := w.write(full, last); err != nil {
+			if err := w.write(parts); err != nil {
 				return err
-			}
-			if spare = last[:0]; cap(spare) > maxSpare {
-				spare = nil
 			}
 		}
 	}
@@ -112,23 +122,27 @@ func (w *Writer) Run() error {
 }
 
 // take returns everything that waits, and uses spare for what follows.
-func (w *Writer) take(spare []byte) (full net.Buffers, last []byte) {
+func (w *Writer) take(spare [][]byte) (parts [][]byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	full, last = w.full, w.last
-	w.full, w.last = nil, spare
-	return full, last
+	parts, w.queued = w.queued, spare
+	return parts
 }
 
-func (w *Writer) write(full net.Buffers, last []byte) (err error) {
+// write releases the chunks, also if it fails.
+func (w *Writer) write(parts [][]byte) (err error) {
 	var n int64
-	if len(full) == 0 {
-		_, err = w.conn.Write(last)
-		n = int64(len(last))
+	if len(parts) == 1 { // the usual case, which needs no allocation
+		_, err = w.conn.Write(parts[0])
+		n = int64(len(parts[0]))
 	} else {
-		full = append(full, last)
-		n, err = full.WriteTo(w.conn)
+		rest := net.Buffers(slices.Clone(parts)) // WriteTo clears the elements
+		n, err = rest.WriteTo(w.conn)
 	}
+	for _, part := range parts {
+		chunks.Put((*chunk)(part[:cap(part)]))
+	}
+	clear(parts)
 	w.written(n)
 	return err
 }

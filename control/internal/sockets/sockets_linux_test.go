@@ -85,3 +85,23 @@ func TestListens_Unix(t *testing.T) {
 	ln.Close()
 	wantListens(t, "unix:s.sock", false)
 }
+
+func TestAbsent(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ln, local := listen(t, "tcp", "127.0.0.1:0"), listen(t, "unix", "up.sock")
+	stale := listen(t, "unix", "stale.sock").(*net.UnixListener)
+	stale.SetUnlinkOnClose(false)
+	stale.Close()
+	_, port, _ := net.SplitHostPort(ln.Addr().String())
+	for address, want := range map[string]bool{
+		"127.0.0.1:" + port: false, "localhost:" + port: false, "0.0.0.0:" + port: false, "127.0.0.9:" + port: true,
+		"unix:up.sock": false, "unix:stale.sock": true, "unix:missing.sock": true,
+		"db.invalid:" + port: false, // the system cannot know
+	} {
+		if got := Absent(address); got != want {
+			t.Errorf("Absent(%q) = %v, want %v", address, got, want)
+		}
+	}
+	wantNoConnection(t, ln)
+	wantNoConnection(t, local)
+}

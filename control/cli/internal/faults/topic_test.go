@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"kith/control/internal/admin"
+	"kith/control/internal/frames"
 )
 
 func topicScenarios() []scenario {
@@ -62,11 +63,13 @@ func (l *lines) pub(topic string) error {
 	var got []byte
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	l.loops.Go(func() {
-		ended <- b.Subscribe(ctx, "", topic, func() { close(ready) }, func(p *admin.Publication) bool {
-			if p.Gap == nil {
-				got = append(append(got, p.Data()...), '\n')
-			}
-			return len(got) < len(l.text)
+		ended <- b.Subscribe(ctx, "", topic, admin.Subscriber{
+			Ready: func() { close(ready) },
+			Gap:   func(*admin.Publication) bool { return true },
+			Message: func(m *frames.PublicationBody) bool {
+				got = append(append(got, m.Data...), '\n')
+				return len(got) < len(l.text)
+			},
 		})
 	})
 	select {
