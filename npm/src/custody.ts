@@ -1,4 +1,4 @@
-// A send or a publication resolves when the node has it. If the node ends first, only this program can report the loss.
+// A send or a publication resolves when the node or its socket has it. If the node ends first, only this program can report the loss.
 import { type ErrorDocument, KithError } from "./errors.js";
 import type { Outcome } from "./outbox.js";
 
@@ -8,6 +8,8 @@ export interface StopReport {
   publications?: ErrorDocument;
   /** The number of accepted one-way messages that were not handled. */
   unhandled?: number;
+  /** How many posts the node has read. It knows nothing of the later ones. */
+  posts?: number;
 }
 
 /** Counts the messages of one kind that the node has taken, until the program knows their fate. */
@@ -15,19 +17,17 @@ export class Custody {
   readonly #kind: "sends" | "publications";
   #taken = 0;
   #known = 0; // of those
+  #lastPost = 0;
 
   constructor(kind: "sends" | "publications") {
     this.#kind = kind;
   }
 
-  add(): void {
-    this.#taken++;
-  }
-
-  /** Returns an Outcome that also counts its message. */
-  counting(outcome: Outcome): Outcome {
+  /** Returns an Outcome that also counts its message. For a post, it takes its number in the session. */
+  counting(outcome: Outcome, post = 0): Outcome {
     const resolve = () => {
-      this.add();
+      this.#taken++;
+      this.#lastPost = Math.max(this.#lastPost, post);
       outcome.resolve();
     };
     return { resolve, reject: (e) => outcome.reject(e) };
@@ -48,10 +48,17 @@ export class Custody {
   /** Returns the error for the messages that may have ended with the node, or undefined if there are none. */
   loss(why: KithError, report: StopReport | undefined): KithError | undefined {
     const open = this.#taken - this.#known;
-    const reported = report?.[this.#kind];
-    if (open === 0 || (report !== undefined && reported === undefined)) return undefined;
-    if (reported !== undefined) return new KithError("EUNCONFIRMED", `${why.message}: ${reported.message}`, reported);
-    if (this.#kind === "publications") return new KithError("EUNCONFIRMED", `${why.message}; up to ${open} publications are unconfirmed`);
-    return new KithError("EUNCONFIRMED", `${why.message}; up to ${open} one-way messages are unconfirmed`, { unconfirmed: open });
+    if (open === 0) return undefined;
+    if (report === undefined) return this.#unconfirmed(why.message, open);
+    const reported = report[this.#kind];
+    const message = reported === undefined ? why.message : `${why.message}: ${reported.message}`;
+    const unread = Math.min(open, this.#lastPost - (report.posts ?? 0));
+    if (unread > 0) return this.#unconfirmed(message, unread + (reported?.unconfirmed ?? 0));
+    return reported && new KithError("EUNCONFIRMED", message, reported);
+  }
+
+  #unconfirmed(why: string, count: number): KithError {
+    if (this.#kind === "publications") return new KithError("EUNCONFIRMED", `${why}; up to ${count} publications are unconfirmed`);
+    return new KithError("EUNCONFIRMED", `${why}; up to ${count} one-way messages are unconfirmed`, { unconfirmed: count });
   }
 }

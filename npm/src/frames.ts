@@ -5,6 +5,7 @@
 //	4 bytes  id of the operation
 //	...      body
 import { KithError } from "./errors.js";
+import { sizeOf } from "./payload.js";
 
 /** The types of frames. Unknown ones are ignored. */
 export const Type = {
@@ -20,11 +21,27 @@ export const Type = {
   ack: 10,
   yield: 11,
   source: 12,
+  header: 13,
+  post: 14,
+  credit: 15,
+  traced: 16,
 } as const;
 
 const headSize = 9;
 const maxLength = (16 << 20) + (64 << 10);
 const slabSize = 64 << 10;
+const maxReused = 1 << 20;
+
+/** What follows the numbers in a frame: one part, or several that need not be joined first. */
+export type Body = string | Uint8Array | (string | Uint8Array)[];
+
+/** Returns the length field of a frame. It throws if the frame is too large. */
+export function lengthOf(data: Body, numbers: number): number {
+  const size = Array.isArray(data) ? data.reduce((sum, part) => sum + sizeOf(part), 0) : sizeOf(data);
+  const length = headSize - 4 + 4 * numbers + size;
+  if (length > maxLength) throw new KithError("EMSGSIZE", `a message of ${size} bytes; a node accepts 16 MiB`, { notRun: true });
+  return length;
+}
 
 /** Encodes frames into large buffers, so that all frames of a turn of the event loop need one write. */
 export class Encoder {
@@ -40,12 +57,8 @@ export class Encoder {
   }
 
   /** Appends a frame whose body consists of some numbers of 4 bytes and data. */
-  add(type: number, id: number, data: string | Uint8Array, ...numbers: number[]): void {
-    const size = typeof data === "string" && data !== "" ? Buffer.byteLength(data) : data.length;
-    const length = headSize - 4 + 4 * numbers.length + size;
-    if (length > maxLength) {
-      throw new KithError("EMSGSIZE", `a message of ${size} bytes; a node accepts 16 MiB`, { notRun: true });
-    }
+  add(type: number, id: number, data: Body, ...numbers: number[]): void {
+    const length = lengthOf(data, numbers.length);
     let at = this.#reserve(length + 4);
     const b = this.#slab;
     b.writeUInt32BE(length, at);
@@ -53,9 +66,16 @@ export class Encoder {
     b.writeUInt32BE(id, at + 5);
     at += headSize;
     for (const n of numbers) at = b.writeUInt32BE(n, at);
-    if (size === 0) return; // as in the answer to each one-way message
-    if (typeof data === "string") b.write(data, at);
-    else b.set(data, at);
+    if (!Array.isArray(data)) this.#copy(data, at);
+    else for (const part of data) at += this.#copy(part, at);
+  }
+
+  /** Returns the number of bytes. */
+  #copy(part: string | Uint8Array, at: number): number {
+    if (part.length === 0) return 0; // as in the answer to each one-way message
+    if (typeof part === "string") return this.#slab.write(part, at);
+    this.#slab.set(part, at);
+    return part.length;
   }
 
   #reserve(size: number): number {
@@ -70,7 +90,14 @@ export class Encoder {
     return at;
   }
 
-  /** Returns the encoded frames since the last call. They are never written to again. */
+  /** Reuses the memory of the frames that take has returned. A new slab for every few messages is a tenth of their CPU time. */
+  rewind(): void {
+    if (this.#waiting > 0) return;
+    if (this.#slab.length > maxReused) this.#slab = Buffer.alloc(0);
+    this.#begin = this.#end = 0;
+  }
+
+  /** Returns the encoded frames since the last call. They are not written to again before rewind. */
   take(): Buffer[] {
     const all = this.#full;
     this.#full = [];

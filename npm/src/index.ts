@@ -1,12 +1,14 @@
 import "./dispose.js";
 
-export type { CallOptions, Mode, RequestOptions } from "./client.js";
+export type { CallOptions, MessageOptions, Mode, RequestOptions } from "./client.js";
 export { Connection } from "./connection.js";
 export { type ErrorCode, KithError } from "./errors.js";
+export type { Header } from "./header.js";
 export { binaryPath } from "./installation.js";
 export type { Member, MemberEvent } from "./members.js";
 export { Message } from "./message.js";
 export { type Config, type InvitedConfig, Node, type NodeEvents, type OpenConfig } from "./node.js";
+export { otelTracer } from "./otel.js";
 export { P2PClientNat } from "./p2pnat/client.js";
 export { type P2PConfig, p2pConfigDefault } from "./p2pnat/config.js";
 export { P2PConnection } from "./p2pnat/connection.js";
@@ -22,3 +24,4 @@ export type { Payload } from "./payload.js";
 export type { ConnectionHandler, Handler, Reply, ServedPort, ServeOptions } from "./serve.js";
 export type { MemberReply, Provider, Provider as P2PProvider, Service } from "./service.js";
 export { type Gap, GapError, type SubscribeOptions, Subscription, type TopicMessage } from "./topics.js";
+export { type Call, setTracer, type Tracer } from "./tracer.js";

@@ -3,7 +3,8 @@ import { invalid } from "./errors.js";
 import { typeName } from "./payload.js";
 
 export const callOptions = ["timeout", "signal"] as const;
-export const requestOptions = [...callOptions, "index"] as const;
+export const messageOptions = [...callOptions, "header"] as const;
+export const requestOptions = [...messageOptions, "index"] as const;
 
 /** Throws unless options is an object that has only these keys, or the key that this package passes itself. */
 export function checkOptions(options: unknown, what: string, keys: readonly string[], internal?: string): void {

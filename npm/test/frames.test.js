@@ -10,6 +10,23 @@ function decode(chunks) {
   return frames;
 }
 
+test("an encoder reuses its memory only after rewind, and never that of frames that wait", () => {
+  const out = new Encoder();
+  const frame = (/** @type {string} */ text) => out.add(Type.send, 1, [text, Buffer.from("!")]);
+  frame("one");
+  const first = out.take();
+  frame("two");
+  out.rewind();
+  frame("six");
+  assert.deepEqual(
+    decode([...first, ...out.take()]).map(([, , text]) => text),
+    ["one!", "two!", "six!"],
+  );
+  out.rewind();
+  frame("ten");
+  assert.deepEqual(out.take(), first);
+});
+
 test("frames arrive in chunks of any size", () => {
   const out = new Encoder();
   out.add(Type.request, 7, "hello", 1, 2, 0xffffffff);

@@ -1,7 +1,12 @@
 const assert = require("node:assert/strict");
+const { once } = require("node:events");
+const { createServer } = require("node:http");
+const { join } = require("node:path");
 const { test } = require("node:test");
 const { Node, P2PNat } = require("kith-p2p");
-const { config } = require("./cluster.js");
+const { openService } = require("../lib/service.js");
+const { Session } = require("../lib/session.js");
+const { config, directory } = require("./cluster.js");
 const { call, expected, offer } = require("../../script/testdata/groups.js");
 
 test("calls to groups give the same results as in kith run", async (t) => {
@@ -36,8 +41,37 @@ test("calls to groups can be aborted, and large messages do not end the session"
   await assert.rejects(service.requestAll("", { signal: stop.signal, timeout: 600000 }).next(), /enough/);
 
   const options = { timeout: 600000 };
-  await assert.rejects(service.requestKey("k", Buffer.alloc((12 << 20) + 1)), { code: "EMSGSIZE", notRun: true });
-  await assert.rejects(service.requestKey("k", Buffer.alloc(12 << 20), options), { code: "EMSGSIZE", notRun: false });
-  assert.equal((await service.requestAll(Buffer.alloc(12 << 20), options).next()).value.error.code, "EMSGSIZE");
+  await assert.rejects(service.requestKey("k", Buffer.alloc(17 << 20)), { code: "EMSGSIZE", notRun: true });
+  await assert.rejects(service.requestKey("k", Buffer.alloc(16 << 20), options), { code: "EMSGSIZE", notRun: false });
+  assert.equal((await service.requestKey("k", Buffer.alloc((16 << 20) - 1), options)).length, 16 << 20);
+  assert.equal((await service.requestAll(Buffer.alloc(16 << 20), options).next()).value.error.code, "EMSGSIZE");
   assert.equal((await service.requestTo("self", "x", options)).length, 2);
+});
+
+test("data and replies of any bytes stay as they are", async (t) => {
+  const node = await Node.start(config("ann"));
+  t.after(() => node.close());
+  await node.serve(1, { name: "echo" }, (message) => message.data);
+  for await (const [self] of node.watch()) if (self.ports.length > 0) break;
+  const [service, options] = [node.service("echo"), { timeout: 600_000 }];
+  for (const data of [Buffer.alloc(0), Buffer.from([0, 0, 255, 0]), "größe\0"]) {
+    assert.deepEqual(await service.requestKey("\0", data, options), Buffer.from(data));
+    assert.deepEqual(await service.requestTo("ann", data, options), Buffer.from(data));
+    assert.deepEqual((await service.requestAll(data, options).next()).value.data, Buffer.from(data));
+  }
+});
+
+test("beside a node of 0.8.0, calls to groups say to upgrade it", async (t) => {
+  const path = join(directory, "old.sock");
+  const server = createServer().on("upgrade", (_, socket) => {
+    socket.resume().on("end", () => socket.destroy());
+    socket.write("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kith-messages/1\r\n\r\n");
+  });
+  await once(server.listen(path).unref(), "listening");
+  const session = await Session.open(path);
+  t.after(() => session.close());
+  const s = openService(undefined, session, undefined, "s");
+  for (const call of [() => s.requestKey("k", ""), () => s.requestTo("a", ""), async () => s.requestAll(""), () => s.sendAll("")]) {
+    await assert.rejects(call(), { message: /older than this package; upgrade it/, notRun: true });
+  }
 });

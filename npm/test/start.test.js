@@ -10,7 +10,13 @@ const program = join(directory, "start.js");
 writeFileSync(
   program,
   `require("native/js_p2p.js").P2PNat.startP2P(process.argv[2]).then(
-    (p2p) => (console.log("started", p2p.members().find((m) => m.self).address), p2p.close()),
+    async (p2p) => {
+      const address = () => p2p.members().find((m) => m.self).address;
+      // A node that listens on all addresses learns its own from its sessions, so it may still be unknown.
+      while (JSON.parse(process.argv[2]).invitation && address() === "") await new Promise((r) => setTimeout(r, 10));
+      console.log("started", address());
+      await p2p.close();
+    },
     (e) => console.log(e.code, e.message),
   );`,
 );

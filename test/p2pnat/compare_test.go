@@ -121,8 +121,12 @@ func (b *batch) run(t *testing.T, dir string, command []string) {
 	cmd.Env = append(os.Environ(), "KITH_BINARY="+proctest.Kith(t), "XDG_RUNTIME_DIR="+dir)
 	stdout, err := cmd.Output()
 	b.compare(t, strings.Split(string(stdout), "\n"))
-	if err != nil {
-		t.Errorf("the program has failed: %v", err)
+	wantCode := 0
+	if b.careless && strings.Contains(stderr.String(), "Not sent:") { // that depends on the runtime and the kind of mistake
+		wantCode = 1
+	}
+	if cmd.ProcessState.ExitCode() != wantCode || (wantCode == 0 && err != nil) {
+		t.Errorf("the program has ended with %v, want the exit code %d", err, wantCode)
 	} else if got, want := m.takeNotes(ctx, len(b.notes)), strings.Join(b.notes, " "); got != want || len(m.notes) > 0 {
 		t.Errorf("at the close, the member has received %q and %d more, want %q", got, len(m.notes), want)
 	}

@@ -17,6 +17,7 @@ type batch struct {
 	notes    []string        // what the member has received when the process has exited
 	last     int             // the last number of a port or payload
 	runs     int             // that the programs have sent
+	careless bool            // the program ignores a failed write
 }
 
 const (

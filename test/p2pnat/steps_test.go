@@ -125,6 +125,7 @@ func upload(b *batch) {
 		return
 	}
 	beginUpload(b)
+	b.careless = true
 	b.code(`const ignore = () => {}; process.on("unhandledRejection", ignore);`)
 	b.code("%s;", pick(b,
 		"abort.abort()", "c.write(7); c.close()", `c.write(7); await failure(c.end("trailer"))`, "c.end(7)",

@@ -1,7 +1,9 @@
 import { inspect } from "node:util";
 import type { Client } from "../client.js";
 import { KithError } from "../errors.js";
+import type { Entries } from "../header.js";
 import type { Payload } from "../payload.js";
+import { traceOutgoing } from "../tracer.js";
 import { natError, receiptOf, translated } from "./errors.js";
 import { modeNumbers } from "./modes.js";
 
@@ -46,7 +48,9 @@ export class P2PClientNat {
 
   /** Sends a request to a port of mode 2. The reply has the index as a property. The default timeout is 10000 ms. */
   async request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array & { index: number }> {
-    const data = await translated(() => this.#client.request(payload, { index, timeout }));
+    const client = this.#client;
+    const start = (entries: Entries | undefined) => client.request(payload, { index, timeout }, entries);
+    const data = await translated(() => traceOutgoing("request", client.target, undefined, start));
     const reply = Object.assign(new Uint8Array(data), { index });
     // The reply is printed, compared and encoded like any Uint8Array.
     return Object.defineProperty(reply, "index", { enumerable: false });

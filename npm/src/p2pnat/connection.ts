@@ -43,7 +43,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     const stream = this.#connection;
     while (this.#reading && !stream.readableEnded) {
       const chunk = stream.read(Math.min(stream.readableLength, maxChunk) || undefined);
-      if (chunk !== null) return new Uint8Array(chunk);
+      if (chunk !== null) return ownBytes(chunk);
       if (stream.errored) return translated(() => Promise.reject(stream.errored));
       if (stream.destroyed) break;
       await change(stream);
@@ -128,6 +128,11 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   [inspect.custom](): string {
     return `P2PConnection { ${this.peerName || this.peer} port ${this.port} }`;
   }
+}
+
+/** Returns the bytes of a chunk with a buffer of their own. A chunk that the stream has joined from several has one already. */
+function ownBytes(chunk: Buffer): Uint8Array {
+  return chunk.length === chunk.buffer.byteLength ? new Uint8Array(chunk.buffer) : new Uint8Array(chunk);
 }
 
 /** Resolves when a read may have another result. */

@@ -1,6 +1,7 @@
 import { noteNotSent } from "../backlog.js";
 import { type ErrorCode, errorsOfCalls, KithError } from "../errors.js";
-import { attempt, type Outcome } from "../outbox.js";
+import type { Outcome } from "../outbox.js";
+import { attempt } from "../promise.js";
 import { report } from "../serve.js";
 import { nextTick, setImmediate } from "../timers.js";
 import { type Gap, GapError } from "../topics.js";

@@ -171,6 +171,11 @@ export class P2PNat {
     return new P2PSubscription(await translated(() => this.#open().subscribe(pattern, options)));
   }
 
+  /** Resolves to the metrics of the node, in the text format of Prometheus. `kith run` lacks this method, and uses the key dash. */
+  metrics(): Promise<string> {
+    return translated(() => this.#open().metrics());
+  }
+
   /** The id of this node, with its generation. */
   id(): string {
     return this.#open().id;

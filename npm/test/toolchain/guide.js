@@ -40,6 +40,8 @@ test("under pm2, a broken release, a reload and a renewal fail no request", asyn
     await assert.rejects(sh(commands("release")), /cannot find/).finally(() => renameSync("upper.moved", "upper.ts"));
     await sh(commands("release"));
     await untilReplaced(ann, "upper", earlier, 2);
+    const scrape = async (port) => /^kith_port_calls_total/m.test(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text());
+    for (const port of [24090, 24091]) await until(() => scrape(port));
     await sh(commands("renew"));
     const renewed = Date.parse(new X509Certificate(readFileSync("pki/app.crt")).validTo);
     const expiryOf = async (id) => JSON.parse(await sh(`npx kith --node ${id.split("/")[0]} status -o json`)).certificate_expires;

@@ -1,5 +1,6 @@
 // Compiled, not run: the types of kith-p2p in an ES module.
-import { binaryPath, type Connection, type KithError, type Member, Node } from "kith-p2p";
+import * as otel from "@opentelemetry/api";
+import { binaryPath, type Connection, type KithError, type Member, Node, otelTracer, setTracer } from "kith-p2p";
 
 const node: Node = await Node.start({ ca_cert_file: "ca.pem", cert_file: "a.crt", key_file: "a.key", seeds: ["10.0.0.1:24080"] });
 await Node.start({ invitation: "kith1_…", invitation_name: "db-0" });
@@ -34,6 +35,12 @@ for await (const m of await node.subscribe("orders.*", { onGap: (gap) => gap.cou
 }
 // @ts-expect-error: a number is no message
 await node.publish("orders.new", 5);
+await node.serve(8083, { name: "tenant" }, (message) => message.header.tenant);
+await cache.sendAll(await node.metrics(), { header: { tenant: "t1" } });
+// @ts-expect-error: a value is a string
+await node.send("b", 8081, "", { header: { tenant: 1 } });
+setTracer((call, next) => next({ via: call.service }));
+setTracer(otelTracer(otel));
 await port.close();
 await node.close();
 await node.serve(1, { name: binaryPath(), share: "app" }, () => "");
