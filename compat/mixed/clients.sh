@@ -19,6 +19,9 @@ for client in old new; do
 		sed -Ei 's/def test_(done_follows_|no_handler_starts_after_cancel|end_of_the_node)/def former_\1/' release/examples/python/test_kith.py
 		# A node of 0.8.0 does not say at its stop what has arrived, so the client reports all that it has not flushed.
 		sed -i '/def test_topics/,/def test_members/s/await self.a.do("leave")/await self.a.flush(); &/' release/examples/python/test_kith.py
+		# Calls to groups need a node of the client's version.
+		sed -Ei 's/def test_(groups|request_all_|cancelled_reads_of_|reply_follows_the_messages_)/def former_\1/; /users.request_all/d' \
+			release/examples/python/test_kith.py
 	fi
 	KITH_BINARY=$(binary "$nodes") check "the $client npm package with $nodes nodes" \
 		node_tests release/npm/test/{certificates,parity}.test.js
