@@ -30,5 +30,10 @@ packages=$(echo "$marked" | cut -d ' ' -f 1 | uniq)
 names=$(echo "$marked" | cut -d ' ' -f 2 | sort -u | paste -s -d '|' -)
 
 # The test cache does not notice a change in another program, hence -count=1. These tests mostly wait, hence -p 4.
+# The test of port mapping runs alone, because a real router must answer within 3 s.
+export KITH_INTEGRATION=1
+alone='^TestNAT_NodeIsReachable$' status=0
 # shellcheck disable=SC2086 # one argument for each package
-KITH_INTEGRATION=1 exec go test -count=1 -p 4 -timeout 30m -run "^($names)\$" "$@" $packages
+go test -count=1 -p 4 -timeout 30m -run "^($names)\$" -skip "$alone" "$@" $packages || status=$?
+go test -count=1 -timeout 30m -run "$alone" "$@" ./test/e2e
+exit $status

@@ -12,6 +12,7 @@ fail() {
 }
 
 import=$(go run ./internal/manual/example README.md#import-kith-from-another-module)
+import_kithotel=$(go run ./internal/manual/example docs/TRACING.md#install-kithotel)
 GOPROXY="file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)"
 git clone -q --no-local . "$work/kith" 2>/dev/null
 git init -q --bare "$work/git/kith.git"
@@ -52,6 +53,7 @@ tools/release $module v1.2.0 "$work/git/kith.git"
 if out=$(tools/release $module v1.2.0 2>&1); then fail "the same version is released twice"; fi
 [[ $out == *"the tag v1.2.0 exists already"* ]] || fail "the second release: $out"
 git show v1.2.0:README.md | grep -q "^go get $module@v1.2.0$" || fail "the README of the release does not say how to get it"
+git show v1.2.0:docs/TRACING.md | grep -q "^go get $module/kithotel@v1.2.0$" || fail "the guide of the release does not say how to get kithotel"
 
 # From here on as another program, which has nothing of this repository.
 export GOMODCACHE=$work/mod GOFLAGS=-trimpath GOBIN=$work/bin
@@ -115,4 +117,20 @@ sed -i -e 's|"kith/p2p"|&; "kith/kithgrpc"|' -e 's|node.Members()\[0\].Name|(\&k
 out=$(go mod tidy 2>&1) || fail "go mod tidy fails with kithgrpc: $out"
 out=$(go run . 2>/dev/null) || fail "a program with kithgrpc fails: $(go run . 2>&1)"
 [ "$out" = "<nil>" ] || fail "a kithgrpc.Server does not start: $out"
+
+# traces MODULE lets the program in the current directory use kithotel.
+traces() {
+	if grep go.opentelemetry.io go.mod; then fail "a program without kithotel depends on OpenTelemetry"; fi
+	cat >trace.go <<END
+package main
+
+import "$1/kithotel"
+
+var _ = kithotel.Tracer
+END
+	out=$(eval "$2" 2>&1 && go build -o program . 2>&1) || fail "a program with $1/kithotel fails: $out"
+}
+traces kith "${import_kithotel//HOST/kith.invalid}"
+cd ../program
+traces $module "go get $module/kithotel@v1.2.0"
 echo "released, installed, imported and replaced"

@@ -53,6 +53,7 @@ check_guide() (
 	example docs/JAVASCRIPT.md#write-and-watch | save_files
 	example docs/JAVASCRIPT.md#test | save_files
 	example docs/JAVASCRIPT.md#deploy-with-pm2 | save_files
+	example docs/JAVASCRIPT.md#metrics >>main.ts
 	run_tests guide.js
 	example docs/JAVASCRIPT.md#a-gateway-with-room-servers | save_files
 	run_tests game.js
