@@ -30,6 +30,7 @@ measure bench
 measure services
 measure wan -rounds 3
 measure deliveries
+measure headers
 measure idle
 measure start
 measure mesh

@@ -33,6 +33,9 @@ func (system) Work(name string) (func() error, error) {
 	return nil, load.ErrUnsupported
 }
 
+func (system) Marshal(v any) ([]byte, error)   { return rlp.EncodeToBytes(v) }
+func (system) Unmarshal(b []byte, v any) error { return rlp.DecodeBytes(b, v) }
+
 func encoding(v any) func() error {
 	return func() error {
 		_, err := rlp.EncodeToBytes(v)

@@ -96,7 +96,7 @@ func (c Case) Simulated() bool { return c.Kind == Members || c.Kind == Spread }
 // alone reports whether the case has neither a server nor a client.
 func (c Case) alone() bool {
 	switch c.Kind {
-	case Work, Idle, NewVM:
+	case Work, Encode, Decode, Idle, NewVM:
 		return true
 	}
 	return false

@@ -110,15 +110,21 @@ func alone(ctx context.Context, sys System, c Case, span Span) (Values, error) {
 		}
 		return idle(ctx, m)
 	}
-	w, ok := sys.(Worker)
-	if !ok {
-		return nil, ErrUnsupported
-	}
-	op, err := w.Work(c.Work)
+	op, err := operation(sys, c)
 	if err != nil {
 		return nil, err
 	}
 	return work(ctx, op, span)
+}
+
+func operation(sys System, c Case) (func() error, error) {
+	if w, ok := sys.(Worker); ok && c.Kind == Work {
+		return w.Work(c.Work)
+	}
+	if codec, ok := sys.(Codec); ok && c.Kind != Work {
+		return coding(codec, c)
+	}
+	return nil, ErrUnsupported
 }
 
 // batchTime is the minimum time between two readings of the clock.

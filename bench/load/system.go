@@ -115,7 +115,12 @@ func (t *Tally) Got(n int) {
 	if int64(n) != t.size.Load() && !t.size.CompareAndSwap(0, int64(n)) {
 		t.mangled.Add(1)
 	}
-	arrived := t.count.Add(1)
+	t.Add(1)
+}
+
+// Add counts n messages without checking their length.
+func (t *Tally) Add(n int64) {
+	arrived := t.count.Add(n)
 	if w := t.waiter.Load(); w != nil && arrived >= w.count && t.waiter.CompareAndSwap(w, nil) {
 		close(w.done)
 	}

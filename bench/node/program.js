@@ -1,156 +1,202 @@
-// One side of a case of bench.js, in Node.js or in kith run. Its argument is JSON, and it reports in lines of output.
-const { api, role, address, operation, pace, count } = JSON.parse(process.argv[2]);
+// One side of a system of cmd/matrix, in Node.js or in kith run. cmd/matrix/programs.go describes its argument and its orders.
+const { api, serves, address, streamPort, control, npm } = JSON.parse(process.argv[2]);
+const { counters, handlers } = require("./handlers.js");
 
-const name = role === "serve" ? "a" : "b";
-const config = { ca_cert_file: "ca.pem", cert_file: `${name}.crt`, key_file: `${name}.key`, local_host: "127.0.0.1:0" };
-if (role === "call") config.seed_host = address;
+const name = serves ? "a" : "b";
+const config = { ca_cert_file: "ca.pem", cert_file: `${name}.crt`, key_file: `${name}.key`, local_host: serves ? address : "127.0.0.1:0" };
+if (!serves) config.seed_host = address;
 
-const isAwaited = typeof pace === "number";
 const timeout = 60_000;
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-// An empty request asks how many one-way messages have arrived.
-let received = 0;
-const echo = (data) => (data.length > 0 ? data : String(received));
-const sink = () => void received++;
-
-/** @param {AsyncIterable<unknown>} subscription */
+/** @param {AsyncIterable<{data: Uint8Array}>} subscription */
 async function drain(subscription) {
-  for await (const _ of subscription) sink();
+  for await (const message of subscription) counters.topic.add(message.data.length);
 }
 
-/** serve returns the address for the caller, and connect the operations. */
+/** @param {AsyncIterable<Uint8Array>} connection */
+async function swallow(connection) {
+  for await (const chunk of connection) counters.stream.add(chunk.length);
+}
+
+/** @param {AsyncIterable<{data?: Uint8Array, error?: Error}>} replies */
+async function lastOf(replies) {
+  let last;
+  for await (last of replies) if (last.error) throw last.error;
+  return last.data;
+}
+
+/** @param {import("node:stream").Writable} socket */
+const writer = (socket) => (data) => socket.write(data) || new Promise((resolve) => socket.once("drain", resolve));
+
+/** @param {string} name */
+function credentials(name) {
+  const { readFileSync } = require("node:fs");
+  return { ca: readFileSync("ca.pem"), cert: readFileSync(`${name}.crt`), key: readFileSync(`${name}.key`) };
+}
+
+/** connect returns the operations. */
 const apis = {
   node: {
-    start: () => require("../../npm/lib/index.js").Node.start(config),
+    start: () => require(`${npm}/lib/index.js`).Node.start(config),
     async serve(node) {
-      await node.serve(1, { name: "echo" }, (message) => echo(message.data));
-      await node.serve(2, { name: "sink", mode: "send" }, sink);
-      await node.serve(3, { name: "lossy", mode: "unreliable" }, sink);
+      const serve = (port, name, mode) => {
+        const handle = handlers[name];
+        return node.serve(port, { name, mode }, (message) => handle(message.data));
+      };
       drain(await node.subscribe("topic"));
-      return node.address;
+      await serve(1, "echo", "request");
+      await serve(2, "text", "request");
+      await serve(3, "sink", "send");
+      await serve(4, "lossy", "unreliable");
+      await serve(5, "take", "request");
+      await node.serve(8, { name: "stream", mode: "stream" }, swallow);
     },
-    connect(node) {
-      const service = node.service("sink");
+    async connect(node) {
+      const [echo, sink] = [node.service("echo"), node.service("sink")];
+      const options = { timeout };
       return {
-        echo: (data) => node.request("a", 1, data),
-        send: (data) => node.send("a", 2, data),
-        unreliable: (data) => node.send("a", 3, data),
-        service: (data) => service.send(data),
+        write: writer(await node.dial("a", 8, options)),
+        echo: (data) => node.request("a", 1, data, options),
+        text: (data) => node.request("a", 2, data, options),
+        send: (data) => node.send("a", 3, data),
+        unreliable: (data) => node.send("a", 4, data),
+        take: (data) => node.request("a", 5, data, options),
         publish: (data) => node.publish("topic", data),
+        key: (data) => echo.requestKey("user-7", data, options),
+        all: (data) => lastOf(echo.requestAll(data, options)),
+        service: (data) => sink.send(data),
+        sendall: (data) => sink.sendAll(data),
       };
     },
   },
   p2pnat: {
     start: () => require("native/js_p2p.js").P2PNat.startP2P(config),
     async serve(p2p) {
-      const pid = (name) => require("p2p_pid.js").openPid(1, "./handlers.js", name);
-      await p2p.start_port(1, "echo", 2, operation === "publish" ? echo : pid("echo")); // in the VM that counts
-      await p2p.start_port(2, "sink", 1, pid("sink"));
-      await p2p.start_port(3, "lossy", 3, pid("sink"));
+      const serve = (port, name, mode) => p2p.start_port(port, name, mode, require("p2p_pid.js").openPid(1, "./handlers.js", name));
       drain(await p2p.subscribe("topic"));
-      return p2p.members().find((m) => m.self).address;
+      await serve(1, "echo", 2);
+      await serve(2, "text", 2);
+      await serve(3, "sink", 1);
+      await serve(4, "lossy", 3);
+      await serve(5, "take", 2);
+      await p2p.start_port(6, "take-main", 2, handlers.take); // this VM counts the topic and the stream
+      await p2p.listen(8, "stream", swallow);
     },
     async connect(p2p) {
-      const [echoes, sinks, lossy] = await Promise.all([1, 2, 3].map((port) => p2p.connect("a", port, timeout)));
-      const service = p2p.service("sink");
+      const connection = await p2p.dial("a", 8, timeout);
+      const [echoes, texts, sinks, lossy, pid, main] = await Promise.all([1, 2, 3, 4, 5, 6].map((port) => p2p.connect("a", port, timeout)));
+      const [echo, sink] = [p2p.service("echo"), p2p.service("sink")];
       return {
+        write: (data) => connection.write(data),
         echo: (data) => echoes.request(0, data, timeout),
+        text: (data) => texts.request(0, data, timeout),
         send: (data) => sinks.send(data),
         unreliable: (data) => lossy.send(data),
-        service: (data) => service.send(data),
+        take: (data) => (/^(topic|stream)/.test(data) ? main : pid).request(0, data, timeout),
         publish: (data) => p2p.publish("topic", data),
+        key: (data) => echo.requestKey("user-7", data, timeout),
+        all: (data) => lastOf(echo.requestAll(data, timeout)),
+        service: (data) => sink.send(data),
+        sendall: (data) => sink.sendAll(data),
       };
     },
   },
+  // A service is a queue group, and the connection is a TLS socket.
   nats: {
     start() {
       const tls = { caFile: config.ca_cert_file, certFile: config.cert_file, keyFile: config.key_file };
-      return require("@nats-io/transport-node").connect({ servers: address, tls, noAsyncTraces: true });
+      return require("@nats-io/transport-node").connect({ servers: address, tls, noAsyncTraces: true, timeout });
     },
-    async serve(connection) {
-      connection.subscribe("echo", { callback: (_, message) => message.respond(echo(message.data)) });
-      connection.subscribe("sink", { callback: sink });
-      connection.subscribe("service", { queue: "workers", callback: sink });
-      drain(connection.subscribe("topic"));
-      await connection.flush();
-      return address;
+    async serve(nc) {
+      nc.subscribe("echo", { callback: (_, m) => m.respond(m.data) });
+      nc.subscribe("text", { callback: (_, m) => m.respond(handlers.text(m.data)) });
+      nc.subscribe("sink", { callback: (_, m) => handlers.sink(m.data) });
+      nc.subscribe("service", { queue: "workers", callback: (_, m) => handlers.sink(m.data) });
+      nc.subscribe("lossy", { callback: (_, m) => handlers.lossy(m.data) });
+      nc.subscribe("take", { callback: async (_, m) => m.respond(await handlers.take(m.data)) });
+      drain(nc.subscribe("topic"));
+      const server = require("node:tls").createServer({ ...credentials("broker"), requestCert: true }, swallow);
+      await new Promise((resolve) => server.listen(streamPort, "127.0.0.1", resolve));
+      await nc.flush();
     },
-    connect(connection) {
-      let published = 0;
-      // publish confirms nothing and never waits, so every thousandth awaited call waits for the broker.
-      const publisher = (subject) => (data) => {
-        connection.publish(subject, data);
-        return isAwaited && ++published % 1000 === 0 ? connection.flush() : undefined;
+    connect(nc) {
+      const request = (subject) => async (data) => (await nc.request(subject, data, { timeout })).data;
+      const publish = (subject) => (data) => nc.publish(subject, data);
+      return {
+        write: writer(require("node:tls").connect(streamPort, "127.0.0.1", credentials("b"))),
+        echo: request("echo"),
+        text: request("text"),
+        send: publish("sink"),
+        unreliable: publish("lossy"),
+        take: request("take"),
+        publish: publish("topic"),
+        key: request("echo"),
+        all: async (data) => lastOf(await nc.requestMany("echo", data, { strategy: "count", maxMessages: 1, maxWait: timeout })),
+        service: publish("service"),
+        sendall: publish("sink"),
       };
-      const request = async (data) => (await connection.request("echo", data, { timeout })).data;
-      const send = publisher("sink");
-      return { echo: request, send, unreliable: send, service: publisher("service"), publish: publisher("topic") };
     },
   },
 };
 
-const payload = new Uint8Array(64);
+/** Returns JSON with a few letters beyond ASCII, of about this many bytes. */
+function sampleText(size) {
+  const row = '{"id":48213,"name":"Zoë Müller","city":"Kraków","note":"two pizzas, no onions, ring twice"},';
+  const rows = row.repeat(Math.ceil(size / row.length));
+  return Buffer.from(rows).subarray(0, size).toString();
+}
 
-/** Two bursts may be on their way. Those of unreliable messages must fit into a port's queue. */
-const burst = operation === "unreliable" ? 500 : 1000;
-
-/** Each makes n calls. awaitArrival takes a number of messages. */
-const paces = {
-  async awaited(once, n) {
+/** Makes n calls at the pace of an order. */
+async function call(once, payload, { pace, callers }, n) {
+  if (callers > 0) {
     let left = n;
     const caller = async () => {
       while (left-- > 0) await once(payload);
     };
-    await Promise.all(Array.from({ length: pace }, caller));
-  },
-  async burst(once, n, awaitArrival) {
-    for (let sent = 0; sent < n; sent += burst) {
-      for (let i = 0; i < burst; i++) once(payload);
-      await awaitArrival(sent);
-    }
-  },
-  async single(once, n) {
-    for (let i = 0; i < n; i++) {
-      once(payload);
-      await sleep(2);
-    }
-  },
-};
+    await Promise.all(Array.from({ length: Math.min(callers, n) }, caller));
+    return;
+  }
+  for (let i = 0; i < n; i++) {
+    once(payload);
+    if (pace === "single") await sleep(2);
+  }
+}
 
-/** Makes n calls, waits for their handlers, and returns how many have run. Only unreliable messages may be lost. */
-async function call(operations, makeCalls, n) {
-  const ask = async () => Number(Buffer.from(await operations.echo(new Uint8Array(0))).toString());
-  const before = await ask();
-  let lost = 0;
-  const awaitArrival = async (sent) => {
-    for (let polls = 0; ; polls++) {
-      const missing = before + sent - lost - (await ask());
-      if (missing <= 0) return;
-      if (operation === "unreliable" && polls === 200) lost += missing;
-      await sleep(1);
-    }
-  };
-  await makeCalls(operations[operation], n, awaitArrival);
-  if (operation === "echo") return n;
-  await awaitArrival(n);
-  return (await ask()) - before;
+/** Returns the bytes that have arrived. */
+async function obey(operations, order) {
+  const { op, size, count, counter, window, patience } = order;
+  const payload = op === "text" ? sampleText(size) : new Uint8Array(size).fill(7);
+  const once = operations[op];
+  let arrived = 0;
+  if (!counter) {
+    const request = async (data) => {
+      const reply = await once(data);
+      if ((op === "text" ? handlers.text(reply) : reply).length === data.length) arrived += size;
+    };
+    await call(request, payload, order, count);
+    return arrived;
+  }
+  for (let left = count, earlier = 0; left + earlier > 0; ) {
+    const n = Math.min(window, left);
+    await call(once, payload, order, n);
+    arrived += Number(handlers.text(await operations.take(`${counter} ${earlier * size} ${patience}`)));
+    left -= n;
+    earlier = n;
+  }
+  return arrived;
 }
 
 async function main({ start, serve, connect }) {
-  if (role === "serve") {
-    console.log(await serve(await start()));
-    return;
+  const operations = await (serves ? serve : connect)(await start());
+  for (let outcome = {}; ; ) {
+    const order = await (await fetch(control, { method: "POST", body: JSON.stringify(outcome) })).json();
+    try {
+      outcome = order && { bytes: await obey(operations, order) };
+    } catch (error) {
+      outcome = { error: String(error) };
+    }
   }
-  const operations = await connect(await start());
-  const makeCalls = paces[isAwaited ? "awaited" : pace];
-  if (pace === "single") await call(operations, paces.burst, 10 * burst);
-  await call(operations, makeCalls, Math.ceil(count / 3)); // compiles the code
-  console.log("warm");
-  await sleep(500); // bench.js reads the CPU times
-  const began = performance.now();
-  const handled = await call(operations, makeCalls, count);
-  console.log(JSON.stringify({ handled, ms: performance.now() - began }));
 }
 
 main(apis[api]);

@@ -8,7 +8,7 @@ import (
 
 // This file names the cases and metrics of programs that cannot be imported.
 
-// Some of the cases that node/bench.js measures.
+// Some of the cases that cmd/bench takes from cmd/matrix.
 const (
 	NodeJS      = "node/echo/64B/64"
 	NodeBatches = "node/send/64B/1000"

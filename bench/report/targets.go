@@ -131,7 +131,7 @@ const (
 // Targets returns all targets, in the order of bench/README.md. Each bounds something that a user
 // would notice: time, traffic, memory or the size of a program.
 func Targets() []Target {
-	return slices.Concat(ServiceTargets(), LocalTargets(), DeliveryTargets(), linkTargets(), IdleTargets(100), MeshTargets(), FleetTargets(FleetSize))
+	return slices.Concat(ServiceTargets(), LocalTargets(), HeaderTargets(), DeliveryTargets(), linkTargets(), IdleTargets(100), MeshTargets(), FleetTargets(FleetSize))
 }
 
 // LocalTargets returns the targets of the cases that cmd/bench measures.

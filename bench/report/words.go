@@ -20,7 +20,7 @@ var subjects = map[string]string{
 	"members": "Members", "idle": "Idle cost", "settled": "Idle cost", "start": "Overload", "link": "Emulated links",
 	"service": "Services", "far": "Services", "overload": "Services", "stubs": "gRPC stubs", "used": "Used nodes",
 	"script": "Scripts", "node": "JavaScript", weight.Case: "Program sizes", "mesh": "Dialling by ID",
-	"fleet": "Light members", "deliveries": "Topics",
+	"fleet": "Light members", "deliveries": "Topics", "header": "Headers",
 }
 
 func subject(name string) string {
@@ -51,6 +51,7 @@ var caseWords = [][2]string{
 	{`2p/echo/(\w+)/1`, "$1, one caller, two processes"},
 	{`2p/echo/(\w+)/(\d+)`, "$1, $2 callers, two processes"},
 	{`(?:conn/)?mixed/(\w+)`, "$1 beside bulk data"},
+	{HeaderCase, "64B, 64 callers, with a traceparent"},
 	{ServiceBurst, "8 simultaneous calls, handler of 1 ms"},
 	{ServiceSlow, "1,000 callers, handler of 200 ms"},
 	{ServiceEcho, "64 callers, echo"},

@@ -27,7 +27,9 @@ type grpcServer struct {
 	done sync.WaitGroup
 }
 
-func (grpcSystem) Serve(id *load.Identity) (load.Server, error) {
+func (grpcSystem) Serve(id *load.Identity) (load.Server, error) { return serveGRPC(id, service) }
+
+func serveGRPC(id *load.Identity, desc grpc.ServiceDesc) (load.Server, error) {
 	conf, err := id.TLS("server", "h2")
 	if err != nil {
 		return nil, err
@@ -38,7 +40,7 @@ func (grpcSystem) Serve(id *load.Identity) (load.Server, error) {
 	}
 	s := &grpcServer{addr: l.Addr().String()}
 	s.Server = grpc.NewServer(grpc.Creds(credentials.NewTLS(conf)), grpc.ForceServerCodecV2(RawCodec{}))
-	s.RegisterService(&service, s)
+	s.RegisterService(&desc, s)
 	s.done.Go(func() { s.Server.Serve(l) })
 	return s, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"kith/bench/load"
 	"kith/cert"
@@ -198,7 +199,12 @@ func (c *kithClient) OneWay(ctx context.Context, payload []byte) error {
 	return c.send.Send(ctx, payload)
 }
 
-func (c *kithClient) Flush() error { return nil }
+// Flush waits for the confirmation of the last messages, without which Close would fail.
+func (c *kithClient) Flush() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	return c.send.Flush(ctx)
+}
 
 // Datagram returns an error if the session would send datagrams as reliable messages, which it
 // checks only from time to time.

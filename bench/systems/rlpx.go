@@ -198,6 +198,9 @@ func (openSystem) Work(name string) (func() error, error) {
 	return nil, load.ErrUnsupported
 }
 
+func (openSystem) Marshal(v any) ([]byte, error)   { return rlp.Marshal(v) }
+func (openSystem) Unmarshal(b []byte, v any) error { return rlp.Unmarshal(b, v) }
+
 func encoding(v any) func() error {
 	return func() error {
 		_, err := rlp.Marshal(v)

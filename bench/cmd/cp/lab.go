@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"kith/bench/load"
 	"kith/internal/netlab"
 )
 
@@ -104,17 +105,10 @@ func (l *lab) startKith(ctx context.Context) error {
 }
 
 func (l *lab) startSSH(ctx context.Context) error {
-	for name, text := range map[string]string{
-		"sshd_config": fmt.Sprintf("ListenAddress %s\nHostKey %s/key\nAuthorizedKeysFile %[2]s/key.pub\nPidFile none\nStrictModes no\n"+
-			"AuthenticationMethods publickey\nLogLevel ERROR\n", netlab.FarHost, l.dir),
-		"ssh_config": fmt.Sprintf("HostName %s\nIdentityFile key\nUserKnownHostsFile known_hosts\nStrictHostKeyChecking accept-new\n"+
-			"BatchMode yes\n", netlab.FarHost),
-	} {
-		if err := os.WriteFile(filepath.Join(l.dir, name), []byte(text), 0o600); err != nil {
-			return err
-		}
+	if err := load.ConfigureSSH(l.dir, netlab.FarHost); err != nil {
+		return err
 	}
-	if _, err := l.shell(ctx, `ssh-keygen -q -t ed25519 -N "" -f key && mkdir /run/sshd`); err != nil {
+	if err := os.Mkdir("/run/sshd", 0o755); err != nil {
 		return err
 	}
 	if _, err := l.start(ctx, onFar+`"$(command -v sshd)" -D -e -f sshd_config`); err != nil {
