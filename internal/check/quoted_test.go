@@ -51,7 +51,6 @@ var exemptions = []exemption{
 	{"bench/RESULTS.md", nil, measures},
 	{"deploy/README.md", []string{"sudo systemctl edit kith"}, "it starts an editor"},
 	{"deploy/README.md", []string{"tools/package VERSION", "tools/package --maintainer 'Operations <ops@example.com>' VERSION"}, oneSystem},
-	{"docs/LIMITS.md", []string{"KITH_INTEGRATION=1 KITH_LONG=1 go test ./gossip/sim"}, takesLong},
 	{"docs/DISCOVERY.md", []string{"avahi-browse -r _kith._tcp"}, "it needs the daemon of Avahi"},
 	{"docs/UPGRADING.md", []string{"apt install --allow-downgrades"}, "it needs the package of an earlier version"},
 	{"docs/OPERATIONS.md", []string{"ssh -L 24081:127.0.0.1:24081 HOST kith dash --listen 127.0.0.1:24081"}, "it needs a second machine"},
