@@ -278,5 +278,10 @@ func (r *topicReader) checkAfterVerdict(s topicStream) {
 // have stopped before it had reached the reader, and only a cluster reports that a publisher has failed.
 func (r *topicReader) mustReachEnd(s topicStream) bool {
 	reached := r.positions[positionKey{r.refs[s.publisher], s.topic}].next > 0
-	return r.faultless() || s.publisher.isHealthy() || (reached && r.plan.isCluster())
+	return (r.faultless() && (reached || !r.stopsUnaware(s.publisher))) || s.publisher.isHealthy() || (reached && r.plan.isCluster())
+}
+
+// stopsUnaware reports whether a publisher was told to stop before it must have learned of the subscription.
+func (r *topicReader) stopsUnaware(publisher *process) bool {
+	return r.happened(0, r.since+joinTime, func(e *worldEvent) bool { return e.has(restarts) && e.target == publisher })
 }
