@@ -51,24 +51,39 @@ func (x *exchange) forService(p *httputil.ProxyRequest) {
 		p.Out.Header.Del("If-None-Match")
 		p.Out.Header.Del("If-Modified-Since")
 	}
-	if p.Out.Body != nil {
-		x.uploading.Store(true)
-		p.Out.Body = upload{p.Out.Body, &x.uploading}
-	}
+}
+
+// request returns the client's request with a body that is safe to close.
+func (x *exchange) request() *http.Request {
+	r := *x.r
+	r.Body = &upload{body: x.r.Body, unfinished: &x.uploading}
+	x.uploading.Store(r.ContentLength != 0)
+	return &r
 }
 
 // An upload is a body that clears a flag at its end.
 type upload struct {
-	io.ReadCloser
+	body       io.Reader
 	unfinished *atomic.Bool
+	closed     atomic.Bool
 }
 
-func (u upload) Read(b []byte) (int, error) {
-	n, err := u.ReadCloser.Read(b)
+func (u *upload) Read(b []byte) (int, error) {
+	if u.closed.Load() {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	n, err := u.body.Read(b)
 	if err == io.EOF {
 		u.unfinished.Store(false)
 	}
 	return n, err
+}
+
+// Close leaves the client's body to the server. Closing that one waits for its rest, which would hold back an answer
+// that refuses the upload.
+func (u *upload) Close() error {
+	u.closed.Store(true)
+	return nil
 }
 
 func (x *exchange) forClient(response *http.Response) error {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -136,13 +137,15 @@ func TestHTTP_KeepsBytesThatFollowAnUpgrade(t *testing.T) {
 
 func TestHTTP_AnswerOutlastsAFailedUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var serving sync.WaitGroup
+		defer serving.Wait()
 		c, far := net.Pipe()
 		defer c.Close()
 		service, member := net.Pipe()
 		defer service.Close()
 		cl := &client{conn: pipe{far}, report: func(error) {}}
 		cl.dialer = func(context.Context, hostname.Host, func(tunnel.Notice)) (Conn, error) { return pipe{member}, nil }
-		go cl.serve(t.Context())
+		serving.Go(func() { cl.serve(t.Context()) })
 		write(t, c, request("PUT", "/", "db1.localhost", "Transfer-Encoding: chunked"))
 		readRequest(t, service)
 		member.SetWriteDeadline(time.Unix(1, 0)) // as if the service had closed, while its answer is on the way
