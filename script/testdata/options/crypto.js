@@ -2,7 +2,7 @@ const crypto = require("crypto");
 const { promisify } = require("util");
 const keys = require("../node/keys.js");
 const { encrypted, signatures } = require("./lib/samples.js");
-const { same, fails, rejected, since, kith } = require("./lib/cases.js");
+const { same, fails, rejected, kith } = require("./lib/cases.js");
 
 const c = crypto.constants;
 const hex = (data) => Buffer.from(data).toString("hex");
@@ -19,8 +19,8 @@ for (const encoding of [undefined, null, "buffer", "hex", "base64", "latin1", "u
   same(`update and digest ${encoding}`, () => crypto.createHash("md5").update("6162", encoding).digest(encoding));
 }
 same("update with a number", () => crypto.createHash("md5").update(5));
-since(21, "hash", '["9dd4e461268c8034f5c8564e155c67a6","ndTkYSaMgDT1yFZOFVxnpg==",16]', () => [crypto.hash("md5", "x"), crypto.hash("md5", x, "base64"), crypto.hash("md5", x, "buffer").length]);
-since(26, "hash outputEncoding", '"ndTkYSaMgDT1yFZOFVxnpg=="', () => crypto.hash("md5", "x", { outputEncoding: "base64" }));
+same("hash", () => [crypto.hash("md5", "x"), crypto.hash("md5", x, "base64"), crypto.hash("md5", x, "buffer").length]);
+same("hash outputEncoding", () => crypto.hash("md5", "x", { outputEncoding: "base64" }));
 for (const encoding of [undefined, "hex", "base64"]) {
   same(`createHmac encoding ${encoding}`, () => crypto.createHmac("sha256", "00ff", { encoding }).update("61").digest("hex"));
   same(`createSecretKey encoding ${encoding}`, () => crypto.createSecretKey("00ff", encoding).export());
@@ -126,7 +126,7 @@ fails("Ed25519 with a hash", '"algorithm"', () => crypto.sign("sha256", x, ed255
 rejected("sign with a context", '"context"', () => crypto.sign(null, x, { key: ed25519, context: x }));
 same("sign with an unknown hash", () => crypto.sign("none", x, rsa));
 same("sign and verify with callbacks", async () => promisify(crypto.verify)("sha256", x, ec, await promisify(crypto.sign)("sha256", x, ec)));
-since(20, "sign passes a failure to its callback", "true", () => new Promise((resolve) => crypto.sign("sha256", x, pss(1000), (err) => resolve(err instanceof Error))));
+same("sign passes a failure to its callback", () => new Promise((resolve) => crypto.sign("sha256", x, pss(1000), (err) => resolve(err instanceof Error))));
 same("Sign as a stream", async () => {
   const signer = crypto.createSign("sha256", { defaultEncoding: "hex" });
   await new Promise((resolve) => signer.write("61", resolve));

@@ -1,6 +1,6 @@
 const { createHash } = require("crypto");
 const { Readable } = require("stream");
-const { same, fails, rejected, since, kith } = require("./lib/cases.js");
+const { same, fails, rejected, kith } = require("./lib/cases.js");
 
 // answerOptions in nodejs_test.go explains the query.
 const [, , , here, there] = process.argv;
@@ -33,8 +33,7 @@ for (const status of [301, 302, 303, 307, 308]) {
 const secrets = { headers: { authorization: "Bearer 1", cookie: "a=1", "proxy-authorization": "Basic 1", "x-other": "1" } };
 const away = url([], there);
 for (const [name, to] of [["the same origin", url()], ["another port", away], ["another port and back", `${there}${moved(302).slice(here.length)}`]]) {
-  since(20, `secrets for ${name}`, to === url() ? '["Bearer 1","a=1","Basic 1","1",null]' : '[null,null,null,"1",null]',
-    () => seen("authorization cookie proxy-authorization x-other referer", moved(302, to), secrets));
+  same(`secrets for ${name}`, () => seen("authorization cookie proxy-authorization x-other referer", moved(302, to), secrets));
 }
 for (const n of [20, 21]) {
   same(`${n} redirects`, async () => (await fetch(`${here}/${"a/".repeat(n)}?chain`)).status);
@@ -61,16 +60,16 @@ for (const [encoding, body] of [["gzip", gzip], ["X-GZIP", gzip], ["deflate", "7
     });
   }
 }
-since(20, "deflate without a header", '"hello"', async () => (await fetch(coded("deflate", "cb48cdc9c90700"))).text());
-since(20, "two codings", '"hello"', async () => (await fetch(coded("gzip, deflate", "789c93efe6600003e6d31e674f9e6467685b2660c60ae4030047df05a6"))).text());
+same("deflate without a header", async () => (await fetch(coded("deflate", "cb48cdc9c90700"))).text());
+same("two codings", async () => (await fetch(coded("gzip, deflate", "789c93efe6600003e6d31e674f9e6467685b2660c60ae4030047df05a6"))).text());
 rejected("Brotli", "Content-Encoding br", async () => (await fetch(coded("br", "0b028068656c6c6f03"))).text());
 rejected("truncated gzip", "Content-Encoding gzip", async () => (await fetch(coded("gzip", gzip.slice(0, 26)))).text());
 same("Accept-Encoding", () => seen("accept accept-encoding", url()));
-since(20, "Accept-Encoding with a range", '["identity"]', () => seen("accept-encoding", url(), { headers: { range: "bytes=0-" } }));
+same("Accept-Encoding with a range", () => seen("accept-encoding", url(), { headers: { range: "bytes=0-" } }));
 
 // Bodies
 same("a stream", () => seen("body framing content-type", url(), stream("a", "b")));
-kith("an empty chunk", '["ab"]', () => seen("body", url(), stream("a", "", "b"))); // Node.js 20 waits forever
+same("an empty chunk", () => seen("body", url(), stream("a", "", "b")));
 same("a long stream", async () => (await seen("body", url(), stream(...Array(20).fill("x".repeat(50000)))))[0].length);
 same("a stream with its length", () => seen("body framing content-length", url(), { ...stream("a", "b"), headers: { "content-length": 2 } }));
 same("a generator", () => seen("body", url(), { ...stream(), body: (async function* () { yield "é"; yield new Uint8Array([97]); })() }));
@@ -102,13 +101,11 @@ rejected("integrity with an unknown hash", '"integrity"', () => fetch(url(), { i
 for (const cache of ["default", "no-store", "reload", "no-cache", "force-cache"]) same(`cache ${cache}`, () => seen("cache-control pragma", url(), { cache }));
 same("a conditional request", () => seen("cache-control pragma", url(), { headers: { "if-none-match": "1" } }));
 invalid("only-if-cached", '"mode"', { cache: "only-if-cached" });
-for (const [referrerPolicy, toSame, toOther] of [["", "HERE/page?a", "HERE/"], ["no-referrer", null, null], ["origin", "HERE/", "HERE/"], ["same-origin", null, null],
-  ["strict-origin", "HERE/", "HERE/"], ["origin-when-cross-origin", "HERE/", "HERE/"], ["no-referrer-when-downgrade", "HERE/page?a", "HERE/page?a"], ["unsafe-url", "HERE/page?a", "HERE/page?a"]]) {
-  since(26, `referrerPolicy ${referrerPolicy}`, JSON.stringify([[toSame], [toOther]]),
-    () => Promise.all([url(), away].map((to) => seen("referer", to, { referrer: `${here}/page?a#b`, referrerPolicy }))));
+for (const referrerPolicy of ["", "no-referrer", "origin", "same-origin", "strict-origin", "origin-when-cross-origin", "no-referrer-when-downgrade", "unsafe-url"]) {
+  same(`referrerPolicy ${referrerPolicy}`, () => Promise.all([url(), away].map((to) => seen("referer", to, { referrer: `${here}/page?a#b`, referrerPolicy }))));
 }
-since(20, "referrer", '["HERE/page?a"]', () => seen("referer", url(), { referrer: `${here}/page?a#b` }));
-since(26, "Referrer-Policy of a redirect", "[null]", () => seen("referer", moved(302, url(), ["header", "Referrer-Policy: no-referrer"]), { referrer: here }));
+same("referrer", () => seen("referer", url(), { referrer: `${here}/page?a#b` }));
+same("Referrer-Policy of a redirect", () => seen("referer", moved(302, url(), ["header", "Referrer-Policy: no-referrer"]), { referrer: here }));
 for (const [name, to] of [["itself", url()], ["another origin", away]]) same(`same-origin and a redirect to ${name}`, () => seen("method", moved(302, to), { mode: "same-origin" }));
 same("hints", () => seen("method", url(), { keepalive: true, priority: "high", credentials: "include", window: null, unknown: 1 }));
 for (const [name, value] of Object.entries({ mode: "navigate", credentials: "all", cache: "none", referrerPolicy: "none", method: "TRACE", window: {}, signal: 1 })) {
@@ -121,7 +118,7 @@ same("a copy of a request keeps its options", () => {
   return [new Request(new Request(here, init)), new Request(here, init).clone()].map((copy) => Object.keys(init).map((name) => copy[name]));
 });
 same("signal null", () => seen("method", new Request(url(), { signal: AbortSignal.abort() }), { signal: null }));
-since(20, "abort while others wait", '["mine",["AbortError"],["GET"]]', async () => {
+same("abort while others wait", async () => {
   const [others, mine] = [new AbortController(), new AbortController()];
   const all = Array.from({ length: 40 }, () => fetch(url({ never: 1 }), { signal: AbortSignal.any?.([others.signal]) ?? others.signal }).catch((e) => e.name));
   const one = fetch(url({ never: 1 }), { signal: mine.signal }).catch((e) => e);

@@ -2,7 +2,7 @@ const fs = require("fs");
 const { Readable } = require("stream");
 const { finished } = require("stream/promises");
 const { promisify } = require("util");
-const { same, fails, rejected, since, kith } = require("./lib/cases.js");
+const { same, fails, rejected, kith } = require("./lib/cases.js");
 
 const root = process.argv[2];
 const c = fs.constants;
@@ -123,7 +123,7 @@ for (const [form, get] of Object.entries(forms)) {
     t(`readdir ${JSON.stringify(options)}`, async () => sorted(await readdir(tree(), options)));
   }
   t("readdir types as bytes", async () => sorted((await readdir(tree(), { withFileTypes: true, encoding: "buffer" })).map((e) => [e.name, e.isFile()])));
-  since(20, `${form} readdir recursive types`, '["/a/b/y f","/a/b d","/a/x f","/a d","/é f"]', async () => {
+  same(`${form} readdir recursive types`, async () => {
     const top = tree();
     const all = await readdir(top, { withFileTypes: true, recursive: true });
     return all.map((e) => `${(e.parentPath ?? e.path).slice(top.length)}/${e.name}~${e.isFile() ? "f" : "d"}`).sort().map((line) => line.replace("~", " "));
@@ -282,7 +282,7 @@ same("createWriteStream with short writes", () => changed((path) => {
   const write = (fd, data, offset, length, position, done) => fs.write(fd, data, offset, 1, position, done);
   return written(fs.createWriteStream(path, { flags: "r+", start: 1, fs: { open: fs.open, close: fs.close, write } }));
 }));
-since(22, "createWriteStream reports a failed flush", "throws EIO", () => {
+same("createWriteStream reports a failed flush", () => {
   const stream = fs.createWriteStream(file(), { flush: true, fs: { ...fs, fsync: (fd, done) => done(Object.assign(new Error(), { code: "EIO" })) } });
   return finished(stream.end("x"));
 });

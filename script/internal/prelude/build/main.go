@@ -230,7 +230,7 @@ type patch struct{ file, old, until, new string }
 var patches = []patch{
 	// Only the host knows the state of a promise.
 	{"node-inspect-extracted/dist/inspect.js", `getPromiseDetails:()=>[g,void 0]`, "", `getPromiseDetails:t=>core.promise(t,g,h)`},
-	{"node-inspect-extracted/dist/inspect.js", `683(t){`, `,179(t,e,n){`, `683(t){t.exports=require("primordials")}`},
+	{"node-inspect-extracted/dist/inspect.js", `,80(t){`, `,940(t,e,n){`, `,80(t){t.exports=require("primordials")}`},
 	// The engine's stacks do not begin with the name and message of the error.
 	{"node-inspect-extracted/dist/inspect.js", `if("string"==typeof n)return n;`, "", `if("string"==typeof n)return core.stack(e,n);`},
 	// These functions loop over bytes, and the packages do not export them, so a part cannot replace them.

@@ -1,6 +1,5 @@
 // Cases run one after another and print one line each, which must be the same in Node.js and in kith run.
 const inKith = process.release.name === "kith";
-const major = parseInt(process.versions.node);
 const cases = [];
 
 const json = (_, value) => (typeof value === "bigint" ? `${value}n` : value instanceof ArrayBuffer ? Buffer.from(value).toString("hex") : value);
@@ -34,11 +33,8 @@ exports.fails = (name, word, work) => cases.push([name, async () => {
 // rejected is for an option that kith run does not implement. Its error must name it.
 exports.rejected = (name, word, work) => (inKith ? exports.fails(name, word, work) : cases.push([name, () => "fails"]));
 
-// since is for behaviour that older versions of Node.js do not have. They print the expected outcome.
-exports.since = (version, name, want, work) => cases.push([name, () => (inKith || major >= version ? outcome(work) : want)]);
-
-// kith is for a documented difference.
-exports.kith = (name, want, work) => exports.since(Infinity, name, want, work);
+// kith is for a documented difference. Node.js prints the expected outcome.
+exports.kith = (name, want, work) => cases.push([name, () => (inKith ? outcome(work) : want)]);
 
 setTimeout(async () => {
   for (const [name, run] of cases) console.log(`${name}: ${await run()}`);
