@@ -18,7 +18,6 @@ declare -A debian=(
 	[mount.exfat-fuse]=exfat-fuse
 	[nc.openbsd]=netcat-openbsd
 	[nft]=nftables
-	[node]=nodejs
 	[promtool]=prometheus
 	[protoc]=protobuf-compiler
 	[easyrsa]=easy-rsa
@@ -31,14 +30,18 @@ declare -A debian=(
 	[tinyproxy]=tinyproxy-bin
 	[x86_64-w64-mingw32-gcc]=gcc-mingw-w64-x86-64-win32
 )
-declare -A npm=([tsc]=typescript@7.0.2 [pyright]=pyright@1.1.414 [bun]=bun@1.5.0 [deno]=deno@2.9.6 [verdaccio]=verdaccio@6.10.4)
-declare -A conda=([actionlint]=actionlint=1.7.12 [grpcurl]=grpcurl=1.9.3 [vault]=vault=2.0.1)
+declare -A npm=([tsc]=typescript@7.1.2 [pyright]=pyright@1.1.414 [bun]=bun@1.5.0 [deno]=deno@2.9.10 [verdaccio]=verdaccio@6.10.4)
+declare -A conda=([actionlint]=actionlint=1.7.12 [grpcurl]=grpcurl=1.9.3 [node]=nodejs=26 [npm]=nodejs=26 [vault]=vault=2.0.1)
 
 # Debian installs some programs outside the PATH, and its Python libraries have no program.
 is_installed() {
 	local postgres=(/usr/lib/postgresql/*/bin)
 	if [[ $1 == python3-* ]]; then
 		[ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
+		return
+	fi
+	if [[ $1 == node || $1 == npm ]]; then # Debian's are too old
+		command -v "$1" >/dev/null && [ "$(node -p 'parseInt(process.versions.node)')" -ge 26 ]
 		return
 	fi
 	PATH=$PATH:/usr/share/easy-rsa:/usr/lib/wine:/usr/lib/squid:${postgres[0]} command -v "$1" >/dev/null
@@ -75,7 +78,7 @@ if [ ${#from_debian[@]} -gt 0 ]; then
 fi
 if [ ${#from_conda[@]} -gt 0 ]; then
 	if ! command -v micromamba >/dev/null; then
-		echo "$0: Debian has no package for ${from_conda[*]}; install it, or micromamba, which gets it from conda-forge" >&2
+		echo "$0: Debian has no recent package for ${from_conda[*]}; install it, or micromamba, which gets it from conda-forge" >&2
 		exit 1
 	fi
 	action=create

@@ -14,8 +14,8 @@ for program in go gcc node npm ip nft ssh sshd nebula rsync wrk redis-server red
 		exit 1
 	fi
 done
-if [ "$(node -p 'parseInt(process.versions.node)')" -lt 22 ]; then
-	echo "measure.sh: the benchmark of Node.js needs version 22 or later, and the PATH has $(node --version)" >&2
+if [ "$(node -p 'parseInt(process.versions.node)')" -lt 26 ]; then
+	echo "measure.sh: the benchmark of Node.js needs version 26 or later, and the PATH has $(node --version)" >&2
 	exit 1
 fi
 

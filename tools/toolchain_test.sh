@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# tools/toolchain_test.sh OLDEST MIDDLE NEWEST uses the results of npm/build as a team would. The arguments are the
-# directories of the programs of three versions of Node.js. All run the example project and the tests of register, and the
-# newest also the guide's projects and npm/publish. It needs Go, ip, verdaccio and the npm registry.
+# tools/toolchain_test.sh uses the results of npm/build as a team would. It runs the example project, the tests of register,
+# the guide's projects and npm/publish. It needs Go, Node.js, ip, verdaccio and the npm registry.
 set -euo pipefail
-source=$(cd "$(dirname "$0")/.." && pwd) oldest=$1 middle=$2 newest=$3
+source=$(cd "$(dirname "$0")/.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
@@ -27,12 +26,11 @@ run_tests() {
 		timeout 1200 node --test-reporter=spec "$source/npm/test/toolchain/$1"
 }
 
-# check_example DIRECTORY
 check_example() (
-	mkdir -p "$1/vendor"
-	git -C "$source/npm/examples/service" archive HEAD | tar -xC "$1"
-	cp "$source"/npm/standalone/*.tgz "$1/vendor"
-	cd "$1"
+	mkdir -p service/vendor
+	git -C "$source/npm/examples/service" archive HEAD | tar -xC service
+	cp "$source"/npm/standalone/*.tgz service/vendor
+	cd service
 	awk '/^```/ { inside = !inside; next } inside' README.md | sh -e >/dev/null
 	run_tests example.js
 	KITH_BINARY=$(node -p 'require("kith-p2p").binaryPath()') run_tests ../register.test.js
@@ -66,9 +64,6 @@ check_publish() (
 	run_tests publish.js
 )
 
-PATH=$oldest:$PATH check_example oldest
-PATH=$middle:$PATH check_example middle
-PATH=$newest:$PATH
-check_example newest
+check_example
 check_guide
 check_publish

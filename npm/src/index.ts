@@ -1,5 +1,3 @@
-import "./dispose.js";
-
 export type { CallOptions, MessageOptions, Mode, RequestOptions } from "./client.js";
 export { Connection } from "./connection.js";
 export { type ErrorCode, KithError } from "./errors.js";

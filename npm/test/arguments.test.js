@@ -5,7 +5,7 @@ const { join } = require("node:path");
 const { test } = require("node:test");
 const { promisify } = require("node:util");
 const { Node } = require("kith-p2p");
-const { config, directory, nodes, runtimes, start } = require("./cluster.js");
+const { config, directory, node, runtimes, start } = require("./cluster.js");
 
 const imported = `const { P2PNat, openPid } = require(${JSON.stringify(require.resolve("kith-p2p"))});`;
 const builtIn = `const { P2PNat } = require("native/js_p2p.js"), { openPid } = require("p2p_pid.js");`;
@@ -37,32 +37,30 @@ async function run(t, [command, ...flags], imports, body) {
   return output;
 }
 
-for (const [version, node] of Object.entries(nodes)) {
-  const newPool = "(() => { for (const old = Buffer.allocUnsafe(1).buffer; Buffer.allocUnsafe(1).buffer === old; ); })()";
-  const cases = [
-    ["the pool", `Buffer.from("hi").buffer`, "refused"],
-    ["a view of the whole pool", `new Uint8Array(Buffer.from("hi").buffer)`, "refused"],
-    ["a view without a length", `new DataView(Buffer.from("hi").buffer, 8)`, "refused"],
-    ["an earlier pool", `[Buffer.from("hi").buffer, ${newPool}][0]`, "refused"],
-    ["a marked buffer", `((b) => (require("worker_threads").markAsUntransferable(b), b))(new ArrayBuffer(Buffer.poolSize + 999))`, "sent"],
-    ["the largest Buffer of a pool", "Buffer.allocUnsafe(Buffer.poolSize / 2 - 1)", "sent"],
-    ["an ArrayBuffer of that size", `new ArrayBuffer(Buffer.from("hi").buffer.byteLength)`, "sent"],
-    ["a SharedArrayBuffer of that size", `new SharedArrayBuffer(Buffer.from("hi").buffer.byteLength)`, "sent"],
-    ["a larger pool", `(Buffer.poolSize *= 4, ${newPool}, Buffer.from("hi").buffer)`, "refused"],
-    ["a pool from before register", `[first, require(${JSON.stringify(require.resolve("kith-p2p/register"))})][0]`, "refused"],
-  ];
-  test(`${version}: the pool of Buffers is not sent`, async (t) => {
-    const body = `const first = Buffer.from("hi").buffer;
+const newPool = "(() => { for (const old = Buffer.allocUnsafe(1).buffer; Buffer.allocUnsafe(1).buffer === old; ); })()";
+const cases = [
+  ["the pool", `Buffer.from("hi").buffer`, "refused"],
+  ["a view of the whole pool", `new Uint8Array(Buffer.from("hi").buffer)`, "refused"],
+  ["a view without a length", `new DataView(Buffer.from("hi").buffer, 8)`, "refused"],
+  ["an earlier pool", `[Buffer.from("hi").buffer, ${newPool}][0]`, "refused"],
+  ["a marked buffer", `((b) => (require("worker_threads").markAsUntransferable(b), b))(new ArrayBuffer(Buffer.poolSize + 999))`, "sent"],
+  ["the largest Buffer of a pool", "Buffer.allocUnsafe(Buffer.poolSize / 2 - 1)", "sent"],
+  ["an ArrayBuffer of that size", `new ArrayBuffer(Buffer.from("hi").buffer.byteLength)`, "sent"],
+  ["a SharedArrayBuffer of that size", `new SharedArrayBuffer(Buffer.from("hi").buffer.byteLength)`, "sent"],
+  ["a larger pool", `(Buffer.poolSize *= 4, ${newPool}, Buffer.from("hi").buffer)`, "refused"],
+  ["a pool from before register", `[first, require(${JSON.stringify(require.resolve("kith-p2p/register"))})][0]`, "refused"],
+];
+test("the pool of Buffers is not sent", async (t) => {
+  const body = `const first = Buffer.from("hi").buffer;
       const attempt = async (name, payload, size = payload.byteLength) => {
         const reply = await client.request(0, payload, 600000).then((r) => Number(Buffer.from(r)), (e) => e);
         const isRefused = reply.code === "ERR_INVALID_ARG_VALUE" && /shared pool.*register/.test(reply.message);
         console.log(name, isRefused ? "refused" : reply === size && payload.byteLength === size ? "sent" : reply);
       };
       ${cases.map(([name, payload]) => `await attempt("${name}", ${payload});`).join("\n")}`;
-    const { out } = await run(t, [node], imported, body);
-    assert.equal(out, cases.map(([name, , want]) => `${name} ${want}\n`).join(""));
-  });
-}
+  const { out } = await run(t, [node], imported, body);
+  assert.equal(out, cases.map(([name, , want]) => `${name} ${want}\n`).join(""));
+});
 
 test("no call sends the pool of Buffers", async (t) => {
   const node = await Node.start(config("a"));

@@ -77,13 +77,12 @@ function start(test, command, args, options = {}) {
   return { child, output, exited, until };
 }
 
-/** The programs of the versions of Node.js that are tested. */
-const nodes = { [process.version]: process.execPath, ...(process.env.NODE24 && { v24: process.env.NODE24 }) };
+const node = process.execPath;
 
 /** The commands that run a program for P2PNat. */
 const runtimes = {
   "kith run": [binaryPath(), "run", "--turn", "10m"],
-  "Node.js": [process.execPath, "--require", require.resolve("kith-p2p/register")],
+  "Node.js": [node, "--require", require.resolve("kith-p2p/register")],
 };
 
-module.exports = { config, directory, kith, nodes, runtimes, start };
+module.exports = { config, directory, kith, node, runtimes, start };

@@ -3,7 +3,7 @@ const assert = require("node:assert/strict");
 const { writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
-const { config, directory, nodes, start } = require("./cluster.js");
+const { config, directory, node, start } = require("./cluster.js");
 
 writeFileSync(
   join(directory, "user.js"),
@@ -76,12 +76,10 @@ const until = async (kind, calls) => { while (!(seen[kind]?.calls >= calls)) awa
   console.log(JSON.stringify(seen));
 })()`;
 
-for (const [version, node] of Object.entries(nodes)) {
-  test(`${version}: each call, connection and event has its own async context`, async (t) => {
-    const { exited, output } = start(t, node, ["-e", program]);
-    assert.equal(await exited, 0, output.err);
-    const foreign = Object.entries(JSON.parse(output.out)).map(([kind, { foreign }]) => [kind, foreign]);
-    const kinds = ["connection", "cancelled", "abort", "request", "backlog", "p2pnat", "thread", "event"];
-    assert.deepEqual(Object.fromEntries(foreign), Object.fromEntries(kinds.map((kind) => [kind, 0])));
-  });
-}
+test("each call, connection and event has its own async context", async (t) => {
+  const { exited, output } = start(t, node, ["-e", program]);
+  assert.equal(await exited, 0, output.err);
+  const foreign = Object.entries(JSON.parse(output.out)).map(([kind, { foreign }]) => [kind, foreign]);
+  const kinds = ["connection", "cancelled", "abort", "request", "backlog", "p2pnat", "thread", "event"];
+  assert.deepEqual(Object.fromEntries(foreign), Object.fromEntries(kinds.map((kind) => [kind, 0])));
+});

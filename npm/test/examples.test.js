@@ -4,7 +4,7 @@ const { cpSync, readFileSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const { binaryPath } = require("kith-p2p");
-const { directory, nodes, start } = require("./cluster.js");
+const { directory, node, start } = require("./cluster.js");
 
 cpSync(join(__dirname, "../../examples/js"), directory, { recursive: true });
 const onLoopback = readFileSync(join(directory, "p2p.js"), "utf8")
@@ -127,8 +127,6 @@ for (const [name, scenario] of Object.entries(scenarios)) {
   test(`${name} prints the same with kith run and in Node.js`, async (t) => {
     const want = await outputOf(scenario, t, [binaryPath(), "run"]);
     assert.notEqual(want[0].err, "");
-    for (const [version, node] of Object.entries(nodes)) {
-      await t.test(version, async (t) => assert.deepEqual(await outputOf(scenario, t, [node, ...register]), want));
-    }
+    assert.deepEqual(await outputOf(scenario, t, [node, ...register]), want);
   });
 }

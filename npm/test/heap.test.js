@@ -1,7 +1,7 @@
 // A sender whose heap is smaller than a full send queue.
 const assert = require("node:assert/strict");
 const { test } = require("node:test");
-const { config, nodes, start: startProcess } = require("./cluster.js");
+const { config, node, start: startProcess } = require("./cluster.js");
 
 // With a full heap, Node.js can hang at its exit while another thread compiles code (nodejs/node#54918).
 const compileInForeground = ["--no-concurrent-recompilation", "--no-concurrent-sparkplug"];
@@ -22,17 +22,15 @@ const program = `require(${JSON.stringify(require.resolve("kith-p2p"))}).P2PNat.
   process.exit();
 })`;
 
-for (const [version, node] of Object.entries(nodes)) {
-  for (const flag of ["--max-old-space-size=96", "--max-heap-size=96"]) {
-    test(`${version}: with ${flag}, a send fails before the heap is full`, async (t) => {
-      const { exited, output } = start(t, node, [flag, "-e", program]);
-      assert.equal(await exited, 0, output.err);
-      const { sent, code, message } = JSON.parse(output.out);
-      assert.equal(code, "ERR_BUSY");
-      assert.match(message, /the heap of Node.js is nearly full/);
-      assert.ok(sent > 50000, `only ${sent} messages were accepted`);
-    });
-  }
+for (const flag of ["--max-old-space-size=96", "--max-heap-size=96"]) {
+  test(`with ${flag}, a send fails before the heap is full`, async (t) => {
+    const { exited, output } = start(t, node, [flag, "-e", program]);
+    assert.equal(await exited, 0, output.err);
+    const { sent, code, message } = JSON.parse(output.out);
+    assert.equal(code, "ERR_BUSY");
+    assert.match(message, /the heap of Node.js is nearly full/);
+    assert.ok(sent > 50000, `only ${sent} messages were accepted`);
+  });
 }
 
 const prelude = `const { Node, P2PNat } = require(${JSON.stringify(require.resolve("kith-p2p"))});
@@ -86,36 +84,34 @@ started.then(async (p2p) => {
   process.exit();
 })`;
 
-for (const [version, node] of Object.entries(nodes)) {
-  /** @type {(t: import("node:test").TestContext, heap: number, options: Parameters<typeof loop>[0]) => Promise<{ sent: number }>} */
-  const run = async (t, heap, options) => {
-    const { exited, output } = start(t, node, [`--max-old-space-size=${heap}`, "-e", loop(options)]);
-    assert.equal(await exited, 0, output.err);
-    return JSON.parse(output.out);
-  };
+/** @type {(t: import("node:test").TestContext, heap: number, options: Parameters<typeof loop>[0]) => Promise<{ sent: number }>} */
+const run = async (t, heap, options) => {
+  const { exited, output } = start(t, node, [`--max-old-space-size=${heap}`, "-e", loop(options)]);
+  assert.equal(await exited, 0, output.err);
+  return JSON.parse(output.out);
+};
 
-  test(`${version}: beside data that takes over four fifths of the heap, a slow sender gets ERR_BUSY`, async (t) => {
-    assert.ok((await run(t, 256, { keep: 210, count: 150000, pause: true })).sent < 150000);
-  });
+test("beside data that takes over four fifths of the heap, a slow sender gets ERR_BUSY", async (t) => {
+  assert.ok((await run(t, 256, { keep: 210, count: 150000, pause: true })).sent < 150000);
+});
 
-  // With a fuller heap, V8 aborts if the collections take most of the time.
-  test(`${version}: beside less data, the queue stops at four fifths of the heap`, async (t) => {
-    const { sent } = await run(t, 256, { keep: 190, count: 60000, pause: true });
-    assert.ok(sent < 45000, `${sent} messages were accepted`);
-  });
+// With a fuller heap, V8 aborts if the collections take most of the time.
+test("beside less data, the queue stops at four fifths of the heap", async (t) => {
+  const { sent } = await run(t, 256, { keep: 190, count: 60000, pause: true });
+  assert.ok(sent < 45000, `${sent} messages were accepted`);
+});
 
-  test(`${version}: the calls that one loop makes after the queue is full get ERR_BUSY`, async (t) => {
-    assert.ok((await run(t, 64, { count: 90000 })).sent < 90000);
-  });
+test("the calls that one loop makes after the queue is full get ERR_BUSY", async (t) => {
+  assert.ok((await run(t, 64, { count: 90000 })).sent < 90000);
+});
 
-  test(`${version}: a sender that keeps a record for each message gets ERR_BUSY`, async (t) => {
-    const { exited, output } = start(t, node, ["--max-old-space-size=128", "--expose-gc", "-e", keeper]);
-    assert.equal(await exited, 0, output.err);
-    const { code, share } = JSON.parse(output.out);
-    assert.equal(code, "ERR_BUSY");
-    assert.ok(share < 0.9, `${share} of the heap is in use, where V8 may abort`);
-  });
-}
+test("a sender that keeps a record for each message gets ERR_BUSY", async (t) => {
+  const { exited, output } = start(t, node, ["--max-old-space-size=128", "--expose-gc", "-e", keeper]);
+  assert.equal(await exited, 0, output.err);
+  const { code, share } = JSON.parse(output.out);
+  assert.equal(code, "ERR_BUSY");
+  assert.ok(share < 0.9, `${share} of the heap is in use, where V8 may abort`);
+});
 
 const fanOut = (/** @type {number} */ keep) => `${prelude}
 started.then(async (p2p) => {
@@ -166,11 +162,9 @@ started.then(async (p2p) => {
   process.exit();
 })`;
 
-for (const [version, node] of Object.entries(nodes)) {
-  test(`${version}: the queues that fitted into the heap in version 0.6.0 stay below the limit`, async (t) => {
-    const { exited, output } = start(t, node, ["--expose-gc", "-e", measure]);
-    assert.equal(await exited, 0, output.err);
-    const sizes = JSON.parse(output.out);
-    for (const [name, former] of Object.entries(formerSizes)) assert.ok(sizes[name] < former * 0.7, `${name} takes ${sizes[name]} bytes`);
-  });
-}
+test("the queues that fitted into the heap in version 0.6.0 stay below the limit", async (t) => {
+  const { exited, output } = start(t, node, ["--expose-gc", "-e", measure]);
+  assert.equal(await exited, 0, output.err);
+  const sizes = JSON.parse(output.out);
+  for (const [name, former] of Object.entries(formerSizes)) assert.ok(sizes[name] < former * 0.7, `${name} takes ${sizes[name]} bytes`);
+});

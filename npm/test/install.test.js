@@ -166,7 +166,7 @@ const bundlers = {
       output,
       mode: "production",
       optimization: { minimize: false },
-      target: "node20",
+      target: "node26",
       experiments: { outputModule: module },
     });
     assert.ok(!stats.hasErrors() && !stats.hasWarnings(), String(stats));

@@ -6,7 +6,7 @@ const { closeSync, openSync, readdirSync, readFileSync, writeFileSync } = requir
 const { join } = require("node:path");
 const { text } = require("node:stream/consumers");
 const { test } = require("node:test");
-const { config, directory, nodes, start } = require("./cluster.js");
+const { config, directory, node, start } = require("./cluster.js");
 
 writeFileSync(join(directory, "fails.js"), `exports.f = () => { throw new Error("printed by the package") };`);
 writeFileSync(
@@ -24,19 +24,17 @@ writeFileSync(
   });`,
 );
 
-for (const [version, node] of Object.entries(nodes)) {
-  for (const kind of ["a closed pipe", "a file that cannot be written"]) {
-    test(`${version}: standard error is ${kind}`, async (t) => {
-      const readOnly = openSync(join(directory, "fails.js"), "r");
-      t.after(() => closeSync(readOnly));
-      const stdio = ["ignore", "pipe", kind === "a closed pipe" ? "pipe" : readOnly];
-      const child = spawn(node, ["--require", require.resolve("kith-p2p/register"), "main.js"], { cwd: directory, stdio });
-      t.after(() => child.kill("SIGKILL"));
-      child.stderr?.destroy();
-      const [out, [code]] = await Promise.all([text(child.stdout), once(child, "exit")]);
-      assert.deepEqual([code, out], [0, "only the program's own write has failed\n"]);
-    });
-  }
+for (const kind of ["a closed pipe", "a file that cannot be written"]) {
+  test(`standard error is ${kind}`, async (t) => {
+    const readOnly = openSync(join(directory, "fails.js"), "r");
+    t.after(() => closeSync(readOnly));
+    const stdio = ["ignore", "pipe", kind === "a closed pipe" ? "pipe" : readOnly];
+    const child = spawn(node, ["--require", require.resolve("kith-p2p/register"), "main.js"], { cwd: directory, stdio });
+    t.after(() => child.kill("SIGKILL"));
+    child.stderr?.destroy();
+    const [out, [code]] = await Promise.all([text(child.stdout), once(child, "exit")]);
+    assert.deepEqual([code, out], [0, "only the program's own write has failed\n"]);
+  });
 }
 
 /** Runs a program after replacing process.stderr.write. */

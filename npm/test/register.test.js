@@ -1,21 +1,18 @@
-// The languages that kith-p2p/register accepts, in each version of Node.js.
+// The languages that kith-p2p/register accepts.
 const assert = require("node:assert/strict");
 const { cpSync, mkdirSync, readFileSync, writeFileSync } = require("node:fs");
 const { dirname, join } = require("node:path");
 const { test } = require("node:test");
 const { binaryPath } = require("kith-p2p");
-const { directory, nodes, start } = require("./cluster.js");
+const { directory, node, start } = require("./cluster.js");
 
 const withEsbuild = require.resolve("kith-p2p/register");
 const copy = join(directory, "node_modules/kith-p2p");
 for (const file of ["lib", "package.json"]) cpSync(join(__dirname, "..", file), join(copy, file), { recursive: true });
 const withoutEsbuild = join(copy, "lib/register.js");
 
-const comment = '// Answers by using the upper case, or using f = g.\nconsole.log("using x = y".length);';
 const declaration = "{ using x = { [Symbol.dispose]: () => console.log(11) }; }";
 const files = {
-  "comment.js": comment,
-  "comment.mjs": `import "./comment.js";\n${comment.replace("console.log", "await ")}`,
   "using.js": declaration,
   "using.mjs": `export {};\n${declaration}`,
   "types/color.ts": "export enum Color { Red = 5 }\nexport interface Shape { size: number }",
@@ -42,7 +39,6 @@ console.log(shape.size + new (require("./types/box").Box)(6).size);`,
   "stale/cost.mjs": "export const price = 100;",
   "stale/cost.mts": "export const price: number = 11;",
   "stale/pid.cts": 'require("p2p_pid.js").openPid(1, "./handler.mjs", "f");',
-  "builtin.js": 'require.extensions[".ts"] = function loadTS(module, file) { require.extensions[".js"](module, file) };',
   "native.mjs": 'import { P2PNat } from "native/js_p2p.js";\nif (P2PNat.startP2P) console.log(11);',
   "hook.mjs": "export const load = (url, context, next) => next(url, context);",
   "tracing.mjs": 'import module from "node:module";\nmodule.register("./hook.mjs", import.meta.url);',
@@ -60,51 +56,40 @@ async function run(t, command, ...args) {
 }
 
 const stale = ["stale/import.ts", "stale/imports.ts", "stale/require.ts", "stale/pid.cts"];
-const compiled = ["using.js", "using.mjs", "import.ts", "require.ts", ...stale];
+const compiled = ["import.ts", "require.ts", ...stale];
 
 test("kith run accepts the programs", async (t) => {
-  for (const file of compiled) assert.deepEqual(await run(t, binaryPath(), "run", file), { out: "11\n", err: "", code: 0 }, file);
+  for (const file of ["using.js", "using.mjs", ...compiled])
+    assert.deepEqual(await run(t, binaryPath(), "run", file), { out: "11\n", err: "", code: 0 }, file);
 });
 
-for (const [version, node] of Object.entries(nodes)) {
-  for (const [register, list] of [
-    [withoutEsbuild, ["comment.js", "comment.mjs", "native.mjs"]],
-    [withEsbuild, compiled],
-  ]) {
-    for (const file of list) {
-      test(`${version} runs ${file}`, async (t) => {
-        assert.deepEqual(await run(t, node, "--require", register, file), { out: "11\n", err: "", code: 0 });
-      });
-    }
+for (const [register, list] of [
+  [withoutEsbuild, ["using.js", "using.mjs", "native.mjs"]],
+  [withEsbuild, compiled],
+]) {
+  for (const file of list) {
+    test(`Node.js runs ${file}`, async (t) => {
+      assert.deepEqual(await run(t, node, "--require", register, file), { out: "11\n", err: "", code: 0 });
+    });
   }
-
-  test(`${version} does not leave TypeScript to the built-in loader of Node.js up to 24.2`, async (t) => {
-    const flags = ["--require", "./builtin.js", "--require", withEsbuild];
-    assert.deepEqual(await run(t, node, ...flags, "require.ts"), { out: "11\n", err: "", code: 0 });
-  });
-
-  test(`${version} runs a program that has a hook of its own, as tracing libraries do`, async (t) => {
-    const flags = ["--no-deprecation", "--require", withEsbuild, "--import", "./tracing.mjs"];
-    assert.deepEqual(await run(t, node, ...flags, "native.mjs"), { out: "11\n", err: "", code: 0 });
-  });
-
-  test(`${version} prefers TypeScript to an earlier build in a handler without register`, async (t) => {
-    const script = "require(process.argv[1]).importHandler(process.argv[2])";
-    const files = [join(dirname(withEsbuild), "p2pnat/import.js"), join(directory, "stale/handler.mts")];
-    assert.equal((await run(t, node, "-e", script, ...files)).out, "11\n");
-  });
-
-  test(`${version} shows the line of an error in TypeScript`, async (t) => {
-    const { err, code } = await run(t, node, "--require", withEsbuild, "throws.ts");
-    assert.equal(code, 1);
-    assert.match(err, /throws\.ts:5:/);
-  });
-
-  test(`${version} runs a declaration with using, or asks for esbuild`, async (t) => {
-    const { out, err } = await run(t, node, "--require", withoutEsbuild, "using.js");
-    assert.match(out + err, Number.parseInt(version.slice(1), 10) >= 24 ? /^11\n$/ : /npm install esbuild/);
-  });
 }
+
+test("Node.js runs a program that has a hook of its own, as tracing libraries do", async (t) => {
+  const flags = ["--no-deprecation", "--require", withEsbuild, "--import", "./tracing.mjs"];
+  assert.deepEqual(await run(t, node, ...flags, "native.mjs"), { out: "11\n", err: "", code: 0 });
+});
+
+test("Node.js prefers TypeScript to an earlier build in a handler without register", async (t) => {
+  const script = "require(process.argv[1]).importHandler(process.argv[2])";
+  const files = [join(dirname(withEsbuild), "p2pnat/import.js"), join(directory, "stale/handler.mts")];
+  assert.equal((await run(t, node, "-e", script, ...files)).out, "11\n");
+});
+
+test("Node.js shows the line of an error in TypeScript", async (t) => {
+  const { err, code } = await run(t, node, "--require", withEsbuild, "throws.ts");
+  assert.equal(code, 1);
+  assert.match(err, /throws\.ts:5:/);
+});
 
 test("register.d.ts has the modules and the names of `kith types`", () => {
   const [ours, theirs] = ["../register.d.ts", "../../script/kith.d.ts"].map((file) => readFileSync(join(__dirname, file), "utf8"));

@@ -78,7 +78,7 @@ test("close reports no loss if a busy program writes while its node ends", async
   let next;
   const work = () => {
     sender.send("ann", 1, "").catch(() => {}); // the node refuses the last ones
-    for (const end = performance.now() + 20; performance.now() < end; );
+    for (const end = performance.now() + 20; performance.now() < end;);
     next = setImmediate(work);
   };
   work();

@@ -131,7 +131,7 @@ test("in a context without the symbols of using, compiled code can dispose of a 
       using client = await a.connect("self", 1, 600000);
     })().then(() => console.log("disposed"));`;
   const stdin = { contents: program, resolveDir: __dirname };
-  const options = { stdin, bundle: true, write: false, platform: "node", target: "node20", conditions: [] };
+  const options = { stdin, bundle: true, write: false, platform: "node", target: "node26", conditions: [] };
   const [{ text }] = require("esbuild").buildSync(options).outputFiles;
   const globals =
     "{ require, process, console, Buffer, performance, queueMicrotask, AbortController, AbortSignal, URL, __filename, __dirname }";

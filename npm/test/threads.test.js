@@ -3,7 +3,7 @@ const assert = require("node:assert/strict");
 const { mkdirSync, writeFileSync } = require("node:fs");
 const { dirname, join } = require("node:path");
 const { test } = require("node:test");
-const { config, directory, nodes, start } = require("./cluster.js");
+const { config, directory, node, start } = require("./cluster.js");
 
 const pathOf = (name) => JSON.stringify(require.resolve(name));
 const register = require.resolve("kith-p2p/register");
@@ -72,51 +72,48 @@ const call = (file) => `P2PNat.startP2P(${JSON.stringify(config("a"))}).then(asy
   await p2p.close();
 });`;
 
-for (const [version, node] of Object.entries(nodes)) {
-  for (const [name, flags, source] of [
-    ["a handler that uses parentPort", [], call("./posts.js")],
-    ["a handler in TypeScript without register", [], call("./typed.ts")],
-    ["a handler in TypeScript by the name of its JavaScript", [], call("./typed.js")],
-    ["a handler that imports a type like a value", [], call("./module/unmarked.ts")],
-    ["a handler with export in a CommonJS package", [], call("./commonjs/exports.ts")],
-    ["a handler with an unknown loader", ["--loader", "./hooks.mjs"], call("./other.ts")],
-    ["a handler that needs register, which the program has loaded", [], `require(${JSON.stringify(register)}); ${call("./native.js")}`],
-    ["a handler with the project's compiler", ["-r", "./compiler.js"], call("./decorated.ts")],
-    ["a handler with the project's compiler before register", ["-r", "./compiler.js", "-r", register], call("./decorated.ts")],
-    ["a handler with the project's compiler after register", ["-r", register, "-r", "./compiler.js"], call("./decorated.ts")],
-    ["an import beside a compiler for require", ["-r", "./compiler.js", "-r", register], importsTyped()],
-  ]) {
-    test(`${version} runs ${name}`, async (t) => {
-      const { exited, output } = run(t, node, flags, source);
-      assert.deepEqual([await exited, output.out], [0, "hello\n"], output.err);
-    });
-  }
-
-  if (Number.parseInt(version.slice(1), 10) >= 24) {
-    for (const [file, want] of [
-      ["./module/unused.ts", "1,undefined,true\n"],
-      ["./commonjs/text.ts", "()         {|\n"],
-    ]) {
-      test(`${version} removes the types of ${file} itself`, async (t) => {
-        const { exited, output } = run(t, node, [], call(file));
-        assert.deepEqual([await exited, output.out], [0, want], output.err);
-      });
-    }
-  }
-
-  test(`${version} runs a handler in watch mode`, async (t) => {
-    const { child, output, until } = run(t, node, ["--watch"], call("./plain.js"));
-    await until(/(Completed|Failed) running/);
-    child.kill();
-    assert.match(output.out, /hello\n.*Completed/s, output.err);
+for (const [name, flags, source] of [
+  ["a handler that uses parentPort", [], call("./posts.js")],
+  ["a handler in TypeScript without register", [], call("./typed.ts")],
+  ["a handler in TypeScript by the name of its JavaScript", [], call("./typed.js")],
+  ["a handler that imports a type like a value", [], call("./module/unmarked.ts")],
+  ["a handler with export in a CommonJS package", [], call("./commonjs/exports.ts")],
+  ["a handler with an unknown loader", ["--loader", "./hooks.mjs"], call("./other.ts")],
+  ["a handler that needs register, which the program has loaded", [], `require(${JSON.stringify(register)}); ${call("./native.js")}`],
+  ["a handler with the project's compiler", ["-r", "./compiler.js"], call("./decorated.ts")],
+  ["a handler with the project's compiler before register", ["-r", "./compiler.js", "-r", register], call("./decorated.ts")],
+  ["a handler with the project's compiler after register", ["-r", register, "-r", "./compiler.js"], call("./decorated.ts")],
+  ["an import beside a compiler for require", ["-r", "./compiler.js", "-r", register], importsTyped()],
+]) {
+  test(`Node.js runs ${name}`, async (t) => {
+    const { exited, output } = run(t, node, flags, source);
+    assert.deepEqual([await exited, output.out], [0, "hello\n"], output.err);
   });
+}
 
-  test(`${version} exits when a handler calls process.exit`, async (t) => {
-    assert.equal(await run(t, node, [], call("./exits.js")).exited, 5);
+for (const [file, want] of [
+  ["./module/unused.ts", "1,undefined,true\n"],
+  ["./commonjs/text.ts", "()         {|\n"],
+]) {
+  test(`Node.js removes the types of ${file} itself`, async (t) => {
+    const { exited, output } = run(t, node, [], call(file));
+    assert.deepEqual([await exited, output.out], [0, want], output.err);
   });
+}
 
-  test(`${version} exits with the handler's code although the main thread is busy`, async (t) => {
-    const source = `P2PNat.startP2P(${JSON.stringify(config("a"))}).then(async (p2p) => {
+test("Node.js runs a handler in watch mode", async (t) => {
+  const { child, output, until } = run(t, node, ["--watch"], call("./plain.js"));
+  await until(/(Completed|Failed) running/);
+  child.kill();
+  assert.match(output.out, /hello\n.*Completed/s, output.err);
+});
+
+test("Node.js exits when a handler calls process.exit", async (t) => {
+  assert.equal(await run(t, node, [], call("./exits.js")).exited, 5);
+});
+
+test("Node.js exits with the handler's code although the main thread is busy", async (t) => {
+  const source = `P2PNat.startP2P(${JSON.stringify(config("a"))}).then(async (p2p) => {
       await p2p.start_port(1, "x", 2, openPid(1, "./exits.js", "handle"));
       const client = await p2p.connect("self", 1, 600000);
       await client.request(0, "stay", 600000);
@@ -124,37 +121,36 @@ for (const [version, node] of Object.entries(nodes)) {
       setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000));
       await reply;
     });`;
-    const { exited, output } = run(t, node, [], source);
-    assert.equal(await exited, 5, output.err);
-  });
+  const { exited, output } = run(t, node, [], source);
+  assert.equal(await exited, 5, output.err);
+});
 
-  test(`${version} names the place of an error while a handler loads`, async (t) => {
-    const places = {
-      "typo.js": /typo\.js:3\b/,
-      "typo.mjs": /typo\.mjs:3\b/,
-      "imports-typo.mjs": /\/typo\.mjs:3\b/,
-      "requires.js": /^MINE Error: no\n.*throws\.js:3:/,
-      "throws.ts": /throws\.ts:3:/,
-      "json.mjs": /^undefined SyntaxError: .*json\.mjs:3:/s,
-      "null.js": /^undefined Error: null\n/,
-    };
-    const source = `for (const file of ${JSON.stringify(Object.keys(places))})
+test("Node.js names the place of an error while a handler loads", async (t) => {
+  const places = {
+    "typo.js": /typo\.js:3\b/,
+    "typo.mjs": /typo\.mjs:3\b/,
+    "imports-typo.mjs": /\/typo\.mjs:3\b/,
+    "requires.js": /^MINE Error: no\n.*throws\.js:3:/,
+    "throws.ts": /throws\.ts:3:/,
+    "json.mjs": /^undefined SyntaxError: .*json\.mjs:3:/s,
+    "null.js": /^undefined Error: null\n/,
+  };
+  const source = `for (const file of ${JSON.stringify(Object.keys(places))})
       try { openPid(1, file, "handle") } catch (e) { console.log(JSON.stringify(e.code + " " + e.stack)) }`;
-    const { exited, output } = run(t, node, [], source);
-    assert.equal(await exited, 0, output.err);
-    const stacks = output.out.trim().split("\n");
-    for (const [i, place] of Object.values(places).entries()) {
-      assert.match(JSON.parse(stacks[i]), place);
-      assert.match(stacks[i], /main\.js:3:/);
-    }
-  });
+  const { exited, output } = run(t, node, [], source);
+  assert.equal(await exited, 0, output.err);
+  const stacks = output.out.trim().split("\n");
+  for (const [i, place] of Object.values(places).entries()) {
+    assert.match(JSON.parse(stacks[i]), place);
+    assert.match(stacks[i], /main\.js:3:/);
+  }
+});
 
-  test(`${version} names the line of an error in TypeScript that JavaScript has required`, async (t) => {
-    const { exited, output } = run(t, node, ["-r", register], 'require("./throws.ts")');
-    assert.equal(await exited, 1);
-    assert.match(output.err, /throws\.ts:3:/);
-  });
-}
+test("Node.js names the line of an error in TypeScript that JavaScript has required", async (t) => {
+  const { exited, output } = run(t, node, ["-r", register], 'require("./throws.ts")');
+  assert.equal(await exited, 1);
+  assert.match(output.err, /throws\.ts:3:/);
+});
 
 function importsTyped() {
   return 'import("./typed.ts").then(({ handle }) => console.log(handle()))';

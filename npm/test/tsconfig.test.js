@@ -4,7 +4,7 @@ const { cpSync, mkdirSync, writeFileSync } = require("node:fs");
 const { dirname, join } = require("node:path");
 const { test } = require("node:test");
 const { binaryPath } = require("kith-p2p");
-const { directory, nodes, start } = require("./cluster.js");
+const { directory, node, start } = require("./cluster.js");
 
 const register = require.resolve("kith-p2p/register");
 const copy = join(directory, "node_modules/kith-p2p");
@@ -76,20 +76,16 @@ async function run(t, command, ...args) {
 for (const [name, [, , want]] of Object.entries(projects)) {
   const file = `${name}/src/main.ts`;
   test(`kith run with the project ${name}`, async (t) => assert.match(await run(t, binaryPath(), "run", file), want));
-  for (const [version, node] of Object.entries(nodes)) {
-    test(`${version} with the project ${name}`, async (t) => assert.match(await run(t, node, "--require", register, file), want));
-  }
+  test(`Node.js with the project ${name}`, async (t) => assert.match(await run(t, node, "--require", register, file), want));
 }
 
-for (const [version, node] of Object.entries(nodes)) {
-  test(`${version} asks for esbuild instead of ignoring tsconfig.json`, async (t) => {
-    const printed = await run(t, node, "--require", join(copy, "lib/register.js"), "target/src/main.ts");
-    assert.match(printed, /depends on tsconfig\.json.*npm install esbuild/);
-  });
+test("Node.js asks for esbuild instead of ignoring tsconfig.json", async (t) => {
+  const printed = await run(t, node, "--require", join(copy, "lib/register.js"), "target/src/main.ts");
+  assert.match(printed, /depends on tsconfig\.json.*npm install esbuild/);
+});
 
-  test(`${version} obeys tsconfig.json for a handler without register`, async (t) => {
-    const [loader, handler] = [join(dirname(register), "p2pnat/import.js"), join(directory, "target/src/main.ts")];
-    const script = "require(process.argv[1]).importHandler(process.argv[2])";
-    assert.match(await run(t, node, "-e", script, loader, handler), /^pizza\n/);
-  });
-}
+test("Node.js obeys tsconfig.json for a handler without register", async (t) => {
+  const [loader, handler] = [join(dirname(register), "p2pnat/import.js"), join(directory, "target/src/main.ts")];
+  const script = "require(process.argv[1]).importHandler(process.argv[2])";
+  assert.match(await run(t, node, "-e", script, loader, handler), /^pizza\n/);
+});

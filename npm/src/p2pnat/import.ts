@@ -10,7 +10,7 @@ export type Exports = { [name: string]: unknown };
 
 /** Returns the exports of a file. loader is that of the thread that has called openPid. */
 export async function importHandler(path: string, loader: RequireLoader): Promise<Exports & { default?: Exports }> {
-  const how = await installProjectLoader(path, loader);
+  const how = installProjectLoader(path, loader);
   const isRegistered = getEnvironmentData(registeredKey);
   if (isRegistered) require("../register.js");
   if (isTypeScript(path)) {
@@ -33,15 +33,15 @@ function requireUnlessModule(path: string): Exports | undefined {
   }
 }
 
-let tsx: Promise<void> | undefined;
+let hasTsx = false;
 
 /** Installs the project's loader of TypeScript in this thread, and returns what it serves. */
-async function installProjectLoader(path: string, loader: RequireLoader): Promise<"import" | "require" | undefined> {
+function installProjectLoader(path: string, loader: RequireLoader): "import" | "require" | undefined {
   const flagged = importLoader();
   if (flagged?.name === "ts-node") return "import";
   if (flagged?.name === "tsx") {
-    tsx ??= registerTsx(flagged.specifier.startsWith("file:") ? fileURLToPath(flagged.specifier) : path);
-    await tsx;
+    if (!hasTsx) registerTsx(flagged.specifier.startsWith("file:") ? fileURLToPath(flagged.specifier) : path);
+    hasTsx = true;
     return "import";
   }
   if (loader !== undefined && !hasRequireLoader()) {
@@ -53,10 +53,8 @@ async function installProjectLoader(path: string, loader: RequireLoader): Promis
   return hasRequireLoader() ? "require" : undefined;
 }
 
-/** Depending on its version and on that of Node.js, tsx installs its hooks for import only in the main thread. */
-async function registerTsx(from: string): Promise<void> {
-  const manifest = resolveFrom(from, "tsx/package.json");
-  if (manifest === undefined) return;
-  const api = require(manifest).exports["./esm/api"]?.import?.default; // its build for require fails in Node.js 20
-  if (api !== undefined) (await import(new URL(api, pathToFileURL(manifest)).href)).register();
+/** Depending on its version, tsx installs its hooks for import only in the main thread. */
+function registerTsx(from: string): void {
+  const api = resolveFrom(from, "tsx/esm/api");
+  if (api !== undefined) require(api).register();
 }

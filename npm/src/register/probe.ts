@@ -1,16 +1,11 @@
 // Finds out whether a thread can import a file as it is, with the types removed by Node.js or by a loader that we do not know.
 import { readFileSync } from "node:fs";
-import Module from "node:module";
+import Module, { type ResolveHookSync } from "node:module";
 import { extname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { compile, needsTsconfig } from "./compile.js";
 import { corrected, ownFileFor } from "./resolve.js";
 import { isInPackage, isTypeScript } from "./typescript.js";
-
-interface Resolved {
-  url: string;
-  format?: string | null;
-}
 
 const mark = "kith-p2p-probe";
 
@@ -18,9 +13,9 @@ const mark = "kith-p2p-probe";
 export async function canImport(path: string): Promise<boolean> {
   // Modules run in order, and only after all have been linked.
   const imports = [moduleOf(`throw "${mark}"`), marked(pathToFileURL(path).href)];
-  const hooks = (Module as { registerHooks?(hooks: object): { deregister(): void } }).registerHooks?.({ resolve });
+  const hooks = Module.registerHooks({ resolve });
   const outcome = await import(moduleOf(imports.map((url) => `import ${JSON.stringify(url)};`).join(""))).catch((e) => e);
-  hooks?.deregister();
+  hooks.deregister();
   return outcome === mark;
 }
 
@@ -35,7 +30,7 @@ function marked(url: string): string {
   return copy.href;
 }
 
-function resolve(name: string, context: { parentURL?: string }, next: (name: string, context: object) => Resolved): Resolved {
+const resolve: ResolveHookSync = (name, context, next) => {
   const resolved = next(name, context);
   if (!context.parentURL?.includes(mark) || !resolved.url.startsWith("file:")) return resolved;
   const file = fileURLToPath(resolved.url);
@@ -48,4 +43,4 @@ function resolve(name: string, context: { parentURL?: string }, next: (name: str
     throw new SyntaxError(`${file} is not CommonJS`);
   }
   return { ...resolved, url: marked(resolved.url) };
-}
+};

@@ -33,17 +33,12 @@ export function corrected(name: string, parent: string, found: string): string {
   return file;
 }
 
-/** Throws the error with which Node.js has failed to resolve a name, or a better one if the name is an alias. */
-export function throwUnresolved(name: string, parent: string, error: unknown): never {
-  checkAlias(name, parent, undefined);
-  throw error;
-}
-
-/** Returns what Node.js resolves a name to, with the errors of throwUnresolved. */
+/** Returns what Node.js resolves a name to. If that fails and the name is an alias, it throws a better error. */
 export function explained<T>(name: string, parent: string, find: () => T): T {
   try {
     return find();
   } catch (e) {
-    return throwUnresolved(name, parent, e);
+    checkAlias(name, parent, undefined);
+    throw e;
   }
 }

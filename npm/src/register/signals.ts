@@ -53,7 +53,7 @@ function hideWhileOthersRun(signal: NodeJS.Signals, listener: () => void, others
 function beforeRemoveAll(signal: NodeJS.Signals, callback: () => void): () => void {
   const { removeAllListeners } = process;
   const wasInherited = !Object.hasOwn(process, "removeAllListeners");
-  process.removeAllListeners = (...args) => {
+  process.removeAllListeners = (...args: [event?: string | symbol]) => {
     if (args.length === 0 || args[0] === signal) callback();
     return removeAllListeners.apply(process, args);
   };

@@ -36,15 +36,10 @@ export function isFile(path: string): boolean {
   return existsSync(path) && statSync(path).isFile();
 }
 
-/** The functions that this package has put into require.extensions. */
-export const ownLoaders = new WeakSet<object>();
-
 /** Reports whether the project has its own loader that compiles TypeScript for require, such as tsx or ts-node. */
 export function hasRequireLoader(): boolean {
   const { _extensions = {} } = Module as { _extensions?: object };
-  const loader = Object.getOwnPropertyDescriptor(_extensions, ".ts")?.value; // nyc, which compiles nothing, defines a getter
-  // Up to 24.2, Node.js puts its own function loadTS there, which only removes the types.
-  return loader !== undefined && !ownLoaders.has(loader) && loader.name !== "loadTS";
+  return Object.getOwnPropertyDescriptor(_extensions, ".ts")?.value !== undefined; // nyc, which compiles nothing, defines a getter
 }
 
 /**

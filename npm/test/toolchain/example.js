@@ -70,11 +70,8 @@ test("watch mode restarts the program after an edit", async (t) => {
   await untilRated("12");
   edit(t, "src/points.ts", "? 5 :", "? 6 :");
   await untilRated("13");
-  // Node.js 20 and 22 do not watch the files that only a thread loads (nodejs/node#62275).
-  if (!/^v2[02]\./.test(process.version)) {
-    edit(t, "src/rate.ts", "String(pointsOf(word))", "String(-pointsOf(word))");
-    await untilRated("-13");
-  }
+  edit(t, "src/rate.ts", "String(pointsOf(word))", "String(-pointsOf(word))");
+  await untilRated("-13");
 });
 
 test("under pm2", async (t) => {
