@@ -58,7 +58,6 @@ type lifeDevice struct {
 
 // withLife runs f a day after the device has joined, when it is running. It must not run in parallel with other tests.
 func withLife(t *testing.T, light, fleet bool, f func(l *life)) {
-	t.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1")
 	withJoinWorld(t, func(t *testing.T, w *joinWorld) {
 		l := &life{joinWorld: w}
 		defer wallclock.Simulate(l.offset)()
@@ -84,7 +83,7 @@ func withLife(t *testing.T, light, fleet bool, f func(l *life)) {
 // offset recognizes the goroutines of the device by a profiler label, which they inherit.
 func (l *life) offset() time.Duration {
 	skew, header := l.skew.Load(), make([]byte, 128)
-	if skew == 0 || !bytes.Contains(header[:runtime.Stack(header, false)], []byte(`"device"`)) {
+	if skew == 0 || !bytes.Contains(header[:runtime.Stack(header, false)], []byte("{machine: device}")) {
 		return 0
 	}
 	return time.Duration(skew)

@@ -49,8 +49,7 @@ func unconfirmed(ctx context.Context, n *cluster.Node) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	err := n.Topics().Flush(ctx)
-	var failed *topic.FlushError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*topic.FlushError](err); ok {
 		return failed.Subscribers, err
 	}
 	return nil, err

@@ -32,8 +32,7 @@ func readOrders(ctx context.Context, n *cluster.Node, show func(...any)) error {
 	}
 	defer sub.Close()
 	for m, err := range sub.Messages(ctx) {
-		var gap *topic.GapError
-		if errors.As(err, &gap) {
+		if gap, ok := errors.AsType[*topic.GapError](err); ok {
 			show("missed messages of", gap.Publisher, gap.Reason) // reload what they would have changed
 			continue
 		}

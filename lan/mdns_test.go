@@ -340,7 +340,7 @@ func TestMDNS_RepeatedAnnouncements(t *testing.T) {
 		{"a repeated goodbye affects only repeated addresses", router, true, "10.2.0.7 10.9.0.4", "[10.2.0.7:7 10.9.0.3:7 [fe80::7%eth0]:7]"},
 	} {
 		a := announcement{label: "x", key: enrKey, text: record, port: 7, goodbye: c.goodbye}
-		for _, addr := range strings.Fields(c.addrs) {
+		for addr := range strings.FieldsSeq(c.addrs) {
 			a.addrs = append(a.addrs, netip.MustParseAddr(addr))
 		}
 		m.receive(message{announcements: []announcement{a}}, c.from, w.now)

@@ -73,7 +73,7 @@ func (a *announcement) pack(q *query) ([]byte, error) {
 		}
 		return dnsmessage.ResourceHeader{Name: of, Class: dnsmessage.ClassINET | class, TTL: uint32(ttl / time.Second)}
 	}
-	m := dnsmessage.Message{Header: dnsmessage.Header{Response: true, Authoritative: true}}
+	m := dnsmessage.Message{Response: true, Authoritative: true}
 	if q != nil {
 		m.ID, m.Questions = q.id, q.questions
 	}

@@ -51,7 +51,7 @@ func TestPack_Golden(t *testing.T) {
 // A program that sends a query from another port may be an ordinary DNS resolver.
 func TestPack_ReplyIsOrdinaryDNS(t *testing.T) {
 	question := dnsmessage.Question{Name: name(service), Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET}
-	ask := dnsmessage.Message{Header: dnsmessage.Header{ID: 77}, Questions: []dnsmessage.Question{question}}
+	ask := dnsmessage.Message{ID: 77, Questions: []dnsmessage.Question{question}}
 	b, err := ask.Pack()
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +132,7 @@ func TestParse_Queries(t *testing.T) {
 func TestParse_LinearCost(t *testing.T) {
 	long := strings.Repeat(strings.Repeat("A", 60)+".", 3)
 	cost := func(n int) float64 {
-		m := dnsmessage.Message{Header: dnsmessage.Header{Response: true}}
+		m := dnsmessage.Message{Response: true}
 		for i := range n {
 			h := dnsmessage.ResourceHeader{Name: name(fmt.Sprintf("%d.%s%s", i, long, service)), Class: dnsmessage.ClassINET}
 			m.Answers = append(m.Answers,

@@ -47,7 +47,7 @@ func TestWriteMsg_Limit(t *testing.T) {
 // protocol.
 func TestChannel_MaxMessage(t *testing.T) {
 	const most = 100
-	bounded := []p2p.Channel{{Cap: p2p.Cap{Name: "one", Version: 1}, Length: 16, MaxMessage: most}}
+	bounded := []p2p.Channel{{Name: "one", Version: 1, Length: 16, MaxMessage: most}}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := pipe(t, w.transport("a"), w.transport("b"))

@@ -344,7 +344,7 @@ func TestFindSocket(t *testing.T) {
 		{"[fe80::2%x]:1* ", "fe80::1%y", "fe80::3%y", ""},
 	} {
 		tr := new(Transport)
-		for _, text := range strings.Fields(tt.sockets) {
+		for text := range strings.FieldsSeq(tt.sockets) {
 			text, listening := strings.CutSuffix(text, "*")
 			tr.sockets = append(tr.sockets, &socket{local: netip.MustParseAddrPort(text), listening: listening})
 		}

@@ -140,7 +140,7 @@ func greetBoth(tb testing.TB, a, b p2p.Session) {
 	}
 }
 
-var twoChannels = []p2p.Channel{{Cap: p2p.Cap{Name: "one", Version: 1}, Length: 16}, {Cap: p2p.Cap{Name: "two", Version: 1}, Length: 16}}
+var twoChannels = []p2p.Channel{{Name: "one", Version: 1, Length: 16}, {Name: "two", Version: 1, Length: 16}}
 
 func openBoth(tb testing.TB, a, b p2p.Session, channels []p2p.Channel) (as, bs []p2p.MsgReadWriter) {
 	tb.Helper()

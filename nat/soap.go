@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -71,10 +72,7 @@ func (s upnpService) call(ctx context.Context, action string, args ...string) (m
 	if err != nil {
 		return nil, err
 	}
-	values := make(map[string]string)
-	for element, text := range elements(body) {
-		values[element] = text
-	}
+	values := maps.Collect(elements(body))
 	if code := values["errorcode"]; code != "" { // some routers send it with status 200
 		n, _ := strconv.Atoi(code)
 		return nil, upnpError(n)

@@ -42,8 +42,8 @@ func cleanURL(text string) (string, error) {
 
 // withoutSecrets removes the user and the query of a URL.
 func withoutSecrets(text string) string {
-	if i := strings.LastIndexByte(text, '@'); i >= 0 {
-		text = "…" + text[i:]
+	if _, rest, found := strings.CutLast(text, "@"); found {
+		text = "…@" + rest
 	}
 	text, _, _ = strings.Cut(text, "?")
 	return text

@@ -120,8 +120,7 @@ func Disconnection(reason error) (DiscReason, string) {
 	if errors.As(reason, &d) && !d.Remote {
 		return d.Reason, d.Text
 	}
-	var code DiscReason
-	if errors.As(reason, &code) {
+	if code, ok := errors.AsType[DiscReason](reason); ok {
 		if _, bare := reason.(DiscReason); !bare {
 			return code, reason.Error()
 		}

@@ -250,7 +250,7 @@ type bootNodes struct {
 
 // Call addBootNodes after the other sources are set.
 func (p *plan) addBootNodes(nodes []*node.Node) {
-	p.boot = bootNodes{nodes: nodes, due: make([]time.Time, len(nodes)), sourceState: sourceState{asked: true}}
+	p.boot = bootNodes{nodes: nodes, due: make([]time.Time, len(nodes)), asked: true}
 	p.boot.at = int(randomBelow(p.rng, time.Duration(len(nodes))))
 	p.sources = append(p.sources, &p.boot.sourceState)
 }

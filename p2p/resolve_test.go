@@ -63,7 +63,7 @@ func TestResolve_MovedNode(t *testing.T) {
 
 func TestResolve_OnlyIfItCanHelp(t *testing.T) {
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
-		d := &directory{fakeDiscovery: fakeDiscovery{nodes: make(chan *node.Node)}}
+		d := &directory{nodes: make(chan *node.Node)}
 		a := server(t, nw, "a", func(s *p2p.Server) { s.Policy, s.Discovery = p2p.Fill, []p2p.Discovery{d} })
 		a.AddPeer(server(t, nw, "accepts", nil).Self())
 		a.AddPeer(server(t, nw, "rejects", func(s *p2p.Server) { s.Protocols[0].Name = "other" }).Self())
@@ -84,7 +84,7 @@ func TestResolve_Partial(t *testing.T) {
 	bubble(t, func(t *testing.T, nw *p2ptest.Network) {
 		b := server(t, nw, "b", nil).Self()
 		slow := new(partialDirectory)
-		a := server(t, nw, "a", discovering(slow, &partialDirectory{directory: directory{known: b}}))
+		a := server(t, nw, "a", discovering(slow, &partialDirectory{known: b}))
 		if _, err := a.Dial(t.Context(), &node.Node{ID: b.ID}); err != nil {
 			t.Errorf("Dial beside a slow resolver = %v", err)
 		}

@@ -182,8 +182,7 @@ func TestHandler_BusyAndDraining(t *testing.T) {
 		for _, name := range []string{"another's", "busy", "draining"} {
 			want := answers[name]
 			_, err := c.Request(withTimeout(t), []byte(name))
-			var remote *RemoteError
-			if errors.As(err, &remote) {
+			if remote, ok := errors.AsType[*RemoteError](err); ok {
 				if name != "another's" || remote.Message != want.Error() {
 					t.Errorf("Request(%s) = %v", name, err)
 				}

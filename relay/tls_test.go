@@ -104,7 +104,7 @@ func (w *tlsWorld) star() (a, r, b *tlsNode) {
 	return a, r, b
 }
 
-var bulk = []p2p.Channel{{Cap: p2p.Cap{Name: "bulk", Version: 1}, Length: 1}}
+var bulk = []p2p.Channel{{Name: "bulk", Version: 1, Length: 1}}
 
 // session runs mutual TLS over a connection, and opens a protocol on it.
 func session(t testing.TB, x, y net.Conn, a, b *mtls.Transport) (from, to p2p.MsgReadWriter) {
@@ -173,7 +173,7 @@ func TestRelay_LearnsNothing(t *testing.T) {
 	var mu sync.Mutex
 	var seen []byte
 	change := false
-	r := &tlsNode{member: member{Relay: new(Relay)}, transport: w.transport("r")}
+	r := &tlsNode{Relay: new(Relay), transport: w.transport("r")}
 	proto := r.Protocol()
 	run := proto.Run
 	proto.Run = func(peer *p2p.Peer, rw p2p.MsgReadWriter) error {

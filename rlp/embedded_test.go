@@ -198,7 +198,7 @@ func TestExtension_DecodesWhatLostItsFields(t *testing.T) {
 		input string
 		want  any
 	}{
-		{"07", &notedStamp{Stamp: Stamp{Part: share}}},
+		{"07", &notedStamp{Part: share}},
 		{"07", &ownDecoder{Share: share}},
 		{"c7c104c4c2075d01", &notedLevel[ownDecoder]{Level{4}, ownDecoder{share, 1}}},
 	} {

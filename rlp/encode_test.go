@@ -132,8 +132,6 @@ type mixed struct {
 // Pair is embedded, which makes it a field like others.
 type Pair struct{ X, Y uint }
 
-func ptr[T any](v T) *T { return &v }
-
 // roundTrips are values with their encodings, from which the same values are decoded.
 var roundTrips = map[string]struct {
 	v   any
@@ -164,7 +162,7 @@ var roundTrips = map[string]struct {
 	"long slice":      {make([]uint, 56), "f838" + strings.Repeat("80", 56)},
 	"slice of hashes": {make([][2]byte, 90), "f9010e" + strings.Repeat("820000", 90)},
 	"any":             {[]any{[]byte("a"), []any{}, []any{[]byte{}}}, "c461c0c180"},
-	"pointers":        {[]**uint{ptr(ptr(uint(7)))}, "c107"},
+	"pointers":        {[]**uint{new(new(uint(7)))}, "c107"},
 	"struct":          {pair{1, []byte("xy")}, "c401827879"},
 	"empty struct":    {struct{}{}, "c0"},
 	"optional none":   {optionals{A: 1}, "c101"},
@@ -172,8 +170,8 @@ var roundTrips = map[string]struct {
 	"optional all":    {optionals{A: 1, D: &pair{2, []byte{3}}, C: []byte{4}}, "c6018004c20203"},
 	"tail none":       {tailed{A: 1, C: []uint16{}}, "c101"},
 	"tail some":       {tailed{A: 1, C: []uint16{2, 300}}, "c6018002 82012c"},
-	"nils":            {nils{E: &pair{1, []byte{}}, F: ptr(uint(0))}, "c8 80 c0 c0 80 c20180 80"},
-	"no nils":         {nils{ptr(uint(1)), &pair{2, []byte{3}}, ptr(uint(4)), &pair{5, []byte{6}}, &pair{7, []byte{8}}, ptr(uint(9))}, "cc 01 c20203 04 c20506 c20708 09"},
+	"nils":            {nils{E: &pair{1, []byte{}}, F: new(uint(0))}, "c8 80 c0 c0 80 c20180 80"},
+	"no nils":         {nils{new(uint(1)), &pair{2, []byte{3}}, new(uint(4)), &pair{5, []byte{6}}, &pair{7, []byte{8}}, new(uint(9))}, "cc 01 c20203 04 c20506 c20708 09"},
 	"tree":            {tree{"a", []tree{{"b", []tree{}, nil}}, &tree{"c", []tree{}, nil}}, "ca 61 c4 c3 62c0c0 c3 63c0c0"},
 	"mixed":           {mixed{A: "n", B: octets{1}, C: [3]octet{1, 2, 3}, D: 4, E: true, F: []byte("f"), Pair: Pair{1, 2}}, "cc 6e 01 83010203 04 01 66 c20102"},
 	"shapes":          {shapes{0x7f, 0x80, big.NewInt(0x1234), []byte{1}, [2]byte{2, 3}, [64]byte{63: 1}, backwards{1, 63: 2}}, "f84f 7f 8180 821234 01 820203 b840" + strings.Repeat("00", 63) + "01 820201"},
@@ -252,8 +250,7 @@ func TestAppend_Errors(t *testing.T) {
 		if err == nil || err.Error() != c.want || string(got) != "head" {
 			t.Errorf("Append(head, %v) = %q, %v, want %s", c.v, got, err, c.want)
 		}
-		var e *EncodeError
-		if !errors.As(err, &e) {
+		if _, ok := errors.AsType[*EncodeError](err); !ok {
 			t.Errorf("Append(%v) = %T, want an *EncodeError", c.v, err)
 		}
 		var te *TypeError

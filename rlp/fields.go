@@ -55,8 +55,7 @@ func tagOf(f reflect.StructField) []string {
 func fieldsOf(t reflect.Type) ([]field, error) {
 	var fields []field
 	exported := 0
-	for i := range t.NumField() {
-		sf := t.Field(i)
+	for sf := range t.Fields() {
 		if !sf.IsExported() {
 			continue
 		}

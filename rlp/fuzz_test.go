@@ -71,7 +71,7 @@ func testFuzzed() *fuzzed {
 	plain := fuzzed{Raw: Raw{0xc1, 5}}
 	return &fuzzed{
 		Bool: true, Small: 200, Mid: 1 << 20, Text: "text", Bytes: []byte{0x80}, Hash: [4]byte{1}, One: [1]byte{0xff},
-		Ptr: ptr(uint64(5)), List: &[]uint{6}, Next: &plain, Pairs: [2][]uint16{{}, {7, 8}}, Kids: []fuzzed{plain, plain},
+		Ptr: new(uint64(5)), List: &[]uint{6}, Next: &plain, Pairs: [2][]uint16{{}, {7, 8}}, Kids: []fuzzed{plain, plain},
 		Any: []any{"a", []any{}}, Raw: Raw{0x81, 0x80}, Own: []picky{{Raw{0xc0}}}, Rest: []string{"rest", "left"},
 	}
 }

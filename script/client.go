@@ -103,7 +103,7 @@ func (v *vm) newClient(ctx context.Context, t *target) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{endpointBase: endpointBase{instance: t.instance, owner: v}, port: p, unshare: unshare, peer: p.Peer().ID.String()}, nil
+	return &client{instance: t.instance, owner: v, port: p, unshare: unshare, peer: p.Peer().ID.String()}, nil
 }
 
 func (v *vm) client(a args, i int) (*client, error) {

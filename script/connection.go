@@ -67,8 +67,8 @@ func newConnection(in *instance, owner *vm, conn net.Conn) *connection {
 	from := stream.RemoteAddr().(port.Addr)
 	number := cmp.Or(from.Port, stream.LocalAddr().(port.Addr).Port) // the end that has dialled has none
 	return &connection{
-		endpointBase: endpointBase{instance: in, owner: owner},
-		stream:       stream, from: from, peer: from.Node.ID.String(), port: number, decided: make(chan struct{}),
+		instance: in, owner: owner,
+		stream: stream, from: from, peer: from.Node.ID.String(), port: number, decided: make(chan struct{}),
 	}
 }
 

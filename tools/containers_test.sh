@@ -86,7 +86,7 @@ build_from_source() {
 	daemon busybox httpd -f -p "$(docker_host):8000" -h /go/modules
 	with_libraries /bin/sh /usr/bin/install |
 		tar -C / -c --dereference -T - go/{root,cache} etc/ssl/certs/ca-certificates.crt --no-recursion tmp |
-		docker import --change "ENV PATH=/go/root/bin:/usr/bin GOPATH=/go/path GOCACHE=/go/cache GOPROXY=http://$(docker_host):8000" - golang:1.26
+		docker import --change "ENV PATH=/go/root/bin:/usr/bin GOPATH=/go/path GOCACHE=/go/cache GOPROXY=http://$(docker_host):8000" - golang:1.27
 	docker rmi --force kith:0.9.0
 	(cd /source && DOCKER_BUILDKIT=1 prints . at env 'docker build -t kith:0.9.0 .')
 }

@@ -269,7 +269,7 @@ func (h *history) subscribe(l *life, pattern string, pause time.Duration) {
 	if err != nil {
 		h.t.Fatalf("%s: Subscribe(%s) = %v", l.name, pattern, err)
 	}
-	r := &reading{period: period{from: time.Now()}, life: l, pattern: pattern, sub: sub, prompt: pause == 0, before: map[streamID]int{}}
+	r := &reading{from: time.Now(), life: l, pattern: pattern, sub: sub, prompt: pause == 0, before: map[streamID]int{}}
 	for _, publisher := range h.lives {
 		for name, times := range publisher.published {
 			r.before[streamID{publisher, name}] = len(times)

@@ -1,15 +1,10 @@
 module kith/tools
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	honnef.co/go/tools/cmd/staticcheck
 	mvdan.cc/gofumpt
-)
-
-require (
-	honnef.co/go/tools v0.8.2
-	mvdan.cc/gofumpt v0.12.0
 )
 
 require (
@@ -18,4 +13,6 @@ require (
 	golang.org/x/mod v0.41.0 // indirect
 	golang.org/x/sync v0.23.0 // indirect
 	golang.org/x/tools v0.51.0 // indirect
+	honnef.co/go/tools v0.8.2 // indirect
+	mvdan.cc/gofumpt v0.12.0 // indirect
 )

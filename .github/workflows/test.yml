@@ -52,7 +52,7 @@ jobs:
           docker run --privileged --init --env CI --env CI_LOGS=/logs --workdir /kith
           --volume "$PWD:/kith" --volume "$RUNNER_TEMP/logs:/logs"
           --volume "$(command -v micromamba):/usr/local/bin/micromamba"
-          golang:1.26-bookworm sh -c 'git config --system safe.directory "*" && .ci/run ${{ matrix.name }}'
+          golang:1.27-bookworm sh -c 'git config --system safe.directory "*" && .ci/run ${{ matrix.name }}'
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
@@ -69,7 +69,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: go test ./...
 
   govulncheck:
@@ -81,7 +81,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true # an older patch release has vulnerabilities of its own
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
       - run: go -C kithotel run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

@@ -33,7 +33,7 @@ func TestMembersTable(t *testing.T) {
 		{
 			Name: "b", ID: "b2", Generation: 8, Address: "10.0.0.2:1", State: "alive",
 			Phi: new(0.42), RTT: new(1.2), Seen: new(noon),
-			Why: "patience x2: wrong verdict 4 min ago", Evidence: admin.Evidence{Limit: new(12.1)},
+			Why: "patience x2: wrong verdict 4 min ago", Limit: new(12.1),
 		},
 		{
 			Name: "c", ID: "c3", Generation: 9, Address: "10.0.0.3:1", State: "dead",

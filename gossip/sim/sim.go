@@ -207,7 +207,7 @@ func (p *simulation) newMachine(x *member, self wire.Record, seeds []string, rng
 		peers = func() []node.ID { return p.net.Peers(x) }
 	}
 	return machine.New(machine.Config{
-		Rhythm:    machine.Rhythm{Heartbeat: round, Initial: round, Max: gossip.DefaultMaxInterval, Samples: gossip.DefaultWindow},
+		Heartbeat: round, Initial: round, Max: gossip.DefaultMaxInterval, Samples: gossip.DefaultWindow,
 		Threshold: gossip.DefaultPhi, Grace: gossip.DefaultGrace, Collect: gossip.DefaultCollect, SyncTimeout: gossip.DefaultSync,
 		Seeds: seeds, SeedAmount: 1, NotSeedAmount: 1, MaxTable: gossip.DefaultMaxTable, Peers: peers,
 	}, self, x.Key(), x.Notary, rng, p.net.Time(x))

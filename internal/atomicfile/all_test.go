@@ -59,7 +59,7 @@ func TestWriteAll_AllOrNothing(t *testing.T) {
 
 func TestWriteAll_WithoutHardLinks(t *testing.T) {
 	t.Chdir(t.TempDir())
-	c := change{File: File{Path: "key", Data: []byte("new"), Mode: 0o600}}
+	c := change{Path: "key", Data: []byte("new"), Mode: 0o600}
 	succeed(t, os.WriteFile("key", []byte("old"), 0o600), c.prepare(), c.exchange(func(_, _ string) error { return errors.ErrUnsupported }))
 	wantFiles(t, map[string]string{"key": "new", c.backup: "old"})
 	succeed(t, c.undo())
@@ -69,8 +69,8 @@ func TestWriteAll_WithoutHardLinks(t *testing.T) {
 func TestWriteAll_NamesWhatItCannotRestore(t *testing.T) {
 	t.Chdir(t.TempDir())
 	changes := []change{
-		{File: File{Path: "log", Data: []byte("new"), Mode: 0o600, IfExists: AddLines}},
-		{File: File{Path: "key", Mode: 0o600, IfExists: Replace}},
+		{Path: "log", Data: []byte("new"), Mode: 0o600, IfExists: AddLines},
+		{Path: "key", Mode: 0o600, IfExists: Replace},
 	}
 	key := &changes[1]
 	succeed(t, os.WriteFile("key", []byte("old"), 0o600), key.prepare(), changes[0].apply(), key.apply(), os.Remove("key"), os.Mkdir("key", 0o700))

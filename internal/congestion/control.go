@@ -102,7 +102,7 @@ type attemptKey struct{}
 // Begin waits for a turn, or returns the error of ctx. It returns the context of the attempt, as [WithExtension] does.
 // The caller must call End.
 func (c *Control) Begin(ctx, life context.Context, path Path) (context.Context, *Attempt, error) {
-	a := &Attempt{ticket: ticket{Path: path}, control: c}
+	a := &Attempt{Path: path, control: c}
 	a.guest = c.IsGuest != nil && c.IsGuest(path.Peer)
 	if err := a.awaitTurn(ctx); err != nil {
 		c.do(func(w *window, now time.Time) { w.end(&a.ticket, unknown, now) })

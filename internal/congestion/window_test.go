@@ -20,7 +20,7 @@ func newRig() *rig { return &rig{&New(timeout).window, time.Unix(1e9, 0)} }
 func (r *rig) pass(d time.Duration) { r.now = r.now.Add(d) }
 
 func (r *rig) try(peer, hosts string) *ticket {
-	t := &ticket{Path: Path{Peer: peer, Hosts: hosts, Seed: peer == "seed"}, granted: func() {}}
+	t := &ticket{Peer: peer, Hosts: hosts, Seed: peer == "seed", granted: func() {}}
 	r.add(t, r.now)
 	return t
 }

@@ -79,16 +79,16 @@ func (l Local) String() string {
 
 // ParseRemote accepts PEER:PORT and @NAME. For the latter, peer is the whole text and port is 0.
 func ParseRemote(text string) (peer string, port uint16, err error) {
-	i := strings.LastIndex(text, ":")
+	peer, number, found := strings.CutLast(text, ":")
 	switch {
 	case len(text) > 1 && text[0] == '@':
 		return text, 0, nil
-	case i <= 0:
+	case !found || peer == "":
 		return "", 0, errors.New("must be PEER:PORT or @NAME")
 	}
-	n, err := strconv.ParseUint(text[i+1:], 10, 16)
+	n, err := strconv.ParseUint(number, 10, 16)
 	if err != nil || n == 0 {
 		return "", 0, errors.New("must be PEER:PORT or @NAME, with a port from 1 to 65535")
 	}
-	return text[:i], uint16(n), nil
+	return peer, uint16(n), nil
 }

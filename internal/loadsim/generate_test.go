@@ -22,7 +22,7 @@ type generator struct {
 }
 
 func generate(seed uint64) workload {
-	g := &generator{workload: workload{Seed: seed}, rng: rand.New(rand.NewPCG(seed, math.MaxUint64))}
+	g := &generator{Seed: seed, rng: rand.New(rand.NewPCG(seed, math.MaxUint64))}
 	g.timeout = choose(g.rng, 500*ms, sec, sec, 2*sec, 5*sec)
 	g.Callers = choose(g.rng, 1, 1, 2, 4, 12)
 	load := choose(g.rng, 0.1, 0.3, 0.5, 0.7, 0.9, 1.2, 2, 5)

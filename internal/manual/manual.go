@@ -29,6 +29,7 @@ type Example struct {
 
 var (
 	link     = regexp.MustCompile(`\]\(([^):#\s]*)(#[^)]*)?\)`)
+	fenced   = regexp.MustCompile("(?ms)^ *```.*?^ *```") // in Go, f[T](x) is no link
 	heading  = regexp.MustCompile(`^#+ (.*)`)
 	notInURL = regexp.MustCompile(`[^\w -]`)
 )
@@ -74,7 +75,7 @@ type Link struct {
 
 // Links returns the links of the page, except those to other sites.
 func (p Page) Links() (links []Link) {
-	for _, m := range link.FindAllStringSubmatch(p.Text, -1) {
+	for _, m := range link.FindAllStringSubmatch(fenced.ReplaceAllString(p.Text, ""), -1) {
 		to := p.Path
 		if m[1] != "" {
 			to = path.Join(path.Dir(p.Path), m[1])

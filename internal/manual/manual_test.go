@@ -10,7 +10,7 @@ func TestPage(t *testing.T) {
 	page := Page{Path: "docs/A.md", Text: strings.ReplaceAll(`# Use 'kith up'
 [here](#next), [there](../B.md#b), [elsewhere](https://example.org/)
 '''sh
-# a comment
+# a comment, and f[T](x)
 '''
 '''text
 a diagram
@@ -29,7 +29,7 @@ no language
 		t.Errorf("anchors = %q, want %q", anchors, want)
 	}
 	if want := []Example{
-		{"docs/A.md#use-kith-up", "sh", "# a comment\n"},
+		{"docs/A.md#use-kith-up", "sh", "# a comment, and f[T](x)\n"},
 		{"docs/A.md#use-kith-up:2", "json", "   {}\n"},
 		{"docs/A.md#next", "", "no language\n"},
 	}; !slices.Equal(examples, want) {

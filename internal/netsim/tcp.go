@@ -285,7 +285,7 @@ type segment struct {
 }
 
 func newStream(from, to *Machine, path *simPath) *stream {
-	return &stream{from: from, to: to, path: path, change: make(chan struct{}), sender: sender{window: firstWindow}}
+	return &stream{from: from, to: to, path: path, change: make(chan struct{}), window: firstWindow}
 }
 
 func (h *stream) changedLocked() {

@@ -73,7 +73,7 @@ func (t *table) Delta(from uint64) gossip.Delta {
 var spellings = []string{"web", "Web", "WEB", "k", "K", "\u212a", "Self", "db"}
 
 func (t *table) change(random *rand.Rand) {
-	r := row{Member: gossip.Member{ID: idOf(random.IntN(8)), Name: spellings[random.IntN(len(spellings))]}}
+	r := row{ID: idOf(random.IntN(8)), Name: spellings[random.IntN(len(spellings))]}
 	if t.rows[r.ID].past && random.IntN(2) == 0 {
 		delete(t.rows, r.ID) // silently, as after 24 hours
 		return

@@ -15,7 +15,7 @@ func TestRemoteTable_ForgetsOnlyEvidence(t *testing.T) {
 		table.put(node.ID{byte(i)}, r, now)
 	}
 	for i := range 3 * maxRemotes {
-		table.put(node.ID{255, byte(i), byte(i >> 8)}, remote{evidence: evidence{proven: true}}, now)
+		table.put(node.ID{255, byte(i), byte(i >> 8)}, remote{proven: true}, now)
 	}
 	table.forgetEvidence()
 	if len(table.of) > maxRemotes {

@@ -44,7 +44,7 @@ func StatusError(status int) *Error {
 func UntrustedError(issuer string) *Error {
 	return &Error{
 		fmt.Sprintf("the web server or an inspecting proxy has a certificate from %.64q, which this machine does not trust", issuer),
-		"if you trust that CA, add its certificate to those of the system, or on Linux name its file in SSL_CERT_FILE",
+		"if you trust that CA, add its certificate to those of the system, or name its file in SSL_CERT_FILE",
 	}
 }
 

@@ -70,7 +70,7 @@ func greet(t testing.TB, a, b p2p.Session) {
 
 func channels(n int) (out []p2p.Channel) {
 	for i := range n {
-		out = append(out, p2p.Channel{Cap: p2p.Cap{Name: fmt.Sprint("p", i), Version: 1}, Length: 16})
+		out = append(out, p2p.Channel{Name: fmt.Sprint("p", i), Version: 1, Length: 16})
 	}
 	return out
 }

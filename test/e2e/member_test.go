@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,9 +66,7 @@ func (w *testCluster) writeConfig(name, listen string, seeds []string, more map[
 		"ca_cert_file": filepath.Join(w.dir, "ca.pem"), "cert_file": filepath.Join(w.dir, name+".crt"),
 		"key_file": filepath.Join(w.dir, name+".key"), "local_host": listen, "seeds": seeds,
 	}
-	for k, v := range more {
-		doc[k] = v
-	}
+	maps.Copy(doc, more)
 	b, err := json.Marshal(doc)
 	if err != nil {
 		w.t.Fatal(err)

@@ -146,7 +146,7 @@ func (l *lab) sent() (sent []int) {
 	for _, m := range l.members {
 		s.Add("ip netns exec %s cat /sys/class/net/eth0/statistics/tx_bytes", m.name)
 	}
-	for _, field := range strings.Fields(shell(s.String())) {
+	for field := range strings.FieldsSeq(shell(s.String())) {
 		n, err := strconv.Atoi(field)
 		must(err)
 		sent = append(sent, n)

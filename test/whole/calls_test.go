@@ -170,7 +170,7 @@ const (
 
 func newBacklogWorkload(e workloadEnds) workload {
 	method := callMethod{port: backlogPort, oneWay: true, call: (*callSource).send}
-	return &backlogWorkload{callWorkload: callWorkload{workloadEnds: e, callMethod: method}}
+	return &backlogWorkload{workloadEnds: e, callMethod: method}
 }
 
 func (l *backlogWorkload) run(p *process, _ *rand.Rand) {

@@ -130,13 +130,12 @@ func (t *Token) markedRequest(key ed25519.PrivateKey, name, mark string) []byte 
 // parseMark moves what markedRequest has added from Signer to its fields.
 func (r *Request) parseMark() {
 	r.Signer, r.Earlier, _ = strings.Cut(r.Signer, earlierMark)
-	i := strings.LastIndex(r.Signer, automaticMark)
-	if i < 0 {
+	signer, previous, marked := strings.CutLast(r.Signer, automaticMark)
+	if !marked {
 		return
 	}
-	r.Automatic = true
-	r.Previous, _ = new(big.Int).SetString(r.Signer[i+len(automaticMark):], 16) // nil without digits
-	r.Signer = r.Signer[:i]
+	r.Signer, r.Automatic = signer, true
+	r.Previous, _ = new(big.Int).SetString(previous, 16) // nil without digits
 	if signer, name, _ := strings.Cut(r.Signer, formerMark); r.Name == "" && r.Previous != nil && joinrules.ValidName(name) {
 		r.Signer, r.Name, r.Rejoins = signer, name, true
 	}

@@ -32,7 +32,7 @@ func NewSigner(certs cert.Source, keyFile, passphraseFile string, log *slog.Logg
 	if keyFile == "" {
 		return nil, nil
 	}
-	s := &Signer{caKey: caKey{certs: certs, file: keyFile, passphraseFile: passphraseFile, log: log}, recent: make(signatures)}
+	s := &Signer{certs: certs, file: keyFile, passphraseFile: passphraseFile, log: log, recent: make(signatures)}
 	if err := s.Reload(); err != nil {
 		return nil, fmt.Errorf("cluster: start: %w", err)
 	}

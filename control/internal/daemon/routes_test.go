@@ -121,7 +121,7 @@ func newRouteRig(t *testing.T, only ...string) *routeRig {
 	must(t, err)
 	keyPEM, err := cert.EncodeKey(key)
 	must(t, err)
-	r := &routeRig{reloadRig: reloadRig{Daemon: newDaemon(t, routeKeys), t: t, keys: routeKeys}}
+	r := &routeRig{Daemon: newDaemon(t, routeKeys), t: t, keys: routeKeys}
 	r.bob, err = cert.Material{CA: cert.EncodeCerts(ca.Cert), Cert: cert.EncodeCerts(leaf), Key: keyPEM}.Load(time.Now())
 	must(t, err)
 	r.bob.Leaf.Subject.OrganizationalUnit = nil // so that its own node does not obey the limits

@@ -195,7 +195,7 @@ func (g *attackers) sendOwnMembers(s *fakeNode, to netip.AddrPort, key [64]byte)
 	for range 2 {
 		m := &v4.Neighbors{Expiry: s.expiry()}
 		for range min(8, len(all)) {
-			m.Nodes = append(m.Nodes, v4.Neighbor{Endpoint: v4.Endpoint{IP: all[0].Addr.Addr(), UDP: all[0].Addr.Port()}, Key: all[0].Key.Bytes()})
+			m.Nodes = append(m.Nodes, v4.Neighbor{IP: all[0].Addr.Addr(), UDP: all[0].Addr.Port(), Key: all[0].Key.Bytes()})
 			all = all[1:]
 		}
 		s.send(s.self.Addr, to, m)

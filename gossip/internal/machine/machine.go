@@ -239,7 +239,7 @@ func New(cfg Config, self wire.Record, pub crypto.PublicKey, notary Notary, rng 
 	}
 	m := &Machine{
 		cfg: cfg, notary: notary, rng: rng,
-		table: table{rows: map[uint64]*row{}, changed: now, onChange: cfg.Changed}, evictionFailed: never,
+		rows: map[uint64]*row{}, changed: now, onChange: cfg.Changed, evictionFailed: never,
 		votes: map[uint64]*voteSet{}, relayed: map[relayedPing]time.Duration{}, lastDoubted: never,
 		lastRefutation: never, lastBelieved: never, formerAddresses: map[uint64]string{}, lastDuplicate: never,
 		acceptedAt: unset, rejectedAt: unset,

@@ -44,8 +44,7 @@ func (v *VM) uncaught(err error, origin string) {
 }
 
 func toJSError(err error) *js.Error {
-	var thrown *js.Error
-	if errors.As(err, &thrown) {
+	if thrown, ok := errors.AsType[*js.Error](err); ok {
 		return thrown
 	}
 	return &js.Error{Name: "Error", Message: err.Error()}

@@ -10,7 +10,7 @@ import (
 func loader(files map[string]string) Loader {
 	return Loader{
 		Resolve: func(from, spec string) (string, error) {
-			if name := strings.TrimPrefix(spec, "./"); name != spec {
+			if name, ok := strings.CutPrefix(spec, "./"); ok {
 				return name, nil
 			}
 			return "", fmt.Errorf("cannot find %q from %s", spec, from)

@@ -172,7 +172,7 @@ func generateRSA(bits, exponent int) (*rsa.PrivateKey, error) {
 			totient.Mul(totient, order)
 		}
 	}
-	key := &rsa.PrivateKey{PublicKey: rsa.PublicKey{N: n, E: exponent}, D: new(big.Int).ModInverse(e, totient), Primes: primes}
+	key := &rsa.PrivateKey{N: n, E: exponent, D: new(big.Int).ModInverse(e, totient), Primes: primes}
 	key.Precompute()
 	return key, key.Validate()
 }

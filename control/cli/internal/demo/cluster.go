@@ -35,7 +35,7 @@ func (r *run) createCertificates(context.Context) error {
 			return fmt.Errorf("demo: %w", err)
 		}
 		r.members = append(r.members, &member{
-			process: process{name: name}, config: filepath.Join(r.dir, name+".json"), admin: admin.PathIn(r.dir, name),
+			name: name, config: filepath.Join(r.dir, name+".json"), admin: admin.PathIn(r.dir, name),
 		})
 	}
 	r.print("  in %s, removed at the end", r.dir)

@@ -89,7 +89,7 @@ func FuzzEntries(f *testing.F) {
 	f.Add([]byte("\xcb\xca\x84\x9f\x3d\x22\x54\x84\x68\x1b\x30\x57"))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		r := new(node.Record)
-		for _, key := range strings.Fields("id ip ip6 tcp quic eth eth2 attnets x") {
+		for key := range strings.FieldsSeq("id ip ip6 tcp quic eth eth2 attnets x") {
 			if r.Set(key, rlp.Raw(value)) != nil {
 				return
 			}
