@@ -12,7 +12,7 @@ const record = (line) => fs.writeSync(journal, `${line}\n`);
  */
 function compute(ms) {
   for (let i = 0; i < ms; i++) {
-    for (const now = Date.now(); Date.now() === now; );
+    for (const now = Date.now(); Date.now() === now;);
   }
 }
 
@@ -22,7 +22,7 @@ function compute(ms) {
  */
 function hold(ms) {
   if (process.env.SERVICE_RUNTIME === "node") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-  else for (const end = Date.now() + ms; Date.now() < end; );
+  else for (const end = Date.now() + ms; Date.now() < end;);
 }
 
 /** @param {Uint8Array} msg */
