@@ -326,6 +326,40 @@ func TestShutdown_WaitsForSentMessages(t *testing.T) {
 	})
 }
 
+// A send either fails without having run, or its message is confirmed.
+func TestStop_BesideASenderThatNeverStops(t *testing.T) {
+	for _, orderly := range []bool{true, false} {
+		withCommands(t, 20*time.Millisecond, func(t *testing.T, c *clustertest.Cluster, arrived *atomic.Int64) {
+			a := c.Node("a")
+			client := must(a.ConnectTo(t.Context(), "b", 2))
+			var sent atomic.Int64
+			var senders sync.WaitGroup
+			for _, send := range []func(context.Context, []byte) error{client.Send, a.Service("commands").Send} {
+				senders.Go(func() {
+					err := send(t.Context(), nil)
+					for ; err == nil; err = send(t.Context(), nil) {
+						sent.Add(1)
+						time.Sleep(time.Millisecond)
+					}
+					if !port.NotRun(err) {
+						t.Errorf("the last send has failed with %v, which may have run", err)
+					}
+				})
+			}
+			time.Sleep(time.Second)
+			stop := a.Close
+			if orderly {
+				stop = func() error { return a.Shutdown(t.Context()) }
+			}
+			err := stop()
+			senders.Wait()
+			if want := sent.Load() + 1; err != nil || arrived.Load() != want {
+				t.Errorf("orderly %v: the stop returns %v after %d of %d messages have arrived", orderly, err, arrived.Load(), want)
+			}
+		})
+	}
+}
+
 // The message has arrived, but no confirmation can.
 func TestShutdown_SilentReceiverIsNoError(t *testing.T) {
 	for name, tt := range map[string]struct{ age, timeout, most time.Duration }{

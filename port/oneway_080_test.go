@@ -47,7 +47,7 @@ func TestOld_ArrivalIsAwaited(t *testing.T) {
 		r.send(2)
 		ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Second)
 		defer cancel()
-		if late := r.a.awaitMessages(ctx, time.Second); late != 1 {
+		if _, late := r.a.awaitMessages(ctx, time.Second); late != 1 {
 			r.t.Errorf("awaitMessages has given up on %d sessions, want 1", late)
 		}
 	})
