@@ -33,7 +33,8 @@ function withPlace(e: unknown): string | undefined {
     // It has changed e.
   }
   Reflect.deleteProperty(globalThis, rethrow);
-  return e.stack?.startsWith(filename) ? undefined : e.stack;
+  // The place of an error of JSON.parse is in its text, and would hide the file.
+  return [filename, "<anonymous_script>"].some((name) => e.stack?.startsWith(name)) ? undefined : e.stack;
 }
 
 /** The stack has the frames of the thread, and then those of the caller. */
