@@ -10,9 +10,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"io"
-	"regexp"
 	"syscall"
 	"unicode"
 	"unicode/utf16"
@@ -135,17 +136,19 @@ func (p *Printer) printYAML(doc any) error {
 	return err
 }
 
-// replacedByte matches what encoding/json writes for a byte that is not UTF-8. It does not escape a real U+FFFD.
-var replacedByte = regexp.MustCompile(`[^\\](\\\\)*\\ufffd`)
-
 // marshal warns if a text, such as the name of a file, cannot be printed exactly.
 func (p *Printer) marshal(doc any, indent string) ([]byte, error) {
 	text, err := marshal(doc, indent)
-	if !p.inexact && bytes.Contains(text, []byte(`\ufffd`)) && replacedByte.Match(text) {
+	if !p.inexact && bytes.ContainsRune(text, utf8.RuneError) && hasInvalidText(doc) {
 		p.inexact = true
 		p.Note("kith: warning: a name is not valid UTF-8; the output has U+FFFD instead of its invalid bytes")
 	}
 	return text, err
+}
+
+// hasInvalidText tells a byte that is not UTF-8 from a real U+FFFD, which look the same in the output.
+func hasInvalidText(doc any) bool {
+	return jsonv2.MarshalWrite(io.Discard, doc, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false)) != nil
 }
 
 func marshal(doc any, indent string) ([]byte, error) {

@@ -171,3 +171,18 @@ func TestLine_EscapesControlCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestLine_WarnsOnlyAboutInvalidText(t *testing.T) {
+	for name, want := range map[string]int{"m\xfcller": 1, "m\ufffdller": 0, `m\ufffdller`: 0} {
+		var out, notes strings.Builder
+		p := output.Printer{Out: &out, Notes: &notes, Format: output.JSON}
+		for range 2 {
+			if err := p.Line(map[string]string{"name": name}, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := strings.Count(notes.String(), "not valid UTF-8"); got != want {
+			t.Errorf("%q has caused %d warnings, want %d", name, got, want)
+		}
+	}
+}
