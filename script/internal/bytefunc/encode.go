@@ -52,7 +52,7 @@ func encodeUTF16(text []byte) []byte {
 	return data
 }
 
-// lowBytes returns the low byte of each UTF-16 code unit. Node.js also reads digits in this way.
+// lowBytes returns the low byte of each UTF-16 code unit.
 func lowBytes(text []byte) []byte {
 	if isASCII(text) {
 		return text
@@ -66,7 +66,7 @@ func lowBytes(text []byte) []byte {
 }
 
 func parseHex(text []byte) []byte {
-	data, _ := hex.AppendDecode(nil, lowBytes(text)) // Node.js also returns the bytes before the first invalid pair
+	data, _ := hex.AppendDecode(nil, text) // Node.js also returns the bytes before the first invalid pair
 	return data
 }
 
@@ -81,7 +81,7 @@ var base64Digits = func() [256]byte {
 
 // parseBase64 stops at the padding and ignores characters that are no digits, as Node.js does.
 func parseBase64(text []byte) []byte {
-	text, _, _ = bytes.Cut(lowBytes(text), []byte("="))
+	text, _, _ = bytes.Cut(text, []byte("="))
 	digits := text[:0]
 	for _, c := range text {
 		if digit := base64Digits[c]; digit != 0 {

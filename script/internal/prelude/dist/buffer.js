@@ -415,41 +415,41 @@ er or a Uint8Array");return value.length===0?clamp(bytes,start):(nameOf(encoding
 find)(bytes,value,start,forward)}function find(bytes,part,start,forward){return forward?host.indexOf(
 bytes,part,clamp(bytes,start)):host.lastIndexOf(bytes,part,clamp(bytes,start+(part.length??1)))}function findUnits(bytes,part,start,forward){
 if(part.length<2||forward&&start+part.length>bytes.length)return-1;part=range(part,0,part.length&-2);
-let at=find(bytes,part,2*Math.floor(start/2),forward);for(;at%2===1;)at=find(bytes,part,forward?at+1:
-at-1,forward);return at}function repeat(target,pattern){if(target.length!==0){if(pattern.length===0)
-throw core.fail(TypeError,"ERR_INVALID_ARG_VALUE",'The "value" argument has no bytes');target.set(range(
-pattern,0,target.length));for(let filled=pattern.length;filled<target.length;filled*=2)target.copyWithin(
-filled,0,filled)}}function swap(bytes,size){if(bytes.length%size!==0)throw core.fail(RangeError,"ERR\
-_INVALID_BUFFER_SIZE",`Buffer size must be a multiple of ${8*size}-bits`);return host.swap(bytes,size),
-bytes}put(Buffer2,{poolSize:0,from:host.bufferFrom(Buffer2.prototype,(value,encodingOrOffset,length)=>typeof value==
-"string"?own(host.encode(value,typeof encodingOrOffset=="string"?known(encodingOrOffset):"utf8")):ArrayBuffer.
-isView(value)?own(new Uint8Array(value)):from(value,encodingOrOffset,length)),isEncoding:encoding=>typeof encoding==
-"string"&&encodings.has(encoding.toLowerCase()),byteLength:(value,encoding)=>typeof value=="string"?
-textLength(value,encoding):byteLength(value),compare:(a,b)=>host.compare(checkBytes(a,"buf1"),checkBytes(
-b,"buf2")),copyBytesFrom(view,offset=0,length=view.length-offset){let part=view.slice(offset,offset+
-length);return Buffer2.from(part.buffer,part.byteOffset,part.byteLength)}});put(Buffer2.prototype,{copy(target,...rest){
-return copy.call(this,asBuffer(target),...rest)},equals(other){return host.compare(this,checkBytes(other,
-"otherBuffer"))===0},compare(target,targetStart,targetEnd,start,end){let other=checkedRange(checkBytes(
-target,"target"),targetStart,targetEnd);return host.compare(checkedRange(this,start,end),other)},includes(value,start,encoding){
-return search(this,value,start,encoding,!0)>=0},indexOf(value,start,encoding){return search(this,value,
-start,encoding,!0)},lastIndexOf(value,start,encoding){return search(this,value,start,encoding,!1)},swap16(){
-return swap(this,2)},swap32(){return swap(this,4)},swap64(){return swap(this,8)},fill(value,start,end,encoding){
-typeof value=="string"&&(typeof start=="string"&&([start,end,encoding]=[0,void 0,start]),typeof end==
-"string"&&([end,encoding]=[void 0,end]));let isPattern=value&&(typeof value=="string"||typeof value==
-"object"),target=checkedRange(this,start,end);return isPattern?repeat(target,Buffer2.from(value,encoding)):
-Uint8Array.prototype.fill.call(target,value),this},toString(encoding,start,end){let part=range(this,
-start,end);if(part.length===0)return"";let name=known(encoding);switch(name){case"hex":return part.toHex();case"\
-base64":return part.toBase64();case"base64url":return part.toBase64({alphabet:"base64url",omitPadding:!0})}
-return host.decode(part,name)},write(text,offset,length,encoding){if(typeof text!="string")throw wrongType(
-"string","a string");if(offset===void 0||typeof offset=="string"&&length===void 0)return host.write(
-this,text,known(offset));if(typeof length=="string"&&!isFinite(length)&&([length,encoding]=[void 0,length]),
-!isFinite(offset))throw wrongType("offset","a finite number");if(offset=Math.trunc(offset),offset<0||
-offset>this.length)throw outside(this);return host.write(range(this,offset,isFinite(length)?offset+(length>>>
-0):this.length),text,known(encoding))}});put(Buffer2.prototype,{toLocaleString:Buffer2.prototype.toString,
-inspect:show,[Symbol.for("nodejs.util.inspect.custom")]:show});function show(){let most=module.exports.
-INSPECT_MAX_BYTES,more=this.length-most,hex=this.subarray(0,most).toHex().replace(/(..)(?!$)/g,"$1 ");
-return`<${this.constructor.name} ${hex}${more>0?` ... ${more} more byte${more>1?"s":""}`:""}>`}module.
-exports={...base,constants:{MAX_LENGTH:base.kMaxLength,MAX_STRING_LENGTH:2**30-1},isAscii:bytes=>host.
-isAscii(checkBinary(bytes)),isUtf8:bytes=>host.isUtf8(checkBinary(bytes))};for(let name of["atob","b\
-toa"])core.lazy(module.exports,name,()=>core.part("encoding")[name]);
+let at=find(bytes,part,start,forward);for(;at%2===1;)at=find(bytes,part,forward?at+1:at-1,forward);return at}
+function repeat(target,pattern){if(target.length!==0){if(pattern.length===0)throw core.fail(TypeError,
+"ERR_INVALID_ARG_VALUE",'The "value" argument has no bytes');target.set(range(pattern,0,target.length));
+for(let filled=pattern.length;filled<target.length;filled*=2)target.copyWithin(filled,0,filled)}}function swap(bytes,size){
+if(bytes.length%size!==0)throw core.fail(RangeError,"ERR_INVALID_BUFFER_SIZE",`Buffer size must be a\
+ multiple of ${8*size}-bits`);return host.swap(bytes,size),bytes}put(Buffer2,{poolSize:0,from:host.bufferFrom(
+Buffer2.prototype,(value,encodingOrOffset,length)=>typeof value=="string"?own(host.encode(value,typeof encodingOrOffset==
+"string"?known(encodingOrOffset):"utf8")):ArrayBuffer.isView(value)?own(new Uint8Array(value)):from(
+value,encodingOrOffset,length)),isEncoding:encoding=>typeof encoding=="string"&&encodings.has(encoding.
+toLowerCase()),byteLength:(value,encoding)=>typeof value=="string"?textLength(value,encoding):byteLength(
+value),compare:(a,b)=>host.compare(checkBytes(a,"buf1"),checkBytes(b,"buf2")),copyBytesFrom(view,offset=0,length=view.
+length-offset){let part=view.slice(offset,offset+length);return Buffer2.from(part.buffer,part.byteOffset,
+part.byteLength)}});put(Buffer2.prototype,{copy(target,...rest){return copy.call(this,asBuffer(target),
+...rest)},equals(other){return host.compare(this,checkBytes(other,"otherBuffer"))===0},compare(target,targetStart,targetEnd,start,end){
+let other=checkedRange(checkBytes(target,"target"),targetStart,targetEnd);return host.compare(checkedRange(
+this,start,end),other)},includes(value,start,encoding){return search(this,value,start,encoding,!0)>=
+0},indexOf(value,start,encoding){return search(this,value,start,encoding,!0)},lastIndexOf(value,start,encoding){
+return search(this,value,start,encoding,!1)},swap16(){return swap(this,2)},swap32(){return swap(this,
+4)},swap64(){return swap(this,8)},fill(value,start,end,encoding){typeof value=="string"&&(typeof start==
+"string"&&([start,end,encoding]=[0,void 0,start]),typeof end=="string"&&([end,encoding]=[void 0,end]));
+let isPattern=value&&(typeof value=="string"||typeof value=="object"),target=checkedRange(this,start,
+end);return isPattern?repeat(target,Buffer2.from(value,encoding)):Uint8Array.prototype.fill.call(target,
+value),this},toString(encoding,start,end){let part=range(this,start,end);if(part.length===0)return"";
+let name=known(encoding);switch(name){case"hex":return part.toHex();case"base64":return part.toBase64();case"\
+base64url":return part.toBase64({alphabet:"base64url",omitPadding:!0})}return host.decode(part,name)},
+write(text,offset,length,encoding){if(typeof text!="string")throw wrongType("string","a string");if(offset===
+void 0||typeof offset=="string"&&length===void 0)return host.write(this,text,known(offset));if(typeof length==
+"string"&&!isFinite(length)&&([length,encoding]=[void 0,length]),!isFinite(offset))throw wrongType("\
+offset","a finite number");if(offset=Math.trunc(offset),offset<0||offset>this.length)throw outside(this);
+return host.write(range(this,offset,isFinite(length)?offset+(length>>>0):this.length),text,known(encoding))}});
+put(Buffer2.prototype,{toLocaleString:Buffer2.prototype.toString,inspect:show,[Symbol.for("nodejs.ut\
+il.inspect.custom")]:show});function show(){let most=module.exports.INSPECT_MAX_BYTES,more=this.length-
+most,hex=this.subarray(0,most).toHex().replace(/(..)(?!$)/g,"$1 ");return`<${this.constructor.name} ${hex}${more>
+0?` ... ${more} more byte${more>1?"s":""}`:""}>`}module.exports={...base,constants:{MAX_LENGTH:base.
+kMaxLength,MAX_STRING_LENGTH:2**30-1},isAscii:bytes=>host.isAscii(checkBinary(bytes)),isUtf8:bytes=>host.
+isUtf8(checkBinary(bytes))};for(let name of["atob","btoa"])core.lazy(module.exports,name,()=>core.part(
+"encoding")[name]);
 return module.exports})

@@ -50,15 +50,15 @@ se a ${key.type} key to ${usage}`),[a,data2,algorithms[a.name]]}function attempt
 nError"){try{return work()}catch(e){throw e instanceof DOMException||e instanceof TypeError?e:new DOMException(
 name==="DataError"?`Invalid keyData: ${e.message}`:e.message,{name,cause:e})}}var der=key=>Uint8Array.
 fromBase64(key.der);function toJWK(key){let out=run("export",{format:"jwk"},der(key));if(out.kty!=="\
-OKP")return out;let{crv,d,x,kty}=out;return d===void 0?{crv,x,kty}:{crv,d,x,kty}}function secretKey(data2,a,extractable,usages){
+OKP")return out;let{crv,d,x,kty}=out;return d===void 0?{kty,crv,x}:{kty,crv,x,d}}function secretKey(data2,a,extractable,usages){
 let about={name:a.name},kind=algorithms[a.name];return kind.cipher?([16,24,32].includes(data2.length)||
 fail("DataError","Invalid key length"),about.length=data2.length*8):a.name==="HMAC"&&(data2.length===
 0&&fail("DataError","Zero-length key is not supported"),a.length!==void 0&&a.length!==data2.length*8&&
-fail("DataError",`HMAC: "length" is ${a.length}, but the key has ${data2.length*8} bits`),about.hash=
-a.hash,about.length=data2.length*8),checkUsages(usages,kind.priv,!0),new CryptoKey(fail,data2,"secre\
-t",about,extractable,usages)}function asymmetricKey(found,a,extractable,usages){let kind=algorithms[a.
-name];found.type!==kind.key&&fail("DataError","Invalid key type"),kind.key==="ec"&&a.namedCurve!==found.
-curve&&fail("DataError","Named curve mismatch");let about={name:a.name};if(kind.key==="ec"&&(about.namedCurve=
+fail("DataError",`HMAC: "length" is ${a.length}, but the key has ${data2.length*8} bits`),about.length=
+data2.length*8,about.hash=a.hash),checkUsages(usages,kind.priv,!0),new CryptoKey(fail,data2,"secret",
+about,extractable,usages)}function asymmetricKey(found,a,extractable,usages){let kind=algorithms[a.name];
+found.type!==kind.key&&fail("DataError","Invalid key type"),kind.key==="ec"&&a.namedCurve!==found.curve&&
+fail("DataError","Named curve mismatch");let about={name:a.name};if(kind.key==="ec"&&(about.namedCurve=
 found.curve),kind.key==="rsa"){let e=found.e.toString(16);Object.assign(about,{modulusLength:found.bits,
 publicExponent:Uint8Array.fromHex(e.padStart(e.length+e.length%2,"0")),hash:a.hash})}return checkUsages(
 usages,found.private?kind.priv:kind.pub,found.private),new CryptoKey(fail,found,found.private?"priva\
@@ -72,9 +72,10 @@ new Set(allowed).size!==allowed.length||key.usages.some(usage=>!allowed.includes
 "key_ops"),key}function fromJWK(jwk,a,extractable,usages){(jwk===null||typeof jwk!="object")&&fail("\
 DataError","Invalid keyData");let kind=algorithms[a.name];return kind.key===void 0?(jwk.kty!=="oct"&&
 fail("DataError",'Invalid JWK "kty" Parameter'),secretKey(attempt(()=>Uint8Array.fromBase64(jwk.k,{alphabet:"\
-base64url"}),"DataError"),a,extractable,usages)):(kind.key==="ec"&&jwk.crv!==a.namedCurve&&fail("Dat\
-aError",'JWK "crv" does not match the requested algorithm'),asymmetricKey(attempt(()=>run("import",{
-format:"jwk"},host.encode(JSON.stringify(jwk),"utf8")),"DataError"),a,extractable,usages))}function imported(format,keyData,a,extractable,usages){
+base64url"}),"DataError"),a,extractable,usages)):(kind.key==="ec"&&jwk.crv===void 0&&fail("DataError",
+"Invalid keyData"),kind.key==="ec"&&jwk.crv!==a.namedCurve&&fail("DataError",'JWK "crv" does not mat\
+ch the requested algorithm'),asymmetricKey(attempt(()=>run("import",{format:"jwk"},host.encode(JSON.
+stringify(jwk),"utf8")),"DataError"),a,extractable,usages))}function imported(format,keyData,a,extractable,usages){
 if(format==="jwk")return checkJWK(keyData,fromJWK(keyData,a,extractable,usages),extractable);let kind=algorithms[a.
 name];if(kind.key===void 0)return format!=="raw"&&fail("NotSupportedError",`Unable to import ${a.name}\
  key using ${format} format`),secretKey(bytes(keyData,"keyData").slice(),a,extractable,usages);let found=attempt(
@@ -82,15 +83,15 @@ name];if(kind.key===void 0)return format!=="raw"&&fail("NotSupportedError",`Unab
 ata")),"DataError");return asymmetricKey(found,a,extractable,usages)}var importKey=(format,keyData,algorithm,extractable,usages)=>imported(
 format,keyData,normal(algorithm,"import"),extractable,usageList(usages));function exportKey(format,key){
 let data2=dataOf(key);if(key.extractable||fail("InvalidAccessError","key is not extractable"),format===
-"jwk"){let about={key_ops:[...key.usages],ext:!0};key.type==="secret"?Object.assign(about,{kty:"oct",
-k:data2.toBase64({alphabet:"base64url",omitPadding:!0})}):Object.assign(about,toJWK(data2));let alg=algorithms[key.
-algorithm.name].alg?.(key.algorithm)[0];return alg===void 0?about:{...about,alg}}return key.type==="\
-secret"&&format==="raw"?data2.slice().buffer:format==="raw"&&key.type==="public"?attempt(()=>run("ex\
-port",{format},der(data2)).buffer):format==={private:"pkcs8",public:"spki"}[key.type]?der(data2).buffer:
-fail("NotSupportedError",`Unable to export a ${key.type} ${key.algorithm.name} key using ${format} f\
-ormat`)}function secretBits(a){let bits2=a.name==="HMAC"?a.length??hashes[a.hash.name]*8:a.length??null;
-return(a.name==="HMAC"?bits2>0&&bits2%8===0&&bits2<=8*65536:[128,192,256,null].includes(bits2))?bits2:
-fail("OperationError",`${a.name}: a key cannot have a "length" of ${bits2} bits`)}async function generateKey(algorithm,extractable,given){
+"jwk"){let alg=algorithms[key.algorithm.name].alg?.(key.algorithm)[0],about={key_ops:[...key.usages],
+ext:!0,...alg&&{alg}};return key.type==="secret"?{...about,kty:"oct",k:data2.toBase64({alphabet:"bas\
+e64url",omitPadding:!0})}:{...about,...toJWK(data2)}}return key.type==="secret"&&format==="raw"?data2.
+slice().buffer:format==="raw"&&key.type==="public"?attempt(()=>run("export",{format},der(data2)).buffer):
+format==={private:"pkcs8",public:"spki"}[key.type]?der(data2).buffer:fail("NotSupportedError",`Unabl\
+e to export a ${key.type} ${key.algorithm.name} key using ${format} format`)}function secretBits(a){
+let bits2=a.name==="HMAC"?a.length??hashes[a.hash.name]*8:a.length??null;return(a.name==="HMAC"?bits2>
+0&&bits2%8===0&&bits2<=8*65536:[128,192,256,null].includes(bits2))?bits2:fail("OperationError",`${a.
+name}: a key cannot have a "length" of ${bits2} bits`)}async function generateKey(algorithm,extractable,given){
 let[a,usages]=[normal(algorithm,"generate"),usageList(given)],kind=algorithms[a.name];if(kind.generate||
 fail("NotSupportedError",`Unable to generate a ${a.name} key`),kind.key===void 0)return secretKey(host.
 random(secretBits(a)/8),a,extractable,usages);checkUsages(usages,[...kind.pub,...kind.priv],!1);let exponent=a.

@@ -68,7 +68,9 @@ const cases = {
 };
 for (const name of ["indexOf", "lastIndexOf", "includes"]) {
   cases[name] = [method(name), () => [similar(), part(), pick(position(), position(), pick("latin1", "hex"))]];
-  cases[`${name} in UTF-16`] = [method(name), () => [units(), pick(units(2), units(2).toString("utf16le")), position(), "utf16le"]];
+  // From an odd position, Node.js finds a Buffer even one byte earlier, but not a string.
+  const search = () => pick([units(2), 2 * below(9) - 6], [units(2).toString("utf16le"), position()]);
+  cases[`${name} in UTF-16`] = [method(name), () => [units(), ...search(), "utf16le"]];
 }
 
 /** @type {(f: Function, args: unknown[]) => string} */

@@ -96,7 +96,7 @@ function find(bytes, part, start, forward) {
 function findUnits(bytes, part, start, forward) {
   if (part.length < 2 || (forward && start + part.length > bytes.length)) return -1;
   part = range(part, 0, part.length & ~1);
-  let at = find(bytes, part, 2 * Math.floor(start / 2), forward);
+  let at = find(bytes, part, start, forward);
   while (at % 2 === 1) at = find(bytes, part, forward ? at + 1 : at - 1, forward);
   return at;
 }

@@ -153,7 +153,7 @@ function toJWK(key) {
   const out = run("export", { format: "jwk" }, der(key));
   if (out.kty !== "OKP") return out;
   const { crv, d, x, kty } = out;
-  return d === undefined ? { crv, x, kty } : { crv, d, x, kty };
+  return d === undefined ? { kty, crv, x } : { kty, crv, x, d };
 }
 
 function secretKey(data, a, extractable, usages) {
@@ -165,8 +165,8 @@ function secretKey(data, a, extractable, usages) {
   } else if (a.name === "HMAC") {
     if (data.length === 0) fail("DataError", "Zero-length key is not supported");
     if (a.length !== undefined && a.length !== data.length * 8) fail("DataError", `HMAC: "length" is ${a.length}, but the key has ${data.length * 8} bits`);
-    about.hash = a.hash;
     about.length = data.length * 8;
+    about.hash = a.hash;
   }
   checkUsages(usages, kind.priv, true);
   return new CryptoKey(fail, data, "secret", about, extractable, usages);
@@ -205,6 +205,7 @@ function fromJWK(jwk, a, extractable, usages) {
     if (jwk.kty !== "oct") fail("DataError", 'Invalid JWK "kty" Parameter');
     return secretKey(attempt(() => Uint8Array.fromBase64(jwk.k, { alphabet: "base64url" }), "DataError"), a, extractable, usages);
   }
+  if (kind.key === "ec" && jwk.crv === undefined) fail("DataError", "Invalid keyData");
   if (kind.key === "ec" && jwk.crv !== a.namedCurve) fail("DataError", 'JWK "crv" does not match the requested algorithm');
   return asymmetricKey(attempt(() => run("import", { format: "jwk" }, host.encode(JSON.stringify(jwk), "utf8")), "DataError"), a, extractable, usages);
 }
@@ -227,11 +228,10 @@ function exportKey(format, key) {
   const data = dataOf(key);
   if (!key.extractable) fail("InvalidAccessError", "key is not extractable");
   if (format === "jwk") {
-    const about = { key_ops: [...key.usages], ext: true };
-    if (key.type === "secret") Object.assign(about, { kty: "oct", k: data.toBase64({ alphabet: "base64url", omitPadding: true }) });
-    else Object.assign(about, toJWK(data));
     const alg = algorithms[key.algorithm.name].alg?.(key.algorithm)[0];
-    return alg === undefined ? about : { ...about, alg };
+    const about = { key_ops: [...key.usages], ext: true, ...(alg && { alg }) };
+    if (key.type === "secret") return { ...about, kty: "oct", k: data.toBase64({ alphabet: "base64url", omitPadding: true }) };
+    return { ...about, ...toJWK(data) };
   }
   if (key.type === "secret" && format === "raw") return data.slice().buffer;
   if (format === "raw" && key.type === "public") return attempt(() => run("export", { format }, der(data)).buffer);
