@@ -95,6 +95,9 @@ func TestHarmless_HeavyTail(t *testing.T) {
 		c := compare(workload{Seed: seeded.Seed(t, 1+seed), Service: service{Slots: 2}, Flows: []flow{f}, Counted: span{To: 60 * sec}})
 		got += successes(c.kith)
 		want += successes(c.plain)
+		if found := append(c.slowerCalls(), c.lateRejections()...); found != nil {
+			t.Errorf("seed %d: %v", c.Seed, found)
+		}
 	}
 	if 100*got < 97*want {
 		t.Errorf("%d calls succeed instead of %d", got, want)
