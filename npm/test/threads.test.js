@@ -1,4 +1,4 @@
-// What the threads of openPid load, and how they get on with the rest of the process, in each version of Node.js.
+// What the threads of openPid load, and how they get on with the rest of the process.
 const assert = require("node:assert/strict");
 const { mkdirSync, writeFileSync } = require("node:fs");
 const { dirname, join } = require("node:path");
