@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -89,6 +90,33 @@ func TestStop_HandlersOfTheOpenNetworkCanUseTheCluster(t *testing.T) {
 		t.Errorf("while the handler runs, Err() of the cluster = %v", err)
 	}
 	<-stopped
+}
+
+// Nothing would wait for the confirmation of a later message.
+func TestStop_RefusesMessagesToTheOpenNetworkAfterItsWait(t *testing.T) {
+	enter(t)
+	sender, receiver := newDaemon(t), newDaemon(t, `"cert_file": "b.crt", "key_file": "b.key"`)
+	must(t, sender.Start(t.Context()))
+	must(t, receiver.Start(t.Context()))
+	var arrived atomic.Int64
+	must(t, receiver.Open.Ports.Handle(1, "", port.Send, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) {
+		arrived.Add(1)
+		return nil, nil
+	})))
+	client, err := sender.Open.Connect(t.Context(), receiver.Open.Self(), 1)
+	must(t, err)
+	defer client.Close()
+	must(t, client.Send(t.Context(), nil))
+
+	must(t, sender.shutdown())
+	late := client.Send(t.Context(), nil)
+	if !port.NotRun(late) {
+		t.Errorf("Send after the last wait = %v, want an error that has not run", late)
+	}
+	must(t, errors.Join(sender.Stop(), receiver.Stop()))
+	if n := arrived.Load(); n != 1 {
+		t.Errorf("%d messages have arrived, want 1", n)
+	}
 }
 
 func TestStop_FailsOnlyForOneWayMessages(t *testing.T) {
