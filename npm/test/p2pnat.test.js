@@ -1,4 +1,5 @@
 const assert = require("node:assert/strict");
+const { createHash } = require("node:crypto");
 const { writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { after, before, test } = require("node:test");
@@ -126,6 +127,36 @@ test("write and end report a broken connection", async () => {
     { code: "ECONNRESET" },
   );
   await assert.rejects(connection.end(), { code: "ECONNRESET" });
+});
+
+test("the buffer of a write can be reused at once, also beside connections that are full", async () => {
+  const reading = Promise.withResolvers();
+  await a.listen(15, "digest", async (connection) => {
+    await reading.promise;
+    const hash = createHash("sha256");
+    for await (const chunk of connection) hash.update(chunk);
+    await connection.write(hash.digest("hex"));
+  });
+  const shared = new Uint8Array(70_000);
+  let stamp = 0;
+  const upload = async (size, awaitEvery) => {
+    const connection = await b.dial("a", 15);
+    const hash = createHash("sha256");
+    for (let i = 1; i * size < 20e6 && i < 20_000; i++) {
+      const data = shared.subarray(0, i % 7 === 0 ? 0 : size).fill(stamp++ % 251);
+      hash.update(data);
+      const written = connection.write(data);
+      shared.fill(255, 0, size);
+      if (i % awaitEvery !== 0) continue;
+      const full = setTimeout(reading.resolve, 200);
+      await written;
+      clearTimeout(full);
+    }
+    await connection.end();
+    assert.equal(text(Buffer.concat(await Array.fromAsync(connection))), hash.digest("hex"), `writes of ${size} bytes`);
+  };
+  const uploads = [300, 7000, 65_536, 65_537].flatMap((size) => [upload(size, 1), upload(size, 5)]);
+  await Promise.all(uploads);
 });
 
 test("metadata is read at once", async () => {

@@ -82,7 +82,8 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   /** Throws if the data is not accepted. */
   #write(data: Payload, outcome: Outcome): void {
     const stream = this.#connection;
-    const bytes = Buffer.from(bytesOf(data, "write: data") as Uint8Array); // a copy
+    const given = bytesOf(data, "write: data");
+    const bytes = typeof given !== "string" && stream.copiesAtOnce(given.length) ? given : Buffer.from(given as Uint8Array);
     if (this.#closed) throw new KithError("ECLOSED", "the connection is closed");
     if (stream.errored) throw stream.errored;
     // The stream would fail, and drop the earlier writes.
