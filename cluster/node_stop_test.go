@@ -13,6 +13,7 @@ import (
 
 	"kith/cluster"
 	"kith/cluster/clustertest"
+	"kith/cluster/errcode"
 	"kith/gossip"
 	"kith/internal/seeded"
 	"kith/internal/tier"
@@ -358,6 +359,40 @@ func TestStop_BesideASenderThatNeverStops(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The session ends before the ports do, so a sender that waits for room dials again.
+func TestStop_WaitingSendersDoNotBlameTheReceiver(t *testing.T) {
+	setup := func(n *cluster.Node) {
+		n.Handle(2, "stuck", port.Send, port.HandlerFunc(func(ctx context.Context, _ *port.Message) ([]byte, error) {
+			<-ctx.Done()
+			return nil, nil
+		}))
+	}
+	inGroup(t, "a b", setup, func(t *testing.T, c *clustertest.Cluster) {
+		a := c.Node("a")
+		a.Unhandle(2)
+		client := must(a.ConnectTo(t.Context(), "b", 2))
+		c.Network.SetDelay(20*time.Millisecond, 0)
+		var senders sync.WaitGroup
+		service := a.Service("stuck")
+		for _, send := range []func(context.Context, []byte) error{client.Send, service.Send, service.SendAll} {
+			senders.Go(func() {
+				var err error
+				for err == nil {
+					err = send(t.Context(), make([]byte, 1000))
+				}
+				if code := errcode.Of(err).Socket; code != "ECLOSED" {
+					t.Errorf("the last send has failed with %s: %v; want ECLOSED", code, err)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		if err := a.Shutdown(t.Context()); err != nil {
+			t.Errorf("Shutdown = %v", err)
+		}
+		senders.Wait()
+	})
 }
 
 // The message has arrived, but no confirmation can.

@@ -55,6 +55,17 @@ func TestConnect_Errors(t *testing.T) {
 	}
 }
 
+func TestConnect_AfterItsServerHasClosed(t *testing.T) {
+	r := newRig(t, new(p2ptest.Network), new(Mux), new(Mux))
+	if err := r.srvA.Close(); err != nil {
+		t.Fatal(err)
+	}
+	_, err := r.a.Connect(withTimeout(t), r.srvA, r.nodeB, 0, 1)
+	if _, blamesPeer := errors.AsType[*UnreachableError](err); blamesPeer || !errors.Is(err, ErrClosed) || !NotRun(err) {
+		t.Errorf("Connect = %v, want an ErrClosed that has not run", err)
+	}
+}
+
 // If the Mux does not know its generation, the hello is checked instead.
 func TestConnect_StaleGeneration(t *testing.T) {
 	r := newRig(t, new(p2ptest.Network), new(Mux), new(Mux))
