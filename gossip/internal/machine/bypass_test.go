@@ -20,6 +20,7 @@ type processSim struct {
 	address   string // of the next process
 	seed      int    // of the next process
 	started   int
+	downFor   time.Duration            // between a crash and the next process
 	apart     func(x, y *simNode) bool // whether they cannot dial each other
 	oblivious func(x *simNode) bool    // whether x learns of no failed dial
 }
@@ -82,13 +83,20 @@ func (s *processSim) start(name, address string) *simNode {
 func (s *processSim) crashLoop(crashes int, address func(i int) string) {
 	x := s.Nodes[1]
 	for i := range crashes {
-		s.Crash(x.Index, true)
+		s.crash(x.Index)
 		x = s.start("n1", address(i))
 		s.Run(time.Duration(100+s.Rand.IntN(200)) * time.Millisecond)
 	}
-	s.Crash(0, true)
+	s.crash(0)
 	s.seed = 2
 	s.start("n0", simnet.Host(0))
+}
+
+func (s *processSim) crash(i int) {
+	s.Crash(i, true)
+	if s.downFor > 0 {
+		s.Run(s.downFor)
+	}
 }
 
 func (s *processSim) allKnowTheRunning() bool {
@@ -200,6 +208,7 @@ func TestDialFailed_WhichMembersAreBypassed(t *testing.T) {
 // The next process of this node would report each of them as dead, because a Mark does not show the process key.
 func TestMarks_OmitTheOldIDsOfACrashLoop(t *testing.T) {
 	s := newProcessSim(t, 1, 3, 13)
+	s.downFor = s.Max // as for a handshake; a process that is heard after its successor counts as a replica, and needs its Mark
 	s.OnEvent = func(x *simNode, e *event.Event) {
 		if marks := x.Machine.Marks(s.Time(x), 1<<20); e.Kind == event.Died && x.Index == 2 && len(marks) > 0 {
 			t.Fatalf("%v: %d marks, want none", s.Now, len(marks))
