@@ -83,6 +83,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   #write(data: Payload, outcome: Outcome): void {
     const stream = this.#connection;
     const given = bytesOf(data, "write: data");
+    // The program may reuse its buffer as soon as write returns.
     const bytes = typeof given !== "string" && stream.copiesAtOnce(given.length) ? given : Buffer.from(given as Uint8Array);
     if (this.#closed) throw new KithError("ECLOSED", "the connection is closed");
     if (stream.errored) throw stream.errored;
