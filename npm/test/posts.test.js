@@ -9,8 +9,9 @@ const { config, directory, kith, start } = require("./cluster.js");
 
 const timeout = 600_000;
 
+/** The timer does not keep the process running, so that it ends if a test has timed out here. */
 async function until(/** @type {() => unknown} */ done) {
-  while (!(await done())) await setTimeout(5);
+  while (!(await done())) await setTimeout(5, undefined, { ref: false });
 }
 
 /** Starts ann, who counts what arrives in order, and bob. While full is set, her handlers wait. */
@@ -72,7 +73,7 @@ async function startSender(t, { ann, bob }, sender, end, count, size) {
   const file = join(directory, "resolved");
   writeFileSync(file, "");
   const open = sender.includes("p2p")
-    ? `const p2p = await P2PNat.startP2P(${JSON.stringify(config("b", ann))})`
+    ? `const p2p = await P2PNat.startP2P(${JSON.stringify({ ...config("b", ann), drain_timeout: "10m" })})`
     : `const node = await Node.attach(${JSON.stringify(bob.path)})`;
   const source = `${open};
       const send = ${sender};

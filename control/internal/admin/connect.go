@@ -119,15 +119,17 @@ func peerHeaders(peer tunnel.Conn) string {
 
 // join turns the connection of a request into one with peer. It returns when that is closed.
 func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn, notices *tunnel.NoticeQueue) error {
-	counted, header, remove := s.conns.add(peer)
-	defer remove()
-	conn, in, err := s.takeOver(w, streamProtocol, "Kith-Confirm: 1\r\n"+header+peerHeaders(peer))
+	conn, in, err := s.hijack(w)
 	if err != nil {
 		tunnel.Reset(peer, err)
 		return err
 	}
 	defer s.loop.Done()
-	stream := tunnel.NewStream(conn, in)
+	socket := newSocketReader(conn)
+	counted, header, remove := s.conns.add(peer, socket) // before the program can write, so that a stop waits for its data
+	defer remove()
+	switchProtocol(conn, streamProtocol, "Kith-Confirm: 1\r\n"+header+peerHeaders(peer))
+	stream := tunnel.NewStream(conn, bufio.NewReader(socket.after(in)))
 	stream.SendNotices(notices)
 	defer notices.Close()
 	// Both sides have seen any error. A reset by the program is how its handler fails, so an accepting port counts it.
@@ -140,12 +142,24 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request, peer tunnel.Conn, 
 // takeOver answers a request and returns its connection, on which the protocol follows. The caller must call
 // s.loop.Done when the connection is closed, because http.Server does not wait for it any longer.
 func (s *Server) takeOver(w http.ResponseWriter, protocol, headers string) (net.Conn, *bufio.Reader, error) {
+	conn, in, err := s.hijack(w)
+	if err == nil {
+		switchProtocol(conn, protocol, headers)
+	}
+	return conn, in, err
+}
+
+// hijack is takeOver without the answer.
+func (s *Server) hijack(w http.ResponseWriter) (net.Conn, *bufio.Reader, error) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return nil, nil, fmt.Errorf("take over the connection: %w", err)
 	}
 	s.loop.Add(1)
+	return conn, buffered.Reader, nil
+}
+
+func switchProtocol(conn net.Conn, protocol, headers string) {
 	// If the program has disconnected, the first read notices it.
 	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+"\r\n"+headers+"\r\n")
-	return conn, buffered.Reader, nil
 }

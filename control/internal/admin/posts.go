@@ -413,11 +413,13 @@ func (c *programConn) finishPosts(giveUp func()) {
 	}
 }
 
-// SendPosts is called before the node stops. It withdraws all credit, and waits until the posts that programs have
-// written so far are sent, or ctx is cancelled. A node that is a child process stops at the same moment as its program.
+// SendPosts is called before the node stops. It withdraws all credit, and waits until the posts and the data of connections
+// that programs have written so far are sent, or ctx is cancelled. A node that is a child process stops at the same moment
+// as its program.
 func (s *Server) SendPosts(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
+	all.Go(func() { s.conns.awaitWritten(ctx) })
 	for key := range s.programs.Range {
 		if c := key.(*programConn); c.endCredit() {
 			all.Go(func() {

@@ -3,15 +3,18 @@
 package admin
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net"
 )
 
 // A socketReader does not exist without Unix sockets, so programs get no credit.
-type socketReader struct{ io.Reader }
+type socketReader struct{}
 
 func newSocketReader(net.Conn) *socketReader { return nil }
+
+func (*socketReader) after(in *bufio.Reader) io.Reader { return in }
 
 func (*socketReader) end() {}
 

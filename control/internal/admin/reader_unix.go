@@ -3,6 +3,7 @@
 package admin
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net"
@@ -42,6 +43,14 @@ func newSocketReader(conn net.Conn) *socketReader {
 	return s
 }
 
+// after returns a reader of what in has buffered, and then of the socket. s may be nil, as for end and awaitRead.
+func (s *socketReader) after(in *bufio.Reader) io.Reader {
+	if s == nil {
+		return in
+	}
+	return io.MultiReader(io.LimitReader(in, int64(in.Buffered())), s)
+}
+
 func (s *socketReader) Read(p []byte) (int, error) {
 	s.reads.Add(1)
 	s.buffer = p
@@ -68,13 +77,20 @@ func (s *socketReader) try(fd uintptr) (done bool) {
 }
 
 // end is called when the caller reads no more.
-func (s *socketReader) end() { s.ended.Store(true) }
+func (s *socketReader) end() {
+	if s != nil {
+		s.ended.Store(true)
+	}
+}
 
 // enoughReads take more than a socket holds. They end the wait for a program that never pauses.
 const enoughReads = 256
 
 // awaitRead returns when the caller of Read has handled what is in the socket now, or ctx is cancelled.
 func (s *socketReader) awaitRead(ctx context.Context) {
+	if s == nil {
+		return
+	}
 	goal := s.reads.Load() + enoughReads
 	for !s.ended.Load() && s.reads.Load() < goal {
 		handled := s.isEmpty() && s.idle.Load()

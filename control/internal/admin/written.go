@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,7 +11,7 @@ import (
 )
 
 // Written says how much of a program's data the node has passed on to the peer of a connection. The rest is still in
-// the local socket, and is lost if the node stops.
+// the local socket.
 type Written struct {
 	Bytes uint64 `json:"bytes"`
 	Ended bool   `json:"ended"`
@@ -24,8 +25,9 @@ type countedConns struct {
 
 type countedConn struct {
 	*port.Conn
-	bytes atomic.Uint64
-	ended atomic.Bool
+	socket *socketReader // of the program
+	bytes  atomic.Uint64
+	ended  atomic.Bool
 }
 
 func (c *countedConn) Write(b []byte) (int, error) {
@@ -37,19 +39,32 @@ func (c *countedConn) Write(b []byte) (int, error) {
 func (c *countedConn) CloseWrite() error {
 	err := c.Conn.CloseWrite()
 	c.ended.Store(true)
+	c.socket.end()
 	return err
 }
 
 // add counts the writes to peer until remove is called. The header gives the program the number of the connection.
-func (all *countedConns) add(peer tunnel.Conn) (counted tunnel.Conn, header string, remove func()) {
+func (all *countedConns) add(peer tunnel.Conn, socket *socketReader) (counted tunnel.Conn, header string, remove func()) {
 	conn, ok := peer.(*port.Conn)
 	if !ok {
 		return peer, "", func() {}
 	}
 	number := all.last.Add(1)
-	counted = &countedConn{Conn: conn}
+	counted = &countedConn{Conn: conn, socket: socket}
 	all.open.Store(number, counted)
-	return counted, fmt.Sprintf("Kith-Connection: %d\r\n", number), func() { all.open.Delete(number) }
+	return counted, fmt.Sprintf("Kith-Connection: %d\r\n", number), func() {
+		all.open.Delete(number)
+		socket.end()
+	}
+}
+
+// awaitWritten returns when what programs have written so far has left their sockets, or ctx is cancelled.
+func (all *countedConns) awaitWritten(ctx context.Context) {
+	var waits sync.WaitGroup
+	for _, conn := range all.open.Range {
+		waits.Go(func() { conn.(*countedConn).socket.awaitRead(ctx) })
+	}
+	waits.Wait()
 }
 
 type writtenArgs struct {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -636,6 +637,49 @@ func TestCredit_NodeStopsWithItsProgram(t *testing.T) {
 			t.Errorf("the report of the stop is %s, want %s", f.Body, want)
 		}
 	})
+}
+
+func TestSendPosts_PassesOnWhatAKilledProgramHasWrittenToAConnection(t *testing.T) {
+	a, b := startPair(t)
+	ln, err := b.node.Listen(7, "upload")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	conn, err := net.Dial("unix", a.socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, _, err := framestest.Upgrade(conn, "connect?peer=b&port=7&wait=1&timeout=2m", "kith-stream", ""); err != nil {
+		t.Fatal(err)
+	}
+	upload, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer upload.Close()
+	const size = 1000
+	piece, written := append(be.AppendUint32(nil, size), make([]byte, size)...), int64(0)
+	for ; conn.SetWriteDeadline(time.Now().Add(300*time.Millisecond)) == nil; written += size { // until everything is full
+		if _, err := conn.Write(piece); err != nil {
+			break
+		}
+	}
+	conn.Close()
+
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	stopping.Go(func() {
+		a.server.SendPosts(t.Context())
+		if err := a.node.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	time.Sleep(300 * time.Millisecond) // a stop that does not wait ends meanwhile
+	if n, err := io.Copy(io.Discard, upload); n < written || err == nil {
+		t.Errorf("%d of %d bytes have arrived, and then the error %v; want all, and a reset", n, written, err)
+	}
 }
 
 func TestCredit_NodeStopsBesideFullReceiver(t *testing.T) {
