@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kith/cert"
 	"kith/cluster"
 	"kith/gossip"
 	"kith/internal/netsim"
@@ -53,6 +54,22 @@ func TestLight_LeavesIsolatedHost(t *testing.T) {
 			}
 		}
 		wantFlushedToTopic(t, d, others[0])
+	})
+}
+
+// The host has seen the only other full member leave, and so neither misses it nor gets the revocation list.
+func TestLight_LeavesHostThatWasRevokedWhileAlone(t *testing.T) {
+	withFleet(t, 2, 1, withFirstSeed, func(t *testing.T, c *simFleet) {
+		seed, host, d := c.servers[0], c.servers[1], c.devices[0]
+		must(0, seed.Shutdown(t.Context()))
+		eventually(t, 10*time.Second, "the device has moved", func() bool { return c.hostOf(d) == host })
+		time.Sleep(10 * time.Minute)
+		seed.cert = must(cert.Material{
+			CA: cert.EncodeCerts(c.ca.Cert), Cert: cert.EncodeCerts(seed.pair.Cert), Key: must(cert.EncodeKey(seed.pair.Key)),
+			CRL: cert.EncodeCRL(must(c.ca.Revoke(nil, time.Now(), host.pair.Cert))),
+		}.Load(time.Now()))
+		seed.restart()
+		eventually(t, time.Minute, "the seed reaches the device", func() bool { return seed.callDevice(d, time.Second) == nil })
 	})
 }
 

@@ -202,6 +202,16 @@ func isMismatch(err error) bool {
 	return false
 }
 
+// isRefusedLocked reports whether a seed refuses this node. A member that was revoked while it was alone learns it only so.
+func (e *engine) isRefusedLocked() bool {
+	for _, s := range e.seeds {
+		if s.err != nil && NewJoinError(s.host, s.err).Refused() {
+			return true
+		}
+	}
+	return false
+}
+
 // splitLocked returns Summary.Split.
 func (e *engine) splitLocked(now time.Duration, hosts []string) (split *JoinError) {
 	if e.light || !e.m.Joined() {

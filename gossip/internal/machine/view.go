@@ -131,14 +131,15 @@ func (m *Machine) Notable(now time.Duration) (list []Member, dead int) {
 	return list, dead
 }
 
-// Isolated reports whether this node hears no member, and has not joined or has declared one dead by itself.
-func (m *Machine) Isolated(now time.Duration) bool {
+// Isolated reports whether this node hears no member, although others may run: it has not joined, a seed refuses it, or
+// it has declared one dead by itself.
+func (m *Machine) Isolated(now time.Duration, refused func() bool) bool {
 	for _, s := range m.subjects {
 		if m.provesContact(now, s) {
 			return false
 		}
 	}
-	return !m.joined || slices.ContainsFunc(m.dead, func(r *row) bool { return r.local && !r.guest() })
+	return !m.joined || refused() || slices.ContainsFunc(m.dead, func(r *row) bool { return r.local && !r.guest() })
 }
 
 // provesContact reports whether s shows that this node is not cut off.
