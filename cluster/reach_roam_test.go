@@ -101,6 +101,23 @@ func TestRoam_NewAddress(t *testing.T) {
 }
 
 // A new default route, as with a cable in addition to Wi-Fi, does not close sessions that still work.
+// Two handshakes in overtime are all that a node allows itself with a seed.
+func TestRoam_DuringHandshakes(t *testing.T) {
+	withSimCluster(t, 1, 1, nil, func(t *testing.T, c *simCluster) {
+		c.net.SetConditions(10*time.Millisecond, 0, 0)
+		c.routers = []*netsim.Router{nil, c.net.Route("203.0.113.1", netsim.NoUDP)}
+		laptop := c.add()
+		for i, afterTLS := range []time.Duration{45 * time.Millisecond, 6 * time.Second} {
+			time.Sleep(afterTLS)
+			if laptop.Joined() {
+				t.Fatalf("the node has joined before move %d, which is to interrupt a handshake", i)
+			}
+			laptop.m.Roam(c.net.Route(fmt.Sprint("203.0.113.", i+2), netsim.NoUDP), fmt.Sprintf("192.168.%d.2", i))
+		}
+		eventually(t, 10*time.Second, "the node has joined", laptop.Joined)
+	})
+}
+
 func TestRoam_KeepsWorkingSessions(t *testing.T) {
 	onEachCarrier(t, func(t *testing.T, c *simCluster, a, b *simNode, _ netsim.NATKind) {
 		before := a.Server().Peers()

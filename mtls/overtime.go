@@ -16,7 +16,8 @@ func (t *Transport) runTLS(ctx context.Context, cfg *config, c *tcpCarrier, prog
 	err := congestion.Handshake(ctx, progress, func(ctx context.Context) error {
 		if congestion.Extended(ctx) {
 			c.began = time.Now()
-			c.stopProbes = probeWhenOverdue(c.raw.Conn, cfg.log)
+			stopProbes, stopWatching := probeWhenOverdue(c.raw.Conn, cfg.log), t.expireIfMoved(c)
+			c.stopProbes = func() { stopProbes(); stopWatching() }
 		}
 		if err := c.handshakeUnlessLost(ctx, t.stepLimit(ctx)); err != nil {
 			return err

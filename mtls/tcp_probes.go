@@ -1,6 +1,7 @@
 package mtls
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"sync"
@@ -45,4 +46,29 @@ func probeWhenOverdue(conn net.Conn, log *slog.Logger) (stop func()) {
 			set(usualProbes)
 		}
 	})
+}
+
+// expireIfMoved ends an overdue handshake of a dial as at its limit, if the machine sends from another address by then.
+// On another network, its keepalives get neither an answer nor a reset.
+func (t *Transport) expireIfMoved(c *tcpCarrier) (stop func()) {
+	local, remote := addrPort(c.LocalAddr()).Addr(), addrPort(c.RemoteAddr())
+	if !c.dialled || !local.IsValid() {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var look func()
+	look = func() {
+		if ctx.Err() != nil {
+			return
+		}
+		if source := t.Source(ctx, remote); source.IsValid() && source != local {
+			_ = c.raw.SetDeadline(time.Now()) // fails only if it is closed
+		}
+		time.AfterFunc(overdueProbeEvery, look) // also after a move, because the next step sets its own deadline
+	}
+	first := time.AfterFunc(defaultHandshake, look)
+	return func() {
+		first.Stop()
+		cancel()
+	}
 }
