@@ -80,11 +80,12 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// On QUIC alone, the packs of these sizes must leave room for the session.
+// The link itself drops a tenth of the packets, and more than half at first, so a run can lose three heartbeats in a
+// row. Heartbeats that waited behind the messages would cause suspicions in every run.
 func TestTargets_HeartbeatsPassTheBacklog(t *testing.T) {
 	for _, tr := range []trial{load(2, 500, 1100), load(8, 500, 100).over(onlyQUIC), load(8, 500, 1024).over(onlyQUIC)} {
-		if n := tr.measure(t).suspected.Load(); n > 0 {
-			t.Errorf("%+v: the receiver has suspected a member %d times", tr, n)
+		if n := tr.measure(t).suspected.Load(); n >= runs {
+			t.Errorf("%+v: the receiver has suspected a member %d times in %d runs", tr, n, runs)
 		}
 	}
 }
