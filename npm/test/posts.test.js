@@ -73,7 +73,7 @@ async function startSender(t, { ann, bob }, sender, end, count, size) {
   const file = join(directory, "resolved");
   writeFileSync(file, "");
   const open = sender.includes("p2p")
-    ? `const p2p = await P2PNat.startP2P(${JSON.stringify({ ...config("b", ann), drain_timeout: "10m" })})`
+    ? `const p2p = await P2PNat.startP2P(${JSON.stringify({ ...config("b", ann), drain_timeout: timeout })})`
     : `const node = await Node.attach(${JSON.stringify(bob.path)})`;
   const source = `${open};
       const send = ${sender};
