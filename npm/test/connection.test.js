@@ -3,7 +3,7 @@ const { randomBytes } = require("node:crypto");
 const { once } = require("node:events");
 const { connect, createServer } = require("node:net");
 const { buffer, text } = require("node:stream/consumers");
-const { pipeline } = require("node:stream/promises");
+const { finished, pipeline } = require("node:stream/promises");
 const { Readable } = require("node:stream");
 const { after, before, test } = require("node:test");
 const { setTimeout } = require("node:timers/promises");
@@ -30,6 +30,27 @@ test("a connection carries any amount of data in both directions", async (t) => 
   const connection = await b.dial("a", 7);
   const [echo] = await Promise.all([buffer(connection), pipeline(Readable.from([data]), connection, { end: true })]);
   assert.ok(echo.equals(data));
+});
+
+for (const first of ["dialler", "handler"]) {
+  test(`finished confirms an upload without a reply, if the ${first} ends first`, async (t) => {
+    const received = Promise.withResolvers();
+    await listen(t, async (c) => {
+      if (first === "handler") c.end();
+      received.resolve(await text(c));
+    });
+    const connection = await b.dial("a", 7);
+    if (first === "handler") await once(connection, "readable");
+    await finished(connection.end("hello"));
+    assert.equal(await received.promise, "hello");
+  });
+}
+
+test("finished fails if the handler has refused an upload", async (t) => {
+  await listen(t, async (c) => {
+    throw new Error(`no room for ${await text(c)}`);
+  });
+  await assert.rejects(finished((await b.dial("a", 7)).end("hello")), { code: "ECONNRESET" });
 });
 
 test("the handler knows the other side, and each direction ends by itself", async (t) => {
