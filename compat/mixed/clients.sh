@@ -23,7 +23,7 @@ for client in old new; do
 		sed -Ei 's/def test_(groups|request_all_|cancelled_reads_of_|reply_follows_the_messages_)/def former_\1/; /users.request_all/d' \
 			release/examples/python/test_kith.py
 	fi
-	KITH_BINARY=$(binary "$nodes") check "the $client npm package with $nodes nodes" \
+	error_lines=60 KITH_BINARY=$(binary "$nodes") check "the $client npm package with $nodes nodes" \
 		node_tests release/npm/test/{certificates,parity}.test.js
 	check "the $client Python client with $nodes nodes" test_python $client "$nodes"
 done
