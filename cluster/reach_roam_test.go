@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -115,6 +116,28 @@ func TestRoam_DuringHandshakes(t *testing.T) {
 			laptop.m.Roam(c.net.Route(fmt.Sprint("203.0.113.", i+2), netsim.NoUDP), fmt.Sprintf("192.168.%d.2", i))
 		}
 		eventually(t, 10*time.Second, "the node has joined", laptop.Joined)
+	})
+}
+
+// With otherRoute, the route to a peer has another address than the connections, as it can with a proxy.
+type otherRoute struct{ *netsim.Machine }
+
+func (otherRoute) Source(context.Context, netip.AddrPort) netip.Addr {
+	return netip.MustParseAddr("192.168.9.2")
+}
+
+func TestRoam_SlowHandshakeFromAnotherAddressContinues(t *testing.T) {
+	configure := func(n *cluster.Node, i int) {
+		if tr := n.Transport.(*mtls.Transport); i > 0 {
+			tr.Network, tr.NoQUIC = otherRoute{tr.Network.(*netsim.Machine)}, true
+		}
+	}
+	withSimCluster(t, 1, 1, configure, func(t *testing.T, c *simCluster) {
+		c.net.SetConditions(10*time.Millisecond, 0, 0)
+		s := c.add()
+		time.Sleep(35 * time.Millisecond) // the last flight of the seed's TLS handshake is on its way
+		c.net.SetConditions(3*time.Second, 0, 0)
+		eventually(t, 10*time.Second, "the node has a session", func() bool { return len(s.Server().Peers()) > 0 })
 	})
 }
 

@@ -51,17 +51,18 @@ func probeWhenOverdue(conn net.Conn, log *slog.Logger) (stop func()) {
 // expireIfMoved ends an overdue handshake of a dial as at its limit, if the machine sends from another address by then.
 // On another network, its keepalives get neither an answer nor a reset.
 func (t *Transport) expireIfMoved(c *tcpCarrier) (stop func()) {
-	local, remote := addrPort(c.LocalAddr()).Addr(), addrPort(c.RemoteAddr())
-	if !c.dialled || !local.IsValid() {
+	remote := addrPort(c.RemoteAddr())
+	if !c.dialled || !remote.IsValid() {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	before := t.Source(ctx, remote) // not the local address, which belongs to another route if there is a proxy
 	var look func()
 	look = func() {
 		if ctx.Err() != nil {
 			return
 		}
-		if source := t.Source(ctx, remote); source.IsValid() && source != local {
+		if source := t.Source(ctx, remote); source.IsValid() && source != before {
 			_ = c.raw.SetDeadline(time.Now()) // fails only if it is closed
 		}
 		time.AfterFunc(overdueProbeEvery, look) // also after a move, because the next step sets its own deadline
