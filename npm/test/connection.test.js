@@ -46,6 +46,16 @@ for (const first of ["dialler", "handler"]) {
   });
 }
 
+test("a program that looks at its upload only later still gets the end or the failure", async (t) => {
+  await listen(t, async (c) => {
+    if ((await text(c)) === "bad") throw new Error("refused");
+  });
+  const [good, awaited, bad] = await Promise.all(["good", "good", "bad"].map(async (data) => (await b.dial("a", 7)).end(data)));
+  await setTimeout(500); // an event in this time would find no listener
+  assert.deepEqual([good.readableEnded, bad.destroyed], [false, false]);
+  await Promise.all([once(good.resume(), "end"), finished(awaited), assert.rejects(finished(bad), { code: "ECONNRESET" })]);
+});
+
 test("finished fails if the handler has refused an upload", async (t) => {
   await listen(t, async (c) => {
     throw new Error(`no room for ${await text(c)}`);
