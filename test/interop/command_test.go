@@ -110,7 +110,10 @@ func TestListen_KeyAndPeerFlags(t *testing.T) {
 	if want := enode.PubkeyToIDV4(&key.PublicKey).String(); idOf(t, l.url) != want {
 		t.Errorf("%s does not have the ID of the key in the file, %s", l.url, want)
 	}
-	p.await("connection", puppet.Event{Event: puppet.Runs, Peer: idOf(t, l.url), Proto: puppet.FooBar})
+	id := idOf(t, l.url)
+	p.await("connection", puppet.Event{Event: puppet.Runs, Peer: id, Proto: puppet.FooBar})
+	p.order(puppet.Order{Do: "send", Peer: id, Text: "foo"}) // geth may run the protocol before the command has given it the place
+	p.await("answer", puppet.Event{Event: puppet.Got, Peer: id})
 	s := dialRaw(t, l.url, newKey(t))
 	s.send(t, helloCode, encode(t, s.validHello()))
 	if got := s.endBeforeHello(t); got != 4 {
