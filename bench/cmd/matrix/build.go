@@ -38,7 +38,7 @@ var parts = []part{
 		mkdir "$to/npm"
 		cp -R --no-preserve=mode "$from"/npm/{src,package.json,tsconfig.json} "$to/npm"
 		ln -s "$PWD/../npm/node_modules" "$to/npm"
-		../npm/node_modules/.bin/tsc -p "$to/npm"`},
+		../npm/node_modules/.bin/tsc --noCheck -p "$to/npm" # the base may have been written for other types of Node.js`},
 	{[]string{"go", "kithgrpc", "rlpx"}, `
 		cp go.mod go.sum "$to"
 		go mod edit -replace "kith=$from" "$to/go.mod"
