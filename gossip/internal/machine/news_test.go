@@ -140,8 +140,14 @@ func TestNews_RefutationReplacesQueuedVerdict(t *testing.T) {
 			t.Errorf("sent %v, %v; want one refutation", list, err)
 		}
 	}
-	if len(out) != 2*K {
-		t.Errorf("the refutation goes to %d, want the %d observers and subjects", len(out), 2*K)
+	want := slices.Clone(observers)
+	for _, sub := range m.subjects {
+		want = append(want, s.ByID[sub.row.rec.ID].Index)
+	}
+	slices.Sort(want)
+	want = slices.Compact(want) // a member can be both
+	if got := slices.Sorted(slices.Values(receivers(s, out))); !slices.Equal(got, want) {
+		t.Errorf("the refutation goes to %v, want the observers and subjects %v", got, want)
 	}
 }
 

@@ -232,9 +232,9 @@ func TestClosed_MemberBehindRouterReconnects(t *testing.T) {
 	s.checkNoWrongDeaths(t)
 }
 
-// The sessions of the heartbeats suffice to reach every member.
+// The sessions of the heartbeats suffice to reach every member. The IDs decide how long a single route is.
 func TestOnDial_Routed(t *testing.T) {
-	const members, origin, maxHops = 60, 0, 6
+	const members, origin, maxMeanHops = 60, 0, 3
 	s := newRouted(t, members, 2)
 	for i, n := range s.Nodes {
 		var partners []int
@@ -243,18 +243,25 @@ func TestOnDial_Routed(t *testing.T) {
 		}
 		s.setPeers(i, partners...)
 	}
+	allHops := 0
 	for target := 1; target < members; target++ {
 		q := wire.Probe{Target: wire.Short(s.Nodes[target].ID), Origin: wire.Short(s.Nodes[origin].ID), Nonce: routed}
 		first := s.Nodes[origin].Machine
 		from, at := origin, s.ByID[first.nearestTo(first.rows[q.Target], nil).rec.ID].Index
-		for hops := 1; at != target; hops++ {
+		route := []int{at}
+		for at != target {
 			s.deliver(at, from, wire.KindDial, q.Append(nil))
 			next := receivers(s, s.sent(at, wire.KindDial))
-			if len(next) != 1 || hops == maxHops {
-				t.Fatalf("after %d hops towards %d, member %d passes the request to %v", hops, target, at, next)
+			if len(next) != 1 || slices.Contains(route, next[0]) {
+				t.Fatalf("after the route %v towards %d, the request is passed to %v", route, target, next)
 			}
 			from, at = at, next[0]
+			route = append(route, at)
 		}
+		allHops += len(route)
+	}
+	if mean := float64(allHops) / (members - 1); mean > maxMeanHops {
+		t.Errorf("a request takes %.1f hops on average, want at most %v", mean, maxMeanHops)
 	}
 }
 
