@@ -232,9 +232,10 @@ func TestClosed_MemberBehindRouterReconnects(t *testing.T) {
 	s.checkNoWrongDeaths(t)
 }
 
-// The sessions of the heartbeats suffice to reach every member. The IDs decide how long a single route is.
+// The sessions of the heartbeats suffice to reach every member. One route may exceed usualHops, as it does in one of
+// 400 clusters.
 func TestOnDial_Routed(t *testing.T) {
-	const members, origin, maxMeanHops = 60, 0, 3
+	const members, origin, usualHops, maxMeanHops = 60, 0, 6, 2.6
 	s := newRouted(t, members, 2)
 	for i, n := range s.Nodes {
 		var partners []int
@@ -243,7 +244,7 @@ func TestOnDial_Routed(t *testing.T) {
 		}
 		s.setPeers(i, partners...)
 	}
-	allHops := 0
+	allHops, longRoutes := 0, 0
 	for target := 1; target < members; target++ {
 		q := wire.Probe{Target: wire.Short(s.Nodes[target].ID), Origin: wire.Short(s.Nodes[origin].ID), Nonce: routed}
 		first := s.Nodes[origin].Machine
@@ -259,6 +260,12 @@ func TestOnDial_Routed(t *testing.T) {
 			route = append(route, at)
 		}
 		allHops += len(route)
+		if len(route) > usualHops {
+			longRoutes++
+		}
+	}
+	if longRoutes > 1 {
+		t.Errorf("%d routes have more than %d hops, want at most one", longRoutes, usualHops)
 	}
 	if mean := float64(allHops) / (members - 1); mean > maxMeanHops {
 		t.Errorf("a request takes %.1f hops on average, want at most %v", mean, maxMeanHops)

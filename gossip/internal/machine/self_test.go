@@ -104,7 +104,7 @@ func TestGiveWay_NewerRunContinues(t *testing.T) {
 	s.Nodes[3].Generation += 10 * 365 * 24 * 3600 * 1000 // a clock ten years ahead is no reason to reject it
 	x := s.Boot(3)
 	s.within(time.Second, "new run", func() bool { return s.allHoldAlive(3) })
-	s.Run(2 * repeatAfter) // a heartbeat that was still on its way may just have got the answer
+	s.Run(2 * repeatAfter) // an older run is told only once a second, and its last heartbeat may have arrived late
 	beat := wire.Beat{Root: old.root}
 	if err := s.Nodes[1].Machine.Receive(s.Now, old.self.ref(), wire.KindHeartbeat, beat.Append(nil)); err != nil {
 		t.Fatal(err)
