@@ -1,6 +1,6 @@
-import type { Custody } from "./custody.js";
 import type { Outcome, Outgoing } from "./outbox.js";
 import type { OpenOperation, Session } from "./session.js";
+import type { Unconfirmed } from "./unconfirmed.js";
 
 /** How many idle operations stay open, with their credit. The node grants credit to 256 operations of a session. */
 const maxIdle = 64;
@@ -17,12 +17,12 @@ interface Outlet {
 /** The operations that carry the messages of publish or sendAll, for which a program has no object to close. */
 export class Outlets {
   readonly #session: Session;
-  readonly #custody: Custody;
+  readonly #unconfirmed: Unconfirmed;
   readonly #outlets = new Map<string, Outlet>();
 
-  constructor(session: Session, custody: Custody) {
+  constructor(session: Session, unconfirmed: Unconfirmed) {
     this.#session = session;
-    this.#custody = custody;
+    this.#unconfirmed = unconfirmed;
   }
 
   /** Is a Transmit. Unless the key's operation is open, it starts the one that describe returns, and need not wait for it. */
@@ -37,7 +37,7 @@ export class Outlets {
       this.#settled(outlet);
       outcome.reject(outlet.failure ?? e);
     };
-    this.#session.send(outlet.operation.id, message, { resolve, reject }, this.#custody);
+    this.#session.send(outlet.operation.id, message, { resolve, reject }, this.#unconfirmed);
   }
 
   #open(key: string, operation: object): Outlet {

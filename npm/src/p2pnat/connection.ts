@@ -1,12 +1,12 @@
 import { addAbortSignal } from "node:stream";
 import { finished } from "node:stream/promises";
 import { inspect } from "node:util";
-import { countUnsent } from "../backlog.js";
 import type { Connection } from "../connection.js";
 import { KithError } from "../errors.js";
 import { checkRoom, type Outcome } from "../outbox.js";
 import { bytesOf, type Payload } from "../payload.js";
 import { nextTurn } from "../timers.js";
+import { countUnsent } from "../unsent.js";
 import { Pending, receiptOf, rejected, translated } from "./errors.js";
 import type { P2PNat } from "./nat.js";
 

@@ -1,10 +1,10 @@
-import { noteNotSent } from "../backlog.js";
 import { type ErrorCode, errorsOfCalls, KithError } from "../errors.js";
 import type { Outcome } from "../outbox.js";
 import { attempt } from "../promise.js";
 import { report } from "../serve.js";
 import { nextTick, setImmediate } from "../timers.js";
 import { type Gap, GapError } from "../topics.js";
+import { noteNotSent } from "../unsent.js";
 
 /** The codes of P2PNat. Others are the same in both APIs, and EFAILED has none. */
 const codes: { [code in ErrorCode]?: string } = {

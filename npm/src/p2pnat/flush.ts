@@ -1,19 +1,19 @@
 // The main program and each thread of openPid have their own session with a node. Before one of them stops the node, all
 // send what they have begun. Threads reach each other through the main program.
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { stallTimeout } from "../backlog.js";
 import { KithError } from "../errors.js";
 import type { Node } from "../node.js";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "../timers.js";
+import { stallTimeout } from "../unsent.js";
 
-/** Asks for a flush of the node at a path. The port receives signs of life, perhaps an Unsent, and is closed at the end. */
+/** Asks for a flush of the node at a path. The port receives signs of life, perhaps a NotSent, and is closed at the end. */
 export interface FlushRequest {
   flush: string;
   answer: MessagePort;
 }
 
 /** The failure of a flush in another thread. */
-interface Unsent {
+interface NotSent {
   message: string;
   unconfirmed: number | undefined;
 }
@@ -34,7 +34,7 @@ async function ask(thread: MessagePort, path: string): Promise<KithError | undef
   thread.postMessage({ flush: path, answer: port2 } satisfies FlushRequest, [port2]);
   const silence = setTimeout(() => port1.close(), stallTimeout);
   let failure: KithError | undefined;
-  port1.on("message", (unsent: Unsent | null) => {
+  port1.on("message", (unsent: NotSent | null) => {
     silence.refresh();
     if (unsent !== null) failure = new KithError("EUNCONFIRMED", unsent.message, { unconfirmed: unsent.unconfirmed });
   });
@@ -46,8 +46,8 @@ async function ask(thread: MessagePort, path: string): Promise<KithError | undef
 export async function answerFlush({ flush: path, answer }: FlushRequest, from: MessagePort): Promise<void> {
   const alive = setInterval(() => answer.postMessage(null), stallTimeout / 6);
   const own = [...ownNodes].filter((node) => node.path === path);
-  const failure = (await Promise.all([flushThreads(path, from), ...own.map((node) => node.flushBacklog())])).find(Boolean);
-  if (failure) answer.postMessage({ message: failure.message, unconfirmed: failure.unconfirmed } satisfies Unsent);
+  const failure = (await Promise.all([flushThreads(path, from), ...own.map((node) => node.flushUnsent())])).find(Boolean);
+  if (failure) answer.postMessage({ message: failure.message, unconfirmed: failure.unconfirmed } satisfies NotSent);
   clearInterval(alive);
   answer.close();
 }

@@ -1,11 +1,11 @@
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import { Custody, type StopReport } from "./custody.js";
 import { type ErrorDocument, KithError } from "./errors.js";
 import type { Entries } from "./header.js";
 import { type Limits, Outbox, type Outcome, type Outgoing, type Queued, type Transmit, Window } from "./outbox.js";
 import { Posts } from "./posts.js";
 import { printError } from "./print.js";
 import { clearInterval, performance, setInterval, sleep } from "./timers.js";
+import { type StopReport, Unconfirmed } from "./unconfirmed.js";
 import { Uploads } from "./uploads.js";
 
 /** How many milliseconds a flush waits without progress, and how often it looks. */
@@ -20,38 +20,38 @@ const maxPause = 500;
 const arrivalTimeout = 3_600_000;
 
 /** Counts what is still unsent of the calls between two flushes, so that a program that keeps sending cannot prolong one. */
-interface Tally {
+interface Remaining {
   messages: number;
   /** Failures are no progress. Each can take a round trip, which is two hours for 100,000 at 80 ms. */
   failed: number;
 }
 
 /** A message in an outbox. It has methods instead of closures, because 100,000 can wait. */
-class Unsent implements Queued {
+class QueuedMessage implements Queued {
   data: string | Uint8Array;
   readonly entries: Entries | undefined;
   readonly transmit: Transmit;
   readonly limits: Limits | undefined;
-  readonly #tally: Tally;
+  readonly #remaining: Remaining;
   readonly #outcome: Outcome;
 
-  constructor({ data, entries, limits }: Outgoing, transmit: Transmit, tally: Tally, outcome: Outcome) {
+  constructor({ data, entries, limits }: Outgoing, transmit: Transmit, remaining: Remaining, outcome: Outcome) {
     this.data = data;
     this.entries = entries;
     this.transmit = transmit;
     this.limits = limits;
-    this.#tally = tally;
+    this.#remaining = remaining;
     this.#outcome = outcome;
   }
 
   resolve(): void {
-    count(this.#tally, -1);
+    count(this.#remaining, -1);
     this.#outcome.resolve();
   }
 
   reject(e: unknown): void {
-    count(this.#tally, -1);
-    this.#tally.failed++;
+    count(this.#remaining, -1);
+    this.#remaining.failed++;
     this.#outcome.reject(e);
   }
 }
@@ -62,23 +62,23 @@ interface Posted {
   publications?: ErrorDocument;
 }
 
-/** What a Backlog needs of its session. */
+/** What an Unsent needs of its session. */
 interface Operations {
   do<T>(operation: object, signal?: AbortSignal): Promise<T>;
 }
 
 /** What a program has sent or written, and its node has not passed on yet. */
-export class Backlog {
+export class Unsent {
   readonly uploads: Uploads;
   readonly posts = new Posts();
-  readonly sends = new Custody("sends");
-  readonly publications = new Custody("publications");
+  readonly sends = new Unconfirmed("sends");
+  readonly publications = new Unconfirmed("publications");
   readonly #session: Operations;
   readonly #peers = new Set<string>();
   readonly #window = new Window();
   readonly #outboxes = new Map<unknown, Outbox>(); // by destination, unless they are empty
-  #latest: Tally = { messages: 0, failed: 0 };
-  #earlier: Tally[] = [];
+  #latest: Remaining = { messages: 0, failed: 0 };
+  #earlier: Remaining[] = [];
   #postsPassed = 0; // how many posts have certainly left the node's queue
   #refused: KithError | undefined;
   /** Losses before this time belong to other programs of the node, or have been reported. */
@@ -104,7 +104,7 @@ export class Backlog {
   /** Is like send without a promise. It throws if the message is not accepted. */
   add(destination: unknown, message: Outgoing, transmit: Transmit, outcome: Outcome): void {
     message.limits?.signal?.throwIfAborted();
-    this.#outbox(destination).add(new Unsent(message, transmit, this.#latest, outcome));
+    this.#outbox(destination).add(new QueuedMessage(message, transmit, this.#latest, outcome));
     count(this.#latest, 1);
   }
 
@@ -132,8 +132,8 @@ export class Backlog {
 
   /** Prints what may have been lost with the node. That cannot wait for close, because the program may now end by itself. */
   reportLoss(why: KithError, report: StopReport | undefined): void {
-    for (const custody of [this.sends, this.publications]) {
-      const loss = custody.loss(why, report);
+    for (const unconfirmed of [this.sends, this.publications]) {
+      const loss = unconfirmed.loss(why, report);
       if (loss !== undefined) printNotSent(loss);
       this.#loss ??= loss;
     }
@@ -163,15 +163,15 @@ export class Backlog {
     return refused;
   }
 
-  /** Returns a tally of the posts that wait in the node, which stays current until none does. */
-  #followPosts(): Tally {
-    const tally = { messages: this.posts.count - this.#postsPassed, failed: 0 };
+  /** Returns a count of the posts that wait in the node, which stays current until none does. */
+  #followPosts(): Remaining {
+    const remaining = { messages: this.posts.count - this.#postsPassed, failed: 0 };
     const follow = async () => {
       // If the session has ended, reportLoss has counted them.
-      while (tally.messages > 0) tally.messages = await this.awaitPosts(postsInterval).catch(() => 0);
+      while (remaining.messages > 0) remaining.messages = await this.awaitPosts(postsInterval).catch(() => 0);
     };
     void follow();
-    return tally;
+    return remaining;
   }
 
   /** Begins a stop: waits for the sends and writes so far. If it gives up, it prints what remains and resolves to that error. */
@@ -274,11 +274,11 @@ export class Backlog {
   }
 
   /** Returns a function that counts how many of the messages so far are still unsent, or have failed. */
-  #begun(...others: Tally[]): () => Tally {
-    this.#earlier = [...this.#earlier, this.#latest].filter((tally) => tally.messages > 0);
-    const tallies = [...this.#earlier, ...others];
+  #begun(...others: Remaining[]): () => Remaining {
+    this.#earlier = [...this.#earlier, this.#latest].filter((remaining) => remaining.messages > 0);
+    const counts = [...this.#earlier, ...others];
     this.#latest = { messages: 0, failed: 0 };
-    const total = (key: keyof Tally) => tallies.reduce((sum, tally) => sum + tally[key], 0);
+    const total = (key: keyof Remaining) => counts.reduce((sum, remaining) => sum + remaining[key], 0);
     return () => ({ messages: total("messages"), failed: total("failed") });
   }
 }
@@ -295,24 +295,24 @@ async function pause(): Promise<number> {
   return Math.min(performance.now() - began, maxPause);
 }
 
-function count(tally: Tally, change: number): void {
-  tally.messages += change;
+function count(remaining: Remaining, change: number): void {
+  remaining.messages += change;
   countUnsent(change);
 }
 
 /** Counts a send or write that begins or is settled. Those that are in progress when the program exits are reported. */
 export function countUnsent(change: number): void {
-  Atomics.add(unsent, 0, change);
+  Atomics.add(inProgress, 0, change);
 }
 
 /** Records a line `Not sent:`, after which a program that ends by itself exits with 1. */
 export function noteNotSent(): void {
-  Atomics.store(unsent, 1, 1);
+  Atomics.store(inProgress, 1, 1);
 }
 
 /** Threads inherit both numbers, because they are stopped without an event when the program exits. */
 const unsentKey = "kith-p2p unsent";
-const unsent = (getEnvironmentData(unsentKey) as Int32Array | undefined) ?? reportAtExit();
+const inProgress = (getEnvironmentData(unsentKey) as Int32Array | undefined) ?? reportAtExit();
 
 function reportAtExit(): Int32Array {
   const counter = new Int32Array(new SharedArrayBuffer(8));

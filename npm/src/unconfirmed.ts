@@ -13,7 +13,7 @@ export interface StopReport {
 }
 
 /** Counts the messages of one kind that the node has taken, until the program knows their fate. */
-export class Custody {
+export class Unconfirmed {
   readonly #kind: "sends" | "publications";
   #taken = 0;
   #known = 0; // of those
@@ -49,15 +49,15 @@ export class Custody {
   loss(why: KithError, report: StopReport | undefined): KithError | undefined {
     const open = this.#taken - this.#known;
     if (open === 0) return undefined;
-    if (report === undefined) return this.#unconfirmed(why.message, open);
+    if (report === undefined) return this.#error(why.message, open);
     const reported = report[this.#kind];
     const message = reported === undefined ? why.message : `${why.message}: ${reported.message}`;
     const unread = Math.min(open, this.#lastPost - (report.posts ?? 0));
-    if (unread > 0) return this.#unconfirmed(message, unread + (reported?.unconfirmed ?? 0));
+    if (unread > 0) return this.#error(message, unread + (reported?.unconfirmed ?? 0));
     return reported && new KithError("EUNCONFIRMED", message, reported);
   }
 
-  #unconfirmed(why: string, count: number): KithError {
+  #error(why: string, count: number): KithError {
     if (this.#kind === "publications") return new KithError("EUNCONFIRMED", `${why}; up to ${count} publications are unconfirmed`);
     return new KithError("EUNCONFIRMED", `${why}; up to ${count} one-way messages are unconfirmed`, { unconfirmed: count });
   }
