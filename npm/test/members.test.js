@@ -45,7 +45,7 @@ test("the newer of two lists that arrive together stays", async (t) => {
   const server = createServer().listen(join(dir, "s"));
   t.after(() => server.close());
   server.on("upgrade", async (request, socket) => {
-    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${request.headers.upgrade}\r\n\r\n`);
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${request.headers.upgrade}\r\nKith-Raw: 1\r\n\r\n`);
     await once(socket, "data");
     const out = new Encoder();
     out.add(Type.result, 1, JSON.stringify({ members: [{ name: "self" }] }));
