@@ -113,8 +113,8 @@ func (d Dir) readLists(ca *x509.Certificate) (*Trust, error) {
 }
 
 // renewCRL creates a missing list, and renews one that has reached half of its time. It leaves the list
-// of another program alone: members of earlier versions would ignore the next one, which has the same
-// number as the renewed one.
+// of another program alone: that program's next list would have the same number as the renewed one,
+// and RFC 5280, section 5.2.3, requires increasing numbers.
 func (d Dir) renewCRL(ca *CA) error {
 	t, isCopy, err := d.revocations(ca)
 	if err != nil {
