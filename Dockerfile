@@ -1,6 +1,6 @@
 # An image with the command kith and root certificates, from the source. deploy/README.md shows how to run it.
 #
-#	docker build -t kith:0.9.0 .
+#	docker build -t kith:0.10.0 .
 FROM golang:1.27 AS build
 WORKDIR /source
 COPY go.mod go.sum ./

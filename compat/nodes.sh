@@ -1,7 +1,7 @@
 # The functions with which parts run nodes. VERSION is old for the previous release, and new for this checkout. The
 # command kith is the new one. Each node has its local socket NAME.sock and its log NAME.log in the current directory.
 new=${compat%/*}
-previous=0.8.0
+previous=0.9.0
 
 # ------------------------------------------------------------------------------------------ versions
 

@@ -1,7 +1,7 @@
 # The image of ../Dockerfile, without a registry, from the archives of tools/package:
 #
-#	tools/package v0.9.0
-#	DOCKER_BUILDKIT=1 docker build -f deploy/Dockerfile --build-arg VERSION=0.9.0 -t kith:0.9.0 dist
+#	tools/package v0.10.0
+#	DOCKER_BUILDKIT=1 docker build -f deploy/Dockerfile --build-arg VERSION=0.10.0 -t kith:0.10.0 dist
 FROM scratch
 ARG VERSION
 ARG TARGETARCH

@@ -61,7 +61,7 @@ test_docker_fleet() {
 # check_container OPTION… lets a container join, and looks at its files.
 check_container() {
 	local container root
-	container=$(docker run --detach --env "$(kith invite 'any-*' --ephemeral 2>/dev/null)" "$@" kith:0.9.0)
+	container=$(docker run --detach --env "$(kith invite 'any-*' --ephemeral 2>/dev/null)" "$@" kith:0.10.0)
 	eventually docker exec "$container" kith health
 	root=/proc/$(docker inspect --format '{{.State.Pid}}' "$container")/root
 	prints '^600 700 600 $' stat --printf '%a ' "$root"/{etc/kith/pki/node.key,run/kith,run/kith/*.sock}
@@ -87,8 +87,8 @@ build_from_source() {
 	with_libraries /bin/sh /usr/bin/install |
 		tar -C / -c --dereference -T - go/{root,cache} etc/ssl/certs/ca-certificates.crt --no-recursion tmp |
 		docker import --change "ENV PATH=/go/root/bin:/usr/bin GOPATH=/go/path GOCACHE=/go/cache GOPROXY=http://$(docker_host):8000" - golang:1.27
-	docker rmi --force kith:0.9.0
-	(cd /source && DOCKER_BUILDKIT=1 prints . at env 'docker build -t kith:0.9.0 .')
+	docker rmi --force kith:0.10.0
+	(cd /source && DOCKER_BUILDKIT=1 prints . at env 'docker build -t kith:0.10.0 .')
 }
 
 # The image has the port, the user and the stop signal of the original. Its page /slow takes 15 s.
@@ -165,7 +165,7 @@ start_control_plane() {
 start_kubelet() {
 	# Each pod has a container that only waits. Its usual image is in a registry.
 	tar -C /bin -c busybox | docker import --change 'ENTRYPOINT ["/busybox", "sleep", "inf"]' - pause:1
-	docker save pause:1 kith:0.9.0 $nginx_image | ctr --namespace k8s.io images import -
+	docker save pause:1 kith:0.10.0 $nginx_image | ctr --namespace k8s.io images import -
 	cat >/etc/containerd/config.toml <<-END
 		version = 2
 		[plugins."io.containerd.grpc.v1.cri"]

@@ -9,7 +9,7 @@ as_kith() { admin sudo -u kith "$@"; }
 state() { systemctl show kith --value -p "$1"; }
 until_state() { eventually prints "^$2\$" state "$1"; }
 
-dpkg -i kith_0.9.0_*.deb
+dpkg -i kith_0.10.0_*.deb
 [ "$(state ActiveState)" = inactive ] || fail "the service runs before it has a configuration"
 [ "$(state UnitFileState)" = disabled ] || fail "the service is enabled before it has a configuration"
 systemd-analyze verify kith.service || fail "the unit is invalid"
@@ -17,7 +17,7 @@ systemd-analyze security --no-pager --threshold=20 kith.service | tail -n 1
 dpkg -P kith
 
 # What root creates is usable by the service, except for the key of an offline CA.
-dpkg -i kith_0.9.0_*.deb >/dev/null
+dpkg -i kith_0.10.0_*.deb >/dev/null
 for flag in '' --offline-ca; do
 	admin sudo kith init --name a --dir /etc/kith/pki --out /etc/kith/kith.json ${flag:+"$flag"} >/dev/null
 	admin sudo kith certs renew a --dir /etc/kith/pki >/dev/null

@@ -60,12 +60,12 @@ create_network() {
 
 upgrade() {
 	local id
-	admin bash -ec "$(text deploy/README.md#debian | sed 's/kith_0.9.0/kith_0.8.0/')"
-	prints 'kith v0.8.0' admin sudo kith status
+	admin bash -ec "$(text deploy/README.md#debian | sed 's/kith_0.10.0/kith_0.9.0/')"
+	prints 'kith v0.9.0' admin sudo kith status
 	id=$(ask ams-1 status -o json | jq -r .id)
 	admin sudo kith invite 'worker-*' --ephemeral
-	admin bash -ec "$(text docs/UPGRADING.md#upgrade-a-cluster | sed 's/VERSION/0.9.0/')"
-	prints 'kith v0.9.0' admin sudo kith status
+	admin bash -ec "$(text docs/UPGRADING.md#upgrade-a-cluster | sed 's/VERSION/0.10.0/')"
+	prints 'kith v0.10.0' admin sudo kith status
 	prints "$id" admin sudo kith status -o json
 	prints 'worker-\*' admin sudo kith invitations
 }

@@ -5,7 +5,7 @@ services:
     image: nginxinc/nginx-unprivileged:1.28
     restart: unless-stopped
   kith:
-    image: kith:0.9.0
+    image: kith:0.10.0
     restart: unless-stopped
     # Compose stops Kith first, so nginx runs until the requests are complete.
     depends_on: [web]

@@ -78,7 +78,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kith
-          image: kith:0.9.0
+          image: kith:0.10.0
           args: [up, -c, kith.json]
           workingDir: /etc/kith
           env:

@@ -39,7 +39,7 @@ spec:
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
         - name: kith
-          image: kith:0.9.0
+          image: kith:0.10.0
           env:
             - name: KITH_INVITATION
               valueFrom:
