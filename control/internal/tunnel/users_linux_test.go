@@ -61,10 +61,11 @@ func TestRestrict_ResetsOtherUsers(t *testing.T) {
 	}
 }
 
-func TestRestrict_KeepsDataOfAClosedConnection(t *testing.T) {
+func TestRestrict_RejectsAConnectionWithoutAUser(t *testing.T) {
 	var ln *Listener
+	var report error
 	ln = restricted(t, onlyUser(t, 0), func(err error) {
-		t.Errorf("the listener reports %v", err)
+		report = err
 		ln.stop()
 	})
 	c, err := net.Dial("tcp", ln.String())
@@ -79,13 +80,12 @@ func TestRestrict_KeepsDataOfAClosedConnection(t *testing.T) {
 	for ; err == nil; time.Sleep(time.Millisecond) { // until the system has forgotten the user
 		_, err = sockets.Find(from, ln.Addrs()[0])
 	}
-	accepted, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
+	if accepted, err := ln.Accept(); err == nil {
+		accepted.Close()
+		t.Fatal("Accept has returned the connection")
 	}
-	defer accepted.Close()
-	if got, err := io.ReadAll(accepted); string(got) != "last words" || err != nil {
-		t.Errorf("ReadAll = %q, %v, want the data", got, err)
+	if got := fmt.Sprint(report); !strings.Contains(got, "its user is unknown") || !strings.Contains(got, "(unix:PATH), or --users all") {
+		t.Errorf("the listener reports %q, want the cause and both remedies", got)
 	}
 }
 
