@@ -14,6 +14,7 @@
 //	POST /v1/accept    becomes a connection to a port of a program: accept.go
 //	POST /v1/messages  becomes a connection for frames: messages.go
 //	POST /v1/expose    open for as long as a port is exposed: expose.go
+//	POST /v1/share     the same, for a directory that must withhold its hidden files
 //	POST /v1/forward   receives listening sockets, and is open for as long as the node uses them: forward.go
 //	POST /v1/serve     open for as long as a port is served, with long polling: serve.go
 //	GET  /dash/…       the dashboard, for kith dash: dash.go

@@ -77,6 +77,7 @@ func TestCopy_DirectoryNeedsRecursive(t *testing.T) {
 func TestCopy_Tree(t *testing.T) {
 	tier.Slow(t)
 	inBothDirections(t, func(t *testing.T, r *rig) {
+		r.server.Hidden = true
 		files := tree{"d/empty": "/", "d/link": "->../outside", "d/absolute": "->/etc/passwd", "d/.x.part": "no partial file"}
 		for i := range window + 100 {
 			files[fmt.Sprintf("d/%d/%d", i%7, i)] = fmt.Sprint(i)

@@ -60,7 +60,7 @@ func (s *sender) sendPipe(ctx context.Context, input io.Reader) error {
 			return nil, err
 		}
 		n, err := r.Read(s.chunk)
-		if ctx.Err() != nil { // Ctrl-C has also stopped the program that writes, so this is not the end of its data
+		if ctx.Err() != nil { // the pipe was closed for that reason
 			return nil, context.Cause(ctx)
 		}
 		sum.Write(s.chunk[:n])
@@ -81,7 +81,7 @@ func receiveOutput(s *side, path string, output io.Writer) error {
 		case m.Op == opAsk:
 			err = s.send(message{Op: opHave})
 		case m.Op == opProblem && (m.Warning || complete):
-			s.note(s.theirProblem(m))
+			s.note(s.theirProblem(m, false))
 		case m.Op == opProblem:
 			err = s.problem(m)
 		case m.Op == opFile && m.From == 0 && !complete:
