@@ -18,7 +18,7 @@ import (
 
 // embedded is a Go program whose ports admit only the member admin: embedded attach|run CONFIG
 func embedded() {
-	ctx, stop := untilInterrupted()
+	ctx, _, stop := untilInterrupted()
 	defer stop()
 	data, err := os.ReadFile(os.Args[2])
 	if err != nil {

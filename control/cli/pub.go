@@ -107,7 +107,7 @@ func (c *pubCmd) publish(a *app, client *admin.Client, started time.Time) (err e
 		return err
 	}
 	resuming := c.resuming(a, client, started, publish)
-	return interruptible(a.ctx, func() error { return publishLines(a.stdin, resuming) })
+	return interruptible(a.ctx, func() error { return publishLines(a.input(a.stdin), resuming) })
 }
 
 // resuming makes publish wait for a node that has stopped. It never repeats lines that may have been published.

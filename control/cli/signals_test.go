@@ -48,6 +48,15 @@ func TestSignals_Ignored(t *testing.T) {
 	localDo(t, c, `{"do":"serve","port":7,"mode":"request"}`, nil)
 }
 
+func TestAwaitDelivery_WaitsForSudo(t *testing.T) {
+	t.Setenv("SUDO_UID", "1000")
+	began := time.Now()
+	awaitDelivery(t.Context())
+	if took := time.Since(began); took < signalDelay {
+		t.Errorf("awaitDelivery has returned after %v, want at least %v", took, signalDelay)
+	}
+}
+
 func TestSignals_IgnoredNeedsParent(t *testing.T) {
 	cmd := exec.Command("kith", "up", "-c", "a.json")
 	cmd.Env = append(os.Environ(), "KITH_IGNORE_SIGNALS=1")

@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kith/control/internal/admin"
+	"kith/control/internal/exit"
+	"kith/internal/tier"
+)
+
+var interruptions = flag.Int("interruptions", 15, "how often TestSignals_InterruptedPipeline interrupts each command")
+
+// A pipeline is a command whose input comes from the test.
+type pipeline struct {
+	t     *testing.T
+	cmd   *exec.Cmd
+	input io.WriteCloser
+}
+
+// startPipeline writes a line and the beginning of another one.
+func startPipeline(t *testing.T, n *localNode, args ...string) pipeline {
+	cmd := exec.CommandContext(t.Context(), "kith", append([]string{"--node", n.socket}, args...)...)
+	cmd.Env = append(os.Environ(), "SUDO_UID=")
+	input, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err == nil {
+		_, err = io.WriteString(input, "first\ncut")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := pipeline{t, cmd, input}
+	for reading := input.(*os.File); unread(reading) > 0; { // the command catches signals by then
+		p.pause()
+	}
+	return p
+}
+
+// pause fails if the command has exited.
+func (p pipeline) pause() {
+	time.Sleep(time.Millisecond)
+	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.cmd.Process.Pid), "status"))
+	if err != nil || strings.Contains(string(status), "zombie") {
+		p.t.Fatalf("%q has exited: %v", p.cmd.Args, errors.Join(err, p.cmd.Wait()))
+	}
+}
+
+// interrupt ends the input sooner after the signal than the exit of a writer would.
+func (p pipeline) interrupt() {
+	if err := errors.Join(p.cmd.Process.Signal(syscall.SIGINT), p.input.Close()); err != nil {
+		p.t.Fatal(err)
+	}
+	if err := p.cmd.Wait(); p.cmd.ProcessState.ExitCode() != int(exit.Interrupted) {
+		p.t.Fatalf("%q has ended with %v, want the exit code %d", p.cmd.Args, err, exit.Interrupted)
+	}
+}
+
+func exposeFor(t *testing.T, n *localNode, e admin.Exposed) {
+	client, ready, ended := admin.Open(n.socket), make(chan struct{}), make(chan error, 1)
+	go func() { ended <- client.Expose(t.Context(), e, func(admin.Protection) { close(ready) }) }()
+	select {
+	case <-ready:
+	case err := <-ended:
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		<-ended
+		client.Close()
+	})
+}
+
+// Without the wait for signals, most of these runs take the end of the input for that of the data.
+func TestSignals_InterruptedPipeline(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	n := newLocalCluster(t, "a").start(t, "a")
+	n.connect(t)
+	t.Run("cp", func(t *testing.T) {
+		share := t.TempDir()
+		exposeFor(t, n, admin.Exposed{Port: filesPort, Folder: share, Write: true})
+		for range *interruptions {
+			startPipeline(t, n, "cp", "-", "self:cut").interrupt()
+		}
+		whole := startPipeline(t, n, "cp", "-", "self:whole")
+		if err := errors.Join(whole.input.Close(), whole.cmd.Wait()); err != nil || !exists(share+"/whole") || exists(share+"/cut") {
+			t.Errorf("the share must have only the copy that was not interrupted, which has ended with %v", err)
+		}
+	})
+	t.Run("connect", func(t *testing.T) {
+		service, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer service.Close()
+		exposeFor(t, n, admin.Exposed{Port: 80, Address: service.Addr().String()})
+		for range *interruptions {
+			p := startPipeline(t, n, "connect", "self", "80")
+			c, err := service.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.interrupt()
+			_, err = io.ReadAll(c)
+			if c.Close(); !errors.Is(err, syscall.ECONNRESET) {
+				t.Fatalf("the connection has ended with %v, want a reset", err)
+			}
+		}
+	})
+	t.Run("pub", func(t *testing.T) {
+		client := admin.Open(n.socket)
+		defer client.Close()
+		for range *interruptions / 2 {
+			startPipeline(t, n, "pub", "t").interrupt()
+			startPipeline(t, n, "pub", "t", "-").interrupt()
+		}
+		doc, err := client.Topic(t.Context(), "", "t")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, topic := range doc.Topics {
+			if topic.Published > uint64(*interruptions/2) {
+				t.Errorf("%d messages were published, want at most one for each whole line", topic.Published)
+			}
+		}
+	})
+}
+
+// A failure would only make each pipeline slower, and inexact.
+func TestAwaitHandlers_KnowsThisSystem(t *testing.T) {
+	if !awaitHandlers(t.Context()) {
+		t.Error("awaitHandlers = false, want true")
+	}
+}
+
+func FuzzParseTaskState(f *testing.F) {
+	f.Add("kith", uint32(2), uint32(1<<22))
+	f.Fuzz(func(t *testing.T, name string, thread, process uint32) {
+		_, _ = parseTaskState(name) // must not panic
+		status := fmt.Sprintf("Name:\t%q\nState:\tS (sleeping)\nSigPnd:\t%016x\nShdPnd:\t1%031x\n", name, thread, process)
+		if got, err := parseTaskState(status); got != (taskState{true, thread, process}) || err != nil {
+			t.Errorf("parseTaskState(%q) = %+v, %v", status, got, err)
+		}
+	})
+}
