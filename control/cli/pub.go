@@ -22,7 +22,7 @@ type topicNet struct {
 
 type pubCmd struct {
 	Topic   string  `arg:"" help:"The topic, such as orders.new."`
-	Message *string `arg:"" optional:"" help:"The message, @FILE, or - for all of standard input (default: one message for each line of standard input)."`
+	Message *string `arg:"" optional:"" help:"The message, or - for all of standard input (default: one message for each line of standard input)."`
 	topicNet
 	Timeout time.Duration `default:"30s" help:"Time limit for the confirmations after the last message." placeholder:"DURATION"`
 	restartFlag
@@ -38,14 +38,14 @@ that it gets a gap, unless this node is cut off from all other members.
 In an open network, one peer that subscribes must confirm.
 If the node restarts while the command reads lines, it continues, and its exit code will be 8.
 
-An argument that begins with @ names a file, even after --. So pass text that you have not typed yourself, such
-as the value of a variable, on standard input.
+` + literalHelp + `
 
 Example:
 
     kith pub orders.new pizza
     tail -f app.log | kith pub logs.app
-    kith pub photos @photo.jpg
+    kith pub photos - <photo.jpg
+    kith pub chat -- "$text"
     kith pub chat hello --net open
 `
 }

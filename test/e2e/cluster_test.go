@@ -81,9 +81,8 @@ func testCalls(t *testing.T, a, b, c *member) {
 	if _, err := rand.Read(big); err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(t.TempDir(), "big")
-	writeFile(t, file, big)
-	if r := b.run("call", "c", "8081", "@"+file, "--timeout", maxWait.String()); r.code != 0 || r.out != string(big) {
+	r := b.cluster.run(string(big), "--node", b.sock, "call", "c", "8081", "-", "--timeout", maxWait.String())
+	if r.code != 0 || r.out != string(big) {
 		t.Errorf("10 MiB came back as %d bytes, exit %d: %s", len(r.out), r.code, r.err)
 	}
 	testExitCodes(t, a, serving)
