@@ -14,6 +14,8 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
+	"kith/control/internal/locate"
+	"kith/control/internal/programs"
 	"kith/internal/proctest"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -66,7 +68,7 @@ func TestServer_Lifetime(t *testing.T) {
 	if err := s.Start(); err == nil {
 		t.Error("a second Start has succeeded")
 	}
-	if found := admin.Running(t.Context()); len(found) != 1 || found[0].Name != "a" || found[0].Version != "0.1.0" {
+	if found := locate.Running(t.Context()); len(found) != 1 || found[0].Name != "a" || found[0].Version != "0.1.0" {
 		t.Errorf("commands find %+v, want the node", found)
 	}
 	must(t, n.Close())
@@ -118,7 +120,7 @@ func TestServer_MessagesAboveTheLimitOfFrames(t *testing.T) {
 	c := connect(t, s)
 	large := make([]byte, 17<<20)
 	must(t, s.Node.Handle(8, "", port.Request, port.HandlerFunc(func(context.Context, *port.Message) ([]byte, error) { return large, nil })))
-	var to admin.Connected
+	var to programs.Connected
 	id, err := c.Do(t.Context(), `{"do":"connect","peer":"self","port":8}`, &to)
 	if err != nil || to.MaxMessage != 16<<20 {
 		t.Fatalf("connect = %+v, %v, want the limit of the socket", to, err)

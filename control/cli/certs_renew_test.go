@@ -22,6 +22,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
+	"kith/control/internal/locate"
 	"kith/internal/tier"
 )
 
@@ -160,7 +161,7 @@ func (r *rotation) startNode(dir cert.Dir, name, seed string) (*localNode, *fram
 		return nil, nil, err
 	}
 	defer log.Close()
-	n := &localNode{socket: admin.PathIn(filepath.Dir(dir.Path), name), ended: make(chan error, 1)}
+	n := &localNode{socket: locate.PathIn(filepath.Dir(dir.Path), name), ended: make(chan error, 1)}
 	n.cmd = exec.CommandContext(r.t.Context(), "kith", "up", "-c", path+".json", "--admin", n.socket, "--log-level", "info")
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	if err := n.cmd.Start(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/internal/safetext"
 )
 
@@ -71,7 +72,7 @@ func (c *certsRevokeCmd) Run(a *app) error {
 
 // watcherOf returns the name of a running node that takes its CAs or its revocation list from a file, or "".
 func watcherOf(a *app, file string) string {
-	for _, running := range admin.Running(a.ctx) {
+	for _, running := range locate.Running(a.ctx) {
 		if running.CAFile != "" && (isSamePath(running.CAFile, file) || isSamePath(running.CRLFile, file)) {
 			return safetext.Quote(running.Name)
 		}
@@ -118,7 +119,7 @@ func (c *certsRevokeCmd) findSigner(a *app) error {
 		return nil
 	}
 	var found []string
-	for _, running := range admin.Running(a.ctx) {
+	for _, running := range locate.Running(a.ctx) {
 		dir := cert.Dir{Path: filepath.Dir(running.CAKeyFile)}
 		hasKey := running.CAKeyFile == dir.CAKeyPath() && exists(running.CAKeyFile)
 		isMeant := !exists(local.CAPath()) || haveSameCAs(local, dir)
@@ -142,7 +143,7 @@ func (c *certsRevokeCmd) findSigner(a *app) error {
 // the CA. A node that cannot answer proves nothing, and consult warns of it.
 func membersOfOtherCAs(a *app, ca *x509.Certificate, names []string) (found []string) {
 	var listed []admin.Member
-	for _, running := range admin.Running(a.ctx) {
+	for _, running := range locate.Running(a.ctx) {
 		var known cert.Ledger
 		if consultNode(a, running.Admin, []*x509.Certificate{ca}, append(slices.Clip(names), running.Name), &known) != nil {
 			continue

@@ -13,7 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"kith/control/internal/admin"
+	"kith/control/internal/locate"
 )
 
 type completionCmd struct {
@@ -289,12 +289,12 @@ func (c *completer) fromNode(what string) (all []candidate) {
 	ctx, cancel := context.WithTimeout(c.ctx, completeTimeout)
 	defer cancel()
 	if what == "node" {
-		for _, s := range admin.Running(ctx) {
+		for _, s := range locate.Running(ctx) {
 			all = appendPlain(all, "", s.Name, "", "process "+strconv.Itoa(s.PID))
 		}
 		return all
 	}
-	client, err := admin.Find(ctx, c.node)
+	client, err := locate.Find(ctx, c.node)
 	if err != nil {
 		return nil
 	}

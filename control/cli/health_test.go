@@ -9,8 +9,9 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/control/internal/admin"
 	"kith/control/internal/backend"
+	"kith/control/internal/locate"
+	attached "kith/control/internal/programs"
 	"kith/dash"
 )
 
@@ -29,11 +30,11 @@ func TestHealth_AgreesWithProbe(t *testing.T) {
 	}
 	defer n.Close()
 	socket := filepath.Join(dir.Path, "s")
-	l, err := admin.Listen(socket, n.ID().ID.String(), n.ID().ID.Short())
+	l, err := locate.Listen(socket, n.ID().ID.String(), n.ID().ID.Short())
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &admin.Server{Backend: backend.New(n, nil, backend.Info{}), Listener: l}
+	server := &attached.Server{Backend: backend.New(n, nil, backend.Info{}), Listener: l}
 	server.Start()
 	defer server.Close()
 	check := func(wantProbe, wantExit int, want string) {

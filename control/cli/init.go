@@ -15,9 +15,9 @@ import (
 	"kith/cert"
 	"kith/cluster"
 	"kith/control/cli/internal/output"
-	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/internal/atomicfile"
 	"kith/internal/safetext"
 )
@@ -77,7 +77,7 @@ func (c *initCmd) Run(a *app) error {
 	name := cmp.Or(c.Name, shortHostname())
 	out := cmp.Or(c.Out, name+".json")
 	if exists(out) && !c.Replace {
-		return exit.Errorf(exit.Config, admin.StartCommand(out)+" uses it; --replace replaces it",
+		return exit.Errorf(exit.Config, locate.StartCommand(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
 	}
 	anchor, err := anchorPaths(out, &c.Dir, &c.PassphraseFile)
@@ -148,7 +148,7 @@ func (c *initCmd) table(files []initFile, out string, isSigner bool) *output.Tab
 		t.Notes = append(t.Notes, "If the cluster exists already, this node cannot join it: run kith invite NAME on its signer, "+
 			"and the line that it prints in another directory of this machine")
 	}
-	t.Notes = append(t.Notes, "Next: "+admin.StartCommand(out))
+	t.Notes = append(t.Notes, "Next: "+locate.StartCommand(out))
 	if isSigner {
 		t.Notes = append(t.Notes, "Then, for each other machine: kith invite NAME")
 	}

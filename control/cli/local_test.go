@@ -20,6 +20,7 @@ import (
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
+	"kith/control/internal/locate"
 )
 
 // A localCluster has members that run like the nodes of programs in other languages: kith up receives its
@@ -62,7 +63,7 @@ type localNode struct {
 // start starts a member and returns when it answers. It exits when the test finishes.
 func (l *localCluster) start(t testing.TB, name string, flags ...string) *localNode {
 	t.Helper()
-	n := &localNode{socket: admin.PathIn(l.certs.Path, name), ended: make(chan error, 1)}
+	n := &localNode{socket: locate.PathIn(l.certs.Path, name), ended: make(chan error, 1)}
 	cmd := exec.Command("kith", append([]string{"up", "-c", "-", "--while-stdin", "--admin", n.socket}, flags...)...)
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -186,7 +187,7 @@ func TestLocal_UnreadableInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer dir.Close()
-	cmd := exec.Command("kith", "up", "-c", config, "--while-stdin", "--admin", admin.PathIn(l.certs.Path, "a"))
+	cmd := exec.Command("kith", "up", "-c", config, "--while-stdin", "--admin", locate.PathIn(l.certs.Path, "a"))
 	cmd.Stdin = dir
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "--while-stdin: read") {
 		t.Errorf("kith up with a directory as its input: %v\n%s", err, out)

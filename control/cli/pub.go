@@ -11,6 +11,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/internal/deadline"
 	"kith/topic"
 )
@@ -87,7 +88,7 @@ func (c *pubCmd) awaitSubscribers(a *app, client *admin.Client) error {
 	}
 	if err == nil && !slices.ContainsFunc(doc.Topics, inUse) {
 		deadline.Sleep(a.ctx, announceTime)
-		admin.AwaitStart(a.ctx, admin.StartService)
+		locate.AwaitStart(a.ctx, locate.StartService)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
+	"kith/control/internal/locate"
 	"kith/internal/safetext"
 	"kith/topic"
 )
@@ -52,7 +53,7 @@ func (c *subCmd) Run(a *app) error {
 	if !a.IsTable() {
 		a.warnUnused("with -o "+string(a.Format), "raw")
 	}
-	ready := admin.AnnounceStart(admin.StartService) // kith pub in the same block waits for the subscription
+	ready := locate.AnnounceStart(locate.StartService) // kith pub in the same block waits for the subscription
 	defer ready()
 	client, err := a.find()
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/daemon"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/control/internal/ownfiles"
 	"kith/crypto"
 	"kith/node"
@@ -131,7 +132,7 @@ func checkKeyUnused(ctx context.Context, keyFile, socket string) error {
 
 // runningNodes returns the nodes of this user that answer, including the one at socket, which may be empty.
 func runningNodes(ctx context.Context, socket string) []admin.Status {
-	all := admin.Running(ctx)
+	all := locate.Running(ctx)
 	if socket == "" {
 		return all
 	}

@@ -7,6 +7,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/internal/deadline"
 )
 
@@ -27,17 +28,17 @@ func (a *app) connect() (*admin.Client, error) { return a.connectWith(a.namedNod
 // A nodeFinder makes one attempt to find the node of a command.
 type nodeFinder func() (*admin.Client, error)
 
-func (a *app) namedNode() (*admin.Client, error) { return admin.Find(a.ctx, a.node) }
+func (a *app) namedNode() (*admin.Client, error) { return locate.Find(a.ctx, a.node) }
 
 func (a *app) connectWith(finder nodeFinder) (*admin.Client, error) {
-	admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService)
+	locate.AwaitStart(a.ctx, locate.StartNode, locate.StartService)
 	client, err := a.findWith(finder)
 	if err != nil {
 		return nil, err
 	}
 	if s, err := client.Status(a.ctx); err == nil && time.Since(s.Started) < announceTime {
 		deadline.Sleep(a.ctx, announceTime) // the next command of the block may be another kith up
-		admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService)
+		locate.AwaitStart(a.ctx, locate.StartNode, locate.StartService)
 	}
 	return client, nil
 }
@@ -62,7 +63,7 @@ func (a *app) retry(code exit.Code, f func() error) error {
 		switch {
 		case exit.CodeOf(err) != code || waited > maxWait:
 			return err
-		case waited > announceTime && !admin.AwaitStart(a.ctx, admin.StartNode, admin.StartService):
+		case waited > announceTime && !locate.AwaitStart(a.ctx, locate.StartNode, locate.StartService):
 			return err
 		case !deadline.Sleep(a.ctx, announceTime/10):
 			return a.ctx.Err()
@@ -93,7 +94,7 @@ func (a *app) retryCall(client *admin.Client, to admin.Target, call func() error
 // called ready. SIGHUP prints onHangup.
 func (a *app) offer(onHangup string, run func(ctx context.Context, client *admin.Client, ready func()) error) error {
 	surviveClosedOutput() // a warning that cannot be printed must not close the port
-	ready := admin.AnnounceStart(admin.StartService)
+	ready := locate.AnnounceStart(locate.StartService)
 	defer ready()
 	client, err := a.find()
 	if err != nil {

@@ -9,18 +9,21 @@ import (
 
 	"kith/cluster"
 	"kith/control/internal/admin"
+	"kith/control/internal/admin/admintest"
+	"kith/control/internal/locate"
+	"kith/control/internal/programs"
 	"kith/dash"
 )
 
 // The page of a node is reachable through both kinds of admin socket.
 func TestDash(t *testing.T) {
-	for _, file := range files {
+	for _, file := range admintest.Files {
 		t.Run(file, func(t *testing.T) {
-			l, err := admin.Listen(filepath.Join(shortDir(t), file), "id-of-a", "a")
+			l, err := locate.Listen(filepath.Join(admintest.ShortDir(t), file), "id-of-a", "a")
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &admin.Server{Backend: newFake("a"), Listener: l, Dash: &dash.Server{Node: new(cluster.Node)}}
+			s := &programs.Server{Backend: admintest.New("a"), Listener: l, Dash: &dash.Server{Node: new(cluster.Node)}}
 			s.Start()
 			defer s.Close()
 			c := admin.Open(l.Addr().String())

@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"kith/control/internal/admin"
+	"kith/control/internal/admin/admintest"
 	"kith/internal/tier"
 	"kith/port"
 )
 
 func TestServe_ReplyTooLarge(t *testing.T) {
-	c := open(t, newFake("a"), filepath.Join(shortDir(t), "s"))
+	c := admintest.Open(t, admintest.New("a"), filepath.Join(admintest.ShortDir(t), "s"))
 	stop := attach(t, c, 1, 1, func(context.Context, admin.Network, *port.Message) ([]byte, error) {
 		return make([]byte, admin.MaxData+1), nil
 	})
@@ -29,7 +30,7 @@ func TestServe_ReplyTooLarge(t *testing.T) {
 }
 
 func TestServe_LongErrorIsMarked(t *testing.T) {
-	c := open(t, newFake("a"), filepath.Join(shortDir(t), "s"))
+	c := admintest.Open(t, admintest.New("a"), filepath.Join(admintest.ShortDir(t), "s"))
 	stop := attach(t, c, 1, 1, func(context.Context, admin.Network, *port.Message) ([]byte, error) {
 		return nil, errors.New(strings.Repeat("€", 1000))
 	})
@@ -43,9 +44,9 @@ func TestServe_LongErrorIsMarked(t *testing.T) {
 // Serve does not keep a port for which it cannot receive messages.
 func TestServe_WorkerFails(t *testing.T) {
 	tier.Slow(t)
-	dir := shortDir(t)
+	dir := admintest.ShortDir(t)
 	direct, broken := filepath.Join(dir, "direct"), filepath.Join(dir, "broken")
-	open(t, newFake("a"), direct)
+	admintest.Open(t, admintest.New("a"), direct)
 	ln, err := net.Listen("unix", broken)
 	if err != nil {
 		t.Fatal(err)

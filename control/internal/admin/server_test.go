@@ -12,7 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/control/internal/admin"
+	"kith/control/internal/admin/admintest"
+	"kith/control/internal/programs"
 )
 
 type chanListener struct {
@@ -43,7 +44,7 @@ func (l chanListener) Addr() net.Addr { return &net.UnixAddr{Name: "test", Net: 
 func TestServer_CloseWithUnusedConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := chanListener{make(chan net.Conn), make(chan struct{})}
-		s := &admin.Server{Backend: newFake("a"), Listener: l}
+		s := &programs.Server{Backend: admintest.New("a"), Listener: admintest.InMemory(l)}
 		s.Start()
 		ours, theirs := net.Pipe()
 		defer ours.Close()
@@ -90,7 +91,7 @@ func TestServer_SurvivesAcceptErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		l := &failingListener{chanListener{make(chan net.Conn), make(chan struct{})}, 100}
-		s := &admin.Server{Backend: newFake("a"), Listener: l, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		s := &programs.Server{Backend: admintest.New("a"), Listener: admintest.InMemory(l), Logger: slog.New(slog.NewTextHandler(&log, nil))}
 		s.Start()
 		defer s.Close()
 		if got := l.request(t, "GET /v1/status"); got != http.StatusOK {

@@ -35,19 +35,41 @@ type Operation struct {
 
 // A Func is the function of an Operation.
 type Func struct {
-	Args  reflect.Type // a struct whose json tags name the arguments
-	call  func(ctx context.Context, args any) (any, error)
-	start func(c *programConn, id uint32, args any) error // instead of call: see FrameOperations
+	Args reflect.Type // a struct whose json tags name the arguments
+	// Call takes the result of NewArgs.
+	Call func(ctx context.Context, args any) (any, error)
 
-	takesHeader bool // it calls a service
+	CallsService bool // see BindCall; only such an operation takes a header
+	Flushes      bool // see BindFlush
 }
 
 // Bind returns the Func for f, whose result is a document or a Stream.
 func Bind[A, R any](f func(context.Context, A) (R, error)) Func {
-	return Func{Args: reflect.TypeFor[A](), call: func(ctx context.Context, args any) (any, error) { return f(ctx, *args.(*A)) }}
+	return Func{Args: reflect.TypeFor[A](), Call: func(ctx context.Context, args any) (any, error) { return f(ctx, *args.(*A)) }}
 }
 
-func (f Func) newArgs() any { return reflect.New(f.Args).Interface() }
+// BindCall is Bind for an operation that calls a service. Its documents may contain replies, which may be too large for a
+// frame. If the result is a Stream, it ends by itself: in frames, each of its documents is an event, and the result
+// follows them. A must have the fields Service and Timeout.
+func BindCall[A, R any](f func(context.Context, A) (R, error)) Func {
+	bound := Bind(f)
+	bound.CallsService = true
+	return bound
+}
+
+// BindFlush is Bind for the operation that waits for publications. In frames, it covers those that the program has
+// posted, on any topic. A must have the field Timeout.
+func BindFlush[A, R any](f func(context.Context, A) (R, error)) Func {
+	bound := Bind(f)
+	bound.Flushes = true
+	return bound
+}
+
+// FlushTimeout applies to the operation flush without a timeout.
+const FlushTimeout = 30 * time.Second
+
+// NewArgs returns a pointer to the zero arguments.
+func (f Func) NewArgs() any { return reflect.New(f.Args).Interface() }
 
 // A Stream is the result of an operation that stays open until its context is cancelled. The first document
 // is nil if there is nothing to report yet.

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"kith/control/internal/admin"
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
+	"kith/control/internal/programs"
 	"kith/internal/deadline"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -629,7 +629,7 @@ func TestCredit_NodeStopsWithItsProgram(t *testing.T) {
 		}
 		s.await(count)
 		p.awaitWithdrawal(to)
-		go a.server.CloseAfter(admin.Stop{})
+		go a.server.CloseAfter(programs.Stop{})
 		f := p.next()
 		for ; f.Type != frames.Event; f = p.next() {
 		}
@@ -690,7 +690,7 @@ func TestCredit_NodeStopsBesideFullReceiver(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	a.server.SendPosts(ctx)
-	a.server.CloseAfter(admin.Stop{})
+	a.server.CloseAfter(programs.Stop{})
 	if err := a.server.UnsentPosts(); err == nil {
 		t.Error("the stop reports no loss")
 	}

@@ -23,6 +23,8 @@ import (
 	"kith/control/internal/backend"
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
+	"kith/control/internal/locate"
+	"kith/control/internal/programs"
 	"kith/control/internal/tunnel"
 	"kith/internal/deadline"
 	"kith/p2p/p2ptest"
@@ -41,7 +43,7 @@ type program struct {
 	*framestest.Client
 	socket string
 	node   *cluster.Node
-	server *admin.Server
+	server *programs.Server
 }
 
 func startMember(t *testing.T, network *p2ptest.Network, name string, seeds ...string) *cluster.Node {
@@ -71,12 +73,12 @@ func serveSocket(t *testing.T, n *cluster.Node, name string, log *slog.Logger) *
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	ln, err := admin.Listen(filepath.Join(dir, "s"), n.ID().ID.String(), name)
+	ln, err := locate.Listen(filepath.Join(dir, "s"), n.ID().ID.String(), name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b := backend.New(n, nil, backend.Info{})
-	s := &admin.Server{Backend: b, Listener: ln, Logger: log}
+	s := &programs.Server{Backend: b, Listener: ln, Logger: log}
 	s.Start()
 	t.Cleanup(func() { s.Close(); b.Close() })
 	c, err := framestest.Dial(ln.Addr().String())
@@ -126,7 +128,7 @@ func upper(m *frames.MessageBody, reply func([]byte, error)) {
 func TestMessages_Request(t *testing.T) {
 	a, b := startPair(t)
 	served := serve(t, b, `{"do":"serve","port":7,"name":"upper","mode":"request"}`, upper)
-	var to admin.Connected
+	var to programs.Connected
 	connect := do(t, a, `{"do":"connect","peer":"b","port":7}`, &to)
 	if to.Port != 7 || to.Name != "upper" || to.Mode != "request" || to.MaxMessage != 16<<20 || !strings.Contains(to.ID, "/") {
 		t.Errorf("connect returned %+v", to)

@@ -7,7 +7,7 @@ import (
 	"kith/port"
 )
 
-// ServeFree implements admin.Backend. An open network has no services, by which callers could find the port.
+// ServeFree implements programs.Backend. An open network has no services, by which callers could find the port.
 func (b *Backend) ServeFree(net admin.Network, name string, mode port.Mode, handler port.Handler) (number uint16, stop func(), err error) {
 	if b.isOpen(admin.Target{Network: net}) {
 		return 0, nil, exit.Errorf(exit.Usage, "", "serve port 0: callers in an open network cannot find a port by its name; choose a number")

@@ -1,12 +1,11 @@
 package backend_test
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,6 +13,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/backend"
+	"kith/control/internal/programs"
 )
 
 func operationTable() []admin.Operation { return new(backend.Backend).Operations(nil) }
@@ -34,18 +34,25 @@ func TestOperations_AreRecorded(t *testing.T) {
 
 func TestOperations_Manual(t *testing.T) {
 	table := "| operation | method | arguments | result |\n|---|---|---|---|\n"
-	for _, op := range slices.Concat(operationTable(), admin.FrameOperations) {
-		var args []string
-		for field := range op.Func.Args.Fields() {
-			name := field.Tag.Get("json")
-			if name == "" || name == "do" || strings.Contains(name, ",") || field.Anonymous {
-				t.Errorf("%s: the json tag of %s must be the name of the argument", op.Name, field.Name)
-			}
-			args = append(args, "`"+name+"`")
-		}
-		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", op.Name, cmp.Or(op.Method, "none"), strings.Join(args, ", "), op.Doc)
+	for _, op := range operationTable() {
+		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", op.Name, op.Method, argumentsOf(t, op.Func.Args), op.Doc)
+	}
+	for _, op := range programs.FrameOperations {
+		table += fmt.Sprintf("| `%s` | none | %s | %s |\n", op.Name, argumentsOf(t, op.Func.Args), op.Doc)
 	}
 	checkGenerated(t, "operations", table)
+}
+
+func argumentsOf(t *testing.T, args reflect.Type) string {
+	var names []string
+	for field := range args.Fields() {
+		name := field.Tag.Get("json")
+		if name == "" || name == "do" || strings.Contains(name, ",") || field.Anonymous {
+			t.Errorf("%v: the json tag of %s must be the name of the argument", args, field.Name)
+		}
+		names = append(names, "`"+name+"`")
+	}
+	return strings.Join(names, ", ")
 }
 
 // checkGenerated compares a table with the text between its two marks in the manual.

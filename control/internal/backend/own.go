@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"kith/cluster"
-	"kith/control/internal/admin"
+	"kith/control/internal/programs"
 	"kith/internal/oneway"
 	"kith/internal/wiring"
 	"kith/node"
@@ -20,8 +20,8 @@ type programService struct {
 	own    func() *cluster.Service // creates it for the first one-way message
 }
 
-func (b *Backend) programService(program *admin.OwnServices, shared *cluster.Service) programService {
-	open := func() (admin.OwnService, func()) {
+func (b *Backend) programService(program *programs.OwnServices, shared *cluster.Service) programService {
+	open := func() (programs.OwnService, func()) {
 		return wiring.Of(b.cluster.node).OwnService(b.cluster.node, shared.Name())
 	}
 	own := func() *cluster.Service { return program.Get(shared.Name(), open).(*cluster.Service) }
@@ -49,7 +49,7 @@ func (s programService) members() (all []node.ID) {
 
 // sendAll uses the clients of the program whose operation has the context.
 func (g group) sendAll(ctx context.Context, data []byte) error {
-	if program := admin.ServicesOf(ctx); program != nil {
+	if program := programs.ServicesOf(ctx); program != nil {
 		return g.backend.programService(program, g.Service).own().SendAll(ctx, data)
 	}
 	return sendShared(ctx, g.SendAll, data)

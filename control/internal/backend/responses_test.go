@@ -21,11 +21,12 @@ import (
 	"time"
 
 	"kith/cluster"
-	"kith/control/internal/admin"
+	"kith/control/internal/admin/admintest"
 	"kith/control/internal/backend"
 	"kith/control/internal/frames"
 	"kith/control/internal/frames/framestest"
 	"kith/control/internal/opennet"
+	"kith/control/internal/programs"
 	"kith/crypto"
 	"kith/p2p/p2ptest"
 	"kith/port"
@@ -158,7 +159,7 @@ func newRig(t *testing.T) *rig {
 // attach sends the following requests to b.
 func (r *rig) attach(b *backend.Backend) {
 	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-	s := &admin.Server{Backend: b, Listener: l, Logger: slog.New(slog.DiscardHandler)}
+	s := &programs.Server{Backend: b, Listener: admintest.InMemory(l), Logger: slog.New(slog.DiscardHandler)}
 	s.Start()
 	program, err := framestest.Open(l.dial(), "")
 	if err != nil {

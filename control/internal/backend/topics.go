@@ -10,6 +10,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/frames"
+	"kith/control/internal/programs"
 	"kith/internal/oneway"
 	"kith/node"
 	"kith/port"
@@ -55,7 +56,7 @@ var topicHints = map[string]string{
 	"EUNCONFIRMED": "kith topics shows the slowest reader, and kith members whether it is alive; --timeout waits longer",
 }
 
-func (b *Backend) OpenTopic(net admin.Network, name string) (*admin.Remote, error) {
+func (b *Backend) OpenTopic(net admin.Network, name string) (*programs.Remote, error) {
 	hub, err := b.hub(net)
 	if err == nil {
 		err = topic.CheckTopic(name)
@@ -66,13 +67,21 @@ func (b *Backend) OpenTopic(net admin.Network, name string) (*admin.Remote, erro
 	return publisher{hub, name}.remote(), nil
 }
 
-func (b *Backend) OpenTopics(net admin.Network) (*admin.Remote, error) {
+func (b *Backend) Publisher(net admin.Network, name string) (admin.Publisher, error) {
+	r, err := b.OpenTopic(net, name)
+	if err != nil {
+		return admin.Publisher{}, err
+	}
+	return admin.Publisher{Send: r.Send, Explain: r.Explain}, nil
+}
+
+func (b *Backend) OpenTopics(net admin.Network) (*programs.Remote, error) {
 	hub, err := b.hub(net)
 	if err != nil {
 		return nil, topicError(err)
 	}
 	r := publisher{hub: hub}.remote()
-	r.Topic = func(name string) admin.Sender { return publisher{hub, name} } // the hub checks the name
+	r.Topic = func(name string) programs.Sender { return publisher{hub, name} } // the hub checks the name
 	return r, nil
 }
 
@@ -82,10 +91,10 @@ type publisher struct {
 	topic string
 }
 
-func (p publisher) remote() *admin.Remote {
-	return &admin.Remote{
+func (p publisher) remote() *programs.Remote {
+	return &programs.Remote{
 		Sender: p, Explain: topicError, Close: func() {}, Room: p.room,
-		Info: admin.Connected{Name: p.topic, Mode: port.Send.String(), MaxMessage: topic.MaxMessage},
+		Info: programs.Connected{Name: p.topic, Mode: port.Send.String(), MaxMessage: topic.MaxMessage},
 	}
 }
 

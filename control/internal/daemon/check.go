@@ -13,8 +13,8 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/control/internal/opennet"
 	"kith/control/internal/ownfiles"
 	"kith/internal/access"
@@ -38,7 +38,7 @@ func Check(conf *cluster.Config) (*cert.Snapshot, error) {
 	if err := d.prepare(); err != nil {
 		return nil, err
 	}
-	if err := admin.CheckPath(conf.Admin); err != nil {
+	if err := locate.CheckPath(conf.Admin); err != nil {
 		return nil, keyError("admin", err)
 	}
 	if conf.Open != nil && conf.Open.NodesFile != "" {

@@ -14,9 +14,9 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/control/internal/admin"
 	"kith/control/internal/certhint"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/control/internal/ownfiles"
 	"kith/control/internal/sandbox"
 	"kith/crypto"
@@ -53,7 +53,7 @@ func listenHint(ctx context.Context, err error, key, means string) string {
 	case !sockerr.Is(err, syscall.EADDRINUSE) || !at.IsValid():
 		return ""
 	}
-	for _, s := range admin.Running(ctx) {
+	for _, s := range locate.Running(ctx) {
 		if overlap(s.Listening, at.String()) || (s.Open != nil && overlap(s.Open.Listening, at.String())) {
 			return fmt.Sprintf("the node %s uses this address, process %d; kith --node %s leave stops it", s.Name, s.PID, s.Admin)
 		}

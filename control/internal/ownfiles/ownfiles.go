@@ -14,9 +14,9 @@ import (
 
 	"kith/cert"
 	"kith/cluster"
-	"kith/control/internal/admin"
 	"kith/control/internal/files"
 	"kith/control/internal/hang"
+	"kith/control/internal/locate"
 	"kith/internal/accesslog"
 	"kith/internal/wiring"
 	"kith/mtls"
@@ -65,7 +65,7 @@ func (o *Set) AddConfig(c *cluster.Config) {
 	o.Withhold(c.Paths()...)
 	o.addSecrets(c)
 	o.add(accessLog, c.AccessLog)
-	o.Withhold(admin.SocketDirs()...)
+	o.Withhold(locate.SocketDirs()...)
 	for _, path := range []string{c.CA, c.Cert, c.Key} {
 		dir := cert.Dir{Path: filepath.Dir(path)}
 		o.add(certDir, dir.Path)

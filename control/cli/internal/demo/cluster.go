@@ -12,6 +12,7 @@ import (
 	"kith/cert"
 	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
+	"kith/control/internal/locate"
 	"kith/internal/deadline"
 	"kith/port"
 )
@@ -35,7 +36,7 @@ func (r *run) createCertificates(context.Context) error {
 			return fmt.Errorf("demo: %w", err)
 		}
 		r.members = append(r.members, &member{
-			name: name, config: filepath.Join(r.dir, name+".json"), admin: admin.PathIn(r.dir, name),
+			name: name, config: filepath.Join(r.dir, name+".json"), admin: locate.PathIn(r.dir, name),
 		})
 	}
 	r.print("  in %s, removed at the end", r.dir)

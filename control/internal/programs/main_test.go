@@ -1,0 +1,10 @@
+package programs
+
+import (
+	"os"
+	"testing"
+
+	"kith/internal/proctest"
+)
+
+func TestMain(m *testing.M) { os.Exit(proctest.Run(m)) }
