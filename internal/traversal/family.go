@@ -10,7 +10,7 @@ import (
 
 	"kith/internal/dialrace"
 	"kith/internal/optional"
-	"kith/internal/selfaddr"
+	"kith/internal/traversal/internal/selfaddr"
 	"kith/node"
 	"kith/p2p"
 )

@@ -10,8 +10,8 @@ import (
 
 	"kith/gossip"
 	"kith/internal/dialrace"
-	"kith/internal/selfaddr"
 	"kith/internal/sockerr"
+	"kith/internal/traversal/internal/selfaddr"
 	"kith/p2p"
 )
 

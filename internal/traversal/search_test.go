@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kith/gossip"
-	"kith/internal/selfaddr"
+	"kith/internal/traversal/internal/selfaddr"
 	"kith/node"
 	"kith/p2p/p2ptest"
 	"kith/relay"
