@@ -79,7 +79,7 @@ func (v *vm) tryBytes(in *instance, peer string, try func(data []byte) bool, dat
 	if in.sealed.Load() || !try(data) {
 		return notSent
 	}
-	in.backlog.current(peer) // close has to wait for the arrival
+	in.unsent.current(peer) // close has to wait for the arrival
 	if v.host.ShouldYield() {
 		return sentAndYield
 	}

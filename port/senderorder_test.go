@@ -14,8 +14,8 @@ import (
 	"kith/p2p/p2ptest"
 )
 
-// In a backlogRig, ports 1 and 2 of node b take one-way messages that say how long their handler takes.
-type backlogRig struct {
+// In a orderRig, ports 1 and 2 of node b take one-way messages that say how long their handler takes.
+type orderRig struct {
 	*rig
 	t     *testing.T
 	began time.Time
@@ -31,20 +31,20 @@ type handlerResult struct {
 	cancelled bool
 }
 
-func withBacklogRig(t *testing.T, receiver *Mux, f func(r *backlogRig)) {
+func withOrderRig(t *testing.T, receiver *Mux, f func(r *orderRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &backlogRig{rig: newRig(t, new(p2ptest.Network), new(Mux), receiver), t: t, began: time.Now()}
+		r := &orderRig{rig: newRig(t, new(p2ptest.Network), new(Mux), receiver), t: t, began: time.Now()}
 		handle(t, receiver, 1, Send, r.handle)
 		handle(t, receiver, 2, Send, r.handle)
 		f(r)
 		r.close(t)
-		if running, waiting := receiver.pool.load(); running != 0 || waiting != 0 || len(receiver.backlogs) != 0 {
-			t.Errorf("%d running jobs, %d waiting jobs and %d backlogs are left", running, waiting, len(receiver.backlogs))
+		if running, waiting := receiver.pool.load(); running != 0 || waiting != 0 || len(receiver.orders) != 0 {
+			t.Errorf("%d running jobs, %d waiting jobs and %d sender orders are left", running, waiting, len(receiver.orders))
 		}
 	})
 }
 
-func (r *backlogRig) handle(ctx context.Context, m *Message) ([]byte, error) {
+func (r *orderRig) handle(ctx context.Context, m *Message) ([]byte, error) {
 	takes, name := time.Duration(m.Data[0])*time.Second, string(m.Data[1:])
 	deadline.Sleep(ctx, takes)
 	r.mu.Lock()
@@ -54,13 +54,13 @@ func (r *backlogRig) handle(ctx context.Context, m *Message) ([]byte, error) {
 }
 
 // send sends messages with a new Client, and waits until they have arrived.
-func (r *backlogRig) send(number uint16, seconds byte, names ...string) {
+func (r *orderRig) send(number uint16, seconds byte, names ...string) {
 	c := r.connect(r.t, number)
 	defer c.Close()
 	r.sendWith(c, seconds, names...)
 }
 
-func (r *backlogRig) sendWith(c *Client, seconds byte, names ...string) {
+func (r *orderRig) sendWith(c *Client, seconds byte, names ...string) {
 	for _, name := range names {
 		if err := c.Send(r.t.Context(), append([]byte{seconds}, name...)); err != nil {
 			r.t.Fatal(err)
@@ -69,13 +69,13 @@ func (r *backlogRig) sendWith(c *Client, seconds byte, names ...string) {
 	time.Sleep(10 * time.Millisecond)
 }
 
-func (r *backlogRig) disconnect(side *p2p.Server, reason error) {
+func (r *orderRig) disconnect(side *p2p.Server, reason error) {
 	side.Peers()[0].Session().Close(reason)
 	time.Sleep(10 * time.Millisecond)
 	r.srvA.Retry(r.nodeB.ID)
 }
 
-func (r *backlogRig) expect(want []handlerResult) {
+func (r *orderRig) expect(want []handlerResult) {
 	r.t.Helper()
 	time.Sleep(2 * time.Minute)
 	r.mu.Lock()
@@ -85,8 +85,8 @@ func (r *backlogRig) expect(want []handlerResult) {
 	}
 }
 
-func TestBacklog_KeepsContextAndOrderAcrossSessions(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_KeepsContextAndOrderAcrossSessions(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		r.send(1, 5, "a", "b", "c")
 		r.disconnect(r.srvA, p2p.DiscQuitting)
 		r.send(1, 5, "d")
@@ -96,13 +96,13 @@ func TestBacklog_KeepsContextAndOrderAcrossSessions(t *testing.T) {
 	})
 }
 
-func TestBacklog_DelaysNoOtherPortOrSender(t *testing.T) {
-	withBacklogRig(t, &Mux{Workers: 3}, func(r *backlogRig) {
+func TestSenderOrder_DelaysNoOtherPortOrSender(t *testing.T) {
+	withOrderRig(t, &Mux{Workers: 3}, func(r *orderRig) {
 		r.send(1, 5, "old")
 		r.disconnect(r.srvA, p2p.DiscQuitting)
 		r.send(1, 1, "new") // must not take the second of the port's two workers
 		r.send(2, 1, "other port")
-		other := &backlogRig{rig: &rig{a: new(Mux), nodeB: r.nodeB}, t: r.t}
+		other := &orderRig{rig: &rig{a: new(Mux), nodeB: r.nodeB}, t: r.t}
 		defer other.a.Close()
 		other.srvA = r.start(r.t, "c", other.a)
 		defer other.srvA.Close()
@@ -111,8 +111,8 @@ func TestBacklog_DelaysNoOtherPortOrSender(t *testing.T) {
 	})
 }
 
-func TestBacklog_SlowHandlerIsNeitherCancelledNorOvertaken(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_SlowHandlerIsNeitherCancelledNorOvertaken(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		r.send(1, 50, "a", "b")
 		r.disconnect(r.srvA, p2p.DiscQuitting)
 		r.send(1, 0, "c")
@@ -120,18 +120,18 @@ func TestBacklog_SlowHandlerIsNeitherCancelledNorOvertaken(t *testing.T) {
 	})
 }
 
-func TestBacklog_IsCancelledAtOnce(t *testing.T) {
-	for name, end := range map[string]func(*backlogRig){
-		"rejected certificate": func(r *backlogRig) { r.disconnect(r.srvB, p2p.DiscRefused) },
-		"Server.Close":         func(r *backlogRig) { r.srvB.Close() },
-		"Mux.Close after the session": func(r *backlogRig) {
+func TestSenderOrder_IsCancelledAtOnce(t *testing.T) {
+	for name, end := range map[string]func(*orderRig){
+		"rejected certificate": func(r *orderRig) { r.disconnect(r.srvB, p2p.DiscRefused) },
+		"Server.Close":         func(r *orderRig) { r.srvB.Close() },
+		"Mux.Close after the session": func(r *orderRig) {
 			r.disconnect(r.srvA, p2p.DiscQuitting)
 			r.send(1, 1, "dropped")
 			r.b.Close()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withBacklogRig(t, new(Mux), func(r *backlogRig) {
+			withOrderRig(t, new(Mux), func(r *orderRig) {
 				r.send(1, 5, "a")
 				end(r)
 				r.expect([]handlerResult{{"a", 0, true}})
@@ -140,8 +140,8 @@ func TestBacklog_IsCancelledAtOnce(t *testing.T) {
 	}
 }
 
-func TestBacklog_ContextEndsAfterTheLastMessage(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_ContextEndsAfterTheLastMessage(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		kept := make(chan context.Context, 1)
 		handle(r.t, r.b, 3, Send, func(ctx context.Context, m *Message) ([]byte, error) {
 			kept <- ctx
@@ -156,8 +156,8 @@ func TestBacklog_ContextEndsAfterTheLastMessage(t *testing.T) {
 	})
 }
 
-func TestBacklog_WithdrawWaitsForHeldMessages(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_WithdrawWaitsForHeldMessages(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		r.send(1, 5, "a")
 		r.disconnect(r.srvA, p2p.DiscQuitting)
 		r.b.Unhandle(1)
@@ -171,9 +171,9 @@ func TestBacklog_WithdrawWaitsForHeldMessages(t *testing.T) {
 }
 
 // The sender has given up on the direct session and uses a relay, while the receiver has not noticed the failure yet.
-func TestBacklog_OrdersSessionsThatAreBothOpen(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
-		second := &backlogRig{rig: newRig(r.t, new(p2ptest.Network), new(Mux), r.b), t: r.t} // has the same node IDs
+func TestSenderOrder_OrdersSessionsThatAreBothOpen(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
+		second := &orderRig{rig: newRig(r.t, new(p2ptest.Network), new(Mux), r.b), t: r.t} // has the same node IDs
 		defer second.srvB.Close()
 		r.send(1, 5, "a", "b")
 		second.send(1, 2, "c")
@@ -197,8 +197,8 @@ func (s slowSession) Close(reason error) error {
 	return s.Session.Close(reason)
 }
 
-func TestBacklog_WaitsForTheLastMessagesOfAReplacedSession(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_WaitsForTheLastMessagesOfAReplacedSession(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		r.srvB.Close()
 		r.srvB = r.net.Server("b", r.b.Protocol())
 		r.srvB.Transport = slowCloser{r.srvB.Transport}
@@ -211,7 +211,7 @@ func TestBacklog_WaitsForTheLastMessagesOfAReplacedSession(t *testing.T) {
 		old := r.connect(r.t, 1)
 		go r.srvB.Peers()[0].Disconnect(p2p.DiscAlreadyConnected)
 		synctest.Wait()
-		second := &backlogRig{rig: newRig(r.t, new(p2ptest.Network), new(Mux), r.b), t: r.t} // has the same node IDs
+		second := &orderRig{rig: newRig(r.t, new(p2ptest.Network), new(Mux), r.b), t: r.t} // has the same node IDs
 		defer second.srvB.Close()
 		second.send(1, 0, "c")
 		r.sendWith(old, 0, "a", "b")
@@ -220,7 +220,7 @@ func TestBacklog_WaitsForTheLastMessagesOfAReplacedSession(t *testing.T) {
 }
 
 // useRelay restarts both servers with a relay as their only path, and returns its network.
-func (r *backlogRig) useRelay() *p2ptest.Network {
+func (r *orderRig) useRelay() *p2ptest.Network {
 	relay := &p2ptest.Network{Delay: time.Millisecond, Relay: p2ptest.ID("relay")}
 	r.t.Cleanup(func() { relay.Close() })
 	restart := func(old *p2p.Server, name string, m *Mux) *p2p.Server {
@@ -239,7 +239,7 @@ func (r *backlogRig) useRelay() *p2ptest.Network {
 	return relay
 }
 
-func (r *backlogRig) goDirect() {
+func (r *orderRig) goDirect() {
 	r.net.Heal()
 	if _, err := r.srvA.DialDirect(r.t.Context(), r.srvB.Self()); err != nil {
 		r.t.Fatal(err)
@@ -247,8 +247,8 @@ func (r *backlogRig) goDirect() {
 	time.Sleep(100 * time.Millisecond)
 }
 
-func TestBacklog_DirectPathDelaysNoOtherClient(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_DirectPathDelaysNoOtherClient(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		r.useRelay()
 		bulk, idle := r.connect(r.t, 1), r.connect(r.t, 1)
 		r.sendWith(bulk, 5, "a", "b")
@@ -261,8 +261,8 @@ func TestBacklog_DirectPathDelaysNoOtherClient(t *testing.T) {
 }
 
 // The Client has left the relayed session, and only its own node notices that this session fails.
-func TestBacklog_KeepsOrderIfTheRelayFailsDuringAMove(t *testing.T) {
-	withBacklogRig(t, new(Mux), func(r *backlogRig) {
+func TestSenderOrder_KeepsOrderIfTheRelayFailsDuringAMove(t *testing.T) {
+	withOrderRig(t, new(Mux), func(r *orderRig) {
 		relay := r.useRelay()
 		c, relayed := r.connect(r.t, 1), r.srvA.Peers()[0].Session()
 		r.sendWith(c, 5, "a", "b")

@@ -11,14 +11,14 @@ import (
 )
 
 // One-way messages that have arrived outlive their session, because their sender has seen a success. An inbox
-// keeps their context alive, and a backlog keeps the sender's next session from overtaking them.
+// keeps their context alive, and a senderOrder keeps the sender's next session from overtaking them.
 
-// A backlog orders the unhandled one-way messages of one sender at one port. A batch starts only after the batches
+// A senderOrder orders the unhandled one-way messages of one sender at one port. A batch starts only after the batches
 // that have arrived earlier on other sessions. That includes sessions that are still open
 // here, because the sender may notice a failure seconds before this node does; orderProbe has the exception.
-type backlog struct {
+type senderOrder struct {
 	mux     *Mux
-	key     backlogKey
+	key     orderKey
 	inboxes int // protected by Mux.mu
 
 	mu        sync.Mutex // protects the fields below and the inboxes; taken after serverStream.mu, before pool.mu
@@ -27,7 +27,7 @@ type backlog struct {
 	held      []heldStream
 }
 
-type backlogKey struct {
+type orderKey struct {
 	sender node.ID
 	port   uint16
 }
@@ -58,12 +58,12 @@ const orderToken = 0xfffe0000
 
 func (p orderProbe) passesLocked(in *inbox) bool { return p.inbox == in && in.pongs >= p.ping }
 
-// An inbox is the part of a backlog that belongs to one session.
+// An inbox is the part of a senderOrder that belongs to one session.
 type inbox struct {
-	backlog *backlog
-	link    *link
-	ctx     context.Context // for the handlers
-	cancel  context.CancelFunc
+	order  *senderOrder
+	link   *link
+	ctx    context.Context // for the handlers
+	cancel context.CancelFunc
 
 	batches  int    // that are unfinished
 	ended    bool   // the session has closed
@@ -76,65 +76,65 @@ type inbox struct {
 func (l *link) inbox(number uint16) *inbox {
 	in := l.inboxes[number]
 	if in == nil {
-		in = l.mux.openInbox(backlogKey{l.peer.ID, number})
+		in = l.mux.openInbox(orderKey{l.peer.ID, number})
 		in.link = l
 		l.inboxes[number] = in
 	}
 	return in
 }
 
-func (m *Mux) openInbox(key backlogKey) *inbox {
+func (m *Mux) openInbox(key orderKey) *inbox {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	b := m.backlogs[key]
-	if b == nil {
-		b = &backlog{mux: m, key: key}
-		m.backlogs[key] = b
+	o := m.orders[key]
+	if o == nil {
+		o = &senderOrder{mux: m, key: key}
+		m.orders[key] = o
 	}
-	b.inboxes++
+	o.inboxes++
 	ctx, cancel := context.WithCancel(m.ctx)
-	return &inbox{backlog: b, ctx: ctx, cancel: cancel}
+	return &inbox{order: o, ctx: ctx, cancel: cancel}
 }
 
 // close is called when the session has ended and all its messages are finished.
 func (in *inbox) close() {
 	in.cancel()
-	b := in.backlog
-	b.mux.mu.Lock()
-	defer b.mux.mu.Unlock()
-	b.inboxes--
-	if b.inboxes == 0 {
-		delete(b.mux.backlogs, b.key)
+	o := in.order
+	o.mux.mu.Lock()
+	defer o.mux.mu.Unlock()
+	o.inboxes--
+	if o.inboxes == 0 {
+		delete(o.mux.orders, o.key)
 	}
 }
 
 // addBatch records a new batch of st, which may be nil, and returns its group.
 func (in *inbox) addBatch(st *serverStream) (group uint64) {
-	b := in.backlog
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	o := in.order
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	in.batches++
 	if st != nil {
 		st.sequence.unfinished = append(st.sequence.unfinished, st)
 	}
 	if in.reserved != 0 {
-		b.groups[b.indexLocked(in.reserved)].batches++
+		o.groups[o.indexLocked(in.reserved)].batches++
 		return in.reserved
 	}
-	if len(b.groups) > 0 {
-		last := &b.groups[len(b.groups)-1]
+	if len(o.groups) > 0 {
+		last := &o.groups[len(o.groups)-1]
 		if last.inbox == in {
 			last.batches++
 			return last.id
 		}
 	}
-	b.lastGroup++
-	b.groups = append(b.groups, batchGroup{id: b.lastGroup, inbox: in, batches: 1})
-	return b.lastGroup
+	o.lastGroup++
+	o.groups = append(o.groups, batchGroup{id: o.lastGroup, inbox: in, batches: 1})
+	return o.lastGroup
 }
 
-func (b *backlog) indexLocked(group uint64) int {
-	return slices.IndexFunc(b.groups, func(g batchGroup) bool { return g.id == group })
+func (o *senderOrder) indexLocked(group uint64) int {
+	return slices.IndexFunc(o.groups, func(g batchGroup) bool { return g.id == group })
 }
 
 // followClosingLinks makes the messages of a new link wait for the direct session that it replaces, which still
@@ -162,18 +162,18 @@ func (in *inbox) reserve() {
 		return
 	}
 	group := in.addBatch(nil)
-	in.backlog.mu.Lock()
-	defer in.backlog.mu.Unlock()
+	in.order.mu.Lock()
+	defer in.order.mu.Unlock()
 	in.reserved = group
 }
 
-// startBatch reports whether the next batch of st may start. If not, the backlog schedules st again when it may.
+// startBatch reports whether the next batch of st may start. If not, the senderOrder schedules st again when it may.
 func (in *inbox) startBatch(st *serverStream, group uint64) bool {
-	b := in.backlog
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	o := in.order
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	if st.mustWaitLocked(group) {
-		b.held = append(b.held, heldStream{st, group})
+		o.held = append(o.held, heldStream{st, group})
 		st.svc.countHeld(1)
 		return false
 	}
@@ -205,7 +205,7 @@ func (st *serverStream) finishLocked() (awaited bool) {
 
 // blockerLocked returns the first inbox for which a batch of st has to wait, or nil.
 func (st *serverStream) blockerLocked(group uint64) *inbox {
-	for _, g := range st.inbox.backlog.groups {
+	for _, g := range st.inbox.order.groups {
 		if g.id == group {
 			break
 		}
@@ -218,17 +218,17 @@ func (st *serverStream) blockerLocked(group uint64) *inbox {
 
 // probeOrder sends an orderProbe for a held batch, if the sender may only have changed its path.
 func (st *serverStream) probeOrder(group uint64) {
-	b := st.inbox.backlog
-	b.mu.Lock()
+	o := st.inbox.order
+	o.mu.Lock()
 	other := st.blockerLocked(group)
 	due := other != nil && other != st.probe.inbox && st.link.isOtherPath(other.link)
 	if due {
 		other.pings++
 		st.probe = orderProbe{other, other.pings}
 	}
-	b.mu.Unlock()
+	o.mu.Unlock()
 	if due {
-		other.link.sendControl(&frame{kind: kindPing, id: orderToken | uint32(b.key.port)})
+		other.link.sendControl(&frame{kind: kindPing, id: orderToken | uint32(o.key.port)})
 	}
 }
 
@@ -242,48 +242,48 @@ func (l *link) onOrderPong(number uint16) {
 	if in == nil {
 		return
 	}
-	b := in.backlog
+	o := in.order
 	var ready []work
-	b.mu.Lock()
+	o.mu.Lock()
 	if in.pongs < in.pings {
 		in.pongs++
-		ready = b.takeReadyLocked()
+		ready = o.takeReadyLocked()
 	}
-	b.mu.Unlock()
-	b.schedule(ready)
+	o.mu.Unlock()
+	o.schedule(ready)
 }
 
 // finishBatch removes a batch that has started.
 func (in *inbox) finishBatch(st *serverStream, group uint64) {
-	b := in.backlog
-	b.mu.Lock()
+	o := in.order
+	o.mu.Lock()
 	in.batches--
 	last := in.ended && in.batches == 0
 	awaited := st.finishLocked()
-	ready := b.removeBatchLocked(group)
+	ready := o.removeBatchLocked(group)
 	if awaited {
-		ready = append(ready, b.takeReadyLocked()...)
+		ready = append(ready, o.takeReadyLocked()...)
 	}
-	b.mu.Unlock()
+	o.mu.Unlock()
 	if last {
 		in.close()
 	}
-	b.schedule(ready)
+	o.schedule(ready)
 }
 
-func (b *backlog) removeBatchLocked(group uint64) (ready []work) {
-	i := b.indexLocked(group)
-	b.groups[i].batches--
-	if b.groups[i].batches > 0 {
+func (o *senderOrder) removeBatchLocked(group uint64) (ready []work) {
+	i := o.indexLocked(group)
+	o.groups[i].batches--
+	if o.groups[i].batches > 0 {
 		return nil
 	}
-	b.groups = slices.Delete(b.groups, i, i+1)
-	return b.takeReadyLocked()
+	o.groups = slices.Delete(o.groups, i, i+1)
+	return o.takeReadyLocked()
 }
 
 // takeReadyLocked removes the held streams that may start.
-func (b *backlog) takeReadyLocked() (ready []work) {
-	b.held = slices.DeleteFunc(b.held, func(h heldStream) bool {
+func (o *senderOrder) takeReadyLocked() (ready []work) {
+	o.held = slices.DeleteFunc(o.held, func(h heldStream) bool {
 		if h.stream.mustWaitLocked(h.group) {
 			return false
 		}
@@ -293,11 +293,11 @@ func (b *backlog) takeReadyLocked() (ready []work) {
 	return ready
 }
 
-func (b *backlog) schedule(ready []work) {
+func (o *senderOrder) schedule(ready []work) {
 	if len(ready) == 0 {
 		return
 	}
-	b.mux.pool.push(ready, false)
+	o.mux.pool.push(ready, false)
 	for _, w := range ready {
 		w.svc.countHeld(-1)
 	}
@@ -335,16 +335,16 @@ func (l *link) endInboxes() {
 // end records the end of the session, and reports whether messages are left.
 func (in *inbox) end() (unfinished bool) {
 	var ready []work
-	b := in.backlog
-	b.mu.Lock()
+	o := in.order
+	o.mu.Lock()
 	in.ended = true
 	if in.reserved != 0 {
 		in.batches--
-		ready = b.removeBatchLocked(in.reserved)
+		ready = o.removeBatchLocked(in.reserved)
 	}
 	unfinished = in.batches > 0
-	b.mu.Unlock()
-	b.schedule(ready)
+	o.mu.Unlock()
+	o.schedule(ready)
 	return unfinished
 }
 

@@ -20,26 +20,26 @@ import (
 	"kith/script/internal/js"
 )
 
-// A backlog counts what waits in all outboxes of a node. Each flush begins a new tally, so that a script that keeps
-// sending cannot prolong it. The zero backlog is ready to use.
-type backlog struct {
-	mu      sync.Mutex // protects the fields below
-	latest  *tally     // nil until something is sent
-	earlier []*tally
+// unsent counts what waits in all outboxes of a node. Each flush begins new unsentCounts, so that a script that keeps
+// sending cannot prolong it. The zero value is ready to use.
+type unsent struct {
+	mu      sync.Mutex    // protects the fields below
+	latest  *unsentCounts // nil until something is sent
+	earlier []*unsentCounts
 	peers   map[string]bool       // all destinations so far, for arrival.Await
 	calls   uint64                // of current
 	lost    port.UnconfirmedError // see keepLost
 }
 
-// A tally counts what is still unsent of the calls between two flushes.
-type tally struct {
+// unsentCounts have what is still unsent of the calls between two flushes.
+type unsentCounts struct {
 	messages atomic.Int64
 	writes   atomic.Int64 // including the ends of connections
 	bytes    atomic.Int64 // of the writes
 	accepted atomic.Int64 // messages that were sent, and are no longer counted above
 }
 
-// A remainder is the sum of tallies.
+// A remainder is the sum of unsentCounts.
 type remainder struct{ messages, writes, bytes, accepted int64 }
 
 func (r remainder) isEmpty() bool { return r.messages == 0 && r.writes == 0 && r.bytes == 0 }
@@ -49,40 +49,40 @@ func (r remainder) progressedSince(before remainder) bool {
 	return r.accepted != before.accepted || r.writes != before.writes || r.bytes != before.bytes
 }
 
-// current returns the tally for a call to peer that begins now. Publications have no peer.
-func (b *backlog) current(peer string) *tally {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.latest == nil {
-		b.latest = new(tally)
+// current returns the counts for a call to peer that begins now. Publications have no peer.
+func (u *unsent) current(peer string) *unsentCounts {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.latest == nil {
+		u.latest = new(unsentCounts)
 	}
-	b.calls++
-	if b.peers == nil {
-		b.peers = make(map[string]bool)
+	u.calls++
+	if u.peers == nil {
+		u.peers = make(map[string]bool)
 	}
 	if peer != "" {
-		b.peers[peer] = true
+		u.peers[peer] = true
 	}
-	return b.latest
+	return u.latest
 }
 
-// begun returns the tallies and the destinations of the calls so far. Later calls are not added to them.
-func (b *backlog) begun() (tallies []*tally, peers []string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.earlier = slices.DeleteFunc(slices.Clone(b.earlier), func(t *tally) bool { return remainderOf([]*tally{t}).isEmpty() })
-	if b.latest != nil {
-		b.earlier = append(b.earlier, b.latest)
-		b.latest = nil
+// begun returns the counts and the destinations of the calls so far. Later calls are not added to them.
+func (u *unsent) begun() (counts []*unsentCounts, peers []string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.earlier = slices.DeleteFunc(slices.Clone(u.earlier), func(t *unsentCounts) bool { return remainderOf([]*unsentCounts{t}).isEmpty() })
+	if u.latest != nil {
+		u.earlier = append(u.earlier, u.latest)
+		u.latest = nil
 	}
-	return b.earlier, slices.Collect(maps.Keys(b.peers))
+	return u.earlier, slices.Collect(maps.Keys(u.peers))
 }
 
 // count returns the number of calls that have begun.
-func (b *backlog) count() uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.calls
+func (u *unsent) count() uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.calls
 }
 
 // closeClient keeps the losses that Close returns for the next flush or close.
@@ -90,29 +90,29 @@ func (in *instance) closeClient(c *port.Client) {
 	if in.node.Err() != nil {
 		return // the node closes the client, and reports its losses
 	}
-	in.backlog.keepLost(c.Close()) // it has no other errors
+	in.unsent.keepLost(c.Close()) // it has no other errors
 }
 
 // keepLost keeps the unconfirmed messages of an error that no script receives, because the node reports each only once.
-func (b *backlog) keepLost(err error) {
+func (u *unsent) keepLost(err error) {
 	lost, ok := errors.AsType[*port.UnconfirmedError](err)
 	if !ok {
 		return
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.lost = port.UnconfirmedError{Messages: b.lost.Messages + countUnconfirmed(err), Cause: cmp.Or(b.lost.Cause, lost.Cause)}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.lost = port.UnconfirmedError{Messages: u.lost.Messages + countUnconfirmed(err), Cause: cmp.Or(u.lost.Cause, lost.Cause)}
 }
 
 // takeLost returns what keepLost has kept, or nil.
-func (b *backlog) takeLost() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	lost := b.lost
+func (u *unsent) takeLost() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	lost := u.lost
 	if lost.Messages == 0 {
 		return nil
 	}
-	b.lost = port.UnconfirmedError{}
+	u.lost = port.UnconfirmedError{}
 	return &lost
 }
 
@@ -123,8 +123,8 @@ func unconfirmed(messages int64, text string) error {
 	return operr.New(text, &port.UnconfirmedError{Messages: int(messages), Cause: errors.New(text)})
 }
 
-func remainderOf(tallies []*tally) (sum remainder) {
-	for _, t := range tallies {
+func remainderOf(counts []*unsentCounts) (sum remainder) {
+	for _, t := range counts {
 		sum.messages += t.messages.Load()
 		sum.writes += t.writes.Load()
 		sum.bytes += t.bytes.Load()
@@ -145,8 +145,8 @@ const (
 // flush waits for the sends and writes that a node has begun, and prints and returns what may be lost. After a receiver
 // that is stuck, a further flush would only wait for the same data.
 func (r *runner) flush(ctx context.Context, in *instance) (stuck bool, err error) {
-	tallies, peers := in.backlog.begun()
-	if rest := awaitSent(ctx, in, tallies, peers); !rest.isEmpty() {
+	counts, peers := in.unsent.begun()
+	if rest := awaitSent(ctx, in, counts, peers); !rest.isEmpty() {
 		err = unconfirmed(rest.messages, fmt.Sprintf("close has given up after %.0f s without progress; %d messages and %d bytes of connections remain",
 			stallTimeout.Seconds(), rest.messages, rest.bytes))
 		if ctx.Err() == nil { // otherwise the program is exiting, and reportUnsent follows
@@ -196,14 +196,14 @@ func awaitArrival(ctx context.Context, in *instance, peers []string) error {
 }
 
 // awaitSent returns what remains in the outboxes when it gives up.
-func awaitSent(ctx context.Context, in *instance, tallies []*tally, peers []string) remainder {
-	for left := remainderOf(tallies); !left.isEmpty(); left = remainderOf(tallies) {
+func awaitSent(ctx context.Context, in *instance, counts []*unsentCounts, peers []string) remainder {
+	for left := remainderOf(counts); !left.isEmpty(); left = remainderOf(counts) {
 		progressed := func() bool {
-			now := remainderOf(tallies)
+			now := remainderOf(counts)
 			return now.isEmpty() || now.progressedSince(left)
 		}
 		if !awaitProgress(ctx, in, peers, progressed) {
-			return remainderOf(tallies)
+			return remainderOf(counts)
 		}
 	}
 	return remainder{}
@@ -218,7 +218,7 @@ func awaitProgress(ctx context.Context, in *instance, peers []string, progressed
 	began := time.Now()
 	if err := arrival.AwaitSending(ctx, in.node, peers, began); err != nil {
 		if ctx.Err() == nil {
-			in.backlog.keepLost(err)
+			in.unsent.keepLost(err)
 		}
 		return progressed() // the promises of the remaining calls get their own errors
 	}
@@ -235,7 +235,7 @@ var errSealed = &operr.Error{Op: "send", Err: operr.New("the node is being close
 
 // postMessage is post for a message of a client, a service or a topic.
 func (v *vm) postMessage(promise float64, in *instance, peer string, b *outbox, o outgoing) {
-	t, send, begun := in.backlog.current(peer), o.send, o.begun
+	t, send, begun := in.unsent.current(peer), o.send, o.begun
 	t.messages.Add(1)
 	o.send = func(ctx context.Context) error {
 		if in.sealed.Load() && !begun {
