@@ -27,6 +27,7 @@ import (
 // unless a command has asked for that.
 func TestProperty_NoMemberGainsAPort(t *testing.T) {
 	tier.Integration(t)
+	seeded.Vary(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withJoinWorld(t, func(t *testing.T, w *joinWorld) {

@@ -34,6 +34,7 @@ type storedIdentity struct {
 
 func TestSlots_Property(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			if seed >= 2 { // each seed takes 0.7 s

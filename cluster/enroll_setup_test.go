@@ -47,7 +47,7 @@ type joinHost struct {
 func withJoinWorld(t *testing.T, f func(t *testing.T, w *joinWorld)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &joinWorld{t: t, net: netsim.New(seeded.Seed(t, 1)), pki: cert.Dir{Path: t.TempDir()}}
+		w := &joinWorld{t: t, net: netsim.New(seeded.Scenario(t, 1)), pki: cert.Dir{Path: t.TempDir()}}
 		if _, err := w.pki.CreateCA(cert.CAOptions{}); err != nil {
 			t.Fatal(err)
 		}

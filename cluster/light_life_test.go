@@ -281,6 +281,7 @@ func (l *life) suffer(rng *rand.Rand) {
 // Each life has three series of mishaps. Every fourth device is a full member.
 func TestLife(t *testing.T) {
 	tier.Integration(t)
+	seeded.Vary(t)
 	for i := range *lives {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			rng := seeded.Rand(t, uint64(i))

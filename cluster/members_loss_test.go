@@ -7,6 +7,7 @@ import (
 
 	"kith/gossip"
 	"kith/internal/netsim"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 )
 
@@ -17,6 +18,7 @@ import (
 // 1 seed in 160,000.
 func TestMembership_IndependentLosses(t *testing.T) {
 	tier.Integration(t)
+	seeded.Vary(t)
 	const trials, mostLate = 12, 7
 	var late []string
 	for seed := range uint64(trials) {

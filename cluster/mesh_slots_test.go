@@ -175,6 +175,7 @@ func testOffice(t *testing.T, others int) {
 // Callers keep connections on replaced sessions, close the direct ones, and are removed.
 func TestMesh_GuardsCoverAllConnections(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	const slots = 2
 	withMesh(t, 1, func(t *testing.T, s *simMesh) {
 		service := s.online(noRouter, withMaxPeers(slots), func(n *meshNode) { n.Policy, n.IdleTimeout = p2p.OnDemand, time.Second })

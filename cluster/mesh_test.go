@@ -64,7 +64,7 @@ func (n *meshNode) logged(text string) int {
 
 func withMesh(t *testing.T, relays int, test func(*testing.T, *simMesh)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &simMesh{t: t, net: netsim.New(seeded.Seed(t, 1))}
+		s := &simMesh{t: t, net: netsim.New(seeded.Scenario(t, 1))}
 		s.net.SetConditions(19*time.Millisecond, 2*time.Millisecond, 0)
 		defer func() {
 			s.stop(s.all...)

@@ -325,6 +325,7 @@ func TestRequest_DuringPartition(t *testing.T) {
 // processes.
 func TestRequest_DuringRollingRestart(t *testing.T) {
 	tier.Integration(t)
+	seeded.Vary(t)
 	serve := func(n *cluster.Node, i int) {
 		if i == 0 {
 			return // the caller

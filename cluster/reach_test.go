@@ -28,7 +28,7 @@ func behindRouters(t *testing.T, routers func(net *netsim.Net) []*netsim.Router,
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &simCluster{t: t, net: netsim.New(seeded.Seed(t, 1)), ca: ca, configure: func(n *cluster.Node, i int) {
+		c := &simCluster{t: t, net: netsim.New(seeded.Scenario(t, 1)), ca: ca, configure: func(n *cluster.Node, i int) {
 			n.ListenAddr, n.IdleTimeout = "0.0.0.0:38080", 5*time.Second
 			n.Handle(8080, "echo", port.Request, echo)
 			for _, change := range configure {

@@ -33,6 +33,7 @@ var bystanderRuns = flag.Int("bystanders.runs", 4, "the number of clusters in Te
 // the test reports the false verdicts, which it tolerates: two faulty observers can reach one.
 func TestBystanders(t *testing.T) {
 	tier.Integration(t)
+	seeded.Vary(t)
 	for i := range *bystanderRuns {
 		size := 3 + 3*i%10
 		runBystanders(t, uint64(i), size, (size-1)/2, false)

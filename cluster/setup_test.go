@@ -89,7 +89,7 @@ func state(n *cluster.Node, of *cluster.Node) gossip.State {
 func onLAN(t *testing.T, f func(t *testing.T, net *p2ptest.Network)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		net := &p2ptest.Network{Seed: seeded.Seed(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
+		net := &p2ptest.Network{Seed: seeded.Scenario(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
 		defer net.Close()
 		f(t, net)
 	})

@@ -51,7 +51,7 @@ func withSimCluster(t *testing.T, rngSeed uint64, n int, configure func(n *clust
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &simCluster{t: t, net: netsim.New(seeded.Seed(t, rngSeed)), ca: ca, configure: configure}
+		c := &simCluster{t: t, net: netsim.New(seeded.Scenario(t, rngSeed)), ca: ca, configure: configure}
 		defer func() {
 			for _, s := range c.all {
 				s.Close()

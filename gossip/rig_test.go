@@ -189,9 +189,9 @@ func kinds(list *[]gossip.Event, name string) (out []gossip.EventKind) {
 }
 
 func lan(t *testing.T) *p2ptest.Network {
-	return &p2ptest.Network{Seed: seeded.Seed(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
+	return &p2ptest.Network{Seed: seeded.Scenario(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
 }
 
 func wan(t *testing.T) *p2ptest.Network {
-	return &p2ptest.Network{Seed: seeded.Seed(t, 1), Delay: time.Millisecond, Jitter: 99 * time.Millisecond}
+	return &p2ptest.Network{Seed: seeded.Scenario(t, 1), Delay: time.Millisecond, Jitter: 99 * time.Millisecond}
 }

@@ -55,7 +55,7 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 func withLatency(t *testing.T, f func(t *testing.T, net *p2ptest.Network)) {
 	t.Helper()
 	inVirtualTime(t, func(t *testing.T) {
-		net := &p2ptest.Network{Seed: seeded.Seed(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
+		net := &p2ptest.Network{Seed: seeded.Scenario(t, 1), Delay: time.Millisecond, Jitter: 4 * time.Millisecond}
 		t.Cleanup(func() { net.Close() })
 		f(t, net)
 	})

@@ -91,7 +91,7 @@ type openTestbed struct {
 
 func newOpenTestbed(t *testing.T, seed uint64, dials [][]int, configure func(*topic.Hub), wrap func(int, p2p.MsgReadWriter) p2p.MsgReadWriter) testbed {
 	o := &openTestbed{
-		t: t, net: &p2ptest.Network{Seed: seeded.Seed(t, seed), Delay: time.Millisecond}, dials: dials, configure: configure, wrap: wrap,
+		t: t, net: &p2ptest.Network{Seed: seeded.Scenario(t, seed), Delay: time.Millisecond}, dials: dials, configure: configure, wrap: wrap,
 		hubs: make([]*topic.Hub, len(dials)), servers: make([]*p2p.Server, len(dials)),
 	}
 	for host := range dials {

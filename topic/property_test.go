@@ -29,6 +29,7 @@ var propertySeeds = flag.Int("seeds", 3, "number of seeds of TestProperty; KITH_
 //	go test ./topic -seeds 300 -run 'TestProperty/open/seed=17$' -count 10
 func TestProperty(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	seeds := *propertySeeds
 	if os.Getenv("KITH_LONG") != "" {
 		seeds = 300

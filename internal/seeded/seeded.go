@@ -1,9 +1,13 @@
 // Package seeded gives tests their random numbers and keys, so that chance does not decide whether they pass.
 //
-// By default, every run of a test gets the same values. If the variable KITH_SEED contains a number, all tests
-// get other values, which depend only on that number. That is how one searches for new failures:
+// By default, every run of a test gets the same values. If the variable KITH_SEED contains a number, [Seed], [Rand] and
+// [Check] use other values, which depend only on that number. That is how one searches for new failures:
 //
 //	KITH_SEED=$RANDOM go test ./...
+//
+// A scripted scenario does not follow KITH_SEED: it checks one arrangement of nodes, and would need vague limits to fit
+// all others. Rigs therefore take their values from [Scenario] and [Key], which are fixed. A test of an invariant or of
+// a statistic calls [Vary] before it uses such a rig.
 //
 // The output of a test that fails then contains the command that repeats it. The seed determines neither the order
 // of goroutines nor the random delays that the library chooses, so a failure may need several attempts.
@@ -57,11 +61,32 @@ func Rand(t testing.TB, n uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(Seed(t, n), 0))
 }
 
-// Key returns the key of the named node. A node's ID determines its timers, its observers and which of two
-// crossing connections stays, so a simulation needs fixed keys as well as a fixed seed.
+// Vary makes [Scenario] and [Key] follow KITH_SEED in t and its subtests.
+func Vary(t testing.TB) {
+	varying.Store(t.Name(), true)
+	t.Cleanup(func() { varying.Delete(t.Name()) })
+}
+
+// varying contains the names of the running tests that have called Vary. A rig often has only the testing.T of a
+// subtest or of synctest.Test.
+var varying sync.Map
+
+// Scenario returns the seed that a rig uses in place of n. That is n itself, unless the test has called [Vary].
+func Scenario(t testing.TB, n uint64) uint64 {
+	t.Helper()
+	for name, found := t.Name(), true; found; name, _, found = strings.CutLast(name, "/") {
+		if _, ok := varying.Load(name); ok {
+			return Seed(t, n)
+		}
+	}
+	return n
+}
+
+// Key returns the key of the named node, which is fixed unless the test has called [Vary]. A node's ID determines its
+// timers, its observers and which of two crossing connections stays, so a simulation needs keys as well as a seed.
 func Key(t testing.TB, name string) ed25519.PrivateKey {
 	t.Helper()
-	secret := sha256.Sum256(fmt.Appendf(nil, "%d %s", Seed(t, 0), name))
+	secret := sha256.Sum256(fmt.Appendf(nil, "%d %s", Scenario(t, 0), name))
 	return ed25519.NewKeyFromSeed(secret[:])
 }
 

@@ -7,11 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"pgregory.net/rapid"
 )
 
 func TestSeed(t *testing.T) {
+	Vary(t)
 	t.Setenv(variable, "")
 	if got := Seed(t, 7); got != 7 {
 		t.Errorf("Seed(7) without %s = %d, want 7", variable, got)
@@ -34,6 +36,28 @@ func TestSeed(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestVary(t *testing.T) {
+	t.Setenv(variable, "")
+	usual := Key(t, "a")
+	t.Setenv(variable, "1")
+	want := func(t *testing.T, varies bool) {
+		t.Helper()
+		if seed, key := Scenario(t, 7) != 7, !Key(t, "a").Equal(usual); seed != varies || key != varies {
+			t.Errorf("the seed varies: %v, and the key: %v; want %v", seed, key, varies)
+		}
+	}
+	t.Run("invariant", func(t *testing.T) {
+		want(t, false)
+		Vary(t)
+		want(t, true)
+		t.Run("subtest", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { want(t, true) })
+		})
+	})
+	t.Run("scripted", func(t *testing.T) { want(t, false) })
+	want(t, false)
 }
 
 // The test starts itself, and fails in that process.

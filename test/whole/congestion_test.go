@@ -224,7 +224,7 @@ func (c *crowd) wantAllAnswer(caller *crowdMember, limit time.Duration) {
 
 func TestCongestion_OutageOfSharedLink(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		site := c.add(20, publicMember)[10:]
 		c.form()
 		c.limit(256, site)
@@ -236,7 +236,7 @@ func TestCongestion_OutageOfSharedLink(t *testing.T) {
 // The steady load needs almost half of this link, so searches and the dials of relays suffice to keep it full.
 func TestCongestion_OutageOfTightLink(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		site := c.add(30, publicMember)[15:]
 		c.form()
 		c.limit(160, site)
@@ -253,7 +253,7 @@ func TestCongestion_OutageOfTightLink(t *testing.T) {
 
 func TestCongestion_OutageWithoutTCP(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.noTCP = true
 		site := c.add(12, publicMember)[6:]
 		c.form()
@@ -265,7 +265,7 @@ func TestCongestion_OutageWithoutTCP(t *testing.T) {
 
 func TestCongestion_MassStart(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.limit(256, c.add(20, publicMember)[10:])
 		c.start(c.members, 0)
 		c.wantRecovery(90 * time.Second)
@@ -274,7 +274,7 @@ func TestCongestion_MassStart(t *testing.T) {
 
 func TestCongestion_RelayRestarts(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		relay := c.add(1, publicMember)
 		c.add(10, memberPlan{clusterRole, netsim.Symmetric})
 		c.form()
@@ -288,7 +288,7 @@ func TestCongestion_RelayRestarts(t *testing.T) {
 
 func TestCongestion_DevicesStartAtOnce(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.limit(128, c.add(2, publicMember))
 		c.add(100, device)
 		c.start(c.members, 0)
@@ -298,7 +298,7 @@ func TestCongestion_DevicesStartAtOnce(t *testing.T) {
 
 func TestCongestion_FirstCallToAllDevices(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.add(1, publicMember)
 		laptop := c.add(1, memberPlan{clusterRole, netsim.PortRestricted})
 		c.add(100, device)
@@ -310,7 +310,7 @@ func TestCongestion_FirstCallToAllDevices(t *testing.T) {
 
 func TestCongestion_FirstPublication(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.add(1, publicMember)
 		laptop := c.add(1, memberPlan{clusterRole, netsim.PortRestricted})
 		devices := c.add(50, device)
@@ -334,7 +334,7 @@ func TestCongestion_FirstPublication(t *testing.T) {
 // The kernel of a frozen process accepts connections, so its handshakes time out as they do on a full link.
 func TestCongestion_FrozenMembersAreNone(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.add(12, publicMember)
 		c.form()
 		c.freeze(c.members[8:])
@@ -353,7 +353,7 @@ func TestCongestion_FrozenMembersAreNone(t *testing.T) {
 // A handshake takes three round trips, and so longer than a dial may.
 func TestCongestion_LongRoundTrip(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.net.SetConditions(900*time.Millisecond, 0, 0)
 		c.add(3, publicMember)
 		c.add(1, device)
@@ -368,7 +368,7 @@ func TestCongestion_LongRoundTrip(t *testing.T) {
 func TestCongestion_HandshakeFinishesForNextDial(t *testing.T) {
 	tier.Integration(t)
 	for _, explicit := range []time.Duration{0, 5 * time.Second} {
-		withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+		withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 			c.add(1, publicMember) // never runs, so that the others do not meet
 			pair := c.add(2, publicMember)
 			pair[1].limits.HandshakeTimeout = explicit
@@ -398,7 +398,7 @@ func TestCongestion_HandshakeFinishesForNextDial(t *testing.T) {
 // The seed's kernel has accepted the handshake, and then loses it without a reset.
 func TestCongestion_SeedRestartsDuringHandshake(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		seed, joiner := c.add(1, publicMember), c.add(1, publicMember)
 		c.start(seed, 0)
 		c.freeze(seed)
@@ -433,7 +433,7 @@ func TestCongestion_BalancerHoldsHandshake(t *testing.T) {
 	tier.Integration(t)
 	for _, light := range []bool{false, true} {
 		for _, holds := range []time.Duration{time.Second, 8 * time.Second, 18 * time.Second} {
-			withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+			withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 				seeds := c.add(2, publicMember)
 				c.start(seeds, 0)
 				c.freeze(seeds[1:])
@@ -497,7 +497,7 @@ func (c *slowAnswer) Read(b []byte) (int, error) {
 }
 
 func TestCongestion_HandshakeTimeoutIsNotCutShort(t *testing.T) {
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		seeds := c.add(1, publicMember)
 		c.start(seeds, 0)
 		m := c.add(1, publicMember)[0]
@@ -540,7 +540,7 @@ func (m *crowdMember) hold(d time.Duration) {
 func TestCongestion_LaterCallerEndsTheExtension(t *testing.T) {
 	tier.Integration(t)
 	for _, cancels := range []bool{true, false} {
-		withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+		withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 			from, to, target := c.stalledDial()
 			time.Sleep(time.Second) // the back-off
 			ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second)
@@ -559,7 +559,7 @@ func TestCongestion_LaterCallerEndsTheExtension(t *testing.T) {
 
 func TestCongestion_SlowPeerMayBeSilentAtFirst(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		from, to, target := c.stalledDial()
 		time.Sleep(8 * time.Second)
 		lease := must(from.node.Server().Dial(c.t.Context(), target))
@@ -576,7 +576,7 @@ func TestCongestion_SlowPeerMayBeSilentAtFirst(t *testing.T) {
 // The first messages of the handshakes fill the link for longer than a call waits without congestion.
 func TestCongestion_CallToAllBeforeAnyAnswer(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.add(1, publicMember)
 		laptop := c.add(1, memberPlan{clusterRole, netsim.PortRestricted})
 		c.add(30, device)
@@ -598,7 +598,7 @@ func TestCongestion_CallToAllBeforeAnyAnswer(t *testing.T) {
 
 func TestCongestion_IsAWarning(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.add(1, publicMember)
 		laptop := c.add(1, memberPlan{clusterRole, netsim.PortRestricted})
 		c.add(30, device)
@@ -620,7 +620,7 @@ func TestCongestion_IsAWarning(t *testing.T) {
 
 func TestCongestion_WaitOutlastsASlowUpload(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		server, client := c.add(1, publicMember)[0], c.add(1, device)[0]
 		c.form()
 		listener := must(server.node.Listen(transferPort, "transfers"))
@@ -641,7 +641,7 @@ func TestCongestion_WaitOutlastsASlowUpload(t *testing.T) {
 // Drain gives up on the silent sender, whose message then arrives while Shutdown waits for a subscriber.
 func TestCongestion_ShutdownFinishesLateMessage(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		sender, receiver := c.add(1, publicMember)[0], c.add(1, device)[0]
 		c.form()
 		ctx, results := c.t.Context(), make(chan error, 1)
@@ -665,7 +665,7 @@ func TestCongestion_ShutdownFinishesLateMessage(t *testing.T) {
 func TestCongestion_LateHelloIsNoRejection(t *testing.T) {
 	tier.Integration(t)
 	for _, stops := range []bool{false, true} {
-		withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+		withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 			c.noTCP = true
 			pair := c.add(2, publicMember)
 			c.form()

@@ -78,13 +78,13 @@ func TestLinks(t *testing.T) {
 func TestCongestion_PausedMembersDelayNoVerdict(t *testing.T) {
 	tier.Integration(t)
 	for _, silent := range []bool{false, true} {
-		linkPlan{Seed: seeded.Seed(t, 1), Outside: 8, Fault: twoPause, Lasts: 30 * time.Second, Silent: silent}.test(t, 0)
+		linkPlan{Seed: seeded.Scenario(t, 1), Outside: 8, Fault: twoPause, Lasts: 30 * time.Second, Silent: silent}.test(t, 0)
 	}
 }
 
 func TestCongestion_SlowDevicesDelayNoVerdict(t *testing.T) {
 	tier.Integration(t)
-	withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+	withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 		c.add(5, publicMember)
 		caller := c.add(1, memberPlan{clusterRole, netsim.PortRestricted})[0]
 		victim := c.add(1, memberPlan{clusterRole, netsim.PortRestricted})[0]

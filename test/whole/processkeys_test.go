@@ -28,7 +28,7 @@ func TestRelay_ReturnsFromACrash(t *testing.T) {
 		for _, size := range []int{2, 9} {
 			for _, silent := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/n=%d/silent=%t", name, size, silent), func(t *testing.T) {
-					withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+					withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 						c.profile = profile
 						took := c.timeRelayReturn(size, silent)
 						t.Log(took)

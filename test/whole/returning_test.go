@@ -32,7 +32,7 @@ func TestCongestion_LongQueue(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := linkPlan{Outside: 8, Site: 8, Up: tt.kbit, Down: tt.kbit, Queue: longQueue, NAT: tt.nat, Fault: tt.fault, Lasts: 20 * time.Second}
-			withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+			withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 				c.add(p.Outside, publicMember)
 				p.fillLink(c, p.addSite(c))
 				c.wantCalm(tt.limit)
@@ -71,7 +71,7 @@ func TestCongestion_OtherPathsReturn(t *testing.T) {
 	for _, carrier := range []string{"quic", "relay"} {
 		for when, limit := range map[string]time.Duration{"before": 3 * time.Second, "during": 10 * time.Second} {
 			t.Run(carrier+"/"+when, func(t *testing.T) {
-				withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+				withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 					site := c.add(6, publicMember)[3:]
 					a, b := c.members[1], site[0]
 					c.form()

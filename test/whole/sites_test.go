@@ -24,7 +24,7 @@ func (l *layout) addSite(site *netsim.Site, n int, gate *layoutMember) []*layout
 
 func TestReach_ServersBehindGate(t *testing.T) {
 	tier.Integration(t)
-	withLayout(t, seeded.Seed(t, 1), func(l *layout) {
+	withLayout(t, seeded.Scenario(t, 1), func(l *layout) {
 		cloud := &netsim.Site{Families: netsim.OnlyIPv4, Isolated: true}
 		gate := l.addGate(cloud, netsim.OnlyIPv4)
 		servers := l.addSite(cloud, 24, gate)
@@ -46,7 +46,7 @@ func TestReach_ServersBehindGate(t *testing.T) {
 
 // The gate cannot dial these servers, although members of other subnets can.
 func TestReach_SubnetsNameDistantGate(t *testing.T) {
-	withLayout(t, seeded.Seed(t, 1), func(l *layout) {
+	withLayout(t, seeded.Scenario(t, 1), func(l *layout) {
 		gate := l.addGate(nil, netsim.OnlyIPv4)
 		servers := l.addSite(&netsim.Site{Families: netsim.OnlyIPv4, Subnets: 3, NAT: netsim.NoUDP}, 4, gate)
 		l.start()
@@ -62,7 +62,7 @@ func TestReach_SubnetsNameDistantGate(t *testing.T) {
 // Some of these servers exchange no heartbeats with the gate, so their sessions with it are idle.
 func TestReach_GateKeepsIdleClients(t *testing.T) {
 	tier.Integration(t)
-	withLayout(t, seeded.Seed(t, 1), func(l *layout) {
+	withLayout(t, seeded.Scenario(t, 1), func(l *layout) {
 		gate := l.addGate(nil, netsim.OnlyIPv4)
 		servers := l.addSite(&netsim.Site{Families: netsim.OnlyIPv4, Subnets: 3, NAT: netsim.NoUDP}, 16, gate)
 		l.start()
@@ -79,7 +79,7 @@ func TestReach_OtherFamily(t *testing.T) {
 	for _, open := range []bool{false, true} {
 		for _, nat := range []netsim.NATKind{netsim.PortRestricted, netsim.NoUDP} {
 			t.Run(fmt.Sprintf("open=%v/UDP=%v", open, nat != netsim.NoUDP), func(t *testing.T) {
-				withLayout(t, seeded.Seed(t, 1), func(l *layout) {
+				withLayout(t, seeded.Scenario(t, 1), func(l *layout) {
 					l.open = open
 					l.testOtherFamily(nat)
 				})

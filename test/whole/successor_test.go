@@ -22,7 +22,7 @@ func TestRestart_CallsByNameWait(t *testing.T) {
 	for _, carrier := range []string{"quic", "relay"} {
 		for _, end := range []string{"stop", "crash"} {
 			t.Run(carrier+"/"+end, func(t *testing.T) {
-				withCrowd(t, seeded.Seed(t, 1), func(c *crowd) {
+				withCrowd(t, seeded.Scenario(t, 1), func(c *crowd) {
 					pair := c.add(3, publicMember)[1:]
 					a, b := pair[0], pair[1]
 					c.form()

@@ -99,7 +99,7 @@ func TestLookup_FindsNearest(t *testing.T) {
 
 // Attackers in a single network cannot hide honest nodes or prolong the lookup.
 func TestLookup_WithAttackers(t *testing.T) {
-	r := seeded.Rand(t, 2)
+	r := rand.New(rand.NewPCG(2, 0))
 	c := newTestNetwork(r, 200)
 	target := randomID(r)
 	attackers := make(map[node.ID]bool)

@@ -23,7 +23,7 @@ type testTable struct {
 }
 
 func newTestTable(t testing.TB, seed uint64) *testTable {
-	r := seeded.Rand(t, seed)
+	r := rand.New(rand.NewPCG(seeded.Scenario(t, seed), 0))
 	return &testTable{New(randomID(r), r), begin, r}
 }
 
@@ -74,6 +74,7 @@ func TestDistance(t *testing.T) {
 
 // Closest searches the buckets in a special order. The result must equal that of sorting all nodes.
 func TestClosest_EqualsSorting(t *testing.T) {
+	seeded.Vary(t)
 	r := newTestTable(t, 2)
 	for i := range 600 {
 		c := r.newContactAt(r.at(256 - i%20))
@@ -121,6 +122,7 @@ func compareNearest(t *testing.T, target node.ID, n int, got []Contact, of []nod
 }
 
 func TestAt(t *testing.T) {
+	seeded.Vary(t)
 	r := newTestTable(t, 3)
 	count := make(map[int]int)
 	for i := range 200 {

@@ -12,6 +12,7 @@ import (
 	"kith/discover/internal/overlay"
 	"kith/discover/internal/table"
 	"kith/discover/internal/v4"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -120,6 +121,7 @@ func (w *world) lookups(n int) (near, solved float64) {
 
 func TestNetwork_LossAndChurn(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	for _, c := range []struct {
 		name string
 		loss float64
@@ -239,6 +241,7 @@ func (g *attackers) share(h *host) (walked, shared float64) {
 // and with many networks hardly more than his share of all nodes.
 func TestNetwork_EclipseAttack(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	n := size()
 	for _, c := range []struct {
 		name           string

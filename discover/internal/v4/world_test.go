@@ -31,7 +31,7 @@ type host struct {
 }
 
 func newWorld(t testing.TB, seed uint64) *world {
-	return &world{Network: sim.New(seeded.Seed(t, seed)), t: t, keys: sim.NewKeys()}
+	return &world{Network: sim.New(seeded.Scenario(t, seed)), t: t, keys: sim.NewKeys()}
 }
 
 // contact creates a key and a signed record with the address at.

@@ -38,7 +38,7 @@ type testNode struct {
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{Network: sim.New(seeded.Seed(t, 1)), t: t, actors: make(map[netip.AddrPort]*testNode)}
+	w := &world{Network: sim.New(seeded.Scenario(t, 1)), t: t, actors: make(map[netip.AddrPort]*testNode)}
 	w.Delay, w.Jitter = 10*time.Millisecond, 0
 	w.Watch = func(from, to netip.AddrPort, packet []byte) bool {
 		if len(packet) < MinPacket || len(packet) > MaxPacket {

@@ -10,6 +10,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -108,6 +109,7 @@ func samePort(int) string { return simnet.Host(1) }
 func newPort(i int) string { return fmt.Sprintf("10.0.0.1:%d", 40000+i) }
 
 func TestBypass_CrashLoop(t *testing.T) {
+	seeded.Vary(t)
 	for _, n := range []int{3, 20} {
 		for _, crashes := range []int{12, 40, shortOrLong(60, 100)} {
 			for seed := range uint64(shortOrLong(2, 20)) {
@@ -137,6 +139,7 @@ func TestBypass_BesideNodesThatDoNot(t *testing.T) {
 
 // The replicas are in different networks, and reach each other only through the two public members.
 func TestBypass_ReplicasWithEqualAddressesStayAlive(t *testing.T) {
+	seeded.Vary(t)
 	const public, replicas = 2, 8
 	for seed := range uint64(shortOrLong(3, 50)) {
 		s := newProcessSim(t, seed, public, replicas)

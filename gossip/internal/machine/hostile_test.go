@@ -7,6 +7,7 @@ import (
 	"kith/gossip/internal/phi"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -286,6 +287,7 @@ func TestHostile_FloodOfInventedMembers(t *testing.T) {
 // The last few members learn of a death by a repair.
 func TestHostile_MembersThatForwardNothing(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	const n, j = 200, 20
 	for _, c := range []struct {
 		percent int

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -167,6 +168,7 @@ func TestJoin_LargeTable(t *testing.T) {
 // The test counts the hellos to random members, to seeds and to dead members in 10,000 rounds. With 1,000, chance
 // alone exceeded the tolerance for about one seed in 200.
 func TestHello_Frequency(t *testing.T) {
+	seeded.Vary(t)
 	const rounds, n = 10_000, 50
 	for _, c := range []struct {
 		name                string

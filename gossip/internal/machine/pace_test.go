@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 )
 
 // newPacedCluster returns a node for each letter: f and s have heartbeats of 1 and 10 s, and F and S are the same
@@ -30,6 +31,7 @@ func newPacedCluster(t *testing.T, nodes string) *sim {
 }
 
 func TestPace_SparesOnlyAMinority(t *testing.T) {
+	seeded.Vary(t)
 	for nodes, want := range map[string]int{"fs": 0, "ffs": 0, "fffs": 1, "fffss": 1, "fsssss": 2, "fffS": 0, "Fffs": 0, "ssss": 0, "sfff": 0} {
 		s := newPacedCluster(t, nodes)
 		spared := 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 )
 
 // before returns the other living members on a ring, starting with the closest one before r.
@@ -121,6 +122,7 @@ func TestRingKey_IsReversible(t *testing.T) {
 // Each member has five observers, or all others, even if the same node comes before it on several
 // rings. One vote is never enough.
 func TestObserversOf_SmallClusters(t *testing.T) {
+	seeded.Vary(t)
 	for n := 2; n <= 12; n++ {
 		for seed := range uint64(30) {
 			s := newSim(t, seed, n, fastConfig())
@@ -136,6 +138,7 @@ func TestObserversOf_SmallClusters(t *testing.T) {
 }
 
 func TestObserversOf_OneNeverVotes(t *testing.T) {
+	seeded.Vary(t)
 	for seed := range uint64(12) {
 		const j = 3
 		s := newSim(t, seed, 7+int(seed%6), fastConfig())

@@ -30,8 +30,9 @@ type sim struct {
 
 type simNode = simnet.Node[*Machine]
 
+// newSim returns the same IDs and latencies in every run, unless the test has called seeded.Vary.
 func newSim(t testing.TB, seed uint64, n int, cfg Config) *sim {
-	s := &sim{Net: simnet.New[*Machine](seeded.Seed(t, seed), n), t: t, cfg: cfg}
+	s := &sim{Net: simnet.New[*Machine](seeded.Scenario(t, seed), n), t: t, cfg: cfg}
 	s.OnEvent = func(x *simNode, e *event.Event) {
 		if y := s.ByID[e.Record.ID]; e.Kind == event.Died && y != nil && y.Up && y.Generation == e.Record.Generation && s.Cut == nil {
 			s.wrongDeaths = append(s.wrongDeaths, fmt.Sprintf("%v: n%d considers n%d dead by %d votes", s.Now, x.Index, y.Index, len(e.Votes)))

@@ -8,6 +8,7 @@ import (
 
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/node"
 )
 
@@ -216,6 +217,7 @@ func TestConnected(t *testing.T) {
 // The pings take 0.5 s and the wait for an answer 0.8 s. Everything else is latency: that of the closed sessions, of the votes,
 // and of up to three hops of the verdict.
 func TestClosed_LowThreshold(t *testing.T) {
+	seeded.Vary(t)
 	for seed := range uint64(5) {
 		for _, n := range []int{2, 5, 50} {
 			cfg := fastConfig()
@@ -234,6 +236,7 @@ func TestClosed_LowThreshold(t *testing.T) {
 
 // Each member is expected to send heartbeats at the interval that its record announces.
 func TestHeartbeat_DifferentIntervals(t *testing.T) {
+	seeded.Vary(t)
 	for _, n := range []int{2, 5, 30} {
 		s := newSim(t, 1, n, fastConfig())
 		start := s.Make
