@@ -47,11 +47,16 @@ func wantNoHarm(t *testing.T, seed uint64) {
 	} {
 		w.Seed = seed
 		w.Counted.To = 60 * sec
-		c := compare(w)
-		for _, h := range harms {
-			if found := h.find(c); found != nil {
-				t.Errorf("%s, seed %d: %v", name, seed, found)
-			}
+		wantHarmless(t, name, w)
+	}
+}
+
+func wantHarmless(t *testing.T, name string, w workload) {
+	t.Helper()
+	c := compare(w)
+	for _, h := range harms {
+		if found := h.find(c); found != nil {
+			t.Errorf("%s, seed %d: %v", name, w.Seed, found)
 		}
 	}
 }
@@ -90,9 +95,12 @@ func TestHarmless_SlowerDependency(t *testing.T) {
 func TestHarmless_HeavyTail(t *testing.T) {
 	tier.Slow(t)
 	f := flow{Rate: 48, Work: 32 * ms, Sigma: 1.5, Timeout: sec}
+	w := workload{Seed: 1, Service: service{Slots: 2}, Flows: []flow{f}, Counted: span{To: 60 * sec}}
+	wantHarmless(t, "the fixed run", w)
 	got, want := 0, 0
 	for seed := range uint64(10) {
-		c := compare(workload{Seed: seeded.Seed(t, 1+seed), Service: service{Slots: 2}, Flows: []flow{f}, Counted: span{To: 60 * sec}})
+		w.Seed = seeded.Seed(t, 1+seed)
+		c := compare(w)
 		got += successes(c.kith)
 		want += successes(c.plain)
 		if found := append(c.slowerCalls(), c.lateRejections()...); found != nil {

@@ -129,8 +129,8 @@ func TestLookup_WithAttackers(t *testing.T) {
 			bad++
 		}
 	}
-	if bad > perBucket {
-		t.Errorf("%d nodes found belong to the attacker's network, want at most %d", bad, perBucket)
+	if found := len(l.Found()); found != BucketSize || bad > perBucket {
+		t.Errorf("%d of %d nodes found belong to the attacker's network, want at most %d of %d", bad, found, perBucket, BucketSize)
 	}
 	for rank, id := range c.nearest(target)[:reported] {
 		if !slices.ContainsFunc(l.Found(), func(n Contact) bool { return n.ID == id }) {

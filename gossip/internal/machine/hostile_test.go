@@ -255,7 +255,6 @@ func TestHostile_VotesOfInventedMembers(t *testing.T) {
 func TestHostile_FloodOfInventedMembers(t *testing.T) {
 	n := shortOrLong(300, 3000)
 	s := newCluster(t, 20)
-	s.Min, s.Max = 30*time.Millisecond, 40*time.Millisecond // a death takes 1.3 s and up to five hops: see TestClosed_LowThreshold
 	const liar = 7
 	flood := func() {
 		for i := range n {

@@ -63,8 +63,9 @@ func TestPace_Deaths(t *testing.T) {
 	isDead := func(i int) bool { return s.row(0, i).status == wire.Dead }
 	took := s.within(18*time.Second, "the fast survivor's verdicts", func() bool { return isDead(1) && isDead(2) })
 
-	// The spared observer reaches no verdict itself before it has missed three of its rare heartbeats.
-	s.within(40*time.Second-took, "verdicts that need the spared observer", func() bool { return s.allHoldDead(1) && s.allHoldDead(2) })
+	// The spared observer reaches no verdict itself before it has missed three of its rare heartbeats. With
+	// another phase of those heartbeats, that takes up to 35 s.
+	s.within(30*time.Second-took, "verdicts that need the spared observer", func() bool { return s.allHoldDead(1) && s.allHoldDead(2) })
 	s.checkNoWrongDeaths(t)
 }
 

@@ -9,6 +9,7 @@ import (
 	"kith/gossip/internal/event"
 	"kith/gossip/internal/simnet"
 	"kith/gossip/internal/wire"
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -232,10 +233,30 @@ func TestClosed_MemberBehindRouterReconnects(t *testing.T) {
 	s.checkNoWrongDeaths(t)
 }
 
-// The sessions of the heartbeats suffice to reach every member. One route may exceed usualHops, as it does in one of
-// 400 clusters.
+// The sessions of the heartbeats suffice to reach every member.
 func TestOnDial_Routed(t *testing.T) {
-	const members, origin, usualHops, maxMeanHops = 60, 0, 6, 2.6
+	const maxHops = 6
+	for _, route := range dialRoutes(t) {
+		if len(route) > maxHops {
+			t.Errorf("a request takes the route %v, want at most %d hops", route, maxHops)
+		}
+	}
+}
+
+// Among 4,000 clusters, the mean is at most 2.54. One cluster in 400 has a route of more than six hops.
+func TestOnDial_MeanRoute(t *testing.T) {
+	seeded.Vary(t)
+	const maxMeanHops = 2.6
+	routes := dialRoutes(t)
+	if mean := float64(len(slices.Concat(routes...))) / float64(len(routes)); mean > maxMeanHops {
+		t.Errorf("a request takes %.1f hops on average, want at most %v", mean, maxMeanHops)
+	}
+}
+
+// dialRoutes returns the routes of requests from one member to each other member. It fails the test unless each
+// request arrives without a loop.
+func dialRoutes(t *testing.T) (routes [][]int) {
+	const members, origin = 60, 0
 	s := newRouted(t, members, 2)
 	for i, n := range s.Nodes {
 		var partners []int
@@ -244,7 +265,6 @@ func TestOnDial_Routed(t *testing.T) {
 		}
 		s.setPeers(i, partners...)
 	}
-	allHops, longRoutes := 0, 0
 	for target := 1; target < members; target++ {
 		q := wire.Probe{Target: wire.Short(s.Nodes[target].ID), Origin: wire.Short(s.Nodes[origin].ID), Nonce: routed}
 		first := s.Nodes[origin].Machine
@@ -259,17 +279,9 @@ func TestOnDial_Routed(t *testing.T) {
 			from, at = at, next[0]
 			route = append(route, at)
 		}
-		allHops += len(route)
-		if len(route) > usualHops {
-			longRoutes++
-		}
+		routes = append(routes, route)
 	}
-	if longRoutes > 1 {
-		t.Errorf("%d routes have more than %d hops, want at most one", longRoutes, usualHops)
-	}
-	if mean := float64(allHops) / (members - 1); mean > maxMeanHops {
-		t.Errorf("a request takes %.1f hops on average, want at most %v", mean, maxMeanHops)
-	}
+	return routes
 }
 
 func TestOnLost_Ignored(t *testing.T) {

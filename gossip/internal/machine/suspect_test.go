@@ -73,8 +73,8 @@ func TestCheckSubject_FromSilenceToVote(t *testing.T) {
 	if len(first) != K || !roughly(first[0].phi, 6) || !slices.ContainsFunc(first, func(w sentMessage) bool { return w.To == s.Nodes[j].ID }) {
 		t.Errorf("the first vote goes to %d, want 4 observers and the accused at phi 6", len(first))
 	}
-	if len(sure) < 2*K {
-		t.Errorf("hard votes go to %d, want all at least twice", len(sure))
+	if len(sure) < 2*K || !roughly(sure[0].phi, 8) {
+		t.Errorf("hard votes go to %d, want all at least twice, from phi 8 on", len(sure))
 	}
 	for i := K; i < len(votes); i++ {
 		if pause := votes[i].after - votes[i-K].after; pause != 500*time.Millisecond {
