@@ -9,16 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kith/internal/wiring"
 	"kith/node"
 	"kith/p2p"
 	"kith/p2p/p2ptest"
 )
-
-func withNames(m *Mux, callerName func(*p2p.Peer) string) *Mux {
-	wiring.Of(m).CallerName = callerName
-	return m
-}
 
 // named returns a CallerName for a peer whose certificate has the name, and for this node itself.
 func named(name *string) func(*p2p.Peer) string {

@@ -44,6 +44,9 @@ func (r *rig) start(t testing.TB, name string, m *Mux) *p2p.Server {
 	s := r.net.Server(name, m.Protocol())
 	s.Policy = p2p.OnDemand
 	s.Logger = slog.New(slog.DiscardHandler)
+	if c, ok := m.members().(*twoMembers); ok {
+		c.server, c.other = s, r.net.Transport(map[string]string{"a": "b", "b": "a"}[name]).Node(p2ptest.Port)
+	}
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
