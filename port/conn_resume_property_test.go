@@ -81,7 +81,7 @@ func (x *cutter) session() (again bool) {
 		}}
 		s, late := &fakeSession{done: make(chan struct{})}, time.Duration(x.rand.IntN(2))*300*time.Millisecond
 		x.loops.Go(side.end.run)
-		x.loops.Go(func() { side.m.serve(nil, []node.Ref{refB, refA}[i], s, end) })
+		x.loops.Go(func() { s.serve(side.m, []node.Ref{refB, refA}[i], end) })
 		sides.Go(func() {
 			<-over
 			time.Sleep(late)

@@ -318,7 +318,7 @@ func newScriptedPeer(t *testing.T, m *Mux, as node.Ref) *scriptedPeer {
 	}, nil)
 	go ours.run()
 	go theirs.run()
-	go m.serve(nil, as, p.session, &flakyEnd{pipeEnd: theirs})
+	go p.session.serve(m, as, &flakyEnd{pipeEnd: theirs})
 	t.Cleanup(func() {
 		m.Close()
 		ours.close()

@@ -133,7 +133,7 @@ func TestLink_PeerNeverReads(t *testing.T) {
 	s := &fakeSession{done: make(chan struct{})}
 	ended := make(chan error, 1)
 	m.setUp()
-	go func() { ended <- m.serve(nil, refA, s, fullDirect{}) }()
+	go func() { ended <- s.serve(m, refA, fullDirect{}) }()
 	l := onlyLink(m)
 	send := func(f frame) {
 		l.deliver([]p2p.Msg{{Code: uint64(f.kind), Payload: append(f.appendHead(nil), f.body...)}})
