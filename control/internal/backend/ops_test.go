@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -33,34 +34,51 @@ func TestOperations_AreRecorded(t *testing.T) {
 }
 
 func TestOperations_Manual(t *testing.T) {
-	table := "| operation | method | arguments | result |\n|---|---|---|---|\n"
+	public := "| operation | method | arguments | result |\n|---|---|---|---|\n"
+	own := "| operation | arguments | result |\n|---|---|---|\n"
+	add := func(name, method string, args reflect.Type, doc string) {
+		publicArgs, ownArgs := argumentsOf(t, args)
+		public += fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, method, strings.Join(publicArgs, ", "), doc)
+		if ownArgs != nil {
+			own += fmt.Sprintf("| `%s` | %s | as in the reference |\n", name, strings.Join(ownArgs, ", "))
+		}
+	}
 	for _, op := range operationTable() {
-		table += fmt.Sprintf("| `%s` | %s | %s | %s |\n", op.Name, op.Method, argumentsOf(t, op.Func.Args), op.Doc)
+		add(op.Name, op.Method, op.Func.Args, op.Doc)
 	}
 	for _, op := range programs.FrameOperations {
-		table += fmt.Sprintf("| `%s` | none | %s | %s |\n", op.Name, argumentsOf(t, op.Func.Args), op.Doc)
+		if op.Own {
+			own += fmt.Sprintf("| `%s` | %s | %s |\n", op.Name, strings.Join(slices.Concat(argumentsOf(t, op.Func.Args)), ", "), op.Doc)
+		} else {
+			add(op.Name, "none", op.Func.Args, op.Doc)
+		}
 	}
-	checkGenerated(t, "operations", table)
+	checkGenerated(t, "docs/reference/LOCAL.md", public)
+	checkGenerated(t, "docs/internals/CLIENTS.md", own)
 }
 
-func argumentsOf(t *testing.T, args reflect.Type) string {
-	var names []string
+// argumentsOf returns the quoted names of the arguments for all clients, and of those for Kith's own.
+func argumentsOf(t *testing.T, args reflect.Type) (public, own []string) {
 	for field := range args.Fields() {
 		name := field.Tag.Get("json")
 		if name == "" || name == "do" || strings.Contains(name, ",") || field.Anonymous {
 			t.Errorf("%v: the json tag of %s must be the name of the argument", args, field.Name)
 		}
-		names = append(names, "`"+name+"`")
+		if field.Tag.Get("own") == "true" {
+			own = append(own, "`"+name+"`")
+		} else {
+			public = append(public, "`"+name+"`")
+		}
 	}
-	return strings.Join(names, ", ")
+	return public, own
 }
 
-// checkGenerated compares a table with the text between its two marks in the manual.
-func checkGenerated(t *testing.T, mark, table string) {
+// checkGenerated compares a table of operations with the text between its two marks on a page.
+func checkGenerated(t *testing.T, name, table string) {
 	t.Helper()
-	const page = "../../../docs/reference/LOCAL.md"
+	page := "../../../" + name
 	text, err := os.ReadFile(page)
-	begin, end := "<!-- "+mark+" -->\n", "<!-- /"+mark+" -->"
+	begin, end := "<!-- operations -->\n", "<!-- /operations -->"
 	before, rest, _ := strings.Cut(string(text), begin)
 	got, after, found := strings.Cut(rest, end)
 	switch {
@@ -71,7 +89,7 @@ func checkGenerated(t *testing.T, mark, table string) {
 			t.Fatal(err)
 		}
 	case got != table:
-		t.Errorf("the %s of docs/reference/LOCAL.md are out of date; run: go test ./control/internal/backend -update", mark)
+		t.Errorf("the operations of %s are out of date; run: go test ./control/internal/backend -update", name)
 	}
 }
 

@@ -32,7 +32,7 @@ import (
 	"kith/port"
 )
 
-var update = flag.Bool("update", false, "record testdata/responses.txt again, and write the tables of docs/reference/LOCAL.md")
+var update = flag.Bool("update", false, "record testdata/responses.txt again, and write the tables of operations in docs")
 
 const responsesFile = "testdata/responses.txt"
 

@@ -21,6 +21,9 @@ type FrameOperation struct {
 	Name string
 	Func frameFunc
 	Doc  string // describes the result in the manual
+	// Own means that only Kith's own clients may use it, as the tag own does for an argument. These are described in
+	// docs/internals/CLIENTS.md, and may change.
+	Own bool
 }
 
 // A frameFunc starts an operation and sends its answers. An error of start closes the connection.
@@ -32,14 +35,14 @@ type frameFunc struct {
 // FrameOperations are those that programs have besides the table of the Backend.
 var FrameOperations = []FrameOperation{
 	{Name: "connect", Func: bindFrame((*programConn).connect), Doc: "`id`, `port`, `name`, `mode` and `max_message` of the port; request and send use the id of this operation. The peer may join within the timeout (default: 5 s). The peer `@NAME` is a service, which needs no `port` and ignores one. Its calls are distributed among all members that offer it. It stays open; `cancel` lets calls in progress finish"},
-	{Name: "connect_spare", Func: bindFrame((*programConn).connectSpare), Doc: "the same as `connect`, on one of 1024 spare streams that do not count towards the clients of a session. `EBUSY` if none is left, or if the peer is in an open network"},
+	{Name: "connect_spare", Own: true, Func: bindFrame((*programConn).connectSpare), Doc: "the same as `connect`, on one of 1024 spare streams that do not count towards the clients of a session. `EBUSY` if none is left, or if the peer is in an open network"},
 	{Name: "connect_all", Func: bindFrame((*programConn).connectAll), Doc: "`name` and `mode`. Each send with the id of this operation is a `send_all` with this timeout, in order, and may follow without waiting for this result. It stays open"},
 	{Name: "serve", Func: bindFrame((*programConn).servePort), Doc: "`{}` when members can use the port. On a node without a cluster, `net` must be `open`, unless `open.admit` is set. For port 0, which needs a name, the node chooses a number, and the result has it as `port`. The mode is `request`, `send`, `unreliable` or `stream`. It stays open. When the node has read `cancel`, it sends no further message, and the port can be served again. With `share`, [several programs](#share-a-port) can serve it. The result repeats a [`max_age`](#a-maximum-age). With `spiffe_id`, messages also have the SPIFFE ID of their sender. With `clients`, which the result repeats, messages of mode `send` name [their client](#one-way-messages)"},
 	{Name: "drain", Func: bindFrame((*programConn).drain), Doc: "`{}` when all ports of the program are closed and it has answered their messages, so that it can [stop](#stop-a-program). Otherwise `ETIMEDOUT` after the timeout (default: 6 s)"},
 	{Name: "withdraw", Func: bindFrame((*programConn).withdraw), Doc: "`{}` when the port of the operation with the id `serve`, of mode `send`, accepts nothing more and can be served again. The program still receives the accepted messages. After the last one, that operation ends with `ECLOSED`"},
-	{Name: "confirm", Func: bindFrame((*programConn).confirm), Doc: "`{}` when the one-way messages have arrived that this connection has posted, or for which it has received the result of `send` or `send_all`. Otherwise [`EUNCONFIRMED`](#one-way-messages), at the latest after the timeout (default: 6 s)"},
-	{Name: "posted", Func: bindFrame((*programConn).posted), Doc: "how many earlier [posts](#credit) are still `waiting` in the node: 0 as soon as all have left, or more after the timeout (default: 6 s). If publications were refused, `publications` has that error"},
-	{Name: "passed", Func: bindFrame((*programConn).passed), Doc: "`{}` when the program has received the one-way messages that have arrived from the member with this id, or their handler has suspended or stalled; see [order](#order)"},
+	{Name: "confirm", Func: bindFrame((*programConn).confirm), Doc: "`{}` when the one-way messages have arrived for which this connection has received the result of `send` or `send_all`. Otherwise [`EUNCONFIRMED`](#one-way-messages), at the latest after the timeout (default: 6 s)"},
+	{Name: "posted", Own: true, Func: bindFrame((*programConn).posted), Doc: "how many earlier [posts](#credit) are still `waiting` in the node: 0 as soon as all have left, or more after the timeout (default: 6 s). If publications were refused, `publications` has that error"},
+	{Name: "passed", Own: true, Func: bindFrame((*programConn).passed), Doc: "`{}` when the program has received the one-way messages that have arrived from the member with this id, or their handler has suspended or stalled; see [order](#order)"},
 	{Name: "written", Func: bindFrame((*programConn).written), Doc: "an object with an entry for each of these [connections](#connections) that is still open, by its number: the `bytes` that the node has passed on to the peer, and whether the data has `ended`"},
 	{Name: "publish", Func: bindFrame((*programConn).openTopic), Doc: "`name`, `mode` and `max_message`, as for a port of mode `send`. Each send with the id of this operation publishes a message on the [topic](#topics), and may follow without waiting for this result. It stays open"},
 	{Name: "publish_any", Func: bindFrame((*programConn).openTopics), Doc: "the same as `publish`, but each message [names its topic](#topics)"},
@@ -73,7 +76,7 @@ type connectArgs struct {
 	Peer    string        `json:"peer"`
 	Port    uint16        `json:"port"`
 	Timeout admin.Timeout `json:"timeout"`
-	Credit  bool          `json:"credit"`
+	Credit  bool          `json:"credit" own:"true"`
 }
 
 type serveArgs struct {

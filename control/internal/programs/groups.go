@@ -57,7 +57,7 @@ func (c *programConn) postsBefore(service string) []mark {
 type connectAllArgs struct {
 	Service string        `json:"service"`
 	Timeout admin.Timeout `json:"timeout"`
-	Credit  bool          `json:"credit"`
+	Credit  bool          `json:"credit" own:"true"`
 }
 
 func (c *programConn) connectAll(id uint32, a *connectAllArgs) error {

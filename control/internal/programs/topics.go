@@ -18,7 +18,7 @@ func (c *programConn) openTopic(id uint32, a *topicArgs) error {
 
 type anyTopicArgs struct {
 	Net    admin.Network `json:"net"`
-	Credit bool          `json:"credit"`
+	Credit bool          `json:"credit" own:"true"`
 }
 
 // openTopics implements the operation publish_any. All topics share its credit, because a program may use more of them
