@@ -35,6 +35,7 @@ func TestHelp_Examples(t *testing.T) {
 			line = strings.TrimSpace(line)
 			line, _, _ = strings.Cut(line, " | ")
 			line, _, _ = strings.Cut(line, " > ")
+			line, _, _ = strings.Cut(line, " <")
 			words := strings.Fields(exampleValues.Replace(line))
 			if len(words) == 0 || words[0] != "kith" {
 				continue
