@@ -14,9 +14,14 @@ if [ "$1" = --inside ]; then
 	# shellcheck source=/dev/null
 	source "$2"
 	all_running
-	touch "$work/done"
+	times >"$work/done"
 	exit
 fi
+
+# cpu_time prints the sum of what times has written. That lacks the processes for which the part has not waited.
+cpu_time() {
+	[ ! -e "$work/done" ] || awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { printf ", %.0f s of CPU time", sum }' "$work/done"
+}
 
 name=$(basename "$(dirname "$1")")/$(basename "$1" .sh)
 unset "${!KITH_@}"
@@ -37,6 +42,6 @@ while all_running && kill -0 $group 2>/dev/null && [ $SECONDS -lt 1200 ]; do sle
 
 [ -e "$work/done" ] || [ -e "$work/failed" ] || fail "$name has not reached its end after $SECONDS s"
 grep -q -e ^ok -e ^FAIL "$work/report" || fail "$name has checked nothing"
-echo "== $name, $SECONDS s" | cat - "$work/report" >"$work/printed"
+echo "== $name, $SECONDS s$(cpu_time)" | cat - "$work/report" >"$work/printed"
 flock "$shared" cat "$work/printed"
 [ ! -e "$work/failed" ]

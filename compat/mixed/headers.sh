@@ -1,4 +1,4 @@
-# A call with a header delivers its data intact everywhere, and the header only if nothing on its way is old.
+# A call delivers its header and its data intact between the nodes and the programs of both versions.
 enter_cluster cluster
 cat >record <<'END'
 #!/bin/sh
@@ -16,7 +16,7 @@ serve() {
 	await_port d "$3" $(($4 + 1))
 }
 
-serve new new b 10
+serve new-program new b 10
 serve old-program old b 20
 serve old-node new a 30
 
@@ -35,10 +35,10 @@ delivers() {
 }
 
 header=(--header tenant=t1)
-check 'a header arrives at a new program of a new node' delivers t1 new d b 10 "${header[@]}"
-check 'an old program of a new node gets the data without it' delivers none new d b 20 "${header[@]}"
-check 'and so does an old node' delivers none new d a 30 "${header[@]}"
-check 'an old node calls a port that takes headers' delivers none old c b 10
+check 'a new node calls an old program of a new node' delivers t1 new d b 20 "${header[@]}"
+check 'and a new program of an old node' delivers t1 new d a 30 "${header[@]}"
+check 'an old node calls a new program of a new node' delivers t1 old c b 10 "${header[@]}"
+check 'also without a header' delivers none old c b 10
 check 'no member has violated a protocol' no_violations
-stop_processes {new,old-program,old-node}-{request,send}
+stop_processes {new-program,old-program,old-node}-{request,send}
 stop_processes a b c d
