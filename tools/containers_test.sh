@@ -92,7 +92,7 @@ build_from_source() {
 }
 
 # The image has the port, the user and the stop signal of the original. Its page /slow takes 15 s.
-nginx_image=nginxinc/nginx-unprivileged:1.28
+nginx_image=nginxinc/nginx-unprivileged:1.30
 import_nginx() {
 	mkdir /pages
 	echo hello >/pages/index.html

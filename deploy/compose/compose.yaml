@@ -2,7 +2,7 @@
 name: kith-web
 services:
   web:
-    image: nginxinc/nginx-unprivileged:1.28
+    image: nginxinc/nginx-unprivileged:1.30
     restart: unless-stopped
   kith:
     image: kith:0.10.0

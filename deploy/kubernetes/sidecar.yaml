@@ -27,7 +27,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: web
-          image: nginxinc/nginx-unprivileged:1.28
+          image: nginxinc/nginx-unprivileged:1.30
           readinessProbe:
             httpGet: {path: /, port: 8080}
             periodSeconds: 5
