@@ -257,7 +257,7 @@ func (c *configCheckCmd) Run(a *app) error {
 	for _, w := range conf.Warnings {
 		doc.Warnings = append(doc.Warnings, w.String())
 	}
-	for _, w := range append(warnings, daemon.RuleWarnings(conf)...) {
+	for _, w := range slices.Concat(warnings, daemon.RuleWarnings(conf), hiddenWarnings(conf)) {
 		a.Note("kith: warning: %s", w)
 		doc.Warnings = append(doc.Warnings, w)
 	}
