@@ -19,6 +19,9 @@
 // Congestion control limits the last case to about 130 packets a second. TCP and relays add delay, because a message
 // cannot be dropped once a session, a relay or QUIC has taken it.
 //
+// When a sudden overload begins on QUIC alone, slow start can cost three heartbeats in a row, so that the receiver
+// suspects the sender once. That happens in about one run of seven with messages of 100 bytes.
+//
 // The simulated TCP buffers 256 KiB, and keeps its window under random loss. So only links without losses are measured
 // without UDP.
 package updates

@@ -17,6 +17,7 @@ import (
 	"kith/cluster"
 	"kith/internal/netsim"
 	"kith/mtls"
+	"kith/p2p/p2ptest"
 )
 
 // The machines of a network. The seed also relays.
@@ -59,7 +60,7 @@ func newNetwork(t *testing.T, random uint64, system *net.UDPConn) *network {
 
 func (n *network) startNode(ca *cert.CA, machine int, p path) *cluster.Node {
 	name, quiet := fmt.Sprint("n", machine), slog.New(slog.DiscardHandler)
-	own := must(ca.Issue(cert.NodeOptions{Name: name}))
+	own := must(ca.Issue(cert.NodeOptions{Name: name, Key: p2ptest.Key(name)}))
 	material := cert.Material{CA: cert.EncodeCerts(ca.Cert), Cert: cert.EncodeCerts(own.Cert), Key: must(cert.EncodeKey(own.Key))}
 	transport := &mtls.Transport{
 		Credentials: must(material.Load(time.Now())), Network: n.hosts[machine], NoQUIC: p == onlyTCP, NoTCP: p == onlyQUIC, Logger: quiet,

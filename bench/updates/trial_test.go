@@ -33,6 +33,8 @@ const (
 const (
 	trip = 50 * time.Millisecond
 	runs = 3
+	// slowStart is the time after the first message in which QUIC's window may still be much too large for the link.
+	slowStart = 5 * time.Second
 )
 
 // A trial sends a batch of messages hz times a second. Each contains the time when it was sent.
@@ -58,6 +60,7 @@ type result struct {
 	ages      []time.Duration
 	sent      int
 	suspected atomic.Int64 // events
+	steady    atomic.Int64 // the events among them that are outside of slowStart
 }
 
 func (r *result) share() float64 { return float64(len(r.ages)) / float64(r.sent) }
@@ -92,6 +95,7 @@ type run struct {
 	result   *result
 	lock     chan struct{} // unlike a mutex, it lets virtual time pass
 	received atomic.Int64
+	starting atomic.Bool // during slowStart
 }
 
 func (r *run) run() {
@@ -110,6 +114,8 @@ func (r *run) run() {
 		time.AfterFunc(r.tunnelAt, func() { r.mtu.Store(1280 - 28) })
 	}
 	time.AfterFunc(time.Second, func() { far.paused.Store(time.Now().Add(r.pause).UnixNano()) })
+	r.starting.Store(true)
+	time.AfterFunc(slowStart, func() { r.starting.Store(false) })
 	r.sendAll(send)
 	for last := int64(-1); last != r.received.Load(); time.Sleep(5 * time.Second) {
 		last = r.received.Load()
@@ -213,8 +219,12 @@ func (r *run) handler() port.Handler {
 
 func (r *run) countSuspicions(n *cluster.Node) {
 	for e := range n.Events(r.t.Context()) {
-		if e.Kind == gossip.Suspected {
-			r.result.suspected.Add(1)
+		if e.Kind != gossip.Suspected {
+			continue
+		}
+		r.result.suspected.Add(1)
+		if !r.starting.Load() {
+			r.result.steady.Add(1)
 		}
 	}
 }

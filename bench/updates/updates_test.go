@@ -80,12 +80,16 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-// The link itself drops a tenth of the packets, and more than half at first, so a run can lose three heartbeats in a
-// row. Heartbeats that waited behind the messages would cause suspicions in every run.
+// Heartbeats that waited behind the messages would cause suspicions throughout a run. The only exception is slow start:
+// then the link itself drops more than half of the packets, so a run can lose three heartbeats in a row.
 func TestTargets_HeartbeatsPassTheBacklog(t *testing.T) {
 	for _, tr := range []trial{load(2, 500, 1100), load(8, 500, 100).over(onlyQUIC), load(8, 500, 1024).over(onlyQUIC)} {
-		if n := tr.measure(t).suspected.Load(); n >= runs {
-			t.Errorf("%+v: the receiver has suspected a member %d times in %d runs", tr, n, runs)
+		r := tr.measure(t)
+		if n := r.steady.Load(); n > 0 {
+			t.Errorf("%+v: outside of slow start, the receiver has suspected a member %d times", tr, n)
+		}
+		if n := r.suspected.Load(); n > runs {
+			t.Errorf("%+v: the receiver has suspected a member %d times in %d runs, want at most once in each", tr, n, runs)
 		}
 	}
 }
