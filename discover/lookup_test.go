@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/seeded"
 	"kith/internal/tier"
 	"kith/node"
 )
@@ -45,6 +46,7 @@ func TestDiscovery_TwoNodes(t *testing.T) {
 // 50 nodes instead of 12, which takes longer because the signatures are real.
 func TestDiscovery_ManyNodesWithLoss(t *testing.T) {
 	tier.Slow(t)
+	seeded.Vary(t)
 	number := 12
 	if os.Getenv("KITH_LONG") != "" {
 		number = 50

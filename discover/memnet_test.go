@@ -24,7 +24,7 @@ type memNet struct {
 }
 
 func newMemNet(t testing.TB) *memNet {
-	return &memNet{rand: seeded.Rand(t, 1), delay: 10 * time.Millisecond, conns: make(map[netip.AddrPort]*memConn)}
+	return &memNet{rand: rand.New(rand.NewPCG(seeded.Scenario(t, 1), 0)), delay: 10 * time.Millisecond, conns: make(map[netip.AddrPort]*memConn)}
 }
 
 func (a *memNet) listen(addr string) *memConn {

@@ -36,7 +36,7 @@ type host struct {
 
 func newNetwork(t testing.TB, hosts int, loss float64) *network {
 	t.Helper()
-	return newNetworkWith(t, hosts, loss, seeded.Rand(t, uint64(hosts)))
+	return newNetworkWith(t, hosts, loss, rand.New(rand.NewPCG(seeded.Scenario(t, uint64(hosts)), 0)))
 }
 
 func newNetworkWith(t testing.TB, hosts int, loss float64, rng *rand.Rand) *network {
