@@ -44,9 +44,7 @@ func (c *channel) countLocked(n uint64) {
 	}
 }
 
-var _ optional.StallReporter = (*session)(nil)
-
-// Stalled implements optional.StallReporter. A circuit has no measure of its own: its credit also stops for a slow
+// Stalled implements optional.Lingerer. A circuit has no measure of its own: its credit also stops for a slow
 // reader. It fails with the sessions that carry it.
 func (s *session) Stalled() bool {
 	if c, ok := s.conn.(*quicCarrier); ok {
