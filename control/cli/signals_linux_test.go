@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -29,7 +31,7 @@ type pipeline struct {
 	input io.WriteCloser
 }
 
-// startPipeline writes a line and the beginning of another one.
+// startPipeline returns when the command has read the beginning of its input.
 func startPipeline(t *testing.T, n *localNode, args ...string) pipeline {
 	cmd := exec.CommandContext(t.Context(), "kith", append([]string{"--node", n.socket}, args...)...)
 	cmd.Env = append(os.Environ(), "SUDO_UID=")
@@ -38,7 +40,7 @@ func startPipeline(t *testing.T, n *localNode, args ...string) pipeline {
 		err = cmd.Start()
 	}
 	if err == nil {
-		_, err = io.WriteString(input, "first\ncut")
+		_, err = io.WriteString(input, "cut")
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +85,7 @@ func exposeFor(t *testing.T, n *localNode, e admin.Exposed) {
 	})
 }
 
-// Without the wait for signals, most of these runs take the end of the input for that of the data.
+// Without the wait for signals, some of these runs take the end of the input for that of the data.
 func TestSignals_InterruptedPipeline(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -120,23 +122,32 @@ func TestSignals_InterruptedPipeline(t *testing.T) {
 			}
 		}
 	})
-	t.Run("pub", func(t *testing.T) {
-		client := admin.Open(n.socket)
-		defer client.Close()
-		for range *interruptions / 2 {
-			startPipeline(t, n, "pub", "t").interrupt()
-			startPipeline(t, n, "pub", "t", "-").interrupt()
-		}
-		doc, err := client.Topic(t.Context(), "", "t")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, topic := range doc.Topics {
-			if topic.Published > uint64(*interruptions/2) {
-				t.Errorf("%d messages were published, want at most one for each whole line", topic.Published)
+	t.Run("messages", func(t *testing.T) {
+		for _, args := range [][]string{{"pub", "t"}, {"pub", "t", "-"}, {"call", "self", "81", "-"}} {
+			ctx, cancel := context.WithCancel(t.Context())
+			a := newApp(ctx, io.Discard, io.Discard)
+			a.stdin, a.awaitSignals = strings.NewReader("cut"), cancel // the signal is on its way
+			if err := runParsed(a, append([]string{"--node", n.socket}, args...)); !errors.Is(err, context.Canceled) {
+				t.Errorf("kith %q = %v, want that it is interrupted", args, err)
 			}
+			cancel()
 		}
 	})
+}
+
+// runParsed is like execute, but leaves the environment and the output of the process alone.
+func runParsed(a *app, args []string) error {
+	var c cli
+	parser, err := newParser(&c)
+	if err != nil {
+		return err
+	}
+	parsed, err := parser.Parse(args)
+	if err != nil {
+		return err
+	}
+	a.node = c.Node
+	return cmp.Or(parsed.BindToProvider(a.connectFor), parsed.Run(a))
 }
 
 // A failure would only make each pipeline slower, and inexact.
