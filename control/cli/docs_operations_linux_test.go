@@ -55,7 +55,8 @@ func TestDocs_CopyFiles(t *testing.T) {
 		"docs/FILES.md#copy-through-a-pipe",
 		"docs/FILES.md#what-the-exit-code-means",
 		"docs/FILES.md#interruptions",
-		"docs/FILES.md#files-that-are-withheld") + `
+		"docs/FILES.md#files-that-are-withheld",
+		"docs/FILES.md#files-that-are-withheld:2") + `
 		echo $(cat cat.jpg share/{backup.tar,notes.txt,photos/mouse.jpg,monday.tar})`
 	runExample(t, script, regexp.MustCompile("share/photos/cat.jpg backup.tar notes.txt photos/mouse.jpg backup.tar\n"), false)
 }
