@@ -2,14 +2,12 @@ package backend
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/internal/arrival"
-	"kith/port"
 )
 
 type arrivedArgs struct {
@@ -32,26 +30,11 @@ func (o operations) arrived(ctx context.Context, a arrivedArgs) (none, error) {
 	defer cancel()
 	peers := strings.Split(a.Peers, "\n")
 	since := time.Now().Add(-time.Duration(a.Past))
-	await := arrival.Await
-	if a.Sending {
-		await = arrival.AwaitSending
+	switch {
+	case a.ExceptSends:
+		return none{}, arrival.AwaitExceptSends(ctx, o.cluster.node, peers, a.Sending)
+	case a.Sending:
+		return none{}, arrival.AwaitSending(ctx, o.cluster.node, peers, since)
 	}
-	err := await(ctx, o.cluster.node, peers, since)
-	if a.ExceptSends && isAboutSends(err) {
-		return none{}, nil
-	}
-	return none{}, err
-}
-
-// isAboutSends reports whether an error reports nothing but unconfirmed one-way messages.
-func isAboutSends(err error) bool {
-	switch e := err.(type) {
-	case *port.UnconfirmedError:
-		return true
-	case interface{ Unwrap() error }:
-		return isAboutSends(e.Unwrap())
-	case interface{ Unwrap() []error }:
-		return !slices.ContainsFunc(e.Unwrap(), func(part error) bool { return !isAboutSends(part) })
-	}
-	return false
+	return none{}, arrival.Await(ctx, o.cluster.node, peers, since)
 }
