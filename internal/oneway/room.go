@@ -10,6 +10,10 @@ type Room struct {
 	Stream     Stream // whose end changes the Room; nil if there is none to watch
 }
 
+// MaxPromise limits the part of a Room that a program may be promised. It is the first window of a stream, and about
+// the buffer of a Unix socket.
+const MaxPromise = 256 << 10
+
 // Overhead is added to the size of each message in a Room. It is more than a stream charges.
 const Overhead = 128
 

@@ -14,9 +14,8 @@ import (
 // stream there is none, and a message fails by itself. posts.go has what happens to posts.
 
 const (
-	// creditWindow limits the credit of an operation, and so its posts that wait in the node. It is the first window of
-	// a stream, and about the buffer of a Unix socket.
-	creditWindow = 256 << 10
+	// creditWindow limits the credit of an operation, and so its posts that wait in the node.
+	creditWindow = oneway.MaxPromise
 	// creditStep is how much is used up before the node grants more. Each grant wakes the program.
 	creditStep = creditWindow / 4
 	// maxPost is the size of the largest post. Beyond it, a round trip costs little beside the copies.
