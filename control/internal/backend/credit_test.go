@@ -331,6 +331,22 @@ func TestCredit_WithdrawnWithTheStream(t *testing.T) {
 	})
 }
 
+func TestCredit_OneOperationOfAService(t *testing.T) {
+	a, b := startPair(t)
+	offer(t, a, b, port.Send, &sink{t: t})
+	p := newPoster(t, a, "")
+	one, all := p.open(toService), p.open(toAll)
+	for i, to := range []uint32{one, all, one} {
+		p.mustSend(to, numbered(i, 1))
+		if other := one + all - to; p.max[to] == 0 || p.max[other] != 0 {
+			t.Errorf("after message %d, its operation may post %d bytes and the other one %d; want only the first to have credit", i, p.max[to], p.max[other])
+		}
+	}
+	if p.open(`{"do":"send_all","service":"sink","data":"Mw=="}`); p.max[one] != 0 {
+		t.Error("an operation has kept the room that send_all uses")
+	}
+}
+
 // A program that computes does not see the withdrawal.
 func TestCredit_LaterRefusal(t *testing.T) {
 	for name, report := range map[string]func(p *poster, to uint32) *refusal{

@@ -83,7 +83,14 @@ func (c *programConn) grant(r *remote) {
 // admitLocked reports whether r may have credit, and then reserves a window for it.
 func (p *posts) admitLocked(r *remote) bool {
 	_, known := p.credited[r]
-	if p.stopping || r.ctx.Err() != nil || r.refused.Load() != nil || (!known && len(p.credited) >= maxCredited) {
+	switch {
+	case p.stopping, r.ctx.Err() != nil:
+		return false // no further post is wanted
+	case r.refused.Load() != nil:
+		return false // the next message has to report the refusal
+	case r.isService && p.lastSender[r.Info.Name] != r:
+		return false // see takeStreams
+	case !known && len(p.credited) >= maxCredited:
 		return false
 	}
 	if p.credited == nil {
@@ -91,6 +98,28 @@ func (p *posts) admitLocked(r *remote) bool {
 	}
 	p.credited[r] = struct{}{}
 	return true
+}
+
+// takeStreams is called before a message to a service that is no post. All operations of a program for one service share
+// their streams, so only r, which has used them last, may have their room as credit. r is nil for a single send_all.
+func (c *programConn) takeStreams(service string, r *remote) {
+	p := &c.posts
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := p.lastSender[service]
+	if last == r {
+		return
+	}
+	if last != nil {
+		c.withdrawCreditLocked(last)
+		delete(p.lastSender, service)
+	}
+	if r != nil {
+		if p.lastSender == nil {
+			p.lastSender = make(map[string]*remote)
+		}
+		p.lastSender[service] = r
+	}
 }
 
 func (c *programConn) setCreditLocked(r *remote, room oneway.Room, passed int64) {

@@ -124,7 +124,7 @@ func (c *programConn) do(f *frames.Frame) error {
 func (c *programConn) call(id uint32, op *admin.Operation, args any) error {
 	switch {
 	case op.Func.CallsService:
-		return c.callService(id, op.Func, args)
+		return c.callService(id, op, args)
 	case op.Func.Flushes:
 		return c.flush(id, op.Func, args)
 	case op.Paced:

@@ -15,10 +15,13 @@ import (
 )
 
 // callService runs an operation of admin.BindCall.
-func (c *programConn) callService(id uint32, f admin.Func, args any) error {
+func (c *programConn) callService(id uint32, call *admin.Operation, args any) error {
 	fields := reflect.ValueOf(args).Elem()
 	service := fields.FieldByName("Service").String()
 	timeout := cmp.Or(time.Duration(fields.FieldByName("Timeout").Int()), requestTimeout)
+	if call.Name == "send_all" {
+		c.takeStreams(service, nil)
+	}
 	earlier := c.postsBefore(service)
 	return c.start(c.header.addTo(c.ctx), id, func(ctx context.Context, op *operation) (any, error) {
 		c.operations.setCallee(op, service)
@@ -27,7 +30,7 @@ func (c *programConn) callService(id uint32, f admin.Func, args any) error {
 		if err := c.posts.follow(limited, earlier); err != nil {
 			return nil, err
 		}
-		doc, err := f.Call(limited, args)
+		doc, err := call.Func.Call(limited, args)
 		if r, ok := doc.(admin.Reply); ok && isReply(err) {
 			c.holdReply(ctx, id, r.From, timeout)
 		}

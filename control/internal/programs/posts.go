@@ -30,6 +30,7 @@ type posts struct {
 	mu           sync.Mutex            // protects the fields below, and credit and gaps of the remotes
 	queued       map[lane]*queuedPosts // while some wait
 	credited     map[*remote]struct{}  // have had credit, until they are closed and their posts have left
+	lastSender   map[string]*remote    // by the name of a service; see takeStreams
 	stopping     bool                  // the node grants no more credit
 	progress     chan struct{}         // closed when a post leaves a queue; nil if nothing waits for that
 	sends        error                 // the unreported refusals of closed remotes
@@ -231,6 +232,9 @@ func (c *programConn) releaseCredit(r *remote) {
 	}
 	p.keepLocked(r.kind, refused)
 	delete(p.credited, r)
+	if p.lastSender[r.Info.Name] == r {
+		delete(p.lastSender, r.Info.Name)
+	}
 }
 
 // A mark is the place behind the posts that waited in the queue of a lane at one moment.

@@ -243,6 +243,9 @@ func (c *programConn) send(f *frames.Frame) error {
 			return err
 		}
 		c.sent.add(r)
+		if r.isService {
+			c.takeStreams(r.Info.Name, r)
+		}
 		if earlier = c.posts.before(r); earlier == nil && c.sendNow(l, data) {
 			c.grant(r)
 			c.answer(f.ID, nil, nil)
