@@ -334,7 +334,7 @@ func TestSequenceTable_IsBounded(t *testing.T) {
 	abandon := func(sender byte, clients int) {
 		l := &link{peer: node.Ref{ID: node.ID{sender}}}
 		for client := range clients {
-			st := &serverStream{link: l, svc: new(service)}
+			st := &serverStream{inbox: &inbox{order: new(senderOrder)}, link: l, svc: new(service)}
 			table.attach(st, uint64(client+1), now)
 			table.detach(st, false, now)
 		}

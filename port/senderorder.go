@@ -25,6 +25,7 @@ type senderOrder struct {
 	groups    []batchGroup
 	lastGroup uint64
 	held      []heldStream
+	left      map[uint64]*sequence // by the number of their Client; see keepUnfinished
 }
 
 type orderKey struct {
@@ -200,6 +201,9 @@ func (st *serverStream) finishLocked() (awaited bool) {
 	}
 	i := slices.Index(q.unfinished, st)
 	q.unfinished = slices.Delete(q.unfinished, i, i+1)
+	if len(q.unfinished) == 0 {
+		delete(st.inbox.order.left, q.key.client)
+	}
 	return i < len(q.unfinished) && q.unfinished[i] != st
 }
 

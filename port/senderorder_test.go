@@ -14,7 +14,7 @@ import (
 	"kith/p2p/p2ptest"
 )
 
-// In a orderRig, ports 1 and 2 of node b take one-way messages that say how long their handler takes.
+// In an orderRig, ports 1 and 2 of node b take one-way messages that say how long their handler takes.
 type orderRig struct {
 	*rig
 	t     *testing.T
