@@ -17,7 +17,8 @@ func (s *Service) closeClients() {
 	defer s.unlock()
 	for _, p := range s.providers {
 		if p.client != nil {
-			s.unused, p.client = append(s.unused, p.client), nil
+			s.discardLocked(p.providerID, p.client)
+			p.client = nil
 		}
 	}
 }
