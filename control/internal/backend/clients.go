@@ -2,6 +2,7 @@ package backend
 
 import (
 	"errors"
+	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
@@ -38,12 +39,14 @@ type entry struct {
 type clients struct {
 	mu      sync.Mutex // protects the fields below
 	entries map[target]*entry
+	opening map[target]bool // a client with its order is connecting
+	seed    maphash.Seed    // of the orders; set with opening, and then constant
 	closed  bool
 }
 
 // use runs f with a client for t, which connect creates if there is none. If an existing client
-// fails because the port has changed, use tries again with a new one.
-func (c *clients) use(t target, connect func() (*port.Client, error), f func(*port.Client) error) error {
+// fails because the port has changed, use tries again with a new one. connect passes its argument to oneway.WithOrder.
+func (c *clients) use(t target, connect func(order uint64) (*port.Client, error), f func(*port.Client) error) error {
 	if e := c.existing(t); e != nil {
 		err := f(e.client)
 		c.release(t, e, isStale(err))
@@ -51,14 +54,48 @@ func (c *clients) use(t target, connect func() (*port.Client, error), f func(*po
 			return err
 		}
 	}
-	client, err := connect()
+	e, err := c.open(t, connect)
 	if err != nil {
 		return err
 	}
-	e := c.add(t, client)
-	err = f(client)
+	err = f(e.client)
 	c.release(t, e, isStale(err))
 	return err
+}
+
+// open adds a client whose messages follow those of the last one for t. Of concurrent commands, which have no order, only
+// the first does that, because the others would wait until its client is closed.
+func (c *clients) open(t target, connect func(order uint64) (*port.Client, error)) (*entry, error) {
+	var order uint64
+	if c.beginOpening(t) {
+		defer c.endOpening(t)
+		order = maphash.Comparable(c.seed, t)
+	}
+	client, err := connect(order)
+	if err != nil {
+		return nil, err
+	}
+	return c.add(t, client), nil
+}
+
+// beginOpening returns false if another command has opened a client for t, or is doing so.
+func (c *clients) beginOpening(t target) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.opening[t] || c.entries[t] != nil {
+		return false
+	}
+	if c.opening == nil {
+		c.opening, c.seed = make(map[target]bool), maphash.MakeSeed()
+	}
+	c.opening[t] = true
+	return true
+}
+
+func (c *clients) endOpening(t target) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.opening, t)
 }
 
 // isStale reports whether to replace a client that failed with err.

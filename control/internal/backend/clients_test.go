@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kith/internal/oneway"
 	"kith/node"
 	"kith/port"
 )
@@ -29,7 +30,7 @@ func newTestClients(t *testing.T) (*port.Mux, *testClients) {
 func echo(_ context.Context, m *port.Message) ([]byte, error) { return m.Data, nil }
 
 func request(ctx context.Context, c *testClients, number uint16) error {
-	connect := func() (*port.Client, error) {
+	connect := func(uint64) (*port.Client, error) {
 		c.created++
 		return c.mux.Connect(ctx, nil, &node.Node{ID: self.ID}, self.Generation, number)
 	}
@@ -103,6 +104,36 @@ func TestClients_EvictOldest(t *testing.T) {
 	if n := mux.Stats().Clients; n != 0 {
 		t.Errorf("%d clients are open after close, want 0", n)
 	}
+}
+
+func TestClients_KeepTheOrderOfSends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux, c := newTestClients(t)
+		handled := make(chan string, 2)
+		if err := mux.Handle(1, "log", port.Send, port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) {
+			if string(m.Data) == "first" {
+				time.Sleep(3 * idleTimeout)
+			}
+			handled <- string(m.Data)
+			return nil, nil
+		})); err != nil {
+			t.Fatal(err)
+		}
+		connect := func(order uint64) (*port.Client, error) {
+			c.created++
+			return mux.Connect(oneway.WithOrder(t.Context(), order), nil, &node.Node{ID: self.ID}, 0, 1)
+		}
+		for _, message := range []string{"first", "second"} {
+			send := func(client *port.Client) error { return client.Send(t.Context(), []byte(message)) }
+			if err := c.use(target{ref: self, number: 1}, connect, send); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * idleTimeout)
+		}
+		if got := <-handled; got != "first" || c.created != 2 {
+			t.Errorf("the %s message was handled first, with %d clients; want the first, with 2", got, c.created)
+		}
+	})
 }
 
 func TestClients_IdleTimeout(t *testing.T) {
