@@ -1,13 +1,28 @@
 package cluster
 
+import (
+	"hash/maphash"
+	"slices"
+)
+
 // OwnService returns a Service for the one-way messages of one of the programs that share a node. It has clients of its
 // own, so it reports the losses of that program and of no other. The node's Service of that name counts its calls.
-func (*nodeInternals) OwnService(n *Node, name string) (s *Service, release func()) {
+// It continues the order of an earlier one with the same seed.
+func (*nodeInternals) OwnService(n *Node, name string, seed maphash.Seed) (s *Service, release func()) {
 	s = newService(n, name)
+	s.seed = seed
 	s.shared = n.Service(name)
 	s.counters = s.shared.counters
 	s.losses.Own = true
 	return s, s.closeClients
+}
+
+// IsEmptyService reports whether s has neither a client nor a loss to report. No call may be in progress.
+func (*nodeInternals) IsEmptyService(s *Service) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hasClient := slices.ContainsFunc(s.providers, func(p *provider) bool { return p.client != nil })
+	return !hasClient && len(s.parked) == 0 && s.losses.Empty()
 }
 
 // closeClients does not wait for unconfirmed messages, which are still delivered. A session allows only 1,024 clients,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"strings"
@@ -89,7 +90,7 @@ func TestServiceStats_WaysToCall(t *testing.T) {
 	onLAN(t, func(t *testing.T, net *p2ptest.Network) {
 		a, b, c := startThree(t, net, nil)
 		ctx, jobs, logs := t.Context(), a.Service("jobs"), a.Service("logs")
-		own, release := wiring.Of(a).OwnService(a, "logs")
+		own, release := wiring.Of(a).OwnService(a, "logs", maphash.MakeSeed())
 		defer release()
 		callAll := func() {
 			jobs.RequestKey(ctx, "key", nil)

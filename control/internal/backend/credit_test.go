@@ -347,6 +347,22 @@ func TestCredit_OneOperationOfAService(t *testing.T) {
 	}
 }
 
+func TestOwnService_KeepsItsClientBesideManyNames(t *testing.T) {
+	a, b := startPair(t)
+	offer(t, a, b, port.Send, &sink{t: t})
+	p := newPoster(t, a, "")
+	p.open(`{"do":"send_all","service":"sink","data":"MA=="}`)
+	for i := range 200 {
+		if _, e := p.do(fmt.Sprintf(`{"do":"send_all","service":"absent%d"}`, i)); e == nil || e.Code != "ENOPORT" {
+			t.Fatalf("send_all to an absent service = %+v", e)
+		}
+	}
+	p.open(`{"do":"send_all","service":"sink","data":"MQ==","timeout":30000}`)
+	if n := a.node.Stats().Ports.Clients; n != 1 {
+		t.Errorf("the program has %d clients, want that it has kept the first", n)
+	}
+}
+
 // A program that computes does not see the withdrawal.
 func TestCredit_LaterRefusal(t *testing.T) {
 	for name, report := range map[string]func(p *poster, to uint32) *refusal{

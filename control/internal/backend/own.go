@@ -3,7 +3,7 @@ package backend
 import (
 	"context"
 	"errors"
-	"sync"
+	"hash/maphash"
 
 	"kith/cluster"
 	"kith/control/internal/programs"
@@ -17,27 +17,39 @@ import (
 type programService struct {
 	node   *cluster.Node
 	shared *cluster.Service
-	own    func() *cluster.Service // creates it for the first one-way message
+	own    *cluster.Service // for one-way messages
 }
 
-func (b *Backend) programService(program *programs.OwnServices, shared *cluster.Service) programService {
-	open := func() (programs.OwnService, func()) {
-		return wiring.Of(b.cluster.node).OwnService(b.cluster.node, shared.Name())
-	}
-	own := func() *cluster.Service { return program.Get(shared.Name(), open).(*cluster.Service) }
-	return programService{b.cluster.node, shared, sync.OnceValue(own)}
+// An ownService implements programs.OwnService.
+type ownService struct {
+	*cluster.Service
+	node    *cluster.Node
+	release func()
+}
+
+func (s ownService) IsEmpty() bool { return wiring.Of(s.node).IsEmptyService(s.Service) }
+func (s ownService) Close()        { s.release() }
+
+// programService returns a service for use until done is called.
+func (b *Backend) programService(program *programs.OwnServices, shared *cluster.Service) (_ programService, done func()) {
+	n := b.cluster.node
+	own, done := program.Use(shared.Name(), func(seed maphash.Seed) programs.OwnService {
+		s, release := wiring.Of(n).OwnService(n, shared.Name(), seed)
+		return ownService{s, n, release}
+	})
+	return programService{n, shared, own.(ownService).Service}, done
 }
 
 func (s programService) RequestIndex(ctx context.Context, index uint32, data []byte) ([]byte, error) {
 	return s.shared.RequestIndex(ctx, index, data)
 }
 
-func (s programService) Send(ctx context.Context, data []byte) error { return s.own().Send(ctx, data) }
+func (s programService) Send(ctx context.Context, data []byte) error { return s.own.Send(ctx, data) }
 
-func (s programService) TrySend(data []byte) bool { return s.own().TrySend(data) }
+func (s programService) TrySend(data []byte) bool { return s.own.TrySend(data) }
 
 func (s programService) room(all bool) oneway.Room {
-	return wiring.Of(s.node).ServiceRoom(s.own(), all)
+	return wiring.Of(s.node).ServiceRoom(s.own, all)
 }
 
 func (s programService) members() (all []node.ID) {
@@ -50,7 +62,9 @@ func (s programService) members() (all []node.ID) {
 // sendAll uses the clients of the program whose operation has the context.
 func (g group) sendAll(ctx context.Context, data []byte) error {
 	if program := programs.ServicesOf(ctx); program != nil {
-		return g.backend.programService(program, g.Service).own().SendAll(ctx, data)
+		s, done := g.backend.programService(program, g.Service)
+		defer done()
+		return s.own.SendAll(ctx, data)
 	}
 	return sendShared(ctx, g.SendAll, data)
 }
