@@ -19,6 +19,7 @@ import (
 	"kith/control/internal/frames/framestest"
 	"kith/control/internal/programs"
 	"kith/internal/deadline"
+	"kith/internal/oneway"
 	"kith/p2p/p2ptest"
 	"kith/port"
 	"kith/topic"
@@ -360,6 +361,26 @@ func TestOwnService_KeepsItsClientBesideManyNames(t *testing.T) {
 	p.open(`{"do":"send_all","service":"sink","data":"MQ==","timeout":30000}`)
 	if n := a.node.Stats().Ports.Clients; n != 1 {
 		t.Errorf("the program has %d clients, want that it has kept the first", n)
+	}
+}
+
+func TestConnect_Ordered(t *testing.T) {
+	a, b := startPair(t)
+	clients := make(chan uint64, 1)
+	offer(t, a, b, port.Send, port.HandlerFunc(func(ctx context.Context, _ *port.Message) ([]byte, error) {
+		clients <- oneway.ClientOf(ctx)
+		return nil, nil
+	}))
+	send := func(p *poster, ordered bool) (client uint64) {
+		to := p.open(fmt.Sprintf(`{"do":"connect","peer":"b","port":7,"timeout":60000,"ordered":%t}`, ordered))
+		p.mustSend(to, "")
+		p.write(frames.Cancel, to, "")
+		return <-clients
+	}
+	p := newPoster(t, a, "")
+	first := send(p, true)
+	if next, plain, foreign := send(p, true), send(p, false), send(newPoster(t, a, ""), true); next != first || plain == first || foreign == first {
+		t.Errorf("the clients are %x, then %x, %x without the option and %x in another program; want only the first two equal", first, next, plain, foreign)
 	}
 }
 

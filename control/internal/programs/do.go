@@ -76,7 +76,9 @@ type connectArgs struct {
 	Peer    string        `json:"peer"`
 	Port    uint16        `json:"port"`
 	Timeout admin.Timeout `json:"timeout"`
-	Credit  bool          `json:"credit" own:"true"`
+	// Ordered continues the order of the last such operation with the same Peer and Port, which the program has cancelled.
+	Ordered bool `json:"ordered" own:"true"`
+	Credit  bool `json:"credit" own:"true"`
 }
 
 type serveArgs struct {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"hash/maphash"
 	"net"
 	"net/http"
 	"sync"
@@ -36,6 +37,7 @@ type programConn struct {
 	posts      posts
 	socket     *socketReader // nil if the program can get no credit
 	services   OwnServices
+	seed       maphash.Seed // of the orders of its clients; see connectArgs.Ordered
 	senders    refTexts
 	header     callHeader // of the frame that run is handling
 	workers    workers
@@ -61,7 +63,7 @@ func (s *Server) messages(w http.ResponseWriter, r *http.Request) error {
 	admin.SwitchProtocol(conn, admin.MessagesVersion, confirmation)
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	c := &programConn{server: s, out: frames.NewWriter(conn), workers: newWorkers(), raw: raw}
+	c := &programConn{server: s, out: frames.NewWriter(conn), workers: newWorkers(), raw: raw, seed: maphash.MakeSeed()}
 	c.ctx = c.services.addTo(ctx)
 	c.order.wanted = r.URL.Query().Get("ordered") == "1"
 	c.socket = newSocketReader(conn)

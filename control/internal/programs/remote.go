@@ -3,6 +3,7 @@ package programs
 import (
 	"cmp"
 	"context"
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -142,6 +143,9 @@ func (c *programConn) openRemote(parent context.Context, id uint32, r *connectAr
 	to := admin.Target{Peer: r.Peer, Port: r.Port}
 	if _, ok := to.Service(); !ok && to.Port == 0 {
 		return c.refuse(id, exit.Errorf(exit.Usage, "", "connect: the port is missing"))
+	}
+	if r.Ordered {
+		parent = oneway.WithOrder(parent, maphash.Comparable(c.seed, to))
 	}
 	return c.start(parent, id, func(ctx context.Context, op *operation) (any, error) {
 		limited, stop := r.Timeout.Context(ctx, connectTimeout)
