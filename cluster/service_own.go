@@ -3,6 +3,8 @@ package cluster
 import (
 	"hash/maphash"
 	"slices"
+
+	"kith/gossip"
 )
 
 // OwnService returns a Service for the one-way messages of one of the programs that share a node. It has clients of its
@@ -45,4 +47,17 @@ func (s *Service) countCall(to providerID) {
 	if p := s.byID[to]; p != nil {
 		p.calls++
 	}
+}
+
+// AwaitsProvider reports whether the latest former provider of one-way messages has failed, left or restarted, so that it
+// may offer the service again. It returns false if that member is still running, and has only closed its port.
+func (*nodeInternals) AwaitsProvider(s *Service) bool {
+	s.mu.Lock()
+	c, gone := s.core, s.lastGone
+	s.mu.Unlock()
+	if gone.ID.IsZero() {
+		return false
+	}
+	m, known := c.gossip.LastKnown(gone.ID)
+	return !known || m.State != gossip.Alive || m.Generation != gone.Generation
 }

@@ -52,6 +52,8 @@ func (s programService) room(all bool) oneway.Room {
 	return wiring.Of(s.node).ServiceRoom(s.own, all)
 }
 
+func (s programService) awaitsProvider() bool { return wiring.Of(s.node).AwaitsProvider(s.own) }
+
 func (s programService) members() (all []node.ID) {
 	for _, p := range s.shared.Providers() {
 		all = append(all, p.Member.ID)

@@ -1,10 +1,10 @@
 package programs
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"hash/maphash"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -63,21 +63,27 @@ func (s *Server) messages(w http.ResponseWriter, r *http.Request) error {
 	admin.SwitchProtocol(conn, admin.MessagesVersion, confirmation)
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	c := &programConn{server: s, out: frames.NewWriter(conn), workers: newWorkers(), raw: raw, seed: maphash.MakeSeed()}
-	c.ctx = c.services.addTo(ctx)
+	c := s.newProgramConn(ctx, conn)
+	c.raw = raw
 	c.order.wanted = r.URL.Query().Get("ordered") == "1"
 	c.socket = newSocketReader(conn)
 	s.programs.Store(c, nil)
 	defer s.programs.Delete(c)
-	c.serve(cancel, conn, in)
+	c.serve(cancel, conn, c.socket.after(in))
 	return nil
+}
+
+func (s *Server) newProgramConn(ctx context.Context, conn net.Conn) *programConn {
+	c := &programConn{server: s, out: frames.NewWriter(conn), workers: newWorkers(), seed: maphash.MakeSeed()}
+	c.ctx = c.services.addTo(ctx)
+	return c
 }
 
 // lastReads limits the reading after a write has failed, because a program may have closed only one direction.
 const lastReads = time.Minute
 
 // serve returns when the connection is no longer in use and all its operations have finished.
-func (c *programConn) serve(cancel func(), conn net.Conn, in *bufio.Reader) {
+func (c *programConn) serve(cancel func(), conn net.Conn, in io.Reader) {
 	postsCtx, giveUp := context.WithCancel(c.server.ctx)
 	defer giveUp()
 	c.posts.ctx = postsCtx
@@ -90,7 +96,7 @@ func (c *programConn) serve(cancel func(), conn net.Conn, in *bufio.Reader) {
 	})
 	stop := context.AfterFunc(c.ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) }) // makes run return
 	defer stop()
-	err := c.run(frames.NewReader(c.socket.after(in)))
+	err := c.run(frames.NewReader(in))
 	c.socket.end()
 	cancel()
 	c.operations.cancelAll()

@@ -97,16 +97,16 @@ func (p *posts) leaveLocked(l lane) {
 var errGivenUp = errors.New("they were still waiting when the node stopped, or a minute after their program had disconnected")
 
 // sendPost sends a post that has waited in the queue.
-func (c *programConn) sendPost(l lane, o outgoing) {
+func (c *programConn) sendPost(l lane, o outgoing, absence *absence) {
 	defer c.finishPost(l, o.cost, true)
 	if cause := c.posts.gapIn(l); cause != nil && !l.isService {
 		c.refusePosts(l, 1, cause) // no message of a stream follows a gap that the program does not know
 		return
 	}
-	err := c.sendOutgoing(l, o)
+	err := c.sendPatiently(l, o, absence)
 	for l.isService && admin.CountUnconfirmed(err) > 0 { // one provider's loss is no reason to withhold messages from the others
 		c.refusePosts(l, 0, err)
-		err = c.sendOutgoing(l, o)
+		err = c.sendPatiently(l, o, absence)
 	}
 	if errors.Is(err, context.Canceled) {
 		err = errGivenUp

@@ -28,6 +28,8 @@ type Remote struct {
 	Room func() oneway.Room
 	// Members returns those to which the next call may go. It is nil for a topic.
 	Members func() []node.ID
+	// AwaitsProvider is set for a service. It reports whether the member that has last stopped offering it may return.
+	AwaitsProvider func() bool
 	// Topic is set if each message names its topic, and returns the Sender for it.
 	Topic func(name string) Sender
 }
@@ -317,10 +319,11 @@ func (l lane) take(done []outgoing) []outgoing {
 
 // sendQueue sends messages until the queue is empty.
 func (c *programConn) sendQueue(l lane) {
+	var absence absence
 	for queue := l.take(nil); len(queue) > 0; queue = l.take(queue) {
 		for _, o := range queue {
 			if o.op == nil {
-				c.sendPost(l, o)
+				c.sendPost(l, o, &absence)
 			} else {
 				c.sendAndAnswer(l, o)
 			}

@@ -26,6 +26,7 @@
 //	own.go        keeps its one-way messages to a service apart from those of other programs
 //	credit.go     lets it post messages, which get no answer
 //	posts.go      sends those whatever happens to the program, and reports refusals later
+//	absence.go    lets them wait for a receiver that is unreachable or restarts
 //	confirm.go    tells it whether its one-way messages have arrived
 //	written.go    how much data of its connections the node has passed on
 //	reader_*.go   knows whether the node has read all that it has written
