@@ -153,14 +153,16 @@ func (m *grantModel) invite(replace bool) {
 	if errors.Is(err, cluster.ErrNameTaken) {
 		return
 	}
+	if replace && errors.Is(err, cluster.ErrInvalidInvitation) && strings.Contains(err.Error(), "no member bob to replace") {
+		if m.inherited != 0 && m.inherited != allServices && m.recorded {
+			m.t.Error("the signer has forgotten the limits")
+		}
+		return
+	}
 	m.check(err)
 	m.t.Logf("  %v: asked for %q, has %q, warnings %q", token, o.Only, token.Only, token.Warnings)
-	warned := strings.Contains(fmt.Sprint(token.Warnings), "invites a full member")
-	if replace && !token.exact && !warned {
+	if replace && !token.exact {
 		token.grants = m.inherited
-	}
-	if warned && m.inherited != 0 && m.inherited != allServices && m.recorded {
-		m.t.Error("the signer has forgotten the limits")
 	}
 	m.inherited |= token.grants
 	m.recorded = true

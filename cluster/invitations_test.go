@@ -239,3 +239,18 @@ func TestInvitations_WarnOfPunctuationAfterURL(t *testing.T) {
 		}
 	})
 }
+
+func TestInvitations_ReplaceNeedsSomethingToReplace(t *testing.T) {
+	withSigner(t, func(t *testing.T, w *joinWorld) {
+		w.pub.invite(guestOptions(0))
+		for _, only := range [][]string{nil, {"pub:80"}} {
+			o := cluster.InvitationOptions{Name: "bbo", Replace: true, Only: only, Until: time.Hour, At: []string{w.pub.addr()}}
+			if _, err := w.pub.Invitations().Create(t.Context(), o); !errors.Is(err, cluster.ErrInvalidInvitation) {
+				t.Errorf("Create(%+v) = %v, want ErrInvalidInvitation", o, err)
+			}
+		}
+		if token := w.pub.invite(replacement()); token.Only == "" {
+			t.Error("the replacement of a guest that has not joined has no limits")
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"testing"
@@ -35,7 +36,7 @@ func TestEnroller_AReplacementKeepsTheLimitsOfAnUnusedInvitation(t *testing.T) {
 			retire(a, 2)
 			must(a.Cancel(full.ID().String(), false))
 		}, only},
-		"invited as a full member": {func(a *office) { a.invite(Options{Name: "bob"}) }, nil},
+		"invited without ports": {func(a *office) { a.invite(Options{Name: "bob", Until: oneDay}) }, nil},
 		"joined as a full member": {func(a *office) {
 			a.admits(a.invite(Options{Name: "bob"}), newKey(), "")
 			retire(a, 1)
@@ -59,9 +60,11 @@ func TestEnroller_LimitsOutlastTheCA(t *testing.T) {
 	withListRig(t, func(r *listRig) {
 		a := r.steppedOffice("a")
 		narrow, wide := []string{"db:80"}, []string{"db:80", "db:81"}
+		invited := make(map[string]bool)
 		invite := func(name string, only []string) invite.Key {
 			time.Sleep(time.Minute)
-			return a.invite(Options{Name: name, Only: only, Replace: true})
+			defer func() { invited[name] = true }()
+			return a.invite(Options{Name: name, Only: only, Replace: invited[name]})
 		}
 		invite("unused", narrow)
 		for _, name := range []string{"joined", "widened", "cancelled"} {
@@ -80,11 +83,14 @@ func TestEnroller_LimitsOutlastTheCA(t *testing.T) {
 		time.Sleep(keptInvitations + oneDay)
 		r.check(b.tidy(time.Now()))
 		for name, want := range map[string][]string{
-			"unused": narrow, "joined": narrow, "widened": wide, "cancelled": narrow, "narrowed": narrow, "join": nil,
+			"unused": narrow, "joined": narrow, "widened": wide, "cancelled": narrow, "narrowed": narrow,
 		} {
 			if got := b.about(b.invite(Options{Name: name, Replace: true})).Limits.Only; !slices.Equal(got, want) {
 				t.Errorf("the replacement of %s has the ports %q, want %q", name, got, want)
 			}
+		}
+		if _, err := b.Create(Options{Name: "join", Replace: true}, [32]byte(newKey())); !errors.Is(err, ErrInvalidInvitation) {
+			t.Errorf("the replacement of a part of a name = %v, want ErrInvalidInvitation", err)
 		}
 	})
 }
