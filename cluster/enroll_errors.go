@@ -42,7 +42,7 @@ const (
 	RefusedRevoked       = InvitationReason(invite.Revoked)       // the certificate of this machine is revoked
 	RefusedNotRenewed    = InvitationReason(invite.NotRenewed)    // no signer extends the expired certificate
 	RefusedOtherCA       = InvitationReason(enroll.OtherCA)       // the files of this machine belong to another cluster
-	RefusedOtherIdentity = InvitationReason(enroll.OtherIdentity) // an explicit join has found an identity that its token has not admitted
+	RefusedOtherIdentity = InvitationReason(enroll.OtherIdentity) // this machine has an identity that the token has not admitted and does not replace
 	RefusedOtherCluster  = InvitationReason(enroll.OtherCluster)  // the node at the address belongs to another cluster
 	RefusedNotAccepted   = InvitationReason(enroll.NotAccepted)   // the member at the address does not accept joins
 	RefusedTooOld        = InvitationReason(enroll.TooOld)        // its version has no invitations

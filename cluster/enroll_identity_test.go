@@ -91,7 +91,7 @@ func TestIdentity_AnotherTokenReplacesAnExpiredOne(t *testing.T) {
 func TestIdentity_ARevokedMachineReturnsOnlyExplicitly(t *testing.T) {
 	withSigner(t, func(t *testing.T, w *joinWorld) {
 		old, wait := w.shortLived("worker-*")
-		next := w.pub.invite(named("worker-*"))
+		next := w.pub.invite(rotation("worker-*"))
 		running, off, started, expired, keyOnly := w.joined(old), w.joined(old), w.joined(old), w.joined(old), w.joined(old)
 		running.start().knows(2)
 		w.cancel(old, true)
@@ -388,8 +388,9 @@ func TestIdentity_AnExpiredCloneGetsTheRequestedName(t *testing.T) {
 		db.join(token)
 		db.start().knows(2)
 		next := w.pub.invite(named("db2"))
-		if a, err := misnamed.prepare(cluster.Joiner{Invitation: next.Text, Name: "admin"}); err != nil || a.Name != "db" || !a.Issued {
-			t.Errorf("Prepare with a name that is not allowed = %+v, %v; want the renewed identity", a, err)
+		_, err := misnamed.prepare(cluster.Joiner{Invitation: next.Text, Name: "admin"})
+		if e, ok := errors.AsType[*cluster.InvitationError](err); !ok || e.Reason != cluster.RefusedOtherIdentity {
+			t.Errorf("Prepare with a name that is not allowed = %v, want that the token for db2 does not start db", err)
 		}
 		if a, err := image.prepare(cluster.Joiner{Invitation: next.Text, Name: "db2"}); err != nil || a.Name != "db2" || a.Replaced != "db" {
 			t.Fatalf("Prepare = %+v, %v; want db2 instead of db", a, err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -101,7 +100,8 @@ func (d *sharedDirectory) start(program string) {
 		e, refused := errors.AsType[*cluster.InvitationError](err)
 		isCancelled := refused && e.Reason == cluster.RefusedCancelled && d.cancelled[token]
 		isTaken := !isFleet && errors.Is(err, cluster.ErrIdentityInUse) && d.identities[0].process != nil
-		if hasOwn || (!isCancelled && !isTaken) {
+		isForeign := refused && e.Reason == cluster.RefusedOtherIdentity && d.identities[0].invited != program && (!isMixed || !isFleet)
+		if hasOwn || (!isCancelled && !isTaken && !isForeign) {
 			t.Fatalf("%s does not start: %v", program, err)
 		}
 		return
@@ -114,8 +114,7 @@ func (d *sharedDirectory) start(program string) {
 	s := d.identities[slices.IndexFunc(d.identities, func(s *storedIdentity) bool { return s.name == a.Name })]
 	isOwn := s.token == token
 	for rule, holds := range map[string]bool{
-		"another fleet's name causes the warning":       strings.HasPrefix(a.Name, strings.TrimSuffix(program, "*")) || p.warnsOfItsToken(),
-		"exactly an unused token causes the warning":    isOwn != p.warnsOfItsToken(),
+		"a process has a name of its token":             s.invited == program,
 		"among several prefixes, a fleet takes its own": isOwn || !isMixed || !isFleet,
 		"a restart keeps an identity without a signer":  !hasOwn || (isOwn && !a.Issued && !asked.Load()),
 		"only the laptop replaces a running process":    s.process == nil || (isOwn && !isFleet),

@@ -402,7 +402,8 @@ func TestJoiner_KeepsExistingFiles(t *testing.T) {
 		token := w.pub.invite(named("laptop"))
 		offline := with(token)
 		offline.Network = hookedNetwork{w.pub.m, func() { t.Error("the invitation is used") }}
-		if a, err := w.member("member", 0).prepare(offline); err != nil || a.Issued || a.Name != "member" || len(a.Seeds) != 1 {
+		w.member("member", 0).refused(with(token), cluster.RefusedOtherIdentity)
+		if a, err := w.joined(token).prepare(offline); err != nil || a.Issued || a.Name != "laptop" || len(a.Seeds) != 1 {
 			t.Errorf("Prepare with a valid certificate = %+v, %v", a, err)
 		}
 

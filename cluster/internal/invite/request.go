@@ -107,11 +107,16 @@ func (t *Token) RejoinRequest(key ed25519.PrivateKey, name string, previous *x50
 // earlierMark precedes the id of an invitation, after the name of the signer.
 const earlierMark = " earlier="
 
-// SuccessorRequest asks whether a reusable invitation replaces an earlier one. No fleet allows a name without a hyphen,
-// so every signer answers BadName with the pattern. If the answer is no, it also calls MarkNoReplacement.
-func (t *Token) SuccessorRequest(earlier ID) []byte {
-	_, key, _ := ed25519.GenerateKey(nil) // never fails
-	return t.markedRequest(key, "x", earlierMark+earlier.String())
+// SuccessorRequest asks whom an invitation is for, and whether it replaces an earlier one. It requests a name that no
+// invitation allows, because it is random and has no hyphen. So every signer answers BadName with the name or the pattern.
+// If the answer is no, it also calls MarkNoReplacement. For an automatic start, it is enough that both are of one fleet.
+func (t *Token) SuccessorRequest(earlier ID, automatic bool) []byte {
+	public, key, _ := ed25519.GenerateKey(nil) // never fails
+	mark := earlierMark + earlier.String()
+	if automatic {
+		mark = automaticMark + mark
+	}
+	return t.markedRequest(key, fmt.Sprintf("x%.8x", []byte(public)), mark)
 }
 
 func markOf(previous *x509.Certificate) string {

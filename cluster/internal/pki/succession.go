@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kith/cluster/internal/invite"
 	"kith/internal/joinrules"
 )
 
@@ -32,6 +33,15 @@ func (p *enrollPolicy) sharesNames(t *Terms, id string) bool {
 func (p *enrollPolicy) replaces(next *invitationState, id string) bool {
 	inv := p.invitations[id]
 	return inv != nil && (inv.Lost || olderFirst(inv.Terms, next.Terms) < 0) && p.sharesNames(next.Terms, id)
+}
+
+// continues answers a SuccessorRequest. An automatic start may also have an earlier token of its fleet, because a rollout
+// may be reverted.
+func (p *enrollPolicy) continues(inv *invitationState, r *invite.Request) bool {
+	if r.Automatic {
+		return p.sharesNames(inv.Terms, r.Earlier)
+	}
+	return p.replaces(inv, r.Earlier)
 }
 
 // successor returns the latest invitation that has replaced inv and is not cancelled, or nil.

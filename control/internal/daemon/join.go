@@ -78,7 +78,7 @@ func joinHint(e *cluster.InvitationError) string {
 	case cluster.RefusedAmbiguous:
 		return "remove the token that you do not mean, or put # before it"
 	case cluster.RefusedOtherIdentity:
-		return "kith up runs the node with the identity that it has; to use this token, join in another directory, or stop the node and move the directory of its key away"
+		return "to keep that identity, run kith up with its own token or with none; to use this token, join in another directory, or stop the node and move the directory of its key away"
 	case cluster.RefusedExpired, cluster.RefusedCancelled, cluster.RefusedUnknown:
 		hint := invite + " creates a new invitation; repeat the flags of the old one, such as --only or --ephemeral"
 		if e.Reason == cluster.RefusedExpired && strings.HasSuffix(e.Name, "*") {
