@@ -26,7 +26,7 @@ export interface P2PConfig {
   accept_missing_eku?: boolean;
   /** With "use", the certificate may have an RSA key, be shared, and be renewed with a new key. Other members need at least "accept". */
   process_keys?: "off" | "accept" | "use";
-  /** Makes this node a light member, which neither listens nor gossips: for devices and short jobs. */
+  /** Makes this node a light member, which neither listens nor gossips: for devices, and jobs that address no device. */
   light?: boolean;
   /** How long the connections that this node dials wait during an outage or a change of address. With 0, the default, they fail. */
   resume_timeout?: number;
