@@ -21,6 +21,7 @@ test("a node joins with an invitation, which works once", async (t) => {
       await node.close();
     }
   }
+  await assert.rejects(Node.start({ invitation: kith("invite", "other") }), { code: "EINVITATION", message: /identity of laptop/ });
   enterNewMachine();
   await assert.rejects(Node.start({ invitation }), { code: "EINVITATION", message: /was used/ });
   await assert.rejects(Node.start({ invitation: invitation.slice(0, 60) }), { code: "EINVITATION", message: /incomplete/ });
