@@ -12,12 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/evanw/esbuild/pkg/api"
-
-	"kith/cert"
 	"kith/internal/proctest"
 	"kith/internal/seeded"
 	"kith/internal/tier"
+	"kith/test/internal/fixture"
 )
 
 var programs = flag.Int("programs", 24, "the number of programs to generate")
@@ -45,7 +43,7 @@ func TestGenerated(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("SKIP node: no tool")
 	}
-	root := installPrograms(t)
+	root := fixture.Programs(t)
 	runtimes := map[string][]string{
 		"kith": {proctest.Kith(t), "run", "--turn", "2m"},
 		"node": {"node", "--require", "kith-p2p/register"},
@@ -63,48 +61,8 @@ func TestGenerated(t *testing.T) {
 	}
 }
 
-// installPrograms returns a directory with the files of testdata and the npm package.
-func installPrograms(t *testing.T) string {
-	root := t.TempDir()
-	check(t, os.CopyFS(root, os.DirFS("testdata")))
-	installPackage(t, filepath.Join(root, "node_modules", "kith-p2p"))
-	return root
-}
-
-// installPackage compiles the sources of the npm package, which needs no registry.
-func installPackage(t *testing.T, dir string) {
-	result := api.Build(api.BuildOptions{
-		EntryPoints: []string{"../../npm/src/**/*.ts"}, Outdir: filepath.Join(dir, "lib"), Write: true,
-		Platform: api.PlatformNode, Format: api.FormatCommonJS, Engines: []api.Engine{{Name: api.EngineNode, Version: "20"}},
-	})
-	if len(result.Errors) > 0 {
-		t.Fatal(api.FormatMessages(result.Errors, api.FormatMessagesOptions{}))
-	}
-	manifest, err := os.ReadFile("../../npm/package.json")
-	check(t, err)
-	check(t, os.WriteFile(filepath.Join(dir, "package.json"), manifest, 0o600))
-}
-
-// writeCertificates gives each run its own CA, so that parallel runs cannot join each other.
-func writeCertificates(t *testing.T, dir string, names ...string) {
-	ca, err := cert.CreateCA(cert.CAOptions{})
-	check(t, err)
-	files := map[string][]byte{"ca.pem": cert.EncodeCerts(ca.Cert)}
-	for _, name := range names {
-		pair, err := ca.Issue(cert.NodeOptions{Name: name})
-		check(t, err)
-		files[name+".crt"] = cert.EncodeCerts(pair.Cert)
-		files[name+".key"], err = cert.EncodeKey(pair.Key)
-		check(t, err)
-	}
-	check(t, os.Mkdir(dir, 0o700))
-	for name, data := range files {
-		check(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
-	}
-}
-
 func (b *batch) run(t *testing.T, dir string, command []string) {
-	writeCertificates(t, dir, "go", "js")
+	fixture.Certificates(t, dir, "go", "js")
 	check(t, os.WriteFile(filepath.Join(dir, "main.js"), []byte(b.mainFile()), 0o600))
 	check(t, os.WriteFile(filepath.Join(dir, "handlers.js"), []byte(b.handlerFile()), 0o600))
 	m := startMember(t, dir)

@@ -15,6 +15,7 @@ import (
 	"kith/internal/netlab"
 	"kith/internal/proctest"
 	"kith/internal/tier"
+	"kith/test/internal/fixture"
 )
 
 var (
@@ -69,7 +70,7 @@ func TestMatrix(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("SKIP root: no tool")
 	}
-	root, all := installPrograms(t), variants(t)
+	root, all := fixture.Programs(t), variants(t)
 	for _, s := range scenarios {
 		if *wholeMatrix || s.name == usualScenario {
 			t.Run(s.name, func(t *testing.T) { s.compare(t, root, all) })
@@ -83,7 +84,7 @@ func (s *scenario) compare(t *testing.T, root string, all []variant) {
 	dir := func(v variant) string { return filepath.Join(root, s.name+"-"+v.Name) }
 	var trials sync.WaitGroup
 	for i, v := range all {
-		writeCertificates(t, dir(v), "caller", "witness", "device", "service")
+		fixture.Certificates(t, dir(v), "caller", "witness", "device", "service")
 		text, err := json.Marshal(v)
 		check(t, err)
 		trials.Go(func() { errs[i] = netlab.Sandbox(t.Context(), &results[i], "trial", dir(v), s.name, string(text)) })
