@@ -1,4 +1,5 @@
 import type { Mode } from "./client.js";
+import { inOwnContext } from "./context.js";
 import type { Session } from "./session.js";
 import { queueMicrotask } from "./timers.js";
 
@@ -105,10 +106,10 @@ export class Members {
     this.#release();
   }
 
-  /** A microtask has its own async context, and an error of a listener there neither ends the session nor loses other events. */
+  /** In a microtask, an error of a listener neither ends the session nor loses other events. */
   #emitFirst(): void {
     const [event, member] = this.#events.shift() as [MemberEvent, Member];
-    queueMicrotask(() => this.#emit?.(event, member));
+    queueMicrotask(() => inOwnContext(() => this.#emit?.(event, member), undefined));
   }
 }
 

@@ -9,6 +9,7 @@ writeFileSync(
   join(directory, "user.js"),
   `const storage = new (require("node:async_hooks").AsyncLocalStorage)();
   const seen = {};
+  exports.asOpener = (open) => storage.run("the opener", open);
   /** Counts the calls of a kind, and those that begin with another call's value. */
   exports.enter = (kind) => {
     seen[kind] ??= { calls: 0, foreign: 0 };
@@ -24,11 +25,11 @@ writeFileSync(
 
 const program = `const { Node, P2PNat, openPid } = require(${JSON.stringify(require.resolve("kith-p2p"))});
 const { setTimeout } = require("node:timers/promises");
-const { enter, seen } = require("./user.js");
+const { asOpener, enter, seen } = require("./user.js");
 const many = (call) => Promise.all(Array.from({ length: 20 }, call));
 const until = async (kind, calls) => { while (!(seen[kind]?.calls >= calls)) await setTimeout(1); };
 (async () => {
-  const node = await Node.start(${JSON.stringify(config("a"))});
+  const node = await asOpener(() => Node.start(${JSON.stringify(config("a"))}));
   const p2p = await P2PNat.startP2P({ ...${JSON.stringify(config("b"))}, seed_host: node.address });
   const options = { timeout: 600000 };
 
@@ -72,6 +73,7 @@ const until = async (kind, calls) => { while (!(seen[kind]?.calls >= calls)) awa
   await until("event", 2);
   await p2p.close();
   await until("event", 4);
+  node.on("close", () => enter("event"));
   await node.close();
   console.log(JSON.stringify(seen));
 })()`;
