@@ -68,10 +68,10 @@ const c = await p2p.dial("self", 7); await sleep(60000); console.log(sent < 10);
 			" null ERR_CLOSED the connection is closed ERR_CLOSED the connection is closed\n",
 		},
 		{
-			"using closes the connection", `await p2p.listen(7, "n", async (c) => console.log(await all(c))); { using c = await p2p.dial("self", 7); c.write("hi") } await sleep(100)`, "hi\n",
+			"using sends what end has queued", `await p2p.listen(7, "n", async (c) => console.log(await all(c))); { using c = await p2p.dial("self", 7); c.end("hi") } await sleep(100)`, "hi\n",
 		},
 		{
-			"a forgotten connection is closed", `await p2p.listen(7, "n", async (c) => console.log(await all(c))); await (async () => { const c = await p2p.dial("self", 7); await c.write("hi") })(); await sleep(3000)`, "hi\n",
+			"a forgotten connection that has written nothing is closed", `await p2p.listen(7, "n", async (c) => console.log(await c.read())); await p2p.dial("self", 7).then(() => {}); await sleep(3000)`, "null\n",
 		},
 		{
 			"two reads at once", `await p2p.listen(7, "n", async (c) => { await sleep(50); await c.write("hi") }); const c = await p2p.dial("self", 7); const first = c.read(); console.log(await failure(c.read())); console.log(text(await first))`,

@@ -333,7 +333,13 @@ declare module "native/js_p2p.js" {
     /** Closes both directions. Data that was written before still arrives; a loop that waits for data ends. */
     close(): void;
 
-    /** Closes the connection at the end of a block with `using`. */
+    /** Closes both directions at once, and the peer receives ECONNRESET. Data that was written before may be dropped. */
+    reset(): void;
+
+    /**
+     * Ends the connection at the end of a block with `using`. If it has written data without `end` or `close`, and has not read
+     * the peer's end, it is reset, because an exception may have cut the data short. Otherwise it is closed.
+     */
     [Symbol.dispose](): void;
   }
 

@@ -25,6 +25,8 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   #reading = true;
   #closed = false;
   #writes = 0; // in progress
+  #hasWritten = false;
+  #hasReadEnd = false;
 
   /** @internal */
   constructor(connection: Connection, p2p: P2PNat, signal?: AbortSignal) {
@@ -48,6 +50,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
       if (stream.destroyed) break;
       await change(stream);
     }
+    this.#hasReadEnd ||= this.#reading && stream.readableEnded;
     return null;
   }
 
@@ -68,6 +71,7 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   /** If send throws and the program ignores that, the data has a hole, so the peer must not receive a normal end. */
   #transmit(send: (outcome: Outcome) => void): Promise<void> {
     const stream = this.#connection;
+    this.#hasWritten = true;
     if (!stream.writable) return receiptOf(send); // the data is complete, or the connection has failed
     try {
       const pending = new Pending();
@@ -123,8 +127,18 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
     this.#connection.end(() => this.#connection.destroy());
   }
 
+  /** Closes both directions at once, and the peer receives ECONNRESET. Data that was written before may be dropped. */
+  reset(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#reading = false;
+    this.#connection.destroy(new KithError("ECONNRESET", "the program has reset the connection"));
+  }
+
+  /** Resets a connection that has written data and has not ended it, unless it has read the peer's end. Otherwise it closes it. */
   [Symbol.dispose](): void {
-    this.close();
+    if (this.#hasWritten && !this.#connection.writableEnded && !this.#hasReadEnd) this.reset();
+    else this.close();
   }
 
   [inspect.custom](): string {
