@@ -1,4 +1,4 @@
-// The options of the API Node. A call that ignored a misspelt timeout, or a number in its place, would wait for the default.
+// The options of both APIs. A call that ignored a misspelt timeout, or a number in its place, would wait for the default.
 import { invalid } from "./errors.js";
 import { typeName } from "./payload.js";
 
@@ -17,10 +17,13 @@ export function checkOptions(options: unknown, what: string, keys: readonly stri
       throw invalid(`${what}: unknown option ${JSON.stringify(key)}: want { ${keys.join(", ")} }`);
     }
   }
+  const { signal } = options as { signal?: AbortSignal | null };
+  if (signal !== undefined && signal !== null && typeof signal.throwIfAborted !== "function") {
+    throw invalid(`${what}: signal: ${typeName(signal)}: want an AbortSignal`);
+  }
 }
 
-/** Returns only these keys of an object, and any other value as it is. P2PNat ignores further keys, as in `kith run`. */
-export function onlyKeys<T>(options: T, keys: readonly (keyof T)[]): T {
-  if (typeof options !== "object" || options === null) return options;
-  return Object.fromEntries(keys.map((key) => [key, options[key]])) as T;
+/** Throws if a call without options gets some. Other surplus arguments are harmless: forEach passes an index. */
+export function checkNoOptions(options: unknown, what: string): void {
+  if (typeof options === "object" && options !== null) throw invalid(`${what}: this call has no options, and no header`);
 }

@@ -2,6 +2,7 @@ import { inspect } from "node:util";
 import type { Client } from "../client.js";
 import { KithError } from "../errors.js";
 import type { Entries } from "../header.js";
+import { checkNoOptions } from "../options.js";
 import type { Payload } from "../payload.js";
 import { traceOutgoing } from "../tracer.js";
 import { natError, receiptOf, translated } from "./errors.js";
@@ -42,8 +43,11 @@ export class P2PClientNat {
   }
 
   /** Sends a message to a port of mode 1 or 3. The promise resolves when it is on its way, and may be ignored. */
-  send(payload: Payload): Promise<void> {
-    return receiptOf((outcome) => this.#client.send(payload, outcome));
+  send(payload: Payload, options?: never): Promise<void> {
+    return receiptOf((outcome) => {
+      checkNoOptions(options, "send");
+      this.#client.send(payload, outcome);
+    });
   }
 
   /** Sends a request to a port of mode 2. The reply has the index as a property. The default timeout is 10000 ms. */

@@ -5,10 +5,9 @@ import type { MessagePort } from "node:worker_threads";
 import type { CallOptions } from "../client.js";
 import type { Connection } from "../connection.js";
 import { invalid, KithError } from "../errors.js";
-import { maxAgeOf } from "../maxage.js";
 import type { Member } from "../members.js";
 import { type Config, Node } from "../node.js";
-import { callOptions, onlyKeys } from "../options.js";
+import { checkNoOptions, checkOptions } from "../options.js";
 import { bytesOf, type Payload, typeName } from "../payload.js";
 import type { SubscribeOptions } from "../topics.js";
 import { P2PClientNat } from "./client.js";
@@ -39,9 +38,6 @@ export type P2PEvents = {
 };
 
 const events = ["member", "leave", "joined", "left", "suspect", "cleared", "dead", "returned", "changed", "close"] as const;
-
-/** The largest value of metadata. */
-const maxValue = 1024;
 
 /** The nodes of this program that are open. */
 export const running = new Set<P2PNat>();
@@ -96,15 +92,16 @@ export class P2PNat {
   /** Opens a port that all members can call. Mode 1 takes messages, 2 answers them, and 3 takes small messages that can be lost. */
   start_port(port: number, name: string, mode: number, handler: Pid | InlineHandler, options?: PortOptions): Promise<void>;
   async start_port(port: number, name: string, mode: number, handler: Pid | InlineHandler, options?: PortOptions): Promise<unknown> {
-    const maxAge = translatedNow(() => maxAgeOf(options, port, mode === modeNumbers.unreliable));
-    return await this.#serve("start_port", { port, name, mode, maxAge }, handler);
+    translatedNow(() => checkOptions(options ?? {}, "start_port", ["maxAge"]));
+    return await this.#serve("start_port", { port, name, mode, maxAge: options?.maxAge }, handler);
   }
 
   /** Opens a port for connections with a free number, and resolves to that. */
   listen(port: 0, name: string, handler: Pid | ConnectionHandler): Promise<number>;
   /** Opens a port to which members open connections with dial. */
   listen(port: number, name: string, handler: Pid | ConnectionHandler): Promise<void>;
-  async listen(port: number, name: string, handler: Pid | ConnectionHandler): Promise<unknown> {
+  async listen(port: number, name: string, handler: Pid | ConnectionHandler, options?: never): Promise<unknown> {
+    translatedNow(() => checkNoOptions(options, "listen"));
     return await this.#serve("listen", { port, name, mode: modeNumbers.stream }, handler);
   }
 
@@ -141,25 +138,24 @@ export class P2PNat {
   }
 
   async #dial(dial: (options: CallOptions) => Promise<Connection>, options: DialOptions): Promise<P2PConnection> {
-    const all = typeof options === "number" ? { timeout: options } : onlyKeys(options, callOptions);
+    const all = typeof options === "number" ? { timeout: options } : (options ?? {});
     return new P2PConnection(await translated(() => dial(all)), this, all.signal);
   }
 
   /** Returns the service that all members with a port of this name offer together. */
   service(name: string): P2PServiceNat {
-    if (typeof name !== "string") throw new TypeError("P2PNat: service: the name must be a string");
-    const service = this.#open().service(name);
+    const service = translatedNow(() => this.#open().service(name));
     return new P2PServiceNat(name, service, (options) => this.#dial((o) => service.dial(o), options));
   }
 
   /** Publishes up to 1 MiB to all subscribers of a topic. Messages keep the order of the calls. */
-  publish(topic: string, payload: Payload): Promise<void> {
-    return translated(() => this.#open().publish(topic, payload));
+  publish(topic: string, payload: Payload, options?: never): Promise<void> {
+    return translated(() => this.#open().publish(topic, payload, options));
   }
 
   /** Resolves when the earlier one-way messages and publications have arrived. The default timeout is 30000 ms. */
   flush(options: CallOptions = {}): Promise<void> {
-    return translated(() => this.#open().flush(onlyKeys(options, callOptions)));
+    return translated(() => this.#open().flush(options ?? {}));
   }
 
   /** Subscribes to the messages that are published from now on. The pattern is a topic, or the beginning of topics and `*`. */
@@ -192,9 +188,7 @@ export class P2PNat {
     const data =
       value === undefined || value === null ? undefined : Buffer.from(translatedNow(() => bytesOf(value, "set: value")) as Uint8Array);
     if (typeof key !== "string") throw natError(invalid(`set: key: ${typeName(key)}: want a string`));
-    if (data && data.length > maxValue)
-      throw new Error(`set: the value of ${JSON.stringify(key)} has ${data.length} bytes; the limit is ${maxValue}`);
-    this.#metadata.set(key, data);
+    translatedNow(() => this.#metadata.set(key, data));
   }
 
   /** Returns metadata of a member, or of this node. The value is a string if it is valid UTF-8. */
@@ -219,8 +213,8 @@ export class P2PNat {
   }
 
   #listen<E extends keyof P2PEvents>(how: "on" | "once", event: E, listener: (this: P2PNat, what: P2PEvents[E]) => void): this {
-    if (!events.includes(event)) throw new TypeError(`P2PNat: on ${String(event)}: the events are ${events.join(", ")}`);
-    if (typeof listener !== "function") throw new TypeError("P2PNat: on: the listener must be a function");
+    if (!events.includes(event)) throw mistake(`on ${String(event)}: the events are ${events.join(", ")}`);
+    if (typeof listener !== "function") throw mistake("on: the listener must be a function");
     const convert = (arg: Member | KithError) => {
       const what = arg instanceof KithError ? { reason: arg.message } : natMember(arg);
       listener.call(this, what as P2PEvents[E]);
@@ -246,4 +240,8 @@ export class P2PNat {
   [inspect.custom](): string {
     return `P2PNat { ${this.#closed ? "closed" : this.#node.id} }`;
   }
+}
+
+function mistake(text: string): TypeError {
+  return Object.assign(new TypeError(`P2PNat: ${text}`), { code: "ERR_INVALID_ARG_VALUE" });
 }

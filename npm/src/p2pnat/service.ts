@@ -1,3 +1,4 @@
+import { checkNoOptions } from "../options.js";
 import type { Payload } from "../payload.js";
 import type { MemberReply, Provider, Service } from "../service.js";
 import type { P2PConnection } from "./connection.js";
@@ -27,8 +28,11 @@ export class P2PServiceNat {
   }
 
   /** Sends a message to one of the ports of mode 1. The promise may be ignored. */
-  send(payload: Payload): Promise<void> {
-    return ignorable(() => this.#service.send(payload));
+  send(payload: Payload, options?: never): Promise<void> {
+    return ignorable(() => {
+      checkNoOptions(options, "send");
+      return this.#service.send(payload);
+    });
   }
 
   /** Sends a request to one of the ports of mode 2. The default timeout is 10000 ms. */
@@ -46,8 +50,11 @@ export class P2PServiceNat {
   }
 
   /** Sends a message to all ports of mode 1. The promise may be ignored. */
-  sendAll(payload: Payload): Promise<void> {
-    return ignorable(() => this.#service.sendAll(payload));
+  sendAll(payload: Payload, options?: never): Promise<void> {
+    return ignorable(() => {
+      checkNoOptions(options, "sendAll");
+      return this.#service.sendAll(payload);
+    });
   }
 
   /** Calls the first of owners, or the next if that is absent. The handler does not receive the key. */
