@@ -10,7 +10,7 @@ import (
 
 // The functions of this file have the first arguments of callService.
 
-// sendAll keeps no order, because a member that is stuck would then delay each message to the others by 10 s.
+// sendAll keeps the order of the calls, so a member without room delays the messages to the others.
 func (v *vm) sendAll(a args) (js.Value, error) {
 	finish := v.finishSendAll
 	v.finishSendAll = nil
@@ -19,7 +19,7 @@ func (v *vm) sendAll(a args) (js.Value, error) {
 		if !begun {
 			finish = func(ctx context.Context) error { return s.SendAll(ctx, data) }
 		}
-		return outgoing{size: len(data), unordered: true, begun: begun, send: func(ctx context.Context) error {
+		return outgoing{size: len(data), begun: begun, send: func(ctx context.Context) error {
 			_, err := within(ctx, requestTimeout, func(ctx context.Context) (result, error) { return nil, finish(ctx) })
 			return err
 		}}

@@ -370,8 +370,8 @@ declare module "native/js_p2p.js" {
     requestAll(payload: Payload, timeout?: number): AsyncIterableIterator<P2PMemberReply>;
 
     /**
-     * Sends a message to all ports of mode 1, and rejects if it is not on its way to all of them within 10 s. To
-     * keep the order, await each call before the next.
+     * Sends a message to all ports of mode 1, and rejects if it is not on its way to all of them within 10 s of its
+     * turn. Messages keep the order of the calls, so a member without room delays the others.
      */
     sendAll(payload: Payload): Promise<void>;
 

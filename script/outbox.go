@@ -10,23 +10,22 @@ import (
 )
 
 // An outbox sends what a script passes to a client, a service, a connection or the topics, in the order of the
-// calls. Its goroutines exist while there is anything to send. The zero outbox is ready to use.
+// calls. Its goroutine exists while there is anything to send. The zero outbox is ready to use.
 type outbox struct {
 	mu      sync.Mutex // protects the fields below; never held while waiting
 	queue   ring.Queue[outgoing]
-	count   int // of the messages that wait or are being sent
-	bytes   int // of their data
-	senders int
+	count   int           // of the messages that wait or are being sent
+	bytes   int           // of their data
+	sending bool          // its goroutine runs
 	idle    chan struct{} // closed when count is 0; nil unless flushed was called
 }
 
 // An outgoing is a message or a write.
 type outgoing struct {
-	size      int
-	unordered bool // it need not wait for the earlier ones
-	begun     bool // some receivers may have it, so closing the node cannot refuse it as not sent
-	send      func(context.Context) error
-	done      func(error)
+	size  int
+	begun bool // some receivers may have it, so closing the node cannot refuse it as not sent
+	send  func(context.Context) error
+	done  func(error)
 }
 
 // The npm package has the same limits.
@@ -35,8 +34,6 @@ const (
 	maxQueued = 128 << 20
 	// queueOverhead is added to the size of each message, for the memory that tracks it.
 	queueOverhead = 512
-	// maxSenders is the number of unordered messages that an outbox sends at once.
-	maxSenders = 1024
 )
 
 func (b *outbox) add(r *runner, o outgoing) error {
@@ -45,11 +42,11 @@ func (b *outbox) add(r *runner, o outgoing) error {
 	if b.bytes+o.size+(b.count+1)*queueOverhead > maxQueued {
 		return fmt.Errorf("%w: %d messages of %d bytes wait to be sent", port.ErrBusy, b.count, b.bytes)
 	}
-	if b.senders == 0 || (o.unordered && b.senders < maxSenders) {
+	if !b.sending {
 		if !r.spawn(func() { b.run(r.ctx) }) {
 			return errEnded
 		}
-		b.senders++
+		b.sending = true
 	}
 	b.queue.Push(o)
 	b.count++
@@ -61,7 +58,7 @@ func (b *outbox) add(r *runner, o outgoing) error {
 func (b *outbox) isIdle() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.senders == 0
+	return !b.sending
 }
 
 // run sends messages until the queue is empty.
@@ -80,7 +77,7 @@ func (b *outbox) next() (o outgoing, ok bool) {
 	if b.queue.Len() > 0 {
 		return b.queue.Pop(), true
 	}
-	b.senders--
+	b.sending = false
 	b.queue = ring.Queue[outgoing]{} // releases the memory of a burst
 	return o, false
 }
