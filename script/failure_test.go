@@ -95,7 +95,7 @@ const dir = process.argv[2];
 for (const work of [
   () => fs.copyFileSync(dir + "/link/secret", dir + "/copy"), () => fs.copyFileSync(dir + "/a", dir + "/link/secret"),
   () => fs.copyFileSync(dir + "/a", dir + "/../out/secret"), () => fs.accessSync(dir + "/link/secret", fs.constants.R_OK),
-  () => fs.mkdirSync(dir + "/link/new/new", { recursive: true }), () => fs.rmdirSync(dir + "/link/secret", { recursive: true }),
+  () => fs.mkdirSync(dir + "/link/new/new", { recursive: true }), () => fs.rmdirSync(dir + "/link/secret"),
   () => fs.openSync(dir + "/link/secret", fs.constants.O_WRONLY | fs.constants.O_TRUNC | fs.constants.O_NOFOLLOW),
 ]) {
   try {

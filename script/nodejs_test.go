@@ -41,7 +41,7 @@ func TestNodeJS(t *testing.T) {
 	}
 	server := httptest.NewServer(http.HandlerFunc(answer))
 	defer server.Close()
-	for _, name := range []string{"crypto.js", "subtle.mjs", "modules.js", "fs.js", "fetch.mjs", "debug.js", "jose.mjs", "jsonwebtoken.js", "pino.js"} {
+	for _, name := range []string{"crypto.js", "subtle.mjs", "modules.js", "equal.js", "fs.js", "fetch.mjs", "debug.js", "jose.mjs", "jsonwebtoken.js", "pino.js"} {
 		t.Run(name, func(t *testing.T) {
 			// Both programs get an empty directory with a name of the same length.
 			argument := func() string {

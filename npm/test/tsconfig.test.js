@@ -25,7 +25,14 @@ const paths = (paths, baseUrl) => options({ paths, baseUrl });
 const importing = (name) => `import value from "${name}"; console.log(value);`;
 const refused = /Kith does not apply "paths" of .*tsconfig\.json; import "\.\/config\.ts" instead, or use a name that "imports"/;
 
+const typeImport = 'import { type Order } from "./orders.ts"; console.log("main");';
+const mode = "console.log((function (this: unknown) { return this === undefined; })());";
+
 const projects = {
+  verbatim: [options({ verbatimModuleSyntax: true }), typeImport, /^orders\nmain\n$/],
+  elided: ["", typeImport, /^main\n$/],
+  strict: [options({ strict: true }), mode, /^true\n$/],
+  sloppy: [options({ strict: true, alwaysStrict: false }), mode, /^false\n$/],
   target: ['\ufeff{ "include": ["**/*"], /* " */ "compilerOptions": { "target": "es6", // old\r\n }, }', fields, /^pizza\n$/],
   define: [options({ target: "ES2020", useDefineForClassFields: true }), fields, /^undefined\n$/],
   standard: ["", decorator, /^object\n$/],
@@ -61,6 +68,7 @@ for (const [name, [config, source]] of Object.entries(projects)) {
   files[`${name}/tsconfig.json`] = config;
   files[`${name}/src/main.ts`] = source;
   files[`${name}/src/config.ts`] = 'export default "own";';
+  files[`${name}/src/orders.ts`] = 'export interface Order {} console.log("orders");';
 }
 for (const [name, text] of Object.entries(files)) {
   mkdirSync(dirname(join(directory, name)), { recursive: true });

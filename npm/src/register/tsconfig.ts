@@ -1,22 +1,24 @@
-// The settings of tsconfig.json that change a class or an import. script/internal/load/tsconfig.go has the same rules for `kith run`.
+// The settings of tsconfig.json that change what a program does. script/internal/load/tsconfig.go has the same rules for `kith run`.
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { resolveFrom } from "../installation.js";
 import { isFile } from "./typescript.js";
 
-export interface ClassOptions {
+export interface EmitOptions {
   useDefineForClassFields: boolean;
   experimentalDecorators: boolean;
   emitDecoratorMetadata: boolean;
+  verbatimModuleSyntax: boolean;
+  alwaysStrict: boolean;
 }
 
 type Json = { [name: string]: unknown };
 
 /** Returns the options of the nearest tsconfig.json. Without one, classes are those of standard JavaScript. */
-export function classOptionsOf(file: string): ClassOptions {
+export function emitOptionsOf(file: string): EmitOptions {
   const path = findAbove(dirname(file), "tsconfig.json");
   const all = path === undefined ? {} : compilerOptions(path, []);
-  const flag = (name: keyof ClassOptions, usual: boolean): boolean => {
+  const flag = (name: keyof EmitOptions | "strict", usual: boolean): boolean => {
     const value = all[name] ?? usual;
     if (typeof value !== "boolean") throw new Error(`${path}: ${name} must be true or false, without quotes`);
     return value;
@@ -28,6 +30,8 @@ export function classOptionsOf(file: string): ClassOptions {
     useDefineForClassFields: flag("useDefineForClassFields", hasFields),
     experimentalDecorators: flag("experimentalDecorators", false),
     emitDecoratorMetadata: flag("emitDecoratorMetadata", false),
+    verbatimModuleSyntax: flag("verbatimModuleSyntax", false),
+    alwaysStrict: flag("alwaysStrict", flag("strict", false)),
   };
 }
 

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,17 +11,32 @@ import (
 	"strings"
 )
 
-// classOptions are the settings of tsconfig.json that change what a class does. The zero value is
+// emitOptions are the settings of tsconfig.json that change what a program does. The zero value is
 // standard JavaScript. npm/src/register/tsconfig.ts has the same rules for Node.js.
-type classOptions struct {
+type emitOptions struct {
 	assignFields  bool // the opposite of useDefineForClassFields
 	oldDecorators bool // experimentalDecorators
 	metadata      bool // emitDecoratorMetadata
+	keepImports   bool // verbatimModuleSyntax
+	strictMode    bool // alwaysStrict
+	jsx           [len(jsxOptions)]string
 }
 
+var jsxOptions = [...]string{"jsx", "jsxFactory", "jsxFragmentFactory", "jsxImportSource"}
+
 // tsconfig returns the options in the form that esbuild reads.
-func (o classOptions) tsconfig() string {
-	return fmt.Sprintf(`{"compilerOptions":{"useDefineForClassFields":%t,"experimentalDecorators":%t}}`, !o.assignFields, o.oldDecorators)
+func (o emitOptions) tsconfig() string {
+	all := map[string]any{
+		"useDefineForClassFields": !o.assignFields, "experimentalDecorators": o.oldDecorators,
+		"verbatimModuleSyntax": o.keepImports, "alwaysStrict": o.strictMode,
+	}
+	for i, name := range jsxOptions {
+		if o.jsx[i] != "" {
+			all[name] = o.jsx[i]
+		}
+	}
+	text, _ := json.Marshal(map[string]any{"compilerOptions": all}) // it has only strings and booleans
+	return string(text)
 }
 
 const tsconfigName = "tsconfig.json"
@@ -39,11 +55,11 @@ func nearestTSConfig(dir string) string {
 	return ""
 }
 
-func classOptionsOf(file string) (classOptions, error) {
+func emitOptionsOf(file string) (emitOptions, error) {
 	if path := nearestTSConfig(filepath.Dir(file)); path != "" {
-		return readClassOptions(path)
+		return readEmitOptions(path)
 	}
-	return classOptions{}, nil
+	return emitOptions{}, nil
 }
 
 var (
@@ -52,25 +68,34 @@ var (
 	targetWithoutFields = regexp.MustCompile(`(?i)^es([356]|201\d|202[01])$`)
 )
 
-func readClassOptions(path string) (classOptions, error) {
+func readEmitOptions(path string) (emitOptions, error) {
 	all, err := compilerOptions(path, nil)
 	if err != nil {
-		return classOptions{}, err
+		return emitOptions{}, err
 	}
-	for _, name := range []string{"useDefineForClassFields", "experimentalDecorators", "emitDecoratorMetadata"} {
+	for _, name := range []string{"useDefineForClassFields", "experimentalDecorators", "emitDecoratorMetadata", "verbatimModuleSyntax", "strict", "alwaysStrict"} {
 		if _, ok := all[name].(bool); !ok && all[name] != nil {
-			return classOptions{}, fmt.Errorf("load: %s: %s must be true or false, without quotes", path, name)
+			return emitOptions{}, fmt.Errorf("load: %s: %s must be true or false, without quotes", path, name)
 		}
 	}
 	target, _ := all["target"].(string)
 	if all["target"] != nil && !knownTarget.MatchString(target) {
-		return classOptions{}, fmt.Errorf(`load: %s: target must be a version such as "ES2022"`, path)
+		return emitOptions{}, fmt.Errorf(`load: %s: target must be a version such as "ES2022"`, path)
 	}
 	define, ok := all["useDefineForClassFields"].(bool)
 	if !ok {
 		define = !targetWithoutFields.MatchString(target)
 	}
-	return classOptions{!define, all["experimentalDecorators"] == true, all["emitDecoratorMetadata"] == true}, nil
+	o := emitOptions{
+		assignFields: !define, oldDecorators: all["experimentalDecorators"] == true, metadata: all["emitDecoratorMetadata"] == true,
+		keepImports: all["verbatimModuleSyntax"] == true, strictMode: cmp.Or(all["alwaysStrict"], all["strict"]) == true,
+	}
+	for i, name := range jsxOptions {
+		if o.jsx[i], ok = all[name].(string); !ok && all[name] != nil {
+			return emitOptions{}, fmt.Errorf("load: %s: %s must be a string", path, name)
+		}
+	}
+	return o, nil
 }
 
 // compilerOptions returns the options of a file, together with those that it inherits. heirs are the

@@ -9,7 +9,7 @@ import (
 
 const oldTarget = `{"compilerOptions": {"target": "ES2020"}}`
 
-func TestClassOptionsOf(t *testing.T) {
+func TestEmitOptionsOf(t *testing.T) {
 	bases := map[string]string{
 		"old.json":                                oldTarget,
 		"new.json":                                `{"compilerOptions": {"target": "esnext", "experimentalDecorators": true}}`,
@@ -21,10 +21,10 @@ func TestClassOptionsOf(t *testing.T) {
 		"node_modules/exported/package.json":      `{"exports": {"./node": {"require": "./configs/node.json"}}}`,
 		"node_modules/exported/configs/node.json": oldTarget,
 	}
-	assign := classOptions{assignFields: true}
+	assign := emitOptions{assignFields: true}
 	for _, test := range []struct {
 		config string
-		want   classOptions
+		want   emitOptions
 		err    string
 	}{
 		{config: "// empty\n"},
@@ -38,8 +38,8 @@ func TestClassOptionsOf(t *testing.T) {
 		{config: `{"extends": "..\\old"}`, want: assign},
 		{config: `{"extends": ".."}`, want: assign},
 		{config: `{"extends": "../old", "compilerOptions": {"target": null}}`},
-		{config: `{"extends": ["../old", "../new"]}`, want: classOptions{oldDecorators: true}},
-		{config: `{"extends": ["../new", "../old", "../tsconfig"]}`, want: classOptions{assignFields: true, oldDecorators: true}},
+		{config: `{"extends": ["../old", "../new"]}`, want: emitOptions{oldDecorators: true}},
+		{config: `{"extends": ["../new", "../old", "../tsconfig"]}`, want: emitOptions{assignFields: true, oldDecorators: true}},
 		{config: `{"extends": "@org/base"}`, want: assign},
 		{config: `{"extends": "@org/base/strict"}`, want: assign},
 		{config: `{"extends": "exported/node"}`, want: assign},
@@ -53,13 +53,28 @@ func TestClassOptionsOf(t *testing.T) {
 		{config: "/*\n*/{\n\"a\" 1}", err: "tsconfig.json:3:5"},
 	} {
 		bases["app/tsconfig.json"] = test.config
-		got, err := classOptionsOf(filepath.Join(write(t, bases), "app", "src", "a.ts"))
+		got, err := emitOptionsOf(filepath.Join(write(t, bases), "app", "src", "a.ts"))
 		if got != test.want || (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
-			t.Errorf("with %s, classOptionsOf = %+v, %v; want %+v, %q", test.config, got, err, test.want, test.err)
+			t.Errorf("with %s, emitOptionsOf = %+v, %v; want %+v, %q", test.config, got, err, test.want, test.err)
 		}
 	}
-	if got, err := classOptionsOf(filepath.Join(write(t, bases), "node_modules", "field", "a.ts")); got != (classOptions{}) || err != nil {
-		t.Errorf("in a package, classOptionsOf = %+v, %v; want none of the project's options", got, err)
+	if got, err := emitOptionsOf(filepath.Join(write(t, bases), "node_modules", "field", "a.ts")); got != (emitOptions{}) || err != nil {
+		t.Errorf("in a package, emitOptionsOf = %+v, %v; want none of the project's options", got, err)
+	}
+}
+
+func TestLoad_JSX(t *testing.T) {
+	for options, want := range map[string]string{
+		``:                   "React.createElement(",
+		`"jsx": "react-jsx"`: `"react/jsx-runtime"`,
+		`"jsx": "react-jsx", "jsxImportSource": "preact"`: `"preact/jsx-runtime"`,
+		`"jsx": "react", "jsxFactory": "h"`:               "h(",
+	} {
+		dir := write(t, map[string]string{"a.tsx": "console.log(<b />)", "tsconfig.json": `{"compilerOptions": {` + options + `}}`})
+		s, err := new(Loader).Load(filepath.Join(dir, "a.tsx"))
+		if err != nil || !strings.Contains(s.Code, want) || (s.Kind == Module) != strings.Contains(want, "runtime") {
+			t.Errorf("with %s, Load = %+v, %v; want code with %s", options, s, err, want)
+		}
 	}
 }
 

@@ -153,7 +153,7 @@ for (const [form, get] of Object.entries(forms)) {
   }
   t("rm of an empty path", () => rm("", { recursive: true }));
   t("rmdir", () => removed(rmdir, tree()));
-  kith(`${form} rmdir recursive`, '["no error",false]', () => removed(rmdir, tree(), { recursive: true })); // Node.js 25 has removed the option
+  for (const recursive of [true, false]) t(`rmdir recursive ${recursive}`, () => removed(rmdir, tree(), { recursive }));
   t("unlink", () => removed((path) => unlink(path), file()));
   t("rename of nothing", () => rename(`${root}/from`, `${root}/to`).catch((e) => [e.message, e.path, e.dest].map((s) => s.replaceAll(root, ""))));
 }

@@ -200,27 +200,28 @@ func licences(dir string, packages []string) ([]byte, error) {
 }
 
 // builtinParts are the modules that a part requires from the core instead of containing a copy.
-var builtinParts = regexp.MustCompile(`^(assert|buffer|console|dispose|dom|clone|encoding|events|inspect|path|perf|process|random|stream|types|string_decoder|timers|url|util|weburl)$`)
+var builtinParts = regexp.MustCompile(`^(assert|buffer|console|crypto|dispose|dom|clone|encoding|events|inspect|path|perf|process|random|stream|types|string_decoder|timers|url|util|weburl)$`)
 
 // substitutes replace modules that the npm packages require, but that the engine provides or that
-// are too large or too slow for their purpose here.
+// are too old, too large or too slow for their purpose here.
 var substitutes = map[string]string{
-	"primordials":                `module.exports = require("./primordials.js")`,
-	"object.assign/polyfill":     `module.exports = () => Object.assign`,
-	"object-is/polyfill":         `module.exports = () => Object.is`,
-	"object-is":                  `module.exports = Object.is`,
-	"is-nan":                     `module.exports = Number.isNaN`,
-	"call-bind/callBound":        `module.exports = (name) => { const f = name.split(".").reduce((o, k) => o[k], globalThis); return (self, ...args) => f.apply(self, args) }`,
-	"util/":                      `module.exports = require("util")`,
-	"safe-buffer":                `module.exports = require("buffer")`,
-	"process/":                   `module.exports = process`,
-	"abort-controller":           `module.exports = { AbortController, AbortSignal }`,
-	"tr46":                       `module.exports = require("./idna.js")`,
-	"./urlencoded":               `module.exports = require("./percent.js")`,
-	"@exodus/bytes/encoding.js":  ``,
-	"@exodus/bytes/whatwg.js":    `module.exports = require("./percent.js")`,
-	"@exodus/bytes/utf8.js":      `module.exports = require("./percent.js")`,
-	"@exodus/bytes/utf8-node.js": `module.exports = require("./percent.js")`,
+	"primordials":                 `module.exports = require("./primordials.js")`,
+	"object.assign/polyfill":      `module.exports = () => Object.assign`,
+	"object-is/polyfill":          `module.exports = () => Object.is`,
+	"object-is":                   `module.exports = Object.is`,
+	"is-nan":                      `module.exports = Number.isNaN`,
+	"call-bind/callBound":         `module.exports = (name) => { const f = name.split(".").reduce((o, k) => o[k], globalThis); return (self, ...args) => f.apply(self, args) }`,
+	"./internal/util/comparisons": `module.exports = require("./deepequal.js")`,
+	"util/":                       `module.exports = require("util")`,
+	"safe-buffer":                 `module.exports = require("buffer")`,
+	"process/":                    `module.exports = process`,
+	"abort-controller":            `module.exports = { AbortController, AbortSignal }`,
+	"tr46":                        `module.exports = require("./idna.js")`,
+	"./urlencoded":                `module.exports = require("./percent.js")`,
+	"@exodus/bytes/encoding.js":   ``,
+	"@exodus/bytes/whatwg.js":     `module.exports = require("./percent.js")`,
+	"@exodus/bytes/utf8.js":       `module.exports = require("./percent.js")`,
+	"@exodus/bytes/utf8-node.js":  `module.exports = require("./percent.js")`,
 }
 
 // A patch replaces the text old, or the text from old up to until, which remains. Both must occur
@@ -236,8 +237,6 @@ var patches = []patch{
 	// These functions loop over bytes, and the packages do not export them, so a part cannot replace them.
 	{"buffer/index.js", "function fromString (", "function fromArrayLike (", "function fromString (text, encoding) { return Buffer.from(text, encoding) }\n"},
 	{"buffer/index.js", "for (let i = 0; i < length; i += 1) {\n    buf[i] = array[i] & 255\n  }", "", "buf.set(array)"},
-	{"util/comparisons.js", "function compare(a, b) {", "var ONLY_ENUMERABLE", "var compare = host.compare;\n"},
-	{"util/comparisons.js", "Object.keys(value).filter(", "", "Object.keys(value).slice(ArrayBuffer.isView(value) ? value.length : 0).filter("},
 	{"node-inspect-extracted/dist/inspect.js", `function(t,e=2){const n=a(t),`, "", `function(t,e=2){const n=core.descriptors(t),`},
 }
 

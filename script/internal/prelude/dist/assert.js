@@ -1,117 +1,35 @@
 (function(host,core){"use strict";var module={exports:{}},exports=module.exports,require=core.module;var __getOwnPropNames=Object.getOwnPropertyNames;var __commonJS=(cb,mod)=>function(){try{return mod||(0,cb[__getOwnPropNames(cb)[0]])((mod={exports:{}}).
-exports,mod),mod.exports}catch(e){throw mod=0,e}};var require_object_is=__commonJS({"instead:object-is"(exports2,module2){module2.exports=Object.is}});var require_is_nan=__commonJS({"instead:is-nan"(exports2,module2){module2.exports=Number.isNaN}});var require_util=__commonJS({"instead:util/"(exports2,module2){module2.exports=require("util")}});var require_comparisons=__commonJS({"node_modules/assert/build/internal/util/comparisons.js"(exports2,module2){
-"use strict";function _slicedToArray(arr,i){return _arrayWithHoles(arr)||_iterableToArrayLimit(arr,i)||
-_unsupportedIterableToArray(arr,i)||_nonIterableRest()}function _nonIterableRest(){throw new TypeError(
-`Invalid attempt to destructure non-iterable instance.
-In order to be iterable, non-array objects must have a [Symbol.iterator]() method.`)}function _unsupportedIterableToArray(o,minLen){
-if(o){if(typeof o=="string")return _arrayLikeToArray(o,minLen);var n=Object.prototype.toString.call(
-o).slice(8,-1);if(n==="Object"&&o.constructor&&(n=o.constructor.name),n==="Map"||n==="Set")return Array.
-from(o);if(n==="Arguments"||/^(?:Ui|I)nt(?:8|16|32)(?:Clamped)?Array$/.test(n))return _arrayLikeToArray(
-o,minLen)}}function _arrayLikeToArray(arr,len){(len==null||len>arr.length)&&(len=arr.length);for(var i=0,
-arr2=new Array(len);i<len;i++)arr2[i]=arr[i];return arr2}function _iterableToArrayLimit(r,l){var t=r==
-null?null:typeof Symbol<"u"&&r[Symbol.iterator]||r["@@iterator"];if(t!=null){var e,n,i,u,a=[],f=!0,o=!1;
-try{if(i=(t=t.call(r)).next,l===0){if(Object(t)!==t)return;f=!1}else for(;!(f=(e=i.call(t)).done)&&(a.
-push(e.value),a.length!==l);f=!0);}catch(r2){o=!0,n=r2}finally{try{if(!f&&t.return!=null&&(u=t.return(),
-Object(u)!==u))return}finally{if(o)throw n}}return a}}function _arrayWithHoles(arr){if(Array.isArray(
-arr))return arr}function _typeof(o){"@babel/helpers - typeof";return _typeof=typeof Symbol=="functio\
-n"&&typeof Symbol.iterator=="symbol"?function(o2){return typeof o2}:function(o2){return o2&&typeof Symbol==
-"function"&&o2.constructor===Symbol&&o2!==Symbol.prototype?"symbol":typeof o2},_typeof(o)}var regexFlagsSupported=/a/g.
-flags!==void 0,arrayFromSet=function(set){var array=[];return set.forEach(function(value){return array.
-push(value)}),array},arrayFromMap=function(map){var array=[];return map.forEach(function(value,key){
-return array.push([key,value])}),array},objectIs=Object.is?Object.is:require_object_is(),objectGetOwnPropertySymbols=Object.
-getOwnPropertySymbols?Object.getOwnPropertySymbols:function(){return[]},numberIsNaN=Number.isNaN?Number.
-isNaN:require_is_nan();function uncurryThis(f){return f.call.bind(f)}var hasOwnProperty=uncurryThis(
-Object.prototype.hasOwnProperty),propertyIsEnumerable=uncurryThis(Object.prototype.propertyIsEnumerable),
-objectToString=uncurryThis(Object.prototype.toString),_require$types=require_util().types,isAnyArrayBuffer=_require$types.
-isAnyArrayBuffer,isArrayBufferView=_require$types.isArrayBufferView,isDate=_require$types.isDate,isMap=_require$types.
-isMap,isRegExp=_require$types.isRegExp,isSet=_require$types.isSet,isNativeError=_require$types.isNativeError,
-isBoxedPrimitive=_require$types.isBoxedPrimitive,isNumberObject=_require$types.isNumberObject,isStringObject=_require$types.
-isStringObject,isBooleanObject=_require$types.isBooleanObject,isBigIntObject=_require$types.isBigIntObject,
-isSymbolObject=_require$types.isSymbolObject,isFloat32Array=_require$types.isFloat32Array,isFloat64Array=_require$types.
-isFloat64Array;function isNonIndex(key){if(key.length===0||key.length>10)return!0;for(var i=0;i<key.
-length;i++){var code=key.charCodeAt(i);if(code<48||code>57)return!0}return key.length===10&&key>=Math.
-pow(2,32)}function getOwnNonIndexProperties(value){return Object.keys(value).slice(ArrayBuffer.isView(
-value)?value.length:0).filter(isNonIndex).concat(objectGetOwnPropertySymbols(value).filter(Object.prototype.
-propertyIsEnumerable.bind(value)))}var compare=host.compare,ONLY_ENUMERABLE=void 0,kStrict=!0,kLoose=!1,
-kNoIterator=0,kIsArray=1,kIsSet=2,kIsMap=3;function areSimilarRegExps(a,b){return regexFlagsSupported?
-a.source===b.source&&a.flags===b.flags:RegExp.prototype.toString.call(a)===RegExp.prototype.toString.
-call(b)}function areSimilarFloatArrays(a,b){if(a.byteLength!==b.byteLength)return!1;for(var offset=0;offset<
-a.byteLength;offset++)if(a[offset]!==b[offset])return!1;return!0}function areSimilarTypedArrays(a,b){
-return a.byteLength!==b.byteLength?!1:compare(new Uint8Array(a.buffer,a.byteOffset,a.byteLength),new Uint8Array(
-b.buffer,b.byteOffset,b.byteLength))===0}function areEqualArrayBuffers(buf1,buf2){return buf1.byteLength===
-buf2.byteLength&&compare(new Uint8Array(buf1),new Uint8Array(buf2))===0}function isEqualBoxedPrimitive(val1,val2){
-return isNumberObject(val1)?isNumberObject(val2)&&objectIs(Number.prototype.valueOf.call(val1),Number.
-prototype.valueOf.call(val2)):isStringObject(val1)?isStringObject(val2)&&String.prototype.valueOf.call(
-val1)===String.prototype.valueOf.call(val2):isBooleanObject(val1)?isBooleanObject(val2)&&Boolean.prototype.
-valueOf.call(val1)===Boolean.prototype.valueOf.call(val2):isBigIntObject(val1)?isBigIntObject(val2)&&
-BigInt.prototype.valueOf.call(val1)===BigInt.prototype.valueOf.call(val2):isSymbolObject(val2)&&Symbol.
-prototype.valueOf.call(val1)===Symbol.prototype.valueOf.call(val2)}function innerDeepEqual(val1,val2,strict,memos){
-if(val1===val2)return val1!==0?!0:strict?objectIs(val1,val2):!0;if(strict){if(_typeof(val1)!=="objec\
-t")return typeof val1=="number"&&numberIsNaN(val1)&&numberIsNaN(val2);if(_typeof(val2)!=="object"||val1===
-null||val2===null||Object.getPrototypeOf(val1)!==Object.getPrototypeOf(val2))return!1}else{if(val1===
-null||_typeof(val1)!=="object")return val2===null||_typeof(val2)!=="object"?val1==val2:!1;if(val2===
-null||_typeof(val2)!=="object")return!1}var val1Tag=objectToString(val1),val2Tag=objectToString(val2);
-if(val1Tag!==val2Tag)return!1;if(Array.isArray(val1)){if(val1.length!==val2.length)return!1;var keys1=getOwnNonIndexProperties(
-val1,ONLY_ENUMERABLE),keys2=getOwnNonIndexProperties(val2,ONLY_ENUMERABLE);return keys1.length!==keys2.
-length?!1:keyCheck(val1,val2,strict,memos,kIsArray,keys1)}if(val1Tag==="[object Object]"&&(!isMap(val1)&&
-isMap(val2)||!isSet(val1)&&isSet(val2)))return!1;if(isDate(val1)){if(!isDate(val2)||Date.prototype.getTime.
-call(val1)!==Date.prototype.getTime.call(val2))return!1}else if(isRegExp(val1)){if(!isRegExp(val2)||
-!areSimilarRegExps(val1,val2))return!1}else if(isNativeError(val1)||val1 instanceof Error){if(val1.message!==
-val2.message||val1.name!==val2.name)return!1}else if(isArrayBufferView(val1)){if(!strict&&(isFloat32Array(
-val1)||isFloat64Array(val1))){if(!areSimilarFloatArrays(val1,val2))return!1}else if(!areSimilarTypedArrays(
-val1,val2))return!1;var _keys=getOwnNonIndexProperties(val1,ONLY_ENUMERABLE),_keys2=getOwnNonIndexProperties(
-val2,ONLY_ENUMERABLE);return _keys.length!==_keys2.length?!1:keyCheck(val1,val2,strict,memos,kNoIterator,
-_keys)}else{if(isSet(val1))return!isSet(val2)||val1.size!==val2.size?!1:keyCheck(val1,val2,strict,memos,
-kIsSet);if(isMap(val1))return!isMap(val2)||val1.size!==val2.size?!1:keyCheck(val1,val2,strict,memos,
-kIsMap);if(isAnyArrayBuffer(val1)){if(!areEqualArrayBuffers(val1,val2))return!1}else if(isBoxedPrimitive(
-val1)&&!isEqualBoxedPrimitive(val1,val2))return!1}return keyCheck(val1,val2,strict,memos,kNoIterator)}
-function getEnumerables(val,keys){return keys.filter(function(k){return propertyIsEnumerable(val,k)})}
-function keyCheck(val1,val2,strict,memos,iterationType,aKeys){if(arguments.length===5){aKeys=Object.
-keys(val1);var bKeys=Object.keys(val2);if(aKeys.length!==bKeys.length)return!1}for(var i=0;i<aKeys.length;i++)
-if(!hasOwnProperty(val2,aKeys[i]))return!1;if(strict&&arguments.length===5){var symbolKeysA=objectGetOwnPropertySymbols(
-val1);if(symbolKeysA.length!==0){var count=0;for(i=0;i<symbolKeysA.length;i++){var key=symbolKeysA[i];
-if(propertyIsEnumerable(val1,key)){if(!propertyIsEnumerable(val2,key))return!1;aKeys.push(key),count++}else if(propertyIsEnumerable(
-val2,key))return!1}var symbolKeysB=objectGetOwnPropertySymbols(val2);if(symbolKeysA.length!==symbolKeysB.
-length&&getEnumerables(val2,symbolKeysB).length!==count)return!1}else{var _symbolKeysB=objectGetOwnPropertySymbols(
-val2);if(_symbolKeysB.length!==0&&getEnumerables(val2,_symbolKeysB).length!==0)return!1}}if(aKeys.length===
-0&&(iterationType===kNoIterator||iterationType===kIsArray&&val1.length===0||val1.size===0))return!0;
-if(memos===void 0)memos={val1:new Map,val2:new Map,position:0};else{var val2MemoA=memos.val1.get(val1);
-if(val2MemoA!==void 0){var val2MemoB=memos.val2.get(val2);if(val2MemoB!==void 0)return val2MemoA===val2MemoB}
-memos.position++}memos.val1.set(val1,memos.position),memos.val2.set(val2,memos.position);var areEq=objEquiv(
-val1,val2,strict,aKeys,memos,iterationType);return memos.val1.delete(val1),memos.val2.delete(val2),areEq}
-function setHasEqualElement(set,val1,strict,memo){for(var setValues=arrayFromSet(set),i=0;i<setValues.
-length;i++){var val2=setValues[i];if(innerDeepEqual(val1,val2,strict,memo))return set.delete(val2),!0}
-return!1}function findLooseMatchingPrimitives(prim){switch(_typeof(prim)){case"undefined":return null;case"\
-object":return;case"symbol":return!1;case"string":prim=+prim;case"number":if(numberIsNaN(prim))return!1}
-return!0}function setMightHaveLoosePrim(a,b,prim){var altValue=findLooseMatchingPrimitives(prim);return altValue??
-(b.has(altValue)&&!a.has(altValue))}function mapMightHaveLoosePrim(a,b,prim,item,memo){var altValue=findLooseMatchingPrimitives(
-prim);if(altValue!=null)return altValue;var curB=b.get(altValue);return curB===void 0&&!b.has(altValue)||
-!innerDeepEqual(item,curB,!1,memo)?!1:!a.has(altValue)&&innerDeepEqual(item,curB,!1,memo)}function setEquiv(a,b,strict,memo){
-for(var set=null,aValues=arrayFromSet(a),i=0;i<aValues.length;i++){var val=aValues[i];if(_typeof(val)===
-"object"&&val!==null)set===null&&(set=new Set),set.add(val);else if(!b.has(val)){if(strict||!setMightHaveLoosePrim(
-a,b,val))return!1;set===null&&(set=new Set),set.add(val)}}if(set!==null){for(var bValues=arrayFromSet(
-b),_i=0;_i<bValues.length;_i++){var _val=bValues[_i];if(_typeof(_val)==="object"&&_val!==null){if(!setHasEqualElement(
-set,_val,strict,memo))return!1}else if(!strict&&!a.has(_val)&&!setHasEqualElement(set,_val,strict,memo))
-return!1}return set.size===0}return!0}function mapHasEqualEntry(set,map,key1,item1,strict,memo){for(var setValues=arrayFromSet(
-set),i=0;i<setValues.length;i++){var key2=setValues[i];if(innerDeepEqual(key1,key2,strict,memo)&&innerDeepEqual(
-item1,map.get(key2),strict,memo))return set.delete(key2),!0}return!1}function mapEquiv(a,b,strict,memo){
-for(var set=null,aEntries=arrayFromMap(a),i=0;i<aEntries.length;i++){var _aEntries$i=_slicedToArray(
-aEntries[i],2),key=_aEntries$i[0],item1=_aEntries$i[1];if(_typeof(key)==="object"&&key!==null)set===
-null&&(set=new Set),set.add(key);else{var item2=b.get(key);if(item2===void 0&&!b.has(key)||!innerDeepEqual(
-item1,item2,strict,memo)){if(strict||!mapMightHaveLoosePrim(a,b,key,item1,memo))return!1;set===null&&
-(set=new Set),set.add(key)}}}if(set!==null){for(var bEntries=arrayFromMap(b),_i2=0;_i2<bEntries.length;_i2++){
-var _bEntries$_i=_slicedToArray(bEntries[_i2],2),_key=_bEntries$_i[0],item=_bEntries$_i[1];if(_typeof(
-_key)==="object"&&_key!==null){if(!mapHasEqualEntry(set,a,_key,item,strict,memo))return!1}else if(!strict&&
-(!a.has(_key)||!innerDeepEqual(a.get(_key),item,!1,memo))&&!mapHasEqualEntry(set,a,_key,item,!1,memo))
-return!1}return set.size===0}return!0}function objEquiv(a,b,strict,keys,memos,iterationType){var i=0;
-if(iterationType===kIsSet){if(!setEquiv(a,b,strict,memos))return!1}else if(iterationType===kIsMap){if(!mapEquiv(
-a,b,strict,memos))return!1}else if(iterationType===kIsArray)for(;i<a.length;i++)if(hasOwnProperty(a,
-i)){if(!hasOwnProperty(b,i)||!innerDeepEqual(a[i],b[i],strict,memos))return!1}else{if(hasOwnProperty(
-b,i))return!1;for(var keysA=Object.keys(a);i<keysA.length;i++){var key=keysA[i];if(!hasOwnProperty(b,
-key)||!innerDeepEqual(a[key],b[key],strict,memos))return!1}return keysA.length===Object.keys(b).length}
-for(i=0;i<keys.length;i++){var _key2=keys[i];if(!innerDeepEqual(a[_key2],b[_key2],strict,memos))return!1}
-return!0}function isDeepEqual(val1,val2){return innerDeepEqual(val1,val2,kLoose)}function isDeepStrictEqual2(val1,val2){
-return innerDeepEqual(val1,val2,kStrict)}module2.exports={isDeepEqual,isDeepStrictEqual:isDeepStrictEqual2}}});var require_errors=__commonJS({"node_modules/assert/build/internal/errors.js"(exports2,module2){"use\
+exports,mod),mod.exports}catch(e){throw mod=0,e}};var require_deepequal=__commonJS({"parts/lib/deepequal.js"(exports2){var types=require("types"),isObject=value=>typeof value==
+"object"&&value!==null,tagOf=value=>Object.prototype.toString.call(value),isEnumerable=(object,key)=>Object.
+prototype.propertyIsEnumerable.call(object,key),bytesOf=data=>ArrayBuffer.isView(data)?new Uint8Array(
+data.buffer,data.byteOffset,data.byteLength):new Uint8Array(data),isError=value=>Error.isError(value)||
+value instanceof Error,Comparison=class{#strict;#prototypes;#open=[];constructor(strict,prototypes){
+this.#strict=strict,this.#prototypes=prototypes}equal(a,b){if(Object.is(a,b))return!0;if(!isObject(a)||
+!isObject(b))return!this.#strict&&!isObject(a)&&!isObject(b)&&a==b;if(tagOf(a)!==tagOf(b)||this.#prototypes&&
+Object.getPrototypeOf(a)!==Object.getPrototypeOf(b))return!1;if(this.#open.some(([x,y])=>x===a&&y===
+b))return!0;this.#open.push([a,b]);let result=this.#sameContent(a,b)&&this.#sameProperties(a,b);return this.#open.
+pop(),result}#sameContent(a,b){let both=is=>is(a)&&is(b);if(Array.isArray(a)||Array.isArray(b))return both(
+Array.isArray)&&a.length===b.length;if(isError(a)||isError(b))return both(isError)&&this.#sameErrors(
+a,b);if(both(ArrayBuffer.isView)||both(types.isAnyArrayBuffer))return this.#sameBytes(a,b);if(both(types.
+isDate))return Object.is(a.getTime(),b.getTime());if(both(types.isRegExp))return a.source===b.source&&
+a.flags===b.flags&&a.lastIndex===b.lastIndex;if(both(types.isSet)||both(types.isMap))return this.#sameEntries(
+a,b);if(both(types.isBoxedPrimitive))return Object.is(a.valueOf(),b.valueOf());switch(tagOf(a).slice(
+8,-1)){case"URL":return a.href===b.href;case"KeyObject":return a.equals(b);case"CryptoKey":return this.#sameKeys(
+a,b);case"Promise":case"WeakMap":case"WeakSet":return!1}return!0}#sameErrors(a,b){return Object.hasOwn(
+a,"cause")!==Object.hasOwn(b,"cause")?!1:["name","message","cause","errors"].every(key=>this.equal(a[key],
+b[key]))}#sameBytes(a,b){return a.byteLength!==b.byteLength?!1:!this.#strict&&tagOf(a).includes("Flo\
+at")?a.every((number,i)=>number===b[i]):host.compare(bytesOf(a),bytesOf(b))===0}#sameKeys(a,b){let{KeyObject}=require("crypto");
+return["extractable","algorithm","usages"].every(key=>this.equal(a[key],b[key]))&&KeyObject.from(a).
+equals(KeyObject.from(b))}#sameEntries(a,b){if(a.size!==b.size)return!1;let isShared=key=>a.has(key)&&
+b.has(key)&&(types.isSet(a)||this.equal(a.get(key),b.get(key))),unmatched=new Map(b.entries());return[
+...a.entries()].filter(([key])=>!(isShared(key)&&unmatched.delete(key))).every(([key,value])=>{for(let[
+otherKey,otherValue]of unmatched)if(this.equal(key,otherKey)&&(types.isSet(a)||this.equal(value,otherValue)))
+return unmatched.delete(otherKey);return!1})}#sameProperties(a,b){let keys=this.#keysOf(a);return keys.
+length===this.#keysOf(b).length&&keys.every(key=>isEnumerable(b,key)&&this.equal(a[key],b[key]))}#keysOf(object){
+let names=Object.keys(object).slice(types.isTypedArray(object)?object.length:0);return this.#strict?
+names.concat(Object.getOwnPropertySymbols(object).filter(key=>isEnumerable(object,key))):names}};exports2.
+isDeepEqual=(a,b)=>new Comparison(!1,!1).equal(a,b);exports2.isDeepStrictEqual=(a,b,skipPrototype)=>new Comparison(
+!0,!skipPrototype).equal(a,b)}});var require_util=__commonJS({"instead:util/"(exports2,module2){module2.exports=require("util")}});var require_errors=__commonJS({"node_modules/assert/build/internal/errors.js"(exports2,module2){"use\
  strict";function _typeof(o){"@babel/helpers - typeof";return _typeof=typeof Symbol=="function"&&typeof Symbol.
 iterator=="symbol"?function(o2){return typeof o2}:function(o2){return o2&&typeof Symbol=="function"&&
 o2.constructor===Symbol&&o2!==Symbol.prototype?"symbol":typeof o2},_typeof(o)}function _defineProperties(target,props){
@@ -337,7 +255,8 @@ value:function(recurseTimes,ctx){return inspect(this,_objectSpread(_objectSpread
 depth:0}))}}]),AssertionError2})(_wrapNativeSuper(Error),inspect.custom);module2.exports=AssertionError}});var require_polyfill=__commonJS({"instead:object.assign/polyfill"(exports2,module2){module2.exports=
 ()=>Object.assign}});var require_polyfill2=__commonJS({"instead:object-is/polyfill"(exports2,module2){module2.exports=()=>Object.
 is}});var require_callBound=__commonJS({"instead:call-bind/callBound"(exports2,module2){module2.exports=name=>{
-let f=name.split(".").reduce((o,k)=>o[k],globalThis);return(self,...args)=>f.apply(self,args)}}});var require_assert=__commonJS({"node_modules/assert/build/assert.js"(exports2,module2){"use strict";
+let f=name.split(".").reduce((o,k)=>o[k],globalThis);return(self,...args)=>f.apply(self,args)}}});var require_comparisons=__commonJS({"instead:./internal/util/comparisons"(exports2,module2){module2.
+exports=require_deepequal()}});var require_assert=__commonJS({"node_modules/assert/build/assert.js"(exports2,module2){"use strict";
 function _typeof(o){"@babel/helpers - typeof";return _typeof=typeof Symbol=="function"&&typeof Symbol.
 iterator=="symbol"?function(o2){return typeof o2}:function(o2){return o2&&typeof Symbol=="function"&&
 o2.constructor===Symbol&&o2!==Symbol.prototype?"symbol":typeof o2},_typeof(o)}function _defineProperties(target,props){
@@ -469,6 +388,6 @@ internalMatch(string,regexp,message,doesNotMatch,"doesNotMatch")};function stric
 length,args=new Array(_len6),_key6=0;_key6<_len6;_key6++)args[_key6]=arguments[_key6];innerOk.apply(
 void 0,[strict,args.length].concat(args))}assert.strict=objectAssign(strict,assert,{equal:assert.strictEqual,
 deepEqual:assert.deepStrictEqual,notEqual:assert.notStrictEqual,notDeepEqual:assert.notDeepStrictEqual});
-assert.strict.strict=assert.strict}});var{isDeepStrictEqual}=require_comparisons();core.deepEqual=isDeepStrictEqual;module.exports=require_assert();
+assert.strict.strict=assert.strict}});var{isDeepStrictEqual}=require_deepequal();core.deepEqual=isDeepStrictEqual;module.exports=require_assert();
 core.named({AssertionError:module.exports.AssertionError});
 return module.exports})

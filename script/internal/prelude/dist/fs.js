@@ -90,33 +90,33 @@ constants.F_OK)}},readdir(at,options){let top=path(at,labelOf("fs.readdir","path
 ddir",withEncoding(options),{encoding,withFileTypes:Boolean,recursive:Boolean});return()=>readdir(top,
 how)},mkdir(at,options){let to=path(at,labelOf("fs.mkdir","path")),how=read("fs.mkdir",typeof options==
 "object"?options:{mode:options},{recursive:Boolean,mode});return()=>host.file("mkdir",to,how.mode??511,
-how.recursive)??void 0},rmdir(at,options){let to=path(at,labelOf("fs.rmdir","path")),{recursive}=read(
-"fs.rmdir",options,removal);return()=>{host.file(recursive&&stat("lstat",to,{}).isDirectory()?"rm":"\
-rmdir",to)}},unlink(at){let to=path(at,labelOf("fs.unlink","path"));return()=>{host.file("unlink",to)}},
-rm(at,options){let to=path(at,labelOf("fs.rm","path")),how=read("fs.rm",options,{...removal,force:Boolean});
-return()=>rm(to,how)},rename(oldPath,newPath){let a=read("fs.rename",{oldPath,newPath},{oldPath:path,
-newPath:path});return()=>{host.file("rename",a.oldPath,a.newPath)}}};function start(work,done){let run=()=>{
-let result;try{checkAborted(work.signal),result=work()}catch(e){return done(e)}done(null,result)};work.
-signal?core.timers.setImmediate(run):run()}var withCallback=(name,deliver)=>(...args)=>{let done=callback(
-args.pop(),labelOf(`fs.${name}`,"callback")),data=name==="read"||name==="write"?[args[1]]:[];start(functions[name](
-...args),(err,result)=>err?deliver(done,err):deliver(done,null,result,...data))},fs={constants,promises:{
-constants},Stats,Dirent,existsSync:at=>find(at)!==void 0};for(let name of["F_OK","R_OK","W_OK","X_OK"])
-fs[name]=constants[name];for(let name in functions)fs[`${name}Sync`]=(...args)=>functions[name](...args)(),
-fs[name]=withCallback(name,core.timers.setImmediate),!["open","close","fsync","fstat","write","read"].
-includes(name)&&(fs.promises[name]=(...args)=>new Promise((resolve,reject)=>start(functions[name](...args),
-(err,result)=>err?reject(err):resolve(result))));for(let[name,usual]of[["writeFile","w"],["appendFil\
-e","a"]]){let whole=fs.promises[name];fs.promises[name]=(at,data,options)=>typeof data=="object"&&!ArrayBuffer.
-isView(data)&&(data?.[Symbol.asyncIterator]??data?.[Symbol.iterator])?writeChunks(`fs.${name}`,flags(
-usual),at,data,options):whole(at,data,options)}var{read:readInto,close}=fs;fs.read=(number,...args)=>{
-if(args.length>2||ArrayBuffer.isView(args[0]))return readInto(number,...args);let options=args.length===
-2?args[0]:void 0;readInto(number,options?.buffer??Buffer.alloc(16384),options,args.at(-1))};fs.close=
-(number,done=err=>{if(err)throw err})=>close(number,done);fs.exists=(at,done)=>{core.timers.setImmediate(
-callback(done,labelOf("fs.exists","callback")),fs.existsSync(at))};Object.defineProperty(fs.exists,Symbol.
-for("nodejs.util.promisify.custom"),{value:async at=>fs.existsSync(at)});promisedAs(fs.read,"bytesRe\
-ad","buffer");promisedAs(fs.write,"bytesWritten","buffer");var direct={open:fs.open};for(let name of[
-"read","write","fsync","close"])direct[name]=withCallback(name,(done,...results)=>done(...results));
-function streamOptions(operation,at,options,usual,more){let how=read(operation,noMode(operation,options),
-{flags:(value,label)=>(flags(value,label),value),mode:fileMode,encoding,fd:descriptor,start:integer(
+how.recursive)??void 0},rmdir(at,options){let to=path(at,labelOf("fs.rmdir","path"));if(options?.recursive!==
+void 0)throw wrongValue(labelOf("fs.rmdir","recursive"),"absent; use fs.rm",options.recursive);return read(
+"fs.rmdir",options,{}),()=>{host.file("rmdir",to)}},unlink(at){let to=path(at,labelOf("fs.unlink","p\
+ath"));return()=>{host.file("unlink",to)}},rm(at,options){let to=path(at,labelOf("fs.rm","path")),how=read(
+"fs.rm",options,{...removal,force:Boolean});return()=>rm(to,how)},rename(oldPath,newPath){let a=read(
+"fs.rename",{oldPath,newPath},{oldPath:path,newPath:path});return()=>{host.file("rename",a.oldPath,a.
+newPath)}}};function start(work,done){let run=()=>{let result;try{checkAborted(work.signal),result=work()}catch(e){
+return done(e)}done(null,result)};work.signal?core.timers.setImmediate(run):run()}var withCallback=(name,deliver)=>(...args)=>{
+let done=callback(args.pop(),labelOf(`fs.${name}`,"callback")),data=name==="read"||name==="write"?[args[1]]:
+[];start(functions[name](...args),(err,result)=>err?deliver(done,err):deliver(done,null,result,...data))},
+fs={constants,promises:{constants},Stats,Dirent,existsSync:at=>find(at)!==void 0};for(let name of["F\
+_OK","R_OK","W_OK","X_OK"])fs[name]=constants[name];for(let name in functions)fs[`${name}Sync`]=(...args)=>functions[name](
+...args)(),fs[name]=withCallback(name,core.timers.setImmediate),!["open","close","fsync","fstat","wr\
+ite","read"].includes(name)&&(fs.promises[name]=(...args)=>new Promise((resolve,reject)=>start(functions[name](
+...args),(err,result)=>err?reject(err):resolve(result))));for(let[name,usual]of[["writeFile","w"],["\
+appendFile","a"]]){let whole=fs.promises[name];fs.promises[name]=(at,data,options)=>typeof data=="ob\
+ject"&&!ArrayBuffer.isView(data)&&(data?.[Symbol.asyncIterator]??data?.[Symbol.iterator])?writeChunks(
+`fs.${name}`,flags(usual),at,data,options):whole(at,data,options)}var{read:readInto,close}=fs;fs.read=
+(number,...args)=>{if(args.length>2||ArrayBuffer.isView(args[0]))return readInto(number,...args);let options=args.
+length===2?args[0]:void 0;readInto(number,options?.buffer??Buffer.alloc(16384),options,args.at(-1))};
+fs.close=(number,done=err=>{if(err)throw err})=>close(number,done);fs.exists=(at,done)=>{core.timers.
+setImmediate(callback(done,labelOf("fs.exists","callback")),fs.existsSync(at))};Object.defineProperty(
+fs.exists,Symbol.for("nodejs.util.promisify.custom"),{value:async at=>fs.existsSync(at)});promisedAs(
+fs.read,"bytesRead","buffer");promisedAs(fs.write,"bytesWritten","buffer");var direct={open:fs.open};
+for(let name of["read","write","fsync","close"])direct[name]=withCallback(name,(done,...results)=>done(
+...results));function streamOptions(operation,at,options,usual,more){let how=read(operation,noMode(operation,
+options),{flags:(value,label)=>(flags(value,label),value),mode:fileMode,encoding,fd:descriptor,start:integer(
 0),fs:Object,autoClose:Boolean,emitClose:Boolean,highWaterMark:integer(0),signal,objectMode:Boolean,
 ...more});return how.fd===void 0&&(how.path=path(at,labelOf(operation,"path"))),{flags:usual,mode:438,
 fs:direct,autoClose:!0,...how}}function fileStream(Stream,how,methods){let{emitClose,highWaterMark,objectMode,

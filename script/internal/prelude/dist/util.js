@@ -21,9 +21,10 @@ function styleText(formats,text,{validateStream=!0,stream=process.stdout}={}){re
 if(!code)throw core.fail(TypeError,"ERR_INVALID_ARG_VALUE",`The argument 'format' must be one of the\
  colors of util.inspect. Received ${inspect(name)}`);return`\x1B[${code[0]}m${inner}\x1B[${code[1]}m`},
 text)}module.exports={inspect,format,formatWithOptions,promisify,callbackify,inherits,deprecate,debuglog,
-debug:debuglog,styleText,types:require("types"),isArray:Array.isArray,isDeepStrictEqual(a,b){return core.
-part("assert"),core.deepEqual(a,b)},stripVTControlCharacters:text=>String(text).replace(escapes,""),
-toUSVString:text=>String(text).toWellFormed()};for(let name of["TextEncoder","TextDecoder"])core.lazy(
-module.exports,name,()=>core.part("encoding")[name]);for(let name of["setTimeout","setImmediate"])Object.
-defineProperty(core.timers[name],custom,{get:()=>core.part("timers").promises[name],configurable:!0});
+debug:debuglog,styleText,types:require("types"),isArray:Array.isArray,isDeepStrictEqual(a,b,skipPrototype){
+return core.part("assert"),core.deepEqual(a,b,skipPrototype)},stripVTControlCharacters:text=>String(
+text).replace(escapes,""),toUSVString:text=>String(text).toWellFormed()};for(let name of["TextEncode\
+r","TextDecoder"])core.lazy(module.exports,name,()=>core.part("encoding")[name]);for(let name of["se\
+tTimeout","setImmediate"])Object.defineProperty(core.timers[name],custom,{get:()=>core.part("timers").
+promises[name],configurable:!0});
 return module.exports})

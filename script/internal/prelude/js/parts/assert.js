@@ -1,4 +1,4 @@
-const { isDeepStrictEqual } = require("assert/build/internal/util/comparisons");
+const { isDeepStrictEqual } = require("./lib/deepequal.js");
 
 core.deepEqual = isDeepStrictEqual;
 module.exports = require("assert/");

@@ -297,8 +297,9 @@ const functions = {
   },
   rmdir(at, options) {
     const to = path(at, labelOf("fs.rmdir", "path"));
-    const { recursive } = read("fs.rmdir", options, removal);
-    return () => void host.file(recursive && stat("lstat", to, {}).isDirectory() ? "rm" : "rmdir", to);
+    if (options?.recursive !== undefined) throw wrongValue(labelOf("fs.rmdir", "recursive"), "absent; use fs.rm", options.recursive);
+    read("fs.rmdir", options, {});
+    return () => void host.file("rmdir", to);
   },
   unlink(at) {
     const to = path(at, labelOf("fs.unlink", "path"));

@@ -72,9 +72,9 @@ module.exports = {
   inspect, format, formatWithOptions, promisify, callbackify, inherits, deprecate, debuglog, debug: debuglog, styleText,
   types: require("types"),
   isArray: Array.isArray,
-  isDeepStrictEqual(a, b) {
+  isDeepStrictEqual(a, b, skipPrototype) {
     core.part("assert");
-    return core.deepEqual(a, b);
+    return core.deepEqual(a, b, skipPrototype);
   },
   stripVTControlCharacters: (text) => String(text).replace(escapes, ""),
   toUSVString: (text) => String(text).toWellFormed(),
