@@ -1,0 +1,48 @@
+//go:build unix
+
+package contract
+
+import (
+	"fmt"
+	"io"
+	"strings"
+)
+
+var isolation = []situation{
+	{
+		promise: "A handler inherits no context variable, neither from the code that opened the node nor from another call",
+		run: func(s *stage) {
+			look := act{Do: "context"}
+			for range 2 {
+				s.succeed(s.ask(look))
+				for _, number := range []uint16{sendPort, unreliablePort} {
+					s.succeed(s.fromPeer(order{Do: "send", Port: number, Data: look.String(), Count: 3}))
+				}
+				_, err := io.ReadAll(s.dial(look))
+				check(s.T, err)
+				s.expectNotes(s.program, strings.Fields(strings.Repeat("empty ", 8))...)
+			}
+		},
+		except: []exception{{inGo | kithRun, "there are no such variables", nil}},
+	},
+	{promise: "The memory of a message has no data of other calls", run: func(s *stage) {
+		// Messages share memory only if they arrive together, which a burst makes all but certain.
+		for range 5 {
+			var waits []func() result
+			for n := range 40 {
+				data := act{Do: "memory", Text: fmt.Sprint(n)}.String()
+				waits = append(waits, inBackground(s.fromPeer, order{Do: "request", Port: requestPort, Data: data}))
+			}
+			for n, wait := range waits {
+				if r := wait(); r.Code != "EHANDLER" && (r.Code != "" || strings.Count(r.Data, "memory") != 1) {
+					s.Fatalf("request %d has the result %v, want a failure or only its own data", n, r)
+				}
+			}
+			s.takeNotes(s.program, len(waits))
+		}
+	}},
+	{promise: "A handler that destroys the memory of its message loses no other message", run: func(s *stage) {
+		s.succeed(s.fromPeer(order{Do: "send", Port: sendPort, Data: act{Do: "destroy", Text: "#"}.String(), Count: 300}))
+		s.expectNotes(s.program, numbers(300)...)
+	}},
+}

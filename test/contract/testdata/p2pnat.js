@@ -1,0 +1,81 @@
+// The driver of P2PNat, in both runtimes.
+const { converse, drive, name, obey, perform } = require("./driver.js");
+
+drive(async (config) => {
+  const p2p = await require("native/js_p2p.js").P2PNat.startP2P(config);
+  const handle = (data, { caller, deadline }) => perform({ data, caller, deadline });
+  await p2p.listen(5, `${name}-5`, (connection) => converse(connection, connection[Symbol.asyncIterator]()));
+  await p2p.start_port(4, `${name}-4`, 3, handle);
+  await p2p.start_port(3, `${name}-3`, 1, handle);
+  await p2p.start_port(2, `${name}-2`, 2, handle);
+  await p2p.start_port(1, `${name}-1`, 2, obey);
+
+  const clients = new Map();
+  async function client({ Peer, Port, Timeout }) {
+    if (!clients.has(`${Peer}:${Port}`)) clients.set(`${Peer}:${Port}`, await p2p.connect(Peer, Port, Timeout));
+    return clients.get(`${Peer}:${Port}`);
+  }
+
+  const held = [];
+  const endings = {
+    async end(connection) {
+      await connection.end();
+      for await (const _ of connection);
+    },
+    close: (connection) => connection.close(),
+    reset: (connection) => connection.reset(),
+    async throw(connection) {
+      using _ = connection;
+      await Promise.reject(new Error("the disk has failed"));
+    },
+    async "read, leave"(connection) {
+      using own = connection;
+      for await (const _ of own);
+    },
+    forget() {},
+    hold: (connection) => held.push(connection),
+  };
+
+  const unknown = { timeOut: 1 };
+  const peer = { Peer: "peer", Port: 3, Timeout: 60_000 };
+  const mistakes = {
+    "option of send": async () => (await client(peer)).send("{}", unknown),
+    "option of a service": () => p2p.service("peer-3").send("{}", unknown),
+    "option of sendAll": () => p2p.service("peer-3").sendAll("{}", unknown),
+    "option of publish": () => p2p.publish("news", "", unknown),
+    "option of dial": () => p2p.dial("peer", 5, unknown),
+    "option of flush": () => p2p.flush(unknown),
+    "option of subscribe": () => p2p.subscribe("news", unknown),
+    "option of a port": () => p2p.start_port(9, "nine", 3, handle, unknown),
+    "type of the options": () => p2p.start_port(9, "nine", 3, handle, 100),
+    "type of a signal": () => p2p.flush({ signal: "stop" }),
+    "type of data": async () => (await client(peer)).send(7),
+    "type of a handler": () => p2p.start_port(9, "nine", 2, "handle"),
+    "type of a service": () => p2p.service(7),
+    "type of a listener": () => p2p.on("leave", 7),
+    "negative timeout": () => p2p.flush({ timeout: -1 }),
+    "port 70000": () => p2p.start_port(70_000, "nine", 2, handle),
+    "unknown mode": () => p2p.start_port(9, "nine", 7, handle),
+    "port in use": () => p2p.start_port(2, "again", 2, handle),
+  };
+
+  return {
+    request: async (order, data) => (await client(order)).request(0, data, order.Header ? { header: order.Header } : order.Timeout),
+    async sender(order) {
+      const target = order.How === "" ? await client(order) : p2p.service(`${order.Peer}-${order.Port}`);
+      return (data) => target[order.How === "all" ? "sendAll" : "send"](data, order.Header && { header: order.Header });
+    },
+    async upload({ Peer, Port, How, Timeout }, data) {
+      const connection = await p2p.dial(Peer, Port, Timeout);
+      await connection.write(data);
+      await connection.read();
+      await connection.write("half");
+      await endings[How](connection);
+    },
+    publish: ({ Key }, data) => p2p.publish(Key, data),
+    set: ({ Key }, data) => p2p.set(Key, data),
+    flush: ({ Timeout }) => p2p.flush({ timeout: Timeout }),
+    mistake: async ({ How }) => void (await mistakes[How]()),
+    close: () => p2p.close(),
+  };
+});
