@@ -9,7 +9,7 @@ import (
 
 func TestOutbox_Limits(t *testing.T) {
 	for _, c := range []struct{ size, fit int }{{64, 233016}, {1 << 20, 127}} {
-		b := &outbox{senders: 1} // as if its first message were still waiting for credit
+		b := &outbox{sending: true} // as if its first message were still waiting for credit
 		for i := range c.fit + 10 {
 			if err := b.add(nil, outgoing{size: c.size}); i < c.fit && err != nil || i >= c.fit && !errors.Is(err, port.ErrBusy) {
 				t.Fatalf("add of message %d of %d bytes = %v, want room for %d", i+1, c.size, err, c.fit)

@@ -72,8 +72,8 @@ func TestLoad_JSX(t *testing.T) {
 	} {
 		dir := write(t, map[string]string{"a.tsx": "console.log(<b />)", "tsconfig.json": `{"compilerOptions": {` + options + `}}`})
 		s, err := new(Loader).Load(filepath.Join(dir, "a.tsx"))
-		if err != nil || !strings.Contains(s.Code, want) || (s.Kind == Module) != strings.Contains(want, "runtime") {
-			t.Errorf("with %s, Load = %+v, %v; want code with %s", options, s, err, want)
+		if err != nil || !strings.Contains(s.Code, want) || s.Kind != CommonJS || strings.Contains(s.Code, "import ") {
+			t.Errorf("with %s, Load = %+v, %v; want CommonJS with %s", options, s, err, want)
 		}
 	}
 }
