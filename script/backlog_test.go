@@ -93,25 +93,6 @@ func TestSends_WhileStopping(t *testing.T) {
 	}
 }
 
-func TestSendAll_StuckProviderDelaysNoOther(t *testing.T) {
-	withLatency(t, func(t *testing.T, net *p2ptest.Network) {
-		dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
-  for (let i = 0; i < 100; i++) {
-    await new Promise((r) => setTimeout(r, i === 0 ? 1000 : 20));
-    p2p.service("sink").sendAll(new Uint8Array(64 << 10));
-  }
-})`)
-		a := runProgram(t, net, "a", dir+"/sink.js", withArgs("0"))
-		a.waitStarted(1)
-		runProgram(t, net, "b", dir+"/sink.js", withArgs("600000")).waitStarted(1)
-		runProgram(t, net, "c", dir+"/main.js", unlimitedTurn)
-		time.Sleep(7 * time.Second)
-		if got := len(a.out.String()); got < 50 {
-			t.Errorf("the healthy provider has %d of 100 messages, want at least half", got)
-		}
-	})
-}
-
 // The slow provider often has no room, while the other one takes each message at once.
 func TestSendAll_OnceAtEachProvider(t *testing.T) {
 	withLatency(t, func(t *testing.T, net *p2ptest.Network) {

@@ -143,7 +143,8 @@ const senders = {
     burst(count, size, (data) => healthy.send(data));
   },
   async unread({ dial }) {
-    (await dial("unread")).write(new Uint8Array(20 << 20));
+    globalThis.upload = await dial("unread"); // kith run would reset one that is not referenced
+    upload.write(new Uint8Array(20 << 20));
   },
   async exit({ connect }) {
     const client = await connect("stuck");
