@@ -74,36 +74,7 @@ test("the handler knows the other side, and each direction ends by itself", asyn
   assert.equal(await text(connection), "b true 7 hello");
 });
 
-test("an error of the handler resets the connection", async (t) => {
-  await listen(t, async (c) => {
-    c.write("half");
-    await once(c, "data");
-    throw new Error("disk full");
-  });
-  const connection = await b.dial("a", 7);
-  await once(connection, "readable");
-  connection.write("x");
-  await assert.rejects(buffer(connection), { code: "ECONNRESET" });
-});
-
-test("destroy resets the connection, and a signal does so too", async (t) => {
-  const errors = [];
-  let failed = () => {};
-  await listen(t, async (c) => {
-    await buffer(c).catch((e) => errors.push(e.code));
-    failed();
-  });
-  for (const end of [(c) => c.destroy(), (c) => c.destroy(new Error("enough"))]) {
-    const next = new Promise((resolve) => {
-      failed = resolve;
-    });
-    const connection = await b.dial("a", 7);
-    connection.on("error", () => {});
-    connection.write("half");
-    end(connection);
-    await next;
-  }
-  assert.deepEqual(errors, ["ECONNRESET", "ECONNRESET"]);
+test("a dial with an aborted signal fails", async () => {
   await assert.rejects(b.dial("a", 7, { signal: AbortSignal.abort() }), { name: "AbortError" });
 });
 

@@ -126,6 +126,17 @@ for (const [name, tracer, warnings] of [
   });
 }
 
+test("a tracer sees that a reply has the wrong type", async (t) => {
+  const { ann, bob } = await pair(t);
+  t.mock.method(console, "error", () => {});
+  const failed = [];
+  setTracer(({ incoming, port }, next) => next().catch(() => incoming && failed.push(port)));
+  await ann.serve(8, { name: "" }, () => 0);
+  await ann.serve(9, { name: "" }, async () => 0);
+  for (const port of [8, 9]) await assert.rejects(bob.request("ann", port, "", { timeout }), { code: "EHANDLER" });
+  assert.deepEqual(failed, [8, 9]);
+});
+
 test("with a tracer, a failure that the program ignores is still unhandled", async (t) => {
   const source = `const { Node, setTracer } = require(${JSON.stringify(require.resolve("kith-p2p"))});
     setTracer((_, next) => next());

@@ -49,25 +49,15 @@ test("replies of any size arrive, and those of many requests in any order", asyn
   for (const [i, reply] of replies.entries()) assert.ok(reply.equals(payloads[i]), `reply ${i}`);
 });
 
-for (const mode of ["send", "unreliable"]) {
-  test(`messages arrive at a port of mode ${mode}`, async (t) => {
-    const received = [];
-    let arrived = () => {};
-    await serve(t, 2, { name: "log", mode }, (m) => {
-      received.push(m.data.toString());
-      arrived();
-    });
-    while (received.length < 3) {
-      const next = new Promise((resolve) => {
-        arrived = resolve;
-      });
-      await b.send("a", 2, `message ${received.length}`); // one that is lost is repeated only in mode send
-      await next;
-    }
-    assert.deepEqual(received, ["message 0", "message 1", "message 2"]);
-    await assert.rejects(b.request("a", 2, ""), { code: "EMODE", notRun: true });
-  });
-}
+test("the memory of a reply of any size can be neither sent nor transferred", async (t) => {
+  await serve(t, 1, { name: "echo" }, (m) => m.data);
+  for (const size of [1, 100, 1 << 20]) {
+    const reply = await b.request("a", 1, Buffer.alloc(size));
+    await assert.rejects(b.request("a", 1, Buffer.from(reply.buffer)), { code: "EINVAL", message: /instead of its \.buffer/ });
+    assert.throws(() => structuredClone(reply, { transfer: [reply.buffer] }), { name: "DataCloneError" });
+    assert.equal((await b.request("a", 1, reply)).length, size);
+  }
+});
 
 test("errors have a code", async (t) => {
   const hanging = new Set();
@@ -109,22 +99,9 @@ test("errors have a code", async (t) => {
   }
 });
 
-test("an expected error has an appCode", async (t) => {
-  await serve(t, 1, { name: "users" }, () => {
-    throw new KithError("EHANDLER", "no such user", { appCode: 404 });
-  });
-  const expected = { code: "EHANDLER", appCode: 404, notRun: false, message: /failed: no such user$/ };
-  await assert.rejects(b.request("a", 1, ""), expected);
-  await assert.rejects(a.service("users").requestKey("k", ""), expected);
-  await assert.rejects(b.request("a", 2, ""), (e) => !("appCode" in e));
-});
-
-test("a handler that has run is not taken for one that refuses", async (t) => {
-  await serve(t, 1, { name: "busy" }, () => Promise.reject(new KithError("EBUSY", "later")));
-  await serve(t, 2, { name: "calls" }, () => a.request("self", 1, ""));
+test("the error EBUSY of a system call is a failure of the handler, not a refusal", async (t) => {
   await serve(t, 3, { name: "file" }, () => Promise.reject(Object.assign(new Error("locked"), { code: "EBUSY", syscall: "rename" })));
-  await assert.rejects(b.request("a", 1, ""), { code: "EBUSY", notRun: true });
-  for (const port of [2, 3]) await assert.rejects(b.request("a", port, ""), { code: "EHANDLER", notRun: false });
+  await assert.rejects(b.request("a", 3, ""), { code: "EHANDLER", notRun: false });
 });
 
 test("a call that waits for the lookup of another one has its own timeout", async () => {

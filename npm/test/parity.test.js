@@ -62,6 +62,15 @@ for (const [name, body, want] of [
     "full,TypeError: full,full,Rpc: full,full,full",
   ],
   [
+    "after reset, a connection behaves as after close",
+    `await p2p.listen(1, "", async (c) => { await c.read().catch(() => {}); });
+    const connection = await p2p.dial("self", 1, 600000), reading = connection.read();
+    connection.reset();
+    connection.reset();
+    console.log(await reading, await connection.read(), await code(() => connection.write("x")));`,
+    "null null ERR_CLOSED",
+  ],
+  [
     "a subscription with the wildcard of NATS",
     `await p2p.subscribe("chat.>").catch((e) => console.log(e.code, e.message.endsWith('write "chat.*"')));`,
     "ERR_INVALID_ARG_VALUE true",
