@@ -37,11 +37,7 @@ umask 077
 tmp="folders/with space/$(printf '%080d' 0)"
 mkdir -p "$work/private/$tmp" "$work/bin"
 ln -s private/folders "$work/folders"
-
-# Go uses a C compiler if there is one. Without it, the build cache of the other stages would not apply.
-for program in go gcc as ld; do
-	if path=$(command -v $program); then ln -s "$path" "$work/bin/"; fi
-done
+ln -s "$(command -v go)" "$work/bin/"
 
 exec "$work/smallbuffers" unshare --map-user=1000 --map-group=1000 \
 	env -i PATH="$work/bin" HOME="$work/home" TMPDIR="$work/$tmp/" \
