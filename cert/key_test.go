@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/mldsa"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -13,6 +14,13 @@ import (
 	"slices"
 	"testing"
 )
+
+func TestDescribeKey_MLDSA(t *testing.T) {
+	key := must[*mldsa.PrivateKey](t)(mldsa.GenerateKey(mldsa.MLDSA44()))
+	if got := describeKey(key.Public()); got != "ML-DSA-44" {
+		t.Errorf("describeKey = %q, want ML-DSA-44", got)
+	}
+}
 
 func TestID(t *testing.T) {
 	seed := sha256Of("a fixed key")
