@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -152,44 +153,51 @@ func TestHeartbeats_AsDatagrams(t *testing.T) {
 	})
 }
 
-// A peer gets empty heartbeats only if it has asked for them.
-func TestHeartbeat_EmptyOnlyOnRequest(t *testing.T) {
+func TestHeartbeat_EmptyIfUnchanged(t *testing.T) {
 	const heartbeat, brief = 0, 19
-	for _, asks := range []bool{false, true} {
-		runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
-			x := r.make("n1")
-			sizes := make(chan int, 64)
-			run := x.srv.Protocols[0].Run
-			x.srv.Protocols[0].Run = func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
-				return run(p, tap{rw, func(m p2p.Msg) bool { return asks || m.Code != brief }, func(m p2p.Msg) {
-					if m.Code == heartbeat {
-						sizes <- len(m.Payload)
-					}
-				}})
-			}
-			r.nodes = append(r.nodes, x)
-			if err := x.srv.Start(); err != nil {
-				t.Fatal(err)
-			}
-			for range 5 {
-				<-sizes
-			}
-			if size := <-sizes; (size == 0) != asks {
-				t.Errorf("requested: %v; a heartbeat of an unchanged table has %d bytes", asks, size)
-			}
-			if err := r.nodes[0].g.SetMeta("k", []byte("v")); err != nil {
-				t.Fatal(err)
-			}
-			if size := <-sizes; size != 8 {
-				t.Errorf("the heartbeat after a change has %d bytes, want 8", size)
-			}
-			repairs := x.g.Stats().Repairs
-			time.Sleep(20 * time.Second)
-			if now := x.g.Stats().Repairs; now != repairs || !r.allSeeAlive(2)() {
-				t.Errorf("%d repairs and the states %v, want none and two living members", now-repairs, x.states())
-			}
-		})
-	}
+	runCluster(t, 1, lan(t), func(t *testing.T, r *rig) {
+		x := r.make("n1")
+		sizes := make(chan int, 64)
+		var requests atomic.Int32
+		run := x.srv.Protocols[0].Run
+		x.srv.Protocols[0].Run = func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+			return run(p, tap{rw, func(m p2p.Msg) bool { return m.Code != brief }, func(m p2p.Msg) {
+				switch m.Code {
+				case heartbeat:
+					sizes <- len(m.Payload)
+				case brief:
+					requests.Add(1)
+				}
+			}})
+		}
+		r.nodes = append(r.nodes, x)
+		if err := x.srv.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if size := <-sizes; size != 8 {
+			t.Errorf("the first heartbeat has %d bytes, want 8", size)
+		}
+		for range 4 {
+			<-sizes
+		}
+		if size := <-sizes; size != 0 {
+			t.Errorf("a heartbeat of an unchanged table has %d bytes, want 0", size)
+		}
+		if n := requests.Load(); n != 1 {
+			t.Errorf("the peer has asked %d times for empty heartbeats, want once, which 0.9.0 needs", n)
+		}
+		if err := r.nodes[0].g.SetMeta("k", []byte("v")); err != nil {
+			t.Fatal(err)
+		}
+		if size := <-sizes; size != 8 {
+			t.Errorf("the heartbeat after a change has %d bytes, want 8", size)
+		}
+		repairs := x.g.Stats().Repairs
+		time.Sleep(20 * time.Second)
+		if now := x.g.Stats().Repairs; now != repairs || !r.allSeeAlive(2)() {
+			t.Errorf("%d repairs and the states %v, want none and two living members", now-repairs, x.states())
+		}
+	})
 }
 
 // A tap filters the messages that are written, and shows those that are read.
