@@ -115,7 +115,7 @@ func peersTable(peers []admin.Peer, now time.Time) *output.Table {
 	return t
 }
 
-func isNotSecret(p admin.Peer) bool { return p.Secret != nil && !*p.Secret }
+func isNotSecret(p admin.Peer) bool { return !p.Secret }
 
 func carrierText(p admin.Peer) string {
 	if isNotSecret(p) {
