@@ -21,20 +21,20 @@ is_known() {
 	exits 1 grep -E 'unexpected argument|unknown flag' "$work/parse.log"
 }
 
-# unknown_lines VERSION. Some lines are output, or have placeholders that no version accepts.
+# unknown_lines VERSION FILE. Some lines are output, or have placeholders that no version accepts.
 unknown_lines() {
 	local line
 	while read -r line; do
 		attempt is_known "$1" "$line" >/dev/null 2>&1
-		if [ "$status" != 0 ]; then echo "kith $line"; fi
-	done <lines
+		if [ "$status" != 0 ]; then echo "$line"; fi
+	done <"$2"
 }
 
 command_lines >lines
-unknown_lines old >unknown
+unknown_lines new lines >unknown
 check 'the pages have hundreds of command lines' test $(($(wc -l <lines) - $(wc -l <unknown))) -gt 200
 check 'a wrong flag is noticed' exits 1 is_known new 'up --no-such-flag'
-check 'each command line is still understood' expect "$(unknown_lines new | comm -23 - unknown)" ''
+check 'each command line is still understood' expect "$(unknown_lines old unknown | comm -13 - unknown)" ''
 
 keys() { "$(binary "$1")" config explain -o json | jq -r '.. | .key? | strings' | sort; }
 check 'the release has configuration keys' test "$(keys old | wc -l)" -gt 50

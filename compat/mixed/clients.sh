@@ -4,6 +4,9 @@ copy_release release
 # These classes imitate a node, so they would test neither version of it.
 sed -Ei 's/^(class (FullQueue|ScriptedNode))\(.*/\1:/' release/examples/python/test_kith.py
 
+# unittest turns on the debug mode of asyncio, which records a stack for each task and each future.
+sed -i '/^    async def asyncSetUp/a\        asyncio.get_running_loop().set_debug(False)' release/examples/python/test_kith.py
+
 # test_python CLIENT NODES
 test_python() {
 	cp "$(checkout "$1")/examples/python/kith.py" release/examples/python
