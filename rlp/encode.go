@@ -291,16 +291,19 @@ func isValue(b []byte) bool {
 	return err == nil && end == len(b)
 }
 
-func callAppendRLP(v any, dst []byte) ([]byte, error) { return v.(Appender).AppendRLP(dst) }
+func callAppendRLP(v any, dst []byte) ([]byte, error) {
+	out, err := v.(Appender).AppendRLP(dst)
+	if err == nil && (len(out) < len(dst) || !isValue(out[len(dst):])) {
+		err = errAppendRLP
+	}
+	return out, err
+}
 
 func encodeCustom(t reflect.Type, call func(v any, dst []byte) ([]byte, error)) func([]byte, unsafe.Pointer, int) ([]byte, error) {
 	return func(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		out, err := call(reflect.NewAt(t, p).Interface(), dst)
 		if err != nil {
 			return dst, err
-		}
-		if len(out) < len(dst) || !isValue(out[len(dst):]) {
-			return dst, ErrNotValue
 		}
 		return out, nil
 	}

@@ -240,10 +240,10 @@ func TestAppend_Errors(t *testing.T) {
 		{&deep{[]any{pair{}, &deep{[]any{big.NewInt(-1)}}}}, ErrNegative, "rlp: encode rlp.deep.Heads[1].Heads[0]: integer is negative"},
 		{[]Raw{{1}, {}}, ErrNotValue, "rlp: encode []rlp.Raw[1]: raw bytes are not one value"},
 		{Raw{1, 2}, ErrNotValue, "rlp: encode rlp.Raw: raw bytes are not one value"},
-		{bad("ab"), ErrNotValue, "rlp: encode rlp.bad: raw bytes are not one value"},
-		{bad(""), ErrNotValue, "rlp: encode rlp.bad: raw bytes are not one value"},
-		{[]bad{"cut"}, ErrNotValue, "rlp: encode []rlp.bad[0]: raw bytes are not one value"},
-		{[2]picky{1: {make([]byte, 100)}}, errPicky, "rlp: encode [2]rlp.picky[0]: raw bytes are not one value"},
+		{bad("ab"), ErrNotValue, "rlp: encode rlp.bad: AppendRLP must append exactly one value; put several into a list"},
+		{bad(""), ErrNotValue, "rlp: encode rlp.bad: AppendRLP must append exactly one value; put several into a list"},
+		{[]bad{"cut"}, ErrNotValue, "rlp: encode []rlp.bad[0]: AppendRLP must append exactly one value; put several into a list"},
+		{[2]picky{1: {make([]byte, 100)}}, errPicky, "rlp: encode [2]rlp.picky[0]: AppendRLP must append exactly one value; put several into a list"},
 		{[]picky{{make([]byte, 100)}}, errPicky, "rlp: encode []rlp.picky[0]: test: too long"},
 	} {
 		got, err := Append([]byte("head"), c.v)

@@ -35,6 +35,11 @@ var (
 	ErrNotValue = newError("raw bytes are not one value")
 )
 
+var (
+	errAppendRLP = &ownError{"AppendRLP must append exactly one value; put several into a list", ErrNotValue}
+	errEncodeRLP = &ownError{"EncodeRLP must write exactly one value; put several into a list, or into fields of their own", ErrNotValue}
+)
+
 // errTarget matches *TypeError, like the other errors that no input can cause.
 var errTarget = &ownError{"the target must be a non-nil pointer", &TypeError{reflect.TypeFor[any](), "must hold a non-nil pointer"}}
 

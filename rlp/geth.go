@@ -56,6 +56,9 @@ func hasEncodingBytes(t reflect.Type) bool { return isBytes(t) && t.Elem().Imple
 func callEncodeRLP(v any, dst []byte) ([]byte, error) {
 	w := bytes.NewBuffer(dst)
 	err := v.(gethEncoder).EncodeRLP(w)
+	if err == nil && (w.Len() < len(dst) || !isValue(w.Bytes()[len(dst):])) {
+		err = errEncodeRLP
+	}
 	return w.Bytes(), err
 }
 

@@ -56,6 +56,21 @@ func TestEncodeRLP(t *testing.T) {
 	}
 }
 
+type twoValues struct{ X, Y uint8 }
+
+func (v twoValues) EncodeRLP(w io.Writer) error {
+	_, err := w.Write([]byte{v.X, v.Y})
+	return err
+}
+
+func TestEncodeRLP_SeveralValues(t *testing.T) {
+	_, err := Marshal([]twoValues{{1, 2}})
+	const want = "rlp: encode []rlp.twoValues[0]: EncodeRLP must write exactly one value"
+	if !errors.Is(err, ErrNotValue) || !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("Marshal = %v, want ErrNotValue with the text %q", err, want)
+	}
+}
+
 func TestDecodeRLP(t *testing.T) {
 	for _, tt := range []struct {
 		name, input string
