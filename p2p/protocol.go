@@ -21,7 +21,7 @@ type Protocol struct {
 	Length uint64
 	// MaxMessage is the maximum size of a payload in bytes. A peer that sends a longer one is
 	// disconnected; our own are rejected with ErrTooLarge. Zero, or more than the transport
-	// supports, means the transport's maximum: 16777215 over RLPx. It limits the memory for
+	// supports, means the transport's maximum: just below 16 MiB over RLPx. It limits the memory for
 	// received messages, so set it as low as possible.
 	MaxMessage int
 	// Run is called in its own goroutine for every peer that shares the protocol. It must return soon

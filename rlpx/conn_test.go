@@ -165,7 +165,7 @@ func TestConn_InvalidFramesAreRejected(t *testing.T) {
 			t.Errorf("ReadMsg() = %v, want %v", err, ProtocolError)
 		}
 		for _, code := range []string{"\xc0", "\x00", "\x81\x05", "\x89123456789", "\xb8", "\x83ab"} {
-			b, _ := appendMessage(nil, 1, []byte(code[1:]), false)
+			b, _ := appendMessage(nil, 1, []byte(code[1:]), plain)
 			b[frameStart] = code[0]
 			frames.fixedConn(t, true, nil).out.seal(b, len(b))
 			if _, _, err := frames.fixedConn(t, false, bytes.NewReader(b)).ReadMsg(); !errors.Is(err, ProtocolError) {

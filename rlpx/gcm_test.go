@@ -152,7 +152,7 @@ func TestGCM_NextKey(t *testing.T) {
 
 // Each write has its own deadline, so a long frame must not be one write.
 func TestGCM_SealKeepsLimit(t *testing.T) {
-	b, _ := appendMessage(nil, firstCode, noise(3*writeChunkSize), false)
+	b, _ := appendMessage(nil, firstCode, noise(3*writeChunkSize), plain)
 	if n := gcmFrames.fixedConn(t, true, nil).out.seal(b, writeChunkSize); n != writeChunkSize {
 		t.Errorf("seal() = %d, want %d", n, writeChunkSize)
 	}

@@ -55,9 +55,9 @@ func TestGolden_Stream(t *testing.T) {
 		authPacket: unhex(t, v.RLPx.Auth2), ackPacket: unhex(t, v.RLPx.Ack2),
 	}
 	c := ctrFrames.connOf(t, nil, tr, v.key(t, "Ephemeral Key B").Agree(v.key(t, "Ephemeral Key A").Public()))
-	b, _ := appendMessage(nil, codeHello, baseMessages()["hello"][1:], false)
-	b, _ = appendMessage(b, 0x10, []byte("foo foo foo foo foo foo foo"), true)
-	b, _ = appendMessage(b, codePing, emptyList, true)
+	b, _ := appendMessage(nil, codeHello, baseMessages()["hello"][1:], plain)
+	b, _ = appendMessage(b, 0x10, []byte("foo foo foo foo foo foo foo"), compressed)
+	b, _ = appendMessage(b, codePing, emptyList, compressed)
 	c.out.seal(b, len(b))
 	if got, want := hex.EncodeToString(b), readGolden(t)["stream"]; got != want {
 		t.Errorf("the stream is\n%s, want\n%s", got, want)

@@ -148,7 +148,7 @@ func TestPong_PeerDoesNotReadTCP(t *testing.T) {
 	for sent := 0; sent < pings; sent += 1000 {
 		some = some[:0]
 		for range 1000 {
-			some, _ = appendMessage(some, codePing, emptyList, true)
+			some, _ = appendMessage(some, codePing, emptyList, compressed)
 		}
 		if err := cb.write(some); err != nil {
 			t.Fatal(err)
@@ -223,7 +223,7 @@ func TestPing_SlowFrame(t *testing.T) {
 		defer all.Wait()
 		go io.Copy(io.Discard, cb.conn)
 		all.Go(func() {
-			frame, _ := appendMessage(nil, 0x10, make([]byte, 1000), false)
+			frame, _ := appendMessage(nil, 0x10, make([]byte, 1000), plain)
 			cb.out.seal(frame, len(frame))
 			for _, one := range frame {
 				if _, err := cb.conn.Write([]byte{one}); err != nil {

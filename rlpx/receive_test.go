@@ -159,6 +159,7 @@ func TestReceive_FullChannel(t *testing.T) {
 func TestReceive_MemoryOfUnreadChannels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, as, bs := sessionPair(t)
+		compressAnyway(a)
 		large := make([]byte, maxData) // compressed it is small
 		for range 3 {
 			for _, c := range []int{1, 0, 1} {
@@ -177,6 +178,13 @@ func TestReceive_MemoryOfUnreadChannels(t *testing.T) {
 		}
 		closeBoth(a, b)
 	})
+}
+
+// compressAnyway makes a secret session compress, as a peer of the last release or a hostile one does.
+func compressAnyway(s *Session) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.out.encoding = compressed
 }
 
 // limitedPair returns two sessions; b accepts at most limit bytes.
@@ -230,6 +238,7 @@ func TestMaxMessage_LargerMessageEndsSession(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b, as, bs := limitedPair(t, 100)
+			compressAnyway(a)
 			go as[0].WriteMsg(Msg{3, tt.data})
 			_, err := bs[0].ReadMsg()
 			if !errors.Is(err, ProtocolError) || !strings.Contains(err.Error(), tt.want) {
@@ -265,7 +274,7 @@ func TestMaxMessage_AboveFrameLimit(t *testing.T) {
 
 func TestFrameReader_BufferGrowsWithReceivedBytes(t *testing.T) {
 	eachFraming(t, func(t *testing.T, frames framing) {
-		b, err := appendMessage(nil, 1, make([]byte, maxData-1), false)
+		b, err := appendMessage(nil, 1, make([]byte, maxData-1), plain)
 		if err != nil {
 			t.Fatal(err)
 		}

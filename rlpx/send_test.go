@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"kith/internal/deadline"
 	"kith/internal/tier"
 )
 
@@ -78,7 +80,7 @@ func TestWriteMsg_GroupsWrites(t *testing.T) {
 	})
 }
 
-// Senders wait, memory stays bounded, and the session closes after writeTime.
+// Senders wait, memory stays bounded, and the session closes after deadline.WriteLimit.
 func TestWriteMsg_PeerDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, as, _ := sessionPair(t)
@@ -90,8 +92,8 @@ func TestWriteMsg_PeerDoesNotRead(t *testing.T) {
 			all.Go(func() {
 				for {
 					if err := as[0].WriteMsg(Msg{1, data}); err != nil {
-						if !errors.Is(err, NetworkError) {
-							t.Errorf("WriteMsg() = %v, want %v", err, NetworkError)
+						if !errors.Is(err, NetworkError) || !errors.Is(err, os.ErrDeadlineExceeded) {
+							t.Errorf("WriteMsg() = %v, want %v after a timeout", err, NetworkError)
 						}
 						return
 					}
@@ -112,8 +114,8 @@ func TestWriteMsg_PeerDoesNotRead(t *testing.T) {
 		}
 		all.Wait()
 		<-a.Done()
-		if took := time.Since(start); took < writeTime-time.Second || took > writeTime+2*time.Second {
-			t.Errorf("the session ended after %v, want about %v", took, writeTime)
+		if took := time.Since(start); took < deadline.WriteLimit-time.Second || took > deadline.WriteLimit+2*time.Second {
+			t.Errorf("the session ended after %v, want about %v", took, deadline.WriteLimit)
 		}
 		closeBoth(a, b)
 	})
@@ -141,23 +143,25 @@ func TestWriteMsg_ReturnsReasonOfPeer(t *testing.T) {
 func TestAppendMessage_TooLarge(t *testing.T) {
 	for _, tt := range []struct {
 		size     int
-		compress bool
+		encoding encoding
 		ok       bool
 	}{
-		{maxData, false, false}, // with its code it does not fit
-		{maxData - 1, false, true},
-		{maxData, true, true}, // zeros compress well
-		{maxData + 1, true, false},
+		{maxData, plain, false}, // with its code it does not fit
+		{maxData - 1, plain, true},
+		{maxData, compressed, true}, // zeros compress well
+		{maxData + 1, compressed, false},
+		{maxData - 9, literal, true},
+		{maxData - 8, literal, false},
 	} {
-		b, err := appendMessage([]byte("before"), 1, make([]byte, tt.size), tt.compress)
+		b, err := appendMessage([]byte("before"), 1, make([]byte, tt.size), tt.encoding)
 		if (err == nil) != tt.ok || err != nil && !errors.Is(err, ErrTooLarge) {
-			t.Errorf("appendMessage(%d bytes, %v) = %v", tt.size, tt.compress, err)
+			t.Errorf("appendMessage(%d bytes, %v) = %v", tt.size, tt.encoding, err)
 		}
 		if err != nil && string(b) != "before" {
-			t.Errorf("appendMessage(%d bytes, %v) left %d bytes", tt.size, tt.compress, len(b))
+			t.Errorf("appendMessage(%d bytes, %v) left %d bytes", tt.size, tt.encoding, len(b))
 		}
 	}
-	if _, err := appendMessage(nil, 1, noise(maxData), true); !errors.Is(err, ErrTooLarge) {
+	if _, err := appendMessage(nil, 1, noise(maxData), compressed); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("appendMessage() of incompressible data = %v, want %v", err, ErrTooLarge)
 	}
 }
@@ -209,7 +213,7 @@ func TestWriteMsg_TooLargeStillWritesQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, as, bs := sessionPair(t)
 		a.mu.Lock()
-		a.out.buf, _ = appendMessage(a.out.buf, firstCode, []byte("for others"), a.out.compress) // as if another sender had queued it
+		a.out.buf, _ = appendMessage(a.out.buf, firstCode, []byte("for others"), a.out.encoding) // as if another sender had queued it
 		a.mu.Unlock()
 		if err := as[0].WriteMsg(Msg{1, noise(maxData)}); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("WriteMsg() = %v, want %v", err, ErrTooLarge)
@@ -225,11 +229,11 @@ func TestWriteMsg_TooLargeStillWritesQueue(t *testing.T) {
 func TestSeal_AnyChunkSize(t *testing.T) {
 	eachFraming(t, func(t *testing.T, frames framing) {
 		messages := [][]byte{noise(10), noise(100_000), noise(1), noise(70_000)}
-		want := frames.encrypted(t, true, messages...)
+		want := frames.encrypted(t, false, messages...)
 		for _, most := range []int{1, 16, 48, 4096, 65536, 1 << 20} {
 			var b []byte
 			for i, m := range messages {
-				b, _ = appendMessage(b, uint64(i), m, true)
+				b, _ = appendMessage(b, uint64(i), m, plain)
 			}
 			s := frames.fixedConn(t, true, nil).out
 			for rest := b; len(rest) > 0; {

@@ -224,16 +224,18 @@ func (f framing) fixedConn(t testing.TB, dialled bool, in io.Reader) *Conn {
 }
 
 // encrypted returns what a fixedConn that dialled sends. The i-th message has the code i.
-func (f framing) encrypted(t testing.TB, compress bool, messages ...[]byte) []byte {
+func (f framing) encrypted(t testing.TB, snappy bool, messages ...[]byte) []byte {
 	t.Helper()
+	c := f.fixedConn(t, true, nil)
+	c.SetSnappy(snappy)
 	var b []byte
 	for i, m := range messages {
 		var err error
-		if b, err = appendMessage(b, uint64(i), m, compress); err != nil {
+		if b, err = appendMessage(b, uint64(i), m, c.encoding); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := f.fixedConn(t, true, nil).out.seal(b, len(b)); n != len(b) {
+	if n := c.out.seal(b, len(b)); n != len(b) {
 		t.Fatalf("seal() = %d of %d bytes", n, len(b))
 	}
 	return b

@@ -44,8 +44,12 @@ func TestPeers_Messages(t *testing.T) {
 			if p.dialer == js || p.target == js {
 				noisy = 4 << 20 // ethereumjs needs seconds for the largest message, and the peers would time out
 			}
-			testBlob(t, a, b, largest(5, false), false)
-			testBlob(t, b, a, largest(5, false), false)
+			zeros := largest(5, false)
+			if p.dialer == kith && p.target == kith {
+				zeros = 1<<24 - 2 - 8 // a secret session does not compress, and a literal of snappy has a head of 8 bytes
+			}
+			testBlob(t, a, b, zeros, false)
+			testBlob(t, b, a, zeros, false)
 			testBlob(t, a, b, noisy, true)
 			testBlob(t, b, a, noisy, true)
 			testFooBar(t, a, b)

@@ -27,8 +27,8 @@ func admitOnly(ids []node.ID) func(node.ID) error {
 	}
 }
 
-// ListenFor is port.Mux.ListenDeferred for the listed nodes. It rejects sessions over RLPx, which compresses: other
-// programs' streams mix secrets with an attacker's text, so their sizes would reveal them.
+// ListenFor is port.Mux.ListenDeferred for the listed nodes. It rejects sessions over RLPx, which some peers
+// compress: other programs' streams mix secrets with an attacker's text, so their sizes would reveal them.
 func (n *Node) ListenFor(number uint16, name string, ids []node.ID) (net.Listener, error) {
 	admit := func(p *p2p.Peer) bool { return mesh.IsTLS(p) && slices.Contains(ids, p.ID()) }
 	return n.Ports.ListenDeferredFor(number, name, port.Rule{Names: []string{"*"}, Admit: admit})
