@@ -31,6 +31,9 @@ type MsgWriter interface {
 	// mean that the message has arrived. After ErrTooLarge and ErrBadCode, which concern this
 	// message, the session continues; any other error is final, as for ReadMsg. io.EOF is returned
 	// only when the last messages of the peer have been read. Several goroutines may call it.
+	//
+	// If the peer reads nothing for 20 seconds while a write waits, the write fails with an error that
+	// matches os.ErrDeadlineExceeded, and so does ReadMsg. Over RLPx, the peer must accept 64 KiB in that time.
 	WriteMsg(Msg) error
 }
 
@@ -56,7 +59,7 @@ type Direct interface {
 	// may overtake those sent by Post, so if the order of two matters, send both in the same way.
 	Attach(deliver func(batch []Msg), fill func(put func(code uint64, head, body []byte) bool))
 	// Post queues a message whose payload is head followed by body, together at most MaxPost bytes,
-	// and copies both. It waits while the queue is full, and fails when the session closes.
+	// and copies both. It waits while the queue is full, and fails like WriteMsg.
 	Post(code uint64, head, body []byte) error
 	// TryPost is like Post, but returns false instead of waiting, or if the session is closed.
 	TryPost(code uint64, head, body []byte) bool

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"kith/internal/deadline"
 	"kith/p2p"
 )
 
@@ -253,8 +254,9 @@ type window struct {
 	mu      sync.Mutex // protects the fields below
 	room    sync.Cond  // signalled when bytes were read or err is set
 	used    int
-	err     error // why nothing more can be sent
-	refused bool  // tryTake has failed since the last give
+	err     error                // why nothing more can be sent
+	refused bool                 // tryTake has failed since the last give
+	watch   *deadline.WriteWatch // nil without LimitWrites
 }
 
 func newWindow() *window {
@@ -268,7 +270,9 @@ func (w *window) take(n int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.used >= windowSize && w.err == nil {
+		w.watch.Begin()
 		w.room.Wait()
+		w.watch.End()
 	}
 	if w.err != nil {
 		return w.err
@@ -297,6 +301,7 @@ func (w *window) give(n int) (refused bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.used -= n
+	w.watch.Progress()
 	if w.used < windowSize {
 		refused, w.refused = w.refused, false
 		w.room.Broadcast()
@@ -310,6 +315,7 @@ func (w *window) end(err error) {
 	if w.err == nil {
 		w.err = err
 	}
+	w.watch.Stop()
 	w.room.Broadcast()
 }
 

@@ -1,8 +1,11 @@
 package p2ptest
 
 import (
+	"fmt"
 	"io"
 
+	"kith/internal/deadline"
+	"kith/internal/optional"
 	"kith/internal/safetext"
 	"kith/p2p"
 )
@@ -30,6 +33,20 @@ func (s *session) EndChannel(i int, reason error) bool {
 		c.returnRoom(frameSize(len(m.Payload)))
 	}
 	return true
+}
+
+var _ optional.WriteLimiter = stream{}
+
+// LimitWrites implements optional.WriteLimiter.
+func (c stream) LimitWrites() {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	c.out.watch = &deadline.WriteWatch{Expired: c.onUnread}
+}
+
+// onUnread closes the protocol. The peer learns that from EndChannel, or from the end of the session.
+func (c *channel) onUnread() {
+	c.end(fmt.Errorf("p2ptest: write to %s: %w", c.s.Remote().Short(), deadline.ErrUnread), false)
 }
 
 func (s *session) receiveEnd(c *channel) {
