@@ -59,6 +59,33 @@ func TestTopics_AfterClose(t *testing.T) {
 	}
 }
 
+func TestTopics_CloseReportsUnconfirmedPublications(t *testing.T) {
+	for _, isCut := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.Start(t, func(n *cluster.Node) {
+				if _, err := n.Topics().Subscribe("news"); err != nil {
+					t.Fatal(err)
+				}
+			}, "a", "b")
+			time.Sleep(time.Second)
+			if isCut {
+				c.Network.Cut("a", "b")
+			}
+			a := c.Node("a")
+			if err := a.Topics().Publish(t.Context(), "news", nil); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 {
+				err := a.Close()
+				lost, ok := errors.AsType[*topic.FlushError](err)
+				if (err != nil) != isCut || (isCut && (!ok || !slices.Equal(lost.Subscribers, []string{"b"}))) {
+					t.Errorf("with a partition %v, Close = %v", isCut, err)
+				}
+			}
+		})
+	}
+}
+
 func TestTopics_InvalidAllowTopics(t *testing.T) {
 	n := &cluster.Node{CA: "ca", Cert: "cert", Key: "key", AllowTopics: map[string]topic.Access{"*.new": {}}}
 	if err := n.Start(); !errors.Is(err, topic.ErrBadTopic) || !strings.Contains(err.Error(), "AllowTopics") {

@@ -15,6 +15,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/port"
+	"kith/topic"
 )
 
 func TestStart_FailureLeavesNothingRunning(t *testing.T) {
@@ -116,6 +117,17 @@ func TestStop_RefusesMessagesToTheOpenNetworkAfterItsWait(t *testing.T) {
 	must(t, errors.Join(sender.Stop(), receiver.Stop()))
 	if n := arrived.Load(); n != 1 {
 		t.Errorf("%d messages have arrived, want 1", n)
+	}
+}
+
+func TestStop_FailsForUnconfirmedPublicationsInTheOpenNetwork(t *testing.T) {
+	enter(t)
+	d := newDaemon(t)
+	must(t, d.Start(t.Context()))
+	must(t, d.Open.Topics.Publish(t.Context(), "news", nil))
+	err := d.Stop()
+	if _, ok := errors.AsType[*topic.FlushError](err); !ok || exit.CodeOf(err) != exit.Partly {
+		t.Errorf("Stop without a neighbour = %v, want a FlushError and the exit code %d", err, exit.Partly)
 	}
 }
 
