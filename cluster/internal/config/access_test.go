@@ -25,6 +25,32 @@ func TestMistakesAreErrors(t *testing.T) {
 	}
 }
 
+func TestRuleForLocalPort(t *testing.T) {
+	const web = `{"port": 80, "name": "web", "address": "localhost:8000"}`
+	for _, c := range []struct {
+		name, allow, serve string
+		rejected           bool
+	}{
+		{"port left open", `"8000": ["ops"]`, web, true},
+		{"wider default", `"8000": ["ops"], "*": ["ops", "dev"]`, web, true},
+		{"IPv6", `"8000": []`, `{"port": 80, "address": "[::1]:8000"}`, true},
+		{"the right number", `"80": ["ops"]`, web, false},
+		{"opened on purpose", `"8000": ["ops"], "80": ["*"]`, web, false},
+		{"restricted by its name", `"8000": ["ops"], "@Web": ["dev"]`, web, false},
+		{"narrow default", `"8000": ["ops"], "*": []`, web, false},
+		{"the rule admits all", `"8000": ["*"]`, web, false},
+		{"the number is served too", `"8000": ["ops"]`, web + `, {"port": 8000, "command": ["cat"]}`, false},
+		{"a socket", `"8000": ["ops"]`, `{"port": 80, "address": "unix:/run/web:8000"}`, false},
+	} {
+		_, err := FromLayers(Layer{"a.json", []byte("{" + files + `, "serve": [` + c.serve + "],\n" + `"allow": {` + c.allow + "}}")})
+		if (err != nil) != c.rejected {
+			t.Errorf("%s: FromLayers = %v, want rejected = %v", c.name, err, c.rejected)
+		} else if err != nil && (!strings.Contains(err.Error(), "line 2: allow.8000: ") || !strings.Contains(err.Error(), `write "80"`)) {
+			t.Errorf("%s: FromLayers = %v, want the line of the rule and its correction", c.name, err)
+		}
+	}
+}
+
 func TestOmittedRules(t *testing.T) {
 	file := Layer{"a.json", []byte("{" + files + `,
 		"allow": {"81": [], "@web": ["ops"]}, "providers": {"db": []}, "allow_topics": {"a.b": {"publish": [], "subscribe": []}},

@@ -3,7 +3,7 @@ package config
 import (
 	"fmt"
 
-	"kith/node"
+	"kith/internal/wholeid"
 )
 
 // maxAdmitted is the number of sessions that a relay has by default.
@@ -12,14 +12,14 @@ const maxAdmitted = 4096
 // setAdmit rejects an empty list, which an unset variable produces, and which could mean all nodes or none.
 func setAdmit(c *Config, v value) error {
 	c.Open.Admit = nil
-	if v.null() {
+	if v.null() { // only the default
 		return nil
 	}
 	texts, err := v.texts(maxAdmitted, func(text string) (string, error) {
-		ref, err := node.ParseRef(text)
-		c.Open.Admit = append(c.Open.Admit, ref.ID)
-		if err != nil {
-			return "", fmt.Errorf("entry %d is not a whole id, as kith status shows it", len(c.Open.Admit))
+		id, ok := wholeid.Parse(text)
+		c.Open.Admit = append(c.Open.Admit, id)
+		if !ok {
+			return "", fmt.Errorf("entry %d is not %s; kith status shows the id", len(c.Open.Admit), wholeid.Forms)
 		}
 		return text, nil
 	})

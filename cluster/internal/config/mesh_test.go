@@ -39,6 +39,7 @@ func TestMesh_Problems(t *testing.T) {
 		`"relays": [RELAY], "net_restrict": ["10.0.0.0/8"]`:     "relayed nodes have no address",
 		`"relays": [RELAY], "swarm": "x", "max_peers": 1`:       "at least 2",
 		`"relay": true, "listen": ""`:                           "needs an address",
+		`"admit": null`:                                         "omit the key to admit all nodes",
 		`"admit": []`:                                           "omit the key to admit all nodes",
 		`"admit": ["3f9a01c2"]`:                                 "entry 1 is not a whole id",
 		`"admit": ["*"]`:                                        "entry 1 is not a whole id",
@@ -52,10 +53,20 @@ func TestMesh_Problems(t *testing.T) {
 	}
 }
 
+func TestOpen_ListsTakeEnodeURLs(t *testing.T) {
+	open := mustRead(t, withRelay(`"static_nodes": [RELAY], "admit": [RELAY], "allow_topics": {"t": {"publish": [RELAY]}}`)).Open
+	want := open.StaticNodes[0].ID
+	if len(open.Admit) != 1 || open.Admit[0] != want {
+		t.Errorf("Admit = %v, want %v", open.Admit, want)
+	}
+	if got := open.AllowTopics["t"].Publish; len(got) != 1 || got[0] != want.Hex() {
+		t.Errorf("the publishers are %q, want %s", got, want.Hex())
+	}
+}
+
 func TestMesh_Warnings(t *testing.T) {
 	for keys, want := range map[string]string{
 		`"relay": true`:      "another URL after each start",
-		`"admit": null`:      "admits all nodes",
 		`"relay_rate": 5000`: "has no effect without open.relay",
 		`"relay": true, "key_file": "k", "relay_rate": 5000`: "[]",
 	} {

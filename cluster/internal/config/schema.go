@@ -70,7 +70,7 @@ func (k Key) schema() map[string]any {
 	}
 	if t, ok := s["type"]; ok {
 		s["type"] = []any{t, "null"}
-		if k.Required {
+		if k.Null == refused {
 			s["type"] = []any{t}
 		}
 	}
@@ -80,7 +80,7 @@ func (k Key) schema() map[string]any {
 			s["minimum"] = 0
 		}
 	}
-	if k.Default != "" {
+	if k.Default != "" && k.Null != refused {
 		s["default"] = json.RawMessage(k.Default)
 	}
 	return s

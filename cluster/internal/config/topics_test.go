@@ -31,7 +31,7 @@ func TestFromLayers_AllowTopics(t *testing.T) {
 		`"allow_topics": {"t": {"publish": null}}`:              "must be a list",
 		`"allow_topics": {"t": {"publish": [], "publish": []}}`: "allow_topics.t.publish: []: is set twice",
 		`"open": {"allow_topics": {"t": {"subscribe": []}}}`:    "cannot be enforced",
-		`"open": {"allow_topics": {"t": {"publish": ["ann"]}}}`: "64 hex digits",
+		`"open": {"allow_topics": {"t": {"publish": ["ann"]}}}`: "a whole id",
 	} {
 		if got := firstProblem(t, "{"+required+", "+extra+"}"); !strings.Contains(got, want) {
 			t.Errorf("%s: the first problem = %s, want %s", extra, got, want)

@@ -10,6 +10,7 @@ import (
 	"kith/cluster"
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
+	"kith/internal/wholeid"
 	"kith/node"
 )
 
@@ -34,17 +35,16 @@ func (o *openNetwork) expose(e admin.Exposed, info Info) (*Exposure, error) {
 	return x, nil
 }
 
-// admittedIDs accepts only whole IDs, because any node can choose a name, or try keys until its ID matches a pattern.
 func admittedIDs(texts []string) (ids []node.ID, _ error) {
 	if len(texts) == 0 {
 		return nil, errors.New("in an open network, an exposed port needs the ids of the nodes that may connect")
 	}
 	for _, text := range texts {
-		ref, err := node.ParseRef(strings.TrimSpace(text))
-		if err != nil {
-			return nil, fmt.Errorf("%q is not a whole id; in an open network, any node could match a name, a pattern or a short id", text)
+		id, ok := wholeid.Parse(strings.TrimSpace(text))
+		if !ok {
+			return nil, fmt.Errorf("%q is not %s; in an open network, any node could match a name, a pattern or a short id", text, wholeid.Forms)
 		}
-		ids = append(ids, ref.ID)
+		ids = append(ids, id)
 	}
 	return ids, nil
 }
