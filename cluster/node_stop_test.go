@@ -195,8 +195,11 @@ func TestShutdown_ReturnsTheErrorOfClosingTheTopics(t *testing.T) {
 		c.Network.Crash("b")
 		c.Kill("b")
 		a := c.Node("a")
-		if err := errors.Join(a.Topics().Publish(t.Context(), "news", nil), a.Close()); err != nil { // so that only Hub.Close waits
+		if err := a.Topics().Publish(t.Context(), "news", nil); err != nil {
 			t.Fatal(err)
+		}
+		if a.Close() == nil { // first, so that only Hub.Close waits
+			t.Error("Close = nil, want a FlushError")
 		}
 		err := a.Shutdown(t.Context())
 		if e, ok := errors.AsType[*topic.FlushError](err); !ok || !slices.Equal(e.Subscribers, []string{"b"}) {
