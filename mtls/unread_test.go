@@ -18,7 +18,7 @@ import (
 // writers are the ways in which a protocol can wait for its peer.
 var writers = map[string]func(*channel) error{
 	"short": func(c *channel) error { return c.WriteMsg(p2p.Msg{Payload: make([]byte, 1000)}) },
-	"long":  func(c *channel) error { return c.WriteMsg(p2p.Msg{Payload: make([]byte, 100_000)}) },
+	"long":  func(c *channel) error { return c.WriteMsg(p2p.Msg{Payload: make([]byte, 200_000)}) },
 	"Post":  func(c *channel) error { return c.Post(0, nil, make([]byte, 1000)) },
 }
 
