@@ -23,13 +23,13 @@ example() (cd "$source" && command example "$1")
 check_pip() (
 	/usr/bin/python3 -m venv --without-pip --system-site-packages venv
 	PATH=$work/venv/bin:$PATH
-	mkdir examples python
-	cp -R "$source/examples/python" examples/
+	cp -R "$source/python" .
 	# For this variable, 0 means --no-build-isolation.
 	example docs/LOCAL.md#install-the-python-client | PIP_NO_INDEX=1 PIP_NO_BUILD_ISOLATION=0 PIP_QUIET=1 sh -e
-	cd python
+	cd python/tests
 	python3 -m pip show kith-p2p | grep -x "Version: $version"
-	cp ../examples/python/{test_kith.py,example.py,pyrightconfig.json} .
+	cp "$source/examples/python/example.py" .
+	echo '{"typeCheckingMode": "strict", "include": ["example.py"]}' >pyrightconfig.json
 	python3 -m unittest test_kith.Test.test_messages
 	pyright -p . # in strict mode, it rejects an installed package without py.typed
 )

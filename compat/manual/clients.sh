@@ -35,7 +35,7 @@ example topics >reader/subscriber.mjs
 KITH_INVITATION=$(invite new reader) KITH_LOCAL_HOST=127.75.1.100:0 env -C reader node subscriber.mjs >subscriber.out 2>subscriber.log &
 check 'its subscriber' eventually publishes_to_subscriber
 
-env PYTHONPATH="$new/examples/python" python3 -Bu - a.sock <"$work/release/examples/python/example.py" >python.out 2>python.log &
+env PYTHONPATH="$new/python/src" python3 -Bu - a.sock <"$work/release/examples/python/example.py" >python.out 2>python.log &
 track python
 check 'examples/python/example.py' eventually grep -x "b'HELLO'" python.out
 kill_processes TERM python

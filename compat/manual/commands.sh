@@ -24,5 +24,8 @@ func TestDocs_ReplaceCA(t *testing.T) {
 	runExample(t, script, regexp.MustCompile(`(?s)a\.crt +ok.*b\.crt +ok`), false)
 }
 END
-cp "$new/examples/python/kith.py" examples/python
+
+# The release's test installs the client by copying it.
+cp -R "$new/python/src/kith" examples/python
+sed -i 's/(pythonDir, "kith.py")/(pythonDir, "kith")/; s/"cp " + safetext.Quote(client)/"cp -R " + safetext.Quote(client)/' control/cli/*_test.go
 go_tests -parallel 8 ./control/cli

@@ -9,8 +9,10 @@ sed -i '/^    async def asyncSetUp/a\        asyncio.get_running_loop().set_debu
 
 # test_python CLIENT NODES
 test_python() {
-	cp "$(checkout "$1")/examples/python/kith.py" release/examples/python
-	PATH=$(dirname "$(binary "$2")"):$PATH timeout $((4 * patience)) env -C release/examples/python python3 -B -m unittest test_kith
+	local client=$old/examples/python
+	[ "$1" = old ] || client=$new/python/src
+	rm -f release/examples/python/kith.py
+	PYTHONPATH=$client PATH=$(dirname "$(binary "$2")"):$PATH timeout $((4 * patience)) env -C release/examples/python python3 -B -m unittest test_kith
 }
 
 for client in old new; do

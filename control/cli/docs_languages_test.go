@@ -46,7 +46,7 @@ func TestDocs_PythonAndCurl(t *testing.T) {
 		}
 	}
 	t.Parallel()
-	client, err := filepath.Abs(filepath.Join(pythonDir, "kith.py"))
+	client, err := filepath.Abs(filepath.Join(pythonDir, "src"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestDocs_PythonAndCurl(t *testing.T) {
 	calls := example(t, "docs/LOCAL.md#call-a-service") + example(t, "docs/LOCAL.md#publish-and-subscribe") +
 		example(t, "docs/LOCAL.md#expected-errors")
 	caller := opening + strings.ReplaceAll(calls, "\n", "\n        ") + "\nasyncio.run(main())"
-	script := "cp " + safetext.Quote(client) + " .\n" + saveProgram("upper.py", server) + saveProgram("caller.py", caller) +
+	script := "export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=" + safetext.Quote(client) + "\n" + saveProgram("upper.py", server) + saveProgram("caller.py", caller) +
 		example(t, "docs/LOCAL.md#start-a-node") + "until kith --node ./a.sock health; do sleep 0.1; done\n" +
 		untilServed(example(t, "docs/LOCAL.md#serve-a-port-in-python:2")) + "python3 caller.py\n" + example(t, "docs/LOCAL.md#requests")
 	want := regexp.MustCompile(`(?s)HELLO.*b'HELLO'\na b'ALL'\norders.new b'pizza'\n404\n.*HELLO.*\{"messages":1\}.*"alive"`)

@@ -8,7 +8,7 @@ import (
 	"kith/internal/tier"
 )
 
-const pythonDir = "../../examples/python"
+const pythonDir = "../../python"
 
 // The client in Python shows that the protocol of docs/reference/LOCAL.md is complete.
 func TestPython(t *testing.T) {
@@ -18,24 +18,9 @@ func TestPython(t *testing.T) {
 	if err != nil {
 		t.Skip("SKIP python: no python3")
 	}
-	runIn(t, pythonDir, python, "-m", "unittest")
-}
-
-func TestPython_Types(t *testing.T) {
-	tier.Integration(t)
-	t.Parallel()
-	pyright, err := exec.LookPath("pyright")
-	if err != nil {
-		t.Skip("SKIP types: no pyright")
-	}
-	runIn(t, pythonDir, pyright, "-p", ".")
-}
-
-func runIn(t *testing.T, dir, program string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
+	cmd := exec.Command(python, "-B", "-m", "unittest")
+	cmd.Dir, cmd.Env = pythonDir+"/tests", append(os.Environ(), "PYTHONPATH=../src")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%s: %v\n%s", program, err, out)
+		t.Errorf("%s: %v\n%s", python, err, out)
 	}
 }

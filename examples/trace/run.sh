@@ -19,7 +19,7 @@ npm install --prefix "$work" --silent --no-audit --no-fund
 [ -d "$source/npm/node_modules" ] || npm ci --prefix "$source/npm" --silent --no-audit --no-fund --ignore-scripts
 "$source/npm/node_modules/.bin/tsc" -p "$source/npm" --outDir "$work/node_modules/kith-p2p/lib"
 cp "$source/npm/package.json" "$work/node_modules/kith-p2p"
-export PATH=$work:$PATH KITH_BINARY=$work/kith PYTHONPATH=$source/examples/python
+export PATH=$work:$PATH KITH_BINARY=$work/kith PYTHONPATH=$source/python/src
 
 cd "$work"
 kith certs ca --dir pki >/dev/null

@@ -1,4 +1,4 @@
-"""Tests kith.otel_tracer with the real SDK: python3 -m unittest, with kith in the PATH and ../python in PYTHONPATH."""
+"""Tests kith.otel_tracer with the real SDK: python3 -m unittest, with kith in the PATH and python/src and python/tests in PYTHONPATH."""
 
 import asyncio
 

@@ -83,7 +83,7 @@ func findTools(t *testing.T) tools {
 	check(t, err)
 	python, err := exec.Command("python3", "-c", "import sys; print(sys.executable, end='')").Output() // a wrapper can be slow
 	check(t, err)
-	pythonPath, err := filepath.Abs("../../examples/python")
+	pythonPath, err := filepath.Abs("../../python/src")
 	check(t, err)
 	return tools{fixture.Programs(t), proctest.Kith(t), self, string(python), pythonPath}
 }

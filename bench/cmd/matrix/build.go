@@ -32,7 +32,9 @@ type part struct {
 // parts are built for each version, whose checkout is $from.
 var parts = []part{
 	{nil, `if [ "$command" ]; then ln -s "$(realpath "$command")" "$to/kith"; else go -C "$from" build -o "$to/kith" ./cmd/kith; fi`},
-	{[]string{"python", "command"}, `cp "$from/examples/python/kith.py" "$to"`},
+	{[]string{"python", "command"}, `
+		mkdir "$to/python"
+		if [ -d "$from/python" ]; then cp -R "$from/python/src/kith" "$to/python/"; else cp "$from/examples/python/kith.py" "$to/python/"; fi`},
 	{[]string{"p2pnat", "node"}, `
 		[ -d ../npm/node_modules ] || npm --prefix ../npm ci --silent --no-audit --no-fund --ignore-scripts
 		mkdir "$to/npm"

@@ -81,7 +81,7 @@ func (l *lab) newSystem(ctx context.Context, v version) (*system, error) {
 	s.ctx, s.fail = context.WithCancelCause(ctx)
 	s.env = []string{ // without the user's GOGC, NODE_OPTIONS and proxies
 		"PATH=" + s.bin + ":" + l.dir + "/peers:" + os.Getenv("PATH") + ":/usr/sbin",
-		"HOME=" + s.home, "XDG_RUNTIME_DIR=" + s.home, "KITH_BINARY=" + s.bin + "/kith", "PYTHONPATH=" + s.bin, "BENCH=" + l.source,
+		"HOME=" + s.home, "XDG_RUNTIME_DIR=" + s.home, "KITH_BINARY=" + s.bin + "/kith", "PYTHONPATH=" + s.bin + "/python", "BENCH=" + l.source,
 	}
 	return s, exec.Command("cp", "-a", "pki", s.home).Run() // keeps the keys private
 }

@@ -55,9 +55,8 @@ func TestLossesFail(t *testing.T) {
 	dir := t.TempDir()
 	script := `
 		go build -o "$1/real" ./cmd/kith
-		mkdir -p "$1/examples/python"
-		cp examples/python/kith.py "$1/examples/python"
-		printf '\n\nasync def _drop(*_): pass\nPort.send = _drop\n' >>"$1/examples/python/kith.py"`
+		cp -R python "$1"
+		printf '\n\nasync def _drop(*_): pass\nPort.send = _drop\n' >>"$1/python/src/kith/__init__.py"`
 	prepare := exec.CommandContext(t.Context(), "sh", "-ec", script, "sh", dir)
 	prepare.Dir = "../../.."
 	if out, err := prepare.CombinedOutput(); err != nil {
