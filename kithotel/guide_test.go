@@ -23,7 +23,7 @@ func TestGuide(t *testing.T) {
 		otel.SetTracerProvider(sdk.NewTracerProvider(sdk.WithSpanProcessor(spans)))
 		tenant := port.HandlerFunc(func(_ context.Context, m *port.Message) ([]byte, error) { return []byte(m.Header["tenant"]), nil })
 		n := clustertest.Start(t, func(n *cluster.Node) {
-			n.Tracer = kithotel.Tracer(otel.GetTracerProvider(), propagation.TraceContext{})
+			n.Tracer = kithotel.Tracer(otel.GetTracerProvider(), propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}))
 			if err := n.Handle(1, "orders", port.Request, tenant); err != nil {
 				t.Fatal(err)
 			}

@@ -170,16 +170,53 @@ test("OpenTelemetry gets a chain of spans, and baggage but no header is passed o
     chain.push(`${otel.SpanKind[span.kind]} ${span.name} ${span.attributes["kith.peer"] ?? "-"}`);
   }
   assert.deepEqual(chain, ["CLIENT 4 ann", "SERVER front bob", "PRODUCER tell -", "CONSUMER tell ann"]);
+  const attributes = Object.fromEntries(exporter.getFinishedSpans().map((span) => [otel.SpanKind[span.kind], span.attributes]));
+  const messaging = (/** @type {string} */ operation) => ({
+    "messaging.system.name": "kith",
+    "messaging.destination.name": "tell",
+    "messaging.operation.name": operation,
+    "messaging.operation.type": operation,
+  });
+  assert.deepEqual(attributes, {
+    CLIENT: { "rpc.system.name": "kith", "rpc.method": "4", "kith.peer": "ann", "kith.port": 4, "server.address": "ann", "server.port": 4 },
+    SERVER: { "rpc.system.name": "kith", "rpc.method": "front", "kith.peer": "bob", "kith.port": 4 },
+    PRODUCER: messaging("send"),
+    CONSUMER: { ...messaging("process"), "kith.peer": "ann", "kith.port": 2 },
+  });
 
-  for (const [fields, status] of [
-    ["{}", otel.SpanStatusCode.ERROR],
+  for (const [fields, status, type] of [
+    ['{"code": "ENOENT"}', otel.SpanStatusCode.ERROR, "EHANDLER"],
     ['{"appCode": 404}', otel.SpanStatusCode.UNSET],
   ]) {
     exporter.reset();
     await assert.rejects(bob.request("ann", 4, fields, { timeout }), { code: "EHANDLER" });
     await until(() => exporter.getFinishedSpans().length === 2);
-    for (const span of exporter.getFinishedSpans()) assert.equal(span.status.code, status);
+    for (const span of exporter.getFinishedSpans()) assert.deepEqual([span.status.code, span.attributes["error.type"]], [status, type]);
   }
+
+  await ann.serve(5, { name: "never" }, ({ signal }) => setTimeout(timeout, "", { signal }));
+  for (const [port, signal, type] of [
+    [9, undefined, "ENOPORT"],
+    [5, AbortSignal.abort(), "ECANCELED"],
+    [5, AbortSignal.abort("enough"), "ECANCELED"],
+    [5, AbortSignal.timeout(1), "ETIMEDOUT"],
+  ]) {
+    await assert.rejects(bob.request("ann", port, "", { signal, timeout }));
+    const span = exporter.getFinishedSpans().findLast(({ kind }) => kind === otel.SpanKind.CLIENT);
+    assert.deepEqual([span.status.code, span.attributes["error.type"]], [otel.SpanStatusCode.ERROR, type]);
+  }
+});
+
+test("a propagator finds its keys in any letter case", async (t) => {
+  const { bob, headerOf } = await pair(t);
+  const found = [];
+  const propagation = {
+    inject: (_, header) => Object.assign(header, { "X-Trace": "t1" }),
+    extract: (context, header, getter) => found.push(getter.get(header, "X-Trace")) && context,
+  };
+  setTracer(otelTracer({ ...otel, propagation }));
+  await headerOf(() => bob.request("ann", 1, "", { timeout }));
+  assert.deepEqual(found, ["t1"]);
 });
 
 test("the tracer of docs/TRACING.md#nodejs follows an unchanged P2PNat program through its threads", async (t) => {
