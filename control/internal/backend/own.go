@@ -18,6 +18,8 @@ type programService struct {
 	node   *cluster.Node
 	shared *cluster.Service
 	own    *cluster.Service // for one-way messages
+
+	returned *returnWait
 }
 
 // An ownService implements programs.OwnService.
@@ -37,14 +39,18 @@ func (b *Backend) programService(program *programs.OwnServices, shared *cluster.
 		s, release := wiring.Of(n).OwnService(n, shared.Name(), seed)
 		return ownService{s, n, release}
 	})
-	return programService{n, shared, own.(ownService).Service}, done
+	return programService{n, shared, own.(ownService).Service, &b.returned}, done
 }
 
 func (s programService) RequestIndex(ctx context.Context, index uint32, data []byte) ([]byte, error) {
+	s.returned.awaitService(ctx, s.shared)
 	return s.shared.RequestIndex(ctx, index, data)
 }
 
-func (s programService) Send(ctx context.Context, data []byte) error { return s.own.Send(ctx, data) }
+func (s programService) Send(ctx context.Context, data []byte) error {
+	s.returned.awaitService(ctx, s.shared)
+	return s.own.Send(ctx, data)
+}
 
 func (s programService) TrySend(data []byte) bool { return s.own.TrySend(data) }
 
