@@ -3,6 +3,7 @@ package port
 import (
 	"context"
 	"testing"
+	"time"
 
 	"kith/internal/access"
 	"kith/internal/accesslog"
@@ -36,6 +37,8 @@ func (c *twoMembers) Dial(ctx context.Context, _ *node.Node) (*p2p.Lease, error)
 }
 
 func (c *twoMembers) Retry(id node.ID) { c.server.Retry(id) }
+
+func (*twoMembers) AwaitService(context.Context, time.Time) {}
 
 func (*twoMembers) AwaitRevocation(ctx context.Context, _ *p2p.Peer) { <-ctx.Done() }
 
