@@ -2,11 +2,14 @@ package cluster_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,7 +30,7 @@ func echoOn80(n *cluster.Node) {
 
 // callDirectly calls port 80 of a node that need not be a member of the caller's cluster.
 func (s *simNode) callDirectly(to *simNode) error {
-	ctx, cancel := context.WithTimeout(s.cluster.t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(s.cluster.t.Context(), time.Minute)
 	defer cancel()
 	target := &node.Node{ID: to.ID().ID, Hosts: []string{simAddr(to.i).String()}}
 	client, err := wiring.Of(s.Node).Mux.Load().Connect(ctx, s.Server(), target, 0, 80)
@@ -98,15 +101,40 @@ func TestListWait_KeepsRevokedNodeOut(t *testing.T) {
 	})
 }
 
+// serves reports whether the node answers a new member.
+func (s *simNode) serves() bool {
+	c := s.cluster
+	c.t.Helper()
+	configure := c.configure
+	defer func() { c.configure = configure }()
+	c.configure = func(n *cluster.Node, _ int) { n.Seeds = nil }
+	caller := c.add()
+	defer caller.Close()
+	err := caller.callDirectly(s)
+	if err != nil && !errors.Is(err, port.ErrDraining) {
+		c.t.Fatal(err)
+	}
+	return err == nil
+}
+
 func TestListWait_WhoWaits(t *testing.T) {
 	down := simAddr(9).String()
+	hasFile := func(text string) func(*cluster.Node, string) {
+		return func(n *cluster.Node, dir string) {
+			n.StateFile = filepath.Join(dir, "state")
+			body := fmt.Appendf(nil, text, n.Transport.ID())
+			putFile(t, n.StateFile, fmt.Appendf(body, "sum %.8x\n", sha256.Sum256(body)))
+		}
+	}
 	for name, test := range map[string]struct {
 		configure func(n *cluster.Node, dir string)
 		waits     bool
 	}{
 		"no state file":         {func(*cluster.Node, string) {}, true},
 		"unwritable state file": {func(n *cluster.Node, dir string) { n.StateFile = filepath.Join(dir, "file", "state") }, true},
-		"writable state file":   {func(n *cluster.Node, dir string) { n.StateFile = filepath.Join(dir, "state") }, false},
+		"empty directory":       {func(n *cluster.Node, dir string) { n.StateFile = filepath.Join(dir, "state") }, true},
+		"damaged state file":    {hasFile("node %s\n"), true},
+		"state file of 0.9.0":   {hasFile("kith state 1\nnode %s\ngeneration 1\n"), false},
 		"no seed":               {func(n *cluster.Node, _ string) { n.Seeds = nil }, false},
 		"its own seed":          {func(n *cluster.Node, _ string) { n.Seeds = append(n.Seeds, n.ListenAddr) }, false},
 		"its own seed, by a dial": {func(n *cluster.Node, _ string) {
@@ -121,25 +149,151 @@ func TestListWait_WhoWaits(t *testing.T) {
 				c.configure = func(n *cluster.Node, _ int) {
 					n.Seeds = []string{down}
 					test.configure(n, dir)
+					echoOn80(n)
 				}
-				n := c.add()
-				time.Sleep(time.Minute)
-				if hasProblem(n.Node, waitsForLists) != test.waits {
-					t.Errorf("Problems = %v, want a wait: %t", n.Problems(), test.waits)
+				if c.add().serves() == test.waits {
+					t.Errorf("want a wait: %t", test.waits)
 				}
 			})
 		})
 	}
 }
 
-func TestListWait_SeedsOfEachOther(t *testing.T) {
+func TestListWait_OnlyAnAnswerIsRecorded(t *testing.T) {
+	withSimCluster(t, 1, 1, nil, func(t *testing.T, c *simCluster) {
+		state, seed := filepath.Join(t.TempDir(), "state"), c.all[0]
+		c.configure = func(n *cluster.Node, i int) {
+			if i == 1 {
+				n.StateFile = state
+				echoOn80(n)
+			}
+		}
+		seed.Close()
+		member := c.add()
+		time.Sleep(10 * time.Second)
+		member.Close()
+		if member.restart(); member.serves() {
+			t.Error("the second start without a seed serves")
+		}
+		time.Sleep(10 * time.Second)
+		seed.restart() // it has no list
+		must(0, member.AwaitJoin(t.Context()))
+		time.Sleep(time.Second)
+		beforeCrash := getFile(t, state)
+		seed.Close()
+		member.Close()
+		putFile(t, state, beforeCrash)
+		if member.restart(); !member.serves() {
+			t.Error("the node waits again after it has had the answer of a seed")
+		}
+	})
+}
+
+// The seed of n1 starts a moment later, and its list takes several seconds to arrive.
+func TestListWait_CallsWaitWhileASeedAnswers(t *testing.T) {
+	withSimCluster(t, 1, 1, nil, func(t *testing.T, c *simCluster) {
+		seed := c.all[0]
+		seed.Close()
+		seed.cert = must(seed.cert.WithLists(must(c.ca.Revoke(nil, time.Now(), must(c.ca.Issue(cert.NodeOptions{Name: "x"})).Cert))))
+		c.configure = func(n *cluster.Node, i int) {
+			echoOn80(n)
+			if i == 2 {
+				n.Seeds = []string{simAddr(1).String()}
+			}
+		}
+		member, caller := c.add(), c.add()
+		ln := must(member.Listen(81, "abandoned"))
+		var calls sync.WaitGroup
+		calls.Go(func() {
+			if err := caller.callDirectly(member); err != nil {
+				t.Errorf("a call = %v", err)
+			}
+			if member.Status().ListNumber.Sign() == 0 {
+				t.Error("the call has not waited for the list")
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		defer cancel()
+		if _, err := caller.Dial(ctx, "n1:81"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Dial = %v, want that it waits", err)
+		}
+		seed.restart()
+		c.net.SetConditions(100*time.Millisecond, 0, 0)
+		for member.Server().Peer(seed.ID().ID) == nil {
+			time.Sleep(time.Millisecond)
+		}
+		c.net.SetConditions(1400*time.Millisecond, 0, 0)
+		must(0, member.AwaitJoin(t.Context()))
+		if err := member.Ready(); err != nil {
+			t.Errorf("Ready after AwaitJoin = %v", err)
+		}
+		calls.Wait()
+		time.AfterFunc(time.Second, func() { ln.Close() })
+		if _, err := ln.Accept(); err == nil {
+			t.Error("the node has accepted a connection that its caller had given up")
+		}
+	})
+}
+
+// No node has a state file, as when all containers of a cluster are replaced.
+func TestListWait_NodesThatStartTogetherNoticeNothing(t *testing.T) {
+	for name, seeds := range map[string][][]int{
+		"one seed":            {{}, {0}, {0}},
+		"one list":            {{0, 1}, {0, 1}, {0, 1}},
+		"seeds of each other": {{1}, {0}},
+		"a ring":              {{1}, {2}, {0}},
+		"a chain":             {{1}, {2}, {}},
+	} {
+		for _, pause := range []time.Duration{0, 20 * time.Second} {
+			t.Run(fmt.Sprint(name, "/", pause), func(t *testing.T) {
+				withSimCluster(t, 1, 0, nil, func(t *testing.T, c *simCluster) {
+					c.configure = func(n *cluster.Node, i int) {
+						n.Seeds = nil
+						for _, seed := range seeds[i] {
+							n.Seeds = append(n.Seeds, simAddr(seed).String())
+						}
+						echoOn80(n)
+					}
+					for range seeds {
+						time.Sleep(pause)
+						c.add()
+					}
+					last := c.all[len(c.all)-1]
+					for _, other := range slices.Backward(c.all[:len(c.all)-1]) {
+						if err := errors.Join(last.callDirectly(other), other.callDirectly(last)); err != nil {
+							t.Errorf("calls between %s and %s: %v", last.name, other.name, err)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// A seed without room sends a device to another host, and closes the session before its list has arrived.
+func TestListWait_ADeviceWhoseSeedIsFull(t *testing.T) {
+	const room = 16
 	configure := func(n *cluster.Node, i int) {
-		n.Seeds = []string{simAddr(1 - i).String()}
 		echoOn80(n)
+		n.Light = i > 1
+		if i == 0 {
+			n.Limits.MaxPeers = room
+		}
 	}
 	withSimCluster(t, 1, 2, configure, func(t *testing.T, c *simCluster) {
-		a, b := c.all[0], c.all[1]
-		eventually(t, 10*time.Second, "both serve", func() bool { return errors.Join(a.callDirectly(b), b.callDirectly(a)) == nil })
+		seed, host := c.all[0], c.all[1]
+		seed.Close()
+		seed.cert = must(seed.cert.WithLists(must(c.ca.Revoke(nil, time.Now(), must(c.ca.Issue(cert.NodeOptions{Name: "x"})).Cert))))
+		seed.restart()
+		time.Sleep(10 * time.Second)
+		for range room*3/4 + 1 {
+			device := c.add()
+			must(0, device.AwaitJoin(t.Context()))
+			must(host.ConnectTo(t.Context(), device.name, 80)).Close()
+		}
+		if host.Status().Fleet.Attached == 0 {
+			t.Error("the seed has room for all devices")
+		}
 	})
 }
 
@@ -171,11 +325,11 @@ func TestListWait_AfterAJoinThroughAnotherMember(t *testing.T) {
 				}
 				seed.cert = must(seed.cert.WithLists(must(c.ca.Revoke(nil, time.Now(), must(c.ca.Issue(cert.NodeOptions{Name: "x"})).Cert))))
 				seed.restart()
-				eventually(t, 15*time.Second, "the wait ends", func() bool { return member.Ready() == nil })
-				if member.Status().ListNumber.Sign() == 0 {
-					t.Error("the node is ready without the list")
-				}
+				eventually(t, 15*time.Second, "the seed answers", func() bool { return member.Ready() == nil })
 				must(other.ConnectTo(t.Context(), member.name, 80)).Close()
+				if member.Status().ListNumber.Sign() == 0 {
+					t.Error("the node serves without the list")
+				}
 			})
 		})
 	}

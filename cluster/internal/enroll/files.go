@@ -234,7 +234,8 @@ func (f Files) handOver(self node.ID) error {
 	if err := setAside(f.Extended); err != nil {
 		return err
 	}
-	return statefile.Write(f.State, &statefile.State{Node: self, Generation: old.Generation, Peers: old.Peers, Seeds: old.Seeds, CAs: old.CAs})
+	next := statefile.State{Node: self, Generation: old.Generation, Peers: old.Peers, Seeds: old.Seeds, CAs: old.CAs, HasLists: old.HasLists}
+	return statefile.Write(f.State, &next)
 }
 
 func write(path string, data []byte) error {

@@ -19,7 +19,7 @@ func member(n byte, hosts ...string) *node.Node { return &node.Node{ID: id(n), H
 
 func full() State {
 	return State{
-		Node: id(1), Generation: 1701161221917,
+		Node: id(1), Generation: 1701161221917, HasLists: true,
 		Peers: []*node.Node{member(2, "10.0.0.2:38080", "[2001:db8::2]:38080"), member(3, "c.example:1")},
 		Gone:  []Gone{{time.Unix(1701161200, 0), []byte("signed")}},
 	}
@@ -142,7 +142,7 @@ func TestRead_RenamesFileOfAnotherNode(t *testing.T) {
 		}
 		got, err := Read(path, id(2))
 		damage, ok := errors.AsType[*DamageError](err)
-		if !ok || !got.Equal(&State{Peers: s.Peers}) || damage.Aside != fmt.Sprintf("%s.bad%d", path, i) {
+		if !ok || !got.Equal(&State{Peers: s.Peers, HasLists: true}) || damage.Aside != fmt.Sprintf("%s.bad%d", path, i) {
 			t.Fatalf("Read = %+v, %v; want only the peers, and a DamageError", got, err)
 		}
 		if b, err := os.ReadFile(damage.Aside); err != nil || string(b) != string(s.Append(nil)) {
