@@ -31,7 +31,8 @@ func HandleUnchecked(t *testing.T, n *Node, first, last uint16) {
 
 // FixedService starts server, and returns a service that calls through it. Its providers are those that n knows now.
 func FixedService(t *testing.T, n *Node, name string, server *p2p.Server) *Service {
-	c := &core{log: server.Logger, server: server, mux: &port.Mux{Patience: DefaultDialTimeout}, gossip: new(gossip.Gossip), ctx: t.Context()}
+	c := &core{node: &Node{Logger: server.Logger}, log: server.Logger, server: server, gossip: new(gossip.Gossip), ctx: t.Context()}
+	c.mux = c.node.startMux(c)
 	c.traversal = &traversal.Agent{Gossip: c.gossip}
 	server.Protocols, server.DialTimeout = []p2p.Protocol{c.mux.Protocol()}, DefaultDialTimeout
 	server.Policy = p2p.OnDemand
