@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"context"
 	"hash/maphash"
 	"slices"
 
 	"kith/gossip"
+	"kith/port"
 )
 
 // OwnService returns a Service for the one-way messages of one of the programs that share a node. It has clients of its
@@ -60,4 +62,39 @@ func (*nodeInternals) AwaitsProvider(s *Service) bool {
 	}
 	m, known := c.gossip.LastKnown(gone.ID)
 	return !known || m.State != gossip.Alive || m.Generation != gone.Generation
+}
+
+// RepeatSendAll sends the message of a failed SendAll to the members that lack it, also if they have restarted. A member
+// that is no provider at the moment keeps its error.
+func (*nodeInternals) RepeatSendAll(ctx context.Context, s *Service, data []byte, earlier *SendAllError) error {
+	e := SendAllError{Sent: earlier.Sent}
+	for _, r := range earlier.Failed {
+		err := r.Err
+		if a, ok := s.chooseAgain(r.Provider); ok {
+			err = s.run(ctx, &call{mode: port.Send, data: data}, a)
+		}
+		if err == nil {
+			e.Sent++
+		} else {
+			e.Failed = append(e.Failed, &Reply{Provider: r.Provider, Err: err})
+		}
+	}
+	if e.Failed == nil {
+		return nil
+	}
+	return s.failed(&e)
+}
+
+// chooseAgain begins a one-way call to the port of a provider, in any generation of its member.
+func (s *Service) chooseAgain(to Provider) (attempt, bool) {
+	now := s.now()
+	s.mu.Lock()
+	defer s.unlock()
+	s.refreshLocked()
+	for _, p := range s.providers {
+		if p.ref.ID == to.Member.ID && p.port.Number == to.Port && p.living() && p.takes(port.Send) {
+			return p.beginLocked(true, now), true
+		}
+	}
+	return attempt{}, false
 }

@@ -7,19 +7,21 @@ import (
 )
 
 // ServiceRoom returns what Send, or with all SendAll, takes without waiting for a receiver. Any provider may get the
-// next message, so the fullest stream decides. Send needs one open stream, and SendAll one to each provider.
+// next message, so the fullest stream decides.
 func (*nodeInternals) ServiceRoom(s *Service, all bool) (room oneway.Room) {
-	if !s.losses.Empty() {
-		return room
+	clients := s.sendClients()
+	switch {
+	case !s.losses.Empty():
+		return room // the next message has to report them
+	case all && len(clients) > 1:
+		return room // a message that waits for one provider would hold the next ones back from the others
 	}
-	for _, client := range s.sendClients() {
+	for _, client := range clients {
 		var own oneway.Room
 		if client != nil {
 			own = wiring.Of(client).Room(client)
 		}
 		switch {
-		case own.Stream == nil && all:
-			return own
 		case room.Stream == nil:
 			room = own
 		case own.Stream != nil:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"kith/control/internal/admin"
 	"kith/internal/deadline"
 	"kith/port"
 )
@@ -24,15 +25,9 @@ type absence struct {
 
 // sendPatiently repeats a post while its receiver is absent.
 func (c *programConn) sendPatiently(l lane, o outgoing, a *absence) error {
-	for {
-		began := time.Now()
-		err := c.sendOutgoing(l, o)
-		if err == nil {
-			a.since = time.Time{}
-		}
-		if err == nil || !l.isAbsent(err) {
-			return err
-		}
+	began := time.Now()
+	err := c.sendOutgoing(l, o)
+	for ; err != nil && l.isAbsent(err); err = l.repeat(o, err) {
 		if a.since.IsZero() {
 			a.since = began
 		}
@@ -43,6 +38,17 @@ func (c *programConn) sendPatiently(l lane, o outgoing, a *absence) error {
 			return o.ctx.Err()
 		}
 	}
+	if err == nil {
+		a.since = time.Time{}
+	}
+	return err
+}
+
+func (l lane) repeat(o outgoing, failure error) error {
+	if l.isToAll() {
+		return l.Repeat(o.ctx, o.data, failure)
+	}
+	return l.sender().Send(o.ctx, o.data)
 }
 
 // isAbsent reports whether a post has failed for a reason that may pass.
@@ -51,8 +57,8 @@ func (r *remote) isAbsent(err error) bool {
 	switch {
 	case r.kind != sendKind:
 		return false // publications wait in their log, and unreliable messages never wait
-	case !port.NotRun(err):
-		return false // some providers have got it, and would get it twice
+	case admin.CountUnconfirmed(err) > 0:
+		return false // it reports earlier messages
 	case unreachable, errors.Is(err, port.ErrClosed), errors.Is(err, context.DeadlineExceeded):
 		return true // an outage
 	case errors.Is(err, port.ErrDraining), errors.Is(err, port.ErrBusy):

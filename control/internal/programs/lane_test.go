@@ -70,8 +70,37 @@ func TestLane_WaitingTopicDelaysNoOther(t *testing.T) {
 		if n, _ := c.posts.remaining(flush); n != 0 || string(slow.data) != "123" {
 			t.Errorf("a flush waits for %d posts, and the slow topic has %q; want 0 and 123", n, slow.data)
 		}
-		if len(r.queues) > 0 || len(c.posts.queued) > 0 {
-			t.Errorf("idle topics have left %d queues and %d counts", len(r.queues), len(c.posts.queued))
+		if len(r.queues.byName) > 0 || len(c.posts.queued) > 0 {
+			t.Errorf("idle topics have left %d queues and %d counts", len(r.queues.byName), len(c.posts.queued))
+		}
+	})
+}
+
+func TestLane_OperationsToAllProvidersKeepOneOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, _ := net.Pipe()
+		defer conn.Close()
+		c := &programConn{ctx: t.Context(), out: frames.NewWriter(conn)}
+		slow, fast := &gatedTopic{gate: make(chan struct{})}, &gatedTopic{gate: make(chan struct{})}
+		close(fast.gate)
+		for i, sender := range []Sender{slow, fast} {
+			r := c.newRemote(t.Context(), uint32(i), &Remote{
+				Sender:  sender,
+				Info:    Connected{Name: "log"},
+				Explain: func(err error) error { return err },
+				Repeat:  func(context.Context, []byte, error) error { return nil },
+			}, false)
+			r.calls.Add(1)
+			c.enqueue(lane{remote: r}, outgoing{ctx: t.Context(), data: []byte("x"), op: &operation{cancel: func() {}}})
+		}
+		synctest.Wait()
+		if len(fast.data) > 0 {
+			t.Error("the message of the second operation has overtaken that of the first")
+		}
+		close(slow.gate)
+		c.sending.Wait()
+		if string(fast.data) != "x" {
+			t.Errorf("the second operation has sent %q, want x", fast.data)
 		}
 	})
 }

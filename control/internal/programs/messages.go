@@ -35,6 +35,7 @@ type programConn struct {
 	raw        bool // the data of a reply follows its JSON after a byte 0
 	sent       sentMessages
 	posts      posts
+	toAll      laneQueues    // of all connect_all operations
 	socket     *socketReader // nil if the program can get no credit
 	services   OwnServices
 	seed       maphash.Seed // of the orders of its clients; see connectArgs.Ordered

@@ -114,6 +114,9 @@ func (c *programConn) sendPost(l lane, o outgoing, absence *absence) {
 	if err != nil {
 		c.refusePosts(l, 1, err)
 	}
+	if l.isToAll() && l.Room().MaxMessage == 0 { // a further provider ends no stream, so watchLocked misses it
+		c.withdrawCredit(l.remote)
+	}
 }
 
 // gapIn returns the cause of the unreported refusals if a post of l is among them, or nil.

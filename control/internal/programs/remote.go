@@ -30,6 +30,8 @@ type Remote struct {
 	Members func() []node.ID
 	// AwaitsProvider is set for a service. It reports whether the member that has last stopped offering it may return.
 	AwaitsProvider func() bool
+	// Repeat is set if a message goes to all providers of a service. It is Send for one that has failed, perhaps only at some.
+	Repeat func(ctx context.Context, data []byte, failure error) error
 	// Topic is set if each message names its topic, and returns the Sender for it.
 	Topic func(name string) Sender
 }
@@ -81,8 +83,15 @@ type remote struct {
 	refused atomic.Pointer[port.UnconfirmedError] // the posts that no error has reported; changes under posts.mu
 	gaps    map[string]bool                       // the topics of their lanes; protected by posts.mu
 
-	mu     sync.Mutex            // protects queues
-	queues map[string][]outgoing // of the lanes, by topic; an entry exists while a goroutine empties it
+	queues *laneQueues
+}
+
+func (r *Remote) isToAll() bool { return r.Repeat != nil }
+
+// laneQueues has the messages that could not be sent at once. The zero value has none.
+type laneQueues struct {
+	mu     sync.Mutex            // protects byName
+	byName map[string][]outgoing // see lane.queueName; an entry exists while a goroutine empties it
 }
 
 // A lane has the messages of a remote that are sent in order: all of them, or those that name the same topic. So a topic
@@ -101,6 +110,15 @@ func (r *remote) laneOf(data []byte) (lane, []byte, error) {
 	return lane{r, topic}, message, err
 }
 
+// queueName is the same for all operations that send to all providers of a service. They differ only in their timeouts,
+// which must not change the order.
+func (l lane) queueName() string {
+	if l.isToAll() {
+		return l.Info.Name
+	}
+	return l.topic
+}
+
 func (l lane) sender() Sender {
 	if l.Topic == nil {
 		return l.Sender
@@ -109,7 +127,10 @@ func (l lane) sender() Sender {
 }
 
 func (c *programConn) newRemote(ctx context.Context, id uint32, opened *Remote, credit bool) *remote {
-	r := &remote{Remote: opened, id: id, ctx: ctx, wantsCredit: credit && c.socket != nil}
+	r := &remote{Remote: opened, id: id, ctx: ctx, wantsCredit: credit && c.socket != nil, queues: &c.toAll}
+	if !r.isToAll() {
+		r.queues = new(laneQueues)
+	}
 	switch {
 	case opened.Members == nil:
 		r.kind = topicKind
@@ -123,6 +144,7 @@ func (c *programConn) newRemote(ctx context.Context, id uint32, opened *Remote, 
 
 // An outgoing is a message of a Send or Post frame.
 type outgoing struct {
+	remote    *remote
 	ctx       context.Context
 	data      []byte
 	hasHeader bool   // besides the entries of a tracer
@@ -271,12 +293,12 @@ func (c *programConn) send(f *frames.Frame) error {
 
 // enqueue sends the message of the current frame after the earlier ones of l, and then calls l.calls.Done.
 func (c *programConn) enqueue(l lane, o outgoing) {
-	o.ctx = c.header.addTo(o.ctx)
+	o.remote, o.ctx = l.remote, c.header.addTo(o.ctx)
 	o.hasHeader = len(c.header.caller) > 0
 	if l.kind == unreliableKind {
 		o.ctx = fresh.WithPlace(o.ctx, l.line.Enter())
 	}
-	if l.push(o) {
+	if l.queues.push(l.queueName(), o) {
 		c.sending.Go(func() { c.sendQueue(l) })
 	}
 }
@@ -286,42 +308,48 @@ func (c *programConn) sendNow(l lane, data []byte) bool {
 	if c.header.size > 0 { // TrySend takes none
 		return false
 	}
-	l.mu.Lock()
-	_, busy := l.queues[l.topic]
-	l.mu.Unlock()
-	return !busy && l.refused.Load() == nil && l.sender().TrySend(data)
+	return !l.queues.has(l.queueName()) && l.refused.Load() == nil && l.sender().TrySend(data)
+}
+
+func (q *laneQueues) has(name string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	_, busy := q.byName[name]
+	return busy
 }
 
 // push queues a message. It returns true if the caller has to start sendQueue.
-func (l lane) push(o outgoing) (start bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.queues == nil {
-		l.queues = make(map[string][]outgoing)
+func (q *laneQueues) push(name string, o outgoing) (start bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.byName == nil {
+		q.byName = make(map[string][]outgoing)
 	}
-	queue, busy := l.queues[l.topic]
-	l.queues[l.topic] = append(queue, o)
+	queue, busy := q.byName[name]
+	q.byName[name] = append(queue, o)
 	return !busy
 }
 
-func (l lane) take(done []outgoing) []outgoing {
+func (q *laneQueues) take(name string, done []outgoing) []outgoing {
 	clear(done)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	queue := l.queues[l.topic]
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	queue := q.byName[name]
 	if len(queue) == 0 {
-		delete(l.queues, l.topic)
+		delete(q.byName, name)
 	} else {
-		l.queues[l.topic] = done[:0]
+		q.byName[name] = done[:0]
 	}
 	return queue
 }
 
-// sendQueue sends messages until the queue is empty.
-func (c *programConn) sendQueue(l lane) {
+// sendQueue sends messages until the queue of a lane is empty.
+func (c *programConn) sendQueue(first lane) {
 	var absence absence
-	for queue := l.take(nil); len(queue) > 0; queue = l.take(queue) {
+	queues, name := first.queues, first.queueName()
+	for queue := queues.take(name, nil); len(queue) > 0; queue = queues.take(name, queue) {
 		for _, o := range queue {
+			l := lane{o.remote, first.topic}
 			if o.op == nil {
 				c.sendPost(l, o, &absence)
 			} else {
