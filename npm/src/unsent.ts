@@ -116,6 +116,11 @@ export class Unsent {
     return outbox;
   }
 
+  /** Reports whether a message for a destination has not settled. */
+  isSending(destination: unknown): boolean {
+    return this.#outboxes.has(destination);
+  }
+
   /** Calls next when the messages so far for a destination are in the session. */
   afterQueue(destination: unknown, next: () => void): void {
     const outbox = this.#outboxes.get(destination);
