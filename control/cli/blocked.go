@@ -58,7 +58,7 @@ func (a *app) guardLogs(cmd any) {
 	}
 	report := func(lost int) { losses.Warn(stall.LostText, "lost", lost) }
 	a.Out = stall.NewWriter(os.Stdout, func() int { return unread(os.Stdout) }, report)
-	a.stderr = stall.NewWriter(os.Stderr, func() int { return unread(os.Stderr) }, report)
+	a.stderr = stall.NewWriter(logOutput(), func() int { return unread(os.Stderr) }, report)
 	a.Notes = a.stderr
 	log.SetOutput(a.stderr) // for quic-go and net/http
 }
