@@ -179,17 +179,6 @@ async function frozenReceiver(/** @type {import("node:test").TestContext} */ t, 
 
 const lost = { code: "EUNCONFIRMED", unconfirmed: 3 };
 
-test("flush and close report the number of unconfirmed messages, but not those of other programs", async (t) => {
-  const { bob, program, restart } = await frozenReceiver(t);
-  const other = await Node.attach(bob.path);
-  for (const n of numbers(3)) await program.send("ann", 1, String(n));
-  await assert.rejects(program.flush({ timeout: 100 }), lost);
-  await other.flush({ timeout: 100 });
-  await other.close();
-  await restart();
-  await assert.rejects(program.close(), lost);
-});
-
 test("close of a started node fails if a publication is unconfirmed", async (t) => {
   const { bob } = await frozenReceiver(t, true);
   await bob.publish("news", "last");

@@ -91,6 +91,7 @@ async function startSender(t, { ann, bob }, sender, end, count, size) {
 
 for (const [name, sender] of Object.entries(senders)) {
   for (const [how, end] of Object.entries(ends)) {
+    if (how === "SIGKILL" && name.includes("send")) continue; // test/contract has these
     const arrived = (seen, size) => (name.endsWith("write") ? seen.bytes / size : seen.messages);
 
     test(`${name}: all that has resolved arrives after ${how}`, async (t) => {

@@ -886,10 +886,10 @@ class Headers(Cluster):
 
 # It sends numbered messages, and prints the number of each call that has returned. A line of input starts the second.
 SENDER = """
-import asyncio, json, os, signal, sys, time, kith
+import asyncio, os, signal, sys, time, kith
 
 async def main(path, kind, ending, count, size):
-    node = await (kith.start(json.loads(path)) if path.startswith("{") else kith.connect(path))
+    node = await kith.connect(path)
     port, service = await node.connect("a", 1, 600), node.service("records")
     send = {"send": port.send, "all": lambda data: service.send_all(data, 600), "publish": lambda data: node.publish("records", data)}.get(kind)
     if kind == "write":
@@ -941,11 +941,10 @@ class Credit(Cluster):
         async with asyncio.timeout(120):
             return [await self.received.get() for _ in range(count)]
 
-    async def check_sender(self, kind: str, ending: str, count: int, size: int, obstruct: Obstacle, node: str = "") -> None:
+    async def check_sender(self, kind: str, ending: str, count: int, size: int, obstruct: Obstacle) -> None:
         """All messages must arrive whose calls have returned, although the program does nothing more."""
-        arguments = "-c", SENDER, node or self.b.path, kind, ending, str(count), str(size)
-        env = {**os.environ, "TMPDIR": self.pki}  # it cannot remove the directory of its own node
-        program = await asyncio.create_subprocess_exec(sys.executable, *arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env)
+        arguments = "-c", SENDER, self.b.path, kind, ending, str(count), str(size)
+        program = await asyncio.create_subprocess_exec(sys.executable, *arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert program.stdin and program.stdout
         try:
             self.assertEqual(await program.stdout.readline(), b"0\n")
@@ -978,14 +977,6 @@ class Credit(Cluster):
 
     async def test_program_ends_after_its_last_await(self) -> None:
         await self.check_endings(["send", "all", "publish"], 500, 300, lambda: lambda: None)
-
-    async def test_program_ends_with_its_own_node(self) -> None:
-        for name, ending in ("c", "exit"), ("d", "kill"):
-            subprocess.run(["kith", "certs", "node", name, "--dir", self.pki], check=True, capture_output=True)
-            config = self.config(name, (await self.a.do("status"))["listening"])
-            await self.check_sender("send", ending, 500, 300, lambda: lambda: None, json.dumps(config))
-            while any(member.name == name and member.state == "alive" for member in await self.a.members()):
-                await asyncio.sleep(0.01)
 
     async def test_program_ends_beside_a_full_receiver(self) -> None:
         def block() -> Callable[[], None]:

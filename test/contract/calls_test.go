@@ -20,6 +20,11 @@ var calls = []situation{
 			s.expect(s.fromProgram(order{Do: do, Port: 99}), result{Code: "ENOPORT", NotRun: true})
 		}
 	}},
+	{promise: "A call waits for an unknown member only until its timeout, and has not run", run: func(s *stage) {
+		for _, do := range []string{"request", "upload"} {
+			s.expect(s.fromProgram(order{Do: do, Peer: "nobody", Port: requestPort, Timeout: 50}), result{Code: "ENOMEMBER", NotRun: true})
+		}
+	}},
 	{promise: "A call in the wrong mode has not run", run: func(s *stage) {
 		for do, number := range map[string]uint16{"request": sendPort, "send": requestPort, "upload": requestPort} {
 			s.expect(s.fromProgram(order{Do: do, Port: number}), result{Code: "EMODE", NotRun: true})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -82,8 +83,12 @@ var subjects = []subject{
 	{name: "calls", situations: calls},
 	{name: "mistakes", situations: mistakes},
 	{name: "connections", situations: connections},
+	{name: "topics", situations: topics},
+	{name: "caches", situations: caches},
 	{name: "stops", situations: stops, ends: true},
-	{name: "faults", situations: faults, ends: true, slow: true},
+	{name: "credit", situations: credit, ends: true},
+	{name: "losses", situations: losses, ends: true},
+	{name: "faults", situations: slices.Concat(faults, slowCaches), ends: true, slow: true},
 }
 
 func TestContract(t *testing.T) {

@@ -15,11 +15,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kith/cluster"
 	"kith/cluster/errcode"
 	"kith/port"
+	"kith/topic"
 )
 
 // A driver is the driver of Go. The peer is one too, inside the test's process.
@@ -29,6 +31,8 @@ type driver struct {
 	released chan struct{}
 	closing  chan struct{}
 	tasks    sync.WaitGroup
+
+	subscription atomic.Pointer[topic.Subscription] // the latest
 
 	mu      sync.Mutex // protects the fields below
 	clients map[string]*port.Client
@@ -171,12 +175,19 @@ func (d *driver) call(ctx context.Context, o order) ([]byte, error) {
 			return nil, err
 		}
 		return c.Request(ctx, data)
-	case "send":
+	case "send", "send each":
 		for n := range o.Count {
 			if err := d.send(ctx, o, pad(strings.ReplaceAll(o.Data, "#", strconv.Itoa(n)), o.Size)); err != nil {
 				return nil, err
 			}
+			if o.Do == "send each" {
+				d.note(strconv.Itoa(n))
+			}
 		}
+	case "subscribe":
+		return nil, d.subscribe(o.Key)
+	case "unsubscribe":
+		return nil, d.subscription.Load().Close()
 	case "upload":
 		return nil, d.upload(ctx, o)
 	case "publish":
@@ -185,8 +196,8 @@ func (d *driver) call(ctx context.Context, o order) ([]byte, error) {
 		return nil, d.node.SetMeta(o.Key, data)
 	case "flush":
 		return nil, d.flush(ctx)
-	case "mistake": // the only one that applies is "port in use"
-		return nil, d.node.Handle(requestPort, "again", port.Request, port.HandlerFunc(d.perform))
+	case "mistake":
+		return nil, d.mistake(o.How)
 	case "release":
 		d.released <- struct{}{}
 	case "close":
@@ -197,6 +208,32 @@ func (d *driver) call(ctx context.Context, o order) ([]byte, error) {
 		go misbehave(act{Text: "planned"})
 	}
 	return nil, nil
+}
+
+func (d *driver) mistake(how string) error {
+	if how == "unknown mode" {
+		return d.node.Handle(9, "nine", 7, port.HandlerFunc(d.perform))
+	}
+	return d.node.Handle(requestPort, "again", port.Request, port.HandlerFunc(d.perform))
+}
+
+func (d *driver) subscribe(pattern string) error {
+	sub, err := d.node.Topics().Subscribe(pattern)
+	if err != nil {
+		return err
+	}
+	d.subscription.Store(sub)
+	d.tasks.Go(func() {
+		defer d.note("ended")
+		for m, err := range sub.Messages(context.Background()) {
+			if _, isGap := errors.AsType[*topic.GapError](err); isGap {
+				d.note("gap")
+			} else if err == nil {
+				d.note(fmt.Sprintf("%s %s %s", m.Topic, m.Publisher, m.Data))
+			}
+		}
+	})
+	return nil
 }
 
 func (d *driver) client(ctx context.Context, o order) (c *port.Client, err error) {

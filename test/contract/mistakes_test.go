@@ -19,11 +19,12 @@ var mistakes = []situation{
 	{promise: "An invalid value fails its call with a code", run: func(s *stage) {
 		s.expect(s.fromProgram(order{Do: "publish", Key: "a..*"}), invalid)
 		s.expectMistakes(result{Code: "EADDRINUSE"}, "port in use")
+		s.expectMistakes(invalid, "unknown mode")
 	}},
 	{
-		promise: "A negative timeout, an unknown mode or a port above 65535 fails its call with a code",
-		run:     func(s *stage) { s.expectMistakes(invalid, "negative timeout", "unknown mode", "port 70000") },
-		except:  []exception{{inGo, "timeouts are contexts, modes are constants, and ports have 16 bits", nil}},
+		promise: "A negative timeout or a port above 65535 fails its call with a code",
+		run:     func(s *stage) { s.expectMistakes(invalid, "negative timeout", "port 70000") },
+		except:  []exception{{inGo, "timeouts are contexts, and ports have 16 bits", nil}},
 	},
 	{promise: "Metadata above any limit fails its call with a code", run: func(s *stage) {
 		set := func(key string, size int) result { return s.fromProgram(order{Do: "set", Key: key, Size: size}) }

@@ -18,9 +18,12 @@ type order struct {
 	// Do is one of:
 	//
 	//	request, send  call Port of Peer
+	//	send each      like send, but await each message, and then note its number
 	//	cancel         cancel the request in progress
 	//	upload         dial Port of Peer, write Data, read a chunk, write "half", and continue as How says
 	//	publish, set   with the topic or key Key
+	//	subscribe      to Key; note the topic, publisher and data of each message, "gap" for a gap, and "ended" at the end
+	//	unsubscribe    close the latest subscription
 	//	flush
 	//	mistake        make the invalid call that How names
 	//	release        let the handlers of the act "wait" return

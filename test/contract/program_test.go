@@ -57,6 +57,7 @@ type member struct {
 	name       string
 	notes, log transcript
 	process    *exec.Cmd     // nil for the peer
+	sockets    string        // the directory for the socket of its node
 	exited     chan struct{} // closed when the process and its node have ended
 }
 
@@ -130,9 +131,9 @@ func (s *stage) start(name string, f face) *member {
 	})
 	command, env := s.command(f)
 	cmd := exec.Command(command[0], append(command[1:], name, string(config))...)
-	m := &member{name: name, process: cmd, exited: make(chan struct{})}
+	m := &member{name: name, process: cmd, sockets: proctest.SocketDir(s), exited: make(chan struct{})}
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = s.dir, &m.notes, &m.log, patience
-	cmd.Env = slices.Concat(os.Environ(), env, []string{"KITH_BINARY=" + s.kith, "XDG_RUNTIME_DIR=" + s.dir, "TMPDIR=" + proctest.SocketDir(s)})
+	cmd.Env = slices.Concat(os.Environ(), env, []string{"KITH_BINARY=" + s.kith, "XDG_RUNTIME_DIR=" + m.sockets, "TMPDIR=" + m.sockets})
 	check(s.T, cmd.Start())
 	go func() {
 		defer close(m.exited)

@@ -3,6 +3,8 @@
 package contract
 
 import (
+	"errors"
+	"io"
 	"slices"
 	"strings"
 	"syscall"
@@ -58,13 +60,19 @@ func (s *stage) checkOrderlyStop(stop func()) {
 	}
 }
 
-// checkSuddenStop stops the program during an upload and a request.
+// checkSuddenStop stops the program during a request, and while it has dialled one connection and accepted another.
 func (s *stage) checkSuddenStop(stop func()) {
 	s.succeed(s.fromProgram(order{Do: "upload", How: "hold", Port: streamPort, Data: act{Do: "read"}.String()}))
 	wait := inBackground(s.fromPeer, order{Do: "request", Port: requestPort, Data: act{Do: "wait"}.String()})
 	s.expectNotes(s.program, "waiting")
+	accepted := s.dial(act{Do: "read"})
+	_, err := io.ReadFull(accepted, make([]byte, 1))
+	check(s.T, err)
 	stop()
 	s.expectNotes(s.peer, "reset")
+	if _, err := io.ReadAll(accepted); !errors.Is(err, syscall.ECONNRESET) {
+		s.Errorf("reading from the program ends with %v, want a reset", err)
+	}
 	if r := wait(); r.Code == "" || r.Code == "ETIMEDOUT" || r.NotRun {
 		s.Errorf("the request has the result %v, want the prompt failure of a call that has run", r)
 	}

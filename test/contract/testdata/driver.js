@@ -18,6 +18,7 @@ const context = process.env.HAS_CONTEXT ? new (require("node:async_hooks").Async
 let calls;
 let cancellation = new AbortController();
 let release = () => {};
+let subscription;
 
 /** @param {Act} act */
 function misbehave({ Do, Text = "", Size = 0 }) {
@@ -103,6 +104,21 @@ const common = {
     const send = await calls.sender(order);
     await Promise.all(Array.from({ length: order.Count }, (_, n) => send(order.Data.replaceAll("#", n).padEnd(order.Size))));
   },
+  async "send each"(order) {
+    const send = await calls.sender(order);
+    for (let n = 0; n < order.Count; n++) {
+      await send(order.Data.replaceAll("#", n).padEnd(order.Size));
+      note(String(n));
+    }
+  },
+  async subscribe({ Key }) {
+    subscription = await calls.subscription(Key, { onGap: () => note("gap") });
+    void (async () => {
+      for await (const { topic, publisher, data } of subscription) note(`${topic} ${publisher} ${text(data)}`);
+      note("ended");
+    })();
+  },
+  unsubscribe: () => void subscription.close(),
   cancel: () => cancellation.abort(),
   release: () => release(),
   close: () => void setTimeout(() => outcome(calls.close).then(({ Code = "" }) => note(`closed ${Code}`.trim()))),

@@ -130,8 +130,13 @@ class Driver:
                 return await self.request
             case "cancel":
                 return self.request and self.request.cancel()
-            case "send":
+            case "send" | "send each":
                 return await self.send(order)
+            case "subscribe":
+                self.subscription = await self.node.subscribe(order["Key"])
+                self.reader = asyncio.create_task(note_publications(self.subscription))
+            case "unsubscribe":
+                return self.subscription.close()
             case "upload":
                 return await self.upload(await self.node.dial(order["Peer"], order["Port"], timeout), data, order["How"])
             case "publish":
@@ -153,7 +158,12 @@ class Driver:
         service = self.node.service(f"{order['Peer']}-{order['Port']}")
         send = {"service": service.send, "all": service.send_all}.get(order["How"]) or (await self.port(order["Peer"], order["Port"])).send
         messages = (pad(order["Data"].replace("#", str(n)), order["Size"]) for n in range(order["Count"]))
-        await asyncio.gather(*(send(data, header=order.get("Header")) for data in messages))
+        if order["Do"] == "send":
+            await asyncio.gather(*(send(data, header=order.get("Header")) for data in messages))
+            return
+        for n, data in enumerate(messages):
+            await send(data)
+            note(str(n))
 
     async def upload(self, connection: kith.Connection, data: bytes, how: str) -> None:
         await connection.write(data)
@@ -195,6 +205,16 @@ class Driver:
             "send from a thread": lambda: asyncio.to_thread(asyncio.run, port.send(b"{}")),
             "close from a thread": lambda: asyncio.to_thread(asyncio.run, node.close()),
         }
+
+
+async def note_publications(subscription: kith.Subscription) -> None:
+    while True:
+        try:
+            async for message in subscription:
+                note(f"{message.topic} {message.publisher} {message.data.decode()}")
+            return note("ended")
+        except kith.GapError:
+            note("gap")
 
 
 async def read_all(connection: kith.Connection) -> bytes:

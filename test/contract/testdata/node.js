@@ -65,6 +65,7 @@ drive(async (config) => {
       await endings[How](connection, chunks);
     },
     publish: ({ Key }, data) => node.publish(Key, data),
+    subscription: (pattern, options) => node.subscribe(pattern, options),
     set: ({ Key }, data) => node.set(Key, data),
     flush: ({ Timeout }) => node.flush({ timeout: Timeout }),
     mistake: async ({ How }) => void (await mistakes[How]()),

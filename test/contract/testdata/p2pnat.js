@@ -73,6 +73,7 @@ drive(async (config) => {
       await endings[How](connection);
     },
     publish: ({ Key }, data) => p2p.publish(Key, data),
+    subscription: (pattern, options) => p2p.subscribe(pattern, options),
     set: ({ Key }, data) => p2p.set(Key, data),
     flush: ({ Timeout }) => p2p.flush({ timeout: Timeout }),
     mistake: async ({ How }) => void (await mistakes[How]()),
