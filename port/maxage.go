@@ -2,18 +2,18 @@ package port
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"kith/internal/fresh"
 	"kith/internal/inband"
-	"kith/internal/operr"
 	"kith/internal/optional"
 	"kith/internal/ring"
 )
 
 // ErrInvalidMaxAge means that the age of [MaxAge] is out of range, or that the port cannot have one.
-var ErrInvalidMaxAge = operr.New("invalid maximum age", operr.ErrInvalid)
+var ErrInvalidMaxAge = errors.New("invalid maximum age")
 
 // MaxAge returns h as the handler of a port of mode Unreliable whose messages replace each other, such as positions.
 // A message that has waited for longer than age in a queue of Kith, at its sender or at the port, is dropped if its
