@@ -9,6 +9,7 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/command"
 	"kith/control/internal/exit"
+	"kith/control/internal/locate"
 	"kith/port"
 )
 
@@ -30,7 +31,8 @@ A last line such as {"app_code": 404, "message": "no such user"} is an expected 
 receives the code, and the call does not count as a failure of the port.
 
 After Ctrl-C or SIGTERM, the calls in progress have 6 s to finish. If accepted messages of the mode send
-are left then, the command prints their number, and the exit code is 8.
+are left then, the command prints their number, and the exit code is 8. If the node stops, the command
+waits a minute for it to return, and then serves the port again.
 
 The variables KITH_FROM and KITH_NETWORK contain the sender and its network. A header such as
 request-id is in KITH_HEADER_REQUEST_ID. On a node without a cluster, --net open is needed unless
@@ -71,7 +73,12 @@ func (c *serveCmd) Run(a *app) error {
 		}
 	}
 	err := a.offer("kith: nothing to reload: the program is started for each message", func(ctx context.Context, client *admin.Client, ready func()) error {
-		return c.serve(ctx, a, client, ready, drained)
+		stopped := func() {
+			a.Note("kith: warning: the node has stopped; port %d is served again if it is back within a minute", c.Port)
+		}
+		return locate.Outlast(ctx, client.Path(), stopped, func(client *admin.Client, served func()) error {
+			return c.serve(ctx, a, client, func() { served(); ready() }, drained)
+		})
 	})
 	if lost != nil {
 		return exit.Errorf(exit.Partly, "", "serve port %d: %v", c.Port, lost)

@@ -10,5 +10,6 @@
 //	find.go       finds a node by its name, its id or its path
 //	choose.go     which of several nodes a command uses without --node
 //	successor.go  follows a node whose id, and so its socket, changes with each start
+//	restart.go    lets a command that serves a port continue after a restart of its node
 //	starting.go   lets commands that run at the same time wait for each other
 package locate

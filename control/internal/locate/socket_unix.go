@@ -10,6 +10,14 @@ import (
 
 // isOwn reports whether a file belongs to this process's user.
 func isOwn(info fs.FileInfo) bool {
+	return ownerOf(info) == os.Getuid()
+}
+
+// ownerOf returns the id of the user to whom a file belongs, or -1.
+func ownerOf(info fs.FileInfo) int {
 	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && int(stat.Uid) == os.Getuid()
+	if !ok {
+		return -1
+	}
+	return int(stat.Uid)
 }

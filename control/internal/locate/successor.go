@@ -5,7 +5,6 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -57,7 +56,7 @@ func (d *destination) attach(path string, node admin.Status) {
 	defer d.mu.Unlock()
 	d.detachLocked()
 	d.path = path
-	if name := filepath.Base(path); node.ProcessKey && strings.HasPrefix(node.ID, strings.TrimSuffix(name, filepath.Ext(name))) {
+	if node.ProcessKey && isNamedAfter(path, node.ID) {
 		d.node, d.refresh = &node, time.AfterFunc(refreshInterval, d.refreshNode)
 	}
 }
