@@ -18,6 +18,14 @@ export interface Status {
   admin: string;
   /** How long it waits for calls when it stops, in milliseconds. It is missing if that is the default. */
   drain_timeout?: number;
+  started: string;
+  /** The whole name in its certificate. It is missing if that has none. */
+  certificate_name?: string;
+  spiffe_id?: string;
+  /** The CAs that it accepts. */
+  trusts?: { key_sha256: string }[];
+  /** The file names of the default sockets that other nodes had when it opened its own. */
+  started_beside?: string[];
 }
 
 /** Unlike os.userInfo, this needs no entry in /etc/passwd, which containers often lack. It is undefined on Windows. */
@@ -45,7 +53,7 @@ export async function locate(which = process.env.KITH_NODE ?? ""): Promise<strin
 }
 
 /** Returns the nodes that answer, and adds to problems why others may be missing. */
-async function running(problems: string[]): Promise<Status[]> {
+export async function running(problems: string[]): Promise<Status[]> {
   const note = (e: NodeJS.ErrnoException): [] => {
     const { code } = (e.cause ?? e) as NodeJS.ErrnoException;
     if (code !== "ENOENT" && code !== "ECONNREFUSED") problems.push(e.message); // these mean that no node is there
@@ -58,7 +66,8 @@ async function running(problems: string[]): Promise<Status[]> {
   return found.length > 0 || isSeparate() ? found : answering([serviceSocket]);
 }
 
-async function statusAt(path: string): Promise<Status> {
+/** Asks the node at a path. */
+export async function statusAt(path: string): Promise<Status> {
   return { ...(await get<Status>(path, "/v1/status", statusTimeout)), admin: path };
 }
 

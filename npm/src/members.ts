@@ -75,16 +75,14 @@ export class Members {
 
   #report(): void {
     if (this.#emit === undefined) return;
-    const before = new Map(this.#reported.map((m) => [nodeOf(m), m]));
+    const before = new Map(this.#reported.filter((m) => !m.self).map((m) => [nodeOf(m), m]));
     this.#reported = this.all;
     for (const m of this.all) {
       if (!m.self) this.#events.push(...eventsOf(before.get(nodeOf(m)), m));
       before.delete(nodeOf(m));
     }
-    // A short job leaves no row.
-    for (const m of before.values()) {
-      if (m.light) this.#events.push(...eventsOf(m, { ...m, state: "left" }));
-    }
+    // A short job leaves no row, and neither does a member that has left while this node restarted.
+    for (const m of before.values()) this.#events.push(...eventsOf(m, { ...m, state: "left" }));
     this.#release();
   }
 

@@ -45,14 +45,17 @@ export class Unconfirmed {
     });
   }
 
-  /** Returns the error for the messages that may have ended with the node, or undefined if there are none. */
-  loss(why: KithError, report: StopReport | undefined): KithError | undefined {
+  /** Returns the error for the messages that may have ended with the node, or undefined if there are none, and forgets them. */
+  takeLoss(why: KithError, report: StopReport | undefined): KithError | undefined {
     const open = this.#taken - this.#known;
+    const lastPost = this.#lastPost;
+    this.#known = this.#taken;
+    this.#lastPost = 0;
     if (open === 0) return undefined;
     if (report === undefined) return this.#error(why.message, open);
     const reported = report[this.#kind];
     const message = reported === undefined ? why.message : `${why.message}: ${reported.message}`;
-    const unread = Math.min(open, this.#lastPost - (report.posts ?? 0));
+    const unread = Math.min(open, lastPost - (report.posts ?? 0));
     if (unread > 0) return this.#error(message, unread + (reported?.unconfirmed ?? 0));
     return reported && new KithError("EUNCONFIRMED", message, reported);
   }

@@ -70,7 +70,7 @@ interface Operations {
 /** What a program has sent or written, and its node has not passed on yet. */
 export class Unsent {
   readonly uploads: Uploads;
-  readonly posts = new Posts();
+  posts = new Posts(); // of the current connection
   readonly sends = new Unconfirmed("sends");
   readonly publications = new Unconfirmed("publications");
   readonly #session: Operations;
@@ -83,7 +83,7 @@ export class Unsent {
   #refused: KithError | undefined;
   /** Losses before this time belong to other programs of the node, or have been reported. */
   #checked = 0;
-  #loss: KithError | undefined; // that was printed when the node ended, and that close has not returned
+  #loss: KithError | undefined; // that was printed when the node ended, and that neither flush nor close has returned
 
   constructor(session: Operations) {
     this.#session = session;
@@ -128,20 +128,30 @@ export class Unsent {
     else outbox.afterQueue(next);
   }
 
-  /** Fails the messages that wait, because the session has ended. */
+  /** Fails the messages that wait, because the node is lost or the session has ended. */
   abandon(reason: Error): void {
     for (const outbox of this.#outboxes.values()) outbox.abandon(reason);
     this.uploads.clear();
     this.#peers.clear();
   }
 
+  /** Lets further messages wait for the next node. */
+  pause(): void {
+    this.posts = new Posts();
+    this.#postsPassed = 0;
+    this.#window.pause();
+  }
+
+  resume(): void {
+    this.#window.resume();
+  }
+
   /** Prints what may have been lost with the node. That cannot wait for close, because the program may now end by itself. */
   reportLoss(why: KithError, report: StopReport | undefined): void {
-    for (const unconfirmed of [this.sends, this.publications]) {
-      const loss = unconfirmed.loss(why, report);
-      if (loss !== undefined) printNotSent(loss);
-      this.#loss ??= loss;
-    }
+    const losses = [this.sends, this.publications].flatMap((unconfirmed) => unconfirmed.takeLoss(why, report) ?? []);
+    for (const loss of losses) printNotSent(loss);
+    const [loss] = losses;
+    if (loss !== undefined) this.#loss = this.#loss === undefined ? loss : sumOf(this.#loss, loss);
   }
 
   /** Returns the error of reportLoss once. */
@@ -286,6 +296,12 @@ export class Unsent {
     const total = (key: keyof Remaining) => counts.reduce((sum, remaining) => sum + remaining[key], 0);
     return () => ({ messages: total("messages"), failed: total("failed") });
   }
+}
+
+/** Joins the losses of several restarts. */
+function sumOf(earlier: KithError, loss: KithError): KithError {
+  const unconfirmed = (earlier.unconfirmed ?? 0) + (loss.unconfirmed ?? 0);
+  return new KithError("EUNCONFIRMED", `${loss.message}; more may have ended with an earlier process of the node`, { unconfirmed });
 }
 
 function printNotSent(failure: KithError): void {

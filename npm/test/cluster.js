@@ -77,6 +77,15 @@ function start(test, command, args, options = {}) {
   return { child, output, exited, until };
 }
 
+/** Runs `kith up` until the test ends, by default with the default socket. The result is that of start, with the node's status. */
+async function up(test, settings, socket) {
+  const running = start(test, binaryPath(), ["up", "-c", "-", "-o", "json", ...(socket ? ["--admin", socket] : [])]);
+  test.after(() => running.exited); // the next test may need its socket
+  running.child.stdin.end(JSON.stringify(settings));
+  await running.until(/^\{.*\}$/m);
+  return { ...running, status: JSON.parse(running.output.out.split("\n")[0]) };
+}
+
 const node = process.execPath;
 
 /** The commands that run a program for P2PNat. */
@@ -85,4 +94,4 @@ const runtimes = {
   "Node.js": [node, "--require", require.resolve("kith-p2p/register")],
 };
 
-module.exports = { config, directory, kith, node, runtimes, start };
+module.exports = { config, directory, kith, node, runtimes, start, up };

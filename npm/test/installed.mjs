@@ -1,6 +1,6 @@
 // Run by npm/check in a directory in which only the standalone tarball is installed. It runs the examples of the README.
 import assert from "node:assert/strict";
-import { execFile, execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -30,9 +30,8 @@ while (replies.size < 2) {
   ); // it fails until a worker serves the port
 }
 assert.deepEqual([...replies].sort(), ["worker 1", "worker 2"]);
-const shared = await Node.attach("a");
 primary.kill();
-await shared.ended;
+while (spawnSync("node_modules/.bin/kith", ["status"]).status === 0); // its node has left
 
 mkdirSync("tests/ca", { recursive: true });
 mkdirSync("tests/A");

@@ -3,7 +3,6 @@ const assert = require("node:assert/strict");
 const { writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
-const { Node } = require("kith-p2p");
 const { config, directory, kith, start } = require("./cluster.js");
 
 writeFileSync(join(directory, "handler.js"), 'exports.handle = () => "";');
@@ -44,13 +43,6 @@ for (const [name, source, stop, ...want] of [
 ]) {
   test(`${name} exits with ${want[0]} after a ${stop.name}`, async (t) => assert.deepEqual(await outcome(t, source, stop), want));
 }
-
-test("a service fails when the node of another program leaves", async (t) => {
-  const node = await Node.start(config("a"));
-  t.after(() => node.close());
-  const [code, reasons] = await outcome(t, `const node = await Node.attach("a"); ${serve}`, () => node.close());
-  assert.deepEqual([code, reasons.length], [1, 1]);
-});
 
 const supervised = (t) => (file) => start(t, process.execPath, [file], { stdio: ["ignore", "pipe", "pipe", "ipc"] });
 const awaitsMessages = 'process.on("message", () => {});';

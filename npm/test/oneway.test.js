@@ -152,7 +152,7 @@ async function frozenReceiver(/** @type {import("node:test").TestContext} */ t, 
     const receiver = start(t, binaryPath(), ["up", "-c", "ann.json", "-o", "json"]);
     await receiver.until(/"admin"/);
     const ann = await Node.attach(JSON.parse(receiver.output.out.split("\n")[0]).admin);
-    ann.on("close", () => {});
+    void receiver.exited.then(() => ann.close());
     await ann.serve(1, { name: "store", mode: "send" }, () => {});
     if (!subscribes) return receiver;
     const news = (await ann.subscribe("news")).next().then(() => true);

@@ -65,7 +65,7 @@ const ends = {
 
 function startProgram(/** @type {import("node:test").TestContext} */ t, /** @type {string} */ body) {
   const source = `const { Node, P2PNat } = require(${JSON.stringify(require.resolve("kith-p2p"))}); (async () => { ${body} })();`;
-  return start(t, process.execPath, ["-e", source]);
+  return start(t, process.execPath, ["--require", require.resolve("./minute.js"), "-e", source]);
 }
 
 /** Starts a program that awaits each message and notes their number in a file. It ends after count of them, or when one has to wait long. */
@@ -126,6 +126,7 @@ async function attachToCommand(t, ann) {
   const command = start(t, binaryPath(), ["up", "-c", "b.json", "-o", "json"]);
   await command.until(/"admin"/);
   const node = await Node.attach(JSON.parse(command.output.out.split("\n")[0]).admin);
+  t.after(() => node.close().catch(() => {})); // it would wait for the command to return; the tests check its result
   await until(async () => (await node.service("sink").owners("")).length > 0);
   return { node, command };
 }
