@@ -41,7 +41,8 @@ const (
 	nodeAPI
 	python
 
-	p2pnat = kithRun | nodeP2PNat
+	p2pnat    = kithRun | nodeP2PNat
+	attaching = nodeAPI | python
 )
 
 var faces = []struct {
@@ -74,6 +75,7 @@ type subject struct {
 	name       string
 	situations []situation
 	ends, slow bool
+	attached   bool // the program attaches to a kith up, so the subject is only for the interfaces that can
 }
 
 // A program prints at most 20 errors of handlers at once, so no subject may cause more.
@@ -89,6 +91,8 @@ var subjects = []subject{
 	{name: "credit", situations: credit, ends: true},
 	{name: "losses", situations: losses, ends: true},
 	{name: "faults", situations: slices.Concat(faults, slowCaches), ends: true, slow: true},
+	{name: "restarts", situations: restarts, ends: true, attached: true},
+	{name: "absences", situations: slowRestarts, ends: true, attached: true, slow: true},
 }
 
 func TestContract(t *testing.T) {
@@ -96,7 +100,7 @@ func TestContract(t *testing.T) {
 	tools := findTools(t)
 	for _, f := range faces {
 		for _, subject := range subjects {
-			if *runSlow || !subject.slow {
+			if (*runSlow || !subject.slow) && (f.face&attaching != 0 || !subject.attached) {
 				t.Run(f.test+"/"+subject.name, func(t *testing.T) {
 					t.Parallel()
 					subject.run(t, tools, f.face)
@@ -114,18 +118,18 @@ func (sub subject) run(t *testing.T, tools tools, f face) {
 			continue
 		}
 		if shared == nil && !sub.ends {
-			shared = newStage(t, tools, f)
+			shared = newStage(t, tools, f, sub.attached)
 		}
-		if !t.Run(testName(situation.promise), func(t *testing.T) { play(t, tools, f, shared, run) }) {
+		if !t.Run(testName(situation.promise), func(t *testing.T) { sub.play(t, tools, f, shared, run) }) {
 			shared = nil // its notes would confuse the next situation
 		}
 	}
 }
 
-func play(t *testing.T, tools tools, f face, shared *stage, run func(*stage)) {
+func (sub subject) play(t *testing.T, tools tools, f face, shared *stage, run func(*stage)) {
 	if shared == nil {
 		t.Parallel()
-		shared = newStage(t, tools, f)
+		shared = newStage(t, tools, f, sub.attached)
 	}
 	s := *shared
 	s.T = t

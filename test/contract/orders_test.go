@@ -29,6 +29,10 @@ type order struct {
 	//	release        let the handlers of the act "wait" return
 	//	close          close the node, note "closed" with the error's code, and let the program end
 	//	exit, crash    end the program at once, or by an uncaught error
+	//
+	// A driver that has attached notes "lost" with the error's code when it has lost its node for good, and also knows:
+	//
+	//	prepare        keep the order in Data. Each SIGUSR2 begins the oldest one, notes "begun", and later its result as JSON
 	Do      string
 	How     string // for send: "" for a client, "service" or "all"
 	Peer    string

@@ -69,6 +69,11 @@ type stage struct {
 	dir           string
 	driver        *driver // of the peer
 	peer, program *member
+
+	// These are set if the program has attached to a kith up.
+	node       *member
+	socket     string
+	generation uint64 // of node
 }
 
 // tools are the files that all stages share.
@@ -103,7 +108,7 @@ func (t tools) command(f face) (command, env []string) {
 	return []string{t.self, "driver"}, nil
 }
 
-func newStage(t *testing.T, tools tools, f face) *stage {
+func newStage(t *testing.T, tools tools, f face, attached bool) *stage {
 	dir, err := os.MkdirTemp(tools.root, "")
 	check(t, err)
 	s := &stage{T: t, tools: tools, face: f, dir: dir, peer: &member{name: "peer"}}
@@ -119,18 +124,25 @@ func newStage(t *testing.T, tools tools, f face) *stage {
 		_ = n.Close() // some situations leave messages unconfirmed
 		s.driver.tasks.Wait()
 	})
+	if attached {
+		s.socket = filepath.Join(proctest.SocketDir(t), "node.sock")
+		s.startNode("pki/program")
+	}
 	s.program = s.start("program", f)
 	return s
 }
 
-// start returns when the peer knows the ports of a new driver.
-func (s *stage) start(name string, f face) *member {
-	config := encode(map[string]any{
-		"ca_cert_file": "pki/ca.pem", "cert_file": "pki/" + name + ".crt", "key_file": "pki/" + name + ".key",
+// config returns the configuration of a node with a certificate such as pki/program.
+func (s *stage) config(certificate string) []byte {
+	return encode(map[string]any{
+		"ca_cert_file": filepath.Join(filepath.Dir(certificate), "ca.pem"), "cert_file": certificate + ".crt", "key_file": certificate + ".key",
 		"local_host": "127.0.0.1:0", "seed_host": s.driver.node.Addr().String(), "drain_timeout": patience.Milliseconds(),
 	})
-	command, env := s.command(f)
-	cmd := exec.Command(command[0], append(command[1:], name, string(config))...)
+}
+
+// launch starts a process that ends with the situation.
+func (s *stage) launch(name string, command, env []string) *member {
+	cmd := exec.Command(command[0], command[1:]...)
 	m := &member{name: name, process: cmd, sockets: proctest.SocketDir(s), exited: make(chan struct{})}
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = s.dir, &m.notes, &m.log, patience
 	cmd.Env = slices.Concat(os.Environ(), env, []string{"KITH_BINARY=" + s.kith, "XDG_RUNTIME_DIR=" + m.sockets, "TMPDIR=" + m.sockets})
@@ -148,6 +160,14 @@ func (s *stage) start(name string, f face) *member {
 			s.Logf("the log of %s:\n%.3000s", name, m.log.unread())
 		}
 	})
+	return m
+}
+
+// start returns when the peer knows the ports of a new driver. Its arguments are its name, and the configuration of its
+// node or the path of a socket to attach to.
+func (s *stage) start(name string, f face) *member {
+	command, env := s.command(f)
+	m := s.launch(name, append(command, name, cmp.Or(s.socket, string(s.config("pki/"+name)))), env)
 	s.expectNotes(m, "ready")
 	s.await(m, "the peer knows its ports", func() bool {
 		return slices.ContainsFunc(s.driver.node.Members(), func(other gossip.Member) bool {

@@ -19,6 +19,8 @@ let calls;
 let cancellation = new AbortController();
 let release = () => {};
 let subscription;
+/** @type {string[]} */
+const prepared = [];
 
 /** @param {Act} act */
 function misbehave({ Do, Text = "", Size = 0 }) {
@@ -120,6 +122,10 @@ const common = {
   },
   unsubscribe: () => void subscription.close(),
   cancel: () => cancellation.abort(),
+  prepare(_, data) {
+    prepared.push(data);
+    if (process.listenerCount("SIGUSR2") === 0) process.on("SIGUSR2", beginPrepared);
+  },
   release: () => release(),
   close: () => void setTimeout(() => outcome(calls.close).then(({ Code = "" }) => note(`closed ${Code}`.trim()))),
   exit: () => process.exit(0),
@@ -140,6 +146,11 @@ async function outcome(call) {
 async function obey(bytes) {
   const order = JSON.parse(text(bytes));
   return JSON.stringify(await outcome(() => (common[order.Do] ?? calls[order.Do])(order, order.Data.padEnd(order.Size))));
+}
+
+function beginPrepared() {
+  obey(Buffer.from(prepared.shift())).then(note);
+  note("begun");
 }
 
 /** Opens the node as a program does on first use, while it works for a user. @param {(config: string) => Promise<Calls>} open */

@@ -2,7 +2,10 @@
 const { converse, drive, name, obey, perform } = require("./driver.js");
 
 drive(async (config) => {
-  const node = await require("kith-p2p").Node.start(config);
+  const { Node } = require("kith-p2p");
+  const attaches = !config.startsWith("{");
+  const node = await (attaches ? Node.attach(config) : Node.start(config));
+  if (attaches) node.on("close", ({ code }) => console.log("lost", code));
   await node.serve(5, { name: `${name}-5`, mode: "stream" }, (c) => converse(c, c.iterator({ destroyOnReturn: false })));
   await node.serve(4, { name: `${name}-4`, mode: "unreliable" }, perform);
   await node.serve(3, { name: `${name}-3`, mode: "send" }, perform);
