@@ -24,6 +24,12 @@ var connections = []situation{
 		run:     expectUpload("throw", "reset"),
 		except:  []exception{{inGo, "`defer conn.Close()` ends it normally, so call `Reset` after an error", expectUpload("throw", "half complete")}},
 	},
+	{promise: "Such a block completes an upload that has ended", run: expectUpload("end, leave", "half complete")},
+	{
+		promise: "Such a block ends a connection normally if it has written nothing",
+		run:     expectUnused("empty"),
+		except:  []exception{{nodeAPI | python, "it needs `end` too", expectUnused("reset")}},
+	},
 	{
 		promise: "Such a block ends the data normally if it has read the peer's end",
 		run:     expectUpload("read, leave", "half complete"),
@@ -69,6 +75,13 @@ func expectUpload(how, want string) func(*stage) {
 		if r := s.fromProgram(order{Do: "upload", How: how, Port: streamPort, Data: a.String()}); r.Code != "" && want != "reset" {
 			s.Errorf("the upload has the result %v", r)
 		}
+		s.expectNotes(s.peer, want)
+	}
+}
+
+func expectUnused(want string) func(*stage) {
+	return func(s *stage) {
+		s.succeed(s.fromProgram(order{Do: "dial", Port: streamPort}))
 		s.expectNotes(s.peer, want)
 	}
 }

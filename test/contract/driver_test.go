@@ -138,6 +138,10 @@ func (d *driver) converse(c *port.Conn) {
 	defer c.Close()
 	var a act
 	err := json.NewDecoder(c).Decode(&a)
+	if err == io.EOF {
+		d.note("empty")
+		return
+	}
 	if err == nil {
 		_, err = c.Write([]byte("?"))
 	}
@@ -190,6 +194,12 @@ func (d *driver) call(ctx context.Context, o order) ([]byte, error) {
 		return nil, d.subscription.Load().Close()
 	case "upload":
 		return nil, d.upload(ctx, o)
+	case "dial":
+		c, err := d.node.Dial(ctx, net.JoinHostPort(o.Peer, fmt.Sprint(o.Port)))
+		if err != nil {
+			return nil, err
+		}
+		return nil, c.Close()
 	case "publish":
 		return nil, d.node.Topics().Publish(ctx, o.Key, data)
 	case "set":
@@ -292,6 +302,8 @@ func (d *driver) upload(ctx context.Context, o order) error {
 	switch o.How {
 	case "end":
 		return errors.Join(err, c.CloseWrite(), c.Wait(ctx), c.Close())
+	case "end, leave":
+		return errors.Join(err, c.CloseWrite(), c.Close())
 	case "reset":
 		return errors.Join(err, c.Reset())
 	case "read, leave":

@@ -3,6 +3,7 @@
 package contract
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -25,6 +26,15 @@ var isolation = []situation{
 		},
 		except: []exception{{inGo | kithRun, "there are no such variables", nil}},
 	},
+	{
+		promise: "A listener for the events of members inherits no context variable",
+		run: func(s *stage) {
+			s.succeed(s.fromProgram(order{Do: "watch"}))
+			s.succeed(s.fromPeer(order{Do: "set", Key: "mood", Data: "fine"}))
+			s.expectNotes(s.program, "empty")
+		},
+		except: []exception{{inGo | kithRun, "there are no such variables", nil}, {python, "the program's own task reads the events", nil}},
+	},
 	{promise: "The memory of a message has no data of other calls", run: func(s *stage) {
 		// Messages share memory only if they arrive together, which a burst makes all but certain.
 		for range 5 {
@@ -44,5 +54,15 @@ var isolation = []situation{
 	{promise: "A handler that destroys the memory of its message loses no other message", run: func(s *stage) {
 		s.succeed(s.fromPeer(order{Do: "send", Port: sendPort, Data: act{Do: "destroy", Text: "#"}.String(), Count: 300}))
 		s.expectNotes(s.program, numbers(300)...)
+	}},
+	{promise: "A reader that destroys the memory of a chunk loses no other data", run: func(s *stage) {
+		c, data := s.dial(act{Do: "read", Text: "destroy"}), strings.Repeat("x", 1<<20)
+		_, err := io.ReadFull(c, make([]byte, 1))
+		check(s.T, err)
+		_, err = io.WriteString(c, data)
+		check(s.T, errors.Join(err, c.CloseWrite()))
+		if got := s.takeNotes(s.program, 1)[0]; got != data+" complete" {
+			s.Errorf("the program has noted %d bytes that end with %q, want all data", len(got), got[max(len(got)-50, 0):])
+		}
 	}},
 }

@@ -21,6 +21,8 @@ type order struct {
 	//	send each      like send, but await each message, and then note its number
 	//	cancel         cancel the request in progress
 	//	upload         dial Port of Peer, write Data, read a chunk, write "half", and continue as How says
+	//	dial           dial Port of Peer in a block that disposes of the connection
+	//	watch          do the act "context" in a listener for the next change of a member
 	//	publish, set   with the topic or key Key
 	//	subscribe      to Key; note the topic, publisher and data of each message, "gap" for a gap, and "ended" at the end
 	//	unsubscribe    close the latest subscription
@@ -82,7 +84,8 @@ type act struct {
 	//	destroy     note Text, and overwrite or transfer that memory
 	//	sleep       note "sleeping", and return after Size milliseconds
 	//	wait        note "waiting", and then "released" or "cancelled"
-	//	read        of a connection: note the remaining data and then "complete", or "reset"
+	//	read        of a connection: note the remaining data and then "complete", or "reset"; with the Text
+	//	            "destroy", transfer the memory of each chunk
 	//	end, read   the same, after ending its own data
 	Do   string
 	Text string `json:",omitempty"`

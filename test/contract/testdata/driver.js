@@ -55,9 +55,7 @@ const acts = {
   },
   destroy({ Text }, { data }) {
     note(Text);
-    try {
-      structuredClone(data, { transfer: [data.buffer] });
-    } catch {} // a refusal destroys nothing
+    transfer(data);
     return "";
   },
   sleep: ({ Size }) => new Promise((resolve) => setTimeout(resolve, Size, noted("sleeping"))),
@@ -69,6 +67,13 @@ const acts = {
     }).then(noted);
   },
 };
+
+/** @param {Uint8Array} data */
+function transfer(data) {
+  try {
+    structuredClone(data, { transfer: [data.buffer] });
+  } catch {} // a refusal destroys nothing
+}
 
 /** @param {string} line */
 function noted(line) {
@@ -86,10 +91,14 @@ function perform(message) {
 async function converse(connection, chunks) {
   const { value: data } = await chunks.next();
   await connection.write("?");
-  if (JSON.parse(text(data)).Do !== "read") return await perform({ data });
+  const { Do, Text } = JSON.parse(text(data));
+  if (Do !== "read") return await perform({ data });
   let all = "";
   try {
-    for await (const chunk of chunks) all += text(chunk);
+    for await (const chunk of chunks) {
+      all += text(chunk);
+      if (Text === "destroy") transfer(chunk);
+    }
     note(`${all} complete`);
   } catch (e) {
     note(e.code === "ECONNRESET" ? "reset" : String(e));
@@ -121,6 +130,7 @@ const common = {
     })();
   },
   unsubscribe: () => void subscription.close(),
+  watch: () => void calls.once("changed", acts.context),
   cancel: () => cancellation.abort(),
   prepare(_, data) {
     prepared.push(data);

@@ -139,6 +139,8 @@ class Driver:
                 return self.subscription.close()
             case "upload":
                 return await self.upload(await self.node.dial(order["Peer"], order["Port"], timeout), data, order["How"])
+            case "dial":
+                return (await self.node.dial(order["Peer"], order["Port"], timeout)).close()
             case "publish":
                 return await self.node.publish(order["Key"], data)
             case "set":
@@ -174,7 +176,7 @@ class Driver:
         with contextlib.closing(connection):
             if how == "throw":
                 raise OSError("the disk has failed")
-            if how == "end":
+            if how in ("end", "end, leave"):
                 connection.end()
             if how in ("end", "read, leave"):
                 await read_all(connection)

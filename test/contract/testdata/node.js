@@ -17,6 +17,10 @@ drive(async (config) => {
       connection.end();
       for await (const _ of chunks);
     },
+    async "end, leave"(connection) {
+      await using _ = connection;
+      await new Promise((resolve) => connection.end(resolve));
+    },
     close: (connection) => connection.destroy(),
     reset: (connection) => connection.destroy(new Error("planned")),
     async throw(connection) {
@@ -67,6 +71,10 @@ drive(async (config) => {
       await new Promise((resolve) => connection.write("half", resolve));
       await endings[How](connection, chunks);
     },
+    async dial({ Peer, Port }) {
+      await using _ = (await node.dial(Peer, Port)).on("error", () => {});
+    },
+    once: (event, listener) => node.once(event, listener),
     publish: ({ Key }, data) => node.publish(Key, data),
     subscription: (pattern, options) => node.subscribe(pattern, options),
     set: ({ Key }, data) => node.set(Key, data),

@@ -22,6 +22,10 @@ drive(async (config) => {
       await connection.end();
       for await (const _ of connection);
     },
+    async "end, leave"(connection) {
+      using own = connection;
+      await own.end();
+    },
     close: (connection) => connection.close(),
     reset: (connection) => connection.reset(),
     async throw(connection) {
@@ -72,6 +76,10 @@ drive(async (config) => {
       await connection.write("half");
       await endings[How](connection);
     },
+    async dial({ Peer, Port }) {
+      using _ = await p2p.dial(Peer, Port);
+    },
+    once: (event, listener) => p2p.once(event, listener),
     publish: ({ Key }, data) => p2p.publish(Key, data),
     subscription: (pattern, options) => p2p.subscribe(pattern, options),
     set: ({ Key }, data) => p2p.set(Key, data),
