@@ -11,7 +11,6 @@ func TestPeers_NotSecret(t *testing.T) {
 	for doc, want := range map[string]string{
 		`{"carrier": "tcp", "secret": false}`: "tcp (not secret)",
 		`{"carrier": "tcp", "secret": true}`:  "tcp",
-		`{"carrier": "quic"}`:                 "quic",
 	} {
 		var p admin.Peer
 		if err := json.Unmarshal([]byte(doc), &p); err != nil || carrierText(p) != want {
