@@ -115,8 +115,12 @@ func startPostgres(on *member) {
 		initdb, err = debian[0], nil
 	}
 	must(err)
-	on.background("postgres", fmt.Sprintf(`exec %s sh -ec '%[2]s/initdb -D data -A trust --no-sync --no-locale
-		exec %[2]s/postgres -D data -h 127.0.0.1 -p %d -k "" -F -c dynamic_shared_memory_type=mmap'`, asUser, filepath.Dir(initdb), postgresPort))
+	// On a busy machine, this takes longer than a server may need to listen.
+	if err := on.command("postgres", fmt.Sprintf("exec %s %s -D data -A trust --no-sync --no-locale >&2", asUser, initdb)).Run(); err != nil {
+		must(fmt.Errorf("initdb: %w; see postgres.err", err))
+	}
+	on.background("postgres", fmt.Sprintf(`exec %s %s/postgres -D data -h 127.0.0.1 -p %d -k "" -F -c dynamic_shared_memory_type=mmap`,
+		asUser, filepath.Dir(initdb), postgresPort))
 	ready := fmt.Sprintf("%s/pg_isready -q -h 127.0.0.1 -p %d -U lab -d postgres", filepath.Dir(initdb), postgresPort)
 	on.awaitListener("postgres", postgresPort)
 	if !eventually(func() bool { return on.command("postgres", ready).Run() == nil }) {
