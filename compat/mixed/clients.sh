@@ -1,4 +1,4 @@
-# The npm package and the Python client of each version attach to nodes of the other, and pass the release's tests.
+# The npm package and the Python client of each version attach to nodes of the other, and pass their tests.
 copy_release release
 
 # These classes imitate a node, so they would test neither version of it.
@@ -7,12 +7,11 @@ sed -Ei 's/^(class (FullQueue|ScriptedNode))\(.*/\1:/' release/examples/python/t
 # unittest turns on the debug mode of asyncio, which records a stack for each task and each future.
 sed -i '/^    async def asyncSetUp/a\        asyncio.get_running_loop().set_debug(False)' release/examples/python/test_kith.py
 
-# test_python CLIENT NODES
+# test_python CLIENT NODES runs the tests of the client's own version, because they change its private constants.
 test_python() {
-	local client=$old/examples/python
-	[ "$1" = old ] || client=$new/python/src
-	rm -f release/examples/python/kith.py
-	PYTHONPATH=$client PATH=$(dirname "$(binary "$2")"):$PATH timeout $((4 * patience)) env -C release/examples/python python3 -B -m unittest test_kith
+	local run=(env -C release/examples/python python3 -B -m unittest test_kith)
+	[ "$1" = old ] || run=(env -C "$new/python/tests" PYTHONPATH=../src python3 -B -m unittest test_kith test_headers test_credit test_attach)
+	KITH_BINARY=$(binary "$2") PATH=$(dirname "$(binary "$2")"):$PATH timeout $((4 * patience)) "${run[@]}"
 }
 
 for client in old new; do

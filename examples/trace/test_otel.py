@@ -8,14 +8,14 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 import kith
-import test_kith
+import support
 
 spans, provider = InMemorySpanExporter(), TracerProvider()
 provider.add_span_processor(SimpleSpanProcessor(spans))
 trace.set_tracer_provider(provider)
 
 
-class Test(test_kith.Cluster):
+class Test(support.Cluster):
     async def test_spans(self) -> None:
         handled = asyncio.Event()
 

@@ -1,76 +1,22 @@
-"""Runs two nodes and uses them: python3 -m unittest, with the command kith in the PATH."""
+"""Calls, handlers, their order, and the end of a node."""
 
 import asyncio
 import contextlib
-import functools
-import json
 import os
 import signal
-import socket
-import struct
 import subprocess
-import sys
-import tempfile
 import time
-import tracemalloc
 import unittest
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import kith
-
-
-class FullQueue(unittest.IsolatedAsyncioTestCase):
-    async def test_full(self) -> None:
-        await self.burst(listens=True)
-
-    async def test_refusing_like_macos(self) -> None:
-        await self.burst(listens=False)
-
-    async def burst(self, listens: bool) -> None:
-        async def upgrade(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            await reader.readuntil(b"\r\n\r\n")
-            writer.write(b"HTTP/1.1 101 Switching Protocols\r\nKith-Raw: 1\r\n\r\n")
-            writer.close()
-
-        path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "s")
-        busy = socket.socket(socket.AF_UNIX)
-        busy.bind(path)
-        if listens:
-            busy.listen(1)
-        nodes = asyncio.gather(*(kith.connect(path) for _ in range(10)))
-        await asyncio.sleep(0)  # each makes its first attempt
-        async with await asyncio.start_unix_server(upgrade, sock=busy):
-            for node in await nodes:
-                await node.close()
-        with self.assertRaises((ConnectionRefusedError, FileNotFoundError)):
-            await kith.connect(path)
-
-
-class OldNode(unittest.IsolatedAsyncioTestCase):
-    async def test_is_refused(self) -> None:
-        closed = asyncio.Event()
-
-        async def answer_like_080(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            await reader.readuntil(b"\r\n\r\n")
-            writer.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kith-messages/1\r\n\r\n")
-            await reader.read()
-            writer.close()
-            closed.set()
-
-        path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "s")
-        self.addCleanup((await asyncio.start_unix_server(answer_like_080, path)).close)
-        with self.assertRaisesRegex(kith.KithError, "/s runs Kith 0.8.0 or earlier; upgrade it") as caught:
-            await kith.connect(path)
-        self.assertEqual((caught.exception.code, caught.exception.not_run), ("EFAILED", True))
-        await closed.wait()
+from kith import _inbox, _order, _successor
+from support import Cluster, echo
 
 
 class OpenNetwork(unittest.IsolatedAsyncioTestCase):
     async def test_port_for_strangers_needs_a_request(self) -> None:
-        async def echo(message: kith.Message) -> bytes:
-            return message.data
-
         async def greet(connection: kith.Connection) -> None:
             await connection.write(b"hello")
 
@@ -83,58 +29,6 @@ class OpenNetwork(unittest.IsolatedAsyncioTestCase):
         await attached.serve(2, "echo", echo, net="open")
         await attached.listen(3, "greet", greet, net="open")
         self.assertEqual([port["port"] for port in (await own.do("ports", net="open"))["ports"]], [1, 2, 3])
-
-
-class Cluster(unittest.IsolatedAsyncioTestCase):
-    """Has the members a and b."""
-
-    async def asyncSetUp(self) -> None:
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.pki = folder.name
-        for command in ["ca"], ["node", "a", "b"]:
-            subprocess.run(["kith", "certs", *command, "--dir", self.pki], check=True, capture_output=True)
-        self.a = await self.start("a")
-        self.b = await self.start("b", (await self.a.do("status"))["listening"])
-
-    def config(self, name: str, seed: str) -> kith.Document:
-        files = {"ca_cert_file": "ca.pem", "cert_file": f"{name}.crt", "key_file": f"{name}.key"}
-        config = {key: os.path.join(self.pki, file) for key, file in files.items()}
-        return {**config, "local_host": "127.0.0.1:0", "seed_host": seed}
-
-    async def start(self, name: str, seed: str = "") -> kith.Node:
-        node = await kith.start(self.config(name, seed))
-        self.addAsyncCleanup(node.close)
-        return node
-
-    async def fails(self, code: str, pattern: str, call: Awaitable[object]) -> kith.KithError:
-        with self.assertRaisesRegex(kith.KithError, pattern) as raised:
-            await call
-        self.assertEqual(raised.exception.code, code)
-        return raised.exception
-
-    async def offer(self, name: str, handler: kith.Handler, mode: str = "request") -> kith.Service:
-        """Serves a port at both members, and returns its service at b when that knows both."""
-        for node in self.a, self.b:
-            await node.serve(1, name, handler, mode)
-        service = self.b.service(name)
-        while len(await service.owners("")) < 2:
-            await asyncio.sleep(0.01)
-        return service
-
-    def freeze(self, node: kith.Node) -> Callable[[], None]:
-        """Stops the process of a node, until the result is called."""
-        process = node.process
-        assert process
-
-        def resume() -> None:
-            if process.returncode is None:
-                process.send_signal(signal.SIGCONT)
-
-        process.send_signal(signal.SIGSTOP)
-        self.addCleanup(resume)
-        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WNOWAIT)
-        return resume
 
 
 class Test(Cluster):
@@ -170,7 +64,7 @@ class Test(Cluster):
         with self.assertRaisesRegex(kith.KithError, "no text") as raised:
             await port.request(b"")
         self.assertEqual(raised.exception.code, "EHANDLER")
-        self.a.cancel(served)
+        await self.a.stop_port(served)
 
         received = asyncio.Queue[bytes]()
         await self.a.serve(8081, "notes", lambda message: received.put(message.data), "send")
@@ -206,7 +100,6 @@ class Test(Cluster):
         program, numbers, self.work = await kith.connect(self.a.path), list[int](), 0.05
         self.addAsyncCleanup(program.close)
         self.addCleanup(setattr, self, "work", 0)
-        asyncio.get_running_loop().set_debug(False)  # it logs each slow handler
 
         async def record(message: kith.Message) -> None:
             numbers.append(message.data[0])
@@ -238,8 +131,7 @@ class Test(Cluster):
         self.assertLess((await self.senders.request(b"", timeout=8))[0], 200)
 
     async def test_reply_follows_a_short_backlog(self) -> None:
-        self.addCleanup(setattr, kith, "ORDERED_BACKLOG", kith.ORDERED_BACKLOG)
-        kith.ORDERED_BACKLOG = 600  # so that it is short on any machine
+        self.change(_order, "ORDERED_BACKLOG", 600)  # so that it is short on any machine
         program, numbers = await self.backlog()
         self.work = 0.01
         await program.do("status")
@@ -247,8 +139,7 @@ class Test(Cluster):
 
     async def lasting_backlog(self) -> tuple[kith.Node, list[int]]:
         """Is like backlog, but counts as older than ORDERED_BACKLOG. The program can call the service export at b."""
-        self.addCleanup(setattr, kith, "ORDERED_BACKLOG", kith.ORDERED_BACKLOG)
-        kith.ORDERED_BACKLOG = 0
+        self.change(_order, "ORDERED_BACKLOG", 0)
         await self.b.serve(9, "export", lambda _: asyncio.sleep(0, b"done"))
         while not await self.a.service("export").owners(""):
             await asyncio.sleep(0.01)
@@ -286,7 +177,6 @@ class Test(Cluster):
         self.assertEqual(len(numbers), 2200)
 
     async def test_done_follows_the_messages_that_wait_in_the_node(self) -> None:
-        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task, which can stall the port
         started: list[bytes] = []
 
         async def record(message: kith.Message) -> None:
@@ -309,15 +199,14 @@ class Test(Cluster):
             pass
         self.assertEqual(len(started), 5000)
 
-    async def test_cancel_leaves_accepted_messages_to_close(self) -> None:
+    async def test_stop_port_leaves_accepted_messages_to_close(self) -> None:
         program, numbers = await self.backlog()
-        program.cancel(self.served)
         self.work = 0
+        await program.stop_port(self.served)
         await program.close()
         self.assertEqual(numbers, [*range(200)])
 
     async def test_one_message_of_each_client(self) -> None:
-        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
         stored, release = asyncio.Queue[bytes](), asyncio.Event()
 
         async def store(message: kith.Message) -> None:
@@ -339,7 +228,6 @@ class Test(Cluster):
         self.assertEqual([await stored.get() for _ in range(1501)], [b"stuck", *numbers])
 
     async def test_stop_port_in_its_own_handler(self) -> None:
-        asyncio.get_running_loop().set_debug(False)
         program, handled, sent, stopped = await kith.connect(self.a.path), list[bytes](), asyncio.Event(), asyncio.Event()
 
         async def handle(message: kith.Message) -> None:
@@ -361,8 +249,7 @@ class Test(Cluster):
         self.assertEqual(handled, numbers)
 
     async def test_close_fails_beside_a_handler_that_never_returns(self) -> None:
-        self.addCleanup(setattr, kith, "WARN_AFTER", kith.WARN_AFTER)
-        kith.WARN_AFTER = 0
+        self.change(_inbox, "WARN_AFTER", 0)
         program = await kith.connect(self.a.path)
         await program.serve(1, "stuck", lambda _: asyncio.sleep(3600), "send")
         port = await self.b.connect("a", 1, 600)
@@ -414,6 +301,7 @@ class Test(Cluster):
         await lucky.close()
 
     async def test_backlog_outlasts_the_node(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 0)
         program, numbers = await self.backlog()
         await self.own.request(b"", timeout=600)  # the program has read the messages
         self.work = 0.01
@@ -449,7 +337,6 @@ class Test(Cluster):
         await program.serve(1, "outer", outer)
         await program.serve(2, "inner", lambda message: asyncio.sleep(0, message.data.upper()))
         inner, port = await program.connect("self", 2), await self.b.connect("a", 1)
-        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
         calls = asyncio.gather(*(port.request(b"x", timeout=600) for _ in range(1000)))
         for _ in range(1000):
             await arrived.acquire()
@@ -524,7 +411,6 @@ class Test(Cluster):
         self.assertEqual(raised.exception.code, "ECLOSED")
 
     async def test_topics(self) -> None:
-        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
         messages = await self.a.subscribe("größe.*")
         sent = [f"{i:1000}".encode() for i in range(2000)]  # more than the node sends without an ack
         await asyncio.gather(*(self.b.publish("größe.1", data) for data in sent))
@@ -569,7 +455,7 @@ class Test(Cluster):
         await self.fails("ETIMEDOUT", "metrics", self.b.metrics(0.05))
         resume()
         await self.a.close()
-        await self.fails("ECLOSED", "metrics", self.a.metrics())
+        await self.fails("ECLOSED", "has ended", self.a.metrics())
 
     async def test_any_provider_of_a_service(self) -> None:
         received = asyncio.Queue[bytes]()
@@ -604,12 +490,12 @@ class Test(Cluster):
         self.assertEqual(raised.exception.code, "ECONNREFUSED")
 
     async def test_connections(self) -> None:
-        async def echo(connection: kith.Connection) -> None:
+        async def repeat(connection: kith.Connection) -> None:
             self.assertEqual(connection.headers["kith-name"], "b")
             while data := await connection.read():
                 await connection.write(data)
 
-        await self.a.listen(7, "echo", echo)
+        await self.a.listen(7, "echo", repeat)
         connection = await self.b.dial("a", 7)
         await connection.write(b"hello")
         connection.end()
@@ -649,6 +535,7 @@ class Test(Cluster):
             pass
 
     async def test_wait_closed(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 0)
         closed, attached = await kith.connect(self.a.path), await kith.connect(self.a.path)
         self.addAsyncCleanup(attached.close)
         await asyncio.gather(closed.wait_closed(), closed.close())
@@ -664,7 +551,6 @@ class Test(Cluster):
             self.assertEqual(raised.exception.code, "ECLOSED")
 
     async def test_ports_need_no_close(self) -> None:
-        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
         await self.a.serve(1, "echo", lambda message: asyncio.sleep(0, message.data))
         kept = await self.b.connect("a", 1, 600)
         for _ in range(1100):
@@ -764,478 +650,3 @@ class Test(Cluster):
             await worker.serve(1, "work", lambda _: asyncio.sleep(0, b"2"), share="app")
             port = await self.b.connect("a", 1)
             self.assertEqual({await port.request(b"") for _ in range(2)}, {b"1", b"2"})
-
-
-class Headers(Cluster):
-    async def asyncSetUp(self) -> None:
-        await super().asyncSetUp()
-        self.headers = asyncio.Queue[kith.Header]()
-
-        async def record(message: kith.Message) -> bytes:
-            self.assertNotIn("secret", repr(message))
-            self.headers.put_nowait(message.header)
-            if message.data == b"fail":
-                raise ValueError("failed")
-            return b"%d" % len(message.data)
-
-        for node in self.a, self.b:
-            await node.serve(2, "notes", record, "send")
-            await node.serve(3, "moves", record, "unreliable")
-        self.work, self.notes = await self.offer("work", record), self.b.service("notes")
-        self.port, self.one_way = await self.b.connect("a", 1, 600), await self.b.connect("a", 2, 600)
-
-    async def call_each(self, header: kith.Header | None, want: kith.Header) -> None:
-        async def request_all() -> None:
-            self.assertEqual([reply.error async for reply in self.work.request_all(b"", 600, header=header)], [None, None])
-
-        calls: list[tuple[int, Callable[[], Awaitable[object]]]] = [
-            (1, lambda: self.port.request(b"", 0, 600, header=header)),
-            (1, lambda: self.work.request(b"", 600, header=header)),
-            (1, lambda: self.work.request_key("k", b"", 600, header=header)),
-            (1, lambda: self.work.request_to("a", b"", 600, header=header)),
-            (2, request_all),
-            (1, lambda: self.one_way.send(b"", header=header)),
-            (1, lambda: self.notes.send(b"", header=header)),
-            (2, lambda: self.notes.send_all(b"", 600, header=header)),
-        ]
-        for handlers, call in calls * 2:  # the second message has credit
-            await call()
-            self.assertEqual([await self.headers.get() for _ in range(handlers)], [want] * handlers)
-
-    async def test_every_call(self) -> None:
-        for header in {"token": "secret: ~", "a-b_c.9": ""}, {"k": "x" * (kith.MAX_HEADER - 3)}:
-            await self.call_each(header, header)
-        await self.call_each(None, {})
-
-    async def test_invalid(self) -> None:
-        await self.one_way.send(b"")  # so that the next message would get no answer
-        entries = ("", "secret"), ("Key", "secret"), ("key: secret", ""), ("k\n", "secret"), ("k", "secret\n"), ("k", "secret\xe4")
-        for key, value in *entries, ("k", "secret".ljust(kith.MAX_HEADER - 2)):
-            for call in self.port.request, self.one_way.send, self.notes.send_all:
-                error = await self.fails("EINVAL", "header", call(b"", header={key: value}))
-                self.assertTrue(error.not_run)
-                self.assertNotIn("secret", str(error))
-        await self.fails("EMSGSIZE", "", self.port.request(bytes(kith.MAX_MESSAGE), 0, 600, header={"k": "v"}))
-        moves = await self.b.connect("a", 3, 600)
-        await moves.send(b"")
-        await self.fails("EINVAL", "header", moves.send(b"", header={"k": "v"}))
-
-    async def test_tracer_surrounds_calls_and_handlers(self) -> None:
-        seen = list[tuple[object, ...]]()
-
-        @contextlib.contextmanager
-        def tracer(call: kith.Call) -> Generator[kith.Header, None, None]:
-            outcome = "ok"
-            try:
-                yield {"TraceParent": "new"}
-            except Exception as error:  # it must not be able to hide it
-                outcome = getattr(error, "code", str(error))
-            seen.append((call.incoming, call.service, call.port, call.peer, call.mode, call.header, outcome))
-
-        self.a.tracer = self.b.tracer = tracer
-        await self.fails("EHANDLER", "failed", self.port.request(b"fail", 0, 600, header={"k": "v"}))
-        handled = True, "work", 1, "b", "request", await self.headers.get(), "failed"
-        self.assertEqual(seen, [handled, (False, "work", 1, "a", "request", {"k": "v"}, "EHANDLER")])
-        await self.call_each({"k": "v", "traceparent": "old"}, {"k": "v", "traceparent": "new"})
-        seen.clear()
-        await (await self.b.connect("a", 3, 600)).send(b"")
-        self.assertEqual((await self.headers.get(), seen), ({}, []))
-
-    async def test_tracer_sees_a_reply_of_the_wrong_type(self) -> None:
-        failures = list[bool]()
-
-        @contextlib.contextmanager
-        def tracer(call: kith.Call) -> Generator[None, None, None]:
-            try:
-                yield
-            except TypeError:
-                failures.append(call.incoming)
-                raise
-
-        self.a.tracer, wrong = tracer, list[Any]([0])[0]
-        await self.a.serve(9, "zero", lambda _: asyncio.sleep(0, wrong))
-        with self.assertLogs("kith"), self.assertRaises(kith.KithError):
-            await (await self.b.connect("a", 9, 600)).request(b"", timeout=600)
-        self.assertEqual(failures, [True])
-
-    async def test_tracer_never_fails_a_call(self) -> None:
-        entries: Any = {"bad key": "secret", "text": "secret\xe4", "number": 1, 2: "", "large": "secret" * 2000, "good": "1"}
-        self.b.tracer = lambda _: contextlib.nullcontext(entries)
-        with self.assertLogs("kith") as logs:
-            await self.call_each({"k": "v"}, {"k": "v", "good": "1"})
-        self.assertEqual(len(logs.output), 1)
-        self.assertNotIn("secret", logs.output[0])
-        for call in self.port.request, self.work.request:
-            self.assertEqual(await call(bytes(kith.MAX_MESSAGE), timeout=600), b"%d" % kith.MAX_MESSAGE)
-            self.assertEqual(await self.headers.get(), {})
-
-    async def test_tracer_that_raises(self) -> None:
-        @contextlib.contextmanager
-        def tracer(call: kith.Call) -> Generator[None, None, None]:
-            if call.incoming:
-                yield
-            raise ValueError(call.header["token"])
-
-        self.b.tracer = tracer
-        with self.assertLogs("kith") as logs:
-            await self.call_each({"token": "secret"}, {"token": "secret"})
-        self.assertEqual(len(logs.output), 1)
-        self.assertRegex(logs.output[0], "(?s)the tracer has raised ValueError.*test_kith.py")
-        self.assertNotIn("secret", logs.output[0])
-
-
-# It sends numbered messages, and prints the number of each call that has returned. A line of input starts the second.
-SENDER = """
-import asyncio, os, signal, sys, time, kith
-
-async def main(path, kind, ending, count, size):
-    node = await kith.connect(path)
-    port, service = await node.connect("a", 1, 600), node.service("records")
-    send = {"send": port.send, "all": lambda data: service.send_all(data, 600), "publish": lambda data: node.publish("records", data)}.get(kind)
-    if kind == "write":
-        connection = await node.dial("a", 2, 600)
-        send = lambda data: connection.write(data + b"\\n")
-    for i in range(int(count)):
-        try:
-            async with asyncio.timeout(0.5 if i else None):
-                await send(b"%d" % i + b" " * int(size))
-        except TimeoutError:  # there is no room
-            break
-        os.write(1, b"%d\\n" % i)
-        if i == 0:
-            input()
-    os.write(1, b"end\\n")
-    {"exit": lambda: os._exit(0), "kill": lambda: os.kill(os.getpid(), signal.SIGKILL), "sleep": lambda: time.sleep(3600)}[ending]()
-
-asyncio.run(main(*sys.argv[1:]))
-"""
-
-Obstacle = Callable[[], Callable[[], None]]  # its result removes it
-
-
-class Credit(Cluster):
-    """A send that returns without an answer of the node promises as much as any other."""
-
-    async def asyncSetUp(self) -> None:
-        await super().asyncSetUp()
-        asyncio.get_running_loop().set_debug(False)  # it records a stack for each task
-        self.received, self.room = asyncio.Queue[bytes](), asyncio.Event()
-        self.room.set()
-
-        async def record(message: kith.Message) -> None:
-            await self.room.wait()
-            self.received.put_nowait(message.data.rstrip())
-
-        async def subscribe(subscription: kith.Subscription) -> None:
-            async for publication in subscription:
-                self.received.put_nowait(publication.data.rstrip())
-
-        self.served = await self.a.serve(1, "records", record, "send")
-        self.addCleanup(asyncio.create_task(subscribe(await self.a.subscribe("records"))).cancel)
-        self.addCleanup(self.room.set)
-        self.port, self.service = await self.b.connect("a", 1, 600), self.b.service("records")
-        while not await self.service.owners(""):
-            await asyncio.sleep(0.01)
-
-    async def receive(self, count: int) -> list[bytes]:
-        async with asyncio.timeout(120):
-            return [await self.received.get() for _ in range(count)]
-
-    async def check_sender(self, kind: str, ending: str, count: int, size: int, obstruct: Obstacle) -> None:
-        """All messages must arrive whose calls have returned, although the program does nothing more."""
-        arguments = "-c", SENDER, self.b.path, kind, ending, str(count), str(size)
-        program = await asyncio.create_subprocess_exec(sys.executable, *arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        assert program.stdin and program.stdout
-        try:
-            self.assertEqual(await program.stdout.readline(), b"0\n")
-            want = [b"0"]
-            release = obstruct()
-            program.stdin.write(b"\n")
-            while (line := (await program.stdout.readline()).rstrip()) != b"end":
-                want.append(b"%d" % int(line))
-            if ending != "sleep":
-                await program.wait()
-            release()
-            self.assertEqual(await self.receive(len(want)), want)
-        finally:
-            if program.returncode is None:
-                program.kill()
-            await program.wait()
-
-    async def check_endings(self, kinds: list[str], count: int, size: int, obstruct: Obstacle) -> None:
-        for kind in kinds:
-            for ending in "exit", "kill", "sleep":
-                with self.subTest(kind=kind, ending=ending):
-                    await self.check_sender(kind, ending, count, size, obstruct)
-                await self.skip_rest(kind)
-
-    async def skip_rest(self, kind: str) -> None:
-        """The message of the call that was cancelled may arrive too."""
-        await (self.b.publish("records", b"last") if kind == "publish" else self.port.send(b"last"))
-        while await self.receive(1) != [b"last"]:
-            pass
-
-    async def test_program_ends_after_its_last_await(self) -> None:
-        await self.check_endings(["send", "all", "publish"], 500, 300, lambda: lambda: None)
-
-    async def test_program_ends_beside_a_full_receiver(self) -> None:
-        def block() -> Callable[[], None]:
-            self.room.clear()
-            return self.room.set
-
-        await self.check_endings(["send", "all"], 1 << 30, 20_000, block)
-
-    async def test_program_ends_beside_a_full_socket(self) -> None:
-        await self.check_endings(["send", "publish"], 1 << 30, 0, lambda: self.freeze(self.b))
-
-    async def test_program_blocks_after_its_last_write(self) -> None:
-        async def read_lines(connection: kith.Connection) -> None:
-            rest = b""
-            with contextlib.suppress(ConnectionResetError):  # the program is killed at the end
-                while data := await connection.read():
-                    *lines, rest = (rest + data).split(b"\n")
-                    for line in lines:
-                        self.received.put_nowait(line.rstrip())
-
-        await self.a.listen(2, "lines", read_lines)
-        await self.check_sender("write", "sleep", 1 << 30, 300, lambda: self.freeze(self.b))
-
-    async def test_needs_no_answer(self) -> None:
-        await self.a.serve(2, "moves", lambda message: self.received.put(message.data), "unreliable")
-        moves = await self.b.connect("a", 2, 600)
-        for send in self.port.send, self.service.send, self.service.send_all, functools.partial(self.b.publish, "records"), moves.send:
-            await send(b"first")
-            resume = self.freeze(self.b)
-            await asyncio.wait_for(send(b"second"), 60)
-            resume()
-            self.assertEqual(sorted(await self.receive(2)), [b"first", b"second"])
-
-    async def test_request_follows_the_sends(self) -> None:
-        count = 0
-
-        async def record(_: kith.Message) -> None:
-            nonlocal count
-            count += 1
-
-        await self.a.serve(2, "counted", record, "send")
-        await self.a.serve(3, "count", lambda _: asyncio.sleep(0, b"%d" % count))
-        counted, ask = await self.b.connect("a", 2, 600), await self.b.connect("a", 3, 600)
-        for total in range(2000, 10_000, 2000):
-            for _ in range(2000):
-                await counted.send(bytes(300))
-            self.assertEqual(await ask.request(b"", timeout=600), b"%d" % total)
-
-    async def test_message_fails_its_own_call(self) -> None:
-        await self.a.serve(2, "moves", lambda _: asyncio.sleep(0), "unreliable")
-        await self.a.serve(3, "echo", lambda _: asyncio.sleep(0))
-        moves, echo = await self.b.connect("a", 2, 600), await self.b.connect("a", 3, 600)
-        limits = (moves.send, moves.info["max_message"]), (self.port.send, 16 << 20), (functools.partial(self.b.publish, "t"), 1 << 20)
-        for send, limit in limits:
-            await send(b"")
-            await self.fails("EMSGSIZE", "", send(bytes(limit + 1)))
-            await send(b"")
-        for _ in range(2):
-            await self.fails("EMODE", "", echo.send(b""))
-            await self.fails("ENOPORT", "", self.b.service("missing").send_all(b""))
-            await asyncio.gather(*(self.fails("EINVAL", "topic", self.b.publish("a*", b"")) for _ in range(2)))
-        await self.b.flush(600)
-        self.port.close()
-        await self.fails("ECLOSED", "", self.port.send(b""))
-
-    async def refused(self) -> tuple[kith.Node, kith.Port]:
-        """Returns a program whose last three sends have returned, although the port was closed."""
-        program = await kith.connect(self.b.path)
-        served = await self.a.serve(2, "brief", lambda _: asyncio.sleep(0), "send")
-        port = await program.connect("a", 2, 600)
-        await port.send(b"")
-        await program.flush(600)
-        resume = self.freeze(self.b)
-        await self.a.stop_port(served)
-        for _ in range(3):
-            await port.send(b"")
-        resume()
-        return program, port
-
-    async def test_later_refusal_fails_flush(self) -> None:
-        program, _ = await self.refused()
-        self.assertEqual((await self.fails("EUNCONFIRMED", "", program.flush(600))).unconfirmed, 3)
-        await program.close()
-
-    async def test_later_refusal_fails_close(self) -> None:
-        program, _ = await self.refused()
-        self.assertEqual((await self.fails("EUNCONFIRMED", "", program.close())).unconfirmed, 3)
-
-    async def test_later_refusal_fails_the_next_call(self) -> None:
-        program, port = await self.refused()
-        sent = 3
-        with self.assertRaises(kith.KithError) as raised:
-            while True:
-                await asyncio.sleep(0.05)
-                await port.send(b"")
-                sent += 1
-        lost = raised.exception.unconfirmed
-        try:
-            await program.close()
-        except kith.KithError as error:
-            lost += error.unconfirmed
-        self.assertEqual(lost, sent)
-
-    async def test_node_ends_while_the_program_blocks(self) -> None:
-        program = await kith.connect(self.b.path)
-        port = await program.connect("a", 1, 600)
-        await port.send(b"")
-        assert self.b.process
-        self.b.process.kill()
-        with contextlib.suppress(ChildProcessError):  # asyncio has waited for it
-            os.waitid(os.P_PID, self.b.process.pid, os.WEXITED | os.WNOWAIT)
-        await self.fails("ECLOSED", "has ended", port.send(b""))
-        await self.fails("EUNCONFIRMED", "has ended", program.close())
-
-    async def test_node_stops_while_the_program_blocks(self) -> None:
-        program = await kith.connect(self.b.path)
-        port = await program.connect("a", 1, 600)
-        await port.send(b"0")
-        assert self.b.process and self.b.process.stdin
-        self.b.process.stdin.close()
-        await asyncio.sleep(0)
-        sent = 1
-        with contextlib.suppress(kith.KithError):
-            while True:
-                time.sleep(0.02)
-                await port.send(b"%d" % sent)
-                sent += 1
-        try:
-            await program.close()
-        except kith.KithError as error:
-            sent -= error.unconfirmed
-        await self.receive(sent)
-
-    async def test_loop_lets_other_tasks_run(self) -> None:
-        await self.port.send(b"")
-        other = asyncio.create_task(asyncio.sleep(0))
-        for _ in range(10):
-            time.sleep(2 * kith.MAX_TURN)
-            await self.port.send(b"")
-        self.assertTrue(other.done())
-
-    async def test_large_message_is_copied_only_into_buffers(self) -> None:
-        data = bytes(8 << 20)
-        program = await self.enterAsyncContext(await kith.connect(self.b.path))
-        port = await program.connect("a", 1)
-        resume = self.freeze(self.b)
-        tracemalloc.start()
-        self.addCleanup(tracemalloc.stop)
-        sending = asyncio.create_task(port.send(data))
-        for _ in range(2):  # one turn collects the frame, and the next one writes it
-            await asyncio.sleep(0)
-        _, peak = tracemalloc.get_traced_memory()
-        resume()
-        await sending
-        self.assertLess(peak / len(data), 2.5)  # the frames of the turn, and the transport's buffer
-
-    async def test_many_topics(self) -> None:
-        subscription = await self.b.subscribe("many.*")
-        topics = [f"many.ü{i}" for i in range(150)]  # a socket holds about 270 small writes
-        await asyncio.gather(*(self.b.publish(topic, data) for data in (b"1", b"2") for topic in topics))
-        resume = self.freeze(self.b)
-        async with asyncio.timeout(60):  # none needs an answer
-            for topic in topics:
-                await self.b.publish(topic, b"3")
-        resume()
-        received = {topic: b"" for topic in topics}
-        for _ in range(3 * len(topics)):
-            publication = await anext(subscription)
-            received[publication.topic] += publication.data
-        self.assertEqual(set(received.values()), {b"123"})
-
-    async def test_bad_topic_beside_credit(self) -> None:
-        for topic in "", "a*", "a*", "a" * 256, "\ud800":
-            await self.b.publish("good", b"")
-            await self.fails("EINVAL", "topic", self.b.publish(topic, b""))
-
-    async def test_topics_are_forgotten(self) -> None:
-        self.addCleanup(setattr, kith, "MAX_TOPICS", kith.MAX_TOPICS)
-        kith.MAX_TOPICS = 2
-        for topic in "abc":
-            await self.b.publish(topic, b"")
-        resume = self.freeze(self.b)
-        await asyncio.wait_for(self.b.publish("c", b""), 60)
-        forgotten = asyncio.create_task(self.b.publish("a", b""))
-        self.assertEqual((await asyncio.wait([forgotten], timeout=0.05))[0], set())
-        resume()
-        await forgotten
-
-    async def test_send_all_keeps_its_timeout_behind_others(self) -> None:
-        self.addCleanup(setattr, kith, "ORDERED_BACKLOG", kith.ORDERED_BACKLOG)
-        kith.ORDERED_BACKLOG = 0
-        resume = self.freeze(self.b)
-        await self.fails("ETIMEDOUT", "send to all", self.service.send_all(b"", 0.01))
-        resume()
-
-
-class ScriptedNode(unittest.IsolatedAsyncioTestCase):
-    """What a real node does only in a race."""
-
-    async def attach(self, results: dict[str, kith.Document]) -> kith.Node:
-        """The node grants credit, ignores posts, and answers each operation with its entry of results."""
-
-        async def answer() -> None:
-            with contextlib.suppress(asyncio.IncompleteReadError), contextlib.closing(self.writer):
-                while True:
-                    length, kind, number = struct.unpack(">IBI", await reader.readexactly(9))
-                    body = await reader.readexactly(length - 5)
-                    if kind == kith.SEND:
-                        self.write(kith.CREDIT, int.from_bytes(body[:4]), struct.pack(">II", 1 << 18, 1 << 16))
-                        self.write(kith.RESULT, number, b"")
-                    elif kind == kith.DO:
-                        self.write(kith.RESULT, number, json.dumps(results.get(json.loads(body)["do"], {})).encode())
-
-        own, theirs = socket.socketpair()
-        reader, self.writer = await asyncio.open_connection(sock=theirs)
-        self.addCleanup(asyncio.create_task(answer()).cancel)
-        path = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "a.sock")
-        return kith.Node(path, *await asyncio.open_connection(sock=own))
-
-    def write(self, kind: int, number: int, body: bytes) -> None:
-        self.writer.write(struct.pack(">IBI", 5 + len(body), kind, number) + body)
-
-    async def test_posts_after_the_last_read_of_a_stopping_node(self) -> None:
-        node = await self.attach({})
-        for _ in range(6):  # the first has an answer
-            await node.service("s").send_all(b"")
-        self.write(kith.EVENT, 0, b'{"posts": 2}')
-        self.writer.write_eof()
-        with self.assertRaises(kith.KithError):
-            await node.wait_closed()
-        with self.assertRaises(kith.KithError) as raised:
-            await node.close()
-        self.assertEqual((raised.exception.code, raised.exception.unconfirmed), ("EUNCONFIRMED", 3))
-
-    async def test_refused_publication(self) -> None:
-        posted: kith.Document = {"waiting": 0, "publications": {"code": "EUNCONFIRMED", "message": "refused", "unconfirmed": 1}}
-        node = await self.attach({"posted": posted})
-        await node.publish("t", b"")
-        for report in functools.partial(node.publish, "t", b""), node.flush:
-            await node.publish("t", b"")
-            with self.assertRaises(FileNotFoundError):
-                await node.dial("a", 1)  # it first waits for the post, and the answer has the refusal
-            with self.assertRaisesRegex(kith.KithError, "refused"):
-                await report()
-        with self.assertRaisesRegex(kith.KithError, "refused"):
-            await node.close()
-
-
-class TestConnection(unittest.IsolatedAsyncioTestCase):
-    async def test_read_is_cancelled_after_each_byte(self) -> None:
-        node, program = socket.socketpair()
-        self.addCleanup(node.close)
-        connection = kith.Connection(*await asyncio.open_connection(sock=program), {})
-        self.addCleanup(connection.close)
-        for data in bytes(8), b"next", b"":
-            piece = len(data).to_bytes(4) + data
-            for byte in piece[:-1]:
-                node.send(bytes([byte]))
-                with self.assertRaises(TimeoutError):
-                    await asyncio.wait_for(connection.read(), 0.005)
-            node.send(piece[-1:])
-            self.assertEqual(await connection.read(), data)

@@ -1,0 +1,189 @@
+"""Programs that attach to a running node: how they find it, and how they survive its restart."""
+
+import asyncio
+import json
+import os
+import subprocess
+import tempfile
+
+import kith
+import kith.testing
+from kith import _successor
+from support import Case, echo
+
+
+class Machine(Case):
+    """Has a cluster, and a directory for sockets that no other test sees."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.directory = self.enterContext(tempfile.TemporaryDirectory(dir="/tmp"))  # the path of a socket must be short
+        self.addCleanup(os.environ.update, dict(os.environ))
+        self.addCleanup(os.environ.clear)
+        os.environ.update(XDG_RUNTIME_DIR=self.directory, KITH_NODE="")
+        self.cluster = await self.enterAsyncContext(kith.testing.Cluster())
+
+    async def up(self, config: kith.Document, *flags: str) -> asyncio.subprocess.Process:
+        command = "kith", "up", "-c", "-", "--while-stdin", *flags
+        process = await asyncio.create_subprocess_exec(*command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        process.stdin.write(json.dumps(config).encode() + b"\n")
+        self.addAsyncCleanup(stop, process)
+        return process
+
+    async def attach(self, which: str) -> kith.Node:
+        async with asyncio.timeout(120):
+            while True:
+                try:
+                    node = await kith.connect(which)
+                    await node.do("ready", timeout=600_000)
+                    return await self.enterAsyncContext(node)
+                except (OSError, kith.KithError):
+                    await asyncio.sleep(0.02)
+
+
+async def stop(process: asyncio.subprocess.Process) -> None:
+    process.stdin.close()
+    await process.wait()
+
+
+class Finding(Machine):
+    async def test_by_name_or_as_the_only_one(self) -> None:
+        async def name_of(*which: str) -> str:
+            async with await kith.connect(*which) as node:
+                return (await node.do("status"))["name"]
+
+        await self.fails("ENONODE", "nothing answers in", kith.connect())
+        await self.up(self.cluster.config("one"))
+        identity = (await (await self.attach("one")).do("status"))["id"]
+        self.assertEqual(await name_of(), "one")
+        await self.fails("ENONODE", "no running node 'two'; these nodes are running:\n  one ", kith.connect("two"))
+        await self.up(self.cluster.config("two"))
+        await self.attach("two")
+        await self.fails("ENONODE", "several nodes", kith.connect())
+        os.environ["KITH_NODE"] = "two"
+        self.assertEqual([await name_of(), await name_of("one"), await name_of(identity[:12])], ["two", "one", "one"])
+        os.chmod(os.path.join(self.directory, "kith"), 0o755)
+        await self.fails("ENONODE", "other users can access", kith.connect("one"))
+
+
+class Restart(Machine):
+    """The program is attached to a, which is restarted. b keeps running."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.b = await self.cluster.start("b")
+        self.config, self.path = self.cluster.config("a"), os.path.join(self.directory, "a.sock")
+        await self.start_again()
+        self.program = await self.attach(self.path)
+
+    async def start_again(self, config: kith.Document | None = None) -> None:
+        self.process = await self.up(config or self.config, "--admin", self.path)
+
+    async def test_state_returns(self) -> None:
+        program, received = self.program, asyncio.Queue[bytes]()
+        await program.set("role", b"db")
+        await program.serve(1, "echo", echo)
+        await program.listen(2, "greeting", lambda connection: connection.write(b"hello"))
+        await program.stop_port(await program.serve(3, "earlier", echo, "send"))
+        later = await program.serve(4, "later", echo, "send")
+        news = await program.subscribe("news.*")
+        await self.b.serve(1, "records", lambda message: received.put(message.data), "send")
+        records = await program.connect("b", 1, 600)
+        await records.send(b"first")
+        for _ in range(2):  # the new node must not get acknowledgements for these
+            await program.publish("news.old", bytes(300_000))
+        await program.flush(600)
+        await stop(self.process)
+
+        await program.stop_port(later)
+        error = await self.fails("ETIMEDOUT", "return", program.service("echo").request(b"", 0.01))
+        self.assertTrue(error.not_run)
+        numbers = [b"%d" % i for i in range(100)]
+        sending = asyncio.gather(*map(records.send, numbers))
+        await self.start_again()
+        self.assertEqual(await program.service("echo").request(b"hi", 600), b"hi")
+        await sending
+        self.assertEqual([await received.get() for _ in range(101)], [b"first", *numbers])
+        async with await program.dial("self", 2, 600) as connection:
+            self.assertEqual(await connection.read(), b"hello")
+        self.assertEqual(await program.get("role"), b"db")
+        self.assertEqual([port["name"] for port in (await program.do("status"))["ports"]], ["echo", "greeting"])
+        self.assertEqual([(await anext(news)).topic for _ in range(2)], ["news.old"] * 2)
+        gap = await self.fails("EGAP", "restarted", anext(news))
+        self.assertEqual((gap.topic, gap.count, gap.reason), ("news.*", 0, "unreachable"))
+        for _ in range(8):  # more than the node sends without an acknowledgement
+            await program.publish("news.new", bytes(300_000))
+            self.assertEqual((await anext(news)).topic, "news.new")
+
+    async def test_kill_fails_what_is_in_progress(self) -> None:
+        started, calls = asyncio.Queue[None](), list[bytes]()
+
+        async def stubborn(message: kith.Message) -> bytes:
+            calls.append(message.data)
+            started.put_nowait(None)
+            if message.data == b"new":
+                return await asyncio.sleep(0.1, b"new")
+            try:
+                await asyncio.Future[None]()
+            except asyncio.CancelledError:
+                await started.get()  # the new call has the same id
+            return b"old"
+
+        await self.program.serve(1, "stubborn", stubborn)
+        await self.b.serve(1, "records", echo, "send")
+        await (await self.program.connect("b", 1, 600)).send(b"")
+        port = await self.program.connect("self", 1)
+        request = asyncio.create_task(port.request(b"old", timeout=600))
+        await started.get()
+        self.process.kill()
+        self.assertFalse((await self.fails("ECLOSED", "has ended", request)).not_run)
+        await self.start_again()
+        self.assertEqual((await port.request(b"new", timeout=600), calls), (b"new", [b"old", b"new"]))
+        self.assertEqual((await self.fails("EUNCONFIRMED", "has ended", self.program.flush(600))).unconfirmed, 1)
+        await self.program.flush(600)
+
+    async def test_events_report_the_meantime(self) -> None:
+        c = await self.cluster.start("c")
+        while len(await self.program.members()) < 3:
+            await asyncio.sleep(0.01)
+        events = await self.program.events()
+        await stop(self.process)
+        await c.close()
+        await self.b.set("role", b"db")
+        await self.start_again()
+        missing = {("left", "c"), ("changed", "b")}
+        async with asyncio.timeout(120):
+            while missing:
+                event = await anext(events)
+                missing.discard((event["kind"], event["member"]["name"]))
+
+    async def test_another_node_is_refused(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 600)
+        other = await self.enterAsyncContext(kith.testing.Cluster())
+        known = self.program._lifetime._known
+        for config, reason in (self.cluster.config("c"), "has another name"), (other.config("a"), "has another CA"):
+            await stop(self.process)
+            await self.start_again(config)
+            async with asyncio.timeout(120):
+                while reason not in known.mismatch:
+                    await asyncio.sleep(0.01)
+        await self.fails("EUNCONFIRMED", "not returned", self.program.flush(0.01))
+
+    async def test_end_of_the_wait(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 0.3)
+        news = await self.program.subscribe("news")
+        await stop(self.process)
+        for waiting in self.program.publish("news", b""), self.program.wait_closed(), anext(news):
+            await self.fails("ECLOSED", "has not returned within", waiting)
+
+    async def test_close_ends_the_wait(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 3600)
+        await stop(self.process)
+        async with asyncio.timeout(120):
+            await asyncio.gather(self.program.wait_closed(), self.program.close())
+
+    async def test_port_that_is_taken_ends_the_program(self) -> None:
+        await self.program.serve(1, "echo", echo)
+        await stop(self.process)
+        await self.start_again(self.config | {"serve": [{"port": 1, "name": "other", "command": ["cat"]}]})
+        await self.fails("ECLOSED", "cannot continue.*in use", self.program.wait_closed())
