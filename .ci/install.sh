@@ -31,7 +31,7 @@ declare -A debian=(
 	[x86_64-w64-mingw32-gcc]=gcc-mingw-w64-x86-64-win32
 )
 declare -A npm=([tsc]=typescript@7.1.2 [pyright]=pyright@1.1.414 [bun]=bun@1.5.0 [deno]=deno@2.9.10 [verdaccio]=verdaccio@6.10.4)
-declare -A conda=([actionlint]=actionlint=1.7.12 [grpcurl]=grpcurl=1.9.3 [node]=nodejs=26 [npm]=nodejs=26 [vault]=vault=2.0.1)
+declare -A conda=([actionlint]=actionlint=1.7.12 [grpcurl]=grpcurl=1.9.3 [node]=nodejs=26 [npm]=nodejs=26 [ruff]=ruff=0.16.9 [vault]=vault=2.0.1)
 
 # Debian installs some programs outside the PATH, and its Python libraries have no program.
 is_installed() {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs the Python client with pip, and runs the npm package in Bun and Deno and on a slow link.
-# It needs Go, Node.js, bun, deno, pyright, tc, Debian's python3-pip and python3-hatchling, and the tools in npm/node_modules.
+# Runs the npm package in Bun and Deno and on a slow link.
+# It needs Go, Node.js, bun, deno, tc, and the tools in npm/node_modules.
 # All of it runs in a network namespace, so nothing can be downloaded.
 set -euo pipefail
 source=$(cd "$(dirname "$0")/.." && pwd)
@@ -19,20 +19,6 @@ export HOME=$work XDG_RUNTIME_DIR=$work/run PATH=$work/bin:$PATH NO_COLOR=1
 unset KITH_BINARY
 
 example() (cd "$source" && command example "$1")
-
-check_pip() (
-	/usr/bin/python3 -m venv --without-pip --system-site-packages venv
-	PATH=$work/venv/bin:$PATH
-	cp -R "$source/python" .
-	# For this variable, 0 means --no-build-isolation.
-	example docs/LOCAL.md#install-the-python-client | PIP_NO_INDEX=1 PIP_NO_BUILD_ISOLATION=0 PIP_QUIET=1 sh -e
-	cd python/tests
-	python3 -m pip show kith-p2p | grep -x "Version: $version"
-	cp "$source/examples/python/example.py" .
-	echo '{"typeCheckingMode": "strict", "include": ["example.py"]}' >pyrightconfig.json
-	python3 -m unittest test_kith.Test.test_messages
-	pyright -p . # in strict mode, it rejects an installed package without py.typed
-)
 
 # The stage npm tests the archives. This has the same files, with a command that is faster to build.
 install_npm() {
@@ -61,7 +47,6 @@ check_runtime() {
 }
 
 version=$(node -p 'require(process.argv[1]).version' "$source/npm/package.json")
-check_pip
 install_npm
 example npm/README.md#kith-p2p:2 >readme.mjs
 example npm/README.md#bun-and-deno | timeout 300 sh -e | diff - <(printf 'HELLO\nHELLO\n')

@@ -19,6 +19,11 @@ func untilServed(script string) string {
 	return call.ReplaceAllString(script, "until $0; do sleep 0.1; done ")
 }
 
+// untilUp repeats a command after each kith up of a script until it succeeds.
+func untilUp(script, command string) string {
+	return regexp.MustCompile(`(?m)^kith up .*&$`).ReplaceAllString(script, "$0\nuntil "+command+"; do sleep 0.1; done")
+}
+
 // The tasks of the JavaScript guide that need no second member print what their comments say.
 func TestDocs_ScriptTasks(t *testing.T) {
 	tier.Integration(t)
@@ -37,27 +42,38 @@ func TestDocs_ScriptTasks(t *testing.T) {
 	runExample(t, files+strings.ReplaceAll(commands, "kith run", "kith run --turn 10m"), want, false)
 }
 
-// A Python program serves a port, which the command, a second program and curl call.
-func TestDocs_PythonAndCurl(t *testing.T) {
+// A Python program serves a port, which the command and other programs call. tools/python_test.sh runs the examples that
+// need other packages.
+func TestDocs_Python(t *testing.T) {
 	tier.Integration(t)
-	for _, tool := range []string{"python3", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("SKIP %s: no tool", tool)
-		}
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip("SKIP python3: no tool")
 	}
 	t.Parallel()
 	client, err := filepath.Abs(filepath.Join(pythonDir, "src"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := example(t, "docs/LOCAL.md#serve-a-port-in-python")
+	server := example(t, "docs/PYTHON.md#first-steps:2")
 	opening, _, _ := strings.Cut(server, "await node.serve")
-	calls := example(t, "docs/LOCAL.md#call-a-service") + example(t, "docs/LOCAL.md#publish-and-subscribe") +
-		example(t, "docs/LOCAL.md#expected-errors")
+	calls := example(t, "docs/PYTHON.md#call-a-service") + example(t, "docs/PYTHON.md#errors") +
+		example(t, "docs/PYTHON.md#publish-and-subscribe") + example(t, "docs/PYTHON.md#connections")
 	caller := opening + strings.ReplaceAll(calls, "\n", "\n        ") + "\nasyncio.run(main())"
-	script := "export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=" + safetext.Quote(client) + "\n" + saveProgram("upper.py", server) + saveProgram("caller.py", caller) +
-		example(t, "docs/LOCAL.md#start-a-node") + "until kith --node ./a.sock health; do sleep 0.1; done\n" +
-		untilServed(example(t, "docs/LOCAL.md#serve-a-port-in-python:2")) + "python3 caller.py\n" + example(t, "docs/LOCAL.md#requests")
-	want := regexp.MustCompile(`(?s)HELLO.*b'HELLO'\na b'ALL'\norders.new b'pizza'\n404\n.*HELLO.*\{"messages":1\}.*"alive"`)
+	script := "export PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=" + safetext.Quote(client) + "\n" +
+		saveProgram("upper.py", server) + saveProgram("caller.py", caller) +
+		saveProgram("threads.py", example(t, "docs/PYTHON.md#calls-from-synchronous-code")) +
+		untilServed(untilUp(example(t, "docs/PYTHON.md#first-steps:3"), "kith health")) + "python3 caller.py\npython3 threads.py\n"
+	runExample(t, script, regexp.MustCompile(`(?s)HELLO.*b'HELLO'\na b'ALL'\n404\norders.new b'pizza'\nb'5 bytes'\n.*b'HELLO'`), false)
+}
+
+func TestDocs_Curl(t *testing.T) {
+	tier.Integration(t)
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("SKIP curl: no tool")
+	}
+	t.Parallel()
+	script := untilUp(example(t, "docs/LOCAL.md#start-a-node"), "kith --node ./a.sock health") +
+		untilServed("kith --node ./a.sock call a 8080 ready\n") + example(t, "docs/LOCAL.md#requests")
+	want := regexp.MustCompile(`(?s)HELLO.*\{"messages":1\}.*"alive"`)
 	runExample(t, script, want, false)
 }

@@ -186,4 +186,4 @@ class Restart(Machine):
         await self.program.serve(1, "echo", echo)
         await stop(self.process)
         await self.start_again(self.config | {"serve": [{"port": 1, "name": "other", "command": ["cat"]}]})
-        await self.fails("ECLOSED", "cannot continue.*in use", self.program.wait_closed())
+        await self.fails("EADDRINUSE", "cannot continue.*in use", self.program.wait_closed())

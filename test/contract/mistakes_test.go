@@ -54,7 +54,7 @@ var mistakes = []situation{
 				s.succeed(wait())
 			}
 		},
-		except: []exception{{python, "a call from [another event loop](../LOCAL.md#threads) fails with `EINVAL`", func(s *stage) {
+		except: []exception{{python, "a call from [another event loop](../PYTHON.md#calls-from-synchronous-code) fails with `EINVAL`", func(s *stage) {
 			for _, how := range []string{"request from a thread", "send from a thread", "close from a thread"} {
 				r := s.fromProgram(order{Do: "mistake", How: how})
 				s.expect(r, invalid)

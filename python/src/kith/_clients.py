@@ -46,7 +46,7 @@ class Port:
         """Returns when the message is on its way. If it is lost later, the next send, flush or close raises EUNCONFIRMED."""
         data, outlet = check_bytes("data", data), self._outlet
         if not outlet.is_ready():
-            await outlet.prepare()
+            await outlet.prepare_message()
         mode = "unreliable" if outlet.info.get("mode") == "unreliable" else "send"
         if header is None and self._link.tracing.tracer is None:
             return await self._outbox.send(outlet, data, (), mode == "send")

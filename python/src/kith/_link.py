@@ -60,7 +60,7 @@ class Link:
         self.tracing = Tracing()
         self.gate = Gate()  # of new calls; it is closed between two sessions
         self.gate.open()
-        self.preparing = 0  # calls that wait for their outlet
+        self.waiting_messages = 0  # one-way messages and publications that wait for their outlet
         self.metadata: dict[str, str] = {}  # that this program has set, in base64
         self.lasting: dict[LinkOperation, None] = {}  # the operations that a new session gets, in their order
 

@@ -77,8 +77,8 @@ class Node:
     async def wait_closed(self) -> None:
         """Returns after close, or when a node of start() has left in order, as after kith leave.
 
-        If the node is lost, it raises a KithError with the code ECLOSED, so that a service exits with an error. After
-        connect(), the node has a minute to return. Cancelling the wait does not affect the node."""
+        If the node is lost, it raises a KithError, so that a service exits with an error. After connect(), the node has a
+        minute to return. The code is ECLOSED, unless a returned node has refused a port. Cancelling the wait does not affect the node."""
         check_loop(self._link.loop)
         await self._lifetime.wait_closed()
 

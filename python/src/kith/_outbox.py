@@ -66,7 +66,7 @@ class Outbox:
         if self._publisher is None or self._publisher.error:
             self._publisher = Outlet(self._link, "publish_any")
         if not (outlet := self._publisher).is_ready():
-            await outlet.prepare()
+            await outlet.prepare_message()
         name = topic.encode(errors="surrogatepass")  # the node says what is wrong with it
         await self._pass_on(outlet, self._publications, data, (), len(name).to_bytes(4) + name)
 
@@ -77,7 +77,7 @@ class Outbox:
             outlet = self._shared[target] = Outlet(self._link, "connect_all", service=service, timeout=timeout)
         self._idle.pop(target, None)
         try:
-            rest = timeout if outlet.is_ready() else await outlet.prepare(timeout)
+            rest = timeout if outlet.is_ready() else await outlet.prepare_message(timeout)
             # The node's timeout begins when the earlier messages are sent. Its error names the members, so it gets a lead.
             await self._pass_on(outlet, self._sends, data, prefix, timeout=(rest / 1000 or DEFAULT_TIMEOUT) + _order.ORDERED_BACKLOG + 1)
         finally:

@@ -45,11 +45,15 @@ class Outlet(LinkOperation):
                 return timeout or 0
             self._gate = Gate()
             self._opening = asyncio.create_task(self._open_for(self._gate))
-        self.link.preparing += 1
+        return await self._gate.wait(timeout)
+
+    async def prepare_message(self, timeout: int | None = None) -> int:
+        """Is like prepare, but Node.close waits for it."""
+        self.link.waiting_messages += 1
         try:
-            return await self._gate.wait(timeout)
+            return await self.prepare(timeout)
         finally:
-            self.link.preparing -= 1
+            self.link.waiting_messages -= 1
 
     async def _open_for(self, gate: Gate) -> None:
         """Has its own task, because any of the calls that wait for it may give up."""

@@ -1,10 +1,10 @@
 """The driver of Python. orders_test.go describes the orders and the acts."""
 
 import asyncio
-import contextlib
 import contextvars
 import json
 import os
+import signal
 import sys
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -56,6 +56,8 @@ class Driver:
         self.ports: dict[tuple[str, int], kith.Port] = {}
         self.held: list[kith.Connection] = []
         self.request: asyncio.Task[bytes] | None = None
+        self.prepared: list[Document] = []
+        self.tasks: list[asyncio.Task[None]] = []
 
     async def perform(self, message: kith.Message) -> Any:
         act = json.loads(message.data)
@@ -121,6 +123,22 @@ class Driver:
     async def obey(self, message: kith.Message) -> bytes:
         return json.dumps(await outcome(self.call(json.loads(message.data)))).encode()
 
+    def begin_prepared(self) -> None:
+        async def run(order: Document) -> None:
+            asyncio.get_running_loop().call_soon(note, "begun")
+            result = await outcome(self.call(order))
+            await asyncio.sleep(0)
+            note(json.dumps(result))
+
+        self.tasks.append(asyncio.create_task(run(self.prepared.pop(0))))
+
+    async def note_end(self) -> None:
+        try:
+            await self.node.wait_closed()
+        except kith.KithError as error:
+            note(f"ended {error.code}")
+            self.ending.put_nowait("lost")
+
     async def call(self, order: Document) -> object:
         data, timeout = pad(order["Data"], order["Size"]), order["Timeout"] / 1000
         match order["Do"]:
@@ -149,6 +167,9 @@ class Driver:
                 return await self.node.flush(timeout)
             case "mistake":
                 return await (await self.mistakes())[order["How"]]()
+            case "prepare":
+                self.prepared.append(json.loads(data))
+                asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, self.begin_prepared)
             case "release":
                 return self.released.release()
             case "exit":
@@ -173,7 +194,7 @@ class Driver:
         await connection.write(b"half")
         if how == "hold":
             return self.held.append(connection)
-        with contextlib.closing(connection):
+        async with connection:
             if how == "throw":
                 raise OSError("the disk has failed")
             if how in ("end", "end, leave"):
@@ -220,16 +241,16 @@ async def note_publications(subscription: kith.Subscription) -> None:
 
 
 async def read_all(connection: kith.Connection) -> bytes:
-    data = b""
-    while chunk := await connection.read():
-        data += chunk
-    return data
+    return b"".join([chunk async for chunk in connection])
 
 
 async def open_node(name: str, config: str) -> Driver:
     """Opens the node as a program does on first use, while it works for a user."""
     context.set("the opener")
-    driver = Driver(node := await kith.start(json.loads(config), os.environ["KITH_BINARY"]))
+    attaches = not config.startswith("{")
+    driver = Driver(node := await (kith.connect(config) if attaches else kith.start(json.loads(config))))
+    if attaches:
+        driver.tasks.append(asyncio.create_task(driver.note_end()))
     await node.listen(5, f"{name}-5", driver.converse)
     for number, mode in (4, "unreliable"), (3, "send"), (2, "request"):
         await node.serve(number, f"{name}-{number}", driver.perform, mode)
@@ -243,6 +264,7 @@ async def main() -> None:
     if await driver.ending.get() == "crash":
         raise ValueError("planned")
     note(f"closed {(await outcome(driver.node.close())).get('Code', '')}".strip())
+    await asyncio.gather(*driver.tasks)
 
 
 asyncio.run(main())
