@@ -44,6 +44,8 @@ enter() {
 	export PATH=$PWD/venv/bin:$PATH XDG_RUNTIME_DIR=$PWD
 }
 
+node='' worker='' gateway='' # the processes that follow has started
+
 # follow EXAMPLE runs its commands in this shell. Those that need a process in the background are repeated until that is ready.
 follow() {
 	eval "$(example "$1" | sed -E -e 's/^kith up .*&$/& node=$!; eventually kith health/' -e 's/^(kith call|curl) /eventually &/' \
@@ -90,7 +92,7 @@ check_types() {
 check_gateway() {
 	example docs/PYTHON.md#a-web-application >gateway.py
 	follow docs/PYTHON.md#a-web-application:2
-	grep -q HELLO out && grep -q WORLD out || fail "the gateway has not answered: $(cat out log)"
+	[[ $(<out) == *HELLO*WORLD* ]] || fail "the gateway has not answered: $(cat out log)"
 	eventually has_started 2
 	python3 "$source/python/tests/restart_under_load.py" "$node"
 	has_started 2 || fail "uvicorn has restarted a worker"
@@ -137,14 +139,14 @@ build_release() {
 	for platform in manylinux_2_17_{x86_64,aarch64} macosx_13_0_{x86_64,arm64} win_{amd64,arm64}; do
 		unzip -l dist/wheels/kith_p2p-"$version"-py3-none-"$platform"*.whl >listing
 		[[ $platform = win* ]] && command=kith.exe || command=kith
-		grep -q "\.data/scripts/$command$" listing && grep -q licenses/LICENSE listing || fail "the wheel for $platform has: $(cat listing)"
+		[ "$(grep -c -e "\.data/scripts/$command$" -e licenses/LICENSE listing)" = 2 ] || fail "the wheel for $platform has: $(cat listing)"
 	done
 }
 
 check_released_wheel() (
 	mkdir no-go
 	for program in sed grep cat sleep mkdir; do ln -s "$(command -v $program)" no-go/; done
-	PATH=$work/no-go
+	export PATH=$work/no-go
 	enter released "$bare"
 	python3 -m pip install --find-links ../dist/wheels kith-p2p
 	first_steps

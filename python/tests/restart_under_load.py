@@ -49,7 +49,7 @@ def restart_five_times(pid: int) -> None:
         node = subprocess.Popen(["kith", "up", "-c", "a.json"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         await_successes()
         callers = [caller for caller, _ in failures]
-        print(f"{number.name}: {sum(successes)} requests have succeeded, and {len(failures)} have failed: {set(text for _, text in failures)}")
+        print(f"{number.name}: {sum(successes)} requests have succeeded, and {len(failures)} have failed: {sorted(text for _, text in failures)}")
         if len(set(callers)) < len(callers):
             sys.exit("a request has failed that began after the stop")  # each caller has one in progress
         failures.clear()

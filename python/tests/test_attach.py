@@ -90,7 +90,7 @@ class Restart(Machine):
         await self.b.serve(1, "records", lambda message: received.put(message.data), "send")
         records = await program.connect("b", 1, 600)
         await records.send(b"first")
-        for _ in range(2):  # the new node must not get acknowledgements for these
+        for _ in range(2):  # the new node gets acknowledgements for these
             await program.publish("news.old", bytes(300_000))
         await program.flush(600)
         await stop(self.process)

@@ -17,10 +17,8 @@ import (
 
 // In these situations, the program has attached to a kith up, which the test stops and starts.
 
-var notInPython = []exception{{python, "the program loses its node", nil}}
-
 var restarts = []situation{
-	{promise: "An attached program gets its ports, metadata, subscriptions and clients back after a restart", except: notInPython, run: func(s *stage) {
+	{promise: "An attached program gets its ports, metadata, subscriptions and clients back after a restart", run: func(s *stage) {
 		s.succeed(s.fromProgram(order{Do: "set", Key: "role", Data: "cook"}))
 		s.succeed(s.fromProgram(order{Do: "subscribe", Key: "news"}))
 		s.checkBothDirections()
@@ -40,7 +38,7 @@ var restarts = []situation{
 		s.succeed(s.fromProgram(order{Do: "close"}))
 		s.expectEnd("closed", 0)
 	}},
-	{promise: "A restart fails the calls and connections in progress", except: notInPython, run: func(s *stage) {
+	{promise: "A restart fails the calls and connections in progress", run: func(s *stage) {
 		s.succeed(s.fromProgram(order{Do: "upload", How: "hold", Port: streamPort, Data: act{Do: "read"}.String()}))
 		s.prepare(order{Do: "request", Port: requestPort, Data: act{Do: "wait"}.String()})
 		s.beginPrepared()
@@ -54,7 +52,7 @@ var restarts = []situation{
 		s.awaitReturn()
 		s.checkBothDirections() // the request is not repeated
 	}},
-	{promise: "New calls wait for the node within their timeouts", except: notInPython, run: func(s *stage) {
+	{promise: "New calls wait for the node within their timeouts", run: func(s *stage) {
 		late := act{Do: "note", Text: "too late"}.String()
 		s.prepare(order{Do: "request", Port: requestPort, Data: late, Timeout: 100})
 		s.prepare(order{Do: "upload", How: "end", Port: streamPort, Data: late, Timeout: 100})
@@ -87,7 +85,7 @@ var restarts = []situation{
 		s.awaitReturn()
 		s.checkBothDirections()
 	}},
-	{promise: "Messages that were unconfirmed at a restart are reported once, and not sent again", except: notInPython, run: func(s *stage) {
+	{promise: "Messages that were unconfirmed at a restart are reported once, and not sent again", run: func(s *stage) {
 		for range 2 {
 			s.succeed(s.fromProgram(order{Do: "send", Port: sendPort, Data: numbered, Count: 5}))
 			s.expectNotes(s.peer, numbers(5)...)
@@ -99,7 +97,7 @@ var restarts = []situation{
 		s.expect(s.fromProgram(order{Do: "flush"}), result{Code: "EUNCONFIRMED", Unconfirmed: 10})
 		s.checkBothDirections()
 	}},
-	{promise: "An attached program uses no node with another name or CA", except: notInPython, run: func(s *stage) {
+	{promise: "An attached program uses no node with another name or CA", run: func(s *stage) {
 		fixture.Certificates(s.T, filepath.Join(s.dir, "foreign"), "program")
 		others := []string{"pki/other", "foreign/program"}
 		for range others {
@@ -116,7 +114,7 @@ var restarts = []situation{
 		s.awaitReturn()
 		s.checkBothDirections()
 	}},
-	{promise: "An attached program ends if it cannot get a port back", except: notInPython, run: func(s *stage) {
+	{promise: "An attached program ends if it cannot get a port back", run: func(s *stage) {
 		s.signal(s.program, syscall.SIGSTOP)
 		s.stopNode(syscall.SIGTERM)
 		s.startNode("pki/program")
@@ -125,7 +123,7 @@ var restarts = []situation{
 		s.signal(s.program, syscall.SIGCONT)
 		s.expectEnd("lost EADDRINUSE", 0)
 	}},
-	{promise: "Closing does not wait for an absent node", except: notInPython, run: func(s *stage) {
+	{promise: "Closing does not wait for an absent node", run: func(s *stage) {
 		s.prepare(order{Do: "request", Port: requestPort, Data: act{Do: "reply"}.String()})
 		s.prepare(order{Do: "close"})
 		s.crashNode()
@@ -145,7 +143,7 @@ var restarts = []situation{
 const returnTimeout = time.Minute
 
 var slowRestarts = []situation{
-	{promise: "For 3 s after the return of the node, calls wait for a missing provider", except: notInPython, run: func(s *stage) {
+	{promise: "For 3 s after the return of the node, calls wait for a missing provider", run: func(s *stage) {
 		s.prepare(order{Do: "send", How: "service", Peer: "nobody", Port: sendPort})
 		s.crashNode()
 		s.beginPrepared()
@@ -156,7 +154,7 @@ var slowRestarts = []situation{
 			s.Errorf("the call has failed after %v", took)
 		}
 	}},
-	{promise: "An attached program ends if its node has not returned after a minute", except: notInPython, run: func(s *stage) {
+	{promise: "An attached program ends if its node has not returned after a minute", run: func(s *stage) {
 		s.prepare(order{Do: "request", Port: requestPort, Data: act{Do: "reply"}.String(), Timeout: 600_000})
 		began := time.Now()
 		s.crashNode()

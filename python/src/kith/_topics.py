@@ -21,14 +21,13 @@ class TopicFeed(Feed):
         super().__init__(link)
         self._pattern = pattern
         self._used = 0  # bytes that are not acknowledged
-        self._outdated = 0  # queued frames that the current session has not sent
         self._owes_gap = False
 
     async def start(self) -> None:
         await self.open_lasting(encode("subscribe", topic=self._pattern))
 
     async def restore(self) -> None:
-        self._used, self._outdated, self._owes_gap = 0, self.frames.qsize(), True
+        self._owes_gap = True
         try:
             await self.link.session.open(self, encode("subscribe", topic=self._pattern))
         except KithError as error:
@@ -48,14 +47,10 @@ class TopicFeed(Feed):
         if self._owes_gap:
             gap = {"count": 0, "reason": "unreachable", "message": f"messages of {self._pattern} may be missing, because the node has restarted"}
             self.frames.put_nowait((EVENT, json.dumps({"topic": self._pattern, "from": "", "publisher": "", "gap": gap}).encode()))
-            self._outdated += 1
             self._owes_gap = False
 
     def acknowledge(self, size: int) -> None:
-        """Counts a frame that the program has taken."""
-        if self._outdated:
-            self._outdated -= 1
-            return
+        """Counts a frame that the program has taken. A new node ignores the excess that frames of the old one cause."""
         self._used += size
         if self._used >= ACK_AFTER and self.session:
             self.session.send(ACK, self.number, struct.pack(">I", self._used))

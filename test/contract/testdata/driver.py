@@ -136,7 +136,7 @@ class Driver:
         try:
             await self.node.wait_closed()
         except kith.KithError as error:
-            note(f"ended {error.code}")
+            note(f"lost {error.code}")
             self.ending.put_nowait("lost")
 
     async def call(self, order: Document) -> object:
