@@ -23,7 +23,23 @@ export function checkOptions(options: unknown, what: string, keys: readonly stri
   }
 }
 
-/** Throws if a call without options gets some. Other surplus arguments are harmless: forEach passes an index. */
+/** Checks and returns options that are an object. Other surplus arguments are harmless: forEach passes an index. */
+export function givenOptions<T>(options: T | undefined, what: string, keys: readonly string[]): T | undefined {
+  if (typeof options !== "object" || options === null) return undefined;
+  checkOptions(options, what, keys);
+  return options;
+}
+
+/** Returns the options of a call of P2PNat that also takes a timeout in their place. The call checks that timeout. */
+export function timeoutOrOptions<T extends object>(
+  options: T | number | undefined,
+  what: string,
+  keys: readonly string[],
+): T | { timeout: number | undefined; signal?: undefined; header?: undefined } {
+  return givenOptions(options as T, what, keys) ?? { timeout: options as number | undefined };
+}
+
+/** Throws if a call without options gets some. */
 export function checkNoOptions(options: unknown, what: string): void {
-  if (typeof options === "object" && options !== null) throw invalid(`${what}: this call has no options, and no header`);
+  if (typeof options === "object" && options !== null) throw invalid(`${what}: this call has no options`);
 }

@@ -1,8 +1,8 @@
 import { inspect } from "node:util";
-import type { Client } from "../client.js";
+import type { Client, MessageOptions } from "../client.js";
 import { KithError } from "../errors.js";
 import type { Entries } from "../header.js";
-import { checkNoOptions } from "../options.js";
+import { givenOptions, messageOptions, timeoutOrOptions } from "../options.js";
 import type { Payload } from "../payload.js";
 import { traceOutgoing } from "../tracer.js";
 import { natError, receiptOf, translated } from "./errors.js";
@@ -43,18 +43,18 @@ export class P2PClientNat {
   }
 
   /** Sends a message to a port of mode 1 or 3. The promise resolves when it is on its way, and may be ignored. */
-  send(payload: Payload, options?: never): Promise<void> {
-    return receiptOf((outcome) => {
-      checkNoOptions(options, "send");
-      this.#client.send(payload, outcome);
-    });
+  send(payload: Payload, options?: MessageOptions): Promise<void> {
+    return receiptOf((outcome) => this.#client.send(payload, outcome, givenOptions(options, "send", messageOptions)));
   }
 
   /** Sends a request to a port of mode 2. The reply has the index as a property. The default timeout is 10000 ms. */
-  async request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array & { index: number }> {
+  async request(index: number, payload: Payload, options?: number | MessageOptions): Promise<Uint8Array & { index: number }> {
     const client = this.#client;
-    const start = (entries: Entries | undefined) => client.request(payload, { index, timeout }, entries);
-    const data = await translated(() => traceOutgoing("request", client.target, undefined, start));
+    const data = await translated(() => {
+      const { timeout, signal, header } = timeoutOrOptions(options, "request", messageOptions);
+      const start = (entries: Entries | undefined) => client.request(payload, { index, timeout, signal }, entries);
+      return traceOutgoing("request", client.target, header, start);
+    });
     const reply = Object.assign(new Uint8Array(data), { index });
     // The reply is printed, compared and encoded like any Uint8Array.
     return Object.defineProperty(reply, "index", { enumerable: false });

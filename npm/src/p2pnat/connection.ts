@@ -1,13 +1,13 @@
-import { addAbortSignal } from "node:stream";
+import { addAbortSignal, type Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import { inspect } from "node:util";
 import type { Connection } from "../connection.js";
-import { KithError } from "../errors.js";
+import { invalid, KithError } from "../errors.js";
 import { checkRoom, type Outcome } from "../outbox.js";
 import { bytesOf, type Payload } from "../payload.js";
 import { nextTurn } from "../timers.js";
 import { countUnsent } from "../unsent.js";
-import { Pending, receiptOf, rejected, translated } from "./errors.js";
+import { natError, Pending, receiptOf, rejected, translated } from "./errors.js";
 import type { P2PNat } from "./nat.js";
 
 const maxChunk = 64 << 10;
@@ -27,6 +27,8 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
   #writes = 0; // in progress
   #hasWritten = false;
   #hasReadEnd = false;
+  #isStreamed = false;
+  #isProbed = false; // see on
 
   /** @internal */
   constructor(connection: Connection, p2p: P2PNat, signal?: AbortSignal) {
@@ -137,13 +139,45 @@ export class P2PConnection implements AsyncIterable<Uint8Array> {
 
   /** Resets a connection that has written data and has not ended it, unless it has read the peer's end. Otherwise it closes it. */
   [Symbol.dispose](): void {
-    if (this.#hasWritten && !this.#connection.writableEnded && !this.#hasReadEnd) this.reset();
+    const stream = this.#connection;
+    const hasWritten = this.#hasWritten || stream.written.bytes > 0;
+    const hasReadEnd = this.#hasReadEnd || (this.#isStreamed && this.#reading && stream.readableEnded);
+    if (hasWritten && !stream.writableEnded && !hasReadEnd) this.reset();
     else this.close();
+  }
+
+  /** Returns the connection as a stream for pipeline, always the same one. If that is destroyed before its end, the peer receives ECONNRESET. */
+  stream(): Duplex {
+    if (!this.#isStreamed) this.#connection._read(); // only a read notices a reset while there is nothing to write
+    this.#isStreamed = true;
+    return this.#connection;
+  }
+
+  /** pipeline asks only its destinations for this. It would take the connection for a source, and wait forever. @internal */
+  get getWriter(): never {
+    return refusePiping();
+  }
+
+  /** pipe calls this. Node.js also looks for it, after _writableState, to recognize a stream, which a source must not pass for. @internal */
+  get on(): (() => never) | undefined {
+    const isProbed = this.#isProbed;
+    this.#isProbed = false;
+    return isProbed ? undefined : refusePiping;
+  }
+
+  /** @internal */
+  get _writableState(): undefined {
+    this.#isProbed = true;
+    return undefined;
   }
 
   [inspect.custom](): string {
     return `P2PConnection { ${this.peerName || this.peer} port ${this.port} }`;
   }
+}
+
+function refusePiping(): never {
+  throw natError(invalid("a connection is no stream; use connection.stream()"));
 }
 
 /** Returns the bytes of a chunk with a buffer of their own. A chunk that the stream has joined from several has one already. */

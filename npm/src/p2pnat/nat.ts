@@ -7,7 +7,7 @@ import type { Connection } from "../connection.js";
 import { invalid, KithError } from "../errors.js";
 import type { Member } from "../members.js";
 import { type Config, Node } from "../node.js";
-import { checkNoOptions, checkOptions } from "../options.js";
+import { callOptions, checkNoOptions, checkOptions, timeoutOrOptions } from "../options.js";
 import { bytesOf, type Payload, typeName } from "../payload.js";
 import type { SubscribeOptions } from "../topics.js";
 import { P2PClientNat } from "./client.js";
@@ -127,9 +127,9 @@ export class P2PNat {
   }
 
   /** Connects to a port of a member: its name, its id or "self". The member may join within the timeout, by default 5000 ms. */
-  async connect(peer: string, port: number, timeout?: number): Promise<P2PClientNat> {
+  async connect(peer: string, port: number, options?: number | CallOptions): Promise<P2PClientNat> {
     this.#open();
-    return new P2PClientNat(await translated(() => this.#connector.connect(peer, port, timeout)));
+    return new P2PClientNat(await translated(() => this.#connector.connect(peer, port, timeoutOrOptions(options, "connect", callOptions))));
   }
 
   /** Opens a connection to a port that a member has opened with listen. */
@@ -149,7 +149,7 @@ export class P2PNat {
   }
 
   /** Publishes up to 1 MiB to all subscribers of a topic. Messages keep the order of the calls. */
-  publish(topic: string, payload: Payload, options?: never): Promise<void> {
+  publish(topic: string, payload: Payload, options?: CallOptions): Promise<void> {
     return translated(() => this.#open().publish(topic, payload, options));
   }
 

@@ -12,6 +12,10 @@ async function main(): Promise<void> {
   const client = await p2p.connect("b", 8080);
   if (client instanceof P2PClientNat) console.log((await client.request(0, "hello")).length);
   console.log((await client.request(7, "hello")).index + 1);
+  await p2p.start_port(8082, "tenant", 2, (_, { header, signal }) => (signal.aborted ? "" : header.tenant));
+  await client.request(0, "hello", { timeout: 500, signal: AbortSignal.timeout(100), header: { tenant: "t1" } });
+  await p2p.service("log").sendAll("hello", { header: { tenant: "t1" } });
+  process.stdin.pipe((await p2p.dial("b", 7)).stream());
   p2p.on("member", (member) => member.ports.map((port) => port.mode + 1)).on("close", ({ reason }) => reason);
   console.log(registered.P2PNat === P2PNat, pid.openPid === openPid);
 }
