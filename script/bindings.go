@@ -38,7 +38,8 @@ func (v *vm) natives() map[string]native {
 		"handlerResolved": of(v.handlerResolved), "handlerRejected": of(v.handlerRejected),
 		"openPid": of(v.openPid),
 		"listen":  of(v.listen), "dial": of(v.dial), "read": of(v.read), "write": of(v.write), "endWriting": of(v.endWriting),
-		"resetStream": of(v.resetStream), "isOpen": of(v.isOpen),
+		"resetStream": of(v.resetStream), "isOpen": of(v.isOpen), "loadConnections": of(v.loadConnections), "loadStream": of(v.loadStream),
+		"loadOptions": of(v.loadOptions), "beginOptions": of(v.beginOptions), "endOptions": of(v.endOptions), "watchCall": of(v.watchCall),
 	}
 }
 
@@ -200,14 +201,14 @@ func (v *vm) beginPromise(number float64) (settleFunc, error) {
 	}, nil
 }
 
-// async runs work in the background and settles the promise with its result. The end of the program
-// cancels ctx.
+// async runs work in the background and settles the promise with its result. ctx is that of contextOf.
 func (v *vm) async(number float64, work func(ctx context.Context) (result, error)) error {
 	done, err := v.beginPromise(number)
 	if err != nil {
 		return err
 	}
-	if !v.run.spawn(func() { done(work(v.run.ctx)) }) {
+	ctx := v.contextOf(number)
+	if !v.run.spawn(func() { done(work(ctx)) }) {
 		done(nil, errEnded)
 		return errEnded
 	}

@@ -160,11 +160,18 @@ func (v *vm) send(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
+	timeout, err := a.timeout(3, "send: timeout", 0)
+	if err != nil {
+		return js.Value{}, err
+	}
 	var place fresh.Place
 	if c.port.Mode() == port.Unreliable {
+		if v.options[a.float(0)].headerSize > 0 {
+			return js.Value{}, badArgument("send: header: an unreliable message has none, so put it into the data")
+		}
 		place = c.line.Enter()
 	}
 	send := func(ctx context.Context) error { return c.port.Send(fresh.WithPlace(ctx, place), data) }
-	v.postMessage(a.float(0), c.instance, c.peer, &c.outbox, outgoing{size: len(data), send: send})
+	v.postMessage(a.float(0), c.instance, c.peer, &c.outbox, outgoing{size: len(data), send: send}, timeout)
 	return js.Value{}, nil
 }

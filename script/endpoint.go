@@ -137,6 +137,9 @@ func (v *vm) closeEndpoint(a args) (js.Value, error) {
 	switch e := v.endpoint(a, 0); {
 	case e == nil: // it is closed
 	case a.at(1).Bool():
+		if c, ok := e.(*connection); ok {
+			c.stop(connAborted) // at once, or a handler that now returns would end it normally
+		}
 		v.run.releaseAll(func(other endpoint) bool { return other == e })
 	default:
 		e.close()

@@ -20,6 +20,9 @@ func (v *vm) sendAll(a args) (js.Value, error) {
 			finish = func(ctx context.Context) error { return s.SendAll(ctx, data) }
 		}
 		return outgoing{size: len(data), begun: begun, send: func(ctx context.Context) error {
+			if _, hasTimeout := ctx.Deadline(); hasTimeout {
+				return finish(ctx)
+			}
 			_, err := within(ctx, requestTimeout, func(ctx context.Context) (result, error) { return nil, finish(ctx) })
 			return err
 		}}
@@ -106,7 +109,7 @@ func (v *vm) requestAll(a args) (js.Value, error) {
 	if err != nil {
 		return js.Value{}, err
 	}
-	wanted, cancel := context.WithCancel(v.run.ctx)
+	wanted, cancel := context.WithCancel(v.contextOf(a.float(0)))
 	s, call := in.node.Service(a.at(2).String()), groupCall{make(chan cluster.Reply), cancel}
 	v.groups[a.float(0)] = call
 	if !v.run.spawn(func() {

@@ -29,6 +29,21 @@ declare module "native/js_p2p.js" {
   /** 1: send, for messages without reply. 2: request, with a reply to each. 3: unreliable, for small messages that may be lost. */
   export type Mode = 1 | 2 | 3;
 
+  export interface CallOptions {
+    /** In milliseconds. */
+    timeout?: number | undefined;
+    /** Cancels the call. The promise then rejects with its reason. */
+    signal?: AbortSignal | undefined;
+  }
+
+  /** Text that travels with a request or a one-way message. Keys consist of a-z, 0-9, "-", "_" and ".", and values of printable ASCII. */
+  export type Header = Readonly<Record<string, string>>;
+
+  export interface MessageOptions extends CallOptions {
+    /** Text for the handler, at most 8 KiB. It counts as a part of the message. Messages of mode 3 have none. */
+    header?: Header | undefined;
+  }
+
   export interface PortOptions {
     /**
      * For mode 3, in milliseconds: a message that has waited for longer in a queue of Kith is dropped if its sender has sent a
@@ -203,8 +218,9 @@ declare module "native/js_p2p.js" {
      * Connects to a port of a member. The promise rejects if the member has no such port, or if
      * it has not joined and answered within timeout milliseconds (default 5000).
      * @param peer its id, the name in its certificate, or "self"
+     * @param options the timeout, or an object with it and a signal, which does not affect the client later
      */
-    connect(peer: NodeID | string, port: number, timeout?: number): Promise<P2PClientNat>;
+    connect(peer: NodeID | string, port: number, options?: number | CallOptions): Promise<P2PClientNat>;
 
     /**
      * Opens a connection to a port that a member has opened with listen. The promise rejects like that of connect.
@@ -216,13 +232,13 @@ declare module "native/js_p2p.js" {
     service(name: string): P2PServiceNat;
 
     /** Publishes up to 1 MiB to all subscribers of a topic. Messages keep the order of the calls. */
-    publish(topic: string, payload: Payload): Promise<void>;
+    publish(topic: string, payload: Payload, options?: CallOptions): Promise<void>;
 
     /**
      * Resolves when the earlier one-way messages and publications have arrived. After the timeout (default
      * 30000 ms) it rejects with EUNCONFIRMED, and the message names the nodes that have not confirmed them.
      */
-    flush(options?: { timeout?: number; signal?: AbortSignal }): Promise<void>;
+    flush(options?: CallOptions): Promise<void>;
 
     /**
      * Subscribes to the messages that are published from now on.
@@ -271,16 +287,17 @@ declare module "native/js_p2p.js" {
     /**
      * Sends a message to a port of mode 1 or 3. The promise resolves when the message was accepted for
      * sending, which takes longer if the peer is slow. You need not wait for it: up to 128 MiB are
-     * queued, and a failure that you ignore is printed.
+     * queued, and a failure that you ignore is printed. Only a timeout or a signal ends the wait.
      */
-    send(payload: Payload): Promise<void>;
+    send(payload: Payload, options?: MessageOptions): Promise<void>;
 
     /**
      * Sends a request to a port of mode 2 and resolves to the reply. The promise rejects with the message
      * of the handler's error, or if there is no reply within timeout milliseconds (default 10000).
      * @param index any number; the handler receives it as reply.index, and the result has it as its property index
+     * @param options the timeout, or an object with it, a signal and a header
      */
-    request(index: number, payload: Payload, timeout?: number): Promise<Uint8Array & { index: number }>;
+    request(index: number, payload: Payload, options?: number | MessageOptions): Promise<Uint8Array & { index: number }>;
 
     /** Closes the connection. Pending messages and requests are completed. Closing is optional. */
     close(): void;
@@ -293,7 +310,7 @@ declare module "native/js_p2p.js" {
    * The timeout in milliseconds (default 5000), or an object with it and a signal, which closes the connection
    * too: reads then reject with its reason, and the peer receives an error.
    */
-  export type DialOptions = number | { timeout?: number; signal?: AbortSignal };
+  export type DialOptions = number | CallOptions;
 
   /**
    * A connection that carries bytes in both directions. It encrypts them and authenticates both nodes. While
@@ -330,6 +347,12 @@ declare module "native/js_p2p.js" {
     /** Sends the end of the data, after the data that is passed. Reading remains possible. */
     end(data?: Payload): Promise<void>;
 
+    /**
+     * Returns the connection as a stream for pipeline, always the same one. If that is destroyed before its end, the peer
+     * receives ECONNRESET. The connection itself is no stream, and piping into it throws.
+     */
+    stream(): import("stream").Duplex;
+
     /** Closes both directions. Data that was written before still arrives; a loop that waits for data ends. */
     close(): void;
 
@@ -357,29 +380,29 @@ declare module "native/js_p2p.js" {
     dial(options?: DialOptions): Promise<P2PConnection>;
 
     /** Sends a message to one of the ports of mode 1. The promise resolves when the message is on its way. */
-    send(payload: Payload): Promise<void>;
+    send(payload: Payload, options?: MessageOptions): Promise<void>;
 
     /** Sends a request to one of the ports of mode 2, with the timeout of P2PClientNat.request. */
-    request(payload: Payload, timeout?: number): Promise<Uint8Array>;
+    request(payload: Payload, options?: number | MessageOptions): Promise<Uint8Array>;
 
     /**
      * Calls all ports of mode 2 at once, and yields each reply as it arrives; those that are missing after the
      * timeout have an error. Leaving the loop cancels the other calls. The loop throws if no member can be called.
      * This and the next three methods wait until the node has joined, and never for an absent member.
      */
-    requestAll(payload: Payload, timeout?: number): AsyncIterableIterator<P2PMemberReply>;
+    requestAll(payload: Payload, options?: number | MessageOptions): AsyncIterableIterator<P2PMemberReply>;
 
     /**
-     * Sends a message to all ports of mode 1, and rejects if it is not on its way to all of them within 10 s of its
-     * turn. Messages keep the order of the calls, so a member without room delays the others.
+     * Sends a message to all ports of mode 1, and rejects if it is not on its way to all of them within the timeout, or without
+     * one, within 10 s of its turn. Messages keep the order of the calls, so a member without room delays the others.
      */
-    sendAll(payload: Payload): Promise<void>;
+    sendAll(payload: Payload, options?: MessageOptions): Promise<void>;
 
     /** Calls the first of owners, or the next if that is absent. The handler does not receive the key. */
-    requestKey(key: string, payload: Payload, timeout?: number): Promise<Uint8Array>;
+    requestKey(key: string, payload: Payload, options?: number | MessageOptions): Promise<Uint8Array>;
 
     /** Calls one member, by its name or id. */
-    requestTo(peer: string, payload: Payload, timeout?: number): Promise<Uint8Array>;
+    requestTo(peer: string, payload: Payload, options?: number | MessageOptions): Promise<Uint8Array>;
 
     /** The members in the order in which they own a key; none until the node has joined. It is not a lock. */
     owners(key: string): Promise<P2PProvider[]>;
@@ -469,6 +492,10 @@ declare module "native/js_p2p.js" {
     readonly p2p: P2PNat;
     /** When the caller gives up, in milliseconds since 1970; 0 if it does not give up. */
     readonly deadline: number;
+    /** What the caller has added; empty without a header. Unlike caller, it proves nothing. */
+    readonly header: Header;
+    /** Aborted when the caller no longer waits for the reply. Do not pass it to work that continues after the reply. */
+    readonly signal: AbortSignal;
     /** Whether reply or error was called. */
     readonly replied: boolean;
   }

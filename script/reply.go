@@ -9,7 +9,7 @@ import (
 )
 
 // replyFields are the properties of the reply argument of handlers, whose class is in native.js. With a seventh, the
-// engine allocates nine, so spiffeId is added only for senders that have one.
+// engine allocates nine, so spiffeId and _header are added only for messages that have them.
 var replyFields = []string{
 	"_id",      // of the call; -1 after the reply
 	"_route",   // the index of the port in vm.routes
@@ -25,10 +25,52 @@ func (v *vm) newReply(c callRef, m *port.Message, deadline float64) (js.Value, e
 	e := v.engine
 	t := v.callerTexts(caller{m.From, m.Caller, m.SPIFFEID})
 	reply := v.replies.Object(e.Number(c.id()), e.Int(c.route), t.id.Value(), t.name.Value(), e.Number(float64(m.Index)), e.Number(deadline))
+	if len(m.Header) > 0 {
+		if err := reply.Set("_header", e.String(headerLines(m.Header))); err != nil {
+			return reply, err
+		}
+	}
 	if m.SPIFFEID == "" {
 		return reply, nil
 	}
 	return reply, reply.Set("spiffeId", t.spiffeID.Value())
+}
+
+// headerLines returns a line "key value" for each entry. They become an object only if the script reads reply.header.
+func headerLines(h port.Header) string {
+	lines := make([]byte, 0, 256)
+	for key, value := range h {
+		lines = append(append(lines, key...), ' ')
+		lines = append(append(lines, value...), '\n')
+	}
+	return string(lines)
+}
+
+// watchCall reports whether the call with an id is running. In that case, callEnded in options.js is called at its end.
+func (v *vm) watchCall(a args) (js.Value, error) {
+	c, err := v.callRef(a.at(0))
+	if err != nil || !c.transition(phaseRunning, phaseCopying) { // so that it is not finished meanwhile
+		return v.engine.Bool(false), err
+	}
+	if c.watch == nil {
+		c.watch = v.host.Hold()
+	}
+	c.transition(phaseCopying, phaseRunning)
+	return v.engine.Bool(true), nil
+}
+
+// endWatch notifies a script that has read reply.signal. The caller must have moved the call to copying or answering.
+func (c callRef) endWatch(abandoned bool) {
+	if c.watch == nil {
+		return
+	}
+	v, id := c.vm, c.id()
+	c.watch.Finish(func(engine *js.VM) {
+		if _, err := v.js.callEnded.Call(engine.Number(id), engine.Bool(abandoned)); err != nil {
+			v.host.Report(err)
+		}
+	})
+	c.watch = nil
 }
 
 var errReplied = errors.New("reply: this request was replied to before")

@@ -36,6 +36,7 @@ func (v *vm) continueSeries(c callRef) {
 	if !c.transition(phaseRunning, phaseAnswering) {
 		return
 	}
+	c.endWatch(false)
 	var m *port.Message
 	if v == c.handler.pid.slot.current.Load() && !v.host.HasOtherWork() {
 		m = c.series.next()

@@ -56,13 +56,17 @@ func (in *instance) outboxOf(key serviceOp) *outbox {
 	return b.(*outbox)
 }
 
-// postToService queues a message for a service. It has the arguments of callService.
+// postToService queues a message for a service. The timeout follows the arguments of callService.
 func (v *vm) postToService(a args, op string, message func(*cluster.Service, []byte) outgoing) (js.Value, error) {
 	in, s, data, err := v.serviceArgs(a, op)
 	if err != nil {
 		return js.Value{}, err
 	}
-	v.postMessage(a.float(0), in, "@"+s.Name(), in.outboxOf(serviceOp{s.Name(), op}), message(s, data))
+	timeout, err := a.timeout(4, op+": timeout", 0)
+	if err != nil {
+		return js.Value{}, err
+	}
+	v.postMessage(a.float(0), in, "@"+s.Name(), in.outboxOf(serviceOp{s.Name(), op}), message(s, data), timeout)
 	return js.Value{}, nil
 }
 

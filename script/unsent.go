@@ -233,8 +233,8 @@ func pollFor(ctx context.Context, limit time.Duration, done func() bool) bool {
 
 var errSealed = &operr.Error{Op: "send", Err: operr.New("the node is being closed", cluster.ErrClosed), Repeatable: true}
 
-// postMessage is post for a message of a client, a service or a topic.
-func (v *vm) postMessage(promise float64, in *instance, peer string, b *outbox, o outgoing) {
+// postMessage is post for a message of a client, a service or a topic. Only a call with options has a timeout.
+func (v *vm) postMessage(promise float64, in *instance, peer string, b *outbox, o outgoing, timeout time.Duration) {
 	t, send, begun := in.unsent.current(peer), o.send, o.begun
 	t.messages.Add(1)
 	o.send = func(ctx context.Context) error {
@@ -249,12 +249,12 @@ func (v *vm) postMessage(promise float64, in *instance, peer string, b *outbox, 
 		}
 		t.messages.Add(-1)
 	}
-	v.post(promise, b, o)
+	v.post(promise, b, o, timeout)
 }
 
 // post adds o to an outbox, and settles the promise with this number when it is sent or has failed. It calls o.done
 // also if the outbox is full, and then returns false. That limit takes the place of maxPending.
-func (v *vm) post(promise float64, b *outbox, o outgoing) bool {
+func (v *vm) post(promise float64, b *outbox, o outgoing, timeout time.Duration) bool {
 	hold, unsent, done := v.host.Hold(), v.unsent.Load(), o.done
 	unsent.Add(1)
 	o.done = func(err error) {
@@ -268,6 +268,9 @@ func (v *vm) post(promise float64, b *outbox, o outgoing) bool {
 			v.settle(engine, promise, nil, err)
 		})
 		done(err)
+	}
+	if options, ok := v.options[promise]; ok {
+		o = options.limit(o, timeout)
 	}
 	if err := b.add(v.run, o); err != nil {
 		o.done(err)
