@@ -54,7 +54,6 @@ var calls = []situation{
 			s.expect(wait(), result{Code: "cancelled"})
 			s.expectNotes(s.peer, "cancelled")
 		},
-		except: []exception{{p2pnat, "only its timeout ends it", nil}},
 	},
 	{promise: "One-way messages arrive in the order of their calls", run: func(s *stage) {
 		for _, how := range []string{"", "service", "all"} {
@@ -83,11 +82,6 @@ var calls = []situation{
 			o.Header = map[string]string{"tenant": "line\nbreak"}
 			s.expect(s.fromProgram(o), invalid)
 		},
-		except: []exception{{p2pnat, "a call with one fails, and a handler cannot read it", func(s *stage) {
-			for _, o := range callsWithHeader {
-				s.expect(s.fromProgram(o), invalid)
-			}
-		}}},
 	},
 	{promise: "A message above its limit fails its own call", run: func(s *stage) {
 		tooLarge, note := result{Code: "EMSGSIZE", NotRun: true}, act{Do: "note", Text: "fits"}.String()

@@ -76,6 +76,7 @@ type subject struct {
 	situations []situation
 	ends, slow bool
 	attached   bool // the program attaches to a kith up, so the subject is only for the interfaces that can
+	only       face // 0 for all interfaces
 }
 
 // A program prints at most 20 errors of handlers at once, so no subject may cause more.
@@ -87,6 +88,9 @@ var subjects = []subject{
 	{name: "connections", situations: connections},
 	{name: "topics", situations: topics},
 	{name: "caches", situations: caches},
+	{name: "streams", situations: streams, only: p2pnat},
+	{name: "p2pnat", situations: p2pnatCalls, only: p2pnat},
+	{name: "unhandled", situations: unhandledSends, only: p2pnat, ends: true},
 	{name: "stops", situations: stops, ends: true},
 	{name: "credit", situations: credit, ends: true},
 	{name: "losses", situations: losses, ends: true},
@@ -100,7 +104,7 @@ func TestContract(t *testing.T) {
 	tools := findTools(t)
 	for _, f := range faces {
 		for _, subject := range subjects {
-			if (*runSlow || !subject.slow) && (f.face&attaching != 0 || !subject.attached) {
+			if (*runSlow || !subject.slow) && (f.face&attaching != 0 || !subject.attached) && (subject.only == 0 || subject.only&f.face != 0) {
 				t.Run(f.test+"/"+subject.name, func(t *testing.T) {
 					t.Parallel()
 					subject.run(t, tools, f.face)

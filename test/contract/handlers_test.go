@@ -73,11 +73,6 @@ var handlers = []situation{
 			s.abandonRequest()
 			s.expectNotes(s.program, "cancelled")
 		},
-		except: []exception{{p2pnat, "it continues, and can check `reply.deadline`", func(s *stage) {
-			s.abandonRequest()
-			s.succeed(s.fromProgram(order{Do: "release"}))
-			s.expectNotes(s.program, "released")
-		}}},
 	},
 	{promise: "A handler learns the caller and its deadline", run: func(s *stage) {
 		s.succeed(s.ask(act{Do: "describe"}))

@@ -28,6 +28,7 @@ type order struct {
 	//	unsubscribe    close the latest subscription
 	//	flush
 	//	mistake        make the invalid call that How names
+	//	scene          run the function of testdata/scenes.js that How names; only for P2PNat
 	//	release        let the handlers of the act "wait" return
 	//	close          close the node, note "closed" with the error's code, and let the program end
 	//	exit, crash    end the program at once, or by an uncaught error

@@ -3,7 +3,7 @@ const { converse, drive, name, obey, perform } = require("./driver.js");
 
 drive(async (config) => {
   const p2p = await require("native/js_p2p.js").P2PNat.startP2P(config);
-  const handle = (data, { caller, deadline }) => perform({ data, caller, deadline });
+  const handle = (data, { caller, deadline, header, signal }) => perform({ data, caller, deadline, header, signal });
   await p2p.listen(5, `${name}-5`, (connection) => converse(connection, connection[Symbol.asyncIterator]()));
   await p2p.start_port(4, `${name}-4`, 3, handle);
   await p2p.start_port(3, `${name}-3`, 1, handle);
@@ -64,7 +64,8 @@ drive(async (config) => {
   };
 
   return {
-    request: async (order, data) => (await client(order)).request(0, data, order.Header ? { header: order.Header } : order.Timeout),
+    request: async (order, data, signal) =>
+      (await client(order)).request(0, data, { timeout: order.Timeout, header: order.Header, signal }),
     async sender(order) {
       const target = order.How === "" ? await client(order) : p2p.service(`${order.Peer}-${order.Port}`);
       return (data) => target[order.How === "all" ? "sendAll" : "send"](data, order.Header && { header: order.Header });
@@ -85,6 +86,7 @@ drive(async (config) => {
     set: ({ Key }, data) => p2p.set(Key, data),
     flush: ({ Timeout }) => p2p.flush({ timeout: Timeout }),
     mistake: async ({ How }) => void (await mistakes[How]()),
+    scene: async (order) => String((await require("./scenes.js").scenes[order.How](p2p, order)) ?? ""),
     close: () => p2p.close(),
   };
 });
