@@ -2,10 +2,11 @@
 
 import asyncio
 
-from opentelemetry import trace
+from opentelemetry import propagate, trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 import kith
 import support
@@ -15,7 +16,45 @@ provider.add_span_processor(SimpleSpanProcessor(spans))
 trace.set_tracer_provider(provider)
 
 
+class Capitals(TraceContextTextMapPropagator):
+    """Has a key with capitals, as the propagator of AWS X-Ray does."""
+
+    _TRACEPARENT_HEADER_NAME = "X-Trace-Id"
+
+
 class Test(support.Cluster):
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        spans.clear()
+        self.a.tracer = self.b.tracer = kith.otel_tracer()
+
+    async def test_key_with_capitals(self) -> None:
+        self.addCleanup(propagate.set_global_textmap, propagate.get_global_textmap())
+        propagate.set_global_textmap(Capitals())
+        await self.a.serve(1, "echo", support.echo)
+        await (await self.b.connect("a", 1, 600)).request(b"", timeout=600)
+        handler, caller = spans.get_finished_spans()
+        self.assertEqual(handler.parent and handler.parent.span_id, caller.context and caller.context.span_id)
+
+    async def test_error_types(self) -> None:
+        started, ended = asyncio.Event(), asyncio.Event()
+
+        async def wait(_: kith.Message) -> None:
+            started.set()
+            try:
+                await asyncio.Future[None]()
+            finally:
+                ended.set()
+
+        await self.a.serve(1, "wait", wait)
+        request = asyncio.create_task((await self.b.connect("a", 1, 600)).request(b"", timeout=600))
+        await started.wait()
+        request.cancel()
+        await ended.wait()
+        await self.fails("ENOPORT", "", self.b.service("missing").request(b"", 600))
+        got = [(span.kind.name, span.status.status_code.name, (span.attributes or {}).get("error.type")) for span in spans.get_finished_spans()]
+        self.assertEqual(got, [("CLIENT", "ERROR", "ECANCELED"), ("SERVER", "ERROR", "ECANCELED"), ("CLIENT", "ERROR", "ENOPORT")])
+
     async def test_spans(self) -> None:
         handled = asyncio.Event()
 
@@ -30,7 +69,6 @@ class Test(support.Cluster):
         await self.a.serve(1, "orders", order)
         await self.b.serve(2, "", audit, "send")
         orders, audits = await self.b.connect("a", 1, 600), await self.a.connect("b", 2, 600)
-        self.a.tracer = self.b.tracer = kith.otel_tracer()
         with self.assertLogs("kith"), trace.get_tracer("test").start_as_current_span("root") as root:
             await self.fails("EHANDLER", "sold out", orders.request(b"", timeout=600))
             self.assertIs(trace.get_current_span(), root)
@@ -43,3 +81,14 @@ class Test(support.Cluster):
             context = span.context
         expected = [("CLIENT", "orders", None, "a"), ("SERVER", "orders", None, "b")]  # an app_code is no failure
         self.assertEqual(chain, [*expected, ("PRODUCER", "2", None, "b"), ("CONSUMER", "2", "the disk is full", "a")])
+
+        attributes = {span.kind.name: dict(span.attributes or {}) for span in spans.get_finished_spans()}
+        rpc = {"rpc.system.name": "kith", "rpc.method": "orders", "kith.port": 1}
+        self.assertEqual(attributes["CLIENT"], rpc | {"kith.peer": "a", "server.address": "a", "server.port": 1})
+        self.assertEqual(attributes["SERVER"], rpc | {"kith.peer": "b"})
+        for kind, operation, more in (
+            ("PRODUCER", "send", {"kith.peer": "b", "server.address": "b", "server.port": 2}),
+            ("CONSUMER", "process", {"kith.peer": "a", "error.type": "EHANDLER"}),
+        ):
+            messaging = {"system.name": "kith", "destination.name": "2", "operation.name": operation, "operation.type": operation}
+            self.assertEqual(attributes[kind], {f"messaging.{key}": value for key, value in messaging.items()} | {"kith.port": 2} | more)

@@ -8,7 +8,7 @@ import tempfile
 
 import kith
 import kith.testing
-from kith import _successor
+from kith import _link, _successor
 from support import Case, echo
 
 
@@ -141,6 +141,36 @@ class Restart(Machine):
         self.assertEqual((await port.request(b"new", timeout=600), calls), (b"new", [b"old", b"new"]))
         self.assertEqual((await self.fails("EUNCONFIRMED", "has ended", self.program.flush(600))).unconfirmed, 1)
         await self.program.flush(600)
+
+    async def test_request_that_a_stopping_node_has_refused_waits(self) -> None:
+        self.change(_link, "STOP_PATIENCE", 600)
+        holding, refused = asyncio.Event(), asyncio.Event()
+
+        async def hold(_: kith.Message) -> None:
+            holding.set()
+            await refused.wait()
+            await asyncio.sleep(0.1)
+
+        async def refuse(message: kith.Message) -> bytes:
+            if refused.is_set():
+                return b"accepted"
+            if message.data:
+                refused.set()
+            raise kith.KithError("ESHUTDOWN", "not now")
+
+        await self.program.serve(1, "hold", hold)
+        await self.b.serve(1, "refuse", refuse)
+        port = await self.program.connect("b", 1, 600)
+        await self.fails("ESHUTDOWN", "", port.request(b"", timeout=600))  # at once, because the node is ready
+        held = asyncio.create_task((await self.b.connect("a", 1, 600)).request(b"", timeout=600))
+        await holding.wait()
+        self.process.stdin.close()
+        while not (await self.program.do("status"))["not_ready"]:
+            await asyncio.sleep(0.01)
+        request = asyncio.create_task(port.request(b"last", timeout=600))
+        await asyncio.gather(held, self.process.wait())
+        await self.start_again()
+        self.assertEqual(await request, b"accepted")
 
     async def test_events_report_the_meantime(self) -> None:
         c = await self.cluster.start("c")

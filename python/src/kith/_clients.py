@@ -34,13 +34,15 @@ class Port:
     async def request(self, data: bytes, index: int = 0, timeout: float = 10, *, header: Header | None = None) -> bytes:
         """Returns the handler's reply. The handler gets the index in Message.index."""
         data, index, ms = check_bytes("data", data), check_number("index", index, MAX_UINT32), milliseconds(timeout)
-        outlet = self._outlet
-        if header is None and self._link.tracing.tracer is None and outlet.is_ready():  # a context manager would cost more than a microsecond
-            return await self._link.session.call(REQUEST, data, head=struct.pack(">III", outlet.number, index, ms))
+        if header is None and self._link.tracing.tracer is None:  # a context manager would cost more than a microsecond
+            return await self._link.despite_stop(lambda ms: self._request(data, index, ms, ()), ms)
         with self._outgoing(header, "request") as prefix:
-            if not outlet.is_ready():
-                ms = await outlet.prepare(ms)
-            return await self._link.session.call(REQUEST, data, 0, prefix, struct.pack(">III", outlet.number, index, ms))
+            return await self._link.despite_stop(lambda ms: self._request(data, index, ms, prefix), ms)
+
+    async def _request(self, data: bytes, index: int, timeout: int, prefix: Prefix) -> bytes:
+        if not (outlet := self._outlet).is_ready():
+            timeout = await outlet.prepare(timeout)
+        return await self._link.session.call(REQUEST, data, 0, prefix, struct.pack(">III", outlet.number, index, timeout))
 
     async def send(self, data: bytes, *, header: Header | None = None) -> None:
         """Returns when the message is on its way. If it is lost later, the next send, flush or close raises EUNCONFIRMED."""
@@ -127,18 +129,25 @@ class Service:
 
     async def _call(self, operation: str, to: Document, data: bytes, timeout: float, header: Header | None, feed: Feed | None = None) -> bytes:
         """In both directions, the data follows the JSON and a byte 0."""
-        ms = milliseconds(timeout)
-        with self._link.tracing.outgoing(header, "request", self.name) as prefix:
+
+        async def call(ms: int) -> bytes:
             text = encode(operation, service=self.name, timeout=await self._link.wait(ms), **to)
             session = self._link.session
             return (await session.call(DO, data, session.add(feed) if feed else 0, prefix, text + b"\0")).partition(b"\0")[2]
 
+        ms = milliseconds(timeout)
+        with self._link.tracing.outgoing(header, "request", self.name) as prefix:
+            return await self._link.despite_stop(call, ms)
+
 
 async def dial(link: Link, outbox: Outbox, peer: str, port: int, timeout: float) -> Connection:
-    ms = await link.wait(milliseconds(timeout))
-    await outbox.follow_posts()
-    query = urllib.parse.urlencode({"peer": peer, "timeout": f"{ms}ms", "wait": 1} | ({"port": port} if port else {}))
-    try:
-        return Connection(*await upgrade(link.session.path, f"connect?{query}", "kith-stream"))
-    except (FileNotFoundError, ConnectionRefusedError) as error:
-        raise KithError("ECLOSED", f"dial {peer}: the node has closed its socket", True) from error
+    async def call(ms: int) -> Connection:
+        ms = await link.wait(ms)
+        await outbox.follow_posts()
+        query = urllib.parse.urlencode({"peer": peer, "timeout": f"{ms}ms", "wait": 1} | ({"port": port} if port else {}))
+        try:
+            return Connection(*await upgrade(link.session.path, f"connect?{query}", "kith-stream"))
+        except (FileNotFoundError, ConnectionRefusedError) as error:
+            raise KithError("ECLOSED", f"dial {peer}: the node has closed its socket", True) from error
+
+    return await link.despite_stop(call, milliseconds(timeout))

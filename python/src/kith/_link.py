@@ -9,13 +9,18 @@ import math
 import time
 import weakref
 from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
 from ._checks import check_loop
 from ._errors import KithError, is_stop
-from ._frames import DEFAULT_TIMEOUT, MAX_UINT32
+from ._frames import DEFAULT_TIMEOUT
 from ._session import Operation, Session
 from ._tracing import Tracing
 from ._values import Document
+
+STOP_PATIENCE = 3  # seconds for which a refused call waits for the end of a node that is not ready, and so may be stopping
+
+T = TypeVar("T")
 
 
 class Gate:
@@ -48,14 +53,19 @@ class Gate:
             self.is_free = self.is_open and not (self.error or self.waiting)
         if self.error:
             raise copy.copy(self.error)  # each call gets its own traceback
-        return min(max(math.ceil(timeout - 1000 * (time.monotonic() - began)), 1), MAX_UINT32) if timeout else 0
+        return _rest(timeout or 0, began)
+
+
+def _rest(timeout: int, began: float) -> int:
+    return max(math.ceil(timeout - 1000 * (time.monotonic() - began)), 1) if timeout else 0
 
 
 class Link:
     """A program's tie to its node. After a restart of the node, it has another session."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, may_return: bool) -> None:
         self.loop = asyncio.get_running_loop()
+        self._may_return = may_return
         self.session = session
         self.tracing = Tracing()
         self.gate = Gate()  # of new calls; it is closed between two sessions
@@ -79,6 +89,18 @@ class Link:
     async def do(self, operation: str, **arguments: object) -> Document:
         await self.wait()
         return await self.session.do(operation, **arguments)
+
+    async def despite_stop(self, call: Callable[[int], Awaitable[T]], timeout: int) -> T:
+        """Runs a call with a timeout in ms. In its last moments, a node refuses calls. They have not run, so the next node gets them."""
+        while True:
+            began = time.monotonic()
+            try:
+                return await call(timeout)
+            except KithError as error:
+                is_refused = self._may_return and error.not_run and is_stop(error) and not self.gate.error
+                if not is_refused or not await _is_ending(self.session, _rest(timeout, began)):
+                    raise
+            timeout = await self.wait(_rest(timeout, began))
 
     def pause(self) -> None:
         if self.gate.is_open and not self.gate.error:
@@ -115,6 +137,17 @@ class Link:
         for operation in self.lasting:
             operation.end(None if is_expected else KithError("ECLOSED", why))
         self.lasting.clear()
+
+
+async def _is_ending(session: Session, timeout: int) -> bool:
+    """Reports whether it was the program's own node that has refused a call, and not another member."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(min(timeout / 1000 or DEFAULT_TIMEOUT, STOP_PATIENCE)):
+            with contextlib.suppress(KithError):  # a node that stops may refuse this too
+                if not (await session.do("status")).get("not_ready"):
+                    return False
+            await session.ended.wait()
+    return session.ended.is_set()
 
 
 class LinkOperation(Operation):

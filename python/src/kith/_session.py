@@ -63,7 +63,7 @@ class Session:
         self.path = path
         self.backlog = WaitingMessages()
         self.operations: dict[int, Operation] = {}
-        self.has_ended = False
+        self.ended = asyncio.Event()
         self.complaint = ""  # of the node about a frame, after which it disconnects
         self.report: Document | None = None  # the last frame of a node that has stopped in order
         self._loop = asyncio.get_running_loop()
@@ -107,7 +107,7 @@ class Session:
 
     async def call(self, kind: int, body: bytes, number: int = 0, prefix: Prefix = (), head: bytes = b"") -> bytes:
         """Sends a frame and returns the answer. The head precedes the body, which is not copied to join them."""
-        if self.has_ended:
+        if self.ended.is_set():
             raise KithError("ECLOSED", ENDED, True)
         number = number or self.new_id()
         for part, text in prefix:
@@ -206,7 +206,7 @@ class Session:
 
     def end(self) -> None:
         """Fails the calls in progress."""
-        self.has_ended = True
+        self.ended.set()
         self.operations.clear()
         if self.is_open():  # read was cancelled
             self._writer.close()
