@@ -163,7 +163,11 @@ check_released_wheel() (
 	END
 )
 
-git clone --quiet --depth 1 "file://$source" repository
+# The source may be a shallow clone. From such a repository, pip's git clone --filter starts processes without end.
+git init --quiet repository
+git -C "$source" archive HEAD | tar -x -C repository
+git -C repository add --all --force
+git -C repository -c user.name=test -c user.email=test@example.com commit --quiet --message test
 version=$(sed -n 's/^  "version": "\(.*\)",$/\1/p' repository/npm/package.json)
 check_directory
 check_git

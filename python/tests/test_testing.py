@@ -11,7 +11,7 @@ from support import Case, echo
 class Test(Case):
     async def test_wait_and_close(self) -> None:
         async with kith.testing.Cluster() as cluster:
-            a, b = await asyncio.gather(cluster.start("a"), cluster.start("b", drain_timeout="7s"))
+            a, b = await asyncio.gather(cluster.start("a"), cluster.start("b", drain_timeout=7000))
             c = await kith.start(config := cluster.config("c"))
             await c.serve(1, "echo", echo)
             await c.set("role", b"db")
