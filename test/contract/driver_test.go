@@ -153,7 +153,7 @@ func (d *driver) converse(c *port.Conn) {
 		d.note("reset")
 		return
 	}
-	d.note(string(data) + " complete")
+	d.note(strings.TrimSpace(string(data)) + " complete")
 }
 
 func (d *driver) obey(_ context.Context, o order) (result, error) {

@@ -22,9 +22,9 @@ drive(async (config) => {
       await connection.end();
       for await (const _ of connection);
     },
-    async "end, leave"(connection) {
+    "end, leave"(connection) {
       using own = connection;
-      await own.end();
+      own.end(" ".repeat(4 << 20)); // which is still on its way when the block ends
     },
     close: (connection) => connection.close(),
     reset: (connection) => connection.reset(),
