@@ -152,7 +152,7 @@ func TestProcessKeys_CrashLoop(t *testing.T) {
 						t.Errorf("round %d: Find(%q) = %v, %.60v, want the running process", i, name, ref, err)
 					}
 				}
-				if slices.ContainsFunc(from.Problems(), func(p cluster.NodeProblem) bool { return strings.HasSuffix(p.Title, "is cut off") }) {
+				if slices.ContainsFunc(from.Problems(), func(p cluster.NodeProblem) bool { return p.Kind == cluster.ProblemCutOff }) {
 					t.Errorf("round %d: a healthy node is cut off", i)
 				}
 			}

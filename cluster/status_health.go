@@ -82,6 +82,9 @@ type healthExchange struct {
 
 // announceHealth keeps the record of this node current.
 func (c *core) announceHealth(h *healthExchange, all []*problem.Problem) {
+	if c.light || c.ownLimits().IsGuest() { // no member raises a problem for their calls, so the record need not change
+		all = slices.DeleteFunc(slices.Clone(all), func(p *problem.Problem) bool { return p.Failing != nil })
+	}
 	err := errors.Join(
 		h.announcer.Update(time.Now(), all, c.gossip.SetProblems),
 		h.announcer.UpdateUntried(time.Now(), c.node.untriedPorts(), c.gossip.SetUntried),

@@ -134,7 +134,7 @@ func TestProblems_CutOff(t *testing.T) {
 		withSimCluster(t, 1, size, nil, func(t *testing.T, c *simCluster) {
 			time.Sleep(20 * time.Second)
 			c.net.Partition([]*netsim.Machine{c.all[1].m})
-			expectProblems(t, c.all[1].Node, 10*time.Second, "cut-off: n1 is cut off")
+			expectProblems(t, c.all[1].Node, 10*time.Second, "cut-off: n1 hears no other member")
 			if p := c.all[1].Problems()[0]; time.Since(p.Since) < 3*time.Second || time.Since(p.Since) > 10*time.Second {
 				t.Errorf("cut off since %v", time.Since(p.Since))
 			}
@@ -158,7 +158,7 @@ func TestProblems_SmallPart(t *testing.T) {
 	withSimCluster(t, 1, 6, nil, func(t *testing.T, c *simCluster) {
 		time.Sleep(20 * time.Second)
 		c.net.Partition([]*netsim.Machine{c.all[4].m, c.all[5].m})
-		expectProblems(t, c.all[4].Node, 10*time.Second, "cut-off: n4 is cut off")
+		expectProblems(t, c.all[4].Node, 10*time.Second, "cut-off: n4 hears only 1 of the 5 members that it observes")
 		expectProblems(t, c.all[0].Node, 20*time.Second, "dead: n4 and n5 are dead")
 		expectStable(t, c.all[4].Node, 3*time.Minute)
 		c.net.Heal()
@@ -231,7 +231,7 @@ func TestProblems_Log(t *testing.T) {
 				lines = append(lines, line)
 			}
 		}
-		if len(lines) != 2 || !strings.Contains(lines[0], `msg=problem what="n0 is cut off"`) || !strings.Contains(lines[1], `msg="problem solved" what="n0 is cut off"`) {
+		if len(lines) != 2 || !strings.Contains(lines[0], `msg=problem what="n0 hears no other member"`) || !strings.Contains(lines[1], `msg="problem solved" what="n0 hears no other member"`) {
 			t.Errorf("warnings:\n%s", strings.Join(lines, ""))
 		}
 	})

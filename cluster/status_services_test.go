@@ -99,7 +99,7 @@ func TestNoProvider_WarnsOnlyWhileCallsKeepFailing(t *testing.T) {
 		for range 100 { // a burst
 			jobs.Request(t.Context(), nil)
 		}
-		for range 4 { // somebody mistypes a name again and again, and kith call repeats each call
+		for range 2 { // a person mistypes a name twice, and the program repeats each call
 			for range 11 {
 				a.Service("uper").Request(t.Context(), nil)
 				time.Sleep(50 * time.Millisecond)

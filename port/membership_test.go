@@ -36,6 +36,8 @@ func (c *twoMembers) Dial(ctx context.Context, _ *node.Node) (*p2p.Lease, error)
 	return c.server.Dial(ctx, c.other)
 }
 
+func (*twoMembers) CountOpening(node.ID, uint16, error) {}
+
 func (c *twoMembers) Retry(id node.ID) { c.server.Retry(id) }
 
 func (*twoMembers) AwaitService(context.Context, time.Time) {}

@@ -244,6 +244,22 @@ tests:
       - {eval_time: 15m, alertname: KithWarning, exp_alerts: []}
       - {eval_time: 17m, alertname: KithNoProvider, exp_alerts: []}
 
+  - name: calls that keep finding no port or permission, and a short outage
+    interval: 1m
+    input_series:
+      - {series: 'kith_problems{job="kith", instance="a", kind="calls", severity="warning"}', values: 2x15 0x5}
+      - {series: 'kith_problems{job="kith", instance="b", kind="calls", severity="warning"}', values: 0 0 1 1 0x16}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: KithCallsFail
+        exp_alerts:
+          - exp_labels: {job: kith, instance: a, severity: page}
+            exp_annotations:
+              summary: Calls of a find no port, or are not allowed
+              description: "Run kith status on this node: it has the target, the reason and the next command."
+      - {eval_time: 15m, alertname: KithWarning, exp_alerts: []}
+      - {eval_time: 17m, alertname: KithCallsFail, exp_alerts: []}
+
   - name: problems with and without an alert of their own
     interval: 1m
     input_series:

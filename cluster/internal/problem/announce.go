@@ -24,7 +24,7 @@ type Announcer struct {
 
 // Update calls announce if a new summary is due. After an error, the summary is due again later.
 func (a *Announcer) Update(now time.Time, all []*Problem, announce func([]gossip.Problem) error) error {
-	summary := summarize(all)
+	summary := Summarize(all)
 	if slices.EqualFunc(summary, a.announced, sameSummary) {
 		a.differs = time.Time{}
 		return nil
@@ -65,11 +65,18 @@ func (a *Announcer) UpdateUntried(now time.Time, ports []uint16, announce func([
 	return nil
 }
 
-// summarize leaves out the texts, which change often and may quote paths and the errors of handlers.
-func summarize(all []*Problem) (summary []gossip.Problem) {
+// Summarize leaves out the texts, which change often and may quote paths and the errors of handlers. All calls that
+// fail are one warning without a target, so that an outage changes the record of a caller only twice.
+func Summarize(all []*Problem) (summary []gossip.Problem) {
 	for _, p := range all {
 		s := gossip.Problem{Kind: string(p.Kind), Failure: p.Severity == Failure, Port: p.Port, Since: p.Since}
-		if isOwn(p) && !slices.ContainsFunc(summary, func(o gossip.Problem) bool { return sameSummary(s, o) }) {
+		switch {
+		case p.Failing != nil:
+			s.Kind = string(Calls)
+		case !isOwn(p):
+			continue
+		}
+		if !slices.ContainsFunc(summary, func(o gossip.Problem) bool { return sameSummary(s, o) }) {
 			summary = append(summary, s)
 		}
 	}

@@ -26,6 +26,7 @@ const (
 	Port        Kind = "port"
 	NoListener  Kind = "no-listener"
 	Service     Kind = "service"
+	Calls       Kind = "calls"
 	Forward     Kind = "forward"
 	NoProvider  Kind = "no-provider"
 	Topic       Kind = "topic"
@@ -98,8 +99,9 @@ var kinds = []declaration{
 	{kind: Port, announced: "a problem with a port"},
 	{kind: Forward, severity: Failure, announced: "a forward that cannot listen"},
 	{kind: NoProvider, severity: Failure, grace: providerGrace, announced: "a forward without a provider"},
-	// It is not announced, because one outage would change the records of all callers.
+	// Each node sees a lost service for itself. If its calls fail, it announces Calls.
 	{kind: Service, grace: providerGrace, hiddenBy: []Kind{CutOff, NotJoined}},
+	{kind: Calls, announced: "calls that keep failing"},
 	{kind: NoListener, announced: "no listener seen"},
 	{kind: Capacity, announced: "a capacity that is nearly used up"},
 	{kind: Topic, announced: "lost messages of a topic"},

@@ -136,24 +136,27 @@ func (t *Tracker) setCut(c *circle, cut bool) {
 	}
 }
 
+// cutOff names both explanations, because a node cannot tell them apart.
 func (t *Tracker) cutOff(v *View, c *circle) *Problem {
 	byName(c.missing)
-	first := c.missing[0]
+	first, ended := c.missing[0], t.allEnded(c.missing...)
 	p := &Problem{
 		Kind: CutOff, Since: t.since(identity{kind: CutOff}, lastHeard(c.missing, v.Now)), Members: refs(c.missing),
-		Title: ownName(v) + " is cut off",
-		Why: fmt.Sprintf("This node hears %s of the %d members that it observes, so its own network has probably failed. "+
-			"Whether the others are alive is not known.", countOrNone(len(c.heard)), c.size()),
-		Do: []Action{{Command: "ip -brief address"}},
+		Title: ownName(v) + " hears no other member",
+		Why: names(c.missing) + doOrDoes(c.missing) + " not answer. Either they have stopped together, " +
+			"or the network of this node has failed.",
 	}
+	if len(c.heard) > 0 {
+		p.Title = fmt.Sprintf("%s hears only %d of the %d members that it observes", ownName(v), len(c.heard), c.size())
+	}
+	network, members := []Action{{Command: "ip -brief address"}}, []Action{statusOf(first), start(first)}
 	if a := addressOf(first); a != "" {
-		p.Do = append(p.Do, Action{Command: "ping -c 3 " + a})
+		network = append(network, Action{Command: "ping -c 3 " + a})
 	}
-	if t.allEnded(c.missing...) {
-		p.Why = fmt.Sprintf("This node hears %s of the %d members that it observes. Their sessions have ended, so either they have failed "+
-			"together or the network of this node has.", countOrNone(len(c.heard)), c.size())
+	p.Do = slices.Concat(network, members)
+	if ended { // a network that fails closes no session
+		p.Do = slices.Concat(members, network)
 	}
-	p.Do = append(p.Do, statusOf(first))
 	blameProxy(p, v, v.Cluster.SeedErr)
 	return p
 }
@@ -169,13 +172,6 @@ func lastHeard(members []*gossip.Member, now time.Time) (last time.Time) {
 		return now
 	}
 	return last
-}
-
-func countOrNone(n int) string {
-	if n == 0 {
-		return "none"
-	}
-	return fmt.Sprintf("only %d", n)
 }
 
 func (t *Tracker) alone(v *View, m *gossip.Member) *Problem {
@@ -301,11 +297,14 @@ func (t *Tracker) allEnded(members ...*gossip.Member) bool {
 // checkMember returns how to find out why a member does not answer. If its session was closed, its machine
 // works.
 func checkMember(m *gossip.Member, ended bool) []Action {
-	start := Action{"kith up -c FILE", on(m) + ", if it is not running"}
 	if a := addressOf(m); a != "" && !ended {
-		return []Action{{Command: "ping -c 3 " + a}, statusOf(m), start}
+		return []Action{{Command: "ping -c 3 " + a}, statusOf(m), start(m)}
 	}
-	return []Action{statusOf(m), readLog(on(m)), start}
+	return []Action{statusOf(m), readLog(on(m)), start(m)}
+}
+
+func start(m *gossip.Member) Action {
+	return Action{"kith up -c FILE", on(m) + ", if it is not running"}
 }
 
 // checkMembers returns one command for each of the first members.

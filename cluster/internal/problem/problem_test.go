@@ -97,10 +97,10 @@ func TestUpdate(t *testing.T) {
 		{"dead in different ways", view(nil, observed("b", 0), observed("e", 0), died("c", time.Hour), closed(died("d", time.Hour))), "failure dead: c is dead; failure dead: d is dead"},
 		{"half of the cluster", view(nil, observed("b", 0), died("c", 9*time.Second), died("d", 0)), "failure dead: 2 of 4 members do not answer"},
 		{"half was killed", view(nil, observed("b", 0), closed(died("c", 9*time.Second)), closed(died("d", 0))), "failure dead: c and d are dead"},
-		{"hears none", view(nil, observed("b", 5*time.Second), observed("c", 4*time.Second), observed("d", 9*time.Second)), "failure cut-off: a is cut off"},
-		{"hears one of four", view(nil, observed("b", 5*time.Second), observed("c", 0), observed("d", 9*time.Second), local(died("e", time.Minute))), "failure cut-off: a is cut off"},
+		{"hears none", view(nil, observed("b", 5*time.Second), observed("c", 4*time.Second), observed("d", 9*time.Second)), "failure cut-off: a hears no other member"},
+		{"hears one of four", view(nil, observed("b", 5*time.Second), observed("c", 0), observed("d", 9*time.Second), local(died("e", time.Minute))), "failure cut-off: a hears only 1 of the 4 members that it observes"},
 		{"hears one of three", view(nil, observed("b", 5*time.Second), observed("c", 0), observed("d", 9*time.Second)), ""},
-		{"cut off after a death", view(nil, observed("b", 5*time.Second), observed("c", 5*time.Second), died("d", time.Hour)), "failure cut-off: a is cut off; failure dead: d is dead"},
+		{"cut off after a death", view(nil, observed("b", 5*time.Second), observed("c", 5*time.Second), died("d", time.Hour)), "failure cut-off: a hears no other member; failure dead: d is dead"},
 		{"the only other member", view(nil, observed("b", 5*time.Second)), "failure alone: alone: no other member answers"},
 		{"the only other member, later", view(nil, local(died("b", time.Hour))), "failure alone: alone: no other member answers"},
 		{"not joined", view(func(v *View) { v.JoinErr = &gossip.JoinError{Seed: "10.0.0.1:1", Cause: gossip.NoAnswer} }), "failure not-joined: a is still joining: no answer yet from 10.0.0.1:1 (not ready)"},
@@ -184,7 +184,7 @@ func TestUpdate_Unreachable(t *testing.T) {
 		t.Errorf("after %v: %q", relayTime, got)
 	}
 	v.Cluster.Notable = []gossip.Member{observed("b", 5*time.Second), observed("c", 5*time.Second)}
-	if got := summary(tracker.Update(v)); got != "failure cut-off: a is cut off" {
+	if got := summary(tracker.Update(v)); got != "failure cut-off: a hears no other member" {
 		t.Errorf("when it hears no member: %q", got)
 	}
 }

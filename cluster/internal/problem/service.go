@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kith/gossip"
+	"kith/internal/evict"
 	"kith/internal/safetext"
 	"kith/node"
 )
@@ -52,6 +53,7 @@ func (t *Tracker) UpdateServices(v *View, offers []gossip.Offer) (events []Servi
 	if t.lost == nil {
 		t.lost = make(map[string]provision)
 	}
+	t.updateDevices(offers, before)
 	for name, p := range before {
 		switch _, isOffered := t.offered[name]; {
 		case isOffered:
@@ -73,6 +75,33 @@ func (t *Tracker) UpdateServices(v *View, offers []gossip.Offer) (events []Servi
 	t.limitLost()
 	slices.SortFunc(events, func(a, b ServiceEvent) int { return cmp.Compare(a.Name, b.Name) })
 	return events
+}
+
+// updateDevices finds the services without a provider whose last one was a light member. A node that has never seen
+// that member online knows only its offers.
+func (t *Tracker) updateDevices(offers []gossip.Offer, before map[string]provision) {
+	if t.devices == nil {
+		t.devices = make(map[string]bool)
+	}
+	for name, p := range before {
+		t.addDevice(name, p.Light)
+	}
+	for _, o := range offers {
+		t.addDevice(o.Port.Name, o.Light)
+	}
+	maps.DeleteFunc(t.devices, func(name string, _ bool) bool {
+		_, isOffered := t.offered[name]
+		_, isLost := t.lost[name]
+		last, wasOffered := before[name]
+		return isOffered || isLost || (wasOffered && !last.Light)
+	})
+}
+
+func (t *Tracker) addDevice(service string, isLight bool) {
+	if isLight && !t.devices[service] {
+		evict.MakeRoom(t.devices, maxMisses, func(string, bool) bool { return false })
+		t.devices[service] = true
+	}
 }
 
 // currentProvisions chooses a living provider of each service, a full member if there is one.
@@ -135,10 +164,11 @@ func (t *Tracker) LostServices() (all []LostService) {
 	return all
 }
 
-// services reports the services that calls do not find, or that a crash has ended. An orderly end alone is no problem.
+// services reports the calls that keep failing, and the services that a crash has ended. An orderly end alone is no problem.
 func (t *Tracker) services(v *View) []*Problem {
 	maps.DeleteFunc(t.lost, func(_ string, p provision) bool { return v.Now.Sub(p.since) >= lostFor })
 	found := make(map[string]*Problem)
+	calls := t.failingCalls(v)
 	for name, p := range t.lost {
 		// While the member is dead, that is the problem.
 		if m := v.Member(p.Member.ID); p.failed && isLiving(m.State) && m.Ref() != p.Member {
@@ -146,82 +176,18 @@ func (t *Tracker) services(v *View) []*Problem {
 				"Start the program that offers it.", nameOf(&m)))
 		}
 	}
-	for name, m := range v.Misses {
-		p, isOffered := t.offered[name]
-		if !m.keepFailing() || (isOffered && p.since.After(m.last)) {
-			continue
-		}
-		found[name] = aboutService(name, fmt.Sprintf("The last %d calls of this node have failed, the latest with: %s "+
-			"Start a provider, or correct the caller.", m.count, sentence(m.err.Error())))
-		found[name].Since, found[name].FailsCalls = m.first, true
-		if isOffered { // in another mode, or by a member that is excluded or does not answer
-			found[name].Title = "calls to @" + safetext.Line(name, maxName) + " find no provider"
+	for _, p := range calls {
+		if p.Kind == Service { // it says more about the same
+			delete(found, p.Service)
 		}
 	}
-	return slices.Collect(maps.Values(found))
+	return append(calls, slices.Collect(maps.Values(found))...)
 }
 
 func aboutService(name, why string) *Problem {
 	p := warning(Service, "@"+safetext.Quote(name), "@"+safetext.Line(name, maxName)+" has no provider", why,
 		Action{Command: "kith ports"}, Action{Command: "kith members --past"})
 	p.Service = name
-	p.works = func(v *View) bool { return v.Misses[name].answered }
+	p.works = func(v *View) bool { return v.Misses[Target{Service: name}].answered }
 	return p
-}
-
-// Misses has the latest calls to each service that have found no provider.
-type Misses map[string]streak
-
-// A streak describes calls in a row.
-type streak struct {
-	count       uint64
-	first, last time.Time
-	rounds      int       // count without the calls that follow another one within missRound
-	round       time.Time // when the latest has begun
-	err         error     // of the last one
-	answered    bool      // a call has been answered since; then count is 0
-}
-
-const (
-	// missesOver is the pause after which calls have stopped.
-	missesOver = time.Minute
-	// missRound merges the repetitions of one call. kith call repeats it for half a second, and for up to 10 s while
-	// another command is starting.
-	missRound = 3 * time.Second
-	// maxMisses is needed because names may come from clients of the local socket.
-	maxMisses = 1000
-)
-
-// keepFailing is false for a mistyped name, and for calls that meet a restart of the only provider.
-func (s streak) keepFailing() bool { return s.rounds >= manyFailing }
-
-// Add records a call without a provider.
-func (m Misses) Add(now time.Time, service string, err error) {
-	s, known := m[service]
-	if !known && len(m) >= maxMisses {
-		return
-	}
-	if s.count == 0 {
-		s = streak{first: now}
-	}
-	if now.Sub(s.round) >= missRound {
-		s.rounds++
-		s.round = now
-	}
-	s.count++
-	s.last, s.err = now, err
-	m[service] = s
-}
-
-// End records a call that has found a provider.
-func (m Misses) End(now time.Time, service string, answered bool) {
-	if _, known := m[service]; known {
-		m[service] = streak{last: now, answered: answered}
-	}
-}
-
-// Current forgets the calls that have stopped, and returns a copy.
-func (m Misses) Current(now time.Time) Misses {
-	maps.DeleteFunc(m, func(_ string, s streak) bool { return now.Sub(s.last) > missesOver })
-	return maps.Clone(m)
 }

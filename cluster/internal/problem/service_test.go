@@ -83,12 +83,17 @@ func TestServices_OnlyAFailureIsAProblem(t *testing.T) {
 }
 
 func TestMisses_AreLimited(t *testing.T) {
-	m := make(Misses)
-	for i := range 2 * maxMisses {
-		m.Add(now, fmt.Sprint(i), os.ErrNotExist)
+	m, db := make(Misses), Target{Service: "db"}
+	m.Add(now.Add(-missRound), db, os.ErrNotExist)
+	m.Add(now, db, os.ErrNotExist)
+	for i := range 20 * maxMisses {
+		m.Add(now, Target{Service: fmt.Sprint(i)}, os.ErrNotExist)
 	}
-	if got, later := len(m.Current(now)), len(m.Current(now.Add(2*missesOver))); got != maxMisses || later != 0 {
-		t.Errorf("there are %d names and later %d, want %d and 0", got, later, maxMisses)
+	if got := m.Current(now); len(got) > maxMisses || got[db].rounds != 2 {
+		t.Errorf("there are %d targets, and the repeated one has %d calls, want at most %d, and 2", len(got), got[db].rounds, maxMisses)
+	}
+	if later := m.Current(now.Add(2 * missesOver)); len(later) > 0 {
+		t.Errorf("%d targets remain after the calls have stopped", len(later))
 	}
 }
 

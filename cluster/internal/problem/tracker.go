@@ -22,7 +22,7 @@ type View struct {
 	Fleet   Fleet
 	// Member returns a current or past member. For another id, the State is gossip.Unknown.
 	Member func(node.ID) gossip.Member
-	// Misses has the calls of the node that have found no provider.
+	// Misses has the calls of the node that have found no port, no provider or no permission.
 	Misses Misses
 	// JoinErr is why the node has not joined, or nil.
 	JoinErr error
@@ -85,6 +85,7 @@ type Tracker struct {
 	lastDeath     int                    // the latest of these subjects
 	shortages     map[string]shortage    // by Usage.Name
 	offered, lost map[string]provision   // by service
+	devices       map[string]bool        // the services whose last providers are light members that are offline
 	twins         map[node.ID]*twins
 	newer         *gossip.Event // that a newer generation has replaced this one, or nil
 }

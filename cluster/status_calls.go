@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kith/cluster/internal/problem"
+	"kith/node"
+)
+
+// missTable has the calls that have found no port, no provider or no permission. The zero missTable is empty.
+type missTable struct {
+	used atomic.Bool // all may have entries
+
+	mu  sync.Mutex // protects all; no other lock is taken while it is held
+	all problem.Misses
+}
+
+func (t *missTable) add(to problem.Target, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.all == nil {
+		t.all = make(problem.Misses)
+	}
+	t.all.Add(time.Now(), to, err)
+	t.used.Store(true)
+}
+
+func (t *missTable) end(to problem.Target, answered bool) {
+	if !t.used.Load() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.all.End(time.Now(), to, answered)
+}
+
+func (t *missTable) current(now time.Time) problem.Misses {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := t.all.Current(now)
+	t.used.Store(len(all) > 0)
+	return all
+}
+
+func (h *portCluster) CountOpening(member node.ID, number uint16, err error) {
+	switch to := (problem.Target{Member: member, Port: number}); {
+	case err == nil:
+		h.node.services.misses.end(to, true)
+	case problem.IsMiss(err):
+		h.node.services.misses.add(to, err)
+	}
+}
