@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -8,7 +9,9 @@ import (
 	"kith/control/internal/admin"
 	"kith/control/internal/exit"
 	"kith/control/internal/locate"
+	"kith/gossip"
 	"kith/internal/deadline"
+	"kith/port"
 )
 
 // Commands of one block in a shell start at the same time, for example kith up & kith members. The
@@ -71,23 +74,43 @@ func (a *app) retry(code exit.Code, f func() error) error {
 	}
 }
 
-// retryCall is retry for a call. A service is called again only once it is offered, because the node counts each call
-// without a provider in its metrics.
-func (a *app) retryCall(client *admin.Client, to admin.Target, call func() error) (err error) {
-	service, isService := to.Service()
+// retryCall is retry for a call to a port of this mode. A service is called again only once it has a provider, because
+// the node counts each call.
+func (a *app) retryCall(client *admin.Client, to admin.Target, mode port.Mode, call func() error) (err error) {
+	_, isService := to.Service()
+	var found bool
 	return a.retry(exit.NotFound, func() error {
+		if found {
+			return err // the node does not use that provider, for example because of the key providers
+		}
 		if err != nil && isService {
-			all, listErr := client.Ports(a.ctx, to.Network, "")
-			if listErr != nil {
-				return listErr
-			}
-			if !slices.ContainsFunc(all.Ports, func(p admin.Port) bool { return p.Name == service }) {
-				return err
+			var listErr error
+			if found, listErr = a.hasProvider(client, to, mode); !found {
+				return cmp.Or(listErr, err)
 			}
 		}
 		err = call()
 		return err
 	})
+}
+
+// hasProvider leaves out suspect members, whose ports are still listed.
+func (a *app) hasProvider(client *admin.Client, to admin.Target, mode port.Mode) (bool, error) {
+	service, _ := to.Service()
+	all, err := client.Ports(a.ctx, to.Network, "")
+	if err != nil {
+		return false, err
+	}
+	offers := slices.DeleteFunc(all.Ports, func(p admin.Port) bool { return p.Name != service || p.Mode != mode.String() })
+	if len(offers) == 0 {
+		return false, nil
+	}
+	members, err := client.Members(a.ctx)
+	suspect := make(map[string]bool)
+	for _, m := range members.Members {
+		suspect[m.ID] = m.State == gossip.Suspect.String()
+	}
+	return err == nil && slices.ContainsFunc(offers, func(p admin.Port) bool { return !suspect[p.ID] }), err
 }
 
 // offer runs a command that offers a port of the running node until Ctrl-C. Other commands wait until run has
