@@ -13,18 +13,21 @@ import (
 	"kith/internal/safetext"
 )
 
-// events returns the last events. Changed records are left out: there is one for each new port.
+// events returns the last events.
 func (v *view) events() []Event {
 	out := []Event{}
 	for i := range slices.Backward(v.history.Events) {
 		e := &v.history.Events[i]
-		if e.Kind == gossip.Changed {
-			continue
+		switch {
+		case e.Kind == gossip.Changed:
+			continue // there is one for each new port
+		case e.Kind == gossip.Suspected && e.Again:
+			continue // it only adds votes, which the verdict names
 		}
 		out = append(out, Event{
 			Time: millis(e.Time), Kind: e.Kind.String(), State: shownState(e), ID: e.ID.String(), Name: safetext.Line(cmp.Or(e.Name, e.ID.Short()), maxName),
 			SPIFFEID: e.SPIFFEID,
-			Text:     safetext.Line(sentence(e), maxText),
+			Text:     safetext.Line(sentence(e, v.history.Events[:i]), maxText),
 		})
 		if len(out) == maxEvents {
 			break
@@ -38,7 +41,7 @@ func (v *view) problemEvents() []ProblemEvent {
 	out := []ProblemEvent{}
 	for _, e := range v.history.Problems {
 		if p := e.Problem; p.Kind != cluster.ProblemDead && p.Kind != cluster.ProblemSuspect {
-			out = append(out, ProblemEvent{millis(e.Time), string(p.Kind), Level(p.Severity.String()), p.Title, e.Ended, e.Solved})
+			out = append(out, ProblemEvent{millis(e.Time), string(p.Kind), Level(p.Severity.String()), p.Title, e.Ended, e.Solved, e.CallsStopped})
 		}
 	}
 	return out
@@ -70,7 +73,7 @@ func shownState(e *gossip.Event) string {
 }
 
 // sentence continues the name of the member in plain words. kith events has the details.
-func sentence(e *gossip.Event) string {
+func sentence(e *gossip.Event, earlier []gossip.Event) string {
 	switch e.Kind {
 	case gossip.Joined:
 		return "joined" + at(e.Address)
@@ -83,13 +86,27 @@ func sentence(e *gossip.Event) string {
 	case gossip.Died:
 		return verdict(e)
 	case gossip.Returned:
-		return "is alive: the others were wrong, or could not reach it for " + seconds(e.Silence)
+		return "is alive again, after " + absence(e, earlier)
 	case gossip.Superseded:
 		return "has been replaced by a newer generation with the same key" + at(e.Other)
 	case gossip.Duplicate:
 		return "runs twice" + at(e.Address) + " and" + at(e.Other) + "; each node needs its own certificate"
 	}
 	return e.Kind.String()
+}
+
+// absence adds the silence before a verdict to the time since. Only an observer knows the first.
+func absence(returned *gossip.Event, earlier []gossip.Event) string {
+	var death gossip.Event
+	for i := range earlier {
+		if earlier[i].ID == returned.ID && earlier[i].Kind == gossip.Died {
+			death = earlier[i]
+		}
+	}
+	if death.Silence == 0 {
+		return "it was considered dead for " + seconds(returned.Silence)
+	}
+	return seconds(death.Silence+returned.Time.Sub(death.Time)) + " without a heartbeat"
 }
 
 func at(address string) string {

@@ -68,7 +68,7 @@ func (v *view) trouble() (text, cause string) {
 			return labelOf(v.own()) + " cannot join through " + safetext.Line(e.Seed, maxText), joinCauses[e.Cause]
 		}
 	case cluster.ProblemAlone:
-		return labelOf(v.own()) + " is alone", ""
+		return labelOf(v.own()) + " hears no other member", ""
 	case cluster.ProblemDead, cluster.ProblemSuspect:
 		if text := v.failures(); text != "" {
 			return text, ""

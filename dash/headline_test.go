@@ -54,8 +54,8 @@ func TestHeadline(t *testing.T) {
 		},
 		"cut off": {
 			viewOf(alive, suspect, alive),
-			[]cluster.NodeProblem{problem(cluster.ProblemCutOff, cluster.Failure, "a is cut off")},
-			Headline{Failure, "a is cut off", ""},
+			[]cluster.NodeProblem{problem(cluster.ProblemCutOff, cluster.Failure, "a hears no other member")},
+			Headline{Failure, "a hears no other member", ""},
 		},
 		"not joined": {viewOf(alive), []cluster.NodeProblem{problem(cluster.ProblemNotJoined, cluster.Failure, "any title")}, Headline{Failure, "a cannot join through x:1", "no answer"}},
 	} {
@@ -82,7 +82,7 @@ func TestHeadline_StillJoining(t *testing.T) {
 func TestMember_NotHeard(t *testing.T) {
 	v := viewOf(gossip.Alive, gossip.Suspect, gossip.Dead, gossip.Dead)
 	v.members[2].Local = true
-	v.problems = []cluster.NodeProblem{problem(cluster.ProblemCutOff, cluster.Failure, "a is cut off")}
+	v.problems = []cluster.NodeProblem{problem(cluster.ProblemCutOff, cluster.Failure, "a hears no other member")}
 	for i, want := range []string{Alive, NotHeard, NotHeard, Dead} {
 		if got := v.overview().Members[i].State; got != want {
 			t.Errorf("state of %s = %s, want %s", v.members[i].Name, got, want)
@@ -132,5 +132,22 @@ func TestHeadline_OfflineGuest(t *testing.T) {
 	v.problems = []cluster.NodeProblem{problem(cluster.ProblemDead, cluster.Failure, "c is dead")}
 	if got := v.headline().Text; got != "c is dead" {
 		t.Errorf("headline = %q, want only the full member", got)
+	}
+}
+
+func TestEvents_OfOneOutage(t *testing.T) {
+	b := node.ID{2}
+	died := gossip.Event{Kind: gossip.Died, ID: b, Time: start, Local: true, Silence: 6 * time.Second}
+	returned := gossip.Event{Kind: gossip.Returned, ID: b, Time: start.Add(7 * time.Second), Silence: 7 * time.Second}
+	suspected, again := gossip.Event{Kind: gossip.Suspected, ID: b}, gossip.Event{Kind: gossip.Suspected, ID: b, Again: true}
+	for want, events := range map[string][]gossip.Event{
+		"is alive again, after 13.0 s without a heartbeat":       {suspected, again, died, returned},
+		"is alive again, after it was considered dead for 7.0 s": {suspected, again, {Kind: gossip.Died, ID: b, Time: start}, returned},
+	} {
+		v := viewOf(gossip.Alive, gossip.Alive)
+		v.history.Events = events
+		if got := v.events(); len(got) != 3 || got[2].Text != want {
+			t.Errorf("the events are %+v, want one suspicion, a death and %q", got, want)
+		}
 	}
 }

@@ -220,6 +220,8 @@ type ProblemEvent struct {
 	// Ended is set for each end, and Solved too if something has worked since.
 	Ended  bool `json:"ended,omitempty"`
 	Solved bool `json:"solved,omitempty"`
+	// CallsStopped is set for the end of failing calls if only no more were made.
+	CallsStopped bool `json:"calls_stopped,omitempty"`
 }
 
 // A ServiceEvent reports that a service has Lost its last provider, or else that it has one again.

@@ -208,7 +208,10 @@ func (s *Server) URL() string {
 // every Host, so the caller must decide who may use it.
 func (s *Server) Handler() http.Handler {
 	if s.Forward != nil {
-		return s.Forward
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Kith-Forwarded", "1") // so that the page does not blame the node when this server stops
+			s.Forward.ServeHTTP(w, r)
+		})
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", servePage)

@@ -69,15 +69,20 @@ func (v *view) serviceList() (list []Service, more int) {
 	for _, l := range v.lost {
 		services[gossip.Port{Name: l.Name}] = Service{Level: Info, LostSince: millis(l.Since), LastProvider: l.Member}
 	}
-	for _, p := range v.problems {
-		if p.Kind == cluster.ProblemService {
-			s := services[gossip.Port{Name: p.Service}]
-			s.Level = Level(p.Severity.String())
-			services[gossip.Port{Name: p.Service}] = s
-		}
-	}
 	for key, providers := range v.providers() {
 		services[key] = newService(providers)
+	}
+	for i := range v.called {
+		key := gossip.Port{Name: v.called[i].Name}
+		if s := services[key]; s.Available > 0 && isAlwaysRejected(v.called[i].Calls) {
+			s.Level, s.Summary = Warning, "calls rejected"
+			services[key] = s
+		}
+	}
+	for _, p := range v.problems {
+		if key := (gossip.Port{Name: p.Service}); p.Service != "" {
+			services[key] = withProblem(services[key])
+		}
 	}
 	keys := slices.SortedFunc(maps.Keys(services), func(a, b gossip.Port) int {
 		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
@@ -92,6 +97,20 @@ func (v *view) serviceList() (list []Service, more int) {
 		list = append(list, s)
 	}
 	return list, len(keys) - len(list)
+}
+
+// isAlwaysRejected also finds a burst of calls, which is too brief for a problem.
+func isAlwaysRejected(results map[string]uint64) bool {
+	const many = 5
+	return results["rejected"] >= many && results["ok"]+results["declined"]+results["failed"] == 0
+}
+
+// withProblem marks a service that this node misses or cannot call, however healthy its providers are.
+func withProblem(s Service) Service {
+	if s.Level != Failure {
+		s.Level, s.Summary = Warning, "calls fail"
+	}
+	return s
 }
 
 // providers returns those of each service, by its name or else by its number.

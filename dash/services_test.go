@@ -111,6 +111,29 @@ func TestServices_WithoutProvider(t *testing.T) {
 	}
 }
 
+func TestServices_FailingCallsMarkTheRow(t *testing.T) {
+	v := viewOf(gossip.Alive, gossip.Alive)
+	v.members[1].Ports = []gossip.Port{{Number: 81, Name: "secret"}}
+	v.problems = []cluster.NodeProblem{{Kind: cluster.ProblemCalls, Service: "secret"}, {Kind: cluster.ProblemCalls}}
+	if all := v.overview().Services; len(all) != 1 || all[0].Level != Warning || all[0].Summary != "calls fail" {
+		t.Errorf("the services are %+v, want one whose calls fail", all)
+	}
+}
+
+func TestServices_RejectedBurstMarksTheRow(t *testing.T) {
+	v := viewOf(gossip.Alive, gossip.Alive)
+	v.members[1].Ports = []gossip.Port{{Number: 81, Name: "secret"}}
+	for _, test := range []struct {
+		rejected, ok uint64
+		want         Level
+	}{{20, 0, Warning}, {1, 0, OK}, {20, 1, OK}} {
+		v.called = []cluster.ServiceStats{{Name: "secret", Calls: map[string]uint64{"rejected": test.rejected, "ok": test.ok}}}
+		if got := v.overview().Services[0]; got.Level != test.want {
+			t.Errorf("after the calls %v, the service is %+v, want the level %s", v.called[0].Calls, got, test.want)
+		}
+	}
+}
+
 func TestServices_AreLimited(t *testing.T) {
 	v := viewOf(slices.Repeat([]gossip.State{gossip.Alive}, 25)...)
 	for i := range v.members {
@@ -146,7 +169,7 @@ func TestOverview_ProblemEvents(t *testing.T) {
 		{Time: start, Problem: problem(cluster.ProblemPort, cluster.Failure, "down"), Ended: true, Solved: true},
 		{Time: start, Problem: problem(cluster.ProblemPort, cluster.Failure, "gone"), Ended: true},
 	}
-	want := []ProblemEvent{{start, "port", Failure, "down", true, true}, {start, "port", Failure, "gone", true, false}}
+	want := []ProblemEvent{{start, "port", Failure, "down", true, true, false}, {start, "port", Failure, "gone", true, false, false}}
 	if got := v.overview().since(before).ProblemEvents; !slices.Equal(got, want) {
 		t.Errorf("the stream sends %+v, want %+v", got, want)
 	}

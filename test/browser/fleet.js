@@ -38,7 +38,7 @@ function overview(members) {
     problem_events: [{...problem, time: ago(850)}, {...problem, time: ago(800), solved: true}, {...problem, time: ago(700)}],
     events: members.slice(1).map(({id, name, address}, i) => ({id, name, time: ago(600 - i), kind: "joined", state: "alive", text: "joined at " + address})),
     ports: [{port: 22, name: "ssh", health: "untried", rate: 0}],
-    samples: Array.from({length: 60}, (_, i) => ({time: ago(300 - 5 * i), phi, rate: {22: 0}})),
+    samples: Array.from({length: 60}, (_, i) => ({time: ago(300 - 5 * i), phi: i < 30 ? {1: 0.8} : phi, rate: {22: 0}})),
   };
 }
 

@@ -8,6 +8,7 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const {setTimeout} = require("node:timers/promises");
 const {Cluster, eventually} = require("./harness.js");
 const {serveFleet} = require("./fleet.js");
 const {test, runTests, shows, headline, check, allowComplaints} = require("./suite.js");
@@ -35,6 +36,16 @@ for (const size of [3, 30, 300]) {
     await page.goto("about:blank");
   });
 }
+
+test("a timeline keeps the minutes in which only other members observed", async page => {
+  const fleet = await serveFleet(3);
+  await page.goto(fleet.url);
+  await headline(/members are alive/);
+  const row = page.locator("#members summary", {hasText: fleet.last});
+  assert.equal((await row.locator(".others").getAttribute("d")).match(/M/g).length, 30);
+  assert.ok(await page.locator("#others-key").isVisible());
+  await page.goto("about:blank");
+});
 
 // find returns the names of the members and of the services that match.
 async function find(page, text) {
@@ -189,7 +200,8 @@ test("topics, whose names stay text", async page => {
 test("a node that is cut off", async page => {
   const others = ["fra-2", "fra-3", "ams-1", "ams-2", "ams-3"];
   cluster.signal("SIGSTOP", ...others);
-  await headline(/^fra-1 is cut off/);
+  await headline(/^fra-1 hears no other member/);
+  await shows("#problems", /do not answer\. Either they have stopped together, or the network of this node has failed.*kith up/s);
   await eventually("members are not heard", async () => assert.ok(await page.locator(".state", {hasText: "not heard"}).count() > 0));
   await check("cut-off");
   cluster.signal("SIGCONT", ...others);
@@ -280,7 +292,7 @@ test("kith dash serves the page of a node without one", async page => {
   for (const fragment of ["", "#token=ABCDEFGHIJ…", "#token=A%0AB"]) {
     await other.goto("about:blank");
     await other.goto(page.url() + fragment);
-    await other.locator("h1", {hasText: "This page needs its token"}).waitFor();
+    await other.locator("h1", {hasText: fragment ? "The token is wrong" : "This page needs its token"}).waitFor();
     assert.equal(await other.locator("#steps code").innerText(), "kith dash");
     assert.equal(await other.evaluate(() => sessionStorage.length), 0, "the tab keeps the wrong token");
   }
@@ -300,8 +312,46 @@ test("kith dash continues after the end of the node, and begins again with anoth
   allowComplaints(/Failed to load resource/);
   await check("restarted");
   await cluster.end("dash fra-3b");
+  await headline(/^kith dash does not answer · you see the last state/);
+  assert.deepEqual(await page.locator("#problems code").allInnerTexts(), ["kith dash"]);
   await cluster.forward("fra-1", "--listen", new URL(page.url()).host);
-  await headline(/^This page needs its token/);
+  await headline(/^The token is wrong or outdated/);
+});
+
+test("a node that was killed while the tab was hidden has the time of its last answer", async page => {
+  await page.goto(await cluster.forward("fra-3b"));
+  await headline(/^fra-3 is the only member/);
+  await page.evaluate(() => { // a browser without a window never hides a tab
+    Object.defineProperty(document, "hidden", {value: true, configurable: true});
+    document.dispatchEvent(new Event("visibilitychange"));
+  });
+  await setTimeout(1000);
+  await cluster.end("fra-3b");
+  const killed = Date.now();
+  await setTimeout(2500);
+  await page.evaluate(() => {
+    delete document.hidden;
+    document.dispatchEvent(new Event("visibilitychange"));
+  });
+  await headline(/^fra-3 does not answer/);
+  const shown = await page.locator("#problems time").evaluate(e => e.since);
+  assert.ok(shown < killed + 1000, `the last state is dated ${shown - killed} ms after the end of the node`);
+});
+
+test("two of three members are killed", async page => {
+  cluster.run("certs", "node", "one", "two", "three");
+  const one = await cluster.start("one");
+  for (const name of ["two", "three"]) await cluster.start(name, {seed: one});
+  await page.goto(one.page);
+  await headline(/^All 3 members are alive$/);
+  await eventually("both are observed", async () => assert.equal(await page.locator("#members .timeline .usual").count(), 3));
+  cluster.signal("SIGKILL", "two", "three");
+  await headline(/^one hears no other member/);
+  await shows("#problems", /three and two do not answer/);
+  await eventually("starting them comes first", async () =>
+    assert.deepEqual((await page.locator("#problems code").allInnerTexts()).slice(1), ["kith up -c FILE", "ip -brief address"]));
+  await shows("#events", /two is not heard/);
+  assert.equal((await page.locator("#events").innerText()).match(/two is suspect/g).length, 1);
 });
 
 runTests(cluster);

@@ -19,6 +19,8 @@ const on = (name, ...args) => cluster.run("--node", name, ...args);
 const join = name => cluster.start(name, {seed: cluster.nodes.ant, findable: true});
 const service = name => `#services details:has(> summary > .name:text-is("@${name}"))`;
 
+const ownHealth = page => page.locator("#members summary", {hasText: "this node"}).locator(".state").innerText();
+
 // fails runs a command that must fail.
 const fails = (...args) => assert.throws(() => on(...args));
 
@@ -85,9 +87,11 @@ test("a connection that works solves it", async page => {
   fails("ant", "connect", "bee", "5432");
   await shows("#port-rows", /failing/);
   await shows("#events", /Problem: .*postgres.* down/);
+  assert.equal(await ownHealth(page), "failure");
   await once(backend.listen(backendPort, "127.0.0.1"), "listening");
   await shows(service("postgres"), /1 of 1/);
   await shows("#events", /Solved: .*postgres/);
+  assert.equal(await ownHealth(page), "ok"); // its announcement is still the old one
 });
 
 test("a failing program that is stopped has not been repaired", async page => {
@@ -113,6 +117,7 @@ test("a job that ends in order stays visible, without an alarm", async page => {
   await marked(page, service("broken"), "left");
   await shows("#events", /@broken has lost its last provider, cat/);
   await headline(/^All 3 members are alive$/);
+  await shows("#history-start", /^ant knows no events or lost services from before its start \(\d\d:/);
 });
 
 test("a service opens, with the calls of this node and where the others are", async page => {
@@ -122,18 +127,21 @@ test("a service opens, with the calls of this node and where the others are", as
   await page.keyboard.press("/");
   await page.keyboard.type("upper");
   await page.keyboard.press("Enter");
-  await shows(service("upper"), /Calls from ant, in total\s+Succeeded\s+25\s+Duration\s+p50 ≤/);
+  await shows(service("upper"), /Calls from ant, in total\s+Succeeded\s+25\s+Duration\s+p50 ≤.*Only calls to a service by its name/s);
   await page.locator("#find").fill("");
   await check("service");
 
   await visit(page, "cat");
   await page.locator(service("upper") + " summary").click();
-  await shows(service("upper"), /Calls from cat, in total\s+None are counted/);
+  await shows(service("upper"), /Calls from cat, in total\s+cat has made none/);
   const [dash, status] = (await page.locator(service("upper") + " code").allInnerTexts()).map(line => line.split(" ").slice(1));
   assert.match(cluster.run(...status), /8080/);
   await page.goto(cluster.run(...dash).trim());
   await page.locator("#ports summary", {hasText: "8080 upper"}).click();
   await shows("#ports details[open]", /ant\s+25/);
+  await page.locator(service("upper") + " summary").click();
+  await shows(service("upper"), /The calls that bee has received are below/);
+  assert.equal(await page.locator(service("upper") + " code").count(), 0, "the page advises opening itself");
 });
 
 test("a service whose member returns without it is a problem", async page => {
@@ -146,7 +154,7 @@ test("a service whose member returns without it is a problem", async page => {
   await shows("#events", /@upper has lost its last provider, bee/);
   fails("ant", "call", "@upper", "x", "--timeout", "1s");
   await page.locator(service("upper") + " summary").click();
-  await shows(service("upper"), /No provider\s+[1-9]/); // the command tries several times
+  await shows(service("upper"), /No provider\s+1\s/);
   await check("no-provider");
 
   cluster.launch("upper", "--node", "cat", "serve", "8080", "--name", "upper", "--", "tr", "a-z", "A-Z");
@@ -169,6 +177,33 @@ test("a port that fails a quarter of its calls has a warning in each row", async
   await check("degraded");
 });
 
+test("calls that keep failing show at the caller, and at every member", async page => {
+  cluster.launch("secret", "--node", "cat", "expose", "81", "127.0.0.1:" + backendPort, "--name", "secret", "--to", "ant");
+  await visit(page, "bee");
+  await shows(service("secret"), /not yet tried/);
+  await eventually("the calls are problems", async () => {
+    fails("bee", "call", "cat", "7", "x");
+    fails("bee", "connect", "@secret");
+    fails("bee", "call", "@db", "x");
+    await page.locator("#find").fill("Problem:"); // they may be more than the list shows
+    const events = await page.locator("#events").innerText({timeout: 1000});
+    for (const title of ["calls to port 7 of cat find no such port", "calls to @secret are not allowed", "@db has no provider"]) {
+      assert.ok(events.includes(title), events);
+    }
+  });
+  await page.locator("#find").fill("");
+  await marked(page, "h1", "suspect");
+  await shows(service("secret"), /calls fail/);
+  await marked(page, service("secret"), "suspect");
+  await check("calls");
+
+  await visit(page, "ant");
+  await shows("#problems", /bee reports calls that keep failing.*kith --node bee status/s);
+  assert.match(on("bee", "status"), /not allowed.*kith ports self/s);
+  assert.throws(() => on("ant", "doctor"), ({stdout}) => stdout.includes("bee reports calls that keep failing"));
+  await check("calls-reported");
+});
+
 test("none of 13 members blames the network for a process that was killed", async page => {
   for (const name of CROWD) await join(name);
   await visit(page, "ant");
@@ -189,6 +224,25 @@ test("the commands for a dead member work on a machine with several nodes", asyn
   cluster.launch("waw-1", ...argumentsOf(/^kith up/));
   await headline(/14 (of 14 )?members are alive/);
   assert.match(cluster.run(...status), /waw-1/);
+});
+
+test("a call to a provider that was just killed counts once, and the page does not suggest asking it", async page => {
+  cluster.launch("solo", "--node", "waw-2", "serve", "8080", "--name", "solo", "--", "cat");
+  await visit(page, "ant");
+  await shows(service("solo"), /1 of 1/);
+  await page.locator(service("solo") + " summary").click();
+  await cluster.end("waw-2");
+  fails("ant", "call", "@solo", "x");
+  await shows(service("solo"), /waw-2:8080\s+dead/);
+  const {calls} = await page.evaluate(async () => (await request("api/v1/overview")).json());
+  assert.deepEqual(Object.values(calls.find(c => c.service === "solo").results).filter(Boolean), [1]);
+  assert.equal(await page.locator(service("solo") + " code").count(), 0);
+});
+
+test("the end of the calls is no repair", async page => {
+  await visit(page, "bee");
+  await page.locator("#find").fill("@db");
+  await shows("#events", /Calls have stopped, without a known repair: @db has no provider/, 120_000);
 });
 
 runTests(cluster);
