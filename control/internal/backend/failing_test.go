@@ -17,7 +17,7 @@ import (
 // behave replaces the service.
 func (r *serviceRig) behave(serve func(*port.Conn)) {
 	r.node.Unhandle(1)
-	ln, err := r.node.Listen(1, "")
+	ln, err := r.node.Listen(1, "web")
 	noError(r.t, err)
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
