@@ -38,16 +38,20 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func TestGenerated(t *testing.T) {
-	tier.Integration(t)
+// findRuntimes returns the commands that run a program.
+func findRuntimes(t *testing.T) map[string][]string {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("SKIP node: no tool")
 	}
-	root := fixture.Programs(t)
-	runtimes := map[string][]string{
+	return map[string][]string{
 		"kith": {proctest.Kith(t), "run", "--turn", "2m"},
 		"node": {"node", "--require", "kith-p2p/register"},
 	}
+}
+
+func TestGenerated(t *testing.T) {
+	tier.Integration(t)
+	runtimes, root := findRuntimes(t), fixture.Programs(t)
 	size := min(max(*programs/len(closes), 1), 25) // each kind of close gets a batch
 	for n := 0; n*size < *programs; n++ {
 		b := generate(seeded.Rand(t, uint64(n)), n, size)

@@ -5,6 +5,10 @@
 //
 //	KITH_INTEGRATION=1 KITH_SEED=$RANDOM go test ./test/p2pnat -programs 500 -timeout 1h
 //
+// TestUpload checks the backpressure of connection.stream(), and logs the peak memory. To upload 1 GiB:
+//
+//	KITH_INTEGRATION=1 go test -v ./test/p2pnat -run Upload -upload 1024
+//
 // TestMatrix runs one service with all three modes in five variants: in Go, which is the control, and in both runtimes
 // with plain and with openPid handlers. Each meets overload, a slow link, a pause, blocked and closed output, little CPU
 // time, restarts and crashes, and its callers must fare no worse than those of the control. It needs Linux and root.
