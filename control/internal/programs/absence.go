@@ -7,6 +7,7 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/internal/deadline"
+	"kith/internal/retry"
 	"kith/port"
 )
 
@@ -45,10 +46,11 @@ func (c *programConn) sendPatiently(l lane, o outgoing, a *absence) error {
 }
 
 func (l lane) repeat(o outgoing, failure error) error {
+	ctx := retry.Repeated(o.ctx)
 	if l.isToAll() {
-		return l.Repeat(o.ctx, o.data, failure)
+		return l.Repeat(ctx, o.data, failure)
 	}
-	return l.sender().Send(o.ctx, o.data)
+	return l.sender().Send(ctx, o.data)
 }
 
 // isAbsent reports whether a post has failed for a reason that may pass.
