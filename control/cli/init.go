@@ -20,6 +20,7 @@ import (
 	"kith/control/internal/locate"
 	"kith/internal/atomicfile"
 	"kith/internal/safetext"
+	"kith/internal/secret"
 )
 
 type initCmd struct {
@@ -76,6 +77,9 @@ type initFile struct {
 func (c *initCmd) Run(a *app) error {
 	name := cmp.Or(c.Name, shortHostname())
 	out := cmp.Or(c.Out, name+".json")
+	if err := checkNotKey(out); err != nil {
+		return err
+	}
 	if exists(out) && !c.Replace {
 		return exit.Errorf(exit.Config, locate.StartCommand(out)+" uses it; --replace replaces it",
 			"init: write %s: file already exists", out)
@@ -119,8 +123,27 @@ func (c *initCmd) writeConfiguration(out, name string, signer, anchor []string) 
 	if err != nil {
 		return err
 	}
+	if err := checkNotKey(out); err != nil { // this command may just have created one there
+		return err
+	}
 	if err := atomicfile.Save(out, conf, 0o644); err != nil {
 		return exit.Errorf(exit.Failed, "", "init: write %s: %w", out, err)
+	}
+	return nil
+}
+
+// checkNotKey rejects a path for the configuration that is that of a key, a certificate or a revocation list.
+func checkNotKey(out string) error {
+	if info, err := os.Stat(out); err != nil || !info.Mode().IsRegular() {
+		return nil // it is new, or writing it reports the problem
+	}
+	data, err := readFile(out, maxFile)
+	if _, isLong := errors.AsType[*tooLongError](err); err != nil && !isLong {
+		return exit.Errorf(exit.Failed, "", "init: %w", err)
+	}
+	if secret.IsKey(string(data)) {
+		return exit.Errorf(exit.Config, "--out names the configuration, such as node.json; --dir names the directory of the keys",
+			"init: write %s: it is the file of a key or a certificate, which is never replaced", out)
 	}
 	return nil
 }
