@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,13 +20,34 @@ import (
 // checkCommandLine rejects secrets in any argument, including those for scripts and served programs.
 func checkCommandLine(args []string) error {
 	err, hint := command.CheckSecrets(args), "move the whole URL into a file or an environment variable that the program reads"
-	switch {
+	if err == nil {
+		return nil
+	}
+	switch name := commandName(args); {
+	case slices.Contains([]string{"call", "send", "dgram", "pub"}, name):
+		hint = "write the message to a file, and put - <FILE in its place, without --"
+	case errors.Is(err, command.ErrToken) && name == "invitations":
+		hint = "give the id of the invitation, which kith invitations shows"
 	case errors.Is(err, command.ErrToken):
 		hint = "set the variable " + invitationVariable + ", or run kith join without the token and paste it"
 	case errors.Is(err, command.ErrProxyPassword):
 		hint = "set the variable " + envName("http_proxy") + " to the URL, or " + envName("open.http_proxy") + " in an open network"
 	}
 	return exit.With(err, exit.Usage, hint)
+}
+
+// commandName returns the first word of the command that the arguments select, or "".
+func commandName(args []string) string {
+	parser, err := newParser(new(cli))
+	if err != nil {
+		return ""
+	}
+	traced, err := kong.Trace(parser, args)
+	if err != nil {
+		return ""
+	}
+	name, _, _ := strings.Cut(traced.Command(), " ")
+	return name
 }
 
 // makePrivate takes the access to a redirected output from other users, because the shell creates files that all can read.

@@ -2,6 +2,7 @@ package secret
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 )
 
@@ -34,4 +35,17 @@ func hideInvitations(text string) string {
 		b.WriteByte(text[i])
 	}
 	return b.String()
+}
+
+// longBase32 matches a word that is nearly as long as the shortest token, which has 96 characters after its prefix.
+var longBase32 = regexp.MustCompile(`[a-z2-7]{80,}|[A-Z2-7]{80,}`)
+
+// hideTokenRests replaces the tokens that have lost their beginning, as happens when one is copied with a mouse.
+func hideTokenRests(text string) string {
+	return longBase32.ReplaceAllStringFunc(text, func(word string) string {
+		if !strings.ContainsAny(word, "234567") || strings.Trim(word, "234567abcdefABCDEF") == "" {
+			return word // a long name, or a number
+		}
+		return Hidden
+	})
 }

@@ -24,3 +24,17 @@ func TestHide_Invitations(t *testing.T) {
 		}
 	}
 }
+
+func TestHide_TokenWithoutItsBeginning(t *testing.T) {
+	body := strings.Repeat("mzng6n75x2zwakswrpbb2dxy", 4)
+	for text, want := range map[string]string{
+		"no member ith1_" + body + ".": "no member ith1_(hidden).",
+		strings.ToUpper(body[3:]):      "(hidden)",
+		strings.Repeat("x", 100):       strings.Repeat("x", 100),
+		strings.Repeat("a2", 64):       strings.Repeat("a2", 64),
+	} {
+		if got := Hide(text); got != want {
+			t.Errorf("Hide(%q) = %q, want %q", text, got, want)
+		}
+	}
+}

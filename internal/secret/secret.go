@@ -87,7 +87,7 @@ func inDirectory(path string) bool {
 
 // Hide replaces the private keys, invitations and passwords of URLs in a text, such as an error that quotes an argument.
 // They may be truncated or escaped.
-func Hide(text string) string { return hidePasswords(hideInvitations(hideKeys(text))) }
+func Hide(text string) string { return hidePasswords(hideTokenRests(hideInvitations(hideKeys(text)))) }
 
 func hideKeys(text string) string { return hideBase64(hidePEM(text)) }
 
