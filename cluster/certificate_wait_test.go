@@ -315,8 +315,8 @@ func TestListWait_AfterAJoinThroughAnotherMember(t *testing.T) {
 				seed.Close()
 				member := c.add()
 				time.Sleep(time.Minute)
-				if _, err := other.ConnectTo(t.Context(), member.name, 80); !errors.Is(err, port.ErrDraining) {
-					t.Fatalf("ConnectTo = %v, want %v", err, port.ErrDraining)
+				if _, err := other.ConnectTo(t.Context(), member.name, 80); !errors.Is(err, port.ErrDraining) || strings.Contains(err.Error(), "draining") {
+					t.Fatalf("ConnectTo = %v, want %v with the text of its real reason", err, port.ErrDraining)
 				}
 				for i := range 100 {
 					if _, err := other.Service("echo").Request(t.Context(), nil); err != nil {

@@ -9,11 +9,18 @@ import (
 
 // acknowledged reports whether conn is a TCP socket whose peer is known to have acknowledged all data.
 func acknowledged(conn net.Conn) bool {
-	return askSocket(conn, func(fd uintptr) bool {
-		var left int32
+	left, known := Unacknowledged(conn)
+	return known && left == 0
+}
+
+// Unacknowledged returns the number of written bytes that the peer of a TCP socket has not acknowledged yet.
+func Unacknowledged(conn net.Conn) (bytes int, known bool) {
+	var left int32
+	known = askSocket(conn, func(fd uintptr) bool {
 		_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, fd, syscall.TIOCOUTQ, uintptr(unsafe.Pointer(&left)))
-		return errno == 0 && left == 0
+		return errno == 0
 	})
+	return int(left), known
 }
 
 // maxTimeouts in a row take 3 s on a local network. TCP derives them from the round trip, so a slow link gets more time.

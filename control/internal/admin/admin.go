@@ -58,6 +58,8 @@ type Backend interface {
 	Forward(ctx context.Context, ln *tunnel.Listener, to Target, log *tunnel.Log) (wait func())
 	// Expose connects a port with what e names, until stop is called.
 	Expose(e Exposed) (p Protection, stop func(), err error)
+	// Withheld returns the absolute paths of the node's own files, as in files.Private.
+	Withheld() ([]string, error)
 	// Publisher opens a topic for publishing. It does not wait.
 	Publisher(net Network, topic string) (Publisher, error)
 	// Serve serves a port until stop is called, with a handler for each network. It must not keep a message, as with port.ReuseData.

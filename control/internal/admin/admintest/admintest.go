@@ -210,3 +210,6 @@ type inMemory struct{ net.Listener }
 func (inMemory) Admits(*http.Request) bool          { return true }
 func (inMemory) Keep(context.Context, *slog.Logger) {}
 func (inMemory) StartedBeside() []string            { return nil }
+
+// Withheld returns no paths, because the node has no files.
+func (f *Node) Withheld() ([]string, error) { return nil, nil }
