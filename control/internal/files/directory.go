@@ -34,7 +34,9 @@ func (r *receiver) enter(ctx context.Context, at slot, m message) (err error) {
 	if err := at.store(func() error { return d.create(fs.FileMode(m.Mode).Perm(), r.ownsDirs) }); err != nil {
 		return err
 	}
-	d.root, err = r.guard.openDir(at.dir, at.name)
+	if d.root, err = r.guard.openDir(at.dir, at.name); err == nil {
+		r.progress.IsTree.Store(true)
+	}
 	return err
 }
 

@@ -121,7 +121,7 @@ func (r *resolver) step() (last string, err error) {
 		return "", nil
 	}
 	info, _ := dir.Lstat(name) // opening the entry reports an error
-	if err := r.guard.checkHidden(dir, name, info, reading); err != nil {
+	if err := r.guard.checkHidden(dir, name, info); err != nil {
 		return "", err
 	}
 	switch to, err := dir.Readlink(name); {

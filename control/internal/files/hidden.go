@@ -8,32 +8,20 @@ import (
 	"strings"
 )
 
-// The text of errHidden is part of the protocol.
 var errHidden = errors.New(`withheld, because a name in its path begins with a dot; ` +
-	`a share has such names only with kith expose --hidden, or "hidden": true`)
+	`to share it, its owner must restart kith expose with --hidden, or set "hidden": true`)
 
 // isHidden reports whether a name begins with a dot, on any file system.
 func isHidden(name string) bool {
 	return name != "." && name != ".." && strings.HasPrefix(foldName(name), ".")
 }
 
-// isWithheldName reports whether a name is hidden, unless it is that of the partial copy of a file that is not.
-func isWithheldName(name string, mayBeFile bool) bool {
-	of, hasDot := strings.CutPrefix(name, ".")
-	of, isPartial := strings.CutSuffix(of, ".part")
-	if hasDot && isPartial && mayBeFile {
-		return isHidden(of)
-	}
-	return isHidden(name)
-}
-
 // checkHidden decides about the name of an entry. info is nil if the entry does not exist.
-func (g *guard) checkHidden(dir *os.Root, name string, info fs.FileInfo, a access) error {
-	mayBeFile := a != entering && (info == nil || info.Mode().IsRegular())
+func (g *guard) checkHidden(dir *os.Root, name string, info fs.FileInfo) error {
 	switch {
 	case g.sharesHidden:
 		return nil
-	case isWithheldName(name, mayBeFile):
+	case isHidden(name):
 		return errHidden
 	case info != nil && shortName.MatchString(name):
 		return checkAlias(dir, info)
@@ -59,7 +47,7 @@ func checkAlias(dir *os.Root, info fs.FileInfo) error {
 const maxSearched = 10_000
 
 // FindHidden returns the path of a file that a Server of dir withholds because of its name, or "" if it finds none.
-// It searches the upper levels first, and ignores the directories that callers could not read either.
+// It searches the upper levels first, and ignores partial files and the directories that callers could not read either.
 func FindHidden(dir string) string {
 	left := maxSearched
 	for dirs := []string{dir}; len(dirs) > 0 && left > 0; dirs = dirs[1:] {
@@ -67,7 +55,7 @@ func FindHidden(dir string) string {
 		left -= len(entries)
 		for _, e := range entries {
 			path := trimSeparators(dirs[0]) + string(os.PathSeparator) + e.Name()
-			if isWithheldName(e.Name(), e.Type().IsRegular()) {
+			if isHidden(e.Name()) && !strings.HasSuffix(e.Name(), partialSuffix) {
 				return path
 			} else if e.IsDir() {
 				dirs = append(dirs, path)

@@ -13,7 +13,7 @@ func hiddenRig(t *testing.T, upload bool) *rig {
 	share, local := filepath.Join(t.TempDir(), ".share"), t.TempDir()
 	create(t, share, tree{
 		"public": "public", "sub/public": "public", "to-sub": "->sub",
-		".env": secret, "..env.part": secret, ".git/config": secret, ".dir.part/file": secret, "sub/.netrc": secret,
+		".notes.part": secret, ".env": secret, "..env.part": secret, ".git/config": secret, ".dir.part/file": secret, "sub/.netrc": secret,
 		"to-env": "->.env", "to-link": "->to-env", "to-git": "->.git", "sub/to-config": "->../to-git/config",
 		"to-missing": "->.missing", ".to-sub": "->sub", "by-git": "->.git/../public",
 	})
@@ -30,7 +30,7 @@ func TestHidden_DirectRequests(t *testing.T) {
 		create(t, r.from, tree{"new": "new"})
 		before := read(t, r.to)
 		for _, path := range []string{
-			".env", ".missing", "..env.part", ".git", ".git/", ".git/config", ".git/missing", ".git/../public", ".dir.part/file",
+			".notes.part", ".env", ".missing", "..env.part", ".git", ".git/", ".git/config", ".git/missing", ".git/../public", ".dir.part/file",
 			"sub/.netrc", "to-sub/.netrc", "sub/../.env", "to-env", "to-link", "to-git", "to-git/config", "sub/to-config",
 			"to-missing", ".to-sub/public", "by-git", "\u200c.env", "ENV~1",
 		} {
@@ -71,6 +71,9 @@ func TestHidden_Tree(t *testing.T) {
 			t.Errorf("the copy has reported\n%s\nwant\n%s", got, want)
 		}
 		check(t, r.to, tree{"a/index.html": "public"})
+		if !c.Progress.IsTree.Load() {
+			t.Error("IsTree = false, want true")
+		}
 
 		r.server.Hidden = true
 		r.copy("a", "")
@@ -100,8 +103,8 @@ func TestHidden_SenderIgnoresRefusals(t *testing.T) {
 
 func TestHidden_PartialFilesOfOtherNames(t *testing.T) {
 	for _, name := range []string{"a", "\xe9", "\xe9.txt", "\xe9\u200c.txt", strings.Repeat("é", 127)} {
-		if isWithheldName(partialName(name), true) || !isWithheldName(partialName("."+name+"x"), true) {
-			t.Errorf("the partial file of %q is withheld, or that of a hidden file is not", name)
+		if isHidden(partialName(name)[1:]) && partialName(name) != "..part" {
+			t.Errorf("the partial file of %q may be that of a hidden file", name)
 		}
 	}
 }

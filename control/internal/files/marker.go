@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -16,7 +17,12 @@ func unfinishedText(source string) string { return "kith cp -r " + source + "\n"
 
 // isUnfinished reports whether the directory with this name has a marker.
 func isUnfinished(fsys fileSystem, dir, name, source string) (bool, error) {
-	f, _, err := openRegular(fsys, dir+partialName(name), os.O_RDONLY)
+	var f *os.File
+	parent, err := fsys.OpenRoot(cmp.Or(dir, "."))
+	if err == nil {
+		defer parent.Close()
+		f, _, err = openEntry(parent, partialName(name), os.O_RDONLY) // fsys may withhold this hidden name
+	}
 	if sockerr.Is(err, syscall.EIO) {
 		return false, &DiskError{err}
 	}

@@ -1,8 +1,11 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 )
@@ -15,19 +18,38 @@ const (
 )
 
 // sendInput sends standard input as one file.
-func sendInput(ctx context.Context, on *side, input io.Reader) error {
+func (c *Copy) sendInput(ctx context.Context, on *side) error {
 	s := &sender{side: on}
 	return s.run(ctx, func(ctx context.Context) error {
 		var err error
-		if f, size := redirected(input); f != nil {
+		if f, size := redirected(c.Input); f != nil {
 			s.progress.setTotal(1, size)
 			err = s.sendFile(ctx, entry{name: streamName}, f, message{})
 		} else {
 			s.progress.setTotal(1, 0)
-			err = s.sendPipe(ctx, input)
+			err = s.sendPipe(ctx, c.Input, c.checkEmptiable)
 		}
 		return s.settle(ctx, "standard input", err)
 	})
+}
+
+// checkEmptiable returns an error if the target has data. Empty input usually comes from a program that has failed.
+func (c *Copy) checkEmptiable(ctx context.Context) error {
+	var found []Entry
+	err := c.connected(ctx, func(_ context.Context, on *side) (err error) {
+		found, err = List(on.conn, c.Target)
+		return err
+	})
+	target := c.Peer + ":" + Printable(c.Target)
+	switch _, isAnswer := errors.AsType[RemoteError](err); {
+	case isAnswer:
+		return nil // the target is new; the upload has reported any other problem of its path
+	case err != nil: // not wrapped, because the connection of the copy is intact
+		return fmt.Errorf("it is empty, and the size of %s is unknown: %v", target, err)
+	case len(found) == 1 && !found[0].Folder && found[0].Name == SourceName(c.Target) && found[0].Size > 0:
+		return fmt.Errorf("it is empty, so %s keeps its data; to empty that file, copy an empty file by its name", target)
+	}
+	return nil
 }
 
 // redirected returns the file if input is all of a regular one, which has permissions and can change.
@@ -46,7 +68,7 @@ func redirected(input io.Reader) (f *os.File, size int64) {
 	return f, info.Size()
 }
 
-func (s *sender) sendPipe(ctx context.Context, input io.Reader) error {
+func (s *sender) sendPipe(ctx context.Context, input io.Reader, ifEmpty func(context.Context) error) error {
 	r, w := io.Pipe()
 	defer r.Close()
 	defer context.AfterFunc(ctx, func() { r.Close() })()
@@ -54,7 +76,7 @@ func (s *sender) sendPipe(ctx context.Context, input io.Reader) error {
 		_, err := io.Copy(w, input)
 		w.CloseWithError(err)
 	}()
-	sum := sha256.New()
+	sum, isEmpty := sha256.New(), true
 	next := func() ([]byte, error) {
 		if err := s.flush(); err != nil { // the next read may take hours
 			return nil, err
@@ -62,6 +84,10 @@ func (s *sender) sendPipe(ctx context.Context, input io.Reader) error {
 		n, err := r.Read(s.chunk)
 		if ctx.Err() != nil { // the pipe was closed for that reason
 			return nil, context.Cause(ctx)
+		}
+		isEmpty = isEmpty && n == 0
+		if isEmpty && err == io.EOF {
+			return nil, cmp.Or(ifEmpty(ctx), err)
 		}
 		sum.Write(s.chunk[:n])
 		return s.chunk[:n], err
@@ -81,7 +107,7 @@ func receiveOutput(s *side, path string, output io.Writer) error {
 		case m.Op == opAsk:
 			err = s.send(message{Op: opHave})
 		case m.Op == opProblem && (m.Warning || complete):
-			s.note(s.theirProblem(m, false))
+			s.note(s.theirProblem(m))
 		case m.Op == opProblem:
 			err = s.problem(m)
 		case m.Op == opFile && m.From == 0 && !complete:

@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -54,18 +55,28 @@ func openTarget(fsys fileSystem, local, path string, place placement, source str
 	t := &target{fsys: fsys, dir: cmp.Or(dir, "."), place: place, name: name, path: path}
 	if place != placeAs {
 		t.dir, t.place = local, placeInto
+	} else if hasSlash && err != nil {
+		t.noFile = explainMissingDir(err)
 	} else if hasSlash {
-		t.noFile = cmp.Or(err, errDirectory)
+		t.noFile = errDirectory
 	}
 	if info, err := fsys.Stat(t.dir); err == nil && !info.IsDir() { // OpenRoot would wait for a pipe
 		return nil, &Problem{Path: path, Err: errNotDir}
 	} else if errors.Is(err, fs.ErrNotExist) { // with the hint of explainMissing
-		return nil, &Problem{Path: path, Err: err}
+		return nil, &Problem{Path: path, Err: explainMissingDir(err)}
 	}
 	if t.Root, err = fsys.OpenRoot(t.dir); err != nil {
 		return nil, &Problem{Path: path, Err: err}
 	}
 	return t, nil
+}
+
+// explainMissingDir adds the next step to the error for a target in a directory that does not exist.
+func explainMissingDir(err error) error {
+	if _, isBare := err.(*fs.PathError); !isBare {
+		return err // explainMissing has found a better reason
+	}
+	return fmt.Errorf("%w; create the directory first, or copy a directory that has the file with kith cp -r", plain(err))
 }
 
 // followLinks returns the path of what a symbolic link refers to, which need not exist. It does not clean
