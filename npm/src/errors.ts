@@ -68,6 +68,11 @@ export function isExpected(e: unknown): e is { appCode: number; message?: unknow
   return Number.isInteger(appCode) && appCode >= 0 && appCode <= 0xffffffff;
 }
 
+/** Reports whether an error has one of the codes with which a node that stops fails an operation. */
+export function isStop(e: unknown): boolean {
+  return e instanceof KithError && (e.code === "ECLOSED" || e.code === "ESHUTDOWN");
+}
+
 /** The body of an error frame. */
 export interface ErrorDocument {
   code: ErrorCode;

@@ -19,6 +19,8 @@ export interface Status {
   /** How long it waits for calls when it stops, in milliseconds. It is missing if that is the default. */
   drain_timeout?: number;
   started: string;
+  /** The reasons why callers should not use it, such as its stop. */
+  not_ready?: string[];
   /** The whole name in its certificate. It is missing if that has none. */
   certificate_name?: string;
   spiffe_id?: string;

@@ -1,5 +1,5 @@
 // An attached program survives a restart of its node. docs/internals/CLIENTS.md has the rules.
-import { KithError } from "./errors.js";
+import { isStop, KithError } from "./errors.js";
 import type { Status } from "./locate.js";
 import { openFrames, type Session } from "./session.js";
 import { type Found, findSuccessor, isUnchanged } from "./successor.js";
@@ -11,9 +11,6 @@ const searchInterval = 200;
 
 /** In milliseconds. It is short compared with the lifetime of a CA, which some issuers replace every day. */
 const refreshInterval = 60_000;
-
-/** The codes with which a node that is stopping again fails an operation. */
-const stopping: readonly unknown[] = ["ECLOSED", "ESHUTDOWN"];
 
 /** The part of a program that outlasts a connection with its node. */
 export interface Survivor {
@@ -86,7 +83,7 @@ export class Restarts {
     try {
       await this.#program.restore(next.status);
     } catch (e) {
-      if (!stopping.includes((e as KithError).code)) throw e;
+      if (!isStop(e)) throw e;
       this.#session.disconnect(e as KithError);
     }
     if (!this.#session.isOpen) return false;
