@@ -8,7 +8,7 @@ import tempfile
 
 import kith
 import kith.testing
-from kith import _link, _successor
+from kith import _link, _locate, _successor
 from support import Case, echo
 
 
@@ -46,6 +46,13 @@ async def stop(process: asyncio.subprocess.Process) -> None:
     await process.wait()
 
 
+async def mismatch(program: kith.Node, reason: str) -> None:
+    """Returns when the program has rejected a node for this reason."""
+    async with asyncio.timeout(120):
+        while reason not in program._lifetime._known.mismatch:
+            await asyncio.sleep(0.01)
+
+
 class Finding(Machine):
     async def test_by_name_or_as_the_only_one(self) -> None:
         async def name_of(*which: str) -> str:
@@ -64,6 +71,40 @@ class Finding(Machine):
         self.assertEqual([await name_of(), await name_of("one"), await name_of(identity[:12])], ["two", "one", "one"])
         os.chmod(os.path.join(self.directory, "kith"), 0o755)
         await self.fails("ENONODE", "other users can access", kith.connect("one"))
+
+
+class Successor(Machine):
+    async def test_in_an_open_network_only_the_same_key(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 600)
+        path = os.path.join(self.directory, "open.sock")
+
+        async def up(key: str) -> asyncio.subprocess.Process:
+            return await self.up({"open": {"key_file": os.path.join(self.directory, key), "listen": "127.0.0.1:0"}}, "--admin", path)
+
+        process = await up("one.key")
+        program = await self.attach(path)
+        identity = (await program.do("status"))["id"]
+        await stop(process)
+        process = await up("two.key")
+        await mismatch(program, "has another key")
+        await stop(process)
+        await up("one.key")
+        self.assertEqual((await program.do("status"))["id"], identity)
+
+    async def test_at_another_path_but_no_replica(self) -> None:
+        self.change(_successor, "RETURN_TIMEOUT", 600)
+        config = self.cluster.config("a") | {"process_keys": "use"}
+        process = await self.up(config)
+        program = await self.attach("a")
+        await program.serve(1, "echo", echo)
+        await self.up(config)
+        while len(paths := [status["admin"] for status in (await _locate.running())[0]]) < 2:
+            await asyncio.sleep(0.02)
+        await stop(process)
+        await mismatch(program, "is a replica")
+        await self.up(config)
+        self.assertEqual(await (await program.connect("self", 1, 600)).request(b"hi", timeout=600), b"hi")
+        self.assertNotIn((await program.do("status"))["admin"], paths)
 
 
 class Restart(Machine):
@@ -190,13 +231,10 @@ class Restart(Machine):
     async def test_another_node_is_refused(self) -> None:
         self.change(_successor, "RETURN_TIMEOUT", 600)
         other = await self.enterAsyncContext(kith.testing.Cluster())
-        known = self.program._lifetime._known
         for config, reason in (self.cluster.config("c"), "has another name"), (other.config("a"), "has another CA"):
             await stop(self.process)
             await self.start_again(config)
-            async with asyncio.timeout(120):
-                while reason not in known.mismatch:
-                    await asyncio.sleep(0.01)
+            await mismatch(self.program, reason)
         await self.fails("EUNCONFIRMED", "not returned", self.program.flush(0.01))
 
     async def test_end_of_the_wait(self) -> None:
