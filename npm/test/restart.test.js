@@ -4,6 +4,12 @@ const { once } = require("node:events");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const { setTimeout } = require("node:timers/promises");
+const timers = require("node:timers");
+
+// A refused call waits for the end of its node without the limit of 3 s, which a slow machine could exceed.
+const { setTimeout: setTimer } = timers;
+timers.setTimeout = (callback, delay, ...rest) => setTimer(callback, delay === 3000 ? 2 ** 31 - 1 : delay, ...rest);
+
 const { Node } = require("kith-p2p");
 const { fileAt, findSuccessor } = require("../lib/successor.js");
 const { statusAt } = require("../lib/locate.js");
@@ -84,6 +90,51 @@ test("each kind of call waits for the node, and keeps its data", async (t) => {
   assert.deepEqual(self.ports.map(({ name }) => name).sort(), ["echo", "new", "stream"]);
   assert.deepEqual([echo.port, self.meta ?? {}], [port, {}]);
   assert.notEqual(node.id, id);
+});
+
+test("each kind of request that a stopping node has refused keeps its data for the next one", async (t) => {
+  const other = await Node.start(config("b"));
+  t.after(() => other.close());
+  const settings = { ...config("a", other), drain_timeout: 600_000 };
+  const first = await up(t, settings, socket);
+  const node = await attach(t, socket);
+  const options = { timeout: 60_000 };
+  let refusals = 0;
+  let refuses = true;
+  const handled = [];
+  await other.serve(1, { name: "echo" }, ({ data }) => {
+    if (refuses) {
+      refusals++;
+      throw Object.assign(new Error("not now"), { code: "ESHUTDOWN" });
+    }
+    handled.push(data);
+    return data;
+  });
+  await assert.rejects(node.request("b", 1, "", options), { code: "ESHUTDOWN", notRun: true }); // the node is ready
+  const service = node.service("echo");
+  while ((await service.owners("")).length === 0) await setTimeout(1);
+  const holding = Promise.withResolvers();
+  await node.serve(2, { name: "hold" }, () => new Promise(holding.resolve));
+  other.request("a", 2, "", options).catch(() => {}); // the node is killed
+  await holding.promise;
+  first.child.kill("SIGTERM");
+  while (!(await statusAt(socket)).not_ready?.length) await setTimeout(1);
+
+  refusals = 0;
+  const data = Buffer.from("kept");
+  const abort = new AbortController();
+  const aborted = assert.rejects(service.request("", { signal: abort.signal }), { name: "AbortError" });
+  const replies = Promise.all([node.request("b", 1, data, options), service.requestTo("b", data, options)]);
+  data.fill(0);
+  while (refusals < 3) await setTimeout(1);
+  await assert.rejects(node.request("b", 1, "", { timeout: 200 }), { code: /ESHUTDOWN|ETIMEDOUT/ }); // it follows their refusals
+  abort.abort();
+  await aborted;
+  first.child.kill("SIGKILL");
+  await first.exited;
+  refuses = false;
+  await up(t, settings, socket);
+  assert.deepEqual([...(await replies), ...handled].map(String), Array(4).fill("kept"));
 });
 
 test("only so many calls wait", async (t) => {

@@ -85,6 +85,35 @@ var restarts = []situation{
 		s.awaitReturn()
 		s.checkBothDirections()
 	}},
+	{promise: "The next node gets the requests and dials that a stopping node has refused, but no such message", run: func(s *stage) {
+		request := order{Do: "request", Peer: "self", Port: requestPort, Data: act{Do: "reply"}.String()}
+		s.succeed(s.fromProgram(request))
+		once := request
+		once.Data = act{Do: "note", Text: "once"}.String()
+		s.prepare(once)
+		s.prepare(order{Do: "upload", How: "end", Peer: "self", Port: streamPort, Data: act{Do: "read"}.String()})
+		s.prepare(order{Do: "send", Peer: "self", Port: sendPort, Data: act{Do: "note", Text: "never"}.String()})
+		release := s.holdStop()
+		began := time.Now()
+		for range 3 { // unlike beginPrepared, this allows an early result
+			s.signal(s.program, syscall.SIGUSR2)
+			s.await(s.program, "the call has begun", func() bool { return s.program.notes.remove("begun\n") })
+		}
+		s.expect(s.preparedResult(), result{Code: "ESHUTDOWN", NotRun: true}) // of the send, which has followed the others
+		release()
+		if time.Since(began) >= stopPatience {
+			s.Log("the machine was too slow to stop the node before the calls could fail")
+			return
+		}
+		s.startNode("pki/program")
+		for _, note := range []string{"once", "half complete"} {
+			s.await(s.program, "it has noted "+note, func() bool { return s.program.notes.remove(note + "\n") })
+		}
+		s.succeed(s.preparedResult())
+		s.succeed(s.preparedResult())
+		s.awaitReturn()
+		s.checkBothDirections()
+	}},
 	{promise: "Messages that were unconfirmed at a restart are reported once, and not sent again", run: func(s *stage) {
 		for range 2 {
 			s.succeed(s.fromProgram(order{Do: "send", Port: sendPort, Data: numbered, Count: 5}))
@@ -142,6 +171,9 @@ var restarts = []situation{
 // returnTimeout is how long a program waits for its node.
 const returnTimeout = time.Minute
 
+// stopPatience is how long a refused call waits for the end of its node.
+const stopPatience = 3 * time.Second
+
 var slowRestarts = []situation{
 	{promise: "For 3 s after the return of the node, calls wait for a missing provider", run: func(s *stage) {
 		s.prepare(order{Do: "send", How: "service", Peer: "nobody", Port: sendPort})
@@ -183,6 +215,27 @@ func (s *stage) startNode(certificate string) {
 func (s *stage) stopNode(signal syscall.Signal) {
 	s.signal(s.node, signal)
 	s.exitCode(s.node)
+}
+
+// holdStop begins an orderly stop of the node, and returns when that refuses calls to the program. The node then waits for
+// a frozen member to confirm a message. release returns when the node has exited.
+func (s *stage) holdStop() (release func()) {
+	command, env := s.command(inGo)
+	other := s.launch("other", append(command, "other", string(s.config("pki/other"))), env)
+	s.expectNotes(other, "ready")
+	message := order{Do: "send", Peer: "other", Port: sendPort, Data: act{Do: "nothing"}.String()}
+	s.await(other, "the program can send to it", func() bool { return s.fromProgram(message).Code == "" })
+	s.freeze(other)
+	s.succeed(s.fromProgram(message))
+	s.signal(s.node, syscall.SIGTERM)
+	s.await(s.node, "it refuses calls", func() bool {
+		probe := s.launch("probe", []string{s.kith, "--node", s.socket, "call", "self", "2", act{Do: "reply"}.String()}, nil)
+		return s.exitCode(probe) != 0
+	})
+	return func() {
+		s.signal(other, syscall.SIGCONT)
+		s.exitCode(s.node)
+	}
 }
 
 // crashNode kills the node, and returns when the program has noticed that: it cancels its handlers.
