@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import signal
 import subprocess
 import tempfile
 
@@ -212,6 +213,27 @@ class Restart(Machine):
         await asyncio.gather(held, self.process.wait())
         await self.start_again()
         self.assertEqual(await request, b"accepted")
+
+    async def test_connect_that_a_stopping_node_has_refused_waits(self) -> None:
+        self.change(_link, "STOP_PATIENCE", 600)
+        await self.program.serve(1, "echo", echo)
+        await self.b.serve(1, "records", echo, "send")
+        records, probe = await self.program.connect("b", 1, 600), await self.program.connect("self", 1, 600)
+        await records.send(b"")
+        pid = (await self.b.do("status"))["pid"]
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            await records.send(b"")  # the node waits for its confirmation
+            self.process.stdin.close()
+            while not isinstance((await asyncio.gather(probe.request(b"", timeout=0.1), return_exceptions=True))[0], kith.KithError):
+                await asyncio.sleep(0.01)
+            connecting = asyncio.create_task(self.program.connect("self", 1, 600))
+            await asyncio.gather(probe.request(b"", timeout=0.1), return_exceptions=True)  # it follows that refusal
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        await self.process.wait()
+        await self.start_again()
+        self.assertEqual(await (await connecting).request(b"hi", timeout=600), b"hi")
 
     async def test_events_report_the_meantime(self) -> None:
         c = await self.cluster.start("c")

@@ -149,8 +149,14 @@ class Node:
         The result is closed when the program no longer refers to it."""
         check("peer", peer, str)
         ms = milliseconds(timeout)
-        outlet = Outlet(self._link, "connect", peer=peer, port=check_number("port", port, 65535), timeout=ms)
-        await outlet.connect(timeout=await self._link.wait(ms))
+        port = check_number("port", port, 65535)
+
+        async def look_up(rest: int) -> Outlet:
+            outlet = Outlet(self._link, "connect", peer=peer, port=port, timeout=ms)
+            await outlet.connect(timeout=await self._link.wait(rest))
+            return outlet
+
+        outlet = await self._link.despite_stop(look_up, ms)
         connected = Port(self._outbox, outlet, peer)
         when_dropped(connected, outlet.close)  # a member allows only 1024
         return connected
