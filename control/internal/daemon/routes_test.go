@@ -257,11 +257,18 @@ func (r *routeRig) onPort(transport p2p.Transport, number uint16, call func(writ
 		maxReply = 0 // asks for a connection
 	}
 	stream := uint32(1)
-	write(frameOpen, stream, number, rawWindow, maxReply, uint64(0))
+	open := func() {
+		var client []byte
+		if maxReply != 0 {
+			client = binary.BigEndian.AppendUint64(nil, uint64(stream)) // each stream has a Client of its own
+		}
+		write(frameOpen, stream, number, rawWindow, maxReply, uint64(0), client)
+	}
+	open()
 	return func(text []byte) {
 		call(write, 1, text)
 		stream++
-		write(frameOpen, stream, number, rawWindow, maxReply, uint64(0))
+		open()
 		call(write, stream, text)
 	}
 }
