@@ -41,6 +41,7 @@ func needCopiers(t *testing.T) {
 // copyWith makes a copy between new directories.
 func copyWith(t *testing.T, program string, upload bool, prepare func(*rig), paths ...string) (o outcome) {
 	r := newSharedRig(t, upload)
+	r.server.Hidden = true // as the other programs do
 	must(t, os.Chown(r.from, plainUser, -1), os.Chown(r.to, plainUser, -1))
 	func() {
 		must(t, syscall.Seteuid(plainUser))

@@ -25,6 +25,7 @@ func TestCopy_NamesDifferInCase(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, upload := range []bool{true, false} {
 				r := newRigIn(t, upload, t.TempDir(), mountExFAT(t))
+				r.server.Hidden = true
 				create(t, r.to, tt.old)
 				create(t, r.from, tt.source)
 				for range 2 {
