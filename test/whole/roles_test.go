@@ -237,7 +237,11 @@ func (c clusterProgram) Flush(ctx context.Context) error {
 }
 
 func (c clusterProgram) Close() error {
-	return errors.Join(c.process.noteUnconfirmed(c.Node.Close()), c.process.rpc.Close())
+	err := c.process.noteUnconfirmed(c.Node.Close())
+	if _, lost := errors.AsType[*topic.FlushError](err); lost && !c.process.faultless() {
+		err = nil // a fault can leave publications unacknowledged, as for Flush
+	}
+	return errors.Join(err, c.process.rpc.Close())
 }
 
 func (c clusterProgram) connect(ctx context.Context, to *worldMember, number uint16) (*port.Client, error) {

@@ -183,11 +183,23 @@ func (w *world) faultless() bool {
 	return w.plan.TopicBuffer == 0 && !w.judged.Load() && !w.disturbed(0, notYet)
 }
 
+var failingCalls = regexp.MustCompile(`calls (to \S+ find no provider|that keep failing)`)
+
+// reportsClosedPort reports whether a text is about failing calls, and a port has been closed for long enough to cause
+// that. To close a port is no fault, but the calls that name its member then fail.
+func (w *world) reportsClosedPort(text string) bool {
+	return failingCalls.MatchString(text) && w.happened(0, w.now(), func(e *worldEvent) bool {
+		return e.has(closesPorts) && e.lasts >= 10*time.Second
+	})
+}
+
 // watchProblems applies the rule of the test to the problems that a member of a cluster reports.
 func (p *process) watchProblems() {
 	for netsim.Sleep(p.alive, 2*time.Second) == nil && p.faultless() {
 		for _, problem := range p.node.Problems() {
-			p.violation("problem without a fault", "%v: %s: %s", p, problem.Title, problem.Why)
+			if !p.reportsClosedPort(problem.Title) {
+				p.violation("problem without a fault", "%v: %s: %s", p, problem.Title, problem.Why)
+			}
 		}
 	}
 }
@@ -243,7 +255,7 @@ func (l processLog) Write(b []byte) (int, error) {
 	switch {
 	case bugInLog.MatchString(line):
 		l.violation("protocol violation or panic", "%v: %s", l.process, line)
-	case (strings.HasPrefix(line, "WARN") || strings.HasPrefix(line, "ERROR")) && l.faultless():
+	case (strings.HasPrefix(line, "WARN") || strings.HasPrefix(line, "ERROR")) && l.faultless() && !l.reportsClosedPort(line):
 		l.violation("warning without a fault", "%v: %s", l.process, line)
 	}
 	return len(b), nil
