@@ -10,7 +10,9 @@ sed -i '/^    async def asyncSetUp/a\        asyncio.get_running_loop().set_debu
 # test_python CLIENT NODES runs the tests of the client's own version, because they change its private constants.
 test_python() {
 	local run=(env -C release/examples/python python3 -B -m unittest test_kith)
-	[ "$1" = old ] || run=(env -C "$new/python/tests" PYTHONPATH=../src python3 -B -m unittest test_kith test_headers test_credit test_attach)
+	if [ "$1" = new ]; then
+		run=(env -C "$new/python/tests" PYTHONPATH=../src python3 -B -m unittest test_kith test_headers test_credit test_attach)
+	fi
 	KITH_BINARY=$(binary "$2") PATH=$(dirname "$(binary "$2")"):$PATH timeout $((4 * patience)) "${run[@]}"
 }
 

@@ -28,8 +28,8 @@ delivers() {
 	for size in 0 64 16350 1048576; do
 		head -c $size /dev/urandom >data
 		: >sent
-		expect "$(on "$2" "$3" call --timeout "${patience}s" "${@:6}" "$4" "$5" @data)" "$1 $(cksum <data)"
-		on "$2" "$3" send --timeout "${patience}s" "${@:6}" "$4" $(($5 + 1)) @data
+		expect "$(on "$2" "$3" call --timeout "${patience}s" "${@:6}" "$4" "$5" - <data)" "$1 $(cksum <data)"
+		on "$2" "$3" send --timeout "${patience}s" "${@:6}" "$4" $(($5 + 1)) - <data
 		eventually has_recorded "$1 $(cksum <data)"
 	done
 }
