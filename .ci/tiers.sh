@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# tiers.sh TIER LOG… fails unless every test of the tier, default or integration, has passed in one of the logs of
-# go test -v. A test that skips, or that a build constraint or TestMain leaves out, would otherwise run nowhere.
+# tiers.sh STAGE LOG fails unless every test that test/integration.sh -list assigns to the stage has passed in the log
+# of go test -v. A test that skips, or that a build constraint or TestMain leaves out, would otherwise run nowhere.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
-tier=$1
+stage=$1
 shift
 
 # These tests of the main module need a build of their own.
@@ -15,7 +15,7 @@ elsewhere=(
 )
 
 expected() {
-	test/integration.sh -list | awk -v tier="$tier" '$3 == tier { print $1, $2 }' |
+	test/integration.sh -list | awk -v stage="$stage" '$3 == stage { print $1, $2 }' |
 		grep -v -x -F -f <(printf '%s\n' "${elsewhere[@]}") | sort -u
 }
 
@@ -39,8 +39,8 @@ modules_without_stage() {
 expected=$(expected)
 missing=$(comm -23 <(echo "$expected") <(passed "$@") && modules_without_stage)
 if [ -n "$missing" ]; then
-	printf 'these tests have not passed in the tier %s, and belong to no other:\n%s\n' "$tier" "$missing"
+	printf 'these tests have not passed in the stage %s, and belong to no other:\n%s\n' "$stage" "$missing"
 	echo "a test that needs more than Go and loopback begins with tier.Integration(t); see docs/TESTING.md"
 	exit 1
 fi
-echo "all $(wc -l <<<"$expected") tests of the tier $tier have passed"
+echo "all $(wc -l <<<"$expected") tests of the stage $stage have passed"

@@ -1,6 +1,7 @@
 #!/bin/sh
 # integration.sh [FLAG…] runs the tests that are marked with tier.Integration, and passes the flags to go test.
-# integration.sh -list prints the package, the name and the tier of every test in the main module instead.
+# integration.sh -stage STAGE [FLAG…] runs only those of one stage of CI: integration or simulations.
+# integration.sh -list prints the package, the name and the stage of every test in the main module instead.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -9,14 +10,19 @@ cd "$(dirname "$0")/.."
 list() {
 	find . -type d ! -name . \( -name '.*' -o -name node_modules -o -name testdata -o -exec test -f '{}/go.mod' ';' \) -prune \
 		-o -name '*_test.go' -exec awk '
-			function flush() { if (name != "") print dir, name, tier; name = "" }
+			function flush() { if (name != "") print dir, name, stage; name = "" }
+			FNR == 1 { needsTag = 0 }
+			/^\/\/go:build nosecp256k1/ { needsTag = 1 }
 			/^func / { flush() }
 			/^func (Test|Fuzz)[A-Za-z0-9_]*\([a-z_]+ \*testing\.[TF]\)/ {
 				dir = FILENAME; sub(/\/[^\/]*$/, "", dir)
 				name = $2; sub(/\(.*/, "", name)
-				tier = "default"
+				stage = needsTag ? "nosecp256k1" : "test"
 			}
-			/^\ttier\.Integration\(/ { tier = "integration" }
+			/^\ttier\.Integration\(/ {
+				simulates = dir ~ /^\.\/(cluster|gossip\/sim|internal\/loadsim|test\/whole)$/ && name != "TestWhole"
+				stage = simulates ? "simulations" : "integration"
+			}
 			END { flush() }' '{}' + | sort
 }
 
@@ -25,7 +31,13 @@ if [ "${1:-}" = -list ]; then
 	exit
 fi
 
-marked=$(list | grep ' integration$')
+stages='integration|simulations'
+if [ "${1:-}" = -stage ]; then
+	stages=$2
+	shift 2
+fi
+
+marked=$(list | grep -E " ($stages)\$")
 packages=$(echo "$marked" | cut -d ' ' -f 1 | uniq)
 names=$(echo "$marked" | cut -d ' ' -f 2 | sort -u | paste -s -d '|' -)
 
@@ -35,5 +47,5 @@ export KITH_INTEGRATION=1
 alone='^TestNAT_NodeIsReachable$' status=0
 # shellcheck disable=SC2086 # one argument for each package
 go test -count=1 -p 4 -timeout 30m -run "^($names)\$" -skip "$alone" "$@" $packages || status=$?
-go test -count=1 -timeout 30m -run "$alone" "$@" ./test/e2e
+[ "$stages" = simulations ] || go test -count=1 -timeout 30m -run "$alone" "$@" ./test/e2e
 exit $status
