@@ -76,6 +76,7 @@ type subject struct {
 	situations []situation
 	ends, slow bool
 	attached   bool // the program attaches to a kith up, so the subject is only for the interfaces that can
+	registered bool // Node.js loads kith-p2p/register for both APIs
 	only       face // 0 for all interfaces
 }
 
@@ -92,6 +93,8 @@ var subjects = []subject{
 	{name: "p2pnat", situations: p2pnatCalls, only: p2pnat},
 	{name: "unhandled", situations: unhandledSends, only: p2pnat, ends: true},
 	{name: "stops", situations: stops, ends: true},
+	{name: "register", situations: registeredStops, only: nodeAPI, ends: true, registered: true},
+	{name: "register-attached", situations: registeredStops, only: nodeAPI, ends: true, registered: true, attached: true},
 	{name: "credit", situations: credit, ends: true},
 	{name: "losses", situations: losses, ends: true},
 	{name: "faults", situations: slices.Concat(faults, slowCaches), ends: true, slow: true},
@@ -115,6 +118,7 @@ func TestContract(t *testing.T) {
 }
 
 func (sub subject) run(t *testing.T, tools tools, f face) {
+	tools.registered = sub.registered
 	var shared *stage
 	for _, situation := range sub.situations {
 		run := situation.in(f)

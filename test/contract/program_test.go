@@ -77,7 +77,11 @@ type stage struct {
 }
 
 // tools are the files that all stages share.
-type tools struct{ root, kith, self, python, pythonPath string }
+type tools struct {
+	root, kith, self, python, pythonPath string
+
+	registered bool // as in the subject
+}
 
 func findTools(t *testing.T) tools {
 	for _, tool := range []string{"node", "python3"} {
@@ -91,7 +95,7 @@ func findTools(t *testing.T) tools {
 	check(t, err)
 	pythonPath, err := filepath.Abs("../../python/src")
 	check(t, err)
-	return tools{fixture.Programs(t), proctest.Kith(t), self, string(python), pythonPath}
+	return tools{root: fixture.Programs(t), kith: proctest.Kith(t), self: self, python: string(python), pythonPath: pythonPath}
 }
 
 func (t tools) command(f face) (command, env []string) {
@@ -101,6 +105,9 @@ func (t tools) command(f face) (command, env []string) {
 	case nodeP2PNat:
 		return []string{"node", "--require", "kith-p2p/register", "../p2pnat.js"}, []string{"HAS_CONTEXT=1"}
 	case nodeAPI:
+		if t.registered {
+			return []string{"node", "--require", "kith-p2p/register", "../node.js"}, []string{"HAS_CONTEXT=1"}
+		}
 		return []string{"node", "../node.js"}, []string{"HAS_CONTEXT=1"}
 	case python:
 		return []string{t.python, "-B", "../driver.py"}, []string{"PYTHONPATH=" + t.pythonPath}

@@ -36,6 +36,13 @@ var stops = []situation{
 	}},
 }
 
+// registeredStops are for the API Node, whose driver otherwise runs without register.
+var registeredStops = []situation{
+	{promise: "With register, SIGTERM does the same as closing the node", run: func(s *stage) {
+		s.checkOrderlyStop(func() { s.signal(s.program, syscall.SIGTERM) })
+	}},
+}
+
 func (s *stage) signal(m *member, signal syscall.Signal) {
 	check(s.T, m.process.Process.Signal(signal))
 }

@@ -1,4 +1,6 @@
 // Ends the program like `kith run` after a signal, unless the program handles the signal itself.
+import { attachedNodes, startedNodes } from "../node.js";
+import { ownNodes } from "../p2pnat/flush.js";
 import { running } from "../p2pnat/nat.js";
 import { printError } from "../print.js";
 import { nextTick, setImmediate } from "../timers.js";
@@ -65,7 +67,8 @@ function beforeRemoveAll(signal: NodeJS.Signals, callback: () => void): () => vo
 
 async function stop(signal: NodeJS.Signals): Promise<void> {
   process.once(signal, () => process.exit(1)); // the second time it does not wait
-  const results = await Promise.allSettled([...running].map((p2p) => p2p.close()));
+  const withoutP2PNat = [...startedNodes, ...attachedNodes].filter((node) => !ownNodes.has(node));
+  const results = await Promise.allSettled([...running, ...withoutP2PNat].map((node) => node.close()));
   const failures = results.filter((result) => result.status === "rejected");
   for (const { reason } of failures) printError(reason);
   process.exit(failures.length > 0 ? 1 : 0);
