@@ -68,6 +68,7 @@ var calls = []situation{
 			s.expectNotes(s.peer, numbers(100)...)
 		}
 	}},
+	{promise: "More one-way messages than a node holds wait for a slow handler", run: expectBurst(20_000, 200)},
 	{
 		promise: "Requests and one-way messages can have a [header](../TRACING.md)",
 		run: func(s *stage) {
@@ -94,6 +95,19 @@ var calls = []situation{
 		s.succeed(s.fromProgram(order{Do: "flush"}))
 		s.expectNotes(s.peer, "fits", "fits")
 	}},
+}
+
+var slowCalls = []situation{
+	{promise: "More bytes of one-way messages than a node holds wait for a slow handler", run: expectBurst(80, 1<<20)},
+}
+
+// expectBurst returns a check of concurrent sends. A node holds 16,384 messages of a program, and 64 MiB.
+func expectBurst(count, size int) func(*stage) {
+	return func(s *stage) {
+		s.succeed(s.fromProgram(order{Do: "send", Port: sendPort, Data: act{Do: "sleep", Size: 1000}.String()}))
+		s.succeed(s.fromProgram(order{Do: "send", Port: sendPort, Data: numbered, Count: count, Size: size}))
+		s.expectNotes(s.peer, append([]string{"sleeping"}, numbers(count)...)...)
+	}
 }
 
 var callsWithHeader = []order{

@@ -97,7 +97,7 @@ var subjects = []subject{
 	{name: "register-attached", situations: registeredStops, only: nodeAPI, ends: true, registered: true, attached: true},
 	{name: "credit", situations: credit, ends: true},
 	{name: "losses", situations: losses, ends: true},
-	{name: "faults", situations: slices.Concat(faults, slowCaches), ends: true, slow: true},
+	{name: "faults", situations: slices.Concat(faults, slowCaches, slowCalls), ends: true, slow: true},
 	{name: "restarts", situations: restarts, ends: true, attached: true},
 	{name: "absences", situations: slowRestarts, ends: true, attached: true, slow: true},
 }

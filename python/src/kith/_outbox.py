@@ -12,6 +12,7 @@ from ._frames import DEFAULT_TIMEOUT, SEND, Prefix
 from ._link import Link
 from ._outlets import Outlet
 from ._values import Document
+from ._window import Window, weight_of
 
 MAX_IDLE = 128  # services of send_all that stay open; the node grants credit to 256 operations
 POSTED_TIMEOUT = 1000  # ms for which a dial stays behind earlier posts, which may be for another member
@@ -45,6 +46,7 @@ class Outbox:
     def __init__(self, link: Link) -> None:
         self._link = link
         self._posting = _order.Turns(_order.MAX_TURN)
+        self._window = Window()
         self._publisher: Outlet | None = None  # for all topics
         self._shared: dict[_Target, Outlet] = {}  # those of send_all
         self._idle: dict[_Target, None] = {}  # the shared ones without an unanswered send, in the order of their last use
@@ -102,7 +104,7 @@ class Outbox:
             return
         outlet.unanswered += 1
         try:
-            answered = session.call(SEND, data, 0, prefix, struct.pack(">I", outlet.number) + topic)
+            answered = self._send_with_answer(outlet, weight_of(len(topic) + size), data, prefix, topic)
             await (answered if timeout is None else _within(timeout, answered))
         except KithError as error:  # if the operation could not be opened, its error has the cause
             raise (outlet.error if outlet.error and error.code == "ECLOSED" and error.not_run else error) from None
@@ -110,6 +112,14 @@ class Outbox:
             outlet.unanswered -= 1
         outlet.remember(topic)
         custody.taken += 1
+
+    async def _send_with_answer(self, outlet: Outlet, weight: int, data: bytes, prefix: Prefix, topic: bytes) -> None:
+        session, number = outlet.session or self._link.session, outlet.number  # in a later session, it would follow a gap
+        await self._window.enter(outlet, weight)
+        try:
+            await session.call(SEND, data, 0, prefix, struct.pack(">I", number) + topic)
+        finally:
+            self._window.leave(outlet, weight)
 
     async def follow_posts(self) -> None:
         """Keeps a new connection, which has another socket, from overtaking them."""

@@ -21,6 +21,8 @@ class Outlet(LinkOperation):
         self.info: Document = {}  # the result of connect
         self.error: KithError | None = None  # that has ended it
         self.unanswered = 0  # sends, which use up the room that the credit stands for
+        self.weight = 0  # of those that are in the Window
+        self.turn = asyncio.Lock()  # keeps the order of the others
         self._gate = Gate()  # of the calls that wait until it is open
         self._gate.open()
         self._opening: asyncio.Task[None] | None = None
