@@ -40,6 +40,17 @@ var connections = []situation{
 		run:     expectUpload("forget", "reset"),
 		except:  []exception{{inGo | nodeP2PNat | nodeAPI | python, "it can stay open until the program ends", nil}},
 	},
+	{
+		promise: "A write that the program no longer waits for is still sent completely",
+		run:     expectUpload("give up", "half tail complete"),
+		except:  []exception{{inGo, "after its deadline, `Write` returns how much it has sent", nil}},
+	},
+	{promise: "A reply that cuts an upload short reaches a program that reads while it writes", run: expectEarlyReply("read meanwhile")},
+	{
+		promise: "A reply that cuts an upload short can be read after the write has failed",
+		run:     expectEarlyReply("read afterwards"),
+		except:  []exception{{nodeAPI, "a failed write destroys a `Duplex`, so begin to read before you write", nil}},
+	},
 	{promise: "A reader can tell a complete upload from one that was reset", run: func(s *stage) {
 		for how, want := range map[string]string{"close": "half complete", "reset": "reset"} {
 			s.succeed(s.fromPeer(order{Do: "upload", How: how, Port: streamPort, Data: act{Do: "read"}.String()}))
@@ -76,6 +87,15 @@ func expectUpload(how, want string) func(*stage) {
 			s.Errorf("the upload has the result %v", r)
 		}
 		s.expectNotes(s.peer, want)
+	}
+}
+
+func expectEarlyReply(how string) func(*stage) {
+	return func(s *stage) {
+		o := order{Do: "flood", How: how, Port: streamPort, Data: act{Do: "reply", Text: "too large"}.String()}
+		for range 20 { // the failure of the write races with the reply
+			s.expect(s.fromProgram(o), result{Data: "?too large"})
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"kith/cluster"
@@ -91,7 +92,7 @@ func (d *driver) perform(ctx context.Context, m *port.Message) ([]byte, error) {
 		return pad(a.Text, a.Size), nil
 	case "note":
 		d.note(a.Text)
-	case "bug", "cancelled":
+	case "bug", "cancelled", "unusual":
 		misbehave(a)
 	case "expected":
 		return nil, expected
@@ -130,10 +131,13 @@ func misbehave(a act) {
 	if a.Do == "cancelled" {
 		runtime.Goexit()
 	}
+	if a.Do == "unusual" {
+		panic(struct{}{})
+	}
 	panic(string(pad(a.Text, a.Size)))
 }
 
-// converse knows only the acts that read, because Go has no handlers of connections.
+// converse knows only "reply" and the acts that read, because Go has no handlers of connections.
 func (d *driver) converse(c *port.Conn) {
 	defer c.Close()
 	var a act
@@ -145,6 +149,11 @@ func (d *driver) converse(c *port.Conn) {
 	if err == nil {
 		_, err = c.Write([]byte("?"))
 	}
+	if err == nil && a.Do == "reply" {
+		if _, err = c.Write([]byte(a.Text)); err == nil {
+			return
+		}
+	}
 	if err == nil && a.Do == "end, read" {
 		err = c.CloseWrite()
 	}
@@ -153,7 +162,7 @@ func (d *driver) converse(c *port.Conn) {
 		d.note("reset")
 		return
 	}
-	d.note(strings.TrimSpace(string(data)) + " complete")
+	d.note(strings.Join(strings.Fields(string(data)), " ") + " complete")
 }
 
 func (d *driver) obey(_ context.Context, o order) (result, error) {
@@ -194,6 +203,8 @@ func (d *driver) call(ctx context.Context, o order) ([]byte, error) {
 		return nil, d.subscription.Load().Close()
 	case "upload":
 		return nil, d.upload(ctx, o)
+	case "flood":
+		return d.flood(ctx, o)
 	case "dial":
 		c, err := d.node.Dial(ctx, net.JoinHostPort(o.Peer, fmt.Sprint(o.Port)))
 		if err != nil {
@@ -313,6 +324,29 @@ func (d *driver) upload(ctx context.Context, o order) error {
 		return errors.Join(err, c.Close())
 	}
 	return err
+}
+
+func (d *driver) flood(ctx context.Context, o order) ([]byte, error) {
+	c, err := d.node.Dial(ctx, net.JoinHostPort(o.Peer, fmt.Sprint(o.Port)))
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	writing.Go(func() {
+		for _, err := c.Write([]byte(o.Data)); err == nil; {
+			_, err = c.Write(pad("", 100_000))
+		}
+	})
+	if o.How == "read afterwards" {
+		writing.Wait()
+	}
+	reply, err := io.ReadAll(c)
+	if errors.Is(err, syscall.ECONNRESET) {
+		return reply, nil
+	}
+	return reply, err
 }
 
 // open returns a connection whose handler has received the act in o.Data.

@@ -67,6 +67,9 @@ var handlers = []situation{
 		s.expect(s.ask(act{Do: "bug", Text: "long", Size: maxMessage + 1<<20}), handlerFailed)
 		s.checkPortWorks(sendPort)
 	}},
+	{promise: "A handler that ends without an ordinary error fails its request", run: func(s *stage) {
+		s.expect(s.ask(act{Do: "unusual"}), handlerFailed)
+	}},
 	{
 		promise: "A handler is cancelled when its caller gives up",
 		run: func(s *stage) {

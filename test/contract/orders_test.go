@@ -21,6 +21,8 @@ type order struct {
 	//	send each      like send, but await each message, and then note its number
 	//	cancel         cancel the request in progress
 	//	upload         dial Port of Peer, write Data, read a chunk, write "half", and continue as How says
+	//	flood          dial Port of Peer, write Data and then spaces until that fails, and return all that can be read:
+	//	               How is "read meanwhile" or "read afterwards"
 	//	dial           dial Port of Peer in a block that disposes of the connection
 	//	watch          do the act "context" in a listener for the next change of a member
 	//	publish, set   with the topic or key Key
@@ -69,12 +71,13 @@ func (r result) String() string {
 type act struct {
 	// Do is one of:
 	//
-	//	reply       return Text, with spaces up to Size
+	//	reply       return Text, with spaces up to Size; on a connection of the peer, write it and close
 	//	note        note Text: a driver prints it as a line
 	//	nothing     return no value
 	//	zero, one   return a number
 	//	bug         fail with Text and spaces up to Size, in a function named misbehave
 	//	cancelled   end, in misbehave, as a cancelled task of the language does
+	//	unusual     end with something that is no ordinary error, such as GeneratorExit
 	//	expected    fail with Text and the application code 404
 	//	group       the same, inside the language's group of concurrent tasks
 	//	refuse      reject the call as busy

@@ -24,8 +24,24 @@ class Stream(NamedTuple):
     headers: dict[str, str]  # of the answer, in lower case
 
 
+class _CompleteReader(asyncio.StreamReader):
+    """Takes a failure of the socket for the end of its data. After a failed write, asyncio would drop what has arrived."""
+
+    def set_transport(self, transport: asyncio.BaseTransport) -> None:
+        super().set_transport(transport)
+        self._socket: socket.socket = transport.get_extra_info("socket")
+
+    def set_exception(self, exc: BaseException) -> None:
+        with contextlib.suppress(OSError), self._socket.dup() as own:  # the transport closes it only after this call
+            own.setblocking(False)
+            while data := own.recv(1 << 16):
+                self.feed_data(data)
+        self.feed_eof()
+
+
 async def upgrade(path: str, request: str, protocol: str) -> Stream:
-    reader, writer = await _request(path, f"POST /v1/{request}", f"Connection: Upgrade\r\nUpgrade: {protocol}")
+    reader = _CompleteReader()  # both protocols have frames, so a cut is noticed
+    writer = await _request(reader, path, f"POST /v1/{request}", f"Connection: Upgrade\r\nUpgrade: {protocol}")
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(writer.close)
         try:
@@ -45,7 +61,7 @@ async def get(path: str, url: str, timeout: float) -> bytes:
     """Returns the body of the answer to a request with the method GET."""
     try:
         async with asyncio.timeout(timeout):
-            reader, writer = await _request(path, f"GET {url}", "Connection: close")
+            writer = await _request(reader := asyncio.StreamReader(), path, f"GET {url}", "Connection: close")
             with contextlib.closing(writer):
                 received: Any = _Received(await reader.read())
         answer = http.client.HTTPResponse(received)
@@ -75,15 +91,17 @@ async def write(writer: asyncio.StreamWriter, data: bytes | bytearray) -> None:
     await writer.drain()
 
 
-async def _request(path: str, line: str, headers: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def _request(reader: asyncio.StreamReader, path: str, line: str, headers: str) -> asyncio.StreamWriter:
+    loop, protocol = asyncio.get_running_loop(), asyncio.StreamReaderProtocol(reader)
     if path.endswith(".token"):
         host, port, token = _read_token_file(path)
-        reader, writer = await asyncio.open_connection(sock=await _open_tcp(host, port))
+        transport, _ = await loop.create_connection(lambda: protocol, sock=await _open_tcp(host, port))
         headers += f"\r\nAuthorization: Bearer {token}"
     else:
-        reader, writer = await asyncio.open_unix_connection(sock=await _open_unix(path))
+        transport, _ = await loop.create_unix_connection(lambda: protocol, sock=await _open_unix(path))
+    writer = asyncio.StreamWriter(transport, protocol, reader, loop)
     writer.write(f"{line} HTTP/1.1\r\nHost: kith\r\n{headers}\r\n\r\n".encode())
-    return reader, writer
+    return writer
 
 
 def _read_token_file(path: str) -> tuple[str, int, str]:

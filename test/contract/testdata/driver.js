@@ -39,6 +39,7 @@ const acts = {
   one: () => 1,
   bug: misbehave,
   cancelled: async (act) => misbehave(await act),
+  unusual: () => Promise.reject(undefined),
   expected,
   group: (act) => Promise.all([expected(act)]),
   refuse: () => Promise.reject(Object.assign(new Error("later"), { code: "EBUSY" })),
@@ -105,6 +106,22 @@ async function converse(connection, chunks) {
   }
 }
 
+/** Obeys the order flood. @param {Order} order @param {(data: string) => Promise<void>} write @param {AsyncIterable<Uint8Array>} chunks */
+async function flood({ How, Data }, write, chunks) {
+  const writing = outcome(async () => {
+    for (await write(Data); ;) await write(" ".repeat(100_000));
+  });
+  if (How === "read afterwards") await writing;
+  let reply = "";
+  try {
+    for await (const chunk of chunks) reply += text(chunk);
+  } catch (e) {
+    if (e.code !== "ECONNRESET") throw e;
+  }
+  await writing;
+  return reply;
+}
+
 /** @type {Calls} */
 const common = {
   request(order, data) {
@@ -169,4 +186,4 @@ async function drive(open) {
   note("ready");
 }
 
-module.exports = { converse, drive, name, obey, perform };
+module.exports = { converse, drive, flood, name, obey, perform };

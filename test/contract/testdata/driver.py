@@ -1,6 +1,7 @@
 """The driver of Python. orders_test.go describes the orders and the acts."""
 
 import asyncio
+import contextlib
 import contextvars
 import json
 import os
@@ -28,7 +29,7 @@ async def misbehave(act: Document) -> None:
         task = asyncio.create_task(asyncio.Event().wait())
         task.cancel(act["Text"])
         await task
-    raise ValueError(act["Text"].ljust(act.get("Size", 0)))
+    raise ValueError(act.get("Text", "").ljust(act.get("Size", 0)))
 
 
 async def expected(text: str) -> None:
@@ -71,6 +72,8 @@ class Driver:
                 return int(act["Do"] == "one")
             case "bug" | "cancelled":
                 await misbehave(act)
+            case "unusual":
+                raise GeneratorExit
             case "expected":
                 await expected(text)
             case "group":
@@ -157,6 +160,8 @@ class Driver:
                 return self.subscription.close()
             case "upload":
                 return await self.upload(await self.node.dial(order["Peer"], order["Port"], timeout), data, order["How"])
+            case "flood":
+                return await flood(await self.node.dial(order["Peer"], order["Port"], timeout), data, order["How"])
             case "dial":
                 return (await self.node.dial(order["Peer"], order["Port"], timeout)).close()
             case "publish":
@@ -197,9 +202,13 @@ class Driver:
         async with connection:
             if how == "throw":
                 raise OSError("the disk has failed")
-            if how in ("end", "end, leave"):
+            if how == "give up":
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(0):
+                        await connection.write(b"tail".rjust(4 << 20))
+            if how in ("end", "end, leave", "give up"):
                 connection.end()
-            if how in ("end", "read, leave"):
+            if how in ("end", "give up", "read, leave"):
                 await read_all(connection)
 
     async def mistakes(self) -> dict[str, Callable[[], Awaitable[object]]]:
@@ -238,6 +247,24 @@ async def note_publications(subscription: kith.Subscription) -> None:
             return note("ended")
         except kith.GapError:
             note("gap")
+
+
+async def flood(connection: kith.Connection, data: bytes, how: str) -> bytes:
+    async def write() -> None:
+        with contextlib.suppress(ConnectionError):
+            await connection.write(data)
+            while True:
+                await connection.write(pad("", 100_000))
+
+    reply = b""
+    async with connection, asyncio.TaskGroup() as tasks:
+        writing = tasks.create_task(write())
+        if how == "read afterwards":
+            await writing
+        with contextlib.suppress(ConnectionResetError):
+            async for chunk in connection:
+                reply += chunk
+    return reply
 
 
 async def read_all(connection: kith.Connection) -> bytes:

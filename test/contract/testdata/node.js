@@ -1,5 +1,6 @@
 // The driver of the API Node.
-const { converse, drive, name, obey, perform } = require("./driver.js");
+const { promisify } = require("node:util");
+const { converse, drive, flood, name, obey, perform } = require("./driver.js");
 
 drive(async (config) => {
   const { Node } = require("kith-p2p");
@@ -20,6 +21,10 @@ drive(async (config) => {
     async "end, leave"(connection) {
       await using _ = connection;
       await new Promise((resolve) => connection.end(resolve));
+    },
+    "give up"(connection, chunks) {
+      connection.write("tail".padStart(4 << 20));
+      return endings.end(connection, chunks);
     },
     close: (connection) => connection.destroy(),
     reset: (connection) => connection.destroy(new Error("planned")),
@@ -70,6 +75,10 @@ drive(async (config) => {
       await chunks.next();
       await new Promise((resolve) => connection.write("half", resolve));
       await endings[How](connection, chunks);
+    },
+    async flood(order) {
+      const connection = (await node.dial(order.Peer, order.Port, { timeout: order.Timeout })).on("error", () => {});
+      return flood(order, promisify(connection.write).bind(connection), connection.iterator({ destroyOnReturn: false }));
     },
     async dial({ Peer, Port }) {
       await using _ = (await node.dial(Peer, Port)).on("error", () => {});

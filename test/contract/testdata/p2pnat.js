@@ -1,5 +1,5 @@
 // The driver of P2PNat, in both runtimes.
-const { converse, drive, name, obey, perform } = require("./driver.js");
+const { converse, drive, flood, name, obey, perform } = require("./driver.js");
 
 drive(async (config) => {
   const p2p = await require("native/js_p2p.js").P2PNat.startP2P(config);
@@ -25,6 +25,10 @@ drive(async (config) => {
     "end, leave"(connection) {
       using own = connection;
       own.end(" ".repeat(4 << 20)); // which is still on its way when the block ends
+    },
+    "give up"(connection) {
+      connection.write("tail".padStart(4 << 20));
+      return endings.end(connection);
     },
     close: (connection) => connection.close(),
     reset: (connection) => connection.reset(),
@@ -76,6 +80,10 @@ drive(async (config) => {
       await connection.read();
       await connection.write("half");
       await endings[How](connection);
+    },
+    async flood(order) {
+      using connection = await p2p.dial(order.Peer, order.Port, order.Timeout);
+      return await flood(order, (data) => connection.write(data), connection);
     },
     async dial({ Peer, Port }) {
       using _ = await p2p.dial(Peer, Port);
