@@ -72,6 +72,10 @@ class GapError(KithError):
         self.reason: str = event["gap"]["reason"]
 
 
+class ReplyTooLargeError(ValueError):
+    """A handler's result does not fit into a frame. Its caller gets EMSGSIZE."""
+
+
 def parse_error(document: dict[str, Any]) -> KithError:
     """Returns the error of a call that this program has made."""
     details = document.get("not_run", False), document.get("app_code"), document.get("unconfirmed", 0)
@@ -85,6 +89,8 @@ def parse_error(document: dict[str, Any]) -> KithError:
 def describe_error(error: BaseException) -> dict[str, Any]:
     """Returns the answer of a handler that has raised the error."""
     error = unwrap(error)
+    if isinstance(error, ReplyTooLargeError):
+        return {"code": "EREPLYSIZE", "message": str(error), "app_code": None}
     # The code of a call that the handler has made is not about the handler, which has run.
     code = error.code if isinstance(error, KithError) and "_is_of_call" not in vars(error) else "EFAILED"
     app_code = getattr(error, "app_code", None)

@@ -5,7 +5,7 @@ from typing import Literal
 
 from ._checks import check_bytes
 from ._connection import ConnectionHandler
-from ._errors import KithError, is_stop
+from ._errors import KithError, ReplyTooLargeError, is_stop
 from ._frames import CANCEL, MAX_MESSAGE, encode
 from ._link import Link, LinkOperation
 from ._values import Document, Handler, Message, Mode
@@ -72,7 +72,7 @@ class MessagePort(ServedPort):
         if result is None or self.mode != "request":
             return b""
         if len(reply := check_bytes("the handler's result", result)) > MAX_MESSAGE:
-            raise KithError("EMSGSIZE", f"the reply has more than {MAX_MESSAGE} bytes")
+            raise ReplyTooLargeError(f"the reply has more than {MAX_MESSAGE} bytes")
         return reply
 
 
