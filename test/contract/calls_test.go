@@ -4,6 +4,7 @@ package contract
 
 import (
 	"strings"
+	"time"
 
 	"kith/port"
 )
@@ -68,7 +69,7 @@ var calls = []situation{
 			s.expectNotes(s.peer, numbers(100)...)
 		}
 	}},
-	{promise: "More one-way messages than a node holds wait for a slow handler", run: expectBurst(20_000, 200)},
+	{promise: "More one-way messages than a node holds wait for a slow handler", run: expectBurst(20_000, 1000)},
 	{
 		promise: "Requests and one-way messages can have a [header](../TRACING.md)",
 		run: func(s *stage) {
@@ -104,9 +105,13 @@ var slowCalls = []situation{
 // expectBurst returns a check of concurrent sends. A node holds 16,384 messages of a program, and 64 MiB.
 func expectBurst(count, size int) func(*stage) {
 	return func(s *stage) {
-		s.succeed(s.fromProgram(order{Do: "send", Port: sendPort, Data: act{Do: "sleep", Size: 1000}.String()}))
-		s.succeed(s.fromProgram(order{Do: "send", Port: sendPort, Data: numbered, Count: count, Size: size}))
-		s.expectNotes(s.peer, append([]string{"sleeping"}, numbers(count)...)...)
+		s.blockHandler("")
+		wait := inBackground(s.fromProgram, order{Do: "send", Port: sendPort, Data: numbered, Count: count, Size: size})
+		time.Sleep(time.Second)
+		s.succeed(s.fromProgram(order{Do: "set", Key: "burst"})) // its answer follows the sends that have begun
+		s.succeed(s.fromPeer(order{Do: "release"}))
+		s.succeed(wait())
+		s.expectNotes(s.peer, append([]string{"released"}, numbers(count)...)...)
 	}
 }
 
