@@ -88,7 +88,7 @@ tests:
         values: '7x4 8x76'
     alert_rule_test:
       - {eval_time: 1m30s, alertname: KithMembersDiffer}
-      - eval_time: 4m
+      - eval_time: 4m15s
         alertname: KithMembersDiffer
         exp_alerts:
           - exp_labels: {job: kith, severity: page}
@@ -242,7 +242,7 @@ tests:
               summary: Calls to @jobs in kith find no provider
               description: "Run kith status on a node where kith_service_no_provider is 1: it has the reason and the next command."
       - {eval_time: 15m, alertname: KithWarning, exp_alerts: []}
-      - {eval_time: 17m, alertname: KithNoProvider, exp_alerts: []}
+      - {eval_time: 19m, alertname: KithNoProvider, exp_alerts: []}
 
   - name: calls that keep finding no port or permission, and a short outage
     interval: 1m
@@ -258,7 +258,7 @@ tests:
               summary: Calls of a find no port, or are not allowed
               description: "Run kith status on this node: it has the target, the reason and the next command."
       - {eval_time: 15m, alertname: KithWarning, exp_alerts: []}
-      - {eval_time: 17m, alertname: KithCallsFail, exp_alerts: []}
+      - {eval_time: 19m, alertname: KithCallsFail, exp_alerts: []}
 
   - name: problems with and without an alert of their own
     interval: 1m
@@ -288,7 +288,7 @@ tests:
             exp_annotations:
               summary: a has a warning of the kind configuration
               description: "Run kith status on this node: it has the reason and the next command."
-      - eval_time: 7m
+      - eval_time: 9m
         alertname: KithFailure
         exp_alerts: []
 
@@ -318,3 +318,106 @@ tests:
             exp_annotations:
               summary: No member of discovered answers Prometheus
               description: "No other alert can fire. Run kith status on a member, and check the targets of Prometheus."
+
+  - name: rolling restarts and a partition, scraped every minute
+    interval: 1m
+    input_series:
+      # The scrapes find different members down.
+      - {series: 'kith_full_members{job="rolling", instance="a"}', values: 8x5 7 8 7 7 8 7 8x4}
+      - {series: 'kith_full_members{job="rolling", instance="b"}', values: 8x5 8 7 8 8 7 8 8x4}
+      # Only a is scraped while a member is down. The others restart, or are replaced by new targets.
+      - {series: 'kith_full_members{job="in-step", instance="a"}', values: 8x5 7x5 8x4}
+      - {series: 'kith_full_members{job="in-step", instance="b"}', values: 8x16}
+      - {series: 'kith_gossip_bytes_total{job="in-step", instance="b", direction="out"}', values: 100+100x6 1+100x9}
+      - {series: 'kith_gossip_bytes_total{job="in-step", instance="c", direction="out"}', values: 100+100x9 1+100x6}
+      - {series: 'kith_full_members{job="replaced", instance="a"}', values: 8x5 7x5 8x4}
+      - {series: 'kith_full_members{job="replaced", instance="b"}', values: 8x16}
+      - {series: 'kith_joined{job="replaced", instance="c"}', values: _x7 1x9}
+      - {series: 'kith_joined{job="replaced", instance="d"}', values: _x10 1x6}
+      - {series: 'up{job="replaced", instance="a"}', values: 1x16}
+      # A node that keeps restarting does not hide a partition.
+      - {series: 'kith_full_members{job="divided", instance="a"}', values: 8x5 3x10}
+      - {series: 'kith_full_members{job="divided", instance="b"}', values: 8x5 5x10}
+      - {series: 'kith_gossip_bytes_total{job="divided", instance="c", direction="out"}', values: 100-1x16}
+      # Nor does an earlier restart hide a difference of one.
+      - {series: 'kith_full_members{job="one", instance="a"}', values: 8x5 7x10}
+      - {series: 'kith_full_members{job="one", instance="b"}', values: 8x16}
+      - {series: 'kith_gossip_bytes_total{job="one", instance="b", direction="out"}', values: 100+100x6 1+100x9}
+    promql_expr_test:
+      - expr: max by (job, alertname) (max_over_time(ALERTS{alertstate="firing"}[16m]))
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{job="divided", alertname="KithMembersDiffer"}', value: 1}
+          - {labels: '{job="one", alertname="KithMembersDiffer"}', value: 1}
+
+  - name: a rolling restart and a partition, scraped every 15 s
+    interval: 15s
+    input_series:
+      - {series: 'kith_full_members{job="rolling", instance="a"}', values: 8x3 7 8 7 8 7 8 7 8 7 8 7 8 7 8 7 8 8x4}
+      - {series: 'kith_full_members{job="rolling", instance="b"}', values: 8x3 8 7 8 7 8 7 8 7 8 7 8 7 8 7 8 1 8x4}
+      - {series: 'kith_full_members{job="divided", instance="a"}', values: 8x3 3x20}
+      - {series: 'kith_full_members{job="divided", instance="b"}', values: 8x3 5x20}
+    promql_expr_test:
+      - expr: max by (job, alertname) (max_over_time(ALERTS{alertstate="firing"}[6m]))
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{job="divided", alertname="KithMembersDiffer"}', value: 1}
+
+  - name: faults that are interrupted every 40 s, one of 90 s and rare ones, scraped every 15 s
+    interval: 15s
+    input_series:
+      - {series: 'kith_service_no_provider{job="flapping", instance="a", kith_service="jobs"}', values: 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 0}
+      - {series: 'kith_members_missing{job="flapping", instance="a"}', values: 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 0 1 1 0 1 1 0 1 0}
+      - {series: 'kith_problems{job="flapping", instance="a", kind="calls", severity="warning"}', values: 1 1 stale 1 1 stale 1 stale 1 1 stale 1 1 stale 1 stale 1 1 stale 1 1 stale 1 stale 1 1 stale 1 1 stale 1 stale}
+      - {series: 'kith_problems{job="flapping", instance="a", kind="port", severity="failure"}', values: 1 1 stale 1 1 stale 1 stale 1 1 stale 1 1 stale 1 stale 1 1 stale 1 1 stale 1 stale 1 1 stale 1 1 stale 1 stale}
+      - {series: 'kith_service_no_provider{job="short", instance="a", kith_service="jobs"}', values: 1x5 0x25}
+      - {series: 'kith_members_missing{job="short", instance="a"}', values: 1x5 0x25}
+      - {series: 'kith_problems{job="short", instance="a", kind="calls", severity="warning"}', values: 1x5 stale _x25}
+      - {series: 'kith_problems{job="short", instance="a", kind="port", severity="failure"}', values: 1x5 stale _x25}
+      - {series: 'kith_service_no_provider{job="rare", instance="a", kith_service="jobs"}', values: 1 1 0x5 1 1 0x5 1 1 0x5 1 1 0x5}
+      - {series: 'kith_members_missing{job="rare", instance="a"}', values: 1 1 0x5 1 1 0x5 1 1 0x5 1 1 0x5}
+      - {series: 'kith_problems{job="rare", instance="a", kind="calls", severity="warning"}', values: 1 1 stale _x5 1 1 stale _x5 1 1 stale _x5 1 1 stale _x5}
+      - {series: 'kith_problems{job="rare", instance="a", kind="port", severity="failure"}', values: 1 1 stale _x5 1 1 stale _x5 1 1 stale _x5 1 1 stale _x5}
+    promql_expr_test:
+      - expr: max by (job, alertname) (max_over_time(ALERTS{alertstate="firing"}[7m45s]))
+        eval_time: 7m45s
+        exp_samples:
+          - {labels: '{job="flapping", alertname="KithNoProvider"}', value: 1}
+          - {labels: '{job="flapping", alertname="KithMemberMissing"}', value: 1}
+          - {labels: '{job="flapping", alertname="KithCallsFail"}', value: 1}
+          - {labels: '{job="flapping", alertname="KithFailure"}', value: 1}
+
+  - name: the same, scraped every minute
+    interval: 1m
+    input_series:
+      - {series: 'kith_service_no_provider{job="flapping", instance="a", kith_service="jobs"}', values: 1 1 0 1 1 0 1 1 0 1 1 0}
+      - {series: 'kith_members_missing{job="flapping", instance="a"}', values: 1 1 0 1 1 0 1 1 0 1 1 0}
+      - {series: 'kith_problems{job="flapping", instance="a", kind="calls", severity="warning"}', values: 1 1 stale 1 1 stale 1 1 stale 1 1 stale}
+      - {series: 'kith_problems{job="flapping", instance="a", kind="port", severity="failure"}', values: 1 1 stale 1 1 stale 1 1 stale 1 1 stale}
+      - {series: 'kith_service_no_provider{job="short", instance="a", kith_service="jobs"}', values: 1 1 0x9}
+      - {series: 'kith_members_missing{job="short", instance="a"}', values: 1 1 0x9}
+      - {series: 'kith_problems{job="short", instance="a", kind="calls", severity="warning"}', values: 1 1 stale _x9}
+      - {series: 'kith_problems{job="short", instance="a", kind="port", severity="failure"}', values: 1 1 stale _x9}
+      - {series: 'kith_service_no_provider{job="rare", instance="a", kith_service="jobs"}', values: 1 0x2 1 0x2 1 0x2}
+      - {series: 'kith_members_missing{job="rare", instance="a"}', values: 1 0x2 1 0x2 1 0x2}
+      - {series: 'kith_problems{job="rare", instance="a", kind="calls", severity="warning"}', values: 1 stale _x2 1 stale _x2 1 stale _x2}
+      - {series: 'kith_problems{job="rare", instance="a", kind="port", severity="failure"}', values: 1 stale _x2 1 stale _x2 1 stale _x2}
+    promql_expr_test:
+      - expr: max by (job, alertname) (max_over_time(ALERTS{alertstate="firing"}[11m]))
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{job="flapping", alertname="KithNoProvider"}', value: 1}
+          - {labels: '{job="flapping", alertname="KithMemberMissing"}', value: 1}
+          - {labels: '{job="flapping", alertname="KithCallsFail"}', value: 1}
+          - {labels: '{job="flapping", alertname="KithFailure"}', value: 1}
+
+  - name: a warning that keeps returning, and one that lasts nine minutes
+    interval: 1m
+    input_series:
+      - {series: 'kith_problems{job="flapping", instance="a", kind="capacity", severity="warning"}', values: 1x3 stale 1x3 stale 1x3 stale 1x3 stale 1x3 stale}
+      - {series: 'kith_problems{job="short", instance="a", kind="capacity", severity="warning"}', values: 1x8 stale}
+    promql_expr_test:
+      - expr: max by (job, alertname) (max_over_time(ALERTS{alertstate="firing"}[24m]))
+        eval_time: 24m
+        exp_samples:
+          - {labels: '{job="flapping", alertname="KithWarning"}', value: 1}
