@@ -55,6 +55,39 @@ class Test(support.Cluster):
         got = [(span.kind.name, span.status.status_code.name, (span.attributes or {}).get("error.type")) for span in spans.get_finished_spans()]
         self.assertEqual(got, [("CLIENT", "ERROR", "ECANCELED"), ("SERVER", "ERROR", "ECANCELED"), ("CLIENT", "ERROR", "ENOPORT")])
 
+    async def test_request_all(self) -> None:
+        async def handle(message: kith.Message) -> None:
+            if message.data == b"wait":
+                await asyncio.Future[None]()
+            raise kith.KithError("EHANDLER", "sold out", app_code=410 if message.data == b"expected" else None)
+
+        async def take_span() -> tuple[str, object]:
+            while not (found := [span for span in spans.get_finished_spans() if span.kind.name == "CLIENT"]):
+                await asyncio.sleep(0.01)
+            spans.clear()
+            return found[0].status.status_code.name, (found[0].attributes or {}).get("error.type")
+
+        await self.a.serve(1, "all", support.echo)
+        await self.b.serve(1, "all", handle)
+        service = self.b.service("all")
+        while len(await service.owners("")) < 2:
+            await asyncio.sleep(0.01)
+
+        with self.assertLogs("kith"):
+            for data, expected in (b"expected", ("UNSET", None)), (b"fail", ("ERROR", "EHANDLER")):
+                self.assertEqual(len([reply async for reply in service.request_all(data, 600)]), 2)
+                self.assertEqual(await take_span(), expected)
+
+        async for _ in service.request_all(b"wait", 600):
+            break
+        self.assertEqual(await take_span(), ("UNSET", None))
+
+        with self.assertRaises(TimeoutError):
+            async with asyncio.timeout(None) as limit:
+                async for _ in service.request_all(b"wait", 600):
+                    limit.reschedule(0)  # cancels the wait for the second reply
+        self.assertEqual(await take_span(), ("ERROR", "ECANCELED"))
+
     async def test_spans(self) -> None:
         handled = asyncio.Event()
 

@@ -169,7 +169,7 @@ test("OpenTelemetry gets a chain of spans, and baggage but no header is passed o
   for (let span = childOf(undefined); span; span = childOf(span.spanContext().spanId)) {
     chain.push(`${otel.SpanKind[span.kind]} ${span.name} ${span.attributes["kith.peer"] ?? "-"}`);
   }
-  assert.deepEqual(chain, ["CLIENT 4 ann", "SERVER front bob", "PRODUCER tell -", "CONSUMER tell ann"]);
+  assert.deepEqual(chain, ["CLIENT front ann", "SERVER front bob", "PRODUCER tell -", "CONSUMER tell ann"]);
   const attributes = Object.fromEntries(exporter.getFinishedSpans().map((span) => [otel.SpanKind[span.kind], span.attributes]));
   const messaging = (/** @type {string} */ operation) => ({
     "messaging.system.name": "kith",
@@ -178,7 +178,14 @@ test("OpenTelemetry gets a chain of spans, and baggage but no header is passed o
     "messaging.operation.type": operation,
   });
   assert.deepEqual(attributes, {
-    CLIENT: { "rpc.system.name": "kith", "rpc.method": "4", "kith.peer": "ann", "kith.port": 4, "server.address": "ann", "server.port": 4 },
+    CLIENT: {
+      "rpc.system.name": "kith",
+      "rpc.method": "front",
+      "kith.peer": "ann",
+      "kith.port": 4,
+      "server.address": "ann",
+      "server.port": 4,
+    },
     SERVER: { "rpc.system.name": "kith", "rpc.method": "front", "kith.peer": "bob", "kith.port": 4 },
     PRODUCER: messaging("send"),
     CONSUMER: { ...messaging("process"), "kith.peer": "ann", "kith.port": 2 },
@@ -204,6 +211,62 @@ test("OpenTelemetry gets a chain of spans, and baggage but no header is passed o
     await assert.rejects(bob.request("ann", port, "", { signal, timeout }));
     const span = exporter.getFinishedSpans().findLast(({ kind }) => kind === otel.SpanKind.CLIENT);
     assert.deepEqual([span.status.code, span.attributes["error.type"]], [otel.SpanStatusCode.ERROR, type]);
+  }
+});
+
+/** Records the spans of otelTracer. It needs no global provider, which can be registered only once. */
+function recordSpans() {
+  const exporter = new InMemorySpanExporter();
+  const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  setTracer(otelTracer({ ...otel, trace: { getTracer: (name) => provider.getTracer(name), setSpan: otel.trace.setSpan } }));
+  return async (/** @type {keyof typeof otel.SpanKind} */ kind) => {
+    const find = () => exporter.getFinishedSpans().find((span) => span.kind === otel.SpanKind[kind]);
+    await until(find);
+    const { name, status, attributes } = find();
+    exporter.reset();
+    return [name, otel.SpanStatusCode[status.code], attributes["error.type"]];
+  };
+}
+
+test("the span of requestAll fails with any member, but not by leaving the loop", async (t) => {
+  const { ann, bob } = await pair(t);
+  t.mock.method(console, "error", () => {});
+  await ann.serve(4, { name: "all" }, () => "");
+  await bob.serve(4, { name: "all" }, ({ data, signal }) => {
+    if (data.length === 0) return setTimeout(timeout, "", { signal });
+    throw Object.assign(new Error("full"), JSON.parse(String(data)));
+  });
+  const all = bob.service("all");
+  await until(async () => (await all.owners("")).length === 2);
+  const takeSpan = recordSpans();
+  await Array.fromAsync(all.requestAll("{}", { timeout }));
+  assert.deepEqual(await takeSpan("CLIENT"), ["all", "ERROR", "EHANDLER"]);
+  await Array.fromAsync(all.requestAll('{"appCode": 404}', { timeout }));
+  assert.deepEqual(await takeSpan("CLIENT"), ["all", "UNSET", undefined]);
+  for await (const _ of all.requestAll("", { timeout })) break;
+  assert.deepEqual(await takeSpan("CLIENT"), ["all", "UNSET", undefined]);
+});
+
+test("a reply that is too large fails the span of its handler", async (t) => {
+  const { ann, bob } = await pair(t);
+  t.mock.method(console, "error", () => {});
+  const replies = [Buffer.alloc((16 << 20) + 1), Promise.resolve("€".repeat(6 << 20))];
+  await ann.serve(4, { name: "large" }, () => replies.pop());
+  const takeSpan = recordSpans();
+  while (replies.length > 0) {
+    await assert.rejects(bob.request("ann", 4, "", { timeout }), { notRun: false });
+    assert.deepEqual(await takeSpan("SERVER"), ["large", "ERROR", "EHANDLER"]);
+  }
+});
+
+test("the first and later calls to a port have the name of its service", async (t) => {
+  const { bob } = await pair(t);
+  const takeSpan = recordSpans();
+  for (let i = 0; i < 2; i++) {
+    await bob.request("ann", 1, "", { timeout });
+    assert.deepEqual(await takeSpan("CLIENT"), ["ask", "UNSET", undefined]);
+    await bob.send("ann", 2, "", { timeout });
+    assert.deepEqual(await takeSpan("PRODUCER"), ["tell", "UNSET", undefined]);
   }
 });
 

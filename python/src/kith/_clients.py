@@ -15,6 +15,7 @@ from ._link import Link
 from ._outbox import Outbox
 from ._outlets import Outlet
 from ._sockets import upgrade
+from ._tracing import GroupOutcome
 from ._values import Document, Header, Mode, Provider, Reply, parse_provider
 
 
@@ -135,8 +136,12 @@ class Service:
             session = self._link.session
             return (await session.call(DO, data, session.add(feed) if feed else 0, prefix, text + b"\0")).partition(b"\0")[2]
 
-        ms = milliseconds(timeout)
-        with self._link.tracing.outgoing(header, "request", self.name) as prefix:
+        ms, group = milliseconds(timeout), None
+        if feed and self._link.tracing.tracer:
+            frames = feed.frames
+            group = GroupOutcome(lambda: frames.is_awaited)
+            feed.observe = group.add
+        with self._link.tracing.outgoing(header, "request", self.name, group=group) as prefix:
             return await self._link.despite_stop(call, ms)
 
 

@@ -10,7 +10,19 @@ from ._frames import EVENT, PUBLICATION
 from ._link import Link, LinkOperation, when_dropped
 
 T = TypeVar("T")
-Frames = asyncio.Queue[tuple[int, bytes] | BaseException | None]  # None follows the last one
+Frame = tuple[int, bytes] | BaseException | None  # None follows the last one
+
+
+class Frames(asyncio.Queue[Frame]):
+    """The frames that the program has yet to read."""
+
+    is_awaited = False  # it stays true after a cancelled read
+
+    async def get(self) -> Frame:
+        self.is_awaited = True
+        frame = await super().get()
+        self.is_awaited = False
+        return frame
 
 
 class Feed(LinkOperation):
@@ -19,10 +31,13 @@ class Feed(LinkOperation):
     def __init__(self, link: Link) -> None:
         super().__init__(link)
         self.frames = Frames()
+        self.observe: Callable[[bytes], None] | None = None  # gets each event on arrival, even if it is never read
 
     def receive(self, kind: int, body: bytes) -> None:
         if kind in (EVENT, PUBLICATION):
             self.frames.put_nowait((kind, body))
+            if self.observe:
+                self.observe(body)
 
     def end(self, error: KithError | None) -> None:
         self.frames.put_nowait(error)

@@ -1,5 +1,6 @@
 """Adds headers to calls, and lets a tracer surround calls and handlers."""
 
+import asyncio
 import contextlib
 import json
 import logging
@@ -10,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._checks import check_header
+from ._errors import KithError, parse_error
 from ._frames import HEADER, MAX_HEADER, TRACE, Prefix
 from ._values import Header, Mode
 
@@ -31,6 +33,27 @@ class Call:
 Tracer = Callable[[Call], AbstractContextManager[Header | None]]
 
 
+class GroupOutcome:
+    """Decides which error a tracer gets for a request to all providers."""
+
+    def __init__(self, is_awaited: Callable[[], bool]) -> None:
+        self._is_awaited = is_awaited  # whether the program waits for a further reply
+        self._first: KithError | None = None
+
+    def add(self, event: bytes) -> None:
+        """Takes the reply of one provider: JSON, and the data after a byte 0."""
+        end = event.find(b"\0")
+        reply = json.loads(event if end < 0 else event[:end])
+        if self._first is None and "error" in reply and (error := parse_error(reply["error"])).app_code is None:
+            self._first = error
+
+    def error(self, raised: BaseException | None) -> BaseException | None:
+        """Returns the error of the call itself, or else the first unexpected error of a provider."""
+        if isinstance(raised, asyncio.CancelledError) and not self._is_awaited():
+            return self._first  # the program has left the loop, which cancels the call
+        return raised or self._first
+
+
 class Tracing:
     """Calls a tracer so that it cannot change the outcome of a call. Each kind of fault is logged once."""
 
@@ -38,15 +61,17 @@ class Tracing:
         self.tracer: Tracer | None = None
         self._warned = set[str]()
 
-    def outgoing(self, header: Header | None, mode: Mode, service: str, port: int = 0, peer: str = "") -> AbstractContextManager[Prefix]:
+    def outgoing(
+        self, header: Header | None, mode: Mode, service: str, port: int = 0, peer: str = "", group: GroupOutcome | None = None
+    ) -> AbstractContextManager[Prefix]:
         """Surrounds a call."""
         prefix: Prefix = ((HEADER, json.dumps(header).encode()),) if header is not None and (header := check_header(header)) else ()
         if self.tracer is None or mode == "unreliable":
             return contextlib.nullcontext(prefix)
-        return self.surround(self.tracer, Call(False, mode, service, port, peer, header or {}), prefix)
+        return self.surround(self.tracer, Call(False, mode, service, port, peer, header or {}), prefix, group)
 
     @contextlib.contextmanager
-    def surround(self, tracer: Tracer, call: Call, prefix: Prefix = ()) -> Generator[Prefix, None, None]:
+    def surround(self, tracer: Tracer, call: Call, prefix: Prefix = (), group: GroupOutcome | None = None) -> Generator[Prefix, None, None]:
         stack = contextlib.ExitStack()
         with self._logging_errors():
             added = stack.enter_context(tracer(call))
@@ -55,11 +80,16 @@ class Tracing:
         try:
             yield prefix
         except BaseException as error:
-            with self._logging_errors():
-                stack.__exit__(type(error), error, error.__traceback__)
+            self._end(stack, group.error(error) if group else error)
             raise
+        self._end(stack, group.error(None) if group else None)
+
+    def _end(self, stack: contextlib.ExitStack, error: BaseException | None) -> None:
         with self._logging_errors():
-            stack.close()
+            if error is None:
+                stack.close()
+            else:
+                stack.__exit__(type(error), error, error.__traceback__)
 
     def _encode(self, added: Mapping[Any, object]) -> bytes:
         """The node applies the rules of headers, because only it knows the limit of the receiver."""
