@@ -42,9 +42,7 @@ var handlers = []situation{
 		except: []exception{{inGo, "it does not compile", nil}},
 	},
 	{promise: "A reply above the limit fails the request", run: func(s *stage) {
-		if r := s.ask(act{Do: "reply", Size: maxMessage + 1<<20}); r.Code != "EHANDLER" && r.Code != "EMSGSIZE" || r.NotRun {
-			s.Errorf("got %v, want a failure of a call that has run", r)
-		}
+		s.expect(s.ask(act{Do: "reply", Size: maxMessage + 1<<20}), result{Code: "EMSGSIZE"})
 	}},
 	{
 		promise: "A handler can [reject a call](../../npm/README.md#errors), which then has not run",
@@ -69,6 +67,13 @@ var handlers = []situation{
 	}},
 	{promise: "A handler that ends without an ordinary error fails its request", run: func(s *stage) {
 		s.expect(s.ask(act{Do: "unusual"}), handlerFailed)
+	}},
+	{promise: "An error without a text does not get its code as one", run: func(s *stage) {
+		for _, do := range []string{"bug", "expected"} {
+			if r := s.ask(act{Do: do}); r.Code != "EHANDLER" || r.HandlerMessage == r.Code {
+				s.Errorf("%s: got %v, want a failure without such a text", do, r)
+			}
+		}
 	}},
 	{
 		promise: "A handler is cancelled when its caller gives up",
