@@ -686,7 +686,7 @@ func TestCredit_NodeStopsWithItsProgram(t *testing.T) {
 		f := p.next()
 		for ; f.Type != frames.Event; f = p.next() {
 		}
-		if want := fmt.Sprintf(`{"posts":%d}`, count-1); string(f.Body) != want {
+		if want := fmt.Sprintf(`{"posts":%d,"abandoned":[%d]}`, count-1, to); string(f.Body) != want {
 			t.Errorf("the report of the stop is %s, want %s", f.Body, want)
 		}
 	})

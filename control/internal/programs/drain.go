@@ -155,13 +155,6 @@ func (o *operations) calls(p *programPort) bool {
 	return false
 }
 
-// setCallee records that an operation calls a service.
-func (o *operations) setCallee(op *operation, service string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	op.callee = callee{name: service}
-}
-
 // ports returns those that the program serves.
 func (o *operations) ports() (all []*programPort) {
 	o.mu.Lock()

@@ -23,8 +23,8 @@ func (c *programConn) callService(id uint32, call *admin.Operation, args any) er
 		c.takeStreams(service, nil)
 	}
 	earlier := c.postsBefore(service)
-	return c.start(c.header.addTo(c.ctx), id, func(ctx context.Context, op *operation) (any, error) {
-		c.operations.setCallee(op, service)
+	op := &operation{isCall: true, callee: callee{name: service}}
+	return c.startAs(c.header.addTo(c.ctx), id, op, func(ctx context.Context, _ *operation) (any, error) {
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if err := c.posts.follow(limited, earlier); err != nil {

@@ -100,7 +100,7 @@ func (c *programConn) serve(cancel func(), conn net.Conn, in io.Reader) {
 	err := c.run(frames.NewReader(in))
 	c.socket.end()
 	cancel()
-	c.operations.cancelAll()
+	abandoned := c.operations.cancelAll()
 	c.workers.close()
 	c.loops.Wait()
 	if n := c.deliveries.abandon(); n > 0 {
@@ -108,7 +108,7 @@ func (c *programConn) serve(cancel func(), conn net.Conn, in io.Reader) {
 	}
 	c.finishPosts(giveUp)
 	c.sending.Wait()
-	c.reportStop()
+	c.reportStop(abandoned)
 	c.services.release()
 	if _, ok := errors.AsType[*frames.FormatError](err); ok {
 		c.answer(0, nil, exit.With(err, exit.Usage, ""))

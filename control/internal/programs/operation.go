@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"kith/control/internal/admin"
@@ -32,6 +34,7 @@ type operation struct {
 	remote *remote      // of a connect operation that has succeeded
 	port   *programPort // of a serve operation
 	callee callee       // of a call; protected by operations.mu
+	isCall bool         // a request, a call to a group, or connect until it has its remote; protected by operations.mu
 	window *window      // of a paced operation; protected by operations.mu
 }
 
@@ -117,7 +120,7 @@ func (o *operations) setRemote(id uint32, op *operation, r *remote) bool {
 	if o.open[id] != op {
 		return false
 	}
-	op.remote = r
+	op.remote, op.isCall = r, false
 	return true
 }
 
@@ -159,15 +162,23 @@ func (o *operations) cancel(id uint32) {
 	}
 }
 
-// cancelAll cancels the operations when no new ones can begin.
-func (o *operations) cancelAll() {
+// cancelAll cancels the operations when no new ones can begin, and returns the ids of those that get no further answer.
+// Calls still get theirs, because only its error shows whether a call has run.
+func (o *operations) cancelAll() (abandoned []uint32) {
 	o.mu.Lock()
-	open := o.open
-	o.open = nil
+	open := maps.Clone(o.open)
+	for id, op := range open {
+		if !op.isCall {
+			delete(o.open, id)
+			abandoned = append(abandoned, id)
+		}
+	}
 	o.mu.Unlock()
 	for _, op := range open {
 		op.cancel()
 	}
+	slices.Sort(abandoned)
+	return abandoned
 }
 
 // answer sends the result of an operation, or why it has failed.
@@ -205,10 +216,18 @@ func (c *programConn) refuse(id uint32, err error) error {
 	return nil
 }
 
+// A runFunc does the work of an operation, and returns its result.
+type runFunc func(context.Context, *operation) (doc any, err error)
+
 // start runs an operation in the background and sends what it returns, unless the program has cancelled it.
-func (c *programConn) start(parent context.Context, id uint32, run func(context.Context, *operation) (doc any, err error)) error {
+func (c *programConn) start(parent context.Context, id uint32, run runFunc) error {
+	return c.startAs(parent, id, new(operation), run)
+}
+
+// startAs is start for an operation that has some of its fields already.
+func (c *programConn) startAs(parent context.Context, id uint32, op *operation, run runFunc) error {
 	ctx, cancel := context.WithCancel(parent)
-	op := &operation{cancel: cancel, spare: spare.Wanted(parent)}
+	op.cancel, op.spare = cancel, spare.Wanted(parent)
 	if err := c.operations.begin(id, op); err != nil {
 		cancel()
 		return c.refuse(id, err)

@@ -171,7 +171,7 @@ func (c *programConn) openRemote(parent context.Context, id uint32, r *connectAr
 	if r.Ordered {
 		parent = oneway.WithOrder(parent, maphash.Comparable(c.seed, to))
 	}
-	return c.start(parent, id, func(ctx context.Context, op *operation) (any, error) {
+	return c.startAs(parent, id, &operation{isCall: true}, func(ctx context.Context, op *operation) (any, error) {
 		limited, stop := r.Timeout.Context(ctx, connectTimeout)
 		opened, err := c.server.Backend.Open(c.services.addTo(limited), to)
 		stop()
@@ -184,7 +184,7 @@ func (c *programConn) openRemote(parent context.Context, id uint32, r *connectAr
 			<-ctx.Done()
 		}
 		c.sending.Go(func() { c.closeRemote(remote) })
-		return nil, ctx.Err() // not sent, because the program has cancelled the operation
+		return nil, ctx.Err() // sent only if the connection has ended during the lookup
 	})
 }
 
@@ -220,7 +220,7 @@ func (c *programConn) request(f *frames.Frame) error {
 	}
 	timeout := cmp.Or(r.Timeout, requestTimeout)
 	ctx, cancel := context.WithTimeout(c.header.addTo(context.Background()), timeout)
-	op := &operation{cancel: cancel, size: len(r.Data) + c.header.size}
+	op := &operation{cancel: cancel, size: len(r.Data) + c.header.size, isCall: true}
 	remote, err := c.operations.beginCall(f.ID, op, r.Connect)
 	if err != nil {
 		cancel()

@@ -21,6 +21,9 @@ type stopReport struct {
 	Publications *admin.FrameError `json:"publications,omitempty"`
 	Unhandled    int               `json:"unhandled,omitempty"`
 	Posts        uint64            `json:"posts,omitempty"` // that the node has read; the program may have written more
+	// Abandoned has the operations that have begun, and get no further answer. Any other without an answer has not begun.
+	// It is never missing, because a node of 0.9.0 makes no such promise.
+	Abandoned []uint32 `json:"abandoned"`
 }
 
 // CloseAfter is Close for a node that has stopped in order. It tells the programs the result.
@@ -30,12 +33,12 @@ func (s *Server) CloseAfter(stop Stop) {
 }
 
 // reportStop is called when all operations have finished. It does not wait, because c.ctx is cancelled.
-func (c *programConn) reportStop() {
+func (c *programConn) reportStop(abandoned []uint32) {
 	stop := c.server.stopped.Load()
 	if stop == nil {
 		return
 	}
-	report := stopReport{Unhandled: stop.Unhandled, Posts: c.posts.read}
+	report := stopReport{Unhandled: stop.Unhandled, Posts: c.posts.read, Abandoned: append([]uint32{}, abandoned...)}
 	if err := c.flushSent(c.ctx); err != nil {
 		report.Sends = new(admin.Describe(err))
 	}
@@ -51,6 +54,6 @@ func (c *programConn) reportStop() {
 func (c *programConn) awaitReportRead(conn net.Conn) {
 	half, ok := conn.(interface{ CloseWrite() error })
 	if ok && c.server.stopped.Load() != nil && half.CloseWrite() == nil {
-		_, _ = io.Copy(io.Discard, conn) // these operations get no answer, so the program fails them
+		_, _ = io.Copy(io.Discard, conn) // these operations do not begin, as the report has promised
 	}
 }
