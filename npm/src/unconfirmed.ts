@@ -10,6 +10,8 @@ export interface StopReport {
   unhandled?: number;
   /** How many posts the node has read. It knows nothing of the later ones. */
   posts?: number;
+  /** The operations that have begun, and get no further answer. Any other without an answer has not begun. */
+  abandoned?: number[];
 }
 
 /** Counts the messages of one kind that the node has taken, until the program knows their fate. */

@@ -2,6 +2,7 @@
 const assert = require("node:assert/strict");
 const { once } = require("node:events");
 const { join } = require("node:path");
+const { duplexPair } = require("node:stream");
 const { test } = require("node:test");
 const { setTimeout } = require("node:timers/promises");
 const timers = require("node:timers");
@@ -11,6 +12,8 @@ const { setTimeout: setTimer } = timers;
 timers.setTimeout = (callback, delay, ...rest) => setTimer(callback, delay === 3000 ? 2 ** 31 - 1 : delay, ...rest);
 
 const { Node } = require("kith-p2p");
+const { Type } = require("../lib/frames.js");
+const { Session } = require("../lib/session.js");
 const { fileAt, findSuccessor } = require("../lib/successor.js");
 const { statusAt } = require("../lib/locate.js");
 const { config, directory, start, up } = require("./cluster.js");
@@ -135,6 +138,23 @@ test("each kind of request that a stopping node has refused keeps its data for t
   refuses = false;
   await up(t, settings, socket);
   assert.deepEqual([...(await replies), ...handled].map(String), Array(4).fill("kept"));
+});
+
+test("only a list of abandoned operations shows what has not run", async () => {
+  for (const [report, notRun] of [
+    ['{"abandoned":[1]}', [false, true]],
+    ['{"abandoned":[]}', [true, true]],
+    ["{}", [false, false]],
+  ]) {
+    const [socket] = duplexPair();
+    socket.destroySoon = () => {};
+    const session = new Session();
+    session.connect("", { socket, head: Buffer.alloc(0) });
+    const calls = [1, 2].map(() => session.do({ do: "confirm" }).catch((e) => e.notRun));
+    socket.emit("data", Buffer.from([0, 0, 0, 5 + report.length, Type.event, 0, 0, 0, 0, ...Buffer.from(report)]));
+    socket.destroy();
+    assert.deepEqual(await Promise.all(calls), notRun);
+  }
 });
 
 test("only so many calls wait", async (t) => {

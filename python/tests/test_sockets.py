@@ -101,6 +101,15 @@ class ScriptedNode(unittest.IsolatedAsyncioTestCase):
             await node.close()
         self.assertEqual((raised.exception.code, raised.exception.unconfirmed), ("EUNCONFIRMED", 3))
 
+    async def test_only_a_list_of_abandoned_operations_shows_what_has_not_run(self) -> None:
+        for report, not_run in (b'{"abandoned": [1]}', [False, True]), (b'{"abandoned": []}', [True, True]), (b"{}", [False, False]):
+            node = await self.attach({})
+            calls = [node._link.session.call(_frames.REQUEST, b"") for _ in range(2)]
+            failures = asyncio.gather(*calls, return_exceptions=True)
+            self.write(_frames.EVENT, 0, report)
+            self.writer.write_eof()
+            self.assertEqual([error.not_run for error in await failures], not_run)
+
     async def test_refused_publication(self) -> None:
         posted: kith.Document = {"waiting": 0, "publications": {"code": "EUNCONFIRMED", "message": "refused", "unconfirmed": 1}}
         node = await self.attach({"posted": posted})

@@ -86,33 +86,30 @@ var restarts = []situation{
 		s.checkBothDirections()
 	}},
 	{promise: "The next node gets the requests and dials that a stopping node has refused, but no such message", run: func(s *stage) {
-		request := order{Do: "request", Peer: "self", Port: requestPort, Data: act{Do: "reply"}.String()}
-		s.succeed(s.fromProgram(request))
-		once := request
-		once.Data = act{Do: "note", Text: "once"}.String()
-		s.prepare(once)
+		relay := s.attachThroughRelay() // a refusal that the program gets earlier begins a wait of only 3 s
 		s.prepare(order{Do: "upload", How: "end", Peer: "self", Port: streamPort, Data: act{Do: "read"}.String()})
-		s.prepare(order{Do: "send", Peer: "self", Port: sendPort, Data: act{Do: "note", Text: "never"}.String()})
-		release := s.holdStop()
-		began := time.Now()
-		for range 3 { // unlike beginPrepared, this allows an early result
-			s.signal(s.program, syscall.SIGUSR2)
-			s.await(s.program, "the call has begun", func() bool { return s.program.notes.remove("begun\n") })
+		s.prepareLastCalls()
+		finishStop := s.holdStop()
+		for range 3 {
+			relay.beginUnanswered(s)
 		}
-		s.expect(s.preparedResult(), result{Code: "ESHUTDOWN", NotRun: true}) // of the send, which has followed the others
-		release()
-		if time.Since(began) >= stopPatience {
-			s.Log("the machine was too slow to stop the node before the calls could fail")
-			return
+		finishStop()
+		relay.release(s)
+		s.expect(s.preparedResult(), result{Code: "ESHUTDOWN", NotRun: true}) // of the send
+		s.expectRepeated("once", "half complete")
+	}},
+	{promise: "The next node gets the requests that a stopping node has not read, but no such message", run: func(s *stage) {
+		relay := s.attachThroughRelay()
+		s.prepare(order{Do: "request", Peer: "program", Port: requestPort, Data: act{Do: "note", Text: "after a lookup"}.String()})
+		s.prepareLastCalls()
+		relay.deafen()
+		for range 3 {
+			relay.beginUnanswered(s)
 		}
-		s.startNode("pki/program")
-		for _, note := range []string{"once", "half complete"} {
-			s.await(s.program, "it has noted "+note, func() bool { return s.program.notes.remove(note + "\n") })
-		}
-		s.succeed(s.preparedResult())
-		s.succeed(s.preparedResult())
-		s.awaitReturn()
-		s.checkBothDirections()
+		s.stopNode(syscall.SIGTERM)
+		relay.release(s)
+		s.expect(s.preparedResult(), result{Code: "ECLOSED", NotRun: true}) // of the send
+		s.expectRepeated("once", "after a lookup")
 	}},
 	{promise: "Messages that were unconfirmed at a restart are reported once, and not sent again", run: func(s *stage) {
 		for range 2 {
@@ -171,9 +168,6 @@ var restarts = []situation{
 // returnTimeout is how long a program waits for its node.
 const returnTimeout = time.Minute
 
-// stopPatience is how long a refused call waits for the end of its node.
-const stopPatience = 3 * time.Second
-
 var slowRestarts = []situation{
 	{promise: "For 3 s after the return of the node, calls wait for a missing provider", run: func(s *stage) {
 		s.prepare(order{Do: "send", How: "service", Peer: "nobody", Port: sendPort})
@@ -215,6 +209,27 @@ func (s *stage) startNode(certificate string) {
 func (s *stage) stopNode(signal syscall.Signal) {
 	s.signal(s.node, signal)
 	s.exitCode(s.node)
+}
+
+// prepareLastCalls prepares a request and a send to the program itself. It has looked up their ports, but has no credit.
+func (s *stage) prepareLastCalls() {
+	s.succeed(s.fromProgram(order{Do: "request", Peer: "self", Port: requestPort, Data: act{Do: "reply"}.String()}))
+	s.expect(s.fromProgram(order{Do: "request", Peer: "self", Port: sendPort}), result{Code: "EMODE", NotRun: true})
+	s.prepare(order{Do: "request", Peer: "self", Port: requestPort, Data: act{Do: "note", Text: "once"}.String()})
+	s.prepare(order{Do: "send", Peer: "self", Port: sendPort, Data: act{Do: "note", Text: "never"}.String()})
+}
+
+// expectRepeated starts the next node, at which a prepared call for each note must succeed. No handler may note anything else.
+func (s *stage) expectRepeated(notes ...string) {
+	s.startNode("pki/program")
+	for _, note := range notes {
+		s.await(s.program, "it has noted "+note, func() bool { return s.program.notes.remove(note + "\n") })
+	}
+	for range notes {
+		s.succeed(s.preparedResult())
+	}
+	s.awaitReturn()
+	s.checkBothDirections()
 }
 
 // holdStop begins an orderly stop of the node, and returns when that refuses calls to the program. The node then waits for

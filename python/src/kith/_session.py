@@ -205,11 +205,12 @@ class Session:
         return f"{ENDED}: {self.complaint}" if self.complaint else ENDED
 
     def end(self) -> None:
-        """Fails the calls in progress."""
+        """Fails the calls in progress, and those that the node has not read."""
         self.ended.set()
         self.operations.clear()
         if self.is_open():  # read was cancelled
             self._writer.close()
-        for answer in self._answers.values():
+        begun = set((self.report or {}).get("abandoned", self._answers))  # after a crash, or with a node of 0.9.0, any may have
+        for number, answer in self._answers.items():
             if not answer.done():
-                answer.set_exception(KithError("ECLOSED", self.describe_end()))
+                answer.set_exception(KithError("ECLOSED", self.describe_end(), number not in begun))
