@@ -139,7 +139,7 @@ func moveBackAndForth(t *testing.T, seed uint64) {
 	a.connect(direct.Transport("b"))
 	b.connect(direct.Transport("a"))
 
-	shortCalls := &barrier{Cond: sync.Cond{L: new(sync.Mutex)}} // those that may use the direct session
+	shortCalls := &barrier{L: new(sync.Mutex)} // those that may use the direct session
 	var callers, long sync.WaitGroup
 	var ids, sent uint64
 	var mu sync.Mutex

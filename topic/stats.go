@@ -247,8 +247,8 @@ func (m *machine) sweepTopics(now time.Duration) {
 	for len(m.spare) > 0 && (len(m.spare[0].streams) > 0 || now-m.spare[0].usedAt > restAfter) {
 		m.dropSpare()
 	}
-	for i := len(m.lossy) - 1; i >= 0; i-- {
-		if now-m.lossy[i].lossAt > lossMemory {
+	for i, v := range slices.Backward(m.lossy) {
+		if now-v.lossAt > lossMemory {
 			m.dropLossy(i)
 		}
 	}

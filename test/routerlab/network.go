@@ -50,14 +50,14 @@ func (l *lab) buildSite(s *script, at *site, number int) {
 	if at.carrier {
 		uplink, public = "carrier", fmt.Sprintf("100.64.0.%d", 1+number)
 	}
-	nat := ""
+	var nat strings.Builder
 	for i, member := range strings.Fields(at.members) {
 		m := l.addMember(member, at, fmt.Sprintf("%s.%d", lan, 2+i))
 		if at.router.cone {
-			nat += fmt.Sprintf("oifname wan ip saddr %s udp sport %d snat to %s:%d\n", m.addr, m.port(), public, 41000+i)
+			nat.WriteString(fmt.Sprintf("oifname wan ip saddr %s udp sport %d snat to %s:%d\n", m.addr, m.port(), public, 41000+i))
 		}
 	}
-	s.router(name, uplink, at.router, public, lan, nat)
+	s.router(name, uplink, at.router, public, lan, nat.String())
 	for _, m := range l.members {
 		if m.site == at {
 			s.machine(m.name, name, at, m.addr+"/24", lan+".1")
