@@ -86,8 +86,7 @@ func TestDialView_SeemsRunningToLightMember(t *testing.T) {
 		"a known path has failed":      {true, false, true, false},
 		"a full member gets no answer": {false, true, true, false},
 	} {
-		v := dialView{light: test.light, first: test.first,
-			noRoute: test.noRoute}
+		v := dialView{light: test.light, first: test.first, noRoute: test.noRoute}
 		if got := v.seemsRunning(time.Now()); got != test.want {
 			t.Errorf("%s: seemsRunning = %v, want %v", name, got, test.want)
 		}

@@ -38,8 +38,10 @@ const substituteDigits = 8
 
 // movedTo returns files whose names begin with base. They share the file CA with f for as long as it suffices.
 func (f Files) movedTo(base, state, extended string) Files {
-	s := Files{State: state, substituteCA: base + ".ca.pem",
-		Files: &cert.Files{CA: f.CA, Cert: base + ".crt", Key: base + ".key", CRL: f.CRL, Extended: extended, Logger: f.Logger}}
+	s := Files{
+		State: state, substituteCA: base + ".ca.pem",
+		Files: &cert.Files{CA: f.CA, Cert: base + ".crt", Key: base + ".key", CRL: f.CRL, Extended: extended, Logger: f.Logger},
+	}
 	s.AcceptMissingEKU = f.AcceptMissingEKU
 	if exists(s.substituteCA) {
 		s.CA = s.substituteCA

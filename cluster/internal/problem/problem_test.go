@@ -21,8 +21,8 @@ func observed(name string, silence time.Duration) gossip.Member {
 	m := gossip.Member{
 		ID: node.ID{name[0]}, Generation: 1, Name: name, Addresses: []string{"10.0.0." + fmt.Sprint(name[0]-'a'+1) + ":24080"},
 		Observed: true, Mean: time.Second, Phi: silence.Seconds(), LastSeen: now.Add(-silence),
-
-		Limits: [2]time.Duration{6 * time.Second, 8 * time.Second}}
+		Limits: [2]time.Duration{6 * time.Second, 8 * time.Second},
+	}
 	if silence >= 4*time.Second {
 		m.State = gossip.Suspect
 	}
