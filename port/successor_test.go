@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kith/internal/oneway"
@@ -28,6 +29,7 @@ func TestSuccessor_FollowsUnhandledMessages(t *testing.T) {
 			}
 		}
 		time.Sleep(10 * time.Minute)
+		synctest.Wait() // orders the reads below after the last writes of both sides
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if want := []handlerResult{{"first", 200, false}, {"second", 300, false}, {"third", 300, false}}; !slices.Equal(r.results, want) {
