@@ -4,9 +4,12 @@ declare module "native/js_p2p.js" {
   import type * as kith from "kith-p2p";
 
   export type {
+    CallOptions,
     DialOptions,
     Gap,
+    Header,
     InlineHandler,
+    MessageOptions,
     NatHandler as Handler,
     P2PConfig,
     P2PError,
