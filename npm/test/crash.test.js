@@ -55,7 +55,13 @@ test("close reports an earlier loss, but not to another program", async (t) => {
   const { pid } = status("b");
   process.kill(pid, "SIGSTOP");
   await eventually(() => readFileSync(`/proc/${pid}/stat`, "utf8").includes(") T "));
-  await seed.send("b", 1, "lost").finally(() => process.kill(pid, "SIGKILL"));
+  try {
+    await seed.send("b", 1, "lost");
+    // A message that still waits in the node would reach the next b.
+    while (!/^kith_client_calls_total\{.*result="ok".*\} 2$/m.test(await seed.metrics())) await setTimeout(20);
+  } finally {
+    process.kill(pid, "SIGKILL");
+  }
   await exited;
 
   await provide(t, seed, "b", "");
