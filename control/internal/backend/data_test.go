@@ -35,7 +35,13 @@ func startPair(t *testing.T) (a, b *program) {
 	t.Helper()
 	network := new(p2ptest.Network)
 	t.Cleanup(func() { network.Close() })
-	return startNode(t, network, "a"), startNode(t, network, "b", "a:1")
+	a, b = startNode(t, network, "a"), startNode(t, network, "b", "a:1")
+	for _, p := range []*program{a, b} {
+		if _, err := p.node.WaitMembers(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return a, b
 }
 
 // A program is connected with its node.
