@@ -23,9 +23,13 @@ import (
 
 // TestMembership_FastRestart and TestRequest_DuringRollingRestart are missing, because they follow one id.
 func TestProcessKeys_AsWithout(t *testing.T) {
-	tier.WithProcessKeys(t, TestMembership_KilledProcess, TestMembership_CrashedMachine, TestMembership_LeaveAndReturn, TestJoin_SeedRestarts,
-		TestResume_Killed, TestResume_GivesUp, TestLight_HostIsKilled, TestLight_HostLosesPower, TestLight_RollingRestart,
-		TestLight_StartsWithoutItsSeed, TestLight_OnlyHostRestarts)
+	tier.WithProcessKeys(t, TestMembership_KilledProcess, TestMembership_CrashedMachine, TestJoin_SeedRestarts,
+		TestResume_Killed, TestLight_HostIsKilled, TestLight_StartsWithoutItsSeed, TestLight_OnlyHostRestarts)
+}
+
+func TestProcessKeys_AsWithoutInLongScenarios(t *testing.T) {
+	tier.Integration(t)
+	tier.WithProcessKeys(t, TestMembership_LeaveAndReturn, TestResume_GivesUp, TestLight_HostLosesPower, TestLight_RollingRestart)
 }
 
 func TestProcessKeys_WaitingConnectionEndsWithItsMember(t *testing.T) {

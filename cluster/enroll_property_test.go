@@ -33,12 +33,18 @@ type storedIdentity struct {
 
 func TestSlots_Property(t *testing.T) {
 	tier.Slow(t)
+	checkSlots(t, 0, 1) // each seed takes 0.7 s
+}
+
+func TestSlots_PropertyWithMoreSeeds(t *testing.T) {
+	tier.Integration(t)
+	checkSlots(t, 2, 3, 4, 5)
+}
+
+func checkSlots(t *testing.T, seeds ...uint64) {
 	seeded.Vary(t)
-	for seed := range uint64(6) {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			if seed >= 2 { // each seed takes 0.7 s
-				tier.Integration(t)
-			}
 			withSigner(t, func(t *testing.T, w *joinWorld) {
 				d := &sharedDirectory{joinWorld: w, dir: w.host(), tokens: map[string]*cluster.Token{}, cancelled: map[*cluster.Token]bool{}}
 				programs := []string{"laptop", "web-*", "billing-*"}

@@ -228,19 +228,24 @@ func TestLimit_WaitersAllowFurtherWorkers(t *testing.T) {
 	}
 }
 
+func TestLimit_BurstAboveAnyQueue(t *testing.T) {
+	tier.Integration(t)
+	synctest.Test(t, func(t *testing.T) {
+		const most = 1 + defaultLimitQueue + maxExtraWaiters
+		if got := answersToBurst(t, &Mux{Workers: 256, Nested: true}, &Limit{Max: 1}, most+100); got != most {
+			t.Errorf("%d of %d calls succeed, want %d", got, most+100, most)
+		}
+	})
+}
+
 // One call has the place, and holds it until all others have arrived.
 func TestLimit_Burst(t *testing.T) {
-	const most = 1 + defaultLimitQueue + maxExtraWaiters
 	for name, test := range map[string]struct{ workers, queue, calls, answers int }{
 		"few workers":                     {256, 0, 3000, 3000},
-		"more than any queue holds":       {256, 0, most + 100, most},
 		"an explicit queue":               {256, 500, 600, 501},
 		"workers that can fill the queue": {4096, 0, 1100, 1 + defaultLimitQueue},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if test.calls > most {
-				tier.Integration(t)
-			}
 			synctest.Test(t, func(t *testing.T) {
 				mux := &Mux{Workers: test.workers, Nested: true}
 				if got := answersToBurst(t, mux, &Limit{Max: 1, Queue: test.queue}, test.calls); got != test.answers {

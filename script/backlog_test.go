@@ -25,7 +25,14 @@ type sendCase struct {
 	Received string // the output of the receiver
 }
 
-func TestSends(t *testing.T) {
+func TestSends(t *testing.T) { checkSends(t, false) }
+
+func TestSends_Bursts(t *testing.T) {
+	tier.Integration(t)
+	checkSends(t, true)
+}
+
+func checkSends(t *testing.T, bursts bool) {
 	text, err := os.ReadFile("testdata/sends/cases.json")
 	if err != nil {
 		t.Fatal(err)
@@ -35,11 +42,11 @@ func TestSends(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range cases {
+		if isBurst := c.Count > 5000; isBurst != bursts {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			tier.Slow(t)
-			if c.Count > 5000 {
-				tier.Integration(t)
-			}
 			withLatency(t, func(t *testing.T, net *p2ptest.Network) { c.check(t, net, name) })
 		})
 	}

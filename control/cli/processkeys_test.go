@@ -9,7 +9,8 @@ import (
 	"kith/internal/tier"
 )
 
-func TestProcessKeys(t *testing.T) {
+func TestProcessKeys_Restarts(t *testing.T) {
+	tier.Integration(t)
 	t.Parallel()
 	tier.WithProcessKeys(t, TestTopics_PipesContinueAfterARestart, testRestartScripts)
 }

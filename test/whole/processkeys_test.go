@@ -16,9 +16,13 @@ import (
 )
 
 func TestProcessKeys(t *testing.T) {
-	tier.WithProcessKeys(t, TestMove_RollingRestartOfRelays, TestMove_RollingRestartWithoutPause, TestPaths_KilledMemberFailsEarly,
-		TestCongestion_RelayRestarts, TestCongestion_SeedRestartsDuringHandshake, TestRelay_ReturnsFromACrash, TestRestart_CallsByNameWait,
-		TestWhole)
+	tier.WithProcessKeys(t, TestMove_RollingRestartOfRelays, TestMove_RollingRestartWithoutPause, TestRestart_CallsByNameWait)
+}
+
+func TestProcessKeys_LongScenarios(t *testing.T) {
+	tier.Integration(t)
+	tier.WithProcessKeys(t, TestPaths_KilledMemberFailsEarly, TestCongestion_RelayRestarts, TestCongestion_SeedRestartsDuringHandshake,
+		TestRelay_ReturnsFromACrash, TestWhole)
 }
 
 // The seed is the only relay of members that cannot dial each other. In the larger cluster, some do not observe it.
