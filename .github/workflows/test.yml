@@ -53,7 +53,7 @@ jobs:
           --volume "$PWD:/kith" --volume "$RUNNER_TEMP/logs:/logs"
           --volume "$(command -v micromamba):/usr/local/bin/micromamba"
           golang:1.27-bookworm sh -c 'git config --system safe.directory "*" && .ci/run ${{ matrix.name }}'
-      - if: failure()
+      - if: failure() || cancelled() # as after a timeout
         uses: actions/upload-artifact@v7
         with:
           name: logs-${{ matrix.name }}-${{ github.run_attempt }}
