@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kith/cluster/internal/problem"
+	"kith/gossip"
 	"kith/node"
 )
 
@@ -17,23 +18,23 @@ type missTable struct {
 	all problem.Misses
 }
 
-func (t *missTable) add(to problem.Target, err error) {
+func (t *missTable) add(to problem.Target, callee node.ID, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.all == nil {
 		t.all = make(problem.Misses)
 	}
-	t.all.Add(time.Now(), to, err)
+	t.all.Add(time.Now(), to, callee, err)
 	t.used.Store(true)
 }
 
-func (t *missTable) end(to problem.Target, answered bool) {
+func (t *missTable) end(to problem.Target, callee node.ID, answered bool) (stillFailing bool) {
 	if !t.used.Load() {
-		return
+		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.all.End(time.Now(), to, answered)
+	return t.all.End(time.Now(), to, callee, answered)
 }
 
 func (t *missTable) current(now time.Time) problem.Misses {
@@ -47,8 +48,16 @@ func (t *missTable) current(now time.Time) problem.Misses {
 func (h *portCluster) CountOpening(member node.ID, number uint16, err error) {
 	switch to := (problem.Target{Member: member, Port: number}); {
 	case err == nil:
-		h.node.services.misses.end(to, true)
-	case problem.IsMiss(err):
-		h.node.services.misses.add(to, err)
+		h.node.services.misses.end(to, member, true)
+	case (*core)(h).isMiss(member, err):
+		h.node.services.misses.add(to, member, err)
 	}
+}
+
+// isMiss is problem.IsMiss. callee is zero if several members could have taken the call.
+func (c *core) isMiss(callee node.ID, err error) bool {
+	return problem.IsMiss(err, func() gossip.Member {
+		m, _ := c.gossip.LastKnown(callee) // otherwise its State is Unknown
+		return m
+	})
 }

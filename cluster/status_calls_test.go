@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,7 +78,7 @@ func TestFailingCalls_AreAProblemAtEveryMember(t *testing.T) {
 		"no provider":              {byName, 0, "service: @upper has no provider"},
 		"no port for a new client": {connecting, 0, "calls: calls to port 8080 of bee find no such port"},
 		"no port for an old one":   {connected, 0, "calls: calls to port 8080 of bee find no such port"},
-		"a service rejects":        {byName, 8080, "calls: calls to @upper are not allowed"},
+		"a service rejects":        {byName, 8080, upperNotAllowed},
 		"a port rejects":           {connected, 8080, "calls: calls to port 8080 of bee are not allowed"},
 		"a listener rejects":       {dialling, 81, "calls: calls to port 81 of bee are not allowed"},
 	} {
@@ -108,6 +109,84 @@ func TestFailingCalls_AreAProblemAtEveryMember(t *testing.T) {
 				if e := lastProblemEvent(a); !e.Ended || e.CallsStopped || (test.rejects != 0 && !e.Solved) {
 					t.Errorf("the last event is %+v, want the end by a repair", e)
 				}
+			})
+		})
+	}
+}
+
+func TestFailingCalls_AreNotHiddenByAnotherProvider(t *testing.T) {
+	for name, test := range map[string]struct {
+		call func(ctx context.Context, s *cluster.Service, i int)
+		want string
+	}{
+		"key": {func(ctx context.Context, s *cluster.Service, i int) { s.RequestKey(ctx, strconv.Itoa(i), nil) }, upperNotAllowed},
+		"named": {func(ctx context.Context, s *cluster.Service, i int) {
+			s.RequestTo(ctx, []string{"bee", "c"}[i%2], nil)
+		}, upperNotAllowed},
+		"all": {func(ctx context.Context, s *cluster.Service, _ int) {
+			for range s.RequestAll(ctx, nil) {
+			}
+		}, upperNotAllowed},
+		"any, which turns to the other": {func(ctx context.Context, s *cluster.Service, _ int) { s.Request(ctx, nil) }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUpper(t, func(t *testing.T, c *clustertest.Cluster, a *cluster.Node) {
+				offer(t, c.Node("c"), "upper", 0)
+				c.Node("bee").SetAllow(8080, []string{"c"})
+				callFor20s := func() {
+					for i := range 100 {
+						test.call(t.Context(), a.Service("upper"), i)
+						time.Sleep(200 * time.Millisecond)
+					}
+				}
+				callFor20s()
+				expectProblems(t, a, 0, test.want)
+				c.Node("bee").SetAllow(8080, []string{"*"})
+				callFor20s()
+				expectProblems(t, a, 0, "")
+			})
+		})
+	}
+}
+
+const upperNotAllowed = "calls: calls to @upper are not allowed"
+
+func TestFailingCalls_ToAMemberThatHasLeft(t *testing.T) {
+	const hasLeft = "calls: calls to port 8080 of bee find that it has left"
+	for name, test := range map[string]struct {
+		call func(ctx context.Context, a *cluster.Node, old *port.Client) error
+		want string
+	}{
+		"an old client": {func(ctx context.Context, _ *cluster.Node, old *port.Client) error {
+			_, err := old.Request(ctx, nil)
+			return err
+		}, hasLeft},
+		"a new client": {func(ctx context.Context, a *cluster.Node, _ *port.Client) error {
+			_, err := a.ConnectTo(ctx, "bee", 8080)
+			return err
+		}, hasLeft},
+		"a connection": {func(ctx context.Context, a *cluster.Node, _ *port.Client) error {
+			_, err := a.Dial(ctx, "bee:8080")
+			return err
+		}, hasLeft},
+		"a named provider": {func(ctx context.Context, a *cluster.Node, _ *port.Client) error {
+			_, err := a.Service("upper").RequestTo(ctx, "bee", nil)
+			return err
+		}, "service: @upper has no provider"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withUpper(t, func(t *testing.T, c *clustertest.Cluster, a *cluster.Node) {
+				old := must(a.ConnectTo(t.Context(), "bee", 8080))
+				c.Node("bee").Close()
+				call := func() error {
+					ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+					defer cancel()
+					return test.call(ctx, a, old)
+				}
+				repeatCall(3, time.Second, call) // as during a restart
+				expectProblems(t, a, 0, "")
+				repeatCall(20, time.Second, call)
+				expectProblems(t, a, 0, test.want)
 			})
 		})
 	}

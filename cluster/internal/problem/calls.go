@@ -25,13 +25,17 @@ type Target struct {
 func (t Target) isService() bool { return t.Port == 0 }
 
 // IsMiss reports whether a call has found no port, no provider or no permission. Other failures are the problem of
-// the provider, or show as its death.
-func IsMiss(err error) bool {
+// the provider, or show as its death. callee returns the only member that could have taken the call, if there is one.
+func IsMiss(err error, callee func() gossip.Member) bool {
+	_, isUnreachable := errors.AsType[*port.UnreachableError](err)
 	switch {
 	case errors.Is(err, latecomer.ErrCutShort):
 		return false // the call was still waiting for the port of a new member
 	case errors.Is(err, port.ErrNoPort), errors.Is(err, port.ErrNotAllowed):
 		return true
+	case isUnreachable: // leaving is no problem by itself, and devices come and go
+		m := callee()
+		return m.State == gossip.Left && !m.Light
 	}
 	return false
 }
@@ -45,6 +49,7 @@ type streak struct {
 	rounds      int       // the calls, without those that follow another one within missRound
 	round       time.Time // when the latest has begun
 	err         error     // of the last one
+	callee      node.ID   // the only provider that could have taken the last one, such as the owner of its key; or zero
 	answered    bool      // a call has been answered since; then rounds is 0
 }
 
@@ -65,7 +70,7 @@ func (s streak) keepFailing() bool {
 }
 
 // Add records a call that has failed.
-func (m Misses) Add(now time.Time, to Target, err error) {
+func (m Misses) Add(now time.Time, to Target, callee node.ID, err error) {
 	s, known := m[to]
 	if !known { // a scan of many names must not hide the calls that keep failing
 		evict.MakeRoom(m, maxMisses, func(_ Target, s streak) bool { return s.rounds <= 1 })
@@ -77,15 +82,20 @@ func (m Misses) Add(now time.Time, to Target, err error) {
 		s.rounds++
 		s.round = now
 	}
-	s.last, s.err = now, err
+	s.last, s.callee, s.err = now, callee, err
 	m[to] = s
 }
 
-// End records a call with another result.
-func (m Misses) End(now time.Time, to Target, answered bool) {
-	if m[to].rounds > 0 {
+// End records a call with another result, and reports whether the calls to the target are still failing.
+func (m Misses) End(now time.Time, to Target, callee node.ID, answered bool) (stillFailing bool) {
+	switch s := m[to]; {
+	case s.rounds == 0:
+	case s.callee != node.ID{} && s.callee != callee:
+		return true // the answers of one provider do not help the calls that only another can take
+	default:
 		m[to] = streak{last: now, answered: answered}
 	}
+	return false
 }
 
 // Current forgets the calls that have stopped, and returns a copy.
@@ -129,6 +139,9 @@ func (t *Tracker) describeMisses(v *View, to Target, s streak) *Problem {
 	switch {
 	case rejected:
 		return notAllowed(subject, name, on(&m))
+	case m.State == gossip.Left:
+		return warning(Calls, subject, "calls to "+name+" find that it has left", "Start that member again, or correct the caller.",
+			Action{Command: "kith members"})
 	case slices.ContainsFunc(m.Ports, func(p gossip.Port) bool { return p.Number == to.Port }):
 		return nil // it has been opened since
 	}

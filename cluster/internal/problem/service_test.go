@@ -84,10 +84,10 @@ func TestServices_OnlyAFailureIsAProblem(t *testing.T) {
 
 func TestMisses_AreLimited(t *testing.T) {
 	m, db := make(Misses), Target{Service: "db"}
-	m.Add(now.Add(-missRound), db, os.ErrNotExist)
-	m.Add(now, db, os.ErrNotExist)
+	m.Add(now.Add(-missRound), db, node.ID{}, os.ErrNotExist)
+	m.Add(now, db, node.ID{}, os.ErrNotExist)
 	for i := range 20 * maxMisses {
-		m.Add(now, Target{Service: fmt.Sprint(i)}, os.ErrNotExist)
+		m.Add(now, Target{Service: fmt.Sprint(i)}, node.ID{}, os.ErrNotExist)
 	}
 	if got := m.Current(now); len(got) > maxMisses || got[db].rounds != 2 {
 		t.Errorf("there are %d targets, and the repeated one has %d calls, want at most %d, and 2", len(got), got[db].rounds, maxMisses)
