@@ -21,9 +21,9 @@ func TestDocs_Readme(t *testing.T) {
 		t.Skip("SKIP README: no tool")
 	}
 	t.Parallel()
-	demo, _, _ := strings.Cut(example(t, "README.md#kith"), "\n") // .ci/run builds and tests
 	script := watchJobs + readmeFunctions +
-		demo + " >demo.out 2>&1 &\nuntil grep Ctrl-C demo.out; do sleep 0.1; done\nkill $!\nwait $!\n" +
+		typed(example(t, "README.md#kith")) +
+		typed(example(t, "README.md#kith:2")) + // .ci/run runs the third block
 		typed(example(t, "README.md#add-a-second-machine")) +
 		typed("kith dash &") +
 		typed(example(t, "README.md#a-service-in-go:2")) + "app=$!\n" +
@@ -85,7 +85,7 @@ func newUserHome(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	const goRun = "#!/bin/sh\nprogram=${2##*/}\nshift 2\nexec \"$program\" \"$@\"\n"
+	const goRun = "#!/bin/sh\n[ $1 = build ] && exit\nprogram=${2##*/}\nshift 2\nexec \"$program\" \"$@\"\n"
 	if err := os.WriteFile(filepath.Join(home, "bin", "go"), []byte(goRun), 0o700); err != nil {
 		t.Fatal(err)
 	}

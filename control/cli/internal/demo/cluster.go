@@ -294,7 +294,7 @@ func (r *run) restartMember(ctx context.Context) error {
 
 // continueTraffic sends a few messages every two seconds until ctx is cancelled.
 func (r *run) continueTraffic(ctx context.Context) error {
-	r.title("More messages until Ctrl-C")
+	r.title("More messages until the time is over, or Ctrl-C")
 	for i := 1; deadline.Sleep(ctx, 2*time.Second); i++ {
 		if err := r.checkProcesses(); err != nil {
 			return err
