@@ -86,7 +86,7 @@ func TestManual_ExamplesAreTested(t *testing.T) {
 func testCode(t *testing.T) string {
 	t.Helper()
 	var code strings.Builder
-	for _, pattern := range []string{"*/*_test.go", "*/*/*_test.go", "*/*_test.sh", "npm/check", "npm/test/*.test.js"} {
+	for _, pattern := range []string{"*/*_test.go", "*/*/*_test.go", "*/*_test.sh", ".ci/run", "npm/check", "npm/test/*.test.js"} {
 		files, _ := filepath.Glob(filepath.Join(root, pattern)) // the patterns are valid
 		for _, file := range files {
 			code.WriteString(unindent(read(t, file)))
