@@ -34,7 +34,12 @@ func TestParseRemote(t *testing.T) {
 	}{
 		{"db1:5432", "db1", 5432},
 		{"@web", "@web", 0},
-		{"a:b:1", "a:b", 1},
+		{"enode://ab@10.0.0.1:30303:22", "enode://ab@10.0.0.1:30303", 22},
+		{"enr:-abc:22", "enr:-abc", 22},
+		{text: "nas:192.168.1.1:80"},
+		{text: "nas::80"},
+		{text: "[::1]:80"},
+		{text: "http://nas:80"},
 		{text: "@"},
 		{text: "db1"},
 		{text: ":80"},

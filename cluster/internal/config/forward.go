@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"time"
 
 	"kith/internal/endpoint"
@@ -14,9 +16,15 @@ type Forward struct {
 	To string
 	// ResumeTimeout is how long its connections wait for a new session. It is nil if the entry does not say.
 	ResumeTimeout *time.Duration
+	// MaxConnections limits the open connections. 0 means 1024.
+	MaxConnections int
+	// ProxyProtocol begins each connection with a header of the PROXY protocol, which has the client's address.
+	ProxyProtocol bool
 }
 
-const forwardRule = `must be a list of {"listen": "host:port" or "unix:PATH", "to": "member:port" or "@service"}, optionally with "resume_timeout"`
+var limitRule = fmt.Sprintf("must be a whole number from 1 to %d", endpoint.MaxLimit)
+
+const forwardRule = `must be a list of {"listen": "host:port" or "unix:PATH", "to": "member:port" or "@service"}, optionally with "resume_timeout", "max_connections" and "proxy_protocol"`
 
 func (r *reader) forward(entries []field) (all []Forward) {
 	for _, e := range entries {
@@ -26,6 +34,9 @@ func (r *reader) forward(entries []field) (all []Forward) {
 		}
 		var one Forward
 		r.require(e, r.object(e, one.store), "listen", "to")
+		if _, isUnix := endpoint.Unix(one.Listen); isUnix && one.ProxyProtocol {
+			r.reject(e, "must listen on a TCP port if it has proxy_protocol, because the clients of a Unix socket have no address")
+		}
 		all = append(all, one)
 	}
 	return all
@@ -46,6 +57,19 @@ func (f *Forward) store(key string, v value) (rule string) {
 			return `must be a text, such as "db1:5432" or "@db"`
 		}
 		_, _, err = endpoint.ParseRemote(text)
+		if e, ok := errors.AsType[*endpoint.HostError](err); ok {
+			return e.Error() + "; " + e.Remedy()
+		}
+	case "max_connections":
+		var ok bool
+		if f.MaxConnections, ok = v.whole(1, endpoint.MaxLimit); !ok {
+			return limitRule
+		}
+	case "proxy_protocol":
+		var ok bool
+		if f.ProxyProtocol, ok = decode[bool](v); !ok {
+			return "must be true or false, without quotes"
+		}
 	case "resume_timeout":
 		if timeout, ok := v.resumeTimeout(); ok {
 			f.ResumeTimeout = &timeout
@@ -53,7 +77,7 @@ func (f *Forward) store(key string, v value) (rule string) {
 			return resumeRule
 		}
 	default:
-		return "is not a key of a forward; the keys are listen, to and resume_timeout"
+		return "is not a key of a forward; the keys are listen, to, resume_timeout, max_connections and proxy_protocol"
 	}
 	if err != nil {
 		return err.Error()

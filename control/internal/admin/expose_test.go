@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"kith/control/internal/admin"
@@ -12,7 +13,7 @@ import (
 )
 
 // A node of 0.9.0 ignores the argument hidden, and shares every name.
-func TestExpose_OlderNodeNeedsHidden(t *testing.T) {
+func TestExpose_OlderNodeDoesNotIgnoreOptions(t *testing.T) {
 	path := filepath.Join(proctest.SocketDir(t), "a.sock")
 	socket, err := net.Listen("unix", path)
 	if err != nil {
@@ -27,6 +28,12 @@ func TestExpose_OlderNodeNeedsHidden(t *testing.T) {
 	go func() { _ = node.Serve(socket) }() // until Close
 	client := admin.Open(path)
 	defer client.Close()
+	err = client.Expose(t.Context(), admin.Exposed{Port: 80, Address: "localhost:80", MaxConns: 5}, func(admin.Protection) {
+		t.Error("the port was exposed without its limit")
+	})
+	if err == nil || !strings.Contains(err.Error(), "too old to limit") {
+		t.Errorf("with MaxConns, Expose = %v, want that the node is too old", err)
+	}
 	for _, hidden := range []bool{false, true} {
 		exposed := false
 		err := client.Expose(t.Context(), admin.Exposed{Port: 21, Folder: "/srv", Hidden: hidden}, func(admin.Protection) { exposed = true })

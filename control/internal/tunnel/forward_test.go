@@ -34,7 +34,7 @@ func TestForward_NamesTheTarget(t *testing.T) {
 	}
 	remote, member := pipe()
 	defer member.Close()
-	Forward("port 22 of db1", func(context.Context) (Conn, error) { return resetConn{remote}, nil })(t.Context(), accepted.(Conn))
+	Options{}.forwardTo("port 22 of db1", func(context.Context) (Conn, error) { return resetConn{remote}, nil })(t.Context(), accepted.(Conn))
 	if want := "port 22 of db1: " + syscall.ECONNRESET.Error(); reported == nil || reported.Error() != want {
 		t.Errorf("the listener reports %q, want %q", reported, want)
 	}

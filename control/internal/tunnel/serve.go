@@ -1,48 +1,50 @@
 package tunnel
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"sync"
 	"time"
 
 	"kith/internal/operr"
-	"kith/port"
 )
-
-// MaxConns limits the connections of a forward or an exposed service. Each needs a file descriptor or two, and up
-// to 128 KiB.
-const MaxConns = 1024
 
 // Serve calls handle for each connection of ln, in its own goroutine, until ctx is cancelled or ln is closed. ln is
 // a port of a node or the result of Listen, whose Accept has no other errors. Serve returns when all handlers
 // have returned. More than limit connections at a time are rejected with Fail.
 func Serve(ctx context.Context, ln net.Listener, limit int, handle func(context.Context, Conn)) {
+	serve(ctx, ln, &connLimit{total: limit}, handle)
+}
+
+// ServeMembers is Serve for a port of a node, with a limit for each calling member. 0 means [MaxConns].
+func ServeMembers(ctx context.Context, ln net.Listener, each int, handle func(context.Context, Conn)) {
+	serve(ctx, ln, memberLimit(each), handle)
+}
+
+func serve(ctx context.Context, ln net.Listener, limit *connLimit, handle func(context.Context, Conn)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var conns sync.WaitGroup
 	defer conns.Wait()
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { ln.Close() })
 	defer stop()
-	free := make(chan struct{}, limit)
 	for {
 		accepted, err := ln.Accept()
 		if err != nil {
 			return
 		}
 		c := accepted.(Conn)
-		select {
-		case free <- struct{}{}:
-		default:
-			Fail(c, fmt.Errorf("%w: %d connections are open", port.ErrBusy, limit))
+		caller := limit.callerOf(accepted)
+		if err := limit.take(caller); err != nil {
+			Fail(c, err)
 			continue
 		}
 		conns.Go(func() {
 			growStack(0)
-			defer func() { <-free }()
+			defer limit.release(caller)
 			handle(ctx, c)
 		})
 	}
@@ -69,11 +71,24 @@ func Fail(c Conn, err error) {
 	}
 }
 
-// Forward returns a handler for Serve that joins each connection with one from dial. The listener reports the
-// failures, with the target as the user has typed it.
-func Forward(target string, dial Dialer) func(context.Context, Conn) {
+// Options are the settings of a forward. The zero value has the defaults.
+type Options struct {
+	MaxConns      int  // 0 means the constant MaxConns
+	ProxyProtocol bool // each connection begins with the client's address; only for a listener with TCP
+}
+
+// Forward joins each connection with one from dial, and returns as [Serve] does. The listener reports the failures,
+// with the target as the user has typed it.
+func (l *Listener) Forward(ctx context.Context, target string, dial Dialer) {
+	Serve(ctx, l, cmp.Or(l.Options.MaxConns, MaxConns), l.Options.forwardTo(target, dial))
+}
+
+func (o Options) forwardTo(target string, dial Dialer) func(context.Context, Conn) {
 	return func(ctx context.Context, c Conn) {
 		remote, err := dial(ctx)
+		if err == nil && o.ProxyProtocol {
+			err = operr.Rename(target, sendProxyHeader(ctx, remote, c.(net.Conn)))
+		}
 		if err == nil {
 			err = operr.Rename(target, Join(ctx, c, remote))
 		}

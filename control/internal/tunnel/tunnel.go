@@ -11,8 +11,9 @@
 //
 // stream.go has the connection between the command and its node, and socket.go the connections at both ends.
 // listen.go opens local TCP ports, unix.go Unix sockets, and pass.go hands them to another process. absent.go
-// handles addresses that come and go. serve.go accepts connections, and log.go prints their failures and the
-// notices of notice.go. outcome.go decides whether a service has served a connection.
+// handles addresses that come and go. serve.go accepts connections, limit.go counts them, and log.go prints their
+// failures and the notices of notice.go. outcome.go decides whether a service has served a connection.
+// proxyprotocol.go tells a service the address of its client.
 package tunnel
 
 import (

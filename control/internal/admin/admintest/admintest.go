@@ -91,7 +91,7 @@ func (f *Node) Connect(_ context.Context, to admin.Target) (tunnel.Conn, error) 
 func (f *Node) Forward(ctx context.Context, ln *tunnel.Listener, to admin.Target, _ *tunnel.Log) (wait func()) {
 	var loop sync.WaitGroup
 	dial := func(ctx context.Context) (tunnel.Conn, error) { return f.Connect(ctx, to) }
-	loop.Go(func() { tunnel.Serve(ctx, ln, tunnel.MaxConns, tunnel.Forward(to.String(), dial)) })
+	loop.Go(func() { ln.Forward(ctx, to.String(), dial) })
 	return loop.Wait
 }
 
