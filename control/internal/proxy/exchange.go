@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -24,9 +25,11 @@ type exchange struct {
 	r  *http.Request
 	to hostname.Host
 
-	uploading atomic.Bool // the body of the request has not been read to its end
-	response  io.Closer   // its body; nil until the service has answered
-	isLast    bool        // of the connection
+	delivery     delivery
+	uploading    atomic.Bool   // the body of the request has not been read to its end
+	response     io.ReadCloser // its body; nil until the service has answered
+	isLast       bool          // of the connection
+	switchAnswer []byte        // the header for the client, if forClient has returned errSwitched
 }
 
 func (x *exchange) address() string {
@@ -55,10 +58,10 @@ func (x *exchange) forService(p *httputil.ProxyRequest) {
 
 // request returns the client's request with a body that is safe to close.
 func (x *exchange) request() *http.Request {
-	r := *x.r
+	r := x.r.WithContext(x.delivery.trace(x.r.Context()))
 	r.Body = &upload{body: x.r.Body, unfinished: &x.uploading}
 	x.uploading.Store(r.ContentLength != 0)
-	return &r
+	return r
 }
 
 // An upload is a body that clears a flag at its end.
@@ -88,9 +91,16 @@ func (u *upload) Close() error {
 
 func (x *exchange) forClient(response *http.Response) error {
 	x.response = response.Body
+	if isRequestedSwitch(response) {
+		answer := bytes.NewBufferString("HTTP/1.1 101 Switching Protocols\r\n")
+		_ = response.Header.Write(answer) // a Buffer never fails
+		x.switchAnswer = append(answer.Bytes(), "\r\n"...)
+		response.Body = http.NoBody // ReverseProxy closes it
+		return errSwitched
+	}
 	own := x.w.Header()
 	own["Content-Type"], own["Date"] = nil, nil // or the server adds them
-	x.isLast = x.uploading.Load() && response.StatusCode != http.StatusSwitchingProtocols
+	x.isLast = x.uploading.Load()
 	if x.isLast {
 		own.Set("Connection", "close") // the server cannot read a next request after it has interrupted the read of a body
 	}
@@ -101,6 +111,16 @@ func (x *exchange) forClient(response *http.Response) error {
 		response.Header.Add("Content-Security-Policy", "frame-ancestors 'self'")
 	}
 	return nil
+}
+
+// errSwitched keeps ReverseProxy from carrying another protocol. It would turn a reset into a normal end, and drop the
+// bytes that follow the request.
+var errSwitched = errors.New("the service has switched protocols")
+
+// isRequestedSwitch leaves every other 101 response to ReverseProxy, which rejects it.
+func isRequestedSwitch(response *http.Response) bool {
+	_, isSwitch := response.Body.(io.Writer) // only for a 101 response with both headers
+	return isSwitch && strings.EqualFold(response.Header.Get("Upgrade"), response.Request.Header.Get("Upgrade"))
 }
 
 // close is needed after a switch to another protocol than the client has asked for: ReverseProxy leaves that

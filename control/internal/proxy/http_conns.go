@@ -1,11 +1,8 @@
 package proxy
 
 import (
-	"bufio"
-	"bytes"
 	"io"
 	"net"
-	"net/http"
 	"sync"
 )
 
@@ -41,34 +38,24 @@ func (l *oneConn) Accept() (conn net.Conn, err error) {
 func (l *oneConn) Close() error   { return nil }
 func (l *oneConn) Addr() net.Addr { return l.addr }
 
-// An upgrader keeps the bytes that follow a request for another protocol, which ReverseProxy would drop.
-type upgrader struct{ http.ResponseWriter }
-
-func (u upgrader) Unwrap() http.ResponseWriter { return u.ResponseWriter }
-
-func (u upgrader) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	conn, buffer, err := http.NewResponseController(u.ResponseWriter).Hijack()
-	if c, ok := conn.(*httpConn); ok {
-		early, _ := buffer.Peek(buffer.Reader.Buffered()) // never fails
-		c.in = io.MultiReader(bytes.NewReader(early), c.in)
-	}
-	return conn, buffer, err
-}
-
 // A memberConn returns the error of a write only when reading has ended. A service that refuses an upload answers and
 // closes, and a Transport would report the failed write instead of that answer.
 type memberConn struct {
 	Conn
 	unreadable chan struct{}
 	endReading func()
+	switched   bool // to another protocol, so package http must not read any more
 }
 
 func newMemberConn(conn Conn) *memberConn {
 	unreadable := make(chan struct{})
-	return &memberConn{conn, unreadable, sync.OnceFunc(func() { close(unreadable) })}
+	return &memberConn{Conn: conn, unreadable: unreadable, endReading: sync.OnceFunc(func() { close(unreadable) })}
 }
 
 func (c *memberConn) Read(b []byte) (int, error) {
+	if c.switched {
+		return 0, io.EOF
+	}
 	n, err := c.Conn.Read(b)
 	if err != nil {
 		c.endReading()
@@ -82,6 +69,13 @@ func (c *memberConn) Write(b []byte) (int, error) {
 		<-c.unreadable
 	}
 	return n, err
+}
+
+// takeBack returns the connection after a 101 response, and the bytes that the body of that response has read ahead.
+func (c *memberConn) takeBack(body io.Reader) (Conn, []byte) {
+	c.switched = true
+	early, _ := io.ReadAll(body) // only its buffer is left, which never fails
+	return c.Conn, early
 }
 
 func (c *memberConn) Close() error {
