@@ -27,7 +27,7 @@ const (
 	slowGrowth = 1452
 	// A transfer of longWindows has got beyond slow start, in which a little over two windows have been written. Only
 	// such a transfer tests a window, or gives up one that is not small. A shorter one ends before it can grow the new
-	// window, and after two losses the next 600 kB took 9 s instead of 4 at 3 Mbit/s and 800 ms.
+	// window, so replacing the connection would slow the next transfer down.
 	longWindows = 4
 	// A new connection reaches smallWindow within one round trip.
 	smallWindow = 64 * 1200

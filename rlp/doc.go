@@ -47,13 +47,13 @@
 // decoded by its method DecodeRLP, which gets go-ethereum's own *rlp.Stream. uint256.Int is an
 // integer, and rlp.RawValue is like Raw. So transactions, receipts and blocks need no conversion.
 //
-// Version 0.2.0 ignored these methods. What it wrote is still decoded, if DecodeRLP rejects it and
-// the value passes through EncodeRLP and DecodeRLP unchanged; so is its list of four words for a
-// uint256.Int. Such types therefore have a second encoding, which go-ethereum rejects. Some bytes
-// are valid in both encodings; [UnmarshalLegacy] always reads them as the old one.
+// Such types have a second, legacy encoding, which ignores these methods and which go-ethereum
+// rejects. Stored data may have it, so it is decoded if DecodeRLP rejects the input and the value
+// passes through EncodeRLP and DecodeRLP unchanged. For a uint256.Int, it is a list of four words. Some
+// bytes are valid in both encodings; [UnmarshalLegacy] always reads them as the legacy one.
 //
 // A struct that embeds such a type inherits its EncodeRLP, so go-ethereum omits the other fields. This
-// package encodes the struct and everything in it by their fields, as version 0.2.0 did. Decoded values
+// package encodes the struct and everything in it by their fields, in the legacy encoding. Decoded values
 // must be acceptable to their DecodeRLP, but fields that it would compute come from the input. Encoding
 // fails if the other fields would be lost: if the struct declares only DecodeRLP or inherits AppendRLP, or
 // if exported fields cannot represent it, as with a transaction, a block, or a type that has both methods

@@ -136,8 +136,8 @@ func decodeTaggedUint256(t reflect.Type, elem *decPlan) decodeFunc {
 	}
 }
 
-// A plainForm is the encoding that a type would have without its methods. Version 0.2.0 wrote it, and so
-// stored data and old peers have it.
+// A plainForm is the encoding that a type would have without its methods. Version 0.2.0 wrote it, so stored
+// data may have it.
 type plainForm struct {
 	typ     reflect.Type
 	enc     encPlan

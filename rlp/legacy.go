@@ -14,7 +14,7 @@ func UnmarshalLegacy(b []byte, v any) error { return legacyDecoding.unmarshal(b,
 
 var legacyDecoding = decoding{legacy: true}
 
-// fillLegacy makes the plan that version 0.2.0 had for a type that is neither an Appender nor a big.Int.
+// fillLegacy makes the plan of the legacy encoding for a type that is neither an Appender nor a big.Int.
 func (m encPlanner) fillLegacy(plan *encPlan, t reflect.Type) error {
 	switch {
 	case t == rawType:
