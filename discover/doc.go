@@ -12,6 +12,16 @@
 // to it. Without a Server, call Start with the local node. Other nodes report the address at which
 // they see this one, and the local node publishes it in its record. With Talk and HandleTalk, two
 // nodes exchange requests of a custom protocol without connecting.
+//
+// # Attackers
+//
+//   - A node with addresses in many networks can take a part of the routing table. It cannot hide a node, insert
+//     nodes that have not proved their address, or use another node's session.
+//   - An attacker who forges source addresses cannot use this node to amplify traffic. It can make joining nodes
+//     wait, and prevent the first discv5 handshake between two nodes that it knows.
+//   - An eavesdropper sees which nodes this node knows and looks for with discv4. discv5 is encrypted.
+//   - The nodes that report this node's address can make it announce a false one, if they are a majority and are in
+//     several networks. They cannot replace a public address by a private one.
 package discover
 
 // The files in reading order:

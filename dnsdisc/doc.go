@@ -13,7 +13,9 @@
 //
 // A list is a tree of TXT records below a domain. Its URL, enrtree://KEY@DOMAIN, has the public key
 // that signs the root. Every other record is named after the hash of its text, so a DNS server can
-// withhold nodes but not forge any.
+// withhold nodes but not forge any. It can also answer slowly, and give an old list to a node that has
+// just started. Lists are numbered, so a running node does not go back to an older one. The owner of a
+// list can name any nodes and link to any lists, but cannot keep a node from reading other lists.
 package dnsdisc
 
 // The files in reading order:

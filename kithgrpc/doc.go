@@ -36,6 +36,8 @@
 // A JSON call carries no metadata or status details. Its error text has the status code and message. A code that is no
 // failure of the provider, such as NotFound, becomes the Code of a port.Error.
 //
+// A killed client can look like an outage. A server then keeps its gRPC streams for the client's Node.ResumeTimeout.
+//
 // # Stats handlers
 //
 // On the fast path, the events differ from those of grpc-go:

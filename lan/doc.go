@@ -22,7 +22,8 @@
 //
 // A false announcement can thus have machines in private networks dialled, once a minute for each
 // of at most 256 nodes. The node that answers must prove its identity, and repeated announcements
-// never replace an address at which the node was announced directly.
+// never replace an address at which the node was announced directly. Every machine on the link can also
+// read this node's record, and fill its list of nodes.
 //
 // Other programs on the same machine may use multicast DNS too. If one of them does not share the
 // port, nodes are found by a query each minute.

@@ -31,6 +31,23 @@
 //   - DialRatio reserves slots for the members of swarms that this node chooses.
 //   - ListenAddr is also the UDP port of QUIC, so package discover derives another one from it. Without ListenAddr
 //     a node can be dialled through its relays, but punches no holes.
+//
+// A cluster never accepts the certificate of a mesh, and a mesh never accepts one with a name or a CA.
+//
+// # Attackers with many keys
+//
+// Keys cost nothing, so a relay limits each address. An attacker can still do this:
+//
+//   - Fill a relay from several addresses, or use up the quota of an address that it shares with others.
+//   - Flood a node with handshakes through its relays. That can keep other relayed callers out, but not direct ones.
+//   - Take a node's slots, except those of static and trusted nodes, of peers with a lease, and of the peers that the
+//     node has chosen in a swarm.
+//   - Withhold messages in a swarm. Each node connects to the node with the next higher ID, and an attacker can
+//     generate keys until it has that ID. If MaxPeers allows six peers for each swarm, a node also connects to random
+//     nodes.
+//   - Direct a few of a node's handshakes to a third party. Of the addresses that a peer announces, a node ignores
+//     host names, link-local addresses, and private addresses outside its own networks. So two private subnets of
+//     one office stay relayed.
 package mesh
 
 // The files in reading order:

@@ -16,6 +16,10 @@
 // address 239.255.255.250:1900, and by HTTP to the devices that respond there. A mapping lasts four
 // minutes, is renewed every two and removed at the end, so even after a crash it soon expires, unless
 // the router supports only permanent ones.
+//
+// A machine that pretends to be the router can refuse to open the port, make the node announce a false
+// address, and make it fetch a UPnP description from a private address. It cannot make the node connect
+// to anything outside the local network.
 package nat
 
 // The files in reading order:

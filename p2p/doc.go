@@ -24,6 +24,13 @@
 // Everything that a peer can make the server store is limited: peers and pending handshakes by
 // fields of the Server, remembered addresses and failures by constants, messages and queues by the
 // Transport. Errors name the limit.
+//
+// A Discovery can make the server dial any address that NetRestrict allows. A private address is
+// dialled only if the source that has named it is local too, or if the target has no public address.
+// A false address delays the connection to that node by minutes.
+//
+// While a protocol's Run does not read, its session stops reading too. A lost network is then noticed
+// only by TCP, which may need a quarter of an hour.
 package p2p
 
 // The files in reading order:

@@ -3,6 +3,10 @@
 // Package port and the file server pass entries to a [Log], which queues them and never waits. The Log's goroutine
 // writes them as JSON lines to a file or a stream, and passes them to a callback. Requests are only counted, and become
 // one entry for each caller, port and minute. [Read] returns the entries of a file.
+//
+// A file is rotated at 10 MB, or at 100 MB if archives of logrotate or a similar program are beside it. If the node may
+// not give the new file the owner and group of the old one, as under the system unit, it copies and empties the file
+// instead, so a collector that lags can miss lines. A directory with that group and the setgid bit avoids this.
 package accesslog
 
 import (

@@ -2,7 +2,7 @@
 //
 // An endorsement has the form of a self-signed certificate, so that TLS and gossip carry it in front of the real ones.
 // Only its key says anything about the member: code that needs names, dates or rights must call Strip. Package cert
-// decides which certificates may endorse, and SECURITY.md has the prices.
+// decides which certificates may endorse, and SECURITY.md has the risks.
 //
 //	subject, issuer         the common name Name
 //	key                     the ed25519 key of the process, which signs the endorsement
@@ -43,4 +43,13 @@
 //   - The algorithms are not signed, which the RFC does (section 4). Here the process key is always ed25519, and the
 //     certificate's key has one algorithm for each type.
 //   - The process key signs too, which the RFC does not need: there, a key is not the identity of a member.
+//
+// # Rare cases
+//
+//   - A server that offers the RSA key exchange of TLS 1.2 may have a padding oracle, with which an attacker can forge
+//     an endorsement. Do not give its key to a node.
+//   - A revoked replica returns with the same process key as soon as it gets a new certificate.
+//   - After a light member's crash, Flush and calls to all providers can wait for its old ID for 45 s.
+//   - The one-way messages of a restarted member can overtake unhandled messages of its old process.
+//   - If a member that needs a relay crashes in a loop, its old IDs can delay gossip for minutes.
 package endorsement

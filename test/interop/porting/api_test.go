@@ -14,6 +14,20 @@
 //   - NodeInfo asks the last version of a protocol that has the function, instead of the first.
 //   - The enode URL of a record without a UDP port has no discport.
 //   - Decoding wraps rlp.ErrExpectedList. A raw value must be exactly one value, and lists nest at most 64 deep.
+//   - A Run that panics is logged and disconnects the peer, instead of crashing the program.
+//   - A Run that returns nil keeps the peer for up to 20 s while messages are on their way.
+//   - Peer.Disconnect waits until the session is closed.
+//   - Trusted peers take up no slots of MaxPeers, and DialRatio leaves at least one slot for inbound peers.
+//   - Before Start, Self returns nil instead of a node without a port, and NodeInfo has only Name and Protocols.
+//   - Peer.Node of an inbound peer has the port that the peer announces, or no address, instead of its source port.
+//   - rlp.Split reports a single byte as String instead of Byte.
+//   - The tags nil, nilString and nilList apply to a *big.Int, so that nil decodes 0 as nil. geth ignores them.
+//   - Zero optional fields before an empty tail are omitted, and so is an optional big.Int of 0. geth writes them
+//     unless the tail is nil, or the number was never set.
+//   - Encoding fails for a uintptr, for a struct without exported fields such as time.Time, and for a tail of bytes.
+//     geth writes a number, an empty list and a string.
+//   - An EncodeRLP that writes several values, or none, fails with rlp.ErrNotValue, and DecodeRLP gets only one
+//     value. In geth they become elements of the surrounding list. Give each value its own field to keep the bytes.
 package porting
 
 import (
