@@ -34,8 +34,8 @@ type certsCmd struct {
 
 func (certsCmd) Help() string {
 	return `
-Members renew their certificates before they expire if one of them has the key of the CA. Authorize a
-member by adding the key to its configuration, and restart it:
+Certificates are renewed automatically if one member has the CA key. That member is called a signer. To make a
+member a signer, add this to its configuration and restart it:
 
     "ca_key_file": "pki/ca.key"
 
@@ -130,11 +130,11 @@ type certsCACmd struct {
 
 func (certsCACmd) Help() string {
 	return `
-Creates the CA that signs the certificates of all nodes of a cluster. Each node needs ca.pem. Keep
-ca.key secret: with it, anyone can add nodes. With --passphrase it is useless without the passphrase.
+Creates the CA that signs the certificates of all nodes of a cluster. Each node needs ca.pem. Keep ca.key
+secret: with it, anyone can add nodes. --passphrase encrypts the file.
 
-Back up the whole directory after each command that changes it: without ca.key no node can be added, and
-without issued.pem and ca.crl not every certificate can be revoked.
+Back up the whole directory after each command that changes it: you need ca.key to add nodes, and issued.pem and
+ca.crl to revoke their certificates.
 
 Example:
 
@@ -256,8 +256,8 @@ type certsProtectCmd struct {
 
 func (certsProtectCmd) Help() string {
 	return `
-Encrypts ca.key with a new passphrase, or with --remove not at all. openssl can read the file too. Copies
-of the old file, for example in backups, keep the old passphrase or none.
+Encrypts ca.key with a new passphrase. With --remove, it stores the key unencrypted. openssl can read the file
+too. Copies of the old file, for example in backups, keep the old passphrase or none.
 
 Example:
 
@@ -376,8 +376,8 @@ type certsInspectCmd struct {
 
 func (certsInspectCmd) Help() string {
 	return `
-Shows what certificates contain. To check whether they are valid, use kith certs verify. Like a node with
-its ca_cert_file, it skips an unreadable certificate among others with a warning.
+Shows what certificates contain. To check whether they are valid, use kith certs verify. If a file has several
+certificates and one is unreadable, the command skips that one with a warning, as a node does.
 
 Example:
 
@@ -412,7 +412,7 @@ type certsVerifyCmd struct {
 	CA    string   `name:"ca" help:"The CA (default: ca.pem next to the certificate)." placeholder:"FILE"`
 	CRL   string   `name:"crl" help:"The revocation list (default: ca.crl next to the certificate, and the lists of nodes on this machine)." placeholder:"FILE"`
 	ekuFlag
-	ProcessKeys bool `help:"Verify for a node with process_keys set to use, which allows RSA keys."`
+	ProcessKeys bool `help:"Also accept RSA keys, as a node does whose configuration sets process_keys to use."`
 }
 
 // ekuFlag is the key accept_missing_eku for commands without a configuration.

@@ -19,7 +19,7 @@ type certsRenewCmd struct {
 	Names []string `arg:"" name:"name" help:"Names of the nodes, or ca for the CA itself."`
 	authority
 	lifetime
-	From string `help:"Directory of the previous CA, from which the nodes move to the one in --dir." placeholder:"DIR"`
+	From string `help:"Directory of the previous CA, to move its nodes to the CA in --dir." placeholder:"DIR"`
 }
 
 func (certsRenewCmd) Help() string {
@@ -27,8 +27,8 @@ func (certsRenewCmd) Help() string {
 The new certificate has the same key, subject and hosts, so the node keeps its id. A running node
 notices that the file has changed and uses the new certificate. For an invited member, copy NAME.crt to its node.crt.
 
-The name ca extends the CA with the same key, so all its certificates remain valid. Copy ca.pem to one
-member before the old one expires: the others adopt it by themselves.
+If the name is ca, the command extends the lifetime of the CA. Its key stays the same, so all its certificates
+remain valid. Copy the new ca.pem to one member before the old file expires; that member sends it to the others.
 
 With --from, the nodes of another CA get certificates of this one, unless they have been revoked. All
 members must trust the new CA before a node uses such a certificate.

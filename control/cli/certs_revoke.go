@@ -24,18 +24,20 @@ type certsRevokeCmd struct {
 
 func (certsRevokeCmd) Help() string {
 	return `
-Revokes all certificates that the nodes have ever received. Either all names are added to the list or
-none. Copy the list to any member, next to its ca.pem: the member notices that it has changed, and sends
-it to all others. On the machine of the CA, a member that uses the same directory needs no copy.
+Revokes all certificates that the nodes have ever received. It adds them to the revocation list, ca.crl, and
+changes nothing if one name fails. Copy ca.crl next to the ca.pem of any member, which then sends it to all
+others. A member that already uses the CA's directory needs no copy.
 
-If a node of this CA runs on this machine, its revocations are added to the list, and a name may also be
-that of a member whose certificate was issued elsewhere. Revocations made at different machines merge.
+If a member of the cluster runs on this machine, you can also revoke members whose certificates were issued on
+another machine, and ca.crl receives the revocations that this member knows. Revocations from different machines
+are merged.
 
-If neither the working directory nor pki has ca.key, the CA is that of the signer that runs on this machine.
-Without --dir, nothing is revoked if the CA is in doubt: if the working directory and pki have different CAs,
-or if the nodes on this machine know a name only as that of a member with another CA.
+The command looks for ca.key in the working directory, in pki, and then at a signer (a member with the CA key)
+that runs on this machine. It needs --dir if the first two have different CAs, or if the member that you name
+seems to belong to another CA.
 
-Then back up the directory: with an older ca.crl or issued.pem not every certificate can be revoked.
+Back up the directory afterwards, because an older ca.crl or issued.pem lacks entries that later revocations
+need.
 
 Example:
 

@@ -34,7 +34,7 @@ type configCmd struct {
 
 // settings are the flags --set.
 type settings struct {
-	Set []string `sep:"none" help:"Set a key, like the variable KITH_<KEY>; can be repeated." placeholder:"KEY=VALUE"`
+	Set []string `sep:"none" help:"Set a configuration key, as the environment variable KITH_<KEY> does; can be repeated." placeholder:"KEY=VALUE"`
 }
 
 // load reads a configuration. The flags --set override environment variables, these the file, and
@@ -276,8 +276,8 @@ type configShowCmd struct {
 
 func (configShowCmd) Help() string {
 	return `
-Shows the values that a node would use. A flag --set has priority over the variable KITH_<KEY>, the
-variable over the file, and the file over the default.
+Shows the values that a node would use. Each value comes from the first of these that sets it: --set, the
+environment variable KITH_<KEY>, the file, and the default.
 
 Example:
 
@@ -343,8 +343,8 @@ type configExplainCmd struct {
 
 func (configExplainCmd) Help() string {
 	return `
-Without a key it lists all keys. The key "open" lists those of the section with this name, such as
-open.listen.
+Describes configuration keys. Without an argument, it lists all of them. With the argument open, it lists the
+keys for open networks, such as open.listen.
 
 Example:
 

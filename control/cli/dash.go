@@ -9,13 +9,13 @@ import (
 )
 
 type dashCmd struct {
-	Listen string `help:"Serve the dashboard here, at this address, even if the node has one." placeholder:"HOST:PORT"`
+	Listen string `help:"Serve the dashboard from this command, at this address, even if the node already serves it." placeholder:"HOST:PORT"`
 }
 
 func (dashCmd) Help() string {
 	return `
-Shows the address of the dashboard, for a browser on this machine: whether the cluster is healthy,
-which members are not, since when, why, and what to do. Do not pass the address on: it has the token.
+Prints the address of the dashboard, for a browser on this machine. The dashboard shows the health of each
+member, and what to do about its problems. Keep the address secret, because it contains the access token.
 
 If the node has no dashboard, because its configuration does not set dash, the command serves it itself until
 Ctrl-C. From another machine, forward a port:

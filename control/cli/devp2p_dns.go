@@ -99,9 +99,9 @@ type dnsTreeCmd struct {
 
 func (dnsTreeCmd) Help() string {
 	return `
-Creates a list of nodes (EIP-1459) and prints its TXT records as a zone file. It also prints the URL under
-which other nodes find the list. If there are several records of a node, the newest is used.
-It warns about records in comments, which it uses, and about lines that it leaves out, such as enode URLs.
+Creates a list of nodes (EIP-1459) and prints its TXT records as a zone file. It also prints the URL under which
+other nodes find the list. If there are several records of a node, the newest is used. A record in a comment is
+included too, with a warning. Lines without a record, such as enode URLs, are skipped with a warning.
 
 Example:
 

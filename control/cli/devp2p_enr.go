@@ -162,8 +162,8 @@ type enrEditCmd struct {
 
 func (enrEditCmd) Help() string {
 	return `
-Prints the signed record. The value of an entry can be an IP address, an integer or a text, or 0x and its
-RLP encoding. Nodes use the record with the highest sequence number.
+Prints the signed record. The value of an entry can be an IP address, an integer, a text, or its RLP encoding in
+hexadecimal after 0x. Nodes use the record with the highest sequence number.
 
 Nodes that kith runs create their records themselves. This command is for other nodes, and for lists.
 

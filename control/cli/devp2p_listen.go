@@ -45,8 +45,8 @@ Runs a node until Ctrl-C. It prints the enode and the record of the node, which 
 to it. Then it reports which peers connect and disconnect.
 
 Without --foobar the node has no protocol, but accepts all peers and shows who they are. With --discover it
-finds nodes and can be found: with the protocols v4 and v5, and on the local network (lan). Name only boot
-nodes of your own network: nodes of others, such as Ethereum's, may block this address for hours. For a node
+finds nodes and can be found: with the protocols v4 and v5, and on the local network (lan). Use only boot nodes
+of your own network, because other networks, such as Ethereum, may block your IP address for hours. For a node
 with ports, use kith up.
 
 Example:

@@ -28,9 +28,9 @@ type devp2pPingCmd struct {
 
 func (devp2pPingCmd) Help() string {
 	return `
-Connects to a node, shows its name and protocols, and measures the round trip time. The command announces
-the protocols of the node, because most nodes disconnect from others that have none in common, and some then
-reject this address for 12 hours. --cap announces others, to see how the node reacts.
+Connects to a node, shows its name and protocols, and measures the round trip time. The command claims to
+support the same protocols as that node. Most nodes disconnect from a peer that shares no protocol with them,
+and some then block its IP address for 12 hours. Use --cap to claim other protocols and see how the node reacts.
 
 The exit code is 7 if the node rejects the connection, 5 if it does not answer in time, and 1 if it cannot
 be reached.

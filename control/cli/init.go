@@ -27,12 +27,12 @@ type initCmd struct {
 	Name    string   `help:"Name of the node (default: the host name)." placeholder:"NAME"`
 	Dir     string   `default:"pki" help:"Directory of keys and certificates." placeholder:"DIR"`
 	Listen  string   `default:"0.0.0.0:24080" help:"Address for TCP and UDP." placeholder:"ADDRESS"`
-	Seed    []string `help:"A member to join through, or lan; can be repeated." placeholder:"HOST:PORT"`
+	Seed    []string `help:"The address of a running member to join through, or lan to search the local network; can be repeated." placeholder:"HOST:PORT"`
 	Host    []string `help:"A host name or IP address for the certificate; can be repeated." placeholder:"HOST"`
 	Out     string   `help:"The configuration to write (default: NAME.json)." placeholder:"FILE"`
 	Replace bool     `help:"Replace an existing configuration. Keys are never replaced."`
 
-	OfflineCA bool `name:"offline-ca" help:"Do not let the node use a new ca.key: it then neither invites nor renews certificates."`
+	OfflineCA bool `name:"offline-ca" help:"Create the CA, but do not give its key to the node, which can then neither invite members nor renew certificates."`
 	keyProtection
 }
 
@@ -41,9 +41,9 @@ const renewExpiredDays = 180
 
 func (initCmd) Help() string {
 	return `
-Creates a configuration for a node of a cluster, and the certificates and keys that are missing. On the
-first machine this includes a CA. The node then uses its key, ca.key, to renew the certificates of all members,
-and kith invite adds other machines, which need no kith init.
+Creates a configuration for a node of a cluster, and the certificates and keys that are missing. On the first
+machine this includes a CA. That node uses the CA key, ca.key, to renew the certificates of all members. Add
+further machines with kith invite; they need no kith init.
 
 With --offline-ca or --passphrase the node does not use ca.key, so you can keep it elsewhere. For every other
 machine, create a certificate with kith certs node, and copy ca.pem, NAME.crt and NAME.key to its directory

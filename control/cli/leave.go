@@ -12,9 +12,9 @@ type leaveCmd struct{}
 
 func (leaveCmd) Help() string {
 	return `
-Notifies the other nodes, which then list this one as left, and stops it. The command returns when
-the process of the node has exited. The node keeps its certificate, so kith up starts it again; kith certs revoke
-removes a member permanently. kith down is another name for this command.
+Stops the running node. It first notifies the other nodes, which then list it as left. The command returns when
+the process of the node has exited. The node keeps its certificate, so kith up starts it again; kith certs
+revoke removes a member permanently. kith down is another name for this command.
 
 Example:
 

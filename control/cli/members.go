@@ -17,12 +17,12 @@ import (
 )
 
 type membersCmd struct {
-	Node  string   `arg:"" optional:"" complete:"member" help:"Ask the observers of this member: self, a name, or an id or its beginning."`
-	Watch bool     `short:"w" help:"Show the list again after each change, until Ctrl-C; on a terminal every second."`
+	Node  string   `arg:"" optional:"" complete:"member" help:"Show how the members that monitor this one see it: self, a name, an id or the beginning of an id."`
+	Watch bool     `short:"w" help:"Show the list again after each change, until Ctrl-C. A terminal is refreshed every second."`
 	Past  bool     `help:"List members that failed or left in the last 24 hours."`
 	Light bool     `help:"Only list light members, with those that went offline in the last 24 hours."`
 	State []string `enum:"alive,suspect,dead,left" help:"Only list members in these states (default: all). With dead and left, this includes those of --past." placeholder:"STATE,…"`
-	Sort  string   `enum:"name,state,phi,rtt,cert" default:"name" help:"Order; problems come first." placeholder:"COLUMN"`
+	Sort  string   `enum:"name,state,phi,rtt,cert" default:"name" help:"The column to sort by; members with problems come first." placeholder:"COLUMN"`
 }
 
 func (membersCmd) Help() string {
@@ -30,15 +30,17 @@ func (membersCmd) Help() string {
 Lists the members of the cluster as the running node sees them. A star marks the node itself.
 
 HEALTH is the worst problem that a member reports about itself, and KITH its version of Kith. Both are unknown
-if the member's record is full. VERSION is the key version of its configuration. A narrow terminal omits columns,
-and -o wide shows all.
+if the member's ports and other data leave no space to announce them. VERSION is the value of "version" in its
+configuration. A narrow terminal omits columns, and -o wide shows all.
 
-PHI is the time since the last heartbeat, divided by the usual interval. After a silence of LIMIT, the
-observers of a member can vote that it has failed. With a NODE, the command shows how each of its
-observers sees it; for a dead member, this includes the nodes that voted against it.
+Each member is monitored by a few others, its observers. PHI is the time since its last heartbeat, divided by
+the usual interval. If no heartbeat arrives for the time in LIMIT, its observers can vote that it has failed.
+With a NODE, the command shows how each of its observers sees it; for a dead member, this includes the nodes
+that voted against it.
 
-Light members are counted by host, and more than 20 have rows only with --light or --state. They have no
-observers, so for such a NODE the command shows its host, and since when it is offline.
+A light member stays connected to one full member, its host. The list counts the light members of each host. If
+there are more than 20, it shows their rows only with --light or --state. Light members have no observers, so
+for such a NODE the command shows its host, and since when it is offline.
 
 Example:
 

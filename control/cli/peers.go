@@ -17,7 +17,7 @@ import (
 
 type peersCmd struct {
 	Net  netFlag `help:"The network: cluster or open (default: both)." placeholder:"NETWORK"`
-	Sort string  `enum:"name,rtt,for,in,out" default:"name" help:"Order; the highest value comes first." placeholder:"COLUMN"`
+	Sort string  `enum:"name,rtt,for,in,out" default:"name" help:"The column to sort by; the highest value comes first." placeholder:"COLUMN"`
 	watchFlag
 }
 

@@ -22,9 +22,9 @@ type pingCmd struct {
 
 func (pingCmd) Help() string {
 	return `
-Connects to a peer if necessary, and measures the round trip time. It also shows how the peer is reached: by
-an address over tcp or quic, or via another member, and then why not directly. The exit code is 5 if no ping
-is answered, and 8 if only some are.
+Connects to a peer if necessary, and measures the round trip time. It also shows the path: directly over TCP or
+QUIC, or relayed by another member. For a relayed path, it says why no direct connection is possible. The exit
+code is 5 if no ping is answered, and 8 if only some are.
 
 Example:
 

@@ -15,19 +15,19 @@ import (
 type portsCmd struct {
 	Peer string  `arg:"" optional:"" complete:"member" help:"Only list the ports of this node: self, a name, or an id or its beginning."`
 	Net  netFlag `help:"The network: cluster or open (default: both)." placeholder:"NETWORK"`
-	Sort string  `enum:"node,port,name,calls" default:"node" help:"Order; for calls, the highest number comes first." placeholder:"COLUMN"`
+	Sort string  `enum:"node,port,name,calls" default:"node" help:"The column to sort by; for calls, the highest number comes first." placeholder:"COLUMN"`
 	watchFlag
 }
 
 func (portsCmd) Help() string {
 	return `
-Lists the ports that members of the cluster serve. In the open network it only lists those of the running
-node, because peers do not announce theirs.
-CALLS is how many calls this node has sent to each port for services by name, such as kith call @orders.
-CALLERS are the members that call this node's own ports most, with the number of their calls. -o json has 20.
-BUSY and TIMEOUTS appear if its own ports have rejected calls as busy, or have not answered them in time.
-HEALTH appears if a port is failing, or if its node has not yet tried the exposed service; kith doctor there does.
-With self, ALLOW has the lists that a caller must be on, and all access rules of the node follow the table.
+Lists the ports that members of the cluster serve. In the open network it only lists those of the running node,
+because peers do not announce theirs. CALLS counts the calls to @NAME, such as kith call @orders, that this node
+has sent to each port. CALLERS are the members that call this node's own ports most, with the number of their
+calls. With -o json, up to 20 are listed. BUSY and TIMEOUTS appear if its own ports have rejected calls as busy,
+or have not answered them in time. HEALTH appears if a port is failing, or if its node has not yet connected to
+the exposed service; kith doctor on that node tries the service. With the argument self, ALLOW shows who may
+call each port, and the node's access rules follow the table.
 
 Example:
 

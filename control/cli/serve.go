@@ -30,13 +30,13 @@ last line of its standard error. In the modes without a reply, this command prin
 A last line such as {"app_code": 404, "message": "no such user"} is an expected error: the caller also
 receives the code, and the call does not count as a failure of the port.
 
-After Ctrl-C or SIGTERM, the calls in progress have 6 s to finish. If accepted messages of the mode send
-are left then, the command prints their number, and the exit code is 8. If the node stops, the command
-waits a minute for it to return, and then serves the port again.
+After Ctrl-C or SIGTERM, the calls in progress have 6 s to finish. If a port of mode send still has unhandled
+messages then, the command prints their number and exits with 8. If the node stops, the command waits a minute
+for it to return, and then serves the port again.
 
-The variables KITH_FROM and KITH_NETWORK contain the sender and its network. A header such as
-request-id is in KITH_HEADER_REQUEST_ID. On a node without a cluster, --net open is needed unless
-open.admit is set, because any node can then call the port.
+The variables KITH_FROM and KITH_NETWORK contain the sender and its network. A header such as request-id is in
+KITH_HEADER_REQUEST_ID. In an open network, any node can call the port unless the configuration sets open.admit.
+Without that key, you must therefore confirm with --net open, even if the node has no cluster.
 
 Example:
 

@@ -18,9 +18,9 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `
-Shows the id, the addresses, the ports and the certificate of the running node, in all its networks. The
-last lines say what is wrong with it or its cluster, since when, why, and what to do. The exit code is 0 if
-the node answers; kith health reports with another one that the node is not ready.
+Shows the id, the addresses, the ports and the certificate of the running node, in all its networks. The last
+lines list the problems of the node or its cluster, each with its start, its cause and what to do. The exit code
+is 0 whenever the node answers. To test in a script whether the node is ready, use kith health.
 
 With a MEMBER, it shows what that member has announced: its version of Kith, its ports and a summary of its
 problems.

@@ -17,9 +17,9 @@ type topicsCmd struct {
 func (topicsCmd) Help() string {
 	return `
 Lists the topics that the node publishes or subscribes to. RATE is the number of messages per second.
-SUBSCRIBERS are the other nodes that receive a topic from this one, and LOCAL the subscriptions of this
-node. SLOWEST is the reader that is furthest behind, and by how many messages. LOST is how many messages
-the subscriptions of this node have missed, as far as that is known, and in how many gaps.
+SUBSCRIBERS are the other nodes that receive a topic from this one, and LOCAL the subscriptions of this node.
+SLOWEST is the reader that is furthest behind, and by how many messages. LOST counts the messages that this
+node's subscriptions are known to have missed, and the gaps that they form.
 
 Example:
 

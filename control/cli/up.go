@@ -26,11 +26,11 @@ const homeConfig = `{"open": {"key_file": "node.key", "listen": "0.0.0.0:0", "re
 
 type upCmd struct {
 	Config string   `short:"c" help:"The configuration, or - for standard input (default: kith.json, or the only NAME.json with the key pki/NAME.key; with an invitation none is needed)." placeholder:"FILE"`
-	Relays []string `help:"Run a node of an open network with the lines of these relays, without a configuration file." placeholder:"URL,…"`
+	Relays []string `help:"Run a node of an open network without a configuration file. Give the enode URLs that kith relay prints." placeholder:"URL,…"`
 	settings
 	adminFlag
 	logFlags
-	WhileStdin    bool `help:"Leave when standard input ends. With -c -, it begins with the configuration."`
+	WhileStdin    bool `help:"Stop the node when standard input ends. With -c -, standard input must begin with the configuration."`
 	IgnoreSignals bool `help:"With --while-stdin: keep running after SIGINT, SIGTERM and SIGQUIT." env:"KITH_IGNORE_SIGNALS"`
 
 	started startPlace
@@ -56,25 +56,30 @@ line for each event in its networks. Ctrl-C, SIGTERM and kith leave stop it: the
 that it is handling and notifies the other nodes, by default within ten seconds. A second Ctrl-C stops it
 at once.
 
-With --relays it reads no configuration file, keeps its key in node.key, and prints its open id. Nodes with the
-same relays can use what kith expose offers to their ids. It fails if that node already runs on this machine.
+With --relays it reads no configuration file, keeps its key in node.key, and prints its id in the open network.
+Nodes with the same relays can then reach each other, for example with kith expose --to ID. The command fails if
+a node with that key already runs on this machine.
 
-SIGHUP, like kith reload, makes it load changed certificates, access rules, served ports and forwards,
-and say which other changes of the configuration need a restart. It also stops the node if its
-terminal was closed, unless it was started with nohup.
+SIGHUP, like kith reload, makes it load changed certificates, access rules, served ports and forwards, and say
+which other changes of the configuration need a restart. If its terminal is closed, the node stops, unless it
+was started with nohup.
 
-With the key invitation or the variable KITH_INVITATION, a node without a valid certificate first gets one, like
-kith join. An expired certificate is renewed if a signer has renew_expired_days. While the cluster does not answer,
-the command keeps trying, with --while-stdin for a minute. A node with an invitation replaces an identity that has
-expired, is a copy or is of a replaced CA. If it is revoked, it exits, and only kith join brings it back.
+With the configuration key invitation or the variable KITH_INVITATION, a node without a valid certificate first
+gets one, as kith join does. It also gets a new key and certificate if its certificate has expired, was copied
+from another machine, or is from a CA that has been replaced. A revoked node exits instead, and must run kith
+join. An expired certificate can also be renewed, if a signer (a member with the CA key) sets
+renew_expired_days. The command keeps trying until the cluster answers; with --while-stdin, it gives up after a
+minute.
 
-A program that starts its own node passes --while-stdin, so that the node stops with it. With --ignore-signals
-the node also outlasts the signals that a supervisor sends to both, so the program can finish its work.
+A program that starts its own node passes --while-stdin, so that the node stops with it. A supervisor often
+signals both processes at once. With --ignore-signals the node keeps running then, so the program can finish its
+work.
 
 As a service of systemd it supports Type=notify, WatchdogSec, and kith reload or SIGHUP for ExecReload.
 
-If a certificate is not valid yet, the command waits for the clock. If the files get a new key, it restarts the
-node before the old certificate expires. With --while-stdin it exits in both cases, with 3 and with 1.
+If a certificate is not valid yet, the command waits for the clock. If the certificate files get a new key, it
+restarts the node before the old certificate expires. With --while-stdin it exits instead: with 3 in the first
+case, and with 1 in the second.
 
 The exit code is 3 if the configuration or a certificate is invalid, 7 if the invitation is rejected or its node
 revoked, and 9 if another member with the same key has started.
