@@ -11,7 +11,7 @@ import (
 func TestClone_CopiesEveryExportedField(t *testing.T) {
 	original := &Transport{
 		Credentials: new(cert.Snapshot), SeedName: "a", NoQUIC: true, NoTCP: true, Network: new(system), Logger: slog.Default(),
-		DialTimeout: 1, TCPWait: 2, HandshakeTimeout: 3, PingEvery: 4, DeadAfter: 5, MaxMessage: 6, MaxWindow: 7, WebProxies: loopback,
+		DialTimeout: 1, TCPWait: 2, HandshakeTimeout: 3, PingEvery: 4, DeadAfter: 5, MaxMessage: 6, MaxWindow: 7, WebProxies: loopback, BBR: true,
 	}
 	want, got := reflect.ValueOf(original).Elem(), reflect.ValueOf(original.Clone()).Elem()
 	for i := range want.NumField() {

@@ -49,22 +49,6 @@ func limitUnsent(conn net.Conn) {
 	}
 }
 
-// rawTCP returns nil if conn is not a plain TCP connection.
-func rawTCP(conn net.Conn) syscall.RawConn {
-	if proxied, ok := conn.(*proxiedConn); ok {
-		conn = proxied.TCPConn
-	}
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
-		return nil
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return nil
-	}
-	return raw
-}
-
 // newTryWrite returns a function that writes as much of b as the system accepts without waiting, or nil
 // if conn is not a plain TCP connection, because its Write may do more. An error counts as nothing
 // written: the next ordinary Write returns it.

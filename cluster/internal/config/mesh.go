@@ -106,6 +106,8 @@ func (r *reader) checkMesh() {
 			r.reject(f, "needs open.relays, which introduce the nodes; kith relay runs one")
 		case f.key == "open.web_proxies" && len(o.WebProxies) > 0 && (!hasMesh || o.ListenAddr == ""):
 			r.reject(f, "needs open.listen, and open.relay or open.relays, because RLPx passes no web server")
+		case f.key == "bbr" && r.config.BBR && !r.config.InCluster() && !hasMesh:
+			r.reject(f, "needs a cluster, open.relays or open.relay, because RLPx keeps the system's congestion control")
 		case f.key == "open.http_proxy" && (!hasMesh || o.RLPx):
 			r.reject(f, "needs open.relays or open.relay, without open.rlpx, because RLPx would bypass the proxy")
 		case f.key == "open.max_peers" && o.Swarm != "" && o.MaxPeers < 2:

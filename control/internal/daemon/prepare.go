@@ -175,6 +175,9 @@ func (d *Daemon) prepareOpen(lifetime context.Context) error {
 	if d.Open, err = opennet.New(conf, key, d.Log); err != nil {
 		return keyError("open", err)
 	}
+	if d.Open.Mesh != nil {
+		d.Open.Mesh.BBR = d.Config.BBR
+	}
 	mapper, err := newNAT(conf.NAT, key.Bytes())
 	if err != nil {
 		return keyError("open.nat", err)

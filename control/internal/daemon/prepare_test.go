@@ -28,7 +28,7 @@ var samples = map[string]string{
 	"unlive_node_grace_period": `90000`, "connect_timeout": `700`, "version": `[2, 0, 0]`, "seed_amount": `2`,
 	"not_seed_amount": `2`, "sync_timeout": `700`, "heartbeat_interval": `700`, "collect_interval": `700`,
 	"profile": `"seed"`, "nat": `"extip:192.0.2.1"`, "relay": `false`, "light": `true`, "http_proxy": `"env"`,
-	"web_proxies": `["127.0.0.1/32"]`, "open.web_proxies": `["127.0.0.1/32"]`,
+	"web_proxies": `["127.0.0.1/32"]`, "open.web_proxies": `["127.0.0.1/32"]`, "bbr": `true`,
 	"ca_key_file": `"./ca.key"`, "ca_passphrase_file": `"secret"`, "crl_file": `"ca.crl"`, "state_file": `"state"`, "access_log": `"log"`,
 	"renew_expired_days": `7`, "joins_per_minute": `600`, "accept_joins": `false`, "accept_missing_eku": `true`, "process_keys": `"use"`,
 	"invitation": `"kith1_"`, "invitation_file": `"secret"`, "invitation_name": `"db-0", "invitation": "kith1_"`,
@@ -101,6 +101,12 @@ func TestEveryKeyIsApplied(t *testing.T) {
 			const relay = `"open": {"relay": true}`
 			if prepared(t, relay, set) == prepared(t, relay) {
 				t.Errorf("%s is not applied to a relay", set)
+			}
+		case k.Name == "bbr":
+			d := newDaemon(t, `"open": {"relay": true}`, set)
+			must(t, d.prepare())
+			if !d.Cluster.BBR || !d.Open.Mesh.BBR {
+				t.Errorf("%s: BBR is %v in the cluster and %v in the mesh", set, d.Cluster.BBR, d.Open.Mesh.BBR)
 			}
 		case k.Name == "light", k.Name == "process_keys":
 			const noSigner = `"ca_key_file": null`
