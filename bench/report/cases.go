@@ -35,6 +35,7 @@ const BBR = "bbr/"
 // The metrics of cmd/wan.
 const (
 	Upload     load.Metric = "upload_mbit"
+	CubicShare load.Metric = "cubic_pct"
 	Key50      load.Metric = "key_p50_ms"
 	Key95      load.Metric = "key_p95_ms"
 	RoundTrips load.Metric = "round_trips"

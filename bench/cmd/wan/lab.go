@@ -21,12 +21,13 @@ import (
 //	a ── router ── emulated link ── Internet ─┬─ router, if the system has one ── b
 //	                                          └─ s
 type lab struct {
-	system   string
-	listener net.Listener // of the service
-	link     *netlab.Link // nil for a plain cable
-	service  string       // the address at which a reaches the service
-	received atomic.Int64 // bytes of uploads that have arrived there
-	figures  map[string]float64
+	system     string
+	listener   net.Listener // of the service
+	link       *netlab.Link // nil for a plain cable
+	service    string       // the address at which a reaches the service
+	received   atomic.Int64 // bytes of uploads that have arrived there
+	congestion string       // the script that sets the algorithm of the case on all routes
+	figures    map[string]float64
 }
 
 const (
@@ -50,8 +51,8 @@ func newLab(c benchCase, sys system, seed uint64) *lab {
 	l.buildNetwork(sys)
 	l.listen()
 	go l.serve(l.listener)
-	congestion := "\ncongestion " + c.congestion() + "\n"
-	shell(functions + congestion + sys.start + congestion)
+	l.congestion = "\ncongestion " + c.congestion() + "\n"
+	shell(functions + l.congestion + sys.start + l.congestion)
 	l.service = net.JoinHostPort(sys.host, servicePort)
 	for began := time.Now(); ; time.Sleep(100 * ms) {
 		_, err := l.request(1)
@@ -95,7 +96,7 @@ func (l *lab) move() {
 	s.Add("ip -n a addr flush dev eth0\nip -n ra addr flush dev wan\nip -n ra addr add 192.168.9.1/24 dev lan")
 	s.Address("ra", "wan", "198.18.0.9/16", "198.18.0.254")
 	s.Address("a", "eth0", "192.168.9.2/24", "192.168.9.1")
-	shell(s.String())
+	shell(functions + s.String() + l.congestion)
 }
 
 // on calls f in the network of a machine. Sockets stay in the network in which they were created.

@@ -9,7 +9,8 @@
 //
 // It needs ip, nft, ssh, sshd, nebula, wrk and Redis. Each case of each system runs in namespaces of its own,
 // which reach no other network. cases.go lists the cases, systems.go the systems, and lab.go builds the network.
-// probes.go has the service and its clients, applications.go the cases with HTTP and Redis, and members.go a large cluster.
+// probes.go has the service and its clients, applications.go the cases with HTTP and Redis, members.go a large cluster,
+// and rival.go an upload that competes with the tunnel.
 package main
 
 import (

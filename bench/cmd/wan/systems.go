@@ -10,12 +10,13 @@ type system struct {
 	host       string // to which the laptop then connects
 }
 
-// Kith has its default settings, so the routers decide the carrier.
+// Kith has its default settings, except in kithBBR, so the routers decide the carrier.
 var systems = []system{
 	{"tcp", nat, "", "", addrB},
 	{"ssh", nat, "", startSSH, "127.0.0.1"},
 	{"nebula", nat, "", startNebula, "10.99.0.2"},
 	{"kith tcp", nat, "", "carrier=tcp" + startKith, "127.0.0.1"},
+	{kithBBR, nat, "", `carrier=tcp keys='"bbr": true,'` + startKith, "127.0.0.1"},
 	{"kith quic", nat, nat, "carrier=quic" + startKith, "127.0.0.1"},
 	{"kith relay", nat + " fully-random", nat, "carrier=relay" + startKith, "127.0.0.1"},
 	{kithProxy, nat, "", "carrier=tcp" + startKith + startProxy, "127.0.0.1"},
@@ -24,10 +25,14 @@ var systems = []system{
 // kithProxy carries only HTTP.
 const kithProxy = "kith proxy"
 
+// kithBBR has the key bbr, whereas the machines keep the algorithm of the case.
+const kithBBR = "kith bbr"
+
 const nat = "masquerade"
 
 // functions are available to the scripts. congestion chooses the congestion control of TCP, whatever
-// this machine uses; a namespace may do that only for single routes.
+// this machine uses; a namespace may do that only for single routes. That includes the local routes, over which
+// programs reach their tunnel.
 const functions = `
 b=` + addrB + ` s=` + addrS + ` port=` + servicePort + `
 export PATH="$PWD/..:$PATH" XDG_RUNTIME_DIR="$PWD"
@@ -42,7 +47,8 @@ await() {
 }
 congestion() {
 	for machine in a b s; do
-		ip -n $machine route | sed -E "s/ (linkdown|congctl $1)//g; s/.*/route change & congctl $1/" | ip -n $machine -batch -
+		ip -4 -n $machine route show table all | grep -v ^broadcast |
+			sed -E "s/ (linkdown|congctl $1)//g; s/.*/route change & congctl $1/" | ip -n $machine -batch -
 	done
 }
 `
@@ -83,7 +89,7 @@ kith certs node a b s --dir pki
 for machine in s b a; do
 	cat >$machine.json <<END
 {"ca_cert_file": "pki/ca.pem", "cert_file": "pki/$machine.crt", "key_file": "pki/$machine.key",
-"local_host": "0.0.0.0:38080", "seeds": ["$s:38080"]}
+$keys "local_host": "0.0.0.0:38080", "seeds": ["$s:38080"]}
 END
 	start $machine kith up -c $machine.json --admin $machine.sock
 	await kith --node $machine.sock health

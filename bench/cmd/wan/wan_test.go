@@ -34,7 +34,7 @@ func TestMeasure(t *testing.T) {
 
 func TestTables(t *testing.T) {
 	got := tables(map[string][]float64{"move/" + figOpen + "/tcp": {never, 1, never}, "move/" + figOpen + "/nebula": {0.5, never, 0.25}})
-	want := []string{"move", "never", "-", "0.50", "-", "-", "-", "-"}
+	want := []string{"move", "never", "-", "0.50", "-", "-", "-", "-", "-"}
 	if len(got) != 1 || len(got[0].Rows) != 1 || !slices.Equal(got[0].Rows[0], want) {
 		t.Errorf("tables = %v, want one with the row %v", got, want)
 	}
