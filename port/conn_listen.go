@@ -146,6 +146,7 @@ func (ln *listener) waiting() int {
 type quota struct {
 	links   int        // protected by Mux.mu
 	conns   int        // accepted and not released; protected by Mux.mu
+	endless int        // of conns, those with datagrams; protected by Mux.mu
 	windows bdp.Budget // of connBudget
 }
 
@@ -182,20 +183,29 @@ func (m *Mux) connBegins(l *link) bool {
 	return true
 }
 
-func (m *Mux) connEnded(l *link) {
+func (m *Mux) connIsEndless(l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	l.quota.endless++
+}
+
+func (m *Mux) connEnded(l *link, isEndless bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if isEndless {
+		l.quota.endless--
+	}
 	l.quota.conns--
 	m.dropQuotaLocked(l)
 }
 
 // openConns returns the number of accepted connections that the application has not closed or the peer
-// has not left.
+// has not left, without those that carry datagrams.
 func (m *Mux) openConns() (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, q := range m.quotas {
-		n += q.conns
+		n += q.conns - q.endless
 	}
 	return n
 }

@@ -38,8 +38,9 @@ type Carrier interface {
 
 // A Sender numbers the messages of one client to a port that has a maximum age. It is safe for concurrent use.
 type Sender struct {
-	maxAge time.Duration
-	newest atomic.Uint64
+	maxAge  time.Duration
+	newest  atomic.Uint64
+	dropped *atomic.Uint64 // may be nil
 }
 
 // NewSender returns nil if maxAge is 0. The messages of a nil Sender are never outdated.
@@ -48,6 +49,11 @@ func NewSender(maxAge time.Duration) *Sender {
 		return nil
 	}
 	return &Sender{maxAge: maxAge}
+}
+
+// NewCountingSender is NewSender, and adds the outdated messages to dropped.
+func NewCountingSender(maxAge time.Duration, dropped *atomic.Uint64) *Sender {
+	return &Sender{maxAge: maxAge, dropped: dropped}
 }
 
 // Stamp records that a queue has accepted the sender's next message.
@@ -66,6 +72,11 @@ type Stamp struct {
 }
 
 // Outdated reports whether the message has waited for longer than the maximum age, and its sender has sent a newer one.
+// The caller must then drop the message, because it has been counted.
 func (s Stamp) Outdated(now time.Duration) bool {
-	return s.sender != nil && now-s.queued > s.sender.maxAge && s.number < s.sender.newest.Load()
+	outdated := s.sender != nil && now-s.queued > s.sender.maxAge && s.number < s.sender.newest.Load()
+	if outdated && s.sender.dropped != nil {
+		s.sender.dropped.Add(1)
+	}
+	return outdated
 }
