@@ -45,6 +45,8 @@ type Overview struct {
 	Links []Link `json:"links,omitzero"`
 	// Connections are those of this node.
 	Connections *Connections `json:"connections,omitempty"`
+	// UDP has the forwards and ports of this node that carry UDP.
+	UDP []cluster.UDPStats `json:"udp,omitzero"`
 	// Topics are at most 100 of those of this node, and MoreTopics the number of the others. In a stream,
 	// both are sent together.
 	Topics     []Topic `json:"topics,omitzero"`

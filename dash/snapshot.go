@@ -57,7 +57,7 @@ func (c *snapshots) latest(s *Server) *Overview {
 	}
 	v.devices, v.members = separate(listed(status.Members, status.Past))
 	v.ignored, v.lost, v.called = status.IgnoredOffers, status.LostServices, status.Services
-	v.portHealth = status.PortHealth
+	v.portHealth, v.udp = status.PortHealth, status.UDP
 	v.joinErr = s.Node.JoinErr()
 	v.proxy = s.proxyPort()
 	isNew := func(m gossip.Member) bool { _, known := c.expires[m.ID]; return !known }
@@ -154,6 +154,7 @@ type view struct {
 	callers    map[uint16][]cluster.Caller
 	sessions   map[node.ID]p2p.SessionStats
 	expires    map[node.ID]validity
+	udp        []cluster.UDPStats
 	proxy      uint16 // its port, or 0
 }
 
@@ -168,6 +169,7 @@ func (v *view) overview() *Overview {
 	o.Fleet, o.view = v.fleetCounts(), v
 	o.Links = v.links()
 	o.Connections = new(v.conns)
+	o.UDP = append([]cluster.UDPStats{}, v.udp...) // an empty list tells a page that the last one has ended
 	o.Topics = v.topicList()
 	o.MoreTopics = v.moreTopics + len(v.topics) - len(o.Topics)
 	if n := len(o.Samples); n > 0 {

@@ -112,6 +112,7 @@ func (o *Overview) since(old *Overview) *Overview {
 	out.Calls = ifChanged(o.Calls, old.Calls)
 	out.Links = ifChanged(o.Links, old.Links)
 	out.Connections = ifChanged(o.Connections, old.Connections)
+	out.UDP = ifChanged(o.UDP, old.UDP)
 	out.ProblemEvents = ifChanged(o.ProblemEvents, old.ProblemEvents)
 	out.ServiceEvents = ifChanged(o.ServiceEvents, old.ServiceEvents)
 	sampled := o.sampled.After(old.sampled)

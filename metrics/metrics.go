@@ -55,6 +55,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.sessions(&now)
 	s.capacities(&now)
 	s.ports(&now)
+	s.udp(&now)
 	s.services(&now)
 	s.topics(&now)
 	s.scripts(&now)

@@ -27,6 +27,10 @@ var (
 	waiting     = describe("port_waiting", "Calls that wait for a worker, and connections that wait until they are accepted.", "port", serviceLabel)
 	clientCalls = describe("client_calls_total", "Calls and connections from this node to ports of all members, by result.", "result")
 
+	udpFlows     = describe("udp_flows", "Client addresses that a UDP forward or an exposed UDP port knows.", "port", "address")
+	udpDelivered = describe("udp_delivered_total", "Datagrams sent to an exposed service, or to the clients of a forward.", "port", "address")
+	udpDropped   = describe("udp_dropped_total", "Datagrams of a UDP tunnel that this node has dropped, by reason.", "port", "address", "reason")
+
 	restarts = describe("script_restarts_total", "VMs of scripts that were replaced, which loses their variables, by reason.", "reason")
 )
 
@@ -66,6 +70,20 @@ func (s sink) ports(now *cluster.Status) {
 	s.counter(clientCalls, st.Dropped, "dropped")
 	s.gauge(waitingConns, float64(st.WaitingConns))
 	s.counter(resumedConns, st.ResumedConns)
+}
+
+func (s sink) udp(now *cluster.Status) {
+	for _, u := range now.UDP {
+		number, address := "", strings.ToValidUTF8(u.Address, "?") // a forward has no port
+		if u.Port != 0 {
+			number = strconv.Itoa(int(u.Port))
+		}
+		s.gauge(udpFlows, float64(u.Flows), number, address)
+		s.counter(udpDelivered, u.Delivered, number, address)
+		for reason, n := range u.Dropped {
+			s.counter(udpDropped, n, number, address, reason)
+		}
+	}
 }
 
 // firstBucket is the element of a port.Latency with which the metric begins: 64 µs.

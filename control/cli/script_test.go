@@ -33,7 +33,9 @@ import (
 )
 
 // programs are the commands that this test binary runs. With them, scripts need no shell and no other program.
-var programs = map[string]func(){"kith": kith, "kith-into": kithInto, "uppercase": uppercase, "embedded": embedded, "http-get": httpGet}
+var programs = map[string]func(){
+	"kith": kith, "kith-into": kithInto, "uppercase": uppercase, "embedded": embedded, "http-get": httpGet, "udp-ask": udpAsk,
+}
 
 // kith is the command. With process keys, which exclude a signer, kith init creates none.
 func kith() {
@@ -185,6 +187,7 @@ var scriptCommands = map[string]scriptCommand{
 	"steady":    newScriptCommand("steady FILE…", 1, scriptSteady),
 	"late-seed": newScriptCommand("late-seed VAR DELAY CERT KEY", 4, scriptLateSeed),
 	"upper":     newScriptCommand("upper VAR", 1, scriptUpper),
+	"upper-udp": newScriptCommand("upper-udp VAR", 1, scriptUpperUDP),
 	"mirror":    newScriptCommand("mirror VAR", 1, scriptMirror),
 }
 

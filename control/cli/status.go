@@ -3,12 +3,14 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
 
 	"kith/control/cli/internal/output"
 	"kith/control/internal/admin"
+	"kith/internal/udpflow"
 )
 
 type statusCmd struct {
@@ -76,6 +78,7 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 	for _, f := range s.Forwards {
 		t.Row("forward", f.Listen+" to "+f.To)
 	}
+	addUDP(t, s.UDP)
 	addLostServices(t, s.LostServices, now)
 	if o := s.Open; o != nil {
 		t.Row("open id", o.ID)
@@ -101,6 +104,21 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 		addProblem(t, &p, now)
 	}
 	return t
+}
+
+func addUDP(t *output.Table, all []udpflow.Stats) {
+	for _, u := range all {
+		end := "forward on"
+		if u.Port != 0 {
+			end = fmt.Sprintf("port %d to", u.Port)
+		}
+		t.Row("udp", fmt.Sprintf("%s %s: %s, %d delivered", end, u.Address, plural(u.Flows, "flow"), u.Delivered))
+		for _, cause := range slices.Sorted(maps.Keys(u.Dropped)) {
+			if n := u.Dropped[cause]; n > 0 {
+				t.Row("  dropped", fmt.Sprintf("%d %s", n, cause))
+			}
+		}
+	}
 }
 
 // addLostServices lists the latest, so that many short jobs do not bury the rest.

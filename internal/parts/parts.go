@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"kith/internal/udpflow"
 )
 
 // A Kind says what a Part is.
@@ -16,7 +18,7 @@ type Kind uint8
 
 // The kinds.
 const (
-	Service   Kind = iota // a TCP address or Unix socket behind a port
+	Service   Kind = iota // a TCP or UDP address or a Unix socket behind a port
 	Directory             // a directory behind a port
 	Program               // a program that runs for each message of a port
 	Client                // a program that serves a port through the local socket
@@ -61,6 +63,9 @@ type State struct {
 
 // A Table has the parts of one node. The zero Table is ready to use.
 type Table struct {
+	// UDP has the counters of the forwards and exposed ports that carry UDP.
+	UDP udpflow.Table
+
 	tallies sync.Map // *Tally by port number
 
 	mu      sync.Mutex // protects entries and their states; never held while waiting

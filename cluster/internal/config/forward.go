@@ -10,7 +10,7 @@ import (
 
 // A Forward is a local address whose connections lead to a port of a member. Only the command kith opens them.
 type Forward struct {
-	// Listen is PORT on the loopback addresses, :PORT, HOST:PORT or unix:PATH.
+	// Listen is PORT on the loopback addresses, :PORT, HOST:PORT or unix:PATH. With udp: in front, it is a UDP port.
 	Listen string
 	// To is MEMBER:PORT, or @NAME for any member that offers a port with this name.
 	To string
@@ -24,7 +24,7 @@ type Forward struct {
 
 var limitRule = fmt.Sprintf("must be a whole number from 1 to %d", endpoint.MaxLimit)
 
-const forwardRule = `must be a list of {"listen": "host:port" or "unix:PATH", "to": "member:port" or "@service"}, optionally with "resume_timeout", "max_connections" and "proxy_protocol"`
+const forwardRule = `must be a list of {"listen": "host:port", "udp:host:port" or "unix:PATH", "to": "member:port" or "@service"}, optionally with "resume_timeout", "max_connections" and "proxy_protocol"`
 
 func (r *reader) forward(entries []field) (all []Forward) {
 	for _, e := range entries {
@@ -36,6 +36,9 @@ func (r *reader) forward(entries []field) (all []Forward) {
 		r.require(e, r.object(e, one.store), "listen", "to")
 		if _, isUnix := endpoint.Unix(one.Listen); isUnix && one.ProxyProtocol {
 			r.reject(e, "must listen on a TCP port if it has proxy_protocol, because the clients of a Unix socket have no address")
+		}
+		if _, isUDP := endpoint.UDP(one.Listen); isUDP && (one.ProxyProtocol || one.MaxConnections != 0) {
+			r.reject(e, "must not have proxy_protocol or max_connections, because UDP has no connections")
 		}
 		all = append(all, one)
 	}

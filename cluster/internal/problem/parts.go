@@ -3,6 +3,7 @@ package problem
 import (
 	"errors"
 
+	"kith/internal/endpoint"
 	"kith/internal/parts"
 	"kith/internal/safetext"
 )
@@ -27,12 +28,22 @@ func missingParts(v *View) (all []*Problem) {
 
 // noListener is only a warning, because a rule of the firewall can lead connections to a listener elsewhere.
 func noListener(s *parts.State) *Problem {
+	proof := "Only a connection can prove that it is down, and kith doctor makes one."
+	if _, isUDP := endpoint.UDP(s.Address); isUDP {
+		proof = "Only a refused datagram of a caller can prove that it is down."
+	}
 	p := warning(NoListener, PortSubject(s.Port), "no listener seen for "+portName(s.Port, s.Name),
-		"The system shows no listener at "+safetext.Line(s.Address, maxText)+". Start the service, or correct the address. "+
-			"Only a connection can prove that it is down, and kith doctor makes one.",
-		Action{Command: "ss -lntx"}, Action{Command: "kith doctor"})
+		"The system shows no listener at "+safetext.Line(s.Address, maxText)+". Start the service, or correct the address. "+proof,
+		Action{Command: listSockets(s, "ss -lntx")}, Action{Command: "kith doctor"})
 	p.Port = s.Port
 	return p
+}
+
+func listSockets(s *parts.State, usual string) string {
+	if _, isUDP := endpoint.UDP(s.Address); isUDP {
+		return "ss -lunp"
+	}
+	return usual
 }
 
 func missingPart(s *parts.State) *Problem {
@@ -46,7 +57,7 @@ func missingPart(s *parts.State) *Problem {
 		return &Problem{
 			Kind: Forward, Subject: address, Title: "the forward to " + to + " cannot listen on " + address,
 			Why: cause + " The node listens as soon as the address is available.",
-			Do:  []Action{{Command: "ip -brief address"}, {Command: "ss -ltnp"}},
+			Do:  []Action{{Command: "ip -brief address"}, {Command: listSockets(s, "ss -ltnp")}},
 		}
 	case parts.Target:
 		p := &Problem{

@@ -3,6 +3,7 @@ package admin
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,12 +14,20 @@ import (
 	"kith/control/internal/exit"
 	"kith/control/internal/tunnel"
 	"kith/internal/deadline"
+	"kith/internal/udpflow"
 )
 
 // Connect opens a connection to a port of mode stream. It needs no Client afterwards. When the request
-// /v1/connect has succeeded, its connection is a tunnel.Stream.
+// /v1/connect has succeeded, its connection is a tunnel.Stream. With udpflow.Request, that has the datagrams of a UDP forward.
 func (c *Client) Connect(ctx context.Context, to Target, timeout time.Duration) (*tunnel.Stream, error) {
-	conn, in, header, err := c.upgrade(ctx, "connect", to.query(timeout), StreamProtocol, timeout+AnswerTimeout)
+	op := "connect"
+	if udpflow.Requested(ctx) {
+		op = "connect_udp" // a node of 0.9.0 would ignore an argument, and send the datagrams to a TCP service
+	}
+	conn, in, header, err := c.upgrade(ctx, op, to.query(timeout), StreamProtocol, timeout+AnswerTimeout)
+	if op == "connect_udp" && errors.Is(err, ErrNoOperation) {
+		return nil, errors.New("the running node is too old to carry UDP; restart it with this version of kith")
+	}
 	if err != nil {
 		return nil, err
 	}

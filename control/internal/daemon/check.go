@@ -102,7 +102,7 @@ func checkFiles(c *cluster.Config) error {
 
 // checkAddresses rejects two listeners on one port, which would otherwise look like the fault of another program.
 func checkAddresses(c *cluster.Config) error {
-	var listeners [][2]string // key and address
+	var listeners [][2]string // key and address; udp: begins one that occupies only a UDP port
 	if c.InCluster() {
 		listeners = append(listeners, [2]string{"local_host", c.ListenAddr}, [2]string{"dash", c.Dash}, [2]string{"proxy", c.Proxy})
 		for i, f := range c.Forward {
@@ -116,7 +116,10 @@ func checkAddresses(c *cluster.Config) error {
 	}
 	for i, l := range listeners {
 		for _, earlier := range listeners[:i] {
-			if overlap(l[1], earlier[1]) {
+			address, isUDP := endpoint.UDP(l[1])
+			other, otherIsUDP := endpoint.UDP(earlier[1])
+			usesBoth := l[0] == "open.listen" || earlier[0] == "local_host" // for discovery and QUIC
+			if (isUDP == otherIsUDP || usesBoth) && overlap(address, other) {
 				return keyError(l[0], fmt.Errorf("%s: %s uses this port already", l[1], earlier[0]))
 			}
 		}

@@ -2,6 +2,7 @@ package programs
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,22 +10,48 @@ import (
 
 	"kith/control/internal/admin"
 	"kith/control/internal/tunnel"
+	"kith/internal/udpflow"
 	"kith/port"
 )
 
 func (s *Server) connect(w http.ResponseWriter, r *http.Request) error {
-	notices := new(tunnel.NoticeQueue)
-	to, err := admin.ConnectParams(r, notices.Add)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := to.Timeout.Context(r.Context(), admin.DefaultTimeout)
-	defer cancel()
-	peer, err := s.Backend.Connect(ctx, to)
+	peer, notices, err := s.dial(r.Context(), r)
 	if err != nil {
 		return err
 	}
 	return s.join(w, r, peer, notices)
+}
+
+func (s *Server) dial(ctx context.Context, r *http.Request) (tunnel.Conn, *tunnel.NoticeQueue, error) {
+	notices := new(tunnel.NoticeQueue)
+	to, err := admin.ConnectParams(r, notices.Add)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := to.Timeout.Context(ctx, admin.DefaultTimeout)
+	defer cancel()
+	peer, err := s.Backend.Connect(ctx, to)
+	return peer, notices, err
+}
+
+// connectUDP serves a kith forward that keeps its UDP socket. A stop does not wait for its data.
+func (s *Server) connectUDP(w http.ResponseWriter, r *http.Request) error {
+	peer, notices, err := s.dial(udpflow.Request(r.Context()), r)
+	if err != nil {
+		return err
+	}
+	conn, in, done, err := s.http.Hijack(w)
+	if err != nil {
+		tunnel.Reset(peer, err)
+		return err
+	}
+	defer done()
+	admin.SwitchProtocol(conn, admin.StreamProtocol, "")
+	stream := tunnel.NewStream(conn, in)
+	stream.SendNotices(notices)
+	defer notices.Close()
+	tunnel.JoinUDP(r.Context(), stream, peer)
+	return nil
 }
 
 // peerHeaders identifies the peer at the other end of a connection. The texts are escaped like a part of a URL.

@@ -107,7 +107,9 @@ func (s *Server) Start() {
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.http = admin.Server{
 		Backend: s.Backend, Listener: s.Listener, Dash: s.Dash, Logger: s.Logger,
-		Routes: map[string]admin.Handler{"POST /v1/messages": s.messages, "POST /v1/connect": s.connect, "POST /v1/accept": s.accept},
+		Routes: map[string]admin.Handler{
+			"POST /v1/messages": s.messages, "POST /v1/connect": s.connect, "POST /v1/connect_udp": s.connectUDP, "POST /v1/accept": s.accept,
+		},
 	}
 	s.table = newTable(s.Backend.Operations(&s.http))
 	s.http.Start()

@@ -66,10 +66,14 @@ func (l *Log) run(closing <-chan struct{}) {
 func (l *Log) take() (text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch l.pending {
-	case 0:
+	switch _, isUDP := l.last.(dropError); {
+	case l.pending == 0:
 		l.closing = nil
-	case 1:
+	case isUDP && l.pending == 1:
+		text = fmt.Sprintf("datagrams were dropped: %v", l.last)
+	case isUDP:
+		text = fmt.Sprintf("datagrams were dropped %d times (%d since the start), the last time: %v", l.pending, l.total, l.last)
+	case l.pending == 1:
 		text = fmt.Sprintf("a connection has failed: %v", l.last)
 	default:
 		text = fmt.Sprintf("%d connections have failed (%d since the start), the last one: %v", l.pending, l.total, l.last)

@@ -19,7 +19,7 @@ type outcome struct {
 }
 
 const (
-	// servedAfter lets a service that never answers, such as a log collector, count as working. It exceeds dialTimeout,
+	// servedAfter lets a service that never answers, such as a log collector, count as working. It exceeds DialTimeout,
 	// so a proxy has as much time to give up on its server as the node has.
 	servedAfter = 5 * time.Second
 	// greetingWait is the time that each silent service adds to a probe. A reset takes one round trip.

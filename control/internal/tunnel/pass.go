@@ -1,6 +1,7 @@
 package tunnel
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -47,6 +48,9 @@ func Receive(from *net.UnixConn, report func(error)) (*Listener, error) {
 	l := &Listener{report: report}
 	for more := true; more; {
 		s, another, err := receiveSocket(from)
+		if err == nil && len(l.sockets) > 0 && s.Addr().Network() != l.Addr().Network() {
+			err = errors.Join(errors.New("it has another protocol than the first"), s.Close())
+		}
 		if err != nil {
 			for _, s := range l.sockets {
 				s.Close()

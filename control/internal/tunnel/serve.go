@@ -78,8 +78,12 @@ type Options struct {
 }
 
 // Forward joins each connection with one from dial, and returns as [Serve] does. The listener reports the failures,
-// with the target as the user has typed it.
+// with the target as the user has typed it. With UDP, the context of dial is from udpflow.Request.
 func (l *Listener) Forward(ctx context.Context, target string, dial Dialer) {
+	if l.IsUDP() {
+		l.forwardUDP(ctx, target, dial)
+		return
+	}
 	Serve(ctx, l, cmp.Or(l.Options.MaxConns, MaxConns), l.Options.forwardTo(target, dial))
 }
 
@@ -105,9 +109,9 @@ func (o Options) forwardTo(target string, dial Dialer) func(context.Context, Con
 	}
 }
 
-// dialTimeout limits the wait for a service that does not answer. It allows two retransmissions of a SYN, and
+// DialTimeout limits the wait for a service that does not answer. It allows two retransmissions of a SYN, and
 // the caller, which waits 5 seconds by default, still receives the reason.
-const dialTimeout = 4 * time.Second
+const DialTimeout = 4 * time.Second
 
 // A Dialer opens the next connection of a tunnel.
 type Dialer func(context.Context) (Conn, error)
@@ -118,7 +122,7 @@ type NetDialer func(ctx context.Context, network, address string) (net.Conn, err
 // ServiceDialer returns a Dialer for a service of this machine or its network.
 func ServiceDialer(dial NetDialer, network, address string) Dialer {
 	return func(ctx context.Context) (Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 		defer cancel()
 		c, err := dial(ctx, network, address)
 		if err != nil {

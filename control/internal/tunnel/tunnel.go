@@ -14,6 +14,10 @@
 // handles addresses that come and go. serve.go accepts connections, limit.go counts them, and log.go prints their
 // failures and the notices of notice.go. outcome.go decides whether a service has served a connection.
 // proxyprotocol.go tells a service the address of its client.
+//
+// UDP has one connection for each forward. udp_pipe.go has its format, and udp_queue.go decides what to drop. udp_forward.go
+// and udp_service.go are the two ends, udp_flows.go is their table of clients, and udp_socket.go with the files for each
+// system has their sockets.
 package tunnel
 
 import (
