@@ -92,16 +92,6 @@ raise_buffers() {
 	done
 }
 
-# A namespace may choose only an algorithm that its host allows, so here too sysctl writes to a file.
-choose_bbr() {
-	local setting=/proc/sys/net/ipv4/tcp_congestion_control
-	: >/run/congestion
-	mount --bind /run/congestion "$setting"
-	example docs/PRODUCTION.md#network:2 admin
-	prints '^bbr$' cat /run/congestion
-	umount "$setting"
-}
-
 check_network() {
 	step 'Each environment has its own CA' # which kith init has created
 	step 'Two members can be dialled'
@@ -122,8 +112,10 @@ check_network() {
 	step 'UDP buffers are large enough'
 	raise_buffers
 
-	step 'TCP uses BBR'
-	choose_bbr
+	step 'links that lose packets'
+	prints '^tcp_bbr$' cat /usr/lib/modules-load.d/kith.conf
+	configure r2 '.bbr = true'
+	restart r2
 
 	step 'The cluster is within'
 	eventually prints 'members +4, 4 alive' admin sudo kith status
