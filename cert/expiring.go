@@ -55,7 +55,8 @@ func (t *Trust) Expiring(chain []*x509.Certificate, now time.Time) []Expiring {
 		}
 	}
 	for _, r := range t.Revocations() {
-		if list, name := r.Lists[0], dn(&r.Path[0].Subject); !list.head.NextUpdate.IsZero() && now.After(list.head.NextUpdate) && !t.hasExpired(r.Path[0], chain, now) {
+		if list := r.Lists[0]; !list.head.NextUpdate.IsZero() && now.After(list.head.NextUpdate) && !t.hasExpired(r.Path[0], chain, now) {
+			name := dn(&r.Path[0].Subject)
 			text := fmt.Sprintf("revocation list of %s is past its next update, %s; it remains in use", name, timetext.Date(list.head.NextUpdate))
 			all = append(all, Expiring{Name: name, NotAfter: list.head.NextUpdate.UTC(), List: true, Text: text, sum: list.Sum})
 		}
