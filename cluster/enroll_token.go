@@ -134,7 +134,7 @@ func (w *identityWatch) watchToken() {
 		case unanswered == nil:
 			return
 		}
-		for !w.seesSigner() && deadline.Sleep(w.ctx, deadline.Align(lookInterval)) {
+		for !w.seesSigner() && w.pace.Sleep(w.ctx) {
 			backoff.Reset()
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"kith/internal/deadline"
 )
 
 // hangups are the signals SIGHUP of this process. Services are sent one to reload their files. But a
@@ -24,13 +26,11 @@ func catchHangups() hangups {
 }
 
 // terminalInterval is how often watch checks whether there still is a terminal.
-const terminalInterval = 5 * time.Second
+const terminalInterval = deadline.RestInterval
 
 // watch calls reload or end for each signal, until ctx is cancelled. A process whose terminal was closed
 // earlier, such as one in the background, reloads.
 func (h hangups) watch(ctx context.Context, reload, end func()) {
-	tick := time.NewTicker(terminalInterval)
-	defer tick.Stop()
 	var seen time.Time // when there was a terminal
 	for {
 		if hasTerminal() {
@@ -44,7 +44,7 @@ func (h hangups) watch(ctx context.Context, reload, end func()) {
 			} else {
 				reload()
 			}
-		case <-tick.C:
+		case <-time.After(deadline.UntilMultiple(terminalInterval)):
 		case <-ctx.Done():
 			return
 		}

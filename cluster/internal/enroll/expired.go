@@ -95,10 +95,10 @@ func (c *Client) conclude(host string, r *invite.Refusal, hasNextCA bool) *invit
 // hosts returns the members to ask, and refused receives the final rejections.
 func (m *Member) Return(ctx context.Context, certs *cert.Live, network mtls.Network, hosts func() []string, refused func(*invite.Refusal)) {
 	offered, failure := false, ""
-	for wait := lookInterval; deadline.Sleep(ctx, wait); {
+	for wait := deadline.UntilMultiple(lookInterval); deadline.Sleep(ctx, wait); {
 		own := certs.Current()
 		if wait = lookInterval; !wallclock.Now().After(own.Leaf.NotAfter) {
-			failure = ""
+			wait, failure = deadline.UntilMultiple(lookInterval), ""
 			continue
 		}
 		level := slog.LevelWarn

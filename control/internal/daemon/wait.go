@@ -67,6 +67,14 @@ var ErrNewKey error = exit.Errorf(exit.Failed, "start the node again, or let a s
 // closed. The only errors are ErrNewKey and cluster.ErrIdentityLost.
 func (d *Daemon) Wait(ctx context.Context) error { return d.wait(ctx, false) }
 
+// pollInterval is how often a running node compares its configuration file, and checks its local socket.
+func (d *Daemon) pollInterval() time.Duration {
+	if d.Cluster != nil && d.Cluster.IsLight() {
+		return deadline.RestInterval
+	}
+	return lookInterval
+}
+
 // wait is Wait for a caller that may be able to start the node again.
 func (d *Daemon) wait(ctx context.Context, restarts bool) error {
 	needsNewKey := func(p cluster.NodeProblem) bool {
@@ -86,7 +94,7 @@ func (d *Daemon) wait(ctx context.Context, restarts bool) error {
 		case <-closed:
 			return IdentityError(d.Cluster.Err())
 		case <-look:
-			look = time.After(deadline.Align(lookInterval))
+			look = time.After(deadline.UntilMultiple(d.pollInterval()))
 			d.CompareConfig()
 			// Live is much cheaper than Problems.
 			if !d.Cluster.Live() && slices.ContainsFunc(d.Cluster.Problems(), needsNewKey) {

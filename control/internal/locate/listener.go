@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// checkInterval is how often a listener checks that its file still exists, and retryInterval how
+	// checkInterval is how often a listener checks that its file still exists by default, and retryInterval how
 	// often it tries to create it if it has none.
 	checkInterval = time.Second
 	retryInterval = 200 * time.Millisecond
@@ -40,13 +40,14 @@ const (
 // file. The file can disappear, because systemd-tmpfiles and logouts delete it, and an older generation of
 // the same node can have it. So Keep creates it again, each time with a new socket.
 type listener struct {
-	paths    []string // the first possible one is used
-	abs      string   // the absolute form of the path that the user has chosen, or empty
-	fallback string   // the path for a node that may create none of paths, or empty
-	id       string   // of the node
-	token    string   // that clients of a token file must send
-	noRoom   error    // set if a full disk has prevented the first socket
-	beside   []string // the default sockets that other nodes had when this one was opened
+	paths    []string      // the first possible one is used
+	abs      string        // the absolute form of the path that the user has chosen, or empty
+	fallback string        // the path for a node that may create none of paths, or empty
+	id       string        // of the node
+	interval time.Duration // between the checks of the file
+	token    string        // that clients of a token file must send
+	noRoom   error         // set if a full disk has prevented the first socket
+	beside   []string      // the default sockets that other nodes had when this one was opened
 
 	opened    chan *socket // the next one for Accept
 	accepting *socket      // only used by Accept
@@ -74,17 +75,17 @@ func Listen(path, id, short string) (admin.Listener, error) {
 // ListenOrBeside is like Listen, but creates the socket beside the state file if the default directories are denied.
 // A path that the user has chosen is never replaced, because clients expect the socket there.
 func ListenOrBeside(path, state, id, short string) (admin.Listener, error) {
-	return newListener(path, state, id, short, false)
+	return newListener(path, state, id, short, false, checkInterval)
 }
 
 // ListenWhenRoom is like ListenOrBeside, but on a full disk the Server warns, and creates a default socket later. The
-// node may carry the tunnel that is needed to clean up.
-func ListenWhenRoom(path, state, id, short string) (admin.Listener, error) {
-	return newListener(path, state, id, short, path == "")
+// node may carry the tunnel that is needed to clean up. The listener checks once in each interval that its file still exists.
+func ListenWhenRoom(path, state, id, short string, interval time.Duration) (admin.Listener, error) {
+	return newListener(path, state, id, short, path == "", interval)
 }
 
-func newListener(path, state, id, short string, awaitRoom bool) (admin.Listener, error) {
-	l := &listener{id: id, token: rand.Text(), opened: make(chan *socket, 1), done: make(chan struct{})}
+func newListener(path, state, id, short string, awaitRoom bool, interval time.Duration) (admin.Listener, error) {
+	l := &listener{id: id, interval: interval, token: rand.Text(), opened: make(chan *socket, 1), done: make(chan struct{})}
 	if path == "" {
 		removeStale()
 		l.fallback = fallbackPath(state)
@@ -198,7 +199,7 @@ func (l *listener) Keep(ctx context.Context, log *slog.Logger) {
 			return
 		}
 		if l.exists() {
-			wait, since, warned = deadline.Align(checkInterval), time.Time{}, false
+			wait, since, warned = deadline.UntilMultiple(l.interval), time.Time{}, false
 			continue
 		}
 		err := l.open(ctx)

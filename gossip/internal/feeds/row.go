@@ -274,6 +274,19 @@ func (t *Table) Tick(now time.Duration) {
 	t.pairNamesakes()
 }
 
+// MayRest reports whether this is a light member for which no Tick is urgent: it has a host, and suspects no member.
+func (t *Table) MayRest() bool {
+	if !t.isLight() || t.host == nil {
+		return false
+	}
+	for _, r := range t.rows {
+		if r.state == event.Suspect {
+			return false
+		}
+	}
+	return true
+}
+
 // suspectUnlisted doubts the full members that this light member knows only from an earlier host.
 func (t *Table) suspectUnlisted(now time.Duration) {
 	for _, r := range t.rows {

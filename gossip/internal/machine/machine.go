@@ -93,6 +93,10 @@ import (
 
 // A Config has the settings of a Machine. Package gossip sets the default values.
 type Config struct {
+	// Solitary means that the machine knows only this node, as that of a light member does. Next then leaves out the
+	// rounds and collections, which are done by any later Tick.
+	Solitary bool
+
 	Rhythm
 	Threshold     float64       // phi at which an observer is sure; "t" in the comments
 	Grace         time.Duration // how long Members lists dead and left members
@@ -349,7 +353,10 @@ func (m *Machine) Next() time.Duration {
 	if m.rival != nil {
 		return m.tickAt
 	}
-	next := min(m.tickAt, m.evalAt, m.flushAt, m.joinAt, m.collectAt, m.reviewAt, m.removalAt)
+	next := min(m.evalAt, m.flushAt, m.joinAt, m.reviewAt, m.removalAt)
+	if !m.cfg.Solitary {
+		next = min(next, m.tickAt, m.collectAt)
+	}
 	for _, r := range m.accused {
 		if r.pendingVerdict != nil {
 			next = min(next, r.pendingVerdict.notified+r.pendingVerdict.wait/2)
@@ -370,6 +377,9 @@ func (m *Machine) Tick(now time.Duration) {
 		m.settleInquiries(now)
 		m.askAboutRival(now)
 		return
+	}
+	if m.cfg.Solitary { // a late round is neither a pause nor lag
+		m.tickAt, m.lastTick = max(m.tickAt, now), now
 	}
 	m.checkPause(now)
 	if now >= m.tickAt {
