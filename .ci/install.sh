@@ -12,12 +12,17 @@ shift
 declare -A debian=(
 	[certtool]=gnutls-bin
 	[cfssl]=golang-cfssl
+	[dig]=bind9-dnsutils
+	[dnsmasq]=dnsmasq-base # without the service
+	[gtlsserver]=ngtcp2-server
 	[ip]=iproute2
+	[minetestserver]=minetest-server
 	[miniupnpd]=miniupnpd-nftables
 	[mkfs.exfat]=exfatprogs
 	[mount.exfat-fuse]=exfat-fuse
 	[nc.openbsd]=netcat-openbsd
 	[nft]=nftables
+	[ping]=iputils-ping
 	[promtool]=prometheus
 	[protoc]=protobuf-compiler
 	[easyrsa]=easy-rsa
@@ -26,8 +31,10 @@ declare -A debian=(
 	[security_file_certgen]=squid-openssl # the package squid cannot inspect TLS
 	[ssh]=openssh-client
 	[sshd]=openssh-server
+	[sysctl]=procps
 	[systemd-nspawn]=systemd-container
 	[tinyproxy]=tinyproxy-bin
+	[wg]=wireguard-tools
 	[x86_64-w64-mingw32-gcc]=gcc-mingw-w64-x86-64-win32
 )
 declare -A npm=([tsc]=typescript@7.1.2 [pyright]=pyright@1.1.414 [bun]=bun@1.5.0 [deno]=deno@2.9.10 [verdaccio]=verdaccio@6.10.4)
@@ -44,7 +51,7 @@ is_installed() {
 		command -v "$1" >/dev/null && [ "$(node -p 'parseInt(process.versions.node)')" -ge 26 ]
 		return
 	fi
-	PATH=$PATH:/usr/share/easy-rsa:/usr/lib/wine:/usr/lib/squid:${postgres[0]} command -v "$1" >/dev/null
+	PATH=$PATH:/usr/games:/usr/share/easy-rsa:/usr/lib/wine:/usr/lib/squid:${postgres[0]} command -v "$1" >/dev/null
 }
 
 from_debian=() from_npm=() from_conda=()
