@@ -129,15 +129,15 @@ func farGroup(name string, k kind, other string) group {
 	return group{3, []string{"kith", other}, []benchCase{{name: name, kind: k, roundTrip: 50 * ms, callers: 1, warm: 1500 * ms, time: 1500 * ms}}}
 }
 
-// overloadCases warm up for six deadlines, because at 1.2 times the capacity, the wait in an unbounded queue
-// needs five to reach the deadline.
+// overloadCases measure the steady state, after 20 deadlines as in package loadsim. At 1.2 times the capacity, the wait
+// in an unbounded queue needs five or six to reach the deadline, and Kith then needs up to two to infer its limit.
 func overloadCases() (all []benchCase) {
 	handlers := map[string]handler{
 		"pool": {pool: make(chan struct{}, 20), sleep: 20 * ms},
 		"cpu":  {steps: 2_500_000},
 	}
 	for _, o := range report.Overloads() {
-		all = append(all, benchCase{name: o.Case(), overload: o.Factor, handler: handlers[o.Bottleneck], warm: 6 * overloadDeadline, time: 2000 * ms})
+		all = append(all, benchCase{name: o.Case(), overload: o.Factor, handler: handlers[o.Bottleneck], warm: 20 * overloadDeadline, time: 3000 * ms})
 	}
 	return all
 }
