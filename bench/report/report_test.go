@@ -87,7 +87,7 @@ func TestTargets(t *testing.T) {
 		"weight": true, NodeBatches: true, NodeAwaited: true, Link + "cable": true, StartAtOnce: true, StartInTurn: true,
 		NodeSendBursts: true, NodeUnreliableBursts: true, NodePublishBursts: true, NodePublishSingle: true,
 		Link + "pool/50": true, Link + "pool/100": true, Link + "wrk/close": true, Link + "redis/1": true,
-		Link + "homes": true, Link + "proxy/10": true, Link + "proxy/1000": true, Deliveries + "10": true, Deliveries + "10000": true,
+		Link + "homes": true, Link + "far/1/6": true, Link + "proxy/10": true, Link + "proxy/1000": true, Deliveries + "10": true, Deliveries + "10000": true,
 		IdleCase(10): true, IdleCase(50): true, IdleCase(100): true, Settled: true, HeaderCase: true,
 		MeshRequest + quic: true, MeshBulk + quic: true,
 		MeshFirst + "near": true, MeshFirst + "far": true, MeshSize: true,

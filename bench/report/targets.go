@@ -136,10 +136,11 @@ func Targets() []Target {
 
 // LocalTargets returns the targets of the cases that cmd/bench measures.
 func LocalTargets() []Target {
+	const interpreter = "the JavaScript interpreter, which alone takes about as long as nats.js and its broker"
 	return []Target{
 		ratio("mixed/64B", load.P99, kith, grpc).most(0.15).limit("the bulk data in flight, behind which small messages wait"),
 		ratio("conn/bulk/1", load.Bulk, kith, tls).least(0.95).limit("TLS and TCP, and the copies that sharing a session needs"),
-		ratio("oneway/64B", load.Rate, kith, nats).least(4).limit("the new memory that each message needs unless the handler reuses it"),
+		ratio("oneway/64B", load.Rate, kith, nats).least(2).limit("the new memory that each message needs unless the handler reuses it"),
 		ratio("rlpx/oneway/256B", load.CPU, kithRLPx, geth).most(0.25),
 		ratio("rlpx/oneway/1KiB", load.CPU, kithRLPx, geth).most(0.25),
 		ratio("rlpx/oneway/16KiB", load.CPU, kithRLPx, geth).most(0.25),
@@ -150,11 +151,11 @@ func LocalTargets() []Target {
 		ratio("topic/spread/loss5", load.Delay99, topics.Open, gossipsub).most(3),
 		ratio(NodeBatches, load.CPU, kith, nats).most(2),
 		ratio(NodeAwaited, load.CPU, "kith-run", nats).most(1.6),
-		ratio(NodeSendBursts, load.CPU, "kith-run", nats).most(1.5),
-		ratio(NodeUnreliableBursts, load.CPU, "kith-run", nats).most(1.4),
-		ratio(NodePublishBursts, load.CPU, "kith-run", nats).most(1.4),
+		ratio(NodeSendBursts, load.CPU, "kith-run", nats).most(2.2).limit(interpreter),
+		ratio(NodeUnreliableBursts, load.CPU, "kith-run", nats).most(2.4).limit(interpreter),
+		ratio(NodePublishBursts, load.CPU, "kith-run", nats).most(2).limit(interpreter),
 		ratio(NodePublishSingle, load.CPU, "kith-p2pnat", nats).most(1.6),
-		value("kith/p2p", weight.Case, weight.MB).most(5),
+		value("kith/p2p", weight.Case, weight.MB).most(6), // crypto/tls alone has 4.7 MB
 	}
 }
 
@@ -203,16 +204,17 @@ func FleetTargets(devices int) []Target {
 
 // ServiceTargets returns the targets of the cases that cmd/services measures.
 func ServiceTargets() []Target {
+	const secondThread = "waking a second thread on each side, so that a blocked handler delays no other call"
 	const cubic = "the congestion window of the kernel's TCP, which the outage has cut, and which grows only during a transfer"
 	return []Target{
 		ratio(ServiceBurst, load.P50, kith, arpc).most(1.15),
 		ratio(ServiceEcho, load.CPU, kith, arpc).most(0.55),
-		ratio(ServiceRate, load.CPU, kith, arpc).most(1.05).
-			limit("unknown, but it depends on the processor: on the Xeon of 2.00 GHz, the figure is 1"),
+		ratio(ServiceRate, load.CPU, kith, arpc).most(1).limit(secondThread),
+		ratio(ServiceNodes, load.CPU, kith, arpc).most(1).limit(secondThread),
 		ratio(FarOneWay, load.Bulk, kith, grpc).least(0.85),
 		ratio(FarTopic, load.Bulk, kith, nats).least(0.85),
 		ratio(FarConn, load.Bulk, kith, tls).least(0.85),
-		value(kith, Overload{"pool", 1.2}.Case(), Goodput).least(80).limit("the requests that must time out before the port infers a limit"),
+		value(kith, Overload{"pool", 1.2}.Case(), Goodput).least(80),
 		value(kith, Overload{"cpu", 10}.Case(), Goodput).least(80),
 		ratio(Stubs+"unary/64B/64", load.CPU, kithGRPC, grpcGo).most(0.25).limit("protobuf, deadlines and garbage collection, which both systems need"),
 		ratio(Stubs+"download/1KiB", load.Rate, kithGRPC, grpcGo).least(0.75).limit("HTTP/2 inside a connection, which frames and copies the data again"),
@@ -238,6 +240,7 @@ func linkTargets() []Target {
 		ratio(Link+"pool/50", load.Bulk, forward, ssh).least(0.8),
 		ratio(Link+"pool/100", load.Bulk, forward, ssh).least(0.8),
 		ratio(Link+"homes", Download, "kith quic", "nebula").most(1.4).limit("the six round trips in which a session notices and replaces its degraded connection"),
+		ratio(Link+"far/1/6", Upload, "kith bbr", "nebula").least(2),
 		{Of: Term{"kith proxy", Link + "proxy/1000", load.CPU}, Per: Term{"kith proxy", Link + "proxy/10", load.CPU}, Most: 1.3},
 		ratio(Link+"wrk/close", load.CPU, forward, ssh).most(1.3),
 		ratio(Link+"redis/1", load.CPU, forward, ssh).most(1.5).limit("system calls and the wake-ups of goroutines, which one client cannot share"),

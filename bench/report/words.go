@@ -108,6 +108,8 @@ var caseWords = [][2]string{
 	{`link/far/([\d.]+)/(\d+)`, "100 ms, $1 % loss, $2 connections"},
 	{`link/proxy/(\d+)`, "a connection among $1 members"},
 	{Deliveries + `(\d+)`, "a delivery among $1 subscriptions"},
+	{`link/share/home`, "home link, beside Cubic"},
+	{`link/share/bloat`, "long queue, beside Cubic"},
 	{`link/long`, "long distance"},
 	{`link/bloat`, "long queue"},
 	{`link/lossy`, "long queue, 1 % loss"},
@@ -165,7 +167,7 @@ func describeCase(name string) string {
 var systemWords = map[string]string{
 	"kith": "Kith", "kith gossip": "Kith", "kith rlpx": "Kith (open network)", "kith open": "Kith (open network)",
 	"kith cluster": "Kith (cluster)", "kith reuse": "Kith reusing memory", "kith resume": "Kith with resumption",
-	"kith tcp": "Kith over TCP", "kith quic": "Kith over QUIC", "kith relay": "Kith through a relay",
+	"kith tcp": "Kith over TCP", "kith bbr": "Kith with the key bbr", "kith quic": "Kith over QUIC", "kith relay": "Kith through a relay",
 	"kith used": "Kith after use", "kithgrpc used": "kithgrpc after use",
 	"kith-run": "kith run",
 	"kith go":  "Go handler", "kith js": "async JavaScript handler", "kith js plain": "plain JavaScript handler",
@@ -213,6 +215,7 @@ var metricWords = map[load.Metric]string{
 	weight.Modules:  "modules",
 
 	Upload:     "upload (Mbit/s)",
+	CubicShare: "share of the other upload (% of the link)",
 	Key50:      "median echo of a keystroke (ms)",
 	Key95:      "95th percentile of the echo (ms)",
 	RoundTrips: "round trips",
