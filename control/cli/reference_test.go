@@ -72,9 +72,8 @@ func referenceGlobals(root *kong.Node) string {
 	return list.String() + "\n"
 }
 
-// referenceCommand describes a command, but only names its arguments and flags, which its help explains.
+// referenceCommand only names the arguments and flags of a command, which its help explains.
 func referenceCommand(command *kong.Node) string {
-	section := fmt.Sprintf("### %s\n\n%s\n\n", command.FullPath(), markdownEscaper.Replace(command.Help))
 	var usage []string
 	for _, argument := range command.Positional {
 		usage = append(usage, argument.Summary())
@@ -84,9 +83,9 @@ func referenceCommand(command *kong.Node) string {
 		usage = append(usage, strings.Replace(flag.String(), ",…,...", ",…", 1))
 	}
 	if len(usage) == 0 {
-		return section
+		return ""
 	}
-	return section + "`" + strings.Join(usage, "`, `") + "`\n\n"
+	return fmt.Sprintf("**%s** `%s`\n\n", command.FullPath(), strings.Join(usage, "`, `"))
 }
 
 // referenceFlags returns the visible flags of a command, with those that it inherits from a parent such as kith certs.
