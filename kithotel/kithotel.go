@@ -25,6 +25,9 @@ import (
 // name of the service, or else the number of the port. Any error but a [*port.Error] marks it as failed.
 // The attributes follow OpenTelemetry's conventions for RPC and for messaging; docs/TRACING.md lists them.
 //
+// Each attempt on a connected port is a span, so a call that finds no provider or port has none. Leaving the loop over
+// the replies of RequestAll cancels the spans that are open. The keys of a propagator work in any letter case.
+//
 // The propagator writes and reads the header. That of otel.GetTextMapPropagator does neither until the program sets one.
 func Tracer(provider trace.TracerProvider, propagator propagation.TextMapPropagator) port.Tracer {
 	tracer := provider.Tracer("kith/kithotel")

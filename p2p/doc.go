@@ -31,6 +31,18 @@
 //
 // While a protocol's Run does not read, its session stops reading too. A lost network is then noticed
 // only by TCP, which may need a quarter of an hour.
+//
+// # Rare cases
+//
+// Server.Close first gives a port.Mux up to 1 s to exchange the confirmations of one-way messages.
+//
+// Messages have 20 s to arrive after a protocol's Run has returned nil. Meanwhile the peer keeps its slot, and Dial and
+// Server.Close wait. An error, Disconnect, RemovePeer and the stop of a cluster's node cut that to 1 s. Close fails with
+// [ErrUnconfirmed] if messages are unacknowledged, unless an error or a disconnect had ended their session. The
+// acknowledgement may come from a TCP proxy on the way, so only a reply proves delivery.
+//
+// With a Mesh, a server without a free slot closes an unused session at once for a dial of its own. Static, trusted and
+// RLPx peers keep their slots.
 package p2p
 
 // The files in reading order:

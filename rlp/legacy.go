@@ -10,6 +10,9 @@ import (
 // its elements. For all other types, the two functions are the same.
 //
 // Use it for stored data. It does not call DecodeRLP, and so skips the checks of that method.
+//
+// Unmarshal accepts most such data, but can return another value without an error: it keeps the head of a RawValue,
+// can confuse fields that EncodeRLP reorders, and reads a nil *uint256.Int with the tag nilString as 0.
 func UnmarshalLegacy(b []byte, v any) error { return legacyDecoding.unmarshal(b, v) }
 
 var legacyDecoding = decoding{legacy: true}

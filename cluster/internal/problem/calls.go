@@ -15,6 +15,15 @@ import (
 	"kith/port"
 )
 
+// Failures within 3 s count as one, and a caller that pauses for over a minute raises no problem. If only one provider
+// can take the failing calls, such as the owner of their routing key, successes at other providers do not end the problem.
+//
+// These do not count:
+//
+//   - calls to light members that are offline, and to unknown names, which may belong to such members;
+//   - calls that are still waiting, or that their caller cancels;
+//   - the connections that gRPC opens to providers.
+
 // A Target is what a call names: a service, or else a port of a member.
 type Target struct {
 	Service string
