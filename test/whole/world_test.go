@@ -186,10 +186,10 @@ func (w *world) faultless() bool {
 var failingCalls = regexp.MustCompile(`calls (to \S+ find no provider|that keep failing)`)
 
 // reportsClosedPort reports whether a text is about failing calls, and a port has been closed for long enough to cause
-// that. To close a port is no fault, but the calls that name its member then fail.
+// that. To close a port or to leave in order is no fault, but the calls that name its member then fail.
 func (w *world) reportsClosedPort(text string) bool {
 	return failingCalls.MatchString(text) && w.happened(0, w.now(), func(e *worldEvent) bool {
-		return e.has(closesPorts) && e.lasts >= 10*time.Second
+		return e.has(closesPorts|restarts) && e.lasts >= 10*time.Second
 	})
 }
 
