@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -203,5 +205,33 @@ func TestMessage_BelongsToItsReader(t *testing.T) {
 		p.expect(first, time.Second, "pay 200")
 		p.expect(second, time.Second, "pay 100 pay 200")
 		p.expect(remote, time.Second, "pay 100 pay 200")
+	})
+}
+
+// Subscriptions overwrite what they read, and leave one after the other. The race detector sees a shared batch even if
+// its other reader was faster.
+func TestMessage_ReadersOverwriteTheirs(t *testing.T) {
+	inPair(t, nil, func(t *testing.T, p pair) {
+		want := strings.Repeat("x", 40<<10)
+		var readers sync.WaitGroup
+		for _, count := range []int{1, 5, 10, 20} {
+			sub := p.subscribe("t")
+			readers.Go(func() {
+				defer sub.Close()
+				for m, err := range sub.Messages(t.Context()) {
+					if err != nil || string(m.Data) != want[:m.Seq<<11] {
+						t.Errorf("message %d is %.10q, %v", m.Seq, m.Data, err)
+					}
+					clear(m.Data)
+					if err != nil || m.Seq == uint64(count) {
+						return
+					}
+				}
+			})
+		}
+		for i := range 20 {
+			p.publish("t", want[:(i+1)<<11])
+		}
+		readers.Wait()
 	})
 }
