@@ -125,7 +125,7 @@ func TestChannel_StalledReader(t *testing.T) {
 					held += len(q.msg.Payload) + overhead
 				}
 				if c.partial != nil {
-					held += cap(c.partial.data)
+					held += len(c.partial.parts) * len(chunk{})
 				}
 				c.mu.Unlock()
 				if held > 2*firstWindow {

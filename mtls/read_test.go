@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -56,7 +57,7 @@ func TestReceive_AllocatesOnlyForReceivedData(t *testing.T) {
 		claim := binary.BigEndian.AppendUint32(nil, defaultMaxMessage)
 		raw.conn.Write(frameOf(kindFirst, 0, 1, append(claim, make([]byte, 1000)...)...))
 		synctest.Wait()
-		if c := cap(s.channels[0].partial.data); c > 64<<10 {
+		if c := len(s.channels[0].partial.parts) * len(chunk{}); c > 16<<10 {
 			t.Errorf("%d bytes were allocated for 1000 received", c)
 		}
 		s.Close(nil)
@@ -64,10 +65,24 @@ func TestReceive_AllocatesOnlyForReceivedData(t *testing.T) {
 	})
 }
 
-func TestReceive_Allocates64KiBWithAHeaderOnce(t *testing.T) {
-	p := partialMsg{total: 64<<10 + 100}
-	if p.grow(maxPayload - 4); cap(p.data) != p.total {
-		t.Errorf("%d bytes were allocated for the first frame, want all %d", cap(p.data), p.total)
+// A peer chooses the size of its fragments, and the next message uses the same chunks.
+func TestPartialMsg_PacksFragments(t *testing.T) {
+	want := bytes.Repeat([]byte("0123456"), 10_000)
+	var got [][]byte
+	for i, size := range []int{1, maxPayload, len(chunk{}), len(want)} {
+		var p partialMsg
+		for fragment := range slices.Chunk(want[i:], size) {
+			p.add(fragment)
+		}
+		if len(p.parts) != 5 {
+			t.Errorf("fragments of %d bytes take %d chunks, want 5", size, len(p.parts))
+		}
+		got = append(got, p.join())
+	}
+	for i := range got {
+		if !bytes.Equal(got[i], want[i:]) {
+			t.Errorf("message %d has changed", i)
+		}
 	}
 }
 
