@@ -39,6 +39,12 @@ type Publisher interface {
 	Close() error
 }
 
+// A Settler is a Publisher whose nodes do other work for some time after their start.
+type Settler interface {
+	// Settled returns when that ends. The measurement does not begin earlier.
+	Settled() time.Time
+}
+
 // fanout measures the cost of one delivery: one message at one subscriber.
 func fanout(ctx context.Context, sys System, id *Identity, c Case, span Span) (_ Values, err error) {
 	b, ok := sys.(Broadcaster)
@@ -53,6 +59,9 @@ func fanout(ctx context.Context, sys System, id *Identity, c Case, span Span) (_
 		return nil, fmt.Errorf("load: start the subscribers of %s: %w", sys.Name(), err)
 	}
 	defer func() { err = errors.Join(err, bounded(r.publisher.Close)) }()
+	if s, ok := r.publisher.(Settler); ok && span.Warm > 0 {
+		span.Warm = max(span.Warm, time.Until(s.Settled()))
+	}
 	if err := r.repeat(ctx, span.Warm); err != nil {
 		return nil, err
 	}

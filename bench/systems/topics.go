@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -25,7 +26,11 @@ type hubs struct {
 	all     []*topic.Hub
 	closers []func() error
 	readers sync.WaitGroup
+	settled time.Time // zero in an open network
 }
+
+// Settled implements load.Settler.
+func (h *hubs) Settled() time.Time { return h.settled }
 
 // add subscribes to the topic on every hub but the first. A gap counts as a message of a wrong length.
 func (h *hubs) add(ctx context.Context, hub *topic.Hub, got func(int)) error {
@@ -86,6 +91,7 @@ func (kithSystem) Broadcast(ctx context.Context, id *load.Identity, subscribers 
 			return nil, errors.Join(err, h.Close())
 		}
 	}
+	h.settled = time.Now().Add(11 * time.Second) // for ten seconds, a member finds out how the others can reach it
 	return h, nil
 }
 
