@@ -155,7 +155,8 @@ func (c *subCmd) restartGap() *admin.Publication {
 
 // printable quotes a text unless a terminal shows all of it in one line.
 func printable(text string) string {
-	if utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return r != '\t' && !unicode.IsPrint(r) }) {
+	rest := text[safetext.PlainPrefix(text):]
+	if utf8.ValidString(rest) && !strings.ContainsFunc(rest, func(r rune) bool { return r != '\t' && !unicode.IsPrint(r) }) {
 		return text
 	}
 	return strconv.Quote(text)

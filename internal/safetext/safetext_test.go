@@ -64,3 +64,15 @@ func FuzzLine(f *testing.F) {
 		}
 	})
 }
+
+func TestPlainPrefix(t *testing.T) {
+	for c := range 256 {
+		text, want := string([]byte{'a', byte(c), 'b'}), 1
+		if c < utf8.RuneSelf && unicode.IsPrint(rune(c)) {
+			want = 3
+		}
+		if got := PlainPrefix(text); got != want {
+			t.Errorf("PlainPrefix(%q) = %d, want %d", text, got, want)
+		}
+	}
+}

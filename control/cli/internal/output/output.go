@@ -139,7 +139,7 @@ func (p *Printer) printYAML(doc any) error {
 // marshal warns if a text, such as the name of a file, cannot be printed exactly.
 func (p *Printer) marshal(doc any, indent string) ([]byte, error) {
 	text, err := marshal(doc, indent)
-	if !p.inexact && bytes.ContainsRune(text, utf8.RuneError) && hasInvalidText(doc) {
+	if !p.inexact && bytes.Contains(text, []byte("\uFFFD")) && hasInvalidText(doc) {
 		p.inexact = true
 		p.Note("kith: warning: a name is not valid UTF-8; the output has U+FFFD instead of its invalid bytes")
 	}
@@ -164,21 +164,28 @@ func marshal(doc any, indent string) ([]byte, error) {
 // keeps those beyond ASCII. In JSON and YAML they only occur within strings, whose meaning stays
 // the same. Characters beyond U+FFFF become surrogate pairs in JSON and \U escapes in YAML.
 func escape(text []byte, isJSON bool) []byte {
-	out := make([]byte, 0, len(text))
-	for len(text) > 0 {
-		r, n := utf8.DecodeRune(text)
-		switch {
-		case r == '\n' || unicode.IsPrint(r):
-			out = append(out, text[:n]...)
-		case r <= 0xffff:
-			out = fmt.Appendf(out, `\u%04x`, r)
-		case isJSON:
-			high, low := utf16.EncodeRune(r)
-			out = fmt.Appendf(out, `\u%04x\u%04x`, high, low)
-		default:
-			out = fmt.Appendf(out, `\U%08x`, r)
+	var out []byte
+	copied := 0 // of text
+	for i := safetext.PlainPrefix(text); i < len(text); i += safetext.PlainPrefix(text[i:]) {
+		r, n := utf8.DecodeRune(text[i:])
+		if r != '\n' && !unicode.IsPrint(r) {
+			out, copied = appendEscape(append(out, text[copied:i]...), r, isJSON), i+n
 		}
-		text = text[n:]
+		i += n
 	}
-	return out
+	if copied == 0 {
+		return text
+	}
+	return append(out, text[copied:]...)
+}
+
+func appendEscape(b []byte, r rune, isJSON bool) []byte {
+	switch {
+	case r <= 0xffff:
+		return fmt.Appendf(b, `\u%04x`, r)
+	case isJSON:
+		high, low := utf16.EncodeRune(r)
+		return fmt.Appendf(b, `\u%04x\u%04x`, high, low)
+	}
+	return fmt.Appendf(b, `\U%08x`, r)
 }
