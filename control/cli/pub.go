@@ -131,16 +131,17 @@ func (c *pubCmd) resuming(a *app, client *admin.Client, started time.Time, publi
 	}
 }
 
-// publishLines passes the lines of in to publish: at once, and together with those that have already arrived.
+// publishLines passes the lines of in to publish: at once, and together with those that have already arrived. publish
+// must not keep them.
 func publishLines(in io.Reader, publish func(lines []byte) error) error {
 	r := bufio.NewReaderSize(in, topic.MaxMessage+len("\r\n"))
 	for done := 0; ; {
-		lines, n, end := readLines(r)
-		if n > 0 {
+		lines, end := readLines(r)
+		if len(lines) > 0 {
 			if err := publish(lines); err != nil {
 				return afterLines(done, err)
 			}
-			done += n
+			done += bytes.Count(lines, []byte("\n"))
 		}
 		if end == io.EOF {
 			return nil
@@ -157,22 +158,25 @@ func afterLines(published int, err error) error {
 	return fmt.Errorf("after %s: %w", plural(published, "published line"), err)
 }
 
-// readLines waits for one line, and returns it with the complete ones that follow it in the buffer. A line that
-// an error has cut short is not returned.
-func readLines(r *bufio.Reader) (lines []byte, n int, end error) {
-	for {
-		line, err := r.ReadSlice('\n')
-		switch {
-		case len(admin.TrimLine(line)) > topic.MaxMessage: // also if the buffer is full
-			return lines, n, exit.Errorf(exit.Refused, "split the data into several messages",
-				"a line of standard input is too large: the limit is %d bytes", topic.MaxMessage)
-		case err != nil && err != io.EOF:
-			return lines, n, fmt.Errorf("standard input: %w", err)
-		case len(line) > 0:
-			lines, n = append(slices.Grow(lines, len(line)+r.Buffered()), line...), n+1
-		}
-		if rest, _ := r.Peek(r.Buffered()); err != nil || bytes.IndexByte(rest, '\n') < 0 { // Peek does not read
-			return lines, n, err
-		}
+// readLines waits for one line, and returns it with the complete ones that follow it in the buffer, until the next call.
+// A line that an error has cut short is not returned.
+func readLines(r *bufio.Reader) (lines []byte, end error) {
+	for searched := 0; bytes.IndexByte(lines[searched:], '\n') < 0 && end == nil; {
+		searched = len(lines)
+		_, end = r.Peek(searched + 1)
+		lines, _ = r.Peek(r.Buffered()) // never fails: the bytes are in the buffer
 	}
+	first := lines
+	if end == nil {
+		first, lines = lines[:bytes.IndexByte(lines, '\n')+1], lines[:bytes.LastIndexByte(lines, '\n')+1]
+	}
+	switch {
+	case len(admin.TrimLine(first)) > topic.MaxMessage: // also if the buffer is full; such a line leaves no room for others
+		return nil, exit.Errorf(exit.Refused, "split the data into several messages",
+			"a line of standard input is too large: the limit is %d bytes", topic.MaxMessage)
+	case end != nil && end != io.EOF:
+		return nil, fmt.Errorf("standard input: %w", end)
+	}
+	_, _ = r.Discard(len(lines)) // never fails either
+	return lines, end
 }

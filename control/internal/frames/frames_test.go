@@ -216,3 +216,22 @@ func TestWriter_WaitForRoom(t *testing.T) {
 		b.Close()
 	})
 }
+
+func TestReader_Reuse(t *testing.T) {
+	var in []byte
+	for _, c := range "abc" {
+		in = Append(in, Result, 1, bytes.Repeat([]byte{byte(c)}, 2*readBuffer))
+	}
+	r := NewReader(bytes.NewReader(in))
+	r.Reuse = true
+	a, errA := r.Next()
+	kept := a.Keep()
+	b, errB := r.Next()
+	c, errC := r.Next()
+	if err := errors.Join(errA, errB, errC); err != nil {
+		t.Fatal(err)
+	}
+	if got := string([]byte{kept[0], b.Body[0], c.Body[0]}); got != "acc" {
+		t.Errorf("the bodies begin with %q, want acc: the first was kept, and the others share their memory", got)
+	}
+}
