@@ -135,6 +135,7 @@ func TestCredentials_StartRejects(t *testing.T) {
 	for want, n := range map[string]*cluster.Node{
 		"Credentials replaces":    {Credentials: good, CRL: "ca.crl"},
 		"Transport replaces":      {Credentials: good, Transport: &mtls.Transport{Credentials: good}},
+		"BBR does not apply":      {BBR: true, Transport: &mtls.Transport{Credentials: good}},
 		"need a Transport":        {Credentials: good, Name: "a"},
 		"has no credentials":      {Credentials: new(cert.Files)},
 		"signed by unknown autho": {Credentials: sourceOf(t, foreign)},
