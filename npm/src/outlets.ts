@@ -40,6 +40,12 @@ export class Outlets {
     this.#session.send(outlet.operation.id, message, { resolve, reject }, this.#unconfirmed);
   }
 
+  /** Is Destination.postNow. */
+  postNow(key: string, message: Outgoing, outcome: Outcome): boolean {
+    const outlet = this.#outlets.get(key);
+    return outlet !== undefined && this.#session.postNow(outlet.operation.id, message, outcome, this.#unconfirmed);
+  }
+
   #open(key: string, operation: object): Outlet {
     const failed = (e: Error) => {
       outlet.failure = e;

@@ -12,6 +12,8 @@ const maxTurn = 5;
 /** How many topics a Credit remembers, which is as many as a node can have open. */
 const maxTopics = 65_536;
 
+const resolved = Promise.resolve();
+
 /** The credit of an operation that takes messages. */
 export class Credit {
   #room = 0;
@@ -68,6 +70,26 @@ export class Posts {
   readonly #pending: Outcome[] = []; // the latest posts
   #written = 0; // of count
   #turnEnd: number | undefined; // set until the event loop has continued
+  #isBurst = false; // no microtask has run since addWritten
+
+  /**
+   * Reports whether the next message seems to come from a loop that awaits each. No other frame can then share its write, and
+   * the outbox and the ticks before and after that write would cost more than the rest of the call.
+   */
+  continuesLoop(): boolean {
+    return this.#turnEnd !== undefined && !this.#isBurst && performance.now() <= this.#turnEnd;
+  }
+
+  /** Counts a post that the kernel has taken at once. No earlier one may be pending. */
+  addWritten(): void {
+    this.#written = ++this.count;
+    this.#isBurst = true;
+    void resolved.then(this.#endBurst);
+  }
+
+  readonly #endBurst = (): void => {
+    this.#isBurst = false;
+  };
 
   add(outcome: Outcome): void {
     this.count++;

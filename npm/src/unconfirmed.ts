@@ -25,11 +25,16 @@ export class Unconfirmed {
     this.#kind = kind;
   }
 
-  /** Returns an Outcome that also counts its message. For a post, it takes its number in the session. */
+  /** Counts a message. For a post, it takes its number in the session. */
+  count(post: number): void {
+    this.#taken++;
+    this.#lastPost = Math.max(this.#lastPost, post);
+  }
+
+  /** Returns an Outcome that also counts its message. */
   counting(outcome: Outcome, post = 0): Outcome {
     const resolve = () => {
-      this.#taken++;
-      this.#lastPost = Math.max(this.#lastPost, post);
+      this.count(post);
       outcome.resolve();
     };
     return { resolve, reject: (e) => outcome.reject(e) };

@@ -1,7 +1,7 @@
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { type ErrorDocument, KithError } from "./errors.js";
 import type { Entries } from "./header.js";
-import { type Limits, Outbox, type Outcome, type Outgoing, type Queued, type Transmit, Window } from "./outbox.js";
+import { type Destination, type Limits, Outbox, type Outcome, type Outgoing, type Queued, type Transmit, Window } from "./outbox.js";
 import { Posts } from "./posts.js";
 import { printError } from "./print.js";
 import { clearInterval, performance, setInterval, sleep } from "./timers.js";
@@ -29,14 +29,16 @@ interface Remaining {
 /** A message in an outbox. It has methods instead of closures, because 100,000 can wait. */
 class QueuedMessage implements Queued {
   data: string | Uint8Array;
+  readonly topic: string | undefined;
   readonly entries: Entries | undefined;
   readonly transmit: Transmit;
   readonly limits: Limits | undefined;
   readonly #remaining: Remaining;
   readonly #outcome: Outcome;
 
-  constructor({ data, entries, limits }: Outgoing, transmit: Transmit, remaining: Remaining, outcome: Outcome) {
+  constructor({ data, topic, entries, limits }: Outgoing, transmit: Transmit, remaining: Remaining, outcome: Outcome) {
     this.data = data;
+    this.topic = topic;
     this.entries = entries;
     this.transmit = transmit;
     this.limits = limits;
@@ -96,15 +98,21 @@ export class Unsent {
     this.#peers.add(peer);
   }
 
-  /** Calls transmit after the earlier messages for the same destination, and settles with its outcome. */
-  send(destination: unknown, message: Outgoing, transmit: Transmit): Promise<void> {
-    return new Promise((resolve, reject) => this.add(destination, message, transmit, { resolve, reject }));
+  /** Sends a message after the earlier ones for the same destination. */
+  send(destination: Destination, message: Outgoing): Promise<void> {
+    return new Promise((resolve, reject) => this.add(destination, message, { resolve, reject }));
   }
 
   /** Is like send without a promise. It throws if the message is not accepted. */
-  add(destination: unknown, message: Outgoing, transmit: Transmit, outcome: Outcome): void {
+  add(destination: Destination, message: Outgoing, outcome: Outcome): void {
     message.limits?.signal?.throwIfAborted();
-    this.#outbox(destination).add(new QueuedMessage(message, transmit, this.#latest, outcome));
+    const isAlone = this.#outboxes.size === 0 && this.posts.continuesLoop();
+    if (!isAlone || !destination.postNow(message, outcome)) this.enqueue(destination.outbox, message, destination.transmit, outcome);
+  }
+
+  /** Calls transmit after the earlier messages of an outbox, and counts the message until it has settled. */
+  enqueue(outbox: unknown, message: Outgoing, transmit: Transmit, outcome: Outcome): void {
+    this.#outbox(outbox).add(new QueuedMessage(message, transmit, this.#latest, outcome));
     count(this.#latest, 1);
   }
 

@@ -1,7 +1,9 @@
 // An awaited send waits only for room, and what has resolved is delivered or reported.
 const assert = require("node:assert/strict");
 const { readFileSync, rmSync, writeFileSync } = require("node:fs");
+const { Socket } = require("node:net");
 const { join } = require("node:path");
+const { Duplex } = require("node:stream");
 const { test } = require("node:test");
 const { setTimeout } = require("node:timers/promises");
 const { binaryPath, Node } = require("kith-p2p");
@@ -145,6 +147,61 @@ for (const [name, send] of Object.entries(calls)) {
     await send(node, numbered(20));
     await node.flush({ timeout });
     await node.close();
+  });
+}
+
+for (const name of ["send", "publish"]) {
+  test(`${name}: a loop waits when the socket of the node is full, and then continues in order`, async (t) => {
+    const { ann, seen } = await pair(t);
+    const { node, command } = await attachToCommand(t, ann);
+    await calls[name](node, numbered(0, 4));
+    const writes = watchWrites(t);
+    command.child.kill("SIGSTOP");
+    const count = 1500; // the credit has room for these, but the socket counts much more than their bytes
+    let resolved = 1;
+    let early = 0;
+    const loop = async () => {
+      for (; resolved < count; resolved++) {
+        await calls[name](node, numbered(resolved, 4));
+        if (writes.socket.writableLength > 0) early++;
+      }
+    };
+    const ended = loop();
+    await until(() => writes.socket?.writableLength > 0 || resolved === count);
+    command.child.kill("SIGCONT");
+    await ended;
+    assert.equal(early, 0, "calls have resolved before the kernel had their bytes");
+    await node.flush({ timeout });
+    await until(() => seen.messages === count);
+  });
+}
+
+/** Counts the writes to sockets until the end of a test, and keeps the latest socket. */
+function watchWrites(/** @type {import("node:test").TestContext} */ t) {
+  const writes = { count: 0, socket: undefined };
+  Socket.prototype.write = function (...args) {
+    if (this !== process.stdout && this !== process.stderr) Object.assign(writes, { count: writes.count + 1, socket: this });
+    return Duplex.prototype.write.apply(this, args);
+  };
+  t.after(() => delete Socket.prototype.write);
+  return writes;
+}
+
+for (const [name, send] of Object.entries(calls)) {
+  test(`${name}: a loop writes each message in its call, but a burst shares its writes`, async (t) => {
+    const { ann, bob } = await pair(t);
+    await ann.serve(4, { name: "lossy", mode: "unreliable" }, () => {});
+    const writes = watchWrites(t);
+    let count = 0;
+    // A turn may have ended before any burst, but not before all.
+    for (let attempt = 0; attempt < 1000 && count === 0; attempt++) {
+      await send(bob, numbered(0));
+      const before = writes.count;
+      const burst = Array.from({ length: 20 }, () => send(bob, numbered(0)));
+      count = writes.count - before;
+      await Promise.all(burst);
+    }
+    assert.equal(count, 1, "the writes during 20 calls");
   });
 }
 
