@@ -159,8 +159,8 @@ exports.serves = (reply) => reply.p2p.start_port(3, "n", 2, () => "x").then(() =
 		},
 		{"stack of an error", "const c = await client('throws');\nasync function mine() {\n await c.request(0, '', 1000) }\ntry { await mine() } catch (e) { console.log(e instanceof Error, /mine .*main\\.js:\\d+/.test(e.stack), e.stack.includes('native')) }", "true true false\n"},
 		{
-			"stacks of a burst", `await p2p.start_port(1, "n", 1, () => {}); const c = await p2p.connect(id, 1, 1000); await p2p.stop_port(1); await sleep(20); const mine = () => c.send("").catch((e) => e.stack); const stacks = await Promise.all(Array.from({ length: 1000 }, mine)); console.log(stacks.filter((s) => /mine .*main\.js:\d+/.test(s)).length)`,
-			"1000\n",
+			"stacks of a burst", `await p2p.start_port(1, "n", 1, () => {}); const c = await p2p.connect(id, 1, 1000); await p2p.stop_port(1); await sleep(20); const mine = () => c.send("").catch((e) => e.stack); for (const length of [1000, 20]) { const stacks = await Promise.all(Array.from({ length }, mine)); console.log(stacks.filter((s) => /mine .*main\.js:\d+/.test(s)).length) }`,
+			"16\n16\n",
 		},
 		{"p2pConfigDefault is a copy", `p2pConfigDefault.phi_threshold = 9; console.log(require("native/js_p2p").p2pConfigDefault.phi_threshold, Object.keys(p2pConfigDefault).length)`, "8 18\n"},
 		{"other names of p2p_pid.js", `console.log([require("./pi_js_builtin/js/p2p_pid"), require("./pi_js_builtin/js/p2p_pid.js"), require("p2p_pid")].every((m) => typeof m.openPid === "function"))`, "true\n"},
