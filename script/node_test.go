@@ -162,6 +162,16 @@ exports.serves = (reply) => reply.p2p.start_port(3, "n", 2, () => "x").then(() =
 			"stacks of a burst", `await p2p.start_port(1, "n", 1, () => {}); const c = await p2p.connect(id, 1, 1000); await p2p.stop_port(1); await sleep(20); const mine = () => c.send("").catch((e) => e.stack); for (const length of [1000, 20]) { const stacks = await Promise.all(Array.from({ length }, mine)); console.log(stacks.filter((s) => /mine .*main\.js:\d+/.test(s)).length) }`,
 			"16\n16\n",
 		},
+		{
+			"options of a message that need not wait", `await p2p.start_port(1, "n", 1, () => {}); const c = await p2p.connect(id, 1, 1000); const { signal } = new AbortController();
+			for (const send of [(o) => c.send("", o), (o) => p2p.service("n").send("", o), (o) => p2p.publish("t", "", o)]) {
+				await send(); await sleep(20);
+				const sharesPromise = [1, 2, 3].map(() => send({ timeout: 5, signal })).some((sent, i, all) => sent === all[i + 1]);
+				const mistakes = [{ timeout: -1 }, { timeout: "5" }, { timout: 5 }, { signal: {} }, { signal: AbortSignal.abort() }, [], Object.create({ header: 7 })];
+				console.log(sharesPromise, ...(await Promise.allSettled(mistakes.map(send))).map((result) => result.status[0]))
+			}`,
+			strings.Repeat("true r r r r r r r\n", 3),
+		},
 		{"p2pConfigDefault is a copy", `p2pConfigDefault.phi_threshold = 9; console.log(require("native/js_p2p").p2pConfigDefault.phi_threshold, Object.keys(p2pConfigDefault).length)`, "8 18\n"},
 		{"other names of p2p_pid.js", `console.log([require("./pi_js_builtin/js/p2p_pid"), require("./pi_js_builtin/js/p2p_pid.js"), require("p2p_pid")].every((m) => typeof m.openPid === "function"))`, "true\n"},
 		{"private constructors", `for (const C of [P2PNat, P2PClientNat]) try { new C() } catch (e) { console.log(e.name) }`, "TypeError\nTypeError\n"},

@@ -22,6 +22,17 @@
     return timeout;
   }
 
+  // onlyLimitWait reports whether options mean nothing for a message that is sent at once. It leaves their mistakes to begin.
+  function onlyLimitWait(options) {
+    for (const name in options) {
+      if (name !== "timeout" && name !== "signal") return false;
+    }
+    const { timeout = 0, signal, header } = options;
+    if (header !== undefined || Array.isArray(options)) return false;
+    if (typeof timeout !== "number" || !(timeout >= 0)) return false;
+    return signal == null || (typeof signal.throwIfAborted === "function" && !signal.aborted);
+  }
+
   function reasonOf({ signal, isSend }) {
     if (isSend) noteSendReason(signal.reason);
     return signal.reason;
@@ -85,5 +96,5 @@
     watched.delete(id);
   }
 
-  return { begin, end, headerOf, signalOf, callEnded };
+  return { begin, end, onlyLimitWait, headerOf, signalOf, callEnded };
 });
