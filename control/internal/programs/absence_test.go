@@ -218,6 +218,7 @@ func TestPostToAll_NoCreditForSeveralProviders(t *testing.T) {
 		second := r.addProvider()
 		r.post()
 		r.wantHandled(second, "123")
+		r.wantAllHandled() // the first post finds only this stream open, and must not be repeated there
 		afterPosts := r.maxPost.Load()
 		r.mustCall(frames.Send, 2, "\x00\x00\x00\x01"+"4")
 		if afterSend := r.maxPost.Load(); before == 0 || afterPosts != 0 || afterSend != 0 {

@@ -32,6 +32,9 @@ type Remote struct {
 	AwaitsProvider func() bool
 	// Repeat is set if a message goes to all providers of a service. It is Send for one that has failed, perhaps only at some.
 	Repeat func(ctx context.Context, data []byte, failure error) error
+	// Begin may be set with Repeat. It is TrySend for each provider, and returns nil if all have taken the message.
+	// Otherwise finish takes the place of Send.
+	Begin func(data []byte) (finish func(context.Context) error)
 	// Topic is set if each message names its topic, and returns the Sender for it.
 	Topic func(name string) Sender
 }
@@ -149,6 +152,8 @@ type outgoing struct {
 	data      []byte
 	hasHeader bool   // besides the entries of a tracer
 	earlier   []mark // the posts of other remotes that it follows
+
+	finish func(context.Context) error // set if Remote.Begin has been called
 
 	id   uint32     // of a Send
 	op   *operation // of a Send; nil for a Post
@@ -298,6 +303,13 @@ func (c *programConn) enqueue(l lane, o outgoing) {
 	if l.kind == unreliableKind {
 		o.ctx = fresh.WithPlace(o.ctx, l.line.Enter())
 	}
+	if l.Begin != nil && o.earlier == nil && c.mayTry(l) {
+		if o.finish = l.Begin(o.data); o.finish == nil { // a goroutine would cost as much as the message
+			o.finish = func(context.Context) error { return nil }
+			c.sendQueued(l, o, new(absence))
+			return
+		}
+	}
 	if l.queues.push(l.queueName(), o) {
 		c.sending.Go(func() { c.sendQueue(l) })
 	}
@@ -305,10 +317,15 @@ func (c *programConn) enqueue(l lane, o outgoing) {
 
 // sendNow sends a message that need not wait, and so needs no copy, no operation and no goroutine.
 func (c *programConn) sendNow(l lane, data []byte) bool {
+	return c.mayTry(l) && l.sender().TrySend(data)
+}
+
+// mayTry reports whether the message of the current frame is the next one of l, and may be passed to TrySend.
+func (c *programConn) mayTry(l lane) bool {
 	if c.header.size > 0 { // TrySend takes none
 		return false
 	}
-	return !l.queues.has(l.queueName()) && l.refused.Load() == nil && l.sender().TrySend(data)
+	return !l.queues.has(l.queueName()) && l.refused.Load() == nil
 }
 
 func (q *laneQueues) has(name string) bool {
@@ -349,14 +366,17 @@ func (c *programConn) sendQueue(first lane) {
 	queues, name := first.queues, first.queueName()
 	for queue := queues.take(name, nil); len(queue) > 0; queue = queues.take(name, queue) {
 		for _, o := range queue {
-			l := lane{o.remote, first.topic}
-			if o.op == nil {
-				c.sendPost(l, o, &absence)
-			} else {
-				c.sendAndAnswer(l, o)
-			}
-			l.calls.Done()
+			c.sendQueued(lane{o.remote, first.topic}, o, &absence)
 		}
+	}
+}
+
+func (c *programConn) sendQueued(l lane, o outgoing, absence *absence) {
+	defer l.calls.Done()
+	if o.op == nil {
+		c.sendPost(l, o, absence)
+	} else {
+		c.sendAndAnswer(l, o)
 	}
 }
 
@@ -385,6 +405,9 @@ func (c *programConn) sendOutgoing(l lane, o outgoing) error {
 	}
 	if err := c.posts.follow(o.ctx, o.earlier); err != nil {
 		return err
+	}
+	if o.finish != nil {
+		return o.finish(o.ctx)
 	}
 	return l.sender().Send(o.ctx, o.data)
 }
