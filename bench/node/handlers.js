@@ -34,12 +34,15 @@ class Counter {
 
 const counters = { sink: new Counter(), lossy: new Counter(), topic: new Counter(), stream: new Counter() };
 
-/** @type {Record<string, (data: Uint8Array) => unknown>} */
+/** @type {Record<string, (message: any) => unknown>} */
 const handlers = {
   echo: (data) => data,
   text,
   sink: (data) => counters.sink.add(data.length),
   lossy: (data) => counters.lossy.add(data.length),
+  // A message whose header is missing counts as lost.
+  echoFor: ({ header, data }) => (header.tenant ? data : ""),
+  sinkFor: ({ header, data }) => header.tenant && handlers.sink(data),
   async take(data) {
     const [name, bytes, ms] = text(data).split(" ");
     return String(await counters[name].take(Number(bytes), Number(ms)));
@@ -54,5 +57,7 @@ module.exports = {
   text: async (reply, msg) => void reply.reply(text(msg)),
   sink: async (_, msg) => void handlers.sink(msg),
   lossy: async (_, msg) => void handlers.lossy(msg),
+  header: async (reply, msg) => void reply.reply(handlers.echoFor({ header: reply.header, data: msg })),
+  sendheader: async (reply, msg) => void handlers.sinkFor({ header: reply.header, data: msg }),
   take: async (reply, msg) => void reply.reply(await handlers.take(msg)),
 };

@@ -7,6 +7,8 @@ const config = { ca_cert_file: "ca.pem", cert_file: `${name}.crt`, key_file: `${
 if (!serves) config.seed_host = address;
 
 const timeout = 60_000;
+const fanPorts = [10, 11, 12]; // the providers of fanout
+const header = { tenant: "t1", "request-id": "0af7651916cd43dd8448eb211c80319c" };
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** @param {AsyncIterable<{data: Uint8Array}>} subscription */
@@ -28,6 +30,23 @@ async function lastOf(replies) {
 
 /** @param {import("node:stream").Writable} socket */
 const writer = (socket) => (data) => socket.write(data) || new Promise((resolve) => socket.once("drain", resolve));
+
+/** @param {import("node:stream").Readable} source */
+function pipeToCounter(source) {
+  const write = (chunk, _, done) => done(void counters.stream.add(chunk.length));
+  return require("node:stream/promises").pipeline(source, new (require("node:stream").Writable)({ write }));
+}
+
+/** Returns a writer to a pipeline. Its first call opens that, so that the other cells do not depend on it. */
+function piper(open) {
+  let write = async (data) => {
+    const source = new (require("node:stream").PassThrough)();
+    require("node:stream/promises").pipeline(source, await open()); // a failure ends the program
+    write = writer(source);
+    await write(data);
+  };
+  return (data) => write(data);
+}
 
 /** @param {string} name */
 function credentials(name) {
@@ -51,10 +70,15 @@ const apis = {
       await serve(4, "lossy", "unreliable");
       await serve(5, "take", "request");
       await node.serve(8, { name: "stream", mode: "stream" }, swallow);
+      await node.serve(9, { name: "pipe", mode: "stream" }, pipeToCounter);
+      for (const port of fanPorts) await node.serve(port, { name: "fan", mode: "send" }, (message) => handlers.sink(message.data));
+      await node.serve(13, { name: "header" }, (message) => handlers.echoFor(message));
+      await node.serve(14, { name: "sendheader", mode: "send" }, (message) => handlers.sinkFor(message));
     },
     async connect(node) {
-      const [echo, sink] = [node.service("echo"), node.service("sink")];
+      const [echo, sink, fan] = ["echo", "sink", "fan"].map((name) => node.service(name));
       const options = { timeout };
+      const { signal } = new AbortController();
       return {
         write: writer(await node.dial("a", 8, options)),
         echo: (data) => node.request("a", 1, data, options),
@@ -67,13 +91,18 @@ const apis = {
         all: (data) => lastOf(echo.requestAll(data, options)),
         service: (data) => sink.send(data),
         sendall: (data) => sink.sendAll(data),
+        fanout: (data) => fan.sendAll(data),
+        header: (data) => node.request("a", 13, data, { timeout, signal, header }),
+        sendheader: (data) => node.send("a", 14, data, { signal, header }),
+        pipe: piper(() => node.dial("a", 9, options)),
       };
     },
   },
   p2pnat: {
     start: () => require("native/js_p2p.js").P2PNat.startP2P(config),
     async serve(p2p) {
-      const serve = (port, name, mode) => p2p.start_port(port, name, mode, require("p2p_pid.js").openPid(1, "./handlers.js", name));
+      const { openPid } = require("p2p_pid.js");
+      const serve = (port, name, mode, handler = name) => p2p.start_port(port, name, mode, openPid(1, "./handlers.js", handler));
       drain(await p2p.subscribe("topic"));
       await serve(1, "echo", 2);
       await serve(2, "text", 2);
@@ -82,11 +111,17 @@ const apis = {
       await serve(5, "take", 2);
       await p2p.start_port(6, "take-main", 2, handlers.take); // this VM counts the topic and the stream
       await p2p.listen(8, "stream", swallow);
+      await p2p.listen(9, "pipe", (connection) => pipeToCounter(connection.stream()));
+      for (const port of fanPorts) await serve(port, "fan", 1, "sink");
+      await serve(13, "header", 2);
+      await serve(14, "sendheader", 1);
     },
     async connect(p2p) {
       const connection = await p2p.dial("a", 8, timeout);
-      const [echoes, texts, sinks, lossy, pid, main] = await Promise.all([1, 2, 3, 4, 5, 6].map((port) => p2p.connect("a", port, timeout)));
-      const [echo, sink] = [p2p.service("echo"), p2p.service("sink")];
+      const connect = (...ports) => Promise.all(ports.map((port) => p2p.connect("a", port, timeout)));
+      const [echoes, texts, sinks, lossy, pid, main, headerEchoes, headerSinks] = await connect(1, 2, 3, 4, 5, 6, 13, 14);
+      const [echo, sink, fan] = ["echo", "sink", "fan"].map((name) => p2p.service(name));
+      const { signal } = new AbortController();
       return {
         write: (data) => connection.write(data),
         echo: (data) => echoes.request(0, data, timeout),
@@ -99,6 +134,10 @@ const apis = {
         all: (data) => lastOf(echo.requestAll(data, timeout)),
         service: (data) => sink.send(data),
         sendall: (data) => sink.sendAll(data),
+        fanout: (data) => fan.sendAll(data),
+        header: (data) => headerEchoes.request(0, data, { timeout, signal, header }),
+        sendheader: (data) => headerSinks.send(data, { signal, header }),
+        pipe: piper(async () => (await p2p.dial("a", 9, timeout)).stream()),
       };
     },
   },
@@ -115,16 +154,28 @@ const apis = {
       nc.subscribe("service", { queue: "workers", callback: (_, m) => handlers.sink(m.data) });
       nc.subscribe("lossy", { callback: (_, m) => handlers.lossy(m.data) });
       nc.subscribe("take", { callback: async (_, m) => m.respond(await handlers.take(m.data)) });
+      for (const _ of fanPorts) nc.subscribe("fan", { callback: (_, m) => handlers.sink(m.data) });
+      const read = (m) => ({ data: m.data, header: { tenant: m.headers.get("tenant") } });
+      nc.subscribe("header", { callback: (_, m) => m.respond(handlers.echoFor(read(m))) });
+      nc.subscribe("sendheader", { callback: (_, m) => handlers.sinkFor(read(m)) });
       drain(nc.subscribe("topic"));
-      const server = require("node:tls").createServer({ ...credentials("broker"), requestCert: true }, swallow);
+      const accept = (socket) => (socket.alpnProtocol === "pipe" ? pipeToCounter : swallow)(socket);
+      const server = require("node:tls").createServer({ ...credentials("broker"), requestCert: true, ALPNProtocols: ["pipe"] }, accept);
       await new Promise((resolve) => server.listen(streamPort, "127.0.0.1", resolve));
       await nc.flush();
     },
     connect(nc) {
       const request = (subject) => async (data) => (await nc.request(subject, data, { timeout })).data;
       const publish = (subject) => (data) => nc.publish(subject, data);
+      const dial = (options) => require("node:tls").connect(streamPort, "127.0.0.1", { ...credentials("b"), ...options });
+      const { headers: newHeaders } = require("@nats-io/transport-node");
+      const headers = () => {
+        const all = newHeaders();
+        for (const key in header) all.set(key, header[key]);
+        return all;
+      };
       return {
-        write: writer(require("node:tls").connect(streamPort, "127.0.0.1", credentials("b"))),
+        write: writer(dial()),
         echo: request("echo"),
         text: request("text"),
         send: publish("sink"),
@@ -135,6 +186,10 @@ const apis = {
         all: async (data) => lastOf(await nc.requestMany("echo", data, { strategy: "count", maxMessages: 1, maxWait: timeout })),
         service: publish("service"),
         sendall: publish("sink"),
+        fanout: publish("fan"),
+        header: async (data) => (await nc.request("header", data, { timeout, headers: headers() })).data, // it takes no signal
+        sendheader: (data) => nc.publish("sendheader", data, { headers: headers() }),
+        pipe: piper(() => dial({ ALPNProtocols: ["pipe"] })),
       };
     },
   },
@@ -177,14 +232,15 @@ async function obey(operations, order) {
     await call(request, payload, order, count);
     return arrived;
   }
+  const copies = op === "fanout" ? fanPorts.length : 1;
   for (let left = count, earlier = 0; left + earlier > 0; ) {
     const n = Math.min(window, left);
     await call(once, payload, order, n);
-    arrived += Number(handlers.text(await operations.take(`${counter} ${earlier * size} ${patience}`)));
+    arrived += Number(handlers.text(await operations.take(`${counter} ${earlier * size * copies} ${patience}`)));
     left -= n;
     earlier = n;
   }
-  return arrived;
+  return Math.floor(arrived / copies);
 }
 
 async function main({ start, serve, connect }) {

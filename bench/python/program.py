@@ -14,6 +14,7 @@ Operation = Callable[[bytes], Awaitable[Any]]
 Document = dict[str, Any]
 
 TIMEOUT = 60
+FAN_PORTS = (10, 11, 12)  # the providers of fanout
 arguments: Document = json.loads(sys.argv[1])
 
 
@@ -68,6 +69,8 @@ async def serve(node: kith.Node, tasks: asyncio.TaskGroup) -> dict[str, Operatio
     await node.serve(4, "lossy", counters["lossy"].handle, "unreliable")
     await node.serve(5, "take", take)
     await node.listen(8, "stream", swallow)
+    for port in FAN_PORTS:
+        await node.serve(port, "fan", counters["sink"].handle, "send")
     return {}
 
 
@@ -88,8 +91,9 @@ async def connect(node: kith.Node) -> dict[str, Operation]:
         "publish": lambda data: node.publish("topic", data),
         "key": lambda data: echo.request_key("user-7", data, TIMEOUT),
         "all": request_all,
-        "service": lambda data: sink.send(data),  # 0.8.0 lacks it
+        "service": sink.send,
         "sendall": sink.send_all,
+        "fanout": node.service("fan").send_all,
     }
 
 
@@ -112,14 +116,15 @@ async def obey(operations: dict[str, Operation], order: Document) -> int:
     once, payload, left = operations[order["op"]], bytes(order["size"]), order["count"]
     if not order["counter"]:
         return await call(once, payload, order["callers"], left)
+    copies = len(FAN_PORTS) if order["op"] == "fanout" else 1
     arrived = earlier = 0
     while left + earlier > 0:
         n = min(order["window"], left)
         await call(once, payload, order["callers"], n)
-        arrived += int(await operations["take"](f"{order['counter']} {earlier * len(payload)} {order['patience']}".encode()))
+        arrived += int(await operations["take"](f"{order['counter']} {earlier * len(payload) * copies} {order['patience']}".encode()))
         left -= n
         earlier = n
-    return arrived
+    return arrived // copies
 
 
 def fetch(outcome: Document | None) -> Document | None:

@@ -50,11 +50,12 @@ func (c cell) callers() int {
 // In matrix, S, M and L stand for the sizes of the flag -sizes.
 const matrix = `
 	echo/S/1 echo/M/1 echo/L/1 echo/5000000B/1 echo/S/32 echo/M/32 echo/L/32 text/S/32 text/M/32 text/L/1
-	send/S/1 send/M/1 send/S/1000 send/M/1000 send/L/1
+	send/S/1 send/M/1 send/S/1000 send/M/1000 send/L/1 send/S/burst
 	publish/S/1 publish/M/1 publish/S/1000 publish/M/1000 publish/L/1
 	unreliable/S/1 unreliable/S/1000
-	key/S/32 key/M/32 key/L/1 all/S/32 all/M/32 all/L/1 sendall/S/1 sendall/M/1
-	write/S/1 write/M/1 write/L/1
+	header/S/32 header/L/1 sendheader/S/1 sendheader/L/1
+	key/S/32 key/M/32 key/L/1 all/S/32 all/M/32 all/L/1 sendall/S/1 sendall/M/1 fanout/S/1 fanout/M/1
+	write/S/1 write/M/1 write/L/1 pipe/S/1 pipe/L/1
 	encode/S/structs encode/M/structs encode/L/structs encode/L/hashes encode/L/numbers encode/L/text
 	decode/S/structs decode/M/structs decode/L/structs decode/L/hashes p2p/S p2p/M p2p/L
 	lines/90B/raw lines/S/raw lines/M/raw lines/L/raw lines/S/text lines/S/json
@@ -78,7 +79,19 @@ type row struct {
 
 // oneWay maps the operations without a reply to the counter that their messages reach.
 var oneWay = map[string]string{
-	"send": "sink", "service": "sink", "sendall": "sink", "unreliable": "lossy", "publish": "topic", "write": "stream",
+	"send": "sink", "service": "sink", "sendall": "sink", "fanout": "sink", "sendheader": "sink",
+	"unreliable": "lossy", "publish": "topic", "write": "stream", "pipe": "stream",
+}
+
+// newOps are not measured in the base, because the last release lacks them.
+var newOps = []string{"header", "sendheader", "pipe"}
+
+// among returns the versions that have the operation. The first one has all.
+func (c cell) among(versions []version) []version {
+	if slices.Contains(newOps, c.op) {
+		return versions[:1]
+	}
+	return versions
 }
 
 // rows returns a row for each interface that has the operation.
@@ -91,10 +104,12 @@ func (c cell) rows() []row {
 	}
 	_, isShape := load.Shapes[c.variant]
 	_, isOneWay := oneWay[c.op]
-	isRequest := slices.Contains([]string{"echo", "text", "key", "all"}, c.op)
+	isRequest := slices.Contains([]string{"echo", "text", "header", "key", "all"}, c.op)
 	switch {
 	case c.op == "p2p" && c.variant == "", isShape && (c.op == "encode" || c.op == "decode"):
 		return []row{{c, "rlpx", "geth"}}
+	case c.op == "pipe" && c.callers() != 1:
+		return nil // a pipeline has one source
 	case c.callers() > 0 && (isOneWay || isRequest), isOneWay && (c.variant == "burst" || c.variant == "single"):
 		return c.messageRows(isRequest)
 	}
@@ -103,14 +118,17 @@ func (c cell) rows() []row {
 
 func (c cell) messageRows(isRequest bool) []row {
 	jsPeer, goPeer := "nats.js", "nats.go"
-	if c.op == "write" {
+	if oneWay[c.op] == "stream" {
 		jsPeer, goPeer = "node:tls", "crypto/tls"
 	}
 	all := []row{{c, "run", jsPeer}, {c, "p2pnat", jsPeer}, {c, "node", jsPeer}}
-	if c.op == "text" || c.callers() == 0 {
-		return all // strings and promises are those of JavaScript
+	if slices.Contains([]string{"text", "header", "sendheader", "pipe"}, c.op) || c.callers() == 0 {
+		return all // strings, signals, pipelines and promises are those of JavaScript
 	}
 	all = append(all, row{c, "python", jsPeer})
+	if c.op == "fanout" {
+		return all // Go has no path of its own for several providers
+	}
 	if isRequest || c.callers() == 1 { // a send in Go needs no concurrency to be batched
 		all = append(all, row{c, "go", goPeer})
 	}

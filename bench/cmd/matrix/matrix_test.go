@@ -86,7 +86,7 @@ func TestTargetsHaveCells(t *testing.T) {
 	}
 	for _, target := range targets() {
 		compares := func(r row) bool {
-			return cpuOf(r.cell.String(), r.kith) == target.Of && (target.Per.System == r.peer || target.Per.System == s.base.system(r.kith))
+			return cpuOf(r.cell.String(), r.kith) == target.Of && target.Per.System == r.peer
 		}
 		if !slices.ContainsFunc(s.rows, compares) {
 			t.Errorf("the matrix lacks %v", target)
@@ -122,7 +122,7 @@ func TestTable(t *testing.T) {
 
 func TestParse_Rejects(t *testing.T) {
 	for _, args := range []string{
-		"send/0B/1", "send/300/1", "send/300B/0", "echo/300B/burst", "encode/300B/trees", "lines", "members/1B",
+		"send/0B/1", "send/300/1", "send/300B/0", "echo/300B/burst", "pipe/300B/2", "encode/300B/trees", "lines", "members/1B",
 		"-sizes 1,2", "-sizes 1,2,x", "-only nothing", "-only (", "-rounds 0", "-base-kith kith",
 	} {
 		if _, err := parse(strings.Fields(args)); err == nil {

@@ -69,7 +69,7 @@ func (l *lab) runners(rows []row, versions []version) (cases []load.Case, all []
 			cases = append(cases, c)
 		}
 		add(r.cell, r.peer, versions[0])
-		for _, v := range versions {
+		for _, v := range r.among(versions) {
 			add(r.cell, r.kith, v)
 		}
 	}

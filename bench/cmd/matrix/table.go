@@ -14,7 +14,7 @@ import (
 	"kith/bench/report"
 )
 
-// targets returns the bounds of the ratios, for the usual sizes. Python's base is version 0.8.0.
+// targets returns the bounds of the ratios, for the usual sizes.
 func targets() (all []report.Target) {
 	add := func(most float64, cells, systems, peer string) {
 		for name := range strings.FieldsSeq(cells) {
@@ -23,12 +23,14 @@ func targets() (all []report.Target) {
 			}
 		}
 	}
-	add(1.5, "send/300B/1 publish/300B/1 key/200000B/1 all/200000B/1", "p2pnat node", "nats.js")
+	add(2.5, "send/300B/1 publish/300B/1 sendall/300B/1", "run p2pnat node", "nats.js")
+	add(2.2, "send/300B/burst", "run", "nats.js")
+	add(1.5, "key/200000B/1 all/200000B/1", "p2pnat node", "nats.js")
 	add(2, "send/7000B/1 publish/7000B/1", "p2pnat node", "nats.js")
-	add(0.2, "send/300B/1 publish/300B/1", "python", "python base")
-	add(4, "sendall/300B/1", "run p2pnat node", "nats.js")
 	add(6, "write/300B/1", "run p2pnat node", "node:tls")
 	add(0.8, "lines/90B/raw", "command", "nats")
+	add(1, "lines/7000B/raw lines/200000B/raw", "command", "nats")
+	add(1.5, "lines/300B/json", "command", "nats")
 	add(0.9, "encode/200000B/structs encode/200000B/hashes encode/200000B/text", "rlpx", "geth")
 	return all
 }
@@ -83,7 +85,7 @@ func (s *settings) table(run *report.Report) report.Table {
 	}
 	var lines []line
 	for _, r := range s.rows {
-		for _, v := range s.versions() {
+		for _, v := range r.among(s.versions()) {
 			ratio, cells := s.line(run, r, v.system(r.kith))
 			lines = append(lines, line{ratio, cells})
 		}
