@@ -268,6 +268,7 @@ test("the first and later calls to a port have the name of its service", async (
     await bob.send("ann", 2, "", { timeout });
     assert.deepEqual(await takeSpan("PRODUCER"), ["tell", "UNSET", undefined]);
   }
+  await bob.flush({ timeout }); // otherwise the last message can find ann closed, and wait for her return
 });
 
 test("a propagator finds its keys in any letter case", async (t) => {
