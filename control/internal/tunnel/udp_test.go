@@ -30,20 +30,20 @@ import (
 // A udpRig has a real echo service behind port 53 of a node in memory, and a port 80 for TCP.
 type udpRig struct {
 	*testing.T
-	net     *p2ptest.Network
-	echo    *net.UDPConn
-	service UDPService
-	pool    *socketPool
-	refused chan error
-	loops   sync.WaitGroup
+	net      *p2ptest.Network
+	echo     *net.UDPConn
+	service  UDPService
+	pool     *socketPool
+	reported chan error
+	loops    sync.WaitGroup
 }
 
 func newUDPRig(t *testing.T, network *p2ptest.Network, sockets int) *udpRig {
-	r := &udpRig{T: t, net: network, echo: udpAt(t, "127.0.0.1:0"), pool: newSocketPool(sockets), refused: make(chan error, 1)}
+	r := &udpRig{T: t, net: network, echo: udpAt(t, "127.0.0.1:0"), pool: newSocketPool(sockets), reported: make(chan error, 1)}
 	r.service.Find = func(context.Context) (netip.AddrPort, error) {
 		return r.echo.LocalAddr().(*net.UDPAddr).AddrPort(), nil
 	}
-	r.service.Refused = func(err error) { offer(r.refused, err) }
+	r.service.Report = func(err error) { offer(r.reported, err) }
 	m, _ := r.node("provider")
 	ln, err := m.ListenDeferred(53, "")
 	_, err2 := m.Listen(80, "")
@@ -203,6 +203,9 @@ func TestUDP_DatagramsReturnWholeToTheirSender(t *testing.T) {
 					}
 				}
 			}
+			if err := <-r.reported; err != nil {
+				t.Errorf("the provider has reported %v, want a working service", err)
+			}
 			if here, there := ln.UDP.Flows.Load(), r.service.Counter.Flows.Load(); here != 3 || there != 3 {
 				t.Errorf("the ends have %d and %d flows, want 3", here, there)
 			}
@@ -293,7 +296,7 @@ func TestUDP_RefusalFailsTheConnection(t *testing.T) {
 	r.echo.Close()
 	ln, reports := r.forward("127.0.0.1", r.dialer("a", 53))
 	udpTo(t, ln.Addrs()[0]).Write([]byte("anybody?"))
-	if err := <-r.refused; !isRefusal(err) {
+	if err := <-r.reported; !isRefusal(err) {
 		t.Errorf("the provider has reported %v, want a refusal", err)
 	}
 	if err := <-reports; !strings.Contains(err.Error(), "refused") {
