@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"kith/control/internal/admin"
+	"kith/internal/udpflow"
 	"kith/port"
 )
 
@@ -31,6 +32,23 @@ func TestExpose_LimitsEachMember(t *testing.T) {
 			if err == nil {
 				defer conn.Close()
 			}
+		}
+	})
+}
+
+func TestExpose_LimitsTheUDPForwardsOfAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := startNamed(t, "laptop")
+		x, err := Expose(c.Node("a"), admin.Exposed{Port: 53, Address: "udp:127.0.0.1:53"}, Info{}) // no datagram is sent
+		noError(t, err)
+		defer x.Close()
+		for range maxUDPForwards {
+			conn, err := c.Node("laptop").Dial(udpflow.Request(t.Context()), "a:53")
+			noError(t, err)
+			defer conn.Close()
+		}
+		if _, err := c.Node("laptop").Dial(udpflow.Request(t.Context()), "a:53"); !errors.Is(err, port.ErrBusy) {
+			t.Errorf("one more Dial = %v, want ErrBusy", err)
 		}
 	})
 }
