@@ -46,15 +46,14 @@ func (l *lab) highestRateOfKith(command string, server int) (float64, error) {
 	}
 	defer t.stop()
 	// iperf3 does not repeat its first datagram, so the tunnel must be open by then.
-	var echo processes
-	defer echo.stop()
-	if err := errors.Join(echo.start("socat UDP4-LISTEN:%d PIPE", server), awaitSocket("", "udp", server)); err != nil {
+	echo, err := l.startEcho(server)
+	if err != nil {
 		return 0, err
 	}
-	if _, err := warmUp(fmt.Sprint("127.0.0.1:", t.port), time.Second); err != nil {
+	_, err = warmUp(fmt.Sprint("127.0.0.1:", t.port), time.Second)
+	if err = errors.Join(err, echo.Close()); err != nil {
 		return 0, err
 	}
-	echo.stop()
 	rate, err := highestRate(func(mbit float64) (transfer, error) { return l.sendUDP(t, server, mbit) })
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", command, err)

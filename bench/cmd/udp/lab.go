@@ -62,9 +62,8 @@ func (l *lab) port() int {
 	return l.lastPort
 }
 
-// startEcho starts the echo server on all addresses of the far machine, and returns its port.
-func (l *lab) startEcho() (port int, err error) {
-	port = l.port()
+// startEcho runs the echo server on all addresses of the far machine, until its socket is closed.
+func (l *lab) startEcho(port int) (conn *net.UDPConn, err error) {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread() // without an unlock, so that no other goroutine gets a thread in the far network
@@ -72,14 +71,16 @@ func (l *lab) startEcho() (port int, err error) {
 			done <- err
 			return
 		}
-		conn, err := net.ListenUDP("udp4", &net.UDPAddr{Port: port})
+		var err error
+		conn, err = net.ListenUDP("udp4", &net.UDPAddr{Port: port})
 		if err == nil {
 			err = conn.SetReadBuffer(socketBuffer)
 			go serveEcho(conn)
 		}
 		done <- err
 	}()
-	return port, <-done
+	err = <-done
+	return conn, err
 }
 
 func (l *lab) enterFar() error {

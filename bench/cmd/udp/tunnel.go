@@ -63,8 +63,8 @@ type echoTunnel struct {
 
 // startEchoTunnels returns when both systems carry echoes.
 func (l *lab) startEchoTunnels() (kith, socat echoTunnel, err error) {
-	server, err := l.startEcho()
-	if err != nil {
+	server := l.port()
+	if _, err := l.startEcho(server); err != nil {
 		return kith, socat, err
 	}
 	if kith.tunnel, err = l.startKith("kith", server); err != nil {

@@ -21,11 +21,10 @@ func measureWireGuard(l *lab) ([]figure, error) {
 	if err := l.addLink("cubic"); err != nil {
 		return nil, err
 	}
-	echo, err := l.startEcho()
-	if err != nil {
+	echo, listener := l.port(), l.port()
+	if _, err := l.startEcho(echo); err != nil {
 		return nil, err
 	}
-	listener := l.port()
 	if err := l.startWireGuard(listener); err != nil {
 		return nil, err
 	}
