@@ -64,6 +64,7 @@ func (p *page) execute(name string) ([]byte, error) {
 	p.used = nil
 	t, err := template.New(name).Funcs(template.FuncMap{
 		"has": p.has, "value": p.value, "times": p.times, "percent": p.percent, "claim": p.claim,
+		"higher": p.higher, "lower": p.lower,
 		"grid": p.grid, "list": p.list, "chart": p.chart,
 		"section": p.section, "runs": p.runs, "origin": p.origin, "versions": p.versions,
 		"score": p.score, "missed": p.missed, "targets": p.targets,
@@ -109,6 +110,31 @@ func (p *page) times(name string, m load.Metric, system, other string) (string, 
 func (p *page) percent(name string, m load.Metric, system, other string) (string, error) {
 	r, err := p.ratio(name, m, system, other)
 	return number(100*r, 2) + " %", err
+}
+
+// noise is the share by which ratios vary between runs.
+const noise = 0.2
+
+// higher returns three cells for a metric of which more is better: the value of system, that of other, and the result.
+func (p *page) higher(name string, m load.Metric, system, other string) (string, error) {
+	return p.compare(name, m, system, other, "wins", "loses")
+}
+
+// lower is like higher for a metric of which less is better.
+func (p *page) lower(name string, m load.Metric, system, other string) (string, error) {
+	return p.compare(name, m, system, other, "loses", "wins")
+}
+
+func (p *page) compare(name string, m load.Metric, system, other, ifMore, ifLess string) (string, error) {
+	r, err := p.ratio(name, m, system, other)
+	result := "tie"
+	switch {
+	case r >= 1+noise:
+		result = ifMore
+	case r <= 1/(1+noise):
+		result = ifLess
+	}
+	return fmt.Sprintf("%s | %s: %s | %s", p.cell(name, m, system), describeSystem(other), p.cell(name, m, other), result), err
 }
 
 // claim fails unless the value of system is from least to most times that of other. It prints nothing,

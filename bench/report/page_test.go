@@ -84,18 +84,24 @@ func TestReadme(t *testing.T) {
 		t.Error("Readme accepts results that contradict its text")
 	}
 
-	run := &Report{Machine: "another machine"}
-	for _, name := range []string{"stubs/unary/64B/64", "stubs/download/64B"} {
-		for system, rate := range map[string]float64{"kithgrpc": 412, "grpc-go": 456} {
-			run.Results = append(run.Results, Result{System: system, Case: name, Values: load.Values{load.Rate: rate}})
+	for rate, row := range map[float64]string{
+		300: "| 300 | grpc-go: 456 | loses |\n", 412: "| 412 | grpc-go: 456 | tie |\n", 600: "| 600 | grpc-go: 456 | wins |\n",
+	} {
+		run := &Report{Machine: "another machine"}
+		for system, rate := range map[string]float64{"kithgrpc": rate, "grpc-go": 456} {
+			run.Results = append(run.Results, Result{System: system, Case: "stubs/unary/64B/64", Values: load.Values{load.Rate: rate}})
+		}
+		next, err := a.Add(run)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := next.Readme(old)
+		if err != nil || bytes.Count(got, []byte(row)) != 1 || !bytes.Contains(got, []byte(run.Machine)) {
+			t.Errorf("Readme = %v, want the row %q and the machine of the new run:\n%s", err, row, got)
 		}
 	}
-	if a, err = a.Add(run); err != nil {
-		t.Fatal(err)
-	}
-	got, err := a.Readme(old)
-	if err != nil || bytes.Count(got, []byte("| 412 | - | 456 |\n")) != 1 || !bytes.Contains(got, []byte(run.Machine)) {
-		t.Errorf("Readme = %v, want the row and the machine of the new run:\n%s", err, got)
+	if got, err := rerun(t, a, "service/rate", load.CPU, 1.23).Readme(old); err != nil || !regexp.MustCompile(`\| 1.23 \|.*\| wins \|`).Match(got) {
+		t.Errorf("Readme = %v, want that less CPU time wins:\n%s", err, got)
 	}
 }
 
