@@ -34,9 +34,9 @@ func (pubCmd) Help() string {
 Publishes a message to all subscribers of a topic, or each line of standard input without its LF or CRLF.
 A message has at most 1 MiB. The command prints nothing, and waits until the nodes of all subscribers have
 confirmed the messages. If some have not, or were declared dead meanwhile, it names them, and the exit code
-is 8. In a cluster it is no error if the topic has no subscribers, or if one was dead before or reads so slowly
-that it gets a gap, unless this node is cut off from all other members.
-In an open network, one peer that subscribes must confirm.
+is 8. In a cluster, the command succeeds even if the topic has no subscribers, or if one was already dead or reads
+so slowly that it misses messages. It fails if this node is cut off from all other members.
+In an open network, it succeeds when at least one subscribing peer has confirmed.
 If the node restarts while the command reads lines, it continues, and its exit code will be 8.
 
 ` + literalHelp + `

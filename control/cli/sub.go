@@ -20,7 +20,7 @@ import (
 )
 
 type subCmd struct {
-	Pattern string `arg:"" help:"A topic, or in a cluster the beginning of topics and *, such as 'orders.*'."`
+	Pattern string `arg:"" help:"A topic. In a cluster, it may end with *: 'orders.*' matches every topic that begins with 'orders.'."`
 	Count   uint64 `help:"Exit after this many messages, including lost ones (default: run until Ctrl-C)." placeholder:"N"`
 	Raw     bool   `help:"Print only the data of each message, unchanged, and a line break."`
 	topicNet
@@ -30,7 +30,7 @@ type subCmd struct {
 func (subCmd) Help() string {
 	return `
 Prints a line for each message that is published from now on: the topic, the publisher and the text. Data
-that is not one line of printable text is quoted. With -o json, it is in "text", or in "base64" if it is
+that is not one line of printable text is quoted. With -o json, the data is in "text", or in "base64" if it is
 not UTF-8.
 The messages of each publisher arrive once and in order. If some are missing, for example because the output
 was read too slowly or the node has restarted, the command reports the gap and continues, and its exit code
