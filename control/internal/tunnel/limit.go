@@ -2,10 +2,14 @@ package tunnel
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
+	"syscall"
 
+	"kith/internal/sockerr"
 	"kith/node"
 	"kith/port"
 )
@@ -18,10 +22,50 @@ const (
 	fullShares = 4
 )
 
+// Of the limit of open files, connections may use a half and the sockets of UDP services a quarter. The rest is for
+// the node's sessions, files and local socket.
+var (
+	connFiles = sync.OnceValue(func() *filePool { return &filePool{free: maxOpenFiles() / 2} })
+	udpFiles  = sync.OnceValue(func() int { return maxOpenFiles() / 4 })
+)
+
+// A filePool has the file descriptors for the connections of all listeners.
+type filePool struct {
+	mu   sync.Mutex
+	free int
+}
+
+// take gives a descriptor only to a caller that holds fewer than are free. So each leaves as many to the others as it
+// has, whatever max_connections says.
+func (p *filePool) take(held int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if held >= p.free {
+		return false
+	}
+	p.free--
+	return true
+}
+
+func (p *filePool) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free++
+}
+
+// LacksFiles reports whether a dial has failed for lack of file descriptors, which says nothing about the service.
+func LacksFiles(err error) bool {
+	if e, ok := errors.AsType[*net.DNSError](err); ok { // it keeps only the text of its cause
+		return strings.Contains(e.Err, syscall.EMFILE.Error())
+	}
+	return sockerr.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
 // A connLimit counts the open connections of a listener.
 type connLimit struct {
 	total int
 	each  int // for one member; 0 means that callers are not told apart
+	files *filePool
 
 	mu       sync.Mutex // protects the fields below
 	open     int
@@ -29,8 +73,8 @@ type connLimit struct {
 }
 
 // memberLimit never lowers the total, because a few members could then lock the others out.
-func memberLimit(each int) *connLimit {
-	return &connLimit{total: fullShares * max(each, MaxConns), each: cmp.Or(each, MaxConns)}
+func memberLimit(each int, files *filePool) *connLimit {
+	return &connLimit{total: fullShares * max(each, MaxConns), each: cmp.Or(each, MaxConns), files: files}
 }
 
 // callerOf leaves out the generation, so that a member does not get another share by restarting.
@@ -50,6 +94,8 @@ func (l *connLimit) take(caller node.ID) error {
 		return fmt.Errorf("%w: the caller has %d connections open, which is the port's limit for one member (max_connections)", port.ErrBusy, l.each)
 	case l.open >= l.total:
 		return fmt.Errorf("%w: %d connections are open", port.ErrBusy, l.total)
+	case !l.files.take(l.byCaller[caller]):
+		return fmt.Errorf("%w: %d connections are open, and the limit of open files (ulimit -Hn) allows no more", port.ErrBusy, l.byCaller[caller])
 	case l.byCaller == nil:
 		l.byCaller = make(map[node.ID]int)
 	}
@@ -61,6 +107,7 @@ func (l *connLimit) take(caller node.ID) error {
 func (l *connLimit) release(caller node.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.files.release()
 	l.open--
 	l.byCaller[caller]--
 	if l.byCaller[caller] == 0 {

@@ -1,7 +1,12 @@
 package tunnel
 
 import (
+	"context"
 	"errors"
+	"net"
+	"os"
+	"strings"
+	"syscall"
 	"testing"
 
 	"kith/node"
@@ -10,7 +15,7 @@ import (
 
 func TestMemberLimit(t *testing.T) {
 	for _, test := range []struct{ set, each, total int }{{0, 1024, 4096}, {2, 2, 4096}, {2000, 2000, 8000}} {
-		limit := memberLimit(test.set)
+		limit := memberLimit(test.set, &filePool{free: 1 << 20})
 		fill := func(caller node.ID) (n int) {
 			for ; limit.take(caller) == nil; n++ {
 			}
@@ -35,12 +40,57 @@ func TestMemberLimit(t *testing.T) {
 }
 
 func TestMemberLimit_ForgetsCallers(t *testing.T) {
-	limit := memberLimit(1)
+	limit := memberLimit(1, &filePool{free: 1})
 	if err := limit.take(node.ID{1}); err != nil {
 		t.Fatal(err)
 	}
 	limit.release(node.ID{1})
 	if len(limit.byCaller) > 0 {
 		t.Errorf("without connections, the limit has %v", limit.byCaller)
+	}
+}
+
+func TestLimit_LeavesOpenFilesToOthers(t *testing.T) {
+	files := &filePool{free: 512}
+	exposed, other, forward := memberLimit(0, files), memberLimit(0, files), &connLimit{total: MaxConns, files: files}
+	for i, test := range []struct {
+		limit  *connLimit
+		caller node.ID
+		want   int
+	}{{exposed, node.ID{1}, 256}, {forward, node.ID{}, 128}, {exposed, node.ID{2}, 64}, {other, node.ID{1}, 32}} {
+		n := 0
+		for ; test.limit.take(test.caller) == nil; n++ {
+		}
+		err := test.limit.take(test.caller)
+		if n != test.want || !errors.Is(err, port.ErrBusy) || !strings.Contains(err.Error(), "open files") {
+			t.Fatalf("caller %d opens %d connections and then gets %v, want %d and busy for open files", i, n, err, test.want)
+		}
+	}
+	exposed.release(node.ID{1})
+	if files.free != 33 {
+		t.Errorf("after a connection has closed, %d files are free, want 33", files.free)
+	}
+}
+
+// A failedConn keeps the error of Fail.
+type failedConn struct {
+	Conn
+	err error
+}
+
+func (c *failedConn) Fail(err error) { c.err = err }
+
+func TestTo_IsBusyWithoutOpenFiles(t *testing.T) {
+	for cause, wantBusy := range map[error]bool{
+		os.NewSyscallError("socket", syscall.EMFILE):                      true,
+		&net.DNSError{Err: "dial udp: socket: " + syscall.EMFILE.Error()}: true,
+		&net.DNSError{Err: "no such host"}:                                false,
+		os.NewSyscallError("connect", syscall.ECONNREFUSED):               false,
+	} {
+		c := new(failedConn)
+		To(func(context.Context) (Conn, error) { return nil, &net.OpError{Op: "dial", Err: cause} }, nil)(t.Context(), c)
+		if c.err == nil || errors.Is(c.err, port.ErrBusy) != wantBusy {
+			t.Errorf("after %v, the caller gets %v; want busy: %t", cause, c.err, wantBusy)
+		}
 	}
 }

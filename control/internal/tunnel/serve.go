@@ -4,24 +4,26 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
 	"time"
 
 	"kith/internal/operr"
+	"kith/port"
 )
 
 // Serve calls handle for each connection of ln, in its own goroutine, until ctx is cancelled or ln is closed. ln is
 // a port of a node or the result of Listen, whose Accept has no other errors. Serve returns when all handlers
-// have returned. More than limit connections at a time are rejected with Fail.
+// have returned. More than limit connections at a time, or than [filePool.take] allows, are rejected with Fail.
 func Serve(ctx context.Context, ln net.Listener, limit int, handle func(context.Context, Conn)) {
-	serve(ctx, ln, &connLimit{total: limit}, handle)
+	serve(ctx, ln, &connLimit{total: limit, files: connFiles()}, handle)
 }
 
 // ServeMembers is Serve for a port of a node, with a limit for each calling member. 0 means [MaxConns].
 func ServeMembers(ctx context.Context, ln net.Listener, each int, handle func(context.Context, Conn)) {
-	serve(ctx, ln, memberLimit(each), handle)
+	serve(ctx, ln, memberLimit(each, connFiles()), handle)
 }
 
 func serve(ctx context.Context, ln net.Listener, limit *connLimit, handle func(context.Context, Conn)) {
@@ -145,6 +147,8 @@ func To(dial Dialer, report func(error)) func(context.Context, Conn) {
 			_ = joinService(ctx, c, target, report)
 		case ctx.Err() != nil:
 			Reset(c, errStopped)
+		case LacksFiles(err):
+			Fail(c, fmt.Errorf("%w: the member has reached its limit of open files (ulimit -Hn)", port.ErrBusy))
 		default:
 			Fail(c, err)
 		}
