@@ -40,6 +40,8 @@ func TestParseRemote(t *testing.T) {
 		{"enode://ab@10.0.0.1:30303:22", "enode://ab@10.0.0.1:30303", 22},
 		{"enr:-abc:22", "enr:-abc", 22},
 		{text: "nas:192.168.1.1:80"},
+		{"udp:53", "udp", 53},
+		{text: "udp:nas:53"},
 		{text: "nas::80"},
 		{text: "[::1]:80"},
 		{text: "http://nas:80"},

@@ -96,15 +96,28 @@ func ports(v *View) (all []*Problem) {
 		if slices.ContainsFunc(v.Parts, func(s parts.State) bool { return s.Port == c.Number && s.Err != nil }) {
 			continue
 		}
-		if found := c.symptoms(); len(found) > 0 {
+		isExposed := slices.ContainsFunc(v.Parts, func(s parts.State) bool { return s.Port == c.Number && s.Kind == parts.Service })
+		if found := c.symptoms(isExposed); len(found) > 0 {
 			all = append(all, slices.MaxFunc(found, func(a, b *Problem) int { return cmp.Compare(a.Severity, b.Severity) }))
 		}
 	}
 	return all
 }
 
+// explainBusy names the settings that apply to the port.
+func (c *PortCount) explainBusy(isExposed bool) string {
+	if isExposed {
+		return fmt.Sprintf("It has rejected %d connections in the last minutes, because too many were open. "+
+			"To take more, raise kith expose --max-connections or the key max_connections. "+
+			"If the log names the limit of open files, raise that.", c.Busy)
+	}
+	return fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. "+
+		"Callers can use other members, or the handler must become faster. "+
+		"To take more calls, raise kith serve --workers, kith run --queue, or the fields of its port.Limit.", c.Busy)
+}
+
 // symptoms returns everything that is wrong with the calls. Among equally severe symptoms, the first is reported.
-func (c *PortCount) symptoms() (all []*Problem) {
+func (c *PortCount) symptoms(isExposed bool) (all []*Problem) {
 	add := func(severity Severity, isCured func(*PortCount) bool, title, why string, do ...Action) {
 		p := aboutPort(c.Number)
 		p.works = callsWork(c.Number, isCured)
@@ -115,9 +128,7 @@ func (c *PortCount) symptoms() (all []*Problem) {
 		all = append(all, p)
 	}
 	if c.Busy > 0 {
-		add(Warning, (*PortCount).mostSucceed, "is overloaded", fmt.Sprintf("It has rejected %d calls in the last minutes, because too many were waiting or open. "+
-			"Callers can use other members, or the handler must become faster. "+
-			"To take more calls, raise kith serve --workers, kith run --queue, or the fields of its port.Limit.", c.Busy))
+		add(Warning, (*PortCount).mostSucceed, "is overloaded", c.explainBusy(isExposed))
 	}
 	if c.Calls >= fewCalls && !c.mostSucceed() {
 		severity := Warning

@@ -3,6 +3,8 @@ package problem
 import (
 	"strings"
 	"testing"
+
+	"kith/internal/parts"
 )
 
 func TestPorts_WorstSymptomWins(t *testing.T) {
@@ -36,5 +38,12 @@ func TestPorts_OverloadNamesSettings(t *testing.T) {
 	all := new(Tracker).Update(view(func(v *View) { v.Ports = []PortCount{{Number: 80, Calls: 100, Busy: 1}} }))
 	if len(all) != 1 || !strings.Contains(all[0].Why, "--workers") || !strings.Contains(all[0].Why, "--queue") {
 		t.Errorf("the problems are %+v, want one that names --workers and --queue", all)
+	}
+}
+
+func TestPorts_OverloadOfExposedPortNamesItsLimit(t *testing.T) {
+	all := ports(&View{Ports: []PortCount{{Number: 80, Busy: 1}}, Parts: []parts.State{{Part: parts.Part{Kind: parts.Service, Port: 80}}}})
+	if len(all) != 1 || !strings.Contains(all[0].Why, "--max-connections") || strings.Contains(all[0].Why, "--workers") {
+		t.Errorf("the problems are %+v, want one that names only --max-connections", all)
 	}
 }
