@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -55,9 +54,6 @@ func (p *filePool) release() {
 
 // LacksFiles reports whether a dial has failed for lack of file descriptors, which says nothing about the service.
 func LacksFiles(err error) bool {
-	if e, ok := errors.AsType[*net.DNSError](err); ok { // it keeps only the text of its cause
-		return strings.Contains(e.Err, syscall.EMFILE.Error())
-	}
 	return sockerr.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 

@@ -82,10 +82,9 @@ func (c *failedConn) Fail(err error) { c.err = err }
 
 func TestTo_IsBusyWithoutOpenFiles(t *testing.T) {
 	for cause, wantBusy := range map[error]bool{
-		os.NewSyscallError("socket", syscall.EMFILE):                      true,
-		&net.DNSError{Err: "dial udp: socket: " + syscall.EMFILE.Error()}: true,
-		&net.DNSError{Err: "no such host"}:                                false,
-		os.NewSyscallError("connect", syscall.ECONNREFUSED):               false,
+		os.NewSyscallError("socket", syscall.EMFILE):        true,
+		&net.DNSError{Err: "no such host"}:                  false,
+		os.NewSyscallError("connect", syscall.ECONNREFUSED): false,
 	} {
 		c := new(failedConn)
 		To(func(context.Context) (Conn, error) { return nil, &net.OpError{Op: "dial", Err: cause} }, nil)(t.Context(), c)
