@@ -31,6 +31,8 @@ type udpQueue struct {
 	entries ring.Queue[queueEntry]
 	opened  time.Time // of the connection; waiting for that is no congestion
 	prompt  time.Time // when the queue was last shorter than shortWait, without drops
+
+	waitingSince time.Time // when the queue was last empty or taken from
 }
 
 type queueEntry struct {
@@ -41,21 +43,33 @@ type queueEntry struct {
 func (q *udpQueue) isEmpty() bool { return q.entries.Len() == 0 }
 
 func (q *udpQueue) push(d datagram, now time.Time) {
+	if q.isEmpty() {
+		q.waitingSince = now
+	}
 	size := udpHead + len(d.data)
 	for q.bytes.Len()+size > maxQueued || q.entries.Len() >= maxQueued/64 { // an entry is larger than an empty datagram
-		q.dropFirst()
+		q.dropFirst(q.cause(now))
 	}
 	var head [udpHead]byte
 	binary.BigEndian.PutUint16(head[:], uint16(len(d.data)))
-	binary.BigEndian.PutUint32(head[lengthSize:], d.flow)
+	binary.BigEndian.PutUint32(head[lengthSize:], uint32(now.UnixMilli()))
+	binary.BigEndian.PutUint32(head[lengthSize+timeSize:], d.flow)
 	q.bytes.Write(head[:])
 	q.bytes.Write(d.data)
 	q.entries.Push(queueEntry{size, now})
 }
 
-func (q *udpQueue) dropFirst() {
+// cause tells an outage from a slow link, which still takes something now and then.
+func (q *udpQueue) cause(now time.Time) udpflow.Cause {
+	if !q.isEmpty() && now.Sub(q.waitingSince) > maxAge {
+		return udpflow.NoConnection
+	}
+	return udpflow.Congestion
+}
+
+func (q *udpQueue) dropFirst(why udpflow.Cause) {
 	q.bytes.Next(q.entries.Pop().size)
-	q.counter.Drop(udpflow.Congestion, 1)
+	q.counter.Drop(why, 1)
 }
 
 // tryAll empties the queue if write accepts all of it.
@@ -76,9 +90,10 @@ func (q *udpQueue) take(b []byte, now time.Time) (_ []byte, n int) {
 	if q.isEmpty() || q.firstWait(now) <= shortWait {
 		q.prompt = now
 	}
-	for !q.isEmpty() && q.isFirstTooOld(now) {
-		q.dropFirst()
+	for why := q.cause(now); !q.isEmpty() && q.isFirstTooOld(now); {
+		q.dropFirst(why)
 	}
+	q.waitingSince = now
 	for !q.isEmpty() && (n == 0 || len(b)+q.entries.First().size <= maxWrite) {
 		b = append(b, q.bytes.Next(q.entries.Pop().size)...)
 		n++

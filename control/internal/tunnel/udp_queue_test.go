@@ -14,27 +14,31 @@ func TestUDPQueue_DropsTheOldest(t *testing.T) {
 		dial, waited time.Duration
 		kept         int
 	}{
-		"a burst":                     {100, 1018, 0, burstWait, 100},
-		"a burst that waits too long": {100, 1018, 0, burstWait + ms, alwaysKept / 1024},
-		"a modest flow":               {8, 1018, 0, maxAge, 8},
+		"a burst":                     {100, 1024 - udpHead, 0, burstWait, 100},
+		"a burst that waits too long": {100, 1024 - udpHead, 0, burstWait + ms, alwaysKept / 1024},
+		"a modest flow":               {8, 1024 - udpHead, 0, maxAge, 8},
 		"the largest datagram":        {1, 65507, 0, maxAge, 1},
 		"after an outage":             {1, 10, 0, maxAge + ms, 0},
-		"during a dial":               {100, 1018, time.Second, ms, 100},
-		"during a slow dial":          {100, 1018, maxAge, ms, 0},
-		"too many bytes":              {3000, 1018, 0, 0, maxQueued / 1024},
+		"during a dial":               {100, 1024 - udpHead, time.Second, ms, 100},
+		"during a slow dial":          {100, 1024 - udpHead, maxAge, ms, 0},
+		"too many bytes":              {3000, 1024 - udpHead, 0, 0, maxQueued / 1024},
 		"too many datagrams":          {40000, 0, 0, 0, maxQueued / 64},
 	} {
 		now := time.Now()
 		q := udpQueue{counter: new(udpflow.Counter), opened: now.Add(c.dial), prompt: now}
 		for i := range c.count {
-			q.push(datagram{uint32(i), make([]byte, c.size)}, now)
+			q.push(datagram{flow: uint32(i), data: make([]byte, c.size)}, now)
 		}
 		var sent []datagram
 		for !q.isEmpty() {
 			b, _ := q.take(nil, now.Add(c.dial+c.waited))
 			sent, _ = appendDatagrams(sent, b)
 		}
-		dropped := int(q.counter.Dropped[udpflow.Congestion].Load())
+		why := udpflow.Congestion
+		if c.dial+c.waited > maxAge {
+			why = udpflow.NoConnection
+		}
+		dropped := int(q.counter.Dropped[why].Load())
 		if len(sent) != c.kept || dropped != c.count-c.kept || (c.kept > 0 && int(sent[0].flow) != dropped) {
 			t.Errorf("%s: %d are sent and %d dropped, want the last %d of %d", name, len(sent), dropped, c.kept, c.count)
 		}
@@ -48,7 +52,7 @@ func TestUDPQueue_IsShortOnAFullLink(t *testing.T) {
 	q, free, carried := udpQueue{counter: new(udpflow.Counter), opened: start}, 0, 0
 	for ms := range 2000 {
 		for range 2 {
-			q.push(datagram{uint32(ms), make([]byte, 1400)}, at(ms))
+			q.push(datagram{flow: uint32(ms), data: make([]byte, 1400)}, at(ms))
 		}
 		if ms < free {
 			continue

@@ -401,18 +401,18 @@ func TestUDPSocket_KeepsBoundariesInABatch(t *testing.T) {
 }
 
 func FuzzAppendDatagrams(f *testing.F) {
-	f.Add([]byte("\x00\x02\x00\x00\x00\x07ok\x00\x00\x00\x00\x00\x08\x00\x09\x00\x00\x00\x01cut"))
+	f.Add([]byte("\x00\x02time\x00\x00\x00\x07ok\x00\x00time\x00\x00\x00\x08\x00\x09time\x00\x00\x00\x01cut"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		all, rest := appendDatagrams(nil, b)
 		q := udpQueue{counter: new(udpflow.Counter)}
 		for _, d := range all {
-			q.push(d, time.Time{})
+			q.push(d, time.UnixMilli(int64(d.sent)))
 		}
 		if again := append(q.bytes.Bytes(), rest...); q.entries.Len() == len(all) && !bytes.Equal(again, b) {
 			t.Errorf("encoding the parsed datagrams = %x, want %x", again, b)
 		}
 		if len(rest) >= udpHead+maxDatagram {
-			t.Errorf("%d bytes are left, which would fill the buffer of readDatagrams", len(rest))
+			t.Errorf("%d bytes are left, which would fill the buffer of udpPipe.read", len(rest))
 		}
 	})
 }
