@@ -30,6 +30,12 @@ type flowEntry[K, F any] struct {
 
 func (t *flowTable[K, F]) len() int { return len(t.byKey) }
 
+func (t *flowTable[K, F]) all(yield func(F) bool) {
+	for at := t.order.Front(); at != nil && yield(at.Value.(*flowEntry[K, F]).flow); {
+		at = at.Next()
+	}
+}
+
 // use returns the zero value if there is no such flow.
 func (t *flowTable[K, F]) use(key K, now time.Time) (flow F) {
 	at := t.byKey[key]

@@ -304,18 +304,49 @@ func TestUDP_RefusalFailsTheConnection(t *testing.T) {
 	}
 }
 
-func TestUDP_RefusalSoonAfterAReplyIsALoss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		u := &udpCaller{refused: make(chan struct{}, 1)}
-		u.answered.Store(time.Now().UnixNano())
-		for want := range 2 {
+// refusedCaller has just had a refusal, and has two flows. Their sockets have no readers, which would stop virtual time.
+func refusedCaller(t *testing.T, to netip.AddrPort) *udpCaller {
+	u := &udpCaller{service: new(UDPService), pool: newSocketPool(2), to: to, refused: make(chan struct{}, 1)}
+	for flow := range uint32(2) {
+		u.flows.add(flow, newUDPSocket(udpTo(t, to)), time.Now())
+		u.pool.countLocked(u, 1)
+	}
+	u.check(syscall.ECONNREFUSED)
+	return u
+}
+
+func TestUDP_RefusalCountsOnlyIfNoClientIsServed(t *testing.T) {
+	signs := []string{"none", "a reply"}
+	if runtime.GOOS == "linux" {
+		signs = append(signs, "a socket for one client")
+	}
+	for _, sign := range signs {
+		synctest.Test(t, func(t *testing.T) {
+			service := udpAt(t, "127.0.0.1:0")
+			at := service.LocalAddr().(*net.UDPAddr)
+			u := refusedCaller(t, at.AddrPort())
+			service.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			down := make(chan bool)
+			go func() { down <- u.awaitDown(ctx) }()
+			time.Sleep(refusalWait / 2)
 			u.check(syscall.ECONNREFUSED)
-			if len(u.refused) != want {
-				t.Errorf("%v after a reply, %d refusals count", time.Duration(want)*answeredFor, len(u.refused))
+			switch sign {
+			case "a reply":
+				u.service.replies.Add(1)
+			case "a socket for one client":
+				c, err := net.DialUDP("udp", at, net.UDPAddrFromAddrPort(u.pool.sourcesOf(u.service)[1]))
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
 			}
-			time.Sleep(answeredFor)
-		}
-	})
+			if got := <-down; got != (sign == "none") {
+				t.Errorf("sign of life: %s; the service is down: %v", sign, got)
+			}
+		})
+	}
 }
 
 func TestUDP_ForwardReportsAWrongTargetAndContinues(t *testing.T) {
