@@ -28,7 +28,7 @@ var (
 	clientCalls = describe("client_calls_total", "Calls and connections from this node to ports of all members, by result.", "result")
 
 	udpFlows     = describe("udp_flows", "Client addresses that a UDP forward or an exposed UDP port knows.", "port", "address")
-	udpDelivered = describe("udp_delivered_total", "Datagrams sent to an exposed service, or to the clients of a forward.", "port", "address")
+	udpDelivered = describe("udp_delivered_total", "Datagrams sent to an exposed service, or replies sent to the clients of a forward.", "port", "address")
 	udpDropped   = describe("udp_dropped_total", "Datagrams of a UDP tunnel that this node has dropped, by reason.", "port", "address", "reason")
 
 	restarts = describe("script_restarts_total", "VMs of scripts that were replaced, which loses their variables, by reason.", "reason")

@@ -108,11 +108,11 @@ func statusTable(s admin.Status, now time.Time) *output.Table {
 
 func addUDP(t *output.Table, all []udpflow.Stats) {
 	for _, u := range all {
-		end := "forward on"
+		end, receivers := "forward on", "clients"
 		if u.Port != 0 {
-			end = fmt.Sprintf("port %d to", u.Port)
+			end, receivers = fmt.Sprintf("port %d to", u.Port), "the service"
 		}
-		t.Row("udp", fmt.Sprintf("%s %s: %s, %d delivered", end, u.Address, plural(u.Flows, "flow"), u.Delivered))
+		t.Row("udp", fmt.Sprintf("%s %s: %s, %d delivered to %s", end, u.Address, plural(u.Flows, "flow"), u.Delivered, receivers))
 		for _, cause := range slices.Sorted(maps.Keys(u.Dropped)) {
 			if n := u.Dropped[cause]; n > 0 {
 				t.Row("  dropped", fmt.Sprintf("%d %s", n, cause))
