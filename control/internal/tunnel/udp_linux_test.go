@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kith/control/internal/sockets"
+	"kith/internal/tier"
 	"kith/internal/udpflow"
 	"kith/p2p/p2ptest"
 )
@@ -114,4 +115,10 @@ func FuzzParseSockaddr(f *testing.F) {
 			t.Errorf("%x has no address", name)
 		}
 	})
+}
+
+// The default tier has only one address for IPv4.
+func TestUDP_ReplyComesFromASecondAddress(t *testing.T) {
+	tier.Integration(t)
+	askEachAddress(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
 }

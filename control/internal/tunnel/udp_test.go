@@ -256,15 +256,18 @@ func TestUDP_ShortDatagramsAreUnreliableUnlessTheyFollowALongOne(t *testing.T) {
 }
 
 func TestUDP_ReplyComesFromTheAddressOfTheRequest(t *testing.T) {
-	r := newUDPRig(t, new(p2ptest.Network), 10)
-	ln, _ := r.forward("", r.dialer("a", 53))
 	hosts := []string{"127.0.0.1"}
-	if runtime.GOOS == "linux" { // macOS has only one address on loopback
-		hosts = append(hosts, "127.0.0.2", "127.0.0.3")
-	}
 	if isLocal(netip.IPv6Loopback()) {
 		hosts = append(hosts, "::1")
 	}
+	askEachAddress(t, hosts...)
+}
+
+// askEachAddress uses one forward that listens on all addresses.
+func askEachAddress(t *testing.T, hosts ...string) {
+	t.Helper()
+	r := newUDPRig(t, new(p2ptest.Network), 10)
+	ln, _ := r.forward("", r.dialer("a", 53))
 	for _, host := range hosts {
 		if got := askUDP(t, udpTo(t, netip.AddrPortFrom(netip.MustParseAddr(host), ln.Addrs()[0].Port())), host); got != host {
 			t.Errorf("the reply from %s is %q", host, got)
