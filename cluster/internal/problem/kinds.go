@@ -133,3 +133,16 @@ func (k Kind) declaration() declaration {
 	}
 	return declaration{kind: k, announced: "a problem of the kind " + strconv.Quote(string(k))}
 }
+
+// To add a kind of problem:
+//
+//  1. cluster/internal/problem/kinds.go: add a constant, and a row to kinds. Its place is the rank, and its columns decide the
+//     severity, the delay, the announcement and the logging.
+//  2. Write the detector, a function from a View to problems, and call it in Tracker.detect. If there can be several at once,
+//     give each a Subject that does not change while it lasts. It ends without the word "solved", unless its kind has
+//     endsWithSuccess or its detector sets works. core.view in cluster/status_problems.go fills the View; the daemon reports
+//     states through internal/parts.
+//  3. Export the constant in cluster/status_problems.go, add a row to docs/reference/OPERATIONS.md, and run go test
+//     ./internal/check -run API -update.
+//
+// The status, the doctor, the dashboard, kith_problems and the alerts need no change.
