@@ -98,6 +98,9 @@ func TestGroups_CoverTargetsAndPage(t *testing.T) {
 		for _, c := range g.cases {
 			for i, system := range g.systems {
 				s := sample{Succeeded: 1, Bytes: 1, Cores: float64(1 + i), P50: ms, Noticed: 1}
+				if c.name == report.ServiceRate {
+					s.Cores = 1 // the page claims a tie
+				}
 				server := s
 				if system == "kith" && (c.name == report.ServiceEcho || c.overload > 0) {
 					s.Succeeded = 4 // the page claims a lead in these cases
