@@ -189,7 +189,8 @@ var failingCalls = regexp.MustCompile(`calls (to \S+ find no provider|that keep 
 // that. To close a port or to leave in order is no fault, but the calls that name its member then fail.
 func (w *world) reportsClosedPort(text string) bool {
 	return failingCalls.MatchString(text) && w.happened(0, w.now(), func(e *worldEvent) bool {
-		return e.has(closesPorts|restarts) && e.lasts >= 10*time.Second
+		lasted := min(e.ended, w.now()) - e.at // longer than planned if Shutdown has waited for connections
+		return e.has(closesPorts|restarts) && lasted >= 10*time.Second
 	})
 }
 
