@@ -45,8 +45,8 @@ func TestMemberLimit_ForgetsCallers(t *testing.T) {
 		t.Fatal(err)
 	}
 	limit.release(node.ID{1})
-	if len(limit.byCaller) > 0 {
-		t.Errorf("without connections, the limit has %v", limit.byCaller)
+	if len(limit.byCaller)+len(limit.files.held) > 0 {
+		t.Errorf("without connections, the limit has %v, and its pool %v", limit.byCaller, limit.files.held)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestLimit_LeavesOpenFilesToOthers(t *testing.T) {
 		limit  *connLimit
 		caller node.ID
 		want   int
-	}{{exposed, node.ID{1}, 256}, {forward, node.ID{}, 128}, {exposed, node.ID{2}, 64}, {other, node.ID{1}, 32}} {
+	}{{exposed, node.ID{1}, 256}, {forward, node.ID{}, 128}, {exposed, node.ID{2}, 64}, {other, node.ID{3}, 32}} {
 		n := 0
 		for ; test.limit.take(test.caller) == nil; n++ {
 		}
@@ -69,6 +69,23 @@ func TestLimit_LeavesOpenFilesToOthers(t *testing.T) {
 	exposed.release(node.ID{1})
 	if files.free != 33 {
 		t.Errorf("after a connection has closed, %d files are free, want 33", files.free)
+	}
+}
+
+// The visitors are the zero ID at the node with the forwards, and that member at the node with the ports.
+func TestLimit_ManyFloodedListenersLeaveFilesToMembers(t *testing.T) {
+	for _, visitors := range []node.ID{{}, {1}} {
+		files := &filePool{free: 512}
+		for range 100 {
+			for flooded := memberLimit(0, files); flooded.take(visitors) == nil; {
+			}
+		}
+		n := 0
+		for exposed := memberLimit(0, files); exposed.take(node.ID{2}) == nil; n++ {
+		}
+		if n != 512/5/2 {
+			t.Errorf("beside 100 listeners that %v floods, a member opens %d connections, want half of a fifth of 512", visitors, n)
+		}
 	}
 }
 

@@ -39,7 +39,7 @@ func serve(ctx context.Context, ln net.Listener, limit *connLimit, handle func(c
 			return
 		}
 		c := accepted.(Conn)
-		caller := limit.callerOf(accepted)
+		caller := callerOf(accepted)
 		if err := limit.take(caller); err != nil {
 			Fail(c, err)
 			continue
