@@ -32,7 +32,8 @@ func (r *reader) forward(entries []field) (all []Forward) {
 			r.reject(e, forwardRule)
 			continue
 		}
-		var one Forward
+		ahead, _ := decode[struct{ Listen string }](e.raw) // for the advice about "to", which may come first; store checks it
+		one := Forward{Listen: ahead.Listen}
 		r.require(e, r.object(e, one.store), "listen", "to")
 		if _, isUnix := endpoint.Unix(one.Listen); isUnix && one.ProxyProtocol {
 			r.reject(e, "must listen on a TCP port if it has proxy_protocol, because the clients of a Unix socket have no address")
@@ -61,7 +62,7 @@ func (f *Forward) store(key string, v value) (rule string) {
 		}
 		_, _, err = endpoint.ParseRemote(text)
 		if e, ok := errors.AsType[*endpoint.HostError](err); ok {
-			return e.Error() + "; " + e.Remedy()
+			return e.Error() + "; " + e.Remedy(f.Listen)
 		}
 	case "max_connections":
 		var ok bool
