@@ -51,6 +51,15 @@ var isolation = []situation{
 			s.takeNotes(s.program, len(waits))
 		}
 	}},
+	{promise: "The memory of a long message has nothing but its data", run: func(s *stage) {
+		// It needs several reads, and so gets memory of its own, in which the node's frame may precede it.
+		data := act{Do: "memory", Text: "1"}.String()
+		r := s.fromPeer(order{Do: "request", Port: requestPort, Data: data, Size: 1 << 20})
+		if got := strings.TrimRight(r.Data, " \x00"); r.Code != "EHANDLER" && (r.Code != "" || got != data) {
+			s.Errorf("the request has the code %q and the reply %.200q, want a failure or only its own data", r.Code, got)
+		}
+		s.expectNotes(s.program, "1")
+	}},
 	{promise: "A handler that destroys the memory of its message loses no other message", run: func(s *stage) {
 		s.succeed(s.fromPeer(order{Do: "send", Port: sendPort, Data: act{Do: "destroy", Text: "#"}.String(), Count: 300}))
 		s.expectNotes(s.program, numbers(300)...)
