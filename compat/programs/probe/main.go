@@ -5,6 +5,8 @@
 //	probe echo ADDRESS                       serves TCP connections, and returns what each one has sent when it has ended
 //	probe copy ADDRESS                       the same, but returns the data at once
 //	probe send ADDRESS                       sends its input over TCP, and prints the reply
+//	probe udp-echo ADDRESS                   returns each UDP datagram to its sender
+//	probe udp-send ADDRESS                   sends its input as a datagram, and prints the reply of the next second
 //	probe web ADDRESS CERT KEY PATH=TARGET…  terminates TLS, and passes WebSockets on to nodes
 package main
 
@@ -38,6 +40,10 @@ func main() {
 		serve(args[0], func(c net.Conn) { _, _ = io.Copy(c, c) }) // the client notices a failure
 	case "send":
 		send(args[0])
+	case "udp-echo":
+		echoUDP(args[0])
+	case "udp-send":
+		sendUDP(args[0])
 	case "web":
 		web(args[0], args[1], args[2], args[3:])
 	default:
@@ -106,6 +112,32 @@ func send(address string) {
 	must(err)
 	must(c.(*net.TCPConn).CloseWrite())
 	_, err = io.Copy(os.Stdout, c)
+	must(err)
+}
+
+func echoUDP(address string) {
+	c, err := net.ListenPacket("udp", address)
+	must(err)
+	for b := make([]byte, 1<<16); ; {
+		n, from, err := c.ReadFrom(b)
+		must(err)
+		_, err = c.WriteTo(b[:n], from)
+		must(err)
+	}
+}
+
+func sendUDP(address string) {
+	data, err := io.ReadAll(os.Stdin)
+	must(err)
+	c, err := net.Dial("udp", address)
+	must(err)
+	must(c.SetDeadline(time.Now().Add(time.Second)))
+	_, err = c.Write(data)
+	must(err)
+	reply := make([]byte, 1<<16)
+	n, err := c.Read(reply)
+	must(err)
+	_, err = os.Stdout.Write(reply[:n])
 	must(err)
 }
 
