@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"syscall"
 	"time"
 
 	"kith/bench/load"
@@ -87,13 +88,22 @@ func (c *client) run(s schedule) (*echoes, error) {
 func (c *client) send(s schedule, began time.Time) error {
 	buf := make([]byte, s.size)
 	for i := range s.count() {
-		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(s.perSecond))))
+		sleepUntil(began.Add(time.Duration(i) * time.Second / time.Duration(s.perSecond)))
 		binary.BigEndian.PutUint64(buf, uint64(time.Since(c.epoch)))
 		if _, err := c.conn.Write(buf); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sleepUntil does not use Go's timers. They fire about once a millisecond, unless an echo wakes the process earlier, so
+// a quick tunnel would get bursts and a slow one single datagrams.
+func sleepUntil(t time.Time) {
+	for time.Until(t) > 0 {
+		rest := syscall.NsecToTimespec(int64(max(time.Until(t), 0)))
+		_ = syscall.Nanosleep(&rest, nil) // only a signal makes it fail, and then the loop continues
+	}
 }
 
 func (c *client) receive(e *echoes, size int, began time.Time) error {
