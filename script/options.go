@@ -39,23 +39,29 @@ func (all optionsByCall) cancelAll() {
 
 // beginOptions has these arguments: the number of a call, the name of its operation, and its header as JSON or undefined.
 func (v *vm) beginOptions(a args) (js.Value, error) {
-	ctx, size := v.run.ctx, 0
-	if text := a.at(2); text.Kind() == js.String {
-		var h port.Header
-		if err := json.Unmarshal([]byte(text.String()), &h); err != nil {
-			return js.Value{}, badArgument("%s: header: want strings as values", a.at(1))
-		}
-		ctx = port.WithHeader(ctx, h)
-		if err := header.In(ctx).Check(); err != nil {
-			return js.Value{}, fmt.Errorf("%s: %w", a.at(1), err)
-		}
-		for key, value := range h {
-			size += len(key) + len(value)
-		}
+	ctx, size, err := v.withHeader(a.at(2))
+	if err != nil {
+		return js.Value{}, fmt.Errorf("%s: %w", a.at(1), err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	v.options[a.float(0)] = callOptions{ctx, cancel, size}
 	return js.Value{}, nil
+}
+
+// withHeader returns the context of the program with a header, which is JSON or undefined, and the header's size.
+func (v *vm) withHeader(text js.Value) (ctx context.Context, size int, err error) {
+	if text.Kind() != js.String {
+		return v.run.ctx, 0, nil
+	}
+	var h port.Header
+	if err := json.Unmarshal([]byte(text.String()), &h); err != nil {
+		return nil, 0, badArgument("header: want strings as values")
+	}
+	for key, value := range h {
+		size += len(key) + len(value)
+	}
+	ctx = port.WithHeader(v.run.ctx, h)
+	return ctx, size, header.In(ctx).Check()
 }
 
 // endOptions cancels a call, unless it is over.

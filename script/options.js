@@ -22,15 +22,20 @@
     return timeout;
   }
 
-  // onlyLimitWait reports whether options mean nothing for a message that is sent at once. It leaves their mistakes to begin.
-  function onlyLimitWait(options) {
+  // headerNow returns what options mean for a message that is sent at once: a header as JSON, or undefined. It returns null
+  // if begin must fail the call.
+  function headerNow(options) {
     for (const name in options) {
-      if (name !== "timeout" && name !== "signal") return false;
+      if (name !== "timeout" && name !== "signal" && name !== "header") return null;
     }
     const { timeout = 0, signal, header } = options;
-    if (header !== undefined || Array.isArray(options)) return false;
-    if (typeof timeout !== "number" || !(timeout >= 0)) return false;
-    return signal == null || (typeof signal.throwIfAborted === "function" && !signal.aborted);
+    if (Array.isArray(options) || typeof timeout !== "number" || !(timeout >= 0)) return null;
+    if (signal != null && (typeof signal.throwIfAborted !== "function" || signal.aborted)) return null;
+    try {
+      return header === undefined ? undefined : encodeHeader("send", header);
+    } catch {
+      return null; // the call rejects instead of throwing
+    }
   }
 
   function reasonOf({ signal, isSend }) {
@@ -96,5 +101,5 @@
     watched.delete(id);
   }
 
-  return { begin, end, onlyLimitWait, headerOf, signalOf, callEnded };
+  return { begin, end, headerNow, headerOf, signalOf, callEnded };
 });

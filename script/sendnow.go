@@ -1,6 +1,10 @@
 package script
 
-import "kith/script/internal/js"
+import (
+	"kith/internal/header"
+	"kith/internal/wiring"
+	"kith/script/internal/js"
+)
 
 // A message that need not wait is sent by the VM's goroutine, without a promise, a stack trace and a turn of its own.
 // That takes a loop of awaited sends from about 120 µs of CPU time for each, at both ends together, to under 20.
@@ -18,7 +22,9 @@ func (v *vm) sendNow(a args) (js.Value, error) {
 	if err != nil || !c.outbox.isIdle() {
 		return v.engine.Int(notSent), nil
 	}
-	return v.engine.Int(v.trySend(c.instance, c.peer, c.port.TrySend, a.at(1))), nil
+	ctx, _, err := v.withHeader(a.at(2))
+	try := func(data []byte) bool { return err == nil && wiring.Of(c.port).TrySend(c.port, header.In(ctx), data) }
+	return v.engine.Int(v.trySend(c.instance, c.peer, try, a.at(1))), nil
 }
 
 func (v *vm) sendServiceNow(a args) (js.Value, error) {
@@ -27,7 +33,11 @@ func (v *vm) sendServiceNow(a args) (js.Value, error) {
 	if err != nil || !in.outboxOf(serviceOp{name, "send"}).isIdle() {
 		return v.engine.Int(notSent), nil
 	}
-	return v.engine.Int(v.trySend(in, "@"+name, in.node.Service(name).TrySend, a.at(2))), nil
+	ctx, _, err := v.withHeader(a.at(3))
+	try := func(data []byte) bool {
+		return err == nil && wiring.Of(in.node).TrySend(in.node.Service(name), header.In(ctx), data)
+	}
+	return v.engine.Int(v.trySend(in, "@"+name, try, a.at(2))), nil
 }
 
 // sendAllNow may have sent the message to some providers when it returns notSent. native.js then calls sendAll,

@@ -61,6 +61,7 @@
     }
 
     #follow(written) {
+      if (written === this.#written) return; // writes that need not wait share a promise
       this.#written = written;
       written.catch((e) => this.destroy(e));
     }

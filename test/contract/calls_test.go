@@ -3,6 +3,7 @@
 package contract
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -73,16 +74,17 @@ var calls = []situation{
 	{
 		promise: "Requests and one-way messages can have a [header](../TRACING.md)",
 		run: func(s *stage) {
-			for _, o := range callsWithHeader {
+			for _, o := range slices.Repeat(callsWithHeader, 2) { // the second message need not wait for a stream
 				s.succeed(s.fromProgram(o))
 				s.succeed(s.fromPeer(o))
 				limited := map[string]string{"request": "true", "send": "false"}[o.Do]
 				s.expectNotes(s.peer, "program [t1] "+limited)
 				s.expectNotes(s.program, "peer [t1] "+limited)
 			}
-			o := callsWithHeader[0]
-			o.Header = map[string]string{"tenant": "line\nbreak"}
-			s.expect(s.fromProgram(o), invalid)
+			for _, o := range callsWithHeader {
+				o.Header = map[string]string{"tenant": "line\nbreak"}
+				s.expect(s.fromProgram(o), invalid)
+			}
 		},
 	},
 	{promise: "A message above its limit fails its own call", run: func(s *stage) {
