@@ -198,7 +198,7 @@ func FleetTargets(devices int) []Target {
 	return []Target{
 		ratio(idle, MonthlyMB, kith, nats).most(1.5),
 		ratio(idle, ServerMemory, kith, nats).most(3),
-		ratio(restart, AllBack, kith, nats).most(2),
+		ratio(restart, AllBack, kith, nats).most(2).limit("the two cores, on which the server and all devices run their handshakes"),
 	}
 }
 
