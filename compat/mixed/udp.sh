@@ -23,7 +23,7 @@ old_node_refuses_service() {
 
 enter_cluster cluster
 start_service echo
-probe udp-echo $service 2>udp.log &
+probe udp-echo "$service" 2>udp.log &
 track udp
 start_four "\"serve\": [{\"port\": 70, \"address\": \"$service\"}]"
 in_background expose new b expose 53 "udp:$service"
