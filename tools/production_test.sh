@@ -104,7 +104,7 @@ check_network() {
 	firewall r2 'tcp dport 24080 accept; udp dport 24080 accept;'
 
 	step 'name both by host name'
-	step 'No seed of a full member is a load balancer'
+	step 'names no load balancer'
 	for machine in "${all[@]}"; do configure "$machine" 'del(.seed_host) | .seeds = ["r1.example.com:443", "r2.example.com:24080"]'; done
 	restart "${all[@]}"
 	fleet_token=$(admin sudo kith invite 'worker-*' --replace "${at_seeds[@]}")
@@ -164,7 +164,7 @@ check_access() {
 	admin sudo systemctl reload "${unit[@]}"
 	eventually prints Apache on r2 curl -fsS http://127.0.0.1:8080/LICENSE
 
-	step 'Exposed services do not trust'
+	step 'Exposed services do not'
 	eventually fails 7 'not allowed' fetch ask ams-2 connect r1 80
 
 	step 'Outsiders are [guests]'
