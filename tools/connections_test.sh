@@ -53,7 +53,7 @@ forwards_web() {
 	wait $! || true # as after Ctrl-C
 }
 forwards_web typed app1 'kith forward 8080 @web'
-forwards_web at app1 'kith forward 8080 db1:80'
+forwards_web app1 kith forward 8080 db1:80
 
 useradd --create-home --password '*' user
 ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
