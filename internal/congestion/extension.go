@@ -130,12 +130,19 @@ func (e *extension) runsAfter(ctx context.Context) bool {
 // Extended reports whether the deadline of ctx includes the overtime.
 func Extended(ctx context.Context) bool { return ctx.Value(extendedKey{}) != nil }
 
-// InTime calls release once: when ctx ends or the result is called. It is for what an attempt must not hold in overtime.
-func InTime(ctx context.Context, release func()) func() {
-	stop := context.AfterFunc(ctx, release)
+// InTime calls release once: when ctx ends or done is called. It is for what an attempt must not hold in overtime.
+// done returns after release, so the next attempt finds it free.
+func InTime(ctx context.Context, release func()) (done func()) {
+	released := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		release()
+		close(released)
+	})
 	return func() {
 		if stop() {
 			release()
+		} else {
+			<-released
 		}
 	}
 }

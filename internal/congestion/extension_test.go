@@ -44,3 +44,37 @@ func TestHandshake_Ends(t *testing.T) {
 		})
 	}
 }
+
+func TestInTime_HasReleasedOnceWhenItsResultReturns(t *testing.T) {
+	const releasing = time.Second
+	for _, tt := range []struct {
+		name          string
+		attempt, want time.Duration
+	}{
+		{"before the deadline", timeout / 2, timeout / 2},
+		{"during the release", timeout + releasing/2, timeout},
+		{"in overtime", 2 * timeout, timeout},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				began, released := time.Now(), make(chan time.Duration, 2)
+				done := InTime(ctx, func() {
+					at := time.Since(began)
+					time.Sleep(releasing)
+					released <- at
+				})
+				time.Sleep(tt.attempt)
+				done()
+				if len(released) == 0 {
+					t.Error("the result has returned before the release")
+				}
+				time.Sleep(time.Hour)
+				if at := <-released; at != tt.want || len(released) > 0 {
+					t.Errorf("released after %v and %d more times, want once after %v", at, len(released), tt.want)
+				}
+			})
+		})
+	}
+}
