@@ -30,14 +30,9 @@ func (r *runner) interrupted(ctx context.Context, done <-chan error) (int, error
 	}
 	r.signalled.Store(true)
 	limit := max(maxListenerTime, drainTimeout+r.longestDrainTime()+minAfterClose)
-	r.eachNode(func(in *instance) {
-		ctx, cancel := context.WithTimeout(context.Background(), in.drainTime)
-		defer cancel()
-		if !r.drain(ctx, in) {
-			r.stopFailed.Store(true)
-		}
-		_, _ = r.flush(ctx, in) // prints what may be lost, which decides the exit status
-	})
+	if result := e.waitForNodes(); result != nil {
+		return result()
+	}
 	if result := e.waitForRest(limit); result != nil {
 		return result()
 	}
@@ -45,6 +40,16 @@ func (r *runner) interrupted(ctx context.Context, done <-chan error) (int, error
 		r.log.Warn("the script handles the signal but has not ended", "took", time.Since(e.began).Round(time.Second))
 	}
 	return r.exitStatus(0)
+}
+
+// completeWork waits for the calls that a node has received, and for its sends.
+func (r *runner) completeWork(in *instance) {
+	ctx, cancel := context.WithTimeout(context.Background(), in.drainTime)
+	defer cancel()
+	if !r.drain(ctx, in) {
+		r.stopFailed.Store(true)
+	}
+	_, _ = r.flush(ctx, in) // prints what may be lost, which decides the exit status
 }
 
 func (r *runner) longestDrainTime() (longest time.Duration) {
@@ -120,7 +125,22 @@ func (e *emission) wait(limit time.Duration) outcome {
 	}
 }
 
-// exit returns nil unless a listener has called process.exit.
+// waitForNodes returns nil when all nodes have completed their work. If the script exits first, closing them ends it.
+func (e *emission) waitForNodes() outcome {
+	completed := make(chan struct{})
+	e.run.spawn(func() {
+		e.run.eachNode(e.run.completeWork)
+		close(completed)
+	})
+	select {
+	case <-completed:
+		return e.exit()
+	case code := <-e.run.exits:
+		return func() (int, error) { return e.run.exited(code) }
+	}
+}
+
+// exit returns nil unless the script has called process.exit.
 func (e *emission) exit() outcome {
 	select {
 	case code := <-e.run.exits:

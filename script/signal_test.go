@@ -117,6 +117,41 @@ func TestProgram_CodeAfterCloseRuns(t *testing.T) {
 	}
 }
 
+// The message needs a minute, so the program is still completing its sends when the script ends.
+func TestProgram_ScriptThatEndsDuringTheStopKeepsItsStatus(t *testing.T) {
+	for _, c := range []struct {
+		name, script string
+		code         int
+		after        time.Duration
+	}{
+		{"exit", "setTimeout(() => process.exit(3), 2000)", 3, 2 * time.Second},
+		{"an uncaught error", "setTimeout(() => { throw new Error('broken') }, 2000)", 1, 2 * time.Second},
+		{"a slow listener", `process.on("SIGINT", () => setTimeout(() => process.exit(3), 10_000))`, 3, 10 * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			withLatency(t, func(t *testing.T, net *p2ptest.Network) {
+				net.Bandwidth = 20_000
+				dir := files(t, "sink.js", sink, "main.js", preamble+`start().then(async (p2p) => {
+  const client = await p2p.connect("a", 1);
+  client.send(new Uint8Array(1 << 20));
+  `+c.script+`;
+  console.error("ready");
+})`)
+				runProgram(t, net, "a", dir+"/sink.js", withArgs("0")).waitStarted(1)
+				b := runProgram(t, net, "b", dir+"/main.js", unlimitedTurn)
+				b.waitStderr("ready")
+				began := time.Now()
+				b.interrupt()
+				b.expect(c.code, "")
+				const leaving = 2 * time.Second
+				if took := time.Since(began); took > c.after+leaving || !strings.Contains(b.err.String(), "Not sent") {
+					t.Errorf("the program has ended after %v with %q, want within %v, and losses", took, &b.err, c.after+leaving)
+				}
+			})
+		})
+	}
+}
+
 // The messages need a minute, so the signal ends the program first. It must not go on as if they had been sent.
 func TestProgram_SignalDoesNotCompleteTheCloseOfAJob(t *testing.T) {
 	for name, before := range map[string]string{

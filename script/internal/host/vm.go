@@ -173,10 +173,12 @@ func withDefaults(cfg Config) Config {
 	return cfg
 }
 
-// Close interrupts the script, drops all queued tasks and waits for the VM's goroutine, unless it
-// is called there. It may be called more than once.
+// Stop interrupts the script and drops all queued tasks.
+func (v *VM) Stop() { v.end(ErrClosed) }
+
+// Close is like Stop, but waits for the VM's goroutine, unless it is called there. It may be called more than once.
 func (v *VM) Close() error {
-	v.end(ErrClosed)
+	v.Stop()
 	if !v.onGoroutine() {
 		v.goroutines.Wait()
 		if v.transport != nil {
