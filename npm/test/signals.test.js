@@ -112,6 +112,23 @@ for (const [name, setup] of [
   });
 }
 
+for (const [name, ending, code] of [
+  ["process.exit", "process.exit(3)", 3],
+  ["an uncaught error", 'throw new Error("broken")', 1],
+]) {
+  test(`${name} during the stop decides the exit code`, async (t) => {
+    const program = `${register} require("native/js_p2p.js").P2PNat.startP2P(${JSON.stringify(config("a"))}).then(async (p2p) => {
+      const { close } = p2p;
+      p2p.close = () => (setTimeout(() => { ${ending} }), close.call(p2p));
+      await p2p.start_port(1, "x", 2, () => new Promise(() => process.kill(process.pid, "SIGTERM")));
+      p2p.service("x").request("", 600000).catch(() => {});
+    });`;
+    const { exited, output } = start(t, process.execPath, ["-e", program]);
+    assert.equal(await exited, code, output.err);
+    assert.equal(output.err.includes("broken"), code === 1, output.err);
+  });
+}
+
 test("the stop delivers what an earlier listener for one signal sends", async (t) => {
   const count = 30_000; // more than a session takes at once
   const node = await Node.start(config("b"));
