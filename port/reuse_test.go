@@ -46,6 +46,11 @@ func TestReuseData_OnePort(t *testing.T) {
 		for i, n := range sizes {
 			checkBytes(t, "kept message", kept[i].Data, pattern(n, 10+i))
 		}
+		for _, c := range []*Client{keeps, reuses} {
+			if err := c.Flush(withTimeout(t)); err != nil { // a handler may run before its message is confirmed
+				t.Error(err)
+			}
+		}
 	}
 }
 
