@@ -22,6 +22,15 @@ func (w slowWriter) WriteMsg(m p2p.Msg) error {
 	return w.MsgReadWriter.WriteMsg(m)
 }
 
+// A slowReader takes so long for each message that the next one has arrived, and the session has ended.
+type slowReader struct{ p2p.MsgReadWriter }
+
+func (r slowReader) ReadMsg() (p2p.Msg, error) {
+	defer time.Sleep(100 * time.Millisecond)
+	return r.MsgReadWriter.ReadMsg()
+}
+
+// The publisher's Close asks for the acknowledgement, and that write fails before it has read the answer.
 func TestClose_SubscriberOfOpenNetworkAcknowledgesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keyA, errA := crypto.GenerateKey()
@@ -35,7 +44,9 @@ func TestClose_SubscriberOfOpenNetworkAcknowledgesFirst(t *testing.T) {
 		}
 		slow := subscriber.Protocol()
 		slow.Run = func(p *p2p.Peer, rw p2p.MsgReadWriter) error { return subscriber.Protocol().Run(p, slowWriter{rw}) }
-		_, server := p2ptest.Pair(t, nil, publisher.Protocol(), slow)
+		late := publisher.Protocol()
+		late.Run = func(p *p2p.Peer, rw p2p.MsgReadWriter) error { return publisher.Protocol().Run(p, slowReader{rw}) }
+		_, server := p2ptest.Pair(t, nil, late, slow)
 		time.Sleep(time.Second)
 		if err := publisher.Publish(t.Context(), "news", nil); err != nil {
 			t.Fatal(err)
