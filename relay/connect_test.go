@@ -185,6 +185,7 @@ func TestHideAbsent(t *testing.T) {
 		if _, err := a.Dial(ctx, r.id, b.id); err != nil {
 			t.Errorf("Dial beside a circuit of the guest = %v", err)
 		}
+		synctest.Wait() // the circuit can open before Connect has returned
 		if got, want := r.Stats(), (Stats{Forwarded: 1, Total: 1, Rejected: 2}); got != want {
 			t.Errorf("Stats = %+v, want %+v", got, want)
 		}
