@@ -52,29 +52,36 @@ func dropPackets(conn *net.TCPConn) (filterErr error) {
 	return errors.Join(err, filterErr)
 }
 
+// startWatched starts a server that dials other through network.
+func startWatched(t *testing.T, network *watchedNetwork, other *p2p.Server, run func(*p2p.Peer, p2p.MsgReadWriter) error) *p2p.Server {
+	t.Helper()
+	s := &p2p.Server{PrivateKey: testKey(t, "dialler"), Logger: slog.New(slog.DiscardHandler)}
+	s.Protocols = []p2p.Protocol{{Name: "file", Length: 1, Run: run}}
+	if other.Mesh != nil {
+		s.Mesh = &Network{Net: network}
+	} else {
+		s.DialConn = func(ctx context.Context, _ *node.Node, addr string) (net.Conn, error) {
+			return network.DialContext(ctx, "tcp", addr)
+		}
+	}
+	if err := s.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 // redial calls send in the Run of a first session, dials again while that session is closing, and returns its Peer.Err.
 func redial(t *testing.T, receiver *p2p.Server, send func(*net.TCPConn, p2p.MsgReadWriter) error) error {
 	t.Helper()
 	network := new(watchedNetwork)
 	var runs atomic.Int32
-	sender := &p2p.Server{PrivateKey: testKey(t, "sender"), Logger: slog.New(slog.DiscardHandler)}
-	sender.Protocols = []p2p.Protocol{{Name: "file", Length: 1, Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+	sender := startWatched(t, network, receiver, func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
 		if runs.Add(1) == 1 {
 			return send(network.first.Load(), rw)
 		}
 		<-p.Session().Done()
 		return nil
-	}}}
-	if receiver.Mesh != nil {
-		sender.Mesh = &Network{Net: network}
-	} else {
-		sender.DialConn = func(ctx context.Context, _ *node.Node, addr string) (net.Conn, error) {
-			return network.DialContext(ctx, "tcp", addr)
-		}
-	}
-	if err := sender.Start(); err != nil {
-		t.Fatal(err)
-	}
+	})
 	defer sender.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), linger.Limit-linger.Step)
 	defer cancel()
@@ -113,6 +120,42 @@ func TestDial_EndsAStalledSession(t *testing.T) {
 			})
 			if !errors.Is(err, p2p.ErrUnconfirmed) {
 				t.Errorf("Err() of the first session = %v, want ErrUnconfirmed", err)
+			}
+		})
+	}
+}
+
+// The receiver gets no packets, and resets the connection while the sender waits for its last messages.
+func TestRun_ReportsMessagesThatTCPHasLost(t *testing.T) {
+	tier.Integration(t)
+	for _, transport := range []string{"RLPx", "TLS"} {
+		t.Run(transport, func(t *testing.T) {
+			network, deaf := new(watchedNetwork), make(chan struct{})
+			senders, ends := make(chan *p2p.Peer, 1), make(chan p2p.MsgReadWriter, 1)
+			sender, _ := startOver(t, transport, "sender", p2p.Protocol{Name: "file", Run: func(p *p2p.Peer, rw p2p.MsgReadWriter) error {
+				senders <- p
+				ends <- rw
+				<-deaf
+				return sendTen(nil, rw)
+			}})
+			receiver := startWatched(t, network, sender, func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
+				countMessages(rw)
+				return nil
+			})
+			defer receiver.Close()
+			must(receiver.Dial(t.Context(), sender.Self()))
+			peer, rw := <-senders, <-ends
+			conn := network.first.Load()
+			must(0, errors.Join(dropPackets(conn), conn.SetLinger(0))) // a FIN would wait behind an unacknowledged ping
+			close(deaf)
+			for rw.WriteMsg(p2p.Msg{}) == nil {
+				time.Sleep(10 * time.Millisecond)
+			}
+			time.Sleep(linger.Step)
+			conn.Close() // fails if the receiver has given up before
+			<-peer.Done()
+			if !errors.Is(peer.Err(), p2p.ErrUnconfirmed) {
+				t.Errorf("Err() = %v, want ErrUnconfirmed", peer.Err())
 			}
 		})
 	}

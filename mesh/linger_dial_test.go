@@ -3,8 +3,11 @@
 package mesh
 
 import (
+	"context"
 	"errors"
+	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,15 +23,23 @@ type closingSession struct {
 	sender, receiver *Network
 	messages         int
 	before           func() // runs before the first message
+	dialAgain        bool   // a Dial waits for the session to end
 }
 
-// dialAgain returns how long the session lasts after Run while a Dial waits, how many messages arrive, and Peer.Err.
-func (c closingSession) dialAgain(t *testing.T) (took time.Duration, arrived int, err error) {
-	received, ends, done := make(chan int, 8), make(chan p2p.MsgReadWriter, 8), make(chan struct{})
+// An ending is what both sides know when a closingSession has ended.
+type ending struct {
+	took     time.Duration // after Run
+	err      error         // of the sender's Peer
+	arrived  int
+	timedOut bool // the receiver had given up before the sender
+}
+
+func (c closingSession) end(t *testing.T) ending {
+	received, ends, done := make(chan ending, 8), make(chan p2p.MsgReadWriter, 8), make(chan struct{})
 	to := *startSimulated(t, "receiver", c.receiver, func(_ *p2p.Peer, rw p2p.MsgReadWriter) error {
 		for n := 0; ; n++ {
 			if _, err := rw.ReadMsg(); err != nil {
-				received <- n
+				received <- ending{arrived: n, timedOut: errors.Is(err, p2p.DiscReadTimeout)}
 				return err
 			}
 		}
@@ -50,15 +61,67 @@ func (c closingSession) dialAgain(t *testing.T) (took time.Duration, arrived int
 	close(done)
 	synctest.Wait()
 	began := time.Now()
-	go sender.Dial(t.Context(), &to) // its result depends on the state of the network
+	if c.dialAgain {
+		go sender.Dial(t.Context(), &to) // its result depends on the state of the network
+	}
 	<-first.Done()
-	return time.Since(began), <-received, first.Err()
+	took, receiverWasFirst := time.Since(began), len(received) > 0
+	e := <-received
+	return ending{took, first.Err(), e.arrived, e.timedOut && receiverWasFirst}
 }
 
 func overQUIC(link *udpsim.Link) closingSession {
 	return closingSession{
 		sender: &Network{Net: home{link.Host("198.51.100.1")}}, receiver: &Network{Net: home{link.Host("198.51.100.2")}},
-		before: func() {},
+		before: func() {}, dialAgain: true,
+	}
+}
+
+// A muteHome receives, but loses what it sends once it is muted.
+type muteHome struct {
+	home
+	muted *atomic.Bool
+}
+
+func (h muteHome) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
+	conn, err := h.home.ListenPacket(ctx, network, addr)
+	return muteSocket{conn.(bufferedSocket), h.muted}, err
+}
+
+type bufferedSocket interface {
+	net.PacketConn
+	SetReadBuffer(int) error
+	SetWriteBuffer(int) error
+}
+
+type muteSocket struct {
+	bufferedSocket
+	muted *atomic.Bool
+}
+
+func (s muteSocket) WriteTo(b []byte, to net.Addr) (int, error) {
+	if s.muted.Load() {
+		return len(b), nil
+	}
+	return s.bufferedSocket.WriteTo(b, to)
+}
+
+// If only the sender's packets are lost, the receiver closes the connection. Otherwise QUIC's idle timeout does.
+func TestRun_ReportsMessagesThatQUICHasLost(t *testing.T) {
+	for name, receiverLoses := range map[string]float64{"both directions": 1, "one direction": 0} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				link, muted := &udpsim.Link{Mbit: 100, Trip: 50 * time.Millisecond, Queue: 50 * time.Millisecond}, new(atomic.Bool)
+				e := closingSession{
+					sender:   &Network{Net: muteHome{home{link.Host("198.51.100.1")}, muted}},
+					receiver: &Network{Net: home{link.Host("198.51.100.2")}},
+					messages: 10, before: func() { muted.Store(true); link.SetLoss(receiverLoses) },
+				}.end(t)
+				if e.arrived > 0 || !errors.Is(e.err, p2p.ErrUnconfirmed) {
+					t.Errorf("%d messages have arrived, and Err() = %v, want none and ErrUnconfirmed", e.arrived, e.err)
+				}
+			})
+		})
 	}
 }
 
@@ -68,8 +131,8 @@ func TestDial_EndsAStalledQUICSession(t *testing.T) {
 		link := &udpsim.Link{Mbit: 100, Trip: 50 * time.Millisecond, Queue: 50 * time.Millisecond}
 		c := overQUIC(link)
 		c.messages, c.before = 10, func() { link.SetLoss(1) }
-		if took, _, err := c.dialAgain(t); took > 3500*time.Millisecond || !errors.Is(err, p2p.ErrUnconfirmed) {
-			t.Errorf("the session has ended after %v with %v, want about 3s and ErrUnconfirmed", took, err)
+		if e := c.end(t); e.took > 3500*time.Millisecond || !errors.Is(e.err, p2p.ErrUnconfirmed) {
+			t.Errorf("the session has ended after %v with %v, want about 3s and ErrUnconfirmed", e.took, e.err)
 		}
 	})
 }
@@ -98,8 +161,11 @@ func TestDial_WaitsForAQUICSessionThatAdvances(t *testing.T) {
 						time.AfterFunc(test.outage, func() { link.SetLoss(0) })
 					}
 				}
-				if took, arrived, err := c.dialAgain(t); arrived != c.messages || errors.Is(err, p2p.ErrUnconfirmed) {
-					t.Errorf("%d of %d messages have arrived after %v, and Err() = %v", arrived, c.messages, took, err)
+				// On the slow link, a lost packet sometimes needs longer than the receiver waits. That must be reported.
+				e := c.end(t)
+				lost := e.timedOut && name == "slow link"
+				if (e.arrived != c.messages && !lost) || errors.Is(e.err, p2p.ErrUnconfirmed) != lost {
+					t.Errorf("%d of %d messages have arrived after %v, and Err() = %v", e.arrived, c.messages, e.took, e.err)
 				}
 			})
 		})
@@ -119,10 +185,10 @@ func TestDial_WaitsForARelayedSessionUntilItsPathFails(t *testing.T) {
 				end := map[string]*netsim.Machine{"sender": from, "receiver": to}[dead]
 				c := closingSession{
 					sender: &Network{Net: from, Relays: relays}, receiver: &Network{Net: to, Relays: relays}, messages: 10,
-					before: func() { sim.SetBlocked([][2]*netsim.Machine{{end, middle}, {middle, end}}, true) },
+					before: func() { sim.SetBlocked([][2]*netsim.Machine{{end, middle}, {middle, end}}, true) }, dialAgain: true,
 				}
-				if took, _, err := c.dialAgain(t); took > 7*time.Second {
-					t.Errorf("the session has ended after %v with %v, want at most 7s", took, err)
+				if e := c.end(t); e.took > 7*time.Second || !errors.Is(e.err, p2p.ErrUnconfirmed) {
+					t.Errorf("the session has ended after %v with %v, want at most 7s and ErrUnconfirmed", e.took, e.err)
 				}
 			})
 		})

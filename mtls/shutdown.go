@@ -2,12 +2,14 @@ package mtls
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 
 	"kith/internal/linger"
 	"kith/internal/optional"
+	"kith/p2p"
 )
 
 var _ optional.Lingerer = (*session)(nil)
@@ -19,12 +21,33 @@ func (s *session) Shutdown(ctx context.Context, reason error) error {
 		return nil
 	}
 	s.mu.Lock()
-	s.queueDisconnectLocked(reason)
+	first := s.queueDisconnectLocked(reason)
 	s.mu.Unlock()
-	if err := linger.Wait(ctx, s.done, s.outstanding); err != nil {
+	err := linger.Wait(ctx, s.done, s.outstanding)
+	if err == nil && first && s.wasCut() {
+		err = linger.ErrCut
+	}
+	if err != nil {
 		return fmt.Errorf("mtls: shut down the session with %s: %w", s.cfg.short(s.remote), err)
 	}
 	return nil
+}
+
+// wasCut reports whether a closing session has ended before the peer had its disconnect frame.
+func (s *session) wasCut() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last == nil && !s.inOrder
+}
+
+// isCut reports whether a connection that ends with err may have lost what was written.
+func (s *session) isCut(err error) bool {
+	_, relay := s.conn.kind()
+	if c, ok := s.conn.(*tcpCarrier); ok && relay.IsZero() { // the error of TCP does not show what the peer has read
+		return linger.IsCut(c.raw.Conn)
+	}
+	d, ok := errors.AsType[*p2p.DisconnectError](err)
+	return !errors.Is(err, errClosedByPeer) && (!ok || !d.Remote)
 }
 
 var _ optional.Exemptible = (*channel)(nil)

@@ -46,8 +46,8 @@ type Protocol struct {
 	// their way. Meanwhile WriteMsg fails with DiscQuitting, and Server.Dial waits unless it finds the
 	// connection dead. Server.Close waits too. Peer.Disconnect, RemovePeer, the end of a cluster's node and a
 	// Run that returns another error cut that time to one second. Peer.Err matches ErrUnconfirmed
-	// if that wait has run out of time. Only a reply proves that the peer has handled a message, so wait for
-	// one before you return if that matters.
+	// if that wait runs out of time, or the connection fails after its first second. Only a reply proves that
+	// the peer has handled a message, so wait for one before you return if that matters.
 	Run func(peer *Peer, rw MsgReadWriter) error
 
 	// The fields below are optional.

@@ -9,14 +9,18 @@ import (
 )
 
 // Shutdown is like Close, but waits up to 20 seconds while written messages are on their way. It returns an error if
-// that time has passed or ctx was cancelled. Close also ends the wait, and so does a connection that fails, so only a
-// reply proves that a message has arrived.
+// that time has passed, ctx was cancelled, or the connection has ended before they were acknowledged. Only Linux shows
+// the acknowledgements, and only a reply proves that a message has arrived.
 func (s *Session) Shutdown(ctx context.Context, reason error) error {
 	defer s.Close(reason)
 	if !s.startShutdown(disconnectError(reason)) {
 		return nil
 	}
-	if err := linger.Wait(ctx, s.done, s.outstanding); err != nil {
+	err := linger.Wait(ctx, s.done, s.outstanding)
+	if err == nil && s.wasCut() {
+		err = linger.ErrCut
+	}
+	if err != nil {
 		return fmt.Errorf("rlpx: shut down the session with %v: %w", s.conn.conn.RemoteAddr(), err)
 	}
 	return nil
@@ -33,6 +37,12 @@ func (s *Session) startShutdown(why *DisconnectError) bool {
 	s.conn.conn.SetDeadline(time.Time{})
 	s.startCloseLocked(why)
 	return true
+}
+
+func (s *Session) wasCut() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cut || s.out.err != nil
 }
 
 func (s *Session) outstanding() bool {

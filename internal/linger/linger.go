@@ -7,6 +7,7 @@ package linger
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -21,7 +22,19 @@ const (
 	// maxUnconfirmed is how many bytes count as delivered when TCP has acknowledged them. More may still wait for
 	// a slow reader, or in a proxy, which passes these on within half a step at 1 Mbit/s.
 	maxUnconfirmed = 64 << 10
+	// trailer is how many bytes follow the disconnect message: the end of TLS 1.3 and that of TCP. The peer may close before.
+	trailer = 24 + 1
 )
+
+// ErrCut ends the wait of a session whose connection has failed, or whose peer has left without reading to the end.
+var ErrCut = errors.New("the connection has ended before the peer had confirmed the last messages")
+
+// IsCut reports whether conn is a TCP socket whose peer has ended the connection without acknowledging the disconnect
+// message. It is called after reading has ended, and before conn is closed.
+func IsCut(conn net.Conn) bool {
+	left, known := Unacknowledged(conn)
+	return known && left > trailer
+}
 
 // A Position is how much a session has sent: the messages that it has accepted, and the bytes that it has written.
 type Position struct{ Msgs, Bytes uint64 }
