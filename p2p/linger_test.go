@@ -90,7 +90,7 @@ func TestRun_LimitsOfTheWait(t *testing.T) {
 		{"error", 5, failure, nil, 1, false},
 		{"Disconnect", 5, nil, func(_ *p2p.Server, p *p2p.Peer, _ chan<- error) { p.Disconnect(nil) }, 3, true},
 		{"RemovePeer", 5, nil, func(s *p2p.Server, p *p2p.Peer, _ chan<- error) { s.RemovePeer(p.ID()) }, 3, true},
-		{"Session.Close", 5, nil, func(_ *p2p.Server, p *p2p.Peer, _ chan<- error) { p.Session().Close(nil) }, 3, false},
+		{"Session.Close", 5, nil, func(_ *p2p.Server, p *p2p.Peer, _ chan<- error) { p.Session().Close(nil) }, 3, true},
 		{"other Run fails", 5, nil, func(_ *p2p.Server, _ *p2p.Peer, other chan<- error) { other <- failure }, 3, true},
 		{"other Run returns", 5, nil, func(_ *p2p.Server, _ *p2p.Peer, other chan<- error) { other <- nil }, 20, true},
 	} {
