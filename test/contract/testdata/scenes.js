@@ -23,6 +23,14 @@ async function outcome(call) {
   }
 }
 
+/** Repeats a request that a slow machine has delayed until its port rejects it as too late. @param {() => unknown} call */
+async function outcomeUnlessBusy(call) {
+  for (;;) {
+    const result = await outcome(call);
+    if (result !== "ERR_BUSY") return result;
+  }
+}
+
 /** @template T, R @param {T[]} all @param {(item: T) => Promise<R>} step */
 async function inTurn(all, step) {
   const results = [];
@@ -207,7 +215,7 @@ const callScenes = {
   },
   async "request timeouts"(p2p) {
     const { requests } = await serveOwn(p2p, 2, () => new Promise(() => {}));
-    return Promise.all(requests.flatMap((request) => [20, { timeout: 20 }].map((options) => outcome(() => request(options)))));
+    return Promise.all(requests.flatMap((request) => [20, { timeout: 20 }].map((options) => outcomeUnlessBusy(() => request(options)))));
   },
   async "aborted before"(p2p) {
     let handled = 0;
