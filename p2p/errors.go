@@ -83,7 +83,7 @@ func (e *DisconnectError) Error() string {
 // Unwrap returns the DiscReason.
 func (e *DisconnectError) Unwrap() error { return e.Reason }
 
-// ErrUnconfirmed matches Peer.Err if a session stopped waiting for its last messages, after a Run had returned nil or at
+// ErrUnconfirmed matches Peer.Err if a session has waited in vain for its last messages, after a Run had returned nil or at
 // Server.Close, which then returns it too.
 // Like any end of that kind, it is a *DisconnectError with DiscQuitting.
 var ErrUnconfirmed error = &DisconnectError{Reason: DiscQuitting, Text: "shutting down: the peer has not confirmed the last messages, which may be lost"}

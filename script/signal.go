@@ -125,7 +125,8 @@ func (e *emission) wait(limit time.Duration) outcome {
 	}
 }
 
-// waitForNodes returns nil when all nodes have completed their work. If the script exits first, closing them ends it.
+// waitForNodes returns nil when all nodes have completed their work. If the script exits first, it returns at once, and
+// runner.close ends that work.
 func (e *emission) waitForNodes() outcome {
 	completed := make(chan struct{})
 	e.run.spawn(func() {

@@ -58,6 +58,7 @@ func (l *Ledger) Outstanding(sent Position, queued bool, conn net.Conn) bool {
 }
 
 // Wait returns nil when closed is closed or nothing is outstanding, and an error after Limit or when ctx is cancelled.
+// The caller must then check whether the connection was cut.
 func Wait(ctx context.Context, closed <-chan struct{}, outstanding func() bool) error {
 	tick := time.NewTicker(Step)
 	defer tick.Stop()
